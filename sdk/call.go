@@ -171,6 +171,11 @@ func (t *traits) name(req connect.AnyRequest) (forget func()) {
 func (c *caller) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
 		t := traitsOf(req)
+		if t.change {
+			if err := refuseInFunction(ctx, req); err != nil {
+				return nil, err
+			}
+		}
 		defer t.name(req)()
 		setTraceHeaders(ctx, req)
 		ctx, cancel := context.WithTimeout(ctx, maxCallTime)

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/sdk/internal/replay"
 )
 
 // maxErrorData limits the data of an error, because every failed attempt stores it.
@@ -92,11 +93,14 @@ func (e *CallError) ErrorType() string { return e.Type }
 func (e *CallError) ErrorData() any { return e.Data }
 
 // SignalError is the error of a wait whose signal does not fit the requested type. The signal is
-// consumed, so the function can wait for the next one. A function that returns the error stalls.
+// consumed, so the function can wait for the next one. If the function returns the error, the server
+// marks the signal as rejected and the call waits again. A function that has called a step since the error fails instead.
 type SignalError struct {
 	Name    string
 	Payload json.RawMessage // as it was sent
 	Err     error
+
+	wait *replay.Future
 }
 
 // Error returns the signal's name and the problem, without the payload.
@@ -164,6 +168,12 @@ func errorType(err error) string {
 	}
 	return "Error"
 }
+
+// mismatchError means that this worker's code does not fit a task. It stalls a function's execution until another
+// worker succeeds. Elsewhere it is a terminal failure.
+type mismatchError struct{ error }
+
+func (e *mismatchError) Unwrap() error { return e.error }
 
 // describedError is the error of a step, with the output to report.
 type describedError struct {

@@ -17,7 +17,7 @@ import (
 type Finding struct {
 	Execution, Function string
 	// Stalls reports that the execution would stall. Otherwise it would make a call at a point that it
-	// has already passed, or fail there.
+	// has already passed, use a record that has other arguments, reject a signal, or fail.
 	Stalls bool
 	Reason string
 }
@@ -77,6 +77,9 @@ func Check(ctx context.Context, c *Client, query string, ds ...Declaration) ([]F
 // check replays one execution. The finding has no reason if the replay matches.
 func (w *Worker) check(ctx context.Context, e *apiv1.Execution) (Finding, error) {
 	finding := Finding{Execution: e.Id, Function: e.Definition, Stalls: true}
+	if e.Compensating { // The outcome no longer depends on the function's code.
+		return finding, nil
+	}
 	h := w.handlers[functionQueue(e.Definition, int(e.Version))]
 	if h == nil || h.function == nil {
 		finding.Reason = fmt.Sprintf("version %d of the function is not declared", e.Version)
@@ -91,9 +94,10 @@ func (w *Worker) check(ctx context.Context, e *apiv1.Execution) (Finding, error)
 	m := c.machine
 	m.Run()
 	if finding.Reason = m.Fault(); finding.Reason != "" {
+		finding.Stalls = m.FaultKind() != replay.RejectedSignal
 		return finding, nil
 	}
-	finding.Stalls, finding.Reason = false, m.AddedCall()
+	finding.Stalls, finding.Reason = false, m.Change()
 	if fail := m.Ending().GetFail(); finding.Reason == "" && fail != nil && (m.Past() || len(past.calls) == 0) {
 		finding.Reason = "the function fails: " + fail.Reason
 	}

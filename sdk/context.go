@@ -3,9 +3,7 @@ package pawl
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
-	"slices"
 	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -16,7 +14,7 @@ import (
 // Other goroutines must not use it: a call from one stalls the execution.
 //
 // Context implements context.Context. Done is closed when the worker unloads the function, and not
-// when the execution is canceled; a cancellation is the error of a call.
+// when the execution is canceled; a cancellation is the error of a call. See also Canceled.
 type Context struct {
 	machine   *replay.Machine
 	code      *functionCode
@@ -25,14 +23,9 @@ type Context struct {
 	unloaded  chan struct{}
 	trace     *bodyTrace // nil without tracing
 
-	compensations []compensation
-	since         map[string]bool
-}
-
-// compensation is a step call that runs if the function fails.
-type compensation struct {
-	call *apiv1.NewCall
-	was  []string
+	seed  []byte // of UUIDs and random numbers; empty if the server has sent none
+	since map[string]bool
+	steps map[string]*stepOptions // the declaration of each step that the run has called
 }
 
 // functionKey is the context key of the Context itself.
@@ -45,15 +38,16 @@ type history struct {
 	known            uint32
 }
 
-// load prepares a run of the function. It sets the Body and Dropped of config.
+// load prepares a run of the function. It sets the Body, Input and Dropped of config.
 func (f *functionCode) load(h history, config replay.Config, log *slog.Logger) *Context {
 	c := &Context{code: f, execution: h.execution, log: log, unloaded: make(chan struct{})}
 	input, fresh := h.input, len(h.calls) == 0
-	config.Dropped = f.dropped
+	config.Input, config.Dropped = input, f.dropped
 	config.Body = func() {
 		body := c.machine.Spawn(func() (any, error) { return f.run(c, input) })
-		c.machine.Wait(body)
-		c.machine.End(c.conclude(body, fresh))
+		end := c.conclude(body, fresh)
+		c.machine.DropSignals()
+		c.machine.End(end)
 	}
 	c.machine = replay.New(config, h.calls, h.known)
 	return c
@@ -115,84 +109,29 @@ func (c *Context) exitOn(err error) {
 	}
 }
 
-// Compensate registers a step that undoes earlier work. If the function fails or is canceled, the
-// registered steps run one after another, newest first. A compensation that fails does not stop the others.
+// Compensate registers a step that undoes earlier work. The server records it with its arguments. If the
+// execution fails, times out or is canceled, the server runs the registered steps one after another, newest
+// first. A compensation that fails does not stop the others. See also CompensatedBy.
 func Compensate[In, Out any](c *Context, s *Step[In, Out], in In) {
 	if c.machine.Enter() != nil {
 		return
 	}
 	call := c.newCall(s.target(), in)
-	call.Compensation = true
-	c.compensations = append(c.compensations, compensation{call, s.was})
+	call.Kind, call.CompensatedBy = apiv1.CallKind_CALL_KIND_COMPENSATION, ""
+	c.machine.Register(call, &s.options.Options)
 }
 
-type continueError struct{ input any }
+// Canceled reports whether the execution has been asked to stop. It stays true after the function has handled
+// ErrCanceled, and changes at the same point in every replay. Return ErrCanceled to end the execution.
+func Canceled(c *Context) bool { return c.machine.Enter() == nil && c.machine.Canceled() }
 
-func (*continueError) Error() string {
-	return "the result of ContinueWith must be returned by the function"
-}
-
-// ContinueWith returns an error that makes the function start again with new input, when the function
-// returns it. The execution keeps its id, state and unread signals. It drops its open calls, its
-// compensations and all records.
-func ContinueWith(in any) error { return &continueError{in} }
-
-// payloadError means that the input or the result of a function cannot be converted.
-type payloadError struct {
-	err   error
-	input bool
-}
-
-func (e *payloadError) Error() string { return e.err.Error() }
-
-// conclude returns the end of a function whose body has ended, after any compensations.
-func (c *Context) conclude(body *replay.Future, fresh bool) *apiv1.AdvanceReport {
-	err, end := body.Err, &apiv1.AdvanceReport{}
-	if err == nil {
-		output, _ := body.Value.(string)
-		end.Then = &apiv1.AdvanceReport_Return{Return: &apiv1.ReturnFunction{Output: output}}
-	} else if next, ok := errors.AsType[*continueError](err); ok {
-		input, err := encodeValue(next.input, true)
-		if err != nil {
-			c.machine.Stall("input of ContinueWith: " + err.Error())
-		}
-		c.machine.DropAll(true)
-		end.Then = &apiv1.AdvanceReport_Continue{Continue: &apiv1.ContinueFunction{Input: input}}
-	} else if bad, ok := errors.AsType[*payloadError](err); ok && (fresh || !bad.input) {
-		end.Then = failure(err, "")
-	} else if cause, ok := errors.AsType[*CallError](err); ok {
-		c.compensate()
-		if end.Then = failure(err, cause.Ref); errors.Is(err, ErrCanceled) {
-			end.Then = &apiv1.AdvanceReport_Canceled{Canceled: &apiv1.CancelFunction{}}
-		}
-	} else if _, ok := errors.AsType[*terminalError](err); ok {
-		c.compensate()
-		end.Then = failure(err, "")
-	} else {
-		c.machine.Stall(fmt.Sprintf("the function returned an error that is not terminal: %v", err))
-	}
-	c.machine.DropSignals()
-	return end
-}
-
-func failure(err error, cause string) *apiv1.AdvanceReport_Fail {
-	return &apiv1.AdvanceReport_Fail{Fail: &apiv1.FailFunction{
-		Reason: validText(shorten(err.Error())), Output: describeError(err), Cause: cause,
-	}}
-}
-
-func (c *Context) compensate() {
-	c.machine.Settle()
-	if len(c.compensations) == 0 {
-		return
-	}
-	c.machine.DropAll(false) // In a replay, an unused record may be a running compensation.
-	for _, undo := range slices.Backward(c.compensations) {
-		f := c.machine.Call(undo.call, undo.was)
-		c.machine.Wait(f)
-		if r := f.Result(); r.Outcome != apiv1.RecordedCall_COMPLETED {
-			c.Logger().Error("compensation failed", "err", newCallError(r))
-		}
+// Shield runs f, and protects its calls and branches from a cancellation and from the failure of another branch.
+// Use it for clean-up calls. ForceCancel and the execution's time limit still interrupt them.
+//
+//	defer pawl.Shield(c, func() { unlock.Must(c, account) })
+func Shield(c *Context, f func()) {
+	if c.machine.Enter() == nil {
+		c.machine.Shield(f)
 	}
 }
 

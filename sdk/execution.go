@@ -259,6 +259,13 @@ func (e *Execution[Out]) Signal(ctx context.Context, ref string, payload any) (e
 	return nil
 }
 
+// Info returns the execution without its tasks. Its fields include Status, Stalled, StallReason,
+// FailedCompensations and ChangedArguments.
+func (e *Execution[Out]) Info(ctx context.Context) (*apiv1.Execution, error) {
+	resp, err := e.client.executions.Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: e.ID})
+	return resp.GetExecution(), e.did("read", err)
+}
+
 // State decodes the execution's variables, which a function writes with SetState, into a pointer.
 func (e *Execution[Out]) State(ctx context.Context, into any) error {
 	resp, err := e.client.executions.Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: e.ID})

@@ -18,9 +18,10 @@ type Function[In, Out any] struct {
 
 // functionCode is a function without its Go types.
 type functionCode struct {
-	name    string
-	version int
-	dropped []string
+	name       string
+	version    int
+	dropped    []string
+	onContinue ContinuePolicy
 	// run decodes the input, runs the body and encodes its result.
 	run func(c *Context, input string) (output string, err error)
 }
@@ -32,7 +33,9 @@ type FunctionOption func(*functionCode)
 // queue, so keep serving a version while it has open executions.
 func Version(n int) FunctionOption { return func(f *functionCode) { f.version = n } }
 
-// Dropped lists steps that the function no longer calls, so that their records do not stall a replay.
+// Dropped lists the names of calls that were removed from the function, so that their records do not stall a
+// replay. It accepts steps, task types, workflows, "uuid", "now", "random" and "since.TAG". A remaining call with
+// such a name runs again if its arguments change.
 func Dropped(steps ...string) FunctionOption {
 	return func(f *functionCode) { f.dropped = append(f.dropped, steps...) }
 }
@@ -72,6 +75,7 @@ func NewFunction[In, Out any](name string, f func(*Context, In) (Out, error), op
 // RemoteFunction refers to the highest version of a function by its name. Use it for a function that
 // another program serves, and in a recursive function, whose variable cannot refer to itself.
 func RemoteFunction[In, Out any](name string) *Function[In, Out] {
+	declared.addRemote(remoteName{name: name, function: true})
 	return &Function[In, Out]{Definition: Definition[In, Out]{Name: name}}
 }
 
@@ -91,7 +95,7 @@ func (f *Function[In, Out]) Start(ctx context.Context, c *Client, in In, opts ..
 	if f.code == nil || !errors.Is(err, ErrNotFound) {
 		return e, err
 	}
-	if refusal := c.register(ctx, f.code); refusal != nil {
+	if refusal := c.register(ctx, f.code, 0); refusal != nil {
 		// Only the error of the start is wrapped, because it tells the caller that no execution exists.
 		return nil, fmt.Errorf("%v; %w", refusal, err)
 	}

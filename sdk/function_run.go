@@ -162,7 +162,7 @@ func (r *functionRun) reportSteps() {
 		ref := s.job.task.Ref
 		delete(r.steps, ref)
 		complete := s.report.GetComplete()
-		alone := r.request == nil && r.done == nil && !m.Pending() && r.reported <= m.Known()
+		alone := r.request == nil && r.done == nil && m.Fault() == "" && !m.Pending() && r.reported <= m.Known()
 		if complete != nil && alone && m.Complete(ref, complete.Output) {
 			r.done = &s
 		} else {
@@ -181,12 +181,15 @@ func (r *functionRun) proceed() time.Time {
 		r.handBack()
 		return time.Time{}
 	}
-	if !m.Pending() && !(r.unchecked && r.done == nil) && r.run() {
+	if m.Fault() == "" && !m.Pending() && !(r.unchecked && r.done == nil) && r.run() {
 		r.idleSince, r.unchecked = time.Time{}, r.lane.worker.options.eager
 	}
+	if m.Fault() != "" {
+		r.handleFault()
+		return time.Time{}
+	}
+	r.notifySteps()
 	switch {
-	case m.Fault() != "":
-		r.stall(m.Fault())
 	case m.Pending() || r.done != nil:
 		r.advance(false)
 	case r.unchecked && !r.evicted:
@@ -195,6 +198,31 @@ func (r *functionRun) proceed() time.Time {
 		return r.idle()
 	}
 	return time.Time{}
+}
+
+// handleFault sends the remaining registrations and notes of a run that cannot continue, and then ends its lease.
+func (r *functionRun) handleFault() {
+	switch m := r.context.machine; {
+	case m.Salvage():
+		r.lane.sendRequest(r, &apiv1.Report{What: &apiv1.Report_Advance{Advance: m.Take(r.doneResult())}}, 0)
+	case m.FaultKind() == replay.RejectedSignal:
+		r.job.handler.log.warn("function rejected a signal", "execution", r.job.task.ExecutionId, "err", m.Fault())
+		r.handBack()
+	default:
+		r.stall(m.Fault())
+		r.verdict.GetFail().CodeMismatch = m.FaultKind() == replay.CodeMismatch
+	}
+}
+
+// notifySteps passes a cancellation to the local steps, which would otherwise see it only at their next renewal.
+func (r *functionRun) notifySteps() {
+	if m := r.context.machine; m.Canceled() {
+		for ref, j := range r.steps {
+			if m.CancelRequested(ref) {
+				j.requestCancel()
+			}
+		}
+	}
 }
 
 // run runs the code. The first run after a load is the replay, whose duration sets the keep time.
@@ -264,11 +292,7 @@ func (r *functionRun) sleepsLong() bool {
 // would be suspended immediately afterwards.
 func (r *functionRun) advance(suspend bool) {
 	m := r.context.machine
-	var done *apiv1.StepResult
-	if s := r.done; s != nil {
-		done = &apiv1.StepResult{TaskId: s.report.TaskId, Lease: s.report.Lease, Output: s.report.GetComplete().Output}
-	}
-	a := m.Take(done)
+	a := m.Take(r.doneResult())
 	locals := 0
 	for _, call := range a.Calls {
 		if call.Local = m.Ending() == nil && r.serves(call) && m.IsOpen(call.Ref); call.Local {
@@ -277,8 +301,7 @@ func (r *functionRun) advance(suspend bool) {
 	}
 	delivered := r.reported <= m.Known() && m.Horizon() == m.Known() // Results may arrive between the parts of a long queue.
 	if !suspend && locals == 0 && len(r.steps) == 0 && !m.Pending() && !r.unchecked && delivered {
-		_, waits := m.OldestOpen()
-		suspend = waits && (r.keep == 0 || r.sleepsLong())
+		suspend = m.Waits() && (r.keep == 0 || r.sleepsLong())
 	}
 	if suspend {
 		a.Then, r.suspended = &apiv1.AdvanceReport_Suspend{Suspend: &apiv1.SuspendFunction{}}, r.evicted
@@ -286,10 +309,17 @@ func (r *functionRun) advance(suspend bool) {
 	r.lane.sendRequest(r, &apiv1.Report{What: &apiv1.Report_Advance{Advance: a}}, locals)
 }
 
+func (r *functionRun) doneResult() *apiv1.StepResult {
+	if s := r.done; s != nil {
+		return &apiv1.StepResult{TaskId: s.report.TaskId, Lease: s.report.Lease, Output: s.report.GetComplete().Output}
+	}
+	return nil
+}
+
 // serves reports whether the call is a step that can run on this lane.
 func (r *functionRun) serves(call *apiv1.NewCall) bool {
 	h := r.lane.handlers[call.Name]
-	return call.Kind == apiv1.CallKind_CALL_KIND_STEP && h != nil && h.function == nil && !r.evicted
+	return call.Kind == apiv1.CallKind_CALL_KIND_STEP && h != nil && h.function == nil && !r.evicted && !call.Interrupted
 }
 
 // answered handles the final response to the request.
@@ -343,11 +373,7 @@ func (r *functionRun) advanced(request *report, res *apiv1.ReportResult) {
 // catchUp reads the results that were not pushed.
 func (r *functionRun) catchUp() {
 	m := r.context.machine
-	from, open := m.OldestOpen()
-	if !open {
-		from = 0
-	}
-	r.read(from, m.Known())
+	r.read(m.ReadFrom(), m.Known())
 }
 
 // read requests the first page of a read.
@@ -358,7 +384,7 @@ func (r *functionRun) read(from, aboveEntry uint32) {
 }
 
 func (r *functionRun) readPage(from, aboveEntry uint32) {
-	r.lane.sendRequest(r, &apiv1.Report{What: &apiv1.Report_Read{Read: &apiv1.ReadReport{From: from, AboveEntry: aboveEntry}}}, 0)
+	r.lane.sendRequest(r, &apiv1.Report{What: &apiv1.Report_Read{Read: &apiv1.ReadReport{From: from, AboveEntry: aboveEntry, Protocol: replay.Protocol}}}, 0)
 }
 
 func (r *functionRun) receivePage(read *apiv1.ReadReport, page *apiv1.Journal) {
@@ -392,7 +418,7 @@ func (r *functionRun) load() {
 	}
 	r.history.execution, r.history.input = t.ExecutionId, t.Input
 	r.context = r.job.handler.function.load(r.history, config, w.client.log)
-	r.context.trace = newBodyTrace(traceOf(t))
+	r.context.trace, r.context.seed = newBodyTrace(traceOf(t)), t.ValueSeed
 	r.history.calls = nil
 	if r.earlier != nil {
 		r.repeat()

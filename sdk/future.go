@@ -2,6 +2,7 @@ package pawl
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -10,7 +11,8 @@ import (
 )
 
 // Future is the result of a call or a branch that may not have ended. Only the function that created
-// it may use it. The function need not wait for it: calls that are open at its end are canceled.
+// it may use it. A function that returns first waits for its open steps, tasks and children, unless
+// they have lost a Select. Its open timers and signal waits are canceled.
 type Future[T any] struct {
 	c      *Context
 	inner  *replay.Future // nil if the call was refused
@@ -26,7 +28,7 @@ func (f *Future[T]) future() *replay.Future { return f.inner }
 type target struct {
 	kind    apiv1.CallKind
 	name    string
-	was     []string
+	step    *stepOptions // nil for other kinds
 	version int
 	wrapAll bool // see encodeValue
 }
@@ -40,14 +42,26 @@ func (c *Context) newCall(t target, in any) *apiv1.NewCall {
 	if !t.wrapAll && input == `{"result":null}` {
 		input = "{}"
 	}
-	return &apiv1.NewCall{Kind: t.kind, Name: t.name, Input: input, Digest: digest(input), Version: int32(t.version)}
+	call := &apiv1.NewCall{Kind: t.kind, Name: t.name, Input: input, Digest: digest(input), Version: int32(t.version)}
+	if t.step != nil {
+		c.checkDeclaredOnce(t.name, t.step)
+		call.CompensatedBy = t.step.compensation
+	}
+	return call
+}
+
+func (t target) options() *replay.Options {
+	if t.step == nil {
+		return nil
+	}
+	return &t.step.Options
 }
 
 // launch makes a call.
 func launch[Out any](c *Context, t target, in any) *Future[Out] {
 	f := &Future[Out]{c: c}
 	if c.machine.Enter() == nil {
-		f.inner = c.machine.Call(c.newCall(t, in), t.was)
+		f.inner = c.machine.Call(c.newCall(t, in), t.options())
 	}
 	return f
 }
@@ -57,7 +71,7 @@ func invoke[Out any](c *Context, t target, in any) (out Out, err error) {
 	if err := c.machine.Enter(); err != nil {
 		return out, err
 	}
-	f := Future[Out]{c: c, inner: c.machine.Call(c.newCall(t, in), t.was)}
+	f := Future[Out]{c: c, inner: c.machine.Call(c.newCall(t, in), t.options())}
 	return f.await()
 }
 
@@ -84,7 +98,7 @@ func (f *Future[T]) Ready() bool {
 }
 
 // Cancel drops an open call, or stops a branch and drops its calls. Get then returns ErrDropped. A
-// dropped step that is running loses its lease, but its effect may still happen. A signal that the
+// running step's context is canceled, but its effect may still happen. A signal that the
 // function has not read returns to the execution's inbox. Cancel does nothing to other futures that have ended.
 func (f *Future[T]) Cancel() {
 	if f.inner != nil && f.c.machine.Enter() == nil {
@@ -98,33 +112,41 @@ func (f *Future[T]) await() (value T, err error) {
 		return value, ErrDropped
 	}
 	if f.branch {
+		if errors.Is(f.inner.Err, ErrCanceled) && f.c.machine.Canceled() {
+			f.c.machine.Acknowledge(f.inner)
+		}
 		value, _ = f.inner.Value.(T)
 		return value, f.inner.Err
 	}
 	r := f.inner.Result()
+	if r.Outcome == apiv1.RecordedCall_CANCELED {
+		f.c.machine.Acknowledge(f.inner)
+	}
 	if r.Outcome != apiv1.RecordedCall_COMPLETED {
 		return value, newCallError(r)
 	}
 	if _, unused := any((*T)(nil)).(*struct{}); unused {
 		return value, nil
 	}
-	return decodeResult[T](f.c, r)
+	return decodeResult[T](f.c, f.inner)
 }
 
-func decodeResult[T any](c *Context, r *apiv1.RecordedCall) (T, error) {
+func decodeResult[T any](c *Context, f *replay.Future) (T, error) {
+	r := f.Result()
 	var value, zero T
 	err := decodeValue(r.Output, &value)
 	switch {
 	case err != nil && r.Kind == apiv1.CallKind_CALL_KIND_SIGNAL:
-		return zero, &SignalError{Name: r.Name, Payload: json.RawMessage(r.Output), Err: err}
+		c.machine.NoteBadSignal(f)
+		return zero, &SignalError{Name: r.Name, Payload: json.RawMessage(r.Output), Err: err, wait: f}
 	case err != nil:
-		c.machine.Stall(fmt.Sprintf("the recorded result of %s does not fit its type: %v", r.Ref, err))
+		c.machine.Mismatch(fmt.Sprintf("the recorded result of %s does not fit its type: %v", r.Ref, err))
 	}
 	return value, nil
 }
 
 // Select waits until one of the futures has ended, and returns the index of the one that ended first.
-// It cancels nothing.
+// It cancels nothing, but a signal wait that has lost does not take the signal of a later wait.
 func Select(c *Context, futures ...Awaitable) int {
 	if c.machine.Enter() != nil {
 		return 0
@@ -141,7 +163,8 @@ func Select(c *Context, futures ...Awaitable) int {
 
 // Spawn runs f as a parallel branch, which starts when the current branch waits. Only one branch runs
 // at a time, in the same order in every replay, so branches can share variables without locks. Their
-// steps run in parallel. A branch that is still running when the function ends is stopped.
+// steps run in parallel. After the function has returned, a branch continues until it ends or waits for a timer
+// or a signal.
 func Spawn[T any](c *Context, f func(*Context) (T, error)) *Future[T] {
 	if c.machine.Enter() != nil {
 		return &Future[T]{c: c}
@@ -196,6 +219,9 @@ func Each[In, Out any](c *Context, items []In, limit int, f func(*Context, In) (
 // Race runs the branches in parallel, and returns the index and the results of the first one that ends.
 // It cancels the others like Future.Cancel, and waits for their deferred functions, which may make calls.
 // A future that a losing branch only waited for is not canceled.
+//
+// If the execution is canceled during the race, Race waits for the running steps of the losers, so that they can
+// register their compensations.
 func Race[T any](c *Context, branches ...func(*Context) (T, error)) (winner int, value T, err error) {
 	if err := c.machine.Enter(); err != nil {
 		return 0, value, err

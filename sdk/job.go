@@ -4,11 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk/internal/replay"
 )
+
+// functionRef is the reference name of the task that runs a function's code.
+const functionRef = "$function"
 
 var errGoexit = errors.New("handler exited its goroutine without returning")
 
@@ -20,17 +24,29 @@ type job struct {
 	cancel  context.CancelCauseFunc
 	caller  *functionRun // set for a local step
 
+	cancelRequested chan struct{} // set for a step; see Attempt.CancelRequested
+	cancelOnce      sync.Once
+
 	// Guarded by the mutex of the lane.
-	extending bool         // a renewal is unanswered
-	due       time.Time    // of the next renewal
-	run       *functionRun // set when a function has started
-	dropped   bool         // a local step whose call was dropped
-	orphaned  bool         // a local step whose function has been released
+	extending bool          // a renewal is unanswered
+	due       time.Time     // of the next renewal
+	run       *functionRun  // set when a function has started
+	dropped   bool          // its function no longer waits for the result
+	revoked   bool          // an orphaned step whose lease has ended, so it cannot report
+	confirmed chan struct{} // set while the start waits for a renewal; see confirmLeaseLocked
+	orphaned  bool          // a local step whose function has been released
 }
 
 // renewal is how often the lease is renewed; 0: it needs none.
 func (j *job) renewal() time.Duration {
 	return time.Duration(j.task.ResponseMillis) * time.Millisecond / 3
+}
+
+// requestCancel notifies a step that its execution is being canceled.
+func (j *job) requestCancel() {
+	if j.cancelRequested != nil {
+		j.cancelOnce.Do(func() { close(j.cancelRequested) })
+	}
 }
 
 // execute runs the handler and gives what to report, nil for nothing.
@@ -53,6 +69,7 @@ func (j *job) execute(ctx context.Context) *apiv1.Report {
 	default:
 		var terminal *terminalError
 		fail := failed(err, errors.As(err, &terminal))
+		_, fail.Fail.CodeMismatch = errors.AsType[*mismatchError](err)
 		if described, ok := errors.AsType[*describedError](err); ok {
 			fail.Fail.Output = described.output
 		}
@@ -71,6 +88,9 @@ func (j *job) guarded(ctx context.Context) (output string, err error) {
 			err = fmt.Errorf("panic: %v\n%s", v, replay.PanicSite())
 		}
 	}()
+	if j.task.Ref == functionRef {
+		return "", &mismatchError{fmt.Errorf("%s is a durable function; declare it with NewFunction", j.task.Type)}
+	}
 	return j.handler.run(ctx, j.task)
 }
 

@@ -17,6 +17,7 @@ import (
 	"connectrpc.com/connect"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/sdk/internal/replay"
 )
 
 // maxLeases limits the dispatched tasks of a lane: those that it holds, those whose verdict is
@@ -37,6 +38,7 @@ type lane struct {
 	concurrency int
 	queues      []string
 	handlers    map[string]*handler
+	protocol    uint32 // the function protocol; 0 if the lane serves no function
 
 	wake chan struct{} // there is something to send, or nothing is left to do
 
@@ -57,6 +59,7 @@ type lane struct {
 	waiting list.List               // the runs that wait without a local step, oldest first
 	renewer *time.Timer
 	renewAt time.Time // zero if renewer is not running
+	freeze  freezeDetector
 }
 
 func newLane(w *Worker, concurrency int) *lane {
@@ -71,6 +74,9 @@ func newLane(w *Worker, concurrency int) *lane {
 
 func (l *lane) add(h *handler, domain string) {
 	l.handlers[h.name] = h
+	if h.function != nil {
+		l.protocol = replay.Protocol
+	}
 	queue := h.name
 	if domain != "" {
 		queue = domain + ":" + h.name
@@ -81,6 +87,7 @@ func (l *lane) add(h *handler, domain string) {
 
 // run serves until ctx ends and drains then.
 func (l *lane) run(ctx context.Context) error {
+	defer l.watchForFreezes()()
 	err := l.keep(ctx)
 	l.leave()
 	if l.worker.killed.Load() {
@@ -193,11 +200,8 @@ func (l *lane) serve(ctx context.Context) error {
 	}
 	alive, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	for _, h := range l.handlers {
-		if h.function != nil {
-			alive = context.WithValue(alive, needsStreamKey{}, true)
-			break
-		}
+	if l.protocol != 0 {
+		alive = context.WithValue(alive, needsStreamKey{}, true)
 	}
 	conn, err := l.worker.client.workers.Work(alive)
 	if err != nil {
@@ -225,7 +229,7 @@ func (l *lane) hello() *apiv1.WorkRequest {
 	defer l.mu.Unlock()
 	l.streams++
 	h := &apiv1.Hello{
-		Worker: l.name, Stream: l.streams, Queues: l.queues, ReturnOthers: true,
+		Worker: l.name, Stream: l.streams, Queues: l.queues, ReturnOthers: true, FunctionProtocol: l.protocol,
 		LeaseMillis: l.worker.options.lease.Milliseconds(), LeaseOverrides: l.worker.options.leaseOverrides,
 	}
 	l.markStaleLocked()
@@ -349,10 +353,7 @@ func (l *lane) answered(res *apiv1.ReportResult) (c Completion, tell bool) {
 		return Completion{}, false
 	}
 	if r.extends() {
-		r.job.extending = false
-		if outcome == Stale {
-			l.loseLocked(r.job)
-		}
+		l.renewedLocked(r.job, res)
 		return Completion{}, false
 	}
 	if _, completes := r.body.What.(*apiv1.Report_Complete); completes && outcome == Refused && res.Error.Code != codePermissionDenied {

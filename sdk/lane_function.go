@@ -137,7 +137,8 @@ func (l *lane) startStep(r *functionRun, call *apiv1.NewCall, receipt *apiv1.Cal
 	l.startLocked(j)
 }
 
-// dropStep cancels a local step whose call the server has dropped. j may be nil.
+// dropStep cancels a local step whose call the server has dropped. The step keeps its lease until it reports,
+// so that no compensation can overtake it. j may be nil.
 func (l *lane) dropStep(j *job) {
 	if j == nil {
 		return
@@ -167,7 +168,7 @@ func (l *lane) reportStep(s stepEnd) {
 }
 
 func (l *lane) reportStepLocked(s stepEnd) {
-	if s.report != nil && !s.job.dropped {
+	if s.report != nil && !s.job.revoked {
 		l.queueLocked(l.reportLocked(s.job, s.report))
 	}
 }

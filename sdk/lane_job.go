@@ -41,6 +41,10 @@ func (l *lane) returnLocked(j *job) {
 // holdLocked starts renewing the lease of j, which was granted at since.
 func (l *lane) holdLocked(j *job, since time.Time) {
 	j.ctx, j.cancel = context.WithCancelCause(context.Background())
+	if j.handler.step {
+		j.cancelRequested = make(chan struct{})
+		j.ctx = context.WithValue(j.ctx, cancelRequestKey{}, j.cancelRequested)
+	}
 	l.jobs[j] = struct{}{}
 	if every := j.renewal(); every > 0 {
 		j.due = since.Add(every)
@@ -58,6 +62,7 @@ func (l *lane) startLocked(j *job) {
 		go l.newRunLocked(j).drive(j.ctx)
 		return
 	}
+	confirmed := l.confirmLeaseLocked(j)
 	go func() {
 		var body *apiv1.Report
 		returned := false
@@ -68,7 +73,9 @@ func (l *lane) startLocked(j *job) {
 			l.finish(j, body)
 			j.cancel(nil)
 		}()
-		body = j.execute(j.ctx)
+		if j.awaitConfirmation(confirmed) {
+			body = j.execute(j.ctx)
+		}
 		returned = true
 	}()
 }
@@ -153,10 +160,30 @@ func (l *lane) renewLocked(j *job) *report {
 	})
 }
 
+// renewedLocked handles the response to a renewal of j.
+func (l *lane) renewedLocked(j *job, res *apiv1.ReportResult) {
+	j.extending = false
+	if outcomeOf(res.Error) == Stale {
+		l.loseLocked(j)
+		return
+	}
+	if j.confirmed != nil {
+		close(j.confirmed)
+		j.confirmed = nil
+	}
+	if res.CancelRequested {
+		j.requestCancel()
+	}
+	if res.Dropped {
+		j.dropped = true
+		j.cancel(ErrLeaseLost)
+	}
+}
+
 // loseLocked notifies a job that its lease has ended.
 func (l *lane) loseLocked(j *job) {
 	if j.run == nil {
-		j.dropped = j.dropped || j.orphaned
+		j.dropped, j.revoked = j.dropped || j.orphaned, j.orphaned
 		j.cancel(ErrLeaseLost)
 		return
 	}

@@ -72,10 +72,25 @@ func isPlainJSON(raw []byte) bool {
 
 // decodeValue decodes a payload from encodeValue, or an object from a JSON workflow or another worker.
 func decodeValue[T any](text string, into *T) error {
-	if inner, sole := soleResult(text); sole && isWrapped(inner, reflect.TypeFor[T]()) {
-		text = inner
+	return fit(unwrap(text, reflect.TypeFor[T]()), into)
+}
+
+// typeHintsKey is a member that the Python SDK adds to a payload whose types JSON cannot express.
+const typeHintsKey = "pawl.types"
+
+// unwrap returns the JSON of the value of type t that a payload holds.
+func unwrap(text string, t reflect.Type) string {
+	if strings.Contains(text, `"`+typeHintsKey+`"`) {
+		var members map[string]json.RawMessage
+		if json.Unmarshal([]byte(text), &members) == nil && members[typeHintsKey] != nil {
+			delete(members, typeHintsKey)
+			text, _ = marshal(members) // The members have just been decoded.
+		}
 	}
-	return fit(text, into)
+	if inner, sole := soleResult(text); sole && isWrapped(inner, t) {
+		return inner
+	}
+	return text
 }
 
 // isWrapped reports whether {"result": inner} is the wrapped form of a value of type t.

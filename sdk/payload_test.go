@@ -119,7 +119,7 @@ func BenchmarkReplayOf10000Steps(b *testing.B) {
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		c := f.code.load(h, replay.Config{Declared: declared.isRemote}, slog.Default())
+		c := f.code.load(h, replay.Config{Declared: new(Worker).declares}, slog.Default())
 		if c.machine.Run(); c.machine.Ending().GetReturn().GetOutput() != h.calls[steps-1].Output {
 			b.Fatalf("the replay did not return the last result: %s", c.machine.Fault())
 		}

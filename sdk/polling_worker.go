@@ -66,13 +66,16 @@ func (w *pollingWorker) report(r *apiv1.Report) {
 	s := w.stream
 	s.calls.Go(func() {
 		s.limited(func() {
-			position, err := w.send(r)
-			s.respond(&apiv1.WorkResponse{Results: []*apiv1.ReportResult{{Call: r.Call, Position: position, Error: s.detail(err)}}})
+			res := &apiv1.ReportResult{Call: r.Call}
+			position, err := w.send(r, res)
+			res.Position, res.Error = position, s.detail(err)
+			s.respond(&apiv1.WorkResponse{Results: []*apiv1.ReportResult{res}})
 		})
 	})
 }
 
-func (w *pollingWorker) send(r *apiv1.Report) (position string, err error) {
+// send makes the call for a report. It copies the notices of a renewal to res.
+func (w *pollingWorker) send(r *apiv1.Report, res *apiv1.ReportResult) (position string, err error) {
 	ctx := w.stream.ctx
 	if c := r.GetComplete(); c != nil {
 		resp, err := w.tasks.Complete(ctx, &apiv1.CompleteTaskRequest{TaskId: r.TaskId, Lease: r.Lease, Output: c.Output, Worker: w.name})
@@ -80,11 +83,12 @@ func (w *pollingWorker) send(r *apiv1.Report) (position string, err error) {
 	}
 	if f := r.GetFail(); f != nil {
 		resp, err := w.tasks.Fail(ctx, &apiv1.FailTaskRequest{TaskId: r.TaskId, Lease: r.Lease, Reason: f.Reason, Terminal: f.Terminal, Output: f.Output, Worker: w.name,
-			RetryAfterMillis: f.RetryAfterMillis})
+			RetryAfterMillis: f.RetryAfterMillis, CodeMismatch: f.CodeMismatch})
 		return resp.GetPosition(), err
 	}
 	extended, err := w.tasks.Extend(ctx, &apiv1.ExtendTaskRequest{TaskId: r.TaskId, Lease: r.Lease})
 	if _, renewal := r.What.(*apiv1.Report_Extend); renewal || err != nil {
+		res.CancelRequested, res.Dropped = extended.GetCancelRequested(), extended.GetDropped()
 		return extended.GetPosition(), err
 	}
 	// Only Update returns a task to its queue, and it takes no lease. The renewal above has shown that

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/sdk/internal/replay"
 )
 
 const (
@@ -35,7 +36,13 @@ type Declaration interface {
 type declarations struct {
 	mu     sync.Mutex
 	all    []Declaration
-	remote map[string]bool // the names of remote steps
+	remote map[remoteName]bool
+}
+
+// remoteName identifies a remote step or function.
+type remoteName struct {
+	name     string
+	function bool
 }
 
 var declared declarations
@@ -46,19 +53,19 @@ func (d *declarations) add(item Declaration) {
 	d.all = append(d.all, item)
 }
 
-func (d *declarations) addRemote(step string) {
+func (d *declarations) addRemote(name remoteName) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.remote == nil {
-		d.remote = make(map[string]bool)
+		d.remote = make(map[remoteName]bool)
 	}
-	d.remote[step] = true
+	d.remote[name] = true
 }
 
-func (d *declarations) isRemote(step string) bool {
+func (d *declarations) isRemote(name remoteName) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.remote[step]
+	return d.remote[name]
 }
 
 // Declared returns the results of all calls of NewStep and NewFunction so far.
@@ -111,9 +118,17 @@ func (w *Worker) addAll(ds []Declaration) error {
 	return nil
 }
 
-// declares reports whether the worker's code has a step with this name.
-func (w *Worker) declares(step string) bool {
-	return w.handlers[step] != nil || declared.isRemote(step)
+// declares reports whether the worker's code has the step or the function that a call refers to.
+func (w *Worker) declares(kind apiv1.CallKind, name string) bool {
+	if kind != apiv1.CallKind_CALL_KIND_CHILD && kind != apiv1.CallKind_CALL_KIND_START {
+		return w.handlers[name] != nil || declared.isRemote(remoteName{name: name})
+	}
+	for _, h := range w.handlers {
+		if h.function != nil && h.function.name == name {
+			return true
+		}
+	}
+	return declared.isRemote(remoteName{name: name, function: true})
 }
 
 // registerFunctions registers the worker's functions. It waits for an unavailable cluster until ctx ends.
@@ -134,7 +149,7 @@ func (w *Worker) registerFunction(ctx context.Context, f *functionCode) error {
 	pause := backoff{first: reconnectFirst, most: reconnectMost}
 	var firstConflict time.Time
 	for {
-		err := w.client.register(ctx, f)
+		err := w.client.register(ctx, f, replay.Protocol)
 		var again bool
 		switch {
 		case err == nil || ctx.Err() != nil:
@@ -145,7 +160,7 @@ func (w *Worker) registerFunction(ctx context.Context, f *functionCode) error {
 			firstConflict = cmp.Or(firstConflict, time.Now())
 			again = time.Since(firstConflict) < enableTime
 		default:
-			again = !errors.Is(err, errNoFunctions) && fault(err).passes()
+			again = !errors.Is(err, errNoFunctions) && !errors.Is(err, errOldProtocol) && fault(err).passes()
 		}
 		if !again {
 			return err
@@ -156,13 +171,18 @@ func (w *Worker) registerFunction(ctx context.Context, f *functionCode) error {
 
 var errNoFunctions = errors.New("the cluster does not support durable functions; upgrade all its nodes")
 
-// register creates the definition of a function if it does not exist.
-func (c *Client) register(ctx context.Context, f *functionCode) error {
+var errOldProtocol = errors.New("the cluster does not support version 2 of the function protocol; upgrade the servers before the workers")
+
+// register creates the definition of a function if it does not exist. It fails if the cluster does not support
+// protocol, which is 0 for a client that only starts the function.
+func (c *Client) register(ctx context.Context, f *functionCode, protocol uint32) error {
 	ctx, cancel := context.WithTimeout(ctx, registerTime)
 	defer cancel()
-	_, err := c.functions.Register(ctx, &apiv1.RegisterFunctionRequest{Name: f.name, Version: int32(f.version)})
+	resp, err := c.functions.Register(ctx, &apiv1.RegisterFunctionRequest{Name: f.name, Version: int32(f.version), Protocol: protocol})
 	if err != nil && strings.Contains(err.Error(), notImplemented) {
 		err = errNoFunctions
+	} else if err == nil && resp.Protocol < protocol {
+		err = errOldProtocol
 	}
 	if err != nil {
 		return fmt.Errorf("register function %s: %w", f.name, err)

@@ -3,19 +3,26 @@ package pawl
 import (
 	"context"
 	"fmt"
+	"reflect"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/sdk/internal/replay"
 )
 
 // Step is a named unit of work with effects. Its name is a task type, which sets its retries,
 // timeouts and limits. In and Out may be any types that encode as JSON. It is safe for concurrent use.
 type Step[In, Out any] struct {
-	name string
-	stepOptions
-	body func(context.Context, In) (Out, error) // nil for a remote step
+	name    string
+	options *stepOptions                           // shared with its mocks
+	body    func(context.Context, In) (Out, error) // nil for a remote step
 }
 
-type stepOptions struct{ was []string }
+type stepOptions struct {
+	replay.Options
+	remote            bool
+	compensation      string
+	compensationInput reflect.Type
+}
 
 // StepOption configures a Step.
 type StepOption func(*stepOptions)
@@ -23,30 +30,55 @@ type StepOption func(*stepOptions)
 // Was lists earlier names of a renamed step. Calls that were recorded under these names count as
 // calls of the step, and the worker also serves their queues.
 func Was(names ...string) StepOption {
-	return func(o *stepOptions) { o.was = append(o.was, names...) }
+	return func(o *stepOptions) { o.Was = append(o.Was, names...) }
+}
+
+// Strict protects a step that moves money against changes of the code:
+//   - A replay stalls if it calls or registers the step with other arguments than the recorded ones.
+//   - A worker refuses a function's call, or a job, whose input has fields that In lacks.
+//   - The declaration panics if In or Out has a field that JSON cannot carry, such as an unexported one.
+func Strict() StepOption { return func(o *stepOptions) { o.Strict = true } }
+
+// CompensatedBy declares the step that undoes this step if its function fails, times out or is canceled. Unlike
+// Compensate, it also covers an attempt that failed or whose outcome is unknown, so undo must succeed if there is
+// nothing to undo. undo gets the same input, and the original idempotency key in Attempt.CompensatedKey. The
+// declaration panics if the input types differ.
+func CompensatedBy[In, Out any](undo *Step[In, Out]) StepOption {
+	return func(o *stepOptions) {
+		o.compensation, o.CompensationWas, o.compensationInput = undo.name, undo.options.Was, reflect.TypeFor[In]()
+	}
 }
 
 // NewStep declares a step, typically as a package variable. f runs at least once for each call, and
 // fails like a handler; see Handle. Use AttemptOf to deduplicate its effects.
 func NewStep[In, Out any](name string, f func(context.Context, In) (Out, error), opts ...StepOption) *Step[In, Out] {
-	s := &Step[In, Out]{name: name, body: f}
-	for _, opt := range opts {
-		opt(&s.stepOptions)
-	}
+	s := newStep(name, f, opts)
 	declared.add(s)
 	return s
 }
 
-// RemoteStep refers to a step that another program serves.
-func RemoteStep[In, Out any](name string) *Step[In, Out] {
-	declared.addRemote(name)
-	return &Step[In, Out]{name: name}
+// RemoteStep refers to a step that another program serves. The caller does not see that program's options, so
+// repeat them in opts.
+func RemoteStep[In, Out any](name string, opts ...StepOption) *Step[In, Out] {
+	declared.addRemote(remoteName{name: name})
+	return newStep[In, Out](name, nil, opts)
+}
+
+func newStep[In, Out any](name string, f func(context.Context, In) (Out, error), opts []StepOption) *Step[In, Out] {
+	s := &Step[In, Out]{name: name, body: f, options: &stepOptions{remote: f == nil}}
+	for _, opt := range opts {
+		opt(s.options)
+	}
+	if err := s.options.checkTypes(reflect.TypeFor[In](), reflect.TypeFor[Out]()); err != nil {
+		panic(fmt.Sprintf("pawl: step %s: %v", name, err))
+	}
+	return s
 }
 
 // Mock returns a step with the same name and another body. A test passes it to Worker.Add instead of
 // s. Declared does not list it.
 func (s *Step[In, Out]) Mock(f func(context.Context, In) (Out, error)) *Step[In, Out] {
-	return &Step[In, Out]{name: s.name, stepOptions: s.stepOptions, body: f}
+	return &Step[In, Out]{name: s.name, options: s.options, body: f}
 }
 
 // Queue returns the step's name.
@@ -88,7 +120,7 @@ func (s *Step[In, Out]) Start(ctx context.Context, c *Client, in In, opts ...Sta
 }
 
 func (s *Step[In, Out]) target() target {
-	return target{kind: apiv1.CallKind_CALL_KIND_STEP, name: s.name, was: s.was, wrapAll: true}
+	return target{kind: apiv1.CallKind_CALL_KIND_STEP, name: s.name, step: s.options, wrapAll: true}
 }
 
 func (s *Step[In, Out]) handlers(w *Worker) []*handler {
@@ -96,26 +128,42 @@ func (s *Step[In, Out]) handlers(w *Worker) []*handler {
 		panic("pawl: step " + s.name + " has no body")
 	}
 	run := func(ctx context.Context, t *apiv1.LeasedTask) (string, error) {
-		output, err := s.serve(ctx, t)
+		output, err := s.intercepted(ctx, t, w.options.stepInterceptor)
 		if hook := w.options.stepHook; hook != nil {
-			hook(attemptOf(t), err)
+			hook(attemptOf(ctx, t), err)
 		}
 		if err != nil {
 			return "", &describedError{err, describeError(err)}
 		}
 		return output, nil
 	}
-	handlers := []*handler{{name: s.name, run: run}}
-	for _, name := range s.was {
-		handlers = append(handlers, &handler{name: name, run: run})
+	handlers := []*handler{{name: s.name, run: run, step: true}}
+	for _, name := range s.options.Was {
+		handlers = append(handlers, &handler{name: name, run: run, step: true})
 	}
 	return handlers
 }
 
+func (s *Step[In, Out]) intercepted(ctx context.Context, t *apiv1.LeasedTask, around StepInterceptor) (string, error) {
+	if around == nil {
+		return s.serve(ctx, t)
+	}
+	var output string
+	err := around(attemptOf(ctx, t), func() (err error) {
+		output, err = s.serve(ctx, t)
+		return err
+	})
+	return output, err
+}
+
 func (s *Step[In, Out]) serve(ctx context.Context, t *apiv1.LeasedTask) (string, error) {
 	var in In
-	if err := decodeValue(t.Input, &in); err != nil {
-		return "", Terminal(fmt.Errorf("input: %w", err))
+	err := decodeValue(t.Input, &in)
+	if err == nil && s.options.Strict && t.Step {
+		err = checkKnownFields[In](t.Input)
+	}
+	if err != nil {
+		return "", &mismatchError{Terminal(fmt.Errorf("input: %w", err))}
 	}
 	out, err := s.body(context.WithValue(ctx, attemptKey{}, t), in)
 	if err != nil {
@@ -123,7 +171,7 @@ func (s *Step[In, Out]) serve(ctx context.Context, t *apiv1.LeasedTask) (string,
 	}
 	output, err := encodeValue(out, t.Step)
 	if err != nil {
-		return "", Terminal(fmt.Errorf("output: %w", err))
+		return "", &mismatchError{Terminal(fmt.Errorf("output: %w", err))}
 	}
 	return output, nil
 }
@@ -138,9 +186,21 @@ type Attempt struct {
 	Lease uint64
 	// IdempotencyKey is the same for all attempts of a call, and different for every other call.
 	IdempotencyKey string
+	// CompensatedKey is set in a compensation from CompensatedBy. It is the IdempotencyKey of the call to undo.
+	CompensatedKey string
+
+	cancelRequested chan struct{}
 }
 
-type attemptKey struct{}
+// CancelRequested returns a channel that is closed when the execution is canceled. The step is not aborted, and its
+// result still counts. A step in another process than its function sees the request at its next lease renewal.
+// Shielded steps and compensations never see it.
+func (a Attempt) CancelRequested() <-chan struct{} { return a.cancelRequested }
+
+type (
+	attemptKey       struct{}
+	cancelRequestKey struct{}
+)
 
 // AttemptOf returns the attempt that ctx belongs to. It returns false if no worker runs the step.
 func AttemptOf(ctx context.Context) (Attempt, bool) {
@@ -148,12 +208,14 @@ func AttemptOf(ctx context.Context) (Attempt, bool) {
 	if !ok {
 		return Attempt{}, false
 	}
-	return attemptOf(t), true
+	return attemptOf(ctx, t), true
 }
 
-func attemptOf(t *apiv1.LeasedTask) Attempt {
+func attemptOf(ctx context.Context, t *apiv1.LeasedTask) Attempt {
+	requested, _ := ctx.Value(cancelRequestKey{}).(chan struct{})
 	return Attempt{
 		Execution: t.ExecutionId, Task: t.TaskId, Step: t.Type, Ref: t.Ref,
 		Number: int(t.Retry) + 1, Lease: t.Lease, IdempotencyKey: t.IdempotencyKey,
+		CompensatedKey: t.CompensatedKey, cancelRequested: requested,
 	}
 }

@@ -140,7 +140,7 @@ func TestFunctionBodyIsUnsampledDuringAReplay(t *testing.T) {
 				Outcome: apiv1.RecordedCall_COMPLETED, Output: `{"result":1}`,
 			})
 		}
-		c := code.load(history{calls: records, known: uint32(len(records))}, replay.Config{Declared: declared.isRemote}, nil)
+		c := code.load(history{calls: records, known: uint32(len(records))}, replay.Config{Declared: new(Worker).declares}, nil)
 		c.trace = newBodyTrace(spanContext(1))
 		c.machine.Run()
 		if got := strings.Join(flags, " "); got != want {

@@ -235,10 +235,25 @@ func (e *Execution[Out]) Terminate(ctx context.Context, reason string, opts ...V
 // Cancel asks a function to stop. Its waiting calls fail with ErrCanceled, and steps that are running may
 // finish. If the function returns that error, its compensations run and the execution ends as Terminated.
 // Cancel does not wait for that. A JSON workflow runs the compensations of its steps, if it has any, ends as
-// Terminated, and starts its failure workflow.
+// Terminated, and starts its failure workflow. Each further Cancel interrupts a function again.
 func (e *Execution[Out]) Cancel(ctx context.Context, reason string) error {
 	_, err := e.client.executions.Cancel(ctx, &apiv1.CancelExecutionRequest{ExecutionId: e.ID, Reason: reason})
 	return e.did("cancel", err)
+}
+
+// ForceCancel is like Cancel, but also ends a function that is stalled or ignores the request, and interrupts
+// shielded calls. The compensations still run, after the running steps have ended.
+func (e *Execution[Out]) ForceCancel(ctx context.Context, reason string) error {
+	_, err := e.client.executions.Cancel(ctx, &apiv1.CancelExecutionRequest{ExecutionId: e.ID, Reason: reason, Force: true})
+	return e.did("cancel", err)
+}
+
+// Compensate starts the failed and remaining compensations of a finished execution, with their original idempotency
+// keys, and returns their number. Use Wait to wait for them. It returns ErrConflict if the execution is running or
+// has no such compensation.
+func (e *Execution[Out]) Compensate(ctx context.Context) (int, error) {
+	resp, err := e.client.executions.Compensate(ctx, &apiv1.CompensateExecutionRequest{ExecutionId: e.ID})
+	return int(resp.GetCompensations()), e.did("compensate", e.reopen(resp, err))
 }
 
 // Pause stops the execution from scheduling new tasks. Tasks in progress may finish.

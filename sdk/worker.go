@@ -63,10 +63,11 @@ type workerOptions struct {
 	lease          time.Duration
 	leaseOverrides bool
 
-	eager       bool
-	keep        *time.Duration // nil: it depends on the replay
-	replayCheck func(execution, difference string)
-	stepHook    func(Attempt, error)
+	eager           bool
+	keep            *time.Duration // nil: it depends on the replay
+	replayCheck     func(execution, difference string)
+	stepInterceptor StepInterceptor
+	stepHook        func(Attempt, error)
 }
 
 // handler is one task type with what runs it.
@@ -79,6 +80,8 @@ type handler struct {
 	run func(ctx context.Context, t *apiv1.LeasedTask) (string, error)
 	// function is set instead of run for the queue of a function.
 	function *functionCode
+	// step is set if run belongs to a Step.
+	step bool
 }
 
 // WorkerOption configures a Worker.

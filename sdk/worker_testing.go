@@ -33,6 +33,15 @@ func WithStepHook(f func(a Attempt, err error)) WorkerOption {
 	return workerOption(func(o *workerOptions) { o.stepHook = f })
 }
 
+// StepInterceptor wraps an attempt of a step. It must call run, which runs the step's body, or return an error. Its
+// result replaces the step's error. It must be safe for concurrent use.
+type StepInterceptor func(a Attempt, run func() error) error
+
+// WithStepInterceptor passes every attempt of a step to f, for example to inject failures.
+func WithStepInterceptor(f StepInterceptor) WorkerOption {
+	return workerOption(func(o *workerOptions) { o.stepInterceptor = f })
+}
+
 // Kill simulates a crash. The worker sends no further report, starts no further task, and cancels the
 // contexts of its handlers, so its leases expire. Run returns ErrAbandon. Kill does not wait, and hooks
 // may call it.

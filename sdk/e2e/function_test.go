@@ -110,6 +110,19 @@ func wantResult[Out any](s *site, e *pawl.Execution[Out], want string) {
 	}
 }
 
+// wantStall waits until the execution has stalled with a reason that contains want.
+func wantStall[Out any](s *site, e *pawl.Execution[Out], want string) {
+	s.t.Helper()
+	testwait.Until(s.t, "a stall", func() bool {
+		info, err := e.Info(s.ctx)
+		s.must(err)
+		if info.Ended != nil || info.Stalled && !strings.Contains(info.StallReason, want) {
+			s.t.Fatalf("got %s with the stall reason %q, want a stall with %q", info.Status, info.StallReason, want)
+		}
+		return info.Stalled
+	})
+}
+
 func TestFunctionMakesEveryKindOfCall(t *testing.T) {
 	const viaJSON = `{"name":"via_json","version":1,"outputParameters":{"n":"${a.output.result}"},
 		"tasks":[{"name":"double","taskReferenceName":"a","inputParameters":{"result":"${workflow.input.n}"}}]}`
@@ -339,8 +352,8 @@ func TestLargeAndBadPayloads(t *testing.T) {
 	})
 	s.serve(f, grow, size)
 	wantResult(s, start(s, f, 6<<20), "200001")
-	wantResult(s, start(s, f, 11<<20), "grow failed: output: the JSON has 11534349 bytes")
-	wantResult(s, start(s, f, 0), "FAILED: output: json: unsupported value: NaN")
+	wantStall(s, start(s, f, 11<<20), "output: the JSON has 11534349 bytes")
+	wantStall(s, start(s, f, 0), "output: json: unsupported value: NaN")
 	wantResult(s, start(s, pawl.RemoteFunction[string, int]("large"), "text"), "FAILED: input: ")
 }
 

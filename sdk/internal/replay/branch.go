@@ -5,20 +5,18 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
-
-	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
 // scheduler runs the branches of a function one at a time. A branch that waits or ends selects its
 // successor itself, so a sequential replay needs no goroutine switch.
 type scheduler struct {
-	current      *branch
-	runnable     []*branch // first in, first out
-	newestBranch *branch   // the head of the list of branches that have not ended
-	idle         chan struct{}
-	serial       uint64
-	orphans      []*Future // calls whose record was dropped by an earlier run
-	refused      int       // calls that were made during a panic
+	root, current *branch
+	runnable      []*branch // first in, first out
+	newestBranch  *branch   // the head of the list of branches that have not ended
+	idle          chan struct{}
+	serial        uint64
+	orphans       []*Future // calls whose record was dropped by an earlier run
+	refused       int       // calls that were made during a panic
 }
 
 // branch is one goroutine of a function.
@@ -33,13 +31,29 @@ type branch struct {
 	queued      bool
 	canceled    bool
 	interrupted bool // it must stop when it runs next
-	doomed      bool // the function has failed, so the branch stops at its next call
+	doomed      bool // the branch stops at its next unshielded call; see stopBranch
 	exiting     bool // this package has called Goexit on it
+	mayCleanUp  bool // see stopBranch
+	abandoned   bool // it was doomed by Cancel, so no code will use its result
+	shielded    bool
+
+	awareOf   int // the number of cancellations that the branch is aware of
+	ignored   int // see maxIgnored
+	lateWaits int // see maxLateWaits
+	effects   int // the number of its effects and registrations
+
+	lastResult   *Future   // the effect whose result it has read last, also through another branch
+	unregistered *Future   // lastResult, if it was read while doomed and no registration has followed
+	badSignals   []*Future // those that it has received since its last effect
 }
 
 // Spawn creates a branch. It starts after the branches that can already run.
 func (m *Machine) Spawn(body func() (any, error)) *Future {
-	b := &branch{body: body, older: m.newestBranch, doomed: m.current != nil && m.current.doomed}
+	b := &branch{body: body, older: m.newestBranch}
+	if parent := m.current; parent != nil {
+		b.doomed = parent.doomed && !(parent.exiting && parent.mayCleanUp)
+		b.shielded, b.awareOf, b.badSignals = parent.shielded, parent.awareOf, slices.Clip(parent.badSignals)
+	}
 	b.future.branch = b
 	if b.older != nil {
 		b.older.newer = b
@@ -53,65 +67,97 @@ func (m *Machine) Spawn(body func() (any, error)) *Future {
 // Wait blocks the current branch until one of the futures has ended. It returns the index of the
 // future that ended first, whose result is then final.
 func (m *Machine) Wait(futures ...*Future) int {
-	for b := m.current; ; {
-		winner := -1
-		for i, f := range futures {
-			if f.ended > 0 && (winner < 0 || f.ended < futures[winner].ended) {
-				winner = i
+	for _, f := range futures {
+		f.lost = false
+	}
+	for {
+		candidates := futures
+		if m.stopped(m.current) {
+			if candidates = worthWaiting(futures); len(candidates) == 0 {
+				m.unwind()
 			}
 		}
-		if winner >= 0 {
-			futures[winner].disown()
-			return winner
+		if winner := firstEnded(candidates); winner != nil {
+			for _, f := range futures {
+				if f != winner {
+					m.lose(f)
+				}
+			}
+			m.read(winner)
+			m.noteIgnored(winner)
+			return slices.Index(futures, winner)
 		}
-		b.awaited = append(b.awaited, futures...)
-		for _, f := range futures {
-			f.waiters = append(f.waiters, b)
+		if m.draining {
+			m.countLateWait()
 		}
-		m.park(b)
+		m.parkOn(candidates)
 	}
 }
 
 // Ready reports whether f has ended. If so, its result is final.
 func (m *Machine) Ready(f *Future) bool {
-	if f.ended > 0 {
-		f.disown()
+	if f.polled, f.lost = true, f.ended == 0; f.ended > 0 {
+		m.read(f)
 	}
 	return f.ended > 0
+}
+
+func firstEnded(futures []*Future) (winner *Future) {
+	for _, f := range futures {
+		if f.ended > 0 && (winner == nil || f.ended < winner.ended) {
+			winner = f
+		}
+	}
+	return winner
+}
+
+// read makes the result of f final, and notes that the current branch may act on it.
+func (m *Machine) read(f *Future) {
+	f.disown()
+	b := m.current
+	switch other := f.branch; {
+	case f.Dropped:
+	case other != nil:
+		b.lastResult, b.unregistered = cmp.Or(other.lastResult, b.lastResult), cmp.Or(other.unregistered, b.unregistered)
+		b.badSignals, other.badSignals = append(b.badSignals, other.badSignals...), nil
+	case isEffect(f.call.Kind):
+		delete(m.unread, f)
+		if b.lastResult = f; b.doomed && !b.exiting && !b.shielded {
+			b.unregistered = f
+		}
+	case f.reader == nil:
+		f.reader, f.readerEffects = b, b.effects
+	}
+}
+
+// block waits until one of the futures has ended, without reading its result.
+func (m *Machine) block(futures ...*Future) {
+	for firstEnded(futures) == nil {
+		m.parkOn(futures)
+	}
+}
+
+func (m *Machine) parkOn(futures []*Future) {
+	b := m.current
+	b.awaited = append(b.awaited, futures...)
+	for _, f := range futures {
+		f.waiters = append(f.waiters, b)
+	}
+	m.park(b)
+}
+
+// yield waits until no other branch can run.
+func (m *Machine) yield() {
+	for len(m.runnable) > 0 {
+		m.wake(m.current)
+		m.park(m.current)
+	}
 }
 
 // Exit ends the current branch with err, after its deferred functions. It does not return.
 func (m *Machine) Exit(err error) {
 	m.current.future.Err, m.current.exiting = err, true
 	runtime.Goexit()
-}
-
-// Settle prepares the compensation of a failed function. The other branches stop at their next call.
-// Settle waits for the steps that they wait for, so that they can register their compensations.
-func (m *Machine) Settle() {
-	for b := m.newestBranch; b != nil; b = b.older {
-		b.doomed = b != m.current
-	}
-	for {
-		for len(m.runnable) > 0 {
-			m.wake(m.current)
-			m.park(m.current)
-		}
-		var steps []*Future
-		for b := m.newestBranch; b != nil; b = b.older {
-			for _, f := range b.awaited {
-				if f.call.GetKind() == apiv1.CallKind_CALL_KIND_STEP && f.record.Outcome != apiv1.RecordedCall_DROPPED {
-					steps = append(steps, f)
-				}
-			}
-		}
-		if len(steps) == 0 {
-			return
-		}
-		for _, f := range steps {
-			m.Wait(f)
-		}
-	}
 }
 
 // quit ends the branch without a result. It must be the current branch.
@@ -125,6 +171,9 @@ func (m *Machine) cancelBranch(b *branch) {
 		return
 	}
 	b.canceled, b.interrupted = true, true
+	for _, f := range b.awaited {
+		m.lose(f)
+	}
 	m.cancelOwned(b)
 	if b != m.current {
 		m.wake(b)
@@ -143,7 +192,10 @@ func (m *Machine) cancelOwned(b *branch) {
 func (m *Machine) adopt(f *Future) {
 	m.serial++
 	f.serial = m.serial
-	m.current.own(f)
+	if b := m.current; b != nil {
+		f.awareOf = b.awareOf
+		b.own(f)
+	}
 }
 
 func (b *branch) own(f *Future) {
@@ -166,7 +218,7 @@ func (f *Future) disown() {
 // finish ends a future and wakes its waiters. A signal keeps its owner until a branch reads it.
 func (m *Machine) finish(f *Future) {
 	m.serial++
-	f.ended = m.serial
+	f.ended, f.endedAfter = m.serial, m.cancellations
 	if f.record == nil || !f.record.holdsSignal() {
 		f.disown()
 	}
@@ -263,7 +315,7 @@ func (m *Machine) run(b *branch) {
 			m.stall(fmt.Sprintf("panic: %v\n%s", v, PanicSite()))
 		case !b.exiting:
 			m.stall("the function called runtime.Goexit")
-		case b.canceled:
+		case b.canceled, b.abandoned:
 			m.awaitCanceled(b)
 		}
 	}()
@@ -277,18 +329,24 @@ func (m *Machine) awaitCanceled(b *branch) {
 	b.interrupted = false
 	owned := slices.Clone(b.owned)
 	for _, f := range owned {
-		if f.branch != nil && f.branch.canceled {
-			m.Wait(f)
+		if f.branch != nil && (f.branch.canceled || f.branch.doomed) {
+			m.block(f)
 		}
 	}
 }
 
 // exit ends the future of b. The owner of b inherits its open calls and branches.
 func (m *Machine) exit(b *branch) {
+	if b.queued { // It has stopped one of its ancestors, and thereby itself.
+		m.runnable = slices.DeleteFunc(m.runnable, func(other *branch) bool { return other == b })
+	}
 	m.unlink(b)
 	if !m.stopping.Load() {
 		for _, f := range b.owned {
 			b.future.owner.own(f)
+		}
+		if f := b.unregistered; b.abandoned && f != nil && f.leftEffect() {
+			m.drop(f.record) // The server lists it as unconfirmed.
 		}
 		b.owned, b.body = nil, nil
 		m.finish(&b.future)

@@ -2,7 +2,6 @@ package replay
 
 import (
 	"cmp"
-	"container/heap"
 	"fmt"
 	"runtime"
 	"slices"
@@ -21,115 +20,167 @@ type Future struct {
 	// Dropped reports that the future was canceled, and has no result.
 	Dropped bool
 
-	call   *apiv1.NewCall // with record, if this is a call
-	record *record
-	branch *branch // if this is a branch
+	call    *apiv1.NewCall // with record, if this is a call
+	record  *record
+	options *Options
+	branch  *branch // if this is a branch
 
 	serial  uint64  // the order of creation
 	ended   uint64  // the order of ending; 0 while the future is open
 	owner   *branch // cancels the future when it is canceled; nil once the result is final
 	slot    int     // the index in owner.owned
 	waiters []*branch
+
+	awareOf    int // the cancellations that its creator was aware of
+	endedAfter int // the cancellations that were delivered before it ended
+
+	byPlace bool // the record has other arguments
+	lost    bool // the code has continued without this result, for example after a Select
+	polled  bool // the code has called Ready
+
+	source   *Future // for a registration: the effect whose result preceded it
+	implicit bool    // registerDeclared has made this registration
+	paired   bool    // a registration has replaced the declared compensation of this step
+
+	// These fields are for signal waits.
+	listed        bool    // it was added to lostWaits
+	actedOn       bool    // the signal does not fit its type, and the code has made an effect since
+	reader        *branch // the first branch that saw the result
+	readerEffects int     // reader.effects at that time
 }
 
 // Result returns the record of a call that has ended. The caller must not change it.
 func (f *Future) Result() *apiv1.RecordedCall { return f.record.RecordedCall }
 
 // Call makes a call, or finds its record. It takes ownership of call, and sets its reference name.
-// was lists earlier names of a step. The future of a value or a state change has already ended.
-func (m *Machine) Call(call *apiv1.NewCall, was []string) *Future {
-	if m.current.doomed && !isInstant(call.Kind) {
-		m.current.quit()
+// options may be nil. The future of an instant call has already ended.
+func (m *Machine) Call(call *apiv1.NewCall, options *Options) *Future {
+	b := m.current
+	if !isInstant(call.Kind) {
+		if m.stopped(b) {
+			m.unwind()
+		}
+		call.Shielded = b.shielded
 	}
-	r := m.match(call, was)
-	if r == nil {
-		call.Ref = m.newRef(call.Name)
-		r = m.add(call)
-		m.noteAdded(call)
+	if isEffect(call.Kind) {
+		b.noteEffect()
 	}
-	f := &Future{call: call, record: r}
-	r.future = f
-	m.adopt(f)
-	if m.trace != nil {
-		m.trace[r.Ref] = call.Digest
-	}
-	switch {
-	case isInstant(call.Kind):
-		m.finish(f)
-	case r.Entry > 0:
-		heap.Push(&m.results, r)
-	case r.Outcome == apiv1.RecordedCall_DROPPED:
-		m.orphans = append(m.orphans, f)
+	f := &Future{call: call, options: cmp.Or(options, &noOptions)}
+	m.makeCall(f)
+	m.noteUndeclared(f)
+	if call.Kind == kindSignal && m.newestWait[call.Name] != nil {
+		m.newestWait[call.Name] = f
 	}
 	return f
 }
 
+var noOptions Options
+
+// makeCall gives f a loaded or a new record.
+func (m *Machine) makeCall(f *Future) {
+	m.adopt(f)
+	if !m.match(f) {
+		m.add(f)
+		m.noteAdded(f.call, nil)
+	} else if m.trace != nil {
+		m.trace[f.record.Ref] = f.call.Digest
+	}
+	if isInstant(f.call.Kind) {
+		m.finish(f)
+	}
+}
+
 // add creates the record of a new call, and queues the call.
-func (m *Machine) add(call *apiv1.NewCall) *record {
+func (m *Machine) add(f *Future) {
+	name := refName(f.call.Kind, f.call.Name)
+	f.record = &record{future: f}
+	m.queueCall(f, m.NextRef(name))
+	m.counts[name]++
+}
+
+func (m *Machine) queueCall(f *Future, ref string) {
 	if m.size++; m.size > maxRecords {
 		m.stall(fmt.Sprintf("the execution has %d calls, which is the limit; use ContinueWith in long loops", maxRecords))
 	}
-	r := &record{RecordedCall: &apiv1.RecordedCall{Ref: call.Ref, Kind: call.Kind, Name: call.Name}}
+	call, r := f.call, f.record
+	call.Ref, call.Interrupted = ref, m.interrupts(f)
+	r.RecordedCall, r.unsent = &apiv1.RecordedCall{Ref: ref, Kind: call.Kind, Name: call.Name, CompensatedBy: call.CompensatedBy}, true
 	if isInstant(call.Kind) {
 		r.Outcome, r.Output = apiv1.RecordedCall_COMPLETED, call.Input
 	} else {
-		m.open[r.Ref] = r
+		m.open[ref] = r
 	}
-	m.outbox = append(m.outbox, operation{call: call})
-	return r
+	if m.trace != nil {
+		m.trace[ref] = call.Digest
+	}
+	m.outbox = append(m.outbox, operation{future: f})
+}
+
+func (m *Machine) noteOrphan(f *Future) {
+	if f.record.Outcome == apiv1.RecordedCall_DROPPED {
+		m.orphans = append(m.orphans, f)
+	}
 }
 
 // reopen handles a branch that waits for a call which an earlier run has dropped. That happens after
 // a retry of the execution or a change of its code. A timer or a signal wait is made again. Any other
 // call stalls the function, because its effect may have happened. reopen reports whether it found such a call.
 func (m *Machine) reopen() bool {
-	m.orphans = slices.DeleteFunc(m.orphans, func(f *Future) bool { return f.ended > 0 })
-	i := slices.IndexFunc(m.orphans, func(f *Future) bool { return len(f.waiters) > 0 })
-	if i < 0 {
+	m.orphans = slices.DeleteFunc(m.orphans, func(f *Future) bool {
+		return f.ended > 0 || f.record.dropped || f.record.Outcome != apiv1.RecordedCall_DROPPED
+	})
+	i := slices.IndexFunc(m.orphans, func(f *Future) bool { return len(f.waiters) > 0 || f.polled && f.call.Kind == kindSignal })
+	if i < 0 || m.draining {
 		return false
 	}
 	f := m.orphans[i]
 	m.orphans = slices.Delete(m.orphans, i, i+1)
 	if isEffect(f.call.Kind) {
-		m.stall(fmt.Sprintf("the function waits for %s, but an earlier run dropped that call; restore the earlier code, or rerun from that call", f.record.Ref))
+		m.mismatch(fmt.Sprintf("the function waits for %s, but an earlier run dropped that call; restore the earlier code, or rerun from that call", f.record.Ref))
 		return true
 	}
-	f.call.Ref = f.record.Ref + againSuffix
-	if m.trace != nil {
-		delete(m.trace, f.record.Ref)
-		m.trace[f.call.Ref] = f.call.Digest
-	}
-	f.record = m.add(f.call)
-	f.record.future = f
+	delete(m.trace, f.record.Ref)
+	m.queueCall(f, f.record.Ref+againSuffix)
 	return true
 }
 
 // Cancel drops an open call or an unread signal, or stops a branch. The future of a branch ends when
 // its deferred functions have run. Cancel has no effect on a future whose result is final.
+//
+// During a cancellation or a failure, a branch first receives the results of its running effects, so that it
+// can register their compensations.
 func (m *Machine) Cancel(f *Future) {
-	switch {
+	switch b := m.current; {
 	case f.owner == nil:
-	case f.branch != nil:
-		m.cancelBranch(f.branch)
+	case f.branch == nil:
+		m.dropCall(f)
+	case f.branch.canceled, f.branch.abandoned:
+	case f.branch != b && (m.stopped(b) || f.awareOf < m.cancellations && !b.shielded):
+		f.branch.abandoned = true
+		m.stopBranch(f.branch, true)
 	default:
-		m.drop(f.record)
-		f.Dropped = true
-		if f.ended == 0 {
-			m.finish(f)
-		}
-		f.disown()
+		m.cancelBranch(f.branch)
 	}
 }
 
-// drop queues a drop if the server has something to undo: an open call, a signal that was received, or an
-// interruption, after whose drop the cancellation interrupts the next call instead.
+func (m *Machine) dropCall(f *Future) {
+	m.drop(f.record)
+	f.Dropped = true
+	if f.ended == 0 {
+		m.finish(f)
+	}
+	f.disown()
+}
+
+// drop queues a drop if the server must act on it. The server cancels an open call, returns a signal to the inbox,
+// lists a completed effect as unconfirmed, and delivers a protocol 1 cancellation again.
 func (m *Machine) drop(r *record) {
 	if r.dropped {
 		return
 	}
 	r.dropped = true
 	delete(m.open, r.Ref)
-	if r.Outcome == apiv1.RecordedCall_OPEN || r.Outcome == apiv1.RecordedCall_CANCELED || r.holdsSignal() {
+	if r.Outcome == apiv1.RecordedCall_OPEN || r.Outcome == apiv1.RecordedCall_CANCELED || r.Outcome == apiv1.RecordedCall_COMPLETED && r.Kind != kindSleep {
 		m.outbox = append(m.outbox, operation{drop: r})
 	}
 }
@@ -138,14 +189,11 @@ func (r *record) holdsSignal() bool {
 	return r.Kind == apiv1.CallKind_CALL_KIND_SIGNAL && r.Outcome == apiv1.RecordedCall_COMPLETED
 }
 
-// DropAll drops every open call and every unread signal, without waking their branches. It drops
-// records that this run has not used only if unused is set.
-func (m *Machine) DropAll(unused bool) {
+// DropAll drops every open call and every unread signal, without waking their branches.
+func (m *Machine) DropAll() {
 	records := m.unreadSignals()
 	for _, r := range m.open {
-		if unused || r.future != nil {
-			records = append(records, r)
-		}
+		records = append(records, r)
 	}
 	m.dropNewestFirst(records)
 }
@@ -186,16 +234,10 @@ func newestFirst(a, b *record) int {
 
 // End ends the function with the Then of report, and stops all branches. It does not return.
 func (m *Machine) End(report *apiv1.AdvanceReport) {
-	if reason := m.renamed(); reason != "" {
-		m.Stall(reason)
+	if reason := m.verify(report.GetReturn() != nil || report.GetContinue() != nil); reason != "" {
+		m.Mismatch(reason)
 	}
 	m.end = report
 	m.stopping.Store(true)
-	runtime.Goexit()
-}
-
-// Stall stops all branches, and makes Fault return reason. It does not return.
-func (m *Machine) Stall(reason string) {
-	m.stall(reason)
 	runtime.Goexit()
 }

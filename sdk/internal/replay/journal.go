@@ -2,17 +2,9 @@ package replay
 
 import (
 	"container/heap"
-	"math"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
-
-// record is a call that the server has recorded, or that is about to be sent.
-type record struct {
-	*apiv1.RecordedCall
-	future  *Future // nil until the function makes the call in this run
-	dropped bool    // by this run
-}
 
 // journal tracks the results that the server has reported.
 type journal struct {
@@ -21,6 +13,8 @@ type journal struct {
 	open    map[string]*record  // calls without a result, by reference name
 	results resultHeap          // undelivered results of the calls that this run has made
 	size    int                 // the number of records
+	// deliveredID is the highest id of a delivered result. A cancellation that has not arrived has a higher id.
+	deliveredID uint32
 }
 
 // Known returns the entry up to which all results have arrived.
@@ -32,12 +26,15 @@ func (j *journal) Size() int { return j.size }
 // Update adds the results among calls. They may be repeated or out of order.
 func (j *journal) Update(calls []*apiv1.RecordedCall) {
 	for _, c := range calls {
-		if c.Entry <= j.known {
+		if _, arrived := j.ahead[c.Entry]; arrived || c.Entry <= j.known {
 			continue
 		}
 		if r := j.open[c.Ref]; r != nil {
-			r.Outcome, r.Entry, r.Output, r.Reason = c.Outcome, c.Entry, c.Output, c.Reason
+			r.Id, r.Outcome, r.Entry, r.Output, r.Reason = c.Id, c.Outcome, c.Entry, c.Output, c.Reason
 			j.close(r)
+		} else if c.Kind == kindCancellation {
+			j.size++
+			heap.Push(&j.results, &record{RecordedCall: c})
 		}
 		j.arrive(c.Entry)
 	}
@@ -77,13 +74,16 @@ func (j *journal) Recorded(ref string, id uint32) {
 // IsOpen reports whether the call has no result and has not been dropped.
 func (j *journal) IsOpen(ref string) bool { return j.open[ref] != nil }
 
-// OldestOpen returns the lowest id of an open call. It returns false if no call is open.
-func (j *journal) OldestOpen() (id uint32, ok bool) {
-	id = math.MaxUint32
+// Waits reports whether a call is open.
+func (j *journal) Waits() bool { return len(j.open) > 0 }
+
+// ReadFrom returns the lowest id that a missing result or cancellation can have.
+func (j *journal) ReadFrom() uint32 {
+	id := j.deliveredID
 	for _, r := range j.open {
 		id = min(id, r.Id)
 	}
-	return id, len(j.open) > 0
+	return id
 }
 
 // WaitsOnlyFor reports whether calls are open, and match returns true for all of them.
@@ -98,7 +98,12 @@ func (j *journal) WaitsOnlyFor(match func(*apiv1.NewCall) bool) bool {
 
 func (j *journal) close(r *record) {
 	delete(j.open, r.Ref)
-	if r.future != nil {
+	j.queueResult(r)
+}
+
+// queueResult schedules the delivery of a result, if the record has one and the run has made its call.
+func (j *journal) queueResult(r *record) {
+	if r.future != nil && r.Entry > 0 {
 		heap.Push(&j.results, r)
 	}
 }
@@ -133,17 +138,35 @@ func (m *Machine) deliver() bool {
 			break
 		}
 		heap.Pop(&m.results)
-		if r.dropped {
+		switch {
+		case r.dropped:
 			continue
+		case r.Kind == kindCancellation:
+			m.deliverCancellation(r)
+		case m.draining && !isEffect(r.Kind):
+			m.withheld = append(m.withheld, r)
+		default:
+			m.deliverResult(r.future)
 		}
-		if r.Entry <= m.loadedEntries {
-			m.position = r.Entry
-		}
-		m.replaying = m.replaying && m.newest.future == nil
-		m.finish(r.future)
+		m.deliveredID = max(m.deliveredID, r.Id)
 		return true
 	}
 	return false
+}
+
+func (m *Machine) deliverResult(f *Future) {
+	if f.record.Entry <= m.loadedEntries {
+		m.position = f.record.Entry
+	}
+	m.replaying = m.replaying && m.loaded[len(m.loaded)-1].future == nil
+	m.finish(f)
+	if isEffect(f.call.Kind) {
+		m.unread[f] = struct{}{}
+		m.drainFailed = m.drainFailed || m.draining && f.canceled()
+	}
+	if f.lacksCompensation() {
+		m.registerDeclared(f)
+	}
 }
 
 // resultHeap orders results by entry.

@@ -4,7 +4,7 @@
 //
 // A Machine has two kinds of callers. Its driver is the one goroutine that calls Run and the methods
 // in machine.go, journal.go and outbox.go. Its branches are the goroutines that run the function's
-// code. They call Enter, and then the methods in call.go and branch.go. Branches run only during
+// code. They call Enter, and then the methods that make and await calls. Branches run only during
 // Run and Unload, and only one of them runs at a time, so a Machine needs no lock.
 package replay
 
@@ -27,9 +27,11 @@ const (
 type Config struct {
 	// Body is the root branch. It must call End or Stall.
 	Body func()
-	// Declared reports whether the code has a step with this name.
-	Declared func(step string) bool
-	// Dropped lists the steps that the function no longer calls.
+	// Declared reports whether the code declares the step or the function that a call refers to.
+	Declared func(kind apiv1.CallKind, name string) bool
+	// Input is the function's input.
+	Input string
+	// Dropped lists the names of calls that were removed from the function.
 	Dropped []string
 	// Changed is called for the first call that gets the record of a call with other arguments.
 	Changed func(ref string)
@@ -42,15 +44,23 @@ type Machine struct {
 	config Config
 	journal
 	matcher
+	verifier
 	scheduler
-	outbox []operation
-	end    *apiv1.AdvanceReport // holds only Then
+	cancellation
+	ending
+	signals
+	undeclared map[string][]*Future // by compensation; see noteUndeclared
+
+	outbox   []operation
+	notes    []*apiv1.CallNote
+	end      *apiv1.AdvanceReport // holds only Then
+	salvaged bool
 
 	ran   uint32            // the highest entry that the last Run could deliver
 	trace map[string]uint64 // the digest of each call, by reference name
 
 	// These fields are shared with a blocked branch and with goroutines that misuse the function's context.
-	fault     atomic.Pointer[string]
+	fault     atomic.Pointer[fault]
 	stopping  atomic.Bool
 	repeating atomic.Bool
 	turns     atomic.Uint64 // counts waits, to detect a blocked branch
@@ -68,19 +78,20 @@ func New(config Config, calls []*apiv1.RecordedCall, known uint32) *Machine {
 	m.open = make(map[string]*record)
 	m.groups = make(map[groupKey]*group)
 	m.counts = make(map[string]int)
+	m.unread = make(map[*Future]struct{})
 	if config.Trace {
 		m.trace = make(map[string]uint64, len(calls))
 	}
 	m.load(calls)
-	m.Spawn(func() (any, error) {
+	m.root = m.Spawn(func() (any, error) {
 		config.Body()
 		return nil, nil
-	})
+	}).branch
 	return m
 }
 
 // Run runs the function until it ends, stalls, or waits for a result that is not known. It reports
-// whether any code ran. If Fault is not empty afterwards, the driver may call only Unload.
+// whether any code ran. If Fault is not empty afterwards, the driver must call Salvage or Unload next.
 func (m *Machine) Run() bool { return m.runUntil(m.known) }
 
 // Repeat is like Run, but repeats an earlier run that had this Horizon. Replaying is true throughout.
@@ -115,14 +126,6 @@ func (m *Machine) Unload() {
 		m.pass(b)
 		m.watch()
 	}
-}
-
-// Fault returns the reason why the function has stalled, or "".
-func (m *Machine) Fault() string {
-	if reason := m.fault.Load(); reason != nil {
-		return *reason
-	}
-	return ""
 }
 
 // Ending returns the argument of End, or nil if the function has not ended.
@@ -194,12 +197,6 @@ func (m *Machine) watch() {
 	m.stall(fmt.Sprintf("the function blocked for %v outside a step; move I/O, locks, channels and long computations into a step", BlockTime))
 }
 
-// stall records the first fault and makes all branches end. Any goroutine may call it.
-func (m *Machine) stall(reason string) {
-	m.fault.CompareAndSwap(nil, &reason)
-	m.stopping.Store(true)
-}
-
 // next returns the branch that runs next, or nil. It delivers a result only when every branch waits.
 func (m *Machine) next() *branch {
 	m.turns.Add(1)
@@ -210,18 +207,19 @@ func (m *Machine) next() *branch {
 		if b := m.popRunnable(); b != nil {
 			return b
 		}
-		if reason := m.renamed(); reason != "" {
-			m.stall(reason)
-		} else if !m.deliver() && !m.reopen() {
-			break
+		if m.deliver() || m.reopen() {
+			continue
 		}
-	}
-	if !m.stopping.Load() {
 		m.replaying = false
-		if len(m.open)+len(m.results) > 0 {
+		switch reason := m.verify(false); {
+		case reason != "":
+			m.mismatch(reason)
+		case len(m.open)+len(m.results) > 0:
+			m.releaseLostWaits()
 			return nil
+		case !m.breakDeadlock():
+			m.stall("deadlock: all branches wait for each other, and no call is open")
 		}
-		m.stall("deadlock: all branches wait for each other, and no call is open")
 	}
 	return m.newestStarted()
 }

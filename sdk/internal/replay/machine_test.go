@@ -50,7 +50,7 @@ func (e *execution) start(body func()) string {
 			e.DropSignals()
 			e.End(&apiv1.AdvanceReport{Then: &apiv1.AdvanceReport_Return{Return: &apiv1.ReturnFunction{}}})
 		},
-		Declared: func(step string) bool { return slices.Contains(e.declared, step) },
+		Declared: func(_ apiv1.CallKind, step string) bool { return slices.Contains(e.declared, step) },
 		Dropped:  e.dropped, Trace: true,
 		Changed: func(ref string) { e.changed = append(e.changed, ref) },
 	}, calls, e.entries)
@@ -68,8 +68,11 @@ func (e *execution) run() string {
 		a := e.Take(nil)
 		var words []string
 		for _, c := range a.Calls {
-			r := &apiv1.RecordedCall{Id: uint32(len(e.calls) + 1), Ref: c.Ref, Kind: c.Kind, Name: c.Name, Digest: c.Digest}
-			e.calls, words = append(e.calls, r), append(words, c.Ref)
+			r := &apiv1.RecordedCall{Id: uint32(len(e.calls) + 1), Ref: c.Ref, Kind: c.Kind, Name: c.Name, Digest: c.Digest, CompensatedBy: c.CompensatedBy}
+			if isInstant(c.Kind) {
+				r.Outcome, r.Output = apiv1.RecordedCall_COMPLETED, c.Input
+			}
+			e.calls, words = append(e.calls, r), append(words, describeCall(c))
 		}
 		for _, ref := range a.Drops {
 			r := e.find(ref)
@@ -113,7 +116,7 @@ func (e *execution) launch(name string, digest uint64, was ...string) *Future {
 	if e.Enter() != nil {
 		return nil
 	}
-	return e.Call(&apiv1.NewCall{Kind: apiv1.CallKind_CALL_KIND_STEP, Name: name, Digest: digest}, was)
+	return e.Call(&apiv1.NewCall{Kind: apiv1.CallKind_CALL_KIND_STEP, Name: name, Digest: digest}, &Options{Was: was})
 }
 
 func (e *execution) step(name string, digest uint64, was ...string) string {
@@ -371,8 +374,8 @@ func TestSettleLetsRunningStepsRegisterCompensations(t *testing.T) {
 			}
 			e.Settle()
 		}), "b s a")
-		e.want(e.complete("a"), "")
-		if e.want(e.complete("b"), "-s return"); !registered {
+		e.want(e.complete("a"), "-s")
+		if e.want(e.complete("b"), "return"); !registered {
 			t.Error("the branch did not get the result of b")
 		}
 	})

@@ -1,271 +1,201 @@
 package replay
 
 import (
-	"cmp"
 	"fmt"
-	"math"
 	"slices"
-	"strconv"
-	"strings"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
-// againSuffix marks the reference name of a wait that replaces a dropped one; see reopen.
-const againSuffix = "__again"
+// Options holds the properties of a step that affect matching.
+type Options struct {
+	// Was lists earlier names of the step, and CompensationWas those of its declared compensation.
+	Was, CompensationWas []string
+	// Strict forbids the use of a record with other arguments.
+	Strict bool
+}
 
-// matcher finds the record of each call that a replay makes.
+// matcher finds the record of each call that a replay makes. A match by place is provisional until
+// verify has accepted it.
 type matcher struct {
-	groups map[groupKey]*group
-	counts map[string]int // the highest number in the reference names of each name
-
-	loaded        []*record // in the order of their ids
-	loadedEntries uint32    // the highest entry among them
-	newest        *record
-	position      uint32 // the entry of the loaded result that was delivered last
-	replaying     bool   // the running code has run before
-
-	expected int       // unused records that the code can still call
-	strays   []*record // records of undeclared steps, with the latest result last
-	added    string    // the first new effect since a result was last delivered
-	finding  string    // see AddedCall
-	warned   bool
+	index
+	cursor    *record // the ordered record that was used last
+	highest   int     // the highest place of an ordered record that has been used
+	position  uint32  // the entry of the loaded result that was delivered last
+	replaying bool    // the running code has run before
+	finding   string  // see Change
 }
 
-type groupKey struct {
-	name         string
-	kind         apiv1.CallKind
-	compensation bool
-}
-
-// group holds the loaded records of one kind and name, oldest first.
-type group struct {
-	records  []*record
-	byDigest map[uint64][]*record // built at the first call that differs from the oldest unused record
-	taken    map[uint64]*record   // records that went to a call with other arguments
-	stray    bool                 // the code neither declares this step nor has called it
-	ignored  bool                 // an unused record says nothing about the function's progress
-}
-
-func keyOf(r *apiv1.RecordedCall) groupKey { return groupKey{r.Name, r.Kind, r.Compensation} }
-
-// isEffect reports whether repeating a call of this kind can be observed outside the execution.
-func isEffect(kind apiv1.CallKind) bool {
-	return kind >= apiv1.CallKind_CALL_KIND_STEP && kind <= apiv1.CallKind_CALL_KIND_START
-}
-
-// isInstant reports whether a call of this kind ends without an entry.
-func isInstant(kind apiv1.CallKind) bool {
-	return kind == apiv1.CallKind_CALL_KIND_VALUE || kind == apiv1.CallKind_CALL_KIND_STATE
-}
-
-// rank orders records by their results. A call without a result is last.
-func (r *record) rank() uint32 { return cmp.Or(r.Entry, math.MaxUint32) }
-
-func (m *Machine) load(calls []*apiv1.RecordedCall) {
-	records := make([]record, len(calls))
-	dropped := make(map[string]*record)
-	m.loaded = make([]*record, 0, len(calls))
-	m.size, m.replaying = len(calls), len(calls) > 0
-	for i, c := range calls {
-		r := &records[i]
-		if old, again := strings.CutSuffix(c.Ref, againSuffix); again && dropped[old] != nil {
-			r = dropped[old]
-			r.RecordedCall = c
-		} else {
-			r.RecordedCall = c
-			m.index(r)
-		}
-		switch {
-		case c.Outcome == apiv1.RecordedCall_DROPPED:
-			dropped[c.Ref] = r
-		case c.Outcome == apiv1.RecordedCall_OPEN:
-			m.open[c.Ref] = r
-		case c.Entry > m.known:
-			m.arrive(c.Entry)
-		}
-		m.loadedEntries = max(m.loadedEntries, c.Entry)
+// match gives a call its record, and reports whether there is one.
+func (m *Machine) match(f *Future) bool {
+	if len(m.loaded) == 0 {
+		return false
 	}
-	slices.SortStableFunc(m.strays, func(a, b *record) int { return cmp.Compare(a.rank(), b.rank()) })
-}
-
-func (m *Machine) index(r *record) {
-	g := m.groups[keyOf(r.RecordedCall)]
-	if g == nil {
-		step := r.Kind == apiv1.CallKind_CALL_KIND_STEP
-		g = &group{ignored: isInstant(r.Kind) || step && slices.Contains(m.config.Dropped, r.Name)}
-		g.stray = step && !g.ignored && !m.config.Declared(r.Name)
-		m.groups[keyOf(r.RecordedCall)] = g
+	m.unverified = append(m.unverified, callSite{future: f, position: m.position, afterEnd: m.reachedEnd()})
+	var same, candidate, taken *record
+	for i := -1; i < len(f.options.Was); i++ {
+		g := m.groups[groupKey{f.name(i), f.call.Kind}]
+		if g == nil {
+			continue
+		}
+		m.declare(g, f.call.Kind)
+		same, candidate = older(same, m.byDigest(g, f.call)), older(candidate, m.byPlace(g, f.call.Kind))
+		if list := g.taken[f.call.Digest]; len(list) > 0 {
+			taken = older(taken, list[0])
+		}
 	}
-	g.records = append(g.records, r)
 	switch {
-	case g.stray && r.Outcome != apiv1.RecordedCall_DROPPED:
-		m.strays = append(m.strays, r)
-	case !g.stray && !g.ignored:
-		m.expected++
+	case taken != nil && older(same, taken) == taken && m.revoke(taken):
+		f.record, taken.future = taken, f
+		m.advanceCursor(taken)
+		m.noteOrphan(f)
+	case same != nil:
+		m.use(f, same)
+	case taken != nil && (taken.Kind != kindSleep || taken == m.cursor):
+		m.mismatch(fmt.Sprintf("the function calls %s with the arguments of the recorded call %s, but an earlier call of %s with other arguments "+
+			"has used that record; guard the added call with Since", f.call.Name, taken.Ref, f.call.Name))
+		return false
+	case candidate != nil && !(f.implicit && f.options.Strict):
+		m.useByPlace(f, candidate)
+	default:
+		return false
 	}
-	m.loaded, m.newest = append(m.loaded, r), r
-	m.counts[r.Name] = max(m.counts[r.Name], numberOf(r.Ref, r.Name))
+	return true
 }
 
-// numberOf returns N for the reference name NAME__N, and otherwise 1.
-func numberOf(ref, name string) int {
-	digits, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(ref, name), "__"), "__")
-	if n, err := strconv.Atoi(cmp.Or(digits, "1")); err == nil {
-		return n
+// name returns the name of a call for i = -1, and otherwise one of its earlier names.
+func (f *Future) name(i int) string {
+	if i < 0 {
+		return f.call.Name
 	}
-	return 1
+	return f.options.Was[i]
 }
 
-// newRef returns an unused reference name. A name that contains "__" always gets a number, so that
-// it cannot collide with the second call of a shorter name.
-func (m *matcher) newRef(name string) string {
-	n := m.counts[name] + 1
-	m.counts[name] = n
-	if n == 1 && !strings.Contains(name, "__") {
-		return name
+func (m *matcher) byDigest(g *group, call *apiv1.NewCall) *record {
+	if g.removed && call.Kind == kindValue && isOrdered(call.Kind, call.Name) {
+		return g.firstAfter(m.highest)
 	}
-	return name + "__" + strconv.Itoa(n)
+	return g.withDigest(call.Digest)
 }
 
-// match returns the record of a call, or nil if the call is new. was lists earlier names of a step.
-func (m *Machine) match(call *apiv1.NewCall, was []string) *record {
-	if len(m.groups) == 0 {
+// byPlace returns the record that a call with other arguments may use, or nil.
+func (m *matcher) byPlace(g *group, kind apiv1.CallKind) *record {
+	r := g.records.firstUnused()
+	switch {
+	case g.removed:
 		return nil
-	}
-	var same, oldest, taken *record
-	for i := -1; i < len(was); i++ {
-		key := groupKey{call.Name, call.Kind, call.Compensation}
-		if i >= 0 {
-			key.name = was[i]
+	case kind == kindState:
+		return g.firstAfter(m.highest)
+	case kind == kindSleep && r != nil:
+		if r = m.firstOrdered; m.cursor != nil {
+			r = m.cursor.next
 		}
-		if g := m.groups[key]; g != nil {
-			m.declare(g)
-			same, oldest = older(same, g.withDigest(call.Digest)), older(oldest, g.oldest())
-			taken = cmp.Or(taken, g.taken[call.Digest])
-		}
+		r = skipRemoved(r, forward)
 	}
-	if same == nil && taken != nil {
-		m.Stall(fmt.Sprintf("the function calls %s with the arguments of the recorded call %s, but an earlier call of %s with other arguments "+
-			"has used that record; guard the added call with Since", call.Name, taken.Ref, call.Name))
-	}
-	r := cmp.Or(same, oldest)
-	if r == nil {
+	if r == nil || r.group != g || r.future != nil || r.place < m.highest {
 		return nil
-	}
-	g := m.groups[keyOf(r.RecordedCall)]
-	if !g.ignored {
-		m.expected--
-	}
-	if same == nil && isEffect(call.Kind) {
-		m.noteChange(g, r)
 	}
 	return r
 }
 
-func (m *Machine) noteChange(g *group, r *record) {
-	if g.taken == nil {
-		g.taken = make(map[uint64]*record)
+func forward(r *record) *record  { return r.next }
+func backward(r *record) *record { return r.previous }
+
+// skipRemoved skips the unused records whose name is in Config.Dropped.
+func skipRemoved(r *record, step func(*record) *record) *record {
+	for r != nil && r.future == nil && r.group.removed {
+		r = step(r)
 	}
-	g.taken[r.Digest] = r
-	if !m.warned && m.config.Changed != nil {
-		m.warned = true
-		m.config.Changed(r.Ref)
+	return r
+}
+
+func (m *Machine) use(f *Future, r *record) {
+	f.record, r.future = r, f
+	if r.group.counted {
+		m.expected--
+	}
+	m.advanceCursor(r)
+	m.queueResult(r)
+	m.noteOrphan(f)
+}
+
+func (m *Machine) useByPlace(f *Future, r *record) {
+	m.use(f, r)
+	if r.Kind == kindState {
+		return
+	}
+	g := r.group
+	if g.taken == nil {
+		g.taken = make(map[uint64][]*record)
+	}
+	f.byPlace, g.taken[r.Digest] = true, append(g.taken[r.Digest], r)
+}
+
+func (m *matcher) advanceCursor(r *record) {
+	if isOrdered(r.Kind, r.Name) {
+		m.cursor, m.highest = r, max(m.highest, r.place)
 	}
 }
 
-// declare notes that the code calls the group's step, although this worker does not serve it.
-func (m *matcher) declare(g *group) {
-	if g.stray {
-		g.stray = false
+// revoke turns the call that has used r by place into a new call, and reports whether that was still possible.
+// Unchanged code needs this after a rerun has deleted the record of one of several parallel calls.
+func (m *Machine) revoke(r *record) bool {
+	f := r.future
+	if f.serial <= m.verifiedSerial || r.dropped || f.ended > 0 && r.Kind != kindRegistration {
+		return false
+	}
+	f.byPlace, r.group.taken[r.Digest] = false, r.group.taken[r.Digest][1:]
+	m.add(f)
+	m.noteAdded(f.call, r)
+	return true
+}
+
+// declare notes that the code makes the group's calls, although this worker does not serve them.
+func (m *matcher) declare(g *group, kind apiv1.CallKind) {
+	if g.stray && kind == kindStep {
+		g.counted = true
 		m.expected += len(g.records)
 	}
+	g.stray = false
 }
 
 func older(a, b *record) *record {
-	if a == nil || b != nil && b.Id < a.Id {
+	if a == nil || b != nil && b.place < a.place {
 		return b
 	}
 	return a
 }
 
-// skipUsed removes the used records from the start of a list.
-func skipUsed(records []*record) []*record {
-	for len(records) > 0 && records[0].future != nil {
-		records = records[1:]
+// hasStray reports whether a record of the class has an unknown name, and is open or ended after position.
+func (m *matcher) hasStray(class apiv1.CallKind, position uint32) bool {
+	strays := m.strays[class]
+	for len(strays) > 0 && !strays[len(strays)-1].group.stray {
+		strays = strays[:len(strays)-1]
 	}
-	return records
+	m.strays[class] = strays
+	return len(strays) > 0 && strays[len(strays)-1].rank() > position
 }
 
-func (g *group) oldest() *record {
-	if g.records = skipUsed(g.records); len(g.records) == 0 {
-		return nil
-	}
-	return g.records[0]
-}
-
-func (g *group) withDigest(digest uint64) *record {
-	if r := g.oldest(); r == nil || r.Digest == digest {
-		return r
-	}
-	if g.byDigest == nil {
-		g.byDigest = make(map[uint64][]*record, len(g.records))
-		for _, r := range g.records {
-			g.byDigest[r.Digest] = append(g.byDigest[r.Digest], r)
-		}
-	}
-	records := skipUsed(g.byDigest[digest])
-	if len(records) == 0 {
-		delete(g.byDigest, digest)
-		return nil
-	}
-	g.byDigest[digest] = records
-	return records[0]
-}
-
-// strayAhead returns an unused record of an undeclared step that ended after the replay's position.
-func (m *matcher) strayAhead() *record {
-	for len(m.strays) > 0 && !m.groups[keyOf(m.strays[len(m.strays)-1].RecordedCall)].stray {
-		m.strays = m.strays[:len(m.strays)-1]
-	}
-	if len(m.strays) == 0 || m.strays[len(m.strays)-1].rank() <= m.position {
-		return nil
-	}
-	return m.strays[len(m.strays)-1]
-}
-
-// renamed returns the reason for a stall if a new call may be a recorded step under another name.
-func (m *matcher) renamed() string {
-	added := m.added
-	m.added = ""
-	if added == "" || m.strayAhead() == nil {
-		return ""
-	}
-	i := slices.IndexFunc(m.strays, func(r *record) bool {
-		return r.rank() > m.position && m.groups[keyOf(r.RecordedCall)].stray
-	})
-	r := m.strays[i]
-	return fmt.Sprintf("the function makes the new call %s, but has not used the recorded call %s, whose step this worker does not declare; "+
-		"add Was(%q) to the renamed step, or Dropped(%q) to the function", added, r.Ref, r.Name, r.Name)
-}
+// reachedEnd reports whether the run has made the last recorded call that is not instant.
+func (m *matcher) reachedEnd() bool { return m.lastAwaited == nil || m.lastAwaited.future != nil }
 
 // Replaying reports whether the running code has run before, or runs only because its branch is unloaded.
 func (m *Machine) Replaying() bool { return m.stopping.Load() || m.repeating.Load() || m.replaying }
 
 // Past reports whether the execution has recorded calls that this run has not reached yet.
-func (m *matcher) Past() bool { return m.expected > 0 || m.strayAhead() != nil }
+func (m *matcher) Past() bool { return m.expected > 0 || m.hasStray(kindStep, m.position) }
 
-// AddedCall describes the first new call that the function made before it reached the end of its
-// records, or returns "".
-func (m *matcher) AddedCall() string { return m.finding }
+// Change describes the first difference between the code and the records that does not stall the function:
+// a new call before the end of the records, or changed arguments. It returns "" if there is none.
+func (m *matcher) Change() string { return m.finding }
 
-func (m *matcher) noteAdded(call *apiv1.NewCall) {
-	if isEffect(call.Kind) && m.added == "" {
-		m.added = call.Ref
-	}
-	if m.finding != "" || isInstant(call.Kind) || !m.Past() {
+// noteAdded notes a new call that precedes a record. If before is nil, it uses the first unused record.
+func (m *matcher) noteAdded(call *apiv1.NewCall, before *record) {
+	if m.finding != "" || isInstant(call.Kind) || before == nil && !m.Past() {
 		return
 	}
-	i := slices.IndexFunc(m.loaded, func(r *record) bool { return r.future == nil && !m.groups[keyOf(r.RecordedCall)].ignored })
-	m.finding = fmt.Sprintf("the function makes the new call %s before the recorded call %s", call.Ref, m.loaded[i].Ref)
+	if before == nil {
+		before = m.loaded[slices.IndexFunc(m.loaded, func(r *record) bool { return r.future == nil && !isInstant(r.Kind) && !r.group.removed })]
+	}
+	m.finding = fmt.Sprintf("the function makes the new call %s before the recorded call %s", call.Ref, before.Ref)
 }

@@ -6,18 +6,23 @@ import (
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
+// Protocol is the version of the function protocol that this package implements.
+const Protocol = 2
+
 // The limits of one AdvanceReport.
 const (
 	// MaxPayload is the total size of the payloads in bytes.
-	MaxPayload = 10 << 20
-	maxCalls   = 256
-	maxDrops   = 256
+	MaxPayload    = 10 << 20
+	maxCalls      = 256
+	maxDrops      = 256
+	maxInterrupts = 256
+	maxNotes      = 256
 )
 
-// operation is a new call or a drop that has not been sent.
+// operation is a new call, a drop or an interrupt that has not been sent.
 type operation struct {
-	call *apiv1.NewCall
-	drop *record
+	future          *Future
+	drop, interrupt *record
 }
 
 // Pending reports whether Take has something to send.
@@ -26,33 +31,16 @@ func (m *Machine) Pending() bool { return len(m.outbox) > 0 || m.end != nil }
 // Take returns the next report, with as many queued calls and drops as fit. It adds the function's end
 // when nothing else is queued. done is the result that was passed to Complete, or nil.
 func (m *Machine) Take(done *apiv1.StepResult) *apiv1.AdvanceReport {
-	report := &apiv1.AdvanceReport{Known: m.known, Done: done}
+	// A result that has arrived since the last run is not known to the code.
+	report := &apiv1.AdvanceReport{Protocol: Protocol, Known: m.ran, Done: done}
 	if done != nil {
 		report.Known--
 	}
-	size, taken := len(done.GetOutput()), 0
-	var drops []*record
-	for _, op := range m.outbox {
-		if op.drop != nil {
-			if len(drops) == maxDrops {
-				break
-			}
-			drops = append(drops, op.drop)
-		} else {
-			if len(report.Calls) == maxCalls || !fits(size, op.call.Input) || overtakes(op.call, drops) {
-				break
-			}
-			size += len(op.call.Input)
-			report.Calls = append(report.Calls, op.call)
-		}
-		taken++
-	}
-	slices.SortFunc(drops, newestFirst)
-	for _, r := range drops {
-		report.Drops = append(report.Drops, r.Ref)
-	}
+	notes := min(len(m.notes), maxNotes)
+	report.Notes, m.notes = m.notes[:notes:notes], m.notes[notes:]
+	taken, size := m.fill(report)
 	clear(m.outbox[:taken])
-	if taken < len(m.outbox) {
+	if report.Partial = m.salvaged || taken < len(m.outbox); report.Partial {
 		m.outbox = m.outbox[taken:]
 		return report
 	}
@@ -61,6 +49,30 @@ func (m *Machine) Take(done *apiv1.StepResult) *apiv1.AdvanceReport {
 		report.Then = e.Then
 	}
 	return report
+}
+
+// fill adds the first operations of the outbox to report. It returns their number and the size of all payloads.
+func (m *Machine) fill(report *apiv1.AdvanceReport) (taken, size int) {
+	size = len(report.Done.GetOutput())
+	var drops []*record
+	for _, op := range m.outbox {
+		if f := op.future; f != nil && len(report.Calls) < maxCalls && fits(size, f.call.Input) && !overtakes(f.call, drops) {
+			size += len(f.call.Input)
+			report.Calls, f.record.unsent = append(report.Calls, f.call), false
+		} else if op.drop != nil && len(drops) < maxDrops {
+			drops = append(drops, op.drop)
+		} else if op.interrupt != nil && len(report.Interrupts) < maxInterrupts {
+			report.Interrupts = append(report.Interrupts, op.interrupt.Ref)
+		} else {
+			break
+		}
+		taken++
+	}
+	slices.SortFunc(drops, newestFirst)
+	for _, r := range drops {
+		report.Drops = append(report.Drops, r.Ref)
+	}
+	return taken, size
 }
 
 // fits reports whether a payload fits into a report that already has size bytes.

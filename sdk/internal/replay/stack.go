@@ -68,6 +68,12 @@ func (m *Machine) Enter() error {
 	return nil
 }
 
+// InBranch reports whether the calling goroutine runs the code of a function.
+func InBranch() bool {
+	inBranch, _ := inspectStack()
+	return inBranch
+}
+
 func inspectStack() (inBranch, panicking bool) {
 	var buffer [32]uintptr
 	for skip := 3; ; skip += len(buffer) {

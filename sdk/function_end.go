@@ -1,0 +1,108 @@
+package pawl
+
+import (
+	"errors"
+	"fmt"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/sdk/internal/replay"
+)
+
+type continueError struct{ input any }
+
+func (*continueError) Error() string {
+	return "the result of ContinueWith must be returned by the function"
+}
+
+// ContinueWith returns an error that makes the function start again with new input, when the function
+// returns it. The execution keeps its id, state and unread signals, and deletes all records. OnContinue
+// determines whether it keeps its compensations.
+func ContinueWith(in any) error { return &continueError{in} }
+
+// ContinuePolicy determines how ContinueWith treats the compensations that have been recorded so far.
+type ContinuePolicy apiv1.ContinueFunction_Compensations
+
+// The arguments of OnContinue.
+const (
+	// KeepCompensations runs them if a later round fails or is canceled.
+	KeepCompensations = ContinuePolicy(apiv1.ContinueFunction_KEEP)
+	// DiscardCompensations deletes them, because the work of a finished round is final.
+	DiscardCompensations = ContinuePolicy(apiv1.ContinueFunction_DISCARD)
+)
+
+// OnContinue sets the function's ContinuePolicy. By default, the compensations of earlier rounds do not run, but an
+// execution that ends without success lists the newest 100, and Execution.Compensate runs them.
+func OnContinue(policy ContinuePolicy) FunctionOption {
+	return func(f *functionCode) { f.onContinue = policy }
+}
+
+// payloadError means that the input or the result of a function cannot be converted.
+type payloadError struct {
+	err   error
+	input bool
+}
+
+func (e *payloadError) Error() string { return e.err.Error() }
+
+// conclude waits for the function's body and for the work that it leaves open, and returns the function's end.
+// fresh means that the execution had no records before this run.
+func (c *Context) conclude(body *replay.Future, fresh bool) *apiv1.AdvanceReport {
+	m := c.machine
+	if !m.Join(body) {
+		return c.endCanceled()
+	}
+	if body.Err == nil {
+		if !m.Drain(body) {
+			return c.endCanceled()
+		}
+		output, _ := body.Value.(string)
+		return &apiv1.AdvanceReport{Then: &apiv1.AdvanceReport_Return{Return: &apiv1.ReturnFunction{Output: output}}}
+	}
+	next, ok := errors.AsType[*continueError](body.Err)
+	if !ok {
+		return c.endWithError(body, fresh)
+	}
+	input, err := encodeValue(next.input, true)
+	if err != nil {
+		m.Stall("input of ContinueWith: " + err.Error())
+	}
+	if !m.Drain(body) || !m.Aware(body) {
+		return c.endCanceled()
+	}
+	m.DropAll()
+	return &apiv1.AdvanceReport{Then: &apiv1.AdvanceReport_Continue{Continue: &apiv1.ContinueFunction{
+		Input: input, Compensations: apiv1.ContinueFunction_Compensations(c.code.onContinue),
+	}}}
+}
+
+func (c *Context) endWithError(body *replay.Future, fresh bool) *apiv1.AdvanceReport {
+	m, err, cause := c.machine, body.Err, ""
+	payload, _ := errors.AsType[*payloadError](err)
+	call, _ := errors.AsType[*CallError](err)
+	signal, _ := errors.AsType[*SignalError](err)
+	_, terminal := errors.AsType[*terminalError](err)
+	switch {
+	case payload != nil && !payload.input:
+		m.Stall(err.Error())
+	case payload != nil && !fresh:
+		m.Mismatch(err.Error())
+	case errors.Is(err, ErrCanceled) && (call != nil || m.Canceled() && !terminal):
+		return c.endCanceled()
+	case call != nil:
+		cause = call.Ref
+	case payload != nil, terminal:
+	case signal != nil && signal.wait != nil:
+		m.RejectSignal(signal.wait, validText(shorten(signal.Err.Error())))
+	default:
+		m.StallAfterError(body, fmt.Sprintf("the function returned an error that is not terminal: %v", err))
+	}
+	m.Settle()
+	return &apiv1.AdvanceReport{Then: &apiv1.AdvanceReport_Fail{Fail: &apiv1.FailFunction{
+		Reason: validText(shorten(err.Error())), Output: describeError(err), Cause: cause,
+	}}}
+}
+
+func (c *Context) endCanceled() *apiv1.AdvanceReport {
+	c.machine.Settle()
+	return &apiv1.AdvanceReport{Then: &apiv1.AdvanceReport_Canceled{Canceled: &apiv1.CancelFunction{}}}
+}
