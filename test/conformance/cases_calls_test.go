@@ -105,8 +105,9 @@ func caseLosingChild(r *run) {
 		child main DROPPED*
 		signal s COMPLETED {"result":0}
 		COMPLETED {"result":0}`)
-	child.expect(`
+	child.expect(registered(1) + `
 		signal never CANCELED
+		cancellation cancel COMPLETED
 		compensation undo {"arg":1} COMPLETED {"result":1}
 		TERMINATED`)
 }

@@ -31,7 +31,7 @@ var changes = []change{
 		want:   echoes("a", 1, 3) + "sleep sleep DROPPED\n" + echoes("b", 3, 4) + resumed + `COMPLETED {"result":[3,0]}`,
 	},
 	{ // A call has other arguments.
-		script: `["step","a",["variant",1,2]]`, warns: true,
+		script: `["step","a",["variant",1,2]]`, finding: "changes", warns: true,
 		want: echoes("a", 1, 2) + resumed + `COMPLETED {"result":[1,0]}`,
 	},
 	{ // A call is added.
@@ -54,6 +54,18 @@ var changes = []change{
 		script: `["do", ["variant",null,["step","a",0],["since","new",["step","a",0]]], ["step","a",1]]`, finding: "stalls", stall: []string{"_a"},
 		want: echoes("a", 1, 2) + resumed + "value since.new COMPLETED {\"result\":false}\n" + `COMPLETED {"result":[1,0]}`,
 	},
+	{ // A strict step has other arguments, and the fix restores them.
+		script: `["step","exact",["variant",1,2,1]]`, finding: "stalls", stall: []string{"_exact"},
+		want: echoes("exact", 1, 2) + resumed + `COMPLETED {"result":[1,0]}`,
+	},
+	{ // A call moves and has other arguments, so it must not get the recorded result. The fix restores it.
+		script: `["do", ["variant",["step","a",1],null,["step","a",1]], ["step","b",2], ["variant",0,["step","a",3],0]]`, finding: "stalls", stall: []string{"_a"},
+		want: echoes("a", 1, 2) + echoes("b", 2, 3) + resumed + `COMPLETED {"result":[0,0]}`,
+	},
+	{ // A rollback deploys code that does not know a true guard.
+		script: `["variant", ["since","new",["step","b",2]], ["step","a",1], ["since","new",["step","b",2]]]`, finding: "stalls", stall: []string{"since"},
+		want: "value since.new COMPLETED {\"result\":true}\n" + echoes("b", 2, 3) + resumed + `COMPLETED {"result":[2,0]}`,
+	},
 	{ // The result type of a step changes, and the fix restores it.
 		script: `["do", ["step","shape",{"at":"2026-01-02T03:04:05Z","names":{},"pair":"no"}], 1]`, finding: "stalls", stall: []string{"pair"},
 		want: "step shape * COMPLETED *\n" + resumed + `COMPLETED {"result":[1,0]}`,
@@ -64,11 +76,14 @@ const guarded = `["list", ["variant",null,["since","new",["step","b",2]]], ["ste
 
 // Changed code is checked and deployed while executions wait. The next deployment ends every stall.
 func caseF18Deployments(r *run) {
-	original := code{Functions: []function{{Name: "fragile"}}, Steps: driven("a", "b", "old", "gone", "shape")}
-	changed := code{Functions: []function{{Name: "fragile", Variant: 1}}, Steps: append(driven("a", "b", "renamed"), step{Name: "shape", Kind: "sample"})}
+	original := code{Functions: []function{{Name: "fragile"}}, Steps: driven("a", "b", "old", "gone", "shape", "exact")}
+	changed := code{
+		Functions: []function{{Name: "fragile", Variant: 1}},
+		Steps:     append(driven("a", "b", "renamed"), step{Name: "shape", Kind: "sample"}, step{Name: "exact", Kind: "driven", Strict: true}),
+	}
 	fixed := code{
 		Functions: []function{{Name: "fragile", Variant: 2, Dropped: []string{"gone"}}},
-		Steps:     append(driven("a", "b", "shape"), step{Name: "renamed", Kind: "driven", Was: []string{"old"}}),
+		Steps:     append(driven("a", "b", "shape", "exact"), step{Name: "renamed", Kind: "driven", Was: []string{"old"}}),
 	}
 	r.isolate()
 	w := r.deploy(original)
@@ -112,6 +127,9 @@ func caseF18Deployments(r *run) {
 			return strings.Contains(line, "has other arguments than its record") && strings.Contains(line, executions[warned].ID)
 		})
 	})
+	if e, _ := executions[warned].read(); !slices.Equal(e.ChangedArguments, []string{r.prefix + "a"}) {
+		r.Errorf("the calls with changed arguments are %q, want a", e.ChangedArguments)
+	}
 	r.startFunction("fragile", guarded).expect(`value since.new COMPLETED {"result":true}
 		` + echoes("b", 2, 3) + echoes("a", 1, 2) + `COMPLETED {"result":[2,1]}`)
 

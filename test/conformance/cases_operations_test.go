@@ -13,21 +13,30 @@ import (
 
 // These cases check compensation, and the operations on an execution.
 
-// Compensations run newest first. One that fails does not stop the others.
+// Compensations run newest first. One that fails does not stop the others, is listed, and can run again with its key.
 func caseSaga(r *run) {
 	r.reply("b", declined)
 	r.reply("undo 2", declined)
 	x := r.start(`["do", ["compensate","undo",["step","a",1]], ["compensate","undo",2], ["compensate","undo",3], ["step","b",4], ["compensate","undo",4]]`)
-	x.expect(echoes("a", 1, 2) + `
+	x.expect(echoes("a", 1, 2) + registered(1, 2, 3) + `
 		step b {"arg":4} FAILED ` + declinedOutput + `
 		compensation undo {"arg":3} COMPLETED {"result":3}
 		compensation undo {"arg":2} FAILED ` + declinedOutput + `
 		compensation undo {"arg":1} COMPLETED {"result":1}
-		FAILED {"error":{"data":{"code":51},"message":"*no funds","type":"Declined"}}`)
+		FAILED {"error":{"data":{"code":51},"message":"*no funds","type":"Declined"},"pawl.failed_compensations":[{*"taskReferenceName":"undo__2"}]}`)
 	r.expectCalls("a 1, b 4, undo 3, undo 2, undo 1")
 	if err := x.Retry(r.ctx); !errors.Is(err, pawl.ErrConflict) {
 		r.Errorf("a retry after compensation has returned %v, want a conflict", err)
 	}
+	r.checkStarts()
+	r.repeats = true
+	r.reply("undo 2", "2")
+	_, err := r.client.Executions().Compensate(r.ctx, &apiv1.CompensateExecutionRequest{ExecutionId: x.ID, RequestId: x.ID})
+	check(r, err)
+	x.await(3, "compensation undo * COMPLETED *")
+	x.awaitEnd()
+	x.await(1, `FAILED {"error":{*"type":"Declined"}}`)
+	r.expectCalls("a 1, b 4, undo 3, undo 2, undo 1")
 }
 
 // One branch fails while the step of another branch is running. That step is compensated too.
@@ -39,6 +48,7 @@ func caseParallelSaga(r *run) {
 	r.release("a")
 	x.expect(echoes("a", 1, 2) + `
 		step b {"arg":2} FAILED ` + declinedOutput + `
+		registration undo {"arg":1} COMPLETED
 		compensation undo {"arg":1} COMPLETED {"result":1}
 		FAILED *`)
 }
@@ -51,12 +61,14 @@ func caseF29CancelWithChild(r *run) {
 	r.hold("undo 2")
 	x := r.start(`["do", ["compensate","undo",1], ["compensate","undo",2], ["compensate","undo",3], ["child","main",["wait","never",0]]]`)
 	child := x.child("main")
+	child.await(1, "signal never OPEN")
 	check(r, x.Cancel(r.ctx, "not needed"))
 	r.awaitStart("undo 2")
 	check(r, w.crash())
 	r.release("undo 2")
-	x.expect(`
+	x.expect(registered(1, 2, 3) + `
 		child main CANCELED*
+		cancellation cancel COMPLETED
 		compensation undo {"arg":3} COMPLETED {"result":3}
 		compensation undo {"arg":2} COMPLETED {"result":2}
 		compensation undo {"arg":1} COMPLETED {"result":1}
@@ -64,6 +76,7 @@ func caseF29CancelWithChild(r *run) {
 	r.expectCalls("undo 3, undo 2, undo 1")
 	child.expect(`
 		signal never CANCELED
+		cancellation cancel COMPLETED
 		TERMINATED`)
 }
 
@@ -75,29 +88,33 @@ func caseF29CancelBeforeChild(r *run) {
 	r.awaitStart("a")
 	check(r, x.Cancel(r.ctx, "not needed"))
 	r.release("a")
-	x.expect(echoes("a", 1, 2) + `
+	x.expect(echoes("a", 1, 2) + canceled + registered(1) + `
 		child main CANCELED*
 		compensation undo {"arg":1} COMPLETED {"result":1}
 		TERMINATED`)
 	r.expectCalls("a 1, undo 1")
 }
 
-// A function that catches its cancellation can make more calls, and a second cancellation does not interrupt them.
+// A function that catches its cancellation can make more calls and return. A second cancellation interrupts it again.
 func caseCaughtCancellation(r *run) {
-	x := r.start(`["list", ["try",["sleep",3600000]], ["step","a",1], ["wait","go",0]]`)
+	x := r.start(`["list", ["try",["sleep",3600000]], ["step","a",1], ["try",["wait","s",0]], ["wait","go",0], ["canceled"]]`)
 	x.await(1, "sleep sleep OPEN")
 	check(r, x.Cancel(r.ctx, "not needed"))
-	x.await(1, "signal go OPEN")
+	x.await(1, "signal s OPEN")
 	check(r, x.Cancel(r.ctx, "not needed"))
 	x.replayOnce()
 	x.expect(`
 		sleep sleep CANCELED
+		cancellation cancel COMPLETED
 		step a {"arg":1} COMPLETED {"result":1}
+		signal s CANCELED
+		cancellation cancel COMPLETED
 		signal go COMPLETED {"result":0}
-		COMPLETED {"result":[{"caught":"Canceled"},1,0]}`)
+		COMPLETED {"result":[{"caught":"Canceled"},1,{"caught":"Canceled"},0,true]}`)
 }
 
 // A termination runs neither compensations nor finally, and the late result of a step changes nothing.
+// The output lists the skipped compensation and the step.
 func caseTerminate(r *run) {
 	r.hold("a")
 	x := r.start(`["do", ["compensate","undo",0], ["finally",["step","a",1],["step","b",2]]]`)
@@ -105,9 +122,9 @@ func caseTerminate(r *run) {
 	check(r, x.Terminate(r.ctx, "stopped"))
 	r.release("a")
 	r.start(`["step","c",3]`).expect(echoes("c", 3, 4) + `COMPLETED {"result":3}`)
-	x.expect(`
+	x.expect(registered(0) + `
 		step a {"arg":1} DROPPED
-		TERMINATED`)
+		TERMINATED {"pawl.failed_compensations":[{*"name":"undo"*}],"pawl.unconfirmed_steps":[{*"name":"a"*}]}`)
 	r.expectCalls("a 1, c 3")
 	if err := x.Signal(r.ctx, "s", 1); !errors.Is(err, pawl.ErrConflict) {
 		r.Errorf("a signal after the end has returned %v, want a conflict", err)
@@ -189,13 +206,15 @@ func (x *execution) awaitArchived() {
 	})
 }
 
-// A stalled function uses up its attempts and fails without compensation. A retry continues it.
+// A stalled function that uses up its attempts compensates and fails. Without compensations, a retry continues it.
 func caseRetryAfterStall(r *run) {
 	r.useStable()
 	r.apply(r.taskType("brittle.v1", `"retryCount":1,"retryDelaySeconds":0`))
-	x := r.startFunction("brittle", `["do", ["compensate","undo",0], ["step","a",1], ["variant",["panic"],null], ["step","b",2]]`)
-	x.stalls = true
-	x.expect(echoes("a", 1, 2) + "FAILED*")
+	saga := r.startFunction("brittle", `["do", ["compensate","undo",0], ["panic"]]`)
+	x := r.startFunction("brittle", `["do", ["step","a",1], ["variant",["panic"],null], ["step","b",2]]`)
+	saga.stalls, x.stalls = true, true
+	saga.expect(registered(0) + "cancellation stop COMPLETED\n" + undone(0) + "FAILED*")
+	x.expect(echoes("a", 1, 2) + "cancellation stop COMPLETED\nFAILED*")
 	r.pauseQueues(true, "brittle.v1")
 	check(r, x.Retry(r.ctx))
 	x.fix()
@@ -242,7 +261,7 @@ func caseCancelWhileStalled(r *run) {
 	x.awaitStall("boom")
 	check(r, x.Cancel(r.ctx, "not needed"))
 	x.fix()
-	x.expect(`
+	x.expectInAnyOrder(canceled + registered(0) + `
 		value uuid COMPLETED {"result":"*"}
 		step a {"arg":1} CANCELED
 		step b {"arg":2} COMPLETED {"result":2}
@@ -256,10 +275,11 @@ func caseCancelBranches(r *run) {
 	x := r.start(`["do", ["compensate","undo",0], ["all", ["sleep",3600000], ["wait","s",0], ["wait","s",3600000]]]`)
 	x.await(3, "* OPEN")
 	check(r, x.Cancel(r.ctx, "not needed"))
-	x.expect(`
+	x.expect(registered(0) + `
 		sleep sleep CANCELED
 		signal s CANCELED
 		signal s CANCELED
+		cancellation cancel COMPLETED
 		compensation undo {"arg":0} COMPLETED {"result":0}
 		TERMINATED`)
 }

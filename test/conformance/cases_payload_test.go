@@ -5,6 +5,8 @@ package conformance_test
 import (
 	"fmt"
 	"strings"
+
+	"github.com/pawlhq/pawl/internal/testwait"
 )
 
 // These cases check payloads, bad input and bugs in a function.
@@ -21,15 +23,19 @@ const (
 // badValues maps a script to the pattern of the reason for which its value is rejected.
 var badValues = map[string]string{tooLarge: "bytes", `["not_json"]`: "json"}
 
-// A result that is too large or not JSON fails the step without a retry.
+// A result that is too large or not JSON stalls the execution until the step is fixed. The function sees no failure.
 func caseF24BadResult(r *run) {
 	r.skipPoints()
+	r.repeats, r.requeues = true, true
 	for script, reason := range badValues {
 		r.reply("a", script)
 		x := r.start(`["try",["step","a",1]]`)
-		x.expect(`
-			step a {"arg":1} FAILED*
-			COMPLETED {"caught":"StepFailed",*}`)
+		testwait.Until(r, "a stall", func() bool {
+			e, _ := x.read()
+			return e.Stalled || e.Ended != nil
+		})
+		r.reply("a", "1")
+		x.expect(echoes("a", 1, 2) + `COMPLETED {"result":1}`)
 		x.expectReason(reason)
 	}
 }
@@ -41,17 +47,18 @@ func caseBadArgument(r *run) {
 		x := r.startFunction("fragile", `["do", ["compensate","undo",0], ["step","a",["variant",`+script+`,1]]]`)
 		x.awaitStall(reason)
 		x.fix()
-		x.expect(echoes("a", 1, 2) + `COMPLETED {"result":1}`)
+		x.expect(registered(0) + echoes("a", 1, 2) + `COMPLETED {"result":1}`)
 	}
 }
 
-// A function's result that is too large or not JSON fails the execution without compensation.
+// A function's result that is too large or not JSON stalls it without compensation.
 func caseBadFunctionResult(r *run) {
 	r.skipPoints()
 	for script, reason := range badValues {
-		x := r.start(`["do", ["compensate","undo",0], ["step","a",1], ` + script + `]`)
-		x.expect(echoes("a", 1, 2) + `FAILED*`)
-		x.expectReason(reason)
+		x := r.startFunction("fragile", `["do", ["compensate","undo",0], ["step","a",1], ["variant",`+script+`,2]]`)
+		x.awaitStall(reason)
+		x.fix()
+		x.expect(registered(0) + echoes("a", 1, 2) + `COMPLETED {"result":2}`)
 	}
 }
 
@@ -74,7 +81,7 @@ func caseBugInFunction(r *run) {
 		x := r.startFunction("fragile", `["do", ["compensate","undo",0], ["step","a",1], ["variant",`+bug+`,null], ["step","b",2]]`)
 		x.awaitStall(reason)
 		x.fix()
-		x.expect(echoes("a", 1, 2) + echoes("b", 2, 3) + `COMPLETED {"result":2}`)
+		x.expect(registered(0) + echoes("a", 1, 2) + echoes("b", 2, 3) + `COMPLETED {"result":2}`)
 	}
 }
 

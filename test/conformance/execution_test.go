@@ -295,7 +295,9 @@ func (x *execution) records() (lines []string) {
 			input = "" // It is the deadline.
 		}
 		kind := strings.ToLower(strings.TrimPrefix(c.Kind.String(), "CALL_KIND_"))
-		if c.Compensation {
+		if c.Kind == apiv1.CallKind_CALL_KIND_COMPENSATION {
+			kind = "registration"
+		} else if c.Compensation {
 			kind = "compensation"
 		}
 		line(kind, strings.TrimPrefix(c.Name, x.r.prefix), x.r.normalize(input), c.Outcome.String(), x.r.normalize(c.Output))

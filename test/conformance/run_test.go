@@ -26,10 +26,11 @@ type run struct {
 	name string
 
 	// A case sets these fields before it starts an execution.
-	prefix  string
-	lease   int
-	spared  bool // see spareWorkers
-	repeats bool // steps may start again in every mode
+	prefix   string
+	lease    int
+	spared   bool // see spareWorkers
+	repeats  bool // steps may start again in every mode
+	requeues bool // the server may dispatch the same attempt again, as after a code mismatch
 
 	chosen []int // the point for each round
 
@@ -46,6 +47,7 @@ type run struct {
 // start is a step's report to the driver.
 type start struct {
 	Test, Step, Execution, Ref, Key string
+	Undoes                          string // the key of the step that declares this compensation
 	Arg                             any
 	Attempt                         int
 
@@ -100,7 +102,7 @@ func (r *run) checkStarts() {
 		attempt := fmt.Sprint(s.Key, " ", s.Step, " ", s.Attempt)
 		other, seen := first[s.Key]
 		switch {
-		case attempts[attempt]:
+		case attempts[attempt] && !r.requeues:
 			r.Errorf("attempt %d of %s has started twice", s.Attempt, s.Ref)
 		case seen && (other.Execution != s.Execution || other.Ref != s.Ref):
 			r.Errorf("%s and %s have the same idempotency key", other.Ref, s.Ref)

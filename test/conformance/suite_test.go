@@ -51,7 +51,7 @@ type suite struct {
 var commonCode = code{
 	Functions: []function{{Name: "main"}, {Name: "fragile"}, {Name: "fragile", Version: 2, Variant: 1}, {Name: "brittle"}, {Name: "brittle", Version: 2, Variant: 1}},
 	Steps: append(driven("a", "b", "c", "undo", "a__2", "limited", "flaky", "twice", "slow", "timed"),
-		step{Name: "echo", Kind: "echo"}, step{Name: "typed", Kind: "sample"}),
+		step{Name: "echo", Kind: "echo"}, step{Name: "typed", Kind: "sample"}, step{Name: "pay", Kind: "driven", Compensation: "undo"}),
 }
 
 func newSuite(t *testing.T, m mode, p programs, c cluster) *suite {

@@ -41,6 +41,9 @@ type step struct {
 	Name string   `json:"name"`
 	Kind string   `json:"kind"`
 	Was  []string `json:"was"`
+
+	Strict       bool   `json:"strict,omitempty"`
+	Compensation string `json:"compensation,omitempty"`
 }
 
 func driven(names ...string) (steps []step) {
@@ -136,7 +139,11 @@ func (r *run) configuration(c code, worker int) string {
 		config.Functions = append(config.Functions, function{r.prefix + f.Name, max(f.Version, 1), f.Variant, qualified(f.Dropped)})
 	}
 	for _, s := range c.Steps {
-		config.Steps = append(config.Steps, step{r.prefix + s.Name, s.Kind, qualified(s.Was)})
+		s.Name, s.Was = r.prefix+s.Name, qualified(s.Was)
+		if s.Compensation != "" {
+			s.Compensation = r.prefix + s.Compensation
+		}
+		config.Steps = append(config.Steps, s)
 	}
 	return toJSON(config)
 }

@@ -23,8 +23,10 @@ var config struct {
 		Dropped          []string
 	}
 	Steps []struct {
-		Name, Kind string
-		Was        []string
+		Name, Kind   string
+		Was          []string
+		Strict       bool
+		Compensation string
 	}
 	Eager       bool
 	Concurrency int
@@ -94,12 +96,19 @@ func declare() {
 			}, pawl.Was(s.Was...))
 			continue
 		}
+		opts := []pawl.StepOption{pawl.Was(s.Was...)}
+		if s.Strict {
+			opts = append(opts, pawl.Strict())
+		}
+		if s.Compensation != "" {
+			opts = append(opts, pawl.CompensatedBy(steps[s.Compensation]))
+		}
 		steps[s.Name] = pawl.NewStep(s.Name, func(ctx context.Context, in stepInput) (any, error) {
 			if s.Kind == "echo" {
 				return in.Arg, nil
 			}
 			return drive(ctx, s.Name, in)
-		}, pawl.Was(s.Was...))
+		}, opts...)
 	}
 }
 
@@ -108,6 +117,7 @@ func drive(ctx context.Context, name string, in stepInput) (any, error) {
 	a, _ := pawl.AttemptOf(ctx)
 	resp, err := http.Post(config.Driver, "application/json", bytes.NewReader(encode(map[string]any{
 		"test": in.Test, "arg": in.Arg, "step": name, "execution": a.Execution, "ref": a.Ref, "attempt": a.Number, "key": a.IdempotencyKey,
+		"undoes": a.CompensatedKey,
 	})))
 	if err != nil {
 		return nil, err

@@ -208,6 +208,10 @@ func (s scope) control(c *pawl.Context, op string, o operands) (value any, err e
 	case "ignore":
 		defer func() { _ = recover() }()
 		_, _ = s.eval(o[0])
+	case "shield":
+		pawl.Shield(c, func() { value, err = s.eval(o[0]) })
+	case "canceled":
+		return pawl.Canceled(c), nil
 	case "block":
 		time.Sleep(o.duration(0))
 	case "variant":

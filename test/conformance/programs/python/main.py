@@ -172,6 +172,11 @@ class Scope:
             case ["ignore", e]:
                 with contextlib.suppress(BaseException):
                     await self.eval(e)
+            case ["shield", e]:
+                with pawl.shield():
+                    return await self.eval(e)
+            case ["canceled"]:
+                return pawl.canceled()
             case ["block", millis]:
                 time.sleep(millis / 1000)
             case ["variant", *scripts]:
@@ -217,6 +222,7 @@ def drive(name: str, test: str, arg: Any) -> Any:
         start.update(
             execution=attempt.execution_id, ref=attempt.ref, attempt=attempt.number, key=attempt.idempotency_key
         )
+        start["undoes"] = attempt.compensated_key
     url = urlsplit(CONFIG["driver"])
     with contextlib.closing(http.client.HTTPConnection(url.netloc)) as connection:
         connection.request("POST", url.path, json.dumps(start).encode(), {"Content-Type": "application/json"})
@@ -224,7 +230,7 @@ def drive(name: str, test: str, arg: Any) -> Any:
     return run_blocking(Scope(test).eval(script))
 
 
-def declare_step(name: str, kind: str, was: list[str]) -> None:
+def declare_step(name: str, kind: str, was: list[str], strict: bool = False, compensation: str = "") -> None:
     def echo(test: str, arg: Any) -> Any:
         return arg
 
@@ -234,7 +240,8 @@ def declare_step(name: str, kind: str, was: list[str]) -> None:
     def sample(test: str, arg: Any) -> Sample:
         return TypeAdapter(Sample).validate_python(drive(name, test, arg))
 
-    STEPS[name] = pawl.step(name=name, was=was)({"echo": echo, "driven": driven, "sample": sample}[kind])
+    declare = pawl.step(name=name, was=was, strict=strict, compensation=STEPS.get(compensation))
+    STEPS[name] = declare({"echo": echo, "driven": driven, "sample": sample}[kind])
 
 
 def declare_function(name: str, version: int, variant: int, dropped: list[str]) -> None:

@@ -113,6 +113,8 @@ const operations = {
       () => null,
       () => null,
     ),
+  shield: (s, script) => pawl.shield(() => evaluate(s, script)),
+  canceled: () => pawl.canceled(),
   block: (s, millis) => setTimeout(millis),
   variant: (s, ...scripts) => evaluate(s, scripts[Math.min(s.variant, scripts.length - 1)]),
 }
@@ -135,8 +137,9 @@ function caught(error) {
 
 /** Reports the start of a step to the driver, and evaluates the response. Unlike fetch, request has no timeout. */
 async function drive(step, { test, arg }) {
-  const { executionId, ref, number, idempotencyKey } = pawl.attempt()
+  const { executionId, ref, number, idempotencyKey, compensatedKey } = pawl.attempt()
   const start = { test, arg, step, execution: executionId, ref, attempt: number, key: number ? idempotencyKey : '' }
+  start.undoes = compensatedKey
   const response = await new Promise((resolve, reject) => {
     request(config.driver, { method: 'POST' }, resolve).on('error', reject).end(pawl.stringifyJson(start))
   })
@@ -148,9 +151,11 @@ for (const { name, version, variant, dropped } of config.functions) {
     evaluate({ test, variant, index: 0, futures: new Map(), notes: [] }, script),
   )
 }
-for (const { name, kind, was } of config.steps) {
+for (const { name, kind, was, strict, compensation } of config.steps) {
   const body = (input) => (kind === 'echo' ? input.arg : drive(name, input))
-  steps.set(name, { kind, step: pawl.step(name, { was, output: kind === 'sample' ? sample : undefined }, body) })
+  const output = kind === 'sample' ? sample : undefined
+  const options = { was, output, strict, compensation: steps.get(compensation)?.step }
+  steps.set(name, { kind, step: pawl.step(name, options, body) })
 }
 
 if (config.run !== null) console.log(`result ${pawl.stringifyJson(await evaluate({ test: '' }, config.run))}`)
