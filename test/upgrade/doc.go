@@ -3,6 +3,7 @@
 // or done twice, that no call is refused, that archived history and its backup stay complete, and that
 // a node with the older version is refused once it can no longer take part.
 // Since 0.3.0, it also keeps functions of the released SDKs open during the upgrade, and checks that policies stay in force.
+// Some of these functions are compensating or canceled. Both the released and the current SDKs must finish them.
 //
 // `make upgrade` builds the releases from the repository's history into bin/upgrade. All versions are built
 // with limits so small that a returning node needs a snapshot. With the build tag "record", the package also

@@ -40,6 +40,35 @@ func (j *upgradeRun) functionsRefused(t *testing.T, ctx context.Context) {
 	}
 }
 
+// onlyStepsAreServed checks the current SDK on a cluster that supports only version 1 of the function protocol.
+// A worker with a function must stop, whichever node it connects to. A worker with only a step must work.
+func (j *upgradeRun) onlyStepsAreServed(t *testing.T, ctx context.Context) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(ctx, testwait.Timeout)
+	defer cancel()
+	for _, n := range j.Nodes {
+		c := dial(t, ctx, j.Fleet, pawl.WithAddresses(n.Client), pawl.WithDiscovery(false))
+		w := pawl.NewWorker(c)
+		w.Add(quadruple, double)
+		if err := w.Run(ctx); err == nil || !strings.Contains(err.Error(), "upgrade") {
+			t.Errorf("%s: the worker returned %v, want an error that asks for an upgrade", n.Name, err)
+		}
+		c.Close()
+	}
+	c := dial(t, ctx, j.Fleet)
+	defer c.Close()
+	w, stopped := pawl.NewWorker(c), make(chan error, 1)
+	w.Add(double)
+	go func() { stopped <- w.Run(ctx) }()
+	job, err := double.Start(ctx, c, 3)
+	must(t, err)
+	if got, err := job.Wait(ctx); got != 6 || err != nil {
+		t.Errorf("the job returned %d, %v; want 6", got, err)
+	}
+	cancel()
+	must(t, <-stopped)
+}
+
 // functionRuns runs a function with the current SDK.
 func (j *upgradeRun) functionRuns(t *testing.T, ctx context.Context) {
 	t.Helper()

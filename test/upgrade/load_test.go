@@ -53,7 +53,14 @@ func start(t *testing.T, name string, environment []string, program string, args
 // end stops the process, and fails the test if it exits with an error, such as a rejected request.
 func (b *process) end(t *testing.T) {
 	t.Helper()
+	b.endAfter(t, func() {})
+}
+
+// endAfter is like end, but calls a function while the process shuts down.
+func (b *process) endAfter(t *testing.T, draining func()) {
+	t.Helper()
 	_ = b.cmd.Process.Signal(syscall.SIGTERM) // Wait returns the exit status
+	draining()
 	if err := b.cmd.Wait(); err != nil {
 		t.Errorf("the %s: %v", b.name, err)
 	}

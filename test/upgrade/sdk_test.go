@@ -20,6 +20,7 @@ import (
 
 // scenarios are the functions that stay open during the upgrade. test/conformance/README.md defines the
 // script language. STEP is the deployment's only step, and serveStep selects its behaviour by its argument.
+// The released version receives a cancellation for each scenario whose name starts with "canceled".
 var scenarios = map[string]struct {
 	script        string
 	before, after []string // the arguments of the steps that start before and after the upgrade
@@ -42,6 +43,32 @@ var scenarios = map[string]struct {
 		`["do", ["step",STEP,"a"], ["compensate",STEP,"undo a"], ["step",STEP,"b"], ["compensate",STEP,"undo b"], ["wait","resume",0], ["step",STEP,"fail"]]`,
 		[]string{"a", "b"}, []string{"fail", "undo b", "undo a"}, "FAILED",
 	},
+	"retried step": {
+		`["list", ["step",STEP,"block and retry"], ["step",STEP,"b"]]`,
+		[]string{"block and retry"}, []string{"block and retry", "b"}, `COMPLETED {"result":["block and retry","b"]}`,
+	},
+	"compensating": {
+		`["do", ["compensate",STEP,"undo a"], ["compensate",STEP,"block"], ["compensate",STEP,"undo c"], ["step",STEP,"fail"]]`,
+		[]string{"fail", "undo c", "block"}, []string{"undo a"}, "FAILED",
+	},
+	"retried compensation": {
+		`["do", ["compensate",STEP,"undo a"], ["compensate",STEP,"block and retry"], ["compensate",STEP,"undo c"], ["step",STEP,"fail"]]`,
+		[]string{"fail", "undo c", "block and retry"}, []string{"block and retry", "undo a"}, "FAILED",
+	},
+	// The cancellation has interrupted nothing yet, because the step is running.
+	"canceled in a step": {
+		`["do", ["compensate",STEP,"undo a"], ["step",STEP,"block"], ["compensate",STEP,"undo block"], ["step",STEP,"b"]]`,
+		[]string{"block"}, []string{"undo block", "undo a"}, "TERMINATED",
+	},
+	"canceled and compensating": {
+		`["do", ["compensate",STEP,"undo a"], ["compensate",STEP,"block"], ["compensate",STEP,"undo c"], ["wait","never",0]]`,
+		[]string{"undo c", "block"}, []string{"undo a"}, "TERMINATED",
+	},
+	// The function has handled its cancellation, which must not interrupt it again.
+	"canceled and caught": {
+		`["do", ["compensate",STEP,"undo a"], ["try",["wait","never",0]], ["step",STEP,"block"], ["step",STEP,"b"]]`,
+		[]string{"block"}, []string{"b"}, `COMPLETED {"result":"b"}`,
+	},
 }
 
 // openFunctions runs every scenario in two deployments of each released SDK, and records the steps that start.
@@ -50,12 +77,12 @@ type openFunctions struct {
 	client      *pawl.Client
 	driver      string // the URL of serveStep
 	deployments []*deployment
-	unblock     chan struct{}
 	endLoops    atomic.Bool
 
 	mu         sync.Mutex
 	steps      map[string][]string // the arguments of the steps outside loops, by execution id
 	iterations map[string]int      // by execution id
+	keys       map[string]string   // the idempotency key of each call, by execution id and argument
 }
 
 // deployment is a worker with its own function and step.
@@ -63,19 +90,20 @@ type deployment struct {
 	name, language string
 	replaced       bool // the current SDK takes over after the upgrade
 	worker         *process
+	unblock        chan struct{}                   // closed to let the blocked steps end
 	executions     map[string]*pawl.Execution[any] // by scenario
 }
 
 // startFunctions starts the scenarios, and waits until each is suspended or blocked in its step.
 func startFunctions(t *testing.T, ctx context.Context, f *fleet.Fleet, old program) *openFunctions {
-	o := &openFunctions{fleet: f, client: dial(t, ctx, f), unblock: make(chan struct{}), steps: map[string][]string{}, iterations: map[string]int{}}
+	o := &openFunctions{fleet: f, client: dial(t, ctx, f), keys: map[string]string{}, steps: map[string][]string{}, iterations: map[string]int{}}
 	driver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { o.serveStep(t, w, r) }))
 	t.Cleanup(driver.Close)
 	o.driver = driver.URL + "/"
 	for language := range old.workers {
 		o.deployments = append(o.deployments,
-			&deployment{name: language + "_released", language: language},
-			&deployment{name: language + "_replaced", language: language, replaced: true})
+			&deployment{name: language + "_released", language: language, unblock: make(chan struct{})},
+			&deployment{name: language + "_replaced", language: language, replaced: true, unblock: make(chan struct{})})
 	}
 	for _, d := range o.deployments {
 		o.startWorker(t, d, old)
@@ -93,11 +121,13 @@ func startFunctions(t *testing.T, ctx context.Context, f *fleet.Fleet, old progr
 	}
 	for _, d := range o.deployments {
 		for name, e := range d.executions {
+			if strings.HasPrefix(name, "canceled") {
+				testwait.Until(t, d.name+" to wait in the scenario "+name, func() bool { return o.paused(t, ctx, e.ID) })
+				must(t, e.Cancel(ctx, "not needed"))
+			}
 			testwait.NoError(t, d.name+" to pause in the scenario "+name, func() error {
-				steps, tasks := o.stepsOf(e.ID), o.get(t, ctx, e.ID).Tasks
-				paused := slices.Contains(steps, "block") || slices.ContainsFunc(tasks, (*apiv1.Task).GetSuspended)
-				if !paused || !slices.Equal(steps, scenarios[name].before) {
-					return fmt.Errorf("got the steps %q and the tasks %v", steps, tasks)
+				if steps := o.stepsOf(e.ID); !o.paused(t, ctx, e.ID) || !slices.Equal(steps, scenarios[name].before) {
+					return fmt.Errorf("got the steps %q and the tasks %v", steps, o.get(t, ctx, e.ID).Tasks)
 				}
 				return nil
 			})
@@ -106,16 +136,44 @@ func startFunctions(t *testing.T, ctx context.Context, f *fleet.Fleet, old progr
 	return o
 }
 
+// paused reports whether a function is suspended, or blocked in a step.
+func (o *openFunctions) paused(t *testing.T, ctx context.Context, id string) bool {
+	return slices.ContainsFunc(o.stepsOf(id), blocks) || slices.ContainsFunc(o.get(t, ctx, id).Tasks, (*apiv1.Task).GetSuspended)
+}
+
+// blocks reports whether the step with this argument runs until the cluster is upgraded.
+func blocks(arg string) bool { return strings.HasPrefix(arg, "block") }
+
+// replace deploys the current SDK. The blocked steps end only after the released worker has returned its functions,
+// so that the current SDK continues each of them, also between two compensations.
+func (o *openFunctions) replace(t *testing.T, ctx context.Context, d *deployment, now program) {
+	leased := func(task *apiv1.Task) bool { return task.Ref == "$function" && task.Ended == nil && task.Lease != 0 }
+	d.worker.endAfter(t, func() {
+		for name, e := range d.executions {
+			testwait.Until(t, d.name+" to return the scenario "+name, func() bool { return !slices.ContainsFunc(o.get(t, ctx, e.ID).Tasks, leased) })
+		}
+		close(d.unblock)
+	})
+	for name, e := range d.executions {
+		if got, want := o.stepsOf(e.ID), scenarios[name].before; !slices.Equal(got, want) {
+			t.Errorf("%s, %s: the released worker has started the steps %q, want %q", d.name, name, got, want)
+		}
+	}
+	o.startWorker(t, d, now)
+}
+
 // finish replaces the workers of half of the deployments, resumes all functions, and checks their steps and outcomes.
 func (o *openFunctions) finish(t *testing.T, ctx context.Context, now program) {
-	close(o.unblock)
 	for _, d := range o.deployments {
 		if d.replaced {
-			d.worker.end(t)
-			o.startWorker(t, d, now)
+			o.replace(t, ctx, d, now)
+		} else {
+			close(d.unblock)
 		}
-		for _, e := range d.executions {
-			must(t, e.Signal(ctx, "resume", "payload"))
+		for name, e := range d.executions {
+			if strings.Contains(scenarios[name].script, `"resume"`) {
+				must(t, e.Signal(ctx, "resume", "payload"))
+			}
 		}
 	}
 	o.endLoops.Store(true)
@@ -129,6 +187,9 @@ func (o *openFunctions) finish(t *testing.T, ctx context.Context, now program) {
 			if got := fmt.Sprint(e.Status, " ", e.Output); !strings.HasPrefix(got, s.outcome) {
 				t.Errorf("%s, %s: got %s (%s), want %s", d.name, name, got, e.Reason, s.outcome)
 			}
+			if e.FailedCompensations > 0 || strings.Contains(e.Output, "pawl.unconfirmed_steps") {
+				t.Errorf("%s, %s: got the output %s, want no effect that is listed as not undone", d.name, name, e.Output)
+			}
 			if got, want := o.stepsOf(e.Id), slices.Concat(s.before, s.after); !slices.Equal(got, want) {
 				t.Errorf("%s, %s: got the steps %q, want %q", d.name, name, got, want)
 			}
@@ -138,7 +199,7 @@ func (o *openFunctions) finish(t *testing.T, ctx context.Context, now program) {
 }
 
 func (o *openFunctions) startWorker(t *testing.T, d *deployment, p program) {
-	config := fmt.Sprintf(`{"driver":%q, "eager":false, "concurrency":16, "run":null,
+	config := fmt.Sprintf(`{"driver":%q, "eager":false, "concurrency":32, "run":null,
 		"functions":[{"name":%q,"version":1,"variant":0,"dropped":[]}],
 		"steps":[{"name":"%[2]s_step","kind":"driven","was":[]}]}`, o.driver, d.name)
 	environment := append(o.fleet.Environment(), "CONFORMANCE="+config, "PAWL_ADDR="+strings.Join(o.fleet.Addresses(), ","))
@@ -148,8 +209,8 @@ func (o *openFunctions) startWorker(t *testing.T, d *deployment, p program) {
 // serveStep records the start of a step, and responds with the script that ends it.
 func (o *openFunctions) serveStep(t *testing.T, w http.ResponseWriter, r *http.Request) {
 	var step struct {
-		Test, Execution string
-		Arg             any
+		Test, Execution, Key string
+		Arg                  any
 	}
 	if err := json.NewDecoder(r.Body).Decode(&step); err != nil {
 		t.Errorf("decode the start of a step: %v", err)
@@ -158,6 +219,7 @@ func (o *openFunctions) serveStep(t *testing.T, w http.ResponseWriter, r *http.R
 	arg := fmt.Sprint(step.Arg)
 	index, inLoop := step.Arg.(float64)
 	o.mu.Lock()
+	repeated := o.checkKey(t, step.Execution+" "+arg, step.Key)
 	if inLoop {
 		if want := o.iterations[step.Execution]; int(index) != want {
 			t.Errorf("%s: got loop iteration %v, want %d", step.Test, index, want)
@@ -167,17 +229,35 @@ func (o *openFunctions) serveStep(t *testing.T, w http.ResponseWriter, r *http.R
 		o.steps[step.Execution] = append(o.steps[step.Execution], arg)
 	}
 	o.mu.Unlock()
-	if arg == "block" {
+	if blocks(arg) {
+		d := o.deployments[slices.IndexFunc(o.deployments, func(d *deployment) bool { return d.name == step.Test })]
 		select {
-		case <-o.unblock:
+		case <-d.unblock:
 		case <-t.Context().Done():
 		}
+	}
+	if arg == "block and retry" && !repeated {
+		fmt.Fprint(w, `["error","busy"]`)
+		return
 	}
 	if arg == "fail" || inLoop && o.endLoops.Load() {
 		fmt.Fprint(w, `["terminal","Declined","no funds",null]`)
 		return
 	}
 	fmt.Fprintf(w, "%q", arg)
+}
+
+// checkKey checks that all attempts of a call have one idempotency key, which no other call has. It reports whether
+// the call has started before. The caller holds o.mu.
+func (o *openFunctions) checkKey(t *testing.T, call, key string) (repeated bool) {
+	for other, issued := range o.keys {
+		if (other == call) != (issued == key) {
+			t.Errorf("%s has the key %q and %s had %q, want equal keys only for the same call", call, key, other, issued)
+		}
+	}
+	_, repeated = o.keys[call]
+	o.keys[call] = key
+	return repeated
 }
 
 func (o *openFunctions) stepsOf(id string) []string {

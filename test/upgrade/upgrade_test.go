@@ -247,7 +247,7 @@ func upgradeFrom(t *testing.T, old, now program, oldVersion fsm.Version) {
 	if j.functions == nil {
 		j.functionsRefused(t, ctx)
 	} else {
-		j.functionRuns(t, ctx)
+		j.onlyStepsAreServed(t, ctx)
 		j.policy.checkEnforced(t, ctx, j.client)
 	}
 	j.changeHistory(t, ctx)
