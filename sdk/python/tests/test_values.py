@@ -110,6 +110,7 @@ Login = create_model("Login", password=(SecretStr, ...))
 Rate = create_model("Rate", rate=(float | None, ...))
 Rounded = create_model("Rounded", rate=(Annotated[float, pydantic.PlainSerializer(round)], ...))
 Open = create_model("Open", id=(UUID, ...), meta=(dict[str, Any], ...))
+Painted = create_model("Painted", color=(Color, Color.RED), __config__={"use_enum_values": True})
 CARD = Card(owner="a", expires=PARIS)
 
 
@@ -183,6 +184,9 @@ def test_a_value_with_ambiguous_json_arrives_unchanged(value: Any, annotation: A
         (Declined("x"), Approved, "Declined would arrive as Approved"),
         (None, Options, "NoneType would arrive as Options"),
         ({1: "a", "1": "b"}, dict[int | str, str], "2 keys would arrive with 1"),
+        ({None: 1}, dict[str | None, int], "field null: the NoneType"),
+        (assigned(Options(), _approver=UUID(int=1)), Options, "type Options, field _approver"),
+        (create_model("Method", __base__=Card)(owner="a", expires=PARIS), Method, "Method would arrive as Method"),
         (Rate(rate=float("nan")), Rate, "type Rate, field rate: .*float"),
         (Box([b"\xff"]), Box, r"type Box, field item\.0: bytes"),
         ({"pawl.types": {}}, dict, "reserved"),
@@ -203,6 +207,8 @@ def test_a_value_that_would_change_is_rejected(value: Any, annotation: Any, mess
         ({"code": "x", "more": 1}, Approved),
         ({"amount": 5}, Money),
         (Hidden(), Hidden),
+        (Painted(), Painted),
+        ({"code": "x"}, Approved | dict),
         (Page(items=[1]), Page[int]),
         (Open(id=UUID(int=1), meta={"id": UUID(int=2), "at": PARIS, "pair": (1, 2)}), Open),
         (Camel(dueAt=PARIS.astimezone(UTC), orderId=UUID(int=1)), Camel),

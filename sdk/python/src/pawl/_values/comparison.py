@@ -3,10 +3,12 @@
 import json
 from collections import deque
 from collections.abc import Mapping
-from datetime import datetime, time
+from datetime import date, datetime, time
+from decimal import Decimal
 from enum import Enum
 from itertools import repeat
 from typing import Any
+from uuid import UUID
 
 from pydantic import RootModel, Secret, SecretBytes, SecretStr
 from pydantic_core import to_jsonable_python
@@ -20,6 +22,8 @@ SECRETS = (Secret, SecretStr, SecretBytes)
 SECRET_PROBLEM = "is stored as asterisks; read the secret inside the step, or use pawl.Sealed"
 EXCLUDED_PROBLEM = "has exclude=True, so its value is not stored"
 _COLLECTIONS = (list, tuple, set, frozenset, deque)
+# Other values in private attributes are usually caches or connections, which the receiver creates again.
+_DATA = (*SCALARS, Decimal, UUID, date, Enum)
 
 
 class Comparison:
@@ -46,7 +50,7 @@ class Comparison:
         self._converting |= shape.annotated and not (self._owner and is_validated(self._owner))
         if is_record(cls):
             self._compare_record(sent, received, shape, path)
-        elif cls is not type(received) and received is not MISSING and _declares(shape, cls):
+        elif received is not MISSING and _changes_member(sent, received, shape):
             self._tag(path, class_name(cls))
             self._report(path, f"{class_name(cls)} would arrive as {class_name(type(received))}")
         elif isinstance(sent, Mapping):
@@ -96,7 +100,7 @@ class Comparison:
                 self._compare(before, after, field.shape, nested)
         for name, attribute in getattr(member.cls, "__private_attributes__", {}).items():
             before, after = getattr(sent, name, None), getattr(received, name, None)
-            if attribute.default_factory is None and type(before) in SCALARS and not _equal(before, after):
+            if attribute.default_factory is None and isinstance(before, _DATA) and not _equal(before, after):
                 self._report((*path, name), "a private attribute is not stored; make it a field")
 
     def _compare_mapping(self, sent: Mapping[Any, Any], received: Any, shape: Shape, path: Path) -> None:
@@ -144,7 +148,7 @@ class Comparison:
                 self._report(path, f"the {name} would lose its time zone {zone}")
             same = sent == received or sent.isoformat() == received.isoformat()
         elif type(sent) is not type(received):  # A default must not replace None, or the reverse.
-            same = self._owner is None or (sent is not None and received is not None)
+            same = (self._owner is None and KEY_INDEX not in path) or (sent is not None and received is not None)
         else:
             same = _equal(sent, received) or (not isinstance(sent, SECRETS) and _indistinguishable(sent, received))
         if not same and isinstance(sent, SECRETS):
@@ -165,12 +169,23 @@ class Comparison:
             self.problem = self.problem or text
 
 
+def _changes_member(sent: Any, received: Any, shape: Shape) -> bool:
+    """Reports whether a value of a declared class has become another class without a declared conversion."""
+    if type(sent) is type(received) or not _declares(shape, type(sent)):
+        return False
+    if isinstance(sent, Enum) and not _declares(shape, type(received)):  # use_enum_values skips defaults.
+        return not _equal(sent.value, received)
+    return not (isinstance(sent, dict) and is_record(type(received)))
+
+
 def _declares(shape: Shape, cls: type) -> bool:
     return any(member.cls is cls for member in shape.members)
 
 
 def _same_class(sent: type, received: type, shape: Shape) -> bool:
     """Reports whether the classes differ only in their type arguments, or come from two imports of one module."""
+    if sent.__name__ == received.__name__ and issubclass(sent, received):
+        return False
     return class_name(sent) == class_name(received) and not _declares(shape, sent)
 
 

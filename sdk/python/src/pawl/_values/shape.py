@@ -111,7 +111,7 @@ class Shape:
         """Whether the annotation allows only JSON's own types, so that decoding cannot change a value."""
         return all(
             not shape.annotated
-            and len(shape.keys.members) == 1
+            and shape.keys.annotation in (Any, str, int)
             and all(m.cls in SCALARS or m.cls in (object, list, dict) or is_typeddict(m.cls) for m in shape.members)
             and sum(m.cls not in SCALARS for m in shape.members) <= 1
             for shape in self.reachable
