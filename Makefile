@@ -172,6 +172,14 @@ conformance: program ## durable functions in every SDK, on real nodes; LANGUAGES
 
 conformance-packages: python-sdk-packages typescript-sdk-packages
 
+.PHONY: ledger ledger-soak
+ledger: program ## random programs and faults in every SDK, checked against a bank's ledger; LANGUAGES and SEEDS select less
+	$(GO) test $(TEST_FLAGS) -v -count=1 -timeout 1h -run '^TestLedger$$' ./test/ledger -args -pawl '$(CURDIR)/bin/pawl' \
+	  -languages '$(LANGUAGES)' -seeds '$(SEEDS)'
+
+ledger-soak: ## the ledger test with 2,000 new seeds in each language
+	PAWL_SEED=new PAWL_RUNS=2000 $(MAKE) --no-print-directory ledger
+
 planted: ## plant bugs, each in turn, and say which test finds it; BUGS="no-sync lose-a-join" for some
 	$(GO) run ./test/planted $(BUGS)
 

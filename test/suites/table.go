@@ -49,6 +49,8 @@ var suites = []suite{
 		goTests: []string{"test/upgrade Upgraded"}},
 	{target: "conformance", group: ci, timeout: 15 * minutes, download: "conformance-packages", build: "program python-sdk-build typescript-sdk-build",
 		goTests: []string{"test/conformance Conformance"}},
+	{target: "ledger", group: ci, timeout: 15 * minutes, download: "conformance-packages", build: "program python-sdk-build typescript-sdk-build",
+		goTests: []string{"test/ledger ^TestLedger$"}},
 	{target: "python-sdk", group: ci, timeout: 10 * minutes, download: "python-sdk-packages",
 		otherTests: []string{"sdk/python/tests", "examples/functions/*/python"}},
 	{target: "typescript-sdk", group: ci, timeout: 10 * minutes, download: "typescript-sdk-packages",
@@ -78,6 +80,7 @@ var suites = []suite{
 	{target: "ship-test", group: release, timeout: 60 * minutes, download: "go-packages ship-tools ship-lint-packages",
 		goTests: []string{"test/release/packages", "test/release/kubernetes", "test/release/compose", "test/release/tracing", "test/release/monitoring RealCluster"}},
 	{target: "sim", group: release, timeout: 15 * minutes, download: "go-packages", goTests: []string{"jepsen/sim NewSeeds"}},
+	{target: "ledger-soak", group: release, timeout: 45 * minutes, download: "conformance-packages", build: "program python-sdk-build typescript-sdk-build"},
 	{target: "soak", group: release, timeout: 120 * minutes, download: "go-packages", build: "test-build"},
 	{target: "planted", group: release, timeout: 240 * minutes, download: "go-packages"},
 

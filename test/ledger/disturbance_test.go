@@ -1,0 +1,187 @@
+//go:build unix
+
+package ledger_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+const (
+	// breakerFailures is the number of consecutive failures that open a scenario's circuit breaker.
+	breakerFailures = 2
+	// deploymentInterval is the time that one version gets to resolve a stall before the driver tries the other.
+	deploymentInterval = 2 * time.Second
+)
+
+// next removes and returns the first pending disturbance at a point.
+func (r *run) next(point string) (d disturbance, ok bool) {
+	i := slices.IndexFunc(r.pending, func(d disturbance) bool { return d.at == point })
+	if i < 0 {
+		return d, false
+	}
+	d = r.pending[i]
+	r.pending = slices.Delete(r.pending, i, i+1)
+	return d, true
+}
+
+// reach executes the pending disturbances at a point, and returns their actions.
+func (r *run) reach(ctx context.Context, point string) (actions []string) {
+	for d, ok := r.next(point); ok; d, ok = r.next(point) {
+		if r.accepted(d.action+" at "+point, r.disturb(ctx, d)) {
+			r.taken[d.action]++
+			actions = append(actions, d.action)
+		}
+	}
+	if point != "stall" {
+		r.progressed = time.Now()
+	}
+	return actions
+}
+
+func (r *run) disturb(ctx context.Context, d disturbance) error {
+	switch d.action {
+	case "deploy":
+		r.deploy(1, 1)
+	case "rollback":
+		r.deploy(0, 0)
+	case "mix":
+		r.deploy(int(r.seed%2), int(1-r.seed%2))
+		r.switches += 2
+	case "cancel", "force":
+		return r.cancel(ctx, d)
+	case "breaker":
+		r.outage = breakerFailures
+	case "kill-workers", "kill-leader", "restore":
+		r.arrive()
+		select {
+		case <-r.round.faulted:
+		case <-ctx.Done():
+		}
+	}
+	return nil
+}
+
+// deploy sets the version of the program on each worker. A worker reads its file at the start of every replay.
+func (r *run) deploy(versions ...int) {
+	if r.root != "" && r.versions != [workers]int(versions) {
+		r.switches++
+	}
+	r.versions = [workers]int(versions)
+	for worker, v := range versions {
+		path := filepath.Join(r.round.codeDir(worker), r.order)
+		r.fail(os.WriteFile(path+".new", []byte(encode(object{"version": v, "program": r.program.version(v)})), 0o600))
+		r.fail(os.Rename(path+".new", path))
+	}
+}
+
+func (r *run) cancel(ctx context.Context, d disturbance) error {
+	_, err := r.round.client.Executions().Cancel(ctx, &apiv1.CancelExecutionRequest{ExecutionId: r.root, Force: d.action == "force"})
+	if err != nil {
+		return err
+	}
+	edited := successors(r.program.version(1), d.at)
+	for _, id := range successors(r.program.version(0), d.at) {
+		if slices.Contains(edited, id) {
+			r.forbidden = append(r.forbidden, id)
+		}
+	}
+	return nil
+}
+
+// resolveStall deploys the two versions in turn, because one of them must fit. A forced cancellation needs neither.
+func (r *run) resolveStall(ctx context.Context, x *apiv1.Execution) {
+	if !r.mayStall() || x.Id != r.root {
+		r.fail(violated("stall without a cause", "%s", x.StallReason))
+		return
+	}
+	if time.Since(r.deployed) < deploymentInterval {
+		return
+	}
+	r.logf("stalled: %.300q", x.StallReason)
+	r.deployed, r.taken["stall"] = time.Now(), 1
+	r.reach(ctx, "stall")
+	if r.taken["force"] > 0 && r.taken["retry"]+r.taken["rerun"]+r.taken["restart"] == 0 {
+		return
+	}
+	v := 1 - r.versions[0]
+	r.deploy(v, v)
+	r.accepted(fmt.Sprint("retry now with version ", v), r.execution(r.root).RetryNow(ctx))
+}
+
+// repair executes the operations after an end until one of them reopens an execution, and reports whether one did.
+func (r *run) repair(ctx context.Context) bool {
+	for d, ok := r.next("end"); ok; d, ok = r.next("end") {
+		reopened := false
+		switch {
+		case d.action == "repair-bank":
+			r.acceptPayments = true
+		case d.action == "compensate":
+			reopened = r.compensate(ctx)
+		case !r.completed(r.root):
+			reopened = r.runAgain(ctx, d)
+		}
+		if reopened {
+			r.taken[d.action]++
+			r.forbidden, r.progressed = nil, time.Now()
+			clear(r.handled)
+			for id := range r.executions {
+				r.executions[id] = nil
+			}
+			return true
+		}
+	}
+	return false
+}
+
+func (r *run) compensate(ctx context.Context) (reopened bool) {
+	r.acceptRefunds = true
+	for id, x := range r.executions {
+		if x.Execution.FailedCompensations > 0 && !r.completed(id) {
+			_, err := r.round.client.Executions().Compensate(ctx, &apiv1.CompensateExecutionRequest{ExecutionId: id})
+			reopened = r.accepted("compensate", err) || reopened
+		}
+	}
+	return reopened
+}
+
+// runAgain retries, reruns or restarts the execution, and marks the payments that the operation may repeat.
+func (r *run) runAgain(ctx context.Context, d disturbance) bool {
+	var err error
+	kept := 0
+	switch x := r.execution(r.root); d.action {
+	case "retry":
+		kept, err = len(r.payments), x.Retry(ctx)
+	case "restart":
+		err = x.Restart(ctx)
+	case "rerun":
+		i := slices.IndexFunc(r.calls, func(c call) bool { return nodeID(c.Item) == d.from && !c.isRefund() && c.Execution == r.root })
+		tasks := r.executions[r.root].Tasks
+		j := slices.IndexFunc(tasks, func(t *apiv1.Task) bool { return i >= 0 && t.Ref == r.calls[i].Ref })
+		if j < 0 {
+			return false
+		}
+		if !r.program.inside(d.from, concurrent) { // Concurrent calls reach the bank in any order.
+			kept = r.calls[i].ledgerLength
+		}
+		err = x.Rerun(ctx, pawl.FromTask(tasks[j].Id))
+	}
+	if !r.accepted(d.action+" "+d.from, err) {
+		return false
+	}
+	for i, p := range r.payments {
+		// A new child replaces one that did not complete.
+		p.repeatable = p.repeatable || i >= kept || p.Execution != r.root && !r.completed(p.Execution)
+	}
+	if d.action != "retry" {
+		r.calls = slices.DeleteFunc(r.calls, func(c call) bool { return c.ledgerLength >= kept })
+	}
+	return true
+}

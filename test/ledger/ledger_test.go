@@ -1,0 +1,172 @@
+//go:build unix
+
+package ledger_test
+
+import (
+	"cmp"
+	"flag"
+	"maps"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/pawlhq/pawl/internal/testwait"
+	"github.com/pawlhq/pawl/jepsen/seed"
+)
+
+var (
+	serverBinary = flag.String("pawl", "", "the pawl binary")
+	languageList = flag.String("languages", "", "go, python, typescript or json, separated by spaces or commas; all by default")
+	seedList     = flag.String("seeds", "", "seeds, separated by spaces or commas; by default, PAWL_RUNS seeds from PAWL_SEED")
+	maxShrunk    = flag.Int("shrink", 2, "the number of failures to shrink in each language")
+	idleTimeout  = flag.Duration("idle", testwait.Timeout, "the time after which a scenario without progress fails")
+)
+
+const (
+	defaultSeeds = 300
+	// roundSize keeps the steps that the bank holds before a fault below the workers' concurrency of 1,000.
+	roundSize = 300
+	// parallelRounds lets one round use the CPU while others wait for timers and leases.
+	parallelRounds = 3
+)
+
+// required lists the actions and outcomes that must occur in a run of the default size. Otherwise a cluster that
+// refuses every operation would pass.
+var (
+	required = []string{"COMPLETED", "FAILED", "TERMINATED", "TIMED_OUT", "cancel", "force", "retry", "rerun", "restart",
+		"compensate", "breaker", "kill-workers", "kill-leader", "restore"}
+	requiredOfFunctions = []string{"deploy", "mix", "rollback", "stall"}
+)
+
+func TestLedger(t *testing.T) {
+	if *serverBinary == "" {
+		t.Skip(`run "make ledger"`)
+	}
+	seeds := chooseSeeds(t)
+	for _, language := range fields(cmp.Or(*languageList, "go python typescript json")) {
+		t.Run(language, func(t *testing.T) {
+			target := prepare(t, language)
+			var scenarios []scenario
+			for _, s := range seeds {
+				scenarios = append(scenarios, generate(s, language == "json"))
+			}
+			runs := runAll(t, target, scenarios)
+			checkCoverage(t, language, runs)
+			var failures []*run
+			for _, r := range runs {
+				if r.err != nil {
+					t.Errorf("%s\nrepeat with: make ledger LANGUAGES=%s SEEDS=%d", r.report(), language, r.seed)
+				}
+				if r.rule() != "" && len(failures) < *maxShrunk {
+					failures = append(failures, r)
+				}
+			}
+			for _, r := range shrink(failures, func(s []scenario) []*run { return runAll(t, target, s) }) {
+				t.Logf("shrunk %s", r.report())
+			}
+		})
+	}
+}
+
+func fields(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
+
+func chooseSeeds(t *testing.T) (seeds []uint64) {
+	for _, text := range fields(*seedList) {
+		n, err := strconv.ParseUint(text, 10, 64)
+		check(t, err)
+		seeds = append(seeds, n)
+	}
+	if seeds == nil {
+		first := seed.Of(t)
+		for i := range seed.Runs(t, defaultSeeds) {
+			seeds = append(seeds, first+i)
+		}
+	}
+	return seeds
+}
+
+// prepare builds the interpreter or the SDK of a language. The Go interpreter also serves the steps of JSON workflows.
+func prepare(t *testing.T, language string) target {
+	switch language {
+	case "go", "json":
+		path := filepath.Join(t.TempDir(), "interpreter")
+		execute(t, exec.Command("go", "build", "-o", path, "./programs/go"))
+		return target{language, []string{path}}
+	case "python":
+		execute(t, exec.Command("make", "-C", "../..", "python-sdk-build"))
+		return target{language, []string{"../../sdk/python/.venv/bin/python", "programs/python/main.py"}}
+	case "typescript":
+		execute(t, exec.Command("make", "-C", "../..", "typescript-sdk-build"))
+		return target{language, []string{"node", "programs/typescript/main.mjs"}}
+	}
+	t.Fatalf("the language is %q, want go, python, typescript or json", language)
+	return target{}
+}
+
+// runAll groups the scenarios into rounds, and returns their runs in the order of the seeds.
+func runAll(t *testing.T, target target, scenarios []scenario) (runs []*run) {
+	byFault := map[string][]scenario{}
+	for _, s := range scenarios {
+		fault := cmp.Or(s.fault, "no-fault")
+		byFault[fault] = append(byFault[fault], s)
+	}
+	var rounds sync.WaitGroup
+	var mu sync.Mutex
+	slots := make(chan struct{}, parallelRounds)
+	for _, fault := range slices.Backward(slices.Sorted(maps.Keys(byFault))) {
+		for batch := range slices.Chunk(byFault[fault], roundSize) {
+			slots <- struct{}{}
+			rounds.Go(func() {
+				defer func() { <-slots }()
+				t.Run(fault, func(t *testing.T) {
+					finished := runRound(t, target, batch)
+					mu.Lock()
+					defer mu.Unlock()
+					runs = append(runs, finished...)
+				})
+			})
+		}
+	}
+	rounds.Wait()
+	slices.SortFunc(runs, func(a, b *run) int { return cmp.Compare(a.seed, b.seed) })
+	return runs
+}
+
+func checkCoverage(t *testing.T, language string, runs []*run) {
+	counts, payments := map[string]int{}, 0
+	for _, r := range runs {
+		payments += len(r.payments)
+		counts[r.executions[r.root].GetExecution().GetStatus().String()]++
+		for name := range r.taken {
+			counts[name]++
+		}
+	}
+	t.Logf("%d scenarios, %d payments; scenarios by action and outcome: %v", len(runs), payments, counts)
+	names := required
+	if language != "json" {
+		names = slices.Concat(required, requiredOfFunctions)
+	}
+	for _, name := range names {
+		if len(runs) >= defaultSeeds && counts[name] == 0 {
+			t.Errorf("no scenario covered %q", name)
+		}
+	}
+}
+
+func execute(t *testing.T, cmd *exec.Cmd) {
+	t.Helper()
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", cmd, err, out)
+	}
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,105 @@
+// Command go interprets the programs of the ledger test with the Go SDK. test/ledger/README.md specifies the statements.
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"log"
+	"net/http"
+	"os"
+	"path/filepath"
+	"time"
+
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+// transfer is the input of every step.
+type transfer struct {
+	Order   string `json:"order"`
+	Item    string `json:"item"`
+	Amount  int    `json:"amount"`
+	Nonce   string `json:"nonce"`
+	Receipt int    `json:"receipt"`
+}
+
+type input struct {
+	Order string `json:"order"`
+	// Program and Suffix are set for a child.
+	Program *node  `json:"program"`
+	Suffix  string `json:"suffix"`
+}
+
+type output struct {
+	Version int
+	Value   value
+	// Refunds lets a parent undo a completed child.
+	Refunds []transfer
+}
+
+var (
+	refund = bankStep("refund")
+	steps  = map[string]*pawl.Step[transfer, value]{
+		"pay":  bankStep("pay"),
+		"wire": bankStep("wire", pawl.Strict()),
+		"book": bankStep("book", pawl.CompensatedBy(bankStep("unbook"))),
+	}
+)
+
+func main() {
+	pawl.NewFunction("plain", interpret)
+	pawl.NewFunction("timed", interpret)
+	pawl.NewFunction("dropped", interpret, pawl.Dropped("pay", "wire", "book"))
+	opts := []pawl.WorkerOption{pawl.WithConcurrency(1000), pawl.WithLeaseTime(6 * time.Second), pawl.WithKeepTime(100 * time.Millisecond)}
+	if os.Getenv("LEDGER_EAGER") == "true" {
+		opts = append(opts, pawl.WithEagerReplay())
+	}
+	log.Fatal(pawl.Serve(context.Background(), opts...))
+}
+
+func interpret(c *pawl.Context, in input) (out output, err error) {
+	code := struct {
+		Version int
+		Program *node
+	}{Program: in.Program}
+	if code.Program == nil { // The file represents the deployed code, so every replay reads it again.
+		text, err := os.ReadFile(filepath.Join(os.Getenv("LEDGER_CODE"), in.Order))
+		if err = errors.Join(err, json.Unmarshal(text, &code)); err != nil {
+			return out, err
+		}
+	}
+	out.Version = code.Version
+	out.Value, err = scope{c: c, order: in.Order, suffix: in.Suffix, refunds: &out.Refunds}.eval(code.Program)
+	return out, err
+}
+
+func bankStep(name string, opts ...pawl.StepOption) *pawl.Step[transfer, value] {
+	return pawl.NewStep(name, func(ctx context.Context, in transfer) (value, error) {
+		a, _ := pawl.AttemptOf(ctx)
+		body, err := json.Marshal(struct {
+			transfer
+			Step, Key, CompensatedKey, Execution, Ref string
+		}{in, name, a.IdempotencyKey, a.CompensatedKey, a.Execution, a.Ref})
+		if err != nil {
+			return value{}, err
+		}
+		resp, err := http.Post("http://"+os.Getenv("LEDGER_BANK"), "application/json", bytes.NewReader(body))
+		if err != nil {
+			return value{}, err
+		}
+		defer resp.Body.Close()
+		var reply struct {
+			Receipt int
+			Error   string
+		}
+		err = json.NewDecoder(resp.Body).Decode(&reply)
+		switch reply.Error {
+		case "terminal":
+			err = pawl.Terminal(errors.New("declined"))
+		case "temporary":
+			err = errors.New("unavailable")
+		}
+		return value{Receipt: reply.Receipt}, err
+	}, opts...)
+}

@@ -1,0 +1,210 @@
+"""Interprets the programs of the ledger test with the Python SDK. test/ledger/README.md specifies the statements.
+
+The interpreter is a coroutine, so that it serves def and async def functions. In a def function it never suspends,
+because all calls block.
+"""
+
+import asyncio
+import contextlib
+import http.client
+import inspect
+import json
+import os
+from collections.abc import Callable, Coroutine
+from dataclasses import dataclass, field, replace
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import pawl
+
+Json = dict[str, Any]
+Branch = Callable[[], Coroutine[Any, Any, Json]]
+ABANDONED: Json = {"abandoned": True}
+
+
+def bank_step(name: str, **options: Any) -> Any:
+    def call(order: str, item: str, amount: int, nonce: str, receipt: int = 0) -> Json:
+        attempt = pawl.attempt()
+        request: Json = {"order": order, "item": item, "amount": amount, "nonce": nonce, "receipt": receipt}
+        request.update(step=name, execution=attempt.execution_id, ref=attempt.ref)
+        request.update(key=attempt.idempotency_key, compensatedKey=attempt.compensated_key)
+        with contextlib.closing(http.client.HTTPConnection(os.environ["LEDGER_BANK"])) as connection:
+            connection.request("POST", "/", json.dumps(request).encode())
+            reply = json.load(connection.getresponse())
+        if reply["error"]:
+            raise pawl.Terminal("declined") if reply["error"] == "terminal" else ConnectionError("unavailable")
+        return {"receipt": reply["receipt"]}
+
+    return pawl.step(name=name, **options)(call)
+
+
+REFUND = bank_step("refund")
+STEPS = {
+    "pay": bank_step("pay"),
+    "wire": bank_step("wire", strict=True),
+    "book": bank_step("book", compensation=bank_step("unbook")),
+}
+
+
+def run_blocking(branch: Branch) -> Any:
+    try:
+        branch().send(None)
+    except StopIteration as end:
+        return end.value
+    raise AssertionError("a def function was suspended")
+
+
+async def resolve(value: Any) -> Any:
+    return await value if inspect.isawaitable(value) else value
+
+
+async def run_async(branch: Branch) -> Json:
+    return await branch()
+
+
+async def in_order(blocks: list[Branch]) -> Json:
+    return {"parts": [await block() for block in blocks]}
+
+
+def parallel_blocking(form: int, blocks: list[Branch]) -> list[Json]:
+    if form % 3 == 0:
+        return pawl.each(run_blocking, blocks)
+    inline = form % 3 - 1
+    futures = [pawl.spawn(run_blocking, block) for block in blocks[inline:]]
+    return [run_blocking(block) for block in blocks[:inline]] + [future.result() for future in futures]
+
+
+async def parallel_async(form: int, blocks: list[Branch]) -> list[Json]:
+    match form % 4:
+        case 0:
+            return await pawl.aio.each(run_async, blocks)
+        case 1:
+            return await asyncio.gather(*(block() for block in blocks))
+        case 2:
+            async with asyncio.TaskGroup() as group:
+                tasks = [group.create_task(block()) for block in blocks]
+        case _:
+            tasks = [asyncio.create_task(block()) for block in blocks]
+    return [await task for task in tasks]
+
+
+def race_blocking(node: Json, body: Branch) -> Json:
+    seconds = node["n"] / 1000
+    if node["op"] == "select":
+        return pawl.select(pawl.spawn(run_blocking, body), pawl.after(seconds)).result() or ABANDONED
+    return pawl.race(partial(run_blocking, body), partial(pawl.sleep, seconds)) or ABANDONED
+
+
+async def race_async(node: Json, body: Branch) -> Json:
+    seconds = node["n"] / 1000
+    if node["op"] == "select":
+        work, timer = asyncio.create_task(body()), asyncio.create_task(asyncio.sleep(seconds, ABANDONED))
+        await asyncio.wait([work, timer], return_when=asyncio.FIRST_COMPLETED)
+        return await (work if work.done() else timer)
+    try:
+        match node["form"] % 3:
+            case 0:
+                return await pawl.aio.race(body, partial(asyncio.sleep, seconds, ABANDONED))
+            case 1:
+                return await asyncio.wait_for(body(), seconds)
+            case _:
+                async with asyncio.timeout(seconds):
+                    return await body()
+    except TimeoutError:
+        return ABANDONED
+
+
+@dataclass
+class Scope:
+    order: str
+    suffix: str
+    is_async: bool
+    refunds: list[Json] = field(default_factory=list)
+
+    async def interpret(self, program: Json | None) -> Json:
+        code: Json = {"version": 0, "program": program}
+        if program is None:  # The file represents the deployed code, so every replay reads it again.
+            code = json.loads(Path(os.environ["LEDGER_CODE"], self.order).read_bytes())
+        return {"version": code["version"], "value": await self.eval(code["program"]), "refunds": self.refunds}
+
+    async def eval(self, node: Json) -> Json:
+        api: Any = pawl.aio if self.is_async else pawl
+        match node["op"]:
+            case "pay":
+                return await self.pay(node)
+            case "sleep":
+                await resolve(api.sleep(node["n"] / 1000))
+            case "wait":
+                await resolve(api.wait_for(node["id"]))
+            case "child":
+                child = pawl.remote_function("plain_async" if self.is_async else "plain")
+                output = await resolve(child(order=self.order, program=node["body"][0], suffix=self.suffix))
+                for transfer in output["refunds"]:
+                    pawl.compensate(REFUND, **transfer)
+                return {"parts": [output["value"]]}
+            case _:
+                return await self.control(node, self.branches(node))
+        return {}
+
+    async def control(self, node: Json, blocks: list[Branch]) -> Json:
+        match node["op"]:
+            case "seq" | "loop":
+                return await in_order(blocks)
+            case "all" | "each":
+                parallel = parallel_async if self.is_async else parallel_blocking
+                return {"parts": await resolve(parallel(node["form"], blocks))}
+            case "race" | "select":
+                body = partial(in_order, blocks)
+                return await race_async(node, body) if self.is_async else race_blocking(node, body)
+            case "if" | "since":
+                branch = int(pawl.random() < 0.5 if node["op"] == "if" else pawl.since(node["id"]))
+                return {"branch": branch, "parts": [await blocks[branch]()]}
+            case "try":
+                try:
+                    value = await blocks[0]()
+                finally:
+                    with pawl.shield():
+                        cleanup = await blocks[1]()
+                return {"parts": [value, cleanup]}
+            case "catch":
+                with contextlib.suppress(pawl.StepFailed if node["kind"] == "failed" else pawl.Canceled):
+                    return await in_order(blocks)
+                return ABANDONED
+        raise RuntimeError(f"cannot execute {node['op']}")
+
+    async def pay(self, node: Json) -> Json:
+        undo, nonce = node.get("undo"), str(pawl.uuid()) if node.get("uuid") else ""
+        transfer = {"order": self.order, "item": node["id"] + self.suffix, "amount": node["n"], "nonce": nonce}
+        if undo == "before":
+            pawl.compensate(REFUND, **transfer)
+        value: Json = await resolve(STEPS[node["step"]](**transfer))
+        if undo == "after":
+            pawl.compensate(REFUND, **transfer, **value)
+        if undo:
+            self.refunds.append(transfer | value)
+        return value
+
+    def branches(self, node: Json) -> list[Branch]:
+        """Returns the iterations of a loop, or the blocks of another statement."""
+        if node["op"] not in ("loop", "each"):
+            return [partial(self.eval, child) for child in node.get("body", [])]
+        suffixes = ["" if node.get("kind") == "equal" else f"_{i}" for i in range(node["n"])]
+        return [partial(replace(self, suffix=self.suffix + suffix).eval, node["body"][0]) for suffix in suffixes]
+
+
+def declare(name: str, dropped: list[str]) -> None:
+    @pawl.function(name=name, dropped=dropped)
+    def blocking(order: str, program: Json | None = None, suffix: str = "") -> Any:
+        return run_blocking(partial(Scope(order, suffix, is_async=False).interpret, program))
+
+    @pawl.function(name=f"{name}_async", dropped=dropped)
+    async def awaiting(order: str, program: Json | None = None, suffix: str = "") -> Any:
+        return await Scope(order, suffix, is_async=True).interpret(program)
+
+
+declare("plain", [])
+declare("timed", [])
+declare("dropped", list(STEPS))
+EAGER = os.environ["LEDGER_EAGER"] == "true"
+pawl.serve(concurrency=1000, lease_time=6, eager_replay=EAGER, keep_time=0 if EAGER else 0.1)

@@ -1,0 +1,237 @@
+//go:build unix
+
+package ledger_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/pawlhq/pawl/internal/syncx"
+	"github.com/pawlhq/pawl/internal/testwait"
+	"github.com/pawlhq/pawl/jepsen/fleet"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+const (
+	// workers is the number of worker processes. The first replays after every result.
+	workers = 2
+	// startInterval spreads the starts, so that most time limits expire at their intended point.
+	startInterval = 25 * time.Millisecond
+	// roundTimeout only detects a stuck cluster.
+	roundTimeout = 10 * time.Minute
+)
+
+// target is a language and the command that starts its interpreter.
+type target struct {
+	language string
+	command  []string
+}
+
+// round runs scenarios with the same fault concurrently, on one cluster with its own workers and bank.
+type round struct {
+	target
+	t       *testing.T
+	fleet   *fleet.Fleet
+	client  *pawl.Client
+	bank    *httptest.Server
+	workers []*exec.Cmd
+	runs    []*run
+	// keys maps each idempotency key to the work that first used it.
+	keys sync.Map
+	// faulted is closed after the kill or the backup.
+	faulted chan struct{}
+}
+
+func runRound(t *testing.T, target target, scenarios []scenario) []*run {
+	ctx, cancel := context.WithTimeout(t.Context(), roundTimeout)
+	defer cancel()
+	r, fault := &round{target: target, t: t, faulted: make(chan struct{})}, scenarios[0].fault
+	var arrived, finished sync.WaitGroup
+	for i, s := range scenarios {
+		arrived.Add(1)
+		r.runs = append(r.runs, &run{round: r, order: strconv.Itoa(i), arrive: sync.OnceFunc(arrived.Done),
+			evidence: evidence{scenario: s, taken: map[string]int{}}, pending: slices.Clone(s.disturbances)})
+	}
+	r.startBank(ctx)
+	r.startCluster(ctx, fault)
+	t.Cleanup(finished.Wait)
+	t.Cleanup(r.killWorkers)
+	r.configure(ctx, fault)
+	r.startWorkers(ctx)
+	for _, run := range r.runs {
+		finished.Go(func() { run.start(ctx); run.finish(ctx) })
+		syncx.Sleep(ctx, startInterval)
+	}
+	arrived.Wait()
+	r.inject(ctx, fault)
+	close(r.faulted)
+	finished.Wait()
+	if fault == "restore" {
+		r.restore(ctx)
+		for _, run := range r.runs {
+			finished.Go(func() { run.finish(ctx) })
+		}
+		finished.Wait()
+	}
+	check(t, ctx.Err())
+	r.killWorkers()
+	r.bank.Close()
+	for _, run := range r.runs { // A request may have reached the bank after the end of its execution.
+		if run.err != nil {
+			continue
+		}
+		if v := run.check(); v != nil {
+			run.fail(v)
+		}
+	}
+	return r.runs
+}
+
+func (r *round) startBank(ctx context.Context) {
+	r.bank = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		var q request
+		if json.NewDecoder(req.Body).Decode(&q) != nil { // The worker was killed while it sent the request.
+			w.WriteHeader(http.StatusBadRequest)
+			return
+		}
+		i, err := strconv.Atoi(q.Order)
+		if err != nil {
+			r.t.Errorf("the bank received %+v, want the number of an order", q)
+			return
+		}
+		fmt.Fprint(w, encode(r.runs[i].serve(ctx, q)))
+	}))
+	r.t.Cleanup(r.bank.Close)
+}
+
+func (r *round) startCluster(ctx context.Context, fault string) {
+	nodes := 1
+	if fault == "kill-leader" {
+		nodes = 3
+	}
+	f, err := fleet.New(r.t.TempDir(), nodes, "lan")
+	check(r.t, err)
+	r.fleet = f
+	f.Program, err = filepath.Abs(*serverBinary)
+	check(r.t, err)
+	for _, n := range f.Nodes {
+		n.Program = f.Program
+	}
+	r.t.Cleanup(func() {
+		for _, n := range f.Nodes {
+			if n.Crashed() {
+				r.t.Errorf("%s has crashed: %s", n.Name, n.LastLog())
+			}
+		}
+		f.Stop()
+	})
+	r.connect(ctx)
+}
+
+func (r *round) connect(ctx context.Context) {
+	check(r.t, r.fleet.Start(ctx))
+	client, err := pawl.Dial(ctx, r.fleet.ClientOptions(pawl.WithAddresses(r.fleet.Addresses()...), pawl.WithLogger(slog.New(slog.DiscardHandler)))...)
+	check(r.t, err)
+	r.t.Cleanup(client.Close)
+	r.client = client
+}
+
+// configure removes the retry delays, and sets the time limit and the circuit breaker.
+func (r *round) configure(ctx context.Context, fault string) {
+	steps := []string{"pay", "wire", "book", "refund", "unbook"}
+	var documents []object
+	for _, name := range steps {
+		documents = append(documents, object{"name": name, "retryCount": 10, "retryDelaySeconds": 0, "timeoutPolicy": "RETRY"})
+	}
+	for _, name := range []string{"timed", "timed_async"} {
+		documents = append(documents, object{"name": name, "version": 1, "timeoutSeconds": timeLimit.Seconds(), "timeoutPolicy": "TIME_OUT_WF",
+			"tasks": []object{{"name": name + ".v1", "taskReferenceName": "$function", "type": "$function"}}})
+	}
+	if fault == "breaker" {
+		documents = append(documents, object{"policy": "bank", "taskTypes": steps, "key": "${input.order}",
+			"circuitBreaker": object{"failures": breakerFailures, "of": breakerFailures, "openSeconds": 1, "whileOpen": "FAIL"}})
+	}
+	// A new cluster refuses functions until its leader knows the versions of all nodes.
+	testwait.NoError(r.t, "the definitions", func() error { return r.client.Apply(ctx, []byte(encode(documents))) })
+}
+
+// codeDir returns the directory with the programs that are deployed on a worker.
+func (r *round) codeDir(worker int) string {
+	return filepath.Join(r.fleet.Dir, fmt.Sprint("worker", worker))
+}
+
+func (r *round) startWorkers(ctx context.Context) {
+	for i := range workers {
+		check(r.t, os.MkdirAll(r.codeDir(i), 0o700))
+		cmd, log := exec.Command(r.command[0], r.command[1:]...), &strings.Builder{}
+		cmd.Env = append(r.fleet.Environment(), "PAWL_ADDR="+strings.Join(r.fleet.Addresses(), ","),
+			"LEDGER_BANK="+r.bank.Listener.Addr().String(), "LEDGER_CODE="+r.codeDir(i), fmt.Sprint("LEDGER_EAGER=", i == 0))
+		cmd.Stdout, cmd.Stderr = log, log
+		check(r.t, cmd.Start())
+		r.workers = append(r.workers, cmd)
+	}
+	// A worker takes tasks only after it has registered all its functions.
+	ctx, cancel := context.WithTimeout(ctx, testwait.Timeout)
+	defer cancel()
+	var id string
+	testwait.NoError(r.t, "the registration of the functions", func() error {
+		started, err := r.client.Executions().Start(ctx, &apiv1.StartExecutionRequest{Name: "plain", Input: encode(object{"order": "", "program": seq()})})
+		id = started.GetExecutionId()
+		return err
+	})
+	_, err := pawl.Definition[any, any]{}.Execution(r.client, id).Wait(ctx)
+	check(r.t, err)
+}
+
+func (r *round) killWorkers() {
+	for _, cmd := range r.workers {
+		_ = cmd.Process.Kill() // An error means that the worker has exited, which is reported below.
+		if err := cmd.Wait(); cmd.ProcessState.Exited() {
+			r.t.Errorf("a worker has exited: %v\n%s", err, cmd.Stdout)
+		}
+	}
+	r.workers = nil
+}
+
+func (r *round) backupFile() string { return filepath.Join(r.fleet.Dir, "backup.pawl") }
+
+// inject causes the round's fault, while every scenario has ended or is held at its chosen point.
+func (r *round) inject(ctx context.Context, fault string) {
+	switch fault {
+	case "kill-workers":
+		r.killWorkers()
+		r.startWorkers(ctx)
+	case "kill-leader":
+		leader, err := r.fleet.Leader(ctx)
+		check(r.t, err)
+		leader.Kill()
+		check(r.t, r.fleet.Start(ctx, leader))
+	case "restore":
+		execute(r.t, r.fleet.Command("backup", "create", r.backupFile()))
+	}
+}
+
+// restore replaces the cluster with its backup. The bank keeps the payments that were made after the backup.
+func (r *round) restore(ctx context.Context) {
+	r.killWorkers()
+	r.fleet.Stop()
+	dir := r.fleet.Nodes[0].Dir
+	check(r.t, os.RemoveAll(dir))
+	execute(r.t, r.fleet.Command("backup", "restore", r.backupFile(), "--data", dir))
+	r.connect(ctx)
+	r.startWorkers(ctx)
+}

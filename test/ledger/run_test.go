@@ -1,0 +1,234 @@
+//go:build unix
+
+package ledger_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/pawlhq/pawl/internal/syncx"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+const (
+	pollInterval = 400 * time.Millisecond
+	// bankLatency delays slow and disturbed requests, so that an early refund has time to arrive. No rule depends on it.
+	bankLatency = 250 * time.Millisecond
+	// timeLimit is the execution timeout of a scenario with the action "timeout".
+	timeLimit = 4 * time.Second
+	// maxRequests stops a scenario that calls the bank in an endless loop.
+	maxRequests = 1000
+)
+
+// run drives one scenario.
+type run struct {
+	round *round
+	order string
+	// arrive reports that the scenario is ready for the round's fault. Only its first call has an effect.
+	arrive func()
+
+	// mu is held during disturbances, so the bank answers none of the scenario's requests until they are complete.
+	mu sync.Mutex
+	evidence
+	pending []disturbance
+	// versions is the version of the program on each worker.
+	versions [workers]int
+	// forbidden lists the payment nodes that a cancellation must prevent.
+	forbidden []string
+	// handled contains the task ids of the waits that the driver has seen.
+	handled map[string]bool
+	// calls lists the bank's requests in order.
+	calls                         []call
+	started, progressed, deployed time.Time
+	history                       []string
+	err                           error
+}
+
+// call is a request and the length of the ledger at its arrival.
+type call struct {
+	request
+	ledgerLength int
+}
+
+func (r *run) logf(format string, args ...any) {
+	r.history = append(r.history, fmt.Sprintf("%6.2fs ", time.Since(r.started).Seconds())+fmt.Sprintf(format, args...))
+}
+
+// fail keeps the first error of the scenario.
+func (r *run) fail(err error) {
+	if r.err == nil {
+		r.err = err
+	}
+}
+
+func (r *run) start(ctx context.Context) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.started = time.Now()
+	r.deploy(0, 0)
+	r.reach(ctx, "start")
+	q := &apiv1.StartExecutionRequest{Input: encode(object{"order": r.order})}
+	switch {
+	case r.round.language == "json":
+		q.Definition = encode(sagaDefinition(r.scenario))
+	case r.has("timeout"):
+		q.Name = "timed"
+	case r.dropped:
+		q.Name = "dropped"
+	default:
+		q.Name = "plain"
+	}
+	if r.async && r.round.language == "python" {
+		q.Name += "_async"
+	}
+	started, err := r.round.client.Executions().Start(ctx, q)
+	r.fail(err)
+	r.root = started.GetExecutionId()
+}
+
+// finish drives the scenario until it has ended or failed. The round calls it again after a restore.
+func (r *run) finish(ctx context.Context) {
+	defer r.arrive()
+	r.mu.Lock()
+	r.executions, r.handled = map[string]*apiv1.GetExecutionResponse{r.root: nil}, map[string]bool{}
+	r.progressed = time.Now()
+	r.mu.Unlock()
+	for done := false; !done && syncx.Sleep(ctx, pollInterval); {
+		r.mu.Lock()
+		done = r.err != nil || r.poll(ctx)
+		r.mu.Unlock()
+	}
+}
+
+// poll reads the executions and reacts to their status. It reports whether the scenario is over.
+func (r *run) poll(ctx context.Context) bool {
+	open := slices.ContainsFunc(r.payments, func(p *payment) bool { return p.inFlight > 0 })
+	for _, id := range slices.Sorted(maps.Keys(r.executions)) {
+		if r.executions[id].GetExecution().GetEnded() == nil {
+			r.fail(r.read(ctx, id))
+		}
+	}
+	for _, x := range r.executions {
+		open = open || x.GetExecution().GetEnded() == nil
+	}
+	if open {
+		if time.Since(r.progressed) > *idleTimeout {
+			r.fail(violated("no progress", "the scenario has been idle for %s", *idleTimeout))
+		}
+		return false
+	}
+	r.logf("ended as %s", r.executions[r.root].Execution.Status)
+	if v := r.check(); v != nil {
+		r.fail(v)
+		return true
+	}
+	return !r.repair(ctx)
+}
+
+func (r *run) read(ctx context.Context, id string) error {
+	x, err := r.round.client.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id, Tasks: true})
+	if err != nil {
+		return err
+	}
+	r.executions[id] = x
+	if x.Execution.Stalled {
+		r.resolveStall(ctx, x.Execution)
+	}
+	for _, t := range x.Tasks {
+		if _, known := r.executions[t.ChildId]; t.ChildId != "" && !known {
+			r.executions[t.ChildId] = nil
+		}
+		isWait := t.Type == "$signal" || t.Type == "WAIT" && strings.HasPrefix(t.Ref, "w")
+		if isWait && t.Ended == nil && !r.handled[t.Id] {
+			r.handled[t.Id] = true
+			r.signal(ctx, t)
+		}
+	}
+	return nil
+}
+
+// signal ends a wait, unless a disturbance at that wait must end it.
+func (r *run) signal(ctx context.Context, wait *apiv1.Task) {
+	actions := r.reach(ctx, nodeID(wait.Ref))
+	if slices.ContainsFunc(actions, func(a string) bool { return a == "cancel" || a == "force" || a == "timeout" }) {
+		return
+	}
+	r.accepted("signal "+wait.Name, r.execution(wait.ExecutionId).Signal(ctx, wait.Name, object{}))
+}
+
+func (r *run) execution(id string) *pawl.Execution[any] {
+	return pawl.Definition[any, any]{}.Execution(r.round.client, id)
+}
+
+// accepted reports whether an operation succeeded. The cluster may refuse it, for example after the execution's end.
+func (r *run) accepted(operation string, err error) bool {
+	if err == nil {
+		r.logf("%s", operation)
+		return true
+	}
+	r.logf("%s was refused: %v", operation, err)
+	refusal, ok := errors.AsType[*pawl.Error](err)
+	if !ok || !slices.Contains([]string{"conflict", "not_found", "nothing_to_retry"}, refusal.Code) {
+		r.fail(err)
+	}
+	return false
+}
+
+// serve executes a step's request, and the disturbances that are due while the step is running.
+func (r *run) serve(ctx context.Context, q request) response {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	path := r.program.path(nodeID(q.Item))
+	n, point := path[len(path)-1], nodeID(q.Item)
+	if q.isRefund() {
+		point = "refund " + point
+	}
+	if r.calls = append(r.calls, call{q, len(r.payments)}); len(r.calls) > maxRequests {
+		r.fail(violated("no progress", "the bank has received more than %d requests", maxRequests))
+		return response{Error: "terminal"}
+	}
+	work := fmt.Sprintln(q.Order, q.Step, q.Item, q.Amount, q.Nonce, q.Receipt, q.CompensatedKey)
+	if earlier, _ := r.round.keys.LoadOrStore(q.Key, work); earlier != work || q.Key == "" {
+		r.fail(violated("shared key", "%q and %q have the key %q", earlier, work, q.Key))
+	}
+	length := len(r.payments)
+	reply, p := r.apply(q, n)
+	r.logf("bank: %s %s of %d, ref %s, key %s: %+v", q.Step, q.Item, q.Amount, q.Ref, q.Key, reply)
+	if len(r.payments) > length && slices.Contains(r.forbidden, point) {
+		r.fail(violated("lost cancellation", "%s started after the cancellation", p))
+	}
+	if p != nil {
+		p.inFlight++
+		defer func() { p.inFlight-- }()
+	}
+	if actions := r.reach(ctx, point); len(actions) > 0 || n.bank == "slow" {
+		delay := bankLatency
+		if slices.Contains(actions, "timeout") {
+			delay += max(0, timeLimit-time.Since(r.started))
+		}
+		r.mu.Unlock()
+		syncx.Sleep(ctx, delay)
+		r.mu.Lock()
+	}
+	return reply
+}
+
+// report describes a failed run.
+func (r *run) report() string {
+	lines := append([]string{fmt.Sprintf("seed %d: %v", r.seed, r.err), r.scenario.String()}, r.history...)
+	for _, id := range slices.Sorted(maps.Keys(r.executions)) {
+		x := r.executions[id].GetExecution()
+		lines = append(lines, fmt.Sprintf("execution %s: %s %q %s changed=%v", id, x.GetStatus(), x.GetReason(), x.GetOutput(), x.GetChangedArguments()))
+		for _, t := range r.executions[id].GetTasks() {
+			lines = append(lines, fmt.Sprintf("  %s %s %.200q", t.Ref, t.Status, t.Reason))
+		}
+	}
+	return strings.Join(lines, "\n")
+}

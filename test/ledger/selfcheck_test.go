@@ -1,0 +1,87 @@
+//go:build unix
+
+package ledger_test
+
+import (
+	"testing"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+func TestOracleReportsEachViolation(t *testing.T) {
+	pay := func(key string) request {
+		return request{Step: "pay", Item: "p1", Amount: 100, Key: key, Execution: "root"}
+	}
+	refund := func(key string, amount int) request {
+		return request{Step: "refund", Item: "p1", Amount: amount, Key: key, Receipt: 1}
+	}
+	const (
+		completed, failed = apiv1.Execution_COMPLETED, apiv1.Execution_FAILED
+		result            = `{"value": {"parts": [{"receipt": 1}]}}`
+		listed            = `{"pawl.unconfirmed_steps": [{"idempotencyKey": "a"}]}`
+	)
+	for i, c := range []struct {
+		want         string
+		status       apiv1.Execution_Status
+		output, bank string
+		requests     []request
+	}{
+		{"", completed, result, "", []request{pay("a"), pay("a")}},
+		{"", failed, "{}", "", []request{pay("a"), refund("b", 100), refund("b", 100)}},
+		{"", failed, listed, "lose-reply", []request{pay("a")}},
+		{"listing without a cause", failed, listed, "", []request{pay("a")}},
+		{"status without a cause", apiv1.Execution_TERMINATED, "{}", "", nil},
+		{"wrong result", completed, result, "", nil},
+		{"duplicate payment", completed, result, "", []request{pay("a"), pay("b")}},
+		{"completed after a refund", completed, result, "", []request{pay("a"), refund("b", 100)}},
+		{"missing refund", failed, "{}", "", []request{pay("a")}},
+		{"wrong refund", failed, "{}", "", []request{pay("a"), refund("b", 120)}},
+		{"duplicate refund", failed, "{}", "", []request{pay("a"), refund("b", 100), refund("c", 100)}},
+		{"early refund", failed, "{}", "slow", []request{pay("a"), refund("b", 100)}},
+		{"unlisted failed refund", failed, "{}", "reject-refund", []request{pay("a"), refund("b", 100)}},
+	} {
+		n := &node{Op: "pay", ID: "p1", N: 100, Step: "pay", Undo: "after", bank: c.bank}
+		e := evidence{scenario: scenario{program: seq(n)}, account: account{declined: true}, root: "root", taken: map[string]int{},
+			executions: map[string]*apiv1.GetExecutionResponse{"root": {Execution: &apiv1.Execution{Status: c.status, Output: c.output}}}}
+		for _, q := range c.requests {
+			if _, p := e.apply(q, n); p != nil && c.bank == "slow" {
+				p.inFlight++
+			}
+		}
+		got := ""
+		if v := e.check(); v != nil {
+			got = v.rule
+		}
+		if got != c.want {
+			t.Errorf("case %d violates %q, want %q", i, got, c.want)
+		}
+	}
+}
+
+func TestUnchangedCodeMayNotStall(t *testing.T) {
+	for seed := range uint64(defaultSeeds) {
+		if e := (evidence{scenario: generate(seed, false)}); e.mayStall() {
+			t.Errorf("seed %d may stall before any deployment", seed)
+		}
+	}
+}
+
+func TestShrinkerKeepsOnlyTheCause(t *testing.T) {
+	runAll := func(scenarios []scenario) (runs []*run) {
+		for _, s := range scenarios {
+			r := &run{evidence: evidence{scenario: s}}
+			if s.program.path("cause") != nil && s.has("cancel") {
+				r.err = violated("example", "")
+			}
+			runs = append(runs, r)
+		}
+		return runs
+	}
+	s := generate(1, false)
+	s.program.Body = append(s.program.Body, &node{Op: "loop", N: 2, Body: []*node{seq(&node{Op: "pay", ID: "cause"})}})
+	s.add("cancel", "cause")
+	got := shrink(runAll([]scenario{s}), runAll)[0].scenario
+	if got.program.String() != "{pay(cause)}" || len(got.disturbances) != 1 {
+		t.Errorf("shrunk to %s, want one payment and one cancellation", got)
+	}
+}
