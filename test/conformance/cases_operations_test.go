@@ -29,9 +29,9 @@ func caseSaga(r *run) {
 		r.Errorf("a retry after compensation has returned %v, want a conflict", err)
 	}
 	r.checkStarts()
-	r.repeats = true
+	r.repeats, r.sharesKey = true, map[string]string{"undo__4": "undo__2"}
 	r.reply("undo 2", "2")
-	_, err := r.client.Executions().Compensate(r.ctx, &apiv1.CompensateExecutionRequest{ExecutionId: x.ID, RequestId: x.ID})
+	_, err := x.Compensate(r.ctx)
 	check(r, err)
 	x.await(3, "compensation undo * COMPLETED *")
 	x.awaitEnd()

@@ -32,6 +32,9 @@ type run struct {
 	repeats  bool // steps may start again in every mode
 	requeues bool // the server may dispatch the same attempt again, as after a code mismatch
 
+	// sharesKey maps the reference name of a call to that of the earlier call whose work it repeats.
+	sharesKey map[string]string
+
 	chosen []int // the point for each round
 
 	mu         sync.Mutex
@@ -99,12 +102,12 @@ func (r *run) checkStarts() {
 		if s.Key == "" { // a plain call
 			continue
 		}
-		attempt := fmt.Sprint(s.Key, " ", s.Step, " ", s.Attempt)
+		attempt := fmt.Sprint(s.Key, " ", s.Step, " ", s.Ref, " ", s.Attempt)
 		other, seen := first[s.Key]
 		switch {
 		case attempts[attempt] && !r.requeues:
 			r.Errorf("attempt %d of %s has started twice", s.Attempt, s.Ref)
-		case seen && (other.Execution != s.Execution || other.Ref != s.Ref):
+		case seen && (other.Execution != s.Execution || other.Ref != s.Ref && other.Ref != r.sharesKey[s.Ref]):
 			r.Errorf("%s and %s have the same idempotency key", other.Ref, s.Ref)
 		case s.number > 1 && r.mode != faults && !r.repeats:
 			r.Errorf("%s has started %d times, want once", s.Ref, s.number)
