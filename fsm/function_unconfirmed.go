@@ -29,7 +29,9 @@ func (s *State) noteResult(e *execution, t *task) {
 	} else if f.call.kind.HasEffect() {
 		x.lastEffect = t.entry
 	}
-	if t.status == TaskStatusCanceled || t.status == TaskStatusTimedOut {
+	// An open breaker fails a retry without dispatching it, so the outcome of the earlier attempt stays unknown.
+	retryRefused := t.status == TaskStatusFailedTerminal && !s.mayHaveEffect(e, t)
+	if t.status == TaskStatusCanceled || t.status == TaskStatusTimedOut || retryRefused {
 		s.noteUnconfirmed(e, t)
 	}
 }
@@ -50,6 +52,9 @@ func (x *functionState) clearUnconfirmed(id uint32) {
 // mayLeaveEffect reports whether t or an earlier attempt was dispatched, and no declared compensation covers it.
 func (s *State) mayLeaveEffect(e *execution, t *task) bool {
 	c := &s.callOf(t).call
+	if c.kind == def.CallChild { // a child that does not complete runs its own compensations
+		return t.status == TaskStatusCompleted || t.open() && !t.child.IsZero()
+	}
 	// A termination lists the compensations before the attempts that it cancels have recorded theirs.
 	covered := c.compensatedBy != "" && (c.row != 0 || !e.status.Terminal())
 	if !c.kind.HasEffect() || c.kind == def.CallStart || c.compensation || covered || evaluates(s.nodeOf(e, t.node).Kind) {
@@ -92,6 +97,9 @@ func (s *State) listUnconfirmed(e *execution) {
 			continue
 		}
 		t := s.newestAttempt(e, f)
+		if f.call.kind == def.CallChild && !s.mayLeaveEffect(e, t) {
+			continue
+		}
 		list = expr.AppendString(append(list, `,{"taskReferenceName":`...), t.ref)
 		list = expr.AppendString(append(list, `,"taskId":`...), t.id.String())
 		list = expr.AppendString(append(list, `,"name":`...), f.call.name)
