@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/store"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
@@ -97,6 +98,7 @@ func everyCommand() []*Command {
 		&Command{Body: &AdvanceFunction{Task: task, Lease: 7, Then: ThenReturn}},
 		&Command{Body: &CancelExecution{Exec: id, Reason: "r"}}, &Command{Body: &RegisterFunction{Name: "f", Version: 2}},
 		&Command{Body: &SetClusterSize{Size: 3}}, &Command{Body: &CompensateExecution{Exec: id}},
+		&Command{Body: &FailTask{Task: task, Lease: 7, CodeMismatch: true}},
 		&Command{Body: &PauseDispatch{Resume: true}}, &Command{Body: &RaiseVersion{To: Version13, ValueSecret: []byte{1}}},
 		&Command{Body: &SetTracing{TracingSettings: sampleAll, Salt: 9}}, &Command{Body: &MarkSpansSent{Number: 9}},
 		&Command{Body: &Signal{Exec: id}, Caller: &remoteCaller}, &Command{Body: &Signal{Exec: id}, Caller: &SpanContext{}})
@@ -247,7 +249,9 @@ const fragmentsTable TableID = 9
 
 func TestBytesOfRecordsAreForEver(t *testing.T) {
 	f := newFunctionRun(t)
-	f.call(localStep("pay"))
+	f.call(localStep("pay"), Call{Kind: def.CallSleep, Ref: "sleep", Name: "sleep", Millis: 5})
+	f.advance(AdvanceFunction{Protocol: FunctionProtocol, Calls: []Call{{Kind: def.CallCompensation, Ref: "compensate.refund", Name: "refund"}}})
+	f.must(&FailTask{Task: f.lease.Task, Lease: f.lease.Lease, CodeMismatch: true})
 	rows := map[TableID]int{}
 	for file, state := range map[string]*State{"records.golden": lived(t).a, "records13.golden": f.a} {
 		var lines []string

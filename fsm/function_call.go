@@ -103,6 +103,8 @@ type callInfo struct {
 	// signature is equal for equal effects of one round, and occurrence numbers them; see identifyCall.
 	signature  uint64
 	occurrence uint32
+	// discarded means that the call had completed when the function dropped it.
+	discarded bool
 	// after is the highest journal number at the time of the call. The call may depend on these results.
 	after   uint32
 	version int32
@@ -150,6 +152,7 @@ func (c *callInfo) fields(f *store.Codec) {
 	store.Str(f, 19, &c.compensatedBy)
 	store.Num(f, 30, &c.signature)
 	store.Num(f, 31, &c.occurrence)
+	f.Flag(32, &c.discarded)
 }
 
 // callOf returns the fragment of the call that t is an attempt of.

@@ -173,6 +173,9 @@ func (s *State) dropEffect(r *run, t *task) (staysOpen bool) {
 		return true
 	}
 	s.noteUnconfirmed(r.e, t)
+	if t.status == TaskStatusCompleted {
+		s.fragments.Mut(f).call.discarded = true
+	}
 	staysOpen = t.open() && (t.leasedToWorker() || f.call.kind == def.CallStart || s.cancelChild(t, droppedReason))
 	if staysOpen {
 		s.fragments.Mut(f).call.dropped = true
@@ -204,6 +207,10 @@ func (s *State) reopenInterrupted(r *run, t *task) bool {
 		return false
 	}
 	f, rerun := s.callOf(t), r.e.revival.call
+	if f.call.discarded { // the code may use the result this time
+		f = s.fragments.Mut(f)
+		f.call.discarded = false
+	}
 	switch c := f.call; {
 	case c.dropped:
 		t = s.tasks.Mut(t)

@@ -59,7 +59,7 @@ func (s *State) identifyCall(e *execution, f *fragment, input []byte, drops []st
 // stopped waiting for that call, and has since made no call of another name that could have undone it.
 func (s *State) repeatsDroppedCall(e *execution, previous *fragment, drops []string) bool {
 	c, t := &previous.call, s.newestAttempt(e, previous)
-	dropped := outcomeOf(e, c, t) == CallDropped || slices.Contains(drops, t.ref)
+	dropped := c.discarded || outcomeOf(e, c, t) == CallDropped || slices.Contains(drops, t.ref)
 	if !dropped || c.compensation || c.kind != def.CallStep && c.kind != def.CallTask {
 		return false
 	}

@@ -142,6 +142,13 @@ func TestRepeatOfADroppedCallKeepsItsKeyUnlessAnotherEffectCameBetween(t *testin
 	keys.want("after the refund", f.payment("pay__5", "a"))
 }
 
+func TestRepeatOfACallThatCompletedJustAfterItsTimeoutKeepsItsKey(t *testing.T) {
+	f, keys := newFunctionRun(t), newKeyLog(t)
+	f.complete(keys.want("pay", f.payment("pay", "a")), `{}`)
+	f.advance(AdvanceFunction{Protocol: FunctionProtocol, Drops: []string{"pay"}})
+	keys.want("pay", f.payment("pay__2", "a"))
+}
+
 func TestKeysThatWereIssuedBeforeTheUpgradeStay(t *testing.T) {
 	w, keys := newTwin(t), newKeyLog(t)
 	w.a.version, w.b.version = Version12, Version12
