@@ -8,62 +8,11 @@ import threading
 import time
 
 import pytest
-from support import DEADLINE
+from recorded import Execution, a, b, undo
 
 import pawl
-from pawl._payload import encode
-from pawl._replay import outbox
-from pawl._replay.invocation import Invocation, silence_replays
-from pawl.api.v1.function_pb2 import AdvanceReport, RecordedCall
-
-a, b, undo = (pawl.Step(lambda value=None: None, name) for name in ("a", "b", "undo"))
-
-
-class Execution:
-    """Keeps the records of one execution, and replays the function from its first line at every run."""
-
-    def __init__(self, body):
-        self.body, self.records, self.entries = body, {}, 0
-        self.run()
-
-    def run(self, body=None, declared=("a", "b", "undo")):
-        self.body = body or self.body
-        code, records = pawl.Function(self.body, "f")._code(), list(self.records.values())
-        machine = Invocation(code, "id", "{}", records, self.entries, declared.__contains__).machine
-        idle = threading.Semaphore(0)
-        machine.on_idle = idle.release
-        assert not machine.run() or idle.acquire(timeout=DEADLINE)
-        self.fault, self.ending, self.reports = machine.fault, machine.ending, []
-        while machine.outbox and not machine.fault:
-            self.reports.append(AdvanceReport())
-            outbox.fill(self.reports[-1], machine.outbox, 0, None)
-            self._record(self.reports[-1])
-        assert not machine.unload() or idle.acquire(timeout=DEADLINE)
-        assert self.fault or not machine.outbox, "the unload has queued a call"
-        assert not machine._branches
-        return self
-
-    def _record(self, report):
-        for call in report.calls:
-            record = self.records[call.ref] = RecordedCall(id=len(self.records) + 1)
-            for field in ("ref", "kind", "name", "digest", "compensation"):
-                setattr(record, field, getattr(call, field))
-            if call.name.startswith(("now", "uuid", "random", "since", "state")):
-                record.outcome, record.output = RecordedCall.COMPLETED, call.input
-        for ref in report.drops:
-            self.records[ref].outcome, self.records[ref].entry = RecordedCall.DROPPED, 0
-
-    def end(self, ref, value=None, outcome=RecordedCall.COMPLETED):
-        self.entries += 1
-        record = self.records[ref]
-        record.outcome, record.entry, record.output = outcome, self.entries, encode(value)
-        return self
-
-    def refs(self, outcome=RecordedCall.OPEN):
-        return [ref for ref, record in self.records.items() if record.outcome == outcome]
-
-    def returned(self, value):
-        return self.fault == "" and (self.ending.kind, self.ending.payload) == ("return", encode(value))
+from pawl._replay.invocation import silence_replays
+from pawl.api.v1.function_pb2 import RecordedCall
 
 
 def test_calls_are_matched_by_name_and_arguments():
@@ -125,7 +74,7 @@ def test_select_and_race_leave_futures_open():
     assert run.end("sleep").run().returned([1, False, None])
 
 
-def test_a_failure_compensates_newest_first_and_a_bug_does_not():
+def test_a_failure_ends_the_function_with_its_registrations_and_a_bug_does_not():
     def body():
         pawl.compensate(undo, 1)
         pawl.compensate(b, 2)
@@ -134,8 +83,7 @@ def test_a_failure_compensates_newest_first_and_a_bug_does_not():
     buggy = Execution(body).end("a", {}).run()
     assert "KeyError: 'missing'" in buggy.fault and "test_replay.py" in buggy.fault and not buggy.refs()
     failed = Execution(body).end("a", outcome=RecordedCall.FAILED).run()
-    assert failed.refs() == ["b"]
-    assert failed.end("b", outcome=RecordedCall.FAILED).run().end("undo").run().ending.cause == "a"
+    assert failed.refs(RecordedCall.COMPLETED) == ["compensate.undo", "compensate.b"] and failed.ending.cause == "a"
 
 
 def test_each_with_a_step_needs_no_threads_and_splits_its_reports():
@@ -227,16 +175,19 @@ def test_an_asyncio_timeout_drops_the_call_that_it_interrupts():
     assert early.returned("signal") and early.refs(RecordedCall.DROPPED) == ["sleep"]
 
 
-def test_a_failure_in_a_task_group_compensates():
+def test_a_failure_in_a_task_group_lets_a_running_step_register_its_compensation():
+    async def pay():
+        pawl.compensate(undo, await a())
+        await a("never")
+
     async def body():
-        pawl.compensate(undo)
         async with asyncio.TaskGroup() as group:
-            group.create_task(a())
+            group.create_task(pay())
             group.create_task(b())
 
     run = Execution(body).end("b", outcome=RecordedCall.FAILED).run()
-    assert (run.refs(RecordedCall.DROPPED), run.refs()) == (["a"], ["undo"])
-    assert run.end("undo").run().ending.cause == "b"
+    assert run.reports[0].interrupts == ["a"] and run.ending is None
+    assert run.end("a").run().ending.cause == "b" and list(run.records) == ["a", "b", "compensate.undo"]
 
 
 def test_asyncio_timers_do_not_swallow_a_cancellation():

@@ -3,6 +3,7 @@
 from pawl import aio
 from pawl._calls import (
     after,
+    canceled,
     compensate,
     continue_with,
     execution_id,
@@ -11,6 +12,7 @@ from pawl._calls import (
     receive,
     replaying,
     set_state,
+    shield,
     since,
     sleep,
     sleep_until,
@@ -73,7 +75,8 @@ __all__ = [
     "PayloadError", "PayloadKeys", "PermissionDenied", "Remote", "RetryAfter", "ScheduleInfo", "Sealed", "Snooze",
     "Step", "StepFailed", "Target", "TaskInfo", "Terminal", "TimedOut", "Unauthenticated", "Unavailable",
     "WaitReason", "Worker", "__version__",
-    "after", "aio", "attempt", "check", "compensate", "continue_with", "declared", "each", "emit", "execution_id",
-    "flush", "function", "now", "race", "random", "receive", "remote_function", "remote_step", "replaying", "select",
-    "serve", "set_state", "since", "sleep", "sleep_until", "spawn", "step", "task", "uuid", "wait_for", "workflow",
+    "after", "aio", "attempt", "canceled", "check", "compensate", "continue_with", "declared", "each", "emit",
+    "execution_id", "flush", "function", "now", "race", "random", "receive", "remote_function", "remote_step",
+    "replaying", "select", "serve", "set_state", "shield", "since", "sleep", "sleep_until", "spawn", "step", "task",
+    "uuid", "wait_for", "workflow",
 ]  # fmt: skip

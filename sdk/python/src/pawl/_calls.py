@@ -1,9 +1,10 @@
 """The calls that a function makes besides steps, tasks and children: timers, signals, values and state."""
 
+import contextlib
 import random as _random
 import time
 import uuid as _uuid
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Any, NoReturn, ParamSpec, TypeVar, overload
 
@@ -13,7 +14,7 @@ from pawl._payload import decoder_of, digest, digest_value, encode, encode_objec
 from pawl._replay.branches import Branch
 from pawl._replay.future import Future, enter, invoke, outcome, perform
 from pawl._replay.invocation import Continue, Invocation, current_invocation
-from pawl._replay.records import SIGNAL, SLEEP, STATE, STEP, VALUE, Call
+from pawl._replay.records import COMPENSATION, SIGNAL, SLEEP, STATE, STEP, VALUE, Call
 from pawl._replay.results import sleep_call
 from pawl._targets import Target
 from pawl._values.defects import ambiguous_union
@@ -141,13 +142,32 @@ def set_state(values: Mapping[str, Any] | None = None, /, **more: Any) -> None:
 
 
 def compensate(step: Target[P, Any], /, *args: P.args, **kwargs: P.kwargs) -> None:
-    """Registers a step that runs if the function fails or is canceled. Compensations run newest first."""
-    branch, invocation = invocation_of("pawl.compensate")
+    """Registers a step that the server runs if the function fails, times out or is canceled, newest first."""
+    branch = enter("pawl.compensate")
     if not isinstance(step, Target) or step._kind != STEP:
         raise TypeError("pawl.compensate takes a step and its arguments, as in pawl.compensate(refund, payment)")
     call = step._new_call(branch, args, kwargs)
-    call.compensation = True
-    invocation.compensations.append(call)
+    call.kind, call.compensated_by = COMPENSATION, ""
+    branch.machine.call(branch, call)
+
+
+def canceled() -> bool:
+    """Reports whether the execution was canceled. It stays true, and is the same at this point of every replay."""
+    return enter("pawl.canceled").machine.canceled
+
+
+@contextlib.contextmanager
+def shield() -> Iterator[None]:
+    """Protects the calls in a `with` block from a cancellation, and from the failure of another branch.
+
+    A time limit and `cancel --force` still interrupt them.
+    """
+    branch = enter("pawl.shield")
+    branch.shields += 1
+    try:
+        yield
+    finally:
+        branch.shields -= 1
 
 
 def continue_with(*args: Any, **kwargs: Any) -> NoReturn:

@@ -88,13 +88,18 @@ class StepTimedOut(TimedOut, StepFailed):
 
 
 class Canceled(CallError):
-    """The cancellation of the execution interrupted a call. Later calls work normally."""
+    """The cancellation of the execution interrupted a call. Later calls of the code that gets it work normally."""
 
     _outcome = "was canceled"
 
 
 class BadSignal(PawlError):
-    """A signal does not fit its type. The signal is consumed, so the function can wait for the next one."""
+    """A signal does not fit its type. The signal is consumed, so the function can wait for the next one.
+
+    If the function does not catch the error, the signal is rejected and the call waits again.
+    """
+
+    _ref = ""  # of the wait
 
     def __init__(self, name: str, payload: Any, problem: str) -> None:
         super().__init__(name, payload, problem)

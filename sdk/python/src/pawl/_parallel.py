@@ -5,9 +5,11 @@ from collections.abc import Callable, Coroutine, Iterable
 from typing import Any, ParamSpec, TypeVar, overload
 
 from pawl._calls import invocation_of
+from pawl._errors import Canceled
 from pawl._replay.branches import Body, Branch
 from pawl._replay.future import Future, enter, invoke, outcome, perform
-from pawl._replay.records import Promise
+from pawl._replay.records import SIGNAL, Promise
+from pawl._replay.settling import stop_loser
 from pawl._targets import Target
 
 P = ParamSpec("P")
@@ -124,14 +126,25 @@ async def _race(alternatives: tuple[Any, ...]) -> Any:
     machine = parent.machine
     branches = [machine.spawn(parent, _body(a), inline=isinstance(a, Future | Target)) for a in alternatives]
     winner = await _join(parent, branches, first=True)
+    assert winner is not None
+    interrupted = (machine.cancellations and isinstance(winner.error, Canceled)) or parent.must_stop()
     for promise in reversed(branches):
-        machine.cancel(parent, promise)
+        (stop_loser if interrupted else machine.cancel)(parent, promise)
+    _mark_losers(a for a, branch in zip(alternatives, branches, strict=True) if branch is not winner)
     await _join(parent, branches)
     for alternative in alternatives:
         if isinstance(alternative, Coroutine):  # A loser may not have started.
             alternative.close()
-    assert winner is not None
     return outcome(parent, winner, None)
+
+
+def _mark_losers(alternatives: Iterable[Any]) -> None:
+    """Notes that the code has gone on without these futures, so its return need not wait for them."""
+    for future in alternatives:
+        if isinstance(future, Future) and not (promise := future._promise).lost:
+            promise.lost = True
+            if promise.record is not None and promise.record.kind == SIGNAL:
+                future._machine.lost_waits.append(promise)
 
 
 def select(*futures: F) -> F:
@@ -143,6 +156,7 @@ def select(*futures: F) -> F:
     async def first() -> F:
         current = futures[0]._enter()
         winner = await current.machine.wait(current, *(future._promise for future in futures))
+        _mark_losers(future for future in futures if future._promise is not winner)
         return next(future for future in futures if future._promise is winner)
 
     result: F = perform(branch, "pawl.select", first())

@@ -6,7 +6,7 @@ import copy
 import functools
 import inspect
 from collections.abc import Callable, Coroutine, Iterable, Mapping
-from typing import Any, Generic, Literal, ParamSpec, Self, TypeVar, cast, overload
+from typing import Any, Generic, Literal, ParamSpec, Self, TypeVar, cast, get_args, overload
 
 from pawl._client.client import default_async_client, default_client
 from pawl._client.execution import AsyncExecution, Execution
@@ -15,8 +15,10 @@ from pawl._errors import PayloadError
 from pawl._origin import Origin, reject_method
 from pawl._payload import Decoder, LossyValue, Signature, decoder_of, digest_value
 from pawl._replay.branches import Branch, current_branch
+from pawl._replay.foreign_threads import refuse_foreign_thread
 from pawl._replay.future import enter, invoke, perform
 from pawl._replay.invocation import Code
+from pawl._replay.matcher import Declares
 from pawl._replay.records import CHILD, START, STEP, TASK, Call
 from pawl._values.defects import lost_field
 from pawl.api.v1.execution_pb2 import StartExecutionRequest
@@ -34,7 +36,9 @@ _STRATEGIES = {
 
 # The steps and functions of this process, by the place of their definition, so that a second import replaces them.
 _declared: dict[tuple[str, str, str], Step[..., Any, Any] | Function[..., Any, Any]] = {}
-remote_steps: set[str] = set()
+_remotes: set[tuple[int, str]] = set()  # the kinds and names of all remote targets
+
+OnContinue = Literal["hold", "keep", "discard"]
 
 
 class Target(Startable[P, T]):
@@ -177,14 +181,42 @@ class Step(_Declaration[P, T], Generic[P, R, T]):
 
     _kind = STEP
 
-    def __init__(self, body: Callable[P, R], name: str | None = None, was: str | Iterable[str] = ()) -> None:
+    def __init__(
+        self,
+        body: Callable[P, R],
+        name: str | None = None,
+        was: str | Iterable[str] = (),
+        strict: bool = False,
+        compensation: Target[..., Any] | None = None,
+    ) -> None:
         super().__init__(body, name)
         self.was = (was,) if isinstance(was, str) else tuple(was)
-        self.queue = self.name
+        self.queue, self.strict, self.compensation = self.name, strict, compensation
+        if compensation is not None:
+            self._check_compensation(compensation)
+
+    def _check_compensation(self, compensation: Target[..., Any]) -> None:
+        if not isinstance(compensation, Target) or compensation._kind != STEP:
+            raise TypeError(f"{self.name}: compensation is {compensation!r}; it must be a step")
+        if isinstance(compensation, Step):
+            names = [p.name for p in inspect.signature(self._body).parameters.values() if p.kind != p.VAR_KEYWORD]
+            try:
+                inspect.signature(compensation._body).bind(**dict.fromkeys(names))
+            except TypeError as error:
+                raise TypeError(
+                    f"{self.name}: its compensation {compensation.name} must take the same arguments: {error}"
+                ) from None
+
+    def _new_call(self, branch: Branch, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Call:
+        call = super()._new_call(branch, args, kwargs)
+        call.strict, call.compensated_by = self.strict, self.compensation.name if self.compensation else ""
+        return call
 
     def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> R:
         """In a function, makes a recorded call. Anywhere else, also in another step, only calls the body."""
-        result: R = self._body(*args, **kwargs) if current_branch.get() is None else self._call(args, kwargs)
+        if plain := current_branch.get() is None:
+            refuse_foreign_thread(self.name)
+        result: R = self._body(*args, **kwargs) if plain else self._call(args, kwargs)
         return result
 
 
@@ -195,12 +227,19 @@ class Function(_Declaration[P, T], Generic[P, R, T]):
     _registrable = True
 
     def __init__(
-        self, body: Callable[P, R], name: str | None = None, version: int = 1, dropped: str | Iterable[str] = ()
+        self,
+        body: Callable[P, R],
+        name: str | None = None,
+        version: int = 1,
+        dropped: str | Iterable[str] = (),
+        on_continue: OnContinue = "hold",
     ) -> None:
         super().__init__(body, name)
         if version < 1:
             raise ValueError(f"{self.name}: version is {version}; it must be at least 1")
-        self.version = version
+        if on_continue not in get_args(OnContinue):
+            raise ValueError(f"{self.name}: on_continue is {on_continue!r}; the allowed values are hold, keep, discard")
+        self.version, self.on_continue = version, on_continue
         self.dropped = frozenset((dropped,) if isinstance(dropped, str) else dropped)
         self.queue = f"{self.name}.v{version}"
 
@@ -210,7 +249,9 @@ class Function(_Declaration[P, T], Generic[P, R, T]):
         return result
 
     def _code(self) -> Code:
-        return Code(self.name, self.version, self.dropped, self._body, self._signature, self._asynchronous)
+        return Code(
+            self.name, self.version, self.dropped, self._body, self._signature, self._asynchronous, self.on_continue
+        )
 
 
 class Remote(Target[..., T]):
@@ -218,6 +259,7 @@ class Remote(Target[..., T]):
 
     def __init__(self, kind: CallKind, name: str, returns: Any, version: int = 0, wraps: bool = True) -> None:
         self._kind, self.name, self._returns, self.version, self._wraps = kind, name, returns, version, wraps
+        _remotes.add((kind, name))
 
     def __call__(self, /, *args: Any, **kwargs: Any) -> T:
         """In a def function, makes the call and returns its result."""
@@ -241,28 +283,34 @@ def declared() -> list[Step[..., Any, Any] | Function[..., Any, Any]]:
     return list(_declared.values())
 
 
+def declares(steps: Iterable[str], functions: Iterable[Code]) -> Declares:
+    """Returns the test for the names that a worker serves or refers to."""
+    served = {(STEP, name) for name in steps} | {(CHILD, code.name) for code in functions}
+    return lambda kind, name: (kind, name) in served or (kind, name) in _remotes
+
+
 class _StepDecorator:
-    def __init__(self, name: str | None, was: str | Iterable[str]) -> None:
-        self._name, self._was = name, was
+    def __init__(self, *options: Any) -> None:
+        self._options = options
 
     @overload
     def __call__(self, body: Callable[P, Coroutine[Any, Any, T]]) -> Step[P, Coroutine[Any, Any, T], T]: ...
     @overload
     def __call__(self, body: Callable[P, T]) -> Step[P, T, T]: ...
     def __call__(self, body: Callable[..., Any]) -> Any:
-        return _declare(Step(body, self._name, self._was))
+        return _declare(Step(body, *self._options))
 
 
 class _FunctionDecorator:
-    def __init__(self, name: str | None, version: int, dropped: str | Iterable[str]) -> None:
-        self._name, self._version, self._dropped = name, version, dropped
+    def __init__(self, *options: Any) -> None:
+        self._options = options
 
     @overload
     def __call__(self, body: Callable[P, Coroutine[Any, Any, T]]) -> Function[P, Coroutine[Any, Any, T], T]: ...
     @overload
     def __call__(self, body: Callable[P, T]) -> Function[P, T, T]: ...
     def __call__(self, body: Callable[..., Any]) -> Any:
-        return _declare(Function(body, self._name, self._version, self._dropped))
+        return _declare(Function(body, *self._options))
 
 
 @overload
@@ -270,13 +318,28 @@ def step(body: Callable[P, Coroutine[Any, Any, T]], /) -> Step[P, Coroutine[Any,
 @overload
 def step(body: Callable[P, T], /) -> Step[P, T, T]: ...
 @overload
-def step(*, name: str | None = None, was: str | Iterable[str] = ()) -> _StepDecorator: ...
-def step(body: Callable[..., Any] | None = None, /, *, name: str | None = None, was: str | Iterable[str] = ()) -> Any:
+def step(
+    *,
+    name: str | None = None,
+    was: str | Iterable[str] = (),
+    strict: bool = False,
+    compensation: Target[..., Any] | None = None,
+) -> _StepDecorator: ...
+def step(
+    body: Callable[..., Any] | None = None,
+    /,
+    *,
+    name: str | None = None,
+    was: str | Iterable[str] = (),
+    strict: bool = False,
+    compensation: Target[..., Any] | None = None,
+) -> Any:
     """Declares a step, which runs at least once for each call. was lists the earlier names of a renamed step.
 
-    The name is a task type, which sets the step's retries, timeouts and limits.
+    The name is a task type, which sets the step's retries, timeouts and limits. A strict step stalls a replay that
+    passes other arguments. compensation is a step with the same parameters, which undoes any attempt of this one.
     """
-    decorate = _StepDecorator(name, was)
+    decorate = _StepDecorator(name, was, strict, compensation)
     return decorate if body is None else decorate(body)
 
 
@@ -285,7 +348,9 @@ def function(body: Callable[P, Coroutine[Any, Any, T]], /) -> Function[P, Corout
 @overload
 def function(body: Callable[P, T], /) -> Function[P, T, T]: ...
 @overload
-def function(*, name: str | None = None, version: int = 1, dropped: str | Iterable[str] = ()) -> _FunctionDecorator: ...
+def function(
+    *, name: str | None = None, version: int = 1, dropped: str | Iterable[str] = (), on_continue: OnContinue = "hold"
+) -> _FunctionDecorator: ...
 def function(
     body: Callable[..., Any] | None = None,
     /,
@@ -293,13 +358,16 @@ def function(
     name: str | None = None,
     version: int = 1,
     dropped: str | Iterable[str] = (),
+    on_continue: OnContinue = "hold",
 ) -> Any:
-    """Declares a durable function. dropped lists steps that the function no longer calls.
+    """Declares a durable function. dropped lists the names of calls that the function no longer makes.
 
     The body may run again from its first line at any time, and calls that have ended then return their recorded
     results. Effects, clocks and random numbers therefore belong in steps.
+
+    on_continue says whether `continue_with` keeps the compensations, discards them, or holds them for an operator.
     """
-    decorate = _FunctionDecorator(name, version, dropped)
+    decorate = _FunctionDecorator(name, version, dropped, on_continue)
     return decorate if body is None else decorate(body)
 
 
@@ -309,7 +377,6 @@ def remote_step(name: str, returns: type[T]) -> Remote[T]: ...
 def remote_step(name: str, returns: Any = ...) -> Remote[Any]: ...
 def remote_step(name: str, returns: Any = Any) -> Remote[Any]:
     """Refers to a step that another program serves, in any language."""
-    remote_steps.add(name)
     return Remote(STEP, name, returns)
 
 

@@ -124,9 +124,15 @@ class AsyncExecution(Generic[T]):
                 if message.ended:
                     return
 
-    async def cancel(self, reason: str = "") -> None:
-        """Interrupts a function, which runs its compensations and ends. A JSON workflow is terminated."""
-        await self._write(pb.CancelExecutionRequest(execution_id=self.id, reason=reason))
+    async def cancel(self, reason: str = "", *, force: bool = False) -> None:
+        """Interrupts the execution, which compensates and ends. force also ends a stalled function."""
+        await self._write(pb.CancelExecutionRequest(execution_id=self.id, reason=reason, force=force))
+
+    async def compensate(self, reason: str = "") -> int:
+        """Runs the failed and skipped compensations of an execution that has ended, and returns their number."""
+        return int(
+            (await self._write(pb.CompensateExecutionRequest(execution_id=self.id, reason=reason))).compensations
+        )
 
     async def terminate(self, reason: str = "", *, failure_workflow: bool = False) -> None:
         """Ends the execution and its children immediately, without compensation."""
@@ -308,6 +314,7 @@ class Execution(Generic[T]):
     stream = iterating(AsyncExecution.stream)
     watch = iterating(AsyncExecution.watch)
     cancel = blocking(AsyncExecution.cancel)
+    compensate = blocking(AsyncExecution.compensate)
     terminate = blocking(AsyncExecution.terminate)
     pause = blocking(AsyncExecution.pause)
     resume = blocking(AsyncExecution.resume)

@@ -43,13 +43,27 @@ class ExecutionInfo:
     state: dict[str, Any]
     key: str
     correlation: str
+    stalled: bool = False
+    stall_reason: str = ""
+    failed_compensations: int = 0
+    changed_arguments: tuple[str, ...] = ()
+    """The calls whose recorded result a replay has used for other arguments."""
 
     @classmethod
     def _of(cls, x: execution_pb2.Execution) -> Self:
         times = time_of(x, "created"), time_of(x, "ended")
         payloads = object_of(x.input), object_of(x.output), object_of(x.variables)
+        head = x.id, x.definition, x.version, status_name(x.status), x.reason
         return cls(
-            x.id, x.definition, x.version, status_name(x.status), x.reason, *times, *payloads, x.key, x.correlation
+            *head,
+            *times,
+            *payloads,
+            x.key,
+            x.correlation,
+            x.stalled,
+            x.stall_reason,
+            x.failed_compensations,
+            tuple(x.changed_arguments),
         )
 
 

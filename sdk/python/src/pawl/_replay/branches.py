@@ -10,6 +10,7 @@ import types
 from collections.abc import Awaitable, Callable, Generator
 from typing import TYPE_CHECKING, Any, NoReturn, Protocol
 
+from pawl._errors import Canceled
 from pawl._replay.records import Promise
 from pawl._threads import run_in_thread, run_to_end
 
@@ -50,6 +51,9 @@ class Branch:
         self.canceled = False
         self.interrupted = False  # The branch must stop when it runs next.
         self.doomed = False  # The function has failed, so the branch stops at its next call.
+        self.winding_down = False  # It stops at its next call, but its clean-up code may make calls.
+        self.shields = 0  # the depth of pawl.shield
+        self.cancellations_seen = 0  # Its new calls are interrupted while the machine has more.
         self._queued = False
         self._refusals = 0
         self._body = body
@@ -91,8 +95,22 @@ class Branch:
                 promise.waiters.remove(self)
         self.awaited = ()
 
+    def must_stop(self) -> bool:
+        """Reports whether the branch may make no further call that waits."""
+        return self.machine.forced or ((self.doomed or self.winding_down) and not self.shields)
+
+    def receive(self, error: BaseException | None) -> None:
+        """Notes that the code of this branch gets an exception."""
+        if isinstance(error, Canceled):
+            self.cancellations_seen = self.machine.cancellations
+        elif isinstance(error, BaseExceptionGroup):
+            for inner in error.exceptions:
+                self.receive(inner)
+
     def quit(self) -> NoReturn:
-        self.interrupted = False
+        if self.winding_down:  # Its clean-up code is not interrupted as well.
+            self.cancellations_seen = self.machine.cancellations
+        self.interrupted = self.winding_down = False
         self._refusals += self.machine.stopping
         if self._refusals > _MAX_REFUSALS:
             _skip_handlers()

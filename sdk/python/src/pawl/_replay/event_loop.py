@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
-from collections.abc import Callable, Coroutine
+import functools
+import sys
+from collections.abc import Callable, Coroutine, Generator
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from pawl._payload import explain
 from pawl._replay.branches import Body, Branch, current_branch
 from pawl._replay.records import CANCELED, Promise
 from pawl._replay.results import call_error, sleep_call
+from pawl._replay.settling import wind_down
 
 if TYPE_CHECKING:
     from pawl._replay.machine import Machine
@@ -44,13 +47,85 @@ class TaskBranch(Branch):
     def interrupt(self) -> None:
         if self.started and self.task is not None:  # Otherwise it stops at its start.
             self.interrupted = False
-            self.task.cancel()
+            asyncio.Task.cancel(self.task)
 
     evict = interrupt
+
+    def throw(self, error: Exception) -> bool:
+        """Raises an error in a task that waits for a plain future, as in a queue. Reports whether it did."""
+        waiter = getattr(self.task, "_fut_waiter", None)
+        if waiter is None or isinstance(waiter, asyncio.Task) or waiter.done():
+            return False
+        self.receive(error)
+        waiter.set_exception(error)
+        return True
 
     def release(self) -> None:
         super().release()
         self.task = None
+
+
+class _Task(asyncio.Task[Any]):
+    """A task that the function creates. It observes how the code and asyncio's combinators use its outcome."""
+
+    branch: TaskBranch
+
+    def __await__(self) -> Generator[Any, None, Any]:
+        try:
+            return (yield from super().__await__())
+        except Exception as error:
+            _receive(error)
+            raise
+
+    def result(self) -> Any:
+        if self.done() and not self.cancelled():
+            _receive(super().exception())
+        return super().result()
+
+    def exception(self) -> BaseException | None:
+        error = super().exception()
+        if error is not None and sys._getframe(1).f_globals.get("__name__") == asyncio.TaskGroup.__module__:
+            _receive(error)
+            self.branch._loop.group_is_failing = True
+        return error
+
+    def cancel(self, msg: Any = None) -> bool:
+        """If a TaskGroup fails, its tasks still get the results of their effects, to register compensations."""
+        gently = self.branch._loop.group_is_failing and self.branch is not current_branch.get()
+        return (gently and wind_down(self.branch)) or super().cancel(msg)
+
+    def remove_done_callback(self, callback: Any, /) -> int:
+        self.branch.promise.lost |= not self.done()  # asyncio.wait has returned without this task.
+        return super().remove_done_callback(callback)
+
+
+def _receive(error: BaseException | None) -> None:
+    if (branch := current_branch.get()) is not None:
+        branch.receive(error)
+
+
+def _called_by_shield() -> bool:
+    """Reports whether asyncio.shield is creating a task. It does so through one or two other functions."""
+    frame = sys._getframe(2)
+    for _ in range(3):
+        if frame.f_code is asyncio.shield.__code__:
+            return True
+        frame = frame.f_back or frame
+    return False
+
+
+@functools.cache
+def _order_as_completed() -> None:
+    """Makes asyncio.as_completed start coroutines in the given order in a function. It would use that of a set."""
+    original: Callable[..., Any] = asyncio.as_completed
+
+    @functools.wraps(original)
+    def as_completed(fs: Any, **options: Any) -> Any:
+        if current_branch.get() is not None:
+            fs = [asyncio.ensure_future(awaitable) for awaitable in dict.fromkeys(fs)]
+        return original(fs, **options)
+
+    asyncio.as_completed = as_completed
 
 
 class _Callback(asyncio.Handle):
@@ -67,6 +142,7 @@ class _Callback(asyncio.Handle):
         except BaseException as error:
             loop.machine.stall(explain(error))
         finally:
+            loop.group_is_failing = False
             asyncio._set_running_loop(None)
 
 
@@ -76,7 +152,7 @@ class _Timer:
 
     def cancel(self) -> None:
         self._promise.callback = None
-        if not self._branch.machine.stopping:
+        if not self._branch.machine.stopping and not self._branch.doomed:
             self._branch.machine.cancel(self._branch, self._promise)
 
     def cancelled(self) -> bool:
@@ -92,9 +168,13 @@ _Base: Any = asyncio.AbstractEventLoop
 
 class EventLoop(_Base):  # type: ignore[misc]
     def __init__(self, machine: Machine) -> None:
+        _order_as_completed()
         self.machine = machine
+        self.group_is_failing = False  # The running callback is that of a TaskGroup with a failed task.
 
     def call_soon(self, callback: Callable[..., object], *args: Any, context: Any = None) -> asyncio.Handle:
+        if self.machine.cancellations and args and isinstance(getattr(callback, "__self__", None), asyncio.Task):
+            context.get(current_branch).receive(getattr(args[0], "_exception", None))  # A future wakes a task.
         handle = _Callback(callback, args, self, context)
         self.machine.runnable.append(handle)
         return handle
@@ -118,13 +198,15 @@ class EventLoop(_Base):  # type: ignore[misc]
                 self.machine.defer_cancellation(call_error(promise.record))
 
         promise.callback = fire
-        return _Timer(branch, promise, delay)
+        return _Timer(branch, promise, self.time() + delay)
 
-    # The clock always shows 0, so that a deadline is also a delay.
-    call_at = call_later
+    def call_at(self, when: float, callback: Callable[..., object], *args: Any, context: Any = None) -> _Timer:
+        delay = round(when - self.time(), 7) if self.time() else when  # A rounding error must not add a millisecond.
+        return self.call_later(delay, callback, *args, context=context)
 
     def time(self) -> float:
-        return 0.0
+        """Returns the time that the function has spent on timers. Unlike a real clock, it is the same in a replay."""
+        return self.machine.clock
 
     def create_future(self) -> asyncio.Future[Any]:
         return asyncio.Future(loop=self)
@@ -135,10 +217,12 @@ class EventLoop(_Base):  # type: ignore[misc]
         parent, context = current_branch.get(), context.copy() if context else contextvars.copy_context()
         branch = TaskBranch(self, None, context)
         branch.started = True
-        branch.task = asyncio.Task(coro, loop=self, name=name, context=context)
+        branch.task = task = _Task(coro, loop=self, name=name, context=context)
+        task.branch = branch
         branch.task.add_done_callback(lambda _: self.machine.exit(branch))
         self.machine.attach(parent, branch)
-        return branch.task
+        branch.shields += _called_by_shield()
+        return task
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
         if "handle" in context:  # asyncio also reports results that nobody has read, which are not errors here.

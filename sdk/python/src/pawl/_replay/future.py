@@ -10,7 +10,7 @@ from pawl._payload import Decoder, decoder_of
 from pawl._replay.branches import Branch, current_branch
 from pawl._replay.defaults import decode_result
 from pawl._replay.invocation import current_invocation
-from pawl._replay.records import COMPLETED, SIGNAL, Call, Promise
+from pawl._replay.records import CANCELED, COMPLETED, SIGNAL, Call, Promise
 from pawl._replay.results import call_error
 from pawl._threads import run_to_end
 
@@ -31,6 +31,7 @@ class _Awaited(Coroutine[Any, Any, Any]):
 
     def __init__(self, branch: Branch, name: str, coroutine: Coroutine[Any, Any, Any]) -> None:
         self._machine, self._name, self._coroutine, self._used = branch.machine, name, coroutine, False
+        self._errors = self._machine.errors
 
     def __await__(self) -> Generator[Any, None, Any]:
         self._used = True
@@ -51,7 +52,8 @@ class _Awaited(Coroutine[Any, Any, Any]):
     def __del__(self) -> None:
         if not self._used:
             self._coroutine.close()
-            self._machine.stall(f"the async def function calls {self._name} without await")
+            if self._errors == self._machine.errors:  # Otherwise the error of another call has prevented the await.
+                self._machine.stall(f"the async def function calls {self._name} without await")
 
 
 def perform(branch: Branch, name: str, coroutine: Coroutine[Any, Any, Any]) -> Any:
@@ -66,7 +68,7 @@ async def invoke(call: Call, decoder: Decoder) -> Any:
     try:
         await branch.machine.wait(branch, promise)
     except BaseException:  # asyncio has canceled the task.
-        if not branch.machine.stopping:
+        if not branch.machine.stopping and not branch.doomed:
             branch.machine.cancel(branch, promise)
         raise
     return outcome(branch, promise, decoder)
@@ -75,27 +77,38 @@ async def invoke(call: Call, decoder: Decoder) -> Any:
 def outcome(branch: Branch, promise: Promise, decoder: Decoder | None) -> Any:
     """Returns the result of a promise that has ended, or raises its error."""
     if promise.dropped:
+        if branch.must_stop():
+            branch.quit()
         raise Dropped("the future was canceled")
     if (record := promise.record) is None or decoder is None:
         if (invocation := current_invocation.get()) is not None:
             invocation.unread.pop(promise, None)
         if promise.error is not None:
+            branch.receive(promise.error)
             raise promise.error
         return promise.value
+    branch.machine.unread.pop(record, None)
+    if record.outcome == CANCELED and branch.must_stop():
+        branch.quit()
     if record.outcome != COMPLETED:
-        raise branch.machine.observe(call_error(record))
+        branch.receive(failure := branch.machine.observe(call_error(record)))
+        raise failure
     try:
         return decode_result(branch, record, decoder)
     except PayloadError as error:
         if record.kind == SIGNAL:
-            raise BadSignal(record.name, decoder_of(Any).decode(record.output), str(error)) from None
-        branch.machine.abort(branch, f"the recorded result of {record.ref} does not fit its type: {error}")
+            bad = BadSignal(record.name, decoder_of(Any).decode(record.output), str(error))
+            bad._ref = record.ref
+            raise bad from None
+        branch.machine.abort(
+            branch, f"the recorded result of {record.ref} does not fit its type: {error}", mismatch=True
+        )
 
 
 class Future(Generic[T_co]):
     """The result of a call or a branch that may not have ended. An async def function awaits it.
 
-    The function need not wait for it: calls that are open at the end of the function are canceled.
+    A function that returns first waits for its open effects, unless they have lost a `select` or a `race`.
     """
 
     def __init__(self, branch: Branch, promise: Promise, decoder: Decoder | None) -> None:

@@ -5,24 +5,25 @@ import contextvars
 import logging
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NoReturn
 
-from pawl._errors import CallError, Canceled, PayloadError, Terminal
-from pawl._payload import Signature, describe_error, explain, message_of
+from pawl._errors import BadSignal, CallError, Canceled, PayloadError, Terminal
+from pawl._payload import Signature, describe_error, explain, message_of, shorten
 from pawl._replay.branches import Branch, Stop
 from pawl._replay.defaults import decode_input
-from pawl._replay.machine import Machine
-from pawl._replay.matcher import Matcher
+from pawl._replay.machine import CLEANUP_CALLS, Machine
+from pawl._replay.matcher import Declares, Matcher
 from pawl._replay.outbox import Ending
-from pawl._replay.records import COMPLETED, Call, Promise
-from pawl._replay.results import call_error
+from pawl._replay.records import Promise, Record
+from pawl._replay.settling import finish_effects, settle
 from pawl._threads import log
 from pawl._tracing import NO_TRACE, TraceContext, attach_trace
-from pawl.api.v1.function_pb2 import RecordedCall
+from pawl.api.v1.function_pb2 import CallNote, RecordedCall
 
 # A function stalls if it runs for this long without waiting for a call.
 BLOCK_SECONDS = 10
 BLOCKED = f"the function blocked for {BLOCK_SECONDS}s outside a step; move I/O, locks and long computations into a step"
+_MAX_CAUSES = 32
 
 current_invocation: contextvars.ContextVar["Invocation | None"] = contextvars.ContextVar("pawl.function", default=None)
 
@@ -41,6 +42,7 @@ class Code:
     body: Callable[..., Any]
     signature: Signature
     asynchronous: bool
+    on_continue: str
 
 
 class Invocation:
@@ -53,19 +55,18 @@ class Invocation:
         input: str,
         calls: Sequence[RecordedCall],
         known: int,
-        declares: Callable[[str], bool],
+        declares: Declares,
         trace: TraceContext = NO_TRACE,
     ) -> None:
         self.code = code
         self.execution_id = execution_id
-        self.compensations: list[Call] = []
         self.guards: dict[str, bool] = {}
         self.unread: dict[Promise, None] = {}  # spawned branches whose exception nobody has received
         self.quiet = False  # Discard all log records.
-        self._input = input
         self._trace = trace
         self._fresh = not calls
         self.machine = Machine(Matcher(declares, code.dropped), calls, known, code.asynchronous)
+        self.machine.input = input
         self.machine.spawn(None, self._main)
 
     async def _main(self, branch: Branch) -> None:
@@ -82,7 +83,7 @@ class Invocation:
     async def _run(self, branch: Branch) -> Ending:
         code, machine = self.code, self.machine
         try:
-            arguments = decode_input(branch, code.signature, self._input)
+            arguments = decode_input(branch, code.signature, machine.input)
         except PayloadError as error:
             if self._fresh:
                 return _failure(PayloadError(f"input: {error}"))
@@ -97,37 +98,60 @@ class Invocation:
             machine.enter(branch)
             return await self._conclude(branch, error)
         try:
-            return Ending("return", code.signature.result.encode(value))
+            ending = Ending("return", code.signature.result.encode(value))
         except PayloadError as error:
-            return _failure(PayloadError(f"output: {error}"))
+            machine.abort(branch, f"the function's output: {error}")
+        return await self._succeed(branch, ending)
+
+    async def _succeed(self, branch: Branch, ending: Ending) -> Ending:
+        machine, continues = self.machine, ending.kind == "continue"
+        skipped = (len(machine.branches) > 1 or branch.owned or machine.unread) and await finish_effects(branch)
+        if machine.forced or ((skipped or continues) and machine.misses_cancellation(branch)):
+            await settle(branch)
+            return Ending("canceled")
+        if continues:
+            machine.drop_all()
+        return ending
 
     async def _conclude(self, branch: Branch, error: BaseException) -> Ending:
         cause = _terminal(error)
-        if cause is None:
-            self.machine.abort(branch, f"the function raised an exception that is not terminal: {explain(error)}")
         if isinstance(cause, Continue):
-            self.machine.drop_all(unused=True)
-            return Ending("continue", cause.args[0])
-        await self._compensate(branch)
-        return Ending("canceled") if isinstance(cause, Canceled) else _failure(cause)
+            return await self._succeed(branch, Ending("continue", cause.args[0], compensations=self.code.on_continue))
+        if not self.machine.forced:
+            cleanup = self._cleanup_calls(error)
+            if cause is None or (isinstance(cause, BadSignal) and self.machine.matcher.past() and not cleanup):
+                self.machine.outbox.extend(CallNote(ref=record.ref, kind=CallNote.CLEANUP) for record in cleanup)
+                self.machine.abort(branch, f"the function raised an exception that is not terminal: {explain(error)}")
+            if isinstance(cause, BadSignal) and not cleanup:
+                self._reject(branch, cause)
+        await settle(branch)
+        return Ending("canceled") if cause is None or isinstance(cause, Canceled) else _failure(cause)
 
-    async def _compensate(self, branch: Branch) -> None:
-        machine = self.machine
-        await machine.settle(branch)
-        if self.compensations:
-            machine.drop_all(unused=False)  # In a replay, an unused record may be a running compensation.
-        for call in self.compensations[::-1]:
-            record = (await machine.wait(branch, machine.call(branch, call))).record
-            if record is not None and record.outcome != COMPLETED:
-                log.error("compensation failed in execution %s: %s", self.execution_id, call_error(record))
+    def _cleanup_calls(self, error: BaseException) -> list[Record]:
+        """Returns the effects that were sent because of an error, or because of a bug that led to it."""
+        records: list[Record] = []
+        errors = [error]
+        for current in errors:
+            records += vars(current).get(CLEANUP_CALLS, ())
+            related = [current.__context__, *(current.exceptions if isinstance(current, BaseExceptionGroup) else ())]
+            errors += [e for e in related if e is not None and e not in errors and not isinstance(e, CallError)]
+        return [record for record in records if record.id or record.entry]
+
+    def _reject(self, branch: Branch, error: BadSignal) -> NoReturn:
+        note = CallNote(ref=error._ref, kind=CallNote.REJECTED_SIGNAL, reason=shorten(str(error)))
+        self.machine.outbox.append(note)
+        self.machine.replay_again = True
+        self.machine.abort(branch, f"the function rejects the {error}")
 
 
-def _terminal(error: BaseException) -> BaseException | None:
-    """Returns the error that ends the function, or None if error is or contains a bug."""
+def _terminal(error: BaseException, depth: int = 0) -> BaseException | None:
+    """Returns the error that ends the function, or None if error is or contains a bug. It follows `raise ... from`."""
     if isinstance(error, BaseExceptionGroup):
-        causes = [_terminal(inner) for inner in error.exceptions]
+        causes = [_terminal(inner, depth + 1) for inner in error.exceptions]
         return None if None in causes else next((c for c in causes if isinstance(c, Canceled)), causes[0])
-    return error if isinstance(error, CallError | Terminal | Continue) else None
+    if isinstance(error, CallError | Terminal | Continue) or (isinstance(error, BadSignal) and error._ref):
+        return error
+    return _terminal(error.__cause__, depth + 1) if error.__cause__ and depth < _MAX_CAUSES else None
 
 
 def _failure(error: BaseException) -> Ending:

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from heapq import heappush
 
-from pawl._replay.records import COMPLETED, Record
+from pawl._replay.records import CANCELLATION, COMPLETED, Record
 from pawl.api.v1.function_pb2 import RecordedCall
 
 
@@ -21,7 +21,15 @@ class Journal:
                 if (record := self.open.get(call.ref)) is not None:
                     record.take_result(call)
                     self._close(record)
+                elif call.kind == CANCELLATION and call.entry not in self._ahead:
+                    self.add_cancellation(call)
                 self.arrive(call.entry)
+
+    def add_cancellation(self, call: RecordedCall) -> None:
+        """Queues a cancellation for delivery. No call matches it."""
+        record = Record(call.ref, call.kind, call.name)
+        record.take_result(call)
+        heappush(self.results, (record.entry, record))
 
     def confirm(self, entry: int) -> None:
         """Declares that no result up to entry is missing."""

@@ -1,6 +1,7 @@
 """One run of a function, from its first line until it ends or is unloaded."""
 
 import contextvars
+import sys
 from collections import deque
 from collections.abc import Callable, Sequence
 from heapq import heappop, heappush
@@ -12,30 +13,37 @@ from pawl._replay.branches import Body, Branch, InlineBranch, Runnable, ThreadBr
 from pawl._replay.event_loop import EventLoop, TaskBranch
 from pawl._replay.journal import Journal
 from pawl._replay.matcher import Matcher
-from pawl._replay.outbox import Ending, newest_first
+from pawl._replay.outbox import Ending, Queue, before_stall, newest_first
 from pawl._replay.records import (
     AGAIN,
     CANCELED,
+    CANCELLATION,
+    COMPENSATION,
     COMPLETED,
     DROPPED,
     EFFECTS,
     INSTANT,
     OPEN,
     SIGNAL,
-    STEP,
+    SLEEP,
+    VALUE,
     Call,
     Promise,
     Record,
     Stall,
 )
+from pawl._replay.registration import declared_registration, relate
+from pawl._replay.results import derive_value
 from pawl._threads import run_in_thread
-from pawl.api.v1.function_pb2 import RecordedCall
+from pawl.api.v1.function_pb2 import CallNote, RecordedCall
 
 _MAX_RECORDS = 1_000_000
 # An asyncio task may ignore its cancellation this many times during an unload.
 _MAX_EVICTIONS = 100
 # Replaces the promise of a record, so that the two do not form a cycle that only the garbage collector frees.
 _DELIVERED = Promise()
+# The attribute of an exception that lists the effects which were called while it was in flight.
+CLEANUP_CALLS = "_pawl_cleanup_calls"
 
 
 class Machine:
@@ -45,10 +53,20 @@ class Machine:
         self.matcher = matcher
         matcher.load(calls, self.journal)
         self.size = len(calls)  # the number of records, including calls that have not been sent
-        self.outbox: deque[Call | Record] = deque()  # new calls, and records to drop
+        self.outbox: Queue = deque()
         self.ending: Ending | None = None
         self.fault = ""  # the reason for a stall
+        self.mismatch = False  # The fault is a difference between the code and the records, and not a bug.
+        self.replay_again = False  # The fault is a rejected signal, so the function is handed back.
         self.stopping = False
+        self.input, self.value_seed = "", b""
+        self.cancellations = 0  # the number that have been delivered
+        self.forced = False  # The server stops the function, which may only register compensations.
+        self.errors = 0  # counts the errors of calls that the code has received
+        self.clock = 0.0  # the seconds that have passed on timers
+        self.delivered_id = 0  # the highest id of a delivered result
+        self.unread: dict[Record, Promise] = {}  # effects that have ended, and whose result no code has read
+        self.lost_waits: list[Promise] = []  # signal waits that have lost a select
         self.horizon = 0  # the highest entry that the last run could deliver
         self.turns = 0  # counts waits, so that the driver can detect a blocked branch
         self.thread = 0  # the only thread that may make calls
@@ -57,11 +75,13 @@ class Machine:
         self.on_idle: Callable[[], object] = _ignore
         self.runnable: deque[Runnable] = deque()
         self._loop = EventLoop(self) if asynchronous else None
-        self._branches: dict[Branch, None] = {}  # those that have not ended, oldest first
+        self.branches: dict[Branch, None] = {}  # those that have not ended, oldest first
         self._orphans: list[Promise] = []  # calls whose record was dropped by an earlier run
+        self._delivered: Promise | None = None  # the result that the running code reacts to
+        self._cancel_reason = ""
         self._serial = 0
         self._evictions = 0
-        self._replaying = bool(calls)
+        self._replaying = bool(matcher.loaded)
         self._repeating = False
         self._cancellation_seen = False
         self._deferred_cancellation: CallError | None = None
@@ -80,16 +100,26 @@ class Machine:
     def unload(self) -> bool:
         """Ends all branches. Their clean-up code runs, but cannot make calls. The result is that of run."""
         self.stopping = True
-        if self._branches:
+        if self.branches:
             return self._start()
         # Without these cycles, reference counting frees the run, and the garbage collector has less work.
         self.on_idle, self._loop, self.matcher.on_change = _ignore, None, None
         return False
 
-    def stall(self, reason: str) -> None:
+    def stall(self, reason: str, mismatch: bool = False) -> None:
         """Records the first fault, and makes all branches end. Any thread may call it."""
         if not self.stopping:
-            self.fault, self.stopping = reason, True
+            self.fault, self.mismatch, self.stopping = reason, mismatch, True
+
+    def discard_calls(self) -> None:
+        """Reduces the outbox of a stalled run to the items that must still be sent."""
+        valid = not self.mismatch and self._verify()
+        self.outbox = before_stall(self.outbox) if valid else deque()
+        self.replay_again &= valid
+
+    @property
+    def canceled(self) -> bool:
+        return self.cancellations > 0 or self._cancellation_seen
 
     @property
     def pending(self) -> bool:
@@ -123,43 +153,69 @@ class Machine:
         if self.stopping:
             branch.quit()
 
-    def abort(self, branch: Branch, reason: str) -> NoReturn:
-        self.stall(reason)
+    def abort(self, branch: Branch, reason: str, mismatch: bool = False) -> NoReturn:
+        self.stall(reason, mismatch)
         branch.quit()
 
     def end(self, ending: Ending) -> None:
         if reason := self.matcher.renamed():
-            self.stall(reason)
-        if not self.stopping:
+            self.stall(reason, mismatch=True)
+        if self._verify(returns=ending.kind in ("return", "continue")) and not self.stopping:
             self.ending, self.stopping = ending, True
 
     def call(self, branch: Branch, call: Call) -> Promise:
-        """Makes a call, or finds its record. The promise of a value or a state change has already ended."""
-        instant = call.kind in INSTANT
-        if branch.doomed and not instant:
-            branch.quit()
-        if self._deferred_cancellation is not None and not instant and not call.compensation:
-            raise self.observe(self._deferred_cancellation)
+        """Makes a call, or finds its record. The promise of an instant call has already ended."""
+        instant, error = call.kind in INSTANT, sys.exception()
+        if not instant:
+            if branch.must_stop():
+                branch.quit()
+            if self._deferred_cancellation is not None:
+                raise self.observe(self._deferred_cancellation)
+            call.shielded, call.handles_error, call.clock = branch.shields > 0, error is not None, self.clock
+            call.interrupted = branch.cancellations_seen < self.cancellations and not call.shielded
         try:
-            record = self.matcher.match(call)
+            promise = self._bind(call)
         except Stall as stall:
-            self.abort(branch, str(stall))
-        if record is None:
-            if call.refusal:
-                self.abort(branch, call.refusal)
-            self.matcher.name_new_call(call)
-            record = self._add(call)
-        promise = record.future = Promise(call, record)
+            self.abort(branch, str(stall), mismatch=True)
+        if self.stopping:
+            branch.quit()
         self._adopt(branch, promise)
-        if self.trace is not None:
-            self.trace[record.ref] = call.digest
         if instant:
             self._finish(promise)
+        elif error is not None and call.kind in EFFECTS:
+            vars(error).setdefault(CLEANUP_CALLS, []).append(promise.record)
+        return promise
+
+    def _bind(self, call: Call) -> Promise:
+        promise = Promise(call, self.matcher.match(call))
+        if (record := promise.record) is None:
+            self._make_new(promise, call)
+            return promise
+        if (revoked := record.future) is not None and revoked.call is not None:
+            self._orphans = [orphan for orphan in self._orphans if orphan is not revoked]
+            self._make_new(revoked, revoked.call)
         elif record.entry:
             heappush(self.journal.results, (record.entry, record))
-        elif record.outcome == DROPPED:
+        record.future = promise
+        if record.outcome == DROPPED:
             self._orphans.append(promise)
+        if self.trace is not None:
+            self.trace[record.ref] = call.digest
         return promise
+
+    def _make_new(self, promise: Promise, call: Call) -> None:
+        if call.refusal:
+            self.stall(call.refusal)
+            return
+        self.matcher.name_new_call(call)
+        if call.kind == COMPENSATION:
+            relate(call, self._delivered, self.input)
+        elif call.kind == VALUE and self.value_seed:
+            derive_value(call, self.value_seed)
+        promise.record = self._add(call)
+        promise.record.future = promise
+        if self.trace is not None:
+            self.trace[call.ref] = call.digest
 
     async def wait(self, branch: Branch, *promises: Promise) -> Promise:
         """Waits until one of the promises has ended, and returns the one that ended first. Its result is then final."""
@@ -189,20 +245,21 @@ class Machine:
         return branch.promise
 
     def attach(self, parent: Branch | None, branch: Branch) -> None:
-        self._branches[branch] = None
+        self.branches[branch] = None
         if parent is not None:
-            branch.doomed = parent.doomed
+            branch.doomed, branch.winding_down = parent.doomed, parent.winding_down
+            branch.shields, branch.cancellations_seen = parent.shields, parent.cancellations_seen
             self._adopt(parent, branch.promise)
 
     def exit(self, branch: Branch) -> None:
         """Ends the promise of a branch. Its owner inherits its open calls and branches."""
-        self._branches.pop(branch, None)
+        self.branches.pop(branch, None)
         branch.release()
         if self.stopping:
             return
         heir = branch.promise.owner
         for promise in branch.owned:
-            promise.owner = heir
+            promise.owner, promise.lost = heir, promise.lost or branch.promise.lost
         if heir is not None:
             heir.owned.update(branch.owned)
         branch.owned = {}
@@ -219,35 +276,35 @@ class Machine:
                 self._finish(promise)
             promise.disown()
         elif (branch := promise.branch) is not None and not branch.canceled:
+            if branch.shields > current.shields:
+                branch.canceled = branch.winding_down = True
+                return
             branch.canceled = branch.interrupted = True
             for owned in sorted(branch.owned, key=lambda p: p.serial, reverse=True):
                 self.cancel(current, owned)
             if branch is not current:
                 branch.interrupt()
 
-    async def settle(self, current: Branch) -> None:
-        """Stops the other branches at their next call, and waits for their steps, which may need compensations."""
-        for branch in self._branches:
-            branch.doomed = branch is not current
-        while True:
-            while self.runnable:
-                await self._yield(current)
-            steps = [
-                promise
-                for branch in reversed(self._branches)
-                for promise in branch.awaited
-                if promise.record is not None and promise.record.kind == STEP and promise.record.outcome != DROPPED
-            ]
-            if not steps:
-                return
-            for promise in steps:
-                await self.wait(current, promise)
+    async def run_others(self, current: Branch) -> None:
+        """Continues when all other branches wait."""
+        while self.runnable:
+            await self._yield(current)
 
-    def drop_all(self, unused: bool) -> None:
-        """Drops all open calls and unread signals without waking branches. unused includes records without a call."""
-        records = [r for r in self.journal.open.values() if unused or r.future is not None]
-        for record in newest_first(records + self._unread_signals()):
+    def drop_all(self) -> None:
+        """Drops all open calls and unread signals without waking branches."""
+        for record in newest_first([*self.journal.open.values(), *self._unread_signals()]):
             self._drop(record)
+
+    def drop_unread(self) -> None:
+        """Drops the effects whose result no code has read, so that the server lists them."""
+        for record in [*self.unread, *(record for _, record in self.journal.results)]:
+            if record.kind in EFFECTS and record.outcome == COMPLETED:
+                self._drop(record)
+
+    def misses_cancellation(self, branch: Branch) -> bool:
+        """Reports whether a cancellation has arrived that the branch has not received."""
+        undelivered = any(record.kind == CANCELLATION for _, record in self.journal.results)
+        return undelivered or branch.cancellations_seen < self.cancellations
 
     def drop_signals(self) -> None:
         for record in newest_first(self._unread_signals()):
@@ -255,13 +312,14 @@ class Machine:
 
     def observe(self, error: CallError) -> CallError:
         """Notes that the code is about to receive an error."""
+        self.errors += 1
         if isinstance(error, Canceled):
             self._cancellation_seen, self._deferred_cancellation = True, None
         return error
 
     def defer_cancellation(self, error: CallError) -> None:
-        """Raises the error at the next call, unless the code learns of the cancellation in another way."""
-        if not self._cancellation_seen:
+        """Raises the error at the next call, as an SDK of protocol 1 did. Such a cancellation has no record."""
+        if not self.canceled:
             self._deferred_cancellation = error
 
     def dispatch(self, caller: Branch | None = None) -> bool:
@@ -309,7 +367,8 @@ class Machine:
         self.size += 1
         if self.size > _MAX_RECORDS:
             self.stall(f"the execution has reached the limit of {_MAX_RECORDS} calls; use pawl.continue_with in loops")
-        record = Record(call.ref, call.kind, call.name)
+        call.queued = True
+        record = Record(call.ref, call.kind, call.name, compensated_by=call.compensated_by)
         if call.kind in INSTANT:
             record.outcome, record.output = COMPLETED, call.input
         else:
@@ -321,11 +380,12 @@ class Machine:
         if not record.dropped:
             record.dropped = True
             self.journal.open.pop(record.ref, None)
-            if record.outcome in (OPEN, CANCELED) or record.holds_signal():
+            unseen = record.kind in EFFECTS and record.outcome != DROPPED and not self.matcher.past()
+            if unseen or record.outcome in (OPEN, CANCELED) or record.holds_signal():
                 self.outbox.append(record)
 
     def _unread_signals(self) -> list[Record]:
-        return [p.record for b in self._branches for p in b.owned if p.record is not None and p.record.kind == SIGNAL]
+        return [p.record for b in self.branches for p in b.owned if p.record is not None and p.record.kind == SIGNAL]
 
     def _finish(self, promise: Promise) -> None:
         """Ends a promise and wakes its waiters. A signal keeps its owner until a branch reads it."""
@@ -346,21 +406,59 @@ class Machine:
             if self.runnable:
                 return self.runnable.popleft()
             if self.matcher.added and (reason := self.matcher.renamed()):
-                self.stall(reason)
-            elif not self._deliver() and not (self._orphans and self._reopen()):
+                self.stall(reason, mismatch=True)
+            elif not (self._deliver() or (self._orphans and self._reopen()) or self._cancel_main()) and self._verify():
                 self._replaying = False
+                if self.lost_waits:
+                    self._release_lost_waits()
                 if self.journal.open or self.journal.results:
                     return None
                 self.stall("deadlock: all branches wait for each other, and no call is open")
         return self._next_to_unload()
 
+    def _verify(self, returns: bool = False) -> bool:
+        try:
+            for record in self.matcher.verify(returns):
+                if not record.changed_arguments:
+                    self.outbox.append(CallNote(ref=record.ref, kind=CallNote.CHANGED_ARGUMENTS))
+        except Stall as stall:
+            self.stall(str(stall), mismatch=True)
+            return False
+        return True
+
+    def _cancel_main(self) -> bool:
+        """Cancels a main path that no call can wake, such as one that reads a queue. Reports whether it did."""
+        if not self.cancellations or self.journal.results or any(r.future for r in self.journal.open.values()):
+            return False
+        main, error = next(iter(self.branches)), Canceled("$function", "", "Canceled", self._cancel_reason)
+        unaware = main.cancellations_seen < self.cancellations
+        if self.forced or not (unaware and isinstance(main, TaskBranch) and main.throw(error)):
+            self.end(Ending("canceled"))
+        return True
+
+    def _release_lost_waits(self) -> None:
+        """Drops a wait that has lost a select if it would take the signal of a newer wait. It can be awaited again."""
+        for call in [item for item in self.outbox if isinstance(item, Call) and item.kind == SIGNAL]:
+            newer = self.journal.open.get(call.ref)
+            if newer is None or newer.future is None or not newer.future.waiters:
+                continue
+            self.lost_waits = [p for p in self.lost_waits if p.owner and p.record and p.record.outcome != DROPPED]
+            for promise in self.lost_waits:
+                old = promise.record
+                if old and old.name == call.name and not promise.waiters and promise.serial < newer.future.serial:
+                    old.dropped = True
+                    self.journal.open.pop(old.ref, None)
+                    self.outbox.insert(self.outbox.index(call), old)
+                    promise.record, promise.ended = Record(old.ref, SIGNAL, old.name, outcome=DROPPED), 0
+                    self._orphans.append(promise)
+
     def _next_to_unload(self) -> Runnable | None:
-        while self._branches and self._evictions < _MAX_EVICTIONS and not (self._evictions and self.runnable):
+        while self.branches and self._evictions < _MAX_EVICTIONS and not (self._evictions and self.runnable):
             self._evictions += 1
             self.runnable = deque(item for item in self.runnable if not isinstance(item, Branch))
-            for branch in reversed(list(self._branches)):
+            for branch in reversed(list(self.branches)):
                 branch.evict()
-        return self.runnable.popleft() if self.runnable and self._branches else None
+        return self.runnable.popleft() if self.runnable and self.branches else None
 
     def _deliver(self) -> bool:
         """Ends the promise of the result with the lowest entry, and reports whether there was one."""
@@ -370,17 +468,42 @@ class Machine:
             if entry > self.horizon and not record.dropped:
                 break
             heappop(results)
+            if record.kind == CANCELLATION:
+                self._deliver_cancellation(record)
             if record.dropped or record.future is None:
                 continue
             if entry <= self.matcher.loaded_entries:
                 self.matcher.position = entry
             self._replaying = self._replaying and self.matcher.loaded[-1].future is None
             self.turns += 1
+            self._note_delivery(record, record.future)
             self._finish(record.future)
             if record.outcome == COMPLETED and record.kind != SIGNAL:  # It can never be dropped.
                 record.future = _DELIVERED
             return True
         return False
+
+    def _note_delivery(self, record: Record, promise: Promise) -> None:
+        call = promise.call
+        assert call is not None
+        record.delivered, self._delivered, self.delivered_id = True, promise, max(self.delivered_id, record.id)
+        if record.kind in EFFECTS:
+            self.unread[record] = promise
+        elif record.kind == SLEEP and record.outcome == COMPLETED:
+            self.clock = max(self.clock, call.clock + call.millis / 1000)
+        if call.compensated_by and not record.compensated_by and record.outcome != CANCELED:
+            try:
+                self._bind(declared_registration(call))
+            except Stall as stall:
+                self.stall(str(stall), mismatch=True)
+
+    def _deliver_cancellation(self, record: Record) -> None:
+        self.cancellations += 1
+        self.forced |= record.name == "stop"
+        self._cancel_reason, self._deferred_cancellation = record.reason, None
+        for item in self.outbox:
+            if isinstance(item, Call) and item.kind not in INSTANT and not item.shielded:
+                item.interrupted = True
 
     def _reopen(self) -> bool:
         """Handles a branch that waits for a call which an earlier run has dropped, and reports whether there is one."""
@@ -393,10 +516,12 @@ class Machine:
         if call.kind in EFFECTS:  # Its effect may have happened.
             self.stall(
                 f"the function waits for {ref}, but an earlier run dropped that call; "
-                "restore the earlier code, or rerun from that call"
+                "restore the earlier code, or rerun from that call",
+                mismatch=True,
             )
             return True
         call.ref = ref + AGAIN
+        call.interrupted = any(b.cancellations_seen < self.cancellations and not b.shields for b in promise.waiters)
         if self.trace is not None:
             self.trace[call.ref] = self.trace.pop(ref)
         promise.record = self._add(call)

@@ -5,8 +5,39 @@ from collections import deque
 from collections.abc import Callable, Collection, Iterable
 
 from pawl._replay.journal import Journal
-from pawl._replay.records import AGAIN, DROPPED, EFFECTS, INSTANT, OPEN, STEP, Call, Record, Stall
+from pawl._replay.order import Order
+from pawl._replay.records import (
+    AGAIN,
+    CANCELLATION,
+    CHILD,
+    COMPENSATION,
+    DROPPED,
+    EFFECTS,
+    INSTANT,
+    OPEN,
+    SLEEP,
+    START,
+    STATE,
+    STEP,
+    VALUE,
+    Call,
+    Record,
+    Stall,
+    is_ordered,
+)
 from pawl.api.v1.function_pb2 import RecordedCall
+
+# Reports whether the code knows a name. The kind is STEP, TASK or CHILD.
+Declares = Callable[[int, str], bool]
+
+
+def _class_of(kind: int) -> int:
+    return CHILD if kind == START else kind
+
+
+def _prefix(call: Call | Record) -> str:
+    """Returns the first part of the reference name."""
+    return f"compensate.{call.name}" if call.kind == COMPENSATION else call.name
 
 
 def _first_unused(records: deque[Record]) -> Record | None:
@@ -35,6 +66,7 @@ class _Group:
     def __init__(self, ignored: bool, stray: bool) -> None:
         self.ignored = ignored  # An unused record says nothing about the function's progress.
         self.stray = stray  # The code neither declares this step nor has called it.
+        self.called = False
         self.records: deque[Record] = deque()
         self.taken: dict[int, Record] = {}  # records that went to a call with other arguments
         self._by_digest: dict[int, list[Record]] | None = None  # newest first
@@ -54,7 +86,7 @@ class _Group:
 
 
 class Matcher:
-    def __init__(self, declares: Callable[[str], bool], dropped: Collection[str]) -> None:
+    def __init__(self, declares: Declares, dropped: Collection[str]) -> None:
         self.loaded: list[Record] = []
         self.loaded_entries = 0  # the highest entry among the loaded records
         self.position = 0  # the entry of the loaded result that was delivered last
@@ -67,16 +99,31 @@ class Matcher:
         self._counts: dict[str, int] = {}  # the highest number in the reference names of each name
         self._expected = 0  # unused records that the code can still call
         self._strays: list[Record] = []  # records of undeclared steps, with the latest result last
+        self._order = Order(dropped)
+        self._unused = 0  # loaded records of any kind
+        self._guards: deque[Record] = deque()  # those that are true
+        self._cleanups: deque[Record] = deque()  # calls that ran because of a bug
+        # These are cleared by each verification.
+        self._guesses: list[Record] = []
+        self._additions: dict[tuple[str, int, int], Call] = {}  # new effects and registrations, with their places
 
     def load(self, calls: Iterable[RecordedCall], journal: Journal) -> None:
         dropped: dict[str, Record] = {}
         for call in calls:
             ref = call.ref
+            if call.kind == CANCELLATION:
+                journal.add_cancellation(call)
+                if call.entry > journal.known:
+                    journal.arrive(call.entry)
+                continue
             record = dropped.get(ref.removesuffix(AGAIN)) if dropped else None
             if record is None:
                 record = Record(ref, call.kind, call.name, call.digest, call.compensation, call.id)
                 record.take_result(call)
+                record.compensated_by, record.changed_arguments = call.compensated_by, call.changed_arguments
                 self._index(record)
+                if call.cleanup and call.name not in self._dropped:
+                    self._cleanups.append(record)
             else:
                 record.ref, record.id = ref, call.id
                 record.take_result(call)
@@ -94,54 +141,157 @@ class Matcher:
         group = self._groups.get((name, record.kind, record.compensation))
         if group is None:
             step = record.kind == STEP
-            ignored = record.kind in INSTANT or (step and name in self._dropped)
-            group = _Group(ignored, step and not ignored and not self._declares(name))
+            ignored = record.kind in INSTANT or record.compensation or name in self._dropped
+            group = _Group(ignored, step and not ignored and not self._declares(STEP, name))
             self._groups[name, record.kind, record.compensation] = group
         group.records.append(record)
         if group.stray and record.outcome != DROPPED:
             self._strays.append(record)
         elif not group.stray and not group.ignored:
             self._expected += 1
-        self.loaded.append(record)
-        self._counts[name] = max(self._counts.get(name, 0), _number_of(record.ref, name))
+        if not record.compensation:  # Only the server runs compensations, and it knows those that have run.
+            self.loaded.append(record)
+            self._unused += 1
+        self._order.load(record)
+        if record.kind == VALUE and name.startswith("since.") and "true" in record.output and name not in self._dropped:
+            self._guards.append(record)
+        prefix = _prefix(record)
+        self._counts[prefix] = max(self._counts.get(prefix, 0), _number_of(record.ref, prefix))
 
     def _group_of(self, record: Record) -> _Group:
         return self._groups[record.name, record.kind, record.compensation]
 
     def match(self, call: Call) -> Record | None:
-        """Returns the record of a call, or None if the call is new."""
+        """Returns the record of a call, or None if the call is new.
+
+        If the record already has a future, an earlier call took it by its place. That call is new instead.
+        """
         if not self._groups:
             return None
         same = oldest = taken = None
         for name in (call.name, *call.was):
-            if (group := self._groups.get((name, call.kind, call.compensation))) is None:
+            if (group := self._groups.get((name, call.kind, False))) is None:
                 continue
+            group.called = True
             if group.stray:  # The code calls the step, although this worker does not serve it.
                 group.stray = False
                 self._expected += len(group.records)
+            if call.kind == VALUE and name in self._dropped and is_ordered(call):
+                while (value := _first_unused(group.records)) is not None and self._order.has_passed(value):
+                    group.records.popleft()
             same, oldest = _older(same, group.with_digest(call.digest)), _older(oldest, _first_unused(group.records))
             taken = taken or group.taken.get(call.digest)
         if same is None and taken is not None:
-            raise Stall(
-                f"the function calls {call.name} with the arguments of the recorded call {taken.ref}, but an earlier "
-                f"call of {call.name} with other arguments has used that record; guard the added call with pawl.since"
-            )
-        if (record := same or oldest) is None:
+            return self._revoke(call, taken)
+        if (record := same or oldest) is None or (same is None and not self._fits_by_place(call, record)):
             return None
         group = self._group_of(record)
         self._expected -= not group.ignored
-        if same is None and call.kind in EFFECTS:
-            group.taken[record.digest] = record
+        self._unused -= 1
+        if same is None and call.kind != STATE:
+            record.guess = call
+            self._guesses.append(record)
+            if call.kind != SLEEP:
+                group.taken[record.digest] = record
+        self._order.use(record, by_place=same is None)
+        return record
+
+    def _fits_by_place(self, call: Call, record: Record) -> bool:
+        if call.kind == VALUE or record.name in self._dropped:
+            return False
+        return (
+            record.place == self._order.next_place if call.kind == COMPENSATION else not self._order.has_passed(record)
+        )
+
+    def _revoke(self, call: Call, record: Record) -> Record:
+        if record.delivered or record.dropped:
+            raise Stall(
+                f"the function calls {call.name} with the arguments of the recorded call {record.ref}, but an earlier "
+                f"call of {call.name} with other arguments has used that record; guard the added call with pawl.since"
+            )
+        del self._group_of(record).taken[record.digest]
+        record.guess = None
+        self._order.use(record, by_place=False)
+        return record
+
+    def verify(self, returns: bool = False) -> list[Record]:
+        """Raises Stall unless the run may send its calls. Returns the records with accepted changes."""
+        if not self._groups:
+            return []
+        guesses = [(record, record.guess) for record in self._guesses if record.guess is not None]
+        additions, self._guesses, self._additions = self._additions, [], {}
+        if (guard := _first_unused(self._guards)) is not None:
+            raise Stall(
+                f'the execution has passed pawl.since("{guard.name.removeprefix("since.")}"), which this code does not '
+                f'reach; it needs the newer code, or dropped=["{guard.name}"] if you have removed the guard'
+            )
+        if reason := self._order.problem():
+            raise Stall(reason)
+        for record, call in guesses:
+            self._verify_guess(record, call)
+        if (returns or any(c.kind in EFFECTS for c in additions.values())) and (undo := _first_unused(self._cleanups)):
+            raise Stall(
+                f"the recorded call {undo.ref} ran while a bug was unwinding the function, and may have undone earlier "
+                "work; end the execution with cancel --force, or rerun it from an earlier call"
+            )
+        if self._unused:
+            for (_, _, place), call in additions.items():
+                self._verify_addition(call, place)
+        return [record for record, _ in guesses if record.kind != SLEEP]
+
+    def _verify_guess(self, record: Record, call: Call) -> None:
+        if call.strict:
+            raise Stall(
+                f"the function passes other arguments to the strict step {call.name} than the recorded call "
+                f"{record.ref} has; restore them, or guard the change with pawl.since"
+            )
+        group = self._group_of(record)
+        if (unused := _first_unused(group.records)) is not None:
+            record.misplaced = record.misplaced or f"the recorded call {unused.ref} is unused"
+        if reason := self._order.misplacement(record):
+            raise Stall(reason)
+        if record.kind == COMPENSATION:  # A later registration with the recorded arguments is for another effect.
+            group.taken.pop(record.digest, None)
+        if record.kind != SLEEP:
+            self.finding = self.finding or f"the call {record.ref} has other arguments, and gets the recorded result"
             if (notify := self.on_change) is not None:
                 self.on_change = None
                 notify(record.ref)
-        return record
+
+    def _verify_addition(self, call: Call, place: int) -> None:
+        """Raises Stall if a new call may be an unused record that was moved and edited, or renamed."""
+        for (name, kind, compensation), group in self._groups.items():
+            if compensation or _class_of(kind) != _class_of(call.kind) or name in self._dropped:
+                continue
+            if _first_unused(group.records) is None:
+                continue
+            unused = (r for r in group.records if r.future is None and r.outcome != DROPPED)
+            if name == call.name or name in call.was:
+                record = next(unused, None)
+            elif kind == COMPENSATION:
+                record = next((r for r in unused if r.place == place or not self._declares(STEP, name)), None)
+            elif kind != STEP and not group.called and not self._declares(_class_of(kind), name):
+                record = next((r for r in unused if r.place >= place), None)
+            else:
+                continue
+            if record is not None:
+                raise Stall(
+                    f"the function makes the new call {call.ref}, but has not used the recorded call {record.ref}, "
+                    f'which may be the same work; guard the change with pawl.since, or add dropped=["{name}"] to the '
+                    "function if you have removed the recorded call"
+                )
 
     def name_new_call(self, call: Call) -> None:
         """Gives the call an unused reference name."""
-        number = self._counts[call.name] = self._counts.get(call.name, 0) + 1
+        prefix = _prefix(call)
+        number = self._counts[prefix] = self._counts.get(prefix, 0) + 1
         # A name with "__" always gets a number, so that it cannot collide with the second call of a shorter name.
-        call.ref = call.name if number == 1 and "__" not in call.name else f"{call.name}__{number}"
+        call.ref = prefix if number == 1 and "__" not in prefix else f"{prefix}__{number}"
+        if not self._groups:
+            return
+        self._order.add(call)
+        if call.kind in EFFECTS or call.kind == COMPENSATION:
+            self._additions.setdefault((call.name, call.kind, self._order.next_place), call)
         if not self.added and call.kind in EFFECTS:
             self.added = call.ref
         if not self.finding and call.kind not in INSTANT and self.past():

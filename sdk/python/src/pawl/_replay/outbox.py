@@ -5,11 +5,14 @@ from dataclasses import dataclass
 from typing import Literal
 
 from pawl._payload import MAX_PAYLOAD, size_of
-from pawl._replay.records import SIGNAL, Call, Record
-from pawl.api.v1.function_pb2 import AdvanceReport
+from pawl._replay.records import COMPENSATION, INSTANT, SIGNAL, Call, Interrupt, Record
+from pawl.api.v1.function_pb2 import AdvanceReport, CallNote
 
 _MAX_CALLS = 256
 _MAX_DROPS = 256
+
+# A record in the queue is a drop.
+Queue = deque[Call | Record | Interrupt | CallNote]
 
 
 @dataclass(slots=True)
@@ -20,12 +23,13 @@ class Ending:
     payload: str = ""
     reason: str = ""
     cause: str = ""
+    compensations: str = "hold"  # of a continue
 
     def write(self, report: AdvanceReport) -> None:
         then = getattr(report, self.kind)
         then.SetInParent()
         if self.kind == "continue":
-            then.input = self.payload
+            then.input, then.compensations = self.payload, self.compensations.upper()
         elif self.kind != "canceled":
             then.output = self.payload
         if self.kind == "fail":
@@ -37,7 +41,7 @@ def newest_first(records: list[Record]) -> list[Record]:
     return sorted(records, key=lambda r: (r.future.serial if r.future else 0, r.id), reverse=True)
 
 
-def fill(report: AdvanceReport, queue: deque[Call | Record], size: int, ending: Ending | None) -> list[Call]:
+def fill(report: AdvanceReport, queue: Queue, size: int, ending: Ending | None) -> list[Call]:
     """Moves as many calls and drops as fit into a report that has size bytes, and returns those calls."""
     calls: list[Call] = []
     drops: list[Record] = []
@@ -47,6 +51,13 @@ def fill(report: AdvanceReport, queue: deque[Call | Record], size: int, ending: 
             if len(drops) == _MAX_DROPS:
                 break
             drops.append(item)
+        elif not isinstance(item, Call):
+            if len(report.interrupts) + len(report.notes) == _MAX_CALLS:
+                break
+            if isinstance(item, Interrupt):
+                report.interrupts.append(item.ref)
+            else:
+                report.notes.append(item)
         else:
             more = size_of(item.input)
             if len(calls) == _MAX_CALLS or (size and size + more > MAX_PAYLOAD):
@@ -58,6 +69,7 @@ def fill(report: AdvanceReport, queue: deque[Call | Record], size: int, ending: 
             calls.append(item)
             _add(report, item)
         queue.popleft()
+    report.partial = bool(queue)
     if drops:
         report.drops.extend(record.ref for record in newest_first(drops))
     if ending is not None and not queue and (not size or size + size_of(ending.payload) <= MAX_PAYLOAD):
@@ -65,9 +77,22 @@ def fill(report: AdvanceReport, queue: deque[Call | Record], size: int, ending: 
     return calls
 
 
+def before_stall(queue: Queue) -> Queue:
+    """Returns the items that a bug must not discard: notes, registrations, and the values that precede those."""
+    calls = [item for item in queue if isinstance(item, Call) and item.kind in INSTANT]
+    while calls and calls[-1].kind != COMPENSATION:
+        calls.pop()
+    return deque([*calls, *(item for item in queue if isinstance(item, CallNote))])
+
+
 def _add(report: AdvanceReport, call: Call) -> None:
     message = report.calls.add(ref=call.ref, kind=call.kind, name=call.name, digest=call.digest, input=call.input)
-    if call.compensation or call.version or call.millis:
-        message.compensation, message.version, message.millis = call.compensation, call.version, call.millis
+    call.queued = False
+    if call.version or call.millis:
+        message.version, message.millis = call.version, call.millis
+    if call.shielded or call.interrupted:
+        message.shielded, message.interrupted = call.shielded, call.interrupted
+    if call.compensated_by or call.replaces:
+        message.compensated_by, message.replaces = call.compensated_by, call.replaces
     if call.until:
         message.until.FromMilliseconds(call.until)

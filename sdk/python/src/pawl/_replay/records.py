@@ -14,7 +14,10 @@ if TYPE_CHECKING:
 STEP, TASK, CHILD, START = pb.CALL_KIND_STEP, pb.CALL_KIND_TASK, pb.CALL_KIND_CHILD, pb.CALL_KIND_START
 SLEEP, SIGNAL, VALUE, STATE = pb.CALL_KIND_SLEEP, pb.CALL_KIND_SIGNAL, pb.CALL_KIND_VALUE, pb.CALL_KIND_STATE
 EFFECTS = frozenset((STEP, TASK, CHILD, START))
-INSTANT = frozenset((VALUE, STATE))
+COMPENSATION, CANCELLATION = pb.CALL_KIND_COMPENSATION, pb.CALL_KIND_CANCELLATION
+INSTANT = frozenset((VALUE, STATE, COMPENSATION))
+
+PROTOCOL = 2
 
 OPEN, COMPLETED, DROPPED = pb.RecordedCall.OPEN, pb.RecordedCall.COMPLETED, pb.RecordedCall.DROPPED
 TIMED_OUT, CANCELED = pb.RecordedCall.TIMED_OUT, pb.RecordedCall.CANCELED
@@ -39,7 +42,14 @@ class Call:
     version: int = 0
     millis: int = 0
     until: int = 0  # Unix milliseconds
-    compensation: bool = False
+    strict: bool = False
+    compensated_by: str = ""
+    replaces: str = ""
+    shielded: bool = False
+    interrupted: bool = False
+    handles_error: bool = False  # An exception was in flight, so this is probably clean-up code.
+    queued: bool = False  # It is new, and has not been sent.
+    clock: float = 0  # the machine's clock at the call
     ref: str = ""
     refusal: str = ""  # If it is set, the call may use a record, but a new call stalls with this reason.
 
@@ -60,12 +70,30 @@ class Record:
     reason: str = ""
     future: Promise | None = None  # set when this run makes the call
     dropped: bool = False  # by this run
+    delivered: bool = False
+    compensated_by: str = ""
+    changed_arguments: bool = False  # The server has that note.
+    place: int = 0  # see Order
+    guess: Call | None = None  # the call with other arguments that has taken the record by its place
+    misplaced: str = ""  # the change that makes that match invalid
 
     def take_result(self, call: pb.RecordedCall) -> None:
         self.outcome, self.entry, self.output, self.reason = call.outcome, call.entry, call.output, call.reason
 
     def holds_signal(self) -> bool:
         return self.kind == SIGNAL and self.outcome == COMPLETED
+
+
+@dataclass(slots=True)
+class Interrupt:
+    """A request not to start a recorded call."""
+
+    ref: str
+
+
+def is_ordered(call: Call | Record) -> bool:
+    """Reports whether the place of a call counts in a comparison of two versions of the code."""
+    return call.kind not in INSTANT or (call.kind == VALUE and call.name in ("now", "uuid", "random"))
 
 
 class Promise:
@@ -78,6 +106,7 @@ class Promise:
         "dropped",
         "ended",
         "error",
+        "lost",
         "owner",
         "record",
         "serial",
@@ -92,6 +121,7 @@ class Promise:
         self.value: Any = None
         self.error: BaseException | None = None
         self.dropped = False
+        self.lost = False  # The code has waited for several promises, and another one ended first.
         self.serial = 0  # the order of creation
         self.ended = 0  # the order of ending; 0 while the promise is open
         self.owner: Branch | None = None  # cancels the promise when it is canceled; None once the result is final

@@ -1,8 +1,11 @@
 """Conversions that the replay core shares with the API."""
 
+import hashlib
+from uuid import UUID
+
 from pawl._duration import Duration, to_millis
 from pawl._errors import CallError, Canceled, StepFailed, StepTimedOut, TimedOut
-from pawl._payload import digest, error_details
+from pawl._payload import digest, encode, error_details
 from pawl._replay.records import CANCELED, SIGNAL, SLEEP, TIMED_OUT, Call, Record
 
 
@@ -18,3 +21,12 @@ def call_error(record: Record) -> CallError:
         return Canceled(record.ref, record.name, "Canceled", record.reason)
     kind, message, data = error_details(record.output)
     return StepFailed(record.ref, record.name, kind or "Error", message or record.reason, data)
+
+
+def derive_value(call: Call, seed: bytes) -> None:
+    """Replaces a new UUID or random number with one that a restored cluster also gets."""
+    hashed = hashlib.sha256(seed + call.ref.encode()).digest()
+    if call.name == "uuid":
+        call.input = encode(UUID(bytes=hashed[:16], version=4))
+    elif call.name == "random":
+        call.input = encode((int.from_bytes(hashed[:8]) >> 11) / 2**53)

@@ -127,6 +127,10 @@ class Attempt:
     _channel: Channel = field(repr=False)
     stopping: bool = False
     """The worker has lost the lease or must shut down, so the step should return. An async def step is canceled."""
+    cancel_requested: bool = False
+    """The execution is being canceled. The step may finish, or raise an exception to stop early."""
+    compensated_key: str = ""
+    """In a compensation that its step declares, the idempotency key of that step."""
     _emitter: Emitter | None = field(default=None, repr=False)
     _ended: bool = field(default=False, repr=False)
 

@@ -2,14 +2,15 @@
 
 import contextlib
 import threading
-from collections.abc import Callable
 from dataclasses import dataclass
 
 from pawl._client.client import Client, default_client
 from pawl._errors import NotFound
 from pawl._payload import to_json
+from pawl._replay.foreign_threads import watch_threads
 from pawl._replay.invocation import BLOCK_SECONDS, BLOCKED, Code, Invocation, silence_replays
-from pawl._targets import declared, remote_steps
+from pawl._replay.matcher import Declares
+from pawl._targets import declared, declares
 from pawl._worker.worker import Declaration, collect
 from pawl.api.v1.execution_pb2 import GetExecutionRequest
 from pawl.api.v1.function_pb2 import ListCallsRequest
@@ -22,7 +23,7 @@ class Finding:
     execution_id: str
     function: str
     stalls: bool
-    """If false, the execution would make a new call at a point that it has already passed, or would fail there."""
+    """If false, a call has changed arguments, or the execution would make a new call or fail at a past point."""
     reason: str
 
     def __str__(self) -> str:
@@ -38,6 +39,7 @@ def check(*declarations: Declaration, query: str = "", client: Client | None = N
     if not functions:
         raise ValueError("no function is declared; import the modules that declare them first")
     silence_replays()
+    watch_threads()
     client, findings = client or default_client(), []
     for name in sorted({code.name for code in functions.values()}):
         conditions = f"workflowType = {to_json(name)} AND status IN (RUNNING, PAUSED)"
@@ -46,13 +48,13 @@ def check(*declarations: Declaration, query: str = "", client: Client | None = N
             if code := functions.get(f"{name}.v{found.version}"):
                 reason = ""
                 with contextlib.suppress(NotFound):  # The execution may have been deleted since the search.
-                    stalls, reason = _replay(client, code, found.id, lambda s: s in steps or s in remote_steps)
+                    stalls, reason = _replay(client, code, found.id, declares(steps, functions.values()))
             if reason:
                 findings.append(Finding(found.id, name, stalls, reason))
     return findings
 
 
-def _replay(client: Client, code: Code, id: str, declares: Callable[[str], bool]) -> tuple[bool, str]:
+def _replay(client: Client, code: Code, id: str, known_names: Declares) -> tuple[bool, str]:
     input = client.call(GetExecutionRequest(execution_id=id)).execution.input
     request = ListCallsRequest(execution_id=id)
     page = client.call(request).journal
@@ -62,7 +64,7 @@ def _replay(client: Client, code: Code, id: str, declares: Callable[[str], bool]
         page = client.call(request).journal
         records.extend(page.calls)
 
-    invocation = Invocation(code, id, input, records, known, declares)
+    invocation = Invocation(code, id, input, records, known, known_names)
     machine, idle, turns = invocation.machine, threading.Event(), -1
     invocation.quiet, machine.on_idle = True, idle.set
     if machine.run():
@@ -74,4 +76,4 @@ def _replay(client: Client, code: Code, id: str, declares: Callable[[str], bool]
     if not reason and ending is not None and ending.kind == "fail" and (machine.matcher.past() or not records):
         reason = f"the function fails: {ending.reason}"
     machine.unload()
-    return bool(fault), fault or reason
+    return bool(fault) and not machine.replay_again, fault or reason

@@ -11,7 +11,7 @@ from pawl._payload import shorten, size_of
 from pawl._replay import outbox
 from pawl._replay.invocation import BLOCK_SECONDS, BLOCKED, Code, Invocation
 from pawl._replay.machine import Machine
-from pawl._replay.records import SLEEP, STEP, Call
+from pawl._replay.records import CANCELLATION, PROTOCOL, SLEEP, STEP, Call
 from pawl._threads import log
 from pawl._worker.attempt import Attempt
 from pawl._worker.job import Job, StepCode, Verdict
@@ -70,6 +70,9 @@ class Driver:
 
     def push(self, journal: Journal) -> None:
         self._journals.append(journal)
+        if self.steps and any(call.kind == CANCELLATION for call in journal.calls):
+            for job in self.steps.values():  # The response says whether the request applies to the step.
+                self._work_stream.renew(job)
         self.pump()
 
     def step_ended(self, job: Job, verdict: Verdict) -> None:
@@ -139,14 +142,14 @@ class Driver:
             self._machine.stopping = True
             self._running = self._running or self._machine.unload()
 
-    def _stall(self, reason: str) -> None:
+    def _stall(self, reason: str, mismatch: bool = False) -> None:
         attempt, reason = self.job.attempt, shorten(reason)
         details = self._code.name, attempt.execution_id, attempt.number, reason
         self._work_stream.step_log.warn(
             self._code.name, "function %s stalled in execution %s, attempt %d: %s", *details
         )
         self._work_stream.options.on_stall(attempt.execution_id, reason)
-        self.close(FailReport(reason=reason))
+        self.close(FailReport(reason=reason, code_mismatch=mismatch))
 
     def _hand_back(self) -> None:
         self.close(ProgressReport())
@@ -194,13 +197,22 @@ class Driver:
                 self._keep = min(max(_KEEP_FACTOR * replay, _MIN_KEEP_SECONDS), _MAX_KEEP_SECONDS)
             self._load_start = 0
         if machine.fault:
-            self._stall(machine.fault)
+            self._conclude_fault(machine)
         elif machine.pending or self._done is not None:
             self._advance(machine, suspend=False)
         elif self._unchecked and not self.evicted:
             self._reload(machine)
         elif not after_run:
             self._wait(machine)
+
+    def _conclude_fault(self, machine: Machine) -> None:
+        machine.discard_calls()
+        if machine.outbox:
+            self._advance(machine, suspend=False)
+        elif machine.replay_again:
+            self._hand_back()
+        else:
+            self._stall(machine.fault, machine.mismatch)
 
     def _wait(self, machine: Machine) -> None:
         """Handles a function that waits and has nothing to send."""
@@ -221,7 +233,8 @@ class Driver:
         elif self.evicted:
             self._advance(machine, suspend=True)
         elif self.stale or (gap and now - self._gap_since >= _GAP_SECONDS):
-            self._read(min((record.id for record in journal.open.values()), default=0), journal.known)
+            # A cancellation is no open call, but it is newer than every delivered result.
+            self._read(min([machine.delivered_id, *(record.id for record in journal.open.values())]), journal.known)
         elif not gap and (now - self._idle_since >= self._keep or self._sleeps_long(machine)):
             self._advance(machine, suspend=True)
         else:
@@ -240,20 +253,24 @@ class Driver:
     def _advance(self, machine: Machine, suspend: bool) -> None:
         report = Report(task_id=self.job.attempt.task_id, lease=self.job.attempt.lease)
         advance, journal, size = report.advance, machine.journal, 0
-        advance.known = journal.known - (self._done is not None)
+        advance.protocol, advance.known = PROTOCOL, machine.horizon - (self._done is not None)
         if self._done is not None:
             attempt, output = self._done[0].attempt, self._done[1].output
             done, size = advance.done, size_of(output)
             done.task_id, done.lease, done.output = attempt.task_id, attempt.lease, output
         self._sent = outbox.fill(advance, machine.outbox, size, machine.ending)
+        if machine.fault:
+            advance.partial = True
         local = []
         if machine.ending is None and not self.evicted:
             served = self._work_stream.steps
             local = [
-                i for i, c in enumerate(self._sent) if c.kind == STEP and c.name in served and c.ref in journal.open
+                i
+                for i, c in enumerate(self._sent)
+                if c.kind == STEP and c.name in served and c.ref in journal.open and not c.interrupted
             ]
         delivered = self._reported <= journal.known == machine.horizon
-        if delivered and not (suspend or local or self.steps or machine.pending or self._unchecked):
+        if delivered and not (suspend or local or self.steps or machine.pending or machine.fault or self._unchecked):
             suspend = bool(journal.open) and (self._keep == 0 or self._sleeps_long(machine))
         if suspend:
             advance.suspend.SetInParent()
@@ -279,7 +296,7 @@ class Driver:
             return
         for ref in advance.drops:
             if ref in self.steps:
-                self.steps[ref].stop(lost=True)
+                self.steps[ref].stop(lost=False)  # Compensations wait for its report.
 
     def _start_step(self, call: Call, receipt: CallReceipt, since: float) -> None:
         code: StepCode = self._work_stream.steps[call.name]
@@ -296,7 +313,7 @@ class Driver:
 
     def _read_page(self, first: int, above_entry: int) -> None:
         report = Report(task_id=self.job.attempt.task_id, lease=self.job.attempt.lease)
-        report.read.above_entry = above_entry
+        report.read.protocol, report.read.above_entry = PROTOCOL, above_entry
         setattr(report.read, "from", first)
         self._work_stream.reserve(self, 0)
         self.request = self._work_stream.send(self.job, report, self)
@@ -323,6 +340,7 @@ class Driver:
         machine = self._machine = Invocation(
             self._code, execution, self.job.input, records, known, work_stream.declares, self.job.trace
         ).machine
+        machine.value_seed = self.job.value_seed
         machine.on_idle = lambda: work_stream.engine.post(self._on_idle)
         if work_stream.options.check_replay:
             machine.trace = {}
@@ -349,6 +367,6 @@ class Driver:
         assert earlier is not None
         if not self._work_stream.options.check_replay:
             if machine.fault:
-                self._stall(machine.fault)
+                self._conclude_fault(machine)
         elif difference := machine.fault or machine.differs(earlier):
             self._stall(f"the function is not deterministic: {difference}")

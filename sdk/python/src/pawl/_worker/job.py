@@ -49,6 +49,7 @@ class Job:
     lease_seconds: float  # 0 if the lease never expires
     wraps: bool = True  # The caller knows how the SDKs wrap payloads.
     replay: bool = False
+    value_seed: bytes = b""
     trace: TraceContext = NO_TRACE
     queued_call: bool = False  # A function called the step through its queue, possibly from other code.
     caller: Driver | None = None  # set for a local step

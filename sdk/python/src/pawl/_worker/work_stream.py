@@ -16,7 +16,8 @@ from dataclasses import dataclass
 
 from pawl._errors import LeaseLost, NotFound, Unauthenticated, from_detail
 from pawl._replay.invocation import Code
-from pawl._targets import remote_steps
+from pawl._replay.records import PROTOCOL
+from pawl._targets import declares
 from pawl._threads import Mailbox, log
 from pawl._transport.channel import Channel
 from pawl._transport.http2 import Stream
@@ -89,6 +90,7 @@ class WorkStream:
         self.channel, self.engine, self.options = channel, channel.engine, options
         self.steps, self.functions, self.step_loop = steps, functions, step_loop
         self.name = f"{options.name}/{os.urandom(4).hex()}"  # Nodes identify the holder of a lease by this name.
+        self.declares = declares(steps, functions.values())
         self.step_log = StepLog(self.engine)
         self.stream: Stream | None = None
         self.leaving = False
@@ -107,9 +109,6 @@ class WorkStream:
         self._credit = 0  # granted on this stream, and not used yet
         self._flushing = self._ticking = False
 
-    def declares(self, step: str) -> bool:
-        return step in self.steps or step in remote_steps
-
     # Streams.
 
     def attach(self, stream: Stream) -> None:
@@ -123,6 +122,7 @@ class WorkStream:
             return_others=True,
             lease_millis=15_000 if lease is None else round(lease * 1000),
             lease_overrides=bool(lease),
+            function_protocol=PROTOCOL if self.functions else 0,
         )
         self._queue.clear()
         holders = list(self.jobs)
@@ -254,6 +254,9 @@ class WorkStream:
             driver.answered(pending, result)
         elif pending.renews:
             job.renewing = False
+            job.attempt.cancel_requested |= result.cancel_requested
+            if result.dropped:
+                job.stop(lost=False)
             if stale and job in self.jobs:
                 job.stop(lost=True)
                 if job.driver is not None:
@@ -278,6 +281,7 @@ class WorkStream:
             return
         job = Job(code, attempt, task.input, task.response_millis / 1000, task.step, task.replay)
         job.queued_call = task.step and not task.definition == task.ref == task.type  # A job has the name of its step.
+        job.value_seed, attempt.compensated_key = task.value_seed, task.compensated_key
         job.trace = task.traceparent, task.tracestate
         if self.leaving:
             self._return(job)

@@ -17,7 +17,9 @@ from typing import Any, Self
 from pawl._client.client import AsyncClient, Client
 from pawl._duration import Duration, to_seconds
 from pawl._errors import ClusterError, Conflict, PermissionDenied, Unauthenticated, cluster_error
+from pawl._replay.foreign_threads import watch_threads
 from pawl._replay.invocation import Code, silence_replays
+from pawl._replay.records import PROTOCOL
 from pawl._targets import Function, Step, declared
 from pawl._threads import Mailbox, engine, log, start_loop
 from pawl._transport.channel import Channel
@@ -169,6 +171,7 @@ class Worker:
             advice = "import the modules that declare them first" if count == 0 else "divide them among several workers"
             raise ValueError(f"a worker serves 1 to {_MAX_QUEUES} steps and functions, but has {count}; {advice}")
         silence_replays()
+        watch_threads()
         self._options.name = self._name or f"{socket.gethostname()[: _MAX_NAME - 10]}:{os.getpid()}"
         link = (self._client or Client())._link
         channel = Channel(engine(), link.settings, link.timeout)
@@ -296,12 +299,17 @@ class _Service:
 
     async def _register(self, code: Code) -> None:
         try:
-            await self._channel.call(RegisterFunctionRequest(name=code.name, version=code.version))
+            response = await self._channel.call(
+                RegisterFunctionRequest(name=code.name, version=code.version, protocol=PROTOCOL)
+            )
         except ClusterError as error:
             if error.code == "unimplemented":
                 raise cluster_error(error.code, f"the cluster does not support functions: {error}") from None
             error.message = f"register function {code.name}: {error.message}"
             raise
+        if response.protocol < PROTOCOL:
+            problem = f"the cluster does not support function protocol {PROTOCOL}; upgrade the servers first"
+            raise cluster_error("conflict", f"register function {code.name}: {problem}")
 
     async def _serve_stream(self) -> None:
         work_stream = self.work_stream

@@ -1,0 +1,106 @@
+"""Compares the order of a run's calls with the order of the records.
+
+A call with changed arguments, and a value such as a UUID, can be recognized only by its place. Such a match is valid
+only if the calls around it are unchanged.
+"""
+
+from collections.abc import Collection
+
+from pawl._replay.records import COMPENSATION, VALUE, Call, Record, is_ordered
+
+
+class Order:
+    def __init__(self, dropped: Collection[str]) -> None:
+        self._dropped = dropped
+        self._records: list[Record] = []
+        self._unused = 0
+        self._last = -1  # the place of the record that was used last
+        self._highest = -1  # the highest place of a used record that is not a value
+        self._added = ""  # the name of the previous call, if it was new
+        self._value: Record | None = None  # the previous call, if it was a recorded value
+        self._doubtful: dict[str, Record] = {}  # values whose next call has changed, by name
+        self._guesses: list[Record] = []  # the records that were matched by place, in ascending order
+        self._problem = ""
+
+    def load(self, record: Record) -> None:
+        """Gives a record its place. One that is not ordered shares the place of the next ordered record."""
+        record.place = len(self._records)
+        if is_ordered(record) and not record.compensation:
+            self._records.append(record)
+            self._unused += record.name not in self._dropped
+
+    def has_passed(self, record: Record) -> bool:
+        return record.place <= self._highest
+
+    @property
+    def next_place(self) -> int:
+        return self._last + 1
+
+    def use(self, record: Record, by_place: bool) -> None:
+        if not is_ordered(record):
+            return
+        self._follow_value(record)
+        while self._guesses and self._guesses[-1].guess is None:  # The match was revoked.
+            self._guesses.pop()
+        if self._guesses and record.place < self._guesses[-1].place:
+            self._guesses[-1].misplaced = f"it now comes before {record.ref}"
+            self._problem = self._problem or self._late_problem(self._guesses[-1])
+        if by_place:
+            self._guesses.append(record)
+            if self._added:
+                record.misplaced = f"it follows a new call of {self._added}"
+            elif self._doubtful:
+                record.misplaced = f"the calls after {next(iter(self._doubtful.values())).ref} have changed"
+        self._unused -= record.future is None and record.name not in self._dropped
+        self._last, self._added = record.place, ""
+        if record.kind == VALUE:
+            self._value = record
+        else:
+            self._highest = max(self._highest, record.place)
+
+    def add(self, call: Call) -> None:
+        if not self._records or not is_ordered(call):
+            return
+        self._follow_value(None)
+        self._added = call.name
+        if call.kind == VALUE and self._unused and (value := self._doubtful.get(call.name)):
+            self._problem = self._problem or (
+                f"the function has an added call of pawl.{call.name}, so the recorded value {value.ref} may have gone "
+                "to the wrong call; guard the added call with pawl.since"
+            )
+
+    def problem(self) -> str:
+        """Returns the reason for a stall, once the run has nothing left to deliver."""
+        self._follow_value(None)
+        return self._problem
+
+    def misplacement(self, record: Record) -> str:
+        """Returns the reason for a stall if the calls around a record that was matched by place have changed."""
+        if record.kind != COMPENSATION:
+            for neighbour in self._records[max(record.place - 1, 0) : record.place + 2]:
+                if neighbour.future is None and neighbour.name not in self._dropped:
+                    record.misplaced = record.misplaced or f"the recorded call {neighbour.ref} is unused"
+        return record.misplaced and _changed_twice(record)
+
+    def _late_problem(self, record: Record) -> str:
+        """Returns a problem only if the code has the result, because the match can be revoked until then."""
+        return _changed_twice(record) if record.delivered else ""
+
+    def _follow_value(self, following: Record | None) -> None:
+        value, self._value = self._value, None
+        if value is None or (following is not None and following.place == value.place + 1):
+            return
+        self._doubtful[value.name] = value
+        if self.has_passed(value):
+            self._problem = self._problem or (
+                f"the function calls pawl.{value.name} at another place than the recorded value {value.ref}; "
+                f'restore the order, or add dropped=["{value.name}"] to the function if you have removed that call'
+            )
+
+
+def _changed_twice(record: Record) -> str:
+    return (
+        f"the function calls {record.name} with other arguments than the recorded call {record.ref}, and "
+        f'{record.misplaced}; guard the change with pawl.since, or add dropped=["{record.name}"] to the function if '
+        "you have removed the recorded call"
+    )

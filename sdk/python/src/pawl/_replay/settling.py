@@ -1,0 +1,111 @@
+"""Ends branches without abandoning their effects."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from pawl._replay.branches import Branch
+from pawl._replay.records import CANCELED, DROPPED, EFFECTS, OPEN, START, Interrupt, Promise
+
+if TYPE_CHECKING:
+    from pawl._replay.machine import Machine
+
+# After its return, a function waits for at most this many rounds of calls of its other branches.
+_MAX_ROUNDS = 10_000
+
+
+def _is_open_effect(promise: Promise) -> bool:
+    record = promise.record
+    return record is not None and record.kind in EFFECTS and record.outcome != DROPPED and not promise.ended
+
+
+def _open_effects(machine: Machine) -> Iterator[Promise]:
+    return (promise for branch in machine.branches for promise in branch.owned if _is_open_effect(promise))
+
+
+def _interrupt(machine: Machine, promise: Promise) -> None:
+    """Keeps an effect from starting. If it is running, it still gets its result."""
+    call, record = promise.call, promise.record
+    if call is None or record is None or call.kind == START or call.shielded or call.handles_error or call.interrupted:
+        return
+    call.interrupted = True
+    if record.outcome == OPEN and not call.queued:
+        machine.outbox.append(Interrupt(record.ref))
+
+
+def wind_down(branch: Branch) -> bool:
+    """Lets a branch that waits for an effect get its result, and stops it at its next call.
+
+    It returns False, and changes nothing, if the branch waits for anything else.
+    """
+    effects = [promise for promise in branch.awaited if _is_open_effect(promise)]
+    if not effects and not branch.shields:
+        return False
+    for promise in effects:
+        if promise.owner is branch:
+            _interrupt(branch.machine, promise)
+    branch.winding_down = True
+    return True
+
+
+def stop_loser(current: Branch, promise: Promise) -> None:
+    """Stops a branch of a race that a cancellation has decided, so that it can still register compensations."""
+    branch = promise.branch
+    if branch is None or wind_down(branch):
+        return
+    nested = [owned for owned in branch.owned if owned.branch is not None]
+    if not nested:
+        current.machine.cancel(current, promise)
+    branch.winding_down = bool(nested)
+    for owned in reversed(nested):
+        stop_loser(current, owned)
+
+
+async def settle(current: Branch) -> None:
+    """Stops the other branches before a failure. They first get the results of their effects."""
+    machine, unwound = current.machine, {current}
+    for branch in machine.branches:
+        branch.doomed = branch is not current
+    for promise in list(_open_effects(machine)):
+        _interrupt(machine, promise)
+    while True:
+        await machine.run_others(current)
+        others = [branch for branch in reversed(machine.branches) if branch is not current]
+        awaited = [p for b in others for p in b.awaited if _is_open_effect(p)]
+        awaited += [p for b in others if b.shields for p in b.owned if p.call and (p.waiters or p.callback)]
+        if awaited:
+            await machine.wait(current, *awaited[:1])
+            for promise in filter(_is_open_effect, awaited):
+                await machine.wait(current, promise)
+            continue
+        waiting = [b for b in others if b not in unwound and not b.shields]
+        if not waiting:
+            break
+        owners = {branch.promise.owner for branch in waiting}
+        for branch in waiting:
+            if branch not in owners:  # Inner branches run their clean-up code first.
+                unwound.add(branch)
+                branch.interrupted = True
+                branch.interrupt()
+    machine.drop_unread()
+
+
+def _is_abandoned(promise: Promise) -> bool:
+    while not promise.lost and promise.owner is not None:
+        promise = promise.owner.promise
+    return promise.lost
+
+
+async def finish_effects(current: Branch) -> bool:
+    """Waits for the effects that the code has not waited for. It reports whether a cancellation has skipped one."""
+    machine, skipped = current.machine, False
+    for _ in range(_MAX_ROUNDS):
+        await machine.run_others(current)
+        effects = [p for p in _open_effects(machine) if not _is_abandoned(p) or (p.call and p.call.kind == START)]
+        if not effects:
+            return skipped or any(r.outcome == CANCELED and not p.lost for r, p in machine.unread.items())
+        for promise in effects:
+            await machine.wait(current, promise)
+            skipped |= not promise.dropped and promise.record is not None and promise.record.outcome == CANCELED
+    machine.abort(current, "a branch keeps calling steps after the function has returned; cancel it, or wait for it")
