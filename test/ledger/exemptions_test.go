@@ -36,7 +36,7 @@ func (e *evidence) mayBeUnconfirmed(p *payment) bool {
 	switch {
 	case e.program.inside(p.node.ID, losableRace):
 		return true
-	case e.switches > 0 && e.program.inside(p.node.ID, unguardedEdit):
+	case e.switches > 0 && e.followsUnguardedEdit(p.node.ID):
 		return true
 	case e.has("force", "timeout") && e.mayStall():
 		return true
@@ -44,6 +44,11 @@ func (e *evidence) mayBeUnconfirmed(p *payment) bool {
 		return false
 	}
 	return p.replyLost || e.fault == "kill-workers" || e.hasAttempt(p, apiv1.Task_TIMED_OUT)
+}
+
+// followsUnguardedEdit reports whether a node is in or after an edit. The other version may end without reaching it.
+func (e *evidence) followsUnguardedEdit(id string) bool {
+	return unguardedEdit(e.program.find(func(n *node) bool { return n.ID == id || unguardedEdit(n) })[0])
 }
 
 func (e *evidence) hasAttempt(p *payment, status apiv1.Task_Status) bool {

@@ -130,13 +130,15 @@ func (e *evidence) checkGuard(p *payment) *violation {
 }
 
 func (e *evidence) checkRefunds(p *payment) *violation {
+	// Pawl cannot wait for a request whose lease has expired. The result is stored, because a restart deletes the task.
+	p.overtaken = p.overtaken && !e.hasAttempt(p, apiv1.Task_TIMED_OUT)
 	switch {
 	case len(p.refunds) == 0:
 	case len(p.refunds) > 1:
 		return violated("duplicate refund", "%s was refunded with %d keys", p, len(p.refunds))
 	case p.refunds[0].Amount != p.Amount || p.refunds[0].Item != p.Item:
 		return violated("wrong refund", "%s of %d got the refund of %d for %s", p, p.Amount, p.refunds[0].Amount, p.refunds[0].Item)
-	case p.overtaken && !e.hasAttempt(p, apiv1.Task_TIMED_OUT):
+	case p.overtaken:
 		return violated("early refund", "%s was refunded before it had ended", p)
 	case p.rejectedRefund != "" && p.rejectedRefund != p.refunds[0].Key:
 		return violated("changed refund key", "the refund of %s has the key %s, want %s", p, p.refunds[0].Key, p.rejectedRefund)
