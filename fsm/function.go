@@ -43,6 +43,7 @@ type functionState struct {
 	stopped, stopAnnounced bool
 	// These lists are never changed in place.
 	unconfirmed      []uint32 // ascending ids of calls
+	skipped          []uint32 // ascending ids of completed calls whose results no code has received
 	changedArguments []string // reference names
 }
 
@@ -66,6 +67,7 @@ func (x *functionState) fields(f *store.Codec) {
 	f.Flag(17, &x.stopAnnounced)
 	store.Each(f, 18, &x.unconfirmed, store.Num)
 	store.Each(f, 19, &x.changedArguments, store.Str)
+	store.Each(f, 20, &x.skipped, store.Num)
 }
 
 // newFunctionState returns the initial state for an execution of a plan, or nil if the plan is no function.

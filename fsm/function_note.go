@@ -22,6 +22,7 @@ const (
 	NoteChangedArguments NoteKind = 1 + iota // a call with other arguments has used the record
 	NoteCleanup                              // the call may have run only because of a bug
 	NoteRejectedSignal                       // the signal does not fit its type, so the call waits again
+	NoteUnused                               // the code has not made the call
 )
 
 func (n *CallNote) fields(f *store.Codec) {
@@ -31,8 +32,8 @@ func (n *CallNote) fields(f *store.Codec) {
 }
 
 func (n *CallNote) validate() *Rejection {
-	if n.Kind < NoteChangedArguments || n.Kind > NoteRejectedSignal {
-		return badField("notes.kind", "must be CHANGED_ARGUMENTS, CLEANUP or REJECTED_SIGNAL")
+	if n.Kind < NoteChangedArguments || n.Kind > NoteUnused {
+		return badField("notes.kind", "must be CHANGED_ARGUMENTS, CLEANUP, REJECTED_SIGNAL or UNUSED")
 	}
 	return first(checkName("notes.ref", n.Ref, true), checkText("notes.reason", n.Reason))
 }
@@ -46,6 +47,7 @@ func (s *State) applyNote(r *run, n *CallNote, known uint32) *Rejection {
 	switch x, f := r.e.function, s.callOf(t); {
 	case n.Kind == NoteRejectedSignal:
 		return s.rejectSignal(r, t, n.Reason, known)
+	case n.Kind == NoteUnused: // see noteSkippedResults
 	case n.Kind == NoteCleanup:
 		s.fragments.Mut(f).call.cleanup = true
 	case !f.call.changedArguments:

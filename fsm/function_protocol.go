@@ -85,6 +85,7 @@ func (s *State) adoptProtocol(r *run, c *AdvanceFunction) {
 		x.protocol2, x.lastEffect, x.workerSaga = true, x.entries, s.firstWorkerCompensation(r.e)
 	}
 	if !c.Partial {
+		s.noteSkippedResults(r.e, c.Notes)
 		x.acted = max(x.acted, min(c.delivered(), x.entries))
 	}
 	if s.announceCancellation(r) {

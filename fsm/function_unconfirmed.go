@@ -44,6 +44,23 @@ func (s *State) noteUnconfirmed(e *execution, t *task) {
 	}
 }
 
+// noteSkippedResults remembers the results that changed code skips before any code has acted on them. It must run
+// before the report raises acted. A call leaves the list when a later run uses its record.
+func (s *State) noteSkippedResults(e *execution, notes []CallNote) {
+	x := e.function
+	var ids []uint32
+	for _, n := range notes {
+		t, rej := s.callNamed(e, "notes.ref", n.Ref) // applyNote reports the rejection
+		if n.Kind != NoteUnused || rej != nil || t.status != TaskStatusCompleted || !s.mayLeaveEffect(e, t) {
+			continue
+		}
+		if t.entry > x.acted || slices.Contains(x.skipped, t.node.fragment) {
+			ids = addSorted(ids, t.node.fragment)
+		}
+	}
+	x.skipped = ids
+}
+
 // clearUnconfirmed removes a call from the list, because it gets a new attempt.
 func (x *functionState) clearUnconfirmed(id uint32) {
 	x.unconfirmed = withoutSerial(slices.Clone(x.unconfirmed), id)
@@ -80,6 +97,9 @@ func (s *State) unconfirmedCalls(e *execution) []uint32 {
 		if t := s.newestAttempt(e, f); (t.entry == 0 || t.entry > x.acted) && s.mayLeaveEffect(e, t) {
 			ids = addSorted(ids, id.Serial)
 		}
+	}
+	for _, id := range x.skipped {
+		ids = addSorted(ids, id)
 	}
 	s.spend(scanned / tasksReadPerUnit)
 	return ids[max(0, len(ids)-maxListedCalls):]

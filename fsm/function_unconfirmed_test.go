@@ -29,6 +29,26 @@ func TestDroppedChildIsUnconfirmedOnlyIfItCompletes(t *testing.T) {
 	}
 }
 
+func TestSkippedResultIsUnconfirmedUnlessAnotherRunUsesIt(t *testing.T) {
+	unused := AdvanceFunction{Notes: []CallNote{{Ref: "pay", Kind: NoteUnused}}}
+	for _, c := range []struct {
+		reports []AdvanceFunction
+		want    []string
+	}{
+		{[]AdvanceFunction{unused, unused, {Partial: true}}, []string{"pay"}},
+		{[]AdvanceFunction{{}, unused}, nil},
+		{[]AdvanceFunction{unused, {}}, nil},
+	} {
+		f := newProtocol2Run(t)
+		f.finish(f.record(localStep("pay"))[0], `{}`)
+		for _, report := range c.reports {
+			f.report(report)
+		}
+		f.force()
+		f.wantUnconfirmed(c.want...)
+	}
+}
+
 func TestStepIsUnconfirmedIfABreakerFailsItsRetry(t *testing.T) {
 	f := newProtocol2Run(t)
 	f.must(&PutPolicy{Source: []byte(`{"policy":"p","taskTypes":["pay","ship"],"circuitBreaker":{"failures":1,"of":1,"whileOpen":"FAIL"}}`)})

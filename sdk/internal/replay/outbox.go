@@ -17,6 +17,7 @@ const (
 	maxDrops      = 256
 	maxInterrupts = 256
 	maxNotes      = 256
+	maxUnused     = 100 // the part of maxNotes that is reserved for UNUSED
 )
 
 // operation is a new call, a drop or an interrupt that has not been sent.
@@ -36,7 +37,7 @@ func (m *Machine) Take(done *apiv1.StepResult) *apiv1.AdvanceReport {
 	if done != nil {
 		report.Known--
 	}
-	notes := min(len(m.notes), maxNotes)
+	notes := min(len(m.notes), maxNotes-maxUnused)
 	report.Notes, m.notes = m.notes[:notes:notes], m.notes[notes:]
 	taken, size := m.fill(report)
 	clear(m.outbox[:taken])
@@ -44,11 +45,21 @@ func (m *Machine) Take(done *apiv1.StepResult) *apiv1.AdvanceReport {
 		m.outbox = m.outbox[taken:]
 		return report
 	}
-	m.outbox = m.outbox[:0]
+	m.outbox, report.Notes = m.outbox[:0], append(report.Notes, m.unusedNotes()...)
 	if e := m.end; e != nil && fits(size, e.GetReturn().GetOutput()+e.GetFail().GetOutput()+e.GetContinue().GetInput()) {
 		report.Then = e.Then
 	}
 	return report
+}
+
+// unusedNotes names the newest effects that the code has not called. The server lists them as unconfirmed if no
+// earlier run has received their results.
+func (m *Machine) unusedNotes() (notes []*apiv1.CallNote) {
+	m.effects = slices.DeleteFunc(m.effects, func(r *record) bool { return r.future != nil })
+	for _, r := range m.effects[max(0, len(m.effects)-maxUnused):] {
+		notes = append(notes, &apiv1.CallNote{Ref: r.Ref, Kind: apiv1.CallNote_UNUSED})
+	}
+	return notes
 }
 
 // fill adds the first operations of the outbox to report. It returns their number and the size of all payloads.

@@ -139,6 +139,7 @@ type index struct {
 
 	strays        [kindRegistration + 1][]*record // by class, with the latest result last
 	guards        recordList                      // change guards that are true
+	effects       recordList                      // steps, tasks and children
 	cleanups      recordList                      // records with the note CLEANUP
 	registrations map[*record]recordList          // by the ordered record before them
 }
@@ -209,6 +210,9 @@ func (m *Machine) addToGroup(r *record) {
 	r.group, g.records = g, append(g.records, r)
 	if r.Kind == kindValue || r.Kind == kindState {
 		g.unpassed = append(g.unpassed, r)
+	}
+	if isEffect(r.Kind) && r.Kind != kindStart {
+		m.effects = append(m.effects, r)
 	}
 	if g.removed {
 		return

@@ -399,7 +399,7 @@ export type RecordedCallOutcome = 'OPEN' | 'COMPLETED' | 'FAILED' | 'TIMED_OUT' 
 export interface Journal { taskId?: string; entries?: number; calls?: RecordedCall[]; next?: number; }
 export interface AdvanceReport { known?: number; done?: StepResult; calls?: NewCall[]; drops?: string[]; suspend?: SuspendFunction; return?: ReturnFunction; fail?: FailFunction; canceled?: CancelFunction; continue?: ContinueFunction; protocol?: number; interrupts?: string[]; notes?: CallNote[]; partial?: boolean; }
 export interface CallNote { ref?: string; kind?: CallNoteKind; reason?: string; }
-export type CallNoteKind = 'KIND_UNSPECIFIED' | 'CHANGED_ARGUMENTS' | 'CLEANUP' | 'REJECTED_SIGNAL'
+export type CallNoteKind = 'KIND_UNSPECIFIED' | 'CHANGED_ARGUMENTS' | 'CLEANUP' | 'REJECTED_SIGNAL' | 'UNUSED'
 export interface StepResult { taskId?: string; lease?: string; output?: string; }
 export interface SuspendFunction { }
 export interface ReturnFunction { output?: string; }

@@ -181,6 +181,9 @@ const (
 	CallNote_CLEANUP CallNote_Kind = 2
 	// The signal that the call has received does not fit its type. The call waits again.
 	CallNote_REJECTED_SIGNAL CallNote_Kind = 3
+	// The code has not made this recorded call, so it has not acted on the result. Every report that is
+	// not partial repeats the note while it applies.
+	CallNote_UNUSED CallNote_Kind = 4
 )
 
 // Enum value maps for CallNote_Kind.
@@ -190,12 +193,14 @@ var (
 		1: "CHANGED_ARGUMENTS",
 		2: "CLEANUP",
 		3: "REJECTED_SIGNAL",
+		4: "UNUSED",
 	}
 	CallNote_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED":  0,
 		"CHANGED_ARGUMENTS": 1,
 		"CLEANUP":           2,
 		"REJECTED_SIGNAL":   3,
+		"UNUSED":            4,
 	}
 )
 
@@ -1771,16 +1776,18 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"interrupts\x12+\n" +
 	"\x05notes\x18\f \x03(\v2\x15.pawl.api.v1.CallNoteR\x05notes\x12\x18\n" +
 	"\apartial\x18\r \x01(\bR\apartialB\x06\n" +
-	"\x04then\"\xbb\x01\n" +
+	"\x04then\"\xc7\x01\n" +
 	"\bCallNote\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12.\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1a.pawl.api.v1.CallNote.KindR\x04kind\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"U\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"a\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11CHANGED_ARGUMENTS\x10\x01\x12\v\n" +
 	"\aCLEANUP\x10\x02\x12\x13\n" +
-	"\x0fREJECTED_SIGNAL\x10\x03\"S\n" +
+	"\x0fREJECTED_SIGNAL\x10\x03\x12\n" +
+	"\n" +
+	"\x06UNUSED\x10\x04\"S\n" +
 	"\n" +
 	"StepResult\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x14\n" +

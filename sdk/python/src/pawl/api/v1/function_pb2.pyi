@@ -194,10 +194,12 @@ class CallNote(_message.Message):
         CHANGED_ARGUMENTS: _ClassVar[CallNote.Kind]
         CLEANUP: _ClassVar[CallNote.Kind]
         REJECTED_SIGNAL: _ClassVar[CallNote.Kind]
+        UNUSED: _ClassVar[CallNote.Kind]
     KIND_UNSPECIFIED: CallNote.Kind
     CHANGED_ARGUMENTS: CallNote.Kind
     CLEANUP: CallNote.Kind
     REJECTED_SIGNAL: CallNote.Kind
+    UNUSED: CallNote.Kind
     REF_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
