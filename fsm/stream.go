@@ -29,7 +29,7 @@ const (
 )
 
 // ChunksAppended reports that a task has added chunks to the stream of its execution.
-const ChunksAppended EventKind = 140
+const ChunksAppended EventKind = 150
 
 // AppendChunks adds chunks to the stream of a leased task's execution. It skips the chunks that the same lease has
 // already appended.
