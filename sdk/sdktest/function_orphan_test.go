@@ -12,8 +12,8 @@ import (
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
-// The child is paused, so that its cancellation outlasts the archiving of its parent, a failover and the parent's retry.
-func TestAbandonedFunctionCompensatesAfterItsParentWasArchivedAndRetried(t *testing.T) {
+// The child is paused, so that its cancellation outlasts a failover.
+func TestFailedFunctionWaitsForItsChildAndItsRetryStartsANewOne(t *testing.T) {
 	var payments atomic.Int32
 	booked, refunded := make(chan string, 10), make(chan string, 10)
 	book := pawl.NewStep("book", func(ctx context.Context, _ struct{}) (string, error) {
@@ -50,25 +50,29 @@ func TestAbandonedFunctionCompensatesAfterItsParentWasArchivedAndRetried(t *test
 	if err := errors.Join(child.Pause(ctx), parent.Signal(ctx, "approved", true)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := parent.Wait(ctx); err == nil || !strings.Contains(err.Error(), "declined") {
-		t.Fatalf("the parent returned %v, want the declined payment", err)
-	}
-	if c.Skip(time.Hour); archivedCount(t, c) != 1 {
-		t.Fatalf("%d executions are archived, want the parent", archivedCount(t, c))
+	c.Skip(time.Hour)
+	if info, err := parent.Info(ctx); err != nil || info.Ended != nil || len(refunded) > 0 {
+		t.Fatalf("got %v, %v and %d refunds; want a parent that waits for its child", info, err, len(refunded))
 	}
 	c.KillLeader()
+	if err := child.Resume(ctx); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := sdktest.Wait(c, parent); err == nil || !strings.Contains(err.Error(), "declined") || len(refunded) != 1 {
+		t.Fatalf("the parent returned %v after %d refunds, want the declined payment after one", err, len(refunded))
+	}
+	if _, err := sdktest.Wait(c, child); err == nil || !strings.Contains(err.Error(), "TERMINATED") {
+		t.Errorf("the abandoned child returned %v, want TERMINATED", err)
+	}
+	if c.Skip(time.Hour); archivedCount(t, c) != 2 {
+		t.Fatalf("%d executions are archived, want the parent and the child", archivedCount(t, c))
+	}
 
 	if err := parent.Retry(ctx); err != nil {
 		t.Fatal(err)
 	}
-	if booking, err := sdktest.Wait(c, parent); err != nil || booking == child.ID || len(refunded) > 0 {
-		t.Fatalf("got booking %s, error %v and %d refunds; want a new booking and no refund yet", booking, err, len(refunded))
-	}
-	if err := child.Resume(ctx); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := sdktest.Wait(c, child); err == nil || !strings.Contains(err.Error(), "TERMINATED") {
-		t.Errorf("the abandoned child returned %v, want TERMINATED", err)
+	if booking, err := sdktest.Wait(c, parent); err != nil || booking == child.ID {
+		t.Fatalf("got booking %s and error %v, want a new booking", booking, err)
 	}
 	if len(refunded) != 1 || <-refunded != child.ID {
 		t.Error("want exactly one refund, for the booking of the abandoned child")
