@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	pawl "github.com/pawlhq/pawl/sdk"
@@ -24,6 +25,8 @@ you loop over it, and move all I/O into steps.`
 type kit struct {
 	ctx  context.Context // ends when a function has failed the test
 	fail context.CancelCauseFunc
+
+	injector atomic.Pointer[injector] // set during a run of Explore
 
 	mu      sync.Mutex
 	workers int            // started so far
@@ -121,12 +124,21 @@ func (s *serving) run(ctx context.Context, w *pawl.Worker) {
 func (s *serving) newWorker() (w *pawl.Worker) {
 	c := s.cluster
 	name := c.kit.nextName()
+	crash := func() {
+		w.Kill()
+		c.inner.Crashed(name + "/")
+	}
 	opts := append(slices.Clone(s.options), pawl.WithName(name), pawl.WithKeepTime(0), pawl.WithCompletionHook(s.completed),
 		pawl.WithStepHook(func(a pawl.Attempt, err error) {
 			if err == nil && c.kit.takeCrash(a.Step) {
-				w.Kill()
-				c.inner.Crashed(name + "/")
+				crash()
 			}
+		}),
+		pawl.WithStepInterceptor(func(a pawl.Attempt, run func() error) error {
+			if x := c.kit.injector.Load(); x != nil {
+				return x.runStep(a, run, crash)
+			}
+			return run()
 		}))
 	if !s.noReplay {
 		opts = append(opts, pawl.WithReplayCheck(func(execution, difference string) {

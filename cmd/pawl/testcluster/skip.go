@@ -42,6 +42,9 @@ type Skipper struct {
 	Client  *pawl.Client
 	// Force skips time without waiting for workers.
 	Force bool
+	// OnIdle, if set, is called by Finish whenever the workers are idle. It returns true if it has given them
+	// more work, and Finish then waits for them again before it skips time.
+	OnIdle func() bool
 }
 
 // Crashed declares that the workers whose names start with prefix have crashed. Skips do not wait for
@@ -116,6 +119,8 @@ func (s Skipper) Finish(ctx context.Context, execution string) (fsm.Status, erro
 		switch {
 		case err != nil || failure != nil || why.Status.Terminal():
 			return why.Status, errors.Join(err, failure)
+		case s.OnIdle != nil && s.OnIdle():
+			blockedSince = time.Time{}
 		case s.hasTimer(v, start):
 			s.jump(v, v.NextDue())
 			blockedSince = time.Time{}

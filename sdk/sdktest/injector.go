@@ -1,0 +1,169 @@
+package sdktest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+// The kinds of faults. The name of a fault is its kind followed by the name of a call.
+const (
+	crashAfter   = "crash after "
+	cancelDuring = "cancel during "
+	failBefore   = "fail before "
+	failAfter    = "fail after "
+)
+
+var errInjected = pawl.Terminal(&pawl.Failure{Type: "InjectedFault", Message: "sdktest.Explore has injected this failure"})
+
+// injector injects the faults of one run of Explore, and collects the faults that could follow them.
+type injector struct {
+	cluster *Cluster
+	planned []string
+	root    string        // the execution's id
+	started chan struct{} // closed when root is set
+	running atomic.Int32  // attempts
+
+	// Only the test's goroutine uses these fields.
+	signals map[string][]any
+	waits   map[string]bool // the task ids of the waits that have been visited
+
+	mu             sync.Mutex
+	visits         map[string]int // by reference name
+	injected, next []string
+	err            error // of the first request that failed
+}
+
+func newInjector(c *Cluster, faults []string, signals map[string][]any) *injector {
+	return &injector{
+		cluster: c, planned: faults, started: make(chan struct{}),
+		signals: maps.Clone(signals), waits: map[string]bool{}, visits: map[string]int{},
+	}
+}
+
+// start starts the execution with begin, which returns its id.
+func (x *injector) start(begin func() string) {
+	defer close(x.started)
+	x.root = begin()
+}
+
+// visit returns the kind of the fault to inject into a call, or "". Retries and the calls of children repeat
+// reference names, so later visits get a number.
+func (x *injector) visit(ref string, kinds ...string) string {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.visits[ref]++; x.visits[ref] > 1 {
+		ref = fmt.Sprintf("%s #%d", ref, x.visits[ref])
+	}
+	for _, kind := range kinds {
+		if len(x.injected) == len(x.planned) {
+			x.next = append(x.next, kind+ref)
+		} else if slices.Contains(x.planned, kind+ref) {
+			x.injected = append(x.injected, kind+ref)
+			return kind
+		}
+	}
+	return ""
+}
+
+// runStep runs one attempt of a step with its fault.
+func (x *injector) runStep(a pawl.Attempt, run func() error, crash func()) error {
+	x.running.Add(1)
+	defer x.running.Add(-1)
+	<-x.started
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	kinds := []string{crashAfter, cancelDuring, failBefore, failAfter}
+	resp, err := x.cluster.Client.Tasks().Get(ctx, &apiv1.GetTaskRequest{TaskId: a.Task})
+	if x.noteError(err); resp.GetTask().GetCompensation() {
+		kinds = kinds[:1]
+	}
+	switch x.visit(a.Ref, kinds...) {
+	case crashAfter:
+		defer crash()
+	case cancelDuring:
+		x.cancel(ctx)
+	case failBefore:
+		return errInjected
+	case failAfter:
+		_ = run() // The injected failure replaces the result.
+		return errInjected
+	}
+	return run()
+}
+
+// visitWaits cancels the run or sends a signal at the first new wait of an execution or its children that
+// requires it. It reports whether it did.
+func (x *injector) visitWaits(ctx context.Context, execution string) bool {
+	for serial := uint32(1); serial != 0; {
+		page, err := x.cluster.Client.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: execution, Tasks: true, FirstSerial: serial, PageBySize: true})
+		x.noteError(err)
+		for _, t := range page.GetTasks() {
+			if t.Ended == nil && (t.ChildId != "" && x.visitWaits(ctx, t.ChildId) || x.visitWait(ctx, t)) {
+				return true
+			}
+		}
+		serial = page.GetNextSerial()
+	}
+	return false
+}
+
+func (x *injector) visitWait(ctx context.Context, t *apiv1.Task) bool {
+	if t.Kind != "WAIT" && t.Kind != "$signal" {
+		return false
+	}
+	if !x.waits[t.Id] {
+		if x.waits[t.Id] = true; x.visit(t.Ref, cancelDuring) != "" {
+			x.cancel(ctx)
+			return true
+		}
+	}
+	payloads := x.signals[t.Name]
+	if len(payloads) == 0 {
+		return false
+	}
+	x.signals[t.Name] = payloads[1:]
+	x.noteError(x.execution(t.ExecutionId).Signal(ctx, t.Name, payloads[0]))
+	return true
+}
+
+func (x *injector) cancel(ctx context.Context) {
+	x.noteError(x.execution(x.root).Cancel(ctx, "sdktest.Explore has injected this cancellation"))
+}
+
+func (x *injector) execution(id string) *pawl.Execution[any] {
+	return new(pawl.Function[any, any]).Execution(x.cluster.Client, id)
+}
+
+// noteError keeps the error of a request, unless its task or execution has ended in the meantime.
+func (x *injector) noteError(err error) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if !errors.Is(err, pawl.ErrConflict) && !errors.Is(err, pawl.ErrNotFound) {
+		x.err = cmp.Or(x.err, err)
+	}
+}
+
+// awaitSteps waits for the steps that have outlived their leases, and returns the error of any failed request.
+func (x *injector) awaitSteps() error {
+	if !await(func() bool { return x.running.Load() == 0 }) {
+		return errors.New("a step is still running")
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.err
+}
+
+func (x *injector) result() (injected, next []string) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.injected, x.next
+}
