@@ -21,10 +21,11 @@ var chargeCard = pawl.NewStep("charge_card", func(ctx context.Context, p Payment
 	}
 	attempt, _ := pawl.AttemptOf(ctx)
 	return "charge-" + attempt.IdempotencyKey, nil // Pass the key to the payment provider.
-})
+}, pawl.Strict(), pawl.CompensatedBy(refundCharge))
 
-var refundCharge = pawl.NewStep("refund_charge", func(_ context.Context, charge string) (struct{}, error) {
-	log.Println("refunding", charge)
+var refundCharge = pawl.NewStep("refund_charge", func(ctx context.Context, _ Payment) (struct{}, error) {
+	attempt, _ := pawl.AttemptOf(ctx)
+	log.Println("refunding any charge with the key", attempt.CompensatedKey)
 	return struct{}{}, nil
 })
 
@@ -33,8 +34,7 @@ var checkout = pawl.NewFunction("checkout", func(c *pawl.Context, p Payment) (st
 	if err != nil {
 		return "", err
 	}
-	pawl.Compensate(c, refundCharge, charge)
-	pawl.SetState(c, map[string]string{"stage": "paid"})
+	pawl.SetState(c, map[string]string{"stage": "paid", "charge": charge})
 	return pawl.WaitFor[string](c, "shipped", pawl.Timeout(72*time.Hour))
 })
 

@@ -35,8 +35,8 @@ var (
 	addTax        = pawl.NewStep("add_tax", func(_ context.Context, o Order) (int, error) { return o.Cents / 5, nil })
 	chargeInvoice = pawl.NewStep("charge_invoice", func(_ context.Context, o Order) (Invoice, error) {
 		return Invoice{Number: "INV-" + o.ID, Cents: o.Cents}, nil
-	})
-	refund  = pawl.NewStep("refund", func(context.Context, Invoice) (bool, error) { return true, nil })
+	}, pawl.Strict(), pawl.CompensatedBy(refund))
+	refund  = pawl.NewStep("refund", func(context.Context, Order) (bool, error) { return true, nil })
 	sendSMS = pawl.NewStep("send_sms", func(context.Context, Message) (bool, error) { return true, nil })
 	notify  = pawl.NewStep("notify", func(_ context.Context, m Message) (bool, error) {
 		if m.Phone == blockedPhone {

@@ -10,8 +10,7 @@ import (
 var ProcessOrder = pawl.NewFunction("process_order", func(c *pawl.Context, order Order) (Invoice, error) {
 	validate.Must(c, order)
 	order.Cents += addTax.Must(c, order)
-	invoice := chargeInvoice.Must(c, order)
-	pawl.Compensate(c, refund, invoice) // runs if a later call fails, or the order is canceled
+	invoice := chargeInvoice.Must(c, order) // refunded if the order fails or is canceled
 
 	sendSMS.Must(c, Message{order.Phone, "We received your payment for " + invoice.Number})
 	parcel, err := pawl.WaitFor[Parcel](c, "fulfilled", pawl.Timeout(14*24*time.Hour))

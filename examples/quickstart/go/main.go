@@ -23,8 +23,8 @@ var (
 			return Invoice{}, errors.New("the bank does not answer")
 		}
 		return Invoice{Number: "INV-" + o.ID, Cents: o.Cents}, nil
-	})
-	refund  = pawl.NewStep("refund", printed[Invoice]("refund"))
+	}, pawl.Strict(), pawl.CompensatedBy(refund))
+	refund  = pawl.NewStep("refund", printed[Order]("refund"))
 	sendSMS = pawl.NewStep("send_sms", printed[Message]("SMS"))
 	notify  = pawl.NewStep("notify", printed[Message]("notification"))
 )

@@ -24,9 +24,9 @@ func TestOrderSurvivesCrashes(t *testing.T) {
 }
 
 func TestUnfulfilledOrderIsRefunded(t *testing.T) {
-	refunded := make(chan Invoice, 1)
-	cluster := sdktest.Serve(t, sdktest.Mock(refund, func(_ context.Context, i Invoice) (bool, error) {
-		refunded <- i
+	refunded := make(chan Order, 1)
+	cluster := sdktest.Serve(t, sdktest.Mock(refund, func(_ context.Context, o Order) (bool, error) {
+		refunded <- o
 		return true, nil
 	}))
 	_, err := sdktest.Run(cluster, ProcessOrder, order) // skips the 14 days

@@ -23,7 +23,7 @@ var (
 	})
 	RefundOrder = pawl.NewStep("refund_order", func(_ context.Context, order string) (string, error) {
 		return "Order " + order + " was refunded.", nil
-	})
+	}, pawl.Strict())
 )
 
 // SupportAgent answers a question in at most ten turns.

@@ -34,6 +34,12 @@ var (
 			return "", pawl.Terminal(errors.New("the card was declined")) // not retried
 		}
 		return "paid", nil
+	}, pawl.Strict(), pawl.CompensatedBy(RefundCard))
+	// RefundCard also runs after a failed charge, so it must succeed if there is nothing to refund.
+	RefundCard = pawl.NewStep("refund_card", func(ctx context.Context, _ Trip) (struct{}, error) {
+		attempt, _ := pawl.AttemptOf(ctx)
+		log.Println("refunded any charge with the key", attempt.CompensatedKey)
+		return struct{}{}, nil
 	})
 	CancelFlight = pawl.NewStep("cancel_flight", cancel)
 	CancelHotel  = pawl.NewStep("cancel_hotel", cancel)
