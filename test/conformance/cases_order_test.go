@@ -275,9 +275,12 @@ func caseLateLoser(r *run) {
 	x.signal("s", "0")
 	r.awaitStart("a 2")
 	r.release("a 1")
+	if r.mode != faults { // A killed attempt of a dropped call is not retried, so it has no result.
+		x.await(1, `step a {"arg":1} DROPPED {"result":1}`)
+	}
 	r.release("a 2")
 	x.expect(`
-		step a {"arg":1} DROPPED
+		step a {"arg":1} DROPPED*
 		signal s COMPLETED {"result":0}
 		step a {"arg":2} COMPLETED {"result":2}
 		COMPLETED {"result":[0,2]}`)
