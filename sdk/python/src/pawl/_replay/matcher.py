@@ -88,6 +88,7 @@ class _Group:
 class Matcher:
     def __init__(self, declares: Declares, dropped: Collection[str]) -> None:
         self.loaded: list[Record] = []
+        self._uncalled: list[Record] = []  # see unused_effects
         self.loaded_entries = 0  # the highest entry among the loaded records
         self.position = 0  # the entry of the loaded result that was delivered last
         self.added = ""  # the first new effect since all branches last waited
@@ -152,11 +153,18 @@ class Matcher:
         if not record.compensation:  # Only the server runs compensations, and it knows those that have run.
             self.loaded.append(record)
             self._unused += 1
+            if record.kind in EFFECTS and record.kind != START:
+                self._uncalled.append(record)
         self._order.load(record)
         if record.kind == VALUE and name.startswith("since.") and "true" in record.output and name not in self._dropped:
             self._guards.append(record)
         prefix = _prefix(record)
         self._counts[prefix] = max(self._counts.get(prefix, 0), _number_of(record.ref, prefix))
+
+    def unused_effects(self) -> list[Record]:
+        """Returns the recorded steps, tasks and children that this run has not called, oldest first."""
+        self._uncalled = [record for record in self._uncalled if record.future is None]
+        return self._uncalled
 
     def _group_of(self, record: Record) -> _Group:
         return self._groups[record.name, record.kind, record.compensation]

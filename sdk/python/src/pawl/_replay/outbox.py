@@ -10,6 +10,7 @@ from pawl.api.v1.function_pb2 import AdvanceReport, CallNote
 
 _MAX_CALLS = 256
 _MAX_DROPS = 256
+_MAX_UNUSED = 100  # the notes of a report that are reserved for note_unused
 
 # A record in the queue is a drop.
 Queue = deque[Call | Record | Interrupt | CallNote]
@@ -52,7 +53,7 @@ def fill(report: AdvanceReport, queue: Queue, size: int, ending: Ending | None) 
                 break
             drops.append(item)
         elif not isinstance(item, Call):
-            if len(report.interrupts) + len(report.notes) == _MAX_CALLS:
+            if len(report.interrupts) + len(report.notes) == _MAX_CALLS - _MAX_UNUSED:
                 break
             if isinstance(item, Interrupt):
                 report.interrupts.append(item.ref)
@@ -75,6 +76,12 @@ def fill(report: AdvanceReport, queue: Queue, size: int, ending: Ending | None) 
     if ending is not None and not queue and (not size or size + size_of(ending.payload) <= MAX_PAYLOAD):
         ending.write(report)
     return calls
+
+
+def note_unused(report: AdvanceReport, effects: list[Record]) -> None:
+    """Names the newest unused effects. The server lists those whose results no run has received as unconfirmed."""
+    for record in effects[-_MAX_UNUSED:]:
+        report.notes.add(ref=record.ref, kind=CallNote.UNUSED)
 
 
 def before_stall(queue: Queue) -> Queue:

@@ -261,6 +261,8 @@ class Driver:
         self._sent = outbox.fill(advance, machine.outbox, size, machine.ending)
         if machine.fault:
             advance.partial = True
+        if not advance.partial:
+            outbox.note_unused(advance, machine.matcher.unused_effects())
         local = []
         if machine.ending is None and not self.evicted:
             served = self._work_stream.steps
