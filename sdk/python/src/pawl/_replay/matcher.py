@@ -19,6 +19,7 @@ from pawl._replay.records import (
     START,
     STATE,
     STEP,
+    TASK,
     VALUE,
     Call,
     Record,
@@ -208,7 +209,9 @@ class Matcher:
         if call.kind == VALUE or record.name in self._dropped:
             return False
         return (
-            record.place == self._order.next_place if call.kind == COMPENSATION else not self._order.has_passed(record)
+            record.place == self._order.next_place
+            if call.kind in (COMPENSATION, SLEEP)
+            else not self._order.has_passed(record)
         )
 
     def _revoke(self, call: Call, record: Record) -> Record:
@@ -269,7 +272,10 @@ class Matcher:
     def _verify_addition(self, call: Call, place: int) -> None:
         """Raises Stall if a new call may be an unused record that was moved and edited, or renamed."""
         for (name, kind, compensation), group in self._groups.items():
-            if compensation or _class_of(kind) != _class_of(call.kind) or name in self._dropped:
+            related = _class_of(kind) == _class_of(call.kind) or (
+                name == call.name and {kind, call.kind} == {STEP, TASK}
+            )
+            if compensation or not related or name in self._dropped:
                 continue
             if _first_unused(group.records) is None:
                 continue
@@ -298,6 +304,13 @@ class Matcher:
         if not self._groups:
             return
         self._order.add(call)
+        if (
+            call.kind in EFFECTS
+            and self.past()
+            and (group := self._groups.get((call.name, call.kind, False)))
+            and group.taken
+        ):
+            next(reversed(group.taken.values())).misplaced = f"the function also makes the new call {call.ref}"
         if call.kind in EFFECTS or call.kind == COMPENSATION:
             self._additions.setdefault((call.name, call.kind, self._order.next_place), call)
         if not self.added and call.kind in EFFECTS:

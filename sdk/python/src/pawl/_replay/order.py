@@ -86,12 +86,18 @@ class Order:
         """Returns a problem only if the code has the result, because the match can be revoked until then."""
         return _changed_twice(record) if record.delivered else ""
 
+    def _skips(self, value: Record) -> bool:
+        return value.place + 1 < len(self._records) and self._records[value.place + 1].future is None
+
     def _follow_value(self, following: Record | None) -> None:
         value, self._value = self._value, None
         if value is None or (following is not None and following.place == value.place + 1):
             return
         self._doubtful[value.name] = value
-        if self.has_passed(value):
+        previous = self._records[max(value.place - 1, 0)]
+        if self.has_passed(value) or (
+            previous.future is None and previous.name not in self._dropped and self._skips(value)
+        ):
             self._problem = self._problem or (
                 f"the function calls pawl.{value.name} at another place than the recorded value {value.ref}; "
                 f'restore the order, or add dropped=["{value.name}"] to the function if you have removed that call'
