@@ -97,7 +97,7 @@ func functionOrder(i int) (Order, judge.Expected) {
 		in.Cents = 0
 		return in, judge.Expected{Status: string(pawl.Failed)}
 	case 6:
-		return in, judge.Expected{Status: string(pawl.Terminated), Steps: append(paid, "refund")}
+		return in, judge.Expected{Status: string(pawl.Terminated), Steps: append(paid, "$cancel", "refund")}
 	case 9:
 		in.Phone = blockedPhone
 		return in, judge.Expected{Status: string(pawl.Failed), Steps: append(paid, "fulfilled", "refund")}
