@@ -120,7 +120,7 @@ func (s *Slots) send() {
 		kind, write := s.leaseFormat(node, published.rules.KeyRequired)
 		w := wire.Writer{Buf: make([]byte, 0, 1024)}
 		for i := range q.list {
-			if (kind == peer.GuardedLeases || kind == peer.KeyedLeases || kind == peer.TracedLeases) && len(w.Buf) == 0 {
+			if kind != peer.Deliver && kind != peer.Leases && len(w.Buf) == 0 {
 				w.Uint(rulesAt)
 			}
 			write(&w, &q.list[i])
