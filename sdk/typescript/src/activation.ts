@@ -1,19 +1,29 @@
+import { decodeRecorded, inputSource } from './defaults.js'
 import {
+  BadSignal,
   CallError,
   Canceled,
   describeError,
+  Dropped,
   findCause,
   messageOf,
+  reasonOf,
   StepFailed,
   Terminal,
   TimedOut,
   traceOf,
 } from './errors.js'
-import { CallKind, RecordedCall_Outcome as Outcome } from './gen/function_pb.js'
+import {
+  CallKind,
+  CallNote_Kind,
+  ContinueFunction_Compensations as OnContinue,
+  RecordedCall_Outcome as Outcome,
+} from './gen/function_pb.js'
 import { parse } from './json.js'
-import type { Ending, NewCall } from './work-stream/messages.js'
+import type { Ending } from './work-stream/messages.js'
 import type { Logger } from './log.js'
 import { decode, encode, isObject } from './payload.js'
+import { scope } from './replay/branch.js'
 import type { CallRecord } from './replay/journal.js'
 import { Machine, type MachineConfig } from './replay/machine.js'
 import type { Spec } from './spec.js'
@@ -26,7 +36,12 @@ export interface History {
   calls: readonly CallRecord[]
   known: number
   traceContext?: TraceContext
+  /** The seed of new UUIDs and random numbers, in hex. */
+  valueSeed?: string | undefined
 }
+
+const canceled: Ending = { case: 'canceled', value: {} }
+const onContinue = { hold: OnContinue.HOLD, keep: OnContinue.KEEP, discard: OnContinue.DISCARD }
 
 /** Thrown by continueWith. */
 export class Continuation extends Error {
@@ -40,90 +55,113 @@ export class Continuation extends Error {
 /** A machine that runs the body of a declared function, and decides how the execution ends. */
 export class Activation extends Machine {
   readonly executionId: string
-  readonly compensations: { call: NewCall; was: readonly string[] }[] = []
+  readonly valueSeed: string | undefined
   /** The answers of since, by tag. */
   readonly guards = new Map<string, boolean>()
+  /** The bodies of the steps that the run has called, by name. */
+  readonly stepBodies = new Map<string, Spec['body']>()
+  /** The number of cancellations that the body was aware of when it ended. */
+  private bodyAwareOf = 0
 
   constructor(
     private readonly target: Spec,
-    { executionId, input, calls, known, traceContext = {} }: History,
-    config: Omit<MachineConfig, 'dropped'>,
+    { executionId, input, calls, known, valueSeed, traceContext = {} }: History,
+    config: Omit<MachineConfig, 'dropped' | 'input'>,
     readonly logger: Logger,
   ) {
-    super({ ...config, dropped: target.dropped }, calls, known)
+    super({ ...config, input, dropped: target.dropped }, calls, known)
     this.executionId = executionId
-    const fresh = calls.length === 0
+    this.valueSeed = valueSeed
     const main = async () => {
-      let ending
-      try {
-        ending = await this.spawn(() => this.execute(input, fresh))
-      } catch (error) {
-        ending = await this.conclude(error)
-      }
-      this.dropSignals()
-      if (ending) this.end(ending)
+      const body = this.spawn(() => this.execute(input))
+      const halted = (await this.wait([body, this.cancellation.halted], true)) === 1
+      const ending = halted ? canceled : await body
+      if (ending) this.end(await this.finishOpenWork(ending))
     }
     const replaying = () => this.replaying
     void this.spawn(() => withTrace(traceContext, main, replaying))
   }
 
-  private async execute(text: string, fresh: boolean): Promise<Ending | undefined> {
-    let input
+  /** Runs the body. It returns the ending that the body asks for, or undefined after a stall. */
+  private async execute(text: string): Promise<Ending | undefined> {
+    let input, result
     try {
-      input = decode(text, this.target.input)
+      input = decodeRecorded(this, inputSource, text, this.target.input)
       if (input instanceof Promise) input = await input
     } catch (error) {
       // With records, the input has fitted before, so the new code is wrong.
-      if (fresh) return failure(new Error(`input: ${messageOf(error)}`))
-      return void this.stall(`input: ${messageOf(error)}`)
+      if (this.records.loaded.length === 0) return failure(new Error(`input: ${messageOf(error)}`))
+      return void this.stall(`input: ${messageOf(error)}`, 'mismatch')
     }
-    const result = await this.target.body?.(input)
+    try {
+      result = await this.target.body?.(input)
+    } catch (error) {
+      return this.cancellation.halted.ended ? canceled : this.conclude(error)
+    } finally {
+      this.bodyAwareOf = this.path.awareOf
+    }
     try {
       const output = encode(result)
       if (this.target.output.schema) await decode(output, this.target.output)
       return { case: 'return', value: { output } }
     } catch (error) {
-      return failure(new Error(`output: ${messageOf(error)}`))
+      return void this.stall(`output: ${messageOf(error)}`)
     }
   }
 
-  /** Returns the ending for an error that has left the function, after any compensations. */
-  private async conclude(error: unknown): Promise<Ending | undefined> {
+  /** Returns the ending for an error that has left the function, or stalls. */
+  private conclude(error: unknown): Ending | undefined {
     const next = findCause(error, Continuation)
     const cause = findCause(error, CallError)
+    const badSignal = findCause(error, BadSignal)
     if (next) {
       try {
-        const input = encode(next.input)
-        this.dropAll(true)
-        return { case: 'continue', value: { input } }
+        const compensations = onContinue[this.target.onContinue ?? 'hold']
+        return { case: 'continue', value: { input: encode(next.input), compensations } }
       } catch (error) {
         return void this.stall(`input of continueWith: ${messageOf(error)}`)
       }
     }
-    if (!cause && !findCause(error, Terminal)) {
-      return void this.stall(`the function threw an error that is not terminal: ${traceOf(error)}`)
+    if (cause instanceof Canceled) return canceled
+    if (cause || findCause(error, Terminal)) return failure(error, cause?.ref)
+    if (badSignal) return this.signals.reject(badSignal) ? undefined : failure(error)
+    if (this.cancellation.requested && findCause(error, Dropped)) return canceled
+    // The last effect may have run in a catch or finally block, and only because of this bug.
+    const last = this.path.lastResult?.record
+    if (last?.outcome === Outcome.COMPLETED && !last.cleanup && this.records.reachedEnd) {
+      this.outbox.notes.push({ ref: last.ref, kind: CallNote_Kind.CLEANUP })
     }
-    await this.compensate()
-    return cause instanceof Canceled ? { case: 'canceled', value: {} } : failure(error, cause?.ref)
+    return void this.stall(`the function threw an error that is not terminal: ${traceOf(error)}`)
   }
 
-  private async compensate(): Promise<void> {
-    await this.settle()
-    if (this.compensations.length === 0) return
-    this.dropAll(false) // In a replay, an unused record may be a running compensation.
-    for (const { call, was } of this.compensations.toReversed()) {
-      try {
-        await this.call(call, checkOutcome, was)
-      } catch (error) {
-        if (this.replaying) continue
-        this.logger.error(`pawl: compensation failed in execution ${this.executionId}: ${messageOf(error)}`)
-      }
+  /** Waits for the work that the body has left open, and returns the final ending. */
+  private async finishOpenWork(ending: Ending): Promise<Ending> {
+    const { settlement, cancellation, journal } = this
+    if (ending.case === 'return' || ending.case === 'continue') {
+      const drained = await settlement.drain((ref) => this.warnOfDrop(ref))
+      const pending = journal.undelivered.some(
+        ({ kind, entry }) => kind === CallKind.CANCELLATION && entry <= this.horizon,
+      )
+      const aware = this.bodyAwareOf === cancellation.count && !pending
+      if (cancellation.halted.ended || !(aware || (drained && ending.case === 'return'))) ending = canceled
     }
+    if (ending.case === 'continue') {
+      this.signals.dropUnread()
+      for (const record of journal.open.values()) this.drop(record)
+    } else if (ending.case !== 'return') {
+      await settlement.settle()
+    }
+    return ending
+  }
+
+  private warnOfDrop(ref: string): void {
+    const problem = `execution ${this.executionId} ends without waiting for ${ref}, which appears to have lost a Promise.race`
+    scope.run(undefined, () => this.logger.warn(`pawl: ${problem}; await the call, or use pawl.race`))
   }
 }
 
 function failure(error: unknown, cause = ''): Ending {
-  return { case: 'fail', value: { reason: messageOf(error), output: describeError(error), cause } }
+  return { case: 'fail', value: { reason: reasonOf(error), output: describeError(error), cause } }
 }
 
 /** Throws the error of a call that has not completed. */

@@ -12,7 +12,16 @@ export function attempt(): Attempt {
   if (current) throw new TypeError('pawl.attempt can only be called inside a step')
   const { signal } = new AbortController()
   const ids = { executionId: '', taskId: '', step: '', ref: '', idempotencyKey: randomUUID() }
-  return { ...ids, number: 0, lease: 0n, secrets: {}, signal }
+  return {
+    ...ids,
+    number: 0,
+    lease: 0n,
+    secrets: {},
+    signal,
+    compensatedKey: '',
+    cancelRequested: false,
+    cancelSignal: signal,
+  }
 }
 
 /**
@@ -39,7 +48,7 @@ function level(name: keyof Logger): Logger['info'] {
     const current = currentBranch()?.machine ?? scope.getStore()
     if (current instanceof Activation && current.replaying) return
     const logger = current instanceof Activation || current instanceof StepRun ? current.logger : console
-    logger[name](...line)
+    scope.run(currentBranch() ? undefined : current, () => logger[name](...line)) // A logger may start timers.
   }
 }
 

@@ -1,13 +1,14 @@
 // The calls that the code of a function can make.
-import { randomUUID } from 'node:crypto'
+import { createHash, randomBytes } from 'node:crypto'
 import { Activation, checkOutcome, Continuation } from './activation.js'
 import type { Step } from './declarations.js'
+import { decodeRecorded } from './defaults.js'
 import { type Duration, toMillis } from './duration.js'
 import { BadSignal, Dropped, messageOf } from './errors.js'
 import { CallKind } from './gen/function_pb.js'
 import type { NewCall } from './work-stream/messages.js'
 import { decode, digest, encode, encodeInput, encodeObject, type Format, type Schema } from './payload.js'
-import { currentBranch, type Future, Slot } from './replay/branch.js'
+import { type Branch, Call, currentBranch, type Future, scope, Shield, Slot } from './replay/branch.js'
 import type { CallRecord } from './replay/journal.js'
 import { Mismatch } from './replay/machine.js'
 import { type Spec, spec } from './spec.js'
@@ -16,14 +17,14 @@ import { type Spec, spec } from './spec.js'
 export function sleep(duration: Duration): Future<void> {
   const millis = toMillis(duration)
   const call = { ...newCall(CallKind.SLEEP, 'sleep', '', digest(String(millis))), millis: BigInt(millis) }
-  return activation('pawl.sleep').call(call, checkOutcome)
+  return activation('pawl.sleep').call(call, { convert: checkOutcome })
 }
 
 /** Like sleep, but waits until a time on the cluster's clock. */
 export function sleepUntil(time: Date): Future<void> {
   const until = timestamp(time)
   const call = { ...newCall(CallKind.SLEEP, 'sleep', '', digest(`@${time.getTime()}`)), until }
-  return activation('pawl.sleepUntil').call(call, checkOutcome)
+  return activation('pawl.sleepUntil').call(call, { convert: checkOutcome })
 }
 
 export interface WaitOptions<T> {
@@ -38,9 +39,10 @@ export function waitFor<T = unknown>(name: string, { timeout, schema }: WaitOpti
   const call = newCall(CallKind.SIGNAL, name, '', 0n)
   if (timeout instanceof Date) call.until = timestamp(timeout)
   else if (timeout !== undefined) call.millis = BigInt(Math.max(toMillis(timeout), 1))
-  return activation('pawl.waitFor').call(call, (record) =>
-    convert(record, { schema }, (error) => new BadSignal(name, decode(record.output, {}), error)),
-  )
+  const run = activation('pawl.waitFor')
+  const payload = (record: CallRecord) =>
+    convert(run, record, { schema }, (error) => new BadSignal(name, decode(record.output, {}), error))
+  return run.call(call, { convert: payload })
 }
 
 /** Returns the recorded time of the worker. */
@@ -50,12 +52,15 @@ export function now(): Date {
 
 /** Returns a recorded random UUID of version 4. */
 export function uuid(): string {
-  return recorded('uuid', randomUUID())
+  const bytes = entropy('uuid')
+  bytes[6] = (bytes.readUInt8(6) & 0x0f) | 0x40
+  bytes[8] = (bytes.readUInt8(8) & 0x3f) | 0x80
+  return recorded('uuid', bytes.toString('hex', 0, 16).replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-'))
 }
 
 /** Returns a recorded number from 0 to below 1. It is not suitable for secrets. */
 export function random(): number {
-  return recorded('random', Math.random())
+  return recorded('random', Number(entropy('random').readBigUInt64BE() >> 11n) / 2 ** 53)
 }
 
 /** Guards a change of the code. It is false in executions that had passed this point before the change. */
@@ -77,14 +82,30 @@ export function setState(state: object): void {
   }
 }
 
-/** Registers a step that runs if the function fails or is canceled. Compensations run newest first. */
+/** Registers a step that runs if the function fails, times out or is canceled. Compensations run newest first. */
 export function compensate<In>(step: Step<In, unknown>, input: NoInfer<In>): void {
   const target = step?.[spec] as Spec | undefined
   if (target?.kind !== 'step')
     throw new TypeError('pawl.compensate needs a step and its input, without calling the step')
   const run = activation('pawl.compensate')
-  const call = encodeCall(run, target, CallKind.STEP, input)
-  if (call) run.compensations.push({ call: { ...call, compensation: true }, was: target.was })
+  const call = encodeCall(run, target, CallKind.COMPENSATION, input)
+  if (call) run.compensations.register(call, { was: target.was, strict: target.strict })
+}
+
+/** Reports whether the execution has been canceled. It stays true after the function has caught Canceled. */
+export function canceled(): boolean {
+  return activation('pawl.canceled').cancellation.requested
+}
+
+/** Returns a signal that is aborted when the execution is canceled. Its reason is a Canceled error. */
+export function cancelSignal(): AbortSignal {
+  return activation('pawl.cancelSignal').cancellation.signal
+}
+
+/** Runs clean-up code. Only a forced cancellation or a time limit interrupts the calls that body makes. */
+export async function shield<T>(body: () => T): Promise<Awaited<T>> {
+  activation('pawl.shield')
+  return await scope.run(new Shield(currentBranch() as Branch), checkBody('pawl.shield', body))
 }
 
 /**
@@ -128,8 +149,9 @@ export async function each<In, Out>(
   }
   const branches = Array.from({ length: Math.min(limit, list.length) }, () => run.spawn(work))
   for (const branch of branches) await run.wait([branch], true)
-  if (errors.length > 0) throw errors[0]
-  return results
+  if (errors.length === 0) return results
+  run.cancellation.acknowledge(errors[0])
+  throw errors[0]
 }
 
 /**
@@ -165,15 +187,24 @@ export function invoke<Out>(target: Spec, kind: CallKind, input: unknown): Futur
   const call = encodeCall(run, target, kind, input)
   if (!call) return new Slot(run)
   const result = (record: CallRecord) => {
-    if (kind !== CallKind.START) return convert(record, target.output, (error) => new Mismatch(record.ref, error))
+    if (kind !== CallKind.START) return convert(run, record, target.output, (error) => new Mismatch(record.ref, error))
     checkOutcome(record)
     return (JSON.parse(record.output) as { workflowId: string }).workflowId
   }
-  return run.call(call, result, target.was)
+  const { was, strict, compensation } = target
+  if (compensation && kind === CallKind.STEP) call.compensatedBy = compensation.name
+  return run.call(call, { convert: result, was, strict, compensationWas: compensation?.was })
 }
 
 /** Encodes a call. Arguments that cannot be stored are a bug, so they stall the function. */
 function encodeCall(run: Activation, target: Spec, kind: CallKind, value: unknown): NewCall | undefined {
+  const { name, body } = target
+  if (target.kind === 'step' && body) {
+    if ((run.stepBodies.get(name) ?? body) !== body) {
+      run.stall(`the step ${name} is declared twice, and the function calls both; give each step its own name`)
+    }
+    run.stepBodies.set(name, body)
+  }
   try {
     const input = encodeInput(value, target.output.foreign)
     const call = newCall(kind, target.name, input, digest(input))
@@ -185,10 +216,10 @@ function encodeCall(run: Activation, target: Spec, kind: CallKind, value: unknow
   }
 }
 
-function convert(record: CallRecord, format: Format, mismatch: (error: unknown) => Error): unknown {
+function convert(run: Activation, record: CallRecord, format: Format, mismatch: (error: unknown) => Error): unknown {
   checkOutcome(record)
   try {
-    const value = decode(record.output, format)
+    const value = decodeRecorded(run, record.ref, record.output, format)
     return value instanceof Promise ? value.catch((error: unknown) => Promise.reject(mismatch(error))) : value
   } catch (error) {
     throw mismatch(error)
@@ -196,9 +227,17 @@ function convert(record: CallRecord, format: Format, mismatch: (error: unknown) 
 }
 
 function recorded<T>(name: string, fresh: T): T {
-  const { record } = activation(`pawl.${name}`).call(newCall(CallKind.VALUE, name, encode(fresh), 0n))
-  if (!record) throw new Dropped() // The branch or the whole run is over.
-  return decode(record.output, {}) as T
+  const slot = activation(`pawl.${name}`).call(newCall(CallKind.VALUE, name, encode(fresh), 0n))
+  if (!(slot instanceof Call)) throw new Dropped() // The branch or the whole run is over.
+  return decode(slot.record.output, {}) as T
+}
+
+/** Returns the bytes for the next new value with this name. They are the same after a restore from a backup. */
+function entropy(name: string): Buffer {
+  const { valueSeed, records } = activation(`pawl.${name}`)
+  return valueSeed
+    ? createHash('sha256').update(valueSeed, 'hex').update(records.nextRef(name)).digest()
+    : randomBytes(16)
 }
 
 function newCall(kind: CallKind, name: string, input: string, digest: bigint): NewCall {

@@ -10,7 +10,7 @@ import { Catalog, type Declaration, queueOf } from './spec.js'
 export interface Finding {
   executionId: string
   function: string
-  /** If false, the execution would make a call at a point that it has already passed, or fail there. */
+  /** If false, the execution would make a new call, change arguments or fail at a point that it has passed. */
   stalls: boolean
   reason: string
 }
@@ -59,8 +59,8 @@ async function replay(
   await new Promise((idle) => code.run(idle))
   code.unload()
   const { fault, matcher, outbox } = code
-  if (fault) return [true, fault]
-  if (matcher.addedCall || outbox.ending?.case !== 'fail') return [false, matcher.addedCall]
+  if (fault) return [code.faultKind !== 'rejected signal', fault]
+  if (matcher.change || outbox.ending?.case !== 'fail') return [false, matcher.change]
   return [false, matcher.past || past.calls.length === 0 ? `the function fails: ${outbox.ending.value.reason}` : '']
 }
 

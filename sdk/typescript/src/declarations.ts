@@ -32,13 +32,25 @@ export interface Fn<In, Out> extends Startable<In, Out> {
 export interface StepOptions {
   /** Earlier names of a renamed step. Their records match, and the worker also serves their queues. */
   was?: readonly string[]
+  /** Stall a replay that passes other arguments than the recorded call, instead of using the recorded result. */
+  strict?: boolean
+  /**
+   * The step that undoes this one if the function fails, times out or is canceled. It gets the same input. It runs
+   * if any attempt was dispatched, so it must succeed if there is nothing to undo.
+   */
+  compensation?: Step<never, unknown>
 }
 
 export interface FunctionOptions {
   /** The default is 1. Each version has its own definition and queue. */
   version?: number
-  /** Steps that the function no longer calls, so that their records do not stall a replay. */
+  /** The names of calls that the function no longer makes, so that their records do not stall a replay. */
   dropped?: readonly string[]
+  /**
+   * Whether compensations stay registered after continueWith, or are deleted. By default they do not run, and an
+   * execution that fails later lists them as not undone.
+   */
+  onContinue?: 'keep' | 'discard'
 }
 
 interface Kinds<In, Out> {
@@ -100,7 +112,10 @@ export interface RemoteOptions<Out> {
 }
 
 /** Refers to a step that another program serves. */
-export function remoteStep<In = unknown, Out = unknown>(name: string, options?: RemoteOptions<Out>): Step<In, Out> {
+export function remoteStep<In = unknown, Out = unknown>(
+  name: string,
+  options?: RemoteOptions<Out> & StepOptions,
+): Step<In, Out> {
   return register(create(describe('step', name, options))) as Step<In, Out>
 }
 
@@ -140,7 +155,14 @@ function declarer(kind: 'step' | 'function'): unknown {
 
 function describe(kind: Spec['kind'], name: string, options: AnyOptions = {}): Spec {
   if (typeof name !== 'string' || !name) throw new TypeError(`the first argument must be the name of the ${kind}`)
-  const { version = 0, was = [], dropped = [], input, output } = options
+  const { version = 0, was = [], dropped = [], input, output, strict, onContinue } = options
+  const compensation = options.compensation?.[spec]
+  if (options.compensation !== undefined && (kind !== 'step' || compensation?.kind !== 'step')) {
+    throw new TypeError(`${kind} ${name}: compensation must be a step, and only a step can have one`)
+  }
+  if (onContinue !== undefined && onContinue !== 'keep' && onContinue !== 'discard') {
+    throw new TypeError(`${kind} ${name}: onContinue is ${String(onContinue)}, but must be 'keep' or 'discard'`)
+  }
   if (!Number.isInteger(version) || version < 0)
     throw new TypeError(`${kind} ${name}: version must be an integer from 1`)
   for (const schema of [input, output]) {
@@ -148,7 +170,8 @@ function describe(kind: Spec['kind'], name: string, options: AnyOptions = {}): S
       throw new TypeError(`${kind} ${name}: input and output must be Standard Schemas`)
   }
   const foreign = kind === 'task' || kind === 'workflow'
-  return { kind, name, version, was, dropped, input: { schema: input }, output: { foreign, schema: output } }
+  const formats = { input: { schema: input }, output: { foreign, schema: output } }
+  return { kind, name, version, was, dropped, strict, compensation, onContinue, ...formats }
 }
 
 function create(target: Spec): Declaration {

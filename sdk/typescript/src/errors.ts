@@ -5,6 +5,8 @@ import { stringify } from './json.js'
 /** The limit for the data of an error, because every failed attempt stores it. */
 const maxErrorData = 64 << 10
 const maxReason = 2000
+/** The number of causes that a reason includes. A chain of causes may be circular. */
+const maxCauses = 4
 
 export interface FailureOptions {
   /** The type that the caller finds in StepFailed. The default is the name of the error's class. */
@@ -82,10 +84,10 @@ export class TimedOut extends CallError {
   }
 }
 
-/** The cancellation of the execution has interrupted a call. Later calls work normally. */
+/** The cancellation of the execution has interrupted a call. Code that catches it can make further calls. */
 export class Canceled extends CallError {}
 
-/** A signal does not fit its schema. The signal is consumed, so the function can wait for the next one. */
+/** A signal does not fit its schema. If the function does not catch it, the call waits for the next signal. */
 export class BadSignal extends Error {
   override name = 'BadSignal'
 
@@ -112,7 +114,7 @@ export class Dropped extends Error {
 export function findCause<T>(error: unknown, type: abstract new (...args: never[]) => T): T | undefined {
   for (let depth = 0; error instanceof Error && depth < 16; depth++) {
     if (error instanceof type) return error
-    error = error instanceof AggregateError ? (error.cause ?? error.errors[0]) : error.cause
+    error = causeOf(error)
   }
   return undefined
 }
@@ -125,9 +127,29 @@ export function messageOf(error: unknown): string {
   return shorten(typeof error === 'string' ? error : inspect(error))
 }
 
-/** Like messageOf, but with the stack trace. */
+/** Like messageOf, but with the error's causes. */
+export function reasonOf(error: unknown): string {
+  return shorten(withCauses(messageOf(error), error, '; '))
+}
+
+/** Like reasonOf, but with the stack trace. */
 export function traceOf(error: unknown): string {
-  return isError(error) && error.stack?.includes(error.message) ? shorten(error.stack) : messageOf(error)
+  if (!isError(error) || !error.stack?.includes(error.message)) return reasonOf(error)
+  return withCauses(shorten(error.stack), error, '\n')
+}
+
+/** Appends the messages of an error's causes, unless the text already contains them. */
+function withCauses(text: string, error: unknown, separator: string): string {
+  for (let depth = 0; error instanceof Error && depth < maxCauses; depth++) {
+    error = causeOf(error)
+    if (error === undefined || error === null || text.includes(messageOf(error))) continue
+    text += `${separator}caused by ${isError(error) ? `${error.name}: ` : ''}${messageOf(error)}`
+  }
+  return text
+}
+
+function causeOf(error: Error): unknown {
+  return error instanceof AggregateError ? (error.cause ?? error.errors[0]) : error.cause
 }
 
 /** Returns the output that a failed step or function reports. */

@@ -1,7 +1,18 @@
 // The TypeScript SDK of Pawl: durable functions, workers and a client.
 export { attempt, emit, flush, log } from './attempt.js'
-export { compensate, continueWith, each, executionId, now, race, random, replaying } from './calls.js'
-export { setState, since, sleep, sleepUntil, spawn, uuid, waitFor, type WaitOptions } from './calls.js'
+export {
+  canceled,
+  cancelSignal,
+  compensate,
+  continueWith,
+  each,
+  executionId,
+  now,
+  race,
+  random,
+  replaying,
+} from './calls.js'
+export { setState, shield, since, sleep, sleepUntil, spawn, uuid, waitFor, type WaitOptions } from './calls.js'
 export { check, type CheckOptions, type Finding } from './check.js'
 export type { Api } from './client/api.js'
 export { Client } from './client/client.js'

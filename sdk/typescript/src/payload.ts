@@ -4,6 +4,8 @@ import { atPath, parse, PayloadError, stringify } from './json.js'
 
 /** The cluster's limit for an input or a result, and for all payloads of one report, in bytes. */
 export const maxPayload = 10 << 20
+/** The key under which the Python SDK describes the types that JSON alone would change. */
+const typeHints = 'pawl.types'
 
 /** A validator that implements Standard Schema version 1, such as a schema of Zod, Valibot or ArkType. */
 export interface Schema<Input = unknown, Output = Input> {
@@ -55,6 +57,7 @@ export function encodeObject(value: unknown): string {
 /** Decodes and validates a payload. It returns a promise only if the schema is asynchronous. */
 export function decode(text: string, { foreign, schema }: Format): unknown {
   const whole = parse(text || '{}')
+  if (isObject(whole) && typeHints in whole) delete whole[typeHints]
   const wrapped = !foreign && isWrapper(whole) && (!isObject(whole.result) || isWrapper(whole.result))
   const value = wrapped ? whole.result : whole
   if (!schema) return value
@@ -71,7 +74,7 @@ export function decode(text: string, { foreign, schema }: Format): unknown {
 }
 
 /** Calls next with a value at once, or with the result of a promise later. */
-function chain<T>(value: T | Promise<T>, next: (value: T) => unknown): unknown {
+export function chain<T>(value: T | Promise<T>, next: (value: T) => unknown): unknown {
   return value instanceof Promise ? value.then(next) : next(value)
 }
 

@@ -1,3 +1,4 @@
+import { CallKind } from './gen/function_pb.js'
 import type { Format } from './payload.js'
 
 /** Describes a step, function, workflow or task type without its TypeScript types. */
@@ -8,6 +9,9 @@ export interface Spec {
   version: number
   was: readonly string[]
   dropped: readonly string[]
+  strict?: boolean | undefined
+  compensation?: Spec | undefined
+  onContinue?: 'keep' | 'discard' | undefined
   input: Format
   output: Format
   /** Unset if another program serves it. */
@@ -56,8 +60,11 @@ export class Catalog {
     return [...this.queues.values()].filter((target) => target.kind === 'function')
   }
 
-  /** Reports whether the code has a step with this name. */
-  readonly declares = (step: string): boolean => this.queues.has(step) || remoteSteps.has(step)
+  /** Reports whether the code declares the step or the function that a call refers to. */
+  readonly declares = (name: string, kind: CallKind): boolean => {
+    if (kind === CallKind.CHILD || kind === CallKind.START) return this.functions.some((target) => target.name === name)
+    return kind !== CallKind.TASK && (this.queues.has(name) || remoteSteps.has(name))
+  }
 }
 
 export function queueOf({ name, version }: { name: string; version: number }): string {

@@ -17,6 +17,7 @@ import { SchemaService } from '../gen/schema_pb.js'
 import { SettingService } from '../gen/setting_pb.js'
 import { TaskService } from '../gen/task_pb.js'
 import { WorkerService } from '../gen/worker_pb.js'
+import { currentBranch } from '../replay/branch.js'
 import type { CallOptions, Connection, Method } from '../rpc/connection.js'
 
 interface Services {
@@ -77,15 +78,26 @@ export type Api = { readonly [K in keyof Services]: Service<Services[K]> }
 
 export function createApi(connection: Connection): Api {
   const bind = (method: DescMethod) => {
-    const call = (request = {}, options: CallOptions = {}) =>
-      method.methodKind === 'unary'
+    const call = (request = {}, options: CallOptions = {}) => {
+      refuseInFunction(method)
+      return method.methodKind === 'unary'
         ? connection.call(method, request, options)
         : read(connection, method, request, options)
+    }
     return [method.localName, call]
   }
   const bindAll = ({ methods }: DescService) =>
     Object.fromEntries(methods.filter((method) => method.methodKind !== 'bidi_streaming').map(bind))
   return Object.fromEntries(Object.entries(services).map(([name, service]) => [name, bindAll(service)])) as Api
+}
+
+/** Stalls the calling function, if there is one. An error alone would be lost if the code did not await the request. */
+function refuseInFunction({ name }: DescMethod): void {
+  const machine = currentBranch()?.machine
+  if (!machine) return
+  const reason = `a function must not use a client, because every replay would repeat the ${name} request; move it into a step`
+  machine.stall(reason)
+  throw new TypeError(reason)
 }
 
 /** A stream stops reading while this many messages wait for the consumer. */

@@ -111,9 +111,19 @@ export class Execution<Out = JsonObject> {
     return chunks<T>(this.client, this.id, options.after ?? 0, options)
   }
 
-  /** Interrupts a function, which runs its compensations and ends as TERMINATED. */
-  async cancel(options: OperationOptions = {}): Promise<void> {
-    await this.api.cancel(this.request(options), options)
+  /**
+   * Interrupts a function, which runs its compensations and ends as TERMINATED. force also ends a function that is
+   * stalled or ignores the request.
+   */
+  async cancel(options: OperationOptions & { force?: boolean } = {}): Promise<void> {
+    await this.api.cancel({ ...this.request(options), force: options.force }, options)
+  }
+
+  /** Runs the failed and remaining compensations of a finished execution again, and returns their number. */
+  async compensate(options: OperationOptions = {}): Promise<number> {
+    const { position, compensations } = await this.api.compensate(this.request(options), options)
+    this.position = position
+    return compensations
   }
 
   /** Ends the execution immediately, without compensation. */

@@ -17,6 +17,13 @@ export interface ExecutionInfo {
   reason: string
   key: string
   correlation: string
+  /** The code of the function, or of one of its steps, cannot continue until it is fixed. */
+  stalled: boolean
+  stallReason: string
+  /** The number of compensations that have failed permanently or did not run. */
+  failedCompensations: number
+  /** The reference names of the first 100 calls whose result a replay has used for other arguments. */
+  changedArguments: string[]
   created: Date | undefined
   ended: Date | undefined
   /** The stored objects. They are empty in search results. */
@@ -47,9 +54,22 @@ const toObject = (text: string) => parse(text || '{}') as JsonObject
 
 export function executionInfo(e: Execution): ExecutionInfo {
   const { id, definition, version, reason, key, correlation } = e
+  const { stalled, stallReason, failedCompensations, changedArguments } = e
+  const health = { stalled, stallReason, failedCompensations, changedArguments }
   const payloads = { input: toObject(e.input), output: toObject(e.output), variables: toObject(e.variables) }
   const times = { created: toDate(e.created), ended: toDate(e.ended) }
-  return { id, definition, version, status: statusName(e.status), reason, key, correlation, ...times, ...payloads }
+  return {
+    id,
+    definition,
+    version,
+    status: statusName(e.status),
+    reason,
+    key,
+    correlation,
+    ...health,
+    ...times,
+    ...payloads,
+  }
 }
 
 export function taskInfo(t: Task): TaskInfo {

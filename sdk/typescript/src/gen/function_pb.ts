@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file pawl/api/v1/function.proto.
  */
 export const file_pawl_api_v1_function: GenFile = /*@__PURE__*/
-  fileDesc("ChpwYXdsL2FwaS92MS9mdW5jdGlvbi5wcm90bxILcGF3bC5hcGkudjEiOAoXUmVnaXN0ZXJGdW5jdGlvblJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgFIj4KGFJlZ2lzdGVyRnVuY3Rpb25SZXNwb25zZRIQCghleGlzdGluZxgBIAEoCBIQCghwb3NpdGlvbhgCIAEoCSJXChBMaXN0Q2FsbHNSZXF1ZXN0EhQKDGV4ZWN1dGlvbl9pZBgBIAEoCRIMCgRmcm9tGAIgASgNEh8KBHJlYWQYAyABKAsyES5wYXdsLmFwaS52MS5SZWFkIkwKEUxpc3RDYWxsc1Jlc3BvbnNlEiUKB2pvdXJuYWwYASABKAsyFC5wYXdsLmFwaS52MS5Kb3VybmFsEhAKCHBvc2l0aW9uGAIgASgJItkBCgdOZXdDYWxsEgsKA3JlZhgBIAEoCRIjCgRraW5kGAIgASgOMhUucGF3bC5hcGkudjEuQ2FsbEtpbmQSDAoEbmFtZRgDIAEoCRIOCgZkaWdlc3QYBCABKAYSDQoFaW5wdXQYBSABKAkSDQoFbG9jYWwYBiABKAgSFAoMY29tcGVuc2F0aW9uGAcgASgIEg8KB3ZlcnNpb24YCCABKAUSDgoGbWlsbGlzGAkgASgDEikKBXVudGlsGAogASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCK9AgoMUmVjb3JkZWRDYWxsEgoKAmlkGAEgASgNEgsKA3JlZhgCIAEoCRIjCgRraW5kGAMgASgOMhUucGF3bC5hcGkudjEuQ2FsbEtpbmQSDAoEbmFtZRgEIAEoCRIOCgZkaWdlc3QYBSABKAYSMgoHb3V0Y29tZRgGIAEoDjIhLnBhd2wuYXBpLnYxLlJlY29yZGVkQ2FsbC5PdXRjb21lEg0KBWVudHJ5GAcgASgNEg4KBm91dHB1dBgIIAEoCRIOCgZyZWFzb24YCSABKAkSFAoMY29tcGVuc2F0aW9uGAogASgIIlgKB091dGNvbWUSCAoET1BFThAAEg0KCUNPTVBMRVRFRBABEgoKBkZBSUxFRBACEg0KCVRJTUVEX09VVBADEgwKCENBTkNFTEVEEAQSCwoHRFJPUFBFRBAFImMKB0pvdXJuYWwSDwoHdGFza19pZBgBIAEoCRIPCgdlbnRyaWVzGAIgASgNEigKBWNhbGxzGAMgAygLMhkucGF3bC5hcGkudjEuUmVjb3JkZWRDYWxsEgwKBG5leHQYBCABKA0i8AIKDUFkdmFuY2VSZXBvcnQSDQoFa25vd24YASABKA0SJQoEZG9uZRgCIAEoCzIXLnBhd2wuYXBpLnYxLlN0ZXBSZXN1bHQSIwoFY2FsbHMYAyADKAsyFC5wYXdsLmFwaS52MS5OZXdDYWxsEg0KBWRyb3BzGAQgAygJEi8KB3N1c3BlbmQYBSABKAsyHC5wYXdsLmFwaS52MS5TdXNwZW5kRnVuY3Rpb25IABItCgZyZXR1cm4YBiABKAsyGy5wYXdsLmFwaS52MS5SZXR1cm5GdW5jdGlvbkgAEikKBGZhaWwYByABKAsyGS5wYXdsLmFwaS52MS5GYWlsRnVuY3Rpb25IABIvCghjYW5jZWxlZBgIIAEoCzIbLnBhd2wuYXBpLnYxLkNhbmNlbEZ1bmN0aW9uSAASMQoIY29udGludWUYCSABKAsyHS5wYXdsLmFwaS52MS5Db250aW51ZUZ1bmN0aW9uSABCBgoEdGhlbiI8CgpTdGVwUmVzdWx0Eg8KB3Rhc2tfaWQYASABKAkSDQoFbGVhc2UYAiABKAQSDgoGb3V0cHV0GAMgASgJIhEKD1N1c3BlbmRGdW5jdGlvbiIgCg5SZXR1cm5GdW5jdGlvbhIOCgZvdXRwdXQYASABKAkiPQoMRmFpbEZ1bmN0aW9uEg4KBnJlYXNvbhgBIAEoCRIOCgZvdXRwdXQYAiABKAkSDQoFY2F1c2UYAyABKAkiEAoOQ2FuY2VsRnVuY3Rpb24iIQoQQ29udGludWVGdW5jdGlvbhINCgVpbnB1dBgBIAEoCSJbCg1BZHZhbmNlUmVzdWx0Eg8KB2VudHJpZXMYASABKA0SEAoIcmVsZWFzZWQYAiABKAgSJwoFY2FsbHMYAyADKAsyGC5wYXdsLmFwaS52MS5DYWxsUmVjZWlwdCKAAQoLQ2FsbFJlY2VpcHQSCgoCaWQYASABKA0SDwoHdGFza19pZBgCIAEoCRINCgVsZWFzZRgDIAEoBBIXCg9yZXNwb25zZV9taWxsaXMYBCABKAMSFwoPaWRlbXBvdGVuY3lfa2V5GAUgASgJEhMKC3RyYWNlcGFyZW50GAYgASgJIi8KClJlYWRSZXBvcnQSDAoEZnJvbRgBIAEoDRITCgthYm92ZV9lbnRyeRgCIAEoDSrMAQoIQ2FsbEtpbmQSGQoVQ0FMTF9LSU5EX1VOU1BFQ0lGSUVEEAASEgoOQ0FMTF9LSU5EX1NURVAQARISCg5DQUxMX0tJTkRfVEFTSxACEhMKD0NBTExfS0lORF9DSElMRBADEhMKD0NBTExfS0lORF9TVEFSVBAEEhMKD0NBTExfS0lORF9TTEVFUBAFEhQKEENBTExfS0lORF9TSUdOQUwQBhITCg9DQUxMX0tJTkRfVkFMVUUQBxITCg9DQUxMX0tJTkRfU1RBVEUQCDK8AQoPRnVuY3Rpb25TZXJ2aWNlElwKCFJlZ2lzdGVyEiQucGF3bC5hcGkudjEuUmVnaXN0ZXJGdW5jdGlvblJlcXVlc3QaJS5wYXdsLmFwaS52MS5SZWdpc3RlckZ1bmN0aW9uUmVzcG9uc2UiA5ACAhJLCgVDYWxscxIdLnBhd2wuYXBpLnYxLkxpc3RDYWxsc1JlcXVlc3QaHi5wYXdsLmFwaS52MS5MaXN0Q2FsbHNSZXNwb25zZSIDkAIBQjRaMmdpdGh1Yi5jb20vcGF3bGhxL3Bhd2wvcHJvdG8vZ2VuL3Bhd2wvYXBpL3YxO2FwaXYxYgZwcm90bzM", [file_google_protobuf_timestamp, file_pawl_api_v1_common]);
+  fileDesc("ChpwYXdsL2FwaS92MS9mdW5jdGlvbi5wcm90bxILcGF3bC5hcGkudjEiSgoXUmVnaXN0ZXJGdW5jdGlvblJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgFEhAKCHByb3RvY29sGAMgASgNIlAKGFJlZ2lzdGVyRnVuY3Rpb25SZXNwb25zZRIQCghleGlzdGluZxgBIAEoCBIQCghwb3NpdGlvbhgCIAEoCRIQCghwcm90b2NvbBgDIAEoDSJXChBMaXN0Q2FsbHNSZXF1ZXN0EhQKDGV4ZWN1dGlvbl9pZBgBIAEoCRIMCgRmcm9tGAIgASgNEh8KBHJlYWQYAyABKAsyES5wYXdsLmFwaS52MS5SZWFkIkwKEUxpc3RDYWxsc1Jlc3BvbnNlEiUKB2pvdXJuYWwYASABKAsyFC5wYXdsLmFwaS52MS5Kb3VybmFsEhAKCHBvc2l0aW9uGAIgASgJIqoCCgdOZXdDYWxsEgsKA3JlZhgBIAEoCRIjCgRraW5kGAIgASgOMhUucGF3bC5hcGkudjEuQ2FsbEtpbmQSDAoEbmFtZRgDIAEoCRIOCgZkaWdlc3QYBCABKAYSDQoFaW5wdXQYBSABKAkSDQoFbG9jYWwYBiABKAgSFAoMY29tcGVuc2F0aW9uGAcgASgIEg8KB3ZlcnNpb24YCCABKAUSDgoGbWlsbGlzGAkgASgDEikKBXVudGlsGAogASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIQCghzaGllbGRlZBgLIAEoCBIWCg5jb21wZW5zYXRlZF9ieRgMIAEoCRITCgtpbnRlcnJ1cHRlZBgNIAEoCBIQCghyZXBsYWNlcxgOIAEoCSKBAwoMUmVjb3JkZWRDYWxsEgoKAmlkGAEgASgNEgsKA3JlZhgCIAEoCRIjCgRraW5kGAMgASgOMhUucGF3bC5hcGkudjEuQ2FsbEtpbmQSDAoEbmFtZRgEIAEoCRIOCgZkaWdlc3QYBSABKAYSMgoHb3V0Y29tZRgGIAEoDjIhLnBhd2wuYXBpLnYxLlJlY29yZGVkQ2FsbC5PdXRjb21lEg0KBWVudHJ5GAcgASgNEg4KBm91dHB1dBgIIAEoCRIOCgZyZWFzb24YCSABKAkSFAoMY29tcGVuc2F0aW9uGAogASgIEhYKDmNvbXBlbnNhdGVkX2J5GAsgASgJEhkKEWNoYW5nZWRfYXJndW1lbnRzGAwgASgIEg8KB2NsZWFudXAYDSABKAgiWAoHT3V0Y29tZRIICgRPUEVOEAASDQoJQ09NUExFVEVEEAESCgoGRkFJTEVEEAISDQoJVElNRURfT1VUEAMSDAoIQ0FOQ0VMRUQQBBILCgdEUk9QUEVEEAUiYwoHSm91cm5hbBIPCgd0YXNrX2lkGAEgASgJEg8KB2VudHJpZXMYAiABKA0SKAoFY2FsbHMYAyADKAsyGS5wYXdsLmFwaS52MS5SZWNvcmRlZENhbGwSDAoEbmV4dBgEIAEoDSLNAwoNQWR2YW5jZVJlcG9ydBINCgVrbm93bhgBIAEoDRIlCgRkb25lGAIgASgLMhcucGF3bC5hcGkudjEuU3RlcFJlc3VsdBIjCgVjYWxscxgDIAMoCzIULnBhd2wuYXBpLnYxLk5ld0NhbGwSDQoFZHJvcHMYBCADKAkSLwoHc3VzcGVuZBgFIAEoCzIcLnBhd2wuYXBpLnYxLlN1c3BlbmRGdW5jdGlvbkgAEi0KBnJldHVybhgGIAEoCzIbLnBhd2wuYXBpLnYxLlJldHVybkZ1bmN0aW9uSAASKQoEZmFpbBgHIAEoCzIZLnBhd2wuYXBpLnYxLkZhaWxGdW5jdGlvbkgAEi8KCGNhbmNlbGVkGAggASgLMhsucGF3bC5hcGkudjEuQ2FuY2VsRnVuY3Rpb25IABIxCghjb250aW51ZRgJIAEoCzIdLnBhd2wuYXBpLnYxLkNvbnRpbnVlRnVuY3Rpb25IABIQCghwcm90b2NvbBgKIAEoDRISCgppbnRlcnJ1cHRzGAsgAygJEiQKBW5vdGVzGAwgAygLMhUucGF3bC5hcGkudjEuQ2FsbE5vdGUSDwoHcGFydGlhbBgNIAEoCEIGCgR0aGVuIrQBCghDYWxsTm90ZRILCgNyZWYYASABKAkSKAoEa2luZBgCIAEoDjIaLnBhd2wuYXBpLnYxLkNhbGxOb3RlLktpbmQSDgoGcmVhc29uGAMgASgJImEKBEtpbmQSFAoQS0lORF9VTlNQRUNJRklFRBAAEhUKEUNIQU5HRURfQVJHVU1FTlRTEAESCwoHQ0xFQU5VUBACEhMKD1JFSkVDVEVEX1NJR05BTBADEgoKBlVOVVNFRBAEIjwKClN0ZXBSZXN1bHQSDwoHdGFza19pZBgBIAEoCRINCgVsZWFzZRgCIAEoBBIOCgZvdXRwdXQYAyABKAkiEQoPU3VzcGVuZEZ1bmN0aW9uIiAKDlJldHVybkZ1bmN0aW9uEg4KBm91dHB1dBgBIAEoCSI9CgxGYWlsRnVuY3Rpb24SDgoGcmVhc29uGAEgASgJEg4KBm91dHB1dBgCIAEoCRINCgVjYXVzZRgDIAEoCSIQCg5DYW5jZWxGdW5jdGlvbiKXAQoQQ29udGludWVGdW5jdGlvbhINCgVpbnB1dBgBIAEoCRJCCg1jb21wZW5zYXRpb25zGAIgASgOMisucGF3bC5hcGkudjEuQ29udGludWVGdW5jdGlvbi5Db21wZW5zYXRpb25zIjAKDUNvbXBlbnNhdGlvbnMSCAoESE9MRBAAEggKBEtFRVAQARILCgdESVNDQVJEEAIiWwoNQWR2YW5jZVJlc3VsdBIPCgdlbnRyaWVzGAEgASgNEhAKCHJlbGVhc2VkGAIgASgIEicKBWNhbGxzGAMgAygLMhgucGF3bC5hcGkudjEuQ2FsbFJlY2VpcHQigAEKC0NhbGxSZWNlaXB0EgoKAmlkGAEgASgNEg8KB3Rhc2tfaWQYAiABKAkSDQoFbGVhc2UYAyABKAQSFwoPcmVzcG9uc2VfbWlsbGlzGAQgASgDEhcKD2lkZW1wb3RlbmN5X2tleRgFIAEoCRITCgt0cmFjZXBhcmVudBgGIAEoCSJBCgpSZWFkUmVwb3J0EgwKBGZyb20YASABKA0SEwoLYWJvdmVfZW50cnkYAiABKA0SEAoIcHJvdG9jb2wYAyABKA0qhAIKCENhbGxLaW5kEhkKFUNBTExfS0lORF9VTlNQRUNJRklFRBAAEhIKDkNBTExfS0lORF9TVEVQEAESEgoOQ0FMTF9LSU5EX1RBU0sQAhITCg9DQUxMX0tJTkRfQ0hJTEQQAxITCg9DQUxMX0tJTkRfU1RBUlQQBBITCg9DQUxMX0tJTkRfU0xFRVAQBRIUChBDQUxMX0tJTkRfU0lHTkFMEAYSEwoPQ0FMTF9LSU5EX1ZBTFVFEAcSEwoPQ0FMTF9LSU5EX1NUQVRFEAgSGgoWQ0FMTF9LSU5EX0NPTVBFTlNBVElPThAJEhoKFkNBTExfS0lORF9DQU5DRUxMQVRJT04QCjK8AQoPRnVuY3Rpb25TZXJ2aWNlElwKCFJlZ2lzdGVyEiQucGF3bC5hcGkudjEuUmVnaXN0ZXJGdW5jdGlvblJlcXVlc3QaJS5wYXdsLmFwaS52MS5SZWdpc3RlckZ1bmN0aW9uUmVzcG9uc2UiA5ACAhJLCgVDYWxscxIdLnBhd2wuYXBpLnYxLkxpc3RDYWxsc1JlcXVlc3QaHi5wYXdsLmFwaS52MS5MaXN0Q2FsbHNSZXNwb25zZSIDkAIBQjRaMmdpdGh1Yi5jb20vcGF3bGhxL3Bhd2wvcHJvdG8vZ2VuL3Bhd2wvYXBpL3YxO2FwaXYxYgZwcm90bzM", [file_google_protobuf_timestamp, file_pawl_api_v1_common]);
 
 /**
  * @generated from message pawl.api.v1.RegisterFunctionRequest
@@ -31,6 +31,14 @@ export type RegisterFunctionRequest = Message<"pawl.api.v1.RegisterFunctionReque
    * @generated from field: int32 version = 2;
    */
   version: number;
+
+  /**
+   * The version of the function protocol that the worker uses; 0 means 1. The call fails (conflict)
+   * until all nodes support it.
+   *
+   * @generated from field: uint32 protocol = 3;
+   */
+  protocol: number;
 };
 
 /**
@@ -55,6 +63,13 @@ export type RegisterFunctionResponse = Message<"pawl.api.v1.RegisterFunctionResp
    * @generated from field: string position = 2;
    */
   position: string;
+
+  /**
+   * The highest version of the function protocol that the cluster supports; 0 means 1.
+   *
+   * @generated from field: uint32 protocol = 3;
+   */
+  protocol: number;
 };
 
 /**
@@ -188,6 +203,36 @@ export type NewCall = Message<"pawl.api.v1.NewCall"> & {
    * @generated from field: google.protobuf.Timestamp until = 10;
    */
   until?: Timestamp | undefined;
+
+  /**
+   * An ordinary cancellation does not interrupt the call.
+   *
+   * @generated from field: bool shielded = 11;
+   */
+  shielded: boolean;
+
+  /**
+   * STEP: the step that undoes this one. It gets the same input, and runs if any attempt was
+   * dispatched.
+   *
+   * @generated from field: string compensated_by = 12;
+   */
+  compensatedBy: string;
+
+  /**
+   * The SDK delivers a cancellation through this call. The server records it as CANCELED, and never
+   * starts it.
+   *
+   * @generated from field: bool interrupted = 13;
+   */
+  interrupted: boolean;
+
+  /**
+   * COMPENSATION: the reference name of a call whose compensated_by this registration replaces.
+   *
+   * @generated from field: string replaces = 14;
+   */
+  replaces: string;
 };
 
 /**
@@ -261,6 +306,25 @@ export type RecordedCall = Message<"pawl.api.v1.RecordedCall"> & {
    * @generated from field: bool compensation = 10;
    */
   compensation: boolean;
+
+  /**
+   * As in NewCall.
+   *
+   * @generated from field: string compensated_by = 11;
+   */
+  compensatedBy: string;
+
+  /**
+   * The call has the CallNote of the same name.
+   *
+   * @generated from field: bool changed_arguments = 12;
+   */
+  changedArguments: boolean;
+
+  /**
+   * @generated from field: bool cleanup = 13;
+   */
+  cleanup: boolean;
 };
 
 /**
@@ -443,6 +507,36 @@ export type AdvanceReport = Message<"pawl.api.v1.AdvanceReport"> & {
     value: ContinueFunction;
     case: "continue";
   } | { case: undefined; value?: undefined };
+
+  /**
+   * The version of the function protocol; 0 means 1.
+   *
+   * @generated from field: uint32 protocol = 10;
+   */
+  protocol: number;
+
+  /**
+   * The reference names of calls to interrupt as a cancellation does; at most 256. Unlike a dropped
+   * call, each still gets a result. They are applied after drops.
+   *
+   * @generated from field: repeated string interrupts = 11;
+   */
+  interrupts: string[];
+
+  /**
+   * At most 256. They are applied after interrupts.
+   *
+   * @generated from field: repeated pawl.api.v1.CallNote notes = 12;
+   */
+  notes: CallNote[];
+
+  /**
+   * The function may have made calls that this report does not contain, because its queue was split
+   * or it is about to stall.
+   *
+   * @generated from field: bool partial = 13;
+   */
+  partial: boolean;
 };
 
 /**
@@ -451,6 +545,82 @@ export type AdvanceReport = Message<"pawl.api.v1.AdvanceReport"> & {
  */
 export const AdvanceReportSchema: GenMessage<AdvanceReport> = /*@__PURE__*/
   messageDesc(file_pawl_api_v1_function, 7);
+
+/**
+ * CallNote is something that a replay has learned about a recorded call.
+ *
+ * @generated from message pawl.api.v1.CallNote
+ */
+export type CallNote = Message<"pawl.api.v1.CallNote"> & {
+  /**
+   * @generated from field: string ref = 1;
+   */
+  ref: string;
+
+  /**
+   * @generated from field: pawl.api.v1.CallNote.Kind kind = 2;
+   */
+  kind: CallNote_Kind;
+
+  /**
+   * REJECTED_SIGNAL: the field and the problem.
+   *
+   * @generated from field: string reason = 3;
+   */
+  reason: string;
+};
+
+/**
+ * Describes the message pawl.api.v1.CallNote.
+ * Use `create(CallNoteSchema)` to create a new message.
+ */
+export const CallNoteSchema: GenMessage<CallNote> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_function, 8);
+
+/**
+ * @generated from enum pawl.api.v1.CallNote.Kind
+ */
+export enum CallNote_Kind {
+  /**
+   * @generated from enum value: KIND_UNSPECIFIED = 0;
+   */
+  KIND_UNSPECIFIED = 0,
+
+  /**
+   * A call with other arguments has used the record.
+   *
+   * @generated from enum value: CHANGED_ARGUMENTS = 1;
+   */
+  CHANGED_ARGUMENTS = 1,
+
+  /**
+   * The call may have run only because of a bug, so a later replay must not pass over it.
+   *
+   * @generated from enum value: CLEANUP = 2;
+   */
+  CLEANUP = 2,
+
+  /**
+   * The signal that the call has received does not fit its type. The call waits again.
+   *
+   * @generated from enum value: REJECTED_SIGNAL = 3;
+   */
+  REJECTED_SIGNAL = 3,
+
+  /**
+   * The code has not made this recorded call, so it has not acted on the result. Every report that is
+   * not partial repeats the note while it applies.
+   *
+   * @generated from enum value: UNUSED = 4;
+   */
+  UNUSED = 4,
+}
+
+/**
+ * Describes the enum pawl.api.v1.CallNote.Kind.
+ */
+export const CallNote_KindSchema: GenEnum<CallNote_Kind> = /*@__PURE__*/
+  enumDesc(file_pawl_api_v1_function, 8, 0);
 
 /**
  * @generated from message pawl.api.v1.StepResult
@@ -479,7 +649,7 @@ export type StepResult = Message<"pawl.api.v1.StepResult"> & {
  * Use `create(StepResultSchema)` to create a new message.
  */
 export const StepResultSchema: GenMessage<StepResult> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 8);
+  messageDesc(file_pawl_api_v1_function, 9);
 
 /**
  * @generated from message pawl.api.v1.SuspendFunction
@@ -492,7 +662,7 @@ export type SuspendFunction = Message<"pawl.api.v1.SuspendFunction"> & {
  * Use `create(SuspendFunctionSchema)` to create a new message.
  */
 export const SuspendFunctionSchema: GenMessage<SuspendFunction> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 9);
+  messageDesc(file_pawl_api_v1_function, 10);
 
 /**
  * @generated from message pawl.api.v1.ReturnFunction
@@ -511,7 +681,7 @@ export type ReturnFunction = Message<"pawl.api.v1.ReturnFunction"> & {
  * Use `create(ReturnFunctionSchema)` to create a new message.
  */
 export const ReturnFunctionSchema: GenMessage<ReturnFunction> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 10);
+  messageDesc(file_pawl_api_v1_function, 11);
 
 /**
  * @generated from message pawl.api.v1.FailFunction
@@ -543,7 +713,7 @@ export type FailFunction = Message<"pawl.api.v1.FailFunction"> & {
  * Use `create(FailFunctionSchema)` to create a new message.
  */
 export const FailFunctionSchema: GenMessage<FailFunction> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 11);
+  messageDesc(file_pawl_api_v1_function, 12);
 
 /**
  * @generated from message pawl.api.v1.CancelFunction
@@ -556,7 +726,7 @@ export type CancelFunction = Message<"pawl.api.v1.CancelFunction"> & {
  * Use `create(CancelFunctionSchema)` to create a new message.
  */
 export const CancelFunctionSchema: GenMessage<CancelFunction> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 12);
+  messageDesc(file_pawl_api_v1_function, 13);
 
 /**
  * @generated from message pawl.api.v1.ContinueFunction
@@ -568,6 +738,11 @@ export type ContinueFunction = Message<"pawl.api.v1.ContinueFunction"> & {
    * @generated from field: string input = 1;
    */
   input: string;
+
+  /**
+   * @generated from field: pawl.api.v1.ContinueFunction.Compensations compensations = 2;
+   */
+  compensations: ContinueFunction_Compensations;
 };
 
 /**
@@ -575,7 +750,41 @@ export type ContinueFunction = Message<"pawl.api.v1.ContinueFunction"> & {
  * Use `create(ContinueFunctionSchema)` to create a new message.
  */
 export const ContinueFunctionSchema: GenMessage<ContinueFunction> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 13);
+  messageDesc(file_pawl_api_v1_function, 14);
+
+/**
+ * Compensations says what happens to the registered compensations.
+ *
+ * @generated from enum pawl.api.v1.ContinueFunction.Compensations
+ */
+export enum ContinueFunction_Compensations {
+  /**
+   * They do not run. If the execution ends without success, it lists them as not undone.
+   *
+   * @generated from enum value: HOLD = 0;
+   */
+  HOLD = 0,
+
+  /**
+   * They stay registered.
+   *
+   * @generated from enum value: KEEP = 1;
+   */
+  KEEP = 1,
+
+  /**
+   * They are deleted, because the work so far is final.
+   *
+   * @generated from enum value: DISCARD = 2;
+   */
+  DISCARD = 2,
+}
+
+/**
+ * Describes the enum pawl.api.v1.ContinueFunction.Compensations.
+ */
+export const ContinueFunction_CompensationsSchema: GenEnum<ContinueFunction_Compensations> = /*@__PURE__*/
+  enumDesc(file_pawl_api_v1_function, 14, 0);
 
 /**
  * AdvanceResult is the response to an AdvanceReport.
@@ -611,7 +820,7 @@ export type AdvanceResult = Message<"pawl.api.v1.AdvanceResult"> & {
  * Use `create(AdvanceResultSchema)` to create a new message.
  */
 export const AdvanceResultSchema: GenMessage<AdvanceResult> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 14);
+  messageDesc(file_pawl_api_v1_function, 15);
 
 /**
  * CallReceipt confirms that a call is recorded.
@@ -662,7 +871,7 @@ export type CallReceipt = Message<"pawl.api.v1.CallReceipt"> & {
  * Use `create(CallReceiptSchema)` to create a new message.
  */
 export const CallReceiptSchema: GenMessage<CallReceipt> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 15);
+  messageDesc(file_pawl_api_v1_function, 16);
 
 /**
  * ReadReport asks for a page of the recorded calls of a leased function. A page has about 1 MiB, or
@@ -684,6 +893,13 @@ export type ReadReport = Message<"pawl.api.v1.ReadReport"> & {
    * @generated from field: uint32 above_entry = 2;
    */
   aboveEntry: number;
+
+  /**
+   * As in AdvanceReport.
+   *
+   * @generated from field: uint32 protocol = 3;
+   */
+  protocol: number;
 };
 
 /**
@@ -691,7 +907,7 @@ export type ReadReport = Message<"pawl.api.v1.ReadReport"> & {
  * Use `create(ReadReportSchema)` to create a new message.
  */
 export const ReadReportSchema: GenMessage<ReadReport> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 16);
+  messageDesc(file_pawl_api_v1_function, 17);
 
 /**
  * CallKind is the kind of a call that a function makes.
@@ -759,6 +975,22 @@ export enum CallKind {
    * @generated from enum value: CALL_KIND_STATE = 8;
    */
   STATE = 8,
+
+  /**
+   * The registration of a step as a compensation, with its arguments. It ends at once and gets no
+   * journal entry. The server runs the step if the execution ends without success.
+   *
+   * @generated from enum value: CALL_KIND_COMPENSATION = 9;
+   */
+  COMPENSATION = 9,
+
+  /**
+   * A request to cancel the execution. Only the server creates this record. It has a journal entry,
+   * and the name "cancel", or "stop" if the function may make no further calls.
+   *
+   * @generated from enum value: CALL_KIND_CANCELLATION = 10;
+   */
+  CANCELLATION = 10,
 }
 
 /**

@@ -3,18 +3,61 @@ import { promiseHooks } from 'node:v8'
 import type { NewCall } from '../work-stream/messages.js'
 import type { CallRecord } from './journal.js'
 import type { Machine } from './machine.js'
+import type { NativeRace } from './races.js'
 
-/** Holds the Branch whose code is running, or the attempt of a step. */
+/** Holds the Branch whose code is running, a Shield, or the attempt of a step. */
 export const scope = new AsyncLocalStorage<object | undefined>()
 
 export function currentBranch(): Branch | undefined {
   const current = scope.getStore()
-  return current instanceof Branch ? current : undefined
+  return current instanceof Branch ? current : current instanceof Shield ? current.branch : undefined
+}
+
+/** The scope of code whose calls a cancellation does not interrupt. */
+export class Shield {
+  constructor(readonly branch: Branch) {}
+}
+
+export function isShielded(): boolean {
+  return scope.getStore() instanceof Shield
+}
+
+/**
+ * Describes the events that have led to the running code. An async helper has no identity, so each turn starts
+ * with a copy of the path on which its wait began.
+ */
+export interface Path {
+  /** The number of cancellations that had been delivered when the path last received Canceled. */
+  awareOf: number
+  /** The effect whose result the path received last. */
+  lastResult: Call | undefined
+  /** The signal wait that threw BadSignal last. */
+  badSignal: Slot | undefined
+  /** The number of results that the path has received since the function returned. */
+  lateResults: number
+  /** The native races in which the path may be a contender. */
+  races: readonly NativeRace[]
+}
+
+export interface CallOptions {
+  /** Converts the record to the result. It may throw, or return a promise. */
+  convert?: (record: CallRecord) => unknown
+  /** Earlier names of the step, and of its declared compensation. */
+  was?: readonly string[] | undefined
+  compensationWas?: readonly string[] | undefined
+  /** A record with other arguments stalls the function. */
+  strict?: boolean | undefined
+  /** A record with other arguments does not match. */
+  exact?: boolean
+  /** The SDK has made this registration for a declared compensation. */
+  implicit?: boolean
+  /** For a registration: the effect whose result preceded it. */
+  source?: Call | undefined
 }
 
 /**
  * The result of a call or a branch. It works like a promise, but it is never an unhandled rejection.
- * The function need not await it: calls that are open at the function's end are canceled.
+ * If the function returns without awaiting it, a step, task or child still runs, and a wait is canceled.
  */
 export interface Future<T> extends Promise<T> {
   /**
@@ -27,6 +70,7 @@ export interface Future<T> extends Promise<T> {
 /** One wait of a branch for the first of some slots. */
 export interface Waiter {
   branch: Branch | undefined
+  path: Path
   slots: Slot[]
   resolve(value: unknown): void
   reject(error: unknown): void
@@ -45,12 +89,19 @@ export class Slot<T = unknown> implements Future<T> {
   /** The branch whose cancellation cancels this slot. It is unset once the result is final. */
   owner: Branch | undefined
   waiters: Waiter[] = []
-  call: NewCall | undefined
-  record: CallRecord | undefined
-  /** Converts the record to the result. It may throw, or return a promise. */
-  convert: ((record: CallRecord) => unknown) | undefined
+  /** The number of waits for this slot so far, and the number of native races that it has lost. */
+  waitCount = 0
+  losses = 0
+  /** If a cancellation has ended the slot: the number of cancellations that had been delivered by then. */
+  canceledBy = 0
+  /** The races and the awareness of the code that created the slot. */
+  races: readonly NativeRace[]
+  readonly awareOf: number
 
-  constructor(readonly machine: Machine) {}
+  constructor(readonly machine: Machine) {
+    this.races = machine.path.races
+    this.awareOf = machine.path.awareOf
+  }
 
   get [Symbol.toStringTag](): string {
     return 'Promise'
@@ -73,6 +124,24 @@ export class Slot<T = unknown> implements Future<T> {
 
   cancel(): void {
     this.machine.cancel(this)
+  }
+}
+
+/** The slot of a call. */
+export class Call<T = unknown> extends Slot<T> {
+  record!: CallRecord
+  /** The record has other arguments. */
+  byPlace = false
+  verified = false
+  /** A registration has replaced the declared compensation of this step. */
+  paired = false
+
+  constructor(
+    machine: Machine,
+    public call: NewCall,
+    readonly options: CallOptions,
+  ) {
+    super(machine)
   }
 }
 

@@ -1,12 +1,17 @@
 import { CallKind, RecordedCall_Outcome as Outcome, type RecordedCall } from '../gen/function_pb.js'
-import type { Slot } from './branch.js'
+import type { Call } from './branch.js'
+
+type Optional = 'compensation' | 'compensatedBy' | 'changedArguments' | 'cleanup'
 
 /** A call that the server has recorded, or that is about to be sent. */
-export interface CallRecord extends Omit<RecordedCall, '$typeName' | '$unknown'> {
+export interface CallRecord
+  extends Omit<RecordedCall, '$typeName' | '$unknown' | Optional>, Partial<Pick<RecordedCall, Optional>> {
   /** Set once the function has made the call in this run. */
-  slot?: Slot | undefined
+  slot?: Call | undefined
   /** This run has dropped the call. */
   dropped?: boolean
+  /** The call is in the outbox. */
+  unsent?: boolean
 }
 
 /** Reports whether repeating a call of this kind can be observed outside the execution. */
@@ -16,7 +21,7 @@ export function isEffect(kind: CallKind): boolean {
 
 /** Reports whether a call of this kind ends without a position in the journal. */
 export function isInstant(kind: CallKind): boolean {
-  return kind === CallKind.VALUE || kind === CallKind.STATE
+  return kind === CallKind.VALUE || kind === CallKind.STATE || kind === CallKind.COMPENSATION
 }
 
 export function holdsSignal(record: CallRecord): boolean {
@@ -31,16 +36,20 @@ export class Journal {
   private readonly results: CallRecord[] = []
   /** Entries that arrived after a gap. */
   private readonly ahead = new Set<number>()
+  /** The highest id of a delivered result. A cancellation that has not arrived has a higher id. */
+  private deliveredId = 0
 
   /** Every result up to the entry known has arrived. */
   constructor(public known: number) {}
 
   /** Adds the results among calls. They may be repeated or out of order. */
   update(calls: readonly CallRecord[]): void {
-    for (const { ref, entry, outcome, output, reason } of calls) {
-      if (entry <= this.known) continue
+    for (const call of calls) {
+      const { id, ref, entry, outcome, output, reason } = call
+      if (entry <= this.known || this.ahead.has(entry)) continue
       const record = this.open.get(ref)
-      if (record) this.close(Object.assign(record, { entry, outcome, output, reason }))
+      if (record) this.close(Object.assign(record, { id, entry, outcome, output, reason }))
+      else if (call.kind === CallKind.CANCELLATION) this.push(call)
       this.arrive(entry)
     }
   }
@@ -71,11 +80,16 @@ export class Journal {
     return true
   }
 
-  /** Returns the lowest id of an open call, or 0. */
-  oldestOpen(): number {
-    let oldest = Infinity
-    for (const { id } of this.open.values()) oldest = Math.min(oldest, id)
-    return this.open.size > 0 ? oldest : 0
+  /** Returns the lowest id that a missing result or cancellation can have. */
+  readFrom(): number {
+    let lowest = this.deliveredId
+    for (const { id } of this.open.values()) lowest = Math.min(lowest, id)
+    return lowest
+  }
+
+  /** The results and cancellations that have arrived but have not been delivered, in no particular order. */
+  get undelivered(): readonly CallRecord[] {
+    return this.results
   }
 
   /** Adds a result for delivery. */
@@ -92,7 +106,9 @@ export class Journal {
   next(limit: number): CallRecord | undefined {
     for (let first; (first = this.results[0]) && (first.dropped || first.entry <= limit);) {
       this.pop()
-      if (!first.dropped) return first
+      if (first.dropped) continue
+      this.deliveredId = Math.max(this.deliveredId, first.id)
+      return first
     }
     return undefined
   }

@@ -1,21 +1,40 @@
 // Runs the code of a durable function against its recorded calls, without I/O. docs/protocol.md specifies the rules.
-import { Dropped, messageOf } from '../errors.js'
+import { BadSignal, Canceled, Dropped, findCause, messageOf } from '../errors.js'
 import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import type { Ending, NewCall } from '../work-stream/messages.js'
 import { bindTrace } from '../tracing.js'
-import { Branch, currentBranch, preventUnhandledRejections, scope, Slot, type Waiter } from './branch.js'
+import { Branch, Call, type CallOptions, currentBranch, isShielded, type Path } from './branch.js'
+import { preventUnhandledRejections, scope, Shield, Slot, type Waiter } from './branch.js'
+import { Cancellation } from './cancellation.js'
+import { Compensations } from './compensations.js'
 import { type CallRecord, holdsSignal, isEffect, isInstant, Journal } from './journal.js'
-import { againSuffix, type Code, Matcher } from './matcher.js'
-import { newestFirst, Outbox } from './outbox.js'
+import { Matcher } from './matcher.js'
+import { Outbox } from './outbox.js'
+import { hasLost, inheritRaces, mayHaveLost, noteWait, observeRaces } from './races.js'
+import { againSuffix, causesWork, type Code, defaultsName, Records } from './records.js'
+import { Settlement } from './settlement.js'
+import { Signals } from './signals.js'
+import { NativeTimers } from './timers.js'
+import { Verifier } from './verifier.js'
 
 /** The number of records that the server allows in one execution. */
 const maxRecords = 1_000_000
 /** How long a function may wait for something other than a call before it stalls. */
 const blockMillis = 10_000
+/** The same limit after a cancellation. The function then ends as canceled. */
+const canceledBlockMillis = 1000
 /** A long replay lets the event loop run after this many turns. */
 const turnsPerSlice = 500
 
+/**
+ * The reason why a run cannot continue. After a mismatch, another worker's code may fit the records. After a
+ * rejected signal, the function is replayed without that signal.
+ */
+export type FaultKind = 'bug' | 'mismatch' | 'rejected signal'
+
 export interface MachineConfig extends Code {
+  /** The function's input, as JSON. */
+  input: string
   /** Remember the calls, so that two runs can be compared. */
   trace?: boolean
   /** Called if code continues between two runs, because it has awaited an ordinary promise. */
@@ -32,27 +51,37 @@ export interface MachineConfig extends Code {
 export class Machine {
   readonly journal: Journal
   readonly matcher: Matcher
-  readonly outbox = new Outbox()
+  readonly records: Records
+  readonly outbox: Outbox
+  /** The path of the current turn, and the slots that the turn has created. */
+  path: Path = { awareOf: 0, lastResult: undefined, badSignal: undefined, lateResults: 0, races: [] }
+  created: Slot[] = []
+  readonly cancellation: Cancellation = new Cancellation(this)
+  readonly compensations: Compensations = new Compensations(this)
+  readonly settlement: Settlement = new Settlement(this)
+  readonly signals: Signals = new Signals(this)
+  readonly timers = new NativeTimers()
+  /** The calls of this run that have neither ended nor been dropped. */
+  readonly open = new Set<Call>()
+  /** Calls whose record was dropped, although the code may still wait for them. */
+  readonly orphans = new Set<Call>()
   /** The digest of each call, by reference name. */
   readonly trace: Map<string, bigint> | undefined
   /** The reason why the function has stalled. */
   fault: string | undefined
+  faultKind: FaultKind | undefined
   /** The highest entry that the last run could deliver. */
   horizon = 0
   /** The number of records, including calls that have not been sent. */
   size: number
-  /** The function has failed, so only compensations are sent. */
-  doomed = false
 
+  private readonly verifier: Verifier = new Verifier(this)
   private runnable: (() => void)[] = []
   private head = 0
   /** The open calls that have a waiter. */
   private readonly awaited = new Set<Slot>()
-  private readonly unreadSignals = new Set<Slot>()
   /** Canceled branches that have not ended. */
   private readonly unwinding = new Set<Branch>()
-  /** Calls whose record was dropped by an earlier run. */
-  private readonly orphans = new Set<Slot>()
   private serial = 0
   private turns = 0
   private scheduled = false
@@ -66,16 +95,19 @@ export class Machine {
 
   /** Takes ownership of calls, which are all records in the order of their ids. */
   constructor(
-    private readonly config: MachineConfig,
+    readonly config: MachineConfig,
     calls: readonly CallRecord[],
     known: number,
   ) {
     preventUnhandledRejections()
+    observeRaces()
     this.journal = new Journal(known)
-    this.matcher = new Matcher(config, calls, this.journal)
+    this.records = new Records(config, calls, this.journal)
+    this.matcher = new Matcher(this.records)
+    this.outbox = new Outbox(this.records)
     this.trace = config.trace ? new Map() : undefined
     this.size = calls.length
-    this.replays = calls.length > 0
+    this.replays = this.records.loaded.length > 0
   }
 
   /** Reports whether the running code has run before, or belongs to a run that is over. */
@@ -102,50 +134,50 @@ export class Machine {
     clearTimeout(this.watchdog)
   }
 
-  stall(reason: string): void {
-    if (!this.stopped) this.fault = reason
+  /** Stops the run. Afterwards, the outbox holds only the operations that must be sent before the stall. */
+  stall(reason: string, kind: FaultKind = 'bug'): void {
+    if (!this.stopped) {
+      const mismatch = kind === 'mismatch' ? reason : this.verifier.verify(false)
+      if (mismatch) this.outbox.clear()
+      this.outbox.salvage()
+      this.fault = mismatch && kind !== 'bug' ? mismatch : reason
+      this.faultKind = mismatch && kind !== 'bug' ? 'mismatch' : kind
+    }
     this.stopped = true
     this.schedule()
   }
 
   end(ending: Ending): void {
-    const renamed = this.matcher.renamed()
-    if (renamed) this.stall(renamed)
-    if (!this.stopped) this.outbox.ending = ending
+    if (this.stopped) return
+    const mismatch = this.verifier.verify(ending.case === 'return' || ending.case === 'continue')
+    if (mismatch) return this.stall(mismatch, 'mismatch')
+    this.signals.dropUnread()
+    this.outbox.ending = ending
     this.stopped = true
     this.schedule()
   }
 
-  /** Makes a call, or finds its record. The slot of a value or a state change has already ended. */
-  call<T>(call: NewCall, convert?: Slot['convert'], was: readonly string[] = []): Slot<T> {
-    const slot = new Slot<T>(this)
-    if (this.refuses(slot) || (this.doomed && !call.compensation && !isInstant(call.kind))) return slot
-    let record = this.matcher.match(call, was)
-    if (typeof record === 'string') {
-      this.stall(record)
-      return slot
-    }
-    if (!record) {
-      this.matcher.name(call)
-      record = this.add(call)
-    }
-    slot.call = call
-    slot.convert = convert
-    slot.record = record
-    record.slot = slot
-    this.trace?.set(record.ref, call.digest)
+  /** Makes a call, or finds its record. The slot of an instant call has already ended. A refused call is no Call. */
+  call<T>(call: NewCall, options: CallOptions = {}): Slot<T> {
+    const instant = isInstant(call.kind)
+    if (this.stopped) return new Slot(this)
+    if (call.kind !== CallKind.COMPENSATION && this.inDroppedBranch()) return this.refuse(new Slot<T>(this))
+    if (!instant && isShielded()) call.shielded = true
+    if (!instant && this.settlement.stops(call)) return this.settlement.refuse()
+    const slot = new Call<T>(this, call, options)
     this.adopt(slot)
-    if (call.kind === CallKind.SIGNAL) this.unreadSignals.add(slot)
-    if (isInstant(call.kind)) this.finish(slot, false, undefined)
-    else if (record.entry > 0) this.journal.push(record)
-    else if (record.outcome === Outcome.DROPPED) this.orphans.add(slot)
+    if (!this.match(slot)) return new Slot(this)
+    if (causesWork(call.kind)) this.signals.noteEffect()
+    if (call.kind === CallKind.SIGNAL) this.signals.add(slot)
+    if (instant) this.finish(slot, false, undefined)
     return slot
   }
 
   /** Creates a branch. It starts after the branches that can already run. */
   spawn<T>(body: () => T | PromiseLike<T>): Branch<T> {
     const branch = new Branch<T>(this)
-    if (this.refuses(branch)) return branch
+    if (this.stopped) return branch
+    if (this.inDroppedBranch()) return this.refuse(branch)
     this.adopt(branch)
     const settle = (failed: boolean, value: unknown) => this.returned(branch, failed, value)
     const start = bindTrace(async () => {
@@ -155,7 +187,8 @@ export class Machine {
         settle(true, error)
       }
     })
-    this.enqueue(() => branch.canceled || scope.run(branch, start))
+    const context = isShielded() ? new Shield(branch) : branch
+    this.enqueue(() => branch.canceled || scope.run(context, start))
     return branch
   }
 
@@ -163,12 +196,16 @@ export class Machine {
   wait(slots: Slot[], selects: boolean): Promise<unknown> {
     return new Promise((resolve, reject) => {
       if (this.stopped) return
-      const waiter = { branch: currentBranch(), slots, resolve, reject, selects }
-      if (slots.some((slot) => slot.ended > 0)) return this.resume(waiter)
+      const waiter = { branch: currentBranch(), path: this.path, slots, resolve, reject, selects }
+      for (const slot of slots) noteWait(slot)
+      const ended = slots.find((slot) => slot.ended > 0)
+      // Canceled gets a turn of its own, so that the other code of this turn does not become aware of it.
+      if (ended && !selects && ended.canceledBy > this.path.awareOf) return this.enqueue(() => this.resume(waiter))
+      if (ended) return this.resume(waiter)
       waiter.branch?.waits.add(waiter)
       for (const slot of slots) {
         slot.waiters.push(waiter)
-        if (slot.record) this.awaited.add(slot)
+        if (slot instanceof Call) this.awaited.add(slot)
       }
       this.schedule()
     })
@@ -176,6 +213,12 @@ export class Machine {
 
   /** Drops an open call or an unread signal, or unwinds a branch. It does nothing if the result is final. */
   cancel(slot: Slot): void {
+    if (slot instanceof Branch && slot.owner && this.settlement.postponesCancel(slot)) this.schedule()
+    else this.cancelNow(slot)
+  }
+
+  /** Like cancel, but never waits for the running effects of a branch. */
+  cancelNow(slot: Slot): void {
     if (!slot.owner || this.stopped) return
     if (slot instanceof Branch) {
       if (slot.canceled) return
@@ -184,78 +227,129 @@ export class Machine {
       // The branch's own waits end last, so that the branches that it owns unwind first.
       const waits = [...slot.waits]
       for (const waiter of waits) this.detach(waiter)
-      for (const owned of [...slot.owned].sort((a, b) => b.serial - a.serial)) this.cancel(owned)
-      for (const waiter of waits) this.enqueue(() => waiter.reject(new Dropped()))
+      for (const owned of [...slot.owned].sort((a, b) => b.serial - a.serial)) this.cancelNow(owned)
+      for (const waiter of waits) this.enqueue(() => this.unwind(waiter), waiter.path)
       this.schedule()
-    } else if (slot.record) {
+    } else if (slot instanceof Call) {
       this.drop(slot.record)
       this.finish(slot, true, new Dropped())
       this.disown(slot)
     }
   }
 
-  /** Drops all open calls and unread signals, without resuming their waiters. */
-  dropAll(includeUnused: boolean): void {
-    const open = [...this.journal.open.values()].filter((record) => includeUnused || record.slot)
-    this.dropSignals(open)
-  }
-
-  /** Drops all signal waits that are open or unread, and the given records, without resuming their waiters. */
-  dropSignals(others: CallRecord[] = []): void {
-    for (const { record } of this.unreadSignals) if (record) others.push(record)
-    for (const record of others.sort(newestFirst)) this.drop(record)
-  }
-
   /**
-   * Prepares the compensation of a failed function. All code stops at its next call. The steps that it
-   * waits for may end first, so that it can register their compensations.
+   * Drops a call without resuming its waiters. The server cancels an open call, returns a signal to the inbox,
+   * lists a completed effect as unconfirmed, and delivers a protocol 1 cancellation again.
    */
-  async settle(): Promise<void> {
-    this.doomed = true
-    for (;;) {
-      do await new Promise((resolve) => this.enqueue(() => resolve(undefined)))
-      while (this.runnable.length > this.head)
-      const steps = [...this.awaited].filter((slot) => slot.call?.kind === CallKind.STEP && !this.orphans.has(slot))
-      if (steps.length === 0) return
-      for (const step of steps) await this.wait([step], true)
+  drop(record: CallRecord): void {
+    if (record.dropped) return
+    const { outcome, kind, slot } = record
+    record.dropped = true
+    this.journal.open.delete(record.ref)
+    const completed = outcome === Outcome.COMPLETED && kind !== CallKind.SLEEP
+    if (completed || outcome === Outcome.OPEN || outcome === Outcome.CANCELED) this.outbox.drop(record)
+    if (slot) for (const set of [this.awaited, this.open, this.orphans]) set.delete(slot)
+  }
+
+  /** Ends a slot, and queues its waiters. A signal keeps its owner until the code reads it. */
+  finish(slot: Slot, failed: boolean, value: unknown): void {
+    slot.ended ||= ++this.serial
+    slot.failed = failed
+    slot.value = value
+    if (failed && findCause(value, Canceled)) slot.canceledBy = this.cancellation.count
+    if (slot instanceof Call) {
+      if (isEffect(slot.call.kind)) slot.call = { ...slot.call, input: '' } // The arguments may be large.
+      this.orphans.delete(slot)
+      this.open.delete(slot)
+    }
+    if (!(slot instanceof Call && holdsSignal(slot.record))) this.disown(slot)
+    for (const waiter of slot.waiters) {
+      this.detach(waiter)
+      // A cancellation before this turn must still interrupt the waiter.
+      const { branch, path } = waiter
+      const canceled = branch?.canceled
+      this.enqueue(() => (branch?.canceled === canceled ? this.resume(waiter) : this.unwind(waiter)), path)
     }
   }
 
-  /** Reports whether the calling code must not make calls. In a branch that was dropped, it also fails the slot. */
-  private refuses(slot: Slot): boolean {
+  /** Queues a turn that continues a path. */
+  enqueue(action: () => void, path = this.path): void {
+    this.runnable.push(() => {
+      this.path = { ...path }
+      this.created = []
+      action()
+    })
+    this.schedule()
+  }
+
+  private inDroppedBranch(): boolean {
     const branch = currentBranch()
-    if (!this.stopped && branch?.machine === this && branch.canceled && branch.ended > 0) {
-      this.finish(slot, true, new Dropped())
-    }
-    return this.stopped || slot.ended > 0
+    return branch?.machine === this && branch.canceled && branch.ended > 0
   }
 
-  private add(call: NewCall): CallRecord {
-    if (++this.size > maxRecords) {
-      this.stall(`the execution has ${maxRecords} calls, which is the limit; use pawl.continueWith in long loops`)
+  private refuse<S extends Slot>(slot: S): S {
+    this.finish(slot, true, new Dropped())
+    return slot
+  }
+
+  /** Gives a call a loaded or a new record. It returns false if the function has stalled instead. */
+  private match(slot: Call): boolean {
+    let record
+    if (this.records.loaded.length > 0) {
+      this.verifier.add(slot)
+      record = this.matcher.match(slot)
     }
-    const { ref, kind, name, digest } = call
+    if (typeof record === 'string') {
+      this.stall(record, 'mismatch')
+    } else if (!record) {
+      this.add(slot)
+      this.matcher.added(slot.call)
+    } else {
+      const revoked = record.slot
+      this.bind(slot, record)
+      this.compensations.matched(slot)
+      if (record.outcome === Outcome.DROPPED) this.orphans.add(slot)
+      if (revoked) {
+        this.add(revoked)
+        this.matcher.added(revoked.call, record)
+      } else if (record.entry > 0) {
+        this.journal.push(record)
+      }
+    }
+    return !this.stopped
+  }
+
+  private bind(slot: Call, record: CallRecord): void {
+    slot.record = record
+    record.slot = slot
+    if (!isInstant(record.kind)) this.open.add(slot)
+    if (record.kind !== CallKind.VALUE || record.name !== defaultsName) this.trace?.set(record.ref, slot.call.digest)
+  }
+
+  /** Creates the record of a new call, and queues the call. */
+  private add(slot: Call, ref = this.records.takeRef(slot.call)): void {
+    const { call } = slot
+    const { kind, name, digest, compensatedBy } = call
     const instant = isInstant(kind)
     const outcome = instant ? Outcome.COMPLETED : Outcome.OPEN
     const output = instant ? call.input : ''
-    const record = { id: 0, ref, kind, name, digest, outcome, entry: 0, output, reason: '', compensation: false }
+    const record = { id: 0, ref, kind, name, digest, outcome, entry: 0, output, reason: '', compensatedBy }
+    call.ref = ref
+    if (this.cancellation.interrupts(slot)) call.interrupted = true
+    this.orphans.delete(slot)
+    this.bind(slot, record)
+    if (++this.size > maxRecords) {
+      return this.stall(
+        `the execution has ${maxRecords} calls, which is the limit; use pawl.continueWith in long loops`,
+      )
+    }
     if (!instant) this.journal.open.set(ref, record)
-    this.outbox.call(call)
-    return record
-  }
-
-  /** Queues a drop if the server has something to undo: an open or interrupted call, or a signal that was received. */
-  private drop(record: CallRecord): void {
-    if (record.dropped) return
-    record.dropped = true
-    this.journal.open.delete(record.ref)
-    if (record.outcome === Outcome.OPEN || record.outcome === Outcome.CANCELED || holdsSignal(record))
-      this.outbox.drop(record)
-    if (record.slot) this.awaited.delete(record.slot)
+    this.outbox.call(call, record)
   }
 
   private adopt(slot: Slot): void {
     slot.serial = ++this.serial
+    this.created.push(slot)
     let owner = currentBranch()
     while (owner?.heir) owner = owner.heir
     if (owner?.machine !== this) return
@@ -266,24 +360,7 @@ export class Machine {
   private disown(slot: Slot): void {
     slot.owner?.owned.delete(slot)
     slot.owner = undefined
-    this.unreadSignals.delete(slot)
-  }
-
-  /** Ends a slot, and queues its waiters. A signal keeps its owner until the code reads it. */
-  private finish(slot: Slot, failed: boolean, value: unknown): void {
-    slot.ended ||= ++this.serial
-    slot.failed = failed
-    slot.value = value
-    slot.call = slot.convert = undefined // The arguments may be large.
-    this.orphans.delete(slot)
-    if (!slot.record || !holdsSignal(slot.record)) this.disown(slot)
-    for (const waiter of slot.waiters) {
-      this.detach(waiter)
-      // A cancellation before this turn must still interrupt the waiter.
-      const { branch } = waiter
-      const canceled = branch?.canceled
-      this.enqueue(() => (branch?.canceled === canceled ? this.resume(waiter) : waiter.reject(new Dropped())))
-    }
+    if (slot instanceof Call) this.signals.delete(slot)
   }
 
   private detach(waiter: Waiter): void {
@@ -296,10 +373,28 @@ export class Machine {
 
   private resume({ slots, selects, resolve, reject }: Waiter): void {
     const first = slots.reduce((a, b) => (b.ended > 0 && (a.ended === 0 || b.ended < a.ended) ? b : a))
-    this.disown(first)
+    inheritRaces(first)
+    if (!hasLost(first)) this.read(first)
+    if (!selects) this.path.awareOf = Math.max(this.path.awareOf, first.canceledBy)
     if (selects) resolve(slots.indexOf(first))
     else if (first.failed) reject(first.value)
     else resolve(first.value)
+  }
+
+  /** Notes that the current path receives the result of a slot. */
+  private read(slot: Slot): void {
+    this.disown(slot)
+    if (!(slot instanceof Call)) return
+    if (slot.value instanceof BadSignal) this.signals.noteBad(slot, slot.value)
+    if (!isEffect(slot.call.kind) || slot.record.dropped) return
+    this.path.lastResult = slot
+    this.settlement.read(slot)
+  }
+
+  /** Ends a wait of a canceled branch. A cancellation of the execution does not interrupt its clean-up calls. */
+  private unwind(waiter: Waiter): void {
+    this.path.awareOf = this.cancellation.count
+    waiter.reject(new Dropped())
   }
 
   private returned(branch: Branch, failed: boolean, value: unknown): void {
@@ -335,11 +430,6 @@ export class Machine {
     return this.unwinding.size < size
   }
 
-  private enqueue(action: () => void): void {
-    this.runnable.push(action)
-    this.schedule()
-  }
-
   /** Requests a turn. A tick that is queued by a microtask runs after all other microtasks. */
   private schedule(): void {
     if (!this.idle) return this.stopped ? undefined : this.config.wake?.()
@@ -364,13 +454,23 @@ export class Machine {
       this.ran = true
       return this.schedule()
     }
-    if (!this.stopped && this.awaited.size === 0) {
-      this.watchdog = setTimeout(() => this.stall(blocked), blockMillis)
+    if (!this.stopped && !this.waitsForCall) {
+      const { cancellation } = this
+      this.watchdog = cancellation.requested
+        ? setTimeout(() => cancellation.halt(), canceledBlockMillis)
+        : setTimeout(() => this.stall(blocked), blockMillis)
       return
     }
+    const mismatch = !this.stopped && this.verifier.verify(false)
+    if (mismatch) return this.stall(mismatch, 'mismatch')
+    if (!this.stopped) this.signals.releaseLostWaits()
     this.replays = this.repeating = false
     this.idle = undefined
     idle(this.ran)
+  }
+
+  private get waitsForCall(): boolean {
+    return this.awaited.size > 0 || this.settlement.waiting
   }
 
   /** Lets some code run, and reports whether there was any. It delivers a result only when all code waits. */
@@ -378,10 +478,11 @@ export class Machine {
     while (this.head === this.runnable.length) {
       this.runnable = []
       this.head = 0
-      if (this.endUnwound()) continue
-      const renamed = this.matcher.renamed()
-      if (renamed) this.stall(renamed)
-      if (this.stopped || this.awaited.size === 0 || !(this.deliver() || this.reopen())) return false
+      if (this.endUnwound() || this.settlement.proceed()) continue
+      if (!this.waitsForCall) return false
+      const misuse = this.timers.misuse()
+      if (misuse) this.stall(misuse)
+      if (this.stopped || !(this.deliver() || this.reopen())) return false
       this.ran = true
       if (this.converting || this.stopped) return true
     }
@@ -391,17 +492,21 @@ export class Machine {
 
   private deliver(): boolean {
     const record = this.journal.next(this.horizon)
-    const slot = record?.slot
-    if (!slot) return false
+    if (!record) return false
+    const { slot } = record
+    if (!slot) this.cancellation.deliver(record)
+    if (!slot || slot.ended > 0 || this.settlement.withholds(slot)) return true
     this.matcher.delivered(record)
-    this.replays &&= !this.matcher.reachedNewest
+    this.replays &&= !this.records.reachedNewest
+    this.compensations.delivered(slot)
+    this.settlement.delivered(slot)
     const finish = (failed: boolean, value: unknown) => {
       this.converting = false
-      if (value instanceof Mismatch) this.stall(value.message)
-      else this.finish(slot, failed, value)
+      if (value instanceof Mismatch) this.stall(value.message, 'mismatch')
+      else this.finish(slot, failed, value instanceof Canceled ? this.cancellation.errorFor(slot, value) : value)
     }
     try {
-      const value = slot.convert?.(record)
+      const value = slot.options.convert?.(record)
       if (!(value instanceof Promise)) {
         finish(false, value)
       } else {
@@ -420,20 +525,18 @@ export class Machine {
    * have happened.
    */
   private reopen(): boolean {
+    if (this.settlement.draining) return false
     for (const slot of this.orphans) {
       const { call, record } = slot
-      if (slot.waiters.length === 0 || !call || !record) continue
-      this.orphans.delete(slot)
+      if (slot.waiters.length === 0) continue
+      if (mayHaveLost(slot) && this.journal.open.size + this.journal.undelivered.length > 0) continue
       if (isEffect(call.kind)) {
         const advice = 'restore the earlier code, or rerun from that call'
-        this.stall(`the function waits for ${record.ref}, but an earlier run dropped that call; ${advice}`)
+        this.stall(`the function waits for ${record.ref}, but an earlier run dropped that call; ${advice}`, 'mismatch')
         return true
       }
-      call.ref = record.ref + againSuffix
       this.trace?.delete(record.ref)
-      this.trace?.set(call.ref, call.digest)
-      slot.record = this.add(call)
-      slot.record.slot = slot
+      this.add(slot, record.ref + againSuffix)
       return true
     }
     return false
@@ -442,7 +545,8 @@ export class Machine {
 
 const blocked =
   `the function blocked for ${blockMillis / 1000}s outside a step; ` +
-  'it awaits a promise that does not come from Pawl, so move I/O and timers into a step'
+  'it awaits a promise that does not come from Pawl, so move I/O and timers into a step. ' +
+  'Do not share a lock or a limiter such as p-limit between executions, because a suspended function never releases it'
 
 /** A conversion throws Mismatch to stall the function instead of failing the call. */
 export class Mismatch extends Error {

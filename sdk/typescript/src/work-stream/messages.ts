@@ -1,7 +1,15 @@
 // The messages between a worker's main thread and its work stream thread. They are copied, so they are plain data.
-import type { NewCall as WireCall, RecordedCall } from '../gen/function_pb.js'
+import type {
+  CallNote_Kind,
+  ContinueFunction_Compensations,
+  NewCall as WireCall,
+  RecordedCall,
+} from '../gen/function_pb.js'
 import type { Settings } from '../rpc/settings.js'
 import type { TraceContext } from '../tracing.js'
+
+/** The version of the function protocol that this SDK implements. */
+export const protocol = 2
 
 export interface WorkStreamConfig {
   settings: Settings
@@ -26,33 +34,48 @@ export interface Task extends TraceContext {
   idempotencyKey: string
   replay: boolean
   step: boolean
+  /** In hex. */
+  valueSeed?: string | undefined
+  compensatedKey?: string | undefined
   secrets?: Record<string, string> | undefined
 }
 
 export type NewCall = Pick<WireCall, 'ref' | 'kind' | 'name' | 'digest' | 'input'> &
-  Partial<Pick<WireCall, 'local' | 'compensation' | 'version' | 'millis'>> & {
-    until?: { seconds: bigint; nanos: number }
-  }
+  Partial<
+    Pick<WireCall, 'local' | 'version' | 'millis' | 'shielded' | 'compensatedBy' | 'interrupted' | 'replaces'>
+  > & { until?: { seconds: bigint; nanos: number } }
 
 /** The last part of an advance. */
 export type Ending =
   | { case: 'suspend' | 'canceled'; value: Record<string, never> }
   | { case: 'return'; value: { output: string } }
   | { case: 'fail'; value: { reason: string; output: string; cause: string } }
-  | { case: 'continue'; value: { input: string } }
+  | { case: 'continue'; value: { input: string; compensations: ContinueFunction_Compensations } }
+
+export interface Note {
+  ref: string
+  kind: CallNote_Kind
+  reason?: string
+}
 
 export interface Advance {
   known: number
   done?: { handle: number; output: string } | undefined
   calls: NewCall[]
   drops: string[]
+  interrupts: string[]
+  notes: Note[]
+  partial: boolean
   ending?: Ending | undefined
 }
 
 /** The report that ends a lease. */
 export type Verdict =
   | { case: 'complete'; value: { output: string } }
-  | { case: 'fail'; value: { reason: string; terminal?: boolean; output?: string; retryAfterMillis?: bigint } }
+  | {
+      case: 'fail'
+      value: { reason: string; terminal?: boolean; output?: string; retryAfterMillis?: bigint; codeMismatch?: boolean }
+    }
   | { case: 'progress'; value: { callbackSeconds: number } }
   | { case: 'return'; value: Record<string, never> }
 
@@ -63,7 +86,7 @@ export type Command =
   | { type: 'read'; handle: number; from: number; aboveEntry: number }
   /** Ends the renewals of a lease. */
   | { type: 'release'; handle: number; verdict: Verdict | undefined }
-  /** Checks at once whether a lease still exists. */
+  /** Checks at once whether a lease still exists. The response is a renewed or a lost event. */
   | { type: 'renew'; handle: number }
   /** The worker takes no more tasks. */
   | { type: 'leave' }
@@ -98,6 +121,8 @@ export type RunEvent = { handle: number } & (
 export type WorkStreamEvent =
   | RunEvent
   | { type: 'task'; task: Task }
+  /** The response to a renew command, or to any renewal that has one of these flags. */
+  | { type: 'renewed'; handle: number; cancelRequested: boolean; dropped: boolean }
   /** The functions are registered, and the stream is open. */
   | { type: 'ready' }
   /** Pushed results may have been lost. */

@@ -6,24 +6,38 @@ export type PackedEvent = ReturnType<typeof packEvent>
 
 export function packCommand(command: Command) {
   if (command.type !== 'advance') return command
-  const { known, done, calls, drops, ending } = command.advance
-  return [command.handle, known, done?.handle, done?.output, calls.map(packCall), drops, ending] as const
+  const { known, done, calls, drops, interrupts, notes, partial, ending } = command.advance
+  return [
+    command.handle,
+    known,
+    done?.handle,
+    done?.output,
+    calls.map(packCall),
+    drops,
+    interrupts,
+    notes,
+    partial,
+    ending,
+  ] as const
 }
 
 export function unpackCommand(packed: PackedCommand): Command {
   if ('type' in packed) return packed
-  const [handle, known, step, output = '', calls, drops, ending] = packed
+  const [handle, known, step, output = '', calls, drops, interrupts, notes, partial, ending] = packed
   const done = step === undefined ? undefined : { handle: step, output }
-  return { type: 'advance', handle, advance: { known, done, calls: calls.map(unpackCall), drops, ending } }
+  return {
+    type: 'advance',
+    handle,
+    advance: { known, done, calls: calls.map(unpackCall), drops, interrupts, notes, partial, ending },
+  }
 }
 
-function packCall(c: NewCall) {
-  return [c.ref, c.kind, c.name, c.digest, c.input, c.local, c.compensation, c.version, c.millis, c.until] as const
+function packCall({ ref, kind, name, digest, input, local, ...options }: NewCall) {
+  return [ref, kind, name, digest, input, local, options] as const
 }
 
-function unpackCall(packed: ReturnType<typeof packCall>): NewCall {
-  const [ref, kind, name, digest, input, local, compensation, version, millis, until] = packed
-  return { ref, kind, name, digest, input, local, compensation, version, millis, until }
+function unpackCall([ref, kind, name, digest, input, local, options]: ReturnType<typeof packCall>): NewCall {
+  return { ref, kind, name, digest, input, local, ...options }
 }
 
 export function packEvent(event: WorkStreamEvent) {

@@ -8,7 +8,7 @@ import { Backoff, pause } from '../rpc/backoff.js'
 import { Connection } from '../rpc/connection.js'
 import { PawlError } from '../rpc/error.js'
 import { WorkStream } from './work-stream.js'
-import type { WorkStreamConfig, WorkStreamEvent } from './messages.js'
+import { protocol, type WorkStreamConfig, type WorkStreamEvent } from './messages.js'
 import { type PackedCommand, packEvent, unpackCommand } from './packing.js'
 
 /** How long a node may take to answer the remaining reports after the work stream has closed its side. */
@@ -66,12 +66,16 @@ async function run(): Promise<void> {
 async function register(): Promise<void> {
   for (let next; (next = config.functions[0]); config.functions.shift()) {
     const { name } = next
-    await connection
-      .call(FunctionService.method.register, next, { signal: workStream.drained })
+    const response = await connection
+      .call(FunctionService.method.register, { ...next, protocol }, { signal: workStream.drained })
       .catch((error: unknown) => {
         if (error instanceof PawlError) error.message = `register function ${name}: ${error.message}`
         throw error
       })
+    if (response.protocol < protocol) {
+      const problem = `the cluster does not support version ${protocol} of the function protocol`
+      throw new PawlError('unimplemented', `register function ${name}: ${problem}; upgrade the servers first`)
+    }
   }
 }
 

@@ -6,6 +6,7 @@ import type { ReportResult, ReportSchema, WorkRequestSchema, WorkResponse } from
 import { Backoff } from '../rpc/backoff.js'
 import { fromDetail } from '../rpc/error.js'
 import type { Advance, Command, Commands, WorkStreamConfig, WorkStreamEvent, Receipt, Verdict } from './messages.js'
+import { protocol } from './messages.js'
 
 /** The limit for the reports of one message, and for the leases that a hello can list. */
 const maxBatch = 1000
@@ -30,6 +31,8 @@ interface Lease {
   local: boolean
   renewing: boolean
   released: boolean
+  /** The main thread waits for the response to this renewal, or to a later one. */
+  awaitedRenewal?: bigint | undefined
 }
 
 /** A report that the cluster has not answered finally. */
@@ -100,7 +103,7 @@ export class WorkStream {
     const stream = BigInt(++this.streams)
     const hello = { worker, queues, held, stream, returnOthers: true, leaseMillis: BigInt(leaseMillis), leaseOverrides }
     this.credit = this.spareCredit()
-    connected.send({ hello, credit: this.credit })
+    connected.send({ hello: { ...hello, functionProtocol: protocol }, credit: this.credit })
     this.events.push({ type: this.streams === 1 ? 'ready' : 'stale' })
     this.flush()
   }
@@ -147,9 +150,9 @@ export class WorkStream {
     if (command.type === 'advance') {
       this.advance(lease, command.advance)
     } else if (command.type === 'read') {
-      this.report(lease, { case: 'read', value: { from: command.from, aboveEntry: command.aboveEntry } }, 0)
+      this.report(lease, { case: 'read', value: { from: command.from, aboveEntry: command.aboveEntry, protocol } }, 0)
     } else if (command.type === 'renew') {
-      this.renew(lease)
+      lease.awaitedRenewal = this.renew(lease).call
     } else if (command.verdict) {
       lease.released = true
       this.report(lease, command.verdict, payloadBytes(command.verdict))
@@ -158,13 +161,14 @@ export class WorkStream {
     }
   }
 
-  private advance(lease: Lease, { known, done, calls, drops, ending }: Advance): void {
+  private advance(lease: Lease, { known, done, calls, drops, interrupts, notes, partial, ending }: Advance): void {
     const step = done && this.leases.get(done.handle)
     const result = step && { taskId: step.taskId, lease: step.lease, output: done.output }
     let bytes = 3 * (done?.output.length ?? 0) + (ending ? payloadBytes(ending) : 0)
     for (const call of calls) bytes += 3 * (call.input.length + call.ref.length + call.name.length)
-    for (const ref of drops) bytes += 3 * ref.length
-    const value = { known, done: result, calls, drops, then: ending }
+    for (const ref of [...drops, ...interrupts]) bytes += 3 * ref.length
+    for (const { ref, reason = '' } of notes) bytes += 3 * (ref.length + reason.length)
+    const value = { known, done: result, calls, drops, interrupts, notes, partial, protocol, then: ending }
     this.report(lease, { case: 'advance', value }, bytes).done = step
   }
 
@@ -178,7 +182,8 @@ export class WorkStream {
     const fields = { taskId, executionId, lease, type, ref, retry, input, idempotencyKey, replay, step }
     const secrets = Object.keys(task.runtimeMetadata).length > 0 ? task.runtimeMetadata : undefined
     const trace = task.traceparent ? { traceparent: task.traceparent, tracestate: task.tracestate } : undefined
-    this.events.push({ type: 'task', task: { handle: held.handle, secrets, ...fields, ...trace } })
+    const keys = { valueSeed: Buffer.from(task.valueSeed).toString('hex'), compensatedKey: task.compensatedKey }
+    this.events.push({ type: 'task', task: { handle: held.handle, secrets, ...keys, ...fields, ...trace } })
   }
 
   private hold(grant: { taskId: string; lease: bigint; responseMillis: bigint }, since: number, local: boolean): Lease {
@@ -218,7 +223,7 @@ export class WorkStream {
     this.flush()
   }
 
-  private answered({ call, error, advance, journal }: ReportResult): void {
+  private answered({ call, error, advance, journal, cancelRequested, dropped }: ReportResult): void {
     const report = this.reports.get(Number(call))
     if (!report) return
     const { lease, what } = report
@@ -231,6 +236,11 @@ export class WorkStream {
     this.reports.delete(Number(call))
     if (what.case === 'extend') {
       lease.renewing = false
+      const awaited = lease.awaitedRenewal !== undefined && call >= lease.awaitedRenewal
+      if (awaited) lease.awaitedRenewal = undefined
+      if (!stale && (awaited || cancelRequested || dropped)) {
+        this.events.push({ type: 'renewed', handle, cancelRequested, dropped })
+      }
       if (!stale || lease.released) return
       lease.due = Infinity
       this.events.push({ type: 'lost', handle })

@@ -11,6 +11,7 @@ import { scope } from '../replay/branch.js'
 import type { Connection } from '../rpc/connection.js'
 import type { Catalog, Spec } from '../spec.js'
 import { FunctionRun } from './function-run.js'
+import { PauseDetector } from './pauses.js'
 import { StepRun } from './step-run.js'
 
 /** The number of dispatched tasks that a worker can hold, including waiting functions. */
@@ -46,6 +47,9 @@ export class Dispatcher {
   /** The functions that wait without a local step, oldest first. */
   private readonly waiting = new Set<FunctionRun>()
   private readonly woken = new Set<FunctionRun>()
+  private readonly pauses = new PauseDetector()
+  /** Steps that start when a renewal has confirmed their lease. */
+  private readonly unconfirmed = new Set<StepRun>()
   private commands: Command[] = []
   private busy = 0
   private received = 0
@@ -75,6 +79,11 @@ export class Dispatcher {
       for (const run of this.runs.values()) run.markStale()
     } else if (event.type === 'warning') {
       this.warn(event.message)
+    } else if (event.type === 'renewed') {
+      const step = this.steps.get(event.handle)
+      if (event.cancelRequested) step?.requestCancel()
+      if (event.dropped) step?.drop()
+      if (step && this.unconfirmed.delete(step)) this.startStep(step, true)
     } else if ('handle' in event) {
       const { handle } = event
       const run = this.runs.get(handle)
@@ -82,7 +91,7 @@ export class Dispatcher {
       else if (event.type === 'advanced') this.returnLeases(event.receipts)
       else if (event.type === 'lost' && this.backlog.delete(handle))
         this.send({ type: 'release', handle, verdict: undefined })
-      else if (event.type === 'lost') this.steps.get(handle)?.lose()
+      else if (event.type === 'lost') this.loseStep(handle)
     }
   }
 
@@ -103,6 +112,7 @@ export class Dispatcher {
   /** Stops at once. Nothing more is started or sent. */
   kill(): void {
     this.killed = true
+    this.pauses.close()
     this.backlog.clear()
     for (const run of this.runs.values()) run.close()
     for (const step of this.steps.values()) step.lose()
@@ -144,9 +154,7 @@ export class Dispatcher {
   /** Runs a step that was leased to a function, in one of that function's slots. */
   startLocal(task: Task, caller: FunctionRun): StepRun {
     const step = new StepRun(this, task, this.catalog.queues.get(task.type) as Spec, caller)
-    this.steps.set(task.handle, step)
-    // The step may block, so the other events of this message are handled first.
-    queueMicrotask(() => this.killed || step.start())
+    this.startStep(step)
     return step
   }
 
@@ -196,15 +204,31 @@ export class Dispatcher {
   private start(task: Task, target: Spec): void {
     this.busy++
     if (target.kind === 'step') {
-      const step = new StepRun(this, task, target)
-      this.steps.set(task.handle, step)
-      queueMicrotask(() => this.killed || step.start())
+      this.startStep(new StepRun(this, task, target))
     } else {
       const run = new FunctionRun(this, task, target)
       this.runs.set(task.handle, run)
       scope.run(undefined, () => run.start())
       this.schedule(run)
     }
+  }
+
+  private startStep(step: StepRun, confirmed = false): void {
+    const { handle } = step.task
+    this.steps.set(handle, step)
+    // The step may block, so the other events of this message are handled first.
+    queueMicrotask(() => {
+      if (this.killed) return
+      if (confirmed || !this.pauses.recentlyPaused()) return step.start()
+      this.unconfirmed.add(step)
+      this.send({ type: 'renew', handle })
+    })
+  }
+
+  private loseStep(handle: number): void {
+    const step = this.steps.get(handle)
+    step?.lose()
+    if (step && this.unconfirmed.delete(step)) this.stepEnded(step, handBack)
   }
 
   private readonly tick = () => {

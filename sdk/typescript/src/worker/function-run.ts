@@ -124,7 +124,7 @@ export class FunctionRun {
     this.takeResults(code)
     if (waiting) return
     if (this.triedToSuspend) return this.close(handBack)
-    if (code.outbox.pending || (this.unchecked && !this.done)) return this.decide(code)
+    if (code.fault !== undefined || code.outbox.pending || (this.unchecked && !this.done)) return this.decide(code)
     this.running = true
     code.run((ran) => {
       this.running = false
@@ -133,6 +133,7 @@ export class FunctionRun {
         this.idleSince = undefined
         this.unchecked = this.dispatcher.options.hooks.eagerReplay ?? false
       }
+      this.notifySteps(code)
       this.decide(code)
       if (this.lost || this.pushes.length + this.ended.length > 0) this.wake()
     })
@@ -142,14 +143,20 @@ export class FunctionRun {
    * Adds pushed results, and reports the local steps that have ended. If no other result can come first, a
    * successful step goes to the code at once, and to the server together with the next calls.
    */
-  private takeResults({ journal, outbox }: Activation): void {
+  private takeResults({ journal, outbox, fault }: Activation): void {
     for (const { calls, entries } of this.pushes.splice(0)) {
       journal.update(calls)
       this.reported = Math.max(this.reported, entries)
       this.stale ||= calls.length === 0 && entries > journal.known // A large result is not pushed.
     }
     for (const { step, verdict } of this.ended.splice(0)) {
-      const alone = !this.advance && !this.reading && !this.done && !outbox.pending && this.reported <= journal.known
+      const alone =
+        !this.advance &&
+        !this.reading &&
+        !this.done &&
+        !outbox.pending &&
+        fault === undefined &&
+        this.reported <= journal.known
       if (alone && !step.lost && verdict.case === 'complete' && journal.complete(step.task.ref, verdict.value.output)) {
         this.done = { step, verdict, output: verdict.value.output }
       } else {
@@ -165,10 +172,27 @@ export class FunctionRun {
   }
 
   private decide(code: Activation): void {
-    if (code.fault !== undefined) this.stall(code.fault)
+    if (code.fault !== undefined) this.handleFault(code, code.fault)
     else if (code.outbox.pending || this.done) this.send(code, false)
     else if (this.unchecked && !this.evicted) this.reload(code)
     else this.idle(code)
+  }
+
+  /** Sends the registrations and notes of a run that cannot continue, and then gives up the lease. */
+  private handleFault(code: Activation, reason: string): void {
+    if (code.outbox.pending) return this.send(code, false)
+    if (code.faultKind !== 'rejected signal') return this.stall(reason, code.faultKind === 'mismatch')
+    this.dispatcher.warn(`execution ${this.task.executionId}: ${reason}`)
+    this.close(handBack)
+  }
+
+  /** Passes a cancellation to the local steps, which would otherwise see it only at their next renewal. */
+  private notifySteps({ cancellation, journal }: Activation): void {
+    if (!cancellation.requested) return
+    for (const [ref, step] of this.steps) {
+      const slot = journal.open.get(ref)?.slot
+      if (slot && cancellation.interrupts(slot)) step.requestCancel()
+    }
   }
 
   /** Handles a function that waits and has nothing to send. */
@@ -181,7 +205,7 @@ export class FunctionRun {
     if (this.evicted) {
       return gap || code.horizon < journal.known ? this.close(handBack) : this.send(code, true)
     }
-    if (this.stale || now - (this.gapSince ?? now) >= gapMillis) return this.read(journal.oldestOpen(), journal.known)
+    if (this.stale || now - (this.gapSince ?? now) >= gapMillis) return this.read(journal.readFrom(), journal.known)
     if (this.gapSince !== undefined) {
       this.timer = setTimeout(this.wake, Math.ceil(this.gapSince + gapMillis - now))
     } else if (this.steps.size + this.ended.length === 0) {
@@ -196,7 +220,7 @@ export class FunctionRun {
   private sleepsLong({ journal }: Activation): boolean {
     for (const { slot } of journal.open.values()) {
       const call = slot?.call
-      if (call?.kind !== CallKind.SLEEP) return false
+      if (call?.kind !== CallKind.SLEEP || call.interrupted) return false
       const millis = call.until ? Number(call.until.seconds) * 1000 - Date.now() : Number(call.millis)
       if (millis <= (this.keep ?? 0)) return false
     }
@@ -207,11 +231,19 @@ export class FunctionRun {
   private send(code: Activation, suspend: boolean): void {
     const { journal, outbox } = code
     const { done, dispatcher } = this
-    const advance = outbox.take(journal.known, done && { handle: done.step.task.handle, output: done.output })
-    const servable = ({ kind, name, ref }: Advance['calls'][number]) =>
-      kind === CallKind.STEP && dispatcher.catalog.queues.get(name)?.kind === 'step' && journal.open.has(ref)
+    // A result that has arrived since the last run is not known to the code.
+    const advance = outbox.take(code.horizon, done && { handle: done.step.task.handle, output: done.output })
+    const servable = ({ kind, name, ref, interrupted }: Advance['calls'][number]) =>
+      kind === CallKind.STEP &&
+      !interrupted &&
+      dispatcher.catalog.queues.get(name)?.kind === 'step' &&
+      journal.open.has(ref)
     const locals = outbox.ending || this.evicted ? [] : advance.calls.filter(servable)
-    const busy = locals.length + this.steps.size + this.ended.length > 0 || outbox.pending || this.unchecked
+    const busy =
+      locals.length + this.steps.size + this.ended.length + advance.interrupts.length > 0 ||
+      advance.partial ||
+      outbox.pending ||
+      this.unchecked
     if (!busy && journal.open.size > 0 && this.reported <= journal.known && code.horizon === journal.known) {
       suspend ||= this.keep === 0 || this.sleepsLong(code)
     }
@@ -252,7 +284,7 @@ export class FunctionRun {
       this.steps.set(ref, this.dispatcher.startLocal(task, this))
     }
     if (!released) {
-      for (const ref of drops) this.steps.get(ref)?.lose()
+      for (const ref of drops) this.steps.get(ref)?.drop()
       return
     }
     // The steps of a paused or suspended function keep their leases, and the others do not.
@@ -303,13 +335,13 @@ export class FunctionRun {
 
   private load(calls: RecordedCall[], known: number): void {
     const { catalog, options, warn } = this.dispatcher
-    const { executionId, input } = this.task
+    const { executionId, input, valueSeed } = this.task
     const { earlier } = this
     const changed = (ref: string) =>
       warn(`call ${ref} of execution ${executionId} has other arguments than its record; using the recorded result`)
     const trace = options.hooks.checkReplay
     const config = { declares: catalog.declares, changed: earlier ? undefined : changed, trace, wake: this.wake }
-    const history = { executionId, input, calls, known, traceContext: this.task }
+    const history = { executionId, input, calls, known, valueSeed, traceContext: this.task }
     const code = (this.code = new Activation(this.target, history, config, options.logger))
     if (!earlier) return
     // Replay up to the point at which the earlier run was unloaded, and compare the two runs.
@@ -318,7 +350,7 @@ export class FunctionRun {
     code.run(() => {
       this.running = false
       const problem = code.fault ?? (trace ? difference(code, earlier) : undefined)
-      if (problem) this.stall(trace ? `the function is not deterministic: ${problem}` : problem)
+      if (problem && trace) this.stall(`the function is not deterministic: ${problem}`)
       else this.wake()
     }, earlier.horizon)
   }
@@ -332,10 +364,10 @@ export class FunctionRun {
   }
 
   /** Fails the function's attempt, so that the cluster dispatches the function again after a delay. */
-  private stall(reason: string): void {
+  private stall(reason: string, codeMismatch = false): void {
     const { executionId, retry, type } = this.task
     this.dispatcher.warn(`function stalled: ${type}, execution ${executionId}, attempt ${retry + 1}: ${reason}`)
     this.dispatcher.options.hooks.stalled?.(executionId, reason)
-    this.close({ case: 'fail', value: { reason } })
+    this.close({ case: 'fail', value: { reason, codeMismatch } })
   }
 }

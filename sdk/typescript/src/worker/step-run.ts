@@ -1,4 +1,4 @@
-import { describeError, findCause, messageOf, RetryAfter, Snooze, Terminal, traceOf } from '../errors.js'
+import { describeError, findCause, messageOf, reasonOf, RetryAfter, Snooze, Terminal, traceOf } from '../errors.js'
 import { handBack, type Task, type Verdict } from '../work-stream/messages.js'
 import type { Logger } from '../log.js'
 import { decode, encode } from '../payload.js'
@@ -26,6 +26,12 @@ export interface Attempt {
   readonly secrets: Readonly<Record<string, string>>
   /** Aborted when the step's result is no longer wanted, or when a shutdown's drain timeout has passed. */
   readonly signal: AbortSignal
+  /** The execution is being canceled. The step may stop early, but its result still counts. */
+  readonly cancelRequested: boolean
+  /** Aborted when cancelRequested becomes true. */
+  readonly cancelSignal: AbortSignal
+  /** In a compensation that its step declares: the idempotency key of that step. Otherwise it is empty. */
+  readonly compensatedKey: string
 }
 
 /** One leased attempt of a step. */
@@ -33,6 +39,8 @@ export class StepRun {
   /** The lease has ended, so there is nothing to report. */
   lost = false
   private interrupted = false
+  private dropped = false
+  private cancellation: AbortController | undefined
   private controller: AbortController | undefined
   private chunks: Emitter | undefined
   private description: Attempt | undefined
@@ -56,12 +64,34 @@ export class StepRun {
   get attempt(): Attempt {
     const { executionId, taskId, type: step, ref, retry, lease, idempotencyKey, secrets = {} } = this.task
     const { signal } = (this.controller ??= new AbortController())
-    this.description ??= { executionId, taskId, step, ref, number: retry + 1, lease, idempotencyKey, secrets, signal }
+    const cancellation = () => (this.cancellation ??= new AbortController()).signal
+    this.description ??= {
+      ...{ executionId, taskId, step, ref, number: retry + 1, lease, idempotencyKey, secrets, signal },
+      compensatedKey: this.task.compensatedKey ?? '',
+      get cancelSignal() {
+        return cancellation()
+      },
+      get cancelRequested() {
+        return cancellation().aborted
+      },
+    }
     return this.description
   }
 
   start(): void {
     void scope.run(this, () => withTrace(this.task, () => this.execute()))
+  }
+
+  /** Notifies the step that its execution is being canceled. */
+  requestCancel(): void {
+    this.cancellation ??= new AbortController()
+    this.cancellation.abort(new DOMException('the execution is being canceled', 'AbortError'))
+  }
+
+  /** Asks the step to stop. It keeps its lease and reports its outcome, because compensations wait for it. */
+  drop(): void {
+    this.dropped = true
+    this.abort('the function no longer waits for the step')
   }
 
   /** Tells the step that its lease has ended. */
@@ -89,6 +119,7 @@ export class StepRun {
     let verdict: Verdict
     let stage = 'input'
     try {
+      if (task.ref === '$function') throw new TypeError(`${task.type} is a durable function; declare it with pawl.fn`)
       let input = decode(task.input, target.input)
       if (input instanceof Promise) input = await input
       stage = ''
@@ -99,6 +130,8 @@ export class StepRun {
       verdict = { case: 'complete', value: { output } }
     } catch (error) {
       verdict = this.failed(stage ? new Terminal(`${stage}: ${messageOf(error)}`, { type: 'Error' }) : error)
+      // In a function, the cluster stalls the execution instead, so that a deployment can fix the step.
+      if (stage && verdict.case === 'fail') verdict.value.codeMismatch = true
     }
     if (this.chunks) await this.flush(this.chunks)
     dispatcher.stepEnded(this, verdict)
@@ -111,9 +144,10 @@ export class StepRun {
     const terminal = findCause(error, Terminal) !== undefined
     const { type, executionId, retry } = this.task
     const retryAfter = findCause(error, RetryAfter)
-    const details = terminal || retryAfter ? messageOf(error) : traceOf(error)
-    this.dispatcher.warn(`step ${type} failed in execution ${executionId}, attempt ${retry + 1}: ${details}`)
-    const value = { reason: messageOf(error), terminal, output: describeError(error) }
+    const details = terminal || retryAfter ? reasonOf(error) : traceOf(error)
+    if (!this.dropped)
+      this.dispatcher.warn(`step ${type} failed in execution ${executionId}, attempt ${retry + 1}: ${details}`)
+    const value = { reason: reasonOf(error), terminal, output: describeError(error) }
     return { case: 'fail', value: { ...value, retryAfterMillis: BigInt(retryAfter?.millis ?? 0) } }
   }
 

@@ -1,0 +1,78 @@
+import { Canceled, Dropped, findCause } from '../errors.js'
+import { type Call, scope, Slot } from './branch.js'
+import { type CallRecord, isInstant } from './journal.js'
+import type { Machine } from './machine.js'
+
+/**
+ * Holds the state of the cancellations that a run has delivered. A path is aware of a cancellation once it has
+ * received its error. Until then, its new calls are interrupted, so background work cannot absorb the request.
+ */
+export class Cancellation {
+  /** The number of cancellation records that have been delivered. */
+  count = 0
+  /** The server has stopped the function, so shields have no effect. */
+  forced = false
+  /** Ends when the function must end as canceled, whatever its code does. */
+  readonly halted: Slot
+  private error: Canceled | undefined
+  private controller: AbortController | undefined
+  private abort: (() => void) | undefined
+
+  constructor(private readonly machine: Machine) {
+    this.halted = new Slot(machine)
+  }
+
+  get requested(): boolean {
+    return this.error !== undefined
+  }
+
+  /** Listeners run in the branch that has first asked for the signal, so they can make calls. */
+  get signal(): AbortSignal {
+    if (!this.controller) {
+      const controller = (this.controller = new AbortController())
+      const context = scope.getStore()
+      const { path } = this.machine
+      if (this.error) controller.abort(this.error)
+      this.abort = () => this.machine.enqueue(() => scope.run(context, () => controller.abort(this.error)), path)
+    }
+    return this.controller.signal
+  }
+
+  /** Reports whether a call is unshielded, and was made by code that is unaware of the latest cancellation. */
+  interrupts({ awareOf, call }: Call): boolean {
+    return awareOf < this.count && !call.shielded && !isInstant(call.kind)
+  }
+
+  /** Makes the current path aware, if a cancellation has caused the error that the SDK is about to throw. */
+  acknowledge(error: unknown): void {
+    if (findCause(error, Canceled)) this.machine.path.awareOf = this.count
+  }
+
+  deliver({ ref, name, reason }: CallRecord): void {
+    this.count++
+    for (const slot of this.machine.open) if (slot.record.unsent && this.interrupts(slot)) slot.call.interrupted = true
+    this.request(new Canceled(ref, 'was canceled', reason, { type: 'Canceled' }))
+    this.forced ||= name === 'stop'
+    if (this.forced) this.halt()
+  }
+
+  /** Returns the error for an interrupted call. A branch that must end gets Dropped, because code may catch Canceled. */
+  errorFor(slot: Call, error: Canceled): Error {
+    slot.canceledBy = this.count
+    if (this.machine.settlement.isEnding(slot)) return new Dropped()
+    this.request(error) // A protocol 1 cancellation has no record.
+    return error
+  }
+
+  /** Makes the function end as canceled. */
+  halt(): void {
+    this.machine.finish(this.halted, false, undefined)
+    this.machine.settlement.stopAll()
+  }
+
+  private request(error: Canceled): void {
+    if (this.error) return
+    this.error = error
+    this.abort?.()
+  }
+}

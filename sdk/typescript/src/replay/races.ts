@@ -1,0 +1,67 @@
+// Finds the calls that have lost a Promise.race or a Promise.any. A function that returns waits for its open effects,
+// but not for these. A promise cannot see that it has lost, so this module wraps the two methods.
+import { currentBranch, Slot } from './branch.js'
+import type { Machine } from './machine.js'
+
+/** A race with ordinary promises among its contenders, such as those of async helpers. */
+export interface NativeRace {
+  settled: boolean
+  /** The number of ordinary promises that are still pending. */
+  pending: number
+}
+
+let observing = false
+
+/** Wraps Promise.race and Promise.any. Their results do not change, and only calls in a function are observed. */
+export function observeRaces(): void {
+  if (observing) return
+  observing = true
+  for (const name of ['race', 'any'] as const) {
+    const apply = (method: (items: unknown) => Promise<unknown>, self: unknown, [items]: [Iterable<unknown>?]) => {
+      const machine = currentBranch()?.machine
+      if (!machine || !items?.[Symbol.iterator]) return method.call(self, items)
+      const contenders = [...items]
+      return observe(machine, contenders, method.call(self, contenders))
+    }
+    Reflect.set(Promise, name, new Proxy(Promise[name] as (items: unknown) => Promise<unknown>, { apply }))
+  }
+}
+
+function observe(machine: Machine, contenders: unknown[], result: Promise<unknown>): Promise<unknown> {
+  const promises = contenders.filter((contender) => contender instanceof Promise)
+  const race = { settled: false, pending: promises.length }
+  const ended = () => void race.pending--
+  for (const promise of promises) promise.then(ended, ended)
+  // The calls of an ordinary promise are unknown, so the race claims those that were made directly before it.
+  if (promises.length > 0) for (const slot of machine.created.splice(0)) slot.races = [...slot.races, race]
+  const settled = () => {
+    race.settled = true
+    machine.path.races = machine.path.races.filter((other) => other !== race)
+    for (const contender of contenders) if (contender instanceof Slot && contender.ended === 0) contender.losses++
+  }
+  result.then(settled, settled)
+  return result
+}
+
+/** Reports whether only races that are over have waited for a slot. */
+export function hasLost({ losses, waitCount }: Slot): boolean {
+  return losses > 0 && losses >= waitCount
+}
+
+/** Like hasLost, but also true for the calls of a branch or an async helper that has lost. */
+export function mayHaveLost(slot: Slot): boolean {
+  if (hasLost(slot) || (slot.waitCount > 0 && slot.races.some((race) => race.settled && race.pending > 0))) return true
+  return slot.owner !== undefined && mayHaveLost(slot.owner)
+}
+
+/** Counts a wait of the current path. If the path has won a race, it takes the slot out of that race. */
+export function noteWait(slot: Slot): void {
+  const { races } = slot.machine.path
+  slot.waitCount++
+  if (slot.races.length > 0) slot.races = slot.races.filter((race) => !race.settled || races.includes(race))
+}
+
+/** Makes the current path a contender in the races of a slot whose result it receives. */
+export function inheritRaces({ races, machine: { path } }: Slot): void {
+  if (races.length > 0) path.races = [...new Set([...path.races, ...races])].filter((race) => race.pending > 0)
+}

@@ -1,0 +1,260 @@
+// Indexes the records that were loaded before a run.
+import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
+import { type CallRecord, isEffect, isInstant, type Journal } from './journal.js'
+
+/** Marks the reference name of a wait that replaces a dropped one. */
+export const againSuffix = '__again'
+/** Starts the name of the value that records a change guard. */
+export const guardPrefix = 'since.'
+/** The name of the value that records the generated defaults of a payload. */
+export const defaultsName = 'defaults'
+
+/** Describes the code that is matched against the records. */
+export interface Code {
+  /** Reports whether the code declares the step or the function that a call refers to. */
+  declares(name: string, kind: CallKind): boolean
+  /** The names of calls that were removed from the function. */
+  dropped: readonly string[]
+  /** Called for the first call that gets the record of a call with other arguments. */
+  changed?: ((ref: string) => void) | undefined
+}
+
+/** A record that was loaded before the run. */
+export interface Loaded extends CallRecord {
+  group: Group
+  /** The position among the loaded records, from 1. */
+  place: number
+  /** The nearest ordered records. */
+  previous: Loaded | undefined
+  next: Loaded | undefined
+  /** The nearest later record that is not instant. */
+  following: Loaded | undefined
+}
+
+type Named = Pick<CallRecord, 'kind' | 'name'>
+
+/** A list of records, oldest first, that skips the used ones. */
+export class RecordList {
+  readonly records: Loaded[] = []
+  private start = 0
+
+  /** Returns the oldest unused record at or after a place. The place must not decrease between calls. */
+  firstUnused(place = 0): Loaded | undefined {
+    let record
+    while ((record = this.records[this.start]) && (record.slot || record.place < place)) this.start++
+    return record
+  }
+}
+
+/** The loaded records of one kind and name. */
+export class Group extends RecordList {
+  /** Effects and registrations that no earlier run has dropped. */
+  readonly live = new RecordList()
+  /** Values and state changes that the run has not passed. */
+  readonly unpassed = new RecordList()
+  /** Records that went to a call with other arguments, by digest. */
+  readonly taken = new Map<bigint, Loaded[]>()
+  /** The function lists the name in its dropped option. */
+  removed = false
+  /** The code neither declares this name nor has called it. */
+  stray = false
+  /** Unused records count in Records.expected. */
+  counted = false
+  /** A record that may belong to another call than the one that has used it. */
+  doubtful: Loaded | undefined
+  private byDigest: Map<bigint, RecordList> | undefined
+
+  withDigest(digest: bigint): Loaded | undefined {
+    const oldest = this.firstUnused()
+    if (!oldest || oldest.digest === digest) return oldest
+    if (!this.byDigest) {
+      this.byDigest = new Map()
+      for (const record of this.records) addTo(this.byDigest, record.digest, record)
+    }
+    return this.byDigest.get(digest)?.firstUnused()
+  }
+}
+
+/** Holds the loaded records, and assigns reference names. */
+export class Records {
+  /** In the order of their ids. */
+  readonly loaded: Loaded[] = []
+  /** Change guards that are true. */
+  readonly guards = new RecordList()
+  /** Records with the note CLEANUP. */
+  readonly cleanups = new RecordList()
+  /** Registrations, by the ordered record before them. */
+  readonly registrations = new Map<CallRecord | undefined, RecordList>()
+  readonly highestEntry: number = 0
+  firstOrdered: Loaded | undefined
+  /** The number of unused records that the code can still call. */
+  expected = 0
+  /** The newest record that is neither instant nor removed. */
+  private lastAwaited: Loaded | undefined
+  private effects: Loaded[] = []
+  private readonly groups = new Map<string, Group>()
+  /** The highest number in the reference names of each name. */
+  private readonly counts = new Map<string, number>()
+  /** Records with undeclared names, by class, with the latest result last. */
+  private readonly strays: Partial<Record<CallKind, Loaded[]>> = {}
+
+  constructor(
+    private readonly code: Code,
+    calls: readonly CallRecord[],
+    journal: Journal,
+  ) {
+    const dropped = new Map<string, CallRecord>()
+    for (const call of calls) {
+      if (call.entry > journal.known) journal.arrive(call.entry)
+      this.highestEntry = Math.max(this.highestEntry, call.entry)
+      if (call.kind === CallKind.CANCELLATION) {
+        journal.push(call)
+        continue
+      }
+      const name = refName(call)
+      const number = parseInt(call.ref.slice(name.length + '__'.length)) || 1
+      this.counts.set(name, Math.max(this.counts.get(name) ?? 0, number))
+      if (call.compensation) continue // The server, or a protocol 1 worker, made this call.
+      const replaced = call.ref.endsWith(againSuffix) && dropped.get(call.ref.slice(0, -againSuffix.length))
+      const record = replaced ? Object.assign(replaced, call) : call
+      if (!replaced) this.loaded.push(call as Loaded)
+      if (record.outcome === Outcome.DROPPED) dropped.set(record.ref, record)
+      else if (record.outcome === Outcome.OPEN) journal.open.set(record.ref, record)
+    }
+    this.link()
+    for (const record of this.loaded) this.index(record)
+    for (const strays of Object.values(this.strays)) strays.sort((a, b) => rank(a) - rank(b))
+  }
+
+  /** Reports whether the run has made the last recorded call that is not instant. */
+  get reachedEnd(): boolean {
+    return !this.lastAwaited || this.lastAwaited.slot !== undefined
+  }
+
+  /** Reports whether the run has used the newest record, or there is none. */
+  get reachedNewest(): boolean {
+    return this.loaded.length === 0 || this.loaded.at(-1)?.slot !== undefined
+  }
+
+  group(kind: CallKind, name: string): Group | undefined {
+    return this.groups.get(`${kind} ${name}`)
+  }
+
+  /** Returns the reference name that the next new call with this name will get. */
+  nextRef(name: string): string {
+    const count = (this.counts.get(name) ?? 0) + 1
+    // A name with "__" always gets a number, so that it cannot collide with the second call of a shorter name.
+    return count === 1 && !name.includes('__') ? name : `${name}__${count}`
+  }
+
+  /** Returns the reference name for a new call, and reserves it. */
+  takeRef(call: Named): string {
+    const name = refName(call)
+    const ref = this.nextRef(name)
+    this.counts.set(name, (this.counts.get(name) ?? 0) + 1)
+    return ref
+  }
+
+  /** Returns a record of this kind with an undeclared name, if it is open or ended after the entry position. */
+  strayAfter(kind: CallKind, position: number): Loaded | undefined {
+    const strays = this.strays[classOf(kind)] ?? []
+    let last
+    while ((last = strays.at(-1)) && !last.group.stray) strays.pop()
+    if (!last || rank(last) <= position) return undefined
+    return strays.find((record) => record.group.stray && rank(record) > position)
+  }
+
+  /** Returns the steps, tasks and children that the run has not called, oldest first. */
+  unusedEffects(): readonly Loaded[] {
+    if (this.effects.length > 0) this.effects = this.effects.filter((record) => !record.slot)
+    return this.effects
+  }
+
+  /** Sets the place and the neighbours of each record. */
+  private link(): void {
+    let previous, following
+    let place = 0
+    for (const record of this.loaded) {
+      record.place = ++place
+      record.previous = previous
+      if (isOrdered(record)) previous = record
+    }
+    for (const record of this.loaded.toReversed()) {
+      record.next = this.firstOrdered
+      record.following = following
+      if (isOrdered(record)) this.firstOrdered = record
+      if (!isInstant(record.kind)) following = record
+    }
+  }
+
+  private index(record: Loaded): void {
+    const { kind, name } = record
+    const group = (record.group = this.group(kind, name) ?? this.addGroup(record))
+    group.records.push(record)
+    if (kind === CallKind.VALUE || kind === CallKind.STATE) group.unpassed.records.push(record)
+    if (isEffect(kind) && kind !== CallKind.START) this.effects.push(record)
+    if (group.removed) return
+    if (group.counted) this.expected++
+    if (causesWork(kind) && record.outcome !== Outcome.DROPPED) {
+      group.live.records.push(record)
+      if (group.stray) (this.strays[classOf(kind)] ??= []).push(record)
+    }
+    if (record.cleanup) this.cleanups.records.push(record)
+    if (!isInstant(kind)) this.lastAwaited = record
+    else if (kind === CallKind.COMPENSATION) addTo(this.registrations, record.previous, record)
+    else if (name.startsWith(guardPrefix) && record.output.includes('true')) this.guards.records.push(record)
+  }
+
+  private addGroup({ kind, name }: Named): Group {
+    const group = new Group()
+    group.removed = this.code.dropped.includes(name)
+    group.stray = !group.removed && causesWork(kind) && !this.code.declares(name, kind)
+    group.counted = !group.removed && !isInstant(kind) && !(group.stray && kind === CallKind.STEP)
+    this.groups.set(`${kind} ${name}`, group)
+    return group
+  }
+}
+
+export function isLoaded(record: CallRecord): record is Loaded {
+  return 'place' in record
+}
+
+/** Reports whether a call defines the places of the calls around it. */
+export function isOrdered({ kind, name }: Named): boolean {
+  return !isInstant(kind) || (kind === CallKind.VALUE && !name.startsWith(guardPrefix) && name !== defaultsName)
+}
+
+/** Reports whether a call of this kind is an effect, or registers a compensation. */
+export function causesWork(kind: CallKind): boolean {
+  return isEffect(kind) || kind === CallKind.COMPENSATION
+}
+
+/** Skips the unused records whose name the function lists as dropped. */
+export function skipRemoved(record: Loaded | undefined, direction: 'previous' | 'next'): Loaded | undefined {
+  while (record && !record.slot && record.group.removed) record = record[direction]
+  return record
+}
+
+export function older(a: Loaded | undefined, b: Loaded | undefined): Loaded | undefined {
+  return !a || (b && b.place < a.place) ? b : a
+}
+
+/** Returns the same kind for all calls that refer to the same type of declaration. */
+function classOf(kind: CallKind): CallKind {
+  return kind === CallKind.START ? CallKind.CHILD : kind
+}
+
+function refName({ kind, name }: Named): string {
+  return kind === CallKind.COMPENSATION ? `compensate.${name}` : name
+}
+
+/** Orders records by their results. A call without a result is last. */
+function rank(record: CallRecord): number {
+  return record.entry || Number.MAX_SAFE_INTEGER
+}
+
+function addTo<Key>(lists: Map<Key, RecordList>, key: Key, record: Loaded): void {
+  const list = lists.get(key) ?? new RecordList()
+  lists.set(key, list)
+  list.records.push(record)
+}

@@ -1,0 +1,175 @@
+import { Dropped } from '../errors.js'
+import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
+import type { NewCall } from '../work-stream/messages.js'
+import { Branch, Call, isShielded, Slot } from './branch.js'
+import { type CallRecord, isEffect } from './journal.js'
+import type { Machine } from './machine.js'
+import { hasLost, mayHaveLost } from './races.js'
+
+/** The results that one path may receive after the function has returned. An endless loop then stalls the function. */
+const maxLateResults = 1000
+/** Refused calls never end once they outnumber the records by this much. That stops a loop that ignores all errors. */
+const maxRefusals = 1000
+
+/** Finishes the work that is still open when a function ends, or when a cancellation ends a race. */
+export class Settlement {
+  /** The function has returned, and waits for effects that it has not awaited. */
+  draining = false
+  /** The function has failed or was canceled, so only shielded calls are made. */
+  private doomed = false
+  private refusals = 0
+  /** A cancellation has interrupted an effect that the function has not awaited. */
+  private drainFailed = false
+  /** Effects whose results have been delivered but not read. */
+  private readonly unread = new Set<Call>()
+  /** Timers and signals that ended while the function was draining. */
+  private readonly withheld: CallRecord[] = []
+  /** Branches that are canceled as soon as their running effects have ended. */
+  private readonly abandoned = new Set<Branch>()
+  private barrier: { reached: () => boolean; resolve: () => void } | undefined
+
+  constructor(private readonly machine: Machine) {}
+
+  /** Reports whether drain or settle waits for a result. */
+  get waiting(): boolean {
+    return this.barrier !== undefined
+  }
+
+  /**
+   * Prepares a successful end. It waits for all open effects, except for the losers of races. Other code continues
+   * until it waits for a timer or a signal. It returns false if a cancellation has prevented one of these effects.
+   * It calls onUncertain for each dropped call that cannot be attributed to its race with certainty.
+   */
+  async drain(onUncertain: (ref: string) => void): Promise<boolean> {
+    const { machine } = this
+    const lost = (slot: Call) => slot.call.kind !== CallKind.START && mayHaveLost(slot)
+    const wanted = (slot: Call) => isRunningEffect(slot) && !lost(slot)
+    this.draining = true
+    await this.until(() => true)
+    const waits = some(machine.open, wanted)
+    for (const slot of this.doomed ? [] : machine.open) {
+      if (!isRunningEffect(slot) || !lost(slot)) continue
+      if (!hasLost(slot)) onUncertain(slot.record.ref)
+      if (waits) machine.drop(slot.record)
+    }
+    if (waits) await this.until(() => this.doomed || !some(machine.open, wanted))
+    return !this.drainFailed && !some(this.unread, (slot) => slot.record.outcome === Outcome.CANCELED && !lost(slot))
+  }
+
+  /**
+   * Prepares the end of a failed or canceled function. It waits for running effects, so that their callers can
+   * register compensations, and for shielded code.
+   */
+  async settle(): Promise<void> {
+    if (!this.doomed) this.stopAll()
+    await this.until(() => !some(this.machine.open, (slot) => this.mustFinish(slot)))
+    for (const { call, record } of this.unread) {
+      const covered = call.kind === CallKind.START || call.compensatedBy || record.compensatedBy
+      if (record.outcome === Outcome.COMPLETED && !covered) this.machine.drop(record) // It is listed as unconfirmed.
+    }
+  }
+
+  /** Interrupts the open calls, and makes all later ones throw Dropped. Shielded calls are exempt. */
+  stopAll(): void {
+    const { machine } = this
+    this.doomed = true
+    this.draining = false
+    for (const record of this.withheld.splice(0)) machine.journal.push(record)
+    for (const slot of machine.open) {
+      const { call, record } = slot
+      if (!this.stops(call) || call.kind === CallKind.START) continue
+      if (call.kind === CallKind.SIGNAL) machine.drop(record)
+      else if (record.unsent) call.interrupted = true
+      else if (record.outcome === Outcome.OPEN && !call.interrupted && !machine.cancellation.forced) {
+        machine.outbox.interrupt(record)
+      }
+      if (!isRunningEffect(slot)) machine.finish(slot, true, new Dropped())
+    }
+  }
+
+  /** Reports whether the end of the function forbids a call that is not instant. */
+  stops(call: NewCall): boolean {
+    return this.doomed && (!call.shielded || this.machine.cancellation.forced)
+  }
+
+  /** Returns the slot of a forbidden call. */
+  refuse<T>(): Slot<T> {
+    const slot = new Slot<T>(this.machine)
+    if (++this.refusals <= this.machine.size + maxRefusals) this.machine.finish(slot, true, new Dropped())
+    return slot
+  }
+
+  /**
+   * Reports whether a branch is canceled later. During a cancellation or a failure, it first receives the results
+   * of its running effects, so that it can register their compensations.
+   */
+  postponesCancel(branch: Branch): boolean {
+    const postpones = !isShielded() && (this.doomed || branch.awareOf < this.machine.cancellation.count)
+    if (postpones) this.abandoned.add(branch)
+    return postpones
+  }
+
+  /** Reports whether a call belongs to code that only finishes its running effects. */
+  isEnding(slot: Call): boolean {
+    for (let { owner } = slot; owner; owner = owner.owner) if (this.abandoned.has(owner)) return true
+    return this.stops(slot.call)
+  }
+
+  /** Keeps the result of a timer or a signal wait from a function that has returned, and reports whether it did. */
+  withholds({ record }: Call): boolean {
+    const withholds = this.draining && !isEffect(record.kind)
+    if (withholds) this.withheld.push(record)
+    return withholds
+  }
+
+  delivered(slot: Call): void {
+    if (isEffect(slot.call.kind)) this.unread.add(slot)
+    this.drainFailed ||= this.draining && slot.record.outcome === Outcome.CANCELED
+  }
+
+  /** Notes that the current path has received the result of an effect. */
+  read(slot: Call): void {
+    this.unread.delete(slot)
+    if (!this.draining || ++this.machine.path.lateResults <= maxLateResults) return
+    this.machine.stall(
+      `the function has returned, but code that it has not awaited is still running after ${maxLateResults} more calls; ` +
+        'await that code, or start it with pawl.spawn and cancel it',
+    )
+  }
+
+  /** Must be called when all code waits. It reports whether it has made progress. */
+  proceed(): boolean {
+    for (const branch of this.abandoned) {
+      if (this.mustFinish(branch)) continue
+      this.abandoned.delete(branch)
+      this.machine.cancelNow(branch)
+      return true
+    }
+    if (!this.barrier?.reached()) return false
+    this.machine.enqueue(this.barrier.resolve)
+    this.barrier = undefined
+    return true
+  }
+
+  /** Reports whether a slot is, or owns, a running effect or a shielded wait that the code needs. */
+  private mustFinish(slot: Slot): boolean {
+    if (slot instanceof Branch) return some(slot.owned, (owned) => this.mustFinish(owned))
+    if (!(slot instanceof Call) || slot.record.dropped) return false
+    return isRunningEffect(slot) || (Boolean(slot.call.shielded) && slot.waiters.length > 0 && !mayHaveLost(slot))
+  }
+
+  /** Resolves when all code waits and the condition holds. */
+  private until(reached: () => boolean): Promise<void> {
+    return new Promise((resolve) => this.machine.enqueue(() => (this.barrier = { reached, resolve })))
+  }
+}
+
+/** Reports whether an open call is an effect that will get a result. */
+function isRunningEffect({ record }: Call): boolean {
+  return isEffect(record.kind) && record.outcome !== Outcome.DROPPED
+}
+
+function some<T>(items: Iterable<T>, matches: (item: T) => boolean): boolean {
+  for (const item of items) if (matches(item)) return true
+  return false
+}

@@ -1,0 +1,202 @@
+import { CallKind, CallNote_Kind as Note } from '../gen/function_pb.js'
+import type { Call } from './branch.js'
+import { type CallRecord, isEffect } from './journal.js'
+import type { Machine } from './machine.js'
+import { causesWork, guardPrefix, isLoaded, isOrdered, type Loaded, older, skipRemoved } from './records.js'
+
+/** A call, with the progress of the replay when it was made. */
+interface CallSite {
+  slot: Call
+  position: number
+  afterEnd: boolean
+}
+
+/** Maps a kind to the kind that runs the same work in another way. */
+const otherForm: Partial<Record<CallKind, CallKind>> = {
+  [CallKind.STEP]: CallKind.TASK,
+  [CallKind.TASK]: CallKind.STEP,
+  [CallKind.CHILD]: CallKind.START,
+  [CallKind.START]: CallKind.CHILD,
+}
+
+/**
+ * Checks that a replay has not guessed. It runs before anything is sent, because only the later calls of a run
+ * show whether an earlier match was right. It visits each call once.
+ */
+export class Verifier {
+  private sites: CallSite[] = []
+  private lastOrdered: CallRecord | undefined
+  /** The visited, ordered record with the highest place. */
+  private highest: Loaded | undefined
+  /** The same among the records that were matched by place. */
+  private highestChange: Loaded | undefined
+  /** A value whose call is followed by another call than its record. */
+  private doubtfulValue: Loaded | undefined
+  private warned = false
+
+  constructor(private readonly machine: Machine) {}
+
+  /** Adds a call before it is matched. */
+  add(slot: Call): void {
+    const { matcher, records } = this.machine
+    this.sites.push({ slot, position: matcher.position, afterEnd: records.reachedEnd })
+  }
+
+  /** Returns the reason why the code does not fit the records. succeeds is set before a return or a continue. */
+  verify(succeeds: boolean): string | undefined {
+    const { guards, cleanups } = this.machine.records
+    const guard = guards.firstUnused()
+    if (guard) {
+      return (
+        `the execution has recorded the guard ${guard.ref} as true, but this worker's code has not called ` +
+        `pawl.since('${guard.name.slice(guardPrefix.length)}'); deploy the newer code, or ${addDropped(guard)} if the guard was removed`
+      )
+    }
+    const cleanup = succeeds && cleanups.firstUnused()
+    if (cleanup) return skippedCleanup('returns', cleanup)
+    for (const [i, site] of this.sites.entries()) {
+      const reason = this.verifyCall(site, i)
+      if (reason) return reason
+    }
+    for (const { slot } of this.sites.splice(0)) {
+      slot.verified = true
+      if (slot.byPlace && !slot.options.implicit && slot.call.kind !== CallKind.SLEEP) this.noteChanged(slot.record)
+    }
+    return undefined
+  }
+
+  private verifyCall(site: CallSite, index: number): string | undefined {
+    const { slot } = site
+    const { record } = slot
+    const ordered = isOrdered(record)
+    let reason
+    if (!isLoaded(record)) {
+      reason = this.verifyNew(site)
+    } else if (ordered && this.highestChange && record.place < this.highestChange.place) {
+      reason = movedAndChanged(this.highestChange, `it now precedes ${record.ref}`)
+    } else if (slot.byPlace) {
+      reason = this.verifyPlace(slot, record)
+    } else if (ordered && record.kind === CallKind.VALUE) {
+      reason = this.verifyValue(slot, record, index)
+    }
+    if (ordered) this.lastOrdered = record
+    if (ordered && isLoaded(record) && record.place > (this.highest?.place ?? 0)) this.highest = record
+    return reason
+  }
+
+  /** Checks a call that has used a record with other arguments. */
+  private verifyPlace({ call, options }: Call, record: Loaded): string | undefined {
+    if (options.strict) {
+      return (
+        `the function calls the strict step ${call.name} with other arguments than the recorded call ${record.ref}; ` +
+        `restore the arguments, guard the change with pawl.since, or ${addDropped(record)} if the recorded call was removed`
+      )
+    }
+    const { previous, next, group } = record
+    for (const other of [skipRemoved(previous, 'previous'), skipRemoved(next, 'next'), group.live.firstUnused()]) {
+      if (other && !other.slot)
+        return movedAndChanged(record, `the function has not made the recorded call ${other.ref}`)
+    }
+    if (this.lastOrdered && !isLoaded(this.lastOrdered)) {
+      return movedAndChanged(record, `it follows the new call ${this.lastOrdered.ref}`)
+    }
+    if (this.doubtfulValue) {
+      return movedAndChanged(record, `the recorded value ${this.doubtfulValue.ref} may belong to another call`)
+    }
+    group.doubtful = record
+    if (record.place > (this.highestChange?.place ?? 0)) this.highestChange = record
+    return undefined
+  }
+
+  /** Checks the use of a recorded time, UUID or random number. Only its place identifies such a value. */
+  private verifyValue(slot: Call, record: Loaded, index: number): string | undefined {
+    let next
+    do next = this.sites[++index]?.slot.record
+    while (next && !isOrdered(next))
+    if (record.next && next !== record.next) this.doubtfulValue = record.group.doubtful = record
+    const user = record.following?.slot
+    if (user && !user.byPlace && user.serial > slot.serial) return undefined
+    const previous = skipRemoved(record.previous, 'previous')
+    let evidence
+    if (this.highest && record.place < this.highest.place) evidence = `before ${this.highest.ref}`
+    else if (previous && !previous.slot && record.following && !user) evidence = `after ${previous.ref}`
+    else return undefined
+    return (
+      `the function asks for a value of ${record.name} at another place than the recorded value ${record.ref}, which was made ` +
+      `${evidence}; guard an added value with pawl.since, or ${addDropped(record)} if the recorded one was removed`
+    )
+  }
+
+  /** Checks that a new call is not a recorded call that was edited, moved or renamed. */
+  private verifyNew({ slot, position, afterEnd }: CallSite): string | undefined {
+    const { records, compensations } = this.machine
+    const { kind, name, ref } = slot.record
+    const doubtful = !afterEnd && records.group(kind, name)?.doubtful
+    if (doubtful) {
+      return (
+        `the function makes the new call ${ref}, and the recorded call ${doubtful.ref} may belong to it or to an ` +
+        `earlier call of ${name}; guard the added call with pawl.since`
+      )
+    }
+    if (!causesWork(kind)) return undefined
+    const cleanup = isEffect(kind) && records.cleanups.firstUnused()
+    if (cleanup) return skippedCleanup(`makes the new call ${ref}`, cleanup)
+    const namesake = this.unusedNamesake(slot)
+    if (namesake) {
+      return (
+        `the function makes the new call ${ref}, but has not used the recorded call ${namesake.ref}, which may be the same ` +
+        `call; guard the change with pawl.since, or ${addDropped(namesake)} if the recorded call was removed`
+      )
+    }
+    const stray = (isEffect(kind) && records.strayAfter(CallKind.STEP, position)) || records.strayAfter(kind, position)
+    if (stray) return renamed(ref, stray)
+    return isEffect(kind) ? undefined : compensations.verify(slot, this.lastOrdered)
+  }
+
+  /** Returns an unused record of the same step, task type or workflow. */
+  private unusedNamesake({ call, options }: Call): Loaded | undefined {
+    let record
+    for (const name of [call.name, ...(options.was ?? [])]) {
+      for (const kind of [call.kind, otherForm[call.kind] ?? call.kind]) {
+        record = older(record, this.machine.records.group(kind, name)?.live.firstUnused())
+      }
+    }
+    return record
+  }
+
+  /** Reports an accepted match by place to the server, the log and check. */
+  private noteChanged({ ref, changedArguments }: CallRecord): void {
+    const { outbox, matcher, config } = this.machine
+    if (!changedArguments) outbox.notes.push({ ref, kind: Note.CHANGED_ARGUMENTS })
+    if (this.warned) return
+    this.warned = true
+    matcher.change ||= `the call ${ref} has other arguments than its record, and uses the record`
+    config.changed?.(ref)
+  }
+}
+
+/** Returns the advice to list a name in the function's dropped option. */
+export function addDropped({ name }: { name: string }): string {
+  return `add { dropped: ['${name}'] } to the function`
+}
+
+function movedAndChanged({ name, ref }: CallRecord, evidence: string): string {
+  return (
+    `the function calls ${name} with other arguments than the recorded call ${ref}, and the order of calls has changed ` +
+    `too: ${evidence}; guard the change with pawl.since, or list removed calls in the dropped option`
+  )
+}
+
+function renamed(ref: string, stray: CallRecord): string {
+  const problem = `the function makes the new call ${ref}, but has not used the recorded call ${stray.ref}`
+  return stray.kind === CallKind.STEP || stray.kind === CallKind.COMPENSATION
+    ? `${problem}, whose step this worker does not declare; add { was: ['${stray.name}'] } to the renamed step, or ${addDropped(stray)}`
+    : `${problem}, whose name this worker does not declare; guard the change with pawl.since, or ${addDropped(stray)} if both calls should run`
+}
+
+function skippedCleanup(action: string, record: CallRecord): string {
+  return (
+    `the function ${action} without the recorded call ${record.ref}, which ran just before a stall and may have undone ` +
+    `earlier work; use \`pawl execution cancel --force\` or a rerun, or ${addDropped(record)} if it is safe to continue`
+  )
+}
