@@ -32,7 +32,7 @@ STALLS = {
     "added call with an id": (
         lambda: [a(["seller", pawl.uuid()]), go()],
         lambda: [a(["fee", pawl.uuid()]), a(["seller", pawl.uuid()]), go()],
-        "go is unused",
+        "also makes the new call",
     ),
     "added id": (
         lambda: [a(pawl.uuid()), go()],

@@ -2,10 +2,11 @@
 
 import _thread
 import asyncio
+import collections
 import contextvars
 import logging
+import sys
 import threading
-import time
 
 import pytest
 from recorded import Execution, a, b, undo
@@ -143,13 +144,21 @@ def test_standard_loggers_are_silent_in_a_replay(caplog):
     assert caplog.messages == ["before a", "before b"]
 
 
-def test_ten_thousand_steps_replay_in_half_a_second():
+def test_ten_thousand_steps_replay_with_bounded_work_for_each():
     run = Execution(lambda: pawl.each(a, range(10_000)))
     for ref in run.refs():
         run.end(ref, "x" * 256)
-    began = time.process_time()
-    assert run.run(lambda: sum(len(a(number)) for number in range(10_000))).returned(2_560_000)
-    assert time.process_time() - began < 0.5
+    events = collections.Counter()
+
+    def body():
+        sys.setprofile(lambda _, event, __: events.update([event]))
+        try:
+            return sum(len(a(number)) for number in range(10_000))
+        finally:
+            sys.setprofile(None)
+
+    assert run.run(body).returned(2_560_000)
+    assert 10 < events["call"] / 10_000 < 100
 
 
 def test_asyncio_gather_and_sleep_are_durable():

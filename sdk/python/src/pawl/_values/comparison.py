@@ -23,7 +23,7 @@ SECRET_PROBLEM = "is stored as asterisks; read the secret inside the step, or us
 EXCLUDED_PROBLEM = "has exclude=True, so its value is not stored"
 _COLLECTIONS = (list, tuple, set, frozenset, deque)
 # Other values in private attributes are usually caches or connections, which the receiver creates again.
-_DATA = (*SCALARS, Decimal, UUID, date, Enum)
+_DATA: tuple[Any, ...] = (*SCALARS, Decimal, UUID, date, Enum)
 
 
 class Comparison:
