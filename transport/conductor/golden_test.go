@@ -103,10 +103,12 @@ var (
 	idText   = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-[0-9a-f]{4}-[0-9a-f]{12}`)
 	timeText = regexp.MustCompile(`\b1[789]\d{11}\b|\b20\d\d-\d\d-\d\dT[0-9:.]+Z`)
 	varied   = regexp.MustCompile(`("(?:lease|executionTime|queueWaitTime|instance|node)": )("[^"]*"|\d+)`)
+	stepKey  = regexp.MustCompile(`("idempotencyKey": ")` + idText.String())
 	numbered = regexp.MustCompile(`<(\d+)>`)
 )
 
 func (s *ids) hide(text string) string {
+	text = stepKey.ReplaceAllString(text, "$1<key>")
 	text = idText.ReplaceAllStringFunc(text, func(id string) string {
 		for i, known := range s.known {
 			if known == id {
