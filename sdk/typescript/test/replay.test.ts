@@ -3,61 +3,13 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { z } from 'zod'
-import { Activation } from '../dist/esm/activation.js'
 import { RecordedCall_Outcome as Outcome } from '../dist/esm/gen/function_pb.js'
 import * as pawl from '../dist/esm/index.js'
-import type { Advance } from '../dist/esm/work-stream/messages.js'
-import { encode } from '../dist/esm/payload.js'
-import { type CallRecord, isInstant, Journal } from '../dist/esm/replay/journal.js'
-import { spec } from '../dist/esm/spec.js'
-import { recorder } from './support.js'
+import { type CallRecord, Journal } from '../dist/esm/replay/journal.js'
+import { Story } from './story.js'
 
 const a = pawl.remoteStep<unknown, number>('a')
 const b = pawl.remoteStep<unknown, number>('b')
-
-/** Holds the records of one execution, and runs code against them. */
-class Story {
-  readonly records: CallRecord[] = []
-  readonly logger = recorder()
-  entries = 0
-  code!: Activation
-  last!: Advance
-
-  constructor(private body: () => Promise<unknown>) {}
-
-  /** Runs the code from its first line, and describes the report. */
-  replay(body = this.body, declares = (step: string) => step.length === 1): Promise<string> {
-    this.body = body
-    this.code?.unload()
-    const history = { executionId: 'x', input: '{}', calls: this.records.map((r) => ({ ...r })), known: this.entries }
-    this.code = new Activation(pawl.fn('f', body)[spec], history, { declares }, this.logger)
-    return this.run()
-  }
-
-  /** Ends calls in this order, and continues the loaded run. */
-  end(...results: [ref: string, value: unknown, outcome?: Outcome][]): Promise<string> {
-    for (const [ref, value, outcome = Outcome.COMPLETED] of results) {
-      const record = this.records.find((r) => r.ref === ref)
-      assert.ok(record, ref)
-      this.code.journal.update([Object.assign(record, { outcome, entry: ++this.entries, output: encode(value) })])
-    }
-    return this.run()
-  }
-
-  async run(): Promise<string> {
-    await new Promise((idle) => this.code.run(idle))
-    if (this.code.fault) return `stall: ${this.code.fault}`
-    const { calls, drops, ending } = (this.last = this.code.outbox.take(this.entries))
-    for (const call of calls) {
-      const outcome = isInstant(call.kind) ? Outcome.COMPLETED : Outcome.OPEN
-      const fields = { id: this.records.length + 1, outcome, entry: 0, output: call.input, reason: '' }
-      this.records.push({ compensation: false, ...call, ...fields })
-    }
-    for (const r of this.records) if (drops.includes(r.ref)) Object.assign(r, { outcome: Outcome.DROPPED, entry: 0 })
-    const end = ending?.case === 'return' ? [ending.value.output] : ending ? [ending.case] : []
-    return [...calls.map((call) => call.ref), ...drops.map((ref) => `-${ref}`), ...end].join(' ')
-  }
-}
 
 test('Promise.race follows the journal, however deep the promise chains are', async () => {
   const deep = async (depth: number): Promise<number> => (depth === 0 ? b(0) : 0 + (await deep(depth - 1)))
@@ -79,7 +31,8 @@ test('calls are matched by their arguments', async () => {
   await story.replay()
   await story.end(['a', 10], ['a__2', 20])
   assert.equal(await story.replay(() => Promise.all([a(2), a(1)])), '{"result":[20,10]}')
-  assert.match(await story.replay(() => Promise.all([a(0), a(1)])), /stall: .* guard the added call with pawl.since/)
+  assert.match(await story.replay(() => a(0).then(() => a(1))), /stall: .* guard the added call with pawl.since/)
+  assert.match(await story.replay(() => Promise.all([a(0), a(1)])), /stall: .* has not used the recorded call a__2/)
   assert.match(
     await story.replay(
       () => b(1),
@@ -163,10 +116,9 @@ test('a failure in Promise.all waits for the other step, which is then compensat
   }
   const story = new Story(() => Promise.all([a(0), book()]))
   await story.replay()
-  assert.equal(await story.end(['a', {}, Outcome.FAILED]), '')
-  assert.equal(await story.end(['b', 7]), 'undo')
-  assert.equal(await story.replay(), '')
-  assert.equal(await story.end(['undo', 0]), 'fail')
+  assert.equal(await story.end(['a', {}, Outcome.FAILED]), '!b')
+  assert.equal(await story.end(['b', 7]), 'compensate.undo fail')
+  assert.equal(await story.replay(), 'fail')
 })
 
 test('a bug stalls without compensation, and a wrapped call error does not', async () => {
@@ -177,7 +129,7 @@ test('a bug stalls without compensation, and a wrapped call error does not', asy
   const story = new Story(throwing(() => new TypeError('oops')))
   await story.replay()
   assert.match(await story.end(['a', {}, Outcome.FAILED]), /stall: .*TypeError: oops\n.*replay.test.js/)
-  assert.equal(await story.replay(throwing((cause) => new Error('checkout', { cause }))), 'b')
+  assert.equal(await story.replay(throwing((cause) => new Error('checkout', { cause }))), 'fail')
   assert.match(await story.replay(() => a(new Set())), /stall: arguments of a: a value of type Set/)
 })
 
@@ -186,7 +138,7 @@ test('a function that awaits a foreign promise for ten seconds stalls', async (t
   const report = new Story(() => new Promise(() => {})).replay()
   await setImmediate()
   t.mock.timers.tick(10_000)
-  assert.match(await report, /stall: the function blocked for 10s/)
+  assert.match(await report, /stall: the function blocked for 10s.*p-limit/)
 })
 
 test('the log is silent during a replay', async () => {
