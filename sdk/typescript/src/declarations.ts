@@ -38,7 +38,7 @@ export interface StepOptions {
    * The step that undoes this one if the function fails, times out or is canceled. It gets the same input. It runs
    * if any attempt was dispatched, so it must succeed if there is nothing to undo.
    */
-  compensation?: Step<never, unknown>
+  compensation?: Declaration
 }
 
 export interface FunctionOptions {
@@ -67,6 +67,11 @@ interface Schemas<I, O> {
   output?: O
 }
 
+/** Requires a compensation that accepts the step's input, or has no input. */
+interface UndoneWith<In> {
+  compensation?: ((input: NoInfer<In>) => unknown) | ((input: void) => unknown)
+}
+
 /** The signatures of step and fn. A side without a schema takes its type from the body. */
 export interface Declare<Kind extends keyof Kinds<never, never>, Options> {
   <In = void, Out = void>(
@@ -75,22 +80,22 @@ export interface Declare<Kind extends keyof Kinds<never, never>, Options> {
   ): Kinds<In, Result<Awaited<Out>>>[Kind]
   <I extends Schema, O extends Schema>(
     name: string,
-    options: Options & Required<Schemas<I, O>>,
+    options: Options & Required<Schemas<I, O>> & UndoneWith<InputOf<I>>,
     body: Body<OutputOf<I>, Returns<O>>,
   ): Kinds<InputOf<I>, OutputOf<O>>[Kind]
   <I extends Schema, Out = void>(
     name: string,
-    options: Options & Schemas<I, undefined> & { input: I },
+    options: Options & Schemas<I, undefined> & { input: I } & UndoneWith<InputOf<I>>,
     body: Body<OutputOf<I>, Out> & MustBeJson<Awaited<Out>>,
   ): Kinds<InputOf<I>, Result<Awaited<Out>>>[Kind]
   <O extends Schema, In = void>(
     name: string,
-    options: Options & Schemas<undefined, O> & { output: O },
+    options: Options & Schemas<undefined, O> & { output: O } & UndoneWith<In>,
     body: Body<In, Returns<O>> & MustBeJson<In>,
   ): Kinds<In, OutputOf<O>>[Kind]
   <In = void, Out = void>(
     name: string,
-    options: Options & Schemas<undefined, undefined>,
+    options: Options & Schemas<undefined, undefined> & UndoneWith<In>,
     body: Body<In, Out> & MustBeJson<In> & MustBeJson<Awaited<Out>>,
   ): Kinds<In, Result<Awaited<Out>>>[Kind]
 }

@@ -42,57 +42,70 @@ async function record(text: string): Promise<Story> {
 }
 
 const deployments: [name: string, before: string, after: string, dropped: string, expected: string][] = [
-["removed call of the same step", "a:1 go", "go a:2", "", "stall: new call a__2, but has not used the recorded call a,"],
-["removed and dropped", "a:1 go", "go a:2", "a", "a__2"],
-["removed before a recorded call", "a:1 a:2 go", "a:2 go", "", "return"],
-["removed and edited", "a:1 a:2 go", "a:3 go", "", "stall: has not made the recorded call a__2"],
-["edited", "b a:1 go", "b a:2 go c", "", "c"],
-["edited beside a dropped call", "b a:1 go", "a:2 go", "b", "return"],
-["edited strict step", "a:1 go", "!a:2 go", "", "stall: strict step a"],
-["edited and moved forward", "b a:1 go", "a:2 b go", "", "stall: it now precedes b"],
-["edited after a new call", "a:1 go", "&b a:2 go", "", "stall: follows the new call b"],
-["edited before a new call of the same step", "a:1 b go", "a:2 b a:3 go", "", "stall: recorded call a may belong"],
-["inserted with its own id", "uuid a:1$ go", "uuid a:2$ uuid a:1$ go", "", "stall: has not made the recorded call go"],
-["inserted in parallel", "&a:1 go", "&a:2 &a:1 go b", "", "a__2 b"],
-["swapped with their ids", "uuid a:1$ uuid b:2$ go", "uuid b:2$ uuid a:1$ go", "", "stall: recorded"],
-["moved with its id", "uuid a:$ b go", "b uuid a:$ go", "", "return"],
-["value added beside another", "uuid a go", "uuid uuid a go", "", "stall: new call uuid__2"],
-["value added earlier", "b uuid c a:$ go", "uuid b uuid c a:$ go", "", "stall: new call uuid__2"],
-["value taken by an added call", "b uuid a:$ go", "uuid c:$ b uuid a:$ go", "", "stall: was made after b"],
-["value of a removed call", "uuid a:$ go", "go uuid b:$", "", "stall: was made before go"],
-["dropped value", "uuid a:$ go", "go uuid b:$", "uuid", "uuid__2 b"],
-["first of two values removed", "uuid uuid b a:$ go", "uuid b a:$ go", "", "stall: value uuid may belong"],
-["other value added", "uuid a:$ go", "now uuid a:$ go b", "", "now b"],
-["edited timer", "sleep:1 go", "sleep:2 go sleep:1", "", "sleep__2"],
-["removed timer", "sleep:1 go", "go sleep:2", "", "sleep__2"],
-["inserted timer", "sleep:1 go", "sleep:2 sleep:1 go", "", "stall: recorded call sleep"],
-["removed state", "state:1 go", "go state:2", "", "state__2 return"],
-["edited state", "state:1 go", "state:2 go", "", "return"],
-["unknown guard", "since.x b go", "a go", "", "stall: guard since.x"],
-["dropped guard", "since.x b go", "b go", "since.x", "return"],
-["renamed child", "child go", "child2 go", "", "stall: recorded call child,"],
-["replaced child", "child go", "child2 go", "child", "child2"],
-["renamed task", "task go", "task2 go", "", "stall: recorded call task,"],
-["added registration", "a:1 b undo:2 go", "a:1 undo:1 b undo:2 go c", "", "compensate.undo__2 c"],
-["edited registration", "a:100 undo:100 go", "a:120 undo:120 go", "", "return"],
-["edited strict registration", "a undo:100 go", "a !undo:120 go", "", "stall: strict step undo"],
-["registration after an edited call", "a:100 go", "a:120 undo:120 go", "", "stall: registers undo after the call a"],
-["replaced registration", "a undo go", "a undo2 go", "", "stall: in place of the recorded compensate.undo"],
-["added declaration", "a:1 go", "+a:1 go b", "", "compensate.undo b"],
-["added declaration and registration", "a:1 go", "+a:1 undo:1 go b", "", "compensate.undo b"],
-["declaration replaces a registration", "a:1 undo:7 go", "!+a:1 go", "", "return"],
-["registration replaces a declaration", "+a:1 go", "a:1 undo:7 go b", "", "compensate.undo/a b"],
-["early registration replaces a declaration", "+a:1 go", "undo:1 a:1 go", "", "stall: could run twice"],
-["registration for other work", "+a:1 go", "+a:1 go undo:2 b:2", "", "compensate.undo b"],
-['clean-up before a stall', 'a b bug', 'a c', '', 'stall: without the recorded call b'],
-['ordinary call before a stall', 'a b bug', 'a b c', '', 'c'],
+  [
+    'removed call of the same step',
+    'a:1 go',
+    'go a:2',
+    '',
+    'stall: new call a__2, but has not used the recorded call a,',
+  ],
+  ['removed and dropped', 'a:1 go', 'go a:2', 'a', 'a__2'],
+  ['removed before a recorded call', 'a:1 a:2 go', 'a:2 go', '', 'return'],
+  ['removed and edited', 'a:1 a:2 go', 'a:3 go', '', 'stall: has not made the recorded call a__2'],
+  ['edited', 'b a:1 go', 'b a:2 go c', '', 'c'],
+  ['edited beside a dropped call', 'b a:1 go', 'a:2 go', 'b', 'return'],
+  ['edited strict step', 'a:1 go', '!a:2 go', '', 'stall: strict step a'],
+  ['edited and moved forward', 'b a:1 go', 'a:2 b go', '', 'stall: it now precedes b'],
+  ['edited after a new call', 'a:1 go', '&b a:2 go', '', 'stall: follows the new call b'],
+  ['edited before a new call of the same step', 'a:1 b go', 'a:2 b a:3 go', '', 'stall: recorded call a may belong'],
+  [
+    'inserted with its own id',
+    'uuid a:1$ go',
+    'uuid a:2$ uuid a:1$ go',
+    '',
+    'stall: has not made the recorded call go',
+  ],
+  ['inserted in parallel', '&a:1 go', '&a:2 &a:1 go b', '', 'a__2 b'],
+  ['swapped with their ids', 'uuid a:1$ uuid b:2$ go', 'uuid b:2$ uuid a:1$ go', '', 'stall: recorded'],
+  ['moved with its id', 'uuid a:$ b go', 'b uuid a:$ go', '', 'return'],
+  ['value added beside another', 'uuid a go', 'uuid uuid a go', '', 'stall: new call uuid__2'],
+  ['value added earlier', 'b uuid c a:$ go', 'uuid b uuid c a:$ go', '', 'stall: new call uuid__2'],
+  ['value taken by an added call', 'b uuid a:$ go', 'uuid c:$ b uuid a:$ go', '', 'stall: was made after b'],
+  ['value of a removed call', 'uuid a:$ go', 'go uuid b:$', '', 'stall: was made before go'],
+  ['dropped value', 'uuid a:$ go', 'go uuid b:$', 'uuid', 'uuid__2 b'],
+  ['first of two values removed', 'uuid uuid b a:$ go', 'uuid b a:$ go', '', 'stall: value uuid may belong'],
+  ['other value added', 'uuid a:$ go', 'now uuid a:$ go b', '', 'now b'],
+  ['edited timer', 'sleep:1 go', 'sleep:2 go sleep:1', '', 'sleep__2'],
+  ['removed timer', 'sleep:1 go', 'go sleep:2', '', 'sleep__2'],
+  ['inserted timer', 'sleep:1 go', 'sleep:2 sleep:1 go', '', 'stall: recorded call sleep'],
+  ['removed state', 'state:1 go', 'go state:2', '', 'state__2 return'],
+  ['edited state', 'state:1 go', 'state:2 go', '', 'return'],
+  ['unknown guard', 'since.x b go', 'a go', '', 'stall: guard since.x'],
+  ['dropped guard', 'since.x b go', 'b go', 'since.x', 'return'],
+  ['renamed child', 'child go', 'child2 go', '', 'stall: recorded call child,'],
+  ['replaced child', 'child go', 'child2 go', 'child', 'child2'],
+  ['renamed task', 'task go', 'task2 go', '', 'stall: recorded call task,'],
+  ['added registration', 'a:1 b undo:2 go', 'a:1 undo:1 b undo:2 go c', '', 'compensate.undo__2 c'],
+  ['edited registration', 'a:100 undo:100 go', 'a:120 undo:120 go', '', 'return'],
+  ['edited strict registration', 'a undo:100 go', 'a !undo:120 go', '', 'stall: strict step undo'],
+  ['registration after an edited call', 'a:100 go', 'a:120 undo:120 go', '', 'stall: registers undo after the call a'],
+  ['replaced registration', 'a undo go', 'a undo2 go', '', 'stall: in place of the recorded compensate.undo'],
+  ['added declaration', 'a:1 go', '+a:1 go b', '', 'compensate.undo b'],
+  ['added declaration and registration', 'a:1 go', '+a:1 undo:1 go b', '', 'compensate.undo b'],
+  ['declaration replaces a registration', 'a:1 undo:7 go', '!+a:1 go', '', 'return'],
+  ['registration replaces a declaration', '+a:1 go', 'a:1 undo:7 go b', '', 'compensate.undo/a b'],
+  ['early registration replaces a declaration', '+a:1 go', 'undo:1 a:1 go', '', 'stall: could run twice'],
+  ['registration for other work', '+a:1 go', '+a:1 go undo:2 b:2', '', 'compensate.undo b'],
+  ['clean-up before a stall', 'a b bug', 'a c', '', 'stall: without the recorded call b'],
+  ['ordinary call before a stall', 'a b bug', 'a b c', '', 'c'],
 ]
 
 for (const [name, before, after, dropped, expected] of deployments) {
   test(`deployment: ${name}`, async () => {
     const story = await record(before)
     story.options = { dropped: [dropped] }
-    const replay = async () => (await story.replay(script(after), (step) => !/child|task/.test(step))).replace('{"result":null}', 'return')
+    const replay = async () =>
+      (await story.replay(script(after), (step) => !/child|task/.test(step))).replace('{"result":null}', 'return')
     const report = await replay()
     if (expected.startsWith('stall: ')) {
       assert.ok(report.includes(expected.slice('stall: '.length)), report)
@@ -107,7 +120,10 @@ for (const [name, before, after, dropped, expected] of deployments) {
 test('a report names changed arguments and unused effects', async () => {
   const story = await record('a:1 b c go')
   await story.replay(script('a:2 b go'))
-  assert.deepEqual(story.last.notes, [{ ref: 'a', kind: Note.CHANGED_ARGUMENTS }, { ref: 'c', kind: Note.UNUSED }])
+  assert.deepEqual(story.last.notes, [
+    { ref: 'a', kind: Note.CHANGED_ARGUMENTS },
+    { ref: 'c', kind: Note.UNUSED },
+  ])
 })
 
 test('a bug sends the registrations before it, but no effect', async () => {

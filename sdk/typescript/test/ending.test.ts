@@ -51,7 +51,11 @@ test('code that catches Canceled can make calls, until the next cancellation', a
 })
 
 test('a shielded call runs, and the cancellation interrupts the next call', async () => {
-  const story = await start(() => pay(0).finally(() => pawl.shield(() => unlock(0))).then(ship))
+  const story = await start(() =>
+    pay(0)
+      .finally(() => pawl.shield(() => unlock(0)))
+      .then(ship),
+  )
   await story.cancel()
   assert.equal(await story.end(['pay', 1]), 'unlock')
   assert.equal(await story.end(['unlock', 1]), 'ship!')
@@ -117,7 +121,10 @@ test('a return does not wait for a helper that has lost a native race', async ()
   assert.equal(await story.end(['unlock', 1]), '{"result":null}')
 })
 
-for (const [name, wait] of Object.entries({ wait: () => pawl.waitFor('s'), helper: () => pawl.waitFor('s').then(Number) })) {
+for (const [name, wait] of Object.entries({
+  wait: () => pawl.waitFor('s'),
+  helper: () => pawl.waitFor('s').then(Number),
+})) {
   test(`a ${name} that has lost a native race leaves the signal to the next round`, async () => {
     const story = await start(async () => {
       for (;;) if (await Promise.race([wait(), pawl.sleep(1)])) return 1
@@ -131,7 +138,7 @@ for (const [name, wait] of Object.entries({ wait: () => pawl.waitFor('s'), helpe
 
 test('one wait can take part in several native races', async () => {
   const story = await start(async () => {
-    for (const wait = pawl.waitFor('s'); ; ) if (await Promise.race([wait, pawl.sleep(1)])) return wait
+    for (const wait = pawl.waitFor('s'); ;) if (await Promise.race([wait, pawl.sleep(1)])) return wait
   })
   assert.equal(await story.end(['sleep', {}]), 'sleep__2')
   assert.equal(await story.end(['s', 7]), '{"result":7}')

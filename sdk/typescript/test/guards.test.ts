@@ -48,7 +48,9 @@ test('the type hints of Python are ignored', () => {
 })
 
 test('generated defaults of inputs, signals and results are the same in every replay', async (t) => {
-  const schema = z.object({ id: z.string().default(() => randomUUID()), at: z.date().default(() => new Date()) }).readonly()
+  const schema = z
+    .object({ id: z.string().default(() => randomUUID()), at: z.date().default(() => new Date()) })
+    .readonly()
   const seen = new Set<string>()
   const load = pawl.step('load', { output: z.array(schema) }, () => [{}])
   const f = pawl.fn('defaults', { input: schema }, async (input) => {
@@ -110,7 +112,9 @@ test('a running step sees a cancellation, but is not aborted', async (t) => {
 
 test('the cause of an error is in the task and in the log', async (t) => {
   const logger = recorder()
-  const wrap = pawl.step('wrap', () => Promise.reject(new pawl.Terminal('declined', { cause: new RangeError('limit') })))
+  const wrap = pawl.step('wrap', () =>
+    Promise.reject(new pawl.Terminal('declined', { cause: new RangeError('limit') })),
+  )
   work(t, { address, serve: [wrap], logger })
   await assert.rejects(client.run(wrap, undefined), /declined; caused by RangeError: limit/)
   assert.match(logger.lines.join(), /caused by RangeError: limit/)
@@ -129,7 +133,10 @@ test('after a pause of the process, a step starts only if its lease is confirmed
   t.mock.method(performance, 'now', () => later)
   const task = { taskId: '', executionId: '', lease: 1n, type: 'late', ref: '', retry: 0, idempotencyKey: '' }
   for (const handle of [1, 2]) {
-    dispatcher.handle({ type: 'task', task: { ...task, handle, input: `{"result":${handle}}`, replay: false, step: true } })
+    dispatcher.handle({
+      type: 'task',
+      task: { ...task, handle, input: `{"result":${handle}}`, replay: false, step: true },
+    })
   }
   await until(() => commands.length === 2)
   dispatcher.handle({ type: 'lost', handle: 1 })

@@ -28,7 +28,12 @@ export class Story {
     this.body = body
     this.code?.unload()
     const history = { executionId: 'x', input: '{}', calls: this.records.map((r) => ({ ...r })), known: this.entries }
-    this.code = new Activation(pawl.fn('f', this.options, body)[spec], { ...history, valueSeed: this.valueSeed }, { declares }, this.logger)
+    this.code = new Activation(
+      pawl.fn('f', this.options, body)[spec],
+      { ...history, valueSeed: this.valueSeed },
+      { declares },
+      this.logger,
+    )
     return this.run()
   }
 
@@ -66,9 +71,10 @@ export class Story {
     for (const r of this.records) if (drops.includes(r.ref)) Object.assign(r, { outcome: Outcome.DROPPED, entry: 0 })
     for (const r of this.records) r.cleanup ||= notes.some(({ ref, kind }) => ref === r.ref && kind === Note.CLEANUP)
     if (this.code.fault) return `stall: ${this.code.fault}`
-    const made = calls.map((call) => call.ref + (call.interrupted ? '!' : '') + (call.replaces ? `/${call.replaces}` : ''))
+    const made = calls.map(
+      (call) => call.ref + (call.interrupted ? '!' : '') + (call.replaces ? `/${call.replaces}` : ''),
+    )
     const end = ending?.case === 'return' ? [ending.value.output] : ending ? [ending.case] : []
     return [...made, ...drops.map((ref) => `-${ref}`), ...interrupts.map((ref) => `!${ref}`), ...end].join(' ')
   }
 }
-

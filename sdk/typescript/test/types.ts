@@ -66,3 +66,9 @@ pawl.fn('map', async (input: { names: Map<number, string> }) => input.names.size
 pawl.step('big', () => 1n)
 // @ts-expect-error The result does not fit the schema.
 pawl.step('wrong', { output: z.number() }, () => 'text')
+
+const refund = pawl.step('refund', (order: { cents: number }) => order.cents)
+pawl.step('charge', { compensation: refund }, (order: { cents: number; card: string }) => order.card)
+pawl.step('lock', { compensation: tagged }, (name: string) => name)
+// @ts-expect-error The compensation needs another input.
+pawl.step('book', { compensation: refund }, (city: string) => city)

@@ -86,7 +86,13 @@ test('a step gets an abort signal when it loses a race, and at the drain timeout
   await worker.stop()
   work(t, { address, serve: [f, hang] })
   await until(() => events.length === 5)
-  const expected = ['attempt 1', 'attempt 1', 'attempt 1', 'the function no longer waits for the step', 'the worker is shutting down']
+  const expected = [
+    'attempt 1',
+    'attempt 1',
+    'attempt 1',
+    'the function no longer waits for the step',
+    'the worker is shutting down',
+  ]
   assert.deepEqual(events.toSorted(), expected)
 })
 
