@@ -10,7 +10,7 @@ export const notifyManager = pawl.step('notify_manager', ({ employee, cents }: E
   pawl.log.info(`${employee} asks for ${cents} cents`)
 })
 
-export const pay = pawl.step('pay', ({ cents }: Expense) => {
+export const pay = pawl.step('pay', { strict: true }, ({ cents }: Expense) => {
   // All attempts have the same key.
   pawl.log.info(`paid ${cents} cents with the key ${pawl.attempt().idempotencyKey}`)
 })

@@ -11,7 +11,12 @@ export const bookHotel = pawl.step('book_hotel', (trip: Trip) => `hotel in ${tri
 export const cancelFlight = pawl.step('cancel_flight', (booking: string) => pawl.log.info(`canceled the ${booking}`))
 export const cancelHotel = pawl.step('cancel_hotel', (booking: string) => pawl.log.info(`canceled the ${booking}`))
 
-export const chargeCard = pawl.step('charge_card', (trip: Trip) => {
+// refundCard also runs after a failed charge, so it must succeed if there is nothing to refund.
+export const refundCard = pawl.step('refund_card', () => {
+  pawl.log.info(`refunded any charge with the key ${pawl.attempt().compensatedKey}`)
+})
+
+export const chargeCard = pawl.step('charge_card', { strict: true, compensation: refundCard }, (trip: Trip) => {
   if (trip.traveller === 'Mallory') throw new pawl.Terminal('the card was declined') // not retried
   return 'paid'
 })
