@@ -4,6 +4,7 @@ package ledger_test
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -180,8 +181,25 @@ func (r *run) runAgain(ctx context.Context, d disturbance) bool {
 		// A new child replaces one that did not complete.
 		p.repeatable = p.repeatable || i >= kept || p.Execution != r.root && !r.completed(p.Execution)
 	}
+	for id, x := range r.executions {
+		if d.action != "retry" || id != r.root {
+			r.noteLateAttempts(x.Tasks)
+		}
+	}
 	if d.action != "retry" {
 		r.calls = slices.DeleteFunc(r.calls, func(c call) bool { return c.ledgerLength >= kept })
 	}
 	return true
+}
+
+// noteLateAttempts finds the canceled attempts that may still reach the bank. An execution without compensations does
+// not wait for them.
+func (r *run) noteLateAttempts(tasks []*apiv1.Task) {
+	for _, t := range tasks {
+		var q request
+		arrived := slices.ContainsFunc(r.calls, func(c call) bool { return c.Execution == t.ExecutionId && c.Ref == t.Ref })
+		if t.Status == apiv1.Task_CANCELED && t.Polls > 0 && !arrived && json.Unmarshal([]byte(t.Input), &q) == nil {
+			r.late = append(r.late, q.Item)
+		}
+	}
 }

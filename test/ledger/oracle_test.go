@@ -29,6 +29,8 @@ type evidence struct {
 	taken map[string]int
 	// switches counts the code changes since the start. Mixed workers count as two.
 	switches int
+	// late has the item of each attempt that an earlier run dispatched, and that had not reached the bank at its end.
+	late []string
 }
 
 // output is the output of an execution.
@@ -102,6 +104,11 @@ func (e *evidence) checkCount(p *payment) *violation {
 	for _, n := range e.program.path(p.node.ID) {
 		if n.Kind == "equal" {
 			allowed *= n.N
+		}
+	}
+	for _, item := range e.late {
+		if item == p.Item {
+			allowed++
 		}
 	}
 	for _, other := range e.payments {
@@ -204,7 +211,7 @@ func (e *evidence) checkCompleted() *violation {
 	}
 	optional := func(n *node) bool { return losableRace(n) || n.Op == "catch" || unguardedEdit(n) }
 	for _, p := range e.payments {
-		if !claimed[p] && !p.repeatable && !e.program.inside(p.node.ID, optional) {
+		if !claimed[p] && !p.repeatable && !slices.Contains(e.late, p.Item) && !e.program.inside(p.node.ID, optional) {
 			return violated("extra payment", "%s is not on the path that the execution took", p)
 		}
 	}
