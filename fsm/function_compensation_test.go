@@ -80,7 +80,8 @@ func TestReturnNeitherCompensatesNorWaitsForADroppedAttempt(t *testing.T) {
 }
 
 func TestChildThatReturnsCompensatesOnlyIfItWasAbandoned(t *testing.T) {
-	for name, c := range map[string]AdvanceFunction{"dropped": {Drops: []string{"f"}}, "parent failed": {Then: ThenFail}, "interrupted": {Interrupts: []string{"f"}}} {
+	for name, c := range map[string]AdvanceFunction{"dropped": {Drops: []string{"f"}}, "parent failed": {Then: ThenFail},
+		"interrupted": {Interrupts: []string{"f"}}, "caught": {Interrupts: []string{"f"}}} {
 		t.Run(name, func(t *testing.T) {
 			parent := newProtocol2Run(t)
 			parent.record(undoOf("parent"), callNamed(def.CallChild, "f"))
@@ -89,9 +90,16 @@ func TestChildThatReturnsCompensatesOnlyIfItWasAbandoned(t *testing.T) {
 			parent.report(c)
 			parent.wantUndone()
 			child.finish(pay, `{}`)
+			if name == "caught" {
+				child.record(Call{Kind: def.CallStep, Ref: "ship", Name: "ship", Interrupted: true})
+			}
 			child.then(ThenReturn, undoOf("child"))
 			switch name {
 			case "interrupted":
+				parent.wantUndone("child")
+				child.wantEnd(Terminated, "")
+				return
+			case "caught":
 				parent.wantCalls("undo.parent completed", "f completed 1")
 				parent.wantUndone()
 				return

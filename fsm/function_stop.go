@@ -197,5 +197,21 @@ func (s *State) abandoned(e *execution) bool {
 		return true
 	}
 	p := s.execOf(t)
-	return p.over(t) || p.stopping() || p.compensating() && !p.isCompensation(t) || p.isCall(t) && s.callOf(t).call.dropped
+	return p.over(t) || p.stopping() || p.compensating() && !p.isCompensation(t) || p.isCall(t) && s.callOf(t).call.dropped ||
+		s.interruptible(p, t) && !s.sawInterruption(e)
+}
+
+// sawInterruption reports whether a cancellation has interrupted a call of e. A function that returns after that has
+// chosen its result. Otherwise the request came during its last step.
+func (s *State) sawInterruption(e *execution) bool {
+	left := maxRetryScan
+	for id := range s.bad.Before(TaskID{Exec: e.id, Serial: e.nextSerial}) {
+		if left--; id.Exec != e.id || left < 0 {
+			break
+		}
+		if t := s.taskAt(e, id.Serial); t.status == TaskStatusCanceled && t.entry != 0 {
+			return true
+		}
+	}
+	return false
 }

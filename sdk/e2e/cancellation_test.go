@@ -24,6 +24,17 @@ var canceledOrders = map[string]struct {
 		_, err := l.buySlowly(c)
 		return err
 	}},
+	"unread winner of a select": {"slow -slow", false, func(l *ledger, c *pawl.Context) error {
+		l.buy(c, "slow")
+		pawl.Select(c, pawl.After(c, time.Hour))
+		return nil
+	}},
+	"branch that has ended unread": {"slow -slow", false, func(l *ledger, c *pawl.Context) error {
+		l.buy(c, "slow")
+		pawl.Spawn(c, func(c *pawl.Context) (string, error) { return l.pay.Must(c, "ship"), nil })
+		pawl.Shield(c, func() { _ = pawl.Sleep(c, 100*time.Millisecond) })
+		return nil
+	}},
 	"race against a timer": {"slow -slow", false, func(l *ledger, c *pawl.Context) error {
 		_, _, err := pawl.Race(c, l.buySlowly, sleepLong)
 		return err

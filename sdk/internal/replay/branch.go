@@ -36,6 +36,8 @@ type branch struct {
 	mayCleanUp  bool // see stopBranch
 	abandoned   bool // it was doomed by Cancel, so no code will use its result
 	shielded    bool
+	// lastCanceled means that the future which the branch has read last is a call that a cancellation interrupted.
+	lastCanceled bool
 
 	awareOf   int // the number of cancellations that the branch is aware of
 	ignored   int // see maxIgnored
@@ -115,6 +117,7 @@ func firstEnded(futures []*Future) (winner *Future) {
 func (m *Machine) read(f *Future) {
 	f.disown()
 	b := m.current
+	m.noteInterruption(b, f)
 	switch other := f.branch; {
 	case f.Dropped:
 	case other != nil:

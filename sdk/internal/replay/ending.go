@@ -19,6 +19,21 @@ type ending struct {
 	draining    bool
 	withheld    []*record // results that were not delivered during Drain
 	drainFailed bool      // a cancellation has interrupted an effect during Drain
+	// skippedWork holds the branches that have received an interrupted effect, and whose result no branch has read.
+	skippedWork map[*branch]struct{}
+}
+
+// noteInterruption tracks the interruption, if any, that b gets by reading f.
+func (m *Machine) noteInterruption(b *branch, f *Future) {
+	b.lastCanceled = f.branch == nil && f.canceled()
+	_, inherited := m.skippedWork[f.branch]
+	delete(m.skippedWork, f.branch)
+	if inherited && f.Err != nil || b.lastCanceled && isEffect(f.call.Kind) {
+		if m.skippedWork == nil {
+			m.skippedWork = map[*branch]struct{}{}
+		}
+		m.skippedWork[b] = struct{}{}
+	}
 }
 
 // Join waits for the branch that runs the function's body. It returns false if the function must end as
@@ -32,7 +47,7 @@ func (m *Machine) Join(body *Future) bool {
 // for the losers of a Select. Other branches continue until they wait for a timer or a signal. Drain returns
 // false if the function must end as canceled, because a cancellation has prevented one of these effects.
 func (m *Machine) Drain(body *Future) bool {
-	m.draining = true
+	m.draining, m.drainFailed = true, body.branch.lastCanceled
 	for m.yield(); m.halt.ended == 0; m.yield() {
 		wanted, lost := m.openEffects(m.root, false)
 		if len(wanted) == 0 {
@@ -47,6 +62,9 @@ func (m *Machine) Drain(body *Future) bool {
 	}
 	for f := range m.unread {
 		m.drainFailed = m.drainFailed || f.canceled() && !f.lost
+	}
+	for b := range m.skippedWork {
+		m.drainFailed = m.drainFailed || b.future.Err != nil && !b.future.lost
 	}
 	return m.halt.ended == 0 && (!m.drainFailed || m.Aware(body))
 }
@@ -63,7 +81,7 @@ func (m *Machine) openEffects(b *branch, inLoser bool) (wanted, lost []*Future) 
 			w, l := m.openEffects(f.branch, loser && !f.branch.canceled && !f.branch.doomed)
 			wanted, lost = append(wanted, w...), append(lost, l...)
 		case !f.isOpenEffect():
-		case loser && f.call.Kind != kindStart:
+		case loser && f.call.Kind != kindStart && !f.call.Shielded:
 			lost = append(lost, f)
 		default:
 			wanted = append(wanted, f)

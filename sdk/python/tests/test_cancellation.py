@@ -32,6 +32,42 @@ def test_a_main_path_that_reads_a_queue_is_canceled():
     assert Execution(body).cancel("item").run().run().end("a", 1).run().returned(1)
 
 
+def test_a_consumer_of_a_queue_does_not_absorb_the_cancellation():
+    async def consume(done):
+        try:
+            await a()
+        finally:
+            done.set()
+
+    async def body():
+        done = asyncio.Event()
+        consumer = asyncio.create_task(consume(done))
+        await done.wait()
+        await asyncio.gather(consumer, return_exceptions=True)
+
+    assert Execution(body).cancel("a").run().ending.kind == "canceled"
+
+
+def test_a_shielded_task_finishes_after_its_timeout():
+    async def transfer():
+        await a()
+        await b()
+
+    async def body():
+        with contextlib.suppress(TimeoutError):
+            await asyncio.wait_for(asyncio.shield(transfer()), 1)
+
+    assert Execution(body).end("sleep").run().end("a").run().refs() == ["b"]
+
+
+def test_an_interrupted_wait_does_not_count_as_the_winner_of_a_select():
+    async def body():
+        await asyncio.wait([asyncio.create_task(pawl.wait_for("go"))])
+
+    for waits in body, lambda: pawl.select(pawl.receive("go")) and "approved":
+        assert Execution(waits).cancel("go").run().ending.kind == "canceled"
+
+
 async def in_group(wait):
     async with asyncio.TaskGroup() as group:
         group.create_task(wait)

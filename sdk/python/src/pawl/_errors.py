@@ -91,6 +91,7 @@ class Canceled(CallError):
     """The cancellation of the execution interrupted a call. Later calls of the code that gets it work normally."""
 
     _outcome = "was canceled"
+    _of_effect = False  # The call was a step, a task, a child or a start.
 
 
 class BadSignal(PawlError):

@@ -103,6 +103,9 @@ class Branch:
         """Notes that the code of this branch gets an exception."""
         if isinstance(error, Canceled):
             self.cancellations_seen = self.machine.cancellations
+            self.machine.unhandled_cancellation = False
+            if error in self.machine.skipped_work:  # It stands for all branches that this one has waited for.
+                self.machine.skipped_work.clear()
         elif isinstance(error, BaseExceptionGroup):
             for inner in error.exceptions:
                 self.receive(inner)

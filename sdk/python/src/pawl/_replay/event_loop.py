@@ -94,6 +94,10 @@ class _Task(asyncio.Task[Any]):
         gently = self.branch._loop.group_is_failing and self.branch is not current_branch.get()
         return (gently and wind_down(self.branch)) or super().cancel(msg)
 
+    def end_branch(self) -> None:
+        self.branch.promise.error = None if self.cancelled() else super().exception()
+        self.branch.machine.exit(self.branch)
+
     def remove_done_callback(self, callback: Any, /) -> int:
         self.branch.promise.lost |= not self.done()  # asyncio.wait has returned without this task.
         return super().remove_done_callback(callback)
@@ -219,7 +223,7 @@ class EventLoop(_Base):  # type: ignore[misc]
         branch.started = True
         branch.task = task = _Task(coro, loop=self, name=name, context=context)
         task.branch = branch
-        branch.task.add_done_callback(lambda _: self.machine.exit(branch))
+        task.add_done_callback(_Task.end_branch)
         self.machine.attach(parent, branch)
         branch.shields += _called_by_shield()
         return task

@@ -105,8 +105,10 @@ class Invocation:
 
     async def _succeed(self, branch: Branch, ending: Ending) -> Ending:
         machine, continues = self.machine, ending.kind == "continue"
-        skipped = (len(machine.branches) > 1 or branch.owned or machine.unread) and await finish_effects(branch)
-        if machine.forced or ((skipped or continues) and machine.misses_cancellation(branch)):
+        skipped = machine.unhandled_cancellation
+        if len(machine.branches) > 1 or branch.owned or machine.unread:
+            skipped |= await finish_effects(branch)
+        if machine.forced or ((skipped or machine.skipped_work or continues) and machine.misses_cancellation(branch)):
             await settle(branch)
             return Ending("canceled")
         if continues:

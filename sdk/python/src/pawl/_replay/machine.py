@@ -62,6 +62,8 @@ class Machine:
         self.input, self.value_seed = "", b""
         self.cancellations = 0  # the number that have been delivered
         self.forced = False  # The server stops the function, which may only register compensations.
+        self.skipped_work: set[Canceled] = set()  # the interruptions of effects that have ended a branch uncaught
+        self.unhandled_cancellation = False  # The last result is an interruption that no code has caught.
         self.errors = 0  # counts the errors of calls that the code has received
         self.clock = 0.0  # the seconds that have passed on timers
         self.delivered_id = 0  # the highest id of a delivered result
@@ -257,6 +259,9 @@ class Machine:
         branch.release()
         if self.stopping:
             return
+        if isinstance(error := branch.promise.error, Canceled) and error._of_effect and not branch.promise.lost:
+            self.skipped_work.add(error)
+        self.unhandled_cancellation |= isinstance(error, Canceled)
         heir = branch.promise.owner
         for promise in branch.owned:
             promise.owner, promise.lost = heir, promise.lost or branch.promise.lost
@@ -315,6 +320,7 @@ class Machine:
         self.errors += 1
         if isinstance(error, Canceled):
             self._cancellation_seen, self._deferred_cancellation = True, None
+            self.unhandled_cancellation = False
         return error
 
     def defer_cancellation(self, error: CallError) -> None:
@@ -487,6 +493,7 @@ class Machine:
         call = promise.call
         assert call is not None
         record.delivered, self._delivered, self.delivered_id = True, promise, max(self.delivered_id, record.id)
+        self.unhandled_cancellation = record.outcome == CANCELED
         if record.kind in EFFECTS:
             self.unread[record] = promise
         elif record.kind == SLEEP and record.outcome == COMPLETED:

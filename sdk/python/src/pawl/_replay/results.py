@@ -6,7 +6,7 @@ from uuid import UUID
 from pawl._duration import Duration, to_millis
 from pawl._errors import CallError, Canceled, StepFailed, StepTimedOut, TimedOut
 from pawl._payload import digest, encode, error_details
-from pawl._replay.records import CANCELED, SIGNAL, SLEEP, TIMED_OUT, Call, Record
+from pawl._replay.records import CANCELED, EFFECTS, SIGNAL, SLEEP, TIMED_OUT, Call, Record
 
 
 def sleep_call(duration: Duration) -> Call:
@@ -18,7 +18,9 @@ def call_error(record: Record) -> CallError:
     if record.outcome == TIMED_OUT:
         return (TimedOut if record.kind == SIGNAL else StepTimedOut)(record.ref, record.name, "TimedOut", record.reason)
     if record.outcome == CANCELED:
-        return Canceled(record.ref, record.name, "Canceled", record.reason)
+        error = Canceled(record.ref, record.name, "Canceled", record.reason)
+        error._of_effect = record.kind in EFFECTS
+        return error
     kind, message, data = error_details(record.output)
     return StepFailed(record.ref, record.name, kind or "Error", message or record.reason, data)
 

@@ -92,6 +92,8 @@ async def settle(current: Branch) -> None:
 
 
 def _is_abandoned(promise: Promise) -> bool:
+    if promise.call is not None and (promise.call.shielded or promise.call.kind == START):
+        return False
     while not promise.lost and promise.owner is not None:
         promise = promise.owner.promise
     return promise.lost
@@ -102,7 +104,7 @@ async def finish_effects(current: Branch) -> bool:
     machine, skipped = current.machine, False
     for _ in range(_MAX_ROUNDS):
         await machine.run_others(current)
-        effects = [p for p in _open_effects(machine) if not _is_abandoned(p) or (p.call and p.call.kind == START)]
+        effects = [p for p in _open_effects(machine) if not _is_abandoned(p)]
         if not effects:
             return skipped or any(r.outcome == CANCELED and not p.lost for r, p in machine.unread.items())
         for promise in effects:
