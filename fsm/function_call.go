@@ -105,6 +105,9 @@ type callInfo struct {
 	occurrence uint32
 	// discarded means that the call had completed when the function dropped it.
 	discarded bool
+	// childIntact and childGeneration decide the identity of the next child; see calledChildWork.
+	childIntact     bool
+	childGeneration uint32
 	// after is the highest journal number at the time of the call. The call may depend on these results.
 	after   uint32
 	version int32
@@ -153,6 +156,8 @@ func (c *callInfo) fields(f *store.Codec) {
 	store.Num(f, 30, &c.signature)
 	store.Num(f, 31, &c.occurrence)
 	f.Flag(32, &c.discarded)
+	f.Flag(33, &c.childIntact)
+	store.Num(f, 34, &c.childGeneration)
 }
 
 // callOf returns the fragment of the call that t is an attempt of.

@@ -29,6 +29,9 @@ func (s *State) refuseFunctionRetry(e *execution) *Rejection {
 		if scanned++; id.Exec != e.id || scanned > maxRetryScan {
 			break
 		}
+		if rej := s.refuseChildRetry(e, f); rej != nil {
+			return rej
+		}
 		switch {
 		case f.call.compensation:
 			return refuse("it called the compensation ", quote(f.call.name))

@@ -110,9 +110,12 @@ func (s *State) stepWork(t *task) WorkID {
 		store.HashText(s.nodeOf(e, t.node).Name), t.input.sum)
 }
 
-// childWork returns the identity of the execution that an attempt starts. Each attempt starts new work, because the
+// childWork returns the identity of the execution that an attempt starts. Each attempt of a JSON step starts new work, because the
 // child of an earlier attempt may have undone its steps.
 func (s *State) childWork(e *execution, t *task) WorkID {
+	if e.isCall(t) && s.since(KeysSurviveRestores) {
+		return s.calledChildWork(e, t)
+	}
 	var retry, revivals uint32
 	if !t.derivesKey {
 		retry, revivals = t.retry, e.lineage().revivals

@@ -8,14 +8,14 @@ import (
 )
 
 // checkKeys fails if two steps share a key. Every test of this package runs it for every lease. The calls of one
-// function are exempt, because the repeat of a dropped call shares its key.
+// function are exempt, because the repeat of a dropped call or of an intact child shares its key.
 func (w *twin) checkKeys(out *Applied) {
 	for _, l := range out.Grants {
 		owner := l.Key.First
 		if e, ok := w.a.find(l.Task.Exec); l.Key.Work.IsZero() || !ok {
 			continue
 		} else if e.function != nil {
-			owner.Serial = 0
+			owner = TaskID{Exec: ExecID(e.work())}
 		}
 		if other, ok := w.keyOwners[l.Key.Work]; ok && other != owner {
 			w.t.Fatalf("index %d: %s (%s) has the key of %s", w.index, l.Task, l.Ref, other)
@@ -147,6 +147,49 @@ func TestRepeatOfACallThatCompletedJustAfterItsTimeoutKeepsItsKey(t *testing.T) 
 	f.complete(keys.want("pay", f.payment("pay", "a")), `{}`)
 	f.advance(AdvanceFunction{Protocol: FunctionProtocol, Drops: []string{"pay"}})
 	keys.want("pay", f.payment("pay__2", "a"))
+}
+
+func TestRetriedChildKeepsItsKeysUnlessItHasUndoneWork(t *testing.T) {
+	for undo, want := range map[string]string{"nothing": "first", "compensation": "second", "step": "second"} {
+		parent, keys := newProtocol2Run(t), newKeyLog(t)
+		parent.record(callNamed(def.CallChild, "f"))
+		child := parent.leaseChild()
+		pay := Call{Kind: def.CallStep, Ref: "pay", Name: "pay"}
+		child.record(pay)
+		child.complete(keys.want("first", child.mustPoll("pay")), `{}`)
+		child.failStep(child.record(localStep("ship"))[0], true)
+		switch undo {
+		case "compensation":
+			child.record(undoOf("pay"))
+		case "step":
+			child.finish(child.record(localStep("refund"))[0], `{}`)
+		}
+		child.report(AdvanceFunction{Then: ThenFail, Cause: "ship"})
+		if undo == "compensation" {
+			child.wantUndone("pay")
+		}
+		parent.report(AdvanceFunction{Then: ThenFail, Cause: "f"})
+		parent.must(&RetryExecution{Exec: parent.id})
+		for range 2 {
+			if next := parent.leaseChild(); next.id != parent.id {
+				next.record(pay)
+			}
+		}
+		keys.want(want, parent.mustPoll("pay"))
+	}
+}
+
+func TestRetryIsRefusedUntilATerminatedChildIsCompensated(t *testing.T) {
+	parent := newProtocol2Run(t)
+	parent.record(callNamed(def.CallChild, "f"))
+	child := parent.leaseChild()
+	child.record(undoOf("pay"))
+	parent.must(&TerminateExecution{Exec: parent.id})
+	parent.tick(60_000)
+	wantRejected(t, parent.do(&RetryExecution{Exec: parent.id}), Conflict, "compensate "+child.id.String())
+	parent.must(&CompensateExecution{Exec: child.id})
+	child.wantUndone("pay")
+	parent.must(&RetryExecution{Exec: parent.id})
 }
 
 func TestKeysThatWereIssuedBeforeTheUpgradeStay(t *testing.T) {

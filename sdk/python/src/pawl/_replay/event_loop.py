@@ -90,8 +90,11 @@ class _Task(asyncio.Task[Any]):
         return error
 
     def cancel(self, msg: Any = None) -> bool:
-        """If a TaskGroup fails, its tasks still get the results of their effects, to register compensations."""
-        gently = self.branch._loop.group_is_failing and self.branch is not current_branch.get()
+        """Lets a shielded block finish, and the tasks of a failing TaskGroup get the results of their effects."""
+        caller = current_branch.get() or self.branch
+        gently = caller is not self.branch and (
+            self.branch._loop.group_is_failing or self.branch.shields > caller.shields
+        )
         return (gently and wind_down(self.branch)) or super().cancel(msg)
 
     def end_branch(self) -> None:

@@ -289,10 +289,11 @@ class Matcher:
             else:
                 continue
             if record is not None:
+                rename = f'add was="{name}" to the new step, ' if kind == COMPENSATION and name != call.name else ""
                 raise Stall(
                     f"the function makes the new call {call.ref}, but has not used the recorded call {record.ref}, "
-                    f'which may be the same work; guard the change with pawl.since, or add dropped=["{name}"] to the '
-                    "function if you have removed the recorded call"
+                    f"which may be the same work; {rename}guard the change with pawl.since, or add "
+                    f'dropped=["{name}"] to the function if both should take effect'
                 )
 
     def name_new_call(self, call: Call) -> None:
