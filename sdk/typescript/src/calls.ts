@@ -105,7 +105,12 @@ export function cancelSignal(): AbortSignal {
 /** Runs clean-up code. Only a forced cancellation or a time limit interrupts the calls that body makes. */
 export async function shield<T>(body: () => T): Promise<Awaited<T>> {
   activation('pawl.shield')
-  return await scope.run(new Shield(currentBranch() as Branch), checkBody('pawl.shield', body))
+  const block = { running: true }
+  try {
+    return await scope.run(new Shield(currentBranch() as Branch, block), checkBody('pawl.shield', body))
+  } finally {
+    block.running = false
+  }
 }
 
 /**

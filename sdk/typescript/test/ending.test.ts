@@ -149,3 +149,40 @@ test('a bad signal fails a function that has already cleaned up', async () => {
   assert.equal(await story.end(['s', 'heavy']), 'unlock')
   assert.equal(await story.end(['unlock', 1]), 'fail')
 })
+
+for (const [name, background] of Object.entries({
+  helper: purchase,
+  chain: () => pay(0).then(ship),
+  branch: () => pawl.spawn(purchase),
+  each: () => pawl.each([1], purchase),
+})) {
+  test(`a return is canceled if no code has received the error of a background ${name}`, async () => {
+    const finish = async (body: (work: Promise<unknown>) => Promise<unknown>) => {
+      const story = await start(() => body(background()))
+      await story.cancel(['pay'])
+      return story.end(['unlock', 1])
+    }
+    assert.equal(await finish(() => unlock(0)), 'canceled')
+    assert.equal(await finish((work) => Promise.allSettled([work, unlock(0)]).then(() => 1)), '{"result":1}')
+    assert.equal(await finish((work) => Promise.all([work.catch(ignore), unlock(0)])), '{"result":[null,1]}')
+    const catchLater = async (work: Promise<unknown>) => {
+      await unlock(0)
+      try {
+        await work
+      } catch {
+        await ship(0)
+      }
+    }
+    assert.equal(await finish(catchLater), 'ship')
+  })
+}
+
+test('a shielded block that has lost a race runs to its end', async () => {
+  const block = () => pawl.shield(() => pawl.sleep(1).then(unlock))
+  for (const body of [() => Promise.race([block(), pay(0)]), () => pawl.race(block, () => pay(0))]) {
+    const story = await start(body)
+    assert.equal(await story.end(['pay', 1]), '')
+    assert.equal(await story.end(['sleep', {}]), 'unlock')
+    assert.equal(await story.end(['unlock', 2]), '{"result":1}')
+  }
+})

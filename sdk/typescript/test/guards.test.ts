@@ -24,6 +24,12 @@ test('a native timer beside a call stalls, unless it was cleared', async (t) => 
   assert.equal(await story.replay(() => a(clearTimeout(setTimeout(() => {})))), 'a')
 })
 
+test('a short native timer fires before any result, and stalls only in a race', async () => {
+  const delay = () => new Promise((resolve) => setTimeout(resolve, 1))
+  assert.equal(await new Story(() => Promise.all([a(0), delay().then(a)])).replay(), 'a a__2')
+  assert.match(await new Story(() => Promise.race([a(0), delay()])).replay(), /stall: .*setTimeout/)
+})
+
 test('a client request in a function stalls, even without await', async () => {
   const story = new Story(async () => void client.execution('x').signal('credit', 5))
   assert.match(await story.replay(), /stall: a function must not use a client.* Signal request/)

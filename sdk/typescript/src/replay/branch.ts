@@ -15,11 +15,20 @@ export function currentBranch(): Branch | undefined {
 
 /** The scope of code whose calls a cancellation does not interrupt. */
 export class Shield {
-  constructor(readonly branch: Branch) {}
+  constructor(
+    readonly branch: Branch,
+    readonly block: ShieldedBlock,
+  ) {}
 }
 
-export function isShielded(): boolean {
-  return scope.getStore() instanceof Shield
+/** One call of pawl.shield. The branches that it creates share it. */
+export interface ShieldedBlock {
+  running: boolean
+}
+
+export function currentShield(): ShieldedBlock | undefined {
+  const current = scope.getStore()
+  return current instanceof Shield ? current.block : undefined
 }
 
 /**
@@ -97,6 +106,7 @@ export class Slot<T = unknown> implements Future<T> {
   /** The races and the awareness of the code that created the slot. */
   races: readonly NativeRace[]
   readonly awareOf: number
+  readonly shield = currentShield()
 
   constructor(readonly machine: Machine) {
     this.races = machine.path.races

@@ -1,6 +1,6 @@
 import { Canceled, Dropped, findCause } from '../errors.js'
 import { type Call, scope, Slot } from './branch.js'
-import { type CallRecord, isInstant } from './journal.js'
+import { type CallRecord, isEffect, isInstant } from './journal.js'
 import type { Machine } from './machine.js'
 
 /**
@@ -15,6 +15,7 @@ export class Cancellation {
   /** Ends when the function must end as canceled, whatever its code does. */
   readonly halted: Slot
   private error: Canceled | undefined
+  private readonly effectErrors = new WeakSet<Canceled>()
   private controller: AbortController | undefined
   private abort: (() => void) | undefined
 
@@ -45,7 +46,15 @@ export class Cancellation {
 
   /** Makes the current path aware, if a cancellation has caused the error that the SDK is about to throw. */
   acknowledge(error: unknown): void {
-    if (findCause(error, Canceled)) this.machine.path.awareOf = this.count
+    if (!findCause(error, Canceled)) return
+    this.machine.path.awareOf = this.count
+    this.machine.rejections.watchTurn()
+  }
+
+  /** Reports whether an interrupted effect has caused an error. */
+  skippedEffect(error: unknown): boolean {
+    const cause = findCause(error, Canceled)
+    return cause !== undefined && this.effectErrors.has(cause)
   }
 
   deliver({ ref, name, reason }: CallRecord): void {
@@ -60,6 +69,7 @@ export class Cancellation {
   errorFor(slot: Call, error: Canceled): Error {
     slot.canceledBy = this.count
     if (this.machine.settlement.isEnding(slot)) return new Dropped()
+    if (isEffect(slot.call.kind)) this.effectErrors.add(error)
     this.request(error) // A protocol 1 cancellation has no record.
     return error
   }

@@ -3,7 +3,7 @@ import { BadSignal, Canceled, Dropped, findCause, messageOf } from '../errors.js
 import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import type { Ending, NewCall } from '../work-stream/messages.js'
 import { bindTrace } from '../tracing.js'
-import { Branch, Call, type CallOptions, currentBranch, isShielded, type Path } from './branch.js'
+import { Branch, Call, type CallOptions, currentBranch, currentShield, type Path } from './branch.js'
 import { preventUnhandledRejections, scope, Shield, Slot, type Waiter } from './branch.js'
 import { Cancellation } from './cancellation.js'
 import { Compensations } from './compensations.js'
@@ -12,6 +12,7 @@ import { Matcher } from './matcher.js'
 import { Outbox } from './outbox.js'
 import { hasLost, inheritRaces, mayHaveLost, noteWait, observeRaces } from './races.js'
 import { againSuffix, causesWork, type Code, defaultsName, Records } from './records.js'
+import { Rejections } from './rejections.js'
 import { Settlement } from './settlement.js'
 import { Signals } from './signals.js'
 import { NativeTimers } from './timers.js'
@@ -58,6 +59,7 @@ export class Machine {
   created: Slot[] = []
   readonly cancellation: Cancellation = new Cancellation(this)
   readonly compensations: Compensations = new Compensations(this)
+  readonly rejections: Rejections = new Rejections(this)
   readonly settlement: Settlement = new Settlement(this)
   readonly signals: Signals = new Signals(this)
   readonly timers = new NativeTimers()
@@ -129,6 +131,7 @@ export class Machine {
 
   /** Stops the code. Calls that it still makes never end. */
   unload(): void {
+    this.rejections.endTurn()
     this.stopped = true
     this.idle = undefined
     clearTimeout(this.watchdog)
@@ -162,7 +165,7 @@ export class Machine {
     const instant = isInstant(call.kind)
     if (this.stopped) return new Slot(this)
     if (call.kind !== CallKind.COMPENSATION && this.inDroppedBranch()) return this.refuse(new Slot<T>(this))
-    if (!instant && isShielded()) call.shielded = true
+    if (!instant && currentShield()) call.shielded = true
     if (!instant && this.settlement.stops(call)) return this.settlement.refuse()
     const slot = new Call<T>(this, call, options)
     this.adopt(slot)
@@ -187,7 +190,7 @@ export class Machine {
         settle(true, error)
       }
     })
-    const context = isShielded() ? new Shield(branch) : branch
+    const context = branch.shield ? new Shield(branch, branch.shield) : branch
     this.enqueue(() => branch.canceled || scope.run(context, start))
     return branch
   }
@@ -376,6 +379,7 @@ export class Machine {
     inheritRaces(first)
     if (!hasLost(first)) this.read(first)
     if (!selects) this.path.awareOf = Math.max(this.path.awareOf, first.canceledBy)
+    if (first.canceledBy > 0) this.rejections.watchTurn()
     if (selects) resolve(slots.indexOf(first))
     else if (first.failed) reject(first.value)
     else resolve(first.value)
@@ -401,6 +405,7 @@ export class Machine {
     branch.returned = true
     if (branch.canceled || this.stopped) this.schedule()
     else this.exit(branch, failed, value)
+    if (branch.canceledBy > 0) this.rejections.addBranch(branch)
   }
 
   /** Ends a branch. Its owner inherits the open calls and branches. */
@@ -450,10 +455,13 @@ export class Machine {
     const { idle } = this
     if (!idle || this.scheduled || (this.converting && !this.stopped)) return
     clearTimeout(this.watchdog)
+    this.watchdog = undefined
+    if (this.rejections.endTurn()) return this.schedule()
     if (!this.stopped && this.act()) {
       this.ran = true
       return this.schedule()
     }
+    if (this.watchdog) return // A native timer must fire first.
     if (!this.stopped && !this.waitsForCall) {
       const { cancellation } = this
       this.watchdog = cancellation.requested
@@ -480,8 +488,10 @@ export class Machine {
       this.head = 0
       if (this.endUnwound() || this.settlement.proceed()) continue
       if (!this.waitsForCall) return false
-      const misuse = this.timers.misuse()
-      if (misuse) this.stall(misuse)
+      const timer = this.timers.check()
+      if (typeof timer === 'string') this.stall(timer)
+      else if (timer > 0) this.watchdog = setTimeout(() => this.schedule(), timer)
+      if (timer) return false
       if (this.stopped || !(this.deliver() || this.reopen())) return false
       this.ran = true
       if (this.converting || this.stopped) return true
@@ -525,10 +535,9 @@ export class Machine {
    * have happened.
    */
   private reopen(): boolean {
-    if (this.settlement.draining) return false
     for (const slot of this.orphans) {
       const { call, record } = slot
-      if (slot.waiters.length === 0) continue
+      if (slot.waiters.length === 0 || (this.settlement.draining && !slot.shield?.running)) continue
       if (mayHaveLost(slot) && this.journal.open.size + this.journal.undelivered.length > 0) continue
       if (isEffect(call.kind)) {
         const advice = 'restore the earlier code, or rerun from that call'

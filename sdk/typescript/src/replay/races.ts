@@ -30,6 +30,7 @@ export function observeRaces(): void {
 function observe(machine: Machine, contenders: unknown[], result: Promise<unknown>): Promise<unknown> {
   const promises = contenders.filter((contender) => contender instanceof Promise)
   const race = { settled: false, pending: promises.length }
+  if (promises.length > 0) machine.timers.noteRace()
   const ended = () => void race.pending--
   for (const promise of promises) promise.then(ended, ended)
   // The calls of an ordinary promise are unknown, so the race claims those that were made directly before it.

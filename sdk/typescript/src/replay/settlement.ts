@@ -1,7 +1,7 @@
 import { Dropped } from '../errors.js'
 import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import type { NewCall } from '../work-stream/messages.js'
-import { Branch, Call, isShielded, Slot } from './branch.js'
+import { Branch, Call, currentShield, Slot } from './branch.js'
 import { type CallRecord, isEffect } from './journal.js'
 import type { Machine } from './machine.js'
 import { hasLost, mayHaveLost } from './races.js'
@@ -24,8 +24,8 @@ export class Settlement {
   private readonly unread = new Set<Call>()
   /** Timers and signals that ended while the function was draining. */
   private readonly withheld: CallRecord[] = []
-  /** Branches that are canceled as soon as their running effects have ended. */
-  private readonly abandoned = new Set<Branch>()
+  /** Branches that are canceled as soon as none of their open calls meets a condition. */
+  private readonly abandoned = new Map<Branch, (slot: Call) => boolean>()
   private barrier: { reached: () => boolean; resolve: () => void } | undefined
 
   constructor(private readonly machine: Machine) {}
@@ -36,14 +36,14 @@ export class Settlement {
   }
 
   /**
-   * Prepares a successful end. It waits for all open effects, except for the losers of races. Other code continues
+   * Prepares a successful end. It waits for shielded blocks, and for effects that lost no race. Other code continues
    * until it waits for a timer or a signal. It returns false if a cancellation has prevented one of these effects.
    * It calls onUncertain for each dropped call that cannot be attributed to its race with certainty.
    */
   async drain(onUncertain: (ref: string) => void): Promise<boolean> {
     const { machine } = this
-    const lost = (slot: Call) => slot.call.kind !== CallKind.START && mayHaveLost(slot)
-    const wanted = (slot: Call) => isRunningEffect(slot) && !lost(slot)
+    const lost = (slot: Call) => slot.call.kind !== CallKind.START && !slot.shield?.running && mayHaveLost(slot)
+    const wanted = (slot: Call) => mustFinish(slot) && !lost(slot)
     this.draining = true
     await this.until(() => true)
     const waits = some(machine.open, wanted)
@@ -53,7 +53,8 @@ export class Settlement {
       if (waits) machine.drop(slot.record)
     }
     if (waits) await this.until(() => this.doomed || !some(machine.open, wanted))
-    return !this.drainFailed && !some(this.unread, (slot) => slot.record.outcome === Outcome.CANCELED && !lost(slot))
+    if (this.drainFailed || machine.rejections.unnoticed) return false
+    return !some(this.unread, (slot) => slot.record.outcome === Outcome.CANCELED && !lost(slot))
   }
 
   /**
@@ -62,7 +63,7 @@ export class Settlement {
    */
   async settle(): Promise<void> {
     if (!this.doomed) this.stopAll()
-    await this.until(() => !some(this.machine.open, (slot) => this.mustFinish(slot)))
+    await this.until(() => !some(this.machine.open, mustFinish))
     for (const { call, record } of this.unread) {
       const covered = call.kind === CallKind.START || call.compensatedBy || record.compensatedBy
       if (record.outcome === Outcome.COMPLETED && !covered) this.machine.drop(record) // It is listed as unconfirmed.
@@ -101,11 +102,13 @@ export class Settlement {
 
   /**
    * Reports whether a branch is canceled later. During a cancellation or a failure, it first receives the results
-   * of its running effects, so that it can register their compensations.
+   * of its running effects, so that it can register their compensations. Its shielded blocks always finish first.
    */
   postponesCancel(branch: Branch): boolean {
-    const postpones = !isShielded() && (this.doomed || branch.awareOf < this.machine.cancellation.count)
-    if (postpones) this.abandoned.add(branch)
+    const ending = !currentShield() && (this.doomed || branch.awareOf < this.machine.cancellation.count)
+    const inOwnShield = ({ shield }: Call) => shield !== branch.shield && Boolean(shield?.running)
+    const postpones = ending || ownsOpenCall(branch, inOwnShield)
+    if (postpones) this.abandoned.set(branch, ending ? mustFinish : inOwnShield)
     return postpones
   }
 
@@ -116,8 +119,8 @@ export class Settlement {
   }
 
   /** Keeps the result of a timer or a signal wait from a function that has returned, and reports whether it did. */
-  withholds({ record }: Call): boolean {
-    const withholds = this.draining && !isEffect(record.kind)
+  withholds({ record, shield }: Call): boolean {
+    const withholds = this.draining && !isEffect(record.kind) && !shield?.running
     if (withholds) this.withheld.push(record)
     return withholds
   }
@@ -139,8 +142,8 @@ export class Settlement {
 
   /** Must be called when all code waits. It reports whether it has made progress. */
   proceed(): boolean {
-    for (const branch of this.abandoned) {
-      if (this.mustFinish(branch)) continue
+    for (const [branch, delays] of this.abandoned) {
+      if (ownsOpenCall(branch, delays)) continue
       this.abandoned.delete(branch)
       this.machine.cancelNow(branch)
       return true
@@ -149,13 +152,6 @@ export class Settlement {
     this.machine.enqueue(this.barrier.resolve)
     this.barrier = undefined
     return true
-  }
-
-  /** Reports whether a slot is, or owns, a running effect or a shielded wait that the code needs. */
-  private mustFinish(slot: Slot): boolean {
-    if (slot instanceof Branch) return some(slot.owned, (owned) => this.mustFinish(owned))
-    if (!(slot instanceof Call) || slot.record.dropped) return false
-    return isRunningEffect(slot) || (Boolean(slot.call.shielded) && slot.waiters.length > 0 && !mayHaveLost(slot))
   }
 
   /** Resolves when all code waits and the condition holds. */
@@ -167,6 +163,19 @@ export class Settlement {
 /** Reports whether an open call is an effect that will get a result. */
 function isRunningEffect({ record }: Call): boolean {
   return isEffect(record.kind) && record.outcome !== Outcome.DROPPED
+}
+
+/** Reports whether an open call is a running effect, or belongs to a shielded block that has not ended. */
+function mustFinish(slot: Call): boolean {
+  return isRunningEffect(slot) || Boolean(slot.shield?.running)
+}
+
+function ownsOpenCall(branch: Branch, matches: (slot: Call) => boolean): boolean {
+  return some(branch.owned, (slot) =>
+    slot instanceof Branch
+      ? ownsOpenCall(slot, matches)
+      : slot instanceof Call && branch.machine.open.has(slot) && matches(slot),
+  )
 }
 
 function some<T>(items: Iterable<T>, matches: (item: T) => boolean): boolean {

@@ -1,8 +1,13 @@
 import { createHook } from 'node:async_hooks'
 import { currentBranch } from './branch.js'
 
-/** Node sets _destroyed when a timer has fired or was cleared. */
-type Timer = NodeJS.Timeout & { _destroyed?: boolean }
+/** Node sets _destroyed when a timer has fired or was cleared. _idleTimeout is its delay. */
+type Timer = NodeJS.Timeout & { _destroyed?: boolean; _idleTimeout?: number }
+
+/** A timer with at least this delay stalls the function. */
+const longMillis = 1000
+/** The limit for the total wait for a sequence of short timers. */
+const maxWaitMillis = 10_000
 
 const hook = createHook({
   init(_id, type, _trigger, resource) {
@@ -12,11 +17,14 @@ const hook = createHook({
 
 /**
  * Detects setTimeout and setInterval beside an open call. Such a timer is lost when the function is suspended,
- * and its order among the results differs in a replay.
+ * and its order among the results differs in a replay. The machine therefore lets a short timer fire before it
+ * delivers or sends anything. It stalls if the timer is long, or may be a contender in a race.
  */
 export class NativeTimers {
   /** The source location of each timer that may be pending. */
   private readonly started = new Map<Timer, string>()
+  private readonly racing = new WeakSet<Timer>()
+  private waited = 0
 
   constructor() {
     hook.enable()
@@ -30,16 +38,27 @@ export class NativeTimers {
     if (caller && !caller.includes('node_modules')) this.started.set(timer, caller.trim())
   }
 
-  /** Returns the reason for a stall if a timer is pending. The machine calls it while the code waits for a call. */
-  misuse(): string | undefined {
+  /** Must be called when the code starts a race. */
+  noteRace(): void {
+    for (const timer of this.started.keys()) this.racing.add(timer)
+  }
+
+  /** Returns the milliseconds to wait for a pending timer, 0 if there is none, or the reason for a stall. */
+  check(): number | string {
     for (const [timer, location] of this.started) {
-      this.started.delete(timer)
-      if (timer._destroyed !== false || !timer.hasRef()) continue
+      if (timer._destroyed !== false || !timer.hasRef()) {
+        this.started.delete(timer)
+        continue
+      }
+      const millis = timer._idleTimeout ?? longMillis
+      this.waited += millis
+      if (millis < longMillis && this.waited < maxWaitMillis && !this.racing.has(timer)) return millis
       return (
         `the function has called setTimeout or setInterval ${location}, and a replay cannot repeat that timer; ` +
         'use pawl.sleep, or call unref() on the timer if the function does not depend on it'
       )
     }
-    return undefined
+    this.waited = 0
+    return 0
   }
 }

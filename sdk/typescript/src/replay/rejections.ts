@@ -1,0 +1,65 @@
+import { promiseHooks } from 'node:v8'
+import { Canceled, findCause } from '../errors.js'
+import { Branch, currentBranch } from './branch.js'
+import type { Machine } from './machine.js'
+
+/** Finds background work that a cancellation has ended, and whose error no code has received. */
+export class Rejections {
+  /** Branches and promises that an interrupted effect has ended. */
+  private readonly ended = new Set<Branch | Promise<unknown>>()
+  /** The promises that the latest microtask of the watched turn has settled. */
+  private latest: Promise<unknown>[] = []
+  private stopWatching: (() => void) | undefined
+
+  constructor(private readonly machine: Machine) {}
+
+  /** Reports whether an effect was skipped without the function's knowledge. */
+  get unnoticed(): boolean {
+    return [...this.ended].some((work) => !(work instanceof Branch) || work.waitCount === 0)
+  }
+
+  /** Must be called when a branch has ended with Canceled. */
+  addBranch(branch: Branch): void {
+    if (this.machine.cancellation.skippedEffect(branch.value)) this.ended.add(branch)
+  }
+
+  /** Watches a turn that throws Canceled. A promise that the last microtask of the turn rejects has no handler. */
+  watchTurn(): void {
+    let newMicrotask = false
+    this.stopWatching ??= promiseHooks.createHook({
+      before: () => void (newMicrotask = true),
+      settled: (promise) => {
+        if (currentBranch()?.machine !== this.machine) return
+        if (newMicrotask) this.latest = []
+        newMicrotask = false
+        this.latest.push(promise)
+      },
+    }) as () => void
+  }
+
+  /** Stops watching, and reports whether the turn was watched. If so, microtasks must run before the next turn. */
+  endTurn(): boolean {
+    if (!this.stopWatching) return false
+    this.stopWatching()
+    this.stopWatching = undefined
+    for (const promise of this.latest.splice(0)) {
+      promise.catch((error: unknown) => findCause(error, Canceled) && this.addPromise(promise, error))
+    }
+    return true
+  }
+
+  private addPromise(promise: Promise<unknown>, error: unknown): void {
+    const { machine } = this
+    const { awareOf } = machine.path
+    if (machine.cancellation.skippedEffect(error)) this.ended.add(promise)
+    // Both await and then read a promise's constructor. That is the only sign that code receives the error later.
+    const get = () => {
+      if (currentBranch()?.machine === machine) {
+        this.ended.delete(promise)
+        machine.path = { ...machine.path, awareOf: Math.max(machine.path.awareOf, awareOf) }
+      }
+      return Promise
+    }
+    Reflect.defineProperty(promise, 'constructor', { get })
+  }
+}
