@@ -19,7 +19,7 @@ LAYERS = [
     "_client _set_order",
     "_targets",
     "_calls _worker",
-    "_parallel",
+    "_explore _parallel",
     "aio testing",
     "__init__ _pytest_plugin",
 ]

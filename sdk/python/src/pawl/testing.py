@@ -10,13 +10,16 @@ import os
 import shutil
 import subprocess
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from datetime import datetime
 from typing import Any, ParamSpec, Self, TypeVar, overload
 from urllib.parse import urlencode, urlsplit
 
 from pawl._client.client import AsyncClient, Client, default_async_client, default_client
 from pawl._client.execution import Execution
 from pawl._duration import Duration, to_millis, to_seconds
+from pawl._explore import Injector, Outcome, SandboxError, search
 from pawl._payload import Signature
 from pawl._replay.invocation import Code
 from pawl._set_order import SetOrder
@@ -26,7 +29,7 @@ from pawl._worker.attempt import Attempt
 from pawl._worker.job import StepCode
 from pawl._worker.worker import Declaration, Worker, collect
 
-__all__ = ["Mock", "Sandbox", "SandboxError"]
+__all__ = ["Mock", "Outcome", "Sandbox", "SandboxError"]
 
 _P = ParamSpec("_P")
 _T = TypeVar("_T")
@@ -34,10 +37,6 @@ _T = TypeVar("_T")
 _START_SECONDS = 60
 _STOP_SECONDS = 10
 _MAX_SKIP_SECONDS = 600
-
-
-class SandboxError(AssertionError):
-    """The test cannot continue, for example because a function has stalled or waits for a signal."""
 
 
 class Mock:
@@ -60,6 +59,14 @@ class Mock:
 
 def _any_arguments(**arguments: Any) -> Any:
     """Describes the parameters of a step or task type that this process does not declare."""
+
+
+def _require_synchronous(callback: str, result: object) -> object:
+    """Returns the result of a callback. It rejects a coroutine, whose assertions would never run."""
+    if inspect.iscoroutine(result):
+        result.close()
+        raise TypeError(f"{callback} returned a coroutine; declare it with def instead of async def")
+    return result
 
 
 class _ServerProcess:
@@ -127,6 +134,7 @@ class Sandbox:
         self._worker: _TestWorker | None = None
         self._numbers = itertools.count(1)
         self._set_order = SetOrder()
+        self._injector: Injector | None = None  # set during a run of explore
         self._closed = False
 
     def __enter__(self) -> Self:
@@ -181,7 +189,50 @@ class Sandbox:
 
     def advance(self, duration: Duration = 0) -> None:
         """Skips time. Timers fire in order. Without a duration, it only waits until the worker has nothing to do."""
-        self._skip(by=f"{to_millis(duration)}ms")
+        self._skip_by(duration)
+
+    def explore(
+        self,
+        target: Target[..., _T],
+        /,
+        *args: Any,
+        check: Callable[[Outcome[_T]], object],
+        setup: Callable[[], object] = lambda: None,
+        signals: Mapping[str, Sequence[Any]] | None = None,
+        depth: int = 1,
+        max_runs: int = 1000,
+        faults: Sequence[str] | None = None,
+        **kwargs: Any,
+    ) -> int:
+        """Runs a function without a fault, and then once for each possible crash, cancellation and step failure.
+
+        It returns the number of runs, or raises SandboxError with the shortest sequence of faults that stalls the
+        function or fails the check. The sandbox must run no other execution meanwhile.
+
+        Args:
+            check: Runs after each execution. It raises an exception or returns False if the effects are wrong.
+            setup: Runs before each execution. Use it to reset the services that the steps call.
+            signals: The payloads for each signal name. Each wait gets the next one, or times out if none is left.
+            depth: The maximum number of faults in one run.
+            max_runs: The test fails if it needs more runs.
+            faults: Runs only this sequence. Copy it from the message of a failed test.
+        """
+        for name, payloads in (signals or {}).items():
+            if not isinstance(payloads, list | tuple):
+                raise TypeError(f"signals[{name!r}] is not a list; pass one payload for each wait")
+
+        def run(sequence: list[str]) -> Injector:
+            _require_synchronous("setup", setup())
+            injector = self._injector = Injector(self.client, sequence, signals or {}, self._timeout)
+            try:
+                outcome = injector.finish(self.start(target, *args, **kwargs), self._skip_by)
+            finally:
+                self._injector = None
+            if _require_synchronous("check", check(outcome)) is False:
+                raise AssertionError("check returned False")
+            return injector
+
+        return search(run, depth, max_runs, faults)
 
     def mock(self, step: Target[..., Any] | str, *results: Any) -> Mock:
         """Replaces a step, a remote step or a task type. Each attempt takes the next result, and the last repeats.
@@ -196,7 +247,7 @@ class Sandbox:
         with self._lock:
             self._mocks[name] = StepCode(mock._run, signature, asynchronous=False)
             if self._worker is not None and name in self._worker.steps:
-                self._worker.steps[name] = self._mocks[name]
+                self._worker.steps[name] = self._with_faults(self._mocks[name])
             elif self._worker is not None:  # A worker announces its queues only when it connects.
                 self._replace_worker()
         return mock
@@ -221,7 +272,8 @@ class Sandbox:
                 self._set_order.instrument(code.body for code in functions.values())
             name = f"test-worker-{next(self._numbers)}"
             worker = _TestWorker(client=self.client, name=name, keep_time=0, eager_replay=self._replay)
-            worker.steps, worker.functions = steps | self._mocks, functions
+            worker.steps = {step: self._with_faults(code) for step, code in (steps | self._mocks).items()}
+            worker.functions = functions
             options = worker._options
             options.check_replay, options.on_stall = self._replay, self._on_stall
             options.after_step = lambda attempt: self._after_step(worker, attempt)
@@ -233,13 +285,23 @@ class Sandbox:
     def _served(self) -> list[Declaration]:
         return list(self._declarations or declared())
 
+    def _with_faults(self, code: StepCode) -> StepCode:
+        def body(**arguments: Any) -> Any:
+            injector = self._injector
+            return injector.run_step(lambda: code.body(**arguments)) if injector else code.body(**arguments)
+
+        return replace(code, body=body)
+
+    def _skip_by(self, duration: Duration) -> datetime:
+        return datetime.fromisoformat(self._skip(by=f"{to_millis(duration)}ms")["time"])
+
     def _skip_to_end(self, execution_id: str) -> None:
         self._skip(execution=execution_id)
 
-    def _skip(self, **parameters: str) -> None:
+    def _skip(self, **parameters: str) -> Any:
         self.serve()
         try:
-            self._control("/skip", timeout=f"{to_millis(self._timeout)}ms", **parameters)
+            return self._control("/skip", timeout=f"{to_millis(self._timeout)}ms", **parameters)
         finally:
             self._raise_stall()
 
@@ -255,8 +317,11 @@ class Sandbox:
         self._in_background(lambda: self.client.execution(execution_id).terminate(reason[:1000]))
 
     def _after_step(self, worker: _TestWorker, attempt: Attempt) -> None:
-        if attempt.step in self._crashes and worker._service is not None:
+        if attempt.step in self._crashes:
             self._crashes.remove(attempt.step)
+        elif (injector := self._injector) is None or not injector.crashes_after(attempt):
+            return
+        if worker._service is not None:
             worker._service.kill()
             self._in_background(self._replace_worker)
 
@@ -284,7 +349,7 @@ class Sandbox:
         service.ended.exception(_STOP_SECONDS)
         return worker._name
 
-    def _control(self, path: str, **parameters: str) -> None:
+    def _control(self, path: str, **parameters: str) -> Any:
         connection = http.client.HTTPConnection(self._control_host, timeout=self._timeout + _START_SECONDS)
         try:
             connection.request("POST", f"{path}?{urlencode(parameters)}")
@@ -294,6 +359,7 @@ class Sandbox:
             connection.close()
         if response.status != 200:
             raise SandboxError(body["message"])
+        return body
 
 
 def _forget_default_clients() -> None:

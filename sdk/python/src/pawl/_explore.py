@@ -1,0 +1,211 @@
+"""Fault exploration for the test kit: a breadth-first search over sequences of injected faults."""
+
+from __future__ import annotations
+
+import inspect
+import logging
+import threading
+import time
+from collections import Counter, deque
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from concurrent.futures import Future
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import Any, Generic, TypeVar
+
+from pawl._client.client import Client
+from pawl._client.execution import Execution
+from pawl._errors import Conflict, ExecutionFailed, NotFound, Terminal
+from pawl._threads import run_to_end
+from pawl._worker.attempt import Attempt, attempt
+from pawl.api.v1.execution_pb2 import GetExecutionRequest
+from pawl.api.v1.task_pb2 import GetTaskRequest, Task
+
+T = TypeVar("T")
+
+log = logging.getLogger("pawl")
+
+# The name of a fault is its kind followed by the reference name of a call.
+_CRASH, _CANCEL, _FAIL_BEFORE, _FAIL_AFTER = _KINDS = "crash after", "cancel during", "fail before", "fail after"
+
+
+class SandboxError(AssertionError):
+    """The test cannot continue, for example because a function has stalled or waits for a signal."""
+
+
+@dataclass(frozen=True)
+class Outcome(Generic[T]):
+    """The result of one run of `Sandbox.explore`."""
+
+    execution: Execution[T]
+    output: T | None
+    error: ExecutionFailed | None
+    """None if the execution has completed."""
+    faults: tuple[str, ...]
+    """The faults that were injected, such as "crash after charge"."""
+
+
+def search(run: Callable[[list[str]], Injector], depth: int, max_runs: int, only: Sequence[str] | None) -> int:
+    """Calls run for each sequence of faults, shortest first, and returns the number of runs."""
+    if depth < 1 or max_runs < 1:
+        raise ValueError(f"depth is {depth} and max_runs is {max_runs}; both must be at least 1")
+    if isinstance(only, str):
+        raise TypeError(f"faults is a string; pass a list, such as [{only!r}]")
+    queue = [list(only or ())]
+    for runs, faults in enumerate(queue):
+        if runs == max_runs:
+            raise SandboxError(f"explore: {runs} runs have passed, but more are needed; raise max_runs or lower depth")
+        sequence = f"the shortest failing sequence is faults={faults}" if faults else "the run without a fault failed"
+        try:
+            injector = run(faults)
+        except Exception as error:
+            raise SandboxError(f"explore: {sequence}\n{type(error).__name__}: {error}") from error
+        except BaseException as error:  # pytest.fail and pytest.raises do not raise an Exception.
+            error.add_note(f"explore: {sequence}")
+            raise
+        if len(injector.injected) < len(faults):
+            problem = f"explore: of the faults {faults}, only {injector.injected} occurred"
+            if only is not None:
+                raise SandboxError(problem)
+            log.warning(problem)  # Parallel branches can make different calls in each run.
+        elif only is None and len(faults) < depth and len(queue) <= max_runs:
+            queue.extend([*faults, fault] for fault in injector.candidates)
+    return len(queue)
+
+
+class Injector:
+    """Injects the faults of one run, and collects the faults that could follow them."""
+
+    def __init__(self, client: Client, faults: list[str], signals: Mapping[str, Sequence[Any]], timeout: float) -> None:
+        self._client, self._planned, self._timeout = client, faults, timeout
+        self._root: Future[Execution[Any]] = Future()  # A step can start before the start request returns.
+        self._signals = {name: deque(payloads) for name, payloads in signals.items()}
+        self._visited_waits: set[str] = set()
+        self._lock = threading.Condition()
+        self._visits: Counter[str] = Counter()
+        self._crashes: set[tuple[str, int]] = set()
+        self._running_steps = 0
+        self.injected: list[str] = []
+        self.candidates: list[str] = []
+
+    def finish(self, execution: Execution[T], skip: Callable[[timedelta], datetime]) -> Outcome[T]:
+        """Runs an execution to its end. skip advances the clock, waits for the worker, and returns the time."""
+        self._root.set_result(execution)
+        try:
+            self._skip_timers(execution, skip)
+            output, error = execution.result(), None
+        except ExecutionFailed as failure:
+            output, error = None, failure
+        except Exception:
+            with suppress(Conflict):  # An open execution would disturb later runs.
+                execution.terminate("explore has failed")
+            raise
+        with self._lock:  # The steps of a crashed worker can outlive their leases.
+            if not self._lock.wait_for(lambda: not self._running_steps, self._timeout):
+                raise SandboxError("a step is still running after the sandbox's timeout")
+        return Outcome(execution, output, error, tuple(self.injected))
+
+    def run_step(self, body: Callable[[], Any]) -> Any:
+        """Runs the current attempt with its fault. It returns a coroutine if the body does."""
+
+        async def complete(result: Awaitable[Any], fault: ExitStack) -> Any:
+            with fault:
+                return await result
+
+        with ExitStack() as stack:
+            self._count_step(1)
+            stack.callback(self._count_step, -1)
+            stack.enter_context(self._inject(attempt()))
+            result = body()
+            return complete(result, stack.pop_all()) if inspect.iscoroutine(result) else result
+
+    def crashes_after(self, step: Attempt) -> bool:
+        """Reports whether the worker must crash before it reports the result of this attempt."""
+        with self._lock:
+            return (step.task_id, step.lease) in self._crashes
+
+    def _count_step(self, change: int) -> None:
+        with self._lock:
+            self._running_steps += change
+            self._lock.notify_all()
+
+    @contextmanager
+    def _inject(self, step: Attempt) -> Iterator[None]:
+        task = run_to_end(self._client._link.call(GetTaskRequest(task_id=step.task_id))).task
+        kind = self._visit(step.ref, [_CRASH] if task.compensation else _KINDS)
+        if kind in (_FAIL_BEFORE, _FAIL_AFTER):
+            if kind == _FAIL_AFTER:
+                with suppress(Exception):
+                    yield
+            raise Terminal("explore has injected this failure", type="InjectedFault")
+        if kind == _CANCEL:
+            self._cancel()
+        elif kind == _CRASH:
+            with self._lock:
+                self._crashes.add((step.task_id, step.lease))
+        yield
+
+    def _visit(self, ref: str, kinds: Sequence[str]) -> str | None:
+        """Returns the kind of fault to inject into a call, if any."""
+        with self._lock:
+            self._visits[ref] += 1
+            if self._visits[ref] > 1:  # Retries and children repeat reference names.
+                ref = f"{ref} #{self._visits[ref]}"
+            for kind in kinds:
+                fault = f"{kind} {ref}"
+                if len(self.injected) == len(self._planned):
+                    self.candidates.append(fault)
+                elif fault in self._planned:
+                    self.injected.append(fault)
+                    return kind
+        return None
+
+    def _skip_timers(self, execution: Execution[Any], skip: Callable[[timedelta], datetime]) -> None:
+        """Skips one timer at a time, so that every wait is visited, until the execution ends, stalls or blocks."""
+        deadline, delay = time.monotonic() + self._timeout, timedelta()
+        previous: list[tuple[str, str, datetime | None]] = []
+        while time.monotonic() < deadline:
+            now, delay = skip(delay), timedelta()
+            tasks = list(self._open_tasks(execution.id))
+            if any(self._visit_wait(task) for task in tasks if task.kind in ("WAIT", "$signal")):
+                continue
+            family = [execution, *(self._client.execution(task.child_id) for task in tasks if task.child_id)]
+            reasons = [(reason.kind, reason.ref, reason.until) for member in family for reason in member.why()]
+            if reasons != previous:  # Read twice, because a short timer can fire in real time between the requests.
+                previous = reasons
+                continue
+            timers = [until for _, _, until in reasons if until]
+            if not timers or any(kind == "stalled" for kind, _, _ in reasons):
+                return
+            delay = max(delay, min(timers) - now)
+        raise SandboxError(f"execution {execution.id} is still open after the sandbox's timeout")
+
+    def _open_tasks(self, execution_id: str) -> Iterator[Task]:
+        request = GetExecutionRequest(execution_id=execution_id, tasks=True, page_by_size=True, first_serial=1)
+        while request.first_serial:
+            page = run_to_end(self._client._link.call(request))
+            for task in page.tasks:
+                if task.HasField("ended"):
+                    continue
+                yield task
+                if task.child_id:
+                    yield from self._open_tasks(task.child_id)
+            request.first_serial = page.next_serial
+
+    def _visit_wait(self, task: Task) -> bool:
+        """Cancels the run or sends a signal if the wait requires it, and reports whether it did."""
+        if task.id not in self._visited_waits:
+            self._visited_waits.add(task.id)
+            if self._visit(task.ref, [_CANCEL]):
+                self._cancel()
+                return True
+        if not (payloads := self._signals.get(task.name)):
+            return False
+        with suppress(Conflict, NotFound):  # The execution has just ended.
+            self._client.execution(task.execution_id).signal(task.name, payloads.popleft())
+        return True
+
+    def _cancel(self) -> None:
+        with suppress(Conflict, NotFound):  # The execution has just ended.
+            self._root.result(self._timeout).cancel("explore has injected this cancellation")
