@@ -16,7 +16,7 @@ async def look_up_order(order: str) -> str:
     return f"Order {order} was lost in the mail."
 
 
-@pawl.step
+@pawl.step(strict=True)
 async def refund_order(order: str) -> str:
     return f"Order {order} was refunded."
 

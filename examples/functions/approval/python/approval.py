@@ -20,7 +20,7 @@ def notify_manager(employee: str, cents: int) -> None:
     log.info("%s asks for %d cents", employee, cents)
 
 
-@pawl.step
+@pawl.step(strict=True)
 def pay(employee: str, cents: int) -> None:
     key = pawl.attempt().idempotency_key  # All attempts have the same key.
     log.info("paid %d cents to %s with the key %s", cents, employee, key)

@@ -19,6 +19,12 @@ def book_hotel(traveller: str, city: str) -> str:
 
 
 @pawl.step
+def refund_card(traveller: str) -> None:
+    """Also runs after a failed charge, so it must succeed if there is nothing to refund."""
+    log.info("refunded any charge with the key %s", pawl.attempt().compensated_key)
+
+
+@pawl.step(strict=True, compensation=refund_card)
 def charge_card(traveller: str) -> str:
     if traveller == "Mallory":
         raise pawl.Terminal("the card was declined")  # not retried
