@@ -11,6 +11,7 @@ import shutil
 import subprocess
 import threading
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime
 from typing import Any, ParamSpec, Self, TypeVar, overload
@@ -19,6 +20,7 @@ from urllib.parse import urlencode, urlsplit
 from pawl._client.client import AsyncClient, Client, default_async_client, default_client
 from pawl._client.execution import Execution
 from pawl._duration import Duration, to_millis, to_seconds
+from pawl._errors import Conflict
 from pawl._explore import Injector, Outcome, SandboxError, search
 from pawl._payload import Signature
 from pawl._replay.invocation import Code
@@ -314,7 +316,11 @@ class Sandbox:
         if "not deterministic" in reason:
             reason += self._set_order.advice(execution_id)
         self._stalls.append(f"execution {execution_id} has stalled: {reason}")
-        self._in_background(lambda: self.client.execution(execution_id).terminate(reason[:1000]))
+        self._in_background(lambda: self._terminate(execution_id, reason[:1000]))
+
+    def _terminate(self, execution_id: str, reason: str) -> None:
+        with suppress(Conflict):  # explore also terminates the execution of a failed run.
+            self.client.execution(execution_id).terminate(reason)
 
     def _after_step(self, worker: _TestWorker, attempt: Attempt) -> None:
         if attempt.step in self._crashes:
