@@ -3,10 +3,14 @@ import { Client, type StartOptions } from './client/client.js'
 import type { Execution } from './client/execution.js'
 import type { Startable, Step } from './declarations.js'
 import { type Duration, toMillis } from './duration.js'
+import { explore, type ExploreOptions, type Harness, ignoreEnded, type Injector } from './explore.js'
 import { type ServerProcess, startServer } from './server-process.js'
 import { type Declaration, type Spec, spec } from './spec.js'
 import type { Json } from './types.js'
+import type { StepRun } from './worker/step-run.js'
 import { Worker, type WorkerOptions } from './worker/worker.js'
+
+export type { ExploreOptions, Outcome } from './explore.js'
 
 /** The context that node:test or Vitest passes to a test. */
 export type TestContext =
@@ -14,6 +18,9 @@ export type TestContext =
 
 /** Accepts the readonly type of a literal, which keeps a mock's 'tag' from widening to string. */
 type Frozen<T> = Json extends T ? T : T extends object ? { readonly [K in keyof T]: Frozen<T[K]> } : T
+
+/** A response of the sandbox's control API. A skip returns the time, and an error has a message. */
+type ControlResponse = { time?: string; message?: string }
 
 export interface KitOptions extends Pick<WorkerOptions, 'serve' | 'concurrency' | 'logger'> {
   /** The number of nodes. The default is 1. */
@@ -52,6 +59,8 @@ export class Kit {
   /** Problems that no call has thrown yet. */
   private readonly problems: string[] = []
   private background: Promise<unknown> = Promise.resolve()
+  /** Set during a run of explore. */
+  private injector: Injector<unknown> | undefined
   private closed = false
 
   /** @internal */
@@ -91,6 +100,27 @@ export class Kit {
   async advance(duration: Duration): Promise<void> {
     await this.worker.ready
     await this.skip({ by: `${toMillis(duration)}ms` })
+  }
+
+  /**
+   * Runs a function without a fault, and then once for each possible crash, cancellation and step failure. It returns
+   * the number of runs, or throws with the shortest sequence of faults that stalls the function or fails the check.
+   * The kit must run no other execution meanwhile.
+   */
+  explore<In, Out>(
+    target: Startable<In, Out>,
+    input: NoInfer<In>,
+    options: ExploreOptions<NoInfer<Out>>,
+  ): Promise<number> {
+    const harness: Harness<Out> = {
+      client: this.client,
+      logger: this.options.logger ?? console,
+      target,
+      start: () => this.start(target, input),
+      skip: async (millis) => Date.parse((await this.skip({ by: `${millis}ms` })).time ?? ''),
+      setInjector: (injector) => (this.injector = injector),
+    }
+    return explore(harness, options)
   }
 
   /** Replaces the body of a declared step. It returns the list of inputs, which grows with each attempt. */
@@ -138,17 +168,36 @@ export class Kit {
   private startWorker(): Worker {
     const { serve, concurrency, logger, checkReplay = true } = this.options
     const name = `test-worker-${++this.workers}`
-    const stepEnded = (step: string, completed: boolean) => {
-      if (!completed || !this.crashes.delete(step)) return
+    const crash = () => {
+      if (this.worker !== worker || this.closed) return
       const killed = this.worker.kill()
       this.track(killed.then(() => this.post('crashed', { worker: `${name}/` })))
-      if (!this.closed) this.worker = this.startWorker()
+      this.worker = this.startWorker()
     }
+    const stepEnded = (step: string, completed: boolean) => {
+      if (completed && this.crashes.delete(step)) crash()
+    }
+    const runStep = (step: StepRun, body: () => unknown) =>
+      this.injector ? this.injector.runStep(step.attempt, body, crash) : body()
     const stalled = (id: string, reason: string) => {
       this.problems.push(`execution ${id} stalled: ${reason}`)
-      if (!this.closed) this.track(this.client.execution(id).terminate({ reason: `stalled: ${reason}` }))
+      if (!this.closed)
+        this.track(
+          this.client
+            .execution(id)
+            .terminate({ reason: `stalled: ${reason}` })
+            .catch(ignoreEnded),
+        )
     }
-    const hooks = { eagerReplay: checkReplay, checkReplay, keepMillis: 0, mocks: this.mocks, stepEnded, stalled }
+    const hooks = {
+      eagerReplay: checkReplay,
+      checkReplay,
+      keepMillis: 0,
+      mocks: this.mocks,
+      runStep,
+      stepEnded,
+      stalled,
+    }
     const worker = new Worker({ ...this.connection, name, serve, concurrency, logger, hooks })
     worker.stopped.catch((error: Error) => this.problems.push(`the worker failed: ${error.message}`))
     return worker
@@ -158,22 +207,23 @@ export class Kit {
     this.background = Promise.all([this.background, work.catch((error: Error) => this.problems.push(error.message))])
   }
 
-  private async skip(parameters: Record<string, string>, signal?: AbortSignal): Promise<void> {
+  private async skip(parameters: Record<string, string>, signal?: AbortSignal): Promise<ControlResponse> {
     this.throwProblems()
     try {
-      await this.post('skip', parameters, signal)
+      return await this.post('skip', parameters, signal)
     } finally {
       this.throwProblems()
     }
   }
 
-  private async post(path: string, parameters: Record<string, string>, signal?: AbortSignal): Promise<void> {
+  private async post(path: string, parameters: Record<string, string>, signal?: AbortSignal): Promise<ControlResponse> {
     const response = await fetch(`${this.control}/${path}?${new URLSearchParams(parameters)}`, {
       method: 'POST',
       signal,
     })
-    const { message } = (await response.json()) as { message?: string }
-    if (!response.ok) throw new Error(message)
+    const body = (await response.json()) as ControlResponse
+    if (!response.ok) throw new Error(body.message)
+    return body
   }
 
   private throwProblems(): void {

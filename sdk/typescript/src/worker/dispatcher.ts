@@ -27,6 +27,8 @@ export interface TestHooks {
   keepMillis?: number
   /** Bodies that replace those of the declared steps. */
   mocks?: ReadonlyMap<Spec, Spec['body']>
+  /** Runs the body of each step, so that the test kit can inject faults. */
+  runStep?: (step: StepRun, body: () => unknown) => unknown
   /** Called after the body of a step has ended, and before its result is reported. */
   stepEnded?: (step: string, completed: boolean) => void
   stalled?: (executionId: string, reason: string) => void

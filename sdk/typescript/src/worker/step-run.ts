@@ -123,7 +123,9 @@ export class StepRun {
       let input = decode(task.input, target.input)
       if (input instanceof Promise) input = await input
       stage = ''
-      const result = await (dispatcher.options.hooks.mocks?.get(target) ?? target.body)?.(input)
+      const { mocks, runStep } = dispatcher.options.hooks
+      const body = mocks?.get(target) ?? target.body
+      const result = await (runStep ? runStep(this, () => body?.(input)) : body?.(input))
       stage = 'output'
       const output = encode(result, !task.step)
       if (target.output.schema) await decode(output, target.output)

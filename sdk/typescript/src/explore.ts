@@ -1,0 +1,227 @@
+// Fault exploration for the test kit: a breadth-first search over sequences of injected faults.
+import type { Client } from './client/client.js'
+import { type Execution, ExecutionFailed } from './client/execution.js'
+import { toDate } from './client/info.js'
+import type { Startable } from './declarations.js'
+import { messageOf, Terminal } from './errors.js'
+import type { Task } from './gen/task_pb.js'
+import type { Logger } from './log.js'
+import { pause } from './rpc/backoff.js'
+import { PawlError } from './rpc/error.js'
+import type { Attempt } from './worker/step-run.js'
+
+/** Keeps an exploration within a few minutes. */
+const defaultMaxRuns = 1000
+/** Limits the real time of one run. It equals the sandbox's limit for a skip. */
+const runMillis = 30_000
+
+/** The name of a fault is its kind followed by the reference name of a call. */
+const faultKinds = ['crash after', 'cancel during', 'fail before', 'fail after'] as const
+type FaultKind = (typeof faultKinds)[number]
+
+/** The result of one run of explore. */
+export interface Outcome<Out> {
+  execution: Execution<Out>
+  output?: Out
+  /** Undefined if the execution has completed. */
+  error?: ExecutionFailed
+  /** The faults that were injected, such as "crash after charge". */
+  faults: string[]
+}
+
+export interface ExploreOptions<Out> {
+  /** Runs after each execution. It throws or returns false if the effects are wrong, and may be async. */
+  check: (outcome: Outcome<Out>) => unknown
+  /** Runs before each execution, and may be async. Use it to reset the services that the steps call. */
+  setup?: () => unknown
+  /** The payloads for each signal name. Each wait gets the next one, or times out if none is left. */
+  signals?: Readonly<Record<string, readonly unknown[]>>
+  /** The maximum number of faults in one run. The default is 1. */
+  depth?: number
+  /** The test fails if it needs more runs. The default is 1,000. */
+  maxRuns?: number
+  /** Runs only this sequence. Copy it from the message of a failed test. */
+  faults?: readonly string[]
+}
+
+/** The operations of the test kit that an exploration uses. */
+export interface Harness<Out> {
+  client: Client
+  logger: Logger
+  target: Startable<never, Out>
+  start(): Promise<Execution<Out>>
+  /** Advances the clock, waits until the worker is idle, and returns the cluster time in milliseconds. */
+  skip(millis: number): Promise<number>
+  /** Makes the worker run all steps through the injector, or directly if there is none. */
+  setInjector(injector?: Injector<Out>): void
+}
+
+/** Runs and checks each sequence of faults, shortest first, and returns the number of runs. */
+export async function explore<Out>(harness: Harness<Out>, options: ExploreOptions<Out>): Promise<number> {
+  const { check, setup, signals = {}, depth = 1, maxRuns = defaultMaxRuns, faults: only } = options
+  if (!(depth >= 1 && maxRuns >= 1))
+    throw new TypeError(`depth is ${depth} and maxRuns is ${maxRuns}; both must be at least 1`)
+  for (const [name, payloads] of Object.entries(signals))
+    if (!Array.isArray(payloads)) throw new TypeError(`signals.${name} is not an array; pass one payload for each wait`)
+  const queue = [only ?? []]
+  for (const [runs, faults] of queue.entries()) {
+    if (runs >= maxRuns)
+      throw new Error(`explore: ${runs} runs have passed, but more are needed; raise maxRuns or lower depth`)
+    const injector = new Injector(harness, faults, signals)
+    const list = JSON.stringify(faults)
+    try {
+      await setup?.()
+      if ((await check(await injector.run())) === false) throw new Error('check returned false')
+    } catch (cause) {
+      const run = faults.length ? `the shortest failing sequence is faults: ${list}` : 'the run without a fault failed'
+      throw new Error(`explore: ${run}\n${messageOf(cause)}`, { cause })
+    }
+    if (injector.injected.length < faults.length) {
+      const problem = `explore: of the faults ${list}, only ${JSON.stringify(injector.injected)} occurred`
+      if (only) throw new Error(problem)
+      harness.logger.warn(problem) // Parallel branches can make different calls in each run.
+    } else if (!only && faults.length < depth && queue.length <= maxRuns) {
+      for (const fault of injector.candidates) queue.push([...faults, fault])
+    }
+  }
+  return queue.length
+}
+
+/** Injects the faults of one run, and collects the faults that could follow them. */
+export class Injector<Out> {
+  readonly injected: string[] = []
+  readonly candidates: string[] = []
+  private readonly signals: Map<string, unknown[]>
+  private readonly visits = new Map<string, number>()
+  private readonly visitedWaits = new Set<string>()
+  /** A promise, because a step can start before the start request returns. */
+  private root: Promise<Execution<Out>> | undefined
+  private runningSteps = 0
+
+  constructor(
+    private readonly harness: Harness<Out>,
+    private readonly planned: readonly string[],
+    signals: NonNullable<ExploreOptions<Out>['signals']>,
+  ) {
+    this.signals = new Map(Object.entries(signals).map(([name, payloads]) => [name, [...payloads]]))
+  }
+
+  /** Starts an execution, and returns when it and its steps have ended. */
+  async run(): Promise<Outcome<Out>> {
+    const deadline = performance.now() + runMillis
+    this.harness.setInjector(this)
+    try {
+      const execution = await (this.root = this.harness.start())
+      const result = await this.finish(execution, deadline)
+      // The steps of a crashed worker can outlive their leases.
+      while (this.runningSteps > 0) {
+        if (performance.now() > deadline) throw new Error(`a step is still running after ${runMillis / 1000} s`)
+        await pause(1)
+      }
+      return { execution, ...result, faults: [...this.injected] }
+    } finally {
+      this.harness.setInjector()
+    }
+  }
+
+  /** Runs one attempt with its fault. crash kills the worker of the attempt. */
+  async runStep({ taskId, ref }: Attempt, body: () => unknown, crash: () => void): Promise<unknown> {
+    let kind: FaultKind | undefined
+    this.runningSteps++
+    try {
+      const { task } = await this.harness.client.api.tasks.get({ taskId })
+      kind = this.visit(ref, task?.compensation ? ['crash after'] : faultKinds)
+      if (kind === 'cancel during') await this.cancel()
+      if (kind === 'fail after') await Promise.allSettled([Promise.resolve().then(body)])
+      else if (kind !== 'fail before') return await body()
+      throw new Terminal('explore has injected this failure', { type: 'InjectedFault' })
+    } finally {
+      this.runningSteps--
+      if (kind === 'crash after') crash()
+    }
+  }
+
+  /** Returns the kind of fault to inject into a call, if any. */
+  private visit(ref: string, kinds: readonly FaultKind[]): FaultKind | undefined {
+    // Retries and children repeat reference names, so later visits get a number.
+    const visits = (this.visits.get(ref) ?? 0) + 1
+    this.visits.set(ref, visits)
+    const name = (kind: FaultKind) => (visits > 1 ? `${kind} ${ref} #${visits}` : `${kind} ${ref}`)
+    if (this.injected.length === this.planned.length) this.candidates.push(...kinds.map(name))
+    const kind = kinds.find((kind) => this.planned.includes(name(kind)))
+    if (kind) this.injected.push(name(kind))
+    return kind
+  }
+
+  private async finish(execution: Execution<Out>, deadline: number): Promise<Pick<Outcome<Out>, 'output' | 'error'>> {
+    try {
+      await this.skipTimers(execution.id, deadline)
+      return { output: await execution.result() }
+    } catch (error) {
+      if (error instanceof ExecutionFailed) return { error }
+      // An open execution would disturb later runs.
+      await execution.terminate({ reason: 'explore has failed' }).catch(ignoreEnded)
+      throw error
+    }
+  }
+
+  /** Skips one timer at a time, so that every wait is visited, until the execution ends, stalls or blocks. */
+  private async skipTimers(id: string, deadline: number): Promise<void> {
+    let previous = '[]'
+    let delay = 0
+    while (performance.now() < deadline) {
+      const now = await this.harness.skip(delay)
+      delay = 0
+      const tasks = await this.openTasks(id)
+      if (await this.visitWaits(tasks)) continue
+      const family = [id, ...tasks.flatMap((task) => task.childId || [])]
+      const reasons = (await Promise.all(family.map((id) => this.harness.client.api.executions.explain({ id }))))
+        .flatMap((response) => response.reasons)
+        .map(({ kind, ref, until }) => ({ kind, ref, until: toDate(until)?.getTime() }))
+      const timers = reasons.flatMap((reason) => reason.until ?? [])
+      // Read twice, because a short timer can fire in real time between the requests.
+      const current = JSON.stringify(reasons)
+      if (current !== previous) previous = current
+      else if (timers.length === 0 || reasons.some((reason) => reason.kind === 'stalled')) return
+      else delay = Math.max(0, Math.min(...timers) - now)
+    }
+    throw new Error(`execution ${id} is still open after ${runMillis / 1000} s`)
+  }
+
+  private async openTasks(executionId: string): Promise<Task[]> {
+    const { executions } = this.harness.client.api
+    const open: Task[] = []
+    for (let firstSerial = 1; firstSerial > 0;) {
+      const page = await executions.get({ executionId, tasks: true, pageBySize: true, firstSerial })
+      for (const task of page.tasks)
+        if (!task.ended) open.push(task, ...(task.childId ? await this.openTasks(task.childId) : []))
+      firstSerial = page.nextSerial
+    }
+    return open
+  }
+
+  /** Cancels the run or sends a signal at the first wait that requires it, and reports whether it did. */
+  private async visitWaits(tasks: Task[]): Promise<boolean> {
+    const { client, target } = this.harness
+    for (const { id, executionId, kind, ref, name } of tasks) {
+      if (kind !== 'WAIT' && kind !== '$signal') continue
+      const cancels = !this.visitedWaits.has(id) && this.visit(ref, ['cancel during'])
+      this.visitedWaits.add(id)
+      const payloads = this.signals.get(name) ?? []
+      if (!cancels && payloads.length === 0) continue
+      if (cancels) await this.cancel()
+      else await client.execution(executionId, target).signal(name, payloads.shift()).catch(ignoreEnded)
+      return true
+    }
+    return false
+  }
+
+  private async cancel(): Promise<void> {
+    await (await this.root)?.cancel({ reason: 'explore has injected this cancellation' }).catch(ignoreEnded)
+  }
+}
+
+/** Rethrows the error of a request, unless its execution has already ended. */
+export function ignoreEnded(error: unknown): void {
+  if (!(error instanceof PawlError && error.code === 'conflict')) throw error
+}

@@ -1,0 +1,108 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import * as pawl from '../dist/esm/index.js'
+import { type Outcome, testKit } from '../dist/esm/testing.js'
+import { recorder } from './support.js'
+
+/** The charged cents by idempotency key. */
+const charges = new Map<string, number>()
+const debit = (cents: number) => void charges.set(pawl.attempt().idempotencyKey, cents)
+const refund = pawl.step('refund', () => charges.delete(pawl.attempt().compensatedKey))
+const charge = pawl.step('charge', { strict: true, compensation: refund }, debit)
+const chargeWithoutRefund = pawl.step('charge_without_refund', debit)
+
+const ship = pawl.fn('ship', async () => {
+  await pawl.sleep('1h')
+  return pawl.waitFor<string>('shipped', { timeout: '5s' })
+})
+const checkout = pawl.fn('checkout', async (cents: number) => {
+  await charge(cents)
+  return ship()
+})
+const installments = pawl.fn('installments', async (count: number) => {
+  for (let i = 0; i < count; i++) await charge(100 / count)
+})
+const split = pawl.fn('split', async () => void (await Promise.all([charge(30), charge(70)])))
+const careless = pawl.fn('careless', async () => chargeWithoutRefund(100))
+const buggyHandler = pawl.fn('buggy_handler', async () => {
+  try {
+    await charge(100)
+  } catch {
+    throw new TypeError('no fallback')
+  }
+})
+const forever = pawl.fn('forever', () => pawl.waitFor('never'))
+
+const logger = recorder()
+const total = () => [...charges.values()].reduce((sum, cents) => sum + cents, 0)
+const balanced = {
+  setup: () => charges.clear(),
+  check: async ({ error }: Outcome<unknown>) => assert.equal(total(), error ? 0 : 100),
+}
+
+test('every step and wait gets its faults', async (t) => {
+  const kit = await testKit(t, { logger })
+  const seen: unknown[] = []
+  await kit.explore(checkout, 100, {
+    signals: { shipped: ['P7'] },
+    setup: balanced.setup,
+    check: ({ faults, error, output }) => seen.push([...faults, error?.status ?? output, total()]),
+  })
+  assert.deepEqual(seen, [
+    ['P7', 100],
+    ['crash after charge', 'P7', 100],
+    ['cancel during charge', 'TERMINATED', 0],
+    ['fail before charge', 'FAILED', 0],
+    ['fail after charge', 'FAILED', 0],
+    ['cancel during sleep', 'TERMINATED', 0],
+    ['cancel during shipped', 'TERMINATED', 0],
+  ])
+})
+
+test('a wait without a payload times out', async (t) => {
+  const kit = await testKit(t, { logger })
+  const check = ({ error }: Outcome<string>) => assert.match(String(error), /timed out/)
+  assert.equal(await kit.explore(ship, undefined, { faults: [], check }), 1)
+})
+
+test('twenty steps need 81 runs', async (t) => {
+  const kit = await testKit(t, { logger })
+  assert.equal(await kit.explore(installments, 20, balanced), 81)
+})
+
+test('parallel steps get faults', async (t) => {
+  const kit = await testKit(t, { logger })
+  assert.equal(await kit.explore(split, undefined, balanced), 9)
+})
+
+test('a missing refund is found', async (t) => {
+  const kit = await testKit(t, { logger })
+  const explored = kit.explore(careless, undefined, { ...balanced, depth: 2 })
+  await assert.rejects(explored, /faults: \["fail after charge_without_refund"\]/)
+})
+
+test('a repeated refund needs two faults, and can be reproduced', async (t) => {
+  const kit = await testKit(t, { logger })
+  const calls = kit.mock(refund, () => true)
+  const once = { setup: () => calls.splice(0), check: () => calls.length <= 1 }
+  const faults = ['fail before charge', 'crash after refund']
+  const message = `explore: the shortest failing sequence is faults: ${JSON.stringify(faults)}\ncheck returned false`
+  assert.equal(await kit.explore(installments, 1, once), 5)
+  await assert.rejects(kit.explore(installments, 1, { ...once, depth: 2 }), { message })
+  await assert.rejects(kit.explore(installments, 1, { ...once, faults }), { message })
+})
+
+test('stalls and endless waits fail the test', async (t) => {
+  const kit = await testKit(t, { logger })
+  await assert.rejects(kit.explore(forever, undefined, balanced), /without a fault failed\n.*never/)
+  await assert.rejects(kit.explore(buggyHandler, undefined, balanced), /\["fail before charge"\]\n.*stalled.*fallback/)
+})
+
+test('an incomplete exploration fails the test', async (t) => {
+  const kit = await testKit(t, { logger })
+  const explore = (options: object) => kit.explore(installments, 1, { ...balanced, ...options })
+  await assert.rejects(explore({ maxRuns: 2 }), /raise maxRuns/)
+  await assert.rejects(explore({ faults: ['crash after typo'] }), /only \[\] occurred/)
+  await assert.rejects(explore({ depth: 0 }), /at least 1/)
+  await assert.rejects(explore({ signals: { shipped: 'P7' } }), /not an array/)
+})
