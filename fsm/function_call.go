@@ -105,6 +105,8 @@ type callInfo struct {
 	occurrence uint32
 	// discarded means that the call had completed when the function dropped it.
 	discarded bool
+	// childLeftEffects means that the last child has ended with an effect that no compensation has undone.
+	childLeftEffects bool
 	// childIntact and childGeneration decide the identity of the next child; see calledChildWork.
 	childIntact     bool
 	childGeneration uint32
@@ -158,6 +160,7 @@ func (c *callInfo) fields(f *store.Codec) {
 	f.Flag(32, &c.discarded)
 	f.Flag(33, &c.childIntact)
 	store.Num(f, 34, &c.childGeneration)
+	f.Flag(35, &c.childLeftEffects)
 }
 
 // callOf returns the fragment of the call that t is an attempt of.

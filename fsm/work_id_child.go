@@ -1,13 +1,15 @@
 package fsm
 
 import (
+	"bytes"
 	"math"
 
 	"github.com/pawlhq/pawl/fsm/def"
 )
 
 // The retry of a function starts its failed children again from the beginning. If all effects of the earlier child still
-// stand, the new child gets the same identity, so providers deduplicate them. Otherwise it is new work.
+// stand, the new child gets the same identity, so providers deduplicate them. If they were all undone, it is new work.
+// In any other case the retry is refused.
 
 // calledChildWork returns the identity of the child that an attempt of a function's call is about to start.
 func (s *State) calledChildWork(e *execution, t *task) WorkID {
@@ -20,18 +22,20 @@ func (s *State) calledChildWork(e *execution, t *task) WorkID {
 			c.childGeneration++
 		}
 	}
-	c.childIntact = false
+	c.childIntact, c.childLeftEffects = false, false
 	return e.work().derive(workOfChild, s.idempotencyKey(t).String(), uint64(c.childGeneration))
 }
 
 // noteChildEnd remembers whether the effects of a function's child stand, because the child may be archived before a retry.
 func (s *State) noteChildEnd(e *execution, t *task, child *execution) {
 	if e.isCall(t) && s.since(KeysSurviveRestores) {
-		s.fragments.Mut(s.callOf(t)).call.childIntact = s.effectsStand(child)
+		c := &s.fragments.Mut(s.callOf(t)).call
+		c.childIntact, c.childLeftEffects = s.effectsStand(child), s.leftEffects(child)
 	}
 }
 
-// effectsStand reports whether e has ended, and nothing can have undone an effect of e or its descendants.
+// effectsStand reports whether e has ended, and nothing can have undone an effect of e or its descendants. It is
+// also false if a repeat would have other arguments, because they may contain the time or the execution's id.
 func (s *State) effectsStand(e *execution) bool {
 	switch {
 	case e.function == nil, !e.status.Terminal(), e.sweep == sweepReviving, e.lineage().round > 0, e.compensated(), e.failedCompensations() > 0:
@@ -54,6 +58,9 @@ func (s *State) effectsStand(e *execution) bool {
 			break
 		}
 		c := &f.call
+		if c.kind == def.CallValue && c.name == "now" || e.status != Completed && s.passesOwnID(e, f) {
+			return false
+		}
 		cleansUp := c.compensation || c.shielded || c.after >= firstFailure
 		if c.kind.HasEffect() && !c.unstarted && (cleansUp || c.kind == def.CallStart || c.kind == def.CallChild && (!c.childIntact || c.childGeneration > 0)) {
 			return false
@@ -63,17 +70,57 @@ func (s *State) effectsStand(e *execution) bool {
 	return scanned <= maxRetryScan && (e.status != Failed || e.function.cause != 0)
 }
 
-// refuseChildRetry rejects the retry of a function that would start a child again, although the earlier child still has
-// effects to undo.
+// passesOwnID reports whether the arguments of a call may contain the id of its execution.
+func (s *State) passesOwnID(e *execution, f *fragment) bool {
+	input := s.taskAt(e, f.id.Serial).input
+	return f.call.kind.HasEffect() && (input.size() > largePayload || bytes.Contains(input.given(), []byte(e.id.String())))
+}
+
+// leftEffects reports whether a function has completed an effect that no compensation has undone. A registered
+// compensation does not name its effect, so one that has run counts for all effects.
+func (s *State) leftEffects(e *execution) (left bool) {
+	if e.function == nil || e.sweep == sweepReviving {
+		return false
+	}
+	if e.status == Completed {
+		return true
+	}
+	scanned := 0
+	defer func() { s.spend(scanned / tasksReadPerUnit) }()
+	for id, f := range s.fragments.Before(TaskID{Exec: e.id, Serial: math.MaxUint32}) {
+		if scanned++; id.Exec != e.id || scanned > maxRetryScan {
+			break
+		}
+		switch c := &f.call; {
+		case c.compensation && c.compensatedKey == "":
+			return false
+		case c.kind.HasEffect() && !c.compensation && c.compensatedBy == "":
+			left = left || c.childLeftEffects || s.newestAttempt(e, f).status == TaskStatusCompleted
+		}
+	}
+	return left || scanned > maxRetryScan
+}
+
+// refuseChildRetry rejects the retry of a function if a new child would repeat an effect under a new key.
 func (s *State) refuseChildRetry(e *execution, f *fragment) *Rejection {
-	if f.call.kind != def.CallChild || !s.since(KeysSurviveRestores) {
+	c := f.call
+	if c.kind != def.CallChild || !s.since(KeysSurviveRestores) {
 		return nil
 	}
 	t := s.newestAttempt(e, f)
-	child, ok := s.find(t.child)
-	if !ok || child.status == Completed || child.failedCompensations() == 0 {
+	if again := failedYet(t) || t.id.Serial == e.function.cause || c.interrupted && t.status == TaskStatusCanceled; !again {
+		return nil
+	}
+	advice := join("if that is safe, run `pawl execution rerun ", e.id.String(), " --from ", t.id.String(), "`")
+	if child, ok := s.find(t.child); ok {
+		c.childIntact, c.childLeftEffects = s.effectsStand(child), s.leftEffects(child)
+		if child.failedCompensations() > 0 {
+			c.childLeftEffects, advice = true, join("first run `pawl execution compensate ", child.id.String(), "`")
+		}
+	}
+	if c.childIntact || !c.childLeftEffects {
 		return nil
 	}
 	return reject(Conflict, "cannot retry execution ", e.id.String(), ": its child ", quote(t.ref), " has effects that are not undone, ",
-		"and a new child would repeat them; first run `pawl execution compensate ", child.id.String(), "`")
+		"and a new child would repeat them with new idempotency keys; ", advice)
 }

@@ -150,7 +150,7 @@ func TestRepeatOfACallThatCompletedJustAfterItsTimeoutKeepsItsKey(t *testing.T) 
 }
 
 func TestRetriedChildKeepsItsKeysUnlessItHasUndoneWork(t *testing.T) {
-	for undo, want := range map[string]string{"nothing": "first", "compensation": "second", "step": "second"} {
+	for undo, want := range map[string]string{"nothing": "first", "compensation": "second", "step": "", "time": ""} {
 		parent, keys := newProtocol2Run(t), newKeyLog(t)
 		parent.record(callNamed(def.CallChild, "f"))
 		child := parent.leaseChild()
@@ -161,6 +161,8 @@ func TestRetriedChildKeepsItsKeysUnlessItHasUndoneWork(t *testing.T) {
 		switch undo {
 		case "compensation":
 			child.record(undoOf("pay"))
+		case "time":
+			child.record(callNamed(def.CallValue, "now"))
 		case "step":
 			child.finish(child.record(localStep("refund"))[0], `{}`)
 		}
@@ -169,6 +171,10 @@ func TestRetriedChildKeepsItsKeysUnlessItHasUndoneWork(t *testing.T) {
 			child.wantUndone("pay")
 		}
 		parent.report(AdvanceFunction{Then: ThenFail, Cause: "f"})
+		if want == "" {
+			wantRejected(t, parent.do(&RetryExecution{Exec: parent.id}), Conflict, "would repeat them")
+			continue
+		}
 		parent.must(&RetryExecution{Exec: parent.id})
 		for range 2 {
 			if next := parent.leaseChild(); next.id != parent.id {
