@@ -163,7 +163,7 @@ for (const [name, background] of Object.entries({
       return story.end(['unlock', 1])
     }
     assert.equal(await finish(() => unlock(0)), 'canceled')
-    assert.equal(await finish((work) => Promise.allSettled([work, unlock(0)]).then(() => 1)), '{"result":1}')
+    assert.equal(await finish((work) => Promise.allSettled([work, unlock(0)]).then(() => 1)), 'canceled')
     assert.equal(await finish((work) => Promise.all([work.catch(ignore), unlock(0)])), '{"result":[null,1]}')
     const catchLater = async (work: Promise<unknown>) => {
       await unlock(0)

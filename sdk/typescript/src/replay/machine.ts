@@ -6,6 +6,7 @@ import { bindTrace } from '../tracing.js'
 import { Branch, Call, type CallOptions, currentBranch, currentShield, type Path } from './branch.js'
 import { preventUnhandledRejections, scope, Shield, Slot, type Waiter } from './branch.js'
 import { Cancellation } from './cancellation.js'
+import { CollectedErrors } from './collected-errors.js'
 import { Compensations } from './compensations.js'
 import { type CallRecord, holdsSignal, isEffect, isInstant, Journal } from './journal.js'
 import { Matcher } from './matcher.js'
@@ -58,6 +59,7 @@ export class Machine {
   path: Path = { awareOf: 0, lastResult: undefined, badSignal: undefined, lateResults: 0, races: [] }
   created: Slot[] = []
   readonly cancellation: Cancellation = new Cancellation(this)
+  readonly collectedErrors: CollectedErrors = new CollectedErrors(this)
   readonly compensations: Compensations = new Compensations(this)
   readonly rejections: Rejections = new Rejections(this)
   readonly settlement: Settlement = new Settlement(this)
@@ -379,6 +381,7 @@ export class Machine {
     inheritRaces(first)
     if (!hasLost(first)) this.read(first)
     if (!selects) this.path.awareOf = Math.max(this.path.awareOf, first.canceledBy)
+    if (first.canceledBy > 0 && !selects) this.collectedErrors.noteRead(first)
     if (first.canceledBy > 0) this.rejections.watchTurn()
     if (selects) resolve(slots.indexOf(first))
     else if (first.failed) reject(first.value)

@@ -1,5 +1,6 @@
 // Finds the calls that have lost a Promise.race or a Promise.any. A function that returns waits for its open effects,
 // but not for these. A promise cannot see that it has lost, so this module wraps the two methods.
+// It also wraps Promise.allSettled, which would otherwise hide a cancellation.
 import { currentBranch, Slot } from './branch.js'
 import type { Machine } from './machine.js'
 
@@ -12,16 +13,20 @@ export interface NativeRace {
 
 let observing = false
 
-/** Wraps Promise.race and Promise.any. Their results do not change, and only calls in a function are observed. */
+/** Wraps Promise.race, any and allSettled. Their results do not change, and only calls in a function are observed. */
 export function observeRaces(): void {
   if (observing) return
   observing = true
-  for (const name of ['race', 'any'] as const) {
+  for (const name of ['race', 'any', 'allSettled'] as const) {
     const apply = (method: (items: unknown) => Promise<unknown>, self: unknown, [items]: [Iterable<unknown>?]) => {
       const machine = currentBranch()?.machine
       if (!machine || !items?.[Symbol.iterator]) return method.call(self, items)
       const contenders = [...items]
-      return observe(machine, contenders, method.call(self, contenders))
+      const combine = () => {
+        const result = method.call(self, contenders)
+        return name === 'allSettled' ? result : observe(machine, contenders, result)
+      }
+      return name === 'race' ? combine() : machine.collectedErrors.watch(name, contenders, combine)
     }
     Reflect.set(Promise, name, new Proxy(Promise[name] as (items: unknown) => Promise<unknown>, { apply }))
   }

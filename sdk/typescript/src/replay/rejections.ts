@@ -52,14 +52,18 @@ export class Rejections {
     const { machine } = this
     const { awareOf } = machine.path
     if (machine.cancellation.skippedEffect(error)) this.ended.add(promise)
-    // Both await and then read a promise's constructor. That is the only sign that code receives the error later.
-    const get = () => {
-      if (currentBranch()?.machine === machine) {
-        this.ended.delete(promise)
-        machine.path = { ...machine.path, awareOf: Math.max(machine.path.awareOf, awareOf) }
-      }
-      return Promise
-    }
-    Reflect.defineProperty(promise, 'constructor', { get })
+    onAwait(machine, promise, () => {
+      this.ended.delete(promise)
+      machine.path = { ...machine.path, awareOf: Math.max(machine.path.awareOf, awareOf) }
+    })
   }
+}
+
+/** Calls listener when function code awaits a promise or calls its then method. Both read the promise's constructor. */
+export function onAwait(machine: Machine, promise: Promise<unknown>, listener: () => void): void {
+  const get = () => {
+    if (currentBranch()?.machine === machine) listener()
+    return Promise
+  }
+  Reflect.defineProperty(promise, 'constructor', { get, configurable: true })
 }

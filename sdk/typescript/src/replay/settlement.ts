@@ -53,7 +53,7 @@ export class Settlement {
       if (waits) machine.drop(slot.record)
     }
     if (waits) await this.until(() => this.doomed || !some(machine.open, wanted))
-    if (this.drainFailed || machine.rejections.unnoticed) return false
+    if (this.drainFailed || machine.rejections.unnoticed || machine.collectedErrors.unnoticed) return false
     return !some(this.unread, (slot) => slot.record.outcome === Outcome.CANCELED && !lost(slot))
   }
 

@@ -1,0 +1,46 @@
+// Tests of Promise.allSettled, Promise.any and Promise.race in functions. They need no server.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import * as pawl from '../dist/esm/index.js'
+import { Story } from './story.js'
+
+const pay = pawl.remoteStep('pay')
+const ship = pawl.remoteStep('ship')
+
+async function start(body: () => Promise<unknown>): Promise<Story> {
+  const story = new Story(body)
+  await story.replay()
+  return story
+}
+
+for (const [name, call] of Object.entries({ call: () => pay(0), helper: async () => await pay(0) })) {
+  test(`a canceled ${name} in allSettled or any counts as caught only if its error is read`, async () => {
+    const next = async (body: (work: Promise<unknown>) => Promise<unknown>) => {
+      const story = await start(() => body(call()).then(() => ship(0)))
+      return story.cancel(['pay'])
+    }
+    assert.equal(await next((work) => Promise.allSettled([work])), 'ship!')
+    assert.equal(await next((work) => Promise.any([work]).catch(() => {})), 'ship!')
+    assert.equal(await next((work) => Promise.allSettled([work]).then(([result]) => ({ ...result }))), 'ship')
+    assert.equal(await next((work) => Promise.allSettled([work]).then(() => work.catch(() => {}))), 'ship')
+    assert.equal(await next((work) => Promise.any([work]).catch((error: AggregateError) => error.errors[0])), 'ship')
+  })
+}
+
+test('a cancellation interrupts all later allSettled batches', async () => {
+  const story = await start(async () => {
+    for (const n of [1, 2]) await Promise.allSettled([pay(n), ship(n)])
+  })
+  assert.equal(await story.cancel(['pay', 'ship']), 'pay__2! ship__2!')
+  assert.equal(await story.interrupt('pay__2', 'ship__2'), 'canceled')
+  assert.equal(await story.replay(), 'canceled')
+})
+
+test('a cancellation ends an endless loop around allSettled', async () => {
+  const story = await start(async () => {
+    for (;;) await Promise.allSettled([pawl.sleep(1)])
+  })
+  let report = await story.cancel(['sleep'])
+  for (let n = 2; n <= 1000; n++) report = await story.interrupt(`sleep__${n}`)
+  assert.equal(report, 'canceled')
+})
