@@ -44,3 +44,27 @@ test('a cancellation ends an endless loop around allSettled', async () => {
   for (let n = 2; n <= 1000; n++) report = await story.interrupt(`sleep__${n}`)
   assert.equal(report, 'canceled')
 })
+
+test('a retry replaces the equal step that has lost a race', async () => {
+  const story = await start(async () => {
+    const first = pay(0)
+    await Promise.race([first, pawl.sleep(1)])
+    return [await pay(0), await first]
+  })
+  assert.equal(await story.end(['sleep', {}]), 'pay__2 -pay')
+  assert.equal(await story.end(['pay__2', 7]), '{"result":[7,7]}')
+  assert.equal(await story.replay(), '{"result":[7,7]}')
+})
+
+test('a loser keeps running if it is awaited, has other arguments, or its retry is already recorded', async () => {
+  const body = (next: (first: Promise<unknown>) => Promise<unknown>) => async () => {
+    const first = pay(0)
+    await Promise.race([first, pawl.sleep(1)])
+    return next(first)
+  }
+  const other = await start(body(() => pay(1)))
+  assert.equal(await other.end(['sleep', {}]), 'pay__2')
+  const story = await start(body((first) => Promise.race([first, pay(0)])))
+  assert.equal(await story.end(['sleep', {}]), 'pay__2')
+  assert.equal(await story.replay(body(() => pay(0))), '')
+})

@@ -14,6 +14,7 @@ import { Outbox } from './outbox.js'
 import { hasLost, inheritRaces, mayHaveLost, noteWait, observeRaces } from './races.js'
 import { againSuffix, causesWork, type Code, defaultsName, Records } from './records.js'
 import { Rejections } from './rejections.js'
+import { Retries } from './retries.js'
 import { Settlement } from './settlement.js'
 import { Signals } from './signals.js'
 import { NativeTimers } from './timers.js'
@@ -62,6 +63,7 @@ export class Machine {
   readonly collectedErrors: CollectedErrors = new CollectedErrors(this)
   readonly compensations: Compensations = new Compensations(this)
   readonly rejections: Rejections = new Rejections(this)
+  readonly retries: Retries = new Retries(this)
   readonly settlement: Settlement = new Settlement(this)
   readonly signals: Signals = new Signals(this)
   readonly timers = new NativeTimers()
@@ -172,6 +174,7 @@ export class Machine {
     const slot = new Call<T>(this, call, options)
     this.adopt(slot)
     if (!this.match(slot)) return new Slot(this)
+    this.retries.noteCall(slot)
     if (causesWork(call.kind)) this.signals.noteEffect()
     if (call.kind === CallKind.SIGNAL) this.signals.add(slot)
     if (instant) this.finish(slot, false, undefined)
@@ -201,6 +204,7 @@ export class Machine {
   wait(slots: Slot[], selects: boolean): Promise<unknown> {
     return new Promise((resolve, reject) => {
       if (this.stopped) return
+      slots = slots.map((slot) => this.retries.resolve(slot))
       const waiter = { branch: currentBranch(), path: this.path, slots, resolve, reject, selects }
       for (const slot of slots) noteWait(slot)
       const ended = slots.find((slot) => slot.ended > 0)
@@ -266,6 +270,7 @@ export class Machine {
       if (isEffect(slot.call.kind)) slot.call = { ...slot.call, input: '' } // The arguments may be large.
       this.orphans.delete(slot)
       this.open.delete(slot)
+      this.retries.noteEnd(slot)
     }
     if (!(slot instanceof Call && holdsSignal(slot.record))) this.disown(slot)
     for (const waiter of slot.waiters) {
@@ -475,6 +480,7 @@ export class Machine {
     const mismatch = !this.stopped && this.verifier.verify(false)
     if (mismatch) return this.stall(mismatch, 'mismatch')
     if (!this.stopped) this.signals.releaseLostWaits()
+    if (!this.stopped) this.retries.dropLosers()
     this.replays = this.repeating = false
     this.idle = undefined
     idle(this.ran)
@@ -541,6 +547,7 @@ export class Machine {
     for (const slot of this.orphans) {
       const { call, record } = slot
       if (slot.waiters.length === 0 || (this.settlement.draining && !slot.shield?.running)) continue
+      if (this.retries.resolve(slot) !== slot) continue
       if (mayHaveLost(slot) && this.journal.open.size + this.journal.undelivered.length > 0) continue
       if (isEffect(call.kind)) {
         const advice = 'restore the earlier code, or rerun from that call'

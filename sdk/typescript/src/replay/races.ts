@@ -43,7 +43,11 @@ function observe(machine: Machine, contenders: unknown[], result: Promise<unknow
   const settled = () => {
     race.settled = true
     machine.path.races = machine.path.races.filter((other) => other !== race)
-    for (const contender of contenders) if (contender instanceof Slot && contender.ended === 0) contender.losses++
+    for (const contender of contenders) {
+      if (!(contender instanceof Slot) || contender.ended > 0) continue
+      contender.losses++
+      machine.retries.noteLoss(contender)
+    }
   }
   result.then(settled, settled)
   return result
