@@ -68,3 +68,33 @@ test('a loser keeps running if it is awaited, has other arguments, or its retry 
   assert.equal(await story.end(['sleep', {}]), 'pay__2')
   assert.equal(await story.replay(body(() => pay(0))), '')
 })
+
+const x = () => pawl.waitFor('x').then(() => 'x' as const)
+const y = () => pawl.waitFor('y').then(() => 'y' as const)
+
+test('a signal that a losing chain has consumed stalls the next wait, and pawl.race recovers it', async () => {
+  const story = await start(async () => {
+    for (;;) await pay(await Promise.race([x(), y()]))
+  })
+  assert.equal(await story.end(['x', 1], ['y', 2]), 'pay')
+  assert.match(await story.end(['pay', 1]), /^stall: .*consumed y; use pawl.race/)
+  assert.match(await story.replay(), /^stall: .*consumed y/)
+  const fixed = async () => {
+    for (;;) await pay(await pawl.race(x, y))
+  }
+  assert.equal(await story.replay(fixed), 'x__2 -y')
+})
+
+test('a losing chain can deliver its signal in the next race', async () => {
+  const story = await start(async () => {
+    const waits: Record<'x' | 'y', Promise<'x' | 'y'>> = { x: x(), y: y() }
+    for (;;) {
+      const name = await Promise.race([waits.x, waits.y])
+      await pay(name)
+      waits[name] = { x, y }[name]()
+    }
+  })
+  await story.end(['x', 1], ['y', 2])
+  assert.equal(await story.end(['pay', 1]), 'x__2 pay__2')
+  assert.equal(await story.end(['pay__2', 1]), 'y__2')
+})

@@ -9,6 +9,7 @@ import { Cancellation } from './cancellation.js'
 import { CollectedErrors } from './collected-errors.js'
 import { Compensations } from './compensations.js'
 import { type CallRecord, holdsSignal, isEffect, isInstant, Journal } from './journal.js'
+import { LostSignals } from './lost-signals.js'
 import { Matcher } from './matcher.js'
 import { Outbox } from './outbox.js'
 import { hasLost, inheritRaces, mayHaveLost, noteWait, observeRaces } from './races.js'
@@ -62,6 +63,7 @@ export class Machine {
   readonly cancellation: Cancellation = new Cancellation(this)
   readonly collectedErrors: CollectedErrors = new CollectedErrors(this)
   readonly compensations: Compensations = new Compensations(this)
+  readonly lostSignals: LostSignals = new LostSignals(this)
   readonly rejections: Rejections = new Rejections(this)
   readonly retries: Retries = new Retries(this)
   readonly settlement: Settlement = new Settlement(this)
@@ -397,6 +399,7 @@ export class Machine {
   private read(slot: Slot): void {
     this.disown(slot)
     if (!(slot instanceof Call)) return
+    if (holdsSignal(slot.record)) this.lostSignals.noteRead(slot)
     if (slot.value instanceof BadSignal) this.signals.noteBad(slot, slot.value)
     if (!isEffect(slot.call.kind) || slot.record.dropped) return
     this.path.lastResult = slot
@@ -479,6 +482,8 @@ export class Machine {
     }
     const mismatch = !this.stopped && this.verifier.verify(false)
     if (mismatch) return this.stall(mismatch, 'mismatch')
+    const lostSignal = !this.stopped && this.lostSignals.check()
+    if (lostSignal) return this.stall(lostSignal)
     if (!this.stopped) this.signals.releaseLostWaits()
     if (!this.stopped) this.retries.dropLosers()
     this.replays = this.repeating = false

@@ -36,12 +36,20 @@ function observe(machine: Machine, contenders: unknown[], result: Promise<unknow
   const promises = contenders.filter((contender) => contender instanceof Promise)
   const race = { settled: false, pending: promises.length }
   if (promises.length > 0) machine.timers.noteRace()
-  const ended = () => void race.pending--
-  for (const promise of promises) promise.then(ended, ended)
+  const pending = new Set(promises)
+  for (const promise of promises) {
+    const ended = (value?: unknown) => {
+      race.pending--
+      pending.delete(promise)
+      if (value !== undefined) machine.lostSignals.noteResult(promise)
+    }
+    promise.then(ended, () => ended())
+  }
   // The calls of an ordinary promise are unknown, so the race claims those that were made directly before it.
   if (promises.length > 0) for (const slot of machine.created.splice(0)) slot.races = [...slot.races, race]
   const settled = () => {
     race.settled = true
+    for (const promise of pending) machine.lostSignals.noteLoss(promise)
     machine.path.races = machine.path.races.filter((other) => other !== race)
     for (const contender of contenders) {
       if (!(contender instanceof Slot) || contender.ended > 0) continue

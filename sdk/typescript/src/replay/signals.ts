@@ -20,6 +20,7 @@ export class Signals {
 
   add(slot: Call): void {
     this.unread.add(slot)
+    this.machine.lostSignals.noteWait(slot)
     this.newest.set(slot.call.name, slot)
   }
 

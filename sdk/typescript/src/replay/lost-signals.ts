@@ -1,0 +1,53 @@
+import type { Call, Path } from './branch.js'
+import type { Machine } from './machine.js'
+import { onAwait } from './rejections.js'
+
+/**
+ * Detects a signal that the loser of a native race has turned into a result that no code reads. The signal cannot
+ * return to the inbox, because the loser's code has already seen it.
+ */
+export class LostSignals {
+  /** Promises that have lost a race, and have not been awaited since. */
+  private readonly losers = new WeakSet<Promise<unknown>>()
+  /** The latest wait of each name whose signal has fulfilled a loser. */
+  private readonly consumed = new Map<string, { slot: Call; promise: Promise<unknown> }>()
+  private readonly waits: Call[] = []
+  private lastRead: { slot: Call; path: Path } | undefined
+
+  constructor(private readonly machine: Machine) {}
+
+  noteWait(slot: Call): void {
+    this.waits.push(slot)
+  }
+
+  noteRead(slot: Call): void {
+    this.lastRead = { slot, path: this.machine.path }
+  }
+
+  noteLoss(promise: Promise<unknown>): void {
+    this.losers.add(promise)
+    onAwait(this.machine, promise, () => this.losers.delete(promise))
+  }
+
+  /** Must be called in the turn in which a contender returns a value. */
+  noteResult(promise: Promise<unknown>): void {
+    if (this.lastRead?.path !== this.machine.path || !this.losers.has(promise)) return
+    const { slot } = this.lastRead
+    this.consumed.set(slot.call.name, { slot, promise })
+  }
+
+  /** Returns the reason for a stall if a new wait has missed a signal. Waits that are already recorded never stall. */
+  check(): string | undefined {
+    for (const { call, record, serial } of this.waits.splice(0)) {
+      const lost = this.consumed.get(call.name)
+      if (!lost || serial <= lost.slot.serial) continue
+      this.consumed.delete(call.name)
+      if (!record.unsent || !this.losers.has(lost.promise)) continue
+      return (
+        `the function waits for the signal ${call.name} again, but a helper or then chain that lost a Promise.race or ` +
+        `Promise.any has consumed ${lost.slot.record.ref}; use pawl.race, which returns the signal to the inbox`
+      )
+    }
+    return undefined
+  }
+}
