@@ -83,7 +83,7 @@ export function Settings({ name, source }: { name: string; source: string }) {
             />
           </div>
         ))}
-        {fields.retryCount == null && !isFunctionType(name) && (
+        {typeof fields.retryCount !== 'number' && !isFunctionType(name) && (
           <p class="muted">Without a retryCount, a compensation is retried for about a day.</p>
         )}
         <div>
