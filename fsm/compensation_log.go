@@ -40,7 +40,7 @@ func compensationFields(f *store.Codec, k *compensationKey, c *recordedCompensat
 	data(f, 3, &c.step)
 	data(f, 4, &c.input)
 	store.Str(f, 5, &c.failure)
-	if f.Has(6) || !f.Reading() && c.call.name != "" {
+	if f.Has(6) || !f.Reading() && c.call != (compensationCall{}) {
 		f.Message(6, c.call.fields)
 	}
 	store.Optional(f, 21, &c.attempt, (*failedAttempt).fields)
@@ -109,6 +109,9 @@ func (s *State) recordCompensation(e *execution, t *task) {
 		s.dropCompensation(e, compensationKey{Exec: e.id, Serial: rare.compensation}, old)
 	}
 	row := recordedCompensation{ref: visibleRef(s, t), step: raw(c.Step)}
+	if s.since(FunctionSagas) {
+		row.call.key = s.idempotencyKey(t).String()
+	}
 	row.input, row.failure = s.compensationInput(e, t, c, name)
 	if t.status == TaskStatusCompleted && s.since(undoneWorkIsGuarded) {
 		if k, ok := s.cacheKeyOf(t, s.nodeOf(e, t.node)); ok {

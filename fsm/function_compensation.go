@@ -13,13 +13,13 @@ import (
 // row at once. A step that declares its compensation adds the row when a dispatched attempt ends. The sequence in
 // compensation.go starts each row as a call.
 
-// compensationCall is the part of a recorded compensation that only a function's has.
+// compensationCall is the part of a recorded compensation that only a function's has, except for key.
 type compensationCall struct {
 	name   string // of the step to run; empty for a JSON step
 	digest uint64
 	// source is the id of the registration, or of the call that declares the compensation.
 	source uint32
-	// key is the idempotency key of the call that declares the compensation.
+	// key is the idempotency key of the call or JSON step that declares the compensation.
 	key string
 }
 
@@ -152,8 +152,12 @@ func (s *State) unusedRef(e *execution, name string) string {
 
 // compensatedKey returns the idempotency key of the step that declares t as its compensation, or "".
 func (s *State) compensatedKey(e *execution, t *task) string {
-	if !e.isCall(t) || !e.isCompensation(t) {
+	if !e.isCompensation(t) {
 		return ""
+	}
+	if !e.isCall(t) {
+		row, _ := s.compensations.Get(e.rowKey(runningRow))
+		return row.call.key
 	}
 	return s.callOf(t).call.compensatedKey
 }

@@ -198,6 +198,16 @@ func TestRetryIsRefusedUntilATerminatedChildIsCompensated(t *testing.T) {
 	parent.must(&RetryExecution{Exec: parent.id})
 }
 
+func TestCompensationOfAJSONStepGetsTheKeyOfItsStep(t *testing.T) {
+	g := startSaga(t, workflow("s", undoable("a"), plainStep("bad")))
+	step := g.mustPoll("a")
+	g.complete(step, `{}`)
+	g.failNext("bad")
+	if got := g.mustPoll("undo").CompensatedKey; got != step.Key.String() {
+		t.Errorf("got the compensated key %q, want %s", got, step.Key)
+	}
+}
+
 func TestKeysThatWereIssuedBeforeTheUpgradeStay(t *testing.T) {
 	w, keys := newTwin(t), newKeyLog(t)
 	w.a.version, w.b.version = Version12, Version12
