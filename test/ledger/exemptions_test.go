@@ -23,6 +23,8 @@ func (e *evidence) mayStall() bool {
 			return true
 		case edit.Kind == "guard":
 			return !forward
+		case edit.Kind == "amount" && len(e.program.find(func(n *node) bool { return n.Undo == "before" })) > 0:
+			return true // No replay can tell whether that registration belongs to the edited payment.
 		case edit.Kind == "amount":
 			return len(edit.find(func(n *node) bool { return n.Step == "wire" || n.Undo != "" || n.UUID })) > 0 ||
 				len(e.program.find(concurrent)) > 0

@@ -88,6 +88,24 @@ def test_code_that_catches_the_cancellation_continues_until_the_next_one(form):
     assert run.cancel().end("a").run().run().ending.kind == "canceled"
 
 
+@pytest.mark.parametrize("form", [asyncio.gather, in_group, pawl.race, lambda work: pawl.each(lambda _: work, [0])])
+def test_a_nested_payment_in_a_canceled_task_group_registers_its_compensation(form):
+    async def pay():
+        pawl.compensate(undo, await a())
+
+    async def nested():
+        await form(pay())
+        await b()
+
+    async def body():
+        async with asyncio.TaskGroup() as group:
+            group.create_task(nested())
+            group.create_task(pawl.wait_for("go"))
+
+    run = Execution(body).cancel("go").run().end("a").run()
+    assert run.ending.kind == "canceled" and "compensate.undo" in run.records and "b" not in run.records
+
+
 def test_a_shield_protects_clean_up_from_a_cancellation_but_not_from_a_stop():
     def body():
         try:

@@ -13,7 +13,7 @@ from pawl._payload import explain
 from pawl._replay.branches import Body, Branch, current_branch
 from pawl._replay.records import CANCELED, Promise
 from pawl._replay.results import call_error, sleep_call
-from pawl._replay.settling import wind_down
+from pawl._replay.settling import stop_loser, wind_down
 
 if TYPE_CHECKING:
     from pawl._replay.machine import Machine
@@ -23,6 +23,7 @@ class TaskBranch(Branch):
     """A branch of an async def function: an asyncio task."""
 
     asynchronous = True
+    in_failing_group = False  # It, or the task that cancels it, belongs to a TaskGroup with a failed task.
     task: asyncio.Task[Any] | None = None  # None after the branch has ended
 
     def __init__(self, loop: EventLoop, body: Body | None, context: contextvars.Context) -> None:
@@ -91,11 +92,16 @@ class _Task(asyncio.Task[Any]):
 
     def cancel(self, msg: Any = None) -> bool:
         """Lets a shielded block finish, and the tasks of a failing TaskGroup get the results of their effects."""
-        caller = current_branch.get() or self.branch
-        gently = caller is not self.branch and (
-            self.branch._loop.group_is_failing or self.branch.shields > caller.shields
-        )
-        return (gently and wind_down(self.branch)) or super().cancel(msg)
+        branch = self.branch
+        caller = current_branch.get() or branch
+        if caller is branch:
+            return super().cancel(msg)
+        branch.in_failing_group |= branch._loop.group_is_failing or getattr(caller, "in_failing_group", False)
+        if branch.in_failing_group and any(p.branch is not None and p.owner is branch for p in branch.awaited):
+            stop_loser(caller, branch.promise)
+            return True
+        gently = branch.in_failing_group or branch.shields > caller.shields
+        return (gently and wind_down(branch)) or super().cancel(msg)
 
     def end_branch(self) -> None:
         self.branch.promise.error = None if self.cancelled() else super().exception()

@@ -50,7 +50,7 @@ def wind_down(branch: Branch) -> bool:
 
 
 def stop_loser(current: Branch, promise: Promise) -> None:
-    """Stops a branch of a race that a cancellation has decided, so that it can still register compensations."""
+    """Stops a branch after a cancellation or a failure beside it, so that it can still register compensations."""
     branch = promise.branch
     if branch is None or wind_down(branch):
         return
