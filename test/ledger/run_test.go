@@ -175,7 +175,7 @@ func (r *run) accepted(operation string, err error) bool {
 	}
 	r.logf("%s was refused: %v", operation, err)
 	refusal, ok := errors.AsType[*pawl.Error](err)
-	if !ok || !slices.Contains([]string{"conflict", "not_found", "nothing_to_retry"}, refusal.Code) {
+	if !ok || !slices.Contains([]string{"conflict", "not_found", "nothing_to_retry", "nothing_waits"}, refusal.Code) {
 		r.fail(err)
 	}
 	return false
