@@ -261,6 +261,9 @@ func (s *State) makeCall(r *run, c *Call, after uint32, fn *task, report *Advanc
 		r.e.mutSaga()
 		r.e.function.pinned = true
 	}
+	if r.e.function.protocol2 && c.isTrueGuard() {
+		r.e.function.pinned = true
+	}
 	s.spend(len(c.Input) / payloadUnit)
 	s.setCallInput(t, c)
 	if c.Kind == def.CallCompensation {

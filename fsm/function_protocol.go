@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/pawlhq/pawl/fsm/def"
 )
@@ -63,12 +64,18 @@ func (c Call) needsProtocol2() bool {
 	return c.Kind == def.CallCompensation || c.Shielded || c.Interrupted || c.CompensatedBy != ""
 }
 
+// isTrueGuard reports whether the call records that the execution follows newer code. A protocol 1 worker with the older
+// code would ignore that, and run the other side of the guard.
+func (c *Call) isTrueGuard() bool {
+	return c.Kind == def.CallValue && strings.HasPrefix(c.Name, "since.") && strings.Contains(string(c.Input), "true")
+}
+
 // refuseOldProtocol rejects a protocol 1 worker if the execution is pinned to protocol 2.
 func refuseOldProtocol(e *execution, protocol uint32) *Rejection {
 	if !e.function.pinned || protocol >= FunctionProtocol {
 		return nil
 	}
-	return reject(Conflict, "execution ", e.id.String(), " has a compensation or a cancellation that requires function protocol 2; upgrade this worker's SDK")
+	return reject(Conflict, "execution ", e.id.String(), " has a compensation, a cancellation or a change guard that requires function protocol 2; upgrade this worker's SDK")
 }
 
 // adoptProtocol switches an execution to the protocol of a report, and notes the results that its code has acted on.
