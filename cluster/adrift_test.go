@@ -130,6 +130,7 @@ func TestReadyNodeIsNeverAdrift(t *testing.T) {
 		defer c.stopAll()
 		for range 3 {
 			n := c.others(c.leader())[0]
+			c.until(time.Second, "the first periodic check", func() bool { return n.p.Leadership.Adrift() != nil })
 			n.isolate(true)
 			<-n.p.Leadership.Adrift()
 			n.isolate(false)

@@ -138,8 +138,8 @@ func TestClusterGrowsToFiveAndShrinksToOne(t *testing.T) {
 				t.Fatal(err)
 			}
 			c.until(20*time.Second, "exit of "+n.name, func() bool { c.mu.Lock(); defer c.mu.Unlock(); return len(n.exits) > 0 })
-			if !strings.HasPrefix(n.exits[0], "66 ") || !strings.Contains(n.exits[0], "removed") {
-				t.Errorf("%s ended with %s", n.name, n.exits[0])
+			if why := n.ended(); !strings.HasPrefix(why, "66 ") || !strings.Contains(why, "removed") {
+				t.Errorf("%s ended with %s", n.name, why)
 			}
 			c.leave(n)
 			n.stop()

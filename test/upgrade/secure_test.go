@@ -20,6 +20,7 @@ func (j *upgradeRun) secure(t *testing.T, ctx context.Context, now program) {
 	j.Program = now.pawl
 	must(t, j.Secure())
 	for _, n := range j.Nodes {
+		j.awaitClients(t, n)
 		stop(t, n)
 		must(t, j.Start(ctx, n))
 		j.load.more(t, between)

@@ -64,6 +64,21 @@ type upgradeRun struct {
 	policy    *tenantPolicy
 }
 
+// awaitClients waits until a node other than next has run for 30 seconds, as docs/upgrades.md requires. The Go SDK up to
+// 0.3.0 may ignore a restarted node for that long, even if no other node is available.
+func (j *upgradeRun) awaitClients(t *testing.T, next *fleet.Node) {
+	t.Helper()
+	testwait.Until(t, "a node that released clients use", func() bool {
+		for _, n := range j.Nodes {
+			started, err := os.Stat(n.Dir + ".pid")
+			if must(t, err); n != next && time.Since(started.ModTime()) > 30*time.Second {
+				return true
+			}
+		}
+		return false
+	})
+}
+
 // awaitHistory waits until no node lacks archived executions, as docs/upgrades.md requires before a node is stopped.
 // Version 0.2.0 copies them up to five seconds after a snapshot. Until then, it fails starts with an idempotency key
 // if the only node that has them is down.
@@ -88,6 +103,7 @@ func (j *upgradeRun) to(t *testing.T, ctx context.Context, p program, nodes ...*
 	t.Helper()
 	for _, n := range nodes {
 		j.awaitHistory(t, ctx)
+		j.awaitClients(t, n)
 		stop(t, n)
 		j.load.more(t, between) // two nodes do the work
 		must(t, j.CompactLogs(ctx))
@@ -281,6 +297,7 @@ func (j *upgradeRun) killLeader(t *testing.T, ctx context.Context) {
 	j.awaitHistory(t, ctx)
 	leader, err := j.Leader(ctx)
 	must(t, err)
+	j.awaitClients(t, leader)
 	if !leader.Kill() {
 		t.Fatalf("%s had ended before it was killed: %s", leader.Name, leader.LastLog())
 	}
@@ -292,6 +309,7 @@ func (j *upgradeRun) killLeader(t *testing.T, ctx context.Context) {
 func (j *upgradeRun) refused(t *testing.T, ctx context.Context, old program) {
 	t.Helper()
 	n := j.Nodes[0]
+	j.awaitClients(t, n)
 	stop(t, n)
 	upgraded := n.Program
 	n.Program = old.pawl
