@@ -105,7 +105,7 @@ type callInfo struct {
 	occurrence uint32
 	// discarded means that the call had completed when the function dropped it.
 	discarded bool
-	// childLeftEffects means that the last child has ended with an effect that no compensation has undone.
+	// childLeftEffects means that the last child may have an effect that no compensation has undone.
 	childLeftEffects bool
 	// childIntact and childGeneration decide the identity of the next child; see calledChildWork.
 	childIntact     bool

@@ -22,7 +22,8 @@ func (s *State) calledChildWork(e *execution, t *task) WorkID {
 			c.childGeneration++
 		}
 	}
-	c.childIntact, c.childLeftEffects = false, false
+	// A terminated parent never learns how its child has ended, so assume the worst until noteChildEnd.
+	c.childIntact, c.childLeftEffects = false, c.kind == def.CallChild
 	return e.work().derive(workOfChild, s.idempotencyKey(t).String(), uint64(c.childGeneration))
 }
 
@@ -79,6 +80,9 @@ func (s *State) passesOwnID(e *execution, f *fragment) bool {
 // leftEffects reports whether a function has completed an effect that no compensation has undone. A registered
 // compensation does not name its effect, so one that has run counts for all effects.
 func (s *State) leftEffects(e *execution) (left bool) {
+	if e.failedCompensations() > 0 {
+		return true
+	}
 	if e.function == nil || e.sweep == sweepReviving {
 		return false
 	}
@@ -115,12 +119,12 @@ func (s *State) refuseChildRetry(e *execution, f *fragment) *Rejection {
 	if child, ok := s.find(t.child); ok {
 		c.childIntact, c.childLeftEffects = s.effectsStand(child), s.leftEffects(child)
 		if child.failedCompensations() > 0 {
-			c.childLeftEffects, advice = true, join("first run `pawl execution compensate ", child.id.String(), "`")
+			advice = join("first run `pawl execution compensate ", child.id.String(), "`")
 		}
 	}
 	if c.childIntact || !c.childLeftEffects {
 		return nil
 	}
-	return reject(Conflict, "cannot retry execution ", e.id.String(), ": its child ", quote(t.ref), " has effects that are not undone, ",
+	return reject(Conflict, "cannot retry execution ", e.id.String(), ": its child ", quote(t.ref), " may have effects that are not undone, ",
 		"and a new child would repeat them with new idempotency keys; ", advice)
 }

@@ -208,6 +208,67 @@ func TestCompensationOfAJSONStepGetsTheKeyOfItsStep(t *testing.T) {
 	}
 }
 
+// archiveAndLoad lets all finished executions leave State, and loads only that of f again.
+func (f *functionRun) archiveAndLoad() {
+	f.t.Helper()
+	past := &outside{kept: map[ExecID]*Kept{}}
+	f.told = past.take
+	f.tick(24 * 3_600_000)
+	f.tick(24 * 3_600_000)
+	parts, err := f.a.View().Recall(past.kept[f.id])
+	if err != nil || f.a.executions.Len() > 0 {
+		f.t.Fatalf("got %v and %d executions in State, want all archived", err, f.a.executions.Len())
+	}
+	f.apply(&Entry{Commands: parts})
+}
+
+func TestEqualCallGetsANewKeyAfterArchiving(t *testing.T) {
+	f, keys := newFunctionRun(t), newKeyLog(t)
+	f.complete(keys.want("first", f.payment("pay", "a")), `{}`)
+	f.advance(AdvanceFunction{Then: ThenFail})
+	f.archiveAndLoad()
+	f.must(&RetryExecution{Exec: f.id})
+	f.resume()
+	keys.want("second", f.payment("pay__2", "a"))
+}
+
+func TestRetryDoesNotRepeatThePaymentOfAnArchivedChild(t *testing.T) {
+	for _, end := range []string{"failed", "refund failed", "terminated"} {
+		t.Run(end, func(t *testing.T) {
+			parent, keys := newProtocol2Run(t), newKeyLog(t)
+			parent.record(callNamed(def.CallChild, "f"))
+			child, pay := parent.leaseChild(), Call{Kind: def.CallStep, Ref: "pay", Name: "pay"}
+			child.record(pay)
+			child.complete(keys.want("pay", child.mustPoll("pay")), `{}`)
+			if end == "refund failed" {
+				child.record(undoOf("pay"))
+			}
+			if end == "terminated" {
+				parent.must(&TerminateExecution{Exec: parent.id})
+			} else {
+				child.failStep(child.record(localStep("ship"))[0], true)
+				child.report(AdvanceFunction{Then: ThenFail, Cause: "ship"})
+				if l, ok := child.poll("undo"); ok {
+					child.must(&FailTask{Task: l.Task, Lease: l.Lease, Terminal: true})
+				}
+				parent.report(AdvanceFunction{Then: ThenFail, Cause: "f"})
+			}
+			parent.archiveAndLoad()
+			if end != "failed" {
+				wantRejected(t, parent.do(&RetryExecution{Exec: parent.id}), Conflict, "would repeat them")
+				return
+			}
+			parent.must(&RetryExecution{Exec: parent.id})
+			for range 2 {
+				if next := parent.leaseChild(); next.id != parent.id {
+					next.record(pay)
+				}
+			}
+			keys.want("pay", parent.mustPoll("pay"))
+		})
+	}
+}
+
 func TestKeysThatWereIssuedBeforeTheUpgradeStay(t *testing.T) {
 	w, keys := newTwin(t), newKeyLog(t)
 	w.a.version, w.b.version = Version12, Version12
