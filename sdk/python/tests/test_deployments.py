@@ -47,6 +47,11 @@ STALLS = {
     "unknown guard": (lambda: [pawl.since("psp"), b(), go()], lambda: [a(), go()], 'since("psp")'),
     "renamed child": (lambda: [pawl.workflow("x")(), go()], lambda: [pawl.workflow("y")(), go()], "recorded call x"),
     "replaced compensation": (lambda: [pawl.compensate(undo), go()], lambda: [pawl.compensate(b), go()], "same work"),
+    "edited amount before a wait": (
+        lambda: [a(100), go()],
+        lambda: [a(120), go(), pawl.compensate(undo, 120)],
+        "registers undo",
+    ),
     "edited amount": (lambda: [a(100), go()], lambda: [a(120), pawl.compensate(undo, 120), go()], "registers undo"),
 }
 

@@ -52,6 +52,7 @@ class Branch:
         self.interrupted = False  # The branch must stop when it runs next.
         self.doomed = False  # The function has failed, so the branch stops at its next call.
         self.winding_down = False  # It stops at its next call, but its clean-up code may make calls.
+        self.last_effect: Promise | None = None  # the effect whose result it has read last
         self.shields = 0  # the depth of pawl.shield
         self.cancellations_seen = 0  # Its new calls are interrupted while the machine has more.
         self._queued = False

@@ -87,7 +87,8 @@ def outcome(branch: Branch, promise: Promise, decoder: Decoder | None) -> Any:
             branch.receive(promise.error)
             raise promise.error
         return promise.value
-    branch.machine.unread.pop(record, None)
+    if branch.machine.unread.pop(record, None) is not None:
+        branch.last_effect = promise
     if record.outcome == CANCELED and branch.must_stop():
         branch.quit()
     if record.outcome != COMPLETED:

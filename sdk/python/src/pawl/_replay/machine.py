@@ -79,7 +79,7 @@ class Machine:
         self._loop = EventLoop(self) if asynchronous else None
         self.branches: dict[Branch, None] = {}  # those that have not ended, oldest first
         self._orphans: list[Promise] = []  # calls whose record was dropped by an earlier run
-        self._delivered: Promise | None = None  # the result that the running code reacts to
+        self._delivered: Promise | None = None  # the effect whose result the running code reacts to
         self._cancel_reason = ""
         self._serial = 0
         self._evictions = 0
@@ -176,7 +176,7 @@ class Machine:
             call.shielded, call.handles_error, call.clock = branch.shields > 0, error is not None, self.clock
             call.interrupted = branch.cancellations_seen < self.cancellations and not call.shielded
         try:
-            promise = self._bind(call)
+            promise = self._bind(call, branch.last_effect)
         except Stall as stall:
             self.abort(branch, str(stall), mismatch=True)
         if self.stopping:
@@ -188,10 +188,10 @@ class Machine:
             vars(error).setdefault(CLEANUP_CALLS, []).append(promise.record)
         return promise
 
-    def _bind(self, call: Call) -> Promise:
+    def _bind(self, call: Call, last_effect: Promise | None = None) -> Promise:
         promise = Promise(call, self.matcher.match(call))
         if (record := promise.record) is None:
-            self._make_new(promise, call)
+            self._make_new(promise, call, last_effect)
             return promise
         if (revoked := record.future) is not None and revoked.call is not None:
             self._orphans = [orphan for orphan in self._orphans if orphan is not revoked]
@@ -205,13 +205,13 @@ class Machine:
             self.trace[record.ref] = call.digest
         return promise
 
-    def _make_new(self, promise: Promise, call: Call) -> None:
+    def _make_new(self, promise: Promise, call: Call, last_effect: Promise | None = None) -> None:
         if call.refusal:
             self.stall(call.refusal)
             return
         self.matcher.name_new_call(call)
         if call.kind == COMPENSATION:
-            relate(call, self._delivered, self.input)
+            relate(call, self._delivered or last_effect, self.input)
         elif call.kind == VALUE and self.value_seed:
             derive_value(call, self.value_seed)
         promise.record = self._add(call)
@@ -492,7 +492,8 @@ class Machine:
     def _note_delivery(self, record: Record, promise: Promise) -> None:
         call = promise.call
         assert call is not None
-        record.delivered, self._delivered, self.delivered_id = True, promise, max(self.delivered_id, record.id)
+        record.delivered, self.delivered_id = True, max(self.delivered_id, record.id)
+        self._delivered = promise if record.kind in EFFECTS else None
         self.unhandled_cancellation = record.outcome == CANCELED
         if record.kind in EFFECTS:
             self.unread[record] = promise
