@@ -23,7 +23,7 @@ func (e *evidence) mayStall() bool {
 			return true
 		case edit.Kind == "guard":
 			return !forward
-		case edit.Kind == "amount" && len(e.program.find(func(n *node) bool { return n.Undo == "before" })) > 0:
+		case edit.Kind == "amount" && e.registersEarlyAfter(edit):
 			return true // No replay can tell whether that registration belongs to the edited payment.
 		case edit.Kind == "amount":
 			return len(edit.find(func(n *node) bool { return n.Step == "wire" || n.Undo != "" || n.UUID })) > 0 ||
@@ -31,6 +31,12 @@ func (e *evidence) mayStall() bool {
 		}
 	}
 	return e.switches > 0
+}
+
+// registersEarlyAfter reports whether a payment that can follow an edit registers its refund before its own call.
+func (e *evidence) registersEarlyAfter(edit *node) bool {
+	found := e.program.find(func(n *node) bool { return n == edit || n.Undo == "before" })
+	return found[len(found)-1] != edit || len(found) > 1 && e.program.inside(edit.ID, is("loop"))
 }
 
 // mayBeUnconfirmed reports whether something prevented the code from receiving the result of a payment.
