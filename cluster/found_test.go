@@ -20,6 +20,9 @@ func (n *node) waits(long time.Duration) (told []string) {
 	_, err := Open(ctx, n.cfg, Deps{
 		Log: n.c.log.With("node", n.name), Listen: n.c.net.listen, Dial: n.c.net.dialer(n.name), Exit: func(int, string) {},
 		Waiting: func(what string) {
+			if deadline, _ := ctx.Deadline(); !time.Now().Before(deadline) {
+				return // nodes that wait together stop at this instant, in any order, and would report each other's shutdown
+			}
 			mu.Lock()
 			defer mu.Unlock()
 			if len(told) == 0 || told[len(told)-1] != what {
