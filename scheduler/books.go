@@ -95,6 +95,14 @@ func (b *books) leads(term uint64) bool {
 	return term != 0 && b.term == term
 }
 
+// leadsFromBefore reports whether this node leads, and has not seen the entries up to index. That happens when a
+// single node wins its election before Run has opened the journal.
+func (b *books) leadsFromBefore(index uint64) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.term != 0 && b.from < index
+}
+
 func (b *books) lead(term uint64, v fsm.View) []note {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -116,7 +116,7 @@ func (s *Scheduler) openAt(index uint64) (Events, error) {
 
 // rebuild takes over v. missed says that entries between may not have been observed.
 func (s *Scheduler) rebuild(v fsm.View, missed bool) {
-	if missed {
+	if missed || s.books.leadsFromBefore(v.Index()) {
 		s.host.relapse(v)
 		s.tell(s.books.relapse(v))
 	} else {

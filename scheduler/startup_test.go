@@ -1,0 +1,40 @@
+package scheduler
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/pawlhq/pawl/fsm"
+)
+
+func TestTaskThatIsQueuedBetweenLeadAndRunIsOffered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		state := fsm.New(0)
+		r := &rig{t: t, begun: time.Now(), feed: make(chan fsm.Batch), done: make(chan error, 1)}
+		var err error
+		r.s, err = New(Config{
+			Node: self, Boot: 1, Proposer: r, Deliverer: r, Registrar: r, Clock: r, Log: slog.New(slog.DiscardHandler),
+			Open: func(uint64) (Events, error) { return r, nil }, View: state.View,
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		state.Apply(1, &fsm.Entry{Time: r.Now()})
+		r.s.Lead(1, state.View())
+		state.Apply(2, &fsm.Entry{Time: r.Now(), Commands: []*fsm.Command{{Body: &fsm.StartExecution{Definition: []byte(simDefinitions[0])}}}})
+
+		ctx, cancel := context.WithCancel(t.Context())
+		r.cancel = cancel
+		go func() { r.done <- r.s.Run(ctx) }()
+		defer r.stop()
+		synctest.Wait()
+		r.park(ctx, false, 1, "t0")
+		r.s.Stamp(nil, fsm.MaxOffers)
+		if got := r.s.Counts().Offered; got != 1 {
+			t.Errorf("got %d offered slots, want 1", got)
+		}
+	})
+}
