@@ -31,6 +31,8 @@ type Budget struct {
 	// Large counts no more than maxCounted of one scan, so that as many paths lead into a
 	// payload of 10 MiB as into one of that size.
 	Large bool
+	// Members, if not nil, is shared by evaluations that read the same immutable payloads.
+	Members *MemberCache
 }
 
 func (b *Budget) names() bool { return b != nil && b.Names }

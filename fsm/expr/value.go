@@ -74,7 +74,11 @@ func (v Value) member(key string, b *Budget) (Value, error) {
 		}
 		return m, b.spend(0)
 	}
-	raw, scanned := find(v.raw, key)
+	var cache *MemberCache
+	if b != nil {
+		cache = b.Members
+	}
+	raw, scanned := cache.find(v.raw, key)
 	return Value{raw: raw}, b.spend(scanned)
 }
 
