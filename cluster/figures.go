@@ -31,6 +31,7 @@ func (p *Parts) raftFigures() []meter.Sample {
 		meter.AppliedIndex.Is(float64(st.Applied)),
 		meter.Lag.Is(float64(st.Committed - min(st.Committed, st.Applied))),
 		meter.Apply.Took(&p.Replica.took),
+		meter.ApplyPanics.Is(float64(p.Replica.panics.count.Load())),
 		meter.StateVersion.Is(float64(p.Replica.version.Load())),
 		meter.ClockOffset.Is(p.Clock.Offset().Seconds()),
 	}

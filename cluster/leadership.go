@@ -70,6 +70,9 @@ type Leadership struct {
 	asked  bool   // that entry is under way
 	opened uint64 // index at which it was applied, 0 before
 	leader notice // who is known to lead
+	// restarted means that this process had seen no working cluster when the term began. Only the log, which it
+	// may still be replaying, shows how long the cluster was down.
+	restarted bool
 
 	// Only for Run.
 	led      uint64       // the term that host was told of
@@ -149,6 +152,9 @@ func (l *Leadership) seen(done []landed) {
 		}
 		if l.term != 0 && a.term == l.term && a.nonce == l.nonce && l.opened == 0 {
 			l.opened = a.index
+			if l.restarted && a.applied != nil && a.applied.Begun != nil {
+				l.proposer.outages.waited(time.Duration(a.applied.Begun.SinceLastEntry) * time.Millisecond)
+			}
 			syncx.Notify(l.nudge)
 		}
 	}
@@ -170,6 +176,7 @@ func (l *Leadership) Run(ctx context.Context) error {
 	var last, led fsm.NodeID
 	term := l.raft.CurrentTerm()
 	for {
+		l.proposer.outages.beat()
 		l.step(ctx)
 		l.watch()
 		if now := l.raft.CurrentTerm(); now > term {
@@ -219,6 +226,7 @@ func (l *Leadership) step(ctx context.Context) {
 
 // begin proposes the entry that opens a term.
 func (l *Leadership) begin(ctx context.Context, term uint64) {
+	restarted := l.replica.Term() == 0 || l.raft.LastContact().IsZero()
 	voters := l.members.voters()
 	l.reads.meet(ctx, voters)
 	gap := l.clock.Lead(voters, l.raft.LastContact())
@@ -244,6 +252,7 @@ func (l *Leadership) begin(ctx context.Context, term uint64) {
 	})
 	l.mu.Lock()
 	l.term, l.opened, l.asked = term, 0, err == nil
+	l.restarted = restarted
 	if err == nil {
 		l.nonce = l.proposer.nonce(f)
 	}

@@ -449,7 +449,7 @@ func (p *Parts) learn(members []Member) []fsm.NodeID {
 func (p *Parts) join() {
 	p.Leadership.reads, p.Leadership.members, p.Leadership.founder = p.Reads, p.Members, p.founder
 	p.Proposer.lead, p.Proposer.post, p.Proposer.where = p.Leadership, p.exchange, p.Replica.position
-	p.Proposer.knows = p.Reads.knows
+	p.Proposer.knows, p.Proposer.since = p.Reads.knows, p.Replica.since
 	p.Replica.onApplied = func(done []landed) {
 		p.Leadership.seen(done)
 		p.Proposer.applied(done)

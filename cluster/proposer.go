@@ -52,6 +52,9 @@ type Proposer struct {
 	refuses     func(c *fsm.Command) error // for want of room
 	loadShedder loadShedder
 
+	outages outageDetector
+	// since reports whether this node has applied a State version.
+	since func(fsm.Version) bool
 	// knows reports whether the cluster has reached a version, even if this node has not yet.
 	knows      func(context.Context, fsm.Version) (bool, error)
 	large      atomic.Int64 // bytes of the commands that go in pieces
@@ -112,7 +115,7 @@ func newProposer(self fsm.NodeID, boot uint32, cfg Config, r applier, clock *clo
 		self: self, boot: boot, cfg: cfg, raft: r, clock: clock, log: log, calls: newCalls(),
 		wake: make(chan struct{}, 1), ready: make(chan *flight), largeTurns: make(chan struct{}, largeTurns),
 		urgent: queue{max: cfg.QueueUrgent}, normal: queue{max: cfg.QueueNormal, patience: maxQueued},
-		flights: make(map[uint64]*flight),
+		flights: make(map[uint64]*flight), outages: outageDetector{clock: clock}, since: func(fsm.Version) bool { return false },
 		where:   func(i uint64) fsm.Position { return fsm.Position{Index: i} },
 		refuses: func(*fsm.Command) error { return nil },
 	}
@@ -248,6 +251,9 @@ func (p *Proposer) admit(it item, urgent bool, term uint64) error {
 		q = &p.urgent
 	}
 	if !q.push(it) {
+		if urgent { // it may have been a renewal
+			p.outages.record(0)
+		}
 		return q.refusal(it.since)
 	}
 	return nil
@@ -408,12 +414,13 @@ func (p *Proposer) compose(f *flight) {
 	f.offers = s.Offers
 	b := make([]byte, 0, size+64*len(s.Offers)+24*len(origins)+128)
 	b = appendHead(b, Nonce{p.self, p.boot, f.seq}, f.term, origins)
-	// The commands come last in an entry, each as it was encoded when it arrived.
-	b = (&fsm.Entry{Time: p.clock.Stamp(), Work: s.Work, Offers: s.Offers, Seen: s.Seen}).AppendTo(b)
+	// The commands follow these fields, each as it was encoded when it arrived.
+	at := p.clock.Stamp()
+	b = (&fsm.Entry{Time: at, Work: s.Work, Offers: s.Offers, Seen: s.Seen}).AppendTo(b)
 	for i := range f.items {
 		b = append(b, f.items[i].enc...)
 	}
-	f.data = b
+	f.data = p.appendOutage(b, at)
 }
 
 // prepare makes the entry that opens a term, which send proposes alone and ahead of
@@ -475,6 +482,7 @@ func (p *Proposer) close() {
 
 // pause stops filling entries, so that what is under way drains before a hand-over.
 func (p *Proposer) pause(on bool) {
+	p.outages.record(0) // renewals wait too
 	p.mu.Lock()
 	p.paused = on
 	p.mu.Unlock()

@@ -66,6 +66,7 @@ type Replica struct {
 	dead        atomic.Bool
 	hurry       atomic.Bool     // a snapshot that is being written is to be given up
 	took        meter.Histogram // applying entries
+	panics      caughtPanics
 
 	// mu is held while State is changed or viewed, never while anything waits.
 	mu    sync.Mutex
@@ -110,6 +111,8 @@ func newReplica(s *fsm.State, index uint64, j *journal.Journal, c *clock.Clock, 
 		onMark: func(uint64, fsm.Digest) {}, mark: index / markEvery,
 		adrift: func() <-chan struct{} { return nil },
 	}
+	r.panics.log = log
+	r.panics.watch(s)
 	r.index.Store(index)
 	v := s.View()
 	r.incarnation.Store(uint32(v.Incarnation()))
@@ -223,6 +226,7 @@ func (r *Replica) one(l *raft.Log) (done landed, err error) {
 	applied := r.state.Apply(l.Index, e)
 	took := time.Since(begun)
 	r.took.Observe(took)
+	r.panics.logExecutions(l.Index, applied)
 	r.archive.Add(l.Index, applied)
 	r.noteTracing(applied.Spans)
 	applied.Left, applied.Spans = nil, nil // the journal would keep them in memory
@@ -340,6 +344,7 @@ func (r *Replica) Restore(rc io.ReadCloser) error {
 	}
 	r.mu.Lock()
 	r.state, r.mark = s, index/markEvery
+	r.panics.watch(s)
 	v := s.View()
 	r.archive.Jump(v)
 	r.publishAccess(v)

@@ -160,6 +160,7 @@ func (p *Proposer) landed(seq uint64, a *fsm.Applied) {
 	f := p.flights[seq]
 	if f != nil {
 		p.batchDelay.applied(time.Since(f.begun))
+		p.outages.waited(time.Since(f.begun))
 	}
 	p.mu.Unlock()
 	if f == nil || !p.forget(f) {

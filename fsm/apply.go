@@ -55,6 +55,9 @@ func (s *State) work(e *Entry) {
 
 func (s *State) begin(index uint64, e *Entry) {
 	s.index = index
+	if s.now != 0 {
+		s.scratch.elapsed = max(0, e.Time-s.now)
+	}
 	s.now = max(s.now, e.Time)
 	s.out = &Applied{Results: make([]Result, 0, len(e.Commands)), Events: s.scratch.events, Ends: s.scratch.ends, Spans: s.scratch.spans}
 	s.scratch.executions, s.scratch.leases, s.scratch.skips, s.scratch.jobBytes = 0, 0, 0, 0
@@ -65,9 +68,12 @@ func (s *State) begin(index uint64, e *Entry) {
 	for _, q := range e.Seen {
 		s.markSeen(q)
 	}
+	if e.Outage.End != 0 {
+		s.beginGrace(e.Outage)
+	}
 	if len(e.Commands) > 0 { // before the timers that the outage made late
 		if c, ok := e.Commands[0].Body.(*BeginTerm); ok && e.Commands[0].malformed == nil {
-			s.spareLeases(c.Gap)
+			s.beginGrace(Outage{End: s.now, Length: c.Gap})
 			s.seedIDs(c.Seed)
 		}
 	}
@@ -137,6 +143,7 @@ func (s *State) finish() *Applied {
 	}
 	out.More = s.agenda.Len() > 0 || out.NextDue != 0 && out.NextDue <= s.now
 	s.out = nil
+	s.keyLookups.Clear()
 	out.Events, s.scratch.events = handOut(out.Events)
 	out.Ends, s.scratch.ends = handOut(out.Ends)
 	out.Spans, s.scratch.spans = handOut(out.Spans)

@@ -188,6 +188,8 @@ func (a *Applied) Behind() bool { return a.More && a.Worked > 0 }
 type TermBegun struct {
 	Node NodeID
 	Boot uint32
+	// SinceLastEntry is the time since the previous entry, or 0 if there is none.
+	SinceLastEntry Millis
 }
 
 // QueueReady is the number of tasks of a queue that could be leased if its type has

@@ -80,17 +80,18 @@ func (s *State) drains(e *execution) bool {
 
 // atBarrier reports whether e must wait for a live child or a revoked lease before it compensates or ends.
 func (s *State) atBarrier(e *execution) bool {
-	busy := e.liveChildren > 0 || e.lastRevoked().expires > s.now
+	busy := e.liveChildren > 0 || s.lastRevoked(e).expires > s.now
 	return busy && (s.pendingCompensations(e) > 0 || s.keepsPermit(e))
 }
 
-// lastRevoked returns the revoked lease that expires last, or the zero value.
-func (e *execution) lastRevoked() (last revokedLease) {
+// lastRevoked returns the revoked lease that expires last, or the zero value. An outage extends it, because the
+// worker cannot learn of the revocation meanwhile.
+func (s *State) lastRevoked(e *execution) (last revokedLease) {
 	if e.saga == nil {
 		return last
 	}
 	for _, l := range e.saga.revoked {
-		if l.expires > last.expires {
+		if l.expires = max(l.expires, s.graceEnd()); l.expires > last.expires {
 			last = l
 		}
 	}
@@ -103,7 +104,7 @@ func (s *State) waitAtBarrier(e *execution) bool {
 	if !s.atBarrier(e) {
 		return false
 	}
-	if at := e.lastRevoked().expires; at > s.now {
+	if at := s.lastRevoked(e).expires; at > s.now {
 		e.due = s.nextDue(at)
 		s.due.Put(e.due, owner{kind: ownerExecution, task: TaskID{Exec: e.id}})
 	}

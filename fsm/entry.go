@@ -26,6 +26,8 @@ type Entry struct {
 	Offers   []Offer
 	Seen     []Queue
 	Commands []*Command
+	// Outage is set, from OutagesSpareWorkers on, during the grace period of an outage that the leader detected.
+	Outage Outage
 }
 
 // AppendTo appends the encoding of e to b. Decode reads it back to an equal entry.
@@ -58,6 +60,7 @@ func (e *Entry) fields(f *store.Codec) {
 	store.List(f, 3, &e.Offers, (*Offer).fields)
 	store.Each(f, 4, &e.Seen, store.Str)
 	store.Each(f, 5, &e.Commands, command)
+	e.Outage.fields(f)
 }
 
 func (o *Offer) fields(f *store.Codec) {

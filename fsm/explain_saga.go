@@ -25,7 +25,7 @@ func (x *explainer) compensating(e *execution) {
 
 // barrierText names the work that an execution without open tasks waits for.
 func (s *State) barrierText(e *execution) string {
-	lease := e.lastRevoked()
+	lease := s.lastRevoked(e)
 	switch wait := spanText(max(0, lease.expires-s.now)); {
 	case e.liveChildren > 0:
 		return join("It waits for the end of execution ", s.liveDescendant(e).String(), ", which a step has started. ")

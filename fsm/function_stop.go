@@ -117,6 +117,11 @@ func (s *State) startGrace(e *execution, fn *task) {
 
 // endGrace continues a stop without the function's code. A paused function gets a new grace period when it is resumed.
 func (s *State) endGrace(e *execution) {
+	if at := s.graceEnd(); at > s.now { // an outage may have held up the code
+		e.due = s.nextDue(at)
+		s.due.Put(e.due, owner{kind: ownerExecution, task: TaskID{Exec: e.id}})
+		return
+	}
 	r := s.enter(e)
 	if fn, begun := s.functionTask(r.e); begun && fn.open() && r.e.status != Paused {
 		s.closeFunctionTask(r, fn)

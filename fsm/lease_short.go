@@ -16,10 +16,6 @@ const (
 	MaxShortLease = 3_600_000
 )
 
-// shortLeaseGrace is the time that workers get after an election to reconnect and renew their short leases.
-// spareLeases alone is not enough, because a brief outage can use up most of a short lease.
-const shortLeaseGrace Millis = 5_000
-
 // LeaseRequest is a worker's request for leases that expire sooner than the response timeout, so that the
 // cluster detects a dead worker quickly. The zero value requests nothing.
 type LeaseRequest struct {
@@ -56,13 +52,6 @@ func (t *task) renewalTime(tt *def.TaskType) Millis {
 // shortLeaseExpiry returns the deadline of a task that has a short lease.
 func (s *State) shortLeaseExpiry(t *task) Millis {
 	return max(max(t.updated, t.granted)+Millis(t.shortLease), s.noExpiryBefore, s.noShortExpiryBefore)
-}
-
-// spareShortLeases runs when a term begins.
-func (s *State) spareShortLeases() {
-	if s.since(ShortLeases) {
-		s.noShortExpiryBefore = s.now + shortLeaseGrace
-	}
 }
 
 // postponeShortLease implements ExtendLeases.SkipUntil. It moves the timer, so that a test clock can skip it.

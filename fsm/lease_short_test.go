@@ -120,7 +120,7 @@ func TestLostWorkerUsesUpAnAttempt(t *testing.T) {
 }
 
 func TestElectionDoesNotExpireShortLeases(t *testing.T) {
-	for gap, want := range map[Millis]Millis{900: shortLeaseGrace, 2_000: shortLeaseGrace, 20_000: 20_000} {
+	for gap, want := range map[Millis]Millis{900: minGrace, 2_000: minGrace, 20_000: 20_000} {
 		w := newTwin(t)
 		startPayment(w, ``)
 		l := w.pollShort("pay", LeaseRequest{Millis: MinShortLease})

@@ -98,7 +98,7 @@ func (s *State) policyKey(p *def.Policy, e *execution, input Data) string {
 	if p.Key == nil {
 		return ""
 	}
-	b := expr.Budget{Steps: expr.MaxEvalSteps}
+	b := expr.Budget{Steps: expr.MaxEvalSteps, Members: s.keyLookups}
 	v, err := p.Key.Eval(expr.Composite(&keyEnv{workflow: workflowEnv{s: s, e: e}, input: input}), &b)
 	var text []byte
 	if err == nil && !v.Missing() && v.Kind() != expr.Null {

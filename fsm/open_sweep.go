@@ -50,6 +50,16 @@ func (s *State) beginSweep() {
 	s.openSweep = &openSweep{index: s.index}
 }
 
+// faultedSweepsRestart is the State version from which applying an unchanged policy calls restartFaultedSweep.
+const faultedSweepsRestart = Version13
+
+// restartFaultedSweep starts the job again if a panic ended it while a policy was waiting for its recount.
+func (s *State) restartFaultedSweep() {
+	if !s.sweeping() && s.since(faultedSweepsRestart) && len(s.recounting(sweepLeases))+len(s.recounting(sweepExecutions)) > 0 {
+		s.beginSweep()
+	}
+}
+
 func (s *State) sweeping() bool { return s.openSweep != nil }
 
 func (s *State) sweepMore(i item) (again bool) {

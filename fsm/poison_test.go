@@ -197,3 +197,18 @@ func TestAPausedForkGoesOnWithItsBranchesWhenResumed(t *testing.T) {
 		t.Fatalf("%d records", n)
 	}
 }
+
+func TestApplyingAPolicyAgainRestartsItsFaultedRecount(t *testing.T) {
+	w := newPoisoned(t)
+	startPayment(w, ``)
+	put := &PutPolicy{Source: []byte(`{"policy":"p","taskTypes":["pay"],"concurrency":1}`)}
+	w.must(put)
+	w.alter(func(s *State) {
+		s.policies.Mut(s.policyNamed("p")).recounting = true
+		s.runItem(item{kind: itemOpenSweep}) // panics, because the job has no cursor
+	})
+	w.wantEmptyQueue("pay")
+	w.must(put)
+	w.blind = false
+	w.mustPoll("pay")
+}

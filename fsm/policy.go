@@ -212,6 +212,7 @@ func (c *PutPolicy) do(s *State) (Result, *Rejection) {
 	}
 	p, exists := s.policies.Get(parsed.Name)
 	if same := exists && s.same(def.ShapePolicy, p.parsed.Source, parsed.Source); same || ignored {
+		s.restartFaultedSweep()
 		return s.unchangedResult(DocumentPolicy, parsed.Name, same), nil
 	}
 	if problems := s.policyConflicts(parsed); len(problems) > 0 {

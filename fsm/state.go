@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/search"
 	"github.com/pawlhq/pawl/fsm/store"
 )
@@ -28,7 +29,9 @@ type State struct {
 	terms   *search.Terms // room for signatures
 	// functionMocks is set by AllowFunctionMocks.
 	functionMocks bool
-	// fault, when a test sets it, sees panics that are about to be rolled back.
+	// keyLookups lets the tasks of one entry share a scan of the input for their policy keys. It is nil in a View.
+	keyLookups *expr.MemberCache
+	// fault is set by OnFault.
 	fault func(any)
 }
 
@@ -65,7 +68,7 @@ type scalars struct {
 	dispatchPaused bool
 	// access is nil until the cluster requires its key.
 	access *accessSettings
-	// noShortExpiryBefore protects short leases after an election.
+	// noShortExpiryBefore is minGrace after the end of the latest outage.
 	noShortExpiryBefore Millis
 	scopeRevision       uint32     // the newest scope.revision
 	openSweep           *openSweep // nil unless one is running
@@ -79,6 +82,7 @@ type scalars struct {
 type scratch struct {
 	executions uint32 // made by this entry, for ids
 	leases     uint32
+	elapsed    Millis // since the previous entry
 	offers     int    // not yet looked at
 	offered    TaskID // looked at by an offer
 	skips      int    // tasks of ended executions passed over by offers
@@ -127,6 +131,7 @@ func Blank(incarnation uint8) *State {
 	s.tasks.Settled, s.executions.Settled = s.noteOpen, s.noteEnd
 	s.packBy(packing)
 	s.incarnation, s.version = incarnation, Version1
+	s.keyLookups = &expr.MemberCache{}
 	return s
 }
 
@@ -179,6 +184,10 @@ func (s *State) rollback(p savepoint) {
 	s.scratch.answers.cut(p.ids, p.answers)
 	s.scratch.run.reset()
 }
+
+// OnFault makes Apply call f with the value of each panic that it is about to roll back. The stack of the panic is
+// still intact during the call. f must not change State.
+func (s *State) OnFault(f func(v any)) { s.fault = f }
 
 // guarded runs f behind a savepoint. When f refuses or panics, State is as before;
 // a panic gives fault true.

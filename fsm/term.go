@@ -2,21 +2,6 @@ package fsm
 
 import "github.com/pawlhq/pawl/fsm/store"
 
-// MaxGap bounds the extension that an outage gives to leases.
-const MaxGap Millis = 60_000
-
-// shortGap is an outage too short to have kept a worker from extending its lease.
-const shortGap Millis = 1000
-
-// spareLeases lets no lease expire before an outage has passed once more: while nobody
-// led, nobody could extend one.
-func (s *State) spareLeases(gap Millis) {
-	s.spareShortLeases()
-	if gap > shortGap {
-		s.noExpiryBefore = max(s.noExpiryBefore, s.now+gap)
-	}
-}
-
 // BeginTerm is the first command of a term of leadership.
 type BeginTerm struct {
 	Node NodeID
@@ -42,8 +27,8 @@ func (c *BeginTerm) validate() *Rejection {
 }
 
 func (c *BeginTerm) do(s *State) (Result, *Rejection) {
-	s.spareLeases(c.Gap)
-	s.out.Begun = &TermBegun{Node: c.Node, Boot: c.Boot}
+	s.beginGrace(Outage{End: s.now, Length: c.Gap})
+	s.out.Begun = &TermBegun{Node: c.Node, Boot: c.Boot, SinceLastEntry: s.scratch.elapsed}
 	s.emit(Event{Kind: TermBegan})
 	return Result{}, nil
 }

@@ -42,8 +42,9 @@ const (
 // deadlines lists the limits that hold for a record where it is, in the order in which
 // they are judged.
 func (s *State) deadlines(t *task, n *def.Node, tt *def.TaskType) (list [4]deadline, count int) {
+	earliest := s.earliestTimeout(t)
 	add := func(at Millis, what deadlineKind) {
-		list[count] = deadline{at: at, what: what}
+		list[count] = deadline{at: max(at, earliest), what: what}
 		count++
 	}
 	enforced := tt.TimeoutPolicy != def.AlertOnly

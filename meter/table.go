@@ -110,6 +110,7 @@ var (
 	Queued        = figure(Gauge, "pawl_commands_waiting", "Commands waiting to be appended to the log by this node.", "queue")
 	Commit        = figure(Durations, "pawl_commit_seconds", "Commit latency on the leader: time from appending an entry until it is applied.")
 	Apply         = figure(Durations, "pawl_apply_seconds", "Time to apply one entry, including all of its commands.")
+	ApplyPanics   = figure(Counter, "pawl_apply_panics_total", "Panics in the state machine that this node rolled back. Each one is a bug in Pawl.")
 )
 
 // The metrics of the log and its snapshots.

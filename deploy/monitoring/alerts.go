@@ -160,6 +160,13 @@ var capacityAlerts = []alert{{
 	check:   "`pawl top` shows the throughput. `pawl_calls_seconds_count` shows the calls by endpoint, and `pawl_access_denials_total` shows rate limits.",
 	fix:     "Make clients [honour `Retry-After`](operations.md#overload-and-backpressure), or use [larger machines](operations.md#sizing). More nodes do not add write throughput.",
 }, {
+	name:    "PawlApplyPanics",
+	query:   "max by (job) (increase(pawl_apply_panics_total[1h])) > 0",
+	summary: "The state machine rolled back a panic in the last hour.",
+	meaning: "A bug in Pawl interrupted a command or background work. The change was undone, and the affected execution may be paused.",
+	check:   "Search a node's log for `panic`. It has the stack and the ids of the executions. `pawl execution why ID` shows the state of each.",
+	fix:     "Report the bug with the stack. `pawl execution resume ID` tries the work again. If a policy has stopped dispatching, apply it again.",
+}, {
 	name:    "PawlSnapshotsFailing",
 	query:   "increase(pawl_snapshot_failures_total[1h]) >= 2",
 	summary: "{{ $labels.instance }} failed to write several snapshots in the last hour.",

@@ -152,6 +152,14 @@ groups:
           description: Calls fail with 429 and the code overloaded. Worker results have priority, so new work is rejected first.
           runbook_url: https://github.com/pawlhq/pawl/blob/main/docs/alerts.md#pawloverloaded
           summary: The cluster keeps rejecting calls because it is overloaded.
+      - alert: PawlApplyPanics
+        expr: max by (job) (increase(pawl_apply_panics_total{job="pawl"}[1h])) > 0
+        labels:
+          severity: warning
+        annotations:
+          description: A bug in Pawl interrupted a command or background work. The change was undone, and the affected execution may be paused.
+          runbook_url: https://github.com/pawlhq/pawl/blob/main/docs/alerts.md#pawlapplypanics
+          summary: The state machine rolled back a panic in the last hour.
       - alert: PawlSnapshotsFailing
         expr: increase(pawl_snapshot_failures_total{job="pawl"}[1h]) >= 2
         labels:

@@ -85,6 +85,10 @@ var alertCases = map[string]alertCase{
 		quiet: func(s *simulation) { s.commits(1, onset, end, 0, 5) },
 	},
 	"PawlOverloaded": sustained(`pawl_refusals_total{reason="overloaded"}`, 10),
+	"PawlApplyPanics": {
+		fires: func(s *simulation) { s.count(2, "pawl_apply_panics_total", onset, onset+1, 1) },
+		quiet: func(s *simulation) { s.set(2, "pawl_apply_panics_total", 0, end, 3) },
+	},
 	"PawlSnapshotsFailing": {
 		fires: func(s *simulation) { s.count(2, "pawl_snapshot_failures_total", onset, onset+2, 1) },
 		quiet: func(s *simulation) { s.count(2, "pawl_snapshot_failures_total", onset, onset+1, 1) },

@@ -36,7 +36,7 @@ func healthyCluster(nodes, minutes int) *simulation {
 		"up": 1, "pawl_node_ready": 1, "pawl_raft_leader_known": 1, "pawl_raft_term": 40, `pawl_cluster_info{cluster="a"}`: 1,
 		"pawl_voters": float64(nodes), "pawl_voters_spare": float64(nodes / 2), "pawl_state_version": 12, "pawl_starts_refused": 0,
 		"pawl_history_damages_total": 0, "pawl_history_scrub_timestamp_seconds": 1, "process_start_time_seconds": -30 * day,
-		"pawl_snapshot_failures_total": 0, "pawl_compensations_failed_total": 0, "pawl_leases_expired_total": 0,
+		"pawl_snapshot_failures_total": 0, "pawl_compensations_failed_total": 0, "pawl_leases_expired_total": 0, "pawl_apply_panics_total": 0,
 		serverExpiry: 20 * day, caExpiry: 3000 * day,
 	} {
 		s.set(allNodes, name, 0, end, value)
