@@ -64,11 +64,11 @@ func workloads() []string { return append([]string{ordersWorkload}, workload.Kin
 
 // defaultWorkloads returns the workloads that apply to a secure or an open cluster.
 func defaultWorkloads(secure bool) []string {
-	return slices.DeleteFunc(workloads(), func(name string) bool { return name == workload.AccessKind && !secure })
+	return slices.DeleteFunc(workloads(), func(name string) bool { return name == workload.LeasesKind || name == workload.AccessKind && !secure })
 }
 
 func newChaosRun(g *globals) *cobra.Command {
-	f := chaosFlags{nodes: 3, duration: time.Minute, patience: servedWithin, nemesis: chaos.Kinds(canBreak), workload: defaultWorkloads(false), input: "{}"}
+	f := chaosFlags{nodes: 3, duration: time.Minute, patience: servedWithin, nemesis: chaos.DefaultKinds(canBreak), workload: defaultWorkloads(false), input: "{}"}
 	var about strings.Builder
 	fmt.Fprintf(&about, "  %-10s process orders with a worker process that fails occasionally\n", ordersWorkload)
 	for name, does := range workload.About {
@@ -320,7 +320,7 @@ func some(random *rand.Rand, all []string) []string {
 // command returns the command line that reproduces the run.
 func (f *chaosFlags) command() string {
 	out := fmt.Sprintf("pawl chaos run --nodes %d --duration %s --seed %d", f.nodes, f.duration, f.seed)
-	if !slices.Equal(f.nemesis, chaos.Kinds(canBreak)) {
+	if !slices.Equal(f.nemesis, chaos.DefaultKinds(canBreak)) {
 		out += " --nemesis " + strings.Join(f.nemesis, ",")
 	}
 	if len(f.workload) == 0 {

@@ -27,6 +27,8 @@ const (
 	// shortest and longest bound the duration of a fault. A fault outlasts an election, so that the other nodes
 	// continue without the affected node.
 	shortest, longest = 2 * time.Second, 5 * time.Second
+	// outageTime is the duration of a fault of all nodes. It exceeds the default lease of the SDKs.
+	outageTime = 16 * time.Second
 	// calm is the pause between two faults, so that the effects of one are not attributed to the next.
 	calm = 2 * time.Second
 	// backWithin is the timeout for a node to serve again after its fault.

@@ -1,5 +1,5 @@
 # The runs of "make chaos". CHAOS_RUNS=disks selects one. TestMakeChaosRequiresEveryFaultAndWorkload checks their coverage.
-CHAOS_RUNS = outage history processes network disks
+CHAOS_RUNS = outage leases history processes network disks
 # With this seed, all nodes are killed together once, and all nodes lose power together once.
 CHAOS_SEED = 343
 CHAOS_BINARY = bin/pawl-faults
@@ -9,6 +9,7 @@ CHAOS_REPORTS = bin/chaos
 CHAOS_outage = --leader-only --nemesis kill,restart,pause,cut,away,disk-hang,clock-ahead --workload timers,keys,rates,schedules
 
 # The other runs check safety. They can saturate two cores, so their latency limit only detects a cluster that is stuck.
+CHAOS_leases = --patience 15s --nemesis kill-all,pause-all --workload leases
 CHAOS_history = --patience 15s --nemesis snapshot,turnover,corrupt,unlink --workload history
 CHAOS_processes = $(CHAOS_LOAD) --nemesis kill,restart,pause,zombie,storm,lost,gutted,old-disk,dismissed
 CHAOS_network = $(CHAOS_LOAD) --nemesis cut,deaf,mute,away,link,flap,reset,slow,jitter,narrow

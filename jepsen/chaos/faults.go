@@ -23,6 +23,8 @@ type kind struct {
 	many  bool   // the fault may affect several nodes at a time
 	// loss is set if the node loses its data. No other fault may start until the node is replaced.
 	loss bool
+	// everyNode is set if the fault stops all nodes for outageTime. Such a fault is injected only on request.
+	everyNode bool
 	// worker is set if the fault affects the workers instead of a node.
 	worker bool
 	// order is the order for package inject. It needs a server that was built with the tag "faults".
@@ -43,23 +45,29 @@ type kind struct {
 var kinds = slices.Concat(processes, losses, archiveFaults, inProcessFaults, wires)
 
 var processes = []kind{
-	{name: "kill", what: "killed", many: true, do: func(_ *Run, p *fleet.Node) (func() error, error) {
-		p.Kill()
-		return p.Start, nil
-	}},
+	{name: "kill", what: "killed", many: true, do: killNode},
 	{name: "restart", what: "stopped gracefully and restarted", many: true, do: func(_ *Run, p *fleet.Node) (func() error, error) {
 		p.Stop()
 		return p.Start, nil
 	}},
-	{name: "pause", what: "frozen", many: true, do: func(_ *Run, p *fleet.Node) (func() error, error) {
-		p.Signal(platform.Freeze)
-		return func() error { p.Signal(platform.Thaw); return nil }, nil
-	}},
+	{name: "pause", what: "frozen", many: true, do: freezeNode},
+	{name: "kill-all", what: "killed for longer than a lease lasts", everyNode: true, do: killNode},
+	{name: "pause-all", what: "frozen for longer than a lease lasts", everyNode: true, do: freezeNode},
 	{name: "zombie", alias: "pause-workers", what: "frozen and then resumed", worker: true, do: func(r *Run, _ *fleet.Node) (func() error, error) {
 		r.signalWorkers(platform.Freeze)
 		return func() error { r.signalWorkers(platform.Thaw); return nil }, nil
 	}},
 	{name: "storm", alias: "overload", what: "overloaded by 64 additional clients", do: (*Run).storm},
+}
+
+func killNode(_ *Run, p *fleet.Node) (func() error, error) {
+	p.Kill()
+	return p.Start, nil
+}
+
+func freezeNode(_ *Run, p *fleet.Node) (func() error, error) {
+	p.Signal(platform.Freeze)
+	return func() error { p.Signal(platform.Thaw); return nil }, nil
 }
 
 // inProcessFaults are the faults that need a server built with the tag "faults".
@@ -193,6 +201,11 @@ func Kinds(inside bool) []string {
 	return names
 }
 
+// DefaultKinds returns the Kinds that a run injects unless the user selects others.
+func DefaultKinds(inside bool) []string {
+	return slices.DeleteFunc(Kinds(inside), func(name string) bool { return find(name).everyNode })
+}
+
 // Canonical returns the name under which reports list the fault with the given alias.
 // It returns any other name unchanged.
 func Canonical(name string) string {
@@ -211,6 +224,8 @@ func About(inside bool) string {
 		who := "a node is "
 		if k.worker {
 			who = "workers are "
+		} else if k.everyNode {
+			who = "all nodes are "
 		}
 		names := k.name
 		if k.alias != "" {

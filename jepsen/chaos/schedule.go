@@ -28,6 +28,14 @@ type plannedFault struct {
 // draw chooses the next faults. It usually targets one node, most often the leader. Sometimes it chooses two
 // simultaneous faults, or enough nodes to break the quorum.
 func (s *schedule) draw(all []*fleet.Node, leader *fleet.Node) []plannedFault {
+	faults := s.drawTargets(all, leader)
+	if faults[0].everyNode {
+		faults[0].nodes, faults[0].leads, faults[0].long = all, true, outageTime
+	}
+	return faults
+}
+
+func (s *schedule) drawTargets(all []*fleet.Node, leader *fleet.Node) []plannedFault {
 	if s.leaderOnly {
 		return []plannedFault{s.take([]*fleet.Node{leader}, leader)}
 	}
@@ -44,7 +52,7 @@ func (s *schedule) draw(all []*fleet.Node, leader *fleet.Node) []plannedFault {
 		return []plannedFault{s.take(nodes[:len(nodes)/2+1], leader)}
 	}
 	first := s.take(nodes[:1], leader)
-	if chance >= 4 || first.worker || first.loss || s.peek().loss {
+	if chance >= 4 || first.worker || first.loss || first.everyNode || s.peek().loss || s.peek().everyNode {
 		return []plannedFault{first}
 	}
 	second := s.take(nodes[1:2], leader)

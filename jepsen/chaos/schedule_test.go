@@ -17,10 +17,13 @@ func TestScheduleDrawsEveryFaultBeforeItRepeatsOne(t *testing.T) {
 			faults := s.draw(nodes, nodes[1])
 			for _, f := range faults {
 				drawn = append(drawn, f.name)
-				if len(faults) > 1 && (f.loss || s.leaderOnly) {
+				if len(faults) > 1 && (f.loss || f.everyNode || s.leaderOnly) {
 					t.Errorf("seed %d: %s overlaps with another fault", seed, f.name)
 				}
-				if s.leaderOnly && !f.worker && !slices.Equal(f.nodes, nodes[1:2]) {
+				if f.everyNode && (len(f.nodes) != len(nodes) || f.long != outageTime) {
+					t.Errorf("seed %d: %s affects %d nodes for %s", seed, f.name, len(f.nodes), f.long)
+				}
+				if s.leaderOnly && !f.worker && !f.everyNode && !slices.Equal(f.nodes, nodes[1:2]) {
 					t.Errorf("seed %d: %s affects a follower", seed, f.name)
 				}
 			}

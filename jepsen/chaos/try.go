@@ -42,7 +42,7 @@ func (r *Run) Try(ctx context.Context, inside bool) (tried []Tried, err error) {
 	out := []Tried{}
 	for i := range kinds {
 		k := &kinds[i]
-		if k.worker {
+		if k.worker || k.everyNode { // kill and pause use the same signals as the faults of all nodes
 			continue
 		}
 		if k.needsBuild() && !inside {

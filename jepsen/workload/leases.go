@@ -1,0 +1,89 @@
+package workload
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+// LeasesKind names the workload whose steps must survive every outage of the cluster.
+const LeasesKind = "leases"
+
+// paymentTime is long enough for nearly every fault to begin during a step.
+const paymentTime = 3 * time.Second
+
+// payments declares a function and its step. The step records each attempt that reaches the worker.
+func (c *client) payments() (*pawl.Function[struct{}, struct{}], *pawl.Step[struct{}, struct{}]) {
+	step := pawl.NewStep("chaos_pay", c.paySlowly)
+	return pawl.NewFunction("chaos_payment", func(c *pawl.Context, in struct{}) (struct{}, error) { return step.Call(c, in) }), step
+}
+
+func (c *client) paySlowly(ctx context.Context, in struct{}) (struct{}, error) {
+	a, _ := pawl.AttemptOf(ctx)
+	_ = c.op(Op{Do: doEffect, Of: a.Execution, Value: a.Task}, func(*Op) error { return nil })
+	return in, Pause(ctx, paymentTime)
+}
+
+// leases runs steps with a short lease, a response timeout and an attempt timeout on a worker that no fault stops.
+var leases = kind{
+	name: LeasesKind, about: "run long steps on a worker that stays healthy",
+	promise: "No step of a healthy worker times out",
+	documents: []string{
+		`{"name":"chaos_lease_short"}`,
+		`{"name":"chaos_lease_timed","responseTimeoutSeconds":10,"timeoutSeconds":15,"timeoutPolicy":"RETRY","retryDelaySeconds":0}`,
+		`{"name":"chaos_leases","version":1,"tasks":[{"name":"fork","taskReferenceName":"fork","type":"FORK_JOIN","forkTasks":[
+			[{"name":"chaos_lease_short","taskReferenceName":"short"}],[{"name":"chaos_lease_timed","taskReferenceName":"timed"}]]},
+			{"name":"join","taskReferenceName":"join","type":"JOIN","joinOn":["short","timed"]}]}`,
+	},
+	clients: 4,
+	serve: func(ctx, _ context.Context, c *client) error {
+		w := pawl.NewWorker(c.Client, pawl.WithConcurrency(32))
+		w.Add(c.payments())
+		for _, name := range []string{"chaos_lease_short", "chaos_lease_timed"} {
+			pawl.Handle(w, name, func(ctx context.Context, t *pawl.Task[struct{}]) (struct{}, error) { return c.paySlowly(ctx, t.Input) })
+		}
+		return w.Run(ctx)
+	},
+	begin: func(ctx context.Context, c *client) error { // the first start registers the function
+		payment, _ := c.payments()
+		_, err := payment.Start(ctx, c.Client, struct{}{})
+		return err
+	},
+	turn: func(ctx context.Context, c *client) error {
+		e, err := c.start(ctx, []string{"chaos_leases", "chaos_payment"}[c.index%2], struct{}{})
+		if err != nil {
+			return err
+		}
+		return c.end(ctx, e)
+	},
+	judge: func(h *History) Finding {
+		var f Finding
+		received := map[string]bool{} // a task that a dying node never delivered has no worker to renew it
+		for _, o := range h.Ops {
+			received[o.Value] = o.Do == doEffect
+		}
+		for id, s := range h.first() {
+			for _, t := range s.Tasks {
+				if !received[t.ID] {
+					continue
+				}
+				if f.Checked++; t.Status == "TIMED_OUT" {
+					f.broken("step %s of execution %s timed out after %d ms", t.Ref, id, t.Ended-t.Started)
+				}
+			}
+		}
+		return f
+	},
+	lie: func(h *History) bool {
+		for i := range h.Seen {
+			tasks := slices.Clone(h.Seen[i].Tasks)
+			for j := range tasks {
+				tasks[j].Status = "TIMED_OUT"
+			}
+			h.Seen[i].Tasks = tasks
+		}
+		return len(h.Seen) > 0
+	},
+}
