@@ -70,6 +70,9 @@ func printDoctorReport(cmd *cobra.Command, g *globals, r *doctor.Report) error {
 		out := cmd.OutOrStdout()
 		indent, width := len("warning  "), terminalWidth(out)
 		fmt.Fprintln(out, inLine(r.Of))
+		if summary := r.CapacitySummary(); summary != "" {
+			fmt.Fprintln(out, wrap(summary, 0, width))
+		}
 		for _, f := range slices.Concat(r.Findings, r.Advice) {
 			where := ""
 			if f.Node != "" {

@@ -131,8 +131,8 @@ func converse(t *testing.T, enter func(line string) (out string, ok bool), text 
 	return strings.Join(commands, prompt)
 }
 
-// varying is what differs from run to run: ids, times and positions.
-var varying = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|\d{4}-\d\d-\d\dT[0-9:.]+Z|[0-9a-f]{16,}`)
+// varying is what differs from run to run: ids, times, positions and the load of the machine.
+var varying = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|\d{4}-\d\d-\d\dT[0-9:.]+Z|[0-9a-f]{16,}|nearest limit: [a-z ]+, \d+% used \([^)]+\)`)
 
 func settled(text string) string { return varying.ReplaceAllString(text, "~") }
 

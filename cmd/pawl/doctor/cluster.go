@@ -60,6 +60,7 @@ func check(ctx context.Context, nodes []*node, discovery bool) *Report {
 		r.executions(ctx, best)
 		r.definitions(ctx, best)
 		r.access(best)
+		r.capacity(nodes)
 	}
 	for _, n := range nodes {
 		if n.silent != nil && (best == nil || member(best, n.addr) == nil) {

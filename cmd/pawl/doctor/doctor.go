@@ -33,6 +33,8 @@ type Report struct {
 	Findings []Finding `json:"findings"`
 	// Advice is separate from Findings, which is empty for a healthy cluster.
 	Advice []Finding `json:"advice,omitempty"`
+	// Capacity lists the limits of the cluster, the nearest first.
+	Capacity []Usage `json:"capacity,omitempty"`
 }
 
 // Worst returns the level of the most severe finding, or "" if there are no findings.

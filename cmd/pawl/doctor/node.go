@@ -191,7 +191,7 @@ func (r *Report) examine(n *node) {
 	if mean, times := f.Mean(meter.Storage, "log_write"); times > fewWrites && mean > slowSync.Seconds() {
 		r.add(Warning, n.addr, fmt.Sprintf("the node's disk write latency is %.0f ms", 1000*mean), "move the data directory to a faster or dedicated disk")
 	}
-	up := time.Since(time.Unix(int64(f.Named("process_start_time_seconds")), 0))
+	up := uptime(f)
 	if changes := f.Value(meter.LeaderChanges); changes > some && changes > unsteady*up.Hours() {
 		r.add(Warning, n.addr, fmt.Sprintf("the node saw %.0f leader changes in %s", changes, up.Round(time.Minute)),
 			"check the disk and network latency (docs/metrics.md), or use --profile wan")
@@ -204,6 +204,9 @@ func (r *Report) examine(n *node) {
 	}
 	if f.Value(meter.DataKeys) > 0 {
 		r.unencrypted(n.addr, uint64(f.Value(meter.Unencrypted, "log")+f.Value(meter.Unencrypted, "snapshots")+f.Value(meter.Unencrypted, "history")))
+	}
+	if panics := int(f.Value(meter.ApplyPanics)); panics > 0 {
+		r.add(Warning, n.addr, "the state machine rolled back "+count(panics, "panic")+", which may have paused executions", "docs/alerts.md#pawlapplypanics")
 	}
 	if failed := f.Value(meter.SnapshotFailures); failed > 0 {
 		r.add(Warning, n.addr, fmt.Sprintf("%.0f snapshots failed, so the Raft log keeps growing", failed), "the node's log gives the cause; see docs/operations.md#disk-and-memory-limits")
