@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"syscall"
@@ -41,6 +42,17 @@ func runIsolated(ctx context.Context) (int, error) {
 		return exit.ExitCode(), nil
 	}
 	return 0, err
+}
+
+// checkIsolated returns an error if an interface other than loopback is up. It ignores interfaces that are down,
+// because some kernels add tunnel devices to every namespace.
+func checkIsolated(interfaces []net.Interface) error {
+	for _, i := range interfaces {
+		if i.Flags&net.FlagUp != 0 && i.Flags&net.FlagLoopback == 0 {
+			return fmt.Errorf("the network is not isolated, because interface %s is up; unset %s", i.Name, isolatedVariable)
+		}
+	}
+	return nil
 }
 
 // enableLoopback brings the loopback interface up. It is down in a new network namespace.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -23,6 +24,7 @@ import (
 var (
 	allLanguages = []string{"go", "python", "typescript"}
 	allSystems   = []string{"pawl", "dbos", "restate"}
+	clusterSizes = []int{1, 3}
 )
 
 const (
@@ -48,7 +50,7 @@ type bench struct {
 // cell identifies one measurement, which each round repeats.
 type cell struct {
 	language, system string
-	inFlight         int
+	nodes, inFlight  int
 }
 
 func main() {
@@ -104,6 +106,13 @@ func choose(option, list string, allowed []string) ([]string, error) {
 
 // run measures every cell in every round. After a failure it continues with the other cells, and prints their results.
 func (b *bench) run(ctx context.Context) error {
+	interfaces, err := net.Interfaces()
+	if err != nil {
+		return fmt.Errorf("list the network interfaces: %w", err)
+	}
+	if err := checkIsolated(interfaces); err != nil {
+		return err
+	}
 	if err := enableLoopback(); err != nil {
 		return fmt.Errorf("enable the loopback interface: %w", err)
 	}
@@ -114,7 +123,7 @@ func (b *bench) run(ctx context.Context) error {
 	began, all, failures := time.Now(), results{}, 0
 	for round := range b.rounds {
 		for _, c := range b.cells(round) {
-			fmt.Fprintf(os.Stderr, "round %d, %s, %s, %d in flight: ", round+1, c.language, c.system, c.inFlight)
+			fmt.Fprintf(os.Stderr, "round %d, %s, %d-node %s, %d in flight: ", round+1, c.language, c.nodes, c.system, c.inFlight)
 			r, err := b.measure(ctx, c)
 			switch {
 			case ctx.Err() != nil:
@@ -139,25 +148,33 @@ func (b *bench) run(ctx context.Context) error {
 // cells returns the measurements of a round. Compared systems run back to back, and every second round
 // reverses their order, so that a drift of the machine's speed affects them equally.
 func (b *bench) cells(round int) (cells []cell) {
-	systems := slices.Clone(b.systems)
-	if round%2 == 1 {
-		slices.Reverse(systems)
-	}
 	for _, language := range b.languages {
-		for _, inFlight := range []int{manyInFlight, 1} {
-			for _, system := range systems {
-				cells = append(cells, cell{language, system, inFlight})
+		for _, nodes := range clusterSizes {
+			systems := b.systemsWith(nodes)
+			if round%2 == 1 {
+				slices.Reverse(systems)
+			}
+			for _, inFlight := range []int{manyInFlight, 1} {
+				for _, system := range systems {
+					cells = append(cells, cell{language, system, nodes, inFlight})
+				}
 			}
 		}
 	}
 	return cells
 }
 
+// systemsWith returns the selected systems that can run on the given number of nodes.
+// DBOS runs only on one node, because PostgreSQL has no built-in automatic failover.
+func (b *bench) systemsWith(nodes int) []string {
+	return slices.DeleteFunc(slices.Clone(b.systems), func(system string) bool { return system == "dbos" && nodes > 1 })
+}
+
 // measure starts servers with empty data directories, runs one program against them, and stops them.
 func (b *bench) measure(ctx context.Context, c cell) (r load.Result, err error) {
-	seconds, nodes := b.seconds, 3
+	seconds := b.seconds
 	if c.inFlight == 1 {
-		seconds, nodes = seconds/2, 1
+		seconds /= 2
 	}
 	ctx, cancel := context.WithTimeout(ctx, startupTimeout+warmUp+time.Duration(seconds*float64(time.Second)))
 	defer cancel()
@@ -169,11 +186,11 @@ func (b *bench) measure(ctx context.Context, c cell) (r load.Result, err error) 
 	var settings load.Settings
 	switch c.system {
 	case "pawl":
-		settings, err = servers.startPawl(ctx, b.pawl, nodes)
+		settings, err = servers.startPawl(ctx, b.pawl, c.nodes)
 	case "dbos":
 		settings, err = servers.startPostgres(ctx, b.postgres)
 	case "restate":
-		settings, err = servers.startRestate(ctx)
+		settings, err = servers.startRestate(ctx, c.nodes)
 	}
 	if err != nil {
 		return r, err
@@ -189,6 +206,11 @@ func (b *bench) measure(ctx context.Context, c cell) (r load.Result, err error) 
 	}
 	if err := json.Unmarshal([]byte(out[strings.LastIndexByte(out, '\n')+1:]), &r); err != nil || r.PerSecond <= 0 {
 		return r, fmt.Errorf("the program printed no result: %s", tail(out))
+	}
+	if servers.verify != nil {
+		if err := servers.verify(ctx); err != nil {
+			return r, fmt.Errorf("check the cluster after the measurement: %w", err)
+		}
 	}
 	return r, nil
 }

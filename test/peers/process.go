@@ -39,8 +39,14 @@ func tail(log string) string {
 type servers struct {
 	dir   string
 	nodes []*fleet.Node // Pawl's nodes
+	peers []peerProcess // PostgreSQL, or Restate's nodes
 
-	peer   *exec.Cmd // PostgreSQL or Restate; nil if neither has started
+	// verify checks that the cluster still has its initial configuration. It may be nil.
+	verify func(context.Context) error
+}
+
+type peerProcess struct {
+	cmd    *exec.Cmd
 	log    string
 	exited chan struct{}
 }
@@ -50,7 +56,7 @@ func newServers() (*servers, error) {
 	return &servers{dir: dir}, err
 }
 
-// start starts the peer's server. close calls cmd.Cancel to stop it.
+// start starts a server process of a peer. close calls cmd.Cancel to stop it.
 func (s *servers) start(name string, cmd *exec.Cmd) error {
 	log, err := os.Create(filepath.Join(s.dir, name+".log"))
 	if err != nil {
@@ -61,23 +67,42 @@ func (s *servers) start(name string, cmd *exec.Cmd) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	s.peer, s.log, s.exited = cmd, log.Name(), make(chan struct{})
+	p := peerProcess{cmd, log.Name(), make(chan struct{})}
+	s.peers = append(s.peers, p)
 	go func() {
 		_ = cmd.Wait() // The log has the reason.
-		close(s.exited)
+		close(p.exited)
 	}()
 	return nil
 }
 
-// await polls ready until it returns true. It fails as soon as the peer's server exits.
-func (s *servers) await(ctx context.Context, ready func() bool) error {
-	for !ready() {
+// await polls ready until it returns nil. It fails as soon as a peer's server exits.
+// After a timeout, the error includes the reason why the servers were not ready.
+func (s *servers) await(ctx context.Context, ready func() error) error {
+	var reason error
+	for {
+		err := ready()
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() != nil {
+			return fmt.Errorf("wait for the servers: %w", errors.Join(ctx.Err(), reason))
+		}
+		reason = err
+		if err := s.checkRunning(); err != nil {
+			return err
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+}
+
+// checkRunning returns an error if a peer's server has exited.
+func (s *servers) checkRunning() error {
+	for _, p := range s.peers {
 		select {
-		case <-s.exited:
-			return fmt.Errorf("%s exited: %s", s.peer.Path, s.peer.ProcessState)
-		case <-ctx.Done():
-			return fmt.Errorf("wait for the server: %w", ctx.Err())
-		case <-time.After(50 * time.Millisecond):
+		case <-p.exited:
+			return fmt.Errorf("%s exited: %s", p.cmd.Path, p.cmd.ProcessState)
+		default:
 		}
 	}
 	return nil
@@ -90,11 +115,11 @@ func (s *servers) close(failure error) error {
 			failure = fmt.Errorf("%w\n%s: %s", failure, n.Name, n.LastLog())
 		}
 	}
-	if s.peer != nil {
-		_ = s.peer.Cancel() // An error means that the process has already exited.
-		<-s.exited
-		if log, _ := os.ReadFile(s.log); failure != nil && len(log) > 0 {
-			failure = fmt.Errorf("%w\n%s: %s", failure, filepath.Base(s.log), tail(string(log)))
+	for _, p := range s.peers {
+		_ = p.cmd.Cancel() // An error means that the process has already exited.
+		<-p.exited
+		if log, _ := os.ReadFile(p.log); failure != nil && len(log) > 0 {
+			failure = fmt.Errorf("%w\n%s: %s", failure, filepath.Base(p.log), tail(string(log)))
 		}
 	}
 	return errors.Join(failure, os.RemoveAll(s.dir))

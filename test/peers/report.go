@@ -15,7 +15,7 @@ var titles = map[string]string{
 // results holds the result of each successful round.
 type results map[cell][]load.Result
 
-// metric describes one table of the report.
+// metric describes one table for each cluster size.
 type metric struct {
 	title    string
 	inFlight int
@@ -25,28 +25,39 @@ type metric struct {
 }
 
 var metrics = []metric{
-	{fmt.Sprintf("Executions per second with %d in flight. Pawl has three nodes, and each peer has one. Higher is better.", manyInFlight),
+	{fmt.Sprintf("executions per second with %d in flight. Higher is better.", manyInFlight),
 		manyInFlight, "%.0f", func(r load.Result) float64 { return r.PerSecond }, slices.Max[[]float64]},
-	{"Median latency in ms with one execution in flight. Each system has one node. Lower is better.",
+	{"median latency in ms with one execution in flight. Lower is better.",
 		1, "%.2f", func(r load.Result) float64 { return r.P50 }, slices.Min[[]float64]},
 }
 
-// report returns a Markdown table for each metric.
+// report returns a Markdown table for each cluster size and metric.
 func (b *bench) report(all results) string {
 	var tables []string
-	for _, m := range metrics {
-		table := m.title + "\n\n" + b.header("Language") + " Pawl / faster peer |\n|---|" + strings.Repeat("--:|", len(b.systems)+1) + "\n"
-		for _, language := range b.languages {
-			table += m.row(all, language, b.systems)
+	for _, nodes := range clusterSizes {
+		systems := b.systemsWith(nodes)
+		if len(systems) == 0 {
+			continue
 		}
-		tables = append(tables, table)
+		peer := "faster peer"
+		if len(systems) == 2 && systems[0] == "pawl" {
+			peer = titles[systems[1]]
+		}
+		for _, m := range metrics {
+			table := fmt.Sprintf("%d-node setup: %s\n\n%s Pawl / %s |\n", nodes, m.title, header("Language", systems), peer)
+			table += "|---|" + strings.Repeat("--:|", len(systems)+1) + "\n"
+			for _, language := range b.languages {
+				table += m.row(all, language, systems, nodes)
+			}
+			tables = append(tables, table)
+		}
 	}
 	return strings.Join(tables, "\n")
 }
 
-func (b *bench) header(first string) string {
+func header(first string, systems []string) string {
 	line := "| " + first + " |"
-	for _, system := range b.systems {
+	for _, system := range systems {
 		line += " " + titles[system] + " |"
 	}
 	return line
@@ -54,13 +65,13 @@ func (b *bench) header(first string) string {
 
 // row shows the median and the range of the rounds for each system. It shows a ratio only if Pawl and
 // all selected peers have a result, because a missing peer may be the faster one.
-func (m metric) row(all results, language string, systems []string) string {
+func (m metric) row(all results, language string, systems []string, nodes int) string {
 	line, complete := "| "+titles[language]+" |", true
 	var pawl float64
 	var peers []float64
 	for _, system := range systems {
 		var values []float64
-		for _, r := range all[cell{language, system, m.inFlight}] {
+		for _, r := range all[cell{language, system, nodes, m.inFlight}] {
 			values = append(values, m.value(r))
 		}
 		n := len(values)

@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"os/user"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"syscall"
 
@@ -63,7 +62,7 @@ func (s *servers) startPostgres(ctx context.Context, bin string) (settings load.
 		return settings, err
 	}
 	settings.Address = "postgresql://bench@" + addresses[0] + "/postgres?sslmode=disable"
-	return settings, s.await(ctx, func() bool { return tool("pg_isready", "--dbname", settings.Address).Run() == nil })
+	return settings, s.await(ctx, func() error { return tool("pg_isready", "--dbname", settings.Address).Run() })
 }
 
 // postgresUser returns nil, unless the caller is root. PostgreSQL refuses to run as root, so it then
@@ -81,31 +80,4 @@ func postgresUser(dir string) (*syscall.Credential, error) {
 		return nil, fmt.Errorf("parse the ids of the user nobody: %w", err)
 	}
 	return &id, os.Chown(dir, int(id.Uid), int(id.Gid))
-}
-
-// restateServer returns the path of the binary in Restate's npm package.
-func restateServer() string {
-	arch := strings.Replace(runtime.GOARCH, "amd64", "x64", 1)
-	return "typescript/node_modules/@restatedev/restate-server-" + runtime.GOOS + "-" + arch + "/bin/restate-server"
-}
-
-// startRestate starts one node with the settings in restate.toml.
-func (s *servers) startRestate(ctx context.Context) (load.Settings, error) {
-	addresses, err := ports.Free(4)
-	if err != nil {
-		return load.Settings{}, err
-	}
-	node, ingress, admin := addresses[0], addresses[1], addresses[2]
-	cmd := command(ctx, restateServer(), "--config-file", "restate.toml", "--base-dir", filepath.Join(s.dir, "data"), "--no-logo")
-	cmd.Env = os.Environ()
-	for prefix, address := range map[string]string{"RESTATE_": node, "RESTATE_INGRESS__": ingress, "RESTATE_ADMIN__": admin} {
-		cmd.Env = append(cmd.Env, prefix+"BIND_ADDRESS="+address)
-	}
-	if err := s.start("restate", cmd); err != nil {
-		return load.Settings{}, err
-	}
-	settings := load.Settings{Address: "http://" + ingress, Admin: "http://" + admin, Endpoint: addresses[3]}
-	return settings, s.await(ctx, func() bool {
-		return fleet.Responds(ctx, settings.Admin+"/health") && fleet.Responds(ctx, settings.Address+"/restate/health")
-	})
 }

@@ -26,9 +26,9 @@ func (b *bench) versions(ctx context.Context) (table string, err error) {
 		return first
 	}
 	servers := map[string][]string{
-		"pawl": {b.pawl, "version"}, "dbos": {filepath.Join(b.postgres, "postgres"), "--version"}, "restate": {restateServer(), "--version"},
+		"pawl": {b.pawl, "version"}, "dbos": {filepath.Join(b.postgres, "postgres"), "--version"}, "restate": {restateBinary("restate-server"), "--version"},
 	}
-	table = b.header("Versions") + "\n|---|" + strings.Repeat("---|", len(b.systems)) + "\n| Server |"
+	table = header("Versions", b.systems) + "\n|---|" + strings.Repeat("---|", len(b.systems)) + "\n| Server |"
 	for _, system := range b.systems {
 		table += " " + ask(servers[system][0], servers[system][1:]...) + " |"
 	}
