@@ -5,6 +5,7 @@ import (
 	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/sdk/internal/replay"
 )
 
 // renewalSlack is the fraction of its interval by which a lease may be renewed early, so that
@@ -64,6 +65,7 @@ func (l *lane) startLocked(j *job) {
 	}
 	confirmed := l.confirmLeaseLocked(j)
 	go func() {
+		replay.GrowStack()
 		var body *apiv1.Report
 		returned := false
 		defer func() {

@@ -309,6 +309,7 @@ func (m *Machine) checkStop(b *branch) {
 
 // run is the goroutine of a branch.
 func (m *Machine) run(b *branch) {
+	GrowStack()
 	defer m.exit(b)
 	defer func() {
 		v := recover()

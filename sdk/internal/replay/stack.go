@@ -13,6 +13,9 @@ const (
 	maxStack = 400
 	// maxRefused limits the calls that fail during a panic, so that a deferred retry loop ends.
 	maxRefused = 100
+	// growthFrame is the frame size in bytes for which the runtime allocates a stack of 8 KiB. A call that
+	// decodes JSON needs that stack size anyway.
+	growthFrame = 4 << 10
 
 	callInPanic   = "a deferred function made a call during a panic"
 	foreignCaller = "the function's Context was used by another goroutine; use Spawn, Each or Race instead of the go statement"
@@ -83,6 +86,15 @@ func inspectStack() (inBranch, panicking bool) {
 			return inBranch, panicking
 		}
 	}
+}
+
+// GrowStack grows the stack of a new goroutine in one operation, while it has few frames to copy. Otherwise the
+// runtime doubles the stack several times inside deep calls, and adjusts every frame each time.
+//
+//go:noinline
+func GrowStack() {
+	var frame [growthFrame]byte
+	runtime.KeepAlive(&frame)
 }
 
 // PanicSite returns the top of the stack of a panicking goroutine, without the frames of the recovery.
