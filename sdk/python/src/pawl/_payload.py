@@ -211,6 +211,8 @@ class Decoder:
         return self._convert(text or "{}", {})
 
     def decode(self, text: str) -> Any:
+        if TAGS_KEY not in text and not _RESULT_KEY.match(text):  # Most payloads have no tags and no wrapper.
+            return self._convert(text or "{}", {})
         text, tags = _split_tags(text)
         inner = _unwrapped(text)
         if inner is None:
@@ -303,6 +305,8 @@ class _Arguments(Decoder):
         self._record_keys = {key for m in records for f in m.fields for key in f.input_keys} if records else None
 
     def decode(self, text: str) -> Any:
+        if self._record_keys is None and TAGS_KEY not in text and not _RESULT_KEY.match(text):
+            return self._convert(text or "{}", {})
         text, tags = _split_tags(text)
         return self._convert(self._by_name(text, False), tags)
 

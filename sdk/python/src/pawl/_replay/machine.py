@@ -47,6 +47,48 @@ CLEANUP_CALLS = "_pawl_cleanup_calls"
 
 
 class Machine:
+    # Without slots, CPython uses slower attribute access for an instance with more than 30 attributes.
+    __slots__ = (
+        "_cancel_reason",
+        "_cancellation_seen",
+        "_deferred_cancellation",
+        "_delivered",
+        "_evictions",
+        "_loop",
+        "_orphans",
+        "_repeating",
+        "_replaying",
+        "_serial",
+        "branches",
+        "cancellations",
+        "clock",
+        "defaults",
+        "delivered_id",
+        "ending",
+        "errors",
+        "fault",
+        "forced",
+        "horizon",
+        "input",
+        "journal",
+        "lost_waits",
+        "matcher",
+        "mismatch",
+        "on_idle",
+        "outbox",
+        "replay_again",
+        "runnable",
+        "size",
+        "skipped_work",
+        "stopping",
+        "thread",
+        "trace",
+        "turns",
+        "unhandled_cancellation",
+        "unread",
+        "value_seed",
+    )
+
     def __init__(self, matcher: Matcher, calls: Sequence[RecordedCall], known: int, asynchronous: bool) -> None:
         """calls are all records in the order of their ids. They must include every result up to the entry known."""
         self.journal = Journal(known)
