@@ -35,6 +35,9 @@ var unmaskedFields = map[string]string{
 	"AdvanceFunction.Calls.Replaces":      callName,
 	"AdvanceFunction.Interrupts":          callName,
 	"AdvanceFunction.Notes.Ref":           callName,
+
+	"AdvanceFunction.Calls.Delta.Base":     callName,
+	"AdvanceFunction.Calls.Delta.Literals": "parts of the input of a call, which the callee receives",
 }
 
 // opaqueFields gives the reason for each byte field that neither payloads nor document returns.
@@ -49,6 +52,8 @@ var opaqueFields = map[string]string{
 	"RecallExecution.Shared":    "already in its stored form",
 	"RaiseVersion.ValueSecret":  "binary",
 	"Piece.Bytes":               "binary",
+
+	"AdvanceFunction.Calls.Delta.Literals": "parts of a payload that is already canonical",
 }
 
 func implements[I any](b Body) bool {

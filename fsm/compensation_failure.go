@@ -110,7 +110,7 @@ const tasksReadPerUnit = 16
 // rowOfAttempt reconstructs the recorded compensation that t is an attempt of.
 func (s *State) rowOfAttempt(e *execution, t *task) recordedCompensation {
 	f, _ := s.fragments.Get(TaskID{Exec: e.id, Serial: t.node.fragment})
-	c := recordedCompensation{ref: t.ref, step: f.compensation, input: t.input}
+	c := recordedCompensation{ref: t.ref, step: f.compensation, input: s.fullInput(e.id, t.input)}
 	if e.function != nil {
 		c.call = compensationCall{name: f.call.name, digest: f.call.digest, source: f.id.Serial}
 		return c

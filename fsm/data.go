@@ -22,6 +22,9 @@ const (
 	dataJoin // {member: output} of the JOIN record of
 	dataLoop // {iteration, "1": {…}, …} of the DO_WHILE record of
 	dataTask // the output of the record of
+	// dataShared is the input of a call as ranges of shared arguments. of and sum describe the full input, which only
+	// State.fullInput returns.
+	dataShared
 )
 
 // emptyObject is what an absent payload reads as.
@@ -36,7 +39,7 @@ func raw(b []byte) Data {
 
 // bytes gives the raw bytes of a payload that is no formula.
 func (d Data) bytes() []byte {
-	if d.kind == dataRaw {
+	if d.kind == dataRaw || d.kind == dataShared {
 		return d.given()
 	}
 	return []byte(emptyObject)
@@ -44,6 +47,9 @@ func (d Data) bytes() []byte {
 
 // given is bytes that are nil for an absent payload.
 func (d Data) given() []byte {
+	if d.kind == dataShared {
+		panic("fsm: a shared input was read without State.fullInput")
+	}
 	if d.file != nil {
 		return d.file()
 	}
@@ -58,9 +64,17 @@ func (d Data) size() int {
 	return len(d.raw)
 }
 
+// fullSize returns the size that a reader gets. For a shared input, size counts only the list of ranges.
+func (d Data) fullSize() int {
+	if d.kind == dataShared {
+		return int(d.of)
+	}
+	return d.size()
+}
+
 // spilled is the same payload, outside of memory if it is larger than inline.
 func (d Data) spilled(inline int, to Spill) Data {
-	if len(d.raw) > inline {
+	if len(d.raw) > inline && d.kind != dataShared {
 		d.of, d.file, d.raw = uint32(len(d.raw)), to(d.raw), nil
 	}
 	return d
@@ -74,8 +88,10 @@ func data(f *store.Codec, tag int, d *Data) {
 		var v uint64
 		store.Num(f, tag, &v)
 		*d = Data{kind: dataKind(v & 0xff), of: uint32(v >> 8)}
-		if d.kind < dataJoin || d.kind > dataTask || v>>40 != 0 {
+		if d.kind < dataJoin || d.kind > dataShared || v>>40 != 0 {
 			f.Fail(ErrVersion)
+		} else if d.kind == dataShared {
+			d.readRanges(f, tag)
 		}
 	case f.Reading():
 		var b []byte
@@ -91,5 +107,6 @@ func data(f *store.Codec, tag int, d *Data) {
 	case d.kind != dataNone:
 		v := uint64(d.of)<<8 | uint64(d.kind)
 		store.Num(f, tag, &v)
+		f.Bytes(tag, &d.raw) // empty unless it is shared
 	}
 }

@@ -23,6 +23,7 @@
 // # Functions
 //
 //	function_advance.go, function_call.go    AdvanceFunction; new calls, local leases and drops
+//	argument_*.go                            deltas between the arguments of calls, and their shared storage
 //	function_journal.go                      journal numbers, and the pages that a replay reads
 //	function_signal.go, function_cancel.go   named signals; cancellation, which interrupts calls from the agenda
 //	function_repair.go                       retry, rerun and upgrade, which give the function a new attempt

@@ -189,6 +189,8 @@ func (s *State) dataValue(e *execution, t *task, d Data) expr.Value {
 		if x, ok := s.tasks.Get(TaskID{Exec: e.id, Serial: d.of}); ok {
 			return s.dataValue(e, x, x.output)
 		}
+	case dataShared:
+		d = s.fullInput(e.id, d)
 	}
 	return expr.Raw(d.bytes())
 }

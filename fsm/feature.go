@@ -12,6 +12,8 @@ var (
 
 	featureFunctionSagas = &Feature{FunctionSagas, "function protocol 2 and forced cancellation are unavailable until all nodes are upgraded"}
 
+	featureSharedArguments = &Feature{sharedArguments, "shared arguments are unavailable until all nodes are upgraded"}
+
 	featureScheduleHold = &Feature{Version2, "schedules cannot be paused all at once until all nodes are upgraded"}
 	featureMembers      = &Feature{Version2, "members cannot be changed until all nodes are upgraded"}
 	featureArchive      = &Feature{finishedAreArchived, "archiving is unavailable until all nodes are upgraded"}

@@ -214,7 +214,7 @@ func (s *State) endTask(r *run, t *task, status TaskStatus, reason string) *task
 	if reason != "" {
 		t.reason = cut(reason)
 	}
-	if largest(t.payloads()) > largePayload && s.since(Version5) {
+	if max(t.input.fullSize(), t.output.size()) > largePayload && s.since(Version5) {
 		r.e.bulky = true
 	}
 	s.scope(r, t, -1)

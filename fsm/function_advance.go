@@ -156,6 +156,9 @@ func (c *AdvanceFunction) validate() *Rejection {
 			return badField("calls.local", "cannot be set in a report that ends the function's lease")
 		}
 	}
+	if c.inputBytes() > MaxPayload {
+		return badField(deltaField, "the inputs must not exceed ", itoa(MaxPayload), " bytes in total")
+	}
 	for _, ref := range c.Drops {
 		if rej := checkName("drops", ref, true); rej != nil {
 			return rej
@@ -177,8 +180,8 @@ func (c *AdvanceFunction) clone() *AdvanceFunction {
 }
 
 func (c *AdvanceFunction) do(s *State) (Result, *Rejection) {
-	if c.Protocol != 0 && !s.since(FunctionSagas) {
-		return Result{}, featureFunctionSagas.Unavailable()
+	if f := c.feature(); f != featureFunctions && !s.since(f.Since) {
+		return Result{}, f.Unavailable()
 	}
 	fn, finished, rej := s.fenced(c.Task, c.Lease)
 	if rej != nil {

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -10,18 +11,21 @@ import (
 
 // stepBench applies entries as a replica does: it decodes each, and encodes the archived executions.
 type stepBench struct {
-	*testing.B
+	testing.TB
 	s      *State
 	slot   uint64
 	bytes  []byte
 	keeper Keeper
+
+	entries, logBytes int
 }
 
 const benchWidth, benchSteps = 64, 20
 
 func (b *stepBench) apply(e *Entry) *Applied {
-	e.Time, e.Work = b.s.now+8, 256
+	e.Time, e.Work = cmp.Or(e.Time, b.s.now+8), 256
 	b.bytes = e.AppendTo(b.bytes[:0])
+	b.entries, b.logBytes = b.entries+1, b.logBytes+len(b.bytes)
 	e, err := Decode(b.bytes)
 	if err != nil {
 		b.Fatal(err)
@@ -56,7 +60,7 @@ func BenchmarkTwentySteps(b *testing.B) {
 	payload := handedPayload(256)
 	run := func(name string, definition []byte, once func(*stepBench)) {
 		b.Run(name, func(b *testing.B) {
-			x := &stepBench{B: b, s: New(1)}
+			x := &stepBench{TB: b, s: New(1)}
 			x.apply(&Entry{Commands: []*Command{{Body: &PutDefinition{Source: definition}}}})
 			b.ReportAllocs()
 			for b.Loop() {
@@ -65,9 +69,8 @@ func BenchmarkTwentySteps(b *testing.B) {
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*benchWidth*benchSteps), "ns/step")
 		})
 	}
-	steps, refs, from := make([]string, benchSteps), make([]string, benchSteps), "workflow.input"
+	steps, refs, from := make([]string, benchSteps), benchRefs(), "workflow.input"
 	for i := range steps {
-		refs[i] = fmt.Sprint("a__", i)
 		steps[i] = fmt.Sprintf(`{"name":"a","taskReferenceName":"t%d","inputParameters":{"p":"${%s.p}"}}`, i, from)
 		from = fmt.Sprintf("t%d.output", i)
 	}
@@ -81,22 +84,32 @@ func BenchmarkTwentySteps(b *testing.B) {
 			grants = b.apply(e).Grants
 		}
 	})
-	run("function", def.FunctionDefinition("w", 1), func(b *stepBench) {
-		grants, results := b.start("w.v1", payload), []Result(nil)
-		for step := range benchSteps + 1 {
-			e := &Entry{}
-			for i, g := range grants {
-				c := &AdvanceFunction{Task: g.Task, Lease: g.Lease, Then: ThenReturn, Payload: payload}
-				if step > 0 {
-					r := results[i].Advance.Receipts[0]
-					c.Known, c.Done = uint32(step-1), &StepResult{Task: TaskID{Exec: g.Task.Exec, Serial: r.ID}, Lease: r.Lease, Output: payload}
-				}
-				if step < benchSteps {
-					c.Then, c.Payload, c.Calls = ThenRun, nil, []Call{{Ref: refs[step], Kind: def.CallStep, Name: "a", Input: payload, Local: true}}
-				}
-				e.Commands = append(e.Commands, &Command{Body: c})
+	run("function", def.FunctionDefinition("w", 1), func(b *stepBench) { b.runFunctions(refs, payload) })
+}
+
+func benchRefs() (refs []string) {
+	for i := range benchSteps {
+		refs = append(refs, fmt.Sprint("a__", i))
+	}
+	return refs
+}
+
+// runFunctions runs benchWidth functions of benchSteps local steps in the same entries.
+func (b *stepBench) runFunctions(refs []string, payload []byte) {
+	grants, results := b.start("w.v1", payload), []Result(nil)
+	for step := range benchSteps + 1 {
+		e := &Entry{}
+		for i, g := range grants {
+			c := &AdvanceFunction{Task: g.Task, Lease: g.Lease, Then: ThenReturn, Payload: payload}
+			if step > 0 {
+				r := results[i].Advance.Receipts[0]
+				c.Known, c.Done = uint32(step-1), &StepResult{Task: TaskID{Exec: g.Task.Exec, Serial: r.ID}, Lease: r.Lease, Output: payload}
 			}
-			results = b.apply(e).Results
+			if step < benchSteps {
+				c.Then, c.Payload, c.Calls = ThenRun, nil, []Call{{Ref: refs[step], Kind: def.CallStep, Name: "a", Input: payload, Local: true}}
+			}
+			e.Commands = append(e.Commands, &Command{Body: c})
 		}
-	})
+		results = b.apply(e).Results
+	}
 }

@@ -41,6 +41,8 @@ type Call struct {
 	CompensatedBy string
 	// Replaces is set in a registration. It is the reference name of a call whose CompensatedBy no longer applies.
 	Replaces string
+	// Delta replaces Input; see View.EncodeDeltas.
+	Delta *Delta
 }
 
 // StartsExecution reports whether the call starts a child or a detached execution.
@@ -61,6 +63,7 @@ func (c *Call) fields(f *store.Codec) {
 	f.Flag(12, &c.Interrupted)
 	store.Str(f, 13, &c.CompensatedBy)
 	store.Str(f, 14, &c.Replaces)
+	store.Optional(f, 15, &c.Delta, (*Delta).fields)
 }
 
 func (c *Call) validate() *Rejection {
@@ -85,7 +88,7 @@ func (c *Call) validate() *Rejection {
 		return badField("calls.millis", "the duration and the deadline must be from 0 to ", itoa(int64(maxCallWait)), " ms")
 	}
 	return first(checkName("calls.ref", c.Ref, true), checkName("calls.name", c.Name, true), checkObject("calls.input", c.Input),
-		checkName("calls.compensated_by", c.CompensatedBy, false), checkName("calls.replaces", c.Replaces, false))
+		checkName("calls.compensated_by", c.CompensatedBy, false), checkName("calls.replaces", c.Replaces, false), c.validateDelta())
 }
 
 func reservedStep(name string) bool { return strings.HasPrefix(name, "$") || def.IsBuiltIn(name) }
@@ -218,7 +221,7 @@ func (s *State) recordCalls(r *run, fn *task, report *AdvanceFunction) ([]CallRe
 			if x := s.callOf(t).call; x.kind != c.Kind || x.name != c.Name || x.digest != c.Digest {
 				return nil, reject(Conflict, "the reference name ", quote(c.Ref), " belongs to another call, ", quote(x.name))
 			}
-		} else if rej := s.admitCall(r.e, c); rej != nil {
+		} else if rej := first(s.admitCall(r.e, c), s.admitDelta(r.e, c.Delta)); rej != nil {
 			return nil, rej
 		} else {
 			t = s.makeCall(r, c, after, fn, report)
@@ -256,7 +259,7 @@ func (s *State) makeCall(r *run, c *Call, after uint32, fn *task, report *Advanc
 	t, n := s.newCall(r, callInfo{
 		kind: c.Kind, name: c.Name, digest: c.Digest, after: after, version: c.Version, compensation: c.Compensation,
 		shielded: c.Shielded, compensatedBy: c.CompensatedBy,
-	}, c.Ref, c.Input, report.Drops)
+	}, c.Ref, c.inputHash(), report.Drops)
 	if c.recordsCompensation() {
 		r.e.mutSaga()
 		r.e.function.pinned = true
@@ -264,8 +267,12 @@ func (s *State) makeCall(r *run, c *Call, after uint32, fn *task, report *Advanc
 	if r.e.function.protocol2 && c.isTrueGuard() {
 		r.e.function.pinned = true
 	}
-	s.spend(len(c.Input) / payloadUnit)
-	s.setCallInput(t, c)
+	s.spend(c.inputSize() / payloadUnit)
+	if c.Delta != nil {
+		t.input = s.storeDelta(r.e, c.Delta)
+	} else {
+		s.setCallInput(t, c)
+	}
 	if c.Kind == def.CallCompensation {
 		s.registerCompensation(r.e, t, c)
 	}
@@ -283,7 +290,7 @@ func (s *State) makeCall(r *run, c *Call, after uint32, fn *task, report *Advanc
 
 // newCall inserts the fragment of a call, and returns its first attempt, which is in no table yet. identity and drops
 // determine the idempotency key; see identifyCall.
-func (s *State) newCall(r *run, c callInfo, ref string, identity []byte, drops []string) (*task, *def.Node) {
+func (s *State) newCall(r *run, c callInfo, ref string, identity uint64, drops []string) (*task, *def.Node) {
 	f := &fragment{call: c}
 	f.id, f.compiled = TaskID{Exec: r.e.id, Serial: r.e.nextSerial}, s.callPlan(&f.call)
 	s.identifyCall(r.e, f, identity, drops)

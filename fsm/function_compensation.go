@@ -37,7 +37,7 @@ func (s *State) admitCompensation(e *execution, c *Call) *Rejection {
 			return badField("calls.replaces", "execution ", e.id.String(), " has no call ", quote(c.Replaces), " that declares a compensation")
 		}
 	}
-	if e.saga != nil && (e.saga.bytes+uint64(len(c.Input)) > MaxCompensationBytes || s.pendingCompensations(e) >= MaxCompensations) {
+	if e.saga != nil && (e.saga.bytes+uint64(c.inputSize()) > MaxCompensationBytes || s.pendingCompensations(e) >= MaxCompensations) {
 		return reject(Exhausted, "execution ", e.id.String(), " has reached the limit of ", itoa(MaxCompensations), " recorded compensations or ",
 			itoa(MaxCompensationBytes), " bytes of their inputs")
 	}
@@ -97,9 +97,10 @@ func (s *State) callsSharingKey(f *fragment) []*fragment {
 	return calls
 }
 
-// addRowOf records a compensation with the input of t, and links the call of t to it.
+// addRowOf records a compensation with the input of t, and links the call of t to it. The row has the full
+// input, because it may outlive the shared arguments.
 func (s *State) addRowOf(e *execution, t *task, call compensationCall) {
-	number := s.addCompensation(e, recordedCompensation{ref: t.ref, input: t.input, call: call})
+	number := s.addCompensation(e, recordedCompensation{ref: t.ref, input: s.fullInput(e.id, t.input), call: call})
 	s.fragments.Mut(s.callOf(t)).call.row = number
 }
 
@@ -121,7 +122,7 @@ func (s *State) startFunctionCompensation(r *run, row recordedCompensation) *tas
 	if c.compensatedKey != "" {
 		identity = []byte(c.compensatedKey)
 	}
-	t, n := s.newCall(r, c, s.unusedRef(r.e, c.name), identity, nil)
+	t, n := s.newCall(r, c, s.unusedRef(r.e, c.name), store.HashPayload(identity), nil)
 	t.input = row.input
 	s.addCall(r, t, n)
 	return t

@@ -50,7 +50,7 @@ func (s *State) announceCancellation(r *run) bool {
 	if x.stopAnnounced = x.stop != nil; x.stop == nil {
 		name, x.cancelBelow, x.interrupted = cancelRecord, r.e.nextSerial, true
 	}
-	t, _ := s.newCall(r, callInfo{kind: def.CallCancellation, name: name, after: x.entries}, s.unusedRef(r.e, def.CancellationRef), nil, nil)
+	t, _ := s.newCall(r, callInfo{kind: def.CallCancellation, name: name, after: x.entries}, s.unusedRef(r.e, def.CancellationRef), 0, nil)
 	t.reason = r.e.cancelReason()
 	s.journal(r, s.completeImmediate(r, t, def.CallCancellation))
 	x.cancelEntry, x.pinned = x.entries, true

@@ -32,7 +32,13 @@ func functionFeature(hasSagaFields bool) *Feature {
 	return featureFunctions
 }
 
-func (c *AdvanceFunction) feature() *Feature  { return functionFeature(c.Protocol != 0) }
+func (c *AdvanceFunction) feature() *Feature {
+	if slices.ContainsFunc(c.Calls, Call.hasDelta) {
+		return featureSharedArguments
+	}
+	return functionFeature(c.Protocol != 0)
+}
+
 func (c *RegisterFunction) feature() *Feature { return functionFeature(c.Protocol != 0) }
 func (c *CancelExecution) feature() *Feature  { return functionFeature(c.Force) }
 

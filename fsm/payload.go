@@ -38,6 +38,11 @@ func (r payloadRefs) each(f func(*[]byte)) {
 
 func (r payloadRefs) size() (n int) {
 	r.each(func(p *[]byte) { n += len(*p) })
+	for i := range r.calls {
+		if d := r.calls[i].Delta; d != nil {
+			n += len(d.Literals)
+		}
+	}
 	return n
 }
 

@@ -9,7 +9,7 @@ import (
 func BenchmarkPolicySteps(b *testing.B) {
 	for _, keys := range []int{0, 10_000, 200_000} {
 		b.Run(fmt.Sprint("keys=", keys), func(b *testing.B) {
-			x := &stepBench{B: b, s: New(1)}
+			x := &stepBench{TB: b, s: New(1)}
 			x.apply(&Entry{Commands: []*Command{{Body: &PutDefinition{Source: []byte(handedOn)}}}})
 			if keys > 0 {
 				x.apply(&Entry{Commands: []*Command{{Body: &PutPolicy{Source: []byte(`{"policy":"tenants","taskTypes":["a","b","c"],

@@ -276,7 +276,7 @@ func (s *State) deleteHidden(e *execution) (more bool) {
 		}
 		s.removeTask(e, t)
 	}
-	if e.hideTo = to; more {
+	if e.hideTo = to; more || s.deleteArguments(e) {
 		return true
 	}
 	e.hideFrom, e.hideTo = 0, 0

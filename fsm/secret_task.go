@@ -27,7 +27,7 @@ func (v View) TaskSecrets(id TaskID, open func(name, sealed string) (string, err
 	}
 	e := s.execOf(t)
 	n := s.nodeOf(e, t.node)
-	l := Leased{Task: id, Input: inputOfTask(e, t, n).bytes(), Wants: s.typeOf(n).RuntimeMetadata}
+	l := Leased{Task: id, Input: s.fullInput(e.id, inputOfTask(e, t, n)).bytes(), Wants: s.typeOf(n).RuntimeMetadata}
 	if !l.NeedsSettings() {
 		return nil, true, nil
 	}

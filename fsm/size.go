@@ -15,7 +15,7 @@ func (v View) ExecutionSize(id ExecID, withTasks bool) int {
 	n := recordBytes + len(v.s().planOf(e).Source) + e.input.size() + e.variables.size() + v.outputSize(e, e.output)
 	if withTasks {
 		for t := range v.recordsOf(e, 0) {
-			n += recordBytes + t.input.size() + t.output.size()
+			n += recordBytes + t.input.fullSize() + t.output.size()
 		}
 	}
 	return n
@@ -27,7 +27,7 @@ func (v View) TaskSize(id TaskID) int {
 	if !ok {
 		return 0
 	}
-	return recordBytes + t.input.size() + v.outputSize(v.s().execOf(t), t.output)
+	return recordBytes + t.input.fullSize() + v.outputSize(v.s().execOf(t), t.output)
 }
 
 // outputSize estimates an output, which may be assembled from the outputs of tasks when it is read.

@@ -130,7 +130,8 @@ func comparePage(a, b pageKey) int {
 	return cmp.Or(a.exec.Compare(b.exec), cmp.Compare(a.cursor, b.cursor))
 }
 
-// streamPage holds consecutive chunks of one stream.
+// streamPage holds consecutive chunks of one stream. From the cursor firstArgumentPage, batches holds shared
+// arguments instead.
 type streamPage struct {
 	store.Meta
 	pageKey
@@ -218,7 +219,7 @@ func (s *State) purgeStream(id ExecID) (more bool) {
 	return false
 }
 
-// pagesFrom returns the pages of a stream that start at or after a cursor.
+// pagesFrom returns the pages of an execution that start at or after a cursor, including its argument pages.
 func (s *State) pagesFrom(id ExecID, cursor uint64) iter.Seq[*streamPage] {
 	return func(yield func(*streamPage) bool) {
 		if !s.hasPagesBetween(id, cursor, math.MaxUint64) {
@@ -234,6 +235,7 @@ func (s *State) pagesFrom(id ExecID, cursor uint64) iter.Seq[*streamPage] {
 
 // pageBefore returns the last page of a stream that starts before a cursor, or nil.
 func (s *State) pageBefore(id ExecID, cursor uint64) *streamPage {
+	cursor = min(cursor, firstArgumentPage)
 	if s.hasPagesBetween(id, 0, cursor) {
 		for _, p := range s.pages.Before(pageKey{exec: id, cursor: cursor}) {
 			return p
@@ -297,6 +299,9 @@ func (v View) Chunks(id ExecID, after uint64) iter.Seq[Chunk] {
 			from = p.cursor
 		}
 		for p := range s.pagesFrom(id, from) {
+			if p.cursor >= firstArgumentPage {
+				return
+			}
 			batches, err := p.decode()
 			if err != nil {
 				panic("fsm: a stream page cannot be decoded")
@@ -326,6 +331,12 @@ func (s *State) verifyStreams() error {
 	}
 	next, size := pageKey{}, 0
 	for k, p := range s.pages.All() {
+		if k.cursor >= firstArgumentPage {
+			if err := s.verifyArgumentPage(p); err != nil {
+				return err
+			}
+			continue
+		}
 		if k.exec != next.exec {
 			next, size = k, 0
 		}
@@ -339,7 +350,7 @@ func (s *State) verifyStreams() error {
 			return broken("stream of ", k.exec.String(), ": the page at ", itoa(int64(k.cursor)), " has no execution, is corrupt or follows a gap")
 		}
 		next.cursor, size = p.next(), size+p.batches.size()
-		newest := !e.gone && !s.hasPagesBetween(k.exec, next.cursor, math.MaxUint64)
+		newest := !e.gone && !s.hasPagesBetween(k.exec, next.cursor, firstArgumentPage)
 		if size > MaxStreamBytes || newest && size != int(p.streamBytes) {
 			return broken("stream of ", k.exec.String(), ": the size is above the limit, or differs from a recount")
 		}

@@ -152,7 +152,7 @@ func (x taskSubject) fact(f search.Field) search.Value {
 	case search.Reason:
 		return search.Text(t.reason)
 	case search.Input:
-		return search.Value{Text: string(x.v.masked(x.e, t.input.bytes())), JSON: true}
+		return search.Value{Text: string(x.v.masked(x.e, x.v.s().fullInput(x.e.id, t.input).bytes())), JSON: true}
 	case search.Output:
 		return search.Value{Text: string(x.v.masked(x.e, x.v.s().render(x.e, t.output))), JSON: true}
 	case search.Domain:
@@ -168,7 +168,7 @@ func (x taskSubject) fact(f search.Field) search.Value {
 
 // Size includes an estimate for outputs that are assembled from other tasks when they are read.
 func (x taskSubject) Size() int {
-	n := x.t.input.size() + x.t.output.size()
+	n := x.t.input.fullSize() + x.t.output.size()
 	if x.t.output.kind > dataRaw {
 		n += search.SizeUnit * x.v.records(x.e)
 	}

@@ -105,7 +105,7 @@ func (s *State) verifyExecution(e *execution) error {
 		if s.hides(e, id.Serial) {
 			continue
 		}
-		if err := s.verifyTask(e, t, &c); err != nil {
+		if err := cmp.Or(s.verifyTask(e, t, &c), s.verifySharedInput(t)); err != nil {
 			return broken(name, err.Error())
 		}
 		if prior != nil && (t.seq <= prior.seq || t.id.Serial <= prior.id.Serial) {

@@ -33,7 +33,7 @@ func equalCallFields(f *store.Codec, k *equalCallKey, _ *none) {
 
 // identifyCall gives a new call its identity, before its fragment is inserted. drops lists the calls that the same
 // report drops.
-func (s *State) identifyCall(e *execution, f *fragment, input []byte, drops []string) {
+func (s *State) identifyCall(e *execution, f *fragment, inputHash uint64, drops []string) {
 	c := &f.call
 	if !c.kind.HasEffect() || !s.since(KeysSurviveRestores) {
 		return
@@ -42,7 +42,7 @@ func (s *State) identifyCall(e *execution, f *fragment, input []byte, drops []st
 	if c.compensation {
 		kind = workOfCompensation
 	}
-	c.signature = WorkID{}.derive(kind, c.name, uint64(c.kind), uint64(e.lineage().round), store.HashPayload(input)).Lo | 1
+	c.signature = WorkID{}.derive(kind, c.name, uint64(c.kind), uint64(e.lineage().round), inputHash).Lo | 1
 	for k := range s.equalCalls.Before(equalCallKey{TaskID{Exec: e.id, Serial: math.MaxUint32}, c.signature}) {
 		if k.call.Exec == e.id && k.signature == c.signature {
 			previous, _ := s.fragments.Get(k.call)

@@ -48,6 +48,7 @@ type gate struct {
 	jobs     handling // goroutines that outlive the call that started them
 
 	knownVersion atomic.Uint32 // a version that State has reached
+	arguments    argumentCache
 }
 
 // accessState holds the access rules and the State version at which the node published them.

@@ -139,6 +139,10 @@ func (g *gate) propose(ctx context.Context, c *fsm.Command) (fsm.Outcome, error)
 
 // proposeAsync is propose without waiting. It calls done exactly once, possibly before it returns.
 func (g *gate) proposeAsync(ctx context.Context, c *fsm.Command, done func(fsm.Outcome, error)) {
+	if report, ok := c.Body.(*fsm.AdvanceFunction); ok {
+		g.proposeAdvance(ctx, c, report, done)
+		return
+	}
 	g.proposer.ProposeAsync(ctx, c, done)
 }
 

@@ -77,6 +77,12 @@ func (t *Terms) words(text string) {
 	}
 }
 
+// AddJSON adds the words in a part of a JSON document. The part must not start or end inside a word or an escape.
+func (t *Terms) AddJSON(part []byte) {
+	v := Value{Text: string(part), JSON: true}
+	t.words(v.legible())
+}
+
 // AddValue adds the term of a field value.
 func (t *Terms) AddValue(f Field, text string) {
 	t.word = append(append(t.word[:0], 0, byte(f)), text...)

@@ -1,0 +1,190 @@
+package fsm
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/store"
+)
+
+func noCache(string) Arguments { return Arguments{} }
+
+// turnCall returns a step whose input of more than one page grows with each turn.
+func turnCall(turn int) Call {
+	c := localStep(fmt.Sprint("llm__", turn))
+	c.Input = fmt.Appendf(nil, `{"pin":"p%d","text":"%s","tenant":"t%d"}`, turn, strings.Repeat("word ", 4000+100*turn), turn%2)
+	return c
+}
+
+func (f *functionRun) encode(calls ...Call) AdvanceFunction {
+	c, _ := f.a.View().EncodeDeltas(&AdvanceFunction{Task: f.lease.Task, Lease: f.lease.Lease, Protocol: FunctionProtocol, Calls: calls}, noCache)
+	return *c
+}
+
+// converse completes the steps of some turns, and returns their tasks.
+func (f *functionRun) converse(turns int) (tasks []TaskID) {
+	f.t.Helper()
+	for turn := range turns {
+		r := f.advance(f.encode(turnCall(turn))).Receipts[0]
+		f.finish(r, `{}`)
+		tasks = append(tasks, TaskID{Exec: f.id, Serial: r.ID})
+	}
+	if f.a.argumentBytes(f.id) == 0 {
+		f.t.Fatal("got no shared arguments")
+	}
+	return tasks
+}
+
+func wantInput(t *testing.T, got []byte, want Call) {
+	t.Helper()
+	if string(got) != string(want.Input) {
+		t.Fatalf("%s: got %.40q of %d bytes, want %.40q of %d", want.Ref, got, len(got), want.Input, len(want.Input))
+	}
+}
+
+func TestDeltaIsRejectedAfterARerunChangedItsBase(t *testing.T) {
+	f := newFunctionRun(t)
+	tasks := f.converse(3)
+	outdated := f.encode(turnCall(3))
+	f.must(&TerminateExecution{Exec: f.id})
+	f.must(&RerunExecution{Exec: f.id, Task: tasks[2], TaskInput: []byte(strings.ToUpper(string(turnCall(2).Input)))})
+	f.resume()
+	if rej := f.try(outdated).Rejection; !RejectsDelta(rej) {
+		t.Fatalf("got %v, want a rejection of the delta", rej)
+	}
+	kept, _ := f.b.View().Task(tasks[1])
+	wantInput(t, kept.Input, turnCall(1))
+}
+
+func TestCompensationOutlivesTheSharedArguments(t *testing.T) {
+	f := newFunctionRun(t)
+	f.converse(2)
+	declaring, registered := turnCall(2), turnCall(3)
+	declaring.CompensatedBy, registered.Kind, registered.Local = "undo", def.CallCompensation, false
+	f.finish(f.advance(f.encode(declaring, registered)).Receipts[0], `{}`)
+	f.advance(AdvanceFunction{Protocol: FunctionProtocol, Known: 3, Then: ThenContinue, OnContinue: KeepCompensations})
+	if f.resume(); f.a.pages.Len() != 0 {
+		t.Errorf("got %d pages after ContinueWith, want none", f.a.pages.Len())
+	}
+	f.advance(AdvanceFunction{Protocol: FunctionProtocol, Then: ThenFail})
+	l := f.mustPoll("undo")
+	wantInput(t, l.Input, declaring)
+	f.complete(l, `{}`)
+	wantInput(t, f.mustPoll("llm").Input, registered)
+}
+
+func TestPolicyKeyReadsSharedArguments(t *testing.T) {
+	f := newFunctionRun(t)
+	f.must(&PutPolicy{Source: []byte(`{"policy":"p","taskTypes":["llm"],"key":"${input.tenant}","concurrency":1}`)})
+	f.converse(2)
+	r := f.advance(f.encode(turnCall(2), turnCall(3), turnCall(4))).Receipts
+	if r[0].Lease == 0 || r[1].Lease == 0 || r[2].Lease != 0 {
+		t.Fatalf("got %+v, want one lease for each tenant", r)
+	}
+	f.finish(r[0], `{}`)
+	wantInput(t, f.mustPoll("llm").Input, turnCall(4))
+}
+
+func TestArchiveKeepsSharedArgumentsMaskedAndApartFromTheStream(t *testing.T) {
+	w, o := leavers(t)
+	w.define(`{"maskedFields":["pin"],` + string(def.FunctionDefinition("f", 1)[1:]))
+	f := w.startFunction("f")
+	tasks := f.converse(4)
+	f.must(&AppendChunks{Task: f.lease.Task, Lease: f.lease.Lease, Number: 1, Chunks: chunksOf(`"a"`)})
+	f.advance(AdvanceFunction{Protocol: FunctionProtocol, Known: 4, Then: ThenReturn})
+	want := described(f.a.View(), f.id)
+	if w.archiveAll(); w.a.pages.Len() != 0 {
+		t.Errorf("got %d pages after archiving, want none", w.a.pages.Len())
+	}
+	w.recall(o.kept[f.id])
+	for _, v := range []View{laidOut(t, o.kept[f.id]), w.b.View()} {
+		if x, _ := v.Task(tasks[3]); described(v, f.id) != want || !strings.HasPrefix(string(x.Input), `{"pin":"***"`) {
+			t.Errorf("got %.40q, want the same masked execution as before archiving", x.Input)
+		}
+		if !slices.Equal(setOf(o.kept[f.id].Terms), termsIn(v, f.id)) {
+			t.Error("the archived search terms differ from those of the full inputs")
+		}
+		for after, want := range map[uint64]int{0: 1, 1: 0, firstArgumentPage + 1: 0, math.MaxUint64: 0} {
+			if got := len(slices.Collect(v.Chunks(f.id, after))); got != want || v.LastCursor(f.id) != 1 {
+				t.Errorf("after %d: got %d chunks and the last cursor %d, want %d and 1", after, got, v.LastCursor(f.id), want)
+			}
+		}
+	}
+}
+
+func TestFragmentedInputIsStoredAgain(t *testing.T) {
+	f, r := newFunctionRun(t), rand.New(rand.NewPCG(1, 1))
+	input := []byte(`{"text":"`)
+	for range 200_000 {
+		input = append(input, byte('a'+r.IntN(26)))
+	}
+	input = append(input, `"}`...)
+	var counts []int
+	for turn := range 6 {
+		for at := 100 + 200*turn; at < len(input)-2; at += 1000 {
+			input[at] = byte('0' + turn)
+		}
+		c := localStep(fmt.Sprint("edit__", turn))
+		c.Input = slices.Clone(input)
+		task, _ := f.a.tasks.Get(TaskID{Exec: f.id, Serial: f.advance(f.encode(c)).Receipts[0].ID})
+		if wantInput(t, f.b.fullInput(f.id, task.input).bytes(), c); turn > 0 {
+			counts = append(counts, len(slices.Collect(task.input.ranges)))
+		}
+	}
+	if slices.Max(counts) > maxRanges || !slices.Contains(counts[1:], 1) {
+		t.Errorf("got %v ranges, want one range whenever there would be more than %d", counts, maxRanges)
+	}
+}
+
+func TestCorruptSharedInputIsNeverReturned(t *testing.T) {
+	f := newFunctionRun(t)
+	task := f.converse(2)[1]
+	f.a.lastArgumentPage(f.id).batches.raw[0] ^= 1
+	defer func() {
+		if got := fmt.Sprint(recover()); !strings.Contains(got, "does not match its hash") {
+			t.Errorf("got %s, want a panic about the hash", got)
+		}
+	}()
+	f.a.View().Task(task)
+}
+
+func TestInvalidDeltaIsRejected(t *testing.T) {
+	f := newFunctionRun(t)
+	f.converse(2)
+	f.lax = true
+	for name, change := range map[string]func(*Call){
+		"unknown base":     func(c *Call) { c.Delta.Base = "other" },
+		"copy beyond base": func(c *Call) { c.Delta.Edits[0].From = math.MaxUint32 },
+		"too large":        func(c *Call) { c.Delta.Edits[0].Copy = math.MaxUint32 },
+		"missing literals": func(c *Call) { c.Delta.Literals = nil },
+		"with an input":    func(c *Call) { c.Input = []byte(`{}`) },
+		"for a child":      func(c *Call) { c.Kind = def.CallChild },
+	} {
+		c := f.encode(turnCall(2))
+		change(&c.Calls[0])
+		t.Run(name, func(t *testing.T) { wantRejected(t, f.try(c), Malformed, deltaField) })
+	}
+}
+
+func TestDeltasNeedTheirStateVersion(t *testing.T) {
+	f := newFunctionRun(t)
+	c := f.encode(turnCall(0), turnCall(1))
+	c.Protocol, f.a.version, f.b.version = 0, Version12, Version12
+	wantRejected(t, f.try(c), Conflict, "until all nodes are upgraded")
+	if f.encode(turnCall(0), turnCall(1)).Calls[1].Delta != nil {
+		t.Error("got a delta that older nodes cannot read")
+	}
+}
+
+func TestBytesOfSharedArgumentsAreForEver(t *testing.T) {
+	f, input := store.Write(nil), sharedData(7, []byteRange{{300, 5}, {2, 200}})
+	data(&f, 1, &input)
+	c := Call{Delta: &Delta{Base: "a", BaseHash: 1, Hash: 2, Edits: []Edit{{}, {1, 2, 3}}, Literals: []byte("x")}}
+	f.Message(2, c.fields)
+	golden(t, "arguments13.golden", []string{fmt.Sprintf("%x", f.Written()), fmt.Sprint(argumentPageKey(ExecID{}, 1<<20).cursor)})
+}
