@@ -24,7 +24,7 @@ contains no payloads, secrets, keys, tokens or logs. FILE defaults to
 pawl-bundle-TIME.zip, and - is standard output.
 
 The cluster needs no leader. The command lists the nodes and files that it could
-not read, and fails only if no node responds. Settings and profiles need the
+not read, and fails only if it can read no node. Settings and profiles need the
 permission cluster.admin.`,
 		Example: "  pawl doctor bundle\n  kubectl exec pawl-0 -- pawl doctor bundle - > bundle.zip", Args: wantArgs(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -63,9 +63,14 @@ func writeBundle(cmd *cobra.Command, g *globals, name string, options doctor.Bun
 	} else {
 		err = backup.CreateFile(name, write)
 	}
-	if errors.Is(err, doctor.ErrNoNode) {
+	switch {
+	case errors.Is(err, doctor.ErrUnauthenticated):
+		return &codedError{exitUnauthenticated, err}
+	case errors.Is(err, doctor.ErrPermissionDenied):
+		return &codedError{exitPermissionDenied, err}
+	case errors.Is(err, doctor.ErrNoNode):
 		return &codedError{exitUnreachable, err}
-	} else if err != nil {
+	case err != nil:
 		return err
 	}
 	for _, line := range summary.Missing {

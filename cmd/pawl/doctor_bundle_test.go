@@ -130,3 +130,12 @@ func TestBundleOfAClusterWithoutQuorum(t *testing.T) {
 		t.Error("a failed command left its file")
 	}
 }
+
+func TestBundleReportsARejectedCredential(t *testing.T) {
+	d := newAnonymousDesk(t)
+	t.Chdir(t.TempDir())
+	t.Setenv("PAWL_CA_FILE", d.vars["ca"])
+	d.want(exitUnauthenticated, "doctor bundle --cpu-profile 0", "authentication failed")
+	t.Setenv("PAWL_TOKEN", d.cluster.Token("bundle-worker", "worker"))
+	d.want(exitPermissionDenied, "doctor bundle --cpu-profile 0", "cluster.read")
+}

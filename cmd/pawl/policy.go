@@ -44,7 +44,7 @@ func newPolicyList(g *globals) *cobra.Command {
 				rows := [][]string{{"POLICY", "REVISION", "RUNNING", "WAITING", "STATUS", "APPLIES TO", "RULES"}}
 				for _, p := range res.Policies {
 					rows = append(rows, []string{p.Name, fmt.Sprint(p.Revision), fmt.Sprint(p.Usage.GetRunning()), fmt.Sprint(p.Usage.GetWaiting()),
-						policyStatus(p), cutLine(strings.Join(slices.Concat(p.TaskTypes, p.Workflows), ", "), maxTargetsWidth), strings.Join(p.Rules, ", ")})
+						policyStatus(ctx, c, p), cutLine(strings.Join(slices.Concat(p.TaskTypes, p.Workflows), ", "), maxTargetsWidth), strings.Join(p.Rules, ", ")})
 				}
 				return printFitted(cmd.OutOrStdout(), rows, "REVISION", "APPLIES TO")
 			})
@@ -55,16 +55,41 @@ func newPolicyList(g *globals) *cobra.Command {
 // maxTargetsWidth leaves space for the rules of a policy that has many task types.
 const maxTargetsWidth = 40
 
-func policyStatus(p *apiv1.Policy) string {
-	switch open := int(p.Usage.GetOpenBreakers()); {
-	case p.Hold != nil:
+func policyStatus(ctx context.Context, c *pawl.Client, p *apiv1.Policy) string {
+	if p.Hold != nil {
 		return "on hold"
+	}
+	held, err := heldKeys(ctx, c, p)
+	switch open := int(p.Usage.GetOpenBreakers()); {
+	case held != "" && open > 0:
+		return held + ", " + count(open, "open breaker")
+	case held != "":
+		return held
 	case open > 0:
 		return count(open, "open breaker")
 	case p.Recounting:
 		return "recounting"
+	case err != nil: // Listing keys needs another permission than listing policies.
+		return "keys not checked"
 	}
 	return "active"
+}
+
+// heldKeys describes how many keys of a policy are on hold. It returns "" if there are none.
+func heldKeys(ctx context.Context, c *pawl.Client, p *apiv1.Policy) (string, error) {
+	if p.Usage.GetKeys() == 0 {
+		return "", nil
+	}
+	// The server lists keys with a hold before keys that only have work.
+	res, err := c.Policies().ListKeys(ctx, &apiv1.ListPolicyKeysRequest{Name: p.Name, Limit: fsm.MaxPolicyKeys})
+	held := len(slices.DeleteFunc(res.GetKeys(), func(k *apiv1.PolicyKey) bool { return k.Blocked != fsm.WhyHold }))
+	switch held {
+	case 0:
+		return "", err
+	case fsm.MaxPolicyKeys:
+		return "at least " + count(held, "key") + " on hold", nil
+	}
+	return count(held, "key") + " on hold", nil
 }
 
 func newPolicyGet(g *globals) *cobra.Command {

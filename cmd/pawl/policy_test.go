@@ -221,6 +221,7 @@ func (d *desk) wantChangesAndHolds() {
 	d.t.Helper()
 	d.want(0, "policy history customers", "(launch)\n  + overrides.bob.concurrency: 9", "(first)")
 	d.want(0, "definition history sms --task-type", "(first)")
+	d.want(0, "policy list", "1 key on hold")
 	d.want(0, "policy keys customers", "on hold for ", ": unpaid", "9 at a time")
 	if out := d.want(0, "task poll --type sms --count 10 -o json").out; strings.Count(out, `"lease"`) != 1 || strings.Contains(out, d.vars["executionId"]) {
 		d.t.Errorf("got %s, want only the task of the key that is not on hold", out)

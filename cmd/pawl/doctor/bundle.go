@@ -37,8 +37,12 @@ type BundleSummary struct {
 	Missing []string `json:"missing"`
 }
 
-// ErrNoNode means that a bundle would be empty.
-var ErrNoNode = errors.New("no node responded")
+// These errors are the reasons why a bundle would be empty.
+var (
+	ErrNoNode           = errors.New("no node responded")
+	ErrUnauthenticated  = errors.New("authentication failed")
+	ErrPermissionDenied = errors.New("permission denied")
+)
 
 const bundleReadme = `Pawl support bundle, written by pawl %s at %s
 
@@ -66,7 +70,7 @@ type bundle struct {
 func Bundle(ctx context.Context, client *http.Client, w io.Writer, o BundleOptions) (BundleSummary, error) {
 	nodes := discover(ctx, client, o.Addresses, o.Discovery)
 	if !slices.ContainsFunc(nodes, (*node).responds) {
-		return BundleSummary{}, fmt.Errorf("%w: %s: %w", ErrNoNode, nodes[0].addr, nodes[0].failure())
+		return BundleSummary{}, emptyBundleError(nodes)
 	}
 	b := &bundle{archive: zip.NewWriter(w), summary: BundleSummary{Missing: []string{}}}
 	report, err := json.MarshalIndent(check(ctx, nodes, o.Discovery), "", "  ")
@@ -91,6 +95,20 @@ func Bundle(ctx context.Context, client *http.Client, w io.Writer, o BundleOptio
 	}
 	b.add("README.txt", []byte(readme))
 	return b.summary, cmp.Or(ctx.Err(), b.err, b.archive.Close())
+}
+
+// emptyBundleError explains why no node contributed. A rejected credential takes precedence over a node that is down.
+func emptyBundleError(nodes []*node) error {
+	for _, n := range nodes {
+		switch {
+		case n.refused == nil:
+		case n.refused.status == http.StatusUnauthorized:
+			return fmt.Errorf("%w: %s: %w", ErrUnauthenticated, n.addr, n.refused)
+		case n.refused.status == http.StatusForbidden:
+			return fmt.Errorf("%w: %s: %w", ErrPermissionDenied, n.addr, n.refused)
+		}
+	}
+	return fmt.Errorf("%w: %s: %w", ErrNoNode, nodes[0].addr, nodes[0].failure())
 }
 
 // responds reports whether the node returned at least its health checks.
@@ -149,7 +167,7 @@ func (n *node) download(ctx context.Context, path string, timeout time.Duration)
 		return nil, errors.New("the node's version does not serve it")
 	}
 	reason, _ := io.ReadAll(io.LimitReader(body, maxReason)) // The status alone is also useful.
-	return nil, &refusal{http.StatusText(body.status), strings.TrimSpace(string(reason))}
+	return nil, &refusal{body.status, strings.TrimSpace(string(reason))}
 }
 
 func (b *bundle) add(name string, content []byte) {

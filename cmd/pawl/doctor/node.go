@@ -44,12 +44,15 @@ type node struct {
 }
 
 // refusal is a response that rejects the credential or the plain-text connection.
-type refusal struct{ status, reason string }
+type refusal struct {
+	status int // the HTTP status code
+	reason string
+}
 
 func (r *refusal) Error() string {
 	var document struct{ Message string }
 	_ = json.Unmarshal([]byte(r.reason), &document) // Only the REST routes respond with JSON.
-	return cmp.Or(document.Message, r.reason, r.status)
+	return cmp.Or(document.Message, r.reason, http.StatusText(r.status))
 }
 
 // self returns the node's own member entry, or nil if the node reports none.
@@ -95,7 +98,7 @@ func askNode(ctx context.Context, client *http.Client, addr string) *node {
 	}
 	status, err := apiv1connect.NewClusterServiceClient(client, url(addr)).Status(ctx, &apiv1.ClusterStatusRequest{})
 	if denied := (*connect.Error)(nil); errors.As(err, &denied) && denied.Code() == connect.CodeUnauthenticated {
-		n.refused = &refusal{reason: denied.Message()}
+		n.refused = &refusal{http.StatusUnauthorized, denied.Message()}
 	} else if len(n.checks) == 0 { // Otherwise the checks contain the reason.
 		n.silent = err
 	}
@@ -134,7 +137,7 @@ func (n *node) get(ctx context.Context, path string) (*response, error) {
 	if code := res.StatusCode; code == http.StatusUnauthorized || code == http.StatusForbidden || code == http.StatusBadRequest {
 		defer res.Body.Close()
 		reason, _ := io.ReadAll(io.LimitReader(res.Body, maxReason)) // The status alone is also useful.
-		return nil, &refusal{res.Status, strings.TrimSpace(string(reason))}
+		return nil, &refusal{code, strings.TrimSpace(string(reason))}
 	}
 	return &response{io.LimitReader(res.Body, mostText), res.Body, res.StatusCode}, nil
 }
