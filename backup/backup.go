@@ -87,7 +87,7 @@ func (b *Backup) apply(entries []cluster.LogEntry, t store.Target) (err error) {
 	var index uint64
 	defer func() {
 		if v := recover(); v != nil {
-			err = fmt.Errorf("applying entry %d: %v", index, v)
+			err = fmt.Errorf("panic while applying entry %d: %v; use --index %d to stop before that entry", index, v, index-1)
 		}
 	}()
 	for _, l := range entries {
@@ -113,7 +113,7 @@ func (b *Backup) apply(entries []cluster.LogEntry, t store.Target) (err error) {
 }
 
 func (b *Backup) applyEntry(index uint64, e *fsm.Entry) (*fsm.Applied, error) {
-	applied := b.state.Apply(index, e)
+	applied := cluster.ApplyEntry(b.state, index, e)
 	if b.history == nil {
 		return applied, nil
 	}

@@ -162,10 +162,10 @@ func TestEncryptedFileRestoresIntoAnEncryptedDirectory(t *testing.T) {
 			t.Fatal(err)
 		}
 		n.stop()
-		if _, err := Recover(n.cfg.Dir, "test", nil, quiet); !IsMissingKey(err) {
+		if _, err := Recover(n.cfg.Dir, "test", 0, nil, quiet); !IsMissingKey(err) {
 			t.Errorf("recovery without the key: got %v", err)
 		}
-		r, err := Recover(n.cfg.Dir, "test", source, quiet)
+		r, err := Recover(n.cfg.Dir, "test", 0, source, quiet)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -3,6 +3,7 @@ package backup
 import (
 	"compress/gzip"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"log/slog"
@@ -27,15 +28,19 @@ type Recovered struct {
 	Last, Term uint64 // index and term of the node's last entry
 }
 
-// Recover loads the data directory of a stopped node without changing it. It applies all entries of
-// the log, because only a quorum could tell which of them were committed. An incomplete history is
-// not an error: see Backup.Missing. keys may be nil unless the directory is encrypted.
-func Recover(dir, version string, keys *keyring.Source, log *slog.Logger) (*Recovered, error) {
+// Recover loads the data directory of a stopped node without changing it. It applies the log up to and
+// including index. If index is 0, it applies all entries, because only a quorum knows which were committed.
+// An incomplete history is not an error: see Backup.Missing. keys may be nil unless the directory is encrypted.
+func Recover(dir, version string, index uint64, keys *keyring.Source, log *slog.Logger) (*Recovered, error) {
 	node, err := cluster.OpenStopped(dir, keys, log)
 	if err != nil {
 		return nil, err
 	}
 	defer node.Close() // it was only read
+	if index != 0 && index < node.Index {
+		return nil, fmt.Errorf("cannot stop at index %d, because the node's snapshot already includes entry %d: "+
+			"use another node, or `pawl backup restore STORE --index %d`", index, node.Index, index)
+	}
 	r := &Recovered{Node: node.Node, Members: node.Members, Last: node.Index, Term: node.Term}
 	info := Info{Format: fileFormat, Cluster: node.Cluster, Made: toTime(node.State.Now()), Version: version, Index: node.Index}
 	if r.Backup, err = newBackup(info, node.State); err != nil {
@@ -44,8 +49,14 @@ func Recover(dir, version string, keys *keyring.Source, log *slog.Logger) (*Reco
 	if err = r.copyHistory(cluster.HistoryDir(dir), node.DataKeys, log); err == nil {
 		err = node.Replay(func(e cluster.LogEntry) error {
 			r.Last, r.Term = e.Index, e.Term
+			if index != 0 && e.Index > index {
+				return nil
+			}
 			return r.apply([]cluster.LogEntry{e}, store.Target{})
 		})
+	}
+	if err == nil && index > r.Last {
+		err = fmt.Errorf("cannot stop at index %d, because the node's log ends at entry %d: use another node", index, r.Last)
 	}
 	if err == nil {
 		err = r.checkHistory()

@@ -14,7 +14,7 @@ import (
 // recoverFile returns the backup file of a stopped node.
 func recoverFile(t *testing.T, dir string) (*Recovered, []byte) {
 	t.Helper()
-	r, err := Recover(dir, "test", nil, quiet)
+	r, err := Recover(dir, "test", 0, nil, quiet)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,4 +78,28 @@ func TestIncompleteHistoryOfAStoppedNodeIsReported(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRecoveryStopsAtAnIndex(t *testing.T) {
+	withHarness(t, 1, func(t *testing.T, h *harness) {
+		h.write("in-snapshot")
+		n := h.leader()
+		wantProblem(t, n.p.Snapshots.Take(t.Context()), "")
+		h.write("kept")
+		want := h.view()
+		h.write("omitted")
+		n.stop()
+		r, err := Recover(n.cfg.Dir, "test", want.Index(), nil, quiet)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Close()
+		if r.Digest() != want.Digest() || r.Last <= want.Index() {
+			t.Errorf("got digest %v and last entry %d, want %v and an entry after %d", r.Digest(), r.Last, want.Digest(), want.Index())
+		}
+		for index, problem := range map[uint64]string{1: "snapshot already includes", r.Last + 1: "log ends at"} {
+			_, err := Recover(n.cfg.Dir, "test", index, nil, quiet)
+			wantProblem(t, err, problem)
+		}
+	})
 }

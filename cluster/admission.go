@@ -48,7 +48,7 @@ type admission struct {
 }
 
 // errNoLeader means that a node cannot join until a leader is elected.
-var errNoLeader = errors.New("the cluster has no leader")
+var errNoLeader = errors.New("the cluster has no leader; if this persists, run `pawl doctor` and see " + quorumRunbook)
 
 // admit handles a node's request to join.
 func (p *Parts) admit(ctx context.Context, from fsm.NodeID, b []byte) ([]byte, error) {

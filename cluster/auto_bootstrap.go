@@ -87,7 +87,8 @@ func (s *survey) obstacle(cfg Config) error {
 	case !s.contacted.IsZero() && time.Since(s.contacted) < contactMemory:
 		return errors.New("a member of an existing cluster has contacted this node, but no address of --join answers with that cluster yet")
 	case cfg.Standby || cfg.Expect == 0:
-		return errors.New("waiting for a cluster to join: no address of --join answers with one")
+		return errors.New("waiting for a cluster to join: no address of --join answers with one. " +
+			"If all nodes have lost their data, run `pawl backup restore`. See docs/recovery.md#loss-of-all-disks")
 	case own >= cfg.Expect:
 		return fmt.Errorf("waiting for a cluster to join: this node is number %d in --join, and only the first %d may bootstrap one", own+1, cfg.Expect)
 	case s.group == nil:
@@ -115,6 +116,8 @@ func (f *founder) joinOrBootstrap(ctx context.Context) error {
 		return f.join(ctx)
 	case len(mismatches) > 0:
 		return errors.New(strings.Join(mismatches, "; "))
+	case f.cfg.Expect == 0 && f.seed != seedID{}:
+		return errRestoreNeedsExpect
 	case obstacle != nil:
 		return obstacle
 	}

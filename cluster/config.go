@@ -141,6 +141,9 @@ type Deps struct {
 	// Waiting is told what Open does or waits for, as the end of a sentence, whenever that
 	// changes; may be nil.
 	Waiting func(what string)
+	// CheckBootstrap returns an error if the node must not bootstrap an empty cluster. It is called before each
+	// attempt, from one goroutine, but not for a join or a restored backup. It may be nil.
+	CheckBootstrap func(context.Context) error
 	// Spans receives the spans of each entry, including replayed ones, and the status after it. It receives only
 	// the status at the start and after a snapshot is restored. It must not block, and may be nil.
 	Spans func([]fsm.Span, fsm.TracingStatus)

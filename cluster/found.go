@@ -57,6 +57,8 @@ type founder struct {
 	waiting func(what string)
 	self    func() Member
 
+	checkBootstrap func(context.Context) error // see Deps.CheckBootstrap
+
 	mu       sync.Mutex
 	ids      *identities
 	founded  chan struct{} // closed once the node belongs to a cluster
@@ -103,7 +105,7 @@ type genesis struct {
 
 func newFounder(cfg Config, net network, ids *identities, was former, seed seedID, self func() Member, deps Deps) *founder {
 	f := &founder{
-		cfg: cfg, net: net, log: deps.Log, ids: ids, former: was, seed: seed, self: self, suggest: deps.Suggest, waiting: deps.Waiting,
+		cfg: cfg, net: net, log: deps.Log, ids: ids, former: was, seed: seed, self: self, suggest: deps.Suggest, waiting: deps.Waiting, checkBootstrap: deps.CheckBootstrap,
 		founded: make(chan struct{}), seen: map[fsm.NodeID]string{}, hosts: map[string]string{}, older: map[fsm.NodeID]bool{}, admitted: ids.id.Admitted,
 	}
 	if f.admitted {
@@ -167,7 +169,7 @@ func (f *founder) tellWait(err error) {
 	var without *foundedError
 	var unwanted *joinRejectedError
 	var lost *lostFounderError
-	if errors.As(err, &without) || errors.As(err, &unwanted) && !f.cfg.AutoJoin || errors.As(err, &lost) {
+	if errors.As(err, &without) || errors.As(err, &unwanted) && !f.cfg.AutoJoin || errors.As(err, &lost) || errors.Is(err, errBootstrapRefused) {
 		f.log.Error("waiting for a cluster", "expect", f.cfg.Expect, "err", err)
 	}
 }
@@ -194,8 +196,19 @@ func (f *founder) look(ctx context.Context) error {
 	return f.bootstrapWith(ctx, group)
 }
 
+var (
+	errBootstrapRefused   = errors.New("refusing to bootstrap an empty cluster")
+	errRestoreNeedsExpect = errors.New("this node holds a restored backup, but --expect is not set: " +
+		"restart each restored node with --expect and the number of restored nodes. See docs/recovery.md#starting-the-restored-cluster")
+)
+
 // bootstrapWith connects to the bootstrap nodes, and creates the cluster if this node is the first of them.
 func (f *founder) bootstrapWith(ctx context.Context, group []fsm.NodeID) error {
+	if f.checkBootstrap != nil && f.seed == (seedID{}) {
+		if err := f.checkBootstrap(ctx); err != nil {
+			return fmt.Errorf("%w: %w", errBootstrapRefused, err)
+		}
+	}
 	if err := f.net.Hold(group...); err != nil {
 		return err
 	}
@@ -340,6 +353,8 @@ func (f *founder) missing(found int) error {
 		rest = "--expect is not set, so this node waits for other nodes to bootstrap a cluster with it"
 	}
 	switch {
+	case without == nil && f.cfg.Expect == 0 && f.seed != seedID{}:
+		return errRestoreNeedsExpect
 	case without == nil:
 		return errors.New(rest)
 	case promised.IsZero() || promised == f.ids.id.Node:

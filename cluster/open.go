@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"math"
 	"net"
@@ -80,6 +81,9 @@ type Parts struct {
 
 	authorizer atomic.Pointer[authorizer] // nil until Raft runs
 
+	marker     atomic.Pointer[fs.FileInfo] // see recordDataDir
+	quorumLoss atomic.Pointer[error]       // the last result of checkQuorum, or nil
+
 	keyRequired latch // set once the identity file records that the cluster key is required
 
 	removed latch     // set once the data directory records the node's removal
@@ -118,7 +122,7 @@ func Open(ctx context.Context, cfg Config, deps Deps) (_ *Parts, err error) {
 	}
 	makeRoom(cfg, deps.Log)
 	p.cfg = cfg.fitDisk()
-	p.Guard = guard.New(guard.Options{Exit: deps.Exit, Kill: deps.Kill, Log: deps.Log, Stderr: deps.Stderr, Full: roomForStart})
+	p.Guard = guard.New(guard.Options{Exit: deps.Exit, Kill: deps.Kill, Log: deps.Log, Stderr: deps.Stderr, Full: roomForStart, Diagnose: p.diagnoseStorage})
 	if err = afterDifference(cfg, deps); err != nil {
 		return nil, err
 	}
@@ -366,6 +370,7 @@ func (p *Parts) enter(ctx context.Context, ids *identities) error {
 		}
 	}
 	p.witness.settle(p.members)
+	p.recordDataDir()
 	p.Cluster = id.ClusterID()
 	peers := p.learn(p.members)
 	if err := p.Net.Admit(p.Cluster, id.Genesis, id.Incarnation); err != nil {

@@ -223,7 +223,7 @@ func (r *Replica) one(l *raft.Log) (done landed, err error) {
 		}
 	}()
 	begun := time.Now()
-	applied := r.state.Apply(l.Index, e)
+	applied := ApplyEntry(r.state, l.Index, e)
 	took := time.Since(begun)
 	r.took.Observe(took)
 	r.panics.logExecutions(l.Index, applied)
@@ -264,17 +264,6 @@ func appliedBytes(entry int, a *fsm.Applied) int {
 		}
 	}
 	return n
-}
-
-// invariantError is a panic outside of what the machine can roll back.
-type invariantError struct {
-	index uint64
-	what  any
-	stack []byte
-}
-
-func (e *invariantError) Error() string {
-	return fmt.Sprintf("applying entry %d: %v", e.index, e.what)
 }
 
 // die ends the process: no entry is ever skipped.

@@ -93,6 +93,8 @@ func (p *Parts) run(ctx context.Context) {
 	wg.Go(func() { p.Activity.backfill(ctx) })
 	wg.Go(func() { p.founder.spread(ctx, p.Members.stored(), p.KeyRequired()) })
 	wg.Go(func() { p.awaitKeyRequirement(ctx) })
+	wg.Go(func() { p.watchDataDir(ctx) })
+	wg.Go(func() { p.watchQuorum(ctx) })
 	wg.Go(func() { p.steer(ctx) })
 	wg.Go(func() { p.Eraser.run(ctx) })
 	wg.Go(func() { p.Replica.pack(ctx) })
@@ -127,6 +129,9 @@ func Ready(p *Parts) error {
 	}
 	left := p.replay.left(p.Replica.Applied(), p.Replica.each())
 	if id, _ := p.Leadership.Leader(); id.IsZero() {
+		if loss := p.quorumLoss.Load(); loss != nil {
+			return fmt.Errorf("%w: %w", fsm.ErrNoLeader, *loss)
+		}
 		if left != "" {
 			return fmt.Errorf("%w, and the log is not applied: %s", p.noLeaderError(), left)
 		}

@@ -59,7 +59,7 @@ func (d *dir) Open(name string, flag int, perm fs.FileMode) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &dirFile{File: f, name: name}, nil
+	return &dirFile{File: f, name: name, checkLinks: flag != readOnly && !unlinked(f)}, nil
 }
 
 // Rename replaces to by from.
@@ -134,6 +134,8 @@ func lockError(name, holder string, err error) error {
 type dirFile struct {
 	*os.File
 	name string
+	// checkLinks is false for read-only files, and on file systems that always report a link count of zero.
+	checkLinks bool
 }
 
 // Name is the name given to Open, not the path on the machine.
@@ -143,6 +145,9 @@ func (f *dirFile) Name() string { return f.name }
 func (f *dirFile) Sync() error {
 	if err := syncData(f.File); err != nil {
 		return &fs.PathError{Op: "sync", Path: f.name, Err: err}
+	}
+	if f.checkLinks && unlinked(f.File) {
+		return &fs.PathError{Op: "sync", Path: f.name, Err: ErrDeleted}
 	}
 	return nil
 }

@@ -11,6 +11,10 @@ import (
 // part of this one, holds the lock.
 var ErrLocked = errors.New("already locked")
 
+// ErrDeleted is wrapped by the error of File.Sync if the file was deleted while it was open. The kernel
+// reports success for such a file, although its data is lost on close. It is detected only on Linux.
+var ErrDeleted = errors.New("the file was deleted")
+
 // FS is all of a file system the product uses. Paths are relative to one
 // folder. All methods may be called at the same time.
 type FS interface {

@@ -43,3 +43,11 @@ func alone(f *os.File) bool {
 	_, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_UNLCK)
 	return err == nil
 }
+
+// unlinked reports whether the link count of a file is zero. It avoids fstat, because reading the timestamps
+// makes recent kernels update the inode on the next write.
+func unlinked(f *os.File) bool {
+	var st unix.Statx_t
+	err := unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH|unix.AT_STATX_DONT_SYNC, unix.STATX_NLINK, &st)
+	return err == nil && st.Mask&unix.STATX_NLINK != 0 && st.Nlink == 0
+}

@@ -72,6 +72,8 @@ type Options struct {
 	Stderr io.Writer
 	// Full says what a person can do about a full disk; it is told with that exit.
 	Full string
+	// Diagnose may replace a storage error with its root cause before the exit. It may be nil.
+	Diagnose func(error) error
 	// Leader, Follower and Background are the watchdog's limits.
 	Leader, Follower, Background Limits
 }
@@ -204,6 +206,9 @@ func (g *Guard) Leading(leading bool) {
 }
 
 func (g *Guard) fail(err error) error {
+	if g.opts.Diagnose != nil {
+		err = g.opts.Diagnose(err)
+	}
 	if !g.latched.CompareAndSwap(nil, &latch{err: err}) {
 		return g.latched.Load().err
 	}

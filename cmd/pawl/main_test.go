@@ -23,6 +23,7 @@ const asProgram = "TEST_RUN_AS_PROGRAM"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asProgram) != "" || builtin.IsChild() { // a child has no environment
+		injectApplyPanic()
 		main()
 		os.Exit(0)
 	}

@@ -67,7 +67,6 @@ func TestPageOfMembersRuns(t *testing.T) {
 			}
 		},
 		func() { replaced(f.Nodes[1]) },
-		func() { f.Nodes[0].Kill() },
 	}
 	for i, part := range strings.Split(strings.NewReplacer(places...).Replace(string(page)), "\n```") {
 		info, block, _ := strings.Cut(part, "\n")

@@ -66,8 +66,9 @@ command needs no cluster key, because it decrypts nothing.`,
 
 func newNodeRecover(g *globals) *cobra.Command {
 	var data string
+	var index uint64
 	c := &cobra.Command{
-		Use: "recover [FILE]", Short: "Back up a surviving node after a permanent loss of quorum",
+		Use: "recover [FILE]", Short: "Back up a stopped node after a loss of quorum or a crash loop",
 		Long: `Show the last log entry of a stopped node. With FILE, also write all of its data
 to a backup, from which "pawl backup restore" can start a new cluster. The data
 directory is not modified.
@@ -76,6 +77,9 @@ If several nodes survive, choose the one with the highest term, and then the
 highest index. Acknowledged writes are stored on a majority of the nodes, so a
 single survivor may lack the newest ones. It may also contain writes that were
 never acknowledged.
+
+If every node panics at the same log entry, pass the index before that entry as
+--index. The backup then omits that entry and all later ones.
 
 If the node's history is incomplete, the command still writes FILE, lists the
 gaps, and exits with 1.
@@ -86,6 +90,9 @@ An encrypted data directory needs --keys. FILE is then encrypted as well.`,
 			if data == "" {
 				return usagef("data: pass the node's data directory with --data")
 			}
+			if cmd.Flags().Changed("index") && index == 0 {
+				return usagef("index: must be 1 or more")
+			}
 			log, err := newLog(cmd, "error", "text")
 			if err != nil {
 				return err
@@ -94,7 +101,7 @@ An encrypted data directory needs --keys. FILE is then encrypted as well.`,
 			if err != nil {
 				return err
 			}
-			x, err := backup.Recover(data, version, keys, log)
+			x, err := backup.Recover(data, version, index, keys, log)
 			if err != nil {
 				return err
 			}
@@ -116,5 +123,6 @@ An encrypted data directory needs --keys. FILE is then encrypted as well.`,
 		},
 	}
 	c.Flags().StringVar(&data, "data", "", "data directory of the node")
+	c.Flags().Uint64Var(&index, "index", 0, "recover up to and including this log index; by default the whole log")
 	return withServerConfig(c)
 }

@@ -51,6 +51,9 @@ func check(ctx context.Context, nodes []*node, discovery bool) *Report {
 	r, best := &Report{Of: "no cluster"}, furthest(nodes)
 	if best != nil {
 		r.Of = "a cluster of " + count(len(best.status.Members), "node")
+		if best.status.LeaderId == "" && r.lostQuorum(nodes) {
+			return r
+		}
 		r.members(best, nodes, discovery)
 		r.versions(best)
 		r.upgrade(best, nodes)
@@ -62,6 +65,7 @@ func check(ctx context.Context, nodes []*node, discovery bool) *Report {
 		r.access(best)
 		r.capacity(nodes)
 	}
+	r.allStarting(nodes)
 	for _, n := range nodes {
 		if n.silent != nil && (best == nil || member(best, n.addr) == nil) {
 			r.add(Broken, n.addr, "the node does not respond: "+n.silent.Error(), "start the node, or pass other addresses with --address")
@@ -170,7 +174,7 @@ func (r *Report) members(best *node, nodes []*node, discovery bool) {
 	}
 	if best.status.LeaderId == "" {
 		r.add(Broken, "", fmt.Sprintf("there is no leader, so writes fail: %d of %d voters are up, and a quorum needs %d", voters-gone, voters, voters/2+1),
-			"start the nodes that are down")
+			"start the nodes that are down; if their data is lost, run `pawl node recover` on a survivor: docs/recovery.md#lost-quorum")
 	}
 }
 

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -58,7 +59,13 @@ func (n *Node) newUploader(dst store.Store, cfg Config, opts Options) *backup.Up
 		u.SetFullInterval(fastFullBackup)
 	}
 	n.parts.Eraser.WaitForBackup(u.Saved)
+	n.storeMonitor = backup.NewStoreMonitor(n.parts, dst, n.clusterKeys, n.log)
 	return u
+}
+
+// checkBackups is the health check of a node with a backup store.
+func (n *Node) checkBackups(context.Context) error {
+	return cmp.Or(n.uploader.Check(), n.storeMonitor.Check())
 }
 
 // save runs continuous backups until finish is called, if a backup store is configured. finish uploads the
@@ -70,6 +77,7 @@ func (n *Node) save(ctx context.Context) (finish func(context.Context)) {
 	ctx, stop := context.WithCancel(ctx)
 	var saving sync.WaitGroup
 	saving.Go(func() { n.uploader.Run(ctx) })
+	saving.Go(func() { n.storeMonitor.Run(ctx) })
 	return func(closing context.Context) {
 		stop()
 		saving.Wait()

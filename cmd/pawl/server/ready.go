@@ -5,11 +5,16 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/pawlhq/pawl/cluster"
 	"github.com/pawlhq/pawl/transport"
 )
 
 // FailedChecksHeader lists the names of the failed checks in a response of /readyz.
 const FailedChecksHeader = transport.FailedChecksHeader
+
+// QuorumLost starts the diagnosis of a permanent loss of quorum in a response of /readyz. The first sentence
+// is the cause, and the rest is the fix.
+const QuorumLost = cluster.QuorumLost
 
 // Ready asks the node at a client address whether it serves.
 func Ready(ctx context.Context, addr string) bool {

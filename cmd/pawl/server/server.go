@@ -129,6 +129,7 @@ type Node struct {
 	spans       *tracing.Exporter
 	// backupRecipients can decrypt backups besides the cluster key.
 	backupRecipients []string
+	storeMonitor     *backup.StoreMonitor // nil without a backup store
 
 	drain     time.Duration // see Config.Drain
 	skipDrain <-chan struct{}
@@ -232,6 +233,7 @@ func (n *Node) open(ctx context.Context, cfg Config, opts Options, waiting func(
 	n.parts, err = cluster.Open(ctx, n.clusterConfig(cfg, opts), cluster.Deps{
 		Log: opts.Log, Now: opts.Now, Wall: opts.Wall, Exit: opts.Exit, Kill: opts.Kill, Stderr: opts.Stderr, Version: opts.Version,
 		Connected: n.finder.connected, Suggest: n.finder.suggest, Waiting: waiting, Spans: n.spans.Observe,
+		CheckBootstrap: backup.NewBootstrapCheck(backupStore, n.clusterKeys, opts.Log),
 	})
 	if err != nil {
 		n.finder.stop()
@@ -297,7 +299,7 @@ func (n *Node) checks(cfg Config, views desk) []transport.Check {
 		{Name: "tracing", Run: func(context.Context) error { return n.checkTracing(cfg) }, Warns: true},
 	}
 	if n.uploader != nil {
-		checks = append(checks, transport.Check{Name: "backup", Run: func(context.Context) error { return n.uploader.Check() }, Warns: true})
+		checks = append(checks, transport.Check{Name: "backup", Run: n.checkBackups, Warns: true})
 	}
 	return append(checks, n.tls.checks()...)
 }
