@@ -8,7 +8,7 @@ COMMA = ,
 # Every go test command gets TEST_FLAGS. Lint runs vet, and CI adds -json to see the result of each test.
 TEST_FLAGS = -vet=off
 
-.PHONY: help demo dev build test race lint generate check-generate zones soak sim planted upgrade bench fuzz chaos conductor-go conductor-python conductor-js conductor-java \
+.PHONY: help demo dev build test race lint generate check-generate zones soak sim spill-test planted upgrade bench fuzz chaos conductor-go conductor-python conductor-js conductor-java \
   conductor-go-packages conductor-python-packages conductor-js-packages conductor-java-packages conductor-go-build conductor-java-build
 
 help: ## list the targets
@@ -179,6 +179,9 @@ ledger: program ## random programs and faults in every SDK, checked against a ba
 
 ledger-soak: ## the ledger test with 2,000 new seeds in each language
 	PAWL_SEED=new PAWL_RUNS=2000 $(MAKE) --no-print-directory ledger
+
+spill-test: ## a node with a heap limit of 512 MiB holds 50,000 executions of 27 KB through a kill; needs 10 GB of disk
+	SPILL_TEST=1 $(GO) test $(TEST_FLAGS) -count=1 -v -timeout 20m -run MoreOpenDataThanItsHeapLimit ./cmd/pawl
 
 planted: ## plant bugs, each in turn, and say which test finds it; BUGS="no-sync lose-a-join" for some
 	$(GO) run ./test/planted $(BUGS)

@@ -198,12 +198,13 @@ func (e *Eraser) begin(ctx context.Context) (*erasureRound, error) {
 // finish replaces the files that may hold deleted data. It cuts the log last, because that step
 // may have to wait for other nodes.
 func (e *Eraser) finish(ctx context.Context, r *erasureRound) error {
+	scrubErr := e.p.Replica.scrubPages(ctx)
 	mark := e.p.stores.spill.Mark()
 	if err := e.replaceSnapshots(ctx); err != nil {
 		return err
 	}
 	// A failure in these files must not keep the data in the log.
-	filesErr := errors.Join(errors.Join(e.p.stores.spill.EraseUnread(mark), e.eraseHistory(ctx, r)), e.p.Archive.Erase(ctx, e.p.Replica.View()))
+	filesErr := errors.Join(errors.Join(scrubErr, e.p.stores.spill.EraseUnread(ctx, mark), e.eraseHistory(ctx, r)), e.p.Archive.Erase(ctx, e.p.Replica.View()))
 	warnings, err := e.awaitLogReaders(ctx, r)
 	if err == nil {
 		err = e.p.stores.log.EraseBefore(r.boundary, r.keep)

@@ -524,7 +524,7 @@ func (p *Parts) start(id Identity, members []Member) error {
 		return err
 	}
 	trans := raftadapter.NewTransport(p.trans, p.Guard)
-	made, err := raft.NewRaft(cfg, p.Replica, logs, p.stores.stable, p.stores.snaps, trans)
+	made, err := raft.NewRaft(cfg, p.Replica, newReplayLog(logs, p.Replica, last), p.stores.stable, p.stores.snaps, trans)
 	if err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}

@@ -4,7 +4,10 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"runtime/debug"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // replayTell is how often a start says how far it has applied the log.
@@ -53,4 +56,32 @@ func (r *replay) run(ctx context.Context, applied func() uint64, each func() tim
 	if told {
 		log.Info("log applied", "entries", r.to-r.from, "since the start", time.Since(r.begun).Round(time.Millisecond))
 	}
+}
+
+// replayShare is the divisor of the heap limit for the entries that a replay reads ahead.
+const replayShare = 32
+
+// replayLog limits how far Raft reads ahead of the Replica after a restart. Raft queues up to 8,192 committed entries
+// regardless of their size, and gate limits only the entries that arrive later.
+type replayLog struct {
+	*tap
+	replica *Replica
+	last    uint64 // the last index at startup
+	budget  uint64 // bytes
+}
+
+func newReplayLog(logs *tap, r *Replica, last uint64) *replayLog {
+	return &replayLog{tap: logs, replica: r, last: last, budget: uint64(debug.SetMemoryLimit(-1) / replayShare)}
+}
+
+// GetLog reads an entry. It waits only while a batch is being applied, so Raft can always assemble the next batch.
+func (l *replayLog) GetLog(index uint64, entry *raft.Log) error {
+	err := l.tap.GetLog(index, entry)
+	for err == nil && index <= l.last {
+		if at := l.replica.applying.Load(); at == 0 || index <= at || (index-at)*uint64(len(entry.Data)) <= l.budget {
+			break
+		}
+		time.Sleep(backlogLook)
+	}
+	return err
 }

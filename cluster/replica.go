@@ -49,10 +49,12 @@ type Replica struct {
 	onSpans    func([]fsm.Span, fsm.TracingStatus) // Deps.Spans
 	archive    *archive.Archive                    // nil stores nothing
 	spill      *spill.Store
+	packer     packer
 	// adrift ends the waits for entries that do not come, as Leadership.Adrift.
 	adrift func() <-chan struct{}
 
 	index       atomic.Uint64 // of the last log that was handed over
+	applying    atomic.Uint64 // last index of the batch that is being applied, or 0
 	term        atomic.Uint64
 	incarnation atomic.Uint32
 	version     atomic.Uint32 // of what entries mean
@@ -110,6 +112,7 @@ func newReplica(s *fsm.State, index uint64, j *journal.Journal, c *clock.Clock, 
 		onApplied: func([]landed) {}, onCommit: func(uint64, uint64) {}, onRestored: func(uint64) {}, onConfig: func(uint64, raft.Configuration) {},
 		onMark: func(uint64, fsm.Digest) {}, mark: index / markEvery,
 		adrift: func() <-chan struct{} { return nil },
+		packer: packer{started: time.Now(), memoryIsLow: heapExceedsSpillShare},
 	}
 	r.panics.log = log
 	r.panics.watch(s)
@@ -157,6 +160,8 @@ func (r *Replica) ApplyBatch(logs []*raft.Log) []any {
 		return answers
 	}
 	last := logs[len(logs)-1]
+	r.applying.Store(last.Index)
+	defer r.applying.Store(0)
 	r.onCommit(last.Index, last.Term)
 	if r.archive.Await() != nil {
 		r.dead.Store(true) // the guard ends the process
@@ -200,6 +205,7 @@ func (r *Replica) ApplyBatch(logs []*raft.Log) []any {
 	r.clock.Applied(now)
 	r.wakeUpTo(last.Index)
 	r.onApplied(done)
+	r.assistSpill()
 	return answers
 }
 
@@ -238,7 +244,9 @@ func (r *Replica) one(l *raft.Log) (done landed, err error) {
 	r.meanBytes.Store((r.meanBytes.Load()*15 + int64(size)) / 16)
 	batch := fsm.Batch{Index: l.Index, Term: l.Term, Time: r.state.Now(), Took: fsm.Micros(took.Microseconds()), Applied: applied}
 	r.noteAccess(applied)
-	r.journal.Add(batch, appliedBytes(size, applied))
+	bytes := appliedBytes(size, applied)
+	r.packer.debt += bytes
+	r.journal.Add(batch, bytes)
 	return landed{index: l.Index, term: l.Term, nonce: env.nonce, origins: env.origins, results: applied.Results,
 		applied: applied}, nil
 }

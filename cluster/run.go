@@ -98,6 +98,7 @@ func (p *Parts) run(ctx context.Context) {
 	wg.Go(func() { p.steer(ctx) })
 	wg.Go(func() { p.Eraser.run(ctx) })
 	wg.Go(func() { p.Replica.pack(ctx) })
+	wg.Go(func() { p.Replica.compactSpillFiles(ctx) })
 	wg.Go(func() { p.reconciler.run(ctx) })
 	wg.Go(func() { p.Archive.Run(ctx, p.cfg.RetainEvery) })
 	wg.Go(func() { p.replay.run(ctx, p.Replica.Applied, p.Replica.each, p.deps.Log) })

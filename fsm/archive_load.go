@@ -100,7 +100,7 @@ func (r *remains) split() []*remains {
 		p.tasks = append(p.tasks, t)
 	}
 	for _, l := range r.logs {
-		p := takes(32 + len(l.text))
+		p := takes(32 + l.text.size())
 		p.logs = append(p.logs, l)
 	}
 	for _, m := range r.messages {

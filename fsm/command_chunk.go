@@ -120,7 +120,7 @@ func (s *State) assembled(c *Command) *Command {
 	s.uploads.Drop(last.Upload)
 	b := make([]byte, 0, len(u.pieces)*pieceBytes+len(last.Bytes))
 	for _, p := range u.pieces {
-		b = append(b, p.raw...)
+		b = append(b, p.given()...)
 	}
 	b = append(b, last.Bytes...)
 	whole, f := &Command{}, store.Read(b)

@@ -10,7 +10,7 @@ type Data struct {
 	of   uint32 // serial of the record that a formula reads; the size of file
 	sum  uint64 // hash of raw, by which it enters the digest
 	raw  []byte
-	file store.Spilled // has the bytes instead, in an input or output and in copies of these
+	file store.Spilled // replaces raw once the payload is spilled; see packBy
 }
 
 // dataKind numbers are stored.

@@ -18,7 +18,7 @@ type delivery struct {
 }
 
 // plain is the payload as it came.
-func (d *delivery) plain() []byte { return d.payload.raw }
+func (d *delivery) plain() []byte { return d.payload.given() }
 
 // whole is the payload with every text that holds a document replaced by that.
 func (d *delivery) whole() []byte {

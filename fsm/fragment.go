@@ -37,13 +37,13 @@ func (x *fragment) Fields(f *store.Codec) {
 
 // deriveFragments makes the steps of all fragments again. One may be of a step in
 // another, whose record is older and so comes before it.
-func (s *State) deriveFragments() error {
-	for _, f := range s.fragments.All() {
-		if err := s.deriveFragment(f); err != nil {
-			return err
+func (s *State) deriveFragments() (err error) {
+	s.fragments.Derive((*fragment).Fields, func(f *fragment) {
+		if err == nil {
+			err = s.deriveFragment(f)
 		}
-	}
-	return nil
+	})
+	return err
 }
 
 func (s *State) deriveFragment(f *fragment) error {

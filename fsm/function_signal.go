@@ -59,7 +59,7 @@ func (s *State) takeSignal(r *run, t *task, name string) bool {
 	}
 	s.fragments.Mut(s.callOf(t)).call.signal = k.n
 	s.emit(Event{Kind: SignalReceived, Exec: r.e.id, Serial: t.id.Serial, Ref: t.ref})
-	s.completeInline(r, t, m.body.raw)
+	s.completeInline(r, t, m.body.given())
 	s.linkSender(t.id, m.sender)
 	return true
 }

@@ -172,7 +172,7 @@ func (v View) Questions() iter.Seq[Question] {
 			x, known := v.s().receivers.Get(receiverKey{list: receiveHandler, name: k.handler})
 			m, kept := v.s().published.Get(k.message)
 			if known && kept && x.revision == row.revision {
-				q.Language, q.Source, q.Input = language(x.handler.Evaluator), x.handler.Condition, v.s().unfolded(m.payload.raw)
+				q.Language, q.Source, q.Input = language(x.handler.Evaluator), x.handler.Condition, v.s().unfolded(m.payload.given())
 			}
 			if !yield(q) {
 				return

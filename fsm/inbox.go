@@ -42,7 +42,7 @@ func (v View) UnreadMessages(id ExecID) iter.Seq[UnreadMessage] {
 			return
 		}
 		for _, m := range v.s().messagesOf(e) {
-			if !yield(UnreadMessage{ID: messageID(id, m.n), Received: m.at, Name: m.name, Body: v.masked(e, m.body.raw)}) {
+			if !yield(UnreadMessage{ID: messageID(id, m.n), Received: m.at, Name: m.name, Body: v.masked(e, m.body.given())}) {
 				return
 			}
 		}
@@ -168,7 +168,7 @@ func (e *execution) nextMessageNumber() uint32 {
 
 // putInbox stores a message or signal, and adds its size to e.inboxBytes. It does not check the limits; see fullInbox.
 func (s *State) putInbox(e *execution, list inboxList, number uint32, m message) {
-	e.inboxBytes += uint32(len(m.body.raw))
+	e.inboxBytes += uint32(m.body.size())
 	s.inbox.Put(inboxKey{exec: e.id, list: list, n: number}, m)
 }
 
@@ -177,7 +177,7 @@ func (s *State) takeInbox(e *execution, list inboxList, filter inboxFilter) (inb
 	k, m, ok := s.firstRow(e.id, list, filter)
 	if ok {
 		s.inbox.Drop(k)
-		e.inboxBytes -= uint32(len(m.body.raw))
+		e.inboxBytes -= uint32(m.body.size())
 	}
 	return k, m, ok
 }
@@ -287,7 +287,7 @@ func (s *State) takeMessages(r *run, t *task) {
 		}
 		out = expr.AppendString(append(out, `{"id":`...), messageID(k.exec, k.n).String())
 		out = expr.AppendString(append(out, `,"workflowId":`...), k.exec.String())
-		out = append(append(out, `,"payload":`...), m.body.raw...)
+		out = append(append(out, `,"payload":`...), m.body.given()...)
 		out = append(def.AppendInstant(append(out, `,"receivedAt":"`...), int64(m.at)), `"}`...)
 	}
 	s.spend(n + len(out)/payloadUnit)
@@ -341,7 +341,7 @@ func (s *State) verifyInbox() error {
 			}
 		}
 		if k.list != inboxPulls {
-			bytes[k.exec] += uint32(len(m.body.raw))
+			bytes[k.exec] += uint32(m.body.size())
 			if k.n > e.received || s.messages(e.id)+s.keptSignals(e.id) > MaxMessages && e.function == nil { // returned signals may exceed the limit
 				return broken("inbox of ", k.exec.String(), ": more messages than there can be")
 			}

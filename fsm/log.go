@@ -69,7 +69,7 @@ func (c *AppendLogs) do(s *State) (Result, *Rejection) {
 		if l.At == 0 {
 			l.At = s.now
 		}
-		s.logs.Put(logKey{task: t.id, n: next}, logged{at: l.At, text: l.Text})
+		s.logs.Put(logKey{task: t.id, n: next}, logged{at: l.At, text: raw([]byte(l.Text))})
 		next++
 	}
 	for s.logLines(t.id) > MaxLogLines {
@@ -86,7 +86,7 @@ type logKey struct {
 
 type logged struct {
 	at   Millis
-	text string
+	text Data
 }
 
 func compareLog(a, b logKey) int { return cmp.Or(a.task.Compare(b.task), cmp.Compare(a.n, b.n)) }
@@ -95,7 +95,10 @@ func logFields(f *store.Codec, k *logKey, l *logged) {
 	taskID(f, 1, &k.task)
 	store.Num(f, 2, &k.n)
 	store.Signed(f, 3, &l.at)
-	store.Str(f, 4, &l.text)
+	text := l.text.given() // The digest covers the text itself, unlike the hash of a payload.
+	if f.Bytes(4, &text); f.Reading() {
+		l.text = raw(text)
+	}
 }
 
 // logLines counts the lines that are kept for a task.
@@ -138,7 +141,7 @@ func (v View) Logs(id TaskID) iter.Seq[LogLine] {
 			return
 		}
 		for k, l := range v.s().logs.From(logKey{task: id}) {
-			if k.task != id || !yield(LogLine{At: l.at, Text: l.text, N: k.n}) {
+			if k.task != id || !yield(LogLine{At: l.at, Text: string(l.text.given()), N: k.n}) {
 				return
 			}
 		}

@@ -3,31 +3,107 @@ package fsm
 import (
 	"crypto/sha256"
 	"fmt"
+	"runtime"
 	"testing"
 )
 
-// BenchmarkWaiting measures the memory of executions that wait in a queue or for a timer.
+// waitingShapes lists kinds of waiting executions, each with the bytes of heap that one may use when it is idle.
+var waitingShapes = []struct {
+	name   string
+	budget float64
+	build  func(many int) *State
+}{
+	{"queue", 2000, func(many int) *State {
+		return waitingState(`{"name":"a","taskReferenceName":"a","type":"SIMPLE","inputParameters":{"order":"${workflow.input.order}"}}`, many)
+	}},
+	{"wait", 2000, func(many int) *State {
+		return waitingState(`{"name":"w","taskReferenceName":"w","type":"WAIT","inputParameters":{"duration":"30 days"}}`, many)
+	}},
+	{"5x256B", 2000, func(many int) *State { return waitingAfterSteps(many, 256) }},
+	{"5x2KB", 2000, func(many int) *State { return waitingAfterSteps(many, 2000) }},
+	{"function20x256B", 8000, waitingFunctions},
+}
+
+// BenchmarkWaiting measures the heap of a waiting execution when it is new and after ten idle minutes, and its size on disk.
 func BenchmarkWaiting(b *testing.B) {
-	for name, step := range map[string]string{
-		"queue": `{"name":"a","taskReferenceName":"a","type":"SIMPLE","inputParameters":{"order":"${workflow.input.order}"}}`,
-		"wait":  `{"name":"w","taskReferenceName":"w","type":"WAIT","inputParameters":{"duration":"30 days"}}`,
-	} {
-		b.Run(name, func(b *testing.B) {
-			const many = 100_000
+	const many = 10_000
+	for _, shape := range waitingShapes {
+		b.Run(shape.name, func(b *testing.B) {
 			for b.Loop() {
-				b.StopTimer()
-				before := heapMiB()
-				b.StartTimer()
-				s := waitingState(step, many)
-				b.StopTimer()
+				before, disk := heapMiB(), newSpillRecorder()
+				s := shape.build(many)
 				b.ReportMetric((heapMiB()-before)*(1<<20)/many, "bytes/new")
-				s.packAll(nil)
-				b.ReportMetric((heapMiB()-before)*(1<<20)/many, "bytes/resting")
-				b.StartTimer()
-				s.Index()
+				b.ReportMetric(float64(storedBytes(s.View()))/many, "bytes/snapshot")
+				s.packUntil(2*packing.SpillRest, disk.spill)
+				disk.blobs = nil
+				b.ReportMetric((heapMiB()-before)*(1<<20)/many, "bytes/idle")
+				b.ReportMetric(float64(disk.bytes)/many, "bytes/spilled")
+				runtime.KeepAlive(s)
 			}
 		})
 	}
+}
+
+// mustApply applies an entry, and panics if it rejects a command.
+func mustApply(s *State, e *Entry) *Applied {
+	e.Time, e.Work = s.now+1, MaxWork
+	out := s.Apply(s.index+1, e)
+	for _, r := range out.Results {
+		if r.Rejection != nil {
+			panic(r.Rejection)
+		}
+	}
+	return out
+}
+
+func mustLease(s *State, q Queue) Leased {
+	return mustApply(s, &Entry{Offers: []Offer{{Slot: Slot{Node: testNode, N: s.index}, Queue: q, Worker: "w"}}}).Grants[0]
+}
+
+// waitingAfterSteps returns a State with executions that wait for a signal after five steps. Each input and output has
+// the given size.
+func waitingAfterSteps(many, size int) *State {
+	s, steps, from := New(1), "", "workflow.input"
+	for i := range 5 {
+		steps += fmt.Sprintf(`{"name":"a","taskReferenceName":"t%d","type":"SIMPLE","inputParameters":{"p":"${%s.p}"}},`, i, from)
+		from = fmt.Sprintf("t%d.output", i)
+	}
+	source := `{"name":"w","version":1,"schemaVersion":2,"tasks":[` + steps + `{"name":"w","taskReferenceName":"w","type":"WAIT"}]}`
+	mustApply(s, &Entry{Commands: []*Command{{Body: &PutDefinition{Source: []byte(source)}}}})
+	for range many {
+		mustApply(s, &Entry{Commands: []*Command{{Body: &StartExecution{Name: "w", Input: handedPayload(size)}}}})
+		for range 5 {
+			g := mustLease(s, "a")
+			mustApply(s, &Entry{Commands: []*Command{{Body: &CompleteTask{Task: g.Task, Lease: g.Lease, Output: handedPayload(size)}}}})
+		}
+	}
+	return s
+}
+
+// waitingFunctions returns a State with functions that wait for a signal after 20 steps of 256 bytes.
+func waitingFunctions(many int) *State {
+	const steps, size = 20, 256
+	s := New(1)
+	mustApply(s, &Entry{Commands: []*Command{{Body: &RegisterFunction{Name: "f", Version: 1}}}})
+	for range many {
+		mustApply(s, &Entry{Commands: []*Command{{Body: &StartExecution{Name: "f", Input: handedPayload(size)}}}})
+		g := mustLease(s, "f.v1")
+		advance := func(c AdvanceFunction) *Advanced {
+			c.Task, c.Lease = g.Task, g.Lease
+			return mustApply(s, &Entry{Commands: []*Command{{Body: &c}}}).Results[0].Advance
+		}
+		var next AdvanceFunction
+		for i := range uint32(steps) {
+			next.Calls = []Call{localStep(fmt.Sprint("step", i))}
+			next.Calls[0].Input = handedPayload(size)
+			r := advance(next).Receipts[0]
+			next.Known, next.Done = i, &StepResult{Task: TaskID{Exec: g.Task.Exec, Serial: r.ID}, Lease: r.Lease, Output: handedPayload(size)}
+		}
+		next.Calls = []Call{signalWait("go")}
+		advance(next)
+		advance(AdvanceFunction{Known: steps, Then: ThenSuspend})
+	}
+	return s
 }
 
 // waitingState returns a State with executions that wait at one step.

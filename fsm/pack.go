@@ -1,11 +1,14 @@
 package fsm
 
 import (
+	"slices"
+
+	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/search"
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
-// Idle data takes less memory: small records are packed, and large payloads and the finished tasks of loops and functions are
+// Idle data takes less memory: small records are packed, and other records and payloads are
 // spilled to storage that the caller provides. Packing and spilling are not part of the replicated State.
 
 type (
@@ -21,16 +24,58 @@ type (
 // early, so a different value needs a new Version.
 const largePayload = 64 << 10
 
-var packing = store.Packing{Rest: 15_000, Rows: 1 << 16, Inline: largePayload, Page: 32 << 10}
+// Small is about the memory that a spilled payload still needs. With SpillRest, most finished executions are archived
+// before they would be spilled.
+var packing = store.Packing{Rest: 15_000, Rows: 1 << 16, Inline: largePayload, Page: 32 << 10, Small: 256, SpillRest: 300_000}
 
-// packBy configures the packing of executions, tasks and stream pages.
+// packBy configures all tables that hold the payloads of executions.
 func (s *State) packBy(p store.Packing) {
-	s.executions.Packer = packerOf(p, (*execution).payloads)
+	s.executions.Packer = packerOf(p, (*execution).largestPayload, (*execution).shed)
 	s.executions.Packer.Index = s.signature
 	s.pages.Packer = pagePacker(p)
-	s.tasks.Packer = packerOf(p, (*task).payloads)
-	s.tasks.Packer.Local = func(t *task) **string { return &t.opened }
-	s.tasks.Packer.Cold = func(t *task) bool { return t.loop != 0 && !t.open() || t.entry != 0 }
+	s.packTasks(p)
+	s.packCalls(p)
+	s.inbox.Shedder = shedderOf(p, func(m *message, to shedding) { to.shed(&m.body) })
+	s.questions.Shedder = shedderOf(p, func(q *question, to shedding) { to.shed(&q.payload) })
+	s.cache.Shedder = shedderOf(p, func(c *cached, to shedding) { to.shed(&c.output) })
+	s.published.Shedder = shedderOf(p, func(m *published, to shedding) { to.shed(&m.payload) })
+	s.outbox.Shedder = shedderOf(p, func(n *notice, to shedding) { to.shed(&n.body) })
+	s.logs.Shedder = shedderOf(p, func(l *logged, to shedding) { to.shed(&l.text) })
+	s.compensations.Shedder = shedderOf(p, func(c *recordedCompensation, to shedding) { to.shed(&c.input) })
+	s.uploads.Shedder = shedderOf(p, func(u *upload, to shedding) {
+		u.pieces = slices.Clone(u.pieces)
+		for i := range u.pieces {
+			to.shed(&u.pieces[i])
+		}
+	})
+}
+
+func (s *State) packTasks(p store.Packing) {
+	packer := packerOf(p, (*task).largestPayload, (*task).shed)
+	packer.Cold = func(t *task) bool { return t.loop != 0 && !t.open() || t.entry != 0 }
+	packer.Local = func(t *task) any { return t.opened }
+	packer.Head = func(t *task) []byte {
+		if !t.open() {
+			return nil
+		}
+		f := store.Write(nil)
+		t.head(&f)
+		return f.Written()
+	}
+	s.tasks.Packer, s.tasks.SetLocal = packer, func(t *task, v any) { t.opened, _ = v.(*string) }
+}
+
+// packCalls configures the fragments of calls, which share their plans. Other fragments mostly consist of their plans,
+// so packing them would save little.
+func (s *State) packCalls(p store.Packing) {
+	p.Small = 0 // A fragment is small, but a function has many.
+	s.fragments.Packer = &store.Packer[*fragment]{
+		Packing: p,
+		Largest: func(*fragment) int { return 0 },
+		Pinned:  func(f *fragment) bool { return f.call.kind == 0 },
+		Local:   func(f *fragment) any { return f.compiled },
+	}
+	s.fragments.SetLocal = func(f *fragment, v any) { f.compiled, _ = v.(*def.Plan) }
 }
 
 func (e *execution) payloads() (input, output *Data) { return &e.input, &e.output }
@@ -38,21 +83,82 @@ func (t *task) payloads() (input, output *Data)      { return &t.input, &t.outpu
 
 func largest(input, output *Data) int { return max(input.size(), output.size()) }
 
-// packerOf returns a Packer for records that have an input and an output.
-func packerOf[R any](p store.Packing, payloads func(*R) (input, output *Data)) *store.Packer[*R] {
-	return &store.Packer[*R]{
-		Packing: p,
-		Largest: func(r *R) int { return largest(payloads(r)) },
-		Shed: func(r *R, to Spill) *R {
-			if input, output := payloads(r); max(len(input.raw), len(output.raw)) <= p.Inline {
-				return r
-			}
-			own := *r
-			input, output := payloads(&own)
-			*input, *output = input.spilled(p.Inline, to), output.spilled(p.Inline, to)
-			return &own
-		},
+func (e *execution) largestPayload() int {
+	n := max(e.input.size(), e.output.size(), e.variables.size())
+	if e.saga != nil {
+		n = max(n, e.saga.output.size())
 	}
+	if e.function != nil && e.function.stop != nil {
+		n = max(n, e.function.stop.output.size())
+	}
+	return n
+}
+
+func (e *execution) shed(to shedding) {
+	to.shed(&e.input, &e.output, &e.variables)
+	if e.detach(); e.saga != nil {
+		to.shed(&e.saga.output)
+	}
+	if e.function != nil && e.function.stop != nil {
+		to.shed(&unshare(&e.function.stop).output)
+	}
+}
+
+func (t *task) largestPayload() int {
+	n := largest(&t.input, &t.output)
+	if t.rare != nil && t.rare.items != nil {
+		n = max(n, t.rare.items.list.size())
+	}
+	return n
+}
+
+func (t *task) shed(to shedding) {
+	to.shed(&t.input, &t.output)
+	if t.rare != nil && t.rare.items != nil {
+		to.shed(&unshare(&unshare(&t.rare).items).list)
+	}
+}
+
+// unshare replaces a struct that a View may see with a copy, and returns the copy.
+func unshare[T any](p **T) *T {
+	own := **p
+	*p = &own
+	return &own
+}
+
+// shedding spills the payloads above a size.
+type shedding struct {
+	above int
+	spill Spill
+}
+
+func (s shedding) shed(payloads ...*Data) {
+	for _, d := range payloads {
+		*d = d.spilled(s.above, s.spill)
+	}
+}
+
+// packerOf returns a Packer for records with payloads. The function shed receives a shallow copy of a record.
+func packerOf[R any](p store.Packing, largest func(*R) int, shed func(*R, shedding)) *store.Packer[*R] {
+	return &store.Packer[*R]{Packing: p, Largest: largest, Shed: func(r *R, above int, to Spill) *R {
+		own := *r
+		shed(&own, shedding{above, func(b []byte) store.Spilled {
+			r = &own
+			return to(b)
+		}})
+		return r
+	}}
+}
+
+// shedderOf returns a Shedder for rows with payloads. The function shed receives a shallow copy of a row.
+func shedderOf[V any](p store.Packing, shed func(*V, shedding)) *store.Shedder[V] {
+	var scratch V // saves an allocation for each visited row
+	return &store.Shedder[V]{Packing: p, Shed: func(v V, above int, to Spill) V {
+		scratch = v
+		shed(&scratch, shedding{above, to})
+		v, scratch = scratch, *new(V)
+		return v
+	}}
 }
 
 // maxSignedFailures is how many failed tasks an execution may have and still get a signature.

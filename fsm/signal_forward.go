@@ -59,7 +59,7 @@ func (s *State) dropSignalCopies(e *execution, m message) {
 	for t, ok := s.startingTask(e); ok; t, ok = s.startingTask(e) {
 		e, m.name = s.execOf(t), join(s.signalPrefix(t), m.name)
 		_, oldest, found := s.firstRow(e.id, inboxSignals, withName(m.name))
-		if !found || oldest.at != m.at || !bytes.Equal(oldest.body.raw, m.body.raw) {
+		if !found || oldest.at != m.at || !bytes.Equal(oldest.body.given(), m.body.given()) {
 			return
 		}
 		s.takeInbox(s.executions.Mut(s.changing(e)), inboxSignals, withName(m.name))

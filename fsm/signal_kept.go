@@ -117,7 +117,7 @@ func (s *State) takeKeptSignal(r *run, t *task) bool {
 	s.emit(Event{Kind: SignalReceived, Exec: r.e.id, Serial: t.id.Serial, Ref: visibleRef(s, t)})
 	t = s.tasks.Mut(t)
 	t.place, t.ready = placeWaiting, 0
-	if s.askOutput(t, &report{status: m.status, output: m.body.raw, reason: m.reason}, false) {
+	if s.askOutput(t, &report{status: m.status, output: m.body.given(), reason: m.reason}, false) {
 		return true // no other signal and no timer ends the task during the validation
 	}
 	t.output, t.unfenced, t.doneIndex, t.reason = m.body, true, s.index, ""

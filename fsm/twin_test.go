@@ -100,7 +100,10 @@ func (w *twin) apply(e *Entry) *Applied {
 	}
 	out := w.a.Apply(w.index, w.decode(bytes))
 	other := w.b.Apply(w.index, w.decode(bytes))
-	w.b.Pack(PackStep{Now: int64(w.index), Most: 1 << 16, Spill: aside, Idle: w.signs && !w.blind})
+	if w.index%5 == 0 { // Alternate between spilling single payloads and whole records.
+		w.b.packBy(store.Packing{Inline: [...]int{16, largePayload}[w.index%2]})
+	}
+	w.b.Pack(PackStep{Now: int64(w.index), Most: 1 << 16, Spill: aside, Urgent: true, Idle: w.signs && !w.blind})
 	if w.a.Digest() != w.b.Digest() {
 		w.t.Fatalf("index %d: digests differ", w.index)
 	}
@@ -124,6 +127,11 @@ func (w *twin) apply(e *Entry) *Applied {
 		w.t.Fatalf("index %d: %v", w.index, err)
 	}
 	if w.index%64 == 0 {
+		for _, id := range w.a.touched {
+			if got, want := described(View{w.b}, id), described(View{w.a}, id); got != want {
+				w.t.Fatalf("index %d: the spilled State returns\n%s\nwant\n%s", w.index, got, want)
+			}
+		}
 		if err := w.a.Verify(Full); err != nil {
 			w.t.Fatalf("index %d: %v", w.index, err)
 		}

@@ -128,7 +128,7 @@ var (
 	HistoryLost        = figure(Gauge, "pawl_history_lost_entries", "Log entries whose archived executions no node has, until they expire or the loss is accepted.")
 	HistoryScrubbed    = figure(Gauge, "pawl_history_scrub_timestamp_seconds", "When this node last finished verifying all blocks, in seconds since 1970; 0 before that.")
 	HistoryDamages     = figure(Counter, "pawl_history_damages_total", "History files and blocks that could not be read.")
-	SpillBytes         = figure(Gauge, "pawl_spill_bytes", "Size of the large payloads and old loop iterations that this node has moved from memory to spill files.")
+	SpillBytes         = figure(Gauge, "pawl_spill_bytes", "Size of the spill files, which hold the idle executions and payloads that this node has moved out of memory.")
 	DataKeys           = figure(Gauge, "pawl_data_keys", "Data keys with which this node's files are encrypted; 0 on a node without a cluster key.")
 	Unencrypted        = figure(Gauge, "pawl_unencrypted_bytes", "Size of the files that are not encrypted at rest, by store: log, snapshots or history.", "store")
 	ReplaySeconds      = figure(Gauge, "pawl_log_replay_seconds", "Estimated time to replay the log at a restart, based on the time that this node took to apply it.")

@@ -7,7 +7,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/disk"
 )
 
-func TestEraseKeepsOnlyFilesThatWereReadOrCreatedSinceTheMark(t *testing.T) {
+func TestEraseKeepsOnlyDataThatWasReadOrCreatedSinceTheMark(t *testing.T) {
 	fsys := disk.Mem()
 	s := open(t, fsys, nil)
 	inState, inOldView := s.Now([]byte("state")), s.Now([]byte("old view"))
@@ -15,11 +15,11 @@ func TestEraseKeepsOnlyFilesThatWereReadOrCreatedSinceTheMark(t *testing.T) {
 	mark := s.Mark()
 	inState()
 	created := s.Now([]byte("new"))
-	if err := s.EraseUnread(mark); err != nil {
+	if err := s.EraseUnread(t.Context(), mark); err != nil {
 		t.Fatal(err)
 	}
-	if want := int64(len("state") + len("new")); files(fsys) != 2 || s.Bytes() != want {
-		t.Errorf("got %d bytes in %d files, want %d in 2", s.Bytes(), files(fsys), want)
+	if got := contents(t, fsys); got != "statenew" || s.Bytes() != int64(len(got)) {
+		t.Errorf("got %q and a size of %d, want only the two blobs", got, s.Bytes())
 	}
 	runtime.GC()
 	if got := string(inState()) + "," + string(inOldView()) + "," + string(created()); got != "state,old view,new" {
@@ -31,11 +31,11 @@ func TestEraseReportsFilesThatAreTooLargeForMemory(t *testing.T) {
 	fsys := disk.Mem()
 	s := open(t, fsys, nil)
 	inOldView := s.Now(make([]byte, maxUnspilled+1))
-	if err := s.EraseUnread(s.Mark()); err == nil || files(fsys) != 1 {
+	if err := s.EraseUnread(t.Context(), s.Mark()); err == nil || files(fsys) != 1 {
 		t.Errorf("got %v and %d files, want an error and the file", err, files(fsys))
 	}
 	runtime.KeepAlive(inOldView)
-	if err := s.EraseUnread(s.Mark()); err != nil || files(fsys) != 0 {
+	if err := s.EraseUnread(t.Context(), s.Mark()); err != nil || files(fsys) != 0 {
 		t.Errorf("after the View was released: got %v and %d files, want neither", err, files(fsys))
 	}
 }

@@ -1,10 +1,13 @@
 package spill
 
 import (
-	"bytes"
+	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"runtime"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -27,17 +30,84 @@ func files(fsys disk.FS) int {
 	return len(list)
 }
 
-func TestFileLastsAsLongAsSomebodyHasIt(t *testing.T) {
+// contents returns the bytes of all spill files.
+func contents(t *testing.T, fsys disk.FS) (all string) {
+	t.Helper()
+	list, _ := fsys.ReadDir(Folder)
+	for _, f := range list {
+		data, err := disk.ReadFile(fsys, Folder+"/"+f.Name())
+		if err != nil {
+			t.Fatal(err)
+		}
+		all += string(data)
+	}
+	return all
+}
+
+func compact(t *testing.T, s *Store) {
+	t.Helper()
+	if err := s.Compact(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// smallDisk reports a size of 6,400 bytes, so a segment holds 100 bytes and the reserve is 640.
+type smallDisk struct {
+	disk.FS
+	free uint64
+}
+
+func (d *smallDisk) Space() (disk.Space, error) { return disk.Space{Total: 6400, Free: d.free}, nil }
+
+func TestSegmentsAreRewrittenWithinTheReserveWhileTheyAreRead(t *testing.T) {
+	fsys := &smallDisk{FS: disk.Mem(), free: 6400}
+	s := open(t, fsys, nil)
+	var kept, deleted []func() []byte
+	for i := range 50 {
+		kept, deleted = append(kept, s.Now(fmt.Appendf(nil, "keep %05d", i))), append(deleted, s.Now([]byte("deleted...")))
+	}
+	if runtime.KeepAlive(deleted); files(fsys) != 10 {
+		t.Fatalf("got %d files, want 10", files(fsys))
+	}
+	check := func() {
+		for i, read := range kept {
+			if got, want := string(read()), fmt.Sprintf("keep %05d", i); got != want {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		}
+	}
+	mark := s.Mark()
+	check()
+	fsys.free = 100
+	if err := s.EraseUnread(t.Context(), mark); !errors.Is(err, errDiskFull) {
+		t.Errorf("on a full disk: got %v, want %v", err, errDiskFull)
+	}
+	fsys.free = 500
+	var readers sync.WaitGroup
+	readers.Go(func() { runtime.GC(); check() })
+	err := s.EraseUnread(t.Context(), mark)
+	readers.Wait()
+	if got := contents(t, fsys); err != nil || len(got) != 500 || strings.Contains(got, "deleted") {
+		t.Errorf("got %v and %q, want only the kept blobs", err, got)
+	}
+	runtime.GC()
+	check()
+	if read := s.Now([]byte("new")); !s.Failing() || string(read()) != "new" {
+		t.Error("new data was written into the reserve")
+	}
+}
+
+func TestCompactionReclaimsUnreferencedData(t *testing.T) {
 	fsys := disk.Mem()
 	s := open(t, fsys, nil)
 	kept, dropped := s.Later([]byte("kept")), s.Later([]byte("dropped"))
 	if string(kept()) != "kept" || files(fsys) != 0 {
 		t.Fatal("it cannot be read before it is written, or was written at once")
 	}
-	if s.Flush(); files(fsys) != 2 || string(dropped()) != "dropped" {
-		t.Fatalf("got %d files, want 2 that can be read", files(fsys))
+	if s.Flush(); contents(t, fsys) != "keptdropped" || string(dropped()) != "dropped" {
+		t.Fatalf("got %d files, want both blobs in one", files(fsys))
 	}
-	for end := time.Now().Add(time.Minute); files(fsys) > 1 && time.Now().Before(end); s.Flush() {
+	for end := time.Now().Add(time.Minute); s.Bytes() > 4 && time.Now().Before(end); compact(t, s) {
 		runtime.GC()
 	}
 	if s.Bytes() != 4 || files(fsys) != 1 || string(kept()) != "kept" {
@@ -53,7 +123,7 @@ func TestWhatTheDiskRefusesStaysInMemoryAndIsWrittenLater(t *testing.T) {
 	s := open(t, fsys, nil)
 	fsys.Add(disk.Rule{Ops: disk.OpWrite, Do: disk.Full})
 	read := s.Now([]byte("payload"))
-	if !s.Failing() || files(fsys) != 0 || string(read()) != "payload" {
+	if compact(t, s); !s.Failing() || files(fsys) != 0 || string(read()) != "payload" {
 		t.Fatalf("got %d files and %q, want it in memory", files(fsys), read())
 	}
 	fsys.Clear()
@@ -85,7 +155,7 @@ func TestEncryptedFileHoldsNoPlaintext(t *testing.T) {
 		t.Fatal(err)
 	}
 	read := s.Now([]byte("payload"))
-	if data, err := disk.ReadFile(fsys, file{number: 1}.name()); err != nil || bytes.Contains(data, []byte("payload")) || string(read()) != "payload" {
-		t.Errorf("got the file %q, %v and the data %q", data, err, read())
+	if data := contents(t, fsys); data == "" || strings.Contains(data, "payload") || string(read()) != "payload" {
+		t.Errorf("got the file %q and the data %q", data, read())
 	}
 }

@@ -6,6 +6,8 @@ type Step struct {
 	Most  int   // budget per table, in record visits
 	Spill Spill // nil keeps everything in memory
 	Idle  bool  // there is time for Packer.Index
+	// Urgent means that memory is low, so data is spilled without waiting for Packing.Rest and Packing.SpillRest.
+	Urgent bool
 }
 
 // The cost of packing and indexing in record visits: a fixed cost per record, and the bytes per additional visit.
@@ -25,99 +27,152 @@ func (s *Set) Pack(step Step) (more bool) {
 	return more
 }
 
-// lap is one pass over a table that packs its records.
+// An urgent step skips a record with small payloads until it has been idle for urgentRest milliseconds, or the table
+// has grown by urgentRows. Such a record is likely to change again, and spilling it would free little memory.
+const urgentRest, urgentRows = 1000, 4096
+
+// cursor is the position of a pass over a table.
+type cursor[K any] struct {
+	next    K
+	running bool
+}
+
+// period finds idle records without a timestamp in each. A record is idle if its tree generation is at most idleGen.
+type period struct {
+	start        int64
+	gen, idleGen uint64 // tree generation at the start of this period and of the previous one
+}
+
+func (p *period) advance(now int64, gen uint64) { *p = period{start: now, gen: gen, idleGen: p.gen} }
+
+// lap is the state of the passes that pack the records of a table.
 type lap[K, P any] struct {
-	next     K // key at which the pass continues
-	under    bool
-	from     int64  // start time of the pass
-	rows     int    // table size at the start of the pass
-	gen, was uint64 // tree generation at the start of this pass and of the previous pass
-	scratch  Codec
-	found    []row[K, cell[P]]
+	cursor[K]
+	short, long period // of Packing.Rest and Packing.SpillRest
+	epoch       uint8  // counts the long periods
+	rows        int    // table size at the start of the short period
+	changes     int    // Log.Changes at the start of the last urgent pass
+	scratch     Codec
+	found       []row[K, cell[P]]
 }
 
 func (t *records[K, R, P]) pack(step Step) (more bool) {
-	p, l := t.shown.Packer, &t.lap
-	if p == nil || !l.under && step.Now < l.from+p.Rest && t.tree.Len() <= l.rows+p.Rows {
+	if t.shown.Packer == nil || !t.lap.running && !t.startLap(step) {
 		return false
 	}
-	if !l.under {
-		l.from, l.rows = step.Now, t.tree.Len()
-		l.was, l.gen = l.gen, t.tree.Gen()
-		t.tree.View() // starts a new generation, which marks later changes
-		l.next, _, _ = t.tree.Min()
+	return t.visit(&t.lap.cursor, &step, t.rested)
+}
+
+// startLap reports whether a pass is due, and starts the periods that are due.
+func (t *records[K, R, P]) startLap(step Step) (due bool) {
+	p, l := t.shown.Packer, &t.lap
+	rest, rows := p.Rest, p.Rows
+	if step.Urgent {
+		rest, rows = min(rest, urgentRest), min(rows, urgentRows)
+		due, l.changes = l.changes != t.log.changes, t.log.changes
 	}
-	l.under = false
-	cold := page{spill: step.Spill}
-	for k, c := range t.tree.From(l.next) {
+	if step.Now < l.short.start+rest && t.tree.Len() <= l.rows+rows {
+		return due
+	}
+	l.rows = t.tree.Len()
+	l.short.advance(step.Now, t.tree.Gen())
+	if step.Now >= l.long.start+p.SpillRest {
+		l.long.advance(step.Now, t.tree.Gen())
+		l.epoch++
+	}
+	t.tree.View() // starts a new generation, which marks later changes
+	return true
+}
+
+// visit continues a pass within the budget of a step, and replaces each cell with the result of convert. It reports
+// whether the pass is unfinished or has changed a cell.
+func (t *records[K, R, P]) visit(at *cursor[K], step *Step, convert func(cell[P], *Step, *pageWriter) cell[P]) (more bool) {
+	l, pages := &t.lap, pageWriter{spill: step.Spill, size: t.shown.Packer.Page}
+	if !at.running {
+		at.next, _, _ = t.tree.Min()
+	}
+	at.running = false
+	for k, c := range t.tree.From(at.next) {
 		if step.Most--; step.Most < 0 {
-			l.next, l.under = k, true
+			at.next, at.running = k, true
 			break
 		}
-		if c.live != nil && c.live.header().gen > l.was {
-			continue
-		}
-		now := t.rested(c, &step)
-		if now.live == nil && now.rest.packed.cold() && step.Spill != nil {
-			now.rest = &resting{packed: now.rest.packed}
-			step.Most -= packLooks + len(now.rest.packed)/packBytes
-			cold.add(now.rest, p.Page)
-		}
-		if now != c {
+		if now := convert(c, step, &pages); now != c {
 			l.found = append(l.found, row[K, cell[P]]{k, now})
 		}
 	}
+	pages.flush()
 	for _, x := range l.found {
 		t.tree.Set(x.key, x.val)
 		t.viewed = nil
 	}
-	more = l.under || len(l.found) > 0
+	more = at.running || len(l.found) > 0
 	clear(l.found)
 	l.found, t.shown.recent = shrink(l.found), nil
 	return more
 }
 
-// rested returns the new cell of an idle record, after indexing, packing or spilling it.
-func (t *records[K, R, P]) rested(c cell[P], step *Step) cell[P] {
-	p, was := t.shown.Packer, c
-	var r resting
-	if c.rest != nil {
-		r = *c.rest
+// rested returns the new cell of a record, after indexing, packing or spilling it.
+func (t *records[K, R, P]) rested(c cell[P], step *Step, pages *pageWriter) cell[P] {
+	p, l := t.shown.Packer, &t.lap
+	if c.live != nil && c.live.header().gen > l.short.idleGen && (!step.Urgent || p.Largest(c.live) <= min(maxPacked, p.Inline)) {
+		return c
 	}
-	indexes := p.Index != nil && r.note == "" && step.Idle
-	if indexes {
-		x := t.shown.of(c)
-		r.note = p.Index(x)
+	if p.Index != nil && step.Idle && (c.rest == nil || c.rest.note == nil) {
+		x, r := t.shown.of(c), c.rest.clone()
+		r.note, c.rest = p.Index(x), r
 		step.Most -= indexLooks + p.Largest(x)/indexBytes
 	}
-	switch {
-	case c.live == nil:
-	case p.Largest(c.live) <= p.Inline:
-		if r.packed = t.packed(c.live, step); r.packed != nil {
-			r.note += t.local(c.live)
-			c.live = nil
-		}
-	case step.Spill != nil:
-		c.live = p.Shed(c.live, step.Spill)
-		step.Most -= packLooks
+	if c.live != nil {
+		c = t.packLive(c, step)
 	}
-	if indexes || c.live == nil && was.live != nil {
-		c.rest = &resting{packed: r.packed, note: r.note}
+	switch r := c.rest; {
+	case c.live != nil || step.Spill == nil:
+	case r.out != nil:
+		if r.out.page.sparse() {
+			c.rest = pages.move(r, step)
+		}
+	case r.packed.cold(), len(r.packed.row()) > p.Small && (step.Urgent || r.packed.idleIn(l.epoch)):
+		c.rest = pages.move(r, step)
 	}
 	return c
 }
 
-// packed returns the packed form of a record, or nil if the record should stay unpacked.
-func (t *records[K, R, P]) packed(x P, step *Step) packed {
-	p, f := t.shown.Packer, &t.lap.scratch
+// packLive packs a record if that saves memory. A record with a large payload stays unpacked and sheds its payloads,
+// so that reading its other fields remains cheap.
+func (t *records[K, R, P]) packLive(c cell[P], step *Step) cell[P] {
+	p, f, x := t.shown.Packer, &t.lap.scratch, c.live
+	spills := step.Spill != nil && (step.Urgent || x.header().gen <= t.lap.long.idleGen)
+	largest := p.Largest(x)
+	if largest > p.Inline {
+		if spills {
+			c.live = p.Shed(x, p.Small, step.charged())
+		} else if step.Spill != nil {
+			c.live = p.Shed(x, p.Inline, step.charged())
+		}
+		return c
+	}
 	cold := p.Cold != nil && p.Cold(x)
-	if !cold && (t.tree.Len() < p.Rows || p.Largest(x) > maxPacked) {
-		return nil
+	if p.pins(x) || !cold && !spills && (t.tree.Len() < p.Rows || largest > maxPacked) {
+		return c
 	}
 	f.b = shrink(f.b)
 	x.Fields(f)
-	if step.Most -= packLooks + len(f.b)/packBytes; !cold && len(f.b) > maxPacked {
-		return nil
+	step.Most -= packLooks + len(f.b)/packBytes
+	if cold = cold || spills && len(f.b) > p.Small; !cold && len(f.b) > maxPacked {
+		return c
 	}
-	return packRow(x.header().hash, cold, f.b)
+	r := c.rest.clone()
+	if r.packed = packRow(x.header().hash, cold, t.lap.epoch, f.b); p.Local != nil {
+		r.note = p.Local(x)
+	}
+	return cell[P]{rest: r}
+}
+
+// charged returns a Spill that deducts the spilled bytes from the budget of the step.
+func (s *Step) charged() Spill {
+	return func(b []byte) Spilled {
+		s.Most -= packLooks + len(b)/packBytes
+		return s.Spill(b)
+	}
 }

@@ -13,21 +13,32 @@ import (
 type Packing struct {
 	Rest   int64 // milliseconds that a record must be unchanged before it is packed or spilled
 	Rows   int   // table size from which small records are packed; growth by this many rows counts as Rest
-	Inline int   // size in bytes above which a payload is spilled
-	Page   int   // minimum bytes of cold records that are spilled together
+	Inline int   // size in bytes above which a payload is spilled separately from its record
+	Page   int   // bytes of records that are spilled together
+	// Records and payloads above Small bytes are spilled once they have been unchanged for SpillRest milliseconds.
+	Small     int
+	SpillRest int64
 }
 
-// Packer holds the functions that a table needs to pack its records.
+// Packer holds the functions that a table needs to pack its records. Only Largest is always required.
 type Packer[P any] struct {
 	Packing
-	Largest func(P) int      // returns the size of the largest payload
-	Shed    func(P, Spill) P // returns a copy with large payloads spilled, or the record if they already are
-	Cold    func(P) bool     // optional: reports that the record is rarely read, so it is spilled whole
-	// At most one of these is set. Local points to a string of the record that Settled derives, and Index computes
-	// the string that Note returns.
-	Local func(P) **string
+	Largest func(P) int // returns the size of the largest payload
+	// Shed returns a copy whose payloads above a size are spilled, or the record itself if they already are. It is
+	// called only if Largest exceeds Inline.
+	Shed   func(p P, above int, to Spill) P
+	Cold   func(P) bool // reports that the record is rarely read, so it is spilled after Rest
+	Pinned func(P) bool // reports that the record must stay unpacked
+	// Head returns the encoded fields that Derive needs, or nil if Derive may skip the record. With Head, Derive reads
+	// no spilled record.
+	Head func(P) []byte
+	// At most one of these is set. Local returns a derived value for Records.SetLocal, and Index computes the string
+	// that Note returns.
+	Local func(P) any
 	Index func(P) string
 }
+
+func (p *Packer[P]) pins(x P) bool { return p.Pinned != nil && p.Pinned(x) }
 
 // maxPacked limits the size of a record that is packed in memory. Packing a large record saves little, and each
 // read copies it.
@@ -43,28 +54,40 @@ type cell[P any] struct {
 type resting struct {
 	packed packed
 	out    *extent // location of packed, if it was spilled
-	note   string  // from Packer.Local or Packer.Index
+	note   any     // the result of Packer.Local or Packer.Index, or of Packer.Head until Derive runs
 }
 
-// packed holds the hash of a record, its cold flag and its row.
+// clone returns a copy that may be changed. r may be nil.
+func (r *resting) clone() *resting {
+	own := new(resting)
+	if r != nil {
+		*own = *r
+	}
+	return own
+}
+
+// packed holds the hash of a record, one byte with the epoch of its packing and its cold flag, and its row.
 type packed []byte
 
 const packedHead = 16 + 1
 
 // packRow returns the packed form of a row without its table.
-func packRow(h Digest, cold bool, row []byte) packed {
+func packRow(h Digest, cold bool, epoch uint8, row []byte) packed {
 	b := make(packed, packedHead+len(row))
 	binary.BigEndian.PutUint64(b, h.Hi)
 	binary.BigEndian.PutUint64(b[8:], h.Lo)
-	if cold {
-		b[16] = 1
+	if b[16] = epoch << 1; cold {
+		b[16] |= 1
 	}
 	copy(b[packedHead:], row)
 	return b
 }
 
 func (c packed) row() []byte { return c[packedHead:] }
-func (c packed) cold() bool  { return len(c) > 0 && c[16] == 1 }
+func (c packed) cold() bool  { return c[16]&1 == 1 }
+
+// idleIn reports whether a full epoch lies between the packing of the record and the given epoch.
+func (c packed) idleIn(epoch uint8) bool { return (epoch-c[16]>>1)&0x7f >= 2 }
 
 func (c packed) hash() Digest {
 	return Digest{Hi: binary.BigEndian.Uint64(c), Lo: binary.BigEndian.Uint64(c[8:])}
@@ -83,8 +106,8 @@ func (r *Records[K, R, P]) of(c cell[P]) P {
 		panic("store: a packed record cannot be read")
 	}
 	*p.header() = Meta{gen: unshared, hash: from.hash()}
-	if r.Packer != nil && r.Packer.Local != nil && c.rest.note != "" {
-		*r.Packer.Local(p) = &c.rest.note
+	if r.SetLocal != nil {
+		r.SetLocal(p, c.rest.note)
 	}
 	return p
 }
@@ -92,7 +115,8 @@ func (r *Records[K, R, P]) of(c cell[P]) P {
 // Note returns the result of Packer.Index for the current record, or an empty string if it is not yet indexed.
 func (r *Records[K, R, P]) Note(k K) string {
 	if c, _ := r.rows.Get(k); c.rest != nil {
-		return c.rest.note
+		note, _ := c.rest.note.(string)
+		return note
 	}
 	return ""
 }
@@ -120,8 +144,12 @@ func skim[R any, P ~*R](s *skimmer[R], c cell[P], some func(P, *Codec)) P {
 	if c.live != nil || c.rest == nil {
 		return c.live
 	}
+	return decode(s, c.rest.read().row(), some)
+}
+
+func decode[R any, P ~*R](s *skimmer[R], row []byte, some func(P, *Codec)) P {
 	s.read = *new(R)
-	s.f.reset(c.rest.read().row())
+	s.f.reset(row)
 	some(&s.read, &s.f)
 	return &s.read
 }
@@ -139,19 +167,18 @@ func Peek[K comparable, R any, P Record[K, R]](r *Records[K, R, P], some func(P,
 func (t *records[K, R, P]) Derive(some func(P, *Codec), f func(P)) {
 	var s skimmer[R]
 	for _, c := range t.tree.All() {
-		if c.rest != nil && c.rest.out != nil {
-			continue
+		p := c.live
+		if p == nil && c.rest.out != nil && t.shown.Packer.Head != nil {
+			head, ok := c.rest.note.([]byte)
+			if !ok {
+				continue
+			}
+			p = decode(&s, head, some)
+		} else if p == nil {
+			p = skim(&s, c, some)
 		}
-		p := skim(&s, c, some)
 		if f(p); c.live == nil {
-			c.rest.note = t.local(p)
+			c.rest.note = t.shown.Packer.Local(p)
 		}
 	}
-}
-
-func (t *records[K, R, P]) local(p P) string {
-	if of := t.shown.Packer.Local; of != nil && *of(p) != nil {
-		return **of(p)
-	}
-	return ""
 }

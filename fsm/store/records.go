@@ -36,10 +36,11 @@ type Record[K comparable, R any] interface {
 // Records is a table of records that are changed in place while no view can see them.
 type Records[K comparable, R any, P Record[K, R]] struct {
 	rows             *table.Tree[K, cell[P]]
-	RecordChanges[P]            // nil in a view
-	Settled          func(P)    // if set, sees each record that the entry has changed, when it is over
-	Detach           func(P)    // if set, gives a copied record its own copies of what it points to
-	Packer           *Packer[P] // nil: no record is packed
+	RecordChanges[P]              // nil in a view
+	Settled          func(P)      // if set, sees each record that the entry has changed, when it is over
+	Detach           func(P)      // if set, gives a copied record its own copies of what it points to
+	Packer           *Packer[P]   // nil: no record is packed
+	SetLocal         func(P, any) // if set, restores the result of Packer.Local in an unpacked record
 
 	// A command asks for the same record again and again, so a table that only its owner reads
 	// remembers the last.
@@ -106,8 +107,8 @@ type RecordChanges[P any] interface {
 	Insert(p P) P
 	// Remove takes a record out of the table.
 	Remove(p P)
-	// Derive has f derive what a loaded record does not have in its row. Of a packed one it sees
-	// the fields that some names; one that is spilled it does not see.
+	// Derive calls f to compute the derived fields of each loaded record. For a packed record, it decodes
+	// only the fields that the function some reads.
 	Derive(some func(P, *Codec), f func(P))
 	// Dirty gives the records that this entry has changed.
 	Dirty() []P
@@ -117,17 +118,18 @@ type RecordChanges[P any] interface {
 
 // records is what stands behind Records.
 type records[K comparable, R any, P Record[K, R]] struct {
-	shown   Records[K, R, P]
-	tree    *table.Owned[K, cell[P]] // nil in a view
-	id      TableID
-	log     *Log
-	compare func(a, b K) int
-	old     []oldRecord[P]
-	was     []R // of those among them that were changed in place
-	dirty   []P
-	gone    []P // removed in this entry, though a rollback may have put them back
-	lap     lap[K, P]
-	viewed  *records[K, R, P] // serves all views until the next change
+	shown    Records[K, R, P]
+	tree     *table.Owned[K, cell[P]] // nil in a view
+	id       TableID
+	log      *Log
+	compare  func(a, b K) int
+	old      []oldRecord[P]
+	was      []R // of those among them that were changed in place
+	dirty    []P
+	gone     []P // removed in this entry, though a rollback may have put them back
+	lap      lap[K, P]
+	scrubbed cursor[K]
+	viewed   *records[K, R, P] // serves all views until the next change
 }
 
 type oldRecord[P any] struct {
@@ -145,7 +147,7 @@ const (
 
 func (t *records[K, R, P]) view() *records[K, R, P] {
 	if t.viewed == nil {
-		t.viewed = &records[K, R, P]{id: t.id, shown: Records[K, R, P]{rows: t.tree.View()}}
+		t.viewed = &records[K, R, P]{id: t.id, shown: Records[K, R, P]{rows: t.tree.View(), SetLocal: t.shown.SetLocal}}
 	}
 	return t.viewed
 }
@@ -180,12 +182,14 @@ func (t *records[K, R, P]) put(p P) {
 		m.gen = t.tree.Gen()
 	}
 	t.shown.recent, t.shown.recentKey = p, p.Key()
-	t.tree.Set(t.shown.recentKey, cell[P]{live: p})
+	old, _ := t.tree.Set(t.shown.recentKey, cell[P]{live: p})
+	t.release(old.rest)
 }
 
 func (t *records[K, R, P]) delete(p P) bool {
 	t.shown.recent = nil
-	_, had := t.tree.Delete(p.Key())
+	old, had := t.tree.Delete(p.Key())
+	t.release(old.rest)
 	return had
 }
 
@@ -287,11 +291,14 @@ func (t *records[K, R, P]) encoded(form Form) iter.Seq[[]byte] {
 // of them as if they had rested.
 func (t *records[K, R, P]) load(rows iter.Seq[[]byte], with Loading) (err error) {
 	var batch []row[K, cell[P]]
-	packer, cold := t.shown.Packer, page{spill: with.Spill}
+	packer, cold := t.shown.Packer, pageWriter{spill: with.Spill}
+	if packer != nil {
+		cold.size = packer.Page
+	}
 	to := loader{begin: func(n int) { batch = append(batch[:0], make([]row[K, cell[P]], n)...) }}
 	to.reader = func(log *Log) func(int, []byte) (Digest, error) {
 		var room skimmer[R]
-		return func(i int, b []byte) (Digest, error) { return t.read(b, &batch[i], &room, log) }
+		return func(i int, b []byte) (Digest, error) { return t.read(b, &batch[i], &room, log, with.Spill != nil) }
 	}
 	tree, unsorted := table.Load(t.compare, func(yield func(K, cell[P]) bool) {
 		to.end = func() (more bool) {
@@ -299,9 +306,11 @@ func (t *records[K, R, P]) load(rows iter.Seq[[]byte], with Loading) (err error)
 				switch c := &x.val; {
 				case packer == nil || with.Spill == nil:
 				case c.live != nil:
-					c.live = packer.Shed(c.live, with.Spill)
+					if packer.Largest(c.live) > packer.Inline {
+						c.live = packer.Shed(c.live, packer.Small, with.Spill)
+					}
 				case c.rest.packed.cold():
-					cold.add(c.rest, packer.Page)
+					cold.add(c.rest)
 				}
 				if !yield(x.key, x.val) {
 					return false
@@ -310,6 +319,7 @@ func (t *records[K, R, P]) load(rows iter.Seq[[]byte], with Loading) (err error)
 			return true
 		}
 		err = with.run(t.log, rows, to)
+		cold.flush()
 	})
 	if err = cmp.Or(err, unsorted); err == nil {
 		*t.tree, t.shown.recent, t.viewed = *tree, nil, nil
@@ -317,23 +327,44 @@ func (t *records[K, R, P]) load(rows iter.Seq[[]byte], with Loading) (err error)
 	return err
 }
 
-// read makes the cell of a row. Of one that stays packed, what is read is gone with the next.
-func (t *records[K, R, P]) read(b []byte, to *row[K, cell[P]], room *skimmer[R], log *Log) (Digest, error) {
-	packer, p := t.shown.Packer, P(&room.read)
-	small := packer != nil && len(b) <= maxPacked
-	if *p, room.f.lends = *new(R), small; !small {
+// read builds the cell of a row. If the table has a Packer, it first decodes into the buffer without copying payloads,
+// because most records stay packed.
+func (t *records[K, R, P]) read(b []byte, to *row[K, cell[P]], buffer *skimmer[R], log *Log, spills bool) (Digest, error) {
+	packer, p := t.shown.Packer, P(&buffer.read)
+	if *p, buffer.f.lends = *new(R), packer != nil; packer == nil {
 		p = P(new(R))
 	}
-	if err := room.f.row(t.id, b, p.Fields); err != nil {
+	if err := buffer.f.row(t.id, b, p.Fields); err != nil {
 		return Digest{}, err
 	}
 	p.Fields(log.begin(t.id))
 	h := log.end()
-	p.header().hash, to.key, to.val = h, p.Key(), cell[P]{live: p}
-	if cold := packer != nil && packer.Cold != nil && packer.Cold(p); small || cold && packer.Largest(p) <= packer.Inline {
-		to.val = cell[P]{rest: &resting{packed: packRow(h, cold, b[1:])}}
+	if to.key = p.Key(); packer != nil {
+		if to.val.rest = packer.loaded(p, h, b[1:], spills); to.val.rest != nil {
+			return h, nil
+		}
+		p, buffer.f.lends = P(new(R)), false
+		if err := buffer.f.row(t.id, b, p.Fields); err != nil {
+			return Digest{}, err
+		}
 	}
+	p.header().hash, to.val.live = h, p
 	return h, nil
+}
+
+// loaded returns the packed form of a loaded record, or nil if the record stays unpacked.
+func (p *Packer[P]) loaded(x P, h Digest, row []byte, spills bool) *resting {
+	cold := spills && len(row) > p.Small || p.Cold != nil && p.Cold(x)
+	if p.pins(x) || p.Largest(x) > p.Inline || !cold && len(row) > maxPacked {
+		return nil
+	}
+	r := &resting{packed: packRow(h, cold, 0, row)}
+	if cold && p.Head != nil {
+		if head := p.Head(x); head != nil {
+			r.note = head
+		}
+	}
+	return r
 }
 
 func (t *records[K, R, P]) Gone() []P { return t.gone }

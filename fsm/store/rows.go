@@ -13,7 +13,8 @@ import (
 // the machine's State would compile it again for each table.
 type Rows[K comparable, V any] struct {
 	*table.Tree[K, V]
-	RowChanges[K, V] // nil in a view
+	RowChanges[K, V]             // nil in a view
+	Shedder          *Shedder[V] // nil keeps all payloads in memory
 }
 
 // RowChanges is what changes Rows.
@@ -34,6 +35,7 @@ type rows[K comparable, V any] struct {
 	fields  func(f *Codec, k *K, v *V)
 	row     row[K, V] // scratch: the one that is hashed
 	old     []oldRow[K, V]
+	pass    shedPass[K]
 	viewed  *rows[K, V] // serves all views until the next change
 }
 
@@ -54,8 +56,6 @@ func (t *rows[K, V]) view() *rows[K, V] {
 	return t.viewed
 }
 
-func (t *rows[K, V]) pack(Step) bool { return false }
-
 func (t *rows[K, V]) hash(k K, v V) Digest {
 	t.row.key, t.row.val = k, v
 	t.fields(t.log.begin(t.id), &t.row.key, &t.row.val)
@@ -68,6 +68,7 @@ func (t *rows[K, V]) Put(k K, v V) {
 		t.log.digest = t.log.digest.Sub(t.hash(k, old))
 	}
 	t.log.digest = t.log.digest.Add(t.hash(k, v))
+	t.pass.stale = true
 	t.saved(k, old, had)
 }
 
@@ -134,6 +135,9 @@ func (t *rows[K, V]) load(rows iter.Seq[[]byte], with Loading) (err error) {
 	tree, unsorted := table.Load(t.compare, func(yield func(K, V) bool) {
 		to.end = func() (more bool) {
 			for i := range batch {
+				if s := t.shown.Shedder; s != nil && with.Spill != nil {
+					batch[i].val = s.Shed(batch[i].val, s.Small, with.Spill)
+				}
 				if !yield(batch[i].key, batch[i].val) {
 					return false
 				}
@@ -143,7 +147,7 @@ func (t *rows[K, V]) load(rows iter.Seq[[]byte], with Loading) (err error) {
 		err = with.run(t.log, rows, to)
 	})
 	if err = cmp.Or(err, unsorted); err == nil {
-		*t.tree, t.viewed = *tree, nil
+		*t.tree, t.viewed, t.pass.stale = *tree, nil, with.Spill == nil
 	}
 	return err
 }

@@ -25,6 +25,7 @@ type stored interface {
 	commit()
 	settle()
 	pack(Step) (more bool)
+	scrub(step Step, restart bool) (more bool)
 	encoded(form Form) iter.Seq[[]byte]
 	load(rows iter.Seq[[]byte], with Loading) error
 	// Blank gives a row without content, and its fields, for tests to fill.
@@ -74,6 +75,9 @@ func AddRecords[K comparable, R any, P Record[K, R]](s *Set, id TableID, at **Re
 			t.tree = table.Fork(s.of.all[id].(*records[K, R, P]).shown.rows)
 		}
 		t.shown = Records[K, R, P]{rows: &t.tree.Tree, RecordChanges: t, remembers: s.of == nil}
+		if s.of != nil {
+			t.shown.SetLocal = s.of.all[id].(*records[K, R, P]).shown.SetLocal
+		}
 	}
 	s.all[id], *at = t, &t.shown
 }
