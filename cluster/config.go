@@ -108,11 +108,13 @@ type Config struct {
 	WALSegment   int64 // bytes of a log file; 64 MiB
 	WALCache     int64 // bytes of log kept in memory; 8 MiB
 	JournalBytes int64 // bytes of applied entries kept for readers that are behind; 64 MiB
-	WALKeep      int64 // bytes of log kept behind a snapshot; 256 MiB
-	SnapshotMin  int64 // bytes of log after which a snapshot is taken; 64 MiB
-	SnapshotMax  int64 // bytes of log after which one is taken at the latest; 1 GiB
-	SnapshotRate int64 // bytes a second a snapshot is written with; 64 MiB
-	SnapshotStop int64 // bytes of log for which a node that stops takes one; 8 MiB
+
+	heap         heapMeter // nil selects the Go runtime
+	WALKeep      int64     // bytes of log kept behind a snapshot; 256 MiB
+	SnapshotMin  int64     // bytes of log after which a snapshot is taken; 64 MiB
+	SnapshotMax  int64     // bytes of log after which one is taken at the latest; 1 GiB
+	SnapshotRate int64     // bytes a second a snapshot is written with; 64 MiB
+	SnapshotStop int64     // bytes of log for which a node that stops takes one; 8 MiB
 	TrailingLogs uint64
 
 	RetainEvery time.Duration // between two rounds of retention; archive.RetainEvery

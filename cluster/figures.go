@@ -91,6 +91,6 @@ func (s *Space) figures() []meter.Sample {
 		meter.MemoryLimit.Is(float64(r.Limit)),
 		meter.RoomLevel.Is(float64(r.Disk), "disk"),
 		meter.RoomLevel.Is(float64(r.Memory), "memory"),
-		meter.StartsRefused.Holds(s.closed.Load() != nil),
+		meter.StartsRefused.Holds(s.shortage() != nil),
 	}
 }

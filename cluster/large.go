@@ -35,16 +35,26 @@ func (p *Proposer) admitLarge(c *fsm.Command, large *largeError) error {
 	if err := fsm.Validate(c); err != nil {
 		return err
 	}
-	if p.large.Add(int64(large.size)) > largeBytes {
-		p.large.Add(-int64(large.size))
-		return &fsm.OverloadedError{Reason: "too many large requests are in flight", RetryAfter: 500}
+	if !p.large.reserve(large.size) {
+		return errBuffersFull
 	}
 	return nil
 }
 
+// awaitLarge is admitLarge, but a worker's report waits for capacity, because Conductor's workers may drop a refused result.
+func (p *Proposer) awaitLarge(ctx context.Context, c *fsm.Command, large *largeError, limit time.Time) error {
+	err := p.admitLarge(c, large)
+	for errors.Is(err, errBuffersFull) && fsm.IsWorkerReport(c.Body) && time.Now().Before(limit) && syncx.Sleep(ctx, largePause) {
+		if p.large.reserve(large.size) {
+			return nil
+		}
+	}
+	return err
+}
+
 // proposeChunked proposes a large command in chunks.
 func (p *Proposer) proposeChunked(ctx context.Context, c *fsm.Command, large *largeError, limit time.Time) (fsm.Outcome, error) {
-	defer p.large.Add(-int64(large.size))
+	defer p.large.release(large.size)
 	ctx, cancel := context.WithDeadline(ctx, limit)
 	defer cancel()
 	late := &fsm.OverloadedError{Reason: "a large request was not committed in time", RetryAfter: 500}

@@ -61,7 +61,7 @@ func TestLargeCommandGoesOnUnderTheNextLeader(t *testing.T) {
 		leader.fs.Clear()
 		leader.isolate(false)
 		c.agree()
-		if got := n.p.Replica.View().Count(0, ""); err != nil || got != 1 || n.p.Proposer.large.Load() != 0 {
+		if got := n.p.Replica.View().Count(0, ""); err != nil || got != 1 || n.p.Proposer.large.used.Load() != 0 {
 			t.Errorf("got %d executions and %v, want one", got, err)
 		}
 	})

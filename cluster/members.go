@@ -226,11 +226,12 @@ func (m *Members) LeaderWithoutBackups() fsm.NodeID {
 	return fsm.NodeID{}
 }
 
-// room is what another node has left, as it told last.
-func (m *Members) room(id fsm.NodeID) Room {
+// room returns the resources that another node last reported, and whether that report is recent.
+func (m *Members) room(id fsm.NodeID) (_ Room, alive bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.heard[id].Room
+	h := m.heard[id]
+	return h.Room, time.Since(h.at) < aliveFor
 }
 
 // Run tells the others how this node is, and keeps what is known of them, until ctx ends.

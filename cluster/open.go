@@ -424,7 +424,7 @@ func (p *Parts) build(ids *identities) error {
 	p.exchange = newExchange(id.Node, id.Boot, p.Net, p.Proposer, log)
 	p.Members.archive = p.Archive
 	p.Space = &Space{cfg: p.cfg, members: p.Members, logs: p.stores.log, snaps: p.stores.snaps, log: log}
-	p.Members.space, p.Proposer.refuses = p.Space, p.Space.Refuses
+	p.Members.space, p.Proposer.backpressure.view, p.Proposer.backpressure.isRepeat = p.Space, p.Reads.Linearizable, p.Replica.isRepeat
 	p.Digests = &Digests{self: id.Node, cfg: p.cfg, links: p.Net, members: p.Members, log: log, exit: p.deps.Exit, heard: map[fsm.NodeID]*marks{}}
 	p.Activity = &Activity{self: id.Node, links: p.Net, members: p.Members, lead: p.Leadership, eventCounters: &p.Proposer.eventCounters, log: log, missed: make(chan struct{}, 1)}
 	p.join()
@@ -494,7 +494,7 @@ func (p *Parts) start(id Identity, members []Member) error {
 	logs := &tap{Log: p.stores.log, self: id.Node, boot: id.Boot, guard: p.Guard, stored: p.Proposer.stored, keep: p.keep}
 	var r consensus
 	var mu sync.Mutex
-	backlog := &gate{replica: p.Replica, raft: func() consensus { mu.Lock(); defer mu.Unlock(); return r }}
+	backlog := &gate{limit: bufferBytes(backlogShare, backlogBytes), replica: p.Replica, raft: func() consensus { mu.Lock(); defer mu.Unlock(); return r }}
 	p.trans = p.Net.Transport(peer.TransportConfig{Logger: cfg.Logger, Gate: backlog, MayLead: p.witness.mayLead})
 	has, err := raft.HasExistingState(logs, p.stores.stable, p.stores.snaps)
 	if err != nil {

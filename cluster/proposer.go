@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -27,6 +26,8 @@ const (
 var (
 	errSuperseded = errors.New("another entry replaced it in the log")
 	errClosing    = errors.New("the node is stopping")
+
+	errBuffersFull = &fsm.OverloadedError{Reason: "too many large requests are in flight", RetryAfter: 500}
 )
 
 // applier is the face of raft that proposals use.
@@ -38,26 +39,27 @@ type applier interface {
 // that leads proposes, the others hand on. Its methods may be called from any
 // goroutine.
 type Proposer struct {
-	self        fsm.NodeID
-	boot        uint32
-	cfg         Config
-	log         *slog.Logger
-	clock       *clock.Clock
-	stamper     Stamper
-	raft        applier
-	calls       *calls
-	lead        leads
-	post        poster
-	where       func(index uint64) fsm.Position
-	refuses     func(c *fsm.Command) error // for want of room
-	loadShedder loadShedder
+	self         fsm.NodeID
+	boot         uint32
+	cfg          Config
+	log          *slog.Logger
+	clock        *clock.Clock
+	stamper      Stamper
+	raft         applier
+	calls        *calls
+	lead         leads
+	post         poster
+	where        func(index uint64) fsm.Position
+	backpressure backpressure
+	async        byteBudget // the commands of ProposeAsync, whose request bodies no longer count
+	loadShedder  loadShedder
 
 	outages outageDetector
 	// since reports whether this node has applied a State version.
 	since func(fsm.Version) bool
 	// knows reports whether the cluster has reached a version, even if this node has not yet.
 	knows      func(context.Context, fsm.Version) (bool, error)
-	large      atomic.Int64 // bytes of the commands that go in pieces
+	large      byteBudget // bytes of the commands that go in pieces
 	largeTurns chan struct{}
 
 	wake          chan struct{}  // capacity 1: the loop has something to look at
@@ -114,10 +116,12 @@ func newProposer(self fsm.NodeID, boot uint32, cfg Config, r applier, clock *clo
 	return &Proposer{
 		self: self, boot: boot, cfg: cfg, raft: r, clock: clock, log: log, calls: newCalls(),
 		wake: make(chan struct{}, 1), ready: make(chan *flight), largeTurns: make(chan struct{}, largeTurns),
-		urgent: queue{max: cfg.QueueUrgent}, normal: queue{max: cfg.QueueNormal, patience: maxQueued},
+		urgent:  queue{max: cfg.QueueUrgent, maxBytes: int(bufferBytes(urgentQueueShare, queueBytes))},
+		normal:  queue{max: cfg.QueueNormal, maxBytes: int(bufferBytes(normalQueueShare, queueBytes)), patience: maxQueued},
+		async:   byteBudget{limit: bufferBytes(asyncShare, largeBytes)},
+		large:   byteBudget{limit: bufferBytes(largeShare, largeBytes)},
 		flights: make(map[uint64]*flight), outages: outageDetector{clock: clock}, since: func(fsm.Version) bool { return false },
-		where:   func(i uint64) fsm.Position { return fsm.Position{Index: i} },
-		refuses: func(*fsm.Command) error { return nil },
+		where: func(i uint64) fsm.Position { return fsm.Position{Index: i} },
 	}
 }
 
@@ -135,9 +139,15 @@ func (p *Proposer) Propose(ctx context.Context, c *fsm.Command) (_ fsm.Outcome, 
 	if !ok {
 		limit = time.Now().Add(p.cfg.ProposeTimeout)
 	}
+	c, short := p.backpressure.screen(c)
+	if short != nil {
+		if err := p.backpressure.admit(ctx, c, short); err != nil {
+			return fsm.Outcome{}, err
+		}
+	}
 	k, err := p.propose(c, limit, func(o fsm.Outcome, err error) { ch <- answer{o, err} })
 	if large, ok := errors.AsType[*largeError](err); ok {
-		if err = p.admitLarge(c, large); err == nil {
+		if err = p.awaitLarge(ctx, c, large, limit); err == nil {
 			return p.proposeChunked(ctx, c, large, limit)
 		}
 	}
@@ -157,8 +167,30 @@ func (p *Proposer) Propose(ctx context.Context, c *fsm.Command) (_ fsm.Outcome, 
 // ProposeAsync is Propose without the wait: done is called once with the outcome,
 // perhaps before ProposeAsync returns, and must not block.
 func (p *Proposer) ProposeAsync(c *fsm.Command, done func(fsm.Outcome, error)) {
+	c, short := p.backpressure.screen(c)
+	if short == nil {
+		p.proposeAdmitted(c, done)
+		return
+	}
+	size := c.Size() + smallCommand // includes the goroutine
+	if !p.async.reserve(size) {
+		done(fsm.Outcome{}, errBuffersFull)
+		return
+	}
+	go func() { // ends within admitWithin
+		err := p.backpressure.admit(context.Background(), c, short)
+		if p.async.release(size); err != nil {
+			done(fsm.Outcome{}, err)
+			return
+		}
+		p.proposeAdmitted(c, done)
+	}()
+}
+
+// proposeAdmitted is ProposeAsync after admission control.
+func (p *Proposer) proposeAdmitted(c *fsm.Command, done func(fsm.Outcome, error)) {
 	limit := time.Now().Add(p.cfg.ProposeTimeout)
-	_, err := p.propose(c, limit, done)
+	_, err := p.proposeWithin(&p.async, c, limit, done)
 	if large, ok := errors.AsType[*largeError](err); ok {
 		if err = p.admitLarge(c, large); err == nil {
 			go func() { done(p.proposeChunked(context.Background(), c, large, limit)) }() // ends by the limit
@@ -170,11 +202,13 @@ func (p *Proposer) ProposeAsync(c *fsm.Command, done func(fsm.Outcome, error)) {
 }
 
 func (p *Proposer) propose(c *fsm.Command, limit time.Time, done func(fsm.Outcome, error)) (*call, error) {
+	return p.proposeWithin(nil, c, limit, done)
+}
+
+// proposeWithin is propose with a budget, which may be nil. Small commands are limited only by their number.
+func (p *Proposer) proposeWithin(budget *byteBudget, c *fsm.Command, limit time.Time, done func(fsm.Outcome, error)) (_ *call, err error) {
 	if c.Body == nil {
 		return nil, &fsm.Rejection{Code: fsm.Malformed, Message: "a command needs a body"}
-	}
-	if err := p.refuses(c); err != nil {
-		return nil, err
 	}
 	urgent := c.Urgent()
 	if !urgent {
@@ -187,6 +221,18 @@ func (p *Proposer) propose(c *fsm.Command, limit time.Time, done func(fsm.Outcom
 	size := c.Size()
 	if size > fsm.MaxCommandBytes {
 		return nil, &largeError{size}
+	}
+	if budget != nil && size > smallCommand {
+		if !budget.reserve(size) {
+			return nil, errBuffersFull
+		}
+		respond := done
+		done = func(o fsm.Outcome, err error) { budget.release(size); respond(o, err) }
+		defer func() {
+			if err != nil {
+				budget.release(size)
+			}
+		}()
 	}
 	const frame = 24 // the entry's own bytes around the command, and room to write its last field
 	enc := (&fsm.Entry{Commands: []*fsm.Command{c}}).AppendTo(make([]byte, 0, size+frame))
@@ -409,7 +455,7 @@ func (p *Proposer) compose(f *flight) {
 	}
 	var s fsm.Stamp
 	if f.begin == nil && p.stamper != nil {
-		s = p.stamper.Stamp(commands, fsm.MaxOffers)
+		s = p.backpressure.stamp(p.stamper, commands)
 	}
 	f.offers = s.Offers
 	b := make([]byte, 0, size+64*len(s.Offers)+24*len(origins)+128)

@@ -38,6 +38,8 @@ type queue struct {
 	head  int
 	bytes int
 	max   int
+	// maxBytes, if not 0, replaces queueBytes for all but small commands, so results cannot crowd out lease renewals.
+	maxBytes int
 	// patience is how long an item may have to wait; 0 for any time.
 	patience time.Duration
 	popped   int       // since counted
@@ -50,7 +52,11 @@ func (q *queue) len() int { return len(q.items) - q.head }
 
 // push appends an item, or refuses it when the queue is full.
 func (q *queue) push(it item) bool {
-	if q.len() >= q.room(it.since) || q.bytes+len(it.enc) > queueBytes {
+	limit := queueBytes
+	if len(it.enc) > smallCommand {
+		limit = cmp.Or(q.maxBytes, limit)
+	}
+	if q.len() >= q.room(it.since) || q.bytes+len(it.enc) > limit {
 		return false
 	}
 	if q.head > 64 && q.head*2 > len(q.items) {

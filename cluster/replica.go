@@ -363,6 +363,13 @@ func (r *Replica) Restore(rc io.ReadCloser) error {
 	return nil
 }
 
+// isRepeat reports whether c repeats a call that this node has applied.
+func (r *Replica) isRepeat(c *fsm.Command) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.state.IsRepeat(c)
+}
+
 // View is the newest View that can be had without waiting.
 func (r *Replica) View() fsm.View { return r.newest().view }
 

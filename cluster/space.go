@@ -8,9 +8,8 @@ import (
 	"log/slog"
 	"math"
 	"os"
-	"runtime/debug"
-	"runtime/metrics"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/snap"
 	"github.com/pawlhq/pawl/cluster/wal"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 const (
@@ -29,9 +29,6 @@ const (
 	// tightDisk is the room below which a warning is due on any disk, unless it is a small
 	// one: some quarter of an hour of log at full speed.
 	tightDisk = 4 << 30
-	// tightHeap and fullHeap are parts of the memory limit that may be live. Beyond the
-	// second, collecting garbage takes half of the processors and may not keep up.
-	tightHeap, fullHeap = 0.80, 0.95
 
 	// reserveFile holds room for a node that filled its disk, so that it can start again,
 	// finish what runs and delete what is not needed.
@@ -74,7 +71,7 @@ func (r Room) Warnings() []string {
 		}
 	}
 	add(r.Disk, fmt.Sprintf("the disk has %s free of %s, and new executions are rejected below %s", size(r.Free), size(r.Total), size(r.Need)))
-	add(r.Memory, fmt.Sprintf("%s of memory are in use and the limit is %s: delete finished executions, or raise the limit", size(r.Heap), size(r.Limit)))
+	add(r.Memory, fmt.Sprintf("%s of memory are in use and the limit is %s: add workers or terminate executions to reduce the backlog, or raise the limit", size(r.Heap), size(r.Limit)))
 	return out
 }
 
@@ -89,8 +86,7 @@ func size(n uint64) string {
 	return fmt.Sprintf("%d MiB", n>>20)
 }
 
-// Space watches the room of this node, tells people, and keeps new work out when the nodes
-// that have room are no majority any more.
+// Space monitors the disk space and memory of this node, logs warnings, and reports shortages to admission control.
 type Space struct {
 	cfg     Config
 	members *Members
@@ -98,9 +94,8 @@ type Space struct {
 	snaps   *snap.Store
 	log     *slog.Logger
 
-	own    atomic.Pointer[Room]
-	closed atomic.Pointer[fsm.Rejection]
-	holds  atomic.Bool // that schedules wait for room, or no longer, is proposed
+	own   atomic.Pointer[Room]
+	holds atomic.Bool // that schedules wait for room, or no longer, is proposed
 }
 
 // Room is what this node has left.
@@ -111,44 +106,64 @@ func (s *Space) Room() Room {
 	return Room{}
 }
 
-// Refuses gives the answer to a command that begins new work, nil while there is room.
-func (s *Space) Refuses(c *fsm.Command) error {
-	if why := s.closed.Load(); why != nil && fsm.GrowthOf(c.Body) == fsm.StartsWork {
-		return why
-	}
-	return nil
-}
+// shortage returns nil while the cluster has enough disk space and memory.
+func (s *Space) shortage() *shortage { return s.members.proposer.backpressure.shortage.Load() }
 
-// Run looks until ctx ends.
+// Run monitors until ctx ends.
 func (s *Space) Run(ctx context.Context) error {
-	tick := time.NewTicker(spaceLook)
-	defer tick.Stop()
-	var told time.Time
-	var last Level
+	heap := cmp.Or[heapMeter](s.cfg.heap, runtimeHeap{})
+	var collector sync.WaitGroup
+	defer collector.Wait()
+	collector.Go(func() { s.collect(ctx, heap) })
+	var told, diskChecked time.Time
 	for {
-		r := s.look()
-		s.own.Store(&r)
-		s.closed.Store(s.judge(r))
-		s.hold()
-		if l := r.Level(); l != last || l != Ample && time.Since(told) > spaceAgain {
-			s.tell(l, r)
-			last, told = l, time.Now()
+		before := s.Room()
+		r, diskDue := before.withMemory(heap.measure()), time.Since(diskChecked) >= spaceLook
+		if diskDue {
+			r, diskChecked = s.withDisk(r), time.Now()
 		}
-		if r.Level() == Ample {
+		s.own.Store(&r)
+		s.members.proposer.backpressure.set(s.findShortage(r))
+		if r.Memory != before.Memory || r.memoryIsCritical() != before.memoryIsCritical() {
+			syncx.Notify(s.members.asked) // The other nodes must not wait for the next periodic health report.
+		}
+		if l := r.Level(); l != before.Level() || l != Ample && time.Since(told) > spaceAgain {
+			s.tell(l, r)
+			told = time.Now()
+		}
+		if diskDue {
+			s.hold()
+		}
+		if diskDue && r.Level() == Ample {
 			s.reserve()
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		pause := memoryCheckEvery
+		if r.Limit == 0 {
+			pause = spaceLook
+		}
+		if !syncx.Sleep(ctx, pause) {
 			return nil
 		}
+	}
+}
+
+// collect forces garbage collections while memory is full. A node that refuses work allocates little, so it would
+// otherwise not notice for minutes that memory was freed.
+func (s *Space) collect(ctx context.Context, heap heapMeter) {
+	for pause := spaceLook; syncx.Sleep(ctx, pause); {
+		began := time.Now()
+		if s.Room().Memory == Full {
+			s.members.replica.View() // replaces the cached View, which may reference deleted rows
+			heap.collect()
+		}
+		pause = max(spaceLook, collectPause*time.Since(began))
 	}
 }
 
 // hold has schedules wait for room where nothing new is begun, and go on when there is some:
 // State itself starts what they start. Only the node that leads says so.
 func (s *Space) hold() {
-	m, full := s.members, s.closed.Load() != nil
+	m, full := s.members, s.shortage() != nil
 	if m.lead.openIn.Load() == 0 || !m.replica.since(fsm.Version2) || m.replica.View().SchedulesFull() == full || !s.holds.CompareAndSwap(false, true) {
 		return
 	}
@@ -168,10 +183,9 @@ func (s *Space) tell(l Level, r Room) {
 	}
 }
 
-// look measures.
-func (s *Space) look() Room {
-	var r Room
-	before := s.Room()
+// withDisk returns before with a new measurement of the disk.
+func (s *Space) withDisk(before Room) Room {
+	r := Room{Memory: before.Memory, Heap: before.Heap, Limit: before.Limit}
 	if sp, err := s.cfg.FS.Space(); err == nil {
 		r.Free, r.Total = sp.Free, sp.Total
 		r.Need = s.need(r.Total)
@@ -181,12 +195,6 @@ func (s *Space) look() Room {
 		ready, least := uint64(max(0, s.logs.Stats().Ready)), min(file, r.Total/4)
 		r.Disk = max(disk, level(r.Free+ready, least, min(4*file, r.Total/2), before.Disk))
 		r.Need = max(r.Need, least-min(least, ready))
-	}
-	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 {
-		r.Limit, r.Heap = uint64(limit), liveHeap()
-		room := r.Limit - min(r.Limit, r.Heap)
-		part := func(p float64) uint64 { return uint64((1 - p) * float64(limit)) }
-		r.Memory = level(room, part(fullHeap), part(tightHeap), before.Memory)
 	}
 	return r
 }
@@ -218,34 +226,37 @@ func level(left, full, tight uint64, before Level) Level {
 	return Ample
 }
 
-// liveHeap is what the last collection of garbage left.
-func liveHeap() uint64 {
-	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	metrics.Read(sample)
-	if sample[0].Value.Kind() != metrics.KindUint64 {
-		return 0
-	}
-	return sample[0].Value.Uint64()
-}
-
-// judge says why nothing new is begun, nil while a majority has room: one full disk must not
-// stop a cluster that does without its node.
-func (s *Space) judge(own Room) *fsm.Rejection {
+// findShortage returns nil if a majority of the voters have disk space, and every reachable voter has memory.
+// A cluster can do without a node whose disk is full. All nodes hold the same State, however, so when one runs out
+// of memory, the others are about to.
+func (s *Space) findShortage(own Room) *shortage {
 	voters := s.members.voters()
-	var full []string
+	found := shortage{free: math.MaxUint64}
+	var warnings []string
+	fullDisks, memory := 0, false
 	for _, id := range voters {
-		r := own
+		r, alive := own, true
 		if id != s.members.self {
-			r = s.members.room(id)
+			r, alive = s.members.room(id)
+		}
+		if r.Disk == Full {
+			fullDisks++
+		}
+		if alive && r.Memory == Full {
+			memory, found.free = true, min(found.free, r.freeMemory())
+			found.critical = found.critical || r.memoryIsCritical()
 		}
 		if r.Level() == Full {
-			full = append(full, fmt.Sprintf("node %s (%s): %s", id, s.members.clientAddr(id), strings.Join(r.Warnings(), "; ")))
+			warnings = append(warnings, fmt.Sprintf("node %s (%s): %s", id, s.members.clientAddr(id), strings.Join(r.Warnings(), "; ")))
 		}
 	}
-	if len(full) == 0 || len(voters)-len(full) >= len(voters)/2+1 {
+	if found.disk = fullDisks > 0 && len(voters)-fullDisks <= len(voters)/2; found.disk {
+		found.free = 0
+	} else if !memory {
 		return nil
 	}
-	return &fsm.Rejection{Code: fsm.Exhausted, Message: "not enough disk space or memory for new executions; running executions continue: " + strings.Join(full, "; ")}
+	found.reason = "not enough disk space or memory for new executions or data; running executions continue: " + strings.Join(warnings, "; ")
+	return &found
 }
 
 // reserve makes the file that a start on a full disk takes away.

@@ -51,10 +51,10 @@ func TestDiskThatFillsUpIsToldBeforeNewWorkIsRefused(t *testing.T) {
 			synctest.Wait() // View returns an older View while the check at this same instant takes a new one
 			return n.p.Space.Room()
 		}
-		if r := at(900 << 20); r.Disk != Ample || len(r.Warnings()) > 0 || n.p.Space.Refuses(aStart) != nil {
+		if r := at(900 << 20); r.Disk != Ample || len(r.Warnings()) > 0 || n.p.Space.shortage() != nil {
 			t.Errorf("with room: got %+v", r)
 		}
-		if r := at(50 << 20); r.Disk != Tight || !strings.Contains(strings.Join(r.Warnings(), " "), "50 MiB free of 1.0 GiB") || n.p.Space.Refuses(aStart) != nil {
+		if r := at(50 << 20); r.Disk != Tight || !strings.Contains(strings.Join(r.Warnings(), " "), "50 MiB free of 1.0 GiB") || n.p.Space.shortage() != nil {
 			t.Errorf("with little room: got %+v, %q", r, r.Warnings())
 		}
 		at(3 << 20)
@@ -85,7 +85,7 @@ func TestOneFullDiskOfThreeKeepsNoWorkOut(t *testing.T) {
 		disks[0].free.Store(1 << 20)
 		time.Sleep(3 * healthEvery)
 		for _, n := range c.nodes {
-			if err := n.p.Space.Refuses(aStart); err != nil {
+			if err := n.p.Space.shortage(); err != nil {
 				t.Errorf("%s refuses for one full disk: %v", n.name, err)
 			}
 		}
@@ -99,7 +99,7 @@ func TestOneFullDiskOfThreeKeepsNoWorkOut(t *testing.T) {
 		disks[1].free.Store(1 << 20)
 		time.Sleep(3 * healthEvery)
 		for _, n := range c.nodes {
-			if n.p.Space.Refuses(aStart) == nil {
+			if n.p.Space.shortage() == nil {
 				t.Errorf("%s takes new work although two of three disks are full", n.name)
 			}
 		}

@@ -200,6 +200,7 @@ func (t *tap) DeleteRange(min, max uint64) error {
 
 // gate holds back appends while what is committed but not applied would fill memory.
 type gate struct {
+	limit   int64 // bytes; at most backlogBytes
 	raft    func() consensus
 	replica *Replica
 }
@@ -230,5 +231,5 @@ func (g *gate) Open() bool {
 		return true
 	}
 	commit, applied := r.CommitIndex(), g.replica.Applied()
-	return commit <= applied || int64(commit-applied)*max(1, g.replica.meanBytes.Load()) <= backlogBytes
+	return commit <= applied || int64(commit-applied)*max(1, g.replica.meanBytes.Load()) <= g.limit
 }

@@ -158,6 +158,19 @@ func TestStampFollowsCommands(t *testing.T) {
 	}
 }
 
+func TestWithheldOffersAreRequestedAgainAfterAPause(t *testing.T) {
+	b, now := leadingBooks(), time.Unix(1, 0)
+	b.register(1, self, set(1, streamOf(1, "a", 1)))
+	b.observe(1, &fsm.Applied{Ready: []fsm.QueueReady{{Queue: "a", Type: "a", Ready: 1}}})
+	st, _ := b.stamp(nil, 0, 10_000, now)
+	if tick, wait := b.pace(10_000, now); len(st.Offers) > 0 || tick || wait != retryAfter {
+		t.Errorf("got the offers %q, tick %t and a wait of %s, want only a wait of %s", show(st.Offers), tick, wait, retryAfter)
+	}
+	if tick, _ := b.pace(10_000, now.Add(retryAfter)); !tick || len(b.offer(1)) != 1 {
+		t.Error("the slot was not offered after the pause")
+	}
+}
+
 func TestOffersComeBack(t *testing.T) {
 	b := leadingBooks()
 	b.register(1, self, set(1, streamOf(1, "a", 1, 2, 3)))

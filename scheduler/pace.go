@@ -23,6 +23,8 @@ type pacing struct {
 	last  time.Time // tick for a timer
 	busy  time.Time // the last entry with commands, zero if none
 	entry time.Time // the last one of all
+	// withheld is when admission control last allowed no offers. Ready tasks then request no entry for retryAfter.
+	withheld time.Time
 	// milli is workMilli as this node has measured it, 0 before it had much to do.
 	milli float64
 }
@@ -85,7 +87,8 @@ func (b *books) pace(now fsm.Millis, mono time.Time) (tick bool, wait time.Durat
 	if b.term == 0 {
 		return false, idle
 	}
-	urgent := p.more || len(b.matchable) > 0
+	throttled := left(p.withheld, retryAfter, mono)
+	urgent := p.more || len(b.matchable) > 0 && throttled == 0
 	until, timer := idle, false
 	if p.nextDue > 0 {
 		if until = untilDue(p.nextDue - now); until == 0 {
@@ -97,7 +100,7 @@ func (b *books) pace(now fsm.Millis, mono time.Time) (tick bool, wait time.Durat
 		}
 	}
 	if !urgent && !timer {
-		return false, until
+		return false, min(until, cmp.Or(throttled, idle))
 	}
 	if d := left(p.asked, retryAfter, mono); d > 0 {
 		return false, d

@@ -16,7 +16,9 @@ func (b *books) stamp(cs []*fsm.Command, max int, now fsm.Millis, mono time.Time
 	if b.term == 0 {
 		return fsm.Stamp{Work: workLeast}, false
 	}
-	max = min(max, fsm.MaxOffers)
+	if max = min(max, fsm.MaxOffers); max == 0 {
+		b.time.withheld = mono
+	}
 	st = fsm.Stamp{Work: b.time.work(len(cs), mono), Seen: b.seenLocked(now)}
 	if b.time.stamped(now, mono) {
 		for _, q := range b.time.dueFor {

@@ -132,6 +132,9 @@ func Describe(err error) Fault {
 		f.Code, f.Definite, f.ConductorName = CodePermissionDenied, true, "ACCESS_DENIED"
 	case errors.As(err, &f.Rejection):
 		f.Code, f.Message = f.Rejection.Code, f.Rejection.Error()
+		if errors.As(err, &overloaded) {
+			retry = overloaded.RetryAfter
+		}
 	case errors.As(err, &notLeader):
 		f.Code, f.LeaderAddr = CodeNotLeader, notLeader.Addr
 	case errors.As(err, &overloaded):

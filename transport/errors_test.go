@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -255,5 +256,12 @@ func TestDescribeKnowsEveryError(t *testing.T) {
 	f = Describe(errDraining)
 	if f.HTTP != http.StatusServiceUnavailable || !f.Definite || f.RetrySeconds() != "1" {
 		t.Errorf("draining: got %+v", f)
+	}
+}
+
+func TestRejectionKeepsTheRetryDelayOfAnOverload(t *testing.T) {
+	f := Describe(errors.Join(&fsm.Rejection{Code: fsm.Exhausted}, &fsm.OverloadedError{RetryAfter: 1000}))
+	if f.Code != fsm.Exhausted || f.RetrySeconds() != "1" || !f.Definite {
+		t.Errorf("got %+v, want a definite exhausted error with a delay of 1 s", f)
 	}
 }

@@ -64,7 +64,9 @@ func workloads() []string { return append([]string{ordersWorkload}, workload.Kin
 
 // defaultWorkloads returns the workloads that apply to a secure or an open cluster.
 func defaultWorkloads(secure bool) []string {
-	return slices.DeleteFunc(workloads(), func(name string) bool { return name == workload.LeasesKind || name == workload.AccessKind && !secure })
+	return slices.DeleteFunc(workloads(), func(name string) bool {
+		return name == workload.LeasesKind || name == workload.PressureKind || name == workload.AccessKind && !secure
+	})
 }
 
 func newChaosRun(g *globals) *cobra.Command {
@@ -154,6 +156,8 @@ func (f *chaosFlags) check(cmd *cobra.Command) (*workload.Own, error) {
 	switch {
 	case slices.Equal(f.workload, []string{"none"}):
 		f.workload = nil
+	case len(f.workload) > 1 && slices.Contains(f.workload, workload.PressureKind):
+		return nil, usagef("workload: %s must run alone", workload.PressureKind)
 	case !f.secure && slices.Contains(f.workload, workload.AccessKind):
 		return nil, usagef("workload: %s needs --secure", workload.AccessKind)
 	}

@@ -98,7 +98,7 @@ done`
 }
 
 func TestChaosNamesWhatItKnows(t *testing.T) {
-	for _, args := range [][]string{{"--nodes", "2"}, {"--pace", "-1s"}, {"--profile", "moon"}, {"--all-faults-within", "5s"}, {"--nemesis", "kil"}, {"--nemesis", "disk-full"}, {"--nemesis", ""}, {"--duration", "1ms"}, {"--workload", "order"}, {"--workload", "none"}, {"--worker", "true"}, {"--definition", "chaos_test.go"}} {
+	for _, args := range [][]string{{"--nodes", "2"}, {"--pace", "-1s"}, {"--profile", "moon"}, {"--all-faults-within", "5s"}, {"--nemesis", "kil"}, {"--nemesis", "disk-full"}, {"--nemesis", ""}, {"--duration", "1ms"}, {"--workload", "order"}, {"--workload", "none"}, {"--workload", "pressure,keys"}, {"--worker", "true"}, {"--definition", "chaos_test.go"}} {
 		if r := run(t, nil, "", append([]string{"chaos", "run"}, args...)...); r.code != exitUsage || !strings.Contains(r.errs, strings.TrimPrefix(args[0], "--")) {
 			t.Errorf("%v: exit code %d, %s", args, r.code, r.errs)
 		}

@@ -3,6 +3,8 @@
 package main
 
 import (
+	"os"
+
 	"github.com/pawlhq/pawl/cmd/pawl/server"
 	"github.com/pawlhq/pawl/jepsen/inject"
 )
@@ -14,7 +16,7 @@ func init() { version += "+faults" }
 
 // breakable wraps a server's file system and clock for fault injection.
 func breakable(cfg server.Config, opts *server.Options) error {
-	if cfg.Data == "" {
+	if cfg.Data == "" || os.Getenv(inject.DisableVariable) != "" {
 		return nil
 	}
 	b, err := inject.Open(cfg.Data)

@@ -126,7 +126,7 @@ var capacityAlerts = []alert{{
 	name: "PawlStartsRejected", pages: true, wait: "1m",
 	query:   "max by (job) (pawl_starts_refused) == 1",
 	summary: "The cluster rejects new executions for lack of disk space or memory.",
-	meaning: "Fewer than a majority of the nodes have enough disk space and memory. Starts fail with 429 and the code `exhausted`. Running executions continue.",
+	meaning: "A voter is out of memory, or fewer than a majority of the voters have disk space. Starts fail with 429. Running executions continue.",
 	check:   "`pawl cluster status` shows the exhausted resource of each node.",
 	fix: "For disk space, enlarge the disks or [shorten the retention period](operations.md#low-disk-space). " +
 		"For memory, [raise the limit](operations.md#memory-limits), or add workers so that running executions finish.",
@@ -141,7 +141,7 @@ var capacityAlerts = []alert{{
 	name: "PawlMemoryLow", wait: "10m",
 	query:   `pawl_room_level{of="memory"} > 0`,
 	summary: "{{ $labels.instance }} is low on memory.",
-	meaning: "The live heap is close to its limit. The cluster rejects new executions when too many nodes reach the limit.",
+	meaning: "The live heap is close to its limit. The cluster rejects new executions when one voter runs out of memory.",
 	check:   "Look for a growing number of running executions in `pawl_workflows`, and for a backlog in `pawl queue list`.",
 	fix:     "[Raise the memory limit](operations.md#memory-limits), add workers, or archive finished executions sooner with `pawl retention memory`.",
 }, {

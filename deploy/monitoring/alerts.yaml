@@ -113,7 +113,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          description: Fewer than a majority of the nodes have enough disk space and memory. Starts fail with 429 and the code exhausted. Running executions continue.
+          description: A voter is out of memory, or fewer than a majority of the voters have disk space. Starts fail with 429. Running executions continue.
           runbook_url: https://github.com/pawlhq/pawl/blob/main/docs/alerts.md#pawlstartsrejected
           summary: The cluster rejects new executions for lack of disk space or memory.
       - alert: PawlDiskSpaceLow
@@ -131,7 +131,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          description: The live heap is close to its limit. The cluster rejects new executions when too many nodes reach the limit.
+          description: The live heap is close to its limit. The cluster rejects new executions when one voter runs out of memory.
           runbook_url: https://github.com/pawlhq/pawl/blob/main/docs/alerts.md#pawlmemorylow
           summary: '{{ $labels.instance }} is low on memory.'
       - alert: PawlCommitLatencyHigh

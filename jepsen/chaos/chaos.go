@@ -136,7 +136,7 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 	load, stop := context.WithTimeout(ctx, max(r.Duration, r.AllFaultsWithin))
 	defer stop()
 	var parts sync.WaitGroup
-	failed := make(chan error, 4) // one for each part
+	failed := make(chan error, 5) // one for each part
 	part := func(do func() error) {
 		parts.Go(func() {
 			if err := do(); err != nil {
@@ -167,7 +167,10 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 	}
 	if r.Clients != nil {
 		r.Clients.Addresses, r.Clients.Healed = r.Fleet.Addresses(), healed
+		capped, uncap := context.WithCancel(ctx)
+		part(func() error { return r.enforceMemoryCap(capped) })
 		part(func() (err error) {
+			defer uncap()
 			e.Workloads, e.Own = r.Clients.Kinds, r.Clients.Own
 			e.History, err = r.Clients.Drive(ctx, load)
 			return err
@@ -225,7 +228,7 @@ func (r *Run) createAccounts(ctx context.Context) (err error) {
 
 // start connects the fleet through the fault-injecting network and starts it.
 func (r *Run) start(ctx context.Context) error {
-	if err := errors.Join(r.prepare(r.Faults), r.Fleet.Wire(r.Net)); err != nil {
+	if err := errors.Join(r.prepare(r.Faults), r.limitHeap(), r.Fleet.Wire(r.Net)); err != nil {
 		return err
 	}
 	if err := r.Fleet.Start(ctx); err != nil {

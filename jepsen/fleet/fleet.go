@@ -35,6 +35,8 @@ type Fleet struct {
 	Nodes   []*Node
 	// Keys is the key directory after Secure, and empty for an open fleet.
 	Keys string
+	// NodeVariables are additional environment variables of the nodes, as NAME=VALUE.
+	NodeVariables []string
 
 	http *http.Client
 

@@ -45,7 +45,7 @@ func (p *Node) Start() error {
 	}
 	defer log.Close()
 	cmd := exec.Command(p.Program, p.Args...)
-	cmd.Env, cmd.Stdout, cmd.Stderr = p.fleet.Environment(), log, log
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(p.fleet.Environment(), p.fleet.NodeVariables...), log, log
 	platform.OwnGroup(cmd) // ^C is for the parent alone
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start %s: %w", p.Name, err)

@@ -71,12 +71,17 @@ func Orphans(dir string) (pids []int, err error) {
 }
 
 // Memory returns the peak memory of the node's process in bytes, or 0 if the system does not report it.
-func (p *Node) Memory() int64 {
+func (p *Node) Memory() int64 { return p.statusBytes("VmHWM:") }
+
+// AnonymousMemory returns the resident bytes that the kernel cannot reclaim, or 0 if they are unknown.
+func (p *Node) AnonymousMemory() int64 { return p.statusBytes("RssAnon:") }
+
+func (p *Node) statusBytes(label string) int64 {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
 	if err != nil {
 		return 0
 	}
-	_, rest, _ := strings.Cut(string(b), "VmHWM:")
+	_, rest, _ := strings.Cut(string(b), label)
 	var kib int64
 	_, _ = fmt.Sscan(rest, &kib) // kib stays 0 on error
 	return kib << 10

@@ -14,6 +14,9 @@ import (
 	"github.com/pawlhq/pawl/cluster/guard"
 )
 
+// DisableVariable names the environment variable that makes a server run without an Injector.
+const DisableVariable = "CHAOS_NO_INJECTOR"
+
 // orders maps the content of the order file to disk fault rules.
 var orders = map[string][]disk.Rule{
 	"":     nil,

@@ -210,7 +210,7 @@ func (o *Op) Patient() bool {
 	if o.Kind == AccessKind {
 		return o.Do != doGrant // a revocation waits for the nodes that are down, and a probe calls a single node
 	}
-	return slices.Contains([]string{doEnd, doRead, doAppend, doClose, doGet, doFind, doFollow}, o.Do)
+	return slices.Contains([]string{doEnd, doRead, doAppend, doClose, doGet, doFind, doFollow, doOffer, doFinish}, o.Do)
 }
 
 // Call reports whether the operation was a request to the cluster as a whole. The other operations are records for a

@@ -36,6 +36,8 @@ type kind struct {
 	begin func(ctx context.Context, c *client) error
 	// turn is one complete iteration of a client.
 	turn func(ctx context.Context, c *client) error
+	// script, if set, runs once before the turns, while the worker runs. The end of the load does not stop it.
+	script func(ctx context.Context, c *client) error
 	// handle, if set, registers the workload's task handlers with the worker of the run.
 	handle func(w *pawl.Worker)
 	// serve, if set, runs the workload's own workers until ctx ends, which is after the last turn.
@@ -59,7 +61,7 @@ type check struct {
 }
 
 // kinds lists all workloads in display order.
-var kinds = []kind{timers, signals, registers, families, effects, limits, rates, keys, schedules, messages, verbs, rest, lists, functions, sagas, tenants, breakers, bursts, archived, accessControl, leases}
+var kinds = []kind{timers, signals, registers, families, effects, limits, rates, keys, schedules, messages, verbs, rest, lists, functions, sagas, tenants, breakers, bursts, archived, accessControl, leases, pressure}
 
 // Kinds returns the names of all workloads.
 func Kinds() []string {
@@ -195,6 +197,13 @@ const endWithin = time.Minute
 
 // clients runs all clients to the end of their last turns.
 func (r *Run) clients(whole, load context.Context, c *pawl.Client, chosen []*kind) error {
+	for _, k := range chosen {
+		if k.script != nil {
+			if err := k.script(whole, &client{Client: c, run: r, kind: k}); err != nil {
+				return fmt.Errorf("%s: %w", k.name, err)
+			}
+		}
+	}
 	ctx, stop := context.WithCancelCause(whole)
 	defer stop(nil)
 	late := errors.New("it did not finish in time")

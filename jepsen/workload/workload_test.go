@@ -21,7 +21,8 @@ import (
 func TestEveryPromiseHoldsWhileTheLeaderDies(t *testing.T) {
 	seed.SkipIfShort(t)
 	c := sdktest.StartSecure(t, 3)
-	r := &Run{Addresses: []string{c.Address(0), c.Address(1), c.Address(2)}, Kinds: Kinds(), Seed: 1,
+	names := slices.DeleteFunc(Kinds(), func(name string) bool { return name == PressureKind }) // It needs nodes with a memory cap.
+	r := &Run{Addresses: []string{c.Address(0), c.Address(1), c.Address(2)}, Kinds: names, Seed: 1,
 		Options: []pawl.Option{pawl.WithCAFile(c.CAFile()), pawl.WithToken(c.RootToken())}, HTTP: c.HTTPClient(c.RootToken()), Anonymous: c.HTTPClient(""),
 		Own: &Own{Name: "mine", Clients: 1, Input: json.RawMessage(`{"n":1}`), Documents: []string{
 			`{"name":"mine","version":1,"ownerEmail":"me@example.com","schemaVersion":2,"tasks":[{"name":"n","taskReferenceName":"n","type":"SET_VARIABLE","inputParameters":{"n":"${workflow.input.n}"}}]}`}}}
@@ -57,7 +58,9 @@ func TestEveryPromiseHoldsWhileTheLeaderDies(t *testing.T) {
 	}
 	want := 1 // the check of all executions
 	for _, k := range kinds {
-		want += max(1, len(k.checks))
+		if slices.Contains(names, k.name) {
+			want += max(1, len(k.checks))
+		}
 	}
 	if len(found) != want {
 		t.Errorf("%d promises were judged, want %d", len(found), want)

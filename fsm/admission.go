@@ -1,0 +1,84 @@
+package fsm
+
+import "reflect"
+
+// Admission control runs before a command is proposed, so nothing in this file affects the result of an entry.
+
+// CommandTypes returns an empty command of every type in the command table, by the name of the type.
+func CommandTypes() map[string]Body {
+	types := make(map[string]Body, len(numbers))
+	for k := range commands {
+		if b := newBody(uint64(k)); b != nil {
+			types[reflect.TypeOf(b).Elem().Name()] = b
+		}
+	}
+	return types
+}
+
+// MayGrow reports whether any command of the same type as b can enlarge State.
+func MayGrow(b Body) bool { return declarationOf(b).growth != NoGrowth }
+
+// IsRepeat reports whether c repeats an accepted call, so that applying it stores no new work. Views lack the
+// necessary indexes. The caller must not apply an entry concurrently.
+func (s *State) IsRepeat(c *Command) bool {
+	if _, known := s.answerTo(c.RequestID); known && !c.RequestID.IsZero() {
+		return true
+	}
+	switch b := c.Body.(type) {
+	case *StartExecution:
+		return b.Key != "" && s.keyPreventsStart(b, c.Outside)
+	case *PublishEvent:
+		m, ok := s.published.Get(s.publishedIDs[publishedName(b.Event, b.ID)])
+		return ok && m.event == b.Event && m.id == b.ID && !m.own
+	case *RegisterFunction:
+		_, exists := s.lookup(b.Name, b.Version)
+		return exists
+	case *AppendChunks:
+		stored, _ := s.chunkCounts.Get(b.Task)
+		return b.Number+uint64(len(b.Chunks)) <= stored+1
+	}
+	return false
+}
+
+// keyPreventsStart reports whether the idempotency key has a holder, or must first be looked up in the archive.
+func (s *State) keyPreventsStart(c *StartExecution, archive Outside) bool {
+	holder, certain := s.holderInState(startKey{name: c.definitionName(), key: c.Key}, c.Strategy)
+	if c.Strategy == FailOnRunning {
+		e, ok := s.find(holder)
+		return ok && !e.status.Terminal()
+	}
+	return !holder.IsZero() || !archive.Holder.IsZero() || !certain && archive.Key == 0 && s.since(oneKeyRule)
+}
+
+// Awaits reports whether an open task is waiting for a signal, a message or a task update.
+func (v View) Awaits(b Body) bool {
+	s := v.s()
+	switch c := b.(type) {
+	case *Signal:
+		if e, ok := s.find(c.Exec); ok && e.function != nil {
+			_, waits := s.firstSignalWait(e, c.Ref)
+			return waits
+		}
+		_, rej := s.signaled(c)
+		return rej == nil
+	case *PushMessage:
+		return s.signalWaits(c.Exec) > 0
+	case *UpdateTask:
+		t, rej := s.taskToUpdate(c)
+		return rej == nil && t.open() && c.Status.Terminal()
+	}
+	return false
+}
+
+// IsFromWorker reports whether a task update or log lines, which carry no lease, belong to a task that a worker has leased.
+func (v View) IsFromWorker(b Body) bool {
+	switch c := b.(type) {
+	case *UpdateTask:
+		t, rej := v.s().taskToUpdate(c)
+		return rej == nil && t.polls > 0
+	case *AppendLogs:
+		t, ok := v.s().findTask(c.Task)
+		return ok && t.polls > 0 && t.open()
+	}
+	return false
+}

@@ -1,0 +1,233 @@
+package workload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+const (
+	// PressureKind is the workload that exhausts the memory of the nodes. It must run alone.
+	PressureKind = "pressure"
+	// PressureMemory is the memory in bytes that each node must be limited to.
+	PressureMemory = 512 << 20
+	// pressureBytes is the total size of the requests.
+	pressureBytes = 3 * PressureMemory
+	// pressureSenders is the number of concurrent requests, and pressureTargets the number of executions for each source.
+	pressureSenders, pressureTargets = 12, 16
+)
+
+var pressure = kind{
+	name: PressureKind, about: "send 1.5 GiB to nodes with 512 MiB of memory; runs alone, and only if named",
+	documents: pressureDocuments, handle: handlePressure, checks: pressureChecks,
+	script: func(ctx context.Context, c *client) error {
+		f := &flood{client: c, targets: map[*source][]target{}}
+		for _, phase := range []func(context.Context) error{f.prepare, f.fill, f.finishSmall, f.drain} {
+			if err := phase(ctx); err != nil {
+				return err
+			}
+		}
+		return nil
+	},
+}
+
+// flood is one run of the pressure workload.
+type flood struct {
+	*client
+	targets map[*source][]target
+	small   []target
+
+	mu      sync.Mutex
+	backlog []target
+	stored  []request // the acknowledged requests of sources with a remove RPC
+}
+
+type target struct{ definition, id, task, key string }
+
+// concurrently calls do for each number below n. A goroutine stops at its first error.
+func concurrently(n int, do func(i int) error) error {
+	var next atomic.Int64
+	var all sync.WaitGroup
+	errs := make([]error, pressureSenders)
+	for g := range errs {
+		all.Go(func() {
+			for i := int(next.Add(1)); i <= n && errs[g] == nil; i = int(next.Add(1)) {
+				errs[g] = do(i - 1)
+			}
+		})
+	}
+	all.Wait()
+	return errors.Join(errs...)
+}
+
+// prepare starts the targets, and checks that the cluster accepts every source while it has memory.
+func (f *flood) prepare(ctx context.Context) (err error) {
+	for _, name := range []string{pressureCalls, pressureInbox, pressureSmall} {
+		if _, err := f.Functions().Register(ctx, &apiv1.RegisterFunctionRequest{Name: name, Version: 1}); err != nil {
+			return err
+		}
+	}
+	if _, err := f.Schedules().Put(ctx, &apiv1.PutScheduleRequest{Source: `{"name":"pressure","cronExpression":"0 0 0 1 1 *","startWorkflowRequest":{"name":"pressure_note"}}`}); err != nil {
+		return err
+	}
+	if _, err := f.Events().PutHandler(ctx, &apiv1.PutHandlerRequest{Source: `{"name":"pressure","event":"conductor:pressure","active":true,
+		"actions":[{"action":"start_workflow","start_workflow":{"name":"pressure_note","input":{"pad":"${pad}"}}}]}`}); err != nil {
+		return err
+	}
+	for i := range sources {
+		s := &sources[i]
+		if f.targets[s], err = f.startTargets(ctx, s.target, s.finished); err != nil {
+			return err
+		}
+		r := f.offer(ctx, s, 0)
+		for r.code == "overloaded" {
+			r = f.offer(ctx, s, 0)
+		}
+		if r.code != "" {
+			return fmt.Errorf("send %s: %s: %s", s.commands, r.code, r.Message)
+		}
+	}
+	f.small, err = f.startTargets(ctx, pressureSmall, false)
+	return err
+}
+
+// startTargets returns empty targets if there is no definition.
+func (f *flood) startTargets(ctx context.Context, definition string, finished bool) ([]target, error) {
+	targets := make([]target, pressureTargets)
+	if definition == "" {
+		return targets, nil
+	}
+	return targets, concurrently(len(targets), func(i int) error {
+		key := strconv.FormatInt(f.number(), 10)
+		e, err := pawl.Definition[any, any]{Name: definition, Version: 1}.Start(ctx, f.Client, struct{}{}, pawl.WithKey(key))
+		if err != nil {
+			return err
+		}
+		got, err := f.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: e.ID, Tasks: true})
+		if err != nil || len(got.Tasks) == 0 {
+			return errors.Join(fmt.Errorf("read the first task of %s", e.ID), err)
+		}
+		targets[i] = target{definition, e.ID, got.Tasks[0].Id, key}
+		if f.started(targets[i]); finished {
+			return e.Terminate(ctx, "it will run again")
+		}
+		return nil
+	})
+}
+
+func (f *flood) started(t target) {
+	_ = f.op(Op{Do: doStart, Of: t.id, Value: t.definition}, func(*Op) error { return nil })
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if t.definition != pressureSmall {
+		f.backlog = append(f.backlog, t)
+	}
+}
+
+// fill sends all sources in rounds, and ignores Retry-After.
+func (f *flood) fill(ctx context.Context) error {
+	var round []*source
+	size := 0
+	for i, s := range sources {
+		round, size = append(round, slices.Repeat([]*source{&sources[i]}, 1+s.extra)...), size+(1+s.extra)*s.kib<<10
+	}
+	rounds := pressureBytes/size + 1
+	return concurrently(rounds*len(round), func(i int) error {
+		s, n := round[i%len(round)], i/len(round)
+		if s.kib == 0 { // Such a request works once for each target, so the targets must last for the whole run.
+			n = n * pressureTargets / rounds
+		}
+		f.offer(ctx, s, n%pressureTargets)
+		return ctx.Err()
+	})
+}
+
+// finishSmall repeats the starts of the small executions and completes them, before anything has freed memory.
+func (f *flood) finishSmall(ctx context.Context) error {
+	return concurrently(len(f.small), func(i int) error {
+		t := f.small[i]
+		_ = f.op(Op{Do: doRepeat, Of: t.id}, func(o *Op) error {
+			r := f.post(ctx, "ExecutionService/Start", fmt.Sprintf(`"name":%q,"key":%q,"strategy":"RETURN_EXISTING"`, t.definition, t.key))
+			o.Value, o.Code = r.ExecutionID, r.code
+			return r.err()
+		})
+		return f.complete(ctx, t)
+	})
+}
+
+// drain deletes the stored documents and finishes all executions. The cluster must then accept new executions.
+func (f *flood) drain(ctx context.Context) (err error) {
+	_ = concurrently(len(f.stored), func(i int) error {
+		x := f.stored[i]
+		_ = f.op(Op{Do: doRemove, Node: x.commands, Value: x.number}, func(o *Op) error { // checkStored reports a failure
+			r := f.post(ctx, x.remove, `"name":"pressure_`+x.number+`"`+x.removeBody)
+			o.Code = r.code
+			return r.err()
+		})
+		return nil
+	})
+	if err := concurrently(len(f.backlog), func(i int) error { return f.complete(ctx, f.backlog[i]) }); err != nil {
+		return err
+	}
+	if f.small, err = f.startTargets(ctx, pressureSmall, false); err != nil {
+		return err
+	}
+	return f.finishSmall(ctx)
+}
+
+// complete sends an execution the signals that it waits for, and waits for its end. A conflict means that the
+// execution has already passed that point.
+func (f *flood) complete(ctx context.Context, t target) error {
+	e := pawl.Definition[any, any]{}.Execution(f.Client, t.id)
+	if t.definition == pressureHold {
+		if err := e.Terminate(ctx, "the run is over"); !errors.Is(err, pawl.ErrConflict) {
+			return err
+		}
+		return nil
+	}
+	return f.op(Op{Do: doFinish, Of: t.id, Value: t.definition}, func(*Op) error {
+		err := e.Signal(ctx, "gate", numbered{})
+		if err == nil && t.definition == pressureInbox {
+			err = e.Signal(ctx, "kept", numbered{})
+		}
+		if err != nil && !errors.Is(err, pawl.ErrConflict) {
+			return err
+		}
+		return f.end(ctx, e)
+	})
+}
+
+// request identifies one request of a source.
+type request struct {
+	*source
+	number string
+}
+
+// offer sends one request of a source to one of its targets, and records the response.
+func (f *flood) offer(ctx context.Context, s *source, index int) (r response) {
+	t, number := f.targets[s][index], strconv.FormatInt(f.number(), 10)
+	fill := strings.NewReplacer("$N", number, "$ID", t.id, "$TASK", t.task, "$PAD", padding(s.kib))
+	_ = f.op(Op{Do: doOffer, Node: s.commands, Of: t.id, Value: number}, func(o *Op) error {
+		r = f.post(ctx, fill.Replace(s.path), fill.Replace(s.body))
+		o.Code = r.code
+		return r.err()
+	})
+	switch {
+	case r.code != "":
+	case s.remove != "":
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.stored = append(f.stored, request{s, number})
+	case s.path == "ExecutionService/Start":
+		f.started(target{definition: pressureGate, id: r.ExecutionID})
+	}
+	return r
+}

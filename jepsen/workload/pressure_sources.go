@@ -1,0 +1,142 @@
+package workload
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+// source is a request that enlarges State. In its path and bodies, $N is a unique number, $ID and $TASK identify a
+// target execution and its first task, and $PAD is the padding.
+type source struct {
+	// commands names the state machine commands that the request causes, separated by spaces.
+	commands string
+	// path is an RPC, or a REST path if it starts with a slash. The body of an RPC omits the outer braces.
+	path, body string
+	kib        int    // size of the padding
+	extra      int    // additional requests in each round
+	target     string // the definition of the executions that receive the requests
+	finished   bool   // the targets are terminated first
+	// remove is the RPC that deletes the stored object, and removeBody has its fields other than the name.
+	remove, removeBody string
+}
+
+// The definitions of the pressure workload.
+const (
+	pressureGate  = "pressure_gate"  // waits for one signal
+	pressureHold  = "pressure_hold"  // waits until it is terminated
+	pressureTask  = "pressure_task"  // runs a task with a large result after a signal
+	pressureCalls = "pressure_calls" // calls steps with large arguments, streams and results after a signal
+	pressureInbox = "pressure_inbox" // keeps signals, and finally returns their numbers
+	pressureSmall = "pressure_small" // calls a small step after a signal
+)
+
+const (
+	padded   = `"{\"n\":$N,\"pad\":\"$PAD\"}"`
+	onTarget = `"executionId":"$ID",`
+	openGate = onTarget + `"ref":"gate"`
+	gateTask = `{"name":"gate","taskReferenceName":"gate","type":"WAIT"}`
+	holdTask = gateTask + `,{"name":"b","taskReferenceName":"b","type":"WAIT"},{"name":"c","taskReferenceName":"c","type":"WAIT"}`
+)
+
+// named returns the body of a request that stores a document with a unique name.
+func named(fields string) string {
+	return `"source":` + strconv.Quote(`{"name":"pressure_$N",`+fields+`}`)
+}
+
+// sources must cover every command that can enlarge State. A test compares them with the command table, and lists the
+// exceptions. Variables are never spilled, so they make the cluster refuse requests on any machine.
+var sources = []source{
+	{commands: "StartExecution", path: "ExecutionService/Start", body: `"name":"pressure_gate","input":` + padded, kib: 60, extra: 1},
+	{commands: "Piece", path: "ExecutionService/Start", body: `"name":"pressure_gate","input":` + padded, kib: 1200},
+	{commands: "Signal", path: "ExecutionService/Signal", body: onTarget + `"ref":"kept","output":` + padded, kib: 480, extra: 3, target: pressureInbox},
+	{commands: "PushMessage", path: "ExecutionService/PushMessage", body: onTarget + `"body":` + padded, kib: 240, target: pressureHold},
+	{commands: "SetVariables", path: "ExecutionService/SetVariables", body: onTarget + `"variables":` + padded, kib: 200, target: pressureHold},
+	{commands: "Bulk", path: "ExecutionService/Bulk", body: `"verb":"SET_VARIABLES","executionIds":["$ID"],"input":` + padded, kib: 200, target: pressureHold},
+	{commands: "UpdateTask", path: "TaskService/Update", body: openGate + `,"status":"IN_PROGRESS","output":` + padded, kib: 200, target: pressureHold},
+	{commands: "AppendLogs", path: "/api/tasks/$TASK/log", body: "$PAD", kib: 200, target: pressureHold},
+	{commands: "SkipTask", path: "ExecutionService/Skip", body: onTarget + `"ref":"c","output":` + padded, kib: 60, target: pressureHold},
+	{commands: "JumpTo", path: "ExecutionService/Jump", body: onTarget + `"ref":"b","input":` + padded, kib: 60, target: pressureHold},
+	{commands: "UpgradeExecution", path: "ExecutionService/Upgrade", body: onTarget + `"version":2,"input":` + padded, kib: 60, target: pressureHold},
+	{commands: "RerunExecution", path: "ExecutionService/Rerun", body: onTarget + `"workflowInput":` + padded, kib: 200, target: pressureHold, finished: true},
+	{commands: "RestartExecution RecallExecution", path: "ExecutionService/Restart", body: `"executionId":"$ID"`, target: pressureHold, finished: true},
+	{commands: "RetryExecution", path: "ExecutionService/Retry", body: `"executionId":"$ID"`, target: pressureHold, finished: true},
+	{commands: "CompleteTask FailTask ProgressTask", path: "ExecutionService/Signal", body: openGate, target: pressureTask},
+	{commands: "AdvanceFunction AppendChunks", path: "ExecutionService/Signal", body: openGate, target: pressureCalls},
+	{commands: "PublishEvent", path: "EventService/Publish", body: `"event":"conductor:pressure","messageId":"$N","payload":` + padded, kib: 200},
+	{commands: "RunSchedule", path: "ScheduleService/Run", body: `"name":"pressure"`},
+	{commands: "PutDefinition", path: "DefinitionService/Apply", body: named(`"version":1,"description":"$PAD","tasks":[` + gateTask + `]`), kib: 120,
+		remove: "DefinitionService/Delete", removeBody: `,"version":1`},
+	{commands: "RegisterFunction", path: "FunctionService/Register", body: `"name":"pressure_$N","version":1`, remove: "DefinitionService/Delete", removeBody: `,"version":1`},
+	{commands: "PutTaskType", path: "DefinitionService/Apply", body: named(`"retryCount":1,"description":"$PAD"`), kib: 30, remove: "DefinitionService/DeleteTaskType"},
+	{commands: "PutSecret", path: "SettingService/PutSecret", body: `"name":"pressure_$N","value":"$PAD"`, kib: 30, remove: "SettingService/DeleteSecret"},
+	{commands: "PutVariable", path: "SettingService/PutVariable", body: `"name":"pressure_$N","value":"$PAD"`, kib: 63, extra: 99, remove: "SettingService/DeleteVariable"},
+	{commands: "PutSchema", path: "SchemaService/Put", body: named(`"type":"JSON","data":{"description":"$PAD"}`), kib: 60, remove: "SchemaService/Delete"},
+	{commands: "PutSchedule PlanSchedule", path: "ScheduleService/Put", kib: 60, remove: "ScheduleService/Delete",
+		body: named(`"cronExpression":"0 0 0 1 1 *","startWorkflowRequest":{"name":"pressure_note","input":{"pad":"$PAD"}}`)},
+	{commands: "PutHandler", path: "EventService/PutHandler", kib: 60, remove: "EventService/DeleteHandler",
+		body: named(`"event":"conductor:unused","actions":[{"action":"start_workflow","start_workflow":{"name":"pressure_note","input":{"pad":"$PAD"}}}]`)},
+}
+
+var pressureDocuments = []string{
+	`{"name":"pressure_result","retryCount":3,"retryDelaySeconds":0}`,
+	`{"name":"pressure_gate","version":1,"tasks":[` + gateTask + `],"outputParameters":{"n":"${workflow.input.n}"}}`,
+	`{"name":"pressure_hold","version":1,"tasks":[` + holdTask + `],"outputParameters":{"n":0}}`,
+	`{"name":"pressure_hold","version":2,"tasks":[` + holdTask + `],"outputParameters":{"n":0}}`,
+	`{"name":"pressure_task","version":1,"tasks":[` + gateTask + `,{"name":"pressure_result","taskReferenceName":"r"}],"outputParameters":{"n":0}}`,
+	`{"name":"pressure_note","version":1,"tasks":[{"name":"n","taskReferenceName":"n","type":"NOOP"}]}`,
+}
+
+func padding(kib int) string { return strings.Repeat("x", kib<<10) }
+
+// handlePressure registers the code that the targets run.
+func handlePressure(w *pawl.Worker) {
+	var snoozed sync.Map
+	pawl.Handle(w, "pressure_result", func(_ context.Context, t *pawl.Task[struct{}]) (map[string]string, error) {
+		switch _, again := snoozed.LoadOrStore(t.ID, true); {
+		case t.Attempt > 1:
+			return map[string]string{"pad": padding(480)}, nil
+		case !again:
+			return nil, pawl.Snooze(time.Second)
+		}
+		return nil, errors.New("a planned failure")
+	})
+	// A failed stream is terminal, so that a retry cannot hide it.
+	echo := pawl.NewStep("pressure_echo", func(ctx context.Context, in string) (string, error) {
+		if err := errors.Join(pawl.Emit(ctx, in), pawl.Flush(ctx)); err != nil && !errors.Is(err, pawl.ErrLeaseLost) && ctx.Err() == nil {
+			return "", pawl.Terminal(err)
+		}
+		return in, nil
+	})
+	w.Add(echo, pawl.NewFunction(pressureInbox, readInbox))
+	for name, kib := range map[string]int{pressureCalls: 120, pressureSmall: 1} {
+		w.Add(pawl.NewFunction(name, func(c *pawl.Context, _ struct{}) (int, error) {
+			_, err := pawl.WaitFor[struct{}](c, "gate")
+			return len(echo.Must(c, echo.Must(c, padding(kib)))), err
+		}))
+	}
+}
+
+// numbered is the part of a padded payload that identifies it.
+type numbered struct {
+	N int64 `json:"n"`
+}
+
+// readInbox waits for the gate, and returns the numbers of its kept signals. The number 0 marks the last signal.
+func readInbox(c *pawl.Context, _ struct{}) (out struct{ Numbers []int64 }, err error) {
+	if _, err := pawl.WaitFor[struct{}](c, "gate"); err != nil {
+		return out, err
+	}
+	for {
+		signal, err := pawl.WaitFor[numbered](c, "kept")
+		if err != nil || signal.N == 0 {
+			return out, err
+		}
+		out.Numbers = append(out.Numbers, signal.N)
+	}
+}
