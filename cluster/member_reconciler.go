@@ -278,5 +278,10 @@ func (m *Members) plan(want []fsm.Member, servers []raft.Server, contact map[fsm
 			s.Want = append(s.Want, fsm.Member{ID: id, Role: roleOf(x)})
 		}
 	}
+	for i, old := range s.Servers {
+		addr := m.known[old.ID].PeerAddr
+		s.Servers[i].Superseded = !old.Reachable && addr != "" &&
+			slices.ContainsFunc(s.Servers, func(o memberplan.Server) bool { return o.Reachable && m.known[o.ID].PeerAddr == addr })
+	}
 	return s
 }

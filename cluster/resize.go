@@ -137,7 +137,8 @@ func (m *Members) splitVoters(s *memberplan.Plan, size int) (staying, leaving []
 // checkVoters implements ResizeRequest.RequireVoters. waits holds the reasons for pending promotions.
 func (m *Members) checkVoters(s *memberplan.Plan, waits map[fsm.NodeID]string, staying []fsm.NodeID) error {
 	problems := m.vacancies(s, staying)
-	for _, id := range staying[:max(0, len(staying)-1)] {
+	others := staying[:max(0, len(staying)-1)]
+	for _, id := range others {
 		switch at := s.Server(id); {
 		case at == nil || !at.Reachable:
 			problems = append(problems, "node "+m.describe(id)+" is unreachable")
@@ -145,10 +146,13 @@ func (m *Members) checkVoters(s *memberplan.Plan, waits map[fsm.NodeID]string, s
 			problems = append(problems, "node "+m.describe(id)+" has no vote yet")
 		}
 	}
-	if len(problems) == 0 {
-		return nil
+	if len(problems) > 0 {
+		return conflictf("%s: restarting another node now could lose the quorum; fix that node first", strings.Join(problems, ", and "))
 	}
-	return conflictf("%s: restarting another node now could lose the quorum; fix that node first", strings.Join(problems, ", and "))
+	if i := slices.IndexFunc(others, s.History().Backfilling); i >= 0 {
+		return conflictf("node %s is still copying archived history; wait until it is ready", m.describe(others[i]))
+	}
+	return nil
 }
 
 // vacancies describes the join addresses before the last staying voter that no member has.

@@ -114,6 +114,8 @@ func traitsOf(req connect.AnyRequest) traits {
 		t.repeatable = true
 	case *apiv1.EraseRequest:
 		t.repeatable, t.limit = true, longTry // A second erasure does no harm.
+	case *apiv1.RefillHistoryRequest:
+		t.repeatable, t.limit = true, longTry
 	case *apiv1.DeleteExecutionTreeRequest:
 		t.limit = longTry
 	case *apiv1.WaitExecutionRequest:

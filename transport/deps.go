@@ -203,6 +203,8 @@ type History interface {
 	Usage() HistoryUsage
 	// AcceptLoss gives up the executions that no reachable member has, and describes them.
 	AcceptLoss(ctx context.Context, force, dryRun bool) (HistoryStatus, error)
+	// Refill imports missing executions from a backup of this cluster, and describes those that are still missing.
+	Refill(r RefillRequest) (RefillResult, error)
 }
 
 // HistoryStatus describes archived executions that are missing. See apiv1.HistoryStatus for the fields.
@@ -230,6 +232,11 @@ type Check struct {
 	// Warns says that the node serves nevertheless, and that a person should look at it.
 	Warns bool
 }
+
+// UnreadyError fails the readiness probe even if its Check has Warns set.
+type UnreadyError struct{ Reason string }
+
+func (e *UnreadyError) Error() string { return e.Reason }
 
 // Deps holds the dependencies of a Server. Checks, Figures, After, Now, TimeZone,
 // Evaluate, Past, History, Hosts, Version and the fields for access control are optional. All other fields are required.

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -57,8 +58,9 @@ func (s *Server) ready(ctx context.Context) (bool, []verdict) {
 	}
 	for _, c := range s.deps.Checks {
 		err := c.Run(ctx)
-		ok = ok && (err == nil || c.Warns)
-		all = append(all, verdict{c.Name, err, c.Warns})
+		warns := c.Warns && !errors.As(err, new(*UnreadyError))
+		ok = ok && (err == nil || warns)
+		all = append(all, verdict{c.Name, err, warns})
 	}
 	if ok && s.gate.hasKey() { // this check needs a leader, so it would only delay the response of an unready node
 		err := s.gate.awaitRules(ctx)

@@ -200,3 +200,10 @@ func TestFiguresAreWhatPrometheusReads(t *testing.T) {
 		}
 	}
 }
+
+func TestUnreadyErrorFailsACheckThatOtherwiseWarns(t *testing.T) {
+	s := serve(t, Check{Name: "history", Run: func(context.Context) error { return &UnreadyError{Reason: "copying"} }, Warns: true})
+	if code, body := s.get(t, "/readyz"); code != http.StatusServiceUnavailable || !strings.Contains(body, "[-] history: copying\n") {
+		t.Errorf("got %d %q, want 503 with the reason", code, body)
+	}
+}

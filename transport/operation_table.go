@@ -49,6 +49,7 @@ var (
 	reportCall   = limits{maxBytes: MaxMessageBytes, timeout: defaultDeadline, unmetered: true}
 	extendCall   = limits{maxBytes: MaxRequestBytes, timeout: defaultDeadline, unmetered: true}
 	profileCall  = limits{maxBytes: MaxRequestBytes, timeout: time.Minute + waitSlack}
+	refillCall   = limits{maxBytes: maxRefillBytes, timeout: refillTimeout}
 	loginCall    = limits{maxBytes: maxLoginBytes, timeout: loginTimeout}
 
 	backupStream  = limits{maxBytes: MaxRequestBytes}
@@ -262,6 +263,7 @@ func clusterOperations() []operation {
 		rows(needs(access.ClusterAdmin), unaryCall,
 			rpc.ClusterServiceTransferProcedure, rpc.ClusterServiceCreateTokenProcedure, rpc.ClusterServiceChangeMemberProcedure,
 			rpc.ClusterServiceResizeProcedure, rpc.ClusterServiceAcceptHistoryLossProcedure, rpc.RetentionServiceSetMemoryProcedure),
+		rows(needs(access.ClusterAdmin), refillCall, rpc.ClusterServiceRefillHistoryProcedure),
 		rows(needs(access.ClusterAdmin), backupStream, rpc.ClusterServiceBackupProcedure),
 		rows(needs(access.ClusterAdmin), waitCall, killLeader),
 		rows(needs(access.ClusterAdmin), profileCall, "GET /debug/settings", "GET /debug/profiles/{name}"),

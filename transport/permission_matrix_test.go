@@ -112,7 +112,7 @@ var admittedRoles = map[string]string{
 		DELETE /api/workflow/{workflowId}/remove; DELETE /api/workflow/{workflowId}/terminate-remove
 		DELETE /api/workflow/bulk/remove; POST /api/workflow/bulk/delete; DELETE /api/workflow/bulk/terminate-remove`,
 	"admin": `
-		ClusterService Transfer CreateToken ChangeMember Resize AcceptHistoryLoss Backup; RetentionService SetMemory; POST /dev/kill-leader
+		ClusterService Transfer CreateToken ChangeMember Resize AcceptHistoryLoss RefillHistory Backup; RetentionService SetMemory; POST /dev/kill-leader
 		GET /debug/settings; GET /debug/profiles/{name}
 		AccessService PutAccount ListAccounts DeleteAccount IssueToken ListTokens RevokeToken PutRole ListRoles DeleteRole
 		AccessService PutBinding ListBindings DeleteBinding SetMode Report; ProviderService Put List Delete; AuditService List Status SetSink

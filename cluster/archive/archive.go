@@ -43,6 +43,8 @@ type Archive struct {
 	jumped   atomic.Uint64 // index of the last snapshot that replaced State
 	erased   atomic.Uint64 // copies with a tombstone up to this index may be gone
 	scrubbed atomic.Int64  // Unix seconds at which the last scrub ended
+
+	sourceDeadline atomic.Pointer[time.Time] // see sourceTimeout
 }
 
 // Open opens the history of a node whose State is at a View.
@@ -120,6 +122,7 @@ func (a *Archive) Sync(index uint64) error {
 // Jump continues after a State that came from a snapshot. The history in between is a gap.
 func (a *Archive) Jump(v fsm.View) {
 	if a != nil {
+		a.resetSourceTimeout()
 		a.jumped.Store(v.Index())
 		_ = a.store.Skip(v.LastLeft()) // the next Await returns any error
 	}

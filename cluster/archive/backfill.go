@@ -104,6 +104,7 @@ func (b *backfiller) fill(ctx context.Context, hole history.Range) error {
 		if err := b.store.Import(p); err != nil {
 			return err
 		}
+		b.resetSourceTimeout()
 		b.bytes += len(p.Data)
 		hole.From = p.Range.To
 		if b.report(b.checked.Load()); !syncx.Sleep(ctx, partPause*time.Duration(min(len(p.Data), partBytes))/partBytes) {

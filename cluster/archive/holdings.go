@@ -169,7 +169,7 @@ func (h *Holdings) Keeps(id fsm.NodeID, staying []fsm.NodeID, quorum int) string
 		return h.nobodyHas(r) && (leaving.Coverage == nil || len(r.Without(leaving.Coverage.Gaps)) > 0)
 	}
 	if s := h.describe(h.where(gone), Unavailable); s.State != Complete {
-		return "is down and may have the only copy of " + s.Extent() + ", which would be lost: start it, or run `pawl cluster accept-loss --force`"
+		return "is down and may have the only copy of " + s.Extent() + ", which would be lost: start it, or run `pawl backup refill` or `pawl cluster accept-loss --force`"
 	}
 	return ""
 }

@@ -88,9 +88,9 @@ func (s Status) String() string {
 	case Copying:
 		return "copying " + s.Extent() + " from other nodes"
 	case Unavailable:
-		return "only a node that is down or behind can have " + s.Extent() + "; start that node"
+		return "only a node that is down or behind can have " + s.Extent() + "; start that node, or run `pawl backup refill` if its disk is lost"
 	case Lost:
-		return "all nodes have lost " + s.Extent() + "; restore a backup, or run `pawl cluster accept-loss`"
+		return "all nodes have lost " + s.Extent() + "; run `pawl backup refill`, or `pawl cluster accept-loss`"
 	}
 	return string(s.State)
 }

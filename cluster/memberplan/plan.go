@@ -29,6 +29,9 @@ type Server struct {
 	Reachable bool
 	CaughtUp  bool          // lacks only the newest entries
 	DownFor   time.Duration // how long it has been unreachable in this term
+	// Superseded means that the node is unreachable and a reachable member has its peer address. Its disk was
+	// replaced, so its removal does not wait for its history.
+	Superseded bool
 }
 
 // Step is one membership change.
@@ -171,7 +174,7 @@ func (p *Plan) removal() Step {
 		switch {
 		case at.Voter && !p.keepsQuorum(at.ID, false):
 			p.Waits[at.ID] = p.quorumReason(at.ID)
-		case m.Role == fsm.Removed && p.staysForHistory(at.ID):
+		case m.Role == fsm.Removed && !at.Superseded && p.staysForHistory(at.ID):
 		case at.ID != p.Leader:
 			return leaves
 		case !slices.ContainsFunc(p.Servers, func(o Server) bool { return o.ID != p.Leader && o.Voter && o.Reachable }):

@@ -21,7 +21,7 @@ import (
 func newBackup(g *globals) *cobra.Command {
 	return group("backup", "Create, verify and restore backups",
 		"  pawl backup create today.pawl\n  pawl backup restore s3://backups/pawl --data /var/lib/pawl", nil,
-		newBackupCreate(g), newBackupList(g), newBackupVerify(g), newBackupRestore(g))
+		newBackupCreate(g), newBackupList(g), newBackupVerify(g), newBackupRestore(g), newBackupRefill(g))
 }
 
 func newBackupCreate(g *globals) *cobra.Command {

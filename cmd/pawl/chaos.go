@@ -179,6 +179,9 @@ func (f *chaosFlags) check(cmd *cobra.Command) (*workload.Own, error) {
 			}
 		}
 	}
+	if err := chaos.CheckFaults(f.nemesis, f.workload, f.secure); err != nil {
+		return nil, usagef("nemesis: %v", err)
+	}
 	own, err := f.own(cmd)
 	if err != nil {
 		return nil, err

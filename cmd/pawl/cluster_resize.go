@@ -54,7 +54,7 @@ afterwards. When the cluster grows, the command returns at once, and nodes with
 		},
 	}
 	c.Flags().BoolVar(&ifRunning, "if-running", false, "succeed without a change if no cluster responds within 20 seconds")
-	c.Flags().BoolVar(&req.RequireVoters, "require-voters", false, "refuse while a remaining voter other than the last one in --join order is unavailable")
+	c.Flags().BoolVar(&req.RequireVoters, "require-voters", false, "refuse while a remaining voter other than the last one in --join order is unavailable or is copying history")
 	return withDryRun(c)
 }
 

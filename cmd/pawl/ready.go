@@ -41,7 +41,8 @@ func newReady(g *globals) *cobra.Command {
 		Use: "ready", Short: "Check whether nodes are ready to serve",
 		Long: `Request /readyz from each node of --address. Exit with 0 if all of them are
 ready, and otherwise with 1. Use the command as a container health check, or to
-wait for a node in a script.
+wait for a node in a script. When all members are ready, it is safe to stop one
+of them: a node is not ready until it has copied the archived history.
 
 The command sends no credential and does not verify certificates, so it needs
 neither a token nor a CA file. A node with access control reports only the names

@@ -160,7 +160,7 @@ definition history charge --task-type; !definition rollback charge --task-type -
 !listener put listener.yaml; listener get audit; listener list; !listener drop webhook:hook; !listener delete audit; !integration delete hook
 !retention set --age 9d; retention list; !retention remove; !retention memory 1m; !retention erase
 cluster status; cluster members; !cluster token; !cluster promote $node; !cluster transfer $node; !cluster accept-loss; !cluster resize 1; ready
-backup create b.pawl; backup verify b.pawl; !backup restore b.pawl --data restored; backup create $place; backup list $place; backup verify $place
+backup create b.pawl; backup verify b.pawl; !backup restore b.pawl --data restored; backup create $place; backup list $place; backup verify $place; !backup refill $place
 !import conductor --from http://$node/api --yes; !chaos clean
 !definition delete waits --version 1; !definition delete charge --task-type`
 

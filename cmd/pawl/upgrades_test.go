@@ -55,7 +55,7 @@ func TestUpgradeOfOneNodeRunsAsItsPageSays(t *testing.T) {
 	if err := os.Symlink(program(t), filepath.Join(dir, "pawl")); err != nil {
 		t.Fatal(err)
 	}
-	sh := exec.CommandContext(ctx, "sh", "-ec", strings.ReplaceAll(scripts[0], firstNode, node.Client))
+	sh := exec.CommandContext(ctx, "sh", "-ec", scripts[0])
 	sh.Dir = dir
 	sh.Env = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"), "PAWL_ADDR="+strings.Join(f.Addresses(), ","))
 	out, err := sh.CombinedOutput()

@@ -188,7 +188,7 @@ var dataAlerts = []alert{{
 	summary: "Archived executions are lost.",
 	meaning: "No node has some of the finished executions. Reads, searches and idempotency checks that depend on them fail with the code `unsearched`.",
 	check:   "`pawl cluster accept-loss --dry-run` shows how many executions are affected and when they finished. It changes nothing.",
-	fix:     "[Restore a backup](backups.md#restore), or [accept the loss](history.md#accepting-a-loss), which cannot be undone.",
+	fix:     "[Refill the history from a backup](history.md#refilling-from-a-backup), or [accept the loss](history.md#accepting-a-loss), which cannot be undone.",
 }, {
 	name: "PawlHistoryUnavailable", wait: "15m",
 	query:   "max by (job) (pawl_history_unavailable_entries) > 0",

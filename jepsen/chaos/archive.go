@@ -23,6 +23,8 @@ var archiveFaults = []kind{
 		do: func(r *Run, p *fleet.Node) (func() error, error) {
 			return withRepairTimeout(func(ctx context.Context) error { return r.Fleet.Turnover(ctx, p) }), nil
 		}, count: (*fleet.Node).PID},
+	{name: volumesFault, what: "restarted with an empty volume and auto-join, followed by every other node", loss: true, brief: true,
+		do: (*Run).replaceVolumes, count: (*fleet.Node).PID},
 	{name: "corrupt", what: "restarted with flipped bits in its history files", loss: true, brief: true, applies: hasHistoryFiles,
 		do: func(r *Run, p *fleet.Node) (func() error, error) { return r.spoilHistory(p, flipBits) }},
 	{name: "unlink", what: "restarted without its history files", loss: true, brief: true, applies: hasHistoryFiles,

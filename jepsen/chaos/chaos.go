@@ -228,8 +228,13 @@ func (r *Run) createAccounts(ctx context.Context) (err error) {
 
 // start connects the fleet through the fault-injecting network and starts it.
 func (r *Run) start(ctx context.Context) error {
-	if err := errors.Join(r.prepare(r.Faults), r.limitHeap(), r.Fleet.Wire(r.Net)); err != nil {
+	if err := errors.Join(r.prepare(r.Faults), r.limitHeap()); err != nil {
 		return err
+	}
+	if !slices.Contains(r.Faults, volumesFault) {
+		if err := r.Fleet.Wire(r.Net); err != nil {
+			return err
+		}
 	}
 	if err := r.Fleet.Start(ctx); err != nil {
 		return err

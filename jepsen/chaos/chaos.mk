@@ -1,5 +1,5 @@
 # The runs of "make chaos". CHAOS_RUNS=disks selects one. TestMakeChaosRequiresEveryFaultAndWorkload checks their coverage.
-CHAOS_RUNS = outage leases history processes network disks pressure
+CHAOS_RUNS = outage leases history volumes processes network disks pressure
 # With this seed, all nodes are killed together once, and all nodes lose power together once.
 CHAOS_SEED = 343
 CHAOS_BINARY = bin/pawl-faults
@@ -11,6 +11,8 @@ CHAOS_outage = --leader-only --nemesis kill,restart,pause,cut,away,disk-hang,clo
 # The other runs check safety. They can saturate two cores, so their latency limit only detects a cluster that is stuck.
 CHAOS_leases = --patience 15s --nemesis kill-all,pause-all --workload leases
 CHAOS_history = --patience 15s --nemesis snapshot,turnover,corrupt,unlink --workload history
+# Auto-join needs a cluster key, so this run ignores SECURE=0.
+CHAOS_volumes = --secure --patience 15s --nemesis volumes --workload history
 CHAOS_processes = $(CHAOS_LOAD) --nemesis kill,restart,pause,zombie,storm,lost,gutted,old-disk,dismissed
 CHAOS_network = $(CHAOS_LOAD) --nemesis cut,deaf,mute,away,link,flap,reset,slow,jitter,narrow
 CHAOS_disks = $(CHAOS_LOAD),history --nemesis disk-slow,disk-hang,disk-fail,disk-full,disk-torn,power,clock-ahead,clock-behind,clock-drift

@@ -202,8 +202,9 @@ func Kinds(inside bool) []string {
 }
 
 // DefaultKinds returns the Kinds that a run injects unless the user selects others.
+// It also omits the fault that needs a run of its own.
 func DefaultKinds(inside bool) []string {
-	return slices.DeleteFunc(Kinds(inside), func(name string) bool { return find(name).everyNode })
+	return slices.DeleteFunc(Kinds(inside), func(name string) bool { return find(name).everyNode || name == volumesFault })
 }
 
 // Canonical returns the name under which reports list the fault with the given alias.

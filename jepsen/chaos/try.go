@@ -20,7 +20,8 @@ type Tried struct {
 const tryFor = 2 * time.Second
 
 // Try starts the fleet and injects each fault into one node. It skips worker faults, because it runs no worker
-// process. It tries the faults that need a build with the tag "faults" only if inside is true.
+// process, and faults that need a run of their own.
+// It tries the faults that need a build with the tag "faults" only if inside is true.
 func (r *Run) Try(ctx context.Context, inside bool) (tried []Tried, err error) {
 	if err := errors.Join(r.prepare(Kinds(inside)), r.Fleet.Wire(r.Net)); err != nil {
 		return nil, err
@@ -42,7 +43,7 @@ func (r *Run) Try(ctx context.Context, inside bool) (tried []Tried, err error) {
 	out := []Tried{}
 	for i := range kinds {
 		k := &kinds[i]
-		if k.worker || k.everyNode { // kill and pause use the same signals as the faults of all nodes
+		if k.worker || k.name == volumesFault || k.everyNode { // kill and pause use the same signals as the faults of all nodes
 			continue
 		}
 		if k.needsBuild() && !inside {

@@ -110,6 +110,7 @@ func (f *Fleet) extra(name string) (*Node, error) {
 	first := f.Nodes[0]
 	p := &Node{fleet: f, Name: name, Client: addrs[0], Front: addrs[0], Peer: addrs[1], Dir: filepath.Join(f.Dir, name),
 		Program: first.Program, Args: slices.Clone(first.Args)}
+	p.Args = slices.DeleteFunc(p.Args, func(arg string) bool { return arg == "--auto-join" })
 	p.unset("--advertise", "--peer-advertise", "--debug-listen", "--token", "--replaces")
 	p.set("--data", p.Dir)
 	p.set("--listen", p.Client)

@@ -79,13 +79,27 @@ func (j *upgradeRun) awaitClients(t *testing.T, next *fleet.Node) {
 	})
 }
 
-// awaitHistory waits until no node lacks archived executions, as docs/upgrades.md requires before a node is stopped.
-// Version 0.2.0 copies them up to five seconds after a snapshot. Until then, it fails starts with an idempotency key
-// if the only node that has them is down.
-func (j *upgradeRun) awaitHistory(t *testing.T, ctx context.Context) {
+// awaitSafeToStop waits until all nodes are ready, as docs/upgrades.md requires. Only nodes of releases up to 0.3.0
+// need a separate wait for their history.
+func (j *upgradeRun) awaitSafeToStop(t *testing.T, ctx context.Context) {
 	t.Helper()
 	for _, n := range j.Nodes {
-		testwait.Until(t, n.Name+" to copy the missing history", func() bool { return n.HasHistory(ctx) })
+		must(t, n.Ready(ctx))
+		if n.Program != programOf("current").pawl {
+			testwait.Until(t, n.Name+" to copy the missing history", func() bool { return n.HasHistory(ctx) })
+		}
+	}
+}
+
+// restart starts a node. A node of the current version must have its complete history as soon as it is ready.
+func (j *upgradeRun) restart(t *testing.T, ctx context.Context, n *fleet.Node) {
+	t.Helper()
+	must(t, j.Start(ctx, n))
+	if n.Program != programOf("current").pawl {
+		return
+	}
+	if missing := status(t, ctx, j.Fleet, n).GetHistory().GetMissing(); missing > 0 {
+		t.Fatalf("%s is ready, but is missing the history of %d log entries", n.Name, missing)
 	}
 }
 
@@ -102,16 +116,14 @@ func stop(t *testing.T, n *fleet.Node) {
 func (j *upgradeRun) to(t *testing.T, ctx context.Context, p program, nodes ...*fleet.Node) {
 	t.Helper()
 	for _, n := range nodes {
-		j.awaitHistory(t, ctx)
+		j.awaitSafeToStop(t, ctx)
 		j.awaitClients(t, n)
 		stop(t, n)
 		j.load.more(t, between) // two nodes do the work
 		must(t, j.CompactLogs(ctx))
 		before := n.SnapshotsInstalled()
 		n.Program = p.pawl
-		if err := j.Start(ctx, n); err != nil {
-			t.Fatal(err)
-		}
+		j.restart(t, ctx, n)
 		if n.SnapshotsInstalled() == before {
 			t.Errorf("%s was sent no snapshot", n.Name)
 		}
@@ -294,7 +306,7 @@ func upgradeFrom(t *testing.T, old, now program, oldVersion fsm.Version) {
 // killLeader kills the leader, and starts it again after the other nodes have served some orders.
 func (j *upgradeRun) killLeader(t *testing.T, ctx context.Context) {
 	t.Helper()
-	j.awaitHistory(t, ctx)
+	j.awaitSafeToStop(t, ctx)
 	leader, err := j.Leader(ctx)
 	must(t, err)
 	j.awaitClients(t, leader)
@@ -302,7 +314,7 @@ func (j *upgradeRun) killLeader(t *testing.T, ctx context.Context) {
 		t.Fatalf("%s had ended before it was killed: %s", leader.Name, leader.LastLog())
 	}
 	j.load.more(t, between)
-	must(t, j.Start(ctx, leader))
+	j.restart(t, ctx, leader)
 }
 
 // refused starts a node with an old binary to which it cannot be downgraded. The attempt must do no harm.

@@ -71,7 +71,7 @@ func (r *Report) storedHistory(dir string, keys *keyring.Source, members int) {
 	case members > 1:
 		r.add(Warning, "", err.Error(), "start the node: it copies them from another node that has them")
 	default:
-		r.add(Broken, "", err.Error(), "no other node has them: restore a backup (docs/backups.md), or start the node and run pawl cluster accept-loss")
+		r.add(Broken, "", err.Error(), "no other node has them: start the node, and run pawl backup refill or pawl cluster accept-loss")
 	}
 }
 

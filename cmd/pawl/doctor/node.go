@@ -176,10 +176,11 @@ func (r *Report) examine(n *node) {
 			level = Broken
 		}
 		name, what, _ := strings.Cut(c[len("[-] "):], ": ")
-		if name == "history" && !strings.HasPrefix(what, "copying") {
-			level = Broken // the condition does not clear by itself, and calls fail meanwhile
-		}
 		if name == "history" {
+			level = Warning
+			if !strings.HasPrefix(what, "copying") {
+				level = Broken // the condition does not clear by itself, and calls fail meanwhile
+			}
 			what = "history: " + what
 		}
 		r.add(level, n.addr, what, cmp.Or(fixes[name], "docs/operations.md#health-checks-and-kubernetes-probes"))

@@ -30,8 +30,30 @@ func (h apiHistory) AcceptLoss(ctx context.Context, force, dryRun bool) (transpo
 	return historyStatus(s), err
 }
 
-// check is the check "history" of /readyz.
+// Refill imports missing history from a backup.
+func (h apiHistory) Refill(r transport.RefillRequest) (transport.RefillResult, error) {
+	b := archive.Backup{Index: r.Index}
+	for _, gap := range r.Missing {
+		b.Missing = append(b.Missing, archive.Range(gap))
+	}
+	if len(r.Part) > 0 {
+		if err := h.Archive.Refill(b, r.Part); err != nil {
+			return transport.RefillResult{}, err
+		}
+	}
+	plan := h.PlanRefill(b)
+	result := transport.RefillResult{Refillable: historyStatus(plan.Refillable), Absent: historyStatus(plan.Absent), Unsafe: historyStatus(plan.Unsafe)}
+	for _, gap := range plan.Refillable.Ranges {
+		result.Ranges = append(result.Ranges, transport.LogRange(gap))
+	}
+	return result, nil
+}
+
+// check is the check "history" of /readyz. It fails during a backfill, and only warns about other gaps.
 func (h apiHistory) check(context.Context) error {
+	if err := h.Ready(); err != nil {
+		return &transport.UnreadyError{Reason: err.Error()}
+	}
 	if s := h.Status(); s.State != archive.Complete {
 		return errors.New(s.String())
 	}

@@ -32,6 +32,7 @@ export interface Calls {
   'Cluster.ChangeMember': [ChangeMemberRequest, ChangeMemberResponse]
   'Cluster.Resize': [ResizeClusterRequest, ResizeClusterResponse]
   'Cluster.AcceptHistoryLoss': [AcceptHistoryLossRequest, AcceptHistoryLossResponse]
+  'Cluster.RefillHistory': [RefillHistoryRequest, RefillHistoryResponse]
   'Task.Get': [GetTaskRequest, GetTaskResponse]
   'Task.List': [ListTasksRequest, ListTasksResponse]
   'Task.Logs': [TaskLogsRequest, TaskLogsResponse]
@@ -217,6 +218,9 @@ export interface ResizeClusterRequest { size?: number; dryRun?: boolean; require
 export interface ResizeClusterResponse { size?: number; previousSize?: number; removed?: string[]; steps?: string[]; waits?: string[]; }
 export interface AcceptHistoryLossRequest { force?: boolean; dryRun?: boolean; }
 export interface AcceptHistoryLossResponse { lost?: HistoryStatus; }
+export interface LogRange { after?: string; through?: string; }
+export interface RefillHistoryRequest { clusterId?: string; index?: string; missing?: LogRange[]; part?: string; }
+export interface RefillHistoryResponse { refillable?: HistoryStatus; ranges?: LogRange[]; absent?: HistoryStatus; unsafe?: HistoryStatus; }
 export interface BackupRequest { read?: Read; }
 export interface BackupResponse { data?: string; }
 export interface AppendChunksRequest { taskId?: string; lease?: string; number?: string; chunks?: string[]; }

@@ -107,6 +107,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # A node is not ready while it copies archived history, so rolling updates and evictions wait for the copy.
           readinessProbe:
             httpGet: {path: /readyz, port: 8080}
             periodSeconds: 2

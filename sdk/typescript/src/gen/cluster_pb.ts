@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file pawl/api/v1/cluster.proto.
  */
 export const file_pawl_api_v1_cluster: GenFile = /*@__PURE__*/
-  fileDesc("ChlwYXdsL2FwaS92MS9jbHVzdGVyLnByb3RvEgtwYXdsLmFwaS52MSLDAwoGTWVtYmVyEg8KB25vZGVfaWQYASABKAkSDAoEbmFtZRgCIAEoCRINCgV2b3RlchgDIAEoCBIOCgZsZWFkZXIYBCABKAgSDAoEc2VsZhgFIAEoCBIWCg5jbGllbnRfYWRkcmVzcxgGIAEoCRIUCgxwZWVyX2FkZHJlc3MYByABKAkSDQoFYWxpdmUYCCABKAgSDwoHYXBwbGllZBgJIAEoBBIPCgd2ZXJzaW9uGAogASgJEhEKCWRpc2tfZnJlZRgLIAEoBBISCgpkaXNrX3RvdGFsGAwgASgEEhAKCHdhcm5pbmdzGA0gAygJEiUKBHJvbGUYDiABKA4yFy5wYXdsLmFwaS52MS5NZW1iZXJSb2xlEg0KBXdhaXRzGA8gASgJEhYKDnNuYXBzaG90X2luZGV4GBAgASgEEjEKDXNuYXBzaG90X3RpbWUYESABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhYKDm5ld2VzdF92ZXJzaW9uGB4gASgNEisKB2hpc3RvcnkYHyABKAsyGi5wYXdsLmFwaS52MS5IaXN0b3J5U3RhdHVzEg8KB2tleV9pZHMYICADKAkiYgoNSGlzdG9yeVN0YXR1cxINCgVzdGF0ZRgBIAEoCRIPCgdlbnRyaWVzGAIgASgEEhIKCmV4ZWN1dGlvbnMYAyABKAQSDQoFZXhhY3QYBCABKAgSDgoGZXh0ZW50GAUgASgJIhYKFENsdXN0ZXJTdGF0dXNSZXF1ZXN0IqMDChVDbHVzdGVyU3RhdHVzUmVzcG9uc2USEgoKY2x1c3Rlcl9pZBgBIAEoCRIRCglsZWFkZXJfaWQYAiABKAkSDAoEdGVybRgDIAEoBBIkCgdtZW1iZXJzGAQgAygLMhMucGF3bC5hcGkudjEuTWVtYmVyEg8KB2FwcGxpZWQYBSABKAQSEQoJY29tbWl0dGVkGAYgASgEEhAKCHBvc2l0aW9uGAcgASgJEg4KBmRpZ2VzdBgIIAEoCRIVCg1zdGF0ZV92ZXJzaW9uGBQgASgNEhYKDm5ld2VzdF92ZXJzaW9uGBUgASgNEiUKB2hpc3RvcnkYFiABKAsyFC5wYXdsLmFwaS52MS5IaXN0b3J5EhQKDGtleV9yZXF1aXJlZBgXIAEoCBITCgthY2Nlc3NfbW9kZRgYIAEoCRISCgpyZXN0cmljdGVkGBkgASgIEhcKD2FjY2Vzc193YXJuaW5ncxgaIAMoCRItCgxjbHVzdGVyX2tleXMYKCADKAsyFy5wYXdsLmFwaS52MS5DbHVzdGVyS2V5EgwKBHNpemUYKSABKA0iKAoKQ2x1c3RlcktleRIKCgJpZBgBIAEoCRIOCgZpbl91c2UYAiADKAkiegoHSGlzdG9yeRISCgpleGVjdXRpb25zGAEgASgEEg0KBWJ5dGVzGAIgASgEEioKBm9sZGVzdBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHbWlzc2luZxgEIAEoBBIPCgdkYW1hZ2VzGAUgASgEIhEKD0FjdGl2aXR5UmVxdWVzdCKzAQoQQWN0aXZpdHlSZXNwb25zZRIsCgdzYW1wbGVzGAEgAygLMhsucGF3bC5hcGkudjEuQWN0aXZpdHlTYW1wbGUSLwoHZmFpbGluZxgCIAMoCzIeLnBhd2wuYXBpLnYxLkZhaWxpbmdEZWZpbml0aW9uEhAKCHBvc2l0aW9uGAMgASgJEhUKDWZhaWxpbmdfcXVlcnkYBCABKAkSFwoPZmFpbGluZ19wYXJ0aWFsGAUgASgIIucBCg5BY3Rpdml0eVNhbXBsZRIoCgR0aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIPCgdzdGFydGVkGAIgASgBEhEKCWNvbXBsZXRlZBgDIAEoARIOCgZmYWlsZWQYBCABKAESDQoFdGFza3MYBSABKAESGQoRY29tbWl0X3A1MF9taWxsaXMYBiABKAESGQoRY29tbWl0X3A5OV9taWxsaXMYByABKAESGAoQcXVldWVfcDUwX21pbGxpcxgIIAEoARIYChBxdWV1ZV9wOTlfbWlsbGlzGAkgASgBIkEKEUZhaWxpbmdEZWZpbml0aW9uEgwKBG5hbWUYASABKAkSDgoGZmFpbGVkGAIgASgDEg4KBnJlYXNvbhgDIAEoCSInChlUcmFuc2ZlckxlYWRlcnNoaXBSZXF1ZXN0EgoKAnRvGAEgASgJIi8KGlRyYW5zZmVyTGVhZGVyc2hpcFJlc3BvbnNlEhEKCWxlYWRlcl9pZBgBIAEoCSIpChJDcmVhdGVUb2tlblJlcXVlc3QSEwoLdHRsX3NlY29uZHMYASABKAMiJAoTQ3JlYXRlVG9rZW5SZXNwb25zZRINCgV0b2tlbhgBIAEoCSJ2ChNDaGFuZ2VNZW1iZXJSZXF1ZXN0EgwKBG5vZGUYASABKAkSJQoEcm9sZRgCIAEoDjIXLnBhd2wuYXBpLnYxLk1lbWJlclJvbGUSGQoRdGFrZV9vdmVyX3NlY29uZHMYAyABKAMSDwoHZHJ5X3J1bhgEIAEoCCI0ChRDaGFuZ2VNZW1iZXJSZXNwb25zZRINCgVzdGVwcxgBIAMoCRINCgV3YWl0cxgCIAEoCSJNChRSZXNpemVDbHVzdGVyUmVxdWVzdBIMCgRzaXplGAEgASgNEg8KB2RyeV9ydW4YAiABKAgSFgoOcmVxdWlyZV92b3RlcnMYAyABKAgiawoVUmVzaXplQ2x1c3RlclJlc3BvbnNlEgwKBHNpemUYASABKA0SFQoNcHJldmlvdXNfc2l6ZRgCIAEoDRIPCgdyZW1vdmVkGAMgAygJEg0KBXN0ZXBzGAQgAygJEg0KBXdhaXRzGAUgAygJIjoKGEFjY2VwdEhpc3RvcnlMb3NzUmVxdWVzdBINCgVmb3JjZRgBIAEoCBIPCgdkcnlfcnVuGAIgASgIIkUKGUFjY2VwdEhpc3RvcnlMb3NzUmVzcG9uc2USKAoEbG9zdBgBIAEoCzIaLnBhd2wuYXBpLnYxLkhpc3RvcnlTdGF0dXMiMAoNQmFja3VwUmVxdWVzdBIfCgRyZWFkGAEgASgLMhEucGF3bC5hcGkudjEuUmVhZCIeCg5CYWNrdXBSZXNwb25zZRIMCgRkYXRhGAEgASgMKnIKCk1lbWJlclJvbGUSGwoXTUVNQkVSX1JPTEVfVU5TUEVDSUZJRUQQABIVChFNRU1CRVJfUk9MRV9WT1RFUhABEhcKE01FTUJFUl9ST0xFX1NUQU5EQlkQAhIXChNNRU1CRVJfUk9MRV9SRU1PVkVEEAMysgUKDkNsdXN0ZXJTZXJ2aWNlElQKBlN0YXR1cxIhLnBhd2wuYXBpLnYxLkNsdXN0ZXJTdGF0dXNSZXF1ZXN0GiIucGF3bC5hcGkudjEuQ2x1c3RlclN0YXR1c1Jlc3BvbnNlIgOQAgESTAoIQWN0aXZpdHkSHC5wYXdsLmFwaS52MS5BY3Rpdml0eVJlcXVlc3QaHS5wYXdsLmFwaS52MS5BY3Rpdml0eVJlc3BvbnNlIgOQAgESWwoIVHJhbnNmZXISJi5wYXdsLmFwaS52MS5UcmFuc2ZlckxlYWRlcnNoaXBSZXF1ZXN0GicucGF3bC5hcGkudjEuVHJhbnNmZXJMZWFkZXJzaGlwUmVzcG9uc2USUAoLQ3JlYXRlVG9rZW4SHy5wYXdsLmFwaS52MS5DcmVhdGVUb2tlblJlcXVlc3QaIC5wYXdsLmFwaS52MS5DcmVhdGVUb2tlblJlc3BvbnNlElMKDENoYW5nZU1lbWJlchIgLnBhd2wuYXBpLnYxLkNoYW5nZU1lbWJlclJlcXVlc3QaIS5wYXdsLmFwaS52MS5DaGFuZ2VNZW1iZXJSZXNwb25zZRJPCgZSZXNpemUSIS5wYXdsLmFwaS52MS5SZXNpemVDbHVzdGVyUmVxdWVzdBoiLnBhd2wuYXBpLnYxLlJlc2l6ZUNsdXN0ZXJSZXNwb25zZRJiChFBY2NlcHRIaXN0b3J5TG9zcxIlLnBhd2wuYXBpLnYxLkFjY2VwdEhpc3RvcnlMb3NzUmVxdWVzdBomLnBhd2wuYXBpLnYxLkFjY2VwdEhpc3RvcnlMb3NzUmVzcG9uc2USQwoGQmFja3VwEhoucGF3bC5hcGkudjEuQmFja3VwUmVxdWVzdBobLnBhd2wuYXBpLnYxLkJhY2t1cFJlc3BvbnNlMAFCNFoyZ2l0aHViLmNvbS9wYXdsaHEvcGF3bC9wcm90by9nZW4vcGF3bC9hcGkvdjE7YXBpdjFiBnByb3RvMw", [file_google_protobuf_timestamp, file_pawl_api_v1_common]);
+  fileDesc("ChlwYXdsL2FwaS92MS9jbHVzdGVyLnByb3RvEgtwYXdsLmFwaS52MSLDAwoGTWVtYmVyEg8KB25vZGVfaWQYASABKAkSDAoEbmFtZRgCIAEoCRINCgV2b3RlchgDIAEoCBIOCgZsZWFkZXIYBCABKAgSDAoEc2VsZhgFIAEoCBIWCg5jbGllbnRfYWRkcmVzcxgGIAEoCRIUCgxwZWVyX2FkZHJlc3MYByABKAkSDQoFYWxpdmUYCCABKAgSDwoHYXBwbGllZBgJIAEoBBIPCgd2ZXJzaW9uGAogASgJEhEKCWRpc2tfZnJlZRgLIAEoBBISCgpkaXNrX3RvdGFsGAwgASgEEhAKCHdhcm5pbmdzGA0gAygJEiUKBHJvbGUYDiABKA4yFy5wYXdsLmFwaS52MS5NZW1iZXJSb2xlEg0KBXdhaXRzGA8gASgJEhYKDnNuYXBzaG90X2luZGV4GBAgASgEEjEKDXNuYXBzaG90X3RpbWUYESABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhYKDm5ld2VzdF92ZXJzaW9uGB4gASgNEisKB2hpc3RvcnkYHyABKAsyGi5wYXdsLmFwaS52MS5IaXN0b3J5U3RhdHVzEg8KB2tleV9pZHMYICADKAkiYgoNSGlzdG9yeVN0YXR1cxINCgVzdGF0ZRgBIAEoCRIPCgdlbnRyaWVzGAIgASgEEhIKCmV4ZWN1dGlvbnMYAyABKAQSDQoFZXhhY3QYBCABKAgSDgoGZXh0ZW50GAUgASgJIhYKFENsdXN0ZXJTdGF0dXNSZXF1ZXN0IqMDChVDbHVzdGVyU3RhdHVzUmVzcG9uc2USEgoKY2x1c3Rlcl9pZBgBIAEoCRIRCglsZWFkZXJfaWQYAiABKAkSDAoEdGVybRgDIAEoBBIkCgdtZW1iZXJzGAQgAygLMhMucGF3bC5hcGkudjEuTWVtYmVyEg8KB2FwcGxpZWQYBSABKAQSEQoJY29tbWl0dGVkGAYgASgEEhAKCHBvc2l0aW9uGAcgASgJEg4KBmRpZ2VzdBgIIAEoCRIVCg1zdGF0ZV92ZXJzaW9uGBQgASgNEhYKDm5ld2VzdF92ZXJzaW9uGBUgASgNEiUKB2hpc3RvcnkYFiABKAsyFC5wYXdsLmFwaS52MS5IaXN0b3J5EhQKDGtleV9yZXF1aXJlZBgXIAEoCBITCgthY2Nlc3NfbW9kZRgYIAEoCRISCgpyZXN0cmljdGVkGBkgASgIEhcKD2FjY2Vzc193YXJuaW5ncxgaIAMoCRItCgxjbHVzdGVyX2tleXMYKCADKAsyFy5wYXdsLmFwaS52MS5DbHVzdGVyS2V5EgwKBHNpemUYKSABKA0iKAoKQ2x1c3RlcktleRIKCgJpZBgBIAEoCRIOCgZpbl91c2UYAiADKAkiegoHSGlzdG9yeRISCgpleGVjdXRpb25zGAEgASgEEg0KBWJ5dGVzGAIgASgEEioKBm9sZGVzdBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHbWlzc2luZxgEIAEoBBIPCgdkYW1hZ2VzGAUgASgEIhEKD0FjdGl2aXR5UmVxdWVzdCKzAQoQQWN0aXZpdHlSZXNwb25zZRIsCgdzYW1wbGVzGAEgAygLMhsucGF3bC5hcGkudjEuQWN0aXZpdHlTYW1wbGUSLwoHZmFpbGluZxgCIAMoCzIeLnBhd2wuYXBpLnYxLkZhaWxpbmdEZWZpbml0aW9uEhAKCHBvc2l0aW9uGAMgASgJEhUKDWZhaWxpbmdfcXVlcnkYBCABKAkSFwoPZmFpbGluZ19wYXJ0aWFsGAUgASgIIucBCg5BY3Rpdml0eVNhbXBsZRIoCgR0aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIPCgdzdGFydGVkGAIgASgBEhEKCWNvbXBsZXRlZBgDIAEoARIOCgZmYWlsZWQYBCABKAESDQoFdGFza3MYBSABKAESGQoRY29tbWl0X3A1MF9taWxsaXMYBiABKAESGQoRY29tbWl0X3A5OV9taWxsaXMYByABKAESGAoQcXVldWVfcDUwX21pbGxpcxgIIAEoARIYChBxdWV1ZV9wOTlfbWlsbGlzGAkgASgBIkEKEUZhaWxpbmdEZWZpbml0aW9uEgwKBG5hbWUYASABKAkSDgoGZmFpbGVkGAIgASgDEg4KBnJlYXNvbhgDIAEoCSInChlUcmFuc2ZlckxlYWRlcnNoaXBSZXF1ZXN0EgoKAnRvGAEgASgJIi8KGlRyYW5zZmVyTGVhZGVyc2hpcFJlc3BvbnNlEhEKCWxlYWRlcl9pZBgBIAEoCSIpChJDcmVhdGVUb2tlblJlcXVlc3QSEwoLdHRsX3NlY29uZHMYASABKAMiJAoTQ3JlYXRlVG9rZW5SZXNwb25zZRINCgV0b2tlbhgBIAEoCSJ2ChNDaGFuZ2VNZW1iZXJSZXF1ZXN0EgwKBG5vZGUYASABKAkSJQoEcm9sZRgCIAEoDjIXLnBhd2wuYXBpLnYxLk1lbWJlclJvbGUSGQoRdGFrZV9vdmVyX3NlY29uZHMYAyABKAMSDwoHZHJ5X3J1bhgEIAEoCCI0ChRDaGFuZ2VNZW1iZXJSZXNwb25zZRINCgVzdGVwcxgBIAMoCRINCgV3YWl0cxgCIAEoCSJNChRSZXNpemVDbHVzdGVyUmVxdWVzdBIMCgRzaXplGAEgASgNEg8KB2RyeV9ydW4YAiABKAgSFgoOcmVxdWlyZV92b3RlcnMYAyABKAgiawoVUmVzaXplQ2x1c3RlclJlc3BvbnNlEgwKBHNpemUYASABKA0SFQoNcHJldmlvdXNfc2l6ZRgCIAEoDRIPCgdyZW1vdmVkGAMgAygJEg0KBXN0ZXBzGAQgAygJEg0KBXdhaXRzGAUgAygJIjoKGEFjY2VwdEhpc3RvcnlMb3NzUmVxdWVzdBINCgVmb3JjZRgBIAEoCBIPCgdkcnlfcnVuGAIgASgIIkUKGUFjY2VwdEhpc3RvcnlMb3NzUmVzcG9uc2USKAoEbG9zdBgBIAEoCzIaLnBhd2wuYXBpLnYxLkhpc3RvcnlTdGF0dXMiKgoITG9nUmFuZ2USDQoFYWZ0ZXIYASABKAQSDwoHdGhyb3VnaBgCIAEoBCJvChRSZWZpbGxIaXN0b3J5UmVxdWVzdBISCgpjbHVzdGVyX2lkGAEgASgJEg0KBWluZGV4GAIgASgEEiYKB21pc3NpbmcYAyADKAsyFS5wYXdsLmFwaS52MS5Mb2dSYW5nZRIMCgRwYXJ0GAQgASgMIsYBChVSZWZpbGxIaXN0b3J5UmVzcG9uc2USLgoKcmVmaWxsYWJsZRgBIAEoCzIaLnBhd2wuYXBpLnYxLkhpc3RvcnlTdGF0dXMSJQoGcmFuZ2VzGAIgAygLMhUucGF3bC5hcGkudjEuTG9nUmFuZ2USKgoGYWJzZW50GAMgASgLMhoucGF3bC5hcGkudjEuSGlzdG9yeVN0YXR1cxIqCgZ1bnNhZmUYBCABKAsyGi5wYXdsLmFwaS52MS5IaXN0b3J5U3RhdHVzIjAKDUJhY2t1cFJlcXVlc3QSHwoEcmVhZBgBIAEoCzIRLnBhd2wuYXBpLnYxLlJlYWQiHgoOQmFja3VwUmVzcG9uc2USDAoEZGF0YRgBIAEoDCpyCgpNZW1iZXJSb2xlEhsKF01FTUJFUl9ST0xFX1VOU1BFQ0lGSUVEEAASFQoRTUVNQkVSX1JPTEVfVk9URVIQARIXChNNRU1CRVJfUk9MRV9TVEFOREJZEAISFwoTTUVNQkVSX1JPTEVfUkVNT1ZFRBADMo8GCg5DbHVzdGVyU2VydmljZRJUCgZTdGF0dXMSIS5wYXdsLmFwaS52MS5DbHVzdGVyU3RhdHVzUmVxdWVzdBoiLnBhd2wuYXBpLnYxLkNsdXN0ZXJTdGF0dXNSZXNwb25zZSIDkAIBEkwKCEFjdGl2aXR5EhwucGF3bC5hcGkudjEuQWN0aXZpdHlSZXF1ZXN0Gh0ucGF3bC5hcGkudjEuQWN0aXZpdHlSZXNwb25zZSIDkAIBElsKCFRyYW5zZmVyEiYucGF3bC5hcGkudjEuVHJhbnNmZXJMZWFkZXJzaGlwUmVxdWVzdBonLnBhd2wuYXBpLnYxLlRyYW5zZmVyTGVhZGVyc2hpcFJlc3BvbnNlElAKC0NyZWF0ZVRva2VuEh8ucGF3bC5hcGkudjEuQ3JlYXRlVG9rZW5SZXF1ZXN0GiAucGF3bC5hcGkudjEuQ3JlYXRlVG9rZW5SZXNwb25zZRJTCgxDaGFuZ2VNZW1iZXISIC5wYXdsLmFwaS52MS5DaGFuZ2VNZW1iZXJSZXF1ZXN0GiEucGF3bC5hcGkudjEuQ2hhbmdlTWVtYmVyUmVzcG9uc2USTwoGUmVzaXplEiEucGF3bC5hcGkudjEuUmVzaXplQ2x1c3RlclJlcXVlc3QaIi5wYXdsLmFwaS52MS5SZXNpemVDbHVzdGVyUmVzcG9uc2USYgoRQWNjZXB0SGlzdG9yeUxvc3MSJS5wYXdsLmFwaS52MS5BY2NlcHRIaXN0b3J5TG9zc1JlcXVlc3QaJi5wYXdsLmFwaS52MS5BY2NlcHRIaXN0b3J5TG9zc1Jlc3BvbnNlElsKDVJlZmlsbEhpc3RvcnkSIS5wYXdsLmFwaS52MS5SZWZpbGxIaXN0b3J5UmVxdWVzdBoiLnBhd2wuYXBpLnYxLlJlZmlsbEhpc3RvcnlSZXNwb25zZSIDkAICEkMKBkJhY2t1cBIaLnBhd2wuYXBpLnYxLkJhY2t1cFJlcXVlc3QaGy5wYXdsLmFwaS52MS5CYWNrdXBSZXNwb25zZTABQjRaMmdpdGh1Yi5jb20vcGF3bGhxL3Bhd2wvcHJvdG8vZ2VuL3Bhd2wvYXBpL3YxO2FwaXYxYgZwcm90bzM", [file_google_protobuf_timestamp, file_pawl_api_v1_common]);
 
 /**
  * Member is one node of the cluster.
@@ -841,6 +841,112 @@ export const AcceptHistoryLossResponseSchema: GenMessage<AcceptHistoryLossRespon
   messageDesc(file_pawl_api_v1_cluster, 19);
 
 /**
+ * LogRange is the log entries after one index, up to and including another.
+ *
+ * @generated from message pawl.api.v1.LogRange
+ */
+export type LogRange = Message<"pawl.api.v1.LogRange"> & {
+  /**
+   * @generated from field: uint64 after = 1;
+   */
+  after: bigint;
+
+  /**
+   * @generated from field: uint64 through = 2;
+   */
+  through: bigint;
+};
+
+/**
+ * Describes the message pawl.api.v1.LogRange.
+ * Use `create(LogRangeSchema)` to create a new message.
+ */
+export const LogRangeSchema: GenMessage<LogRange> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_cluster, 20);
+
+/**
+ * @generated from message pawl.api.v1.RefillHistoryRequest
+ */
+export type RefillHistoryRequest = Message<"pawl.api.v1.RefillHistoryRequest"> & {
+  /**
+   * The cluster that wrote the backup.
+   *
+   * @generated from field: string cluster_id = 1;
+   */
+  clusterId: string;
+
+  /**
+   * The last log entry that the backup includes.
+   *
+   * @generated from field: uint64 index = 2;
+   */
+  index: bigint;
+
+  /**
+   * The gaps in the backup's own history.
+   *
+   * @generated from field: repeated pawl.api.v1.LogRange missing = 3;
+   */
+  missing: LogRange[];
+
+  /**
+   * A part of the backup's history, in Pawl's internal format. A call without a part changes nothing.
+   *
+   * @generated from field: bytes part = 4;
+   */
+  part: Uint8Array;
+};
+
+/**
+ * Describes the message pawl.api.v1.RefillHistoryRequest.
+ * Use `create(RefillHistoryRequestSchema)` to create a new message.
+ */
+export const RefillHistoryRequestSchema: GenMessage<RefillHistoryRequest> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_cluster, 21);
+
+/**
+ * RefillHistoryResponse describes the history that no reachable member has after the call.
+ *
+ * @generated from message pawl.api.v1.RefillHistoryResponse
+ */
+export type RefillHistoryResponse = Message<"pawl.api.v1.RefillHistoryResponse"> & {
+  /**
+   * The history that the backup can refill.
+   *
+   * @generated from field: pawl.api.v1.HistoryStatus refillable = 1;
+   */
+  refillable?: HistoryStatus | undefined;
+
+  /**
+   * The log ranges of the refillable history.
+   *
+   * @generated from field: repeated pawl.api.v1.LogRange ranges = 2;
+   */
+  ranges: LogRange[];
+
+  /**
+   * The history that the backup does not have.
+   *
+   * @generated from field: pawl.api.v1.HistoryStatus absent = 3;
+   */
+  absent?: HistoryStatus | undefined;
+
+  /**
+   * The history whose copy in the backup may include executions that were deleted or retried later.
+   *
+   * @generated from field: pawl.api.v1.HistoryStatus unsafe = 4;
+   */
+  unsafe?: HistoryStatus | undefined;
+};
+
+/**
+ * Describes the message pawl.api.v1.RefillHistoryResponse.
+ * Use `create(RefillHistoryResponseSchema)` to create a new message.
+ */
+export const RefillHistoryResponseSchema: GenMessage<RefillHistoryResponse> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_cluster, 22);
+
+/**
  * @generated from message pawl.api.v1.BackupRequest
  */
 export type BackupRequest = Message<"pawl.api.v1.BackupRequest"> & {
@@ -855,7 +961,7 @@ export type BackupRequest = Message<"pawl.api.v1.BackupRequest"> & {
  * Use `create(BackupRequestSchema)` to create a new message.
  */
 export const BackupRequestSchema: GenMessage<BackupRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_cluster, 20);
+  messageDesc(file_pawl_api_v1_cluster, 23);
 
 /**
  * @generated from message pawl.api.v1.BackupResponse
@@ -874,7 +980,7 @@ export type BackupResponse = Message<"pawl.api.v1.BackupResponse"> & {
  * Use `create(BackupResponseSchema)` to create a new message.
  */
 export const BackupResponseSchema: GenMessage<BackupResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_cluster, 21);
+  messageDesc(file_pawl_api_v1_cluster, 24);
 
 /**
  * MemberRole is the desired role of a node in its cluster.
@@ -996,6 +1102,17 @@ export const ClusterService: GenService<{
     methodKind: "unary";
     input: typeof AcceptHistoryLossRequestSchema;
     output: typeof AcceptHistoryLossResponseSchema;
+  },
+  /**
+   * RefillHistory imports archived executions that no reachable member has from a backup of this cluster.
+   * It is idempotent. The command "pawl backup refill" reads the backup and makes these calls.
+   *
+   * @generated from rpc pawl.api.v1.ClusterService.RefillHistory
+   */
+  refillHistory: {
+    methodKind: "unary";
+    input: typeof RefillHistoryRequestSchema;
+    output: typeof RefillHistoryResponseSchema;
   },
   /**
    * Backup streams a full backup of the cluster's current data, as one file in chunks. Any node can

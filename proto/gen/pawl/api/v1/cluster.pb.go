@@ -1572,6 +1572,204 @@ func (x *AcceptHistoryLossResponse) GetLost() *HistoryStatus {
 	return nil
 }
 
+// LogRange is the log entries after one index, up to and including another.
+type LogRange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	After         uint64                 `protobuf:"varint,1,opt,name=after,proto3" json:"after,omitempty"`
+	Through       uint64                 `protobuf:"varint,2,opt,name=through,proto3" json:"through,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogRange) Reset() {
+	*x = LogRange{}
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogRange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogRange) ProtoMessage() {}
+
+func (x *LogRange) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogRange.ProtoReflect.Descriptor instead.
+func (*LogRange) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *LogRange) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *LogRange) GetThrough() uint64 {
+	if x != nil {
+		return x.Through
+	}
+	return 0
+}
+
+type RefillHistoryRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The cluster that wrote the backup.
+	ClusterId string `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// The last log entry that the backup includes.
+	Index uint64 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	// The gaps in the backup's own history.
+	Missing []*LogRange `protobuf:"bytes,3,rep,name=missing,proto3" json:"missing,omitempty"`
+	// A part of the backup's history, in Pawl's internal format. A call without a part changes nothing.
+	Part          []byte `protobuf:"bytes,4,opt,name=part,proto3" json:"part,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RefillHistoryRequest) Reset() {
+	*x = RefillHistoryRequest{}
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RefillHistoryRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RefillHistoryRequest) ProtoMessage() {}
+
+func (x *RefillHistoryRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RefillHistoryRequest.ProtoReflect.Descriptor instead.
+func (*RefillHistoryRequest) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *RefillHistoryRequest) GetClusterId() string {
+	if x != nil {
+		return x.ClusterId
+	}
+	return ""
+}
+
+func (x *RefillHistoryRequest) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *RefillHistoryRequest) GetMissing() []*LogRange {
+	if x != nil {
+		return x.Missing
+	}
+	return nil
+}
+
+func (x *RefillHistoryRequest) GetPart() []byte {
+	if x != nil {
+		return x.Part
+	}
+	return nil
+}
+
+// RefillHistoryResponse describes the history that no reachable member has after the call.
+type RefillHistoryResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The history that the backup can refill.
+	Refillable *HistoryStatus `protobuf:"bytes,1,opt,name=refillable,proto3" json:"refillable,omitempty"`
+	// The log ranges of the refillable history.
+	Ranges []*LogRange `protobuf:"bytes,2,rep,name=ranges,proto3" json:"ranges,omitempty"`
+	// The history that the backup does not have.
+	Absent *HistoryStatus `protobuf:"bytes,3,opt,name=absent,proto3" json:"absent,omitempty"`
+	// The history whose copy in the backup may include executions that were deleted or retried later.
+	Unsafe        *HistoryStatus `protobuf:"bytes,4,opt,name=unsafe,proto3" json:"unsafe,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RefillHistoryResponse) Reset() {
+	*x = RefillHistoryResponse{}
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RefillHistoryResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RefillHistoryResponse) ProtoMessage() {}
+
+func (x *RefillHistoryResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RefillHistoryResponse.ProtoReflect.Descriptor instead.
+func (*RefillHistoryResponse) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *RefillHistoryResponse) GetRefillable() *HistoryStatus {
+	if x != nil {
+		return x.Refillable
+	}
+	return nil
+}
+
+func (x *RefillHistoryResponse) GetRanges() []*LogRange {
+	if x != nil {
+		return x.Ranges
+	}
+	return nil
+}
+
+func (x *RefillHistoryResponse) GetAbsent() *HistoryStatus {
+	if x != nil {
+		return x.Absent
+	}
+	return nil
+}
+
+func (x *RefillHistoryResponse) GetUnsafe() *HistoryStatus {
+	if x != nil {
+		return x.Unsafe
+	}
+	return nil
+}
+
 type BackupRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Read          *Read                  `protobuf:"bytes,1,opt,name=read,proto3" json:"read,omitempty"`
@@ -1581,7 +1779,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[20]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1593,7 +1791,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[20]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1606,7 +1804,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{20}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *BackupRequest) GetRead() *Read {
@@ -1626,7 +1824,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[21]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1638,7 +1836,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[21]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1651,7 +1849,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{21}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *BackupResponse) GetData() []byte {
@@ -1784,7 +1982,23 @@ const file_pawl_api_v1_cluster_proto_rawDesc = "" +
 	"\x05force\x18\x01 \x01(\bR\x05force\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"K\n" +
 	"\x19AcceptHistoryLossResponse\x12.\n" +
-	"\x04lost\x18\x01 \x01(\v2\x1a.pawl.api.v1.HistoryStatusR\x04lost\"6\n" +
+	"\x04lost\x18\x01 \x01(\v2\x1a.pawl.api.v1.HistoryStatusR\x04lost\":\n" +
+	"\bLogRange\x12\x14\n" +
+	"\x05after\x18\x01 \x01(\x04R\x05after\x12\x18\n" +
+	"\athrough\x18\x02 \x01(\x04R\athrough\"\x90\x01\n" +
+	"\x14RefillHistoryRequest\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\x12/\n" +
+	"\amissing\x18\x03 \x03(\v2\x15.pawl.api.v1.LogRangeR\amissing\x12\x12\n" +
+	"\x04part\x18\x04 \x01(\fR\x04part\"\xea\x01\n" +
+	"\x15RefillHistoryResponse\x12:\n" +
+	"\n" +
+	"refillable\x18\x01 \x01(\v2\x1a.pawl.api.v1.HistoryStatusR\n" +
+	"refillable\x12-\n" +
+	"\x06ranges\x18\x02 \x03(\v2\x15.pawl.api.v1.LogRangeR\x06ranges\x122\n" +
+	"\x06absent\x18\x03 \x01(\v2\x1a.pawl.api.v1.HistoryStatusR\x06absent\x122\n" +
+	"\x06unsafe\x18\x04 \x01(\v2\x1a.pawl.api.v1.HistoryStatusR\x06unsafe\"6\n" +
 	"\rBackupRequest\x12%\n" +
 	"\x04read\x18\x01 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"$\n" +
 	"\x0eBackupResponse\x12\x12\n" +
@@ -1794,7 +2008,7 @@ const file_pawl_api_v1_cluster_proto_rawDesc = "" +
 	"\x17MEMBER_ROLE_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11MEMBER_ROLE_VOTER\x10\x01\x12\x17\n" +
 	"\x13MEMBER_ROLE_STANDBY\x10\x02\x12\x17\n" +
-	"\x13MEMBER_ROLE_REMOVED\x10\x032\xb2\x05\n" +
+	"\x13MEMBER_ROLE_REMOVED\x10\x032\x8f\x06\n" +
 	"\x0eClusterService\x12T\n" +
 	"\x06Status\x12!.pawl.api.v1.ClusterStatusRequest\x1a\".pawl.api.v1.ClusterStatusResponse\"\x03\x90\x02\x01\x12L\n" +
 	"\bActivity\x12\x1c.pawl.api.v1.ActivityRequest\x1a\x1d.pawl.api.v1.ActivityResponse\"\x03\x90\x02\x01\x12[\n" +
@@ -1802,7 +2016,8 @@ const file_pawl_api_v1_cluster_proto_rawDesc = "" +
 	"\vCreateToken\x12\x1f.pawl.api.v1.CreateTokenRequest\x1a .pawl.api.v1.CreateTokenResponse\x12S\n" +
 	"\fChangeMember\x12 .pawl.api.v1.ChangeMemberRequest\x1a!.pawl.api.v1.ChangeMemberResponse\x12O\n" +
 	"\x06Resize\x12!.pawl.api.v1.ResizeClusterRequest\x1a\".pawl.api.v1.ResizeClusterResponse\x12b\n" +
-	"\x11AcceptHistoryLoss\x12%.pawl.api.v1.AcceptHistoryLossRequest\x1a&.pawl.api.v1.AcceptHistoryLossResponse\x12C\n" +
+	"\x11AcceptHistoryLoss\x12%.pawl.api.v1.AcceptHistoryLossRequest\x1a&.pawl.api.v1.AcceptHistoryLossResponse\x12[\n" +
+	"\rRefillHistory\x12!.pawl.api.v1.RefillHistoryRequest\x1a\".pawl.api.v1.RefillHistoryResponse\"\x03\x90\x02\x02\x12C\n" +
 	"\x06Backup\x12\x1a.pawl.api.v1.BackupRequest\x1a\x1b.pawl.api.v1.BackupResponse0\x01B4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3"
 
 var (
@@ -1818,7 +2033,7 @@ func file_pawl_api_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_pawl_api_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pawl_api_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_pawl_api_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_pawl_api_v1_cluster_proto_goTypes = []any{
 	(MemberRole)(0),                    // 0: pawl.api.v1.MemberRole
 	(*Member)(nil),                     // 1: pawl.api.v1.Member
@@ -1841,46 +2056,56 @@ var file_pawl_api_v1_cluster_proto_goTypes = []any{
 	(*ResizeClusterResponse)(nil),      // 18: pawl.api.v1.ResizeClusterResponse
 	(*AcceptHistoryLossRequest)(nil),   // 19: pawl.api.v1.AcceptHistoryLossRequest
 	(*AcceptHistoryLossResponse)(nil),  // 20: pawl.api.v1.AcceptHistoryLossResponse
-	(*BackupRequest)(nil),              // 21: pawl.api.v1.BackupRequest
-	(*BackupResponse)(nil),             // 22: pawl.api.v1.BackupResponse
-	(*timestamppb.Timestamp)(nil),      // 23: google.protobuf.Timestamp
-	(*Read)(nil),                       // 24: pawl.api.v1.Read
+	(*LogRange)(nil),                   // 21: pawl.api.v1.LogRange
+	(*RefillHistoryRequest)(nil),       // 22: pawl.api.v1.RefillHistoryRequest
+	(*RefillHistoryResponse)(nil),      // 23: pawl.api.v1.RefillHistoryResponse
+	(*BackupRequest)(nil),              // 24: pawl.api.v1.BackupRequest
+	(*BackupResponse)(nil),             // 25: pawl.api.v1.BackupResponse
+	(*timestamppb.Timestamp)(nil),      // 26: google.protobuf.Timestamp
+	(*Read)(nil),                       // 27: pawl.api.v1.Read
 }
 var file_pawl_api_v1_cluster_proto_depIdxs = []int32{
 	0,  // 0: pawl.api.v1.Member.role:type_name -> pawl.api.v1.MemberRole
-	23, // 1: pawl.api.v1.Member.snapshot_time:type_name -> google.protobuf.Timestamp
+	26, // 1: pawl.api.v1.Member.snapshot_time:type_name -> google.protobuf.Timestamp
 	2,  // 2: pawl.api.v1.Member.history:type_name -> pawl.api.v1.HistoryStatus
 	1,  // 3: pawl.api.v1.ClusterStatusResponse.members:type_name -> pawl.api.v1.Member
 	6,  // 4: pawl.api.v1.ClusterStatusResponse.history:type_name -> pawl.api.v1.History
 	5,  // 5: pawl.api.v1.ClusterStatusResponse.cluster_keys:type_name -> pawl.api.v1.ClusterKey
-	23, // 6: pawl.api.v1.History.oldest:type_name -> google.protobuf.Timestamp
+	26, // 6: pawl.api.v1.History.oldest:type_name -> google.protobuf.Timestamp
 	9,  // 7: pawl.api.v1.ActivityResponse.samples:type_name -> pawl.api.v1.ActivitySample
 	10, // 8: pawl.api.v1.ActivityResponse.failing:type_name -> pawl.api.v1.FailingDefinition
-	23, // 9: pawl.api.v1.ActivitySample.time:type_name -> google.protobuf.Timestamp
+	26, // 9: pawl.api.v1.ActivitySample.time:type_name -> google.protobuf.Timestamp
 	0,  // 10: pawl.api.v1.ChangeMemberRequest.role:type_name -> pawl.api.v1.MemberRole
 	2,  // 11: pawl.api.v1.AcceptHistoryLossResponse.lost:type_name -> pawl.api.v1.HistoryStatus
-	24, // 12: pawl.api.v1.BackupRequest.read:type_name -> pawl.api.v1.Read
-	3,  // 13: pawl.api.v1.ClusterService.Status:input_type -> pawl.api.v1.ClusterStatusRequest
-	7,  // 14: pawl.api.v1.ClusterService.Activity:input_type -> pawl.api.v1.ActivityRequest
-	11, // 15: pawl.api.v1.ClusterService.Transfer:input_type -> pawl.api.v1.TransferLeadershipRequest
-	13, // 16: pawl.api.v1.ClusterService.CreateToken:input_type -> pawl.api.v1.CreateTokenRequest
-	15, // 17: pawl.api.v1.ClusterService.ChangeMember:input_type -> pawl.api.v1.ChangeMemberRequest
-	17, // 18: pawl.api.v1.ClusterService.Resize:input_type -> pawl.api.v1.ResizeClusterRequest
-	19, // 19: pawl.api.v1.ClusterService.AcceptHistoryLoss:input_type -> pawl.api.v1.AcceptHistoryLossRequest
-	21, // 20: pawl.api.v1.ClusterService.Backup:input_type -> pawl.api.v1.BackupRequest
-	4,  // 21: pawl.api.v1.ClusterService.Status:output_type -> pawl.api.v1.ClusterStatusResponse
-	8,  // 22: pawl.api.v1.ClusterService.Activity:output_type -> pawl.api.v1.ActivityResponse
-	12, // 23: pawl.api.v1.ClusterService.Transfer:output_type -> pawl.api.v1.TransferLeadershipResponse
-	14, // 24: pawl.api.v1.ClusterService.CreateToken:output_type -> pawl.api.v1.CreateTokenResponse
-	16, // 25: pawl.api.v1.ClusterService.ChangeMember:output_type -> pawl.api.v1.ChangeMemberResponse
-	18, // 26: pawl.api.v1.ClusterService.Resize:output_type -> pawl.api.v1.ResizeClusterResponse
-	20, // 27: pawl.api.v1.ClusterService.AcceptHistoryLoss:output_type -> pawl.api.v1.AcceptHistoryLossResponse
-	22, // 28: pawl.api.v1.ClusterService.Backup:output_type -> pawl.api.v1.BackupResponse
-	21, // [21:29] is the sub-list for method output_type
-	13, // [13:21] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	21, // 12: pawl.api.v1.RefillHistoryRequest.missing:type_name -> pawl.api.v1.LogRange
+	2,  // 13: pawl.api.v1.RefillHistoryResponse.refillable:type_name -> pawl.api.v1.HistoryStatus
+	21, // 14: pawl.api.v1.RefillHistoryResponse.ranges:type_name -> pawl.api.v1.LogRange
+	2,  // 15: pawl.api.v1.RefillHistoryResponse.absent:type_name -> pawl.api.v1.HistoryStatus
+	2,  // 16: pawl.api.v1.RefillHistoryResponse.unsafe:type_name -> pawl.api.v1.HistoryStatus
+	27, // 17: pawl.api.v1.BackupRequest.read:type_name -> pawl.api.v1.Read
+	3,  // 18: pawl.api.v1.ClusterService.Status:input_type -> pawl.api.v1.ClusterStatusRequest
+	7,  // 19: pawl.api.v1.ClusterService.Activity:input_type -> pawl.api.v1.ActivityRequest
+	11, // 20: pawl.api.v1.ClusterService.Transfer:input_type -> pawl.api.v1.TransferLeadershipRequest
+	13, // 21: pawl.api.v1.ClusterService.CreateToken:input_type -> pawl.api.v1.CreateTokenRequest
+	15, // 22: pawl.api.v1.ClusterService.ChangeMember:input_type -> pawl.api.v1.ChangeMemberRequest
+	17, // 23: pawl.api.v1.ClusterService.Resize:input_type -> pawl.api.v1.ResizeClusterRequest
+	19, // 24: pawl.api.v1.ClusterService.AcceptHistoryLoss:input_type -> pawl.api.v1.AcceptHistoryLossRequest
+	22, // 25: pawl.api.v1.ClusterService.RefillHistory:input_type -> pawl.api.v1.RefillHistoryRequest
+	24, // 26: pawl.api.v1.ClusterService.Backup:input_type -> pawl.api.v1.BackupRequest
+	4,  // 27: pawl.api.v1.ClusterService.Status:output_type -> pawl.api.v1.ClusterStatusResponse
+	8,  // 28: pawl.api.v1.ClusterService.Activity:output_type -> pawl.api.v1.ActivityResponse
+	12, // 29: pawl.api.v1.ClusterService.Transfer:output_type -> pawl.api.v1.TransferLeadershipResponse
+	14, // 30: pawl.api.v1.ClusterService.CreateToken:output_type -> pawl.api.v1.CreateTokenResponse
+	16, // 31: pawl.api.v1.ClusterService.ChangeMember:output_type -> pawl.api.v1.ChangeMemberResponse
+	18, // 32: pawl.api.v1.ClusterService.Resize:output_type -> pawl.api.v1.ResizeClusterResponse
+	20, // 33: pawl.api.v1.ClusterService.AcceptHistoryLoss:output_type -> pawl.api.v1.AcceptHistoryLossResponse
+	23, // 34: pawl.api.v1.ClusterService.RefillHistory:output_type -> pawl.api.v1.RefillHistoryResponse
+	25, // 35: pawl.api.v1.ClusterService.Backup:output_type -> pawl.api.v1.BackupResponse
+	27, // [27:36] is the sub-list for method output_type
+	18, // [18:27] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_cluster_proto_init() }
@@ -1895,7 +2120,7 @@ func file_pawl_api_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_cluster_proto_rawDesc), len(file_pawl_api_v1_cluster_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   22,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

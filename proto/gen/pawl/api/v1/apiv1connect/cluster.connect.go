@@ -50,6 +50,9 @@ const (
 	// ClusterServiceAcceptHistoryLossProcedure is the fully-qualified name of the ClusterService's
 	// AcceptHistoryLoss RPC.
 	ClusterServiceAcceptHistoryLossProcedure = "/pawl.api.v1.ClusterService/AcceptHistoryLoss"
+	// ClusterServiceRefillHistoryProcedure is the fully-qualified name of the ClusterService's
+	// RefillHistory RPC.
+	ClusterServiceRefillHistoryProcedure = "/pawl.api.v1.ClusterService/RefillHistory"
 	// ClusterServiceBackupProcedure is the fully-qualified name of the ClusterService's Backup RPC.
 	ClusterServiceBackupProcedure = "/pawl.api.v1.ClusterService/Backup"
 )
@@ -75,6 +78,9 @@ type ClusterServiceClient interface {
 	// AcceptHistoryLoss gives up the archived executions that no reachable member has. Calls that
 	// depend on them fail until then, or until they expire.
 	AcceptHistoryLoss(context.Context, *v1.AcceptHistoryLossRequest) (*v1.AcceptHistoryLossResponse, error)
+	// RefillHistory imports archived executions that no reachable member has from a backup of this cluster.
+	// It is idempotent. The command "pawl backup refill" reads the backup and makes these calls.
+	RefillHistory(context.Context, *v1.RefillHistoryRequest) (*v1.RefillHistoryResponse, error)
 	// Backup streams a full backup of the cluster's current data, as one file in chunks. Any node can
 	// serve it, and the cluster keeps working meanwhile.
 	Backup(context.Context, *v1.BackupRequest) (*connect.ServerStreamForClient[v1.BackupResponse], error)
@@ -135,6 +141,13 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("AcceptHistoryLoss")),
 			connect.WithClientOptions(opts...),
 		),
+		refillHistory: connect.NewClient[v1.RefillHistoryRequest, v1.RefillHistoryResponse](
+			httpClient,
+			baseURL+ClusterServiceRefillHistoryProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("RefillHistory")),
+			connect.WithIdempotency(connect.IdempotencyIdempotent),
+			connect.WithClientOptions(opts...),
+		),
 		backup: connect.NewClient[v1.BackupRequest, v1.BackupResponse](
 			httpClient,
 			baseURL+ClusterServiceBackupProcedure,
@@ -153,6 +166,7 @@ type clusterServiceClient struct {
 	changeMember      *connect.Client[v1.ChangeMemberRequest, v1.ChangeMemberResponse]
 	resize            *connect.Client[v1.ResizeClusterRequest, v1.ResizeClusterResponse]
 	acceptHistoryLoss *connect.Client[v1.AcceptHistoryLossRequest, v1.AcceptHistoryLossResponse]
+	refillHistory     *connect.Client[v1.RefillHistoryRequest, v1.RefillHistoryResponse]
 	backup            *connect.Client[v1.BackupRequest, v1.BackupResponse]
 }
 
@@ -219,6 +233,15 @@ func (c *clusterServiceClient) AcceptHistoryLoss(ctx context.Context, req *v1.Ac
 	return nil, err
 }
 
+// RefillHistory calls pawl.api.v1.ClusterService.RefillHistory.
+func (c *clusterServiceClient) RefillHistory(ctx context.Context, req *v1.RefillHistoryRequest) (*v1.RefillHistoryResponse, error) {
+	response, err := c.refillHistory.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // Backup calls pawl.api.v1.ClusterService.Backup.
 func (c *clusterServiceClient) Backup(ctx context.Context, req *v1.BackupRequest) (*connect.ServerStreamForClient[v1.BackupResponse], error) {
 	return c.backup.CallServerStream(ctx, connect.NewRequest(req))
@@ -245,6 +268,9 @@ type ClusterServiceHandler interface {
 	// AcceptHistoryLoss gives up the archived executions that no reachable member has. Calls that
 	// depend on them fail until then, or until they expire.
 	AcceptHistoryLoss(context.Context, *v1.AcceptHistoryLossRequest) (*v1.AcceptHistoryLossResponse, error)
+	// RefillHistory imports archived executions that no reachable member has from a backup of this cluster.
+	// It is idempotent. The command "pawl backup refill" reads the backup and makes these calls.
+	RefillHistory(context.Context, *v1.RefillHistoryRequest) (*v1.RefillHistoryResponse, error)
 	// Backup streams a full backup of the cluster's current data, as one file in chunks. Any node can
 	// serve it, and the cluster keeps working meanwhile.
 	Backup(context.Context, *v1.BackupRequest, *connect.ServerStream[v1.BackupResponse]) error
@@ -301,6 +327,13 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("AcceptHistoryLoss")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServiceRefillHistoryHandler := connect.NewUnaryHandlerSimple(
+		ClusterServiceRefillHistoryProcedure,
+		svc.RefillHistory,
+		connect.WithSchema(clusterServiceMethods.ByName("RefillHistory")),
+		connect.WithIdempotency(connect.IdempotencyIdempotent),
+		connect.WithHandlerOptions(opts...),
+	)
 	clusterServiceBackupHandler := connect.NewServerStreamHandlerSimple(
 		ClusterServiceBackupProcedure,
 		svc.Backup,
@@ -323,6 +356,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceResizeHandler.ServeHTTP(w, r)
 		case ClusterServiceAcceptHistoryLossProcedure:
 			clusterServiceAcceptHistoryLossHandler.ServeHTTP(w, r)
+		case ClusterServiceRefillHistoryProcedure:
+			clusterServiceRefillHistoryHandler.ServeHTTP(w, r)
 		case ClusterServiceBackupProcedure:
 			clusterServiceBackupHandler.ServeHTTP(w, r)
 		default:
@@ -360,6 +395,10 @@ func (UnimplementedClusterServiceHandler) Resize(context.Context, *v1.ResizeClus
 
 func (UnimplementedClusterServiceHandler) AcceptHistoryLoss(context.Context, *v1.AcceptHistoryLossRequest) (*v1.AcceptHistoryLossResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.ClusterService.AcceptHistoryLoss is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) RefillHistory(context.Context, *v1.RefillHistoryRequest) (*v1.RefillHistoryResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.ClusterService.RefillHistory is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) Backup(context.Context, *v1.BackupRequest, *connect.ServerStream[v1.BackupResponse]) error {

@@ -273,6 +273,38 @@ class AcceptHistoryLossResponse(_message.Message):
     lost: HistoryStatus
     def __init__(self, lost: _Optional[_Union[HistoryStatus, _Mapping]] = ...) -> None: ...
 
+class LogRange(_message.Message):
+    __slots__ = ("after", "through")
+    AFTER_FIELD_NUMBER: _ClassVar[int]
+    THROUGH_FIELD_NUMBER: _ClassVar[int]
+    after: int
+    through: int
+    def __init__(self, after: _Optional[int] = ..., through: _Optional[int] = ...) -> None: ...
+
+class RefillHistoryRequest(_message.Message):
+    __slots__ = ("cluster_id", "index", "missing", "part")
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    INDEX_FIELD_NUMBER: _ClassVar[int]
+    MISSING_FIELD_NUMBER: _ClassVar[int]
+    PART_FIELD_NUMBER: _ClassVar[int]
+    cluster_id: str
+    index: int
+    missing: _containers.RepeatedCompositeFieldContainer[LogRange]
+    part: bytes
+    def __init__(self, cluster_id: _Optional[str] = ..., index: _Optional[int] = ..., missing: _Optional[_Iterable[_Union[LogRange, _Mapping]]] = ..., part: _Optional[bytes] = ...) -> None: ...
+
+class RefillHistoryResponse(_message.Message):
+    __slots__ = ("refillable", "ranges", "absent", "unsafe")
+    REFILLABLE_FIELD_NUMBER: _ClassVar[int]
+    RANGES_FIELD_NUMBER: _ClassVar[int]
+    ABSENT_FIELD_NUMBER: _ClassVar[int]
+    UNSAFE_FIELD_NUMBER: _ClassVar[int]
+    refillable: HistoryStatus
+    ranges: _containers.RepeatedCompositeFieldContainer[LogRange]
+    absent: HistoryStatus
+    unsafe: HistoryStatus
+    def __init__(self, refillable: _Optional[_Union[HistoryStatus, _Mapping]] = ..., ranges: _Optional[_Iterable[_Union[LogRange, _Mapping]]] = ..., absent: _Optional[_Union[HistoryStatus, _Mapping]] = ..., unsafe: _Optional[_Union[HistoryStatus, _Mapping]] = ...) -> None: ...
+
 class BackupRequest(_message.Message):
     __slots__ = ("read",)
     READ_FIELD_NUMBER: _ClassVar[int]
