@@ -2,10 +2,8 @@ package backup
 
 import (
 	"bufio"
-	"bytes"
 	"compress/gzip"
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -22,13 +20,13 @@ import (
 )
 
 // A backup file is a gzip stream of one line of JSON (Info), State in the format of a snapshot, and
-// history parts, each preceded by its length. The full backups of an Uploader have no history parts.
+// history parts (history.Part.WriteFrames). The full backups of an Uploader have no history parts.
 // An encrypted file wraps this format; see Encryptor.
 const (
 	fileFormat = 1
 	// maxInfoBytes bounds the first line of a file that may not be a backup.
 	maxInfoBytes = 4 << 10
-	// maxPartBytes bounds a part of the log or the history when it is read, against corrupt lengths.
+	// maxPartBytes bounds a part of the log when it is read, against corrupt lengths.
 	maxPartBytes = 256 << 20
 )
 
@@ -68,13 +66,7 @@ func write(w io.Writer, info firstLine, v fsm.View, h *history.Store) error {
 	if err := cluster.WriteState(w, v); err != nil || h == nil {
 		return err
 	}
-	return exportLive(h, history.Range{To: v.LastLeft()}, v, func(p history.Part) error {
-		if _, err := w.Write(binary.AppendUvarint(nil, uint64(len(p.Data)))); err != nil {
-			return err
-		}
-		_, err := w.Write(p.Data)
-		return err
-	})
+	return exportLive(h, history.Range{To: v.LastLeft()}, v, func(p history.Part) error { return p.WriteFrames(w) })
 }
 
 // Read loads a backup file. A corrupt or truncated file is an error. An incomplete history is not:
@@ -134,23 +126,18 @@ func readFile(compressed io.Reader) (*Backup, error) {
 
 func (b *Backup) readHistory(r *bufio.Reader) error {
 	for {
-		size, err := binary.ReadUvarint(r)
+		_, err := r.Peek(1)
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
-		var data bytes.Buffer
 		if err == nil {
-			_, err = io.CopyN(&data, r, int64(min(size, maxPartBytes)))
+			err = history.ReadFrames(r, func(p history.Part) error { return local(b.history.Import(p)) })
 		}
-		var p history.Part
-		if err == nil {
-			p, err = history.ReadPart(data.Bytes())
+		if errors.As(err, new(*localError)) {
+			return err
 		}
 		if err != nil {
 			return fmt.Errorf("the backup is damaged: %w", err)
-		}
-		if err := b.history.Import(p); err != nil {
-			return local(err)
 		}
 	}
 }

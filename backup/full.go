@@ -191,7 +191,11 @@ func (u *Uploader) uploadHistory(ctx context.Context, e *Encryptor, names store.
 	for _, r := range ranges {
 		err := exportLive(h, history.Range(r), v, func(p history.Part) error {
 			o := names.NameHistory(store.HistoryPart{From: p.Range.From, To: p.Range.To, AsOf: v.Index(), Count: uint64(p.Executions())})
-			return u.put(ctx, e, store.EncryptedName(o.Name, e.label()), bytes.NewReader(p.Data))
+			name := store.EncryptedName(o.Name, e.label())
+			if p.HasChunks() {
+				return u.putStream(ctx, e, name, p.WriteObject)
+			}
+			return u.put(ctx, e, name, bytes.NewReader(p.Data))
 		})
 		if err != nil {
 			return err
@@ -229,13 +233,18 @@ func reusable(h *history.Store, v fsm.View, stored []store.HistoryPart, daily bo
 }
 
 func (u *Uploader) uploadState(ctx context.Context, e *Encryptor, name string, v fsm.View) error {
-	r, w := io.Pipe()
-	var writing sync.WaitGroup
-	writing.Go(func() { // it ends at the latest when r is closed
+	return u.putStream(ctx, e, name, func(w io.Writer) error {
 		z := newCompressor(w)
 		info := Info{Cluster: u.node.Cluster, Made: time.Now().UTC(), Version: u.version}
-		w.CloseWithError(errors.Join(write(z, firstLine{Info: info}, v, nil), z.Close()))
+		return errors.Join(write(z, firstLine{Info: info}, v, nil), z.Close())
 	})
+}
+
+// putStream uploads an object while produce writes it.
+func (u *Uploader) putStream(ctx context.Context, e *Encryptor, name string, produce func(io.Writer) error) error {
+	r, w := io.Pipe()
+	var writing sync.WaitGroup
+	writing.Go(func() { w.CloseWithError(produce(w)) }) // it ends at the latest when r is closed
 	defer writing.Wait()
 	defer r.Close()
 	return u.put(ctx, e, name, r)

@@ -185,18 +185,12 @@ func canSubstitute(h store.HistoryPart, holes store.Coverage, m types.Manifest) 
 }
 
 func (b *Backup) importObject(h store.HistoryPart, r io.Reader) error {
-	data, err := io.ReadAll(io.LimitReader(r, maxPartBytes))
-	if err != nil {
-		return err
-	}
-	p, err := history.ReadPart(data)
-	if err != nil {
-		return err
-	}
-	if p.Range != (history.Range{From: h.From, To: h.To}) {
-		return fmt.Errorf("it holds the history of entries %d to %d", p.Range.From+1, p.Range.To)
-	}
-	return local(b.history.Import(p))
+	return history.ReadObject(r, func(p history.Part) error {
+		if p.Range != (history.Range{From: h.From, To: h.To}) {
+			return fmt.Errorf("it holds the history of entries %d to %d", p.Range.From+1, p.Range.To)
+		}
+		return local(b.history.Import(p))
+	})
 }
 
 // replay applies the log after a full backup, up to a target or a gap. It returns the last index of

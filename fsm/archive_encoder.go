@@ -28,19 +28,21 @@ const (
 	maxKeeperBody  = 1 << 20
 )
 
-// Keep returns the archived form of an execution.
+// Keep returns the archived form of an execution. If it has chunks, it retains the execution's records, or a View.
 func (k *Keeper) Keep(l *Left) *Kept {
 	if k.s == nil || k.s.plans.Len() > maxKeeperPlans || cap(k.body) > maxKeeperBody {
 		*k = Keeper{s: New(0)}
 		k.s.out = &Applied{}
 	}
 	l = l.whole()
-	f := store.Write(k.body[:0])
-	l.fields(&f)
-	k.body = f.Written()
-	kept := &Kept{
-		Exec: l.Exec, Left: l.index, Definition: l.plans[0].Name, Status: l.exec.status,
-		Created: l.exec.created, LeftAt: l.at, Body: slices.Clone(k.body), Terms: k.termsOf(l),
+	kept := &Kept{Exec: l.Exec, Left: l.index, Definition: l.plans[0].Name, Status: l.exec.status, Created: l.exec.created, LeftAt: l.at}
+	if l.bytes > l.chunkAbove {
+		l.encodeChunked(kept)
+	} else {
+		f := store.Write(slices.Grow(k.body[:0], l.bytes))
+		l.fields(&f)
+		k.body = f.Written()
+		kept.Body, kept.Terms = slices.Clone(k.body), k.termsOf(l)
 	}
 	if key := l.exec.idempotencyKey; key != "" {
 		kept.Key = KeyTerm(kept.Definition, key)

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"math"
 
 	"github.com/pawlhq/pawl/fsm/store"
 )
@@ -43,10 +44,13 @@ const (
 	// yieldsFor is how long archiving yields to late timers. Archiving takes as much work as a timer, and no client
 	// waits for it.
 	yieldsFor Millis = 30_000
-	// maxLeaving limits the total size of the large records of an archived execution, which is read as a whole.
+	// maxLeaving limits the total size of the large records of an archived execution before archivesInChunks.
 	maxLeaving = 128 << 20
 	// leaveAtOnce limits the executions that an otherwise idle entry archives. They fill one history block.
 	leaveAtOnce = 256
+	// maxArchivedBytes is the size after which an entry archives no further execution, from archivesInChunks on. It
+	// bounds the memory of the history writer.
+	maxArchivedBytes = 2 << 20
 	// leavingUnit is the number of archived bytes that count as one unit of work.
 	leavingUnit = 4 << 10
 )
@@ -152,9 +156,13 @@ func (s *State) archiveDue(spent int) {
 	if s.dormant.Len() > manyRest && s.since(earlyEviction) {
 		s.scratch.work += spent
 	}
+	bytes, counted := 0, 0
 	for s.scratch.work > 0 && (len(s.out.Left) < leaveAtOnce+spent || !s.since(evictionIsBatched)) {
+		for ; counted < len(s.out.Left); counted++ {
+			bytes += s.out.Left[counted].Size
+		}
 		at := s.nextArchiveTime()
-		if at == 0 || at > until {
+		if at == 0 || at > until || bytes >= maxArchivedBytes && s.since(archivesInChunks) {
 			return
 		}
 		k, _, _ := s.dormant.Min()
@@ -191,13 +199,18 @@ func (s *State) archiveExecution(e *execution) {
 		return
 	}
 	if n := s.manyRecords(e); n > 0 {
-		s.spend(n) // sizes are unknown: one unit per record limits such executions per entry
-		s.markArchived(e, &Left{Size: n * leavingUnit, unread: true, remains: remains{exec: e.asKept()}})
-		e.sweep = sweepPurging
-		s.push(item{kind: itemPurge, exec: e.id}) // runs in the next entry: this one ends with a View of the records
+		s.archiveUnread(e, n*leavingUnit) // sizes are unknown: one unit per record limits such executions per entry
 		return
 	}
-	r := s.remainsOf(e)
+	limit := math.MaxInt
+	if s.since(archivesInChunks) {
+		limit = maxUnchunked
+	}
+	r := s.remainsOf(e, limit)
+	if r.bytes > limit {
+		s.archiveUnread(e, maxArchivedBytes)
+		return
+	}
 	all, large := r.sizes()
 	if large > maxLeaving || large > 0 && !s.since(largeAreArchived) { // stays in State until it expires
 		if !s.expired(e) {
@@ -210,14 +223,22 @@ func (s *State) archiveExecution(e *execution) {
 	if s.since(largeAreArchived) {
 		s.spend(all / leavingUnit)
 	}
-	s.markArchived(e, &Left{Size: all, remains: r})
+	s.markArchived(e, &Left{Size: r.bytes, remains: r})
 	s.beginPurge(e)
 }
 
-// manyRecords returns the number of records of an execution if one entry cannot read them all, and otherwise 0. An
-// execution with large payloads is always read, because it may be too large to archive.
+// archiveUnread archives an execution whose records the Keeper will read from a View. size is an estimate.
+func (s *State) archiveUnread(e *execution, size int) {
+	s.spend(size / leavingUnit)
+	s.markArchived(e, &Left{Size: size, unread: true, remains: remains{exec: e.asKept()}})
+	e.sweep = sweepPurging
+	s.push(item{kind: itemPurge, exec: e.id}) // runs in the next entry: this one ends with a View of the records
+}
+
+// manyRecords returns the number of records of an execution if one entry cannot read them all, and otherwise 0.
+// Before archivesInChunks, an execution with large payloads is always read, because it may be too large to archive.
 func (s *State) manyRecords(e *execution) int {
-	if e.nextSerial <= quantum || e.bulky || !s.since(recordsAreReadLater) {
+	if e.nextSerial <= quantum || e.bulky && !s.since(archivesInChunks) || !s.since(recordsAreReadLater) {
 		return 0
 	}
 	if n := (View{s}).records(e); n > quantum {
@@ -229,6 +250,9 @@ func (s *State) manyRecords(e *execution) int {
 // markArchived reports an execution as archived, and hides it from readers of State.
 func (s *State) markArchived(e *execution, l *Left) {
 	l.Exec, l.index, l.at, l.plans = e.id, s.index, s.archivedAge(e), s.plansOf(e)
+	if l.chunkAbove = maxUnchunked; !s.since(archivesInChunks) {
+		l.chunkAbove = maxUnchunkedBefore13
+	}
 	s.out.Left = append(s.out.Left, l)
 	s.lastLeft = s.index
 	if s.since(historyManifest) {

@@ -71,7 +71,7 @@ func valuesOf(m map[ExecID]*Kept) iter.Seq[*Kept] {
 }
 
 func meets(k *Kept, groups [][]uint64) bool {
-	return !slices.ContainsFunc(groups, func(group []uint64) bool {
+	return k.MatchesAll || !slices.ContainsFunc(groups, func(group []uint64) bool {
 		return !slices.ContainsFunc(group, func(term uint64) bool {
 			return slices.Contains(k.Terms, term)
 		})
@@ -326,6 +326,7 @@ func TestRandomDepartures(t *testing.T) {
 				if !slices.Equal(setOf(k.Terms), termsIn(shelf.View(), l.Exec)) {
 					t.Fatalf("PAWL_SEED=%d index %d: %s is kept with other terms than it has", first+i, c.index, l.Exec)
 				}
+				checkChunked(t, c.a.View(), l, k)
 				if before != (View{}) {
 					if diff := gocmp.Diff(described(before, l.Exec), described(shelf.View(), l.Exec)); diff != "" {
 						t.Fatalf("PAWL_SEED=%d index %d: read otherwise (-in State +kept):\n%s", first+i, c.index, diff)
@@ -442,7 +443,7 @@ func BenchmarkKeep(b *testing.B) {
 		w.complete(w.mustPoll("a"), `{"p":"`+strings.Repeat("some words ", 22)+`"}`)
 	}
 	e, _ := w.a.executions.Get(id)
-	l := &Left{Exec: id, index: w.index, plans: w.a.plansOf(e), remains: w.a.remainsOf(e)}
+	l := &Left{Exec: id, index: w.index, plans: w.a.plansOf(e), remains: w.a.remainsOf(e, maxUnchunked), chunkAbove: maxUnchunked}
 	b.ReportAllocs()
 	var k Keeper
 	for b.Loop() {

@@ -46,13 +46,13 @@ func (v View) CopyEvidence(k *Kept) (Outside, error) {
 	if !v.s().since(historyManifest) {
 		return Outside{Left: k.Left}, nil
 	}
-	r, err := decodeKept(k)
+	index, err := indexOfKept(k)
 	if err != nil {
 		return Outside{}, err
 	}
 	o := Outside{At: v.Index(), Left: k.Left, LeftAt: k.LeftAt, Definition: k.Definition, Status: k.Status}
-	if r.exec != nil && r.exec.idempotencyKey != "" {
-		o.Key = KeyTerm(k.Definition, r.exec.idempotencyKey)
+	if index.key != "" {
+		o.Key = KeyTerm(k.Definition, index.key)
 	}
 	return o, nil
 }

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"encoding/binary"
+	"iter"
 
 	"github.com/pawlhq/pawl/fsm/store"
 )
@@ -50,28 +51,49 @@ func (c *RecallExecution) validate() *Rejection {
 	return checkExec("execution", c.Exec)
 }
 
-// Recall returns the commands, in order, that load an execution which is archived as of the View.
-func (v View) Recall(k *Kept) ([]*Command, error) {
+// Recall returns all commands of RecallFrom at once.
+func (v View) Recall(k *Kept) (list []*Command, err error) {
+	for c, err := range v.RecallFrom(k, 0) {
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, c)
+	}
+	return list, nil
+}
+
+// RecallFrom yields the commands, in order, that load an execution which is archived as of the View. It encodes one
+// command at a time. It omits the first skip commands, but never the last one. An error ends the sequence.
+func (v View) RecallFrom(k *Kept, skip int) iter.Seq2[*Command, error] {
 	var evidence Outside
 	if v.s().since(loadsAreInvisible) {
 		evidence = Outside{At: v.Index(), Left: k.Left, LeftAt: k.LeftAt, Status: k.Status}
 	}
-	r, err := decodeKept(k)
-	if err != nil {
-		return nil, err
-	}
-	parts := r.split()
-	list := make([]*Command, len(parts))
-	for i, part := range parts {
-		f := store.Write(nil)
-		part.fields(&f)
-		c := &RecallExecution{Exec: k.Exec, Left: k.Left, Body: f.Written(), Part: uint32(i + 1), Parts: uint32(len(parts))}
-		if i == 0 {
-			c.Shared = k.Shared
+	return func(yield func(*Command, error) bool) {
+		r, err := decodeKept(k)
+		if err != nil {
+			yield(nil, err)
+			return
 		}
-		list[i] = &Command{RequestID: recallID(k.Exec, k.Left+evidence.At, c.Part), Body: c, Outside: evidence}
+		parts := r.split()
+		for i := min(skip, len(parts)-1); i < len(parts) && err == nil; i++ {
+			c := &RecallExecution{Exec: k.Exec, Left: k.Left, Part: uint32(i + 1), Parts: uint32(len(parts))}
+			if c.Body, err = parts[i].encode(); i == 0 {
+				c.Shared = k.Shared
+			}
+			if !yield(&Command{RequestID: recallID(k.Exec, k.Left+evidence.At, c.Part), Body: c, Outside: evidence}, err) {
+				return
+			}
+		}
 	}
-	return list, nil
+}
+
+// encode fails if a payload cannot be read.
+func (r *remains) encode() (_ []byte, err error) {
+	defer CatchLost(&err)
+	f := store.Write(nil)
+	r.fields(&f)
+	return f.Written(), nil
 }
 
 // Recalled returns the number of parts that State has of a partly loaded execution, or 0 if no part is missing. The

@@ -19,7 +19,9 @@ func (v View) Shelf() *Shelf { return &Shelf{v.fork()} }
 func (x *Shelf) View() View { return View{x.s} }
 
 // Lay adds an archived execution, unless it is present. It returns an error if the record cannot be decoded.
-func (x *Shelf) Lay(k *Kept) error {
+// The payloads of a chunked execution are read on demand; see CatchLost.
+func (x *Shelf) Lay(k *Kept) (err error) {
+	defer CatchLost(&err)
 	if e, ok := x.s.find(k.Exec); ok { // State still has the execution, or has loaded it again
 		if e.loaded() {
 			e = x.s.executions.Mut(e)
@@ -55,7 +57,7 @@ func (v View) fork() *State {
 	of := v.s()
 	s := &State{
 		scalars: of.scalars, log: of.log.View(), out: &Applied{},
-		planIDs: map[Digest]planID{}, publishedIDs: map[Digest]uint64{},
+		planIDs: map[Digest]planID{}, publishedIDs: map[Digest]uint64{}, callPlans: map[callPlanKey]*def.Plan{},
 	}
 	s.tables = of.tables.fork(s.log)
 	return s
@@ -68,24 +70,6 @@ func (s *State) adopt(plans []*def.Plan) planID {
 		p = s.internSuccessor(p.id, next)
 	}
 	return p.id
-}
-
-// decodeKept decodes an archived execution, or a part of one.
-func decodeKept(k *Kept) (*remains, error) {
-	r, f := &remains{}, store.Read(k.Body)
-	r.fields(&f)
-	if err := f.End(); err != nil {
-		return nil, err
-	}
-	for i, t := range r.tasks {
-		if t.id.Exec != k.Exec || i > 0 && t.id.Serial <= r.tasks[i-1].id.Serial {
-			return nil, ErrCorrupt
-		}
-	}
-	if r.exec != nil && r.exec.id != k.Exec {
-		return nil, ErrCorrupt
-	}
-	return r, nil
 }
 
 // errNoPlan reports that a previously accepted definition does not compile.

@@ -242,7 +242,7 @@ func (l *timeline) lay(k *Kept) error {
 	if l.shelf == nil || l.laid > maxLaid {
 		l.shelf, l.laid = l.v.Shelf(), 0
 	}
-	l.laid += len(k.Body)
+	l.laid += ReadSize(k)
 	return l.shelf.Lay(k)
 }
 

@@ -9,7 +9,7 @@ import (
 // Left is an execution that is being archived, as readers saw it at that index.
 type Left struct {
 	Exec  ExecID
-	Size  int // size of the payloads; an estimate if unread is set
+	Size  int // estimated size in bytes
 	index uint64
 	at    Micros
 	plans []*def.Plan // earlier plans that it was upgraded from, and then its current plan
@@ -17,15 +17,17 @@ type Left struct {
 	// unread means that remains has only the execution record. The Keeper reads the other records from a View.
 	unread bool
 	from   View
+	// chunkAbove is the size above which the execution is encoded in chunks.
+	chunkAbove int
 }
 
-// whole returns l with all its records.
+// whole returns l with all its records, unless they exceed chunkAbove.
 func (l *Left) whole() *Left {
 	if !l.unread {
 		return l
 	}
 	own := *l
-	own.remains = l.from.s().remainsOf(l.exec)
+	own.remains = l.from.s().remainsOf(l.exec, l.chunkAbove)
 	return &own
 }
 
@@ -41,6 +43,8 @@ type remains struct {
 	pages     []*streamPage
 
 	compensations []compensationRow // those that have not succeeded
+
+	bytes int // estimated size of the rows that were collected from State; not stored
 }
 
 type loggedLine struct {
@@ -85,38 +89,48 @@ func recordFields[R any](f *store.Codec, tag int, list *[]*R, fields func(*R, *s
 }
 
 // remainsOf collects the data of an execution. It shares the records with State, which is safe because they do not
-// change after archiving.
-func (s *State) remainsOf(e *execution) remains {
+// change after archiving. If remains.bytes exceeds limit, the result is incomplete. A new table also needs an entry
+// in rowCursors.
+func (s *State) remainsOf(e *execution, limit int) remains {
 	few := min(e.nextSerial, 64) // a guess: a loop may have dropped most of its tasks
-	r := remains{exec: e.asKept(), tasks: make([]*task, 0, few), latest: make([]uint32, 0, few), queues: make([]namedQueue, 0, min(few, 4))}
+	r := remains{tasks: make([]*task, 0, few), latest: make([]uint32, 0, few), queues: make([]namedQueue, 0, min(few, 4))}
+	r.setExecution(e)
 	for id, t := range s.tasks.From(TaskID{Exec: e.id}) {
-		if id.Exec != e.id {
+		if id.Exec != e.id || r.bytes > limit {
 			break
 		}
-		r.tasks = append(r.tasks, t)
+		r.addTask(t)
 		s.nameQueue(&r, t.queue)
 	}
 	for id, x := range s.fragments.From(TaskID{Exec: e.id}) {
-		if id.Exec != e.id {
+		if id.Exec != e.id || r.bytes > limit {
 			break
 		}
-		r.fragments = append(r.fragments, x)
+		r.addFragment(x)
 	}
 	for k, serial := range s.latest.From(latestKey{exec: e.id}) {
-		if k.exec != e.id {
+		if k.exec != e.id || r.bytes > limit {
 			break
 		}
-		r.latest = append(r.latest, serial)
+		r.addLatest(serial)
 	}
 	for k, l := range s.logs.From(logKey{task: TaskID{Exec: e.id}}) {
-		if k.task.Exec != e.id {
+		if k.task.Exec != e.id || r.bytes > limit {
 			break
 		}
-		r.logs = append(r.logs, loggedLine{k, l})
+		r.addLog(k, l)
 	}
-	r.messages, r.compensations = s.messagesOf(e), s.compensationRows(e)
+	for _, m := range s.messagesOf(e) {
+		r.addMessage(m)
+	}
+	for _, c := range s.compensationRows(e) {
+		r.addCompensation(c)
+	}
 	for p := range s.pagesFrom(e.id, 0) {
-		r.pages = append(r.pages, p)
+		if r.bytes > limit {
+			break
+		}
+		r.addPage(p)
 	}
 	return r
 }
@@ -153,15 +167,15 @@ func (s *State) plansOf(e *execution) []*def.Plan {
 
 // HasKey reports whether an archived execution was started with an idempotency key.
 func HasKey(k *Kept, definition, key string) bool {
-	r, err := decodeKept(k)
-	return err == nil && r.exec != nil && r.exec.idempotencyKey == key && k.Definition == definition
+	index, err := indexOfKept(k)
+	return err == nil && index.key == key && k.Definition == definition
 }
 
 // MayHaveRestarted reports whether Kept.Created of an archived execution may be later than the time at
 // which it got its id.
 func MayHaveRestarted(k *Kept) bool {
-	r, err := decodeKept(k)
-	return err != nil || len(r.tasks) == 0 || r.tasks[0].id.Serial > 1
+	index, err := indexOfKept(k)
+	return err != nil || index.firstSerial != 1
 }
 
 // startKeyText returns the search value of an execution that has an idempotency key.

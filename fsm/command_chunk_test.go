@@ -44,7 +44,8 @@ func TestLargestOutputIsReadLeavesAndComesBack(t *testing.T) {
 		t.Errorf("the next step got %s", b.Input)
 	}
 	w.complete(b, `{}`)
-	if w.tick(2 * MinStay); w.a.executions.Len() != 0 {
+	w.tick(2 * MinStay)
+	if w.settle(); w.a.executions.Len() != 0 {
 		t.Fatal("the execution stays in State")
 	}
 	parts, err := w.a.View().Recall(o.kept[id])

@@ -138,9 +138,18 @@ func (s *State) lastRecords(e *execution, from, to uint32) (list []*task, more b
 			return list, true
 		}
 		list = append(list, t)
-		cost += 1 + s.logLines(id)
+		cost += 1 + s.logLines(id) + s.loadCost(t)
 	}
 	return list, false
+}
+
+// loadCost returns the additional work of removing a task. A spilled task is loaded with its smaller payloads, and
+// stays in memory until the entry ends.
+func (s *State) loadCost(t *task) int {
+	if !s.since(archivesInChunks) {
+		return 0
+	}
+	return (min(t.input.size(), largePayload) + min(t.output.size(), largePayload)) / leavingUnit
 }
 
 // removeLast takes away up to a quantum of the records from a serial on, newest first,
@@ -148,6 +157,7 @@ func (s *State) lastRecords(e *execution, from, to uint32) (list []*task, more b
 func (s *State) removeLast(e *execution, from uint32) (more bool) {
 	gone, more := s.lastRecords(e, from, 1<<32-1)
 	for _, t := range gone {
+		s.spend(s.loadCost(t))
 		s.removeTask(e, t)
 	}
 	return more

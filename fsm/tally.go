@@ -135,7 +135,7 @@ func (v View) eachSelected(s *search.Search, spans []span, past Past, visit func
 		}
 		selected, cost := s.Selects(x)
 		if outside != nil && outside.Exec == e.id {
-			cost = max(cost, keptCost+len(outside.Body)/search.SizeUnit)
+			cost = max(cost, keptCost+ReadSize(outside)/search.SizeUnit)
 		}
 		if budget -= cost; selected {
 			visit(x)

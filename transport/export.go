@@ -49,16 +49,19 @@ func (x *executions) Export(ctx context.Context, req *apiv1.ExportExecutionsRequ
 
 // exportOne sends one execution. An export can run for a long time, so it releases the memory after each execution.
 func (x *executions) exportOne(ctx context.Context, out *lines, k *fsm.Kept) error {
-	release, err := hold(ctx, readCopies*len(k.Body))
+	release, err := hold(ctx, readCopies*(fsm.ReadSize(k)+min(k.Chunks, 1)*fsm.MaxPayload)) // payloads in chunks are read one at a time
 	if err != nil {
 		return readError(err)
 	}
 	defer release()
-	line, err := conductor.Document(out.view, k)
-	if err != nil {
+	if err := out.begin(k); err != nil {
+		return err
+	}
+	if err := conductor.WriteDocument(out, out.view, k); err != nil && out.failed == nil {
 		return readError(x.s.noted(err))
 	}
-	return out.add(k, line)
+	out.data = append(out.data, '\n')
+	return out.failed
 }
 
 // lines batches documents into messages. A client that received a complete batch resumes after its last log entry.
@@ -68,13 +71,16 @@ type lines struct {
 	data []byte
 	left uint64 // the log entry that archived the last execution
 	at   fsm.Millis
+
+	failed error // of Write
 }
 
 // exportMinute is the maximum time span of the executions in one message, so that a client can split its
 // output by any period.
 const exportMinute fsm.Millis = 60_000
 
-func (l *lines) add(k *fsm.Kept, line []byte) error {
+// begin starts the line of an execution.
+func (l *lines) begin(k *fsm.Kept) error {
 	if k.Left != l.left && (len(l.data) >= maxPiece || k.LeftAt.Millis()/exportMinute > l.at/exportMinute) {
 		if err := l.send(true); err != nil {
 			return err
@@ -82,11 +88,15 @@ func (l *lines) add(k *fsm.Kept, line []byte) error {
 	}
 	// Executions are not archived in the order in which they finish.
 	l.left, l.at = k.Left, max(l.at, k.LeftAt.Millis())
-	l.data = append(append(l.data, line...), '\n')
-	if len(l.data) > 2*maxPiece {
-		return l.send(false)
-	}
 	return nil
+}
+
+// Write continues the current line.
+func (l *lines) Write(b []byte) (int, error) {
+	if l.data = append(l.data, b...); len(l.data) > 2*maxPiece {
+		l.failed = l.send(false)
+	}
+	return len(b), l.failed
 }
 
 // send sends the buffered data. whole means that the data includes all executions that the last log entry archived.

@@ -116,6 +116,9 @@ func (e *edge) recovered(procedure string, v any) error {
 	if v == http.ErrAbortHandler { //nolint:errorlint // net/http compares it so
 		panic(v)
 	}
+	if lost, ok := v.(fsm.Lost); ok { // see fsm.CatchLost
+		return changeError(lost.Err)
+	}
 	e.log.Error("panic in handler", "procedure", procedure, "panic", v, "stack", string(debug.Stack()))
 	return changeError(&panicError{v})
 }

@@ -188,7 +188,7 @@ func (h meteredHistory) Kept(id fsm.ExecID) (*fsm.Kept, error) {
 
 func (h meteredHistory) loaded(k *fsm.Kept, err error) (*fsm.Kept, error) {
 	if k != nil && err == nil {
-		if err := h.reserve(len(k.Body)); err != nil {
+		if err := h.reserve(fsm.ReadSize(k)); err != nil {
 			return nil, err
 		}
 	}

@@ -19,6 +19,7 @@ import (
 // admitWait refuses a caller that may not wait for an execution. It returns the definition to pass to
 // gate.requireResult when the wait ends, which is empty if the decision does not depend on it.
 func (s *Server) admitWait(ctx context.Context, id fsm.ExecID) (definition string, err error) {
+	defer fsm.CatchLost(&err)
 	if !s.gate.dependsOnDefinition(ctx) {
 		return "", nil
 	}

@@ -169,7 +169,8 @@ func (ws *waiters) settle(w *waiter, v fsm.View) bool {
 
 // mustExist asks the leader for an execution that this node does not know, and then what has left
 // State.
-func (ws *waiters) mustExist(ctx context.Context, w *waiter) error {
+func (ws *waiters) mustExist(ctx context.Context, w *waiter) (err error) {
+	defer fsm.CatchLost(&err)
 	v, err := ws.gate.Linearizable(ctx)
 	if err == nil {
 		v, err = v.With(w.exec, ws.past(ctx, v))
@@ -306,9 +307,7 @@ func (ws *waiters) tellEnded(ctx context.Context, v fsm.View, ids []fsm.ExecID) 
 	for _, id := range ids {
 		x, ok := v.Execution(id)
 		if !ok {
-			if with, err := v.With(id, ws.past(ctx, v)); err == nil { // After an error, the waiter keeps waiting.
-				x, ok = with.Execution(id)
-			}
+			x, ok, _ = ws.archived(ctx, v, id) // After an error, the waiter keeps waiting.
 		}
 		if ok && x.Status.Terminal() {
 			for _, w := range ws.take(id, false) {
@@ -316,6 +315,15 @@ func (ws *waiters) tellEnded(ctx context.Context, v fsm.View, ids []fsm.ExecID) 
 			}
 		}
 	}
+}
+
+// archived reads an execution from the archive.
+func (ws *waiters) archived(ctx context.Context, v fsm.View, id fsm.ExecID) (x fsm.ExecutionInfo, ok bool, err error) {
+	defer fsm.CatchLost(&err)
+	if v, err = v.With(id, ws.past(ctx, v)); err == nil {
+		x, ok = v.Execution(id)
+	}
+	return x, ok, err
 }
 
 // Ended waits until an execution has ended or ctx has, and gives the execution as it

@@ -37,6 +37,7 @@ type Archive struct {
 	node    Node
 	log     *slog.Logger
 	serving chan struct{} // a slot for each request of a peer that is being answered
+	chunks  chunkCache
 
 	checking sync.Mutex // held while the store is compared with the manifest
 	checked  atomic.Pointer[check]

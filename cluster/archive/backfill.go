@@ -101,6 +101,7 @@ func (b *backfiller) fill(ctx context.Context, hole history.Range) error {
 		if p.Range.Empty() {
 			return nil
 		}
+		p.Chunks = b.pacedChunks(ctx)
 		if err := b.store.Import(p); err != nil {
 			return err
 		}
@@ -112,6 +113,17 @@ func (b *backfiller) fill(ctx context.Context, hole history.Range) error {
 		}
 	}
 	return nil
+}
+
+// pacedChunks returns a source that copies chunks from peers at the same rate as parts.
+func (b *backfiller) pacedChunks(ctx context.Context) history.ChunkSource {
+	return func(id history.ChunkID) ([]byte, error) {
+		data, err := b.fetchChunk(ctx, id)
+		if b.bytes += len(data); !syncx.Sleep(ctx, partPause*time.Duration(len(data))/partBytes) {
+			return nil, ctx.Err()
+		}
+		return data, err
+	}
 }
 
 // fetch returns a verified part of a hole from the next peer that has one.

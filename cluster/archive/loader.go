@@ -76,7 +76,7 @@ func (l *Loader) retryArchived(ctx context.Context, out fsm.Outcome) (fsm.Outcom
 			v, err = v.With(item.Exec, l.archive.Past(ctx, v))
 		}
 		// Failing the call would hide the results of the other items.
-		if _, is := v.Execution(item.Exec); is || err != nil {
+		if exists := v.ExecutionSize(item.Exec, false) > 0; exists || err != nil {
 			items[i].Rejection = &fsm.Rejection{Code: fsm.Busy, Message: "execution " + item.Exec.String() + " is being looked up in the archive; try again shortly"}
 		}
 	}
@@ -264,15 +264,14 @@ func (l *Loader) load(ctx context.Context, v fsm.View, k *fsm.Kept) error {
 }
 
 // sendParts proposes the parts of an execution that State lacks, up to the first rejection.
-func (l *Loader) sendParts(ctx context.Context, v fsm.View, k *fsm.Kept) (out fsm.Outcome, err error) {
-	parts, err := v.Recall(k)
-	if err != nil {
-		return out, err
-	}
-	for _, c := range parts[min(v.Recalled(k.Exec), len(parts)-1):] {
-		if out, err = l.node.Propose(ctx, c); err != nil || out.Result.Rejection != nil {
-			break
+func (l *Loader) sendParts(ctx context.Context, v fsm.View, k *fsm.Kept) (out fsm.Outcome, _ error) {
+	for c, err := range v.RecallFrom(k, v.Recalled(k.Exec)) {
+		if err == nil {
+			out, err = l.node.Propose(ctx, c)
+		}
+		if err != nil || out.Result.Rejection != nil {
+			return out, err
 		}
 	}
-	return out, err
+	return out, nil
 }

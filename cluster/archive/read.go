@@ -68,7 +68,7 @@ func (r *reader) Kept(id fsm.ExecID) (*fsm.Kept, error) {
 	if err != nil || !r.visible(k) {
 		return nil, err
 	}
-	return k, nil
+	return r.withChunks(k), nil
 }
 
 // local is Kept from this node's store. It fails with errGap unless it is certain.
@@ -134,7 +134,7 @@ func (r *reader) scan(q history.Scan, n *need) iter.Seq2[*fsm.Kept, error] {
 		stopped := false
 		give := func(k *fsm.Kept) bool {
 			q.Behind = history.Key{Created: k.Created, Exec: k.Exec}
-			stopped = r.visible(k) && !yield(k, nil)
+			stopped = r.visible(k) && !yield(r.withChunks(k), nil)
 			return !stopped && r.ctx.Err() == nil
 		}
 		err := r.scanLocal(q, n, give)
@@ -204,7 +204,7 @@ func (a *Archive) Leavings(ctx context.Context, v fsm.View, after uint64) iter.S
 				yield(nil, err)
 				return
 			}
-			if r.visible(k) && !yield(k, nil) || ctx.Err() != nil {
+			if r.visible(k) && !yield(r.withChunks(k), nil) || ctx.Err() != nil {
 				return
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
@@ -41,6 +42,9 @@ type question struct {
 	Part  *history.Range
 	Begin uint64 // offset in the encoded answer
 	Need  *need  // of Scan; release 0.2.0 sends none
+	// ReadsChunks is false for an older binary, which must not receive a chunked execution.
+	ReadsChunks bool
+	Chunk       *history.ChunkID // the response has it in Part
 }
 
 type answer struct {
@@ -68,7 +72,7 @@ func (a *Archive) askPeers(ctx context.Context, q *question) (*answer, error) {
 				continue
 			}
 			got, err := a.ask(ctx, m.ID, q)
-			if err == nil && !got.Lacks {
+			if err == nil && !got.Lacks && (q.Chunk == nil || len(got.Part) > 0) { // an older binary ignores Chunk
 				return got, nil
 			}
 			unanswered = unanswered || err != nil
@@ -94,6 +98,7 @@ func (a *Archive) peers() (others []Member) {
 // ask sends one request to one peer.
 func (a *Archive) ask(ctx context.Context, id fsm.NodeID, q *question) (*answer, error) {
 	one := *q
+	one.ReadsChunks = true
 	var whole []byte
 	for {
 		one.Begin = uint64(len(whole))
@@ -143,7 +148,7 @@ func (a *Archive) Serve(ctx context.Context, _ fsm.NodeID, request []byte) ([]by
 		return nil, ctx.Err()
 	}
 	got, err := a.reader(ctx, v).answer(&q)
-	if holes, _ := holesOf(err); len(holes) > 0 || errors.Is(err, errGap) {
+	if isGap(err) || err == nil && !q.ReadsChunks && slices.ContainsFunc(got.Found, func(k *fsm.Kept) bool { return k.Chunks > 0 }) {
 		got, err = &answer{Lacks: true}, nil
 	}
 	if err != nil {
@@ -159,7 +164,11 @@ func (a *Archive) Serve(ctx context.Context, _ fsm.NodeID, request []byte) ([]by
 
 func (r *reader) answer(q *question) (*answer, error) {
 	if q.Part != nil {
-		return r.part(*q.Part)
+		return r.part(*q.Part, q.ReadsChunks)
+	}
+	if q.Chunk != nil {
+		data, err := r.store.Chunk(*q.Chunk)
+		return &answer{Part: data}, err
 	}
 	if r.index = q.At; q.At < r.erased.Load() { // the peer would still see copies that are erased here
 		return nil, errGap
@@ -175,10 +184,12 @@ func (r *reader) answer(q *question) (*answer, error) {
 }
 
 // part exports the first subrange that this node has and has verified.
-func (r *reader) part(wanted history.Range) (*answer, error) {
+func (r *reader) part(wanted history.Range, readsChunks bool) (*answer, error) {
 	wanted.To = min(wanted.To, r.index)
 	for _, sound := range wanted.Without(r.current().ranges(true)) {
-		if p, err := r.store.Export(sound, partBytes); err != nil || !p.Range.Empty() {
+		if p, err := r.store.Export(sound, partBytes); p.HasChunks() && !readsChunks {
+			break
+		} else if err != nil || !p.Range.Empty() {
 			return &answer{Part: p.Data}, err
 		}
 	}

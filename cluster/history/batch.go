@@ -17,7 +17,7 @@ const (
 	// waitingMost and waitingBytes bound the unwritten executions to a few seconds of a busy node's output. A
 	// single execution may exceed waitingBytes without blocking the log.
 	waitingMost  = 4_096
-	waitingBytes = 16 << 20
+	waitingBytes = 8 << 20
 )
 
 // Archived is an execution that an entry archived. Keep encodes it, and is called once, on any goroutine.

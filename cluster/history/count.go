@@ -35,7 +35,7 @@ func (s *Store) count(c count) Sum {
 		for _, i := range items {
 			if i.left <= at {
 				r := i.get()
-				c.add(r, len(r.Body)/packed)
+				c.add(r, r.diskBytes())
 			}
 		}
 	}

@@ -13,7 +13,7 @@ func (s *Store) Cover(r Range) error {
 	defer s.upkeep.Unlock()
 	for _, hole := range s.holes(r) {
 		b := &block{head: head{span: hole}}
-		if err := s.backfill([]*block{b}, []row{{from: hole.From, head: b.encode()}}, nil); err != nil {
+		if err := s.backfill([]*block{b}, []row{{from: hole.From, head: b.encode()}}, nil, nil); err != nil {
 			return err
 		}
 	}

@@ -14,10 +14,13 @@
 //	terms   a filter of the words and values by which searches select
 //	blocks  the executions, compressed
 //
+// A large execution has only an index in its block. Its data is in the bucket chunks of the same file, and is
+// written before the block. Every operation handles a few chunks at a time.
+//
 // The other buckets hold tombstones (back), files that are replaced (gone), and blocks that could not be
 // read (damaged). Every value ends with a checksum of itself and its key. A file that cannot be opened is
 // put aside, and its range becomes a hole.
 //
-// A store with data keys creates encrypted files, in which each row of a block is a datakey envelope. The
+// A store with data keys creates encrypted files, in which each chunk and each row of a block is a datakey envelope. The
 // other rows hold only ids, log indexes and file names. Parts for other nodes and for backups are plaintext.
 package history

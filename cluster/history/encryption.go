@@ -78,23 +78,31 @@ func (f *file) currentKey(tx *bbolt.Tx) (*datakey.Key, error) {
 }
 
 // rowPosition returns the associated data of a row.
-func rowPosition(bucket []byte, from uint64) []byte { return append(key(from), bucket...) }
+func rowPosition(bucket, rowKey []byte) []byte { return slices.Concat(rowKey, bucket) }
 
 // putRow writes one row of a block, encrypted if the file is.
 func (f *file) putRow(tx *bbolt.Tx, bucket []byte, from uint64, value []byte) error {
+	return f.put(tx, bucket, key(from), value)
+}
+
+func (f *file) put(tx *bbolt.Tx, bucket, rowKey, value []byte) error {
 	if f.encrypted {
 		k, err := f.currentKey(tx)
 		if err != nil {
 			return err
 		}
-		value = k.Encrypt(nil, value, rowPosition(bucket, from))
+		value = k.Encrypt(nil, value, rowPosition(bucket, rowKey))
 	}
-	return tx.Bucket(bucket).Put(key(from), value)
+	return tx.Bucket(bucket).Put(rowKey, value)
 }
 
 // plaintext returns a stored row as it was passed to putRow. Any error means that the row is damaged,
 // because Open has found all keys of the file.
 func (f *file) plaintext(bucket []byte, from uint64, stored []byte) ([]byte, error) {
+	return f.decrypt(bucket, key(from), stored)
+}
+
+func (f *file) decrypt(bucket, rowKey, stored []byte) ([]byte, error) {
 	if !f.encrypted {
 		return stored, nil
 	}
@@ -102,7 +110,7 @@ func (f *file) plaintext(bucket []byte, from uint64, stored []byte) ([]byte, err
 	if err != nil {
 		return nil, datakey.ErrDamaged
 	}
-	return k.Decrypt(nil, stored, rowPosition(bucket, from))
+	return k.Decrypt(nil, stored, rowPosition(bucket, rowKey))
 }
 
 // termFilter returns the membership test of a stored term filter that has been verified. In an encrypted

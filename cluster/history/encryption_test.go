@@ -38,6 +38,7 @@ func TestWithEncryption(t *testing.T) {
 		"model":        func(t *testing.T) { story(t, seed.Of(t)) },
 		"crash images": TestCrashBehindAnyTransactionLosesAndDoublesNothing, "power loss": TestPowerLossKeepsEverythingThatWasSynced,
 		"damaged block": TestDamagedBlockBecomesAHoleThatAnotherStoreFills, "scrub and export": TestDamagedBlockIsFoundByEveryReaderOfItsBytes,
+		"crash between chunks": TestCrashBetweenChunksLosesNothing, "damaged chunk": TestDamagedChunkBecomesAHole, "erased chunks": TestEraseKeepsOnlyLiveChunks,
 	} {
 		t.Run(name, test)
 	}

@@ -67,8 +67,12 @@ type file struct {
 // row is the stored form of a block.
 type row struct {
 	from               uint64
-	head, terms, block []byte // if block is empty, only the head is written
+	head, terms, block []byte    // if block is empty, only the head is written
+	chunked            chunkSets // must be in the file before the block is written
 }
+
+// bytes returns the size of the executions on disk.
+func (r *row) bytes() int { return len(r.block) + r.chunked.bytes() }
 
 func key(index uint64) []byte { return binary.BigEndian.AppendUint64(nil, index) }
 
@@ -226,6 +230,11 @@ func (r *row) put(f *file, tx *bbolt.Tx) error {
 			return err
 		}
 		if err := f.putRow(tx, blockRows, r.from, r.block); err != nil {
+			return err
+		}
+	}
+	for _, set := range r.chunked { // see putChunks
+		if err := tx.Bucket(damagedRows).Delete(set.first.key()); err != nil {
 			return err
 		}
 	}

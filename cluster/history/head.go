@@ -45,7 +45,7 @@ type kind struct {
 	status     types.Status
 }
 
-// headOf returns the head of a block with the given records and size on disk.
+// headOf returns the head of a block with the given records and size on disk, which excludes chunks.
 func headOf(span Range, records []record, keys []uint32, bytes int) head {
 	h := head{span: span, ids: newFilter(len(records)), keys: keys}
 	all, places := 0, map[kind]int{}
@@ -63,6 +63,11 @@ func headOf(span Range, records []record, keys []uint32, bytes int) head {
 	}
 	for i := range h.tallies {
 		h.tallies[i].bytes = int(int64(h.tallies[i].bytes) * int64(bytes) / int64(max(all, 1)))
+	}
+	for i := range records {
+		if r := &records[i]; r.Chunks > 0 {
+			h.tallies[places[kind{r.Definition, r.Status}]].bytes += r.chunkBytes
+		}
 	}
 	return h
 }
@@ -191,6 +196,9 @@ func decodeHead(from uint64, b []byte, intern func([]byte) string) (h head, ok b
 func termsOf(records []record) filter {
 	total := 0
 	for i := range records {
+		if records[i].MatchesAll {
+			return nil
+		}
 		total += len(records[i].Terms)
 	}
 	// Most terms repeat. A bitmap estimates the number of distinct terms to within a few percent.

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"errors"
@@ -12,8 +13,11 @@ import (
 	"github.com/pawlhq/pawl/cluster/wire"
 )
 
-// partFormat is the prefix of every part. It must change when the format changes.
-const partFormat = "pawl ended executions 1\n"
+// Every part starts with one of these prefixes, which have the same length. A new format needs a new prefix.
+const (
+	partFormat        = "pawl ended executions 1\n"
+	chunkedPartFormat = "pawl ended executions 2\n" // some executions have chunks
+)
 
 // ErrPart means that data is not a part, or is a corrupt part.
 var ErrPart = errors.New("a part of the history is damaged")
@@ -22,18 +26,26 @@ var ErrPart = errors.New("a part of the history is damaged")
 type Part struct {
 	Range Range // as encoded in Data; empty if there is nothing to export
 	Data  []byte
+	// Chunks provides the chunks of large executions, which are not in Data. ReadPart leaves it nil.
+	Chunks  ChunkSource
+	chunked chunkSets
 }
+
+// HasChunks reports whether Import needs Chunks.
+func (p Part) HasChunks() bool { return len(p.chunked) > 0 }
 
 // ReadPart returns the part whose Data these bytes are, and verifies the checksum of each of its blocks. If
 // only blocks are damaged it returns the part as well as the error, and Import takes the intact ones.
 func ReadPart(data []byte) (Part, error) {
 	span, rows, _, err := readPart(data)
+	p := Part{Range: span, Data: data}
 	for i := range rows {
 		if _, bad := rows[i].verify(func(name []byte) string { return string(name) }); bad != nil {
-			return Part{span, data}, bad
+			return p, bad
 		}
+		p.chunked = append(p.chunked, rows[i].chunked...)
 	}
-	return Part{span, data}, err
+	return p, err
 }
 
 // verify checks the rows of a block that came from elsewhere, and returns its head.
@@ -61,7 +73,8 @@ type source struct {
 func (s *Store) Export(r Range, most int) (Part, error) { return s.export(r, most, nil) }
 
 // ExportLive is Export without the executions that have expired or have a tombstone as of an index. The
-// part is complete only for readers at that index or later.
+// part is complete only for readers at that index or later. It verifies the chunks first, because a backup
+// cannot omit a block that it has started to write.
 func (s *Store) ExportLive(r Range, most int, at uint64, expired Expired) (Part, error) {
 	return s.export(r, most, func(one *record) bool { return s.isLive(one, max(at, one.Left), expired) })
 }
@@ -70,6 +83,7 @@ func (s *Store) ExportLive(r Range, most int, at uint64, expired Expired) (Part,
 func (s *Store) export(r Range, most int, keep func(*record) bool) (Part, error) {
 	var rows []row
 	var all Range
+	var chunked chunkSets
 	size := 0
 	for _, from := range s.sources(r) {
 		span := from.span.and(r)
@@ -87,14 +101,18 @@ func (s *Store) export(r Range, most int, keep func(*record) bool) (Part, error)
 			return Part{}, err
 		}
 		all.To = span.To
-		size += len(made.head) + len(made.terms) + len(made.block)
-		rows = append(rows, made)
+		size += len(made.head) + len(made.terms) + made.bytes()
+		rows, chunked = append(rows, made), append(chunked, made.chunked...)
 	}
 	if all.Empty() {
 		return Part{}, nil
 	}
-	data := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte(partFormat), all.From), all.To)
-	data = binary.AppendUvarint(data, uint64(len(rows)))
+	format := partFormat
+	if len(chunked) > 0 {
+		format = chunkedPartFormat
+	}
+	data := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte(format), all.From), all.To)
+	data = binary.AppendUvarint(slices.Grow(data, size-chunked.bytes()+64*len(rows)), uint64(len(rows)))
 	for _, r := range rows {
 		data = binary.BigEndian.AppendUint64(data, r.from)
 		data = appendBytes(appendBytes(appendBytes(data, r.head), r.terms), r.block)
@@ -104,7 +122,7 @@ func (s *Store) export(r Range, most int, keep func(*record) bool) (Part, error)
 	for _, b := range tombstones {
 		data = append(data, b.key()...)
 	}
-	return Part{all, appendChecksum(data, 0)}, nil
+	return Part{all, appendChecksum(data, 0), s.Chunk, chunked}, nil
 }
 
 func (s *Store) sources(r Range) (all []source) {
@@ -129,6 +147,9 @@ func (s *Store) sources(r Range) (all []source) {
 func (s *Store) exported(from source, span Range, keep func(*record) bool) (row, error) {
 	if from.block != nil {
 		r, _, err := s.rowsOf(from.block, span, keep)
+		if err == nil && keep != nil {
+			err = s.verifyChunks(from.block, r.chunked, func(int) error { from.block.file.releasePages(); return nil })
+		}
 		return r, err
 	}
 	p := batchWrite{of: &batch{}, span: span}
@@ -172,7 +193,7 @@ func (s *Store) rowsOf(b *block, span Range, keep func(*record) bool) (r row, h 
 func (r row) narrowed(all []record, span Range, keys []uint32, keep func(*record) bool) (row, head) {
 	before := len(all)
 	records := slices.DeleteFunc(all, func(one record) bool { return !span.has(one.Left) || keep != nil && !keep(&one) })
-	some := row{from: span.From}
+	some := row{from: span.From, chunked: chunkSetsOf(records...)}
 	if len(records) > 0 {
 		terms, ok := stripChecksum(r.terms, r.from)
 		if !ok {
@@ -192,7 +213,8 @@ func (r row) narrowed(all []record, span Range, keys []uint32, keep func(*record
 
 func readPart(data []byte) (span Range, rows []row, tombstones []tombstone, err error) {
 	data, ok := stripChecksum(data, 0)
-	if !ok || len(data) < len(partFormat) || string(data[:len(partFormat)]) != partFormat {
+	chunked := bytes.HasPrefix(data, []byte(chunkedPartFormat))
+	if !ok || !chunked && !bytes.HasPrefix(data, []byte(partFormat)) {
 		return Range{}, nil, nil, ErrPart
 	}
 	c := &wire.Reader{Rest: data[len(partFormat):]}
@@ -200,6 +222,12 @@ func readPart(data []byte) (span Range, rows []row, tombstones []tombstone, err 
 	rows = make([]row, c.Count())
 	for i := range rows {
 		rows[i] = row{from: c.Fixed(), head: c.Bytes(), terms: c.Bytes(), block: c.Bytes()}
+		if !chunked {
+			continue
+		}
+		if d, err := decodeRecords(rows[i].from, rows[i].block); err == nil { // row.verify reports a damaged block
+			rows[i].chunked = chunkSetsOf(d.records...)
+		}
 	}
 	tombstones = make([]tombstone, c.Count())
 	for i := range tombstones {
@@ -250,14 +278,22 @@ func (s *Store) Import(p Part) error {
 	if len(blocks) == 0 {
 		return damage
 	}
-	return cmp.Or(s.backfill(blocks, wanted, tombstones), damage)
+	return cmp.Or(s.backfill(blocks, wanted, tombstones, p.Chunks), damage)
 }
 
 // backfill stores blocks that cover holes, with their rows and tombstones. The caller holds upkeep.
-func (s *Store) backfill(blocks []*block, wanted []row, tombstones []tombstone) error {
+func (s *Store) backfill(blocks []*block, wanted []row, tombstones []tombstone, chunks ChunkSource) error {
 	f, err := s.backfillFile(blocks[0].span.From)
 	if err != nil {
 		return err
+	}
+	for _, r := range wanted {
+		if len(r.chunked) > 0 && chunks == nil {
+			return fmt.Errorf("%w: its chunks are missing", ErrPart)
+		}
+		if err := f.putChunks(r.chunked, chunks, func() error { return nil }); err != nil {
+			return err
+		}
 	}
 	err = f.update(func(tx *bbolt.Tx) error {
 		for i := range wanted {
@@ -300,7 +336,7 @@ func (s *Store) publish(f *file, blocks []*block, rows []row, tombstones []tombs
 	}
 	for i, b := range blocks {
 		b.file = f
-		f.wrote(b.number, int64(len(rows[i].block)), b.newestLeft())
+		f.wrote(b.number, int64(rows[i].bytes()), b.newestLeft())
 		s.insert(b)
 	}
 	for _, b := range tombstones {

@@ -32,7 +32,7 @@ func (s *Store) readView() readView {
 
 // Get returns an execution that was archived as of an index, or nil. If a hole makes the result uncertain, Get
 // returns the known result together with a *HoleError. The caller owns the result, except for its Shared parts.
-// The result may lack Terms and Key.
+// The result may lack Terms and Key. It has no ReadChunk: use Chunk.
 func (s *Store) Get(id types.ExecID, at uint64) (*types.Kept, error) {
 	now := s.readView()
 	found, err := s.newest(now, id, at)
@@ -157,11 +157,20 @@ func (s *Store) readRow(b *block, rows []byte, show func(value []byte) error) er
 // readStoredRow passes a row of a block to show, and follows the block if its file was compacted. It does not call show
 // if the block has expired meanwhile.
 func (s *Store) readStoredRow(b *block, rows []byte, show func(f *file, stored []byte) error) error {
+	return s.readStored(b, rows, key(b.span.From), show)
+}
+
+// readStored is readStoredRow for any key that belongs to the block.
+func (s *Store) readStored(b *block, rows, rowKey []byte, show func(f *file, stored []byte) error) error {
 	f := b.file
 	for f != nil {
 		var bad error
 		err := f.view(func(tx *bbolt.Tx) error {
-			if value := tx.Bucket(rows).Get(key(b.span.From)); value != nil {
+			var value []byte
+			if bucket := tx.Bucket(rows); bucket != nil {
+				value = bucket.Get(rowKey)
+			}
+			if value != nil {
 				bad = show(f, value)
 			} else if f == b.file {
 				bad = errors.New("it does not exist")

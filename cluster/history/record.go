@@ -18,7 +18,12 @@ import (
 type record struct {
 	types.Kept // on the disk without its Terms and Key
 	marks
+	chunkBytes int // compressed size of its chunks
 }
+
+// chunkedFlag is added to the number of a record's definition if the record has chunks. An older binary therefore
+// rejects the block, and cannot copy it without the chunks.
+const chunkedFlag = 1 << 32
 
 // marks holds two bytes of each term, sorted. That rules out most executions that do not match a search, in a
 // quarter of the space.
@@ -34,8 +39,16 @@ func recordOf(k *types.Kept) record {
 	for _, mark := range slices.Compact(some) {
 		m = binary.BigEndian.AppendUint16(m, mark)
 	}
-	return record{Kept: *k, marks: m}
+	r := record{Kept: *k, marks: m}
+	r.measureChunks()
+	return r
 }
+
+// has reports whether the execution may match a term.
+func (r *record) has(term uint64) bool { return r.MatchesAll || r.marks.has(term) }
+
+// diskBytes estimates the disk space of the execution.
+func (r *record) diskBytes() int { return len(r.Body)/packed + r.chunkBytes }
 
 // has reports whether a term may be among those of the execution.
 func (m marks) has(term uint64) bool {
@@ -43,10 +56,16 @@ func (m marks) has(term uint64) bool {
 	return 2*at < len(m) && binary.BigEndian.Uint16(m[2*at:]) == uint16(term)
 }
 
+// recordOverhead is the approximate size of the fields of a record and their slices.
+const recordOverhead = 192
+
 // weight returns the approximate memory use of an execution, in bytes.
 func weight(k *types.Kept) int {
-	const fixed = 192 // the fields and their slices
-	return fixed + len(k.Body) + 10*len(k.Terms)
+	n := recordOverhead + len(k.Body) + 10*len(k.Terms)
+	if k.ReadChunk != nil { // it retains records that State has deleted
+		n += min(k.Chunks*types.ChunkBytes, waitingBytes/4)
+	}
+	return n
 }
 
 // encodeRecords encodes the executions of a block. It writes shared data only once.
@@ -54,9 +73,9 @@ func encodeRecords(from uint64, records []record) []byte {
 	var shared [][]byte
 	var names []string
 	parts, definitions := map[xxh3.Uint128]uint64{}, map[string]uint64{}
-	size := 0
+	size := 4 << 10 // for the names and the shared parts
 	for i := range records {
-		size += weight(&records[i].Kept)
+		size += recordOverhead + len(records[i].Body) + len(records[i].marks)
 	}
 	buffers := bufferPool.Get().(*blockBuffers)
 	if size <= maxPooledBytes {
@@ -73,7 +92,7 @@ func encodeRecords(from uint64, records []record) []byte {
 		}
 		body = append(appendID(body, r.Exec), byte(r.Status))
 		body = binary.AppendUvarint(body, r.Left)
-		body = binary.AppendUvarint(body, name)
+		body = r.appendDefinition(body, name)
 		body = binary.AppendVarint(body, int64(r.Created))
 		body = binary.AppendVarint(body, int64(r.LeftAt-r.Created.Micros()))
 		body = binary.AppendUvarint(body, uint64(len(r.Shared)))
@@ -101,7 +120,21 @@ func encodeRecords(from uint64, records []record) []byte {
 	}
 	body = binary.BigEndian.AppendUint64(body, uint64(end))
 	buffers.plain, buffers.small = body, s2.Encode(buffers.small[:cap(buffers.small)], body)
+	if size > maxPooledBytes && 2*len(buffers.small) > cap(buffers.small) { // the buffer is not reused, and wastes little
+		return appendChecksum(buffers.small, from)
+	}
 	return appendChecksum(append(make([]byte, 0, len(buffers.small)+sumBytes), buffers.small...), from)
+}
+
+// appendDefinition appends the number of the record's definition, and the description of any chunks.
+func (r *record) appendDefinition(b []byte, name uint64) []byte {
+	if r.Chunks == 0 {
+		return binary.AppendUvarint(b, name)
+	}
+	for _, n := range [...]uint64{name + chunkedFlag, uint64(r.Chunks), uint64(r.chunkBytes), r.ChunkSum} {
+		b = binary.AppendUvarint(b, n)
+	}
+	return b
 }
 
 // blockBuffers holds the buffers for encoding and compressing a block. Buffers of up to maxPooledBytes are reused.
@@ -164,6 +197,10 @@ func readRecord(c *wire.Reader, r *record, names []string, shared [][]byte) {
 	status := c.Take(1)
 	r.Left = c.Uint()
 	name := c.Uint()
+	if name >= chunkedFlag {
+		name -= chunkedFlag
+		r.Chunks, r.chunkBytes, r.ChunkSum = int(c.Uint()), int(c.Uint()), c.Uint()
+	}
 	r.Created = types.Millis(c.Int())
 	r.LeftAt = r.Created.Micros() + types.Micros(c.Int())
 	r.Shared = make([][]byte, c.Count())
@@ -176,6 +213,7 @@ func readRecord(c *wire.Reader, r *record, names []string, shared [][]byte) {
 		r.Shared[i] = shared[at]
 	}
 	r.marks, r.Body = c.Bytes(), c.Bytes()
+	r.MatchesAll = r.Chunks > 0 && len(r.marks) == 0
 	if c.Err != nil || name >= uint64(len(names)) {
 		c.Fail()
 		return
@@ -186,6 +224,6 @@ func readRecord(c *wire.Reader, r *record, names []string, shared [][]byte) {
 // own returns a copy of the execution that shares no buffer with its block.
 func (r *record) own() *types.Kept {
 	k := r.Kept
-	k.Body = slices.Clone(k.Body)
+	k.Body, k.ReadChunk = slices.Clone(k.Body), nil
 	return &k
 }

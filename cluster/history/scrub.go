@@ -1,11 +1,14 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
 	"os"
 	"time"
+
+	"github.com/klauspost/compress/s2"
 
 	"github.com/pawlhq/pawl/internal/syncx"
 )
@@ -16,7 +19,11 @@ const (
 	scrubPause = 250 * time.Millisecond
 )
 
-// Scrub reads every block and verifies its checksum. A damaged block becomes a hole. It returns the
+// maxScrubDecoded is the size up to which a scrub decodes a block to find its chunks. Larger blocks were written by
+// binaries that had no chunks.
+const maxScrubDecoded = 64 << 20
+
+// Scrub reads every block and chunk, and verifies its checksum. A damaged block becomes a hole. It returns the
 // number of blocks that it read.
 func (s *Store) Scrub(ctx context.Context) (read int, err error) {
 	size := 0
@@ -24,23 +31,48 @@ func (s *Store) Scrub(ctx context.Context) (read int, err error) {
 		if b.number == 0 {
 			continue
 		}
-		err := s.readRow(b, blockRows, func(value []byte) error {
-			size += len(value)
-			return checkBlock(b.span.From, value)
-		})
-		if err != nil && !errors.As(err, new(*HoleError)) {
+		pace := func(bytes int) error {
+			if size += bytes; size < scrubStep {
+				return nil
+			}
+			size = 0
+			b.file.releasePages()
+			syncx.Sleep(ctx, scrubPause)
+			return ctx.Err()
+		}
+		if err := s.scrubBlock(b, pace); err != nil && !errors.As(err, new(*HoleError)) && !errors.Is(err, ErrNoChunk) {
 			return read, err
 		}
-		if read++; size < scrubStep {
-			continue
-		}
-		size = 0
-		b.file.releasePages()
-		if !syncx.Sleep(ctx, scrubPause) {
-			return read, ctx.Err()
-		}
+		read++
 	}
 	return read, nil
+}
+
+func (s *Store) scrubBlock(b *block, pace func(bytes int) error) error {
+	d, size := &decoded{}, 0
+	err := s.readRow(b, blockRows, func(value []byte) (err error) {
+		size = len(value)
+		if plain, _ := s2.DecodedLen(value); plain > maxScrubDecoded {
+			return checkBlock(b.span.From, value)
+		}
+		d, err = decodeRecords(b.span.From, value)
+		return err
+	})
+	if err = cmp.Or(pace(size), err); err != nil {
+		return err
+	}
+	return s.verifyChunks(b, chunkSetsOf(d.records...), pace)
+}
+
+// verifyChunks reads chunks of a block, and calls pace after each.
+func (s *Store) verifyChunks(b *block, sets chunkSets, pace func(bytes int) error) error {
+	for id := range sets.ids() {
+		chunk, err := s.chunksOf(b)(id)
+		if err = cmp.Or(err, pace(len(chunk))); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // RestoreDeleted writes the files again that were deleted from the directory while the store had them

@@ -46,7 +46,7 @@ func (s *Store) Surplus(of func(definition string, status types.Status) *Quota, 
 		for _, i := range items {
 			r := i.get()
 			if q := of(r.Definition, r.Status); q != nil && s.isLive(r, math.MaxUint64, expired) {
-				shares[q] = append(shares[q], share{first: r.LeftAt, last: r.LeftAt, number: 1, bytes: uint64(len(r.Body) / packed)})
+				shares[q] = append(shares[q], share{first: r.LeftAt, last: r.LeftAt, number: 1, bytes: uint64(r.diskBytes())})
 			}
 		}
 	}

@@ -305,8 +305,11 @@ func (s *Store) compactSome(next *file, blocks, left []*block, c *cull) (freed i
 		if err != nil {
 			return 0, nil, nil, err
 		}
+		if err := s.copyChunks(next, b, r.chunked); err != nil {
+			return 0, nil, nil, err
+		}
 		freed += b.number - kept.number
-		next.wrote(kept.number, int64(len(r.block)), kept.newestLeft())
+		next.wrote(kept.number, int64(r.bytes()), kept.newestLeft())
 		if kept.number == 0 {
 			left = cover(left, b.span, next)
 			continue
@@ -326,6 +329,16 @@ func (s *Store) compactSome(next *file, blocks, left []*block, c *cull) (freed i
 		err = next.sync()
 	}
 	return freed, blocks, left, err
+}
+
+// copyChunks copies chunks of a block to the replacement of its file, with a pause after each transaction.
+func (s *Store) copyChunks(next *file, b *block, sets chunkSets) error {
+	return next.putChunks(sets, s.chunksOf(b), func() error {
+		if b.file.releasePages(); s.dir == "" {
+			return nil
+		}
+		return errors.Join(next.sync(), s.pause())
+	})
 }
 
 // pause leaves the disk to other writers for trimPause. It returns ErrClosed if the store closes meanwhile.

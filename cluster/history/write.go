@@ -20,6 +20,8 @@ const (
 	// flushBlocks is the number of full blocks that triggers an earlier write. They share the two syncs of one
 	// transaction, which may delay the syncs of the log.
 	flushBlocks = 4
+	// flushBytes is the size after which a transaction takes no further block. Writing a block needs several copies of it.
+	flushBytes = 2 << 20
 )
 
 // write is the only goroutine that fills and writes blocks. It runs until the store closes.
@@ -110,8 +112,8 @@ type batchWrite struct {
 
 // flush writes the unsaved data of the completed batches or, if all is set, of every batch.
 func (s *Store) flush(all bool) error {
-	for {
-		writes, err := s.prepareWrites(all)
+	for through := s.Through(); ; {
+		writes, more, err := s.prepareWrites(all, through)
 		if err != nil {
 			return err
 		}
@@ -132,18 +134,25 @@ func (s *Store) flush(all bool) error {
 			writes = writes[n:]
 		}
 		if !again {
-			s.releaseSaved()
-			return nil
+			if s.releaseSaved(); !more {
+				return nil
+			}
 		}
 	}
 }
 
-// prepareWrites encodes the batches that need writing, and assigns each to a file.
-func (s *Store) prepareWrites(all bool) ([]batchWrite, error) {
+// prepareWrites encodes the next batches that need writing, and assigns each to a file. It reports whether it has left
+// out a batch with unsaved entries up to through.
+func (s *Store) prepareWrites(all bool, through uint64) (some []batchWrite, more bool, err error) {
 	s.mu.Lock()
-	var some []batchWrite
+	bytes := 0
 	for _, b := range s.batches {
 		if b.saved < b.span.To && (all || b != s.last()) {
+			if bytes >= flushBytes {
+				more = b.saved < through
+				break
+			}
+			bytes += b.bytes
 			some = append(some, batchWrite{of: b, span: b.span, items: b.items, tombstones: b.tombstones})
 		}
 	}
@@ -156,10 +165,10 @@ func (s *Store) prepareWrites(all bool) ([]batchWrite, error) {
 			continue
 		}
 		if err := s.assign(p); err != nil {
-			return nil, err
+			return nil, false, err
 		}
 	}
-	return slices.DeleteFunc(some, func(p batchWrite) bool { return p.of.file == nil }), nil
+	return slices.DeleteFunc(some, func(p batchWrite) bool { return p.of.file == nil }), more, nil
 }
 
 // encode builds the rows to write. If only the range of the block has grown, it builds only the head.
@@ -178,7 +187,8 @@ func (p *batchWrite) encode() {
 		if len(records) > 0 {
 			p.row.terms = appendChecksum(termsOf(records), p.span.From)
 			p.row.block = encodeRecords(p.span.From, records)
-			p.disk = len(p.row.block)
+			p.row.chunked = chunkSetsOf(records...)
+			p.disk = p.row.bytes()
 		}
 		h := headOf(p.span, records, keysOf(records), len(p.row.block)+len(p.row.terms))
 		p.head = &h
@@ -245,8 +255,18 @@ func (s *Store) makeFile(first uint64, b *batch) (f *file, err error) {
 	return f, nil
 }
 
-// save writes batches to their file in one transaction.
+// save writes batches to their file in one transaction, after their chunks.
 func (s *Store) save(f *file, writes []batchWrite) error {
+	committed := func() error { s.committed(); return nil }
+	for _, p := range writes {
+		for _, i := range p.items[p.of.stored.items:] {
+			if r := i.get(); r.Chunks > 0 {
+				if err := f.putChunks(chunkSetsOf(*r), r.encodeChunk, committed); err != nil {
+					return err
+				}
+			}
+		}
+	}
 	err := f.update(func(tx *bbolt.Tx) error {
 		for i := range writes {
 			p := &writes[i]
@@ -290,6 +310,9 @@ func (s *Store) releaseSaved() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	last := s.last()
+	if slices.ContainsFunc(last.items[:last.stored.items], func(i *item) bool { return i.kept.Chunks > 0 }) {
+		last = s.begin(last.span.To) // otherwise an idle node would retain the source of the chunks
+	}
 	s.batches = slices.DeleteFunc(slices.Clone(s.batches), func(b *batch) bool {
 		if b == last || b.saved < b.span.To {
 			return false

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/pawlhq/pawl/fsm/query"
@@ -11,7 +12,12 @@ import (
 // record has them, so an index of terms can exclude records without reading them. Terms are stored, so their
 // computation must never change.
 type Terms struct {
-	list []uint64
+	// Limit, unless 0, bounds the number of distinct terms. See Overflowed.
+	Limit int
+
+	list       []uint64
+	sorted     int // length of the prefix of list that is sorted and has no duplicates
+	overflowed bool
 	// seen caches the hashes of recently added texts and terms, because the tasks of an execution share many.
 	seen [256]uint64
 	word []byte
@@ -22,9 +28,28 @@ func (t *Terms) List() []uint64 { return t.list }
 
 // Reset removes all terms and keeps the allocated memory.
 func (t *Terms) Reset() {
-	t.list = t.list[:0]
+	t.list, t.sorted, t.overflowed = t.list[:0], 0, false
 	clear(t.seen[:])
 }
+
+// compactFrom is the number of terms from which duplicates are removed. Ordinary executions stay below it.
+const compactFrom = 1 << 14
+
+// Compact removes all duplicates, and checks Limit.
+func (t *Terms) Compact() {
+	slices.Sort(t.list)
+	t.list = slices.Compact(t.list)
+	if t.Limit > 0 && len(t.list) > t.Limit {
+		t.list, t.overflowed = nil, true
+	}
+	t.sorted = len(t.list)
+}
+
+// Overflowed reports whether Limit was exceeded. List is then empty, and the record must match every search.
+func (t *Terms) Overflowed() bool { return t.overflowed }
+
+// AddWords adds the words of a text.
+func (t *Terms) AddWords(v Value) { t.words(v.legible()) }
 
 // Add adds the terms of a record: the words in all given fields, and the values of the short text fields.
 func (t *Terms) Add(x Subject, fields []Named) {
@@ -91,8 +116,17 @@ func (t *Terms) AddValue(f Field, text string) {
 
 // add adds the term of t.word.
 func (t *Terms) add() {
-	if h := store.HashPayload(t.word); !t.again(h) {
-		t.list = append(t.list, h)
+	h := store.HashPayload(t.word)
+	if t.again(h) || t.overflowed {
+		return
+	}
+	if t.sorted > 0 {
+		if _, found := slices.BinarySearch(t.list[:t.sorted], h); found {
+			return
+		}
+	}
+	if t.list = append(t.list, h); len(t.list) >= compactFrom+t.sorted*3/2 {
+		t.Compact()
 	}
 }
 

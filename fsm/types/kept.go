@@ -18,4 +18,19 @@ type Kept struct {
 	Terms []uint64
 	// Key is the term that fsm.KeyTerm returns, or 0 without an idempotency key.
 	Key uint64
+
+	// The order of the fields is a wire format, so new fields go last.
+
+	// Chunks is the number of chunks that hold the data of a large execution. Body is then only their index.
+	Chunks int
+	// ChunkSum identifies the contents of all chunks. The archive sets it.
+	ChunkSum uint64
+	// ReadChunk returns one chunk, numbered from 0. It may overwrite and return buffer, which may be nil. The caller
+	// must not change the result. It is safe for concurrent use.
+	ReadChunk func(buffer []byte, n int) ([]byte, error) `codec:"-"`
+	// MatchesAll means that a chunked execution has too many terms to list, so every search must read it.
+	MatchesAll bool `codec:"-"`
 }
+
+// ChunkBytes is the maximum size of a chunk. It is part of the stored format.
+const ChunkBytes = 1 << 20

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/pawlhq/pawl/fsm"
 )
 
 const (
@@ -142,6 +144,10 @@ func (a *API) Serve(w http.ResponseWriter, r *http.Request, m Match, limits Limi
 		if v := recover(); v != nil {
 			if v == http.ErrAbortHandler { //nolint:errorlint // net/http compares it so
 				panic(v)
+			}
+			if lost, ok := v.(fsm.Lost); ok { // see fsm.CatchLost
+				code = a.fail(w, lost.Err)
+				return
 			}
 			a.deps.Log.Error("panic in handler", "method", r.Method, "path", r.URL.Path, "panic", v, "stack", string(debug.Stack()))
 			code = a.fail(w, fmt.Errorf("panic: %v", v))

@@ -3,6 +3,9 @@ package conductor
 import (
 	"bufio"
 	"bytes"
+	"errors"
+	"io"
+	"iter"
 	"net/http"
 
 	"github.com/pawlhq/pawl/fsm"
@@ -18,36 +21,88 @@ type long struct {
 	e fsm.ExecutionInfo
 }
 
-// send writes the workflow. Its tasks are the last member, so they follow what is written
-// of it without them.
+// send writes the workflow as a response.
 func (l long) send(w http.ResponseWriter, asked *http.Request) error {
+	w.Header().Set("Content-Type", "application/json")
+	to, end := packing(w, asked)
+	if err := l.write(&deadlineWriter{to: to, response: w}); err != nil {
+		return err
+	}
+	return end()
+}
+
+// write writes the workflow without its tasks, and then each task. The tasks are its last member.
+func (l long) write(w io.Writer) (err error) {
+	defer fsm.CatchLost(&err)
 	head, err := encode(showWorkflow(l.v, &l.e, false))
 	if err != nil {
 		return err
 	}
-	w.Header().Set("Content-Type", "application/json")
-	to, end := packing(w, asked)
-	out := bufio.NewWriterSize(to, 64<<10)
-	separator := bytes.TrimSuffix(head, []byte("]}"))
-	sent := 0 // since the deadline was set
-	for t := range l.v.Tasks(l.e.ID, 1) {
-		raw, err := encode(showTask(l.v, &l.e, &t))
+	out := bufio.NewWriterSize(w, min(64<<10, 1<<10*(1+l.e.Tasks))) // every later write repeats an error
+	_, _ = out.Write(bytes.TrimSuffix(head, []byte("]}")))
+	separator := ""
+	for t, members := range l.v.StreamTasks(l.e.ID) {
+		_, _ = out.WriteString(separator)
+		if err := writeTask(out, showTask(l.v, &l.e, &t), members); err != nil {
+			return err
+		}
+		separator = ","
+	}
+	_, _ = out.WriteString("]}")
+	return out.Flush()
+}
+
+// writeTask writes a task. Unless members is nil, the task has an empty output, which members fills.
+func writeTask(out *bufio.Writer, t Task, members iter.Seq[[]byte]) error {
+	raw, err := encode(t)
+	if err == nil && members != nil {
+		// The input may contain the name of the output, so a second encoding finds its position.
+		t.OutputData = Payload("[]")
+		other, err := encode(t)
 		if err != nil {
 			return err
 		}
-		if sent += len(raw); sent >= 1<<20 { // a client that goes on reading has time for all of it
-			hurry(w)
-			sent = 0
+		at := 0
+		for raw[at] == other[at] {
+			at++
 		}
-		_, _ = out.Write(separator) // Flush tells of errors
-		if _, err := out.Write(raw); err != nil {
+		_, _ = out.Write(raw[:at+1])
+		if err := writeMembers(out, members); err != nil {
 			return err
 		}
-		separator = []byte{','}
+		raw = raw[at+1:]
 	}
-	_, _ = out.WriteString("]}")
-	if err := out.Flush(); err != nil {
-		return err
+	_, failed := out.Write(raw)
+	return errors.Join(err, failed)
+}
+
+func writeMembers(out *bufio.Writer, members iter.Seq[[]byte]) error {
+	separator := ""
+	for object := range members {
+		object, err := encode(Payload(object))
+		if err != nil {
+			return err
+		}
+		_, _ = out.WriteString(separator)
+		if _, err := out.Write(object[1 : len(object)-1]); err != nil {
+			return err
+		}
+		separator = ","
 	}
-	return end()
+	return nil
+}
+
+// deadlineWriter extends the deadline of a response after each MiB, so a client that keeps reading gets all of it.
+type deadlineWriter struct {
+	to       io.Writer
+	response http.ResponseWriter
+	sent     int // since the deadline was set
+}
+
+func (w *deadlineWriter) Write(b []byte) (int, error) {
+	if w.sent += len(b); w.sent >= 1<<20 {
+		hurry(w.response)
+		w.sent = 0
+	}
+	return w.to.Write(b)
 }

@@ -340,8 +340,9 @@ func (n *Node) kinds(views builtin.Views, loader *archive.Loader, checker *built
 
 // tell takes a notice to the sink of a listener. One that is too large for it goes without
 // its values: it would hold up all that follow.
-func (n *Node) tell(ctx context.Context, v fsm.View, sink string, x *fsm.Notice) error {
-	v, err := v.With(x.Exec, n.parts.Archive.Past(ctx, v))
+func (n *Node) tell(ctx context.Context, v fsm.View, sink string, x *fsm.Notice) (err error) {
+	defer fsm.CatchLost(&err)
+	v, err = v.With(x.Exec, n.parts.Archive.Past(ctx, v))
 	if err != nil {
 		return err
 	}

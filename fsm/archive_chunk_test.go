@@ -1,0 +1,42 @@
+package fsm
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"testing"
+
+	gocmp "github.com/google/go-cmp/cmp"
+)
+
+// checkChunked encodes an execution of any size in chunks, and compares the result with its unchunked form.
+func checkChunked(t *testing.T, v View, l *Left, whole *Kept) {
+	t.Helper()
+	l = copyRow(l)
+	l.chunkAbove = 0
+	chunked := new(Keeper).Keep(l)
+	var shown [2]string
+	var rows [2][]byte
+	for i, k := range []*Kept{whole, chunked} {
+		shelf := v.Shelf()
+		r, err := decodeKept(k)
+		if err = errors.Join(err, shelf.Lay(k)); err != nil {
+			t.Fatal(err)
+		}
+		shown[i] = described(shelf.View(), l.Exec)
+		r.exec.plan, r.queues = 0, nil // the ids of plans and queues depend on the State
+		for _, x := range r.tasks {
+			x.queue = 0
+		}
+		rows[i], _ = r.encode()
+	}
+	if diff := gocmp.Diff(shown[0], shown[1]); diff != "" || !bytes.Equal(rows[0], rows[1]) {
+		t.Fatalf("%s: got %d bytes of rows from chunks, want the same %d (-whole +chunked):\n%s", l.Exec, len(rows[1]), len(rows[0]), diff)
+	}
+	if slices.ContainsFunc(whole.Terms, func(term uint64) bool { return !slices.Contains(chunked.Terms, term) }) {
+		t.Fatalf("%s: the chunked form lacks a search term of %s", l.Exec, shown[0])
+	}
+	if MayHaveRestarted(chunked) != MayHaveRestarted(whole) || !HasKey(chunked, whole.Definition, l.exec.idempotencyKey) {
+		t.Fatalf("%s: the index has the wrong key or first serial", l.Exec)
+	}
+}

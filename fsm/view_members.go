@@ -1,0 +1,52 @@
+package fsm
+
+import (
+	"iter"
+
+	"github.com/pawlhq/pawl/fsm/expr"
+)
+
+// StreamTasks is like Tasks, but does not assemble the output of a loop or a join, which may be as large as the
+// execution. For such a task, Output is nil, and the second value yields each member of the output as a JSON object.
+// For other tasks, the second value is nil.
+func (v View) StreamTasks(id ExecID) iter.Seq2[TaskInfo, iter.Seq[[]byte]] {
+	return func(yield func(TaskInfo, iter.Seq[[]byte]) bool) {
+		e, ok := v.s().find(id)
+		if !ok {
+			return
+		}
+		for t := range v.recordsOf(e, 0) {
+			var i TaskInfo
+			members := v.outputMembers(e, t.output)
+			if members == nil {
+				i = v.info(e, t)
+			} else {
+				i = v.brief(e, t)
+				i.Input = v.masked(e, v.s().shownJSON(e, t))
+			}
+			if !yield(i, members) {
+				return
+			}
+		}
+	}
+}
+
+func (v View) outputMembers(e *execution, d Data) iter.Seq[[]byte] {
+	var members iter.Seq2[string, expr.Value]
+	switch s := v.s(); d.kind {
+	case dataJoin:
+		members = (&joinOutput{s: s, e: e, t: s.taskAt(e, d.of)}).Range
+	case dataLoop:
+		members = (&loopOutput{s: s, e: e, t: s.taskAt(e, d.of)}).Range
+	default:
+		return nil
+	}
+	return func(yield func([]byte) bool) {
+		for key, value := range members {
+			b := append(expr.AppendString([]byte{'{'}, key), ':')
+			if !yield(v.masked(e, append(value.AppendJSON(b), '}'))) {
+				return
+			}
+		}
+	}
+}
