@@ -19,5 +19,10 @@ func TestChunkedExecutionsAreBackedUpAndRestored(t *testing.T) {
 		h.checkRestore(v, ids)
 		h.checkVerify("")
 		checkRestoredHistory(t, mustRead(t, h.backupFile(v)), v, ids)
+		h.loseHistory()
+		h.refill(v)
+		if got := archived(t, h.leader().p.Archive.Store(), v); len(got) != len(ids) {
+			t.Errorf("got the executions %v after a refill, want %v", got, ids)
+		}
 	})
 }

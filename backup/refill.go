@@ -1,6 +1,10 @@
 package backup
 
-import "github.com/pawlhq/pawl/cluster/history"
+import (
+	"bytes"
+
+	"github.com/pawlhq/pawl/cluster/history"
+)
 
 // refillPartBytes is the approximate size of a part that is sent to a running node, which holds several copies of
 // it in memory.
@@ -16,7 +20,11 @@ func (b *Backup) ExportHistory(after, through uint64, send func(part []byte) err
 		if err != nil || p.Range.Empty() {
 			return err
 		}
-		if err := send(p.Data); err != nil {
+		var object bytes.Buffer
+		if err := p.WriteObject(&object); err != nil {
+			return err
+		}
+		if err := send(object.Bytes()); err != nil {
 			return err
 		}
 		r.From = p.Range.To

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -87,12 +88,11 @@ func (b Backup) verified(x *types.Segment) bool {
 // live as of the backup. It omits the executions that have been deleted, retried or expired since then. The other
 // members copy the result from this node. Repeating a call changes nothing.
 func (a *Archive) Refill(b Backup, part []byte) error {
-	p, err := history.ReadPart(part)
-	if err == nil {
+	err := history.ReadObject(bytes.NewReader(part), func(p history.Part) error {
 		ranges := a.PlanRefill(b).Refillable.Ranges
 		v := a.node.View()
-		err = a.store.ImportLive(p, ranges, v.Index(), v.Expiry().Expired)
-	}
+		return a.store.ImportLive(p, ranges, v.Index(), v.Expiry().Expired)
+	})
 	if errors.Is(err, history.ErrPart) {
 		return &fsm.Rejection{Code: fsm.Malformed, Field: "part", Message: fmt.Sprint("part: ", err)}
 	}
