@@ -2,6 +2,7 @@ package backup
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -92,6 +93,16 @@ func TestRefillOmitsExpiredExecutions(t *testing.T) {
 		ids := h.archive("new", 3)
 		v := h.saved()
 		h.do(&fsm.SetRetention{Retain: fsm.Retain{Age: fsm.Millis(3 * time.Minute.Milliseconds())}})
+		h.loseHistory()
+		h.refill(v)
+		h.checkStored(ids)
+	})
+}
+
+func TestRefillImportsChunkedExecutions(t *testing.T) {
+	withHarness(t, 1, func(t *testing.T, h *harness) {
+		ids := h.archive(strings.Repeat("large ", 200_000), 2)
+		v := h.saved()
 		h.loseHistory()
 		h.refill(v)
 		h.checkStored(ids)

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// maxRefillBytes is the size of the largest history part that a backup can hold.
+	// maxRefillBytes limits one history part with its chunks, because the node holds the request in memory.
 	maxRefillBytes = 256 << 20
 	// refillTimeout allows for writing such a part to a slow disk.
 	refillTimeout = time.Minute
