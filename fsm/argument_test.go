@@ -117,6 +117,21 @@ func TestArchiveKeepsSharedArgumentsMaskedAndApartFromTheStream(t *testing.T) {
 	}
 }
 
+func TestChunkedArchiveKeepsSharedArguments(t *testing.T) {
+	r := newCostRun(t)
+	r.agent(20, 10, listWithCounter)
+	r.step(20, string(ofBytes(maxUnchunked/2)), string(ofBytes(maxUnchunked/2)))
+	r.advance(ThenReturn)
+	before, id := r.s.View(), r.fn.Task.Exec
+	k := new(Keeper).Keep(r.apply(&Entry{Time: r.s.now + 2*usualStay}).Left[0])
+	if k.Chunks == 0 || described(laidOut(t, k), id) != described(before, id) {
+		t.Errorf("got %d chunks, want the same execution in chunks", k.Chunks)
+	}
+	if !slices.Equal(setOf(k.Terms), termsIn(before, id)) {
+		t.Error("the archived search terms differ from those of the full inputs")
+	}
+}
+
 func TestFragmentedInputIsStoredAgain(t *testing.T) {
 	f, r := newFunctionRun(t), rand.New(rand.NewPCG(1, 1))
 	input := []byte(`{"text":"`)

@@ -3,7 +3,10 @@
 package fsm
 
 import (
+	"runtime"
 	"testing"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // The race detector disables optimisations that avoid allocations, so these limits apply only without it.
@@ -15,4 +18,16 @@ func TestCostOfAnOrdinaryStepInAllocations(t *testing.T) {
 		b.archive()
 	})
 	wantCost(t, "allocations per step", allocations/(benchWidth*benchSteps), 25.8*1.05)
+}
+
+func TestCostOfArchivingAnAgent(t *testing.T) {
+	seed.SkipIfShort(t)
+	r := newCostRun(t)
+	r.agent(500, 500, growingList)
+	r.advance(ThenReturn)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	r.archive()
+	runtime.ReadMemStats(&after)
+	wantCost(t, "allocated, MB", float64(after.TotalAlloc-before.TotalAlloc)/1e6, 50)
 }
