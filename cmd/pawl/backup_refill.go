@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pawlhq/pawl/backup"
+	"github.com/pawlhq/pawl/backup/store"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
@@ -29,6 +30,11 @@ does. It exits with 1 if some history is still missing, and is safe to repeat.`,
 				return err
 			}
 			defer c.Close()
+			if source.target.Cluster == "" && args[0] != standardInput && store.IsStore(args[0]) {
+				if source.target.Cluster, err = connectedClusterID(cmd.Context(), g, c); err != nil {
+					return err
+				}
+			}
 			problems := problemLog{cmd: cmd}
 			b, err := source.load(cmd, g, args[0], problems.report)
 			if err != nil {
@@ -39,8 +45,15 @@ does. It exits with 1 if some history is still missing, and is safe to repeat.`,
 		},
 	}
 	c.Flags().Uint64Var(&source.target.Index, "index", 0, "read the store up to this log index instead of its newest entry")
-	c.Flags().StringVar(&source.target.Cluster, "cluster", "", "id of the cluster, if the store has several; by default the most recently restored one")
+	c.Flags().StringVar(&source.target.Cluster, "cluster", "", "id of the cluster, if the store has several; by default the running cluster")
 	return withDryRun(withBackupKeys(c))
+}
+
+func connectedClusterID(ctx context.Context, g *globals, c *pawl.Client) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, g.timeout)
+	defer cancel()
+	status, err := c.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{})
+	return status.GetClusterId(), g.late(err)
 }
 
 func refillHistory(cmd *cobra.Command, g *globals, c *pawl.Client, b *backup.Backup) error {
