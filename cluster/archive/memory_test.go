@@ -1,3 +1,7 @@
+// The race detector changes the use of the heap, so these limits apply only without it.
+
+//go:build !race
+
 package archive
 
 import (
