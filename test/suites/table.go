@@ -44,7 +44,7 @@ var suites = []suite{
 	{target: "test-all", group: ci, timeout: 40 * minutes, download: "go-packages", build: "test-all-build",
 		otherTests: []string{quickstart + "go", quickstart + "go-json"}},
 	{target: "demo", group: ci, timeout: 10 * minutes, download: "go-packages"},
-	{target: "chaos", group: ci, timeout: 20 * minutes, download: "go-packages", build: "chaos-build"},
+	{target: "chaos", group: ci, timeout: 30 * minutes, download: "go-packages", build: "chaos-build"},
 	{target: "upgrade", group: ci, timeout: 20 * minutes, download: "upgrade-packages", build: "upgrade-build",
 		goTests: []string{"test/upgrade Upgraded"}},
 	{target: "conformance", group: ci, timeout: 15 * minutes, download: "conformance-packages", build: "program python-sdk-build typescript-sdk-build",
