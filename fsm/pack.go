@@ -79,7 +79,6 @@ func (s *State) packCalls(p store.Packing) {
 }
 
 func (e *execution) payloads() (input, output *Data) { return &e.input, &e.output }
-func (t *task) payloads() (input, output *Data)      { return &t.input, &t.output }
 
 func largest(input, output *Data) int { return max(input.size(), output.size()) }
 
