@@ -167,7 +167,7 @@ func (f *Fleet) CompactLogs(ctx context.Context) error {
 
 // CompactLogs writes fillerBytes after each fillerPause.
 const (
-	fillerBytes = 8 << 10
+	fillerBytes = 16 << 10
 	fillerPause = 50 * time.Millisecond
 )
 

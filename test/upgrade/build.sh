@@ -29,10 +29,11 @@ override() {
   sed -E -i.bak "s/$declaration/\\1$3/" "$copy"
 }
 
-# The nodes retain very little log, so a node that was down must catch up from a snapshot.
-override cluster/config.go defaultKeep 1
-override cluster/config.go defaultSnapMin '64 << 10'
-override cluster/config.go defaultSnapMax '64 << 10'
+# The nodes retain little log, so that the test can force a snapshot transfer. The log must still outlast that transfer,
+# or the follower needs the next snapshot as soon as it has installed one, and never catches up.
+override cluster/config.go defaultKeep '512 << 10'
+override cluster/config.go defaultSnapMin '128 << 10'
+override cluster/config.go defaultSnapMax '128 << 10'
 override cluster/config.go defaultTrailing 1
 override cluster/wal/log.go defaultSegment '64 << 10'
 override cluster/snapshots.go snapshotLook time.Second

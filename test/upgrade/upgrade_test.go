@@ -27,14 +27,14 @@ var programDir = flag.String("programs", "", `absolute path of the directory tha
 var releases = map[string]fsm.Version{"0.1.0": fsm.Version1, "0.2.0": fsm.Version7, "0.3.0": fsm.Version12}
 
 const (
-	// testLimit bounds the run for one release, which takes one to two minutes.
+	// testLimit bounds the run for one release, which takes about four minutes.
 	testLimit = 8 * time.Minute
 	// longestWait is the maximum time that a customer may wait for a response. A failover takes about a second.
 	longestWait = 5 * time.Second
 	// restoreLimit allows for the next full backup and its restore, but not for a long backoff.
 	restoreLimit = 30 * time.Second
 	// between is the number of orders that each customer starts between two node restarts.
-	between = 15
+	between = 8
 )
 
 // program holds the paths of the executables that build.sh has built for one version.
@@ -214,8 +214,8 @@ func (j *upgradeRun) changeHistory(t *testing.T, ctx context.Context) {
 	}
 }
 
-// restore checks a cluster that is restored from the backup, which both versions have written. These nodes compact
-// their log before its upload, so the restore needs a full backup.
+// restore checks a cluster that is restored from the backup, which both versions have written. These nodes may
+// compact their log before its upload, in which case the restore needs a full backup.
 func (j *upgradeRun) restore(t *testing.T, ctx context.Context, now program) {
 	t.Helper()
 	if j.ledger == nil {

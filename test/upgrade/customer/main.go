@@ -25,8 +25,8 @@ import (
 )
 
 const (
-	// pace is the time between two orders.
-	pace = 100 * time.Millisecond
+	// pace is the time between two orders. The clusters of all releases share two cores, and must not saturate them.
+	pace = 250 * time.Millisecond
 	// again is the time between two signals to an order that does not wait for them yet.
 	again = 150 * time.Millisecond
 )
