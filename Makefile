@@ -56,18 +56,21 @@ test-compiling: test-all-build
 # The packages whose goroutines share data. The tests of transport and cmd/pawl/server also cover transport/conductor and sdk/sdktest.
 CONCURRENT = ./meter ./backup/... ./cluster/... ./scheduler ./builtin/... ./internal/tracing ./transport ./transport/trial ./sdk ./sdk/internal/... ./sdk/e2e ./cmd/pawl/server ./jepsen/nemesis
 
+# TLS handshakes dominate the cluster tests if the race detector instruments their arithmetic, which shares no data.
+RACE = -race $(foreach package,ecdh $(addprefix internal/fips140/,edwards25519/... mlkem nistec/... sha3),-gcflags=crypto/$(package)=-race=false)
+
 # The race detector is slow, so -short reduces the number of seeds. PAWL_LONG keeps the long tests.
 # The detector itself crashes if two threads fire timers of one synctest bubble (golang/go#78156), so each test binary
 # runs on one processor. It still finds races, because it checks the happens-before order and not the timing.
 test-race: test-all-build
-	PAWL_LONG=1 $(GO) test $(TEST_FLAGS) -timeout 20m -race -cpu 1 -short $(CONCURRENT)
+	PAWL_LONG=1 $(GO) test $(TEST_FLAGS) -timeout 20m $(RACE) -cpu 1 -short $(CONCURRENT)
 
 test-build:
 	@echo "Compiling the tests. The first time, this takes several minutes."
 	@$(GO) list -test -export ./... >/dev/null
 
 test-all-build: test-build
-	@$(GO) list -race -test -export $(CONCURRENT) >/dev/null
+	@$(GO) list $(RACE) -test -export $(CONCURRENT) >/dev/null
 	@for tool in gofakes3 nats-server oidcprovider validate; do $(GO) -C tools tool -n $$tool >/dev/null || exit 1; done
 
 go-packages:
