@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"os"
 	"slices"
-	"time"
 
 	"github.com/pawlhq/pawl/backup/store"
 	"github.com/pawlhq/pawl/cluster"
@@ -79,11 +78,9 @@ func (r *Recovered) copyHistory(dir string, keys *datakey.Keys, log *slog.Logger
 
 // Save writes a backup file, without deleted and expired executions. It is encrypted unless e is nil.
 func (r *Recovered) Save(w io.Writer, e *Encryptor) error {
-	info := r.Info
-	info.Made = time.Now().UTC()
 	return e.encryptTo(w, func(w io.Writer) error {
 		z := gzip.NewWriter(w)
-		return errors.Join(write(z, firstLine{Info: info}, r.state.View(), r.history), z.Close())
+		return errors.Join(write(z, firstLine{Info: r.Info}, r.state.View(), r.history), z.Close())
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/pawlhq/pawl/cluster"
 	"github.com/pawlhq/pawl/fsm"
@@ -78,6 +79,25 @@ func TestIncompleteHistoryOfAStoppedNodeIsReported(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRecoveredFileHasTheTimeOfItsData(t *testing.T) {
+	withHarness(t, 1, func(t *testing.T, h *harness) {
+		h.write("last")
+		n := h.leader()
+		n.stop()
+		stopped := time.Now()
+		time.Sleep(time.Hour)
+		_, file := recoverFile(t, n.cfg.Dir)
+		b, err := Read(bytes.NewReader(file), Keys{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer b.Close()
+		if stopped.Sub(b.Made).Abs() > time.Minute {
+			t.Errorf("got the time %v, want about %v", b.Made, stopped)
+		}
+	})
 }
 
 func TestRecoveryStopsAtAnIndex(t *testing.T) {

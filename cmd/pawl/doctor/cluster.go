@@ -128,26 +128,36 @@ func member(n *node, addr string) *apiv1.Member {
 
 // members adds findings about the nodes, based on the cluster's view of them.
 func (r *Report) members(best *node, nodes []*node, discovery bool) {
+	find := func(m *apiv1.Member) int {
+		return slices.IndexFunc(nodes, func(n *node) bool {
+			return n.self().GetNodeId() == m.NodeId || n.addr == like(best.addr, m.ClientAddress)
+		})
+	}
+	// A node notices a failure after some seconds. Without a leader, a member that does not respond is probably down.
+	justFailed := func(m *apiv1.Member) bool {
+		i := find(m)
+		return m.Alive && best.status.LeaderId == "" && i >= 0 && nodes[i].silent != nil
+	}
 	voters, gone := 0, 0
 	for _, m := range best.status.Members {
 		if m.Voter {
 			voters++
-			if !m.Alive {
+			if !m.Alive || justFailed(m) {
 				gone++
 			}
 		}
 	}
 	most := (voters - 1) / 2 // the number of failures that the cluster tolerates
 	for _, m := range best.status.Members {
-		i := slices.IndexFunc(nodes, func(n *node) bool {
-			return n.self().GetNodeId() == m.NodeId || n.addr == like(best.addr, m.ClientAddress)
-		})
+		i := find(m)
 		answers := i >= 0 && nodes[i].silent == nil
 		name := m.ClientAddress
 		if name == "" {
 			name = m.NodeId
 		}
 		switch {
+		case justFailed(m):
+			r.add(Broken, name, "the node does not respond", lostNodeFix)
 		case !m.Alive && !answers:
 			what := "the node is unreachable from the other nodes"
 			if gone == most {

@@ -69,7 +69,11 @@ func TestMembersTellWhatIsWrongWithTheOthers(t *testing.T) {
 	r.versions(a)
 	expect(t, r, "broken c: the node is unreachable from the other nodes; one more failure would lose the quorum", "warning b: the node lags 49900 log entries behind")
 
-	a.status.LeaderId, a.status.Members[1].Alive, a.status.Members[1].Version = "", false, "0.9"
+	a.status.LeaderId, r = "", &Report{}
+	r.members(a, []*node{a, {addr: "b", silent: errors.New("refused")}, c}, true)
+	expect(t, r, "broken b: the node does not respond", "broken c:", "broken : there is no leader, so writes fail: 1 of 3 voters are up")
+
+	a.status.Members[1].Alive, a.status.Members[1].Version = false, "0.9"
 	r = &Report{}
 	r.members(a, []*node{a, {addr: "b", silent: errors.New("refused")}, c}, true)
 	r.versions(a)

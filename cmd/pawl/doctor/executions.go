@@ -34,7 +34,7 @@ func (r *Report) executions(ctx context.Context, n *node) {
 			r.add(Warning, "", check.problem+": "+describeMatches(definitions, more), check.fix)
 		case err == nil, connect.CodeOf(err) == connect.CodeInvalidArgument: // an older version lacks the field
 		default:
-			r.addUnchecked(n, "executions", err, check.fix)
+			r.addUnchecked(n, "executions", err, "fix this error, and run `pawl doctor` again")
 			return
 		}
 	}
