@@ -183,7 +183,7 @@ ledger: program ## random programs and faults in every SDK, checked against a ba
 ledger-soak: ## the ledger test with 2,000 new seeds in each language
 	PAWL_SEED=new PAWL_RUNS=2000 $(MAKE) --no-print-directory ledger
 
-spill-test: ## a node with a heap limit of 512 MiB holds 50,000 executions of 27 KB through a kill; needs 10 GB of disk
+spill-test: ## a node with a heap limit of 512 MiB holds 50,000 executions of 27 KB through a kill and a restore; needs 10 GB of disk
 	SPILL_TEST=1 $(GO) test $(TEST_FLAGS) -count=1 -v -timeout 20m -run MoreOpenDataThanItsHeapLimit ./cmd/pawl
 
 planted: ## plant bugs, each in turn, and say which test finds it; BUGS="no-sync lose-a-join" for some

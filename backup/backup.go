@@ -16,7 +16,7 @@ import (
 	"github.com/pawlhq/pawl/internal/keyring"
 )
 
-// Backup is a loaded backup: State in memory, and the history in temporary files. It is not safe for
+// Backup is a loaded backup: State in memory, and its idle data and the history in temporary files. It is not safe for
 // concurrent use, and must be closed.
 type Backup struct {
 	Info
@@ -30,6 +30,7 @@ type Backup struct {
 	Paused bool
 
 	state          *fsm.State
+	spill          *cluster.TemporarySpill
 	history        *history.Store // nil if only State is wanted
 	minIncarnation uint8          // of a cluster that is restored from it
 	encryption     string         // the label of the file that SaveVerified has written
@@ -38,20 +39,28 @@ type Backup struct {
 // returnsPerEntry bounds the leases that one entry returns.
 const returnsPerEntry = 256
 
-// newBackup returns a backup whose history is still empty.
-func newBackup(info Info, state *fsm.State) (*Backup, error) {
+// newBackup returns a backup whose history is still empty. It takes ownership of spill, also if it fails.
+func newBackup(info Info, state *fsm.State, spill *cluster.TemporarySpill) (*Backup, error) {
 	h, err := history.Open(history.Options{Keys: datakey.Ephemeral()})
 	if err != nil {
-		return nil, err
+		return nil, errors.Join(err, spill.Close())
 	}
 	if err := h.Skip(state.View().LastLeft()); err != nil {
-		return nil, errors.Join(err, h.Close())
+		return nil, errors.Join(err, h.Close(), spill.Close())
 	}
-	return &Backup{Info: info, state: state, history: h}, nil
+	return &Backup{Info: info, state: state, spill: spill, history: h}, nil
 }
 
 // Close deletes the temporary files. It may be called more than once, and on nil.
 func (b *Backup) Close() error {
+	if b == nil {
+		return nil
+	}
+	return errors.Join(b.closeHistory(), b.spill.Close())
+}
+
+// closeHistory deletes the history, and leaves State usable.
+func (b *Backup) closeHistory() error {
 	if b == nil || b.history == nil {
 		return nil
 	}
@@ -107,6 +116,7 @@ func (b *Backup) apply(entries []cluster.LogEntry, t store.Target) (err error) {
 		if _, err := b.applyEntry(index, e); err != nil {
 			return err
 		}
+		b.spill.Applied(b.state, len(l.Data))
 		b.Index, b.Made = index, toTime(e.Time)
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/cluster"
 	"github.com/pawlhq/pawl/fsm"
 )
 
@@ -48,7 +49,7 @@ func TestRestoreWhileAnExecutionIsBeingTerminated(t *testing.T) {
 	if over == 0 {
 		t.Fatal("no lease is left of the execution, so that nothing is tried")
 	}
-	b, err := newBackup(Info{Index: s.Index()}, s)
+	b, err := newBackup(Info{Index: s.Index()}, s, new(cluster.TemporarySpill))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +64,7 @@ func TestPausedRestorePausesTheQueuesOfAnyStateVersion(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.Apply(1, e)
-		b, err := newBackup(Info{Index: s.Index()}, s)
+		b, err := newBackup(Info{Index: s.Index()}, s, new(cluster.TemporarySpill))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -107,14 +107,18 @@ func readFile(compressed io.Reader) (*Backup, error) {
 	if info.Format > fileFormat {
 		return nil, fmt.Errorf("the backup has format %d, and this binary supports up to %d: use a newer version", info.Format, fileFormat)
 	}
-	state, err := cluster.ReadState(r)
+	spill := new(cluster.TemporarySpill)
+	state, err := cluster.ReadState(r, spill.Spill)
+	if err != nil {
+		err = errors.Join(err, spill.Close())
+	}
 	if errors.Is(err, fsm.ErrVersion) {
 		return nil, fmt.Errorf("the backup needs a newer version of Pawl: %w", err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the backup is damaged: %w", err)
 	}
-	b, err := newBackup(info, state)
+	b, err := newBackup(info, state, spill)
 	if err != nil {
 		return nil, local(err)
 	}

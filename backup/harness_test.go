@@ -96,18 +96,21 @@ type harness struct {
 
 // withHarness runs a test in virtual time. The uploaders are not running yet.
 func withHarness(t *testing.T, nodes int, test func(*testing.T, *harness), options ...func(*cluster.Config)) {
-	inBubble(t, func(t *testing.T) {
-		fsys := disk.Faulty(disk.Mem(), disk.Plan{})
-		dir, err := store.Open("backups", store.Options{FS: fsys})
-		if err != nil {
-			t.Fatal(err)
-		}
-		h := &harness{testCluster: newCluster(t, nodes, options...), store: &faultyStore{Store: dir, fs: fsys}, uploaders: map[*node]*Uploader{}, stops: map[*node]func(){}}
-		h.keys.Cluster = h.nodes[0].cfg.Keys
-		defer h.stopAll()
-		defer h.stopUploaders()
-		test(t, h)
-	})
+	inBubble(t, func(t *testing.T) { runHarness(t, nodes, test, options...) })
+}
+
+// runHarness must be called in a synctest bubble.
+func runHarness(t *testing.T, nodes int, test func(*testing.T, *harness), options ...func(*cluster.Config)) {
+	fsys := disk.Faulty(disk.Mem(), disk.Plan{})
+	dir, err := store.Open("backups", store.Options{FS: fsys})
+	if err != nil {
+		t.Fatal(err)
+	}
+	h := &harness{testCluster: newCluster(t, nodes, options...), store: &faultyStore{Store: dir, fs: fsys}, uploaders: map[*node]*Uploader{}, stops: map[*node]func(){}}
+	h.keys.Cluster = h.nodes[0].cfg.Keys
+	defer h.stopAll()
+	defer h.stopUploaders()
+	test(t, h)
 }
 
 func (h *harness) startUploaders() {

@@ -253,7 +253,7 @@ func TestUnfilteredObjectsAreReadAndThenReplaced(t *testing.T) {
 func TestExpiredStartOfAnOldHistoryIsNotAGap(t *testing.T) {
 	const minute = 60_000
 	for age, complete := range map[fsm.Millis]bool{25 * minute: false, 15 * minute: true} {
-		source, err := newBackup(Info{}, fsm.Blank(0))
+		source, err := newBackup(Info{}, fsm.Blank(0), new(cluster.TemporarySpill))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -276,7 +276,7 @@ func TestExpiredStartOfAnOldHistoryIsNotAGap(t *testing.T) {
 		}
 		apply(40*minute, &fsm.SetRetention{Retain: fsm.Retain{Age: age}})
 
-		b, err := newBackup(Info{}, source.state)
+		b, err := newBackup(Info{}, source.state, source.spill)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -31,18 +31,20 @@ type Recovered struct {
 // including index. If index is 0, it applies all entries, because only a quorum knows which were committed.
 // An incomplete history is not an error: see Backup.Missing. keys may be nil unless the directory is encrypted.
 func Recover(dir, version string, index uint64, keys *keyring.Source, log *slog.Logger) (*Recovered, error) {
-	node, err := cluster.OpenStopped(dir, keys, log)
+	spill := new(cluster.TemporarySpill)
+	node, err := cluster.OpenStopped(dir, keys, spill.Spill, log)
 	if err != nil {
-		return nil, err
+		return nil, errors.Join(err, spill.Close())
 	}
 	defer node.Close() // it was only read
 	if index != 0 && index < node.Index {
+		defer spill.Close()
 		return nil, fmt.Errorf("cannot stop at index %d, because the node's snapshot already includes entry %d: "+
 			"use another node, or `pawl backup restore STORE --index %d`", index, node.Index, index)
 	}
 	r := &Recovered{Node: node.Node, Members: node.Members, Last: node.Index, Term: node.Term}
 	info := Info{Format: fileFormat, Cluster: node.Cluster, Made: toTime(node.State.Now()), Version: version, Index: node.Index}
-	if r.Backup, err = newBackup(info, node.State); err != nil {
+	if r.Backup, err = newBackup(info, node.State, spill); err != nil {
 		return nil, err
 	}
 	if err = r.copyHistory(cluster.HistoryDir(dir), node.DataKeys, log); err == nil {
@@ -96,7 +98,9 @@ func openReadOnly(dir string, keys *datakey.Keys, log *slog.Logger) (*history.St
 // would lack some of it after a start. Unlike Recover it needs no temporary disk space.
 func CheckStopped(dir string, keys *keyring.Source) error {
 	log := slog.New(slog.DiscardHandler)
-	node, err := cluster.OpenStopped(dir, keys, log)
+	spill := new(cluster.TemporarySpill)
+	defer spill.Close()
+	node, err := cluster.OpenStopped(dir, keys, spill.Spill, log)
 	if err != nil {
 		return err
 	}
@@ -108,7 +112,7 @@ func CheckStopped(dir string, keys *keyring.Source) error {
 	defer h.Close() // it was only read
 	// A start adds the history after this index from the log.
 	through := max(h.Through(), node.State.View().LastLeft())
-	b := &Backup{Info: Info{Index: node.Index}, state: node.State}
+	b := &Backup{Info: Info{Index: node.Index}, state: node.State, spill: spill}
 	if err := node.Replay(func(e cluster.LogEntry) error { return b.apply([]cluster.LogEntry{e}, store.Target{}) }); err != nil {
 		return err
 	}

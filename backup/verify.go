@@ -20,18 +20,21 @@ func Verify(ctx context.Context, src store.Store, keys Keys, timeline store.Time
 		return nil, nil
 	}
 	v := &verifier{loader: loader{src: src, keys: keys, timeline: &timeline, report: report, imported: map[string]bool{}}}
+	defer v.setReplayed(nil)
 	fulls, newest := timeline.Fulls, timeline.Newest()
 	for i, full := range fulls {
 		next := fulls[min(i+1, len(fulls)-1)]
 		switch err := v.verifyRange(ctx, full, next.To); {
 		case IsMissingKey(err):
 			report(err)
-			v.replayed, v.checked = nil, nil
+			v.setReplayed(nil)
+			v.checked = nil
 		case err != nil:
 			return nil, err
 		}
 	}
-	v.replayed, v.relists = nil, 0
+	v.setReplayed(nil)
+	v.relists = 0
 	b, err := v.load(ctx, store.Target{Index: newest.To})
 	switch {
 	case errors.As(err, new(unreachableError)), IsMissingKey(err):
@@ -59,8 +62,8 @@ func (v *verifier) verifyRange(ctx context.Context, full store.Part, next uint64
 		if err == nil {
 			err = v.verifyHistory(ctx, b, full)
 		}
-		if err = errors.Join(err, b.Close()); err != nil {
-			if err := v.handle(ctx, err); err != nil {
+		if err = errors.Join(err, b.closeHistory()); err != nil {
+			if err := errors.Join(v.handle(ctx, err), b.Close()); err != nil {
 				return err
 			}
 			continue
@@ -68,17 +71,23 @@ func (v *verifier) verifyRange(ctx context.Context, full store.Part, next uint64
 		if v.replayed != nil && v.replayed.Index == b.Index && v.replayed.Digest() != b.Digest() {
 			v.report(fmt.Errorf("%s: the log before it leads to a different State", full.Name))
 		}
-		v.replayed = b
+		v.setReplayed(b)
 		break
 	}
 	if v.replayed == nil {
 		return nil
 	}
 	if _, err := v.replay(ctx, v.replayed, store.Target{Index: next}); err != nil {
-		v.replayed = nil
+		v.setReplayed(nil)
 		return v.handle(ctx, err)
 	}
 	return nil
+}
+
+// setReplayed replaces the replayed State, and deletes the temporary files of the previous one.
+func (v *verifier) setReplayed(b *Backup) {
+	_ = v.replayed.Close() // A leftover file does not affect the result.
+	v.replayed = b
 }
 
 // verifyHistory checks the history of a full backup against its manifest. Consecutive full backups

@@ -54,8 +54,8 @@ type Config struct {
 	// NeededKeys returns the cluster keys other than the primary key that files outside the data directory
 	// need. It may be nil.
 	NeededKeys func() []keyring.ID
-	// inspecting keeps openStores from deleting and writing spill files.
-	inspecting bool
+	// spill is set during an inspection. It keeps openStores from deleting and writing the node's spill files.
+	spill fsm.Spill
 	// dataKeys encrypt the node's files. They are nil for a node without a cluster key.
 	dataKeys *datakey.Keys
 	// history is the directory of archived executions when Dir is empty.

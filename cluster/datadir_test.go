@@ -66,7 +66,7 @@ func TestCommandsAcceptTheDataDirectoriesThatAServerAccepts(t *testing.T) {
 		if f, err := Inspect(dir, nil); err != nil || f.Size < 1<<20 {
 			t.Errorf("inspect: got %d bytes, %v", f.Size, err)
 		}
-		if s, err := OpenStopped(dir, nil, slog.New(slog.DiscardHandler)); err != nil || s.Close() != nil {
+		if s, err := OpenStopped(dir, nil, nil, slog.New(slog.DiscardHandler)); err != nil || s.Close() != nil {
 			t.Errorf("recover: %v", err)
 		}
 		if _, err := RebuildNode(dir, time.Now()); errors.Join(err, os.Chmod(lostFound, 0o700)) != nil {

@@ -19,8 +19,8 @@ const StateBuffer = streamBuffer
 func WriteState(w io.Writer, v fsm.View) error { return writeState(w, v, v.Index()) }
 
 // ReadState reads the output of WriteState and checks its digest.
-func ReadState(r *bufio.Reader) (*fsm.State, error) {
-	s, _, err := readState(r, nil)
+func ReadState(r *bufio.Reader, to fsm.Spill) (*fsm.State, error) {
+	s, _, err := readState(r, to)
 	return s, err
 }
 

@@ -88,7 +88,9 @@ func (f *Folder) read(dir string, fsys disk.FS, keys *keyring.Source) error {
 	if f.Members, err = ids.loadMembers(); err != nil {
 		return err
 	}
-	cfg, err := Config{Dir: dir, FS: fsys, dataKeys: dataKeys, inspecting: true}.check()
+	var temporary TemporarySpill
+	defer temporary.Close()
+	cfg, err := Config{Dir: dir, FS: fsys, dataKeys: dataKeys, spill: temporary.Spill}.check()
 	if err != nil {
 		return err
 	}

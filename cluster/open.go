@@ -134,7 +134,7 @@ func Open(ctx context.Context, cfg Config, deps Deps) (_ *Parts, err error) {
 		p.cfg.dataKeys, err = datakey.Load(cfg.FS, cfg.Keys, p.Guard)
 	}
 	if err == nil {
-		p.seed, p.planted, err = readSeed(p.cfg)
+		p.seed, p.planted, err = readSeed(p.cfg, p.Guard, p.deps.Log)
 	}
 	if err == nil {
 		p.former, err = readFormer(cfg.FS)
@@ -217,7 +217,9 @@ func (p *Parts) grow(ids *identities) error {
 	// A start that was broken off may have begun the log.
 	logs, err := p.cfg.FS.ReadDir("raft/wal")
 	p.cfg.planted = err != nil || len(logs) == 0
-	return snapshotSeed(p.cfg, p.planted, ids.id, members, p.Guard, p.deps)
+	state := p.planted
+	p.planted = nil // The node loads the snapshot next, and must not hold two States.
+	return snapshotSeed(p.cfg, state, ids.id, members, p.Guard, p.deps)
 }
 
 // tell lets the others hear what the stores hold.
@@ -504,11 +506,10 @@ func (p *Parts) start(id Identity, members []Member) error {
 	if err != nil {
 		return err
 	}
-	if p.planted != nil {
+	if p.seed != (seedID{}) {
 		if err := p.stores.stable.SetUint64([]byte("CurrentTerm"), max(p.stores.at.Term, seedTerm)); err != nil {
 			return fmt.Errorf("write first term: %w", err)
 		}
-		p.planted = nil
 		if err := p.cfg.FS.Remove(seedFile); err != nil {
 			return fmt.Errorf("remove %s: %w", seedFile, err)
 		}

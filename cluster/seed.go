@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"os"
 
 	"github.com/hashicorp/raft"
@@ -14,6 +15,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/datakey"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
+	"github.com/pawlhq/pawl/cluster/spill"
 	"github.com/pawlhq/pawl/fsm"
 )
 
@@ -84,8 +86,8 @@ type seedID struct {
 	Incarnation uint8
 }
 
-// readSeed reads the seed of a data directory, if it has one.
-func readSeed(cfg Config) (seedID, *fsm.State, error) {
+// readSeed reads the seed of a data directory, if it has one. The State is readable until openStores deletes the spill files.
+func readSeed(cfg Config, g *guard.Guard, log *slog.Logger) (seedID, *fsm.State, error) {
 	f, err := cfg.FS.Open(seedFile, os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return seedID{}, nil, nil
@@ -102,7 +104,11 @@ func readSeed(cfg Config) (seedID, *fsm.State, error) {
 	if err != nil {
 		return seedID{}, nil, err
 	}
-	s, _, err := readState(r, nil)
+	files, err := spill.Open(cfg.FS, cfg.dataKeys != nil, g, log)
+	if err != nil {
+		return seedID{}, nil, err
+	}
+	s, _, err := readState(r, files.Now)
 	if err != nil {
 		return seedID{}, nil, &guard.Damaged{File: seedFile, Offset: -1, What: err.Error()}
 	}

@@ -37,7 +37,7 @@ type Stopped struct {
 // OpenStopped loads the newest snapshot of a stopped node and opens its log. It writes nothing, so the
 // directory may be read-only. The error wraps disk.ErrLocked while the node is running. keys may be nil
 // unless the directory is encrypted.
-func OpenStopped(dir string, keys *keyring.Source, log *slog.Logger) (*Stopped, error) {
+func OpenStopped(dir string, keys *keyring.Source, to fsm.Spill, log *slog.Logger) (*Stopped, error) {
 	if _, err := os.Stat(dir); err != nil {
 		return nil, err
 	}
@@ -49,7 +49,7 @@ func OpenStopped(dir string, keys *keyring.Source, log *slog.Logger) (*Stopped, 
 	if s.lock, err = lockShared(dir); err != nil {
 		return nil, err
 	}
-	if err := s.open(fsys, keys, log); err != nil {
+	if err := s.open(fsys, keys, to, log); err != nil {
 		return nil, errors.Join(err, s.lock.Close())
 	}
 	return s, nil
@@ -74,7 +74,7 @@ func lockShared(dir string) (io.Closer, error) {
 	return lock, nil
 }
 
-func (s *Stopped) open(fsys disk.FS, keys *keyring.Source, log *slog.Logger) (err error) {
+func (s *Stopped) open(fsys disk.FS, keys *keyring.Source, to fsm.Spill, log *slog.Logger) (err error) {
 	if s.DataKeys, err = datakey.Load(fsys, keys, nil); err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (s *Stopped) open(fsys disk.FS, keys *keyring.Source, log *slog.Logger) (er
 	if err != nil {
 		return err
 	}
-	state, at, err := loadNewest(snaps, nil, ids.id.Incarnation, log)
+	state, at, err := loadNewest(snaps, to, ids.id.Incarnation, log)
 	if err != nil {
 		return err
 	}

@@ -49,8 +49,8 @@ func openStores(cfg Config, id Identity, g *guard.Guard, deps Deps, accept func(
 	if s.snaps, err = openSnaps(cfg, id, g, deps.Log); err != nil {
 		return s, err
 	}
-	var spillNow fsm.Spill
-	if !cfg.inspecting {
+	spillNow := cfg.spill
+	if spillNow == nil {
 		if s.spill, err = spill.Open(cfg.FS, cfg.dataKeys != nil, g, deps.Log); err != nil {
 			return s, err
 		}

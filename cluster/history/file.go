@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"strings"
+	"syscall"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -182,6 +183,10 @@ func (f *file) damage(err error) error {
 	}
 	if err != nil && strings.HasPrefix(err.Error(), "file size too small") { // bbolt has no error value for it
 		return f.damaged(err.Error())
+	}
+	if err != nil && strings.HasSuffix(err.Error(), syscall.ENOMEM.Error()) { // bbolt does not wrap the error of mmap
+		return fmt.Errorf("%w: the history does not fit in the address space; remove `ulimit -v` or LimitAS=, and use a control group limit: "+
+			"docs/operations.md#memory-limits", err)
 	}
 	return err
 }

@@ -20,6 +20,7 @@ func main() {
 	cmd := newRoot()
 	err := checkEncoding(os.Args[1:])
 	if err == nil {
+		limitOfflineCommand(cmd, os.Args[1:])
 		err = cmd.ExecuteContext(ctx)
 	}
 	if err != nil {

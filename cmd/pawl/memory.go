@@ -16,6 +16,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/pawlhq/pawl/internal/platform"
 )
 
@@ -82,15 +84,26 @@ func tuneMemory(ctx context.Context, log *slog.Logger) (loaded func()) {
 		loaded = func() { go tuneHeap() }
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
-		current := func() int64 { return heapLimit(os.DirFS("/"), platform.AddressSpace(), runtimeBytes()) }
-		limit := current()
+		limit := currentHeapLimit()
 		debug.SetMemoryLimit(limit)
 		if limit < smallHeap {
 			log.Warn("the memory limit leaves little for the heap; `ulimit -v` also counts up to 2 GiB of reserved addresses", "heap_mib", limit>>20)
 		}
-		go followLimit(ctx, current, debug.SetMemoryLimit)
+		go followLimit(ctx, currentHeapLimit, debug.SetMemoryLimit)
 	}
 	return loaded
+}
+
+// limitOfflineCommand gives the commands that load State the heap limit of a node, so that they spill as a node does.
+func limitOfflineCommand(root *cobra.Command, args []string) {
+	cmd, _, err := root.Find(args)
+	if err == nil && os.Getenv("GOMEMLIMIT") == "" && cmd.HasParent() && slices.Contains([]string{"backup", "node"}, cmd.Parent().Name()) {
+		debug.SetMemoryLimit(currentHeapLimit())
+	}
+}
+
+func currentHeapLimit() int64 {
+	return heapLimit(os.DirFS("/"), platform.AddressSpace(), runtimeBytes())
 }
 
 const (

@@ -5,6 +5,8 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -47,6 +49,14 @@ func TestNodeHoldsMoreOpenDataThanItsHeapLimit(t *testing.T) {
 	})
 	n.Kill()
 	n.measure("restart", start)
+	n.Kill()
+	file := filepath.Join(t.TempDir(), "backup.pawl")
+	n.command("node", "recover", "--data", n.Dir, file)
+	if err := os.RemoveAll(n.Dir); err != nil {
+		t.Fatal(err)
+	}
+	n.command("backup", "restore", file, "--data", n.Dir)
+	n.measure("start from the backup", start)
 	n.measure("completion", func() {
 		n.each(executions, func(i int) {
 			n.request("POST", "/tasks/"+ids[i]+"/w/COMPLETED", `{}`)
@@ -69,10 +79,31 @@ type measuredNode struct {
 	limit  int64
 }
 
-func (n *measuredNode) measure(phase string, run func()) {
+// command runs an offline command, which must stay within the node's limit too.
+func (n *measuredNode) command(args ...string) {
+	c := exec.CommandContext(n.t.Context(), n.Program, args...)
+	c.Stderr = n.t.Output()
+	if err := c.Start(); err != nil {
+		n.t.Fatal(err)
+	}
+	n.measureWith(args[1], func() (kib int64) {
+		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", c.Process.Pid)) // empty after the exit
+		_, value, _ := strings.Cut(string(status), "VmHWM:")
+		_, _ = fmt.Sscan(value, &kib)
+		return kib << 10
+	}, func() {
+		if err := c.Wait(); err != nil {
+			n.t.Fatal(err)
+		}
+	})
+}
+
+func (n *measuredNode) measure(phase string, run func()) { n.measureWith(phase, n.Memory, run) }
+
+func (n *measuredNode) measureWith(phase string, memory func() int64, run func()) {
 	done, peak := make(chan struct{}), make(chan int64, 1)
 	go func() {
-		for most := int64(0); ; most = max(most, n.Memory()) {
+		for most := int64(0); ; most = max(most, memory()) {
 			select {
 			case <-time.After(20 * time.Millisecond):
 			case <-done:
