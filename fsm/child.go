@@ -317,11 +317,3 @@ func (s *State) renderWithin(e *execution, d Data) ([]byte, error) {
 	}
 	return s.dataValue(e, nil, d).AppendWithin(nil, &expr.Budget{Steps: maxJobSteps})
 }
-
-// render gives a payload as JSON, formulas included, whatever its size: for readers.
-func (s *State) render(e *execution, d Data) []byte {
-	if d.kind <= dataRaw {
-		return d.bytes()
-	}
-	return s.dataValue(e, nil, d).AppendJSON(nil)
-}

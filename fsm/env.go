@@ -204,13 +204,12 @@ type joinOutput struct {
 }
 
 func (j *joinOutput) member(number int32) (*task, bool) {
-	x, ok := j.s.recordAt(j.e, j.t.node.at(number), j.t.loop, j.t.iteration)
-	return x, ok && j.shows(x)
+	return j.s.recordAt(j.e, j.t.node.at(number), j.t.loop, j.t.iteration)
 }
 
 func (j *joinOutput) forked(ref string) (*task, bool) {
 	x, ok := j.s.recordOf(j.e, ref, j.t.loop, j.t.iteration)
-	return x, ok && x.member != 0 && j.s.base(j.e, x.node).fragment == j.t.fork && j.shows(x)
+	return x, ok && x.member != 0 && j.s.base(j.e, x.node).fragment == j.t.fork
 }
 
 func (j *joinOutput) shows(x *task) bool {
@@ -249,7 +248,7 @@ func (j *joinOutput) Get(key string) (expr.Value, bool) {
 			x, ok = j.member(number)
 		}
 	}
-	if !ok {
+	if !ok || !j.shows(x) {
 		return expr.Value{}, false
 	}
 	return j.s.dataValue(j.e, x, x.output), true
@@ -257,9 +256,13 @@ func (j *joinOutput) Get(key string) (expr.Value, bool) {
 
 // Range walks the members in the order of the definition.
 func (j *joinOutput) Range(yield func(key string, v expr.Value) bool) {
-	show := func(x *task, ok bool) bool {
-		return !ok || yield(visibleRef(j.s, x), j.s.dataValue(j.e, x, x.output))
-	}
+	j.eachMember(func(x *task, ok bool) bool {
+		return !ok || !j.shows(x) || yield(visibleRef(j.s, x), j.s.dataValue(j.e, x, x.output))
+	})
+}
+
+// eachMember calls show for each member, including those that the output omits, until it returns false.
+func (j *joinOutput) eachMember(show func(x *task, exists bool) bool) {
 	if j.t.fork != 0 {
 		m := j.s.membersOf(j.e, j.t.fork)
 		for i := range m.Len() {

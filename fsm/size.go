@@ -1,7 +1,5 @@
 package fsm
 
-import "github.com/pawlhq/pawl/fsm/search"
-
 // recordBytes estimates the encoded size of an execution or a task without its payloads.
 const recordBytes = 1 << 10
 
@@ -32,13 +30,8 @@ func (v View) TaskSize(id TaskID) int {
 
 // outputSize estimates an output, which may be assembled from the outputs of tasks when it is read.
 func (v View) outputSize(e *execution, d Data) int {
-	if d.kind == dataTask {
-		if t, ok := v.s().tasks.Get(TaskID{Exec: e.id, Serial: d.of}); ok {
-			d = t.output
-		}
+	if size := v.s().assembledSize(e, d, MaxAssembledOutput, 0); size <= MaxAssembledOutput {
+		return size
 	}
-	if d.kind <= dataRaw {
-		return d.size()
-	}
-	return min(search.SizeUnit*v.records(e), MaxPayload)
+	return len(omittedOutput)
 }

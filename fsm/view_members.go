@@ -6,6 +6,9 @@ import (
 	"github.com/pawlhq/pawl/fsm/expr"
 )
 
+// memberSteps limits one member of a streamed output. A step copies 256 bytes, or visits one nested member.
+const memberSteps = MaxAssembledOutput / 256
+
 // StreamTasks is like Tasks, but does not assemble the output of a loop or a join, which may be as large as the
 // execution. For such a task, Output is nil, and the second value yields each member of the output as a JSON object.
 // For other tasks, the second value is nil.
@@ -43,8 +46,12 @@ func (v View) outputMembers(e *execution, d Data) iter.Seq[[]byte] {
 	}
 	return func(yield func([]byte) bool) {
 		for key, value := range members {
-			b := append(expr.AppendString([]byte{'{'}, key), ':')
-			if !yield(v.masked(e, append(value.AppendJSON(b), '}'))) {
+			name := append(expr.AppendString([]byte{'{'}, key), ':')
+			b, err := value.AppendWithin(name, &expr.Budget{Steps: memberSteps})
+			if err != nil { // The member contains another loop or join, whose own task has the whole output.
+				b = append(name, omittedOutput...)
+			}
+			if !yield(v.masked(e, append(b, '}'))) {
 				return
 			}
 		}

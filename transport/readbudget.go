@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"math"
 	"net/http"
 	"runtime/debug"
 	"sync"
@@ -14,6 +15,8 @@ const (
 	// Bounds of the memory that all reads share, which is a quarter of the process's limit.
 	minReadBudget = 64 << 20
 	maxReadBudget = 1 << 30
+	// minLargestRead fits a page of tasks with the largest payloads. One read may otherwise use half of the process's limit.
+	minLargestRead = 384 << 20
 	// readCopies is how many copies of a payload a read holds: loaded, masked, encoded and compressed.
 	readCopies = 4
 	// freeRead is the memory that a read may use without being counted, so that small reads never wait.
@@ -30,8 +33,9 @@ const (
 // readBudget bounds the memory of all reads of a node. One read at a time may exceed the budget, so
 // reads that wait for each other always make progress, and a read larger than the budget still succeeds.
 type readBudget struct {
-	limit int
-	after func(time.Duration) <-chan time.Time
+	limit   int
+	largest int // bounds one read, unless it is below minLargestRead
+	after   func(time.Duration) <-chan time.Time
 
 	mu       sync.Mutex
 	used     int           // by all reads except oversize
@@ -40,7 +44,8 @@ type readBudget struct {
 }
 
 func newReadBudget(after func(time.Duration) <-chan time.Time) *readBudget {
-	return &readBudget{limit: int(min(max(debug.SetMemoryLimit(-1)/4, minReadBudget), maxReadBudget)), after: after}
+	heap := debug.SetMemoryLimit(-1)
+	return &readBudget{limit: int(min(max(heap/4, minReadBudget), maxReadBudget)), largest: int(min(heap/2, math.MaxInt)), after: after}
 }
 
 // reservation is the memory of one request. Only the request's goroutine may use it.
@@ -64,7 +69,7 @@ func (b *readBudget) metered(next http.Handler) http.Handler {
 }
 
 // reserve ensures that the request has memory for payloads of this size until it ends. Calls do not add
-// up: the largest one counts. The error is an *fsm.OverloadedError or context.Canceled.
+// up: the largest one counts. The error is an *fsm.OverloadedError, an *fsm.Rejection or context.Canceled.
 func reserve(ctx context.Context, payloadBytes int) error {
 	r, ok := ctx.Value(reservationKey{}).(*reservation)
 	n := payloadBytes * readCopies
@@ -102,6 +107,9 @@ func hold(ctx context.Context, bytes int) (release func(), err error) {
 func (r *reservation) grow(total int) error {
 	if total <= max(r.held, freeRead) {
 		return nil
+	}
+	if total > max(r.budget.largest, minLargestRead) {
+		return &fsm.Rejection{Code: fsm.TooLarge, Message: "the response would exhaust the memory of this node; request fewer tasks with pageBySize or taskLimit, or give the node more memory"}
 	}
 	var late <-chan time.Time
 	for {

@@ -45,6 +45,16 @@ func TestGrowingReadsStayWithinTheBudgetAndAllFinish(t *testing.T) {
 	})
 }
 
+func TestReadThatWouldExhaustTheHeapIsRefused(t *testing.T) {
+	r := &reservation{budget: &readBudget{limit: minReadBudget, largest: 1 << 30}}
+	if err := r.grow(1 << 30); err != nil {
+		t.Fatal(err)
+	}
+	if got, ok := errors.AsType[*fsm.Rejection](r.grow(1<<30 + 1)); !ok || got.Code != fsm.TooLarge {
+		t.Errorf("got %v, want too_large", got)
+	}
+}
+
 func TestReadWithoutMemoryIsRefusedAfterItsWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &readBudget{limit: minReadBudget, after: time.After}

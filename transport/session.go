@@ -295,6 +295,10 @@ func (ss *session) fillEnded(m *apiv1.SessionEnded, a *sessionAnswer) {
 		m.Error = ss.s.refused(a.err)
 		return
 	}
+	if err := a.x.OutputError(); err != nil {
+		m.Error = ss.s.refused(err)
+		return
+	}
 	m.Status = apiv1.Execution_Status(a.x.Status)
 	m.Output = text(a.x.Output)
 	m.Reason = validText(a.x.Reason)

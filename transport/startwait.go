@@ -139,6 +139,9 @@ func (x *executions) awaitResult(ctx context.Context, id fsm.ExecID, millis int3
 		}
 	}
 	info, at, err := x.s.Ended(ctx, id)
+	if err == nil {
+		err = info.OutputError()
+	}
 	if err != nil {
 		return nil, err
 	}

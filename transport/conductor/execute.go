@@ -156,7 +156,7 @@ func (a *API) executeForOutput(c *call, input Object) (any, error) {
 	if !e.Status.Terminal() {
 		return unfinished(payload(e.Output)), nil
 	}
-	return payload(e.Output), nil
+	return payload(e.Output), e.OutputError()
 }
 
 func returnStrategy(name string) (string, error) {

@@ -64,9 +64,13 @@ func showWorkflow(v fsm.View, e *fsm.ExecutionInfo, withTasks bool) Workflow {
 	return w
 }
 
+// showTasks returns all tasks in memory, so it omits the payloads that exceed a total size.
 func showTasks(v fsm.View, e *fsm.ExecutionInfo) []Task {
-	tasks := make([]Task, 0, e.Tasks)
+	tasks, size := make([]Task, 0, e.Tasks), 0
 	for t := range v.Tasks(e.ID, 1) {
+		if size += len(t.Input) + len(t.Output); size > fsm.MaxAssembledOutput {
+			t.Input, t.Output = omitted(t.Input), omitted(t.Output)
+		}
 		tasks = append(tasks, showTask(v, e, &t))
 	}
 	return tasks
