@@ -177,7 +177,7 @@ func (g *globals) late(err error) error {
 	if errors.Is(err, pawl.ErrUnknownOutcome) {
 		return &lateError{err, fmt.Sprintf("no response within %s; the change may have been applied, or may still be applied", g.timeout)}
 	}
-	return &lateError{err, fmt.Sprintf("no response within %s; the cluster may have no leader", g.timeout)}
+	return &lateError{err, fmt.Sprintf("no response within %s; the cluster may have no leader, or a large read may need a longer --timeout", g.timeout)}
 }
 
 // lateError says in its own words what the error beneath it means.
