@@ -27,10 +27,13 @@ func (s *Server) bodies(next http.Handler) http.Handler {
 		}
 		control := http.NewResponseController(w)
 		from := &timedBody{ReadCloser: r.Body, control: control}
-		from.share = s.uploads.begin(func() { _ = control.SetReadDeadline(time.Unix(1, 0)) })
+		op, buffer := requestOf(r.Context()).op, s.uploads
+		if op.unmetered {
+			buffer = s.reports
+		}
+		from.share = buffer.begin(func() { _ = control.SetReadDeadline(time.Unix(1, 0)) })
 		defer from.share.end()
 		bounded := r.WithContext(context.WithValue(r.Context(), shareKey{}, from.share))
-		op := requestOf(r.Context()).op
 		stream := op.duplex
 		if !stream {
 			from.start()

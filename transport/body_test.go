@@ -37,7 +37,7 @@ func (p pipes) Addr() net.Addr { return &net.TCPAddr{} }
 func ask(t *testing.T, h http.HandlerFunc, text string) (status int, after time.Duration) {
 	t.Helper()
 	l := make(pipes)
-	server := &http.Server{Handler: (&Server{uploads: newBudget()}).bodies(h), ReadHeaderTimeout: headerTime}
+	server := &http.Server{Handler: (&Server{uploads: newBudget(uploadShare)}).bodies(h), ReadHeaderTimeout: headerTime}
 	go func() { _ = server.Serve(l) }() // it ends with the listener
 	defer server.Close()
 	client, theirs := net.Pipe()
@@ -226,5 +226,24 @@ func TestBodiesAreReadInTheEncodingThatTheyHave(t *testing.T) {
 	found, err := c.executions.List(t.Context(), &apiv1.ListExecutionsRequest{Text: "für"})
 	if err != nil || len(found.Executions) != 6 {
 		t.Errorf("got %v, %v, want the executions of six bodies", found, err)
+	}
+}
+
+func TestFullRequestBufferDoesNotBlockResults(t *testing.T) {
+	s := serve(t)
+	s.apply(t, s.clients(s.h2))
+	_, id := s.visit(t, "POST", "/api/workflow/hold", "{}")
+	// A complete body keeps its share while its command waits, and is never evicted.
+	for full := false; !full; {
+		waiting := s.server.uploads.begin(func() {})
+		full = waiting.take(64<<10) != nil
+		waiting.whole()
+	}
+	payload := `{"x":"` + strings.Repeat("x", 200<<10) + `"}`
+	if status, answer := s.visit(t, "POST", "/api/workflow/hold", payload); status != http.StatusTooManyRequests {
+		t.Errorf("start: got %d %s, want 429", status, answer)
+	}
+	if status, answer := s.visit(t, "POST", "/api/tasks/"+id+"/w/COMPLETED", payload); status != http.StatusOK {
+		t.Errorf("result: got %d %s, want 200", status, answer)
 	}
 }

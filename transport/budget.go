@@ -9,8 +9,10 @@ import (
 )
 
 const (
-	// Bounds on what the bodies of all requests may take together: an eighth of the memory
-	// that the process has, since reading and decoding them takes some copies.
+	// The divisors of the heap limit for the requests of clients and for the reports of workers. Both budgets are
+	// small, because reading and decoding a body copies it several times.
+	uploadShare, reportShare = 8, 16
+	// leastUploads and mostUploads bound the size of each budget.
 	leastUploads = 2 * maxHeld
 	mostUploads  = 128 << 20
 	// maxHeld is the most that any service keeps of one body, with room for what it is read by.
@@ -32,9 +34,9 @@ type budget struct {
 	under map[*share]struct{} // not whole yet
 }
 
-// newBudget goes by the memory that the process may use.
-func newBudget() *budget {
-	most := min(max(debug.SetMemoryLimit(-1)/8, leastUploads), mostUploads)
+// newBudget returns a budget of the heap limit divided by divisor.
+func newBudget(divisor int64) *budget {
+	most := min(max(debug.SetMemoryLimit(-1)/divisor, leastUploads), mostUploads)
 	return &budget{most: int(most), under: make(map[*share]struct{})}
 }
 

@@ -51,7 +51,7 @@ type limits struct {
 	maxBytes int
 	// timeout applies unless the caller of an RPC sets a deadline. Streams have none.
 	timeout time.Duration
-	// unmetered exempts the operation from the request rate limit.
+	// unmetered marks the reports of workers. They are exempt from the request rate limit, and have their own buffer.
 	unmetered bool
 	// uncompressed disables response compression, which does not pay for many small messages.
 	uncompressed bool

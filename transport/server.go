@@ -76,6 +76,7 @@ type Server struct {
 	ownAddr    atomic.Pointer[string] // for clients, once it is known
 	ownCluster atomic.Pointer[string] // its id, once it is known
 	uploads    *budget
+	reports    *budget // separate from uploads, so that new input cannot block the results of workers
 	reads      *readBudget
 	reclaimer  *reclaimer
 	failures   *failures
@@ -86,7 +87,7 @@ type Server struct {
 // New gives a server that is ready to serve. It starts nothing.
 func New(d Deps) *Server {
 	s := &Server{deps: d, draining: make(chan struct{}),
-		trials: make(chan struct{}, maxTrials), uploads: newBudget()}
+		trials: make(chan struct{}, maxTrials), uploads: newBudget(uploadShare), reports: newBudget(reportShare)}
 	if d.After == nil {
 		s.deps.After = time.After
 	}
