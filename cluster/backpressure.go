@@ -16,7 +16,7 @@ const (
 	smallCommand = 4 << 10
 	// leaseCost is charged for a lease before the size of its result is known.
 	leaseCost = 16 << 10
-	// minRate, in bytes per second, applies even without free memory, because only running work frees memory.
+	// minRate, in bytes per second, keeps running work moving, because only running work frees memory.
 	minRate = 32 << 10
 	// drainSeconds is the time in which one throttled class could use the free memory at its current rate.
 	drainSeconds = 128
@@ -32,10 +32,11 @@ const (
 
 // shortage describes a lack of memory or disk space in the cluster. It is immutable.
 type shortage struct {
-	reason   string
-	disk     bool   // too few voters have disk space
-	critical bool   // memory is so low that running work is throttled too
-	free     uint64 // the lowest free memory of a voter, in bytes; 0 if disk is set
+	reason    string
+	disk      bool   // too few voters have disk space
+	critical  bool   // memory is so low that running work is throttled too
+	exhausted bool   // memory is critical, and so low that no task is leased
+	free      uint64 // the lowest free memory of a voter, in bytes; 0 if disk is set
 }
 
 // rate returns the bytes per second for each class of running work.
@@ -205,11 +206,14 @@ func (b *backpressure) overdueLocked(task fsm.TaskID, now time.Time) bool {
 }
 
 // stamp asks for the offers of an entry. While memory is critical, the results of earlier leases determine how
-// soon the next lease is granted.
+// soon the next lease is granted. While it is exhausted, none is granted.
 func (b *backpressure) stamp(stamper Stamper, commands []*fsm.Command) fsm.Stamp {
 	s := b.shortage.Load()
 	if s == nil || !s.critical {
 		return stamper.Stamp(commands, fsm.MaxOffers)
+	}
+	if s.exhausted {
+		return stamper.Stamp(commands, 0)
 	}
 	results := 0
 	for _, c := range commands {

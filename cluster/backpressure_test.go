@@ -11,7 +11,7 @@ import (
 )
 
 // Live heaps in MiB, under a limit of 100 MiB.
-const ampleHeap, fullHeap, criticalHeap = 10, 75, 90
+const ampleHeap, fullHeap, criticalHeap, exhaustedHeap = 10, 75, 90, 97
 
 // testHeap reports freed memory only after a collection, as the runtime does.
 type testHeap struct{ measured, actual atomic.Uint64 }
@@ -175,6 +175,28 @@ func TestShortageThrottlesLeasesByTheirResults(t *testing.T) {
 			}
 			if got != want {
 				t.Errorf("results of %d KiB: got %d leases, want %d", kib, got, want)
+			}
+		}
+	})
+}
+
+func TestShortageStopsLeasesWhileMemoryIsExhausted(t *testing.T) {
+	withHeap(t, func(t *testing.T, c *testCluster, heap *testHeap) {
+		for _, n := range c.nodes {
+			heap.resize(ampleHeap)
+			id := wantAdmitted(t, n, aStart).Exec
+			heap.resize(exhaustedHeap)
+			if got := len(n.p.Proposer.backpressure.stamp(greedyStamper{}, nil).Offers); got != 0 {
+				t.Errorf("got %d offers, want 0", got)
+			}
+			if got := n.p.Space.shortage().reason; !strings.Contains(got, "pawl execution terminate") {
+				t.Errorf("got the reason %q, want the next command", got)
+			}
+			wantAdmitted(t, n, &fsm.Command{Body: &fsm.TerminateExecution{Exec: id}})
+			wantAdmitted(t, n, &fsm.Command{Body: &fsm.DeleteExecution{Exec: id}})
+			heap.resize(criticalHeap)
+			if len(n.p.Proposer.backpressure.stamp(greedyStamper{}, nil).Offers) == 0 {
+				t.Error("got no offer after memory was freed")
 			}
 		}
 	})

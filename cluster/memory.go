@@ -61,6 +61,11 @@ func (r Room) memoryIsCritical() bool {
 	return r.Memory == Full && r.freeMemory() < headroom(r.Limit)/2
 }
 
+// memoryIsExhausted reports whether so little headroom remains that further results could crash the node.
+func (r Room) memoryIsExhausted() bool {
+	return r.Memory == Full && r.freeMemory() < headroom(r.Limit)/8
+}
+
 // withMemory returns r with a new measurement of the heap. A limit of 0 means that there is none.
 func (r Room) withMemory(live, limit uint64) Room {
 	r.Heap, r.Limit = live, limit

@@ -72,6 +72,9 @@ func (r Room) Warnings() []string {
 	}
 	add(r.Disk, fmt.Sprintf("the disk has %s free of %s, and new executions are rejected below %s", size(r.Free), size(r.Total), size(r.Need)))
 	add(r.Memory, fmt.Sprintf("%s of memory are in use and the limit is %s: add workers or terminate executions to reduce the backlog, or raise the limit", size(r.Heap), size(r.Limit)))
+	if r.memoryIsExhausted() {
+		out = append(out, "no task is dispatched until memory is freed: find growing executions with `pawl execution list --status running`, and stop them with `pawl execution terminate ID`")
+	}
 	return out
 }
 
@@ -124,10 +127,11 @@ func (s *Space) Run(ctx context.Context) error {
 		}
 		s.own.Store(&r)
 		s.members.proposer.backpressure.set(s.findShortage(r))
-		if r.Memory != before.Memory || r.memoryIsCritical() != before.memoryIsCritical() {
+		exhaustionChanged := r.memoryIsExhausted() != before.memoryIsExhausted()
+		if exhaustionChanged || r.Memory != before.Memory || r.memoryIsCritical() != before.memoryIsCritical() {
 			syncx.Notify(s.members.asked) // The other nodes must not wait for the next periodic health report.
 		}
-		if l := r.Level(); l != before.Level() || l != Ample && time.Since(told) > spaceAgain {
+		if l := r.Level(); exhaustionChanged || l != before.Level() || l != Ample && time.Since(told) > spaceAgain {
 			s.tell(l, r)
 			told = time.Now()
 		}
@@ -245,6 +249,7 @@ func (s *Space) findShortage(own Room) *shortage {
 		if alive && r.Memory == Full {
 			memory, found.free = true, min(found.free, r.freeMemory())
 			found.critical = found.critical || r.memoryIsCritical()
+			found.exhausted = found.exhausted || r.memoryIsExhausted()
 		}
 		if r.Level() == Full {
 			warnings = append(warnings, fmt.Sprintf("node %s (%s): %s", id, s.members.clientAddr(id), strings.Join(r.Warnings(), "; ")))
