@@ -16,14 +16,16 @@ const paymentTime = 3 * time.Second
 
 // payments declares a function and its step. The step records each attempt that reaches the worker.
 func (c *client) payments() (*pawl.Function[struct{}, struct{}], *pawl.Step[struct{}, struct{}]) {
-	step := pawl.NewStep("chaos_pay", c.paySlowly)
+	step := pawl.NewStep("chaos_pay", func(ctx context.Context, _ struct{}) (struct{}, error) {
+		a, _ := pawl.AttemptOf(ctx)
+		return c.paySlowly(ctx, a.Task)
+	})
 	return pawl.NewFunction("chaos_payment", func(c *pawl.Context, in struct{}) (struct{}, error) { return step.Call(c, in) }), step
 }
 
-func (c *client) paySlowly(ctx context.Context, in struct{}) (struct{}, error) {
-	a, _ := pawl.AttemptOf(ctx)
-	_ = c.op(Op{Do: doEffect, Of: a.Execution, Value: a.Task}, func(*Op) error { return nil })
-	return in, Pause(ctx, paymentTime)
+func (c *client) paySlowly(ctx context.Context, task string) (struct{}, error) {
+	_ = c.op(Op{Do: doEffect, Value: task}, func(*Op) error { return nil })
+	return struct{}{}, Pause(ctx, paymentTime)
 }
 
 // leases runs steps with a short lease, a response timeout and an attempt timeout on a worker that no fault stops.
@@ -42,7 +44,7 @@ var leases = kind{
 		w := pawl.NewWorker(c.Client, pawl.WithConcurrency(32))
 		w.Add(c.payments())
 		for _, name := range []string{"chaos_lease_short", "chaos_lease_timed"} {
-			pawl.Handle(w, name, func(ctx context.Context, t *pawl.Task[struct{}]) (struct{}, error) { return c.paySlowly(ctx, t.Input) })
+			pawl.Handle(w, name, func(ctx context.Context, t *pawl.Task[struct{}]) (struct{}, error) { return c.paySlowly(ctx, t.ID) })
 		}
 		return w.Run(ctx)
 	},
