@@ -158,6 +158,8 @@ func (f *chaosFlags) check(cmd *cobra.Command) (*workload.Own, error) {
 		f.workload = nil
 	case len(f.workload) > 1 && slices.Contains(f.workload, workload.PressureKind):
 		return nil, usagef("workload: %s must run alone", workload.PressureKind)
+	case !f.secure && slices.Contains(f.workload, workload.PressureKind):
+		return nil, usagef("workload: %s needs --secure", workload.PressureKind)
 	case !f.secure && slices.Contains(f.workload, workload.AccessKind):
 		return nil, usagef("workload: %s needs --secure", workload.AccessKind)
 	}

@@ -156,7 +156,7 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 		defer r.now.Store("collecting the results")
 		return r.strike(ctx, load)
 	})
-	if e.Secure = r.Fleet.Keys != ""; e.Secure {
+	if e.Secure = r.Fleet.Keys != ""; e.Secure && !r.capsMemory() { // Each rotation would rewrite all data of the flood.
 		part(func() (err error) {
 			e.Rotations, err = r.rotateKeys(load)
 			return err
@@ -168,7 +168,7 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 	if r.Clients != nil {
 		r.Clients.Addresses, r.Clients.Healed = r.Fleet.Addresses(), healed
 		capped, uncap := context.WithCancel(ctx)
-		part(func() error { return r.enforceMemoryCap(capped) })
+		part(func() error { return r.enforceMemoryCap(capped, workload.PressureMemory) })
 		part(func() (err error) {
 			defer uncap()
 			e.Workloads, e.Own = r.Clients.Kinds, r.Clients.Own
@@ -231,7 +231,9 @@ func (r *Run) start(ctx context.Context) error {
 	if err := errors.Join(r.prepare(r.Faults), r.limitHeap()); err != nil {
 		return err
 	}
-	if !slices.Contains(r.Faults, volumesFault) {
+	// The proxies would use much CPU time to copy the flood, and killing a node does not need them.
+	direct := r.capsMemory() && slices.Equal(r.Faults, []string{"kill"})
+	if !direct && !slices.Contains(r.Faults, volumesFault) {
 		if err := r.Fleet.Wire(r.Net); err != nil {
 			return err
 		}

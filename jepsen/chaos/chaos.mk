@@ -16,8 +16,8 @@ CHAOS_volumes = --secure --patience 15s --nemesis volumes --workload history
 CHAOS_processes = $(CHAOS_LOAD) --nemesis kill,restart,pause,zombie,storm,lost,gutted,old-disk,dismissed
 CHAOS_network = $(CHAOS_LOAD) --nemesis cut,deaf,mute,away,link,flap,reset,slow,jitter,narrow
 CHAOS_disks = $(CHAOS_LOAD),history --nemesis disk-slow,disk-hang,disk-fail,disk-full,disk-torn,power,clock-ahead,clock-behind,clock-drift
-# This run sends a fixed amount of data, so it can outlast its faults. It omits key rotation, which rewrites that data repeatedly.
-CHAOS_pressure = --secure=false --patience 1m --leader-only --nemesis kill --workload pressure
+# This run sends a fixed amount of data, so it can outlast its faults. It creates accounts, so it ignores SECURE=0.
+CHAOS_pressure = --secure --patience 1m --leader-only --nemesis kill --workload pressure
 # Without --pace, a faster machine writes a longer log, so rebuilds take no less time and nodes use more memory.
 CHAOS_LOAD = --pace 200ms --patience 15s --workload orders,signals,registers,families,effects,limits,rates,keys,schedules,messages,verbs,rest,lists,functions,sagas,tenants,breakers,bursts$(if $(CHAOS_SECURE),$(COMMA)access)
 

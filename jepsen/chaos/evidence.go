@@ -249,7 +249,7 @@ func (r *Report) conclude() {
 	case unseat && len(r.Leaders) < 2:
 		r.Why = append(r.Why, "the leader never changed, although faults were injected into it")
 	}
-	if r.Secure && r.Rotations == 0 {
+	if r.Secure && r.Rotations == 0 && !slices.Contains(r.Workloads, workload.PressureKind) {
 		r.Why = append(r.Why, "the run ended before the keys were rotated: increase --duration")
 	}
 	if r.History != nil && r.History.Full {

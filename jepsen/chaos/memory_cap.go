@@ -31,13 +31,14 @@ func (r *Run) limitHeap() error {
 }
 
 // enforceMemoryCap kills the first node that exceeds the cap, and returns an error for it. It replaces a control
-// group, which needs privileges. It returns nil when ctx ends.
-func (r *Run) enforceMemoryCap(ctx context.Context) error {
+// group, which needs privileges. RLIMIT_AS and RLIMIT_DATA are unsuitable, because they count unused mappings such as
+// thread stacks, whose size depends on the machine. It returns nil when ctx ends.
+func (r *Run) enforceMemoryCap(ctx context.Context, capBytes int64) error {
 	for r.capsMemory() && workload.Pause(ctx, capEvery) == nil {
 		for _, p := range r.Fleet.Nodes {
-			if used := p.AnonymousMemory(); used > workload.PressureMemory {
+			if used := p.AnonymousMemory(); used > capBytes {
 				p.Kill()
-				return fmt.Errorf("%s ran out of memory: it used %d MiB, and the cap is %d MiB", p.Name, used>>20, workload.PressureMemory>>20)
+				return fmt.Errorf("%s ran out of memory: it used %d MiB, and the cap is %d MiB", p.Name, used>>20, capBytes>>20)
 			}
 		}
 	}

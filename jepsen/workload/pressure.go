@@ -21,8 +21,10 @@ const (
 	PressureMemory = 512 << 20
 	// pressureBytes is the total size of the requests.
 	pressureBytes = 3 * PressureMemory
-	// pressureSenders is the number of concurrent requests, and pressureTargets the number of executions for each source.
+	// pressureSenders is the number of concurrent large requests, and pressureTargets the number of executions for each source.
 	pressureSenders, pressureTargets = 12, 16
+	// pressureCallers is the number of concurrent small requests. It is high, so that many deletions share a commit.
+	pressureCallers = 96
 )
 
 var pressure = kind{
@@ -56,7 +58,7 @@ type target struct{ definition, id, task, key string }
 func concurrently(n int, do func(i int) error) error {
 	var next atomic.Int64
 	var all sync.WaitGroup
-	errs := make([]error, pressureSenders)
+	errs := make([]error, min(n, pressureCallers))
 	for g := range errs {
 		all.Go(func() {
 			for i := int(next.Add(1)); i <= n && errs[g] == nil; i = int(next.Add(1)) {
@@ -78,13 +80,17 @@ func (f *flood) prepare(ctx context.Context) (err error) {
 	if _, err := f.Schedules().Put(ctx, &apiv1.PutScheduleRequest{Source: `{"name":"pressure","cronExpression":"0 0 0 1 1 *","startWorkflowRequest":{"name":"pressure_note"}}`}); err != nil {
 		return err
 	}
-	if _, err := f.Events().PutHandler(ctx, &apiv1.PutHandlerRequest{Source: `{"name":"pressure","event":"conductor:pressure","active":true,
-		"actions":[{"action":"start_workflow","start_workflow":{"name":"pressure_note","input":{"pad":"${pad}"}}}]}`}); err != nil {
+	for _, handler := range pressureHandlers {
+		if _, err := f.Events().PutHandler(ctx, &apiv1.PutHandlerRequest{Source: handler}); err != nil {
+			return err
+		}
+	}
+	if _, err := f.Access().PutAccount(ctx, &apiv1.PutAccountRequest{Name: "pressure"}); err != nil {
 		return err
 	}
 	for i := range sources {
 		s := &sources[i]
-		if f.targets[s], err = f.startTargets(ctx, s.target, s.finished); err != nil {
+		if f.targets[s], err = f.startTargets(ctx, s); err != nil {
 			return err
 		}
 		r := f.offer(ctx, s, 0)
@@ -95,19 +101,19 @@ func (f *flood) prepare(ctx context.Context) (err error) {
 			return fmt.Errorf("send %s: %s: %s", s.commands, r.code, r.Message)
 		}
 	}
-	f.small, err = f.startTargets(ctx, pressureSmall, false)
+	f.small, err = f.startTargets(ctx, &source{target: pressureSmall})
 	return err
 }
 
-// startTargets returns empty targets if there is no definition.
-func (f *flood) startTargets(ctx context.Context, definition string, finished bool) ([]target, error) {
+// startTargets returns empty targets if the source needs none.
+func (f *flood) startTargets(ctx context.Context, s *source) ([]target, error) {
 	targets := make([]target, pressureTargets)
-	if definition == "" {
+	if s.target == "" {
 		return targets, nil
 	}
 	return targets, concurrently(len(targets), func(i int) error {
 		key := strconv.FormatInt(f.number(), 10)
-		e, err := pawl.Definition[any, any]{Name: definition, Version: 1}.Start(ctx, f.Client, struct{}{}, pawl.WithKey(key))
+		e, err := pawl.Definition[any, any]{Name: s.target, Version: 1}.Start(ctx, f.Client, struct{}{}, pawl.WithKey(key))
 		if err != nil {
 			return err
 		}
@@ -115,11 +121,16 @@ func (f *flood) startTargets(ctx context.Context, definition string, finished bo
 		if err != nil || len(got.Tasks) == 0 {
 			return errors.Join(fmt.Errorf("read the first task of %s", e.ID), err)
 		}
-		targets[i] = target{definition, e.ID, got.Tasks[0].Id, key}
-		if f.started(targets[i]); finished {
-			return e.Terminate(ctx, "it will run again")
+		targets[i] = target{s.target, e.ID, got.Tasks[0].Id, key}
+		switch f.started(targets[i]); {
+		case s.finished:
+			err = e.Terminate(ctx, "it will run again")
+		case s.paused:
+			_, err = f.Executions().Pause(ctx, &apiv1.PauseExecutionRequest{ExecutionId: e.ID})
+		case s.target == pressureSaga:
+			err = f.end(ctx, e)
 		}
-		return nil
+		return err
 	})
 }
 
@@ -132,20 +143,31 @@ func (f *flood) started(t target) {
 	}
 }
 
-// fill sends all sources in rounds, and ignores Retry-After.
+// fill sends all sources in rounds until it has sent pressureBytes, and ignores Retry-After.
 func (f *flood) fill(ctx context.Context) error {
 	var round []*source
-	size := 0
 	for i, s := range sources {
-		round, size = append(round, slices.Repeat([]*source{&sources[i]}, 1+s.extra)...), size+(1+s.extra)*s.kib<<10
+		round = append(round, slices.Repeat([]*source{&sources[i]}, 1+s.extra)...)
 	}
-	rounds := pressureBytes/size + 1
-	return concurrently(rounds*len(round), func(i int) error {
-		s, n := round[i%len(round)], i/len(round)
-		if s.kib == 0 { // Such a request works once for each target, so the targets must last for the whole run.
-			n = n * pressureTargets / rounds
+	var next, sent atomic.Int64
+	previous := make([]atomic.Int64, len(round)) // the last target of each source without padding
+	return concurrently(pressureSenders, func(int) error {
+		for sent.Load() < pressureBytes && ctx.Err() == nil {
+			i := int(next.Add(1))
+			s, n := round[i%len(round)], i/len(round)
+			if s.kib == 0 { // Most such requests work once for each target, so they are spread over the whole run.
+				progress := sent.Load() * pressureTargets / pressureBytes
+				if n = int(progress); previous[i%len(round)].Swap(progress) == progress {
+					continue
+				}
+			}
+			for range 1 + s.burst {
+				sent.Add(int64(s.kib) << 10)
+				if f.offer(ctx, s, n%pressureTargets).code != "" {
+					break
+				}
+			}
 		}
-		f.offer(ctx, s, n%pressureTargets)
 		return ctx.Err()
 	})
 }
@@ -177,7 +199,7 @@ func (f *flood) drain(ctx context.Context) (err error) {
 	if err := concurrently(len(f.backlog), func(i int) error { return f.complete(ctx, f.backlog[i]) }); err != nil {
 		return err
 	}
-	if f.small, err = f.startTargets(ctx, pressureSmall, false); err != nil {
+	if f.small, err = f.startTargets(ctx, &source{target: pressureSmall}); err != nil {
 		return err
 	}
 	return f.finishSmall(ctx)
@@ -187,6 +209,9 @@ func (f *flood) drain(ctx context.Context) (err error) {
 // execution has already passed that point.
 func (f *flood) complete(ctx context.Context, t target) error {
 	e := pawl.Definition[any, any]{}.Execution(f.Client, t.id)
+	if t.definition == pressureSaga {
+		return f.end(ctx, e)
+	}
 	if t.definition == pressureHold {
 		if err := e.Terminate(ctx, "the run is over"); !errors.Is(err, pawl.ErrConflict) {
 			return err
@@ -214,7 +239,7 @@ type request struct {
 // offer sends one request of a source to one of its targets, and records the response.
 func (f *flood) offer(ctx context.Context, s *source, index int) (r response) {
 	t, number := f.targets[s][index], strconv.FormatInt(f.number(), 10)
-	fill := strings.NewReplacer("$N", number, "$ID", t.id, "$TASK", t.task, "$PAD", padding(s.kib))
+	fill := strings.NewReplacer("$NODE", f.run.Addresses[0], "$N", number, "$ID", t.id, "$TASK", t.task, "$PAD", padding(s.kib))
 	_ = f.op(Op{Do: doOffer, Node: s.commands, Of: t.id, Value: number}, func(o *Op) error {
 		r = f.post(ctx, fill.Replace(s.path), fill.Replace(s.body))
 		o.Code = r.code

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,6 +14,9 @@ import (
 
 // postWithin exceeds the server's deadline for a call.
 const postWithin = 30 * time.Second
+
+// withoutRequestID lists the RPCs whose requests have no such field.
+var withoutRequestID = []string{"EventService/Publish", "FunctionService/Register", "AccessService/IssueToken", "ClusterService/CreateToken"}
 
 // response holds the fields of a success or an error that the pressure workload uses.
 type response struct {
@@ -34,7 +38,7 @@ func (r response) err() error {
 func (c *client) post(ctx context.Context, path, body string) response {
 	n := int(c.number())
 	if !strings.HasPrefix(path, "/") {
-		if path != "EventService/Publish" && path != "FunctionService/Register" { // These are idempotent without an id.
+		if !slices.Contains(withoutRequestID, path) {
 			body = fmt.Sprintf(`"requestId":"pressure-%d",%s`, n, body)
 		}
 		path, body = "/pawl.api.v1."+path, "{"+body+"}"

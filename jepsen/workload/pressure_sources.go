@@ -12,7 +12,7 @@ import (
 )
 
 // source is a request that enlarges State. In its path and bodies, $N is a unique number, $ID and $TASK identify a
-// target execution and its first task, and $PAD is the padding.
+// target execution and its first task, $NODE is the address of a node of the run, and $PAD is the padding.
 type source struct {
 	// commands names the state machine commands that the request causes, separated by spaces.
 	commands string
@@ -20,8 +20,10 @@ type source struct {
 	path, body string
 	kib        int    // size of the padding
 	extra      int    // additional requests in each round
+	burst      int    // further requests that follow each request, until one is refused
 	target     string // the definition of the executions that receive the requests
 	finished   bool   // the targets are terminated first
+	paused     bool   // the targets are paused first
 	// remove is the RPC that deletes the stored object, and removeBody has its fields other than the name.
 	remove, removeBody string
 }
@@ -34,6 +36,8 @@ const (
 	pressureCalls = "pressure_calls" // calls steps with large arguments, streams and results after a signal
 	pressureInbox = "pressure_inbox" // keeps signals, and finally returns their numbers
 	pressureSmall = "pressure_small" // calls a small step after a signal
+	pressureSaga  = "pressure_saga"  // fails, and so does its compensation
+	pressureJob   = "pressure_job"   // runs a script and a schema check on the leader after a signal
 )
 
 const (
@@ -50,10 +54,11 @@ func named(fields string) string {
 }
 
 // sources must cover every command that can enlarge State. A test compares them with the command table, and lists the
-// exceptions. Variables are never spilled, so they make the cluster refuse requests on any machine.
+// exceptions. Variables are never spilled, so their bursts fill the memory within a few rounds and keep it full.
+// Without the bursts, the nodes would spend most of the run on snapshots of spilled data.
 var sources = []source{
 	{commands: "StartExecution", path: "ExecutionService/Start", body: `"name":"pressure_gate","input":` + padded, kib: 60, extra: 1},
-	{commands: "Piece", path: "ExecutionService/Start", body: `"name":"pressure_gate","input":` + padded, kib: 1200},
+	{commands: "Piece", path: "ExecutionService/Start", body: `"name":"pressure_gate","input":` + padded, kib: 2400},
 	{commands: "Signal", path: "ExecutionService/Signal", body: onTarget + `"ref":"kept","output":` + padded, kib: 480, extra: 3, target: pressureInbox},
 	{commands: "PushMessage", path: "ExecutionService/PushMessage", body: onTarget + `"body":` + padded, kib: 240, target: pressureHold},
 	{commands: "SetVariables", path: "ExecutionService/SetVariables", body: onTarget + `"variables":` + padded, kib: 200, target: pressureHold},
@@ -66,6 +71,13 @@ var sources = []source{
 	{commands: "RerunExecution", path: "ExecutionService/Rerun", body: onTarget + `"workflowInput":` + padded, kib: 200, target: pressureHold, finished: true},
 	{commands: "RestartExecution RecallExecution", path: "ExecutionService/Restart", body: `"executionId":"$ID"`, target: pressureHold, finished: true},
 	{commands: "RetryExecution", path: "ExecutionService/Retry", body: `"executionId":"$ID"`, target: pressureHold, finished: true},
+	{commands: "CompensateExecution", path: "ExecutionService/Compensate", body: `"executionId":"$ID"`, target: pressureSaga},
+	{commands: "ResumeExecution", path: "ExecutionService/Resume", body: `"executionId":"$ID"`, target: pressureHold, paused: true},
+	{commands: "TerminateExecution", path: "ExecutionService/Terminate", body: onTarget + `"reason":"$N"`, target: pressureHold},
+	{commands: "CancelExecution", path: "ExecutionService/Cancel", body: onTarget + `"reason":"$N"`, target: pressureHold},
+	{commands: "Decide", path: "ExecutionService/Decide", body: `"executionId":"$ID"`, target: pressureHold},
+	{commands: "FinishJob AnswerSchemaCheck", path: "ExecutionService/Signal", body: openGate, target: pressureJob},
+	{commands: "AnswerCondition ResolveKeys", path: "EventService/Publish", body: `"event":"conductor:keyed","messageId":"$N","payload":` + padded},
 	{commands: "CompleteTask FailTask ProgressTask", path: "ExecutionService/Signal", body: openGate, target: pressureTask},
 	{commands: "AdvanceFunction AppendChunks", path: "ExecutionService/Signal", body: openGate, target: pressureCalls},
 	{commands: "PublishEvent", path: "EventService/Publish", body: `"event":"conductor:pressure","messageId":"$N","payload":` + padded, kib: 200},
@@ -75,12 +87,37 @@ var sources = []source{
 	{commands: "RegisterFunction", path: "FunctionService/Register", body: `"name":"pressure_$N","version":1`, remove: "DefinitionService/Delete", removeBody: `,"version":1`},
 	{commands: "PutTaskType", path: "DefinitionService/Apply", body: named(`"retryCount":1,"description":"$PAD"`), kib: 30, remove: "DefinitionService/DeleteTaskType"},
 	{commands: "PutSecret", path: "SettingService/PutSecret", body: `"name":"pressure_$N","value":"$PAD"`, kib: 30, remove: "SettingService/DeleteSecret"},
-	{commands: "PutVariable", path: "SettingService/PutVariable", body: `"name":"pressure_$N","value":"$PAD"`, kib: 63, extra: 99, remove: "SettingService/DeleteVariable"},
+	{commands: "PutVariable", path: "SettingService/PutVariable", body: `"name":"pressure_$N","value":"$PAD"`, kib: 63, extra: 3, burst: 256,
+		remove: "SettingService/DeleteVariable"},
 	{commands: "PutSchema", path: "SchemaService/Put", body: named(`"type":"JSON","data":{"description":"$PAD"}`), kib: 60, remove: "SchemaService/Delete"},
 	{commands: "PutSchedule PlanSchedule", path: "ScheduleService/Put", kib: 60, remove: "ScheduleService/Delete",
 		body: named(`"cronExpression":"0 0 0 1 1 *","startWorkflowRequest":{"name":"pressure_note","input":{"pad":"$PAD"}}`)},
 	{commands: "PutHandler", path: "EventService/PutHandler", kib: 60, remove: "EventService/DeleteHandler",
 		body: named(`"event":"conductor:unused","actions":[{"action":"start_workflow","start_workflow":{"name":"pressure_note","input":{"pad":"$PAD"}}}]`)},
+	{commands: "PutWebhook", path: "EventService/PutWebhook", kib: 30, remove: "EventService/DeleteWebhook",
+		body: named(`"verifier":"header","header":"X-Key","secret":"unused","description":"$PAD"`)},
+	{commands: "PutListener", path: "ListenerService/Put", kib: 30, remove: "ListenerService/Delete",
+		body: named(`"sink":"webhook:unused_$N","active":false,"description":"$PAD"`)},
+	{commands: "PutIntegration", path: "IntegrationService/Put", kib: 30, remove: "IntegrationService/Delete",
+		body: named(`"type":"webhook","enabled":false,"configuration":{"url":"https://$NODE"},"description":"$PAD"`)},
+	{commands: "PutPolicy", path: "DefinitionService/Apply", remove: "PolicyService/Delete",
+		body: `"source":` + strconv.Quote(`{"policy":"pressure_$N","taskTypes":["unused_$N"],"concurrency":1}`)},
+	{commands: "HoldKey", path: "PolicyService/Open", body: `"name":"pressure","key":"$N","holdMillis":3600000`},
+	{commands: "SetRetention", path: "RetentionService/Set", body: `"rule":{"definition":"unused_$N","number":1}`},
+	{commands: "PutToken", path: "ClusterService/CreateToken", body: `"ttlSeconds":3600`},
+	{commands: "PutAccount", path: "AccessService/PutAccount", body: `"name":"pressure_$N"`, remove: "AccessService/DeleteAccount"},
+	{commands: "IssueToken", path: "AccessService/IssueToken", body: `"account":"pressure"`},
+	{commands: "PutRole", path: "AccessService/PutRole", body: `"name":"pressure_$N","permissions":["execution.read"]`, remove: "AccessService/DeleteRole"},
+	{commands: "PutBinding", path: "AccessService/PutBinding", body: `"binding":{"subject":"account:pressure","role":"worker","patterns":["unused_$N"]}`},
+	{commands: "PutProvider", path: "ProviderService/Put", body: named(`"issuer":"https://$NODE/$N","audiences":["pawl"]`), remove: "ProviderService/Delete"},
+}
+
+// pressureHandlers are event handlers. The second one needs the script engine for its condition, and the archive for its key.
+var pressureHandlers = []string{
+	`{"name":"pressure","event":"conductor:pressure","active":true,
+		"actions":[{"action":"start_workflow","start_workflow":{"name":"pressure_note","input":{"pad":"${pad}"}}}]}`,
+	`{"name":"keyed","event":"conductor:keyed","active":true,"condition":"new Date($.n) > 0",
+		"actions":[{"action":"start_workflow","start_workflow":{"name":"pressure_note","idempotencyKey":"k","idempotencyStrategy":"RETURN_EXISTING"}}]}`,
 }
 
 var pressureDocuments = []string{
@@ -90,6 +127,11 @@ var pressureDocuments = []string{
 	`{"name":"pressure_hold","version":2,"tasks":[` + holdTask + `],"outputParameters":{"n":0}}`,
 	`{"name":"pressure_task","version":1,"tasks":[` + gateTask + `,{"name":"pressure_result","taskReferenceName":"r"}],"outputParameters":{"n":0}}`,
 	`{"name":"pressure_note","version":1,"tasks":[{"name":"n","taskReferenceName":"n","type":"NOOP"}]}`,
+	`{"name":"pressure_saga","version":1,"tasks":[{"name":"pressure_pass","taskReferenceName":"a","pawl":{"compensation":{"name":"pressure_fail"}}},
+		{"name":"pressure_fail","taskReferenceName":"b"}]}`,
+	`{"name":"pressure_job","version":1,"outputSchema":{"name":"job","type":"JSON","data":{"type":"object"}},"tasks":[` + gateTask + `,
+		{"name":"j","taskReferenceName":"j","type":"INLINE","retryCount":3,"inputParameters":{"evaluatorType":"javascript","expression":"new Array(30000).join('x')"}}]}`,
+	`{"policy":"pressure","taskTypes":["unused"],"key":"${workflow.input.key}","concurrency":1}`,
 }
 
 func padding(kib int) string { return strings.Repeat("x", kib<<10) }
@@ -105,6 +147,10 @@ func handlePressure(w *pawl.Worker) {
 			return nil, pawl.Snooze(time.Second)
 		}
 		return nil, errors.New("a planned failure")
+	})
+	pawl.Handle(w, "pressure_pass", func(context.Context, *pawl.Task[struct{}]) (numbered, error) { return numbered{}, nil })
+	pawl.Handle(w, "pressure_fail", func(context.Context, *pawl.Task[struct{}]) (numbered, error) {
+		return numbered{}, pawl.Terminal(errors.New("a planned failure"))
 	})
 	// A failed stream is terminal, so that a retry cannot hide it.
 	echo := pawl.NewStep("pressure_echo", func(ctx context.Context, in string) (string, error) {

@@ -7,13 +7,10 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// boundedCommands gives the reasons why the workload does not flood the cluster with the remaining commands.
-var boundedCommands = map[string]string{
-	"ResumeExecution TerminateExecution CancelExecution CompensateExecution Decide": "they have no payload",
-	"FinishJob AnswerCondition AnswerSchemaCheck ResolveKeys":                       "only the cluster sends them, for accepted work",
-	"PutWebhook PutListener PutIntegration PutProvider":                             "they configure external systems, and their number is limited",
-	"PutToken AdmitMember AcceptLoss SetRetention PutPolicy HoldKey":                "they store small settings of an operator",
-	"PutAccount IssueToken PutRole PutBinding":                                      "they store small access rules",
+// exemptCommands lists the commands that no client of a healthy cluster can cause, with the reasons.
+var exemptCommands = map[string]string{
+	"AdmitMember": "only a node that joins the cluster causes it",
+	"AcceptLoss":  "a node proposes it only after all copies of some archived history are lost",
 }
 
 func TestPressureCoversEveryCommandThatGrowsState(t *testing.T) {
@@ -21,8 +18,8 @@ func TestPressureCoversEveryCommandThatGrowsState(t *testing.T) {
 	for _, s := range sources {
 		names = append(names, strings.Fields(s.commands)...)
 	}
-	for list := range boundedCommands {
-		names = append(names, strings.Fields(list)...)
+	for name := range exemptCommands {
+		names = append(names, name)
 	}
 	commands := fsm.CommandTypes()
 	for _, name := range names {
@@ -33,7 +30,7 @@ func TestPressureCoversEveryCommandThatGrowsState(t *testing.T) {
 	}
 	for name, b := range commands {
 		if fsm.MayGrow(b) {
-			t.Errorf("%s grows State: add it to sources, or to boundedCommands with a reason", name)
+			t.Errorf("%s grows State: add it to sources, or to exemptCommands with a reason", name)
 		}
 	}
 }
