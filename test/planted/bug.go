@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 )
 
@@ -16,7 +17,8 @@ type bug struct {
 	name   string
 	wrong  string // describes the incorrect behaviour
 	places []place
-	layers []layer // cheapest first
+	layers []layer   // cheapest first
+	chaos  *chaosRun // if set, this run must detect the bug too
 }
 
 // place is a replacement of whole lines in a source file.
@@ -48,7 +50,7 @@ func readBugs() ([]*bug, error) {
 
 // parse reads a bug file. The first lines describe the bug. Each change follows as in a patch without line numbers: a
 // line "--- FILE", then lines prefixed with "-" (removed), a space (context) or "+" (added). The last lines name the
-// layers, each a package with an optional test pattern.
+// layers, each a package with an optional test pattern. A line "chaos RUN PATTERN" names a chaos run and its failure.
 func parse(name, text string) (*bug, error) {
 	b := &bug{name: name}
 	var at *place
@@ -70,6 +72,13 @@ func parse(name, text string) (*bug, error) {
 		case at == nil && strings.HasPrefix(line, "./"):
 			pkg, tests, _ := strings.Cut(line, " ")
 			b.layers = append(b.layers, layer{pkg: pkg, tests: tests})
+		case at == nil && len(b.places) > 0 && strings.HasPrefix(line, "chaos "):
+			runName, pattern, _ := strings.Cut(strings.TrimPrefix(line, "chaos "), " ")
+			reason, err := regexp.Compile(pattern)
+			if err != nil || pattern == "" {
+				return nil, fmt.Errorf("%s.txt:%d: a chaos run needs a regular expression for its failure", name, n+1)
+			}
+			b.chaos = &chaosRun{runName, reason}
 		case at == nil && len(b.places) == 0:
 			b.wrong = strings.TrimSpace(b.wrong + " " + line)
 		default:

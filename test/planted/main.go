@@ -54,6 +54,10 @@ func run(ctx context.Context, out io.Writer, names []string) error {
 	found := 0
 	for _, b := range bugs {
 		by, err := f.plant(ctx, b)
+		if err == nil && b.chaos != nil {
+			by.test += ", chaos " + b.chaos.name
+			err = f.plantInChaos(ctx, b)
+		}
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()

@@ -22,7 +22,14 @@ func TestEveryBugFitsTheSource(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	runs, err := os.ReadFile(filepath.Join(f.root, "jepsen", "chaos", "chaos.mk"))
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, b := range bugs {
+		if b.chaos != nil && !strings.Contains(string(runs), "\nCHAOS_"+b.chaos.name+" =") {
+			t.Errorf("%s: there is no chaos run %q", b.name, b.chaos.name)
+		}
 		changed, err := b.change(f.root)
 		if err != nil {
 			t.Error(err)
