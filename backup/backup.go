@@ -113,10 +113,11 @@ func (b *Backup) apply(entries []cluster.LogEntry, t store.Target) (err error) {
 		if t.Beyond(index, toTime(e.Time)) {
 			return nil
 		}
-		if _, err := b.applyEntry(index, e); err != nil {
+		applied, err := b.applyEntry(index, e)
+		if err != nil {
 			return err
 		}
-		b.spill.Applied(b.state, len(l.Data))
+		b.spill.Applied(b.state, len(l.Data)+applied.Produced)
 		b.Index, b.Made = index, toTime(e.Time)
 	}
 	return nil

@@ -23,6 +23,8 @@ const (
 	// assistBytes is the amount of applied data that pays for one step while memory is low. A step spills up to 2 MiB
 	// of each table, so spilling is faster than growth.
 	assistBytes = 128 << 10
+	// maxUnassistedBytes is the amount of applied data after which a batch of entries is interrupted for spilling.
+	maxUnassistedBytes = 16 << 20
 )
 
 var errSpillFailing = errors.New("rewrite spill files: the disk is nearly full or rejects writes")

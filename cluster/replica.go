@@ -163,14 +163,22 @@ func (r *Replica) ApplyBatch(logs []*raft.Log) []any {
 	r.applying.Store(last.Index)
 	defer r.applying.Store(0)
 	r.onCommit(last.Index, last.Term)
+	for len(logs) > 0 && !r.dead.Load() {
+		logs = r.applySome(logs)
+	}
+	return answers
+}
+
+// applySome applies entries until they have added maxUnassistedBytes to State. It returns the remaining entries.
+func (r *Replica) applySome(logs []*raft.Log) (rest []*raft.Log) {
 	if r.archive.Await() != nil {
 		r.dead.Store(true) // the guard ends the process
-		return answers
+		return nil
 	}
 	done := make([]landed, 0, len(logs))
 	r.mu.Lock()
 	begun := time.Now()
-	for _, l := range logs {
+	for i, l := range logs {
 		if l.Type != raft.LogCommand {
 			continue
 		}
@@ -182,11 +190,14 @@ func (r *Replica) ApplyBatch(logs []*raft.Log) []any {
 		if err != nil {
 			r.mu.Unlock()
 			r.die(err)
-			return answers
+			return nil
 		}
-		done = append(done, a)
+		if done = append(done, a); r.packer.debt > maxUnassistedBytes {
+			logs, rest = logs[:i+1], logs[i+1:]
+			break
+		}
 	}
-	now := r.state.Now()
+	now, last := r.state.Now(), logs[len(logs)-1]
 	r.publishChangedAccess()
 	r.mu.Unlock()
 	r.worked(time.Since(begun))
@@ -206,7 +217,7 @@ func (r *Replica) ApplyBatch(logs []*raft.Log) []any {
 	r.wakeUpTo(last.Index)
 	r.onApplied(done)
 	r.assistSpill()
-	return answers
+	return rest
 }
 
 func (r *Replica) worked(d time.Duration) {
@@ -245,7 +256,7 @@ func (r *Replica) one(l *raft.Log) (done landed, err error) {
 	batch := fsm.Batch{Index: l.Index, Term: l.Term, Time: r.state.Now(), Took: fsm.Micros(took.Microseconds()), Applied: applied}
 	r.noteAccess(applied)
 	bytes := appliedBytes(size, applied)
-	r.packer.debt += bytes
+	r.packer.debt += bytes + applied.Produced
 	r.journal.Add(batch, bytes)
 	return landed{index: l.Index, term: l.Term, nonce: env.nonce, origins: env.origins, results: applied.Results,
 		applied: applied}, nil

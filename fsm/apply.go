@@ -62,7 +62,7 @@ func (s *State) begin(index uint64, e *Entry) {
 	s.out = &Applied{Results: make([]Result, 0, len(e.Commands)), Events: s.scratch.events, Ends: s.scratch.ends, Spans: s.scratch.spans}
 	s.scratch.executions, s.scratch.leases, s.scratch.skips, s.scratch.jobBytes = 0, 0, 0, 0
 	s.scratch.work = int(min(e.Work, MaxWork))
-	s.scratch.left = MaxEntrySteps
+	s.scratch.left, s.scratch.produced = MaxEntrySteps, 0
 	s.scratch.answers.at, s.scratch.answers.index = s.now, index
 	s.Begin()
 	for _, q := range e.Seen {
@@ -131,6 +131,7 @@ func (s *State) step(c *Command) Result {
 // finish closes the entry: the digest, what changed for the scheduler, what is due.
 func (s *State) finish() *Applied {
 	out := s.out
+	out.Produced = s.scratch.produced
 	s.reportQueues(out)
 	s.note()
 	s.noteTouched()

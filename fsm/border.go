@@ -148,6 +148,7 @@ type Applied struct {
 	Unused      []Offer
 	Spent       int          // of MaxEntrySteps, by the commands
 	Worked      int          // of Entry.Work, by timers and the agenda
+	Produced    int          // bytes of payloads that templates have produced
 	Expired     int          // leases whose workers were silent for too long
 	Members     bool         // the members of the cluster have changed
 	Ready       []QueueReady // queues whose number of ready tasks changed

@@ -306,6 +306,7 @@ func (s *State) evaluateWithin(e *execution, t *task, tmpl *expr.Template, b *ex
 	if err != nil {
 		return nil, err
 	}
+	s.countOutput(len(buf))
 	s.scratch.eval = buf[:0]
 	if cap(buf) > payloadUnit {
 		s.scratch.eval = nil

@@ -106,12 +106,15 @@ func (s *State) settleFork(r *run, t *task, n *def.Node) {
 const expandQuantum = 1024
 
 // expand begins further branches; the join is made behind the last. A fork up to the
-// quantum is complete in the step that makes it.
+// quantum is complete in the step that makes it, unless its inputs fill the entry.
 func (s *State) expand(r *run, t *task, n *def.Node, depth int) {
 	first := t.done == 0
 	to := min(len(n.Heads), int(t.done)+expandQuantum)
 	for i := int(t.done); i < to; i++ {
 		s.makeAt(r, t.node.at(n.Heads[i]), t.loop, t.iteration, depth+1)
+		if s.entryIsFull() && !r.stop {
+			to = i + 1
+		}
 	}
 	t = s.tasks.Mut(t)
 	if to < len(n.Heads) {

@@ -87,6 +87,7 @@ type scratch struct {
 	offered    TaskID // looked at by an offer
 	skips      int    // tasks of ended executions passed over by offers
 	retags     int    // of subqueues, by the current offer
+	produced   int    // bytes that templates have produced
 	jobBytes   int    // in the inputs of jobs that were leased
 	work       int    // units of background work left
 	left       int    // units that commands may still spend
