@@ -311,8 +311,8 @@ func (h *host) pollDomainLocked(q fsm.Queue, d *domain, now time.Time) {
 // forgets those that nobody has served for long, as it does workers that poll no more.
 func (h *host) refreshLocked(now time.Time) {
 	h.forgetPollersLocked(now)
-	for q, d := range h.domains {
-		if d.streams > 0 {
+	for _, q := range slices.Sorted(maps.Keys(h.domains)) { // The order reaches the log, and a simulation must repeat it.
+		if d := h.domains[q]; d.streams > 0 {
 			h.pollDomainLocked(q, d, now)
 		} else if now.Sub(d.polled) > time.Duration(seenStale)*time.Millisecond {
 			delete(h.domains, q)
