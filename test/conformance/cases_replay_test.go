@@ -177,6 +177,7 @@ func caseF22LongFunction(r *run) {
 	sequential, parallel := r.size(300, 20, 100), r.size(9700, 100, 900)
 	x := r.start(fmt.Sprintf(`["do", ["print","$TEST load"], ["each",%d,200,["step","echo",1]], ["repeat",%d,["step","echo",1]],
 		["step","a",1], ["repeat",%d,["wait","s",0]]]`, parallel, sequential, signals))
+	x.awaitTasks(parallel + sequential)
 	r.awaitStart("a")
 	if loads := r.printed(r.name + " load"); r.mode == plain && loads > 1+x.pauses(keepTime) {
 		r.Errorf("the function was loaded %d times for its steps, want once", loads)
@@ -189,6 +190,20 @@ func caseF22LongFunction(r *run) {
 		strings.Repeat(`signal s COMPLETED {"result":0}`+"\n", signals) + `COMPLETED {"result":null}`)
 	if loads := r.printed(r.name + " load"); r.mode == plain && loads > 2+x.pauses(keepTime) {
 		r.Errorf("the function was loaded %d times, want at most twice", loads)
+	}
+}
+
+// awaitTasks waits until an execution has n tasks. That can take as long as all other cases, which share its worker,
+// so the timeout for a stuck test restarts after each batch of tasks.
+func (x *execution) awaitTasks(n int) {
+	x.r.Helper()
+	batch := max(1, n/10)
+	for want := batch; want <= n; want += batch {
+		testwait.Until(x.r, fmt.Sprint(want, " tasks"), func() bool {
+			res, err := x.r.client.Executions().Get(x.r.ctx, &apiv1.GetExecutionRequest{ExecutionId: x.ID})
+			check(x.r, err)
+			return int(res.Execution.TaskCount) >= want
+		})
 	}
 }
 
