@@ -34,7 +34,7 @@ const (
 )
 
 // groupTimeouts bounds the sum of the suites, so that a run reports its results before the CI service stops it.
-var groupTimeouts = map[string]time.Duration{ci: 85 * minutes, release: 345 * minutes}
+var groupTimeouts = map[string]time.Duration{ci: 88 * minutes, release: 345 * minutes}
 
 // suites lists all suites in the order in which they run. Directories are patterns for path.Match.
 var suites = []suite{
