@@ -39,6 +39,11 @@ func (r *run) startLossyProxy() *lossyProxy {
 		Transport: transport, FlushInterval: -1, ErrorLog: log.New(io.Discard, "", 0),
 		Rewrite: func(req *httputil.ProxyRequest) {
 			req.Out.URL.Scheme, req.Out.URL.Host = "http", r.addresses[int(requests.Add(1))%len(r.addresses)]
+			// If a node dies before its response headers, the transport closes the body and waits for its pending read.
+			// ReverseProxy's own body ignores that close, so the stream of an idle worker would never fail.
+			if req.Out.Body != nil {
+				req.Out.Body = req.In.Body
+			}
 			req.Out.Header.Del("Grpc-Accept-Encoding")
 			req.Out.Header.Del("Connect-Accept-Encoding")
 		},
