@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/pawlhq/pawl/internal/testwait"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
@@ -136,7 +135,7 @@ func casePolledTask(r *run) {
 	r.apply(r.taskType("polled", `"retryCount":50,"retryDelaySeconds":0,"timeoutPolicy":"RETRY"`))
 	x := r.start(`["task","$PREFIXpolled",{"text":"${workflow.input.test}"}]`)
 	requests := 0
-	testwait.Until(r, "the task to complete", func() bool {
+	r.until("the task to complete", func() bool {
 		requests++
 		base := "http://" + r.addresses[requests%len(r.addresses)] + "/api/tasks"
 		var task struct {

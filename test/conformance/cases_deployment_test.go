@@ -5,8 +5,6 @@ package conformance_test
 import (
 	"slices"
 	"strings"
-
-	"github.com/pawlhq/pawl/internal/testwait"
 )
 
 // change is a change of the code before a wait. The script has three variants: the original code, the
@@ -122,7 +120,7 @@ func caseF18Deployments(r *run) {
 		executions[i].expectNow(strings.SplitAfter(c.want, resumed)[0] + "RUNNING")
 	})
 	warned := slices.IndexFunc(changes, func(c change) bool { return c.warns })
-	testwait.Until(r, "the warning about other arguments", func() bool {
+	r.until("the warning about other arguments", func() bool {
 		return slices.ContainsFunc(strings.Split(w.log.text(), "\n"), func(line string) bool {
 			return strings.Contains(line, "has other arguments than its record") && strings.Contains(line, executions[warned].ID)
 		})

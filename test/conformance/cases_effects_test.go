@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/pawlhq/pawl/internal/testwait"
 )
 
 // These cases check that a cancellation, a stall or a failure neither loses an effect nor leaves one behind.
@@ -87,7 +85,7 @@ func caseDeclaredCompensation(r *run) {
 	x := r.start(`["do", ["race",["step","pay",1],["wait","s",0]], ` + declined + `]`)
 	r.awaitStart("pay")
 	x.signal("s", "0")
-	testwait.Until(r, "the function to fail", func() bool {
+	r.until("the function to fail", func() bool {
 		e, _ := x.read()
 		return e.Compensating || e.Ended != nil
 	})

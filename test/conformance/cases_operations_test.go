@@ -6,7 +6,6 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/pawlhq/pawl/internal/testwait"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
@@ -185,7 +184,7 @@ func caseRetryArchived(r *run) {
 func (x *execution) awaitArchived() {
 	x.r.Helper()
 	var cursor string
-	testwait.Until(x.r, "the execution to be archived", func() bool {
+	x.r.until("the execution to be archived", func() bool {
 		stream, err := x.r.client.Executions().Export(x.r.ctx, &apiv1.ExportExecutionsRequest{Behind: cursor})
 		if err != nil {
 			return false

@@ -5,8 +5,6 @@ package conformance_test
 import (
 	"fmt"
 	"strings"
-
-	"github.com/pawlhq/pawl/internal/testwait"
 )
 
 // These cases check payloads, bad input and bugs in a function.
@@ -30,7 +28,7 @@ func caseF24BadResult(r *run) {
 	for script, reason := range badValues {
 		r.reply("a", script)
 		x := r.start(`["try",["step","a",1]]`)
-		testwait.Until(r, "a stall", func() bool {
+		r.until("a stall", func() bool {
 			e, _ := x.read()
 			return e.Stalled || e.Ended != nil
 		})

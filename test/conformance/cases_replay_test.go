@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pawlhq/pawl/internal/testwait"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -106,7 +105,7 @@ func caseF15UnloadCatchAll(r *run) {
 		}
 	})
 	r.reply("c", `["threads"]`)
-	testwait.Until(r, "the threads to end", func() bool {
+	r.until("the threads to end", func() bool {
 		threads, err := r.startJob("c", 0).Wait(r.ctx)
 		check(r, err)
 		return threads.(float64) < allowed
@@ -160,7 +159,7 @@ func caseF21Logging(r *run) {
 		want += echoes("a", i, i+1) + `signal go COMPLETED {"result":0}` + "\n"
 	}
 	x.expect(want + `COMPLETED {"result":null}`)
-	testwait.Until(r, "the last line of the log", func() bool { return r.printed(r.name+" end") > 0 })
+	r.until("the last line of the log", func() bool { return r.printed(r.name+" end") > 0 })
 	for i := range replays {
 		for _, place := range []string{"before", "after"} {
 			if line := fmt.Sprint(r.name, " ", place, " ", i); r.printed(line) != 1 {
@@ -199,7 +198,7 @@ func (x *execution) awaitTasks(n int) {
 	x.r.Helper()
 	batch := max(1, n/10)
 	for want := batch; want <= n; want += batch {
-		testwait.Until(x.r, fmt.Sprint(want, " tasks"), func() bool {
+		x.r.until(fmt.Sprint(want, " tasks"), func() bool {
 			res, err := x.r.client.Executions().Get(x.r.ctx, &apiv1.GetExecutionRequest{ExecutionId: x.ID})
 			check(x.r, err)
 			return int(res.Execution.TaskCount) >= want

@@ -9,7 +9,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/pawlhq/pawl/internal/testwait"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
@@ -27,15 +26,15 @@ func caseF16FrozenWorker(r *run) {
 	x := r.start(`["list", ["step","a",1], ["step","b",2], ["step","c",3]]`)
 	r.awaitStart("a")
 	check(r, frozen.cmd.Process.Signal(syscall.SIGSTOP))
-	testwait.Until(r, "the function's lease to expire", func() bool { return x.task("$function").Retry > 0 })
+	r.until("the function's lease to expire", func() bool { return x.task("$function").Retry > 0 })
 	r.release("a")
 	r.launch(basicCode)
 	r.awaitStart("b")
 	// The thawed worker may take new leases, so the case pauses the queues that it could take them from.
 	r.pauseQueues(true, "main.v1", "b")
 	check(r, frozen.cmd.Process.Signal(syscall.SIGCONT))
-	testwait.Until(r, "the thawed worker to end its step", func() bool { return strings.Contains(frozen.log.text(), "a ends") })
-	testwait.Until(r, "the thawed worker to connect", func() bool { return r.connected("main.v1") == 2 })
+	r.until("the thawed worker to end its step", func() bool { return strings.Contains(frozen.log.text(), "a ends") })
+	r.until("the thawed worker to connect", func() bool { return r.connected("main.v1") == 2 })
 	r.stop(frozen)
 	r.pauseQueues(false, "main.v1", "b")
 	r.release("b")
@@ -215,7 +214,7 @@ func caseRetryAfterAndBreaker(r *run) {
 	r.reply("b", `["error","down"]`)
 	x := r.start(`["list", ["step","a","busy"], ["try",["step","b",1]]]`)
 	for attempt := uint32(1); attempt <= 2; attempt++ { // The first attempt is local, and the second one is queued.
-		testwait.Until(r, "the pause of the key", func() bool {
+		r.until("the pause of the key", func() bool {
 			if x.task("a").GetRetry() != attempt {
 				return false
 			}
@@ -335,7 +334,7 @@ func caseF32SkippedTime(outer *run) {
 		x := r.start(fmt.Sprintf(`["do", ["sleep",%d], ["step","a",1]]`, (29 * day).Milliseconds()))
 		x.awaitSuspended()
 		r.inProcess.Advance(29 * day)
-		testwait.Until(r, "the retry to be scheduled", func() bool { return x.task("a").GetRetry() == 1 })
+		r.until("the retry to be scheduled", func() bool { return x.task("a").GetRetry() == 1 })
 		x.awaitUnloaded()
 		r.inProcess.Advance(day)
 		x.expect("sleep sleep COMPLETED\n" + echoes("a", 1, 2) + `COMPLETED {"result":1}`)

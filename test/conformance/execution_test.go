@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pawlhq/pawl/internal/testwait"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
@@ -131,7 +130,7 @@ func (x *execution) task(ref string) *apiv1.Task {
 // child waits until a call has started its child execution, and returns the child.
 func (x *execution) child(ref string) *execution {
 	x.r.Helper()
-	testwait.Until(x.r, "the child of "+ref, func() bool { return x.task(ref).GetChildId() != "" })
+	x.r.until("the child of "+ref, func() bool { return x.task(ref).GetChildId() != "" })
 	return x.r.execution(x.task(ref).ChildId)
 }
 
@@ -159,7 +158,7 @@ func (x *execution) expectReason(pattern string) {
 func (x *execution) awaitStall(patterns ...string) {
 	x.r.Helper()
 	x.stalls = true
-	testwait.Until(x.r, "a stall", func() bool {
+	x.r.until("a stall", func() bool {
 		e, tasks := x.read()
 		if e.Status != apiv1.Execution_RUNNING {
 			x.r.Fatalf("the execution is %v, want a stall", e.Status)
@@ -176,7 +175,7 @@ func isStall(t *apiv1.Task) bool { return t.Ref == "$function" && t.Status == ap
 // await waits until count records match a pattern.
 func (x *execution) await(count int, pattern string) {
 	x.r.Helper()
-	testwait.Until(x.r, fmt.Sprintf("%d records like %q", count, pattern), func() bool {
+	x.r.until(fmt.Sprintf("%d records like %q", count, pattern), func() bool {
 		lines := x.records()
 		if len(slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return !matches(pattern, line) })) >= count {
 			return true
@@ -191,14 +190,14 @@ func (x *execution) await(count int, pattern string) {
 // awaitUnloaded waits until no worker holds the function.
 func (x *execution) awaitUnloaded() {
 	x.r.Helper()
-	testwait.Until(x.r, "the function to be unloaded", func() bool { return x.task("$function").Lease == 0 })
+	x.r.until("the function to be unloaded", func() bool { return x.task("$function").Lease == 0 })
 }
 
 // awaitSuspended waits until the function has made a call and is unloaded. It returns the reference name
 // of the last call.
 func (x *execution) awaitSuspended() (ref string) {
 	x.r.Helper()
-	testwait.Until(x.r, "the function to be suspended", func() bool {
+	x.r.until("the function to be suspended", func() bool {
 		_, tasks := x.read()
 		leased := false
 		for _, t := range tasks {

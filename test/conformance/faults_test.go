@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/pawlhq/pawl/internal/testwait"
 )
 
 // A point is a moment at which the driver can stop a case: the start of a step, a signal, or the release
@@ -142,3 +144,20 @@ func (r *run) awaitJoined() {
 
 // spareWorkers keeps the rounds from killing the case's workers. They still kill the leader.
 func (r *run) spareWorkers() { r.spared, r.lease = true, longLease }
+
+// until is testwait.Until for a case. Its timeout restarts after each round of kills, because a round holds the steps
+// of the case for up to maxRoundWait.
+func (r *run) until(description string, condition func() bool) {
+	r.Helper()
+	for _, round := range r.rounds {
+		met := false
+		testwait.Until(r, description, func() bool {
+			met = condition()
+			return met || isClosed(round.done)
+		})
+		if met {
+			return
+		}
+	}
+	testwait.Until(r, description, condition)
+}

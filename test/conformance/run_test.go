@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pawlhq/pawl/internal/testwait"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -221,7 +220,7 @@ func (r *run) started(selector string) []start {
 
 func (r *run) awaitStart(selector string) {
 	r.Helper()
-	testwait.Until(r, "the start of "+selector, func() bool { return len(r.started(selector)) > 0 })
+	r.until("the start of "+selector, func() bool { return len(r.started(selector)) > 0 })
 }
 
 // expectCalls checks the steps that have run, in the order of their first starts, such as "a 1, b 2".
@@ -267,7 +266,7 @@ func (r *run) taskType(name, fields string) string {
 
 func (r *run) awaitDefinition(w *worker, f function) {
 	r.Helper()
-	testwait.Until(r, "the registration of "+f.Name, func() bool {
+	r.until("the registration of "+f.Name, func() bool {
 		if !w.running() {
 			r.Fatalf("the worker has exited:\n%s", w.log.tail())
 		}

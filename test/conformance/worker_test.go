@@ -15,7 +15,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/pawlhq/pawl/internal/testwait"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -179,7 +178,7 @@ func (r *run) terminate(w *worker) {
 	w.stopped = true
 	name := regexp.MustCompile(fmt.Sprintf(`[/:]%d\b`, w.cmd.Process.Pid))
 	w.mu.Unlock()
-	testwait.Until(r, "the worker to connect", func() bool {
+	r.until("the worker to connect", func() bool {
 		list, err := r.client.Workers().List(r.ctx, &apiv1.ListWorkersRequest{})
 		return err == nil && slices.ContainsFunc(list.Workers, func(listed *apiv1.Worker) bool { return name.MatchString(listed.Name) })
 	})
@@ -188,7 +187,7 @@ func (r *run) terminate(w *worker) {
 
 func (r *run) awaitExit(w *worker) {
 	r.Helper()
-	testwait.Until(r, "the worker to exit", func() bool { return !w.running() })
+	r.until("the worker to exit", func() bool { return !w.running() })
 	if state := w.cmd.ProcessState; !state.Success() {
 		r.Fatalf("the worker has ended with %v, want exit code 0", state)
 	}
