@@ -39,7 +39,7 @@ func (s *State) repeatedByRetry(e *execution, t *task) bool {
 		return s.mayTry(e, t)
 	}
 	c := &s.callOf(t).call
-	return !t.retried && !c.dropped && (failedYet(t) || t.id.Serial == e.function.cause || c.interrupted && t.status == TaskStatusCanceled || s.unhandledChild(e, t))
+	return !t.retried && !c.dropped && (failedYet(t) || e.function.failedBy(t) || c.interrupted && t.status == TaskStatusCanceled || s.unhandledChild(e, t))
 }
 
 // unhandledChild reports whether t is a failed child after which its function has done nothing. The function may have

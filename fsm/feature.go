@@ -6,6 +6,9 @@ type Feature struct {
 	refusal string
 }
 
+// Interaction is the State version of requests, entities, callback URLs, delayed starts and options for calls.
+const Interaction = Version16
+
 var (
 	featureBase     = &Feature{Since: Version1}
 	featureByFields = &Feature{} // the command's feature method decides
@@ -20,6 +23,8 @@ var (
 	featureRequestContext = &Feature{RequestContexts, "request contexts are unavailable until all nodes are upgraded"}
 	featureStepDefaults   = &Feature{StepDefaults, "step options in code are unavailable until all nodes are upgraded"}
 	featureTriggers       = &Feature{Triggers, "triggers are unavailable until all nodes are upgraded"}
+
+	featureInteraction = &Feature{Interaction, "requests, entities, callbacks, delays and call options are unavailable until all nodes are upgraded"}
 
 	featureScheduleHold = &Feature{Version2, "schedules cannot be paused all at once until all nodes are upgraded"}
 	featureMembers      = &Feature{Version2, "members cannot be changed until all nodes are upgraded"}

@@ -46,6 +46,7 @@ type functionState struct {
 	// These lists are never changed in place.
 	unconfirmed      []uint32 // ascending ids of calls
 	skipped          []uint32 // ascending ids of completed calls whose results no code has received
+	unhandled        []uint32 // ascending serials of the failed tasks besides cause
 	changedArguments []string // reference names
 	secrets          []PinnedSecret
 }
@@ -73,6 +74,7 @@ func (x *functionState) fields(f *store.Codec) {
 	store.Each(f, 20, &x.skipped, store.Num)
 	store.List(f, 40, &x.secrets, (*PinnedSecret).fields)
 	store.Num(f, 41, &x.fairLocal)
+	store.Each(f, 42, &x.unhandled, store.Num)
 }
 
 // newFunctionState returns the initial state for an execution of a plan, or nil if the plan is no function.

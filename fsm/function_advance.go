@@ -43,6 +43,11 @@ type AdvanceFunction struct {
 	ReferenceKey *ReferenceKey
 	// Pins has the secrets that the worker received with the lease. It requires ReferenceKey.
 	Pins []PinnedSecret
+	// Unhandled names the failed calls besides Cause whose errors no code has handled.
+	Unhandled []string
+	// EntityState replaces the state of a method's entity with ThenReturn, and DeleteEntity deletes it.
+	EntityState  []byte
+	DeleteEntity bool
 }
 
 // StepResult is the successful result of a step, with the step's own lease.
@@ -128,6 +133,9 @@ func (c *AdvanceFunction) fields(f *store.Codec) {
 	store.Num(f, 17, &c.OnContinue)
 	store.Optional(f, 40, &c.ReferenceKey, (*ReferenceKey).fields)
 	store.List(f, 41, &c.Pins, (*PinnedSecret).fields)
+	store.Each(f, 42, &c.Unhandled, store.Str)
+	f.Bytes(43, &c.EntityState)
+	f.Flag(44, &c.DeleteEntity)
 }
 
 func (x *StepResult) fields(f *store.Codec) {
@@ -167,7 +175,7 @@ func (c *AdvanceFunction) validate() *Rejection {
 		}
 	}
 	return first(checkTask("task", c.Task), checkLease(c.Lease), checkObject("output", c.Payload),
-		checkText("reason", c.Reason), checkName("cause", c.Cause, false), c.validateProtocol())
+		checkText("reason", c.Reason), checkName("cause", c.Cause, false), checkUnhandled(c.Unhandled), c.validateProtocol())
 }
 
 // clone returns a copy whose payloads can be replaced.
@@ -316,9 +324,7 @@ func (s *State) afterAdvance(e *execution, c *AdvanceFunction) (released bool, r
 		return true, nil
 	case ThenFail:
 		end.status, end.reason = TaskStatusFailedTerminal, c.Reason
-		if t, ok := s.latestOf(e, c.Cause); ok && e.isCall(t) && t.entry != 0 && !t.status.Successful() {
-			e.function.cause = t.id.Serial
-		}
+		s.noteUnhandled(e, c)
 	case ThenCanceled:
 		end.status, end.reason = TaskStatusCanceled, cancelText(e.function.cancelReason)
 	}

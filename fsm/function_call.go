@@ -45,6 +45,17 @@ type Call struct {
 	Delta *Delta
 	// PlainHash is the hash of the input before its secrets were encrypted, or 0 if it has none.
 	PlainHash uint64
+	// Key is the idempotency key of a started execution, the deduplication key of a signal, or the id of a callback's handle.
+	Key string
+	// Domain routes a step, a task or a compensation to the workers of one domain.
+	Domain string
+	// Child is set in a registration whose Name is a definition.
+	Child bool
+	// Request is the task that a reply ends, and Rejects makes that task fail.
+	Request TaskID
+	Rejects bool
+	// Validated means that the worker accepts or rejects the body of a callback.
+	Validated bool
 }
 
 // StartsExecution reports whether the call starts a child or a detached execution.
@@ -67,12 +78,18 @@ func (c *Call) fields(f *store.Codec) {
 	store.Str(f, 14, &c.Replaces)
 	store.Optional(f, 15, &c.Delta, (*Delta).fields)
 	store.Num(f, 40, &c.PlainHash)
+	store.Str(f, 41, &c.Key)
+	store.Str(f, 42, &c.Domain)
+	f.Flag(43, &c.Child)
+	taskID(f, 44, &c.Request)
+	f.Flag(45, &c.Rejects)
+	f.Flag(46, &c.Validated)
 }
 
 func (c *Call) validate() *Rejection {
 	switch {
-	case c.Kind < def.CallStep || c.Kind > def.CallCompensation:
-		return badField("calls.kind", "must be STEP, TASK, CHILD, START, SLEEP, SIGNAL, VALUE, STATE or COMPENSATION")
+	case c.Kind < def.CallStep || c.Kind > def.CallSend || c.Kind == def.CallCancellation:
+		return badField("calls.kind", "must be STEP, TASK, CHILD, START, SLEEP, SIGNAL, VALUE, STATE, COMPENSATION, REQUEST, REPLY, CALLBACK or SEND")
 	case c.Ref == def.FunctionRef:
 		return badField("calls.ref", "must not be ", def.FunctionRef)
 	case c.Kind == def.CallTask && !def.Callable(c.Name):

@@ -23,6 +23,7 @@ const (
 	NoteCleanup                              // the call may have run only because of a bug
 	NoteRejectedSignal                       // the signal does not fit its type, so the call waits again
 	NoteUnused                               // the code has not made the call
+	NoteAccepted                             // the request or callback fits its type
 )
 
 func (n *CallNote) fields(f *store.Codec) {

@@ -33,10 +33,24 @@ func functionFeature(hasSagaFields bool) *Feature {
 }
 
 func (c *AdvanceFunction) feature() *Feature {
+	if c.usesInteraction() {
+		return featureInteraction
+	}
 	if slices.ContainsFunc(c.Calls, Call.hasDelta) {
 		return featureSharedArguments
 	}
 	return functionFeature(c.Protocol != 0)
+}
+
+// usesInteraction reports whether the report has a field or a kind that the State version Interaction introduced.
+func (c *AdvanceFunction) usesInteraction() bool {
+	return len(c.EntityState) > 0 || c.DeleteEntity || len(c.Unhandled) > 0 || slices.ContainsFunc(c.Calls, Call.usesInteraction) ||
+		slices.ContainsFunc(c.Notes, func(n CallNote) bool { return n.Kind == NoteAccepted })
+}
+
+func (c Call) usesInteraction() bool {
+	return c.Kind >= def.CallRequest || c.Key != "" || c.Domain != "" || c.Child || !c.Request.IsZero() || c.Rejects || c.Validated ||
+		c.Kind == def.CallChild && c.CompensatedBy != ""
 }
 
 func (c *RegisterFunction) feature() *Feature { return functionFeature(c.Protocol != 0) }
@@ -67,7 +81,7 @@ func (c *AdvanceFunction) validateProtocol() *Rejection {
 }
 
 func (c Call) needsProtocol2() bool {
-	return c.Kind == def.CallCompensation || c.Shielded || c.Interrupted || c.CompensatedBy != ""
+	return c.Kind == def.CallCompensation || c.Shielded || c.Interrupted || c.CompensatedBy != "" || c.usesInteraction()
 }
 
 // isTrueGuard reports whether the call records that the execution follows newer code. A protocol 1 worker with the older

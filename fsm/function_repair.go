@@ -160,7 +160,7 @@ func (s *State) reopenInFunction(r *run, t *task) {
 		r.e.ended = false
 		s.attemptAgain(r, t)
 		s.callAgain(r)
-	case failedYet(t), (t.id.Serial == x.cause || s.unhandledChild(r.e, t)) && r.e.revival.mode != reviveRerun:
+	case failedYet(t), (x.failedBy(t) || s.unhandledChild(r.e, t)) && r.e.revival.mode != reviveRerun:
 		s.attemptAgain(r, t)
 	}
 }

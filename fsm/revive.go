@@ -236,7 +236,7 @@ func (s *State) revived(r *run) {
 		}
 	}
 	if e.function != nil && !r.stop {
-		e.function.cause = 0
+		e.function.cause, e.function.unhandled = 0, nil
 	}
 	if !r.stop {
 		s.hold(r) // with what the phases before have held: passes look at all of it

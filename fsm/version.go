@@ -29,9 +29,10 @@ const (
 	Version13 // compensations of functions on the server, stalls, and idempotency keys that survive a restore
 	Version14 // the same rules for every start, fair limits across queues, and settings that belong to a function
 	Version15 // checkpoints, request context, and triggers that are declared in code
+	Version16 // requests, entities, callback URLs, delayed starts and options for calls
 
 	// Newest is the version that this program raises a cluster to.
-	Newest = Version15
+	Newest = Version16
 )
 
 // since reports whether State is at v or above, so that what came with v holds.

@@ -44,7 +44,7 @@ func (f *functions) Register(ctx context.Context, req *apiv1.RegisterFunctionReq
 // change State, but arrived in the same release as checkpoints.
 var optionalFeatures = map[string]fsm.Version{
 	"checkpoints": fsm.Checkpoints, "request_context": fsm.RequestContexts, "skipped_time": fsm.Checkpoints,
-	"step_defaults": fsm.StepDefaults, "task_logs": fsm.Checkpoints, "triggers": fsm.Triggers,
+	"step_defaults": fsm.StepDefaults, "task_logs": fsm.Checkpoints, "triggers": fsm.Triggers, "interaction": fsm.Interaction,
 }
 
 // Features returns the optional features that all nodes support.
@@ -102,7 +102,7 @@ func advanceBody(task fsm.TaskID, lease fsm.Lease, r *apiv1.AdvanceReport, stepL
 		Protocol: commandProtocol(r.GetProtocol()), Interrupts: r.GetInterrupts(), Partial: r.GetPartial(),
 	}
 	for _, n := range r.GetNotes() {
-		if n.Kind < apiv1.CallNote_CHANGED_ARGUMENTS || n.Kind > apiv1.CallNote_UNUSED {
+		if n.Kind < apiv1.CallNote_CHANGED_ARGUMENTS || n.Kind > apiv1.CallNote_ACCEPTED {
 			return nil, unknownValue("notes.kind", n.Kind.Descriptor())
 		}
 		c.Notes = append(c.Notes, fsm.CallNote{Ref: n.Ref, Kind: fsm.NoteKind(n.Kind), Reason: n.Reason})
@@ -118,16 +118,9 @@ func advanceBody(task fsm.TaskID, lease fsm.Lease, r *apiv1.AdvanceReport, stepL
 		c.Calls = make([]fsm.Call, n)
 	}
 	for i, x := range r.GetCalls() {
-		if x.Kind < apiv1.CallKind_CALL_KIND_STEP || x.Kind > apiv1.CallKind_CALL_KIND_CANCELLATION {
-			return nil, unknownValue("calls.kind", x.Kind.Descriptor())
-		}
-		c.Calls[i] = fsm.Call{
-			Ref: x.Ref, Kind: def.CallKind(x.Kind), Name: x.Name, Digest: x.Digest, Input: payload(x.Input),
-			Local: x.Local, Compensation: x.Compensation, Version: x.Version, Millis: fsm.Millis(x.Millis),
-			Shielded: x.Shielded, Interrupted: x.Interrupted, CompensatedBy: x.CompensatedBy, Replaces: x.Replaces,
-		}
-		if x.Until != nil { // a deadline before the epoch has passed too
-			c.Calls[i].Until = fsm.Millis(max(1, x.Until.AsTime().UnixMilli()))
+		var err error
+		if c.Calls[i], err = commandCall(x); err != nil {
+			return nil, err
 		}
 	}
 	switch then := r.GetThen().(type) {
@@ -135,9 +128,10 @@ func advanceBody(task fsm.TaskID, lease fsm.Lease, r *apiv1.AdvanceReport, stepL
 		c.Then = fsm.ThenSuspend
 	case *apiv1.AdvanceReport_Return:
 		c.Then, c.Payload = fsm.ThenReturn, payload(then.Return.GetOutput())
+		c.EntityState, c.DeleteEntity = payload(then.Return.GetEntityState()), then.Return.GetDeleteEntity()
 	case *apiv1.AdvanceReport_Fail:
 		c.Then, c.Payload = fsm.ThenFail, payload(then.Fail.GetOutput())
-		c.Reason, c.Cause = then.Fail.GetReason(), then.Fail.GetCause()
+		c.Reason, c.Cause, c.Unhandled = then.Fail.GetReason(), then.Fail.GetCause(), then.Fail.GetUnhandled()
 	case *apiv1.AdvanceReport_Canceled:
 		c.Then = fsm.ThenCanceled
 	case *apiv1.AdvanceReport_Continue:
@@ -148,6 +142,25 @@ func advanceBody(task fsm.TaskID, lease fsm.Lease, r *apiv1.AdvanceReport, stepL
 		c.Then, c.Payload, c.OnContinue = fsm.ThenContinue, payload(then.Continue.GetInput()), fsm.OnContinue(choice)
 	}
 	return c, nil
+}
+
+func commandCall(x *apiv1.NewCall) (c fsm.Call, err error) {
+	if x.Kind < apiv1.CallKind_CALL_KIND_STEP || x.Kind > apiv1.CallKind_CALL_KIND_SEND {
+		return c, unknownValue("calls.kind", x.Kind.Descriptor())
+	}
+	c = fsm.Call{
+		Ref: x.Ref, Kind: def.CallKind(x.Kind), Name: x.Name, Digest: x.Digest, Input: payload(x.Input),
+		Local: x.Local, Compensation: x.Compensation, Version: x.Version, Millis: fsm.Millis(x.Millis),
+		Shielded: x.Shielded, Interrupted: x.Interrupted, CompensatedBy: x.CompensatedBy, Replaces: x.Replaces,
+		Key: x.Key, Domain: x.Domain, Child: x.Child, Rejects: x.Rejects, Validated: x.Validated,
+	}
+	if x.Until != nil { // a deadline before the epoch has passed too
+		c.Until = fsm.Millis(max(1, x.Until.AsTime().UnixMilli()))
+	}
+	if x.Request != "" {
+		c.Request, err = taskID("calls.request", x.Request)
+	}
+	return c, err
 }
 
 func wireAdvance(exec fsm.ExecID, a *fsm.Advanced) *apiv1.AdvanceResult {

@@ -8,6 +8,13 @@ import (
 
 // checkVersion refuses a command that a node of an earlier version could not read.
 func (g *gate) checkVersion(ctx context.Context, body fsm.Body) error {
+	if c, ok := body.(*fsm.AdvanceFunction); ok && len(c.Unhandled) > 0 { // a function must be able to fail during an upgrade
+		if known, err := g.hasVersion(ctx, fsm.Interaction); err != nil {
+			return err
+		} else if !known {
+			c.Unhandled = nil
+		}
+	}
 	feature := fsm.RequiredFeature(body)
 	if ok, err := g.hasVersion(ctx, feature.Since); ok || err != nil {
 		return err

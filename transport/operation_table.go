@@ -164,7 +164,7 @@ func definitionOperations() []operation {
 func executionOperations() []operation {
 	return slices.Concat(
 		rows(needs(access.ExecutionRead), unaryCall,
-			rpc.ExecutionServiceGetProcedure, rpc.ExecutionServiceListProcedure, rpc.ExecutionServiceExplainProcedure,
+			rpc.ExecutionServiceGetProcedure, rpc.ExecutionServiceFindProcedure, rpc.ExecutionServiceListProcedure, rpc.ExecutionServiceExplainProcedure,
 			rpc.ExecutionServiceInspectProcedure, rpc.TaskServiceListProcedure, rpc.HumanServiceListProcedure,
 			rpc.EventServiceListHandledProcedure, rpc.ScheduleServiceRunsProcedure, rpc.FunctionServiceCallsProcedure,
 			rpc.PolicyServiceListKeysProcedure),
@@ -235,7 +235,8 @@ func repairOperations() []operation {
 func taskOperations() []operation {
 	return slices.Concat(
 		rows(needs(access.TaskWork), workerStream, rpc.WorkerServiceWorkProcedure),
-		rows(needs(access.TaskWork), extendCall, rpc.TaskServiceAppendChunksProcedure, rpc.TaskServiceCheckpointProcedure, rpc.TaskServiceAppendLogsProcedure),
+		rows(needs(access.TaskWork), extendCall, rpc.TaskServiceAppendChunksProcedure, rpc.TaskServiceCheckpointProcedure, rpc.TaskServiceAppendLogsProcedure,
+			rpc.TaskServiceIssueCallbackProcedure),
 		rows(registerFunction, unaryCall, rpc.FunctionServiceRegisterProcedure, rpc.FunctionServiceRegisterStepsProcedure),
 		rows(needs(access.TaskWork), waitCall, rpc.TaskServicePollProcedure),
 		rows(needs(access.TaskWork), restCall, "GET /api/tasks/poll/batch/{taskType}", "GET /api/tasks/poll/{taskType}"),

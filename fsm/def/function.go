@@ -41,13 +41,17 @@ const (
 	CallState                            // a change of the execution's variables
 	CallCompensation                     // the registration of a compensation
 	CallCancellation                     // a request to stop, which only the server records
+	CallRequest                          // a wait for a request
+	CallReply                            // the reply to a request
+	CallCallback                         // a wait for a POST to a callback URL
+	CallSend                             // a signal to another execution
 )
 
 // HasEffect reports whether a call of this kind can change something outside its execution.
-func (k CallKind) HasEffect() bool { return k <= CallStart }
+func (k CallKind) HasEffect() bool { return k <= CallStart || k == CallSend }
 
 // Immediate reports whether a call of this kind ends in the command that makes it, without a journal entry.
-func (k CallKind) Immediate() bool { return k >= CallValue && k <= CallCompensation }
+func (k CallKind) Immediate() bool { return k >= CallValue && k <= CallCompensation || k == CallReply }
 
 // FunctionQueue returns the task type of one version of a function.
 func FunctionQueue(name string, version int32) string {

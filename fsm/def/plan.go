@@ -86,6 +86,10 @@ type Plan struct {
 	Newer []Problem
 	// Function is set if the only step is a durable function.
 	Function bool
+	// Entity is the entity type of which the function is a method, or empty.
+	Entity string
+	// RequestTo is the function that a request's definition addresses. It is empty in other definitions.
+	RequestTo string
 	// InCode has a problem for each function and declared step, for State versions that refuse them.
 	InCode []Problem
 	// Options summarizes the member "pawl" of its steps, and Compensates is set if a step has a compensation.

@@ -42,10 +42,12 @@ export interface Calls {
   'Task.Extend': [ExtendTaskRequest, ExtendTaskResponse]
   'Task.AppendChunks': [AppendChunksRequest, AppendChunksResponse]
   'Task.Checkpoint': [CheckpointTaskRequest, CheckpointTaskResponse]
+  'Task.IssueCallback': [IssueCallbackRequest, IssueCallbackResponse]
   'Task.AppendLogs': [AppendLogsRequest, AppendLogsResponse]
   'Task.Poll': [PollTasksRequest, PollTasksResponse]
   'Execution.Start': [StartExecutionRequest, StartExecutionResponse]
   'Execution.Get': [GetExecutionRequest, GetExecutionResponse]
+  'Execution.Find': [FindExecutionRequest, FindExecutionResponse]
   'Execution.List': [ListExecutionsRequest, ListExecutionsResponse]
   'Execution.StartAndWait': [StartAndWaitRequest, StartAndWaitResponse]
   'Execution.Wait': [WaitExecutionRequest, WaitExecutionResponse]
@@ -87,6 +89,11 @@ export interface Calls {
   'Definition.DeleteTaskType': [DeleteTaskTypeRequest, DeleteTaskTypeResponse]
   'Definition.History': [DefinitionHistoryRequest, DefinitionHistoryResponse]
   'Definition.Rollback': [RollbackDefinitionRequest, RollbackDefinitionResponse]
+  'Entity.Types': [ListEntityTypesRequest, ListEntityTypesResponse]
+  'Entity.Get': [GetEntityRequest, GetEntityResponse]
+  'Entity.List': [ListEntitiesRequest, ListEntitiesResponse]
+  'Entity.Set': [SetEntityRequest, SetEntityResponse]
+  'Entity.Delete': [DeleteEntityRequest, DeleteEntityResponse]
   'Event.PutHandler': [PutHandlerRequest, PutHandlerResponse]
   'Event.GetHandler': [GetHandlerRequest, GetHandlerResponse]
   'Event.ListHandlers': [ListHandlersRequest, ListHandlersResponse]
@@ -235,7 +242,9 @@ export interface StreamExecutionResponse { chunks?: Chunk[]; ended?: boolean; st
 export interface Chunk { cursor?: string; taskId?: string; ref?: string; attempt?: number; first?: boolean; missed?: string; time?: string; data?: string; }
 export interface Task { id?: string; executionId?: string; serial?: number; ref?: string; name?: string; type?: string; kind?: string; status?: TaskStatus; seq?: number; retry?: number; iteration?: number; retriedOf?: string; retried?: boolean; executed?: boolean; scheduled?: string; started?: string; ended?: string; updated?: string; input?: string; output?: string; reason?: string; worker?: string; lease?: string; doneLease?: string; unfenced?: boolean; queue?: string; childId?: string; polls?: number; startDelaySeconds?: string; callbackSeconds?: string; due?: string; within?: number; step?: string; after?: number; entry?: number; suspended?: boolean; compensation?: boolean; changedArguments?: boolean; checkpoint?: string; progressed?: string; }
 export type TaskStatus = 'STATUS_UNSPECIFIED' | 'SCHEDULED' | 'IN_PROGRESS' | 'COMPLETED' | 'COMPLETED_WITH_ERRORS' | 'SKIPPED' | 'FAILED' | 'FAILED_WITH_TERMINAL_ERROR' | 'TIMED_OUT' | 'CANCELED'
-export interface LeasedTask { taskId?: string; executionId?: string; lease?: string; queue?: string; type?: string; ref?: string; definition?: string; retry?: number; iteration?: number; priority?: number; correlation?: string; input?: string; scheduled?: string; responseMillis?: string; runtimeMetadata?: Record<string, string>; idempotencyKey?: string; replay?: boolean; step?: boolean; traceparent?: string; tracestate?: string; valueSeed?: string; compensatedKey?: string; checkpoint?: string; context?: Record<string, string>; }
+export interface LeasedTask { taskId?: string; executionId?: string; lease?: string; queue?: string; type?: string; ref?: string; definition?: string; retry?: number; iteration?: number; priority?: number; correlation?: string; input?: string; scheduled?: string; responseMillis?: string; runtimeMetadata?: Record<string, string>; idempotencyKey?: string; replay?: boolean; step?: boolean; traceparent?: string; tracestate?: string; valueSeed?: string; compensatedKey?: string; checkpoint?: string; context?: Record<string, string>; entityState?: string; }
+export interface IssueCallbackRequest { taskId?: string; lease?: string; ref?: string; id?: string; }
+export interface IssueCallbackResponse { url?: string; position?: string; }
 export interface GetTaskRequest { taskId?: string; read?: Read; }
 export interface GetTaskResponse { task?: Task; position?: string; }
 export interface TaskLogsRequest { taskId?: string; read?: Read; }
@@ -258,14 +267,16 @@ export interface AppendLogsRequest { taskId?: string; lease?: string; lines?: Lo
 export interface AppendLogsResponse { position?: string; }
 export interface PollTasksRequest { worker?: string; types?: string[]; domain?: string; count?: number; timeoutMillis?: number; }
 export interface PollTasksResponse { tasks?: LeasedTask[]; }
-export interface Execution { id?: string; definition?: string; version?: number; status?: ExecutionStatus; reason?: string; created?: string; updated?: string; ended?: string; input?: string; output?: string; variables?: string; correlation?: string; priority?: number; key?: string; createdBy?: string; parentTaskId?: string; failedRefs?: string[]; failedTaskId?: string; taskCount?: number; unreadMessageCount?: number; failureWorkflowId?: string; failedExecutionId?: string; failureWorkflowError?: string; startedBy?: string; function?: boolean; canceling?: boolean; supersededBy?: string; policy?: string; policyKey?: string; compensating?: boolean; compensated?: boolean; traceId?: string; traceUrl?: string; stalled?: boolean; stallReason?: string; failedCompensations?: number; changedArguments?: string[]; context?: Record<string, string>; stallError?: string; }
+export interface Execution { id?: string; definition?: string; version?: number; status?: ExecutionStatus; reason?: string; created?: string; updated?: string; ended?: string; input?: string; output?: string; variables?: string; correlation?: string; priority?: number; key?: string; createdBy?: string; parentTaskId?: string; failedRefs?: string[]; failedTaskId?: string; taskCount?: number; unreadMessageCount?: number; failureWorkflowId?: string; failedExecutionId?: string; failureWorkflowError?: string; startedBy?: string; function?: boolean; canceling?: boolean; supersededBy?: string; policy?: string; policyKey?: string; compensating?: boolean; compensated?: boolean; traceId?: string; traceUrl?: string; stalled?: boolean; stallReason?: string; failedCompensations?: number; changedArguments?: string[]; context?: Record<string, string>; stallError?: string; delayedUntil?: string; entity?: string; entityKey?: string; requestFunction?: string; requestTargetId?: string; }
 export type ExecutionStatus = 'STATUS_UNSPECIFIED' | 'RUNNING' | 'PAUSED' | 'COMPLETED' | 'FAILED' | 'TIMED_OUT' | 'TERMINATED'
-export interface UnreadMessage { id?: string; received?: string; body?: string; name?: string; }
-export interface StartExecutionRequest { name?: string; version?: number; input?: string; key?: string; strategy?: StartExecutionRequestStrategy; correlation?: string; priority?: number; taskToDomain?: Record<string, string>; definition?: string; createdBy?: string; requestId?: string; job?: boolean; traceparent?: string; tracestate?: string; context?: Record<string, string>; }
+export interface UnreadMessage { id?: string; received?: string; body?: string; name?: string; requestExecutionId?: string; }
+export interface StartExecutionRequest { name?: string; version?: number; input?: string; key?: string; strategy?: StartExecutionRequestStrategy; correlation?: string; priority?: number; taskToDomain?: Record<string, string>; definition?: string; createdBy?: string; requestId?: string; job?: boolean; traceparent?: string; tracestate?: string; context?: Record<string, string>; delayMillis?: string; }
 export type StartExecutionRequestStrategy = 'FAIL' | 'RETURN_EXISTING' | 'FAIL_ON_RUNNING'
 export interface StartExecutionResponse { executionId?: string; position?: string; existing?: boolean; warnings?: Problem[]; }
 export interface GetExecutionRequest { executionId?: string; tasks?: boolean; firstSerial?: number; taskLimit?: number; read?: Read; messages?: boolean; pageBySize?: boolean; }
 export interface GetExecutionResponse { execution?: Execution; tasks?: Task[]; nextSerial?: number; position?: string; unreadMessages?: UnreadMessage[]; }
+export interface FindExecutionRequest { definition?: string; key?: string; scope?: string; read?: Read; }
+export interface FindExecutionResponse { executionId?: string; position?: string; }
 export interface ListExecutionsRequest { definition?: string; status?: ExecutionStatus; correlation?: string; cursor?: string; limit?: number; read?: Read; query?: string; text?: string; sort?: string; count?: boolean; tally?: boolean; search?: string; timeZone?: string; }
 export interface ListExecutionsResponse { executions?: Execution[]; next?: string; total?: string; position?: string; partial?: boolean; statuses?: Record<string, string>; statusesPartial?: boolean; searchMode?: string; }
 export interface WaitExecutionRequest { executionId?: string; timeoutMillis?: number; atLeast?: string; untilRefs?: string[]; }
@@ -275,8 +286,8 @@ export interface StartAndWaitResponse { executionId?: string; existing?: boolean
 export interface WatchExecutionRequest { executionId?: string; atLeast?: string; }
 export interface WatchExecutionResponse { execution?: Execution; tasks?: Task[]; more?: boolean; changes?: ExecutionChange[]; position?: string; gap?: boolean; ended?: boolean; goElsewhere?: GoElsewhere; }
 export interface ExecutionChange { kind?: string; time?: string; status?: ExecutionStatus; taskId?: string; ref?: string; taskStatus?: TaskStatus; retry?: number; retries?: boolean; delayMillis?: string; queue?: string; reason?: string; }
-export interface SignalExecutionRequest { executionId?: string; ref?: string; status?: TaskStatus; output?: string; reason?: string; requestId?: string; }
-export interface SignalExecutionResponse { taskId?: string; position?: string; kept?: boolean; }
+export interface SignalExecutionRequest { executionId?: string; ref?: string; status?: TaskStatus; output?: string; reason?: string; requestId?: string; key?: string; }
+export interface SignalExecutionResponse { taskId?: string; position?: string; kept?: boolean; duplicate?: boolean; }
 export interface PushMessageRequest { executionId?: string; body?: string; requestId?: string; }
 export interface PushMessageResponse { messageId?: string; position?: string; }
 export interface PauseExecutionRequest { executionId?: string; requestId?: string; reason?: string; }
@@ -378,6 +389,19 @@ export interface DefinitionHistoryRequest { kind?: DefinitionKind; name?: string
 export interface DefinitionHistoryResponse { revisions?: Revision[]; position?: string; }
 export interface RollbackDefinitionRequest { kind?: DefinitionKind; name?: string; toRevision?: number; ifRevision?: number; reason?: string; dryRun?: boolean; requestId?: string; }
 export interface RollbackDefinitionResponse { position?: string; revision?: number; unchanged?: boolean; preview?: ChangePreview; }
+export interface EntityType { name?: string; methods?: string[]; count?: string; }
+export interface Entity { type?: string; key?: string; state?: string; revision?: string; updated?: string; running?: EntityCall; waiting?: EntityCall[]; waitingCount?: number; }
+export interface EntityCall { executionId?: string; method?: string; created?: string; }
+export interface ListEntityTypesRequest { read?: Read; }
+export interface ListEntityTypesResponse { types?: EntityType[]; position?: string; }
+export interface GetEntityRequest { type?: string; key?: string; read?: Read; }
+export interface GetEntityResponse { entity?: Entity; position?: string; }
+export interface ListEntitiesRequest { type?: string; prefix?: string; cursor?: string; limit?: number; read?: Read; }
+export interface ListEntitiesResponse { entities?: Entity[]; next?: string; position?: string; }
+export interface SetEntityRequest { type?: string; key?: string; state?: string; ifRevision?: string; requestId?: string; }
+export interface SetEntityResponse { position?: string; }
+export interface DeleteEntityRequest { type?: string; key?: string; ifRevision?: string; requestId?: string; }
+export interface DeleteEntityResponse { position?: string; }
 export type PutMode = 'PUT_ALWAYS' | 'PUT_NEW' | 'PUT_REPLACE'
 export interface EventHandler { name?: string; event?: string; active?: boolean; source?: string; created?: string; updated?: string; }
 export interface PutHandlerRequest { source?: string; mode?: PutMode; requestId?: string; }
@@ -401,8 +425,9 @@ export interface ListWebhooksRequest { read?: Read; }
 export interface ListWebhooksResponse { webhooks?: Webhook[]; position?: string; }
 export interface DeleteWebhookRequest { name?: string; requestId?: string; }
 export interface DeleteWebhookResponse { position?: string; }
-export type CallKind = 'CALL_KIND_UNSPECIFIED' | 'CALL_KIND_STEP' | 'CALL_KIND_TASK' | 'CALL_KIND_CHILD' | 'CALL_KIND_START' | 'CALL_KIND_SLEEP' | 'CALL_KIND_SIGNAL' | 'CALL_KIND_VALUE' | 'CALL_KIND_STATE' | 'CALL_KIND_COMPENSATION' | 'CALL_KIND_CANCELLATION'
-export interface RegisterFunctionRequest { name?: string; version?: number; protocol?: number; triggers?: TriggerList; }
+export type CallKind = 'CALL_KIND_UNSPECIFIED' | 'CALL_KIND_STEP' | 'CALL_KIND_TASK' | 'CALL_KIND_CHILD' | 'CALL_KIND_START' | 'CALL_KIND_SLEEP' | 'CALL_KIND_SIGNAL' | 'CALL_KIND_VALUE' | 'CALL_KIND_STATE' | 'CALL_KIND_COMPENSATION' | 'CALL_KIND_CANCELLATION' | 'CALL_KIND_REQUEST' | 'CALL_KIND_REPLY' | 'CALL_KIND_CALLBACK' | 'CALL_KIND_SEND'
+export interface RegisterFunctionRequest { name?: string; version?: number; protocol?: number; triggers?: TriggerList; requests?: RequestDeclaration[]; entity?: string; }
+export interface RequestDeclaration { name?: string; starts?: boolean; }
 export interface RegisterFunctionResponse { existing?: boolean; position?: string; protocol?: number; triggers?: Declaration[]; }
 export interface TriggerList { triggers?: Trigger[]; }
 export interface Trigger { name?: string; cron?: CronTrigger; event?: EventTrigger; }
@@ -421,17 +446,17 @@ export interface ListFeaturesRequest { }
 export interface ListFeaturesResponse { features?: string[]; }
 export interface ListCallsRequest { executionId?: string; from?: number; read?: Read; }
 export interface ListCallsResponse { journal?: Journal; position?: string; }
-export interface NewCall { ref?: string; kind?: CallKind; name?: string; digest?: string; input?: string; local?: boolean; compensation?: boolean; version?: number; millis?: string; until?: string; shielded?: boolean; compensatedBy?: string; interrupted?: boolean; replaces?: string; }
-export interface RecordedCall { id?: number; ref?: string; kind?: CallKind; name?: string; digest?: string; outcome?: RecordedCallOutcome; entry?: number; output?: string; reason?: string; compensation?: boolean; compensatedBy?: string; changedArguments?: boolean; cleanup?: boolean; }
+export interface NewCall { ref?: string; kind?: CallKind; name?: string; digest?: string; input?: string; local?: boolean; compensation?: boolean; version?: number; millis?: string; until?: string; shielded?: boolean; compensatedBy?: string; interrupted?: boolean; replaces?: string; key?: string; domain?: string; request?: string; rejects?: boolean; child?: boolean; validated?: boolean; }
+export interface RecordedCall { id?: number; ref?: string; kind?: CallKind; name?: string; digest?: string; outcome?: RecordedCallOutcome; entry?: number; output?: string; reason?: string; compensation?: boolean; compensatedBy?: string; changedArguments?: boolean; cleanup?: boolean; request?: string; unvalidated?: boolean; }
 export type RecordedCallOutcome = 'OPEN' | 'COMPLETED' | 'FAILED' | 'TIMED_OUT' | 'CANCELED' | 'DROPPED'
 export interface Journal { taskId?: string; entries?: number; calls?: RecordedCall[]; next?: number; }
 export interface AdvanceReport { known?: number; done?: StepResult; calls?: NewCall[]; drops?: string[]; suspend?: SuspendFunction; return?: ReturnFunction; fail?: FailFunction; canceled?: CancelFunction; continue?: ContinueFunction; protocol?: number; interrupts?: string[]; notes?: CallNote[]; partial?: boolean; }
 export interface CallNote { ref?: string; kind?: CallNoteKind; reason?: string; }
-export type CallNoteKind = 'KIND_UNSPECIFIED' | 'CHANGED_ARGUMENTS' | 'CLEANUP' | 'REJECTED_SIGNAL' | 'UNUSED'
+export type CallNoteKind = 'KIND_UNSPECIFIED' | 'CHANGED_ARGUMENTS' | 'CLEANUP' | 'REJECTED_SIGNAL' | 'UNUSED' | 'ACCEPTED'
 export interface StepResult { taskId?: string; lease?: string; output?: string; }
 export interface SuspendFunction { }
-export interface ReturnFunction { output?: string; }
-export interface FailFunction { reason?: string; output?: string; cause?: string; }
+export interface ReturnFunction { output?: string; entityState?: string; deleteEntity?: boolean; }
+export interface FailFunction { reason?: string; output?: string; cause?: string; unhandled?: string[]; }
 export interface CancelFunction { }
 export interface ContinueFunction { input?: string; compensations?: ContinueFunctionCompensations; }
 export type ContinueFunctionCompensations = 'HOLD' | 'KEEP' | 'DISCARD'

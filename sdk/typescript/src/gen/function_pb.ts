@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file pawl/api/v1/function.proto.
  */
 export const file_pawl_api_v1_function: GenFile = /*@__PURE__*/
-  fileDesc("ChpwYXdsL2FwaS92MS9mdW5jdGlvbi5wcm90bxILcGF3bC5hcGkudjEidgoXUmVnaXN0ZXJGdW5jdGlvblJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgFEhAKCHByb3RvY29sGAMgASgNEioKCHRyaWdnZXJzGAQgASgLMhgucGF3bC5hcGkudjEuVHJpZ2dlckxpc3QifAoYUmVnaXN0ZXJGdW5jdGlvblJlc3BvbnNlEhAKCGV4aXN0aW5nGAEgASgIEhAKCHBvc2l0aW9uGAIgASgJEhAKCHByb3RvY29sGAMgASgNEioKCHRyaWdnZXJzGAQgAygLMhgucGF3bC5hcGkudjEuRGVjbGFyYXRpb24iNQoLVHJpZ2dlckxpc3QSJgoIdHJpZ2dlcnMYASADKAsyFC5wYXdsLmFwaS52MS5UcmlnZ2VyInUKB1RyaWdnZXISDAoEbmFtZRgBIAEoCRIoCgRjcm9uGAIgASgLMhgucGF3bC5hcGkudjEuQ3JvblRyaWdnZXJIABIqCgVldmVudBgDIAEoCzIZLnBhd2wuYXBpLnYxLkV2ZW50VHJpZ2dlckgAQgYKBGtpbmQieAoLQ3JvblRyaWdnZXISEgoKZXhwcmVzc2lvbhgBIAEoCRIMCgR6b25lGAIgASgJEg0KBWlucHV0GAMgASgJEg8KB292ZXJsYXAYBCABKAkSDwoHY2F0Y2h1cBgFIAEoCRIWCg5qaXR0ZXJfc2Vjb25kcxgGIAEoBSI9CgxFdmVudFRyaWdnZXISDQoFZXZlbnQYASABKAkSEQoJY29uZGl0aW9uGAIgASgJEgsKA2tleRgDIAEoCSLGAQoLRGVjbGFyYXRpb24SDAoEbmFtZRgBIAEoCRItCgVzdGF0ZRgCIAEoDjIeLnBhd2wuYXBpLnYxLkRlY2xhcmF0aW9uLlN0YXRlEg8KB3dhcm5pbmcYAyABKAkiaQoFU3RhdGUSFQoRU1RBVEVfVU5TUEVDSUZJRUQQABIKCgZBQ1RJVkUQARIKCgZFRElURUQQAhIKCgZQQVVTRUQQAxILCgdERUxFVEVEEAQSDAoIT1VUREFURUQQBRIKCgZERU5JRUQQBiJAChRSZWdpc3RlclN0ZXBzUmVxdWVzdBIoCgVzdGVwcxgBIAMoCzIZLnBhd2wuYXBpLnYxLlN0ZXBEZWZhdWx0cyLuAwoMU3RlcERlZmF1bHRzEgwKBG5hbWUYASABKAkSFAoHcmV0cmllcxgCIAEoBUgAiAEBEiAKE3JldHJ5X2RlbGF5X3NlY29uZHMYAyABKAVIAYgBARIkChdtYXhfcmV0cnlfZGVsYXlfc2Vjb25kcxgEIAEoBUgCiAEBEjIKB2JhY2tvZmYYBSABKA4yIS5wYXdsLmFwaS52MS5TdGVwRGVmYXVsdHMuQmFja29mZhIcCg90aW1lb3V0X3NlY29uZHMYBiABKAVIA4gBARIiChV0b3RhbF90aW1lb3V0X3NlY29uZHMYByABKAVIBIgBARIlChhwcm9ncmVzc190aW1lb3V0X3NlY29uZHMYCCABKAVIBYgBASJKCgdCYWNrb2ZmEhcKE0JBQ0tPRkZfVU5TUEVDSUZJRUQQABIJCgVGSVhFRBABEgoKBkxJTkVBUhACEg8KC0VYUE9ORU5USUFMEANCCgoIX3JldHJpZXNCFgoUX3JldHJ5X2RlbGF5X3NlY29uZHNCGgoYX21heF9yZXRyeV9kZWxheV9zZWNvbmRzQhIKEF90aW1lb3V0X3NlY29uZHNCGAoWX3RvdGFsX3RpbWVvdXRfc2Vjb25kc0IbChlfcHJvZ3Jlc3NfdGltZW91dF9zZWNvbmRzIlkKFVJlZ2lzdGVyU3RlcHNSZXNwb25zZRIuCgxkZWNsYXJhdGlvbnMYASADKAsyGC5wYXdsLmFwaS52MS5EZWNsYXJhdGlvbhIQCghwb3NpdGlvbhgCIAEoCSJEChNMaXN0VHJpZ2dlcnNSZXF1ZXN0EgwKBG5hbWUYASABKAkSHwoEcmVhZBgCIAEoCzIRLnBhd2wuYXBpLnYxLlJlYWQiWAoUTGlzdFRyaWdnZXJzUmVzcG9uc2USLgoIdHJpZ2dlcnMYASADKAsyHC5wYXdsLmFwaS52MS5EZWNsYXJlZFRyaWdnZXISEAoIcG9zaXRpb24YAiABKAkifQoPRGVjbGFyZWRUcmlnZ2VyEgwKBG5hbWUYASABKAkSDAoEa2luZBgCIAEoCRItCgVzdGF0ZRgDIAEoDjIeLnBhd2wuYXBpLnYxLkRlY2xhcmF0aW9uLlN0YXRlEg4KBnNvdXJjZRgEIAEoCRIPCgdyZW1vdmVkGAUgASgIIhUKE0xpc3RGZWF0dXJlc1JlcXVlc3QiKAoUTGlzdEZlYXR1cmVzUmVzcG9uc2USEAoIZmVhdHVyZXMYASADKAkiVwoQTGlzdENhbGxzUmVxdWVzdBIUCgxleGVjdXRpb25faWQYASABKAkSDAoEZnJvbRgCIAEoDRIfCgRyZWFkGAMgASgLMhEucGF3bC5hcGkudjEuUmVhZCJMChFMaXN0Q2FsbHNSZXNwb25zZRIlCgdqb3VybmFsGAEgASgLMhQucGF3bC5hcGkudjEuSm91cm5hbBIQCghwb3NpdGlvbhgCIAEoCSKqAgoHTmV3Q2FsbBILCgNyZWYYASABKAkSIwoEa2luZBgCIAEoDjIVLnBhd2wuYXBpLnYxLkNhbGxLaW5kEgwKBG5hbWUYAyABKAkSDgoGZGlnZXN0GAQgASgGEg0KBWlucHV0GAUgASgJEg0KBWxvY2FsGAYgASgIEhQKDGNvbXBlbnNhdGlvbhgHIAEoCBIPCgd2ZXJzaW9uGAggASgFEg4KBm1pbGxpcxgJIAEoAxIpCgV1bnRpbBgKIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIc2hpZWxkZWQYCyABKAgSFgoOY29tcGVuc2F0ZWRfYnkYDCABKAkSEwoLaW50ZXJydXB0ZWQYDSABKAgSEAoIcmVwbGFjZXMYDiABKAkigQMKDFJlY29yZGVkQ2FsbBIKCgJpZBgBIAEoDRILCgNyZWYYAiABKAkSIwoEa2luZBgDIAEoDjIVLnBhd2wuYXBpLnYxLkNhbGxLaW5kEgwKBG5hbWUYBCABKAkSDgoGZGlnZXN0GAUgASgGEjIKB291dGNvbWUYBiABKA4yIS5wYXdsLmFwaS52MS5SZWNvcmRlZENhbGwuT3V0Y29tZRINCgVlbnRyeRgHIAEoDRIOCgZvdXRwdXQYCCABKAkSDgoGcmVhc29uGAkgASgJEhQKDGNvbXBlbnNhdGlvbhgKIAEoCBIWCg5jb21wZW5zYXRlZF9ieRgLIAEoCRIZChFjaGFuZ2VkX2FyZ3VtZW50cxgMIAEoCBIPCgdjbGVhbnVwGA0gASgIIlgKB091dGNvbWUSCAoET1BFThAAEg0KCUNPTVBMRVRFRBABEgoKBkZBSUxFRBACEg0KCVRJTUVEX09VVBADEgwKCENBTkNFTEVEEAQSCwoHRFJPUFBFRBAFImMKB0pvdXJuYWwSDwoHdGFza19pZBgBIAEoCRIPCgdlbnRyaWVzGAIgASgNEigKBWNhbGxzGAMgAygLMhkucGF3bC5hcGkudjEuUmVjb3JkZWRDYWxsEgwKBG5leHQYBCABKA0izQMKDUFkdmFuY2VSZXBvcnQSDQoFa25vd24YASABKA0SJQoEZG9uZRgCIAEoCzIXLnBhd2wuYXBpLnYxLlN0ZXBSZXN1bHQSIwoFY2FsbHMYAyADKAsyFC5wYXdsLmFwaS52MS5OZXdDYWxsEg0KBWRyb3BzGAQgAygJEi8KB3N1c3BlbmQYBSABKAsyHC5wYXdsLmFwaS52MS5TdXNwZW5kRnVuY3Rpb25IABItCgZyZXR1cm4YBiABKAsyGy5wYXdsLmFwaS52MS5SZXR1cm5GdW5jdGlvbkgAEikKBGZhaWwYByABKAsyGS5wYXdsLmFwaS52MS5GYWlsRnVuY3Rpb25IABIvCghjYW5jZWxlZBgIIAEoCzIbLnBhd2wuYXBpLnYxLkNhbmNlbEZ1bmN0aW9uSAASMQoIY29udGludWUYCSABKAsyHS5wYXdsLmFwaS52MS5Db250aW51ZUZ1bmN0aW9uSAASEAoIcHJvdG9jb2wYCiABKA0SEgoKaW50ZXJydXB0cxgLIAMoCRIkCgVub3RlcxgMIAMoCzIVLnBhd2wuYXBpLnYxLkNhbGxOb3RlEg8KB3BhcnRpYWwYDSABKAhCBgoEdGhlbiK0AQoIQ2FsbE5vdGUSCwoDcmVmGAEgASgJEigKBGtpbmQYAiABKA4yGi5wYXdsLmFwaS52MS5DYWxsTm90ZS5LaW5kEg4KBnJlYXNvbhgDIAEoCSJhCgRLaW5kEhQKEEtJTkRfVU5TUEVDSUZJRUQQABIVChFDSEFOR0VEX0FSR1VNRU5UUxABEgsKB0NMRUFOVVAQAhITCg9SRUpFQ1RFRF9TSUdOQUwQAxIKCgZVTlVTRUQQBCI8CgpTdGVwUmVzdWx0Eg8KB3Rhc2tfaWQYASABKAkSDQoFbGVhc2UYAiABKAQSDgoGb3V0cHV0GAMgASgJIhEKD1N1c3BlbmRGdW5jdGlvbiIgCg5SZXR1cm5GdW5jdGlvbhIOCgZvdXRwdXQYASABKAkiPQoMRmFpbEZ1bmN0aW9uEg4KBnJlYXNvbhgBIAEoCRIOCgZvdXRwdXQYAiABKAkSDQoFY2F1c2UYAyABKAkiEAoOQ2FuY2VsRnVuY3Rpb24ilwEKEENvbnRpbnVlRnVuY3Rpb24SDQoFaW5wdXQYASABKAkSQgoNY29tcGVuc2F0aW9ucxgCIAEoDjIrLnBhd2wuYXBpLnYxLkNvbnRpbnVlRnVuY3Rpb24uQ29tcGVuc2F0aW9ucyIwCg1Db21wZW5zYXRpb25zEggKBEhPTEQQABIICgRLRUVQEAESCwoHRElTQ0FSRBACIlsKDUFkdmFuY2VSZXN1bHQSDwoHZW50cmllcxgBIAEoDRIQCghyZWxlYXNlZBgCIAEoCBInCgVjYWxscxgDIAMoCzIYLnBhd2wuYXBpLnYxLkNhbGxSZWNlaXB0IoABCgtDYWxsUmVjZWlwdBIKCgJpZBgBIAEoDRIPCgd0YXNrX2lkGAIgASgJEg0KBWxlYXNlGAMgASgEEhcKD3Jlc3BvbnNlX21pbGxpcxgEIAEoAxIXCg9pZGVtcG90ZW5jeV9rZXkYBSABKAkSEwoLdHJhY2VwYXJlbnQYBiABKAkiQQoKUmVhZFJlcG9ydBIMCgRmcm9tGAEgASgNEhMKC2Fib3ZlX2VudHJ5GAIgASgNEhAKCHByb3RvY29sGAMgASgNKoQCCghDYWxsS2luZBIZChVDQUxMX0tJTkRfVU5TUEVDSUZJRUQQABISCg5DQUxMX0tJTkRfU1RFUBABEhIKDkNBTExfS0lORF9UQVNLEAISEwoPQ0FMTF9LSU5EX0NISUxEEAMSEwoPQ0FMTF9LSU5EX1NUQVJUEAQSEwoPQ0FMTF9LSU5EX1NMRUVQEAUSFAoQQ0FMTF9LSU5EX1NJR05BTBAGEhMKD0NBTExfS0lORF9WQUxVRRAHEhMKD0NBTExfS0lORF9TVEFURRAIEhoKFkNBTExfS0lORF9DT01QRU5TQVRJT04QCRIaChZDQUxMX0tJTkRfQ0FOQ0VMTEFUSU9OEAoyxQMKD0Z1bmN0aW9uU2VydmljZRJcCghSZWdpc3RlchIkLnBhd2wuYXBpLnYxLlJlZ2lzdGVyRnVuY3Rpb25SZXF1ZXN0GiUucGF3bC5hcGkudjEuUmVnaXN0ZXJGdW5jdGlvblJlc3BvbnNlIgOQAgISWwoNUmVnaXN0ZXJTdGVwcxIhLnBhd2wuYXBpLnYxLlJlZ2lzdGVyU3RlcHNSZXF1ZXN0GiIucGF3bC5hcGkudjEuUmVnaXN0ZXJTdGVwc1Jlc3BvbnNlIgOQAgISVAoIVHJpZ2dlcnMSIC5wYXdsLmFwaS52MS5MaXN0VHJpZ2dlcnNSZXF1ZXN0GiEucGF3bC5hcGkudjEuTGlzdFRyaWdnZXJzUmVzcG9uc2UiA5ACARJUCghGZWF0dXJlcxIgLnBhd2wuYXBpLnYxLkxpc3RGZWF0dXJlc1JlcXVlc3QaIS5wYXdsLmFwaS52MS5MaXN0RmVhdHVyZXNSZXNwb25zZSIDkAIBEksKBUNhbGxzEh0ucGF3bC5hcGkudjEuTGlzdENhbGxzUmVxdWVzdBoeLnBhd2wuYXBpLnYxLkxpc3RDYWxsc1Jlc3BvbnNlIgOQAgFCNFoyZ2l0aHViLmNvbS9wYXdsaHEvcGF3bC9wcm90by9nZW4vcGF3bC9hcGkvdjE7YXBpdjFiBnByb3RvMw", [file_google_protobuf_timestamp, file_pawl_api_v1_common]);
+  fileDesc("ChpwYXdsL2FwaS92MS9mdW5jdGlvbi5wcm90bxILcGF3bC5hcGkudjEiuQEKF1JlZ2lzdGVyRnVuY3Rpb25SZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoBRIQCghwcm90b2NvbBgDIAEoDRIqCgh0cmlnZ2VycxgEIAEoCzIYLnBhd2wuYXBpLnYxLlRyaWdnZXJMaXN0EjEKCHJlcXVlc3RzGAUgAygLMh8ucGF3bC5hcGkudjEuUmVxdWVzdERlY2xhcmF0aW9uEg4KBmVudGl0eRgGIAEoCSIyChJSZXF1ZXN0RGVjbGFyYXRpb24SDAoEbmFtZRgBIAEoCRIOCgZzdGFydHMYAiABKAgifAoYUmVnaXN0ZXJGdW5jdGlvblJlc3BvbnNlEhAKCGV4aXN0aW5nGAEgASgIEhAKCHBvc2l0aW9uGAIgASgJEhAKCHByb3RvY29sGAMgASgNEioKCHRyaWdnZXJzGAQgAygLMhgucGF3bC5hcGkudjEuRGVjbGFyYXRpb24iNQoLVHJpZ2dlckxpc3QSJgoIdHJpZ2dlcnMYASADKAsyFC5wYXdsLmFwaS52MS5UcmlnZ2VyInUKB1RyaWdnZXISDAoEbmFtZRgBIAEoCRIoCgRjcm9uGAIgASgLMhgucGF3bC5hcGkudjEuQ3JvblRyaWdnZXJIABIqCgVldmVudBgDIAEoCzIZLnBhd2wuYXBpLnYxLkV2ZW50VHJpZ2dlckgAQgYKBGtpbmQieAoLQ3JvblRyaWdnZXISEgoKZXhwcmVzc2lvbhgBIAEoCRIMCgR6b25lGAIgASgJEg0KBWlucHV0GAMgASgJEg8KB292ZXJsYXAYBCABKAkSDwoHY2F0Y2h1cBgFIAEoCRIWCg5qaXR0ZXJfc2Vjb25kcxgGIAEoBSI9CgxFdmVudFRyaWdnZXISDQoFZXZlbnQYASABKAkSEQoJY29uZGl0aW9uGAIgASgJEgsKA2tleRgDIAEoCSLGAQoLRGVjbGFyYXRpb24SDAoEbmFtZRgBIAEoCRItCgVzdGF0ZRgCIAEoDjIeLnBhd2wuYXBpLnYxLkRlY2xhcmF0aW9uLlN0YXRlEg8KB3dhcm5pbmcYAyABKAkiaQoFU3RhdGUSFQoRU1RBVEVfVU5TUEVDSUZJRUQQABIKCgZBQ1RJVkUQARIKCgZFRElURUQQAhIKCgZQQVVTRUQQAxILCgdERUxFVEVEEAQSDAoIT1VUREFURUQQBRIKCgZERU5JRUQQBiJAChRSZWdpc3RlclN0ZXBzUmVxdWVzdBIoCgVzdGVwcxgBIAMoCzIZLnBhd2wuYXBpLnYxLlN0ZXBEZWZhdWx0cyLuAwoMU3RlcERlZmF1bHRzEgwKBG5hbWUYASABKAkSFAoHcmV0cmllcxgCIAEoBUgAiAEBEiAKE3JldHJ5X2RlbGF5X3NlY29uZHMYAyABKAVIAYgBARIkChdtYXhfcmV0cnlfZGVsYXlfc2Vjb25kcxgEIAEoBUgCiAEBEjIKB2JhY2tvZmYYBSABKA4yIS5wYXdsLmFwaS52MS5TdGVwRGVmYXVsdHMuQmFja29mZhIcCg90aW1lb3V0X3NlY29uZHMYBiABKAVIA4gBARIiChV0b3RhbF90aW1lb3V0X3NlY29uZHMYByABKAVIBIgBARIlChhwcm9ncmVzc190aW1lb3V0X3NlY29uZHMYCCABKAVIBYgBASJKCgdCYWNrb2ZmEhcKE0JBQ0tPRkZfVU5TUEVDSUZJRUQQABIJCgVGSVhFRBABEgoKBkxJTkVBUhACEg8KC0VYUE9ORU5USUFMEANCCgoIX3JldHJpZXNCFgoUX3JldHJ5X2RlbGF5X3NlY29uZHNCGgoYX21heF9yZXRyeV9kZWxheV9zZWNvbmRzQhIKEF90aW1lb3V0X3NlY29uZHNCGAoWX3RvdGFsX3RpbWVvdXRfc2Vjb25kc0IbChlfcHJvZ3Jlc3NfdGltZW91dF9zZWNvbmRzIlkKFVJlZ2lzdGVyU3RlcHNSZXNwb25zZRIuCgxkZWNsYXJhdGlvbnMYASADKAsyGC5wYXdsLmFwaS52MS5EZWNsYXJhdGlvbhIQCghwb3NpdGlvbhgCIAEoCSJEChNMaXN0VHJpZ2dlcnNSZXF1ZXN0EgwKBG5hbWUYASABKAkSHwoEcmVhZBgCIAEoCzIRLnBhd2wuYXBpLnYxLlJlYWQiWAoUTGlzdFRyaWdnZXJzUmVzcG9uc2USLgoIdHJpZ2dlcnMYASADKAsyHC5wYXdsLmFwaS52MS5EZWNsYXJlZFRyaWdnZXISEAoIcG9zaXRpb24YAiABKAkifQoPRGVjbGFyZWRUcmlnZ2VyEgwKBG5hbWUYASABKAkSDAoEa2luZBgCIAEoCRItCgVzdGF0ZRgDIAEoDjIeLnBhd2wuYXBpLnYxLkRlY2xhcmF0aW9uLlN0YXRlEg4KBnNvdXJjZRgEIAEoCRIPCgdyZW1vdmVkGAUgASgIIhUKE0xpc3RGZWF0dXJlc1JlcXVlc3QiKAoUTGlzdEZlYXR1cmVzUmVzcG9uc2USEAoIZmVhdHVyZXMYASADKAkiVwoQTGlzdENhbGxzUmVxdWVzdBIUCgxleGVjdXRpb25faWQYASABKAkSDAoEZnJvbRgCIAEoDRIfCgRyZWFkGAMgASgLMhEucGF3bC5hcGkudjEuUmVhZCJMChFMaXN0Q2FsbHNSZXNwb25zZRIlCgdqb3VybmFsGAEgASgLMhQucGF3bC5hcGkudjEuSm91cm5hbBIQCghwb3NpdGlvbhgCIAEoCSKLAwoHTmV3Q2FsbBILCgNyZWYYASABKAkSIwoEa2luZBgCIAEoDjIVLnBhd2wuYXBpLnYxLkNhbGxLaW5kEgwKBG5hbWUYAyABKAkSDgoGZGlnZXN0GAQgASgGEg0KBWlucHV0GAUgASgJEg0KBWxvY2FsGAYgASgIEhQKDGNvbXBlbnNhdGlvbhgHIAEoCBIPCgd2ZXJzaW9uGAggASgFEg4KBm1pbGxpcxgJIAEoAxIpCgV1bnRpbBgKIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIc2hpZWxkZWQYCyABKAgSFgoOY29tcGVuc2F0ZWRfYnkYDCABKAkSEwoLaW50ZXJydXB0ZWQYDSABKAgSEAoIcmVwbGFjZXMYDiABKAkSCwoDa2V5GA8gASgJEg4KBmRvbWFpbhgQIAEoCRIPCgdyZXF1ZXN0GBEgASgJEg8KB3JlamVjdHMYEiABKAgSDQoFY2hpbGQYEyABKAgSEQoJdmFsaWRhdGVkGBQgASgIIqcDCgxSZWNvcmRlZENhbGwSCgoCaWQYASABKA0SCwoDcmVmGAIgASgJEiMKBGtpbmQYAyABKA4yFS5wYXdsLmFwaS52MS5DYWxsS2luZBIMCgRuYW1lGAQgASgJEg4KBmRpZ2VzdBgFIAEoBhIyCgdvdXRjb21lGAYgASgOMiEucGF3bC5hcGkudjEuUmVjb3JkZWRDYWxsLk91dGNvbWUSDQoFZW50cnkYByABKA0SDgoGb3V0cHV0GAggASgJEg4KBnJlYXNvbhgJIAEoCRIUCgxjb21wZW5zYXRpb24YCiABKAgSFgoOY29tcGVuc2F0ZWRfYnkYCyABKAkSGQoRY2hhbmdlZF9hcmd1bWVudHMYDCABKAgSDwoHY2xlYW51cBgNIAEoCBIPCgdyZXF1ZXN0GA4gASgJEhMKC3VudmFsaWRhdGVkGA8gASgIIlgKB091dGNvbWUSCAoET1BFThAAEg0KCUNPTVBMRVRFRBABEgoKBkZBSUxFRBACEg0KCVRJTUVEX09VVBADEgwKCENBTkNFTEVEEAQSCwoHRFJPUFBFRBAFImMKB0pvdXJuYWwSDwoHdGFza19pZBgBIAEoCRIPCgdlbnRyaWVzGAIgASgNEigKBWNhbGxzGAMgAygLMhkucGF3bC5hcGkudjEuUmVjb3JkZWRDYWxsEgwKBG5leHQYBCABKA0izQMKDUFkdmFuY2VSZXBvcnQSDQoFa25vd24YASABKA0SJQoEZG9uZRgCIAEoCzIXLnBhd2wuYXBpLnYxLlN0ZXBSZXN1bHQSIwoFY2FsbHMYAyADKAsyFC5wYXdsLmFwaS52MS5OZXdDYWxsEg0KBWRyb3BzGAQgAygJEi8KB3N1c3BlbmQYBSABKAsyHC5wYXdsLmFwaS52MS5TdXNwZW5kRnVuY3Rpb25IABItCgZyZXR1cm4YBiABKAsyGy5wYXdsLmFwaS52MS5SZXR1cm5GdW5jdGlvbkgAEikKBGZhaWwYByABKAsyGS5wYXdsLmFwaS52MS5GYWlsRnVuY3Rpb25IABIvCghjYW5jZWxlZBgIIAEoCzIbLnBhd2wuYXBpLnYxLkNhbmNlbEZ1bmN0aW9uSAASMQoIY29udGludWUYCSABKAsyHS5wYXdsLmFwaS52MS5Db250aW51ZUZ1bmN0aW9uSAASEAoIcHJvdG9jb2wYCiABKA0SEgoKaW50ZXJydXB0cxgLIAMoCRIkCgVub3RlcxgMIAMoCzIVLnBhd2wuYXBpLnYxLkNhbGxOb3RlEg8KB3BhcnRpYWwYDSABKAhCBgoEdGhlbiLCAQoIQ2FsbE5vdGUSCwoDcmVmGAEgASgJEigKBGtpbmQYAiABKA4yGi5wYXdsLmFwaS52MS5DYWxsTm90ZS5LaW5kEg4KBnJlYXNvbhgDIAEoCSJvCgRLaW5kEhQKEEtJTkRfVU5TUEVDSUZJRUQQABIVChFDSEFOR0VEX0FSR1VNRU5UUxABEgsKB0NMRUFOVVAQAhITCg9SRUpFQ1RFRF9TSUdOQUwQAxIKCgZVTlVTRUQQBBIMCghBQ0NFUFRFRBAFIjwKClN0ZXBSZXN1bHQSDwoHdGFza19pZBgBIAEoCRINCgVsZWFzZRgCIAEoBBIOCgZvdXRwdXQYAyABKAkiEQoPU3VzcGVuZEZ1bmN0aW9uIk0KDlJldHVybkZ1bmN0aW9uEg4KBm91dHB1dBgBIAEoCRIUCgxlbnRpdHlfc3RhdGUYAiABKAkSFQoNZGVsZXRlX2VudGl0eRgDIAEoCCJQCgxGYWlsRnVuY3Rpb24SDgoGcmVhc29uGAEgASgJEg4KBm91dHB1dBgCIAEoCRINCgVjYXVzZRgDIAEoCRIRCgl1bmhhbmRsZWQYBCADKAkiEAoOQ2FuY2VsRnVuY3Rpb24ilwEKEENvbnRpbnVlRnVuY3Rpb24SDQoFaW5wdXQYASABKAkSQgoNY29tcGVuc2F0aW9ucxgCIAEoDjIrLnBhd2wuYXBpLnYxLkNvbnRpbnVlRnVuY3Rpb24uQ29tcGVuc2F0aW9ucyIwCg1Db21wZW5zYXRpb25zEggKBEhPTEQQABIICgRLRUVQEAESCwoHRElTQ0FSRBACIlsKDUFkdmFuY2VSZXN1bHQSDwoHZW50cmllcxgBIAEoDRIQCghyZWxlYXNlZBgCIAEoCBInCgVjYWxscxgDIAMoCzIYLnBhd2wuYXBpLnYxLkNhbGxSZWNlaXB0IoABCgtDYWxsUmVjZWlwdBIKCgJpZBgBIAEoDRIPCgd0YXNrX2lkGAIgASgJEg0KBWxlYXNlGAMgASgEEhcKD3Jlc3BvbnNlX21pbGxpcxgEIAEoAxIXCg9pZGVtcG90ZW5jeV9rZXkYBSABKAkSEwoLdHJhY2VwYXJlbnQYBiABKAkiQQoKUmVhZFJlcG9ydBIMCgRmcm9tGAEgASgNEhMKC2Fib3ZlX2VudHJ5GAIgASgNEhAKCHByb3RvY29sGAMgASgNKtwCCghDYWxsS2luZBIZChVDQUxMX0tJTkRfVU5TUEVDSUZJRUQQABISCg5DQUxMX0tJTkRfU1RFUBABEhIKDkNBTExfS0lORF9UQVNLEAISEwoPQ0FMTF9LSU5EX0NISUxEEAMSEwoPQ0FMTF9LSU5EX1NUQVJUEAQSEwoPQ0FMTF9LSU5EX1NMRUVQEAUSFAoQQ0FMTF9LSU5EX1NJR05BTBAGEhMKD0NBTExfS0lORF9WQUxVRRAHEhMKD0NBTExfS0lORF9TVEFURRAIEhoKFkNBTExfS0lORF9DT01QRU5TQVRJT04QCRIaChZDQUxMX0tJTkRfQ0FOQ0VMTEFUSU9OEAoSFQoRQ0FMTF9LSU5EX1JFUVVFU1QQCxITCg9DQUxMX0tJTkRfUkVQTFkQDBIWChJDQUxMX0tJTkRfQ0FMTEJBQ0sQDRISCg5DQUxMX0tJTkRfU0VORBAOMsUDCg9GdW5jdGlvblNlcnZpY2USXAoIUmVnaXN0ZXISJC5wYXdsLmFwaS52MS5SZWdpc3RlckZ1bmN0aW9uUmVxdWVzdBolLnBhd2wuYXBpLnYxLlJlZ2lzdGVyRnVuY3Rpb25SZXNwb25zZSIDkAICElsKDVJlZ2lzdGVyU3RlcHMSIS5wYXdsLmFwaS52MS5SZWdpc3RlclN0ZXBzUmVxdWVzdBoiLnBhd2wuYXBpLnYxLlJlZ2lzdGVyU3RlcHNSZXNwb25zZSIDkAICElQKCFRyaWdnZXJzEiAucGF3bC5hcGkudjEuTGlzdFRyaWdnZXJzUmVxdWVzdBohLnBhd2wuYXBpLnYxLkxpc3RUcmlnZ2Vyc1Jlc3BvbnNlIgOQAgESVAoIRmVhdHVyZXMSIC5wYXdsLmFwaS52MS5MaXN0RmVhdHVyZXNSZXF1ZXN0GiEucGF3bC5hcGkudjEuTGlzdEZlYXR1cmVzUmVzcG9uc2UiA5ACARJLCgVDYWxscxIdLnBhd2wuYXBpLnYxLkxpc3RDYWxsc1JlcXVlc3QaHi5wYXdsLmFwaS52MS5MaXN0Q2FsbHNSZXNwb25zZSIDkAIBQjRaMmdpdGh1Yi5jb20vcGF3bGhxL3Bhd2wvcHJvdG8vZ2VuL3Bhd2wvYXBpL3YxO2FwaXYxYgZwcm90bzM", [file_google_protobuf_timestamp, file_pawl_api_v1_common]);
 
 /**
  * @generated from message pawl.api.v1.RegisterFunctionRequest
@@ -46,6 +46,20 @@ export type RegisterFunctionRequest = Message<"pawl.api.v1.RegisterFunctionReque
    * @generated from field: pawl.api.v1.TriggerList triggers = 4;
    */
   triggers?: TriggerList | undefined;
+
+  /**
+   * The requests that the function receives; at most 100. Each gets the definition FUNCTION.NAME.
+   *
+   * @generated from field: repeated pawl.api.v1.RequestDeclaration requests = 5;
+   */
+  requests: RequestDeclaration[];
+
+  /**
+   * The entity type, if the function is one of its methods. The name is then TYPE.METHOD.
+   *
+   * @generated from field: string entity = 6;
+   */
+  entity: string;
 };
 
 /**
@@ -54,6 +68,34 @@ export type RegisterFunctionRequest = Message<"pawl.api.v1.RegisterFunctionReque
  */
 export const RegisterFunctionRequestSchema: GenMessage<RegisterFunctionRequest> = /*@__PURE__*/
   messageDesc(file_pawl_api_v1_function, 0);
+
+/**
+ * RequestDeclaration declares a request that callers can send to a running function.
+ *
+ * @generated from message pawl.api.v1.RequestDeclaration
+ */
+export type RequestDeclaration = Message<"pawl.api.v1.RequestDeclaration"> & {
+  /**
+   * 1 to 64 letters, digits, underscores and hyphens.
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * The request may start the function if no execution with its key is open.
+   *
+   * @generated from field: bool starts = 2;
+   */
+  starts: boolean;
+};
+
+/**
+ * Describes the message pawl.api.v1.RequestDeclaration.
+ * Use `create(RequestDeclarationSchema)` to create a new message.
+ */
+export const RequestDeclarationSchema: GenMessage<RequestDeclaration> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_function, 1);
 
 /**
  * @generated from message pawl.api.v1.RegisterFunctionResponse
@@ -91,7 +133,7 @@ export type RegisterFunctionResponse = Message<"pawl.api.v1.RegisterFunctionResp
  * Use `create(RegisterFunctionResponseSchema)` to create a new message.
  */
 export const RegisterFunctionResponseSchema: GenMessage<RegisterFunctionResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 1);
+  messageDesc(file_pawl_api_v1_function, 2);
 
 /**
  * @generated from message pawl.api.v1.TriggerList
@@ -110,7 +152,7 @@ export type TriggerList = Message<"pawl.api.v1.TriggerList"> & {
  * Use `create(TriggerListSchema)` to create a new message.
  */
 export const TriggerListSchema: GenMessage<TriggerList> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 2);
+  messageDesc(file_pawl_api_v1_function, 3);
 
 /**
  * Trigger declares a schedule or an event handler named FUNCTION.NAME, which starts the function.
@@ -152,7 +194,7 @@ export type Trigger = Message<"pawl.api.v1.Trigger"> & {
  * Use `create(TriggerSchema)` to create a new message.
  */
 export const TriggerSchema: GenMessage<Trigger> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 3);
+  messageDesc(file_pawl_api_v1_function, 4);
 
 /**
  * CronTrigger has the settings of a schedule; see ScheduleService.
@@ -204,7 +246,7 @@ export type CronTrigger = Message<"pawl.api.v1.CronTrigger"> & {
  * Use `create(CronTriggerSchema)` to create a new message.
  */
 export const CronTriggerSchema: GenMessage<CronTrigger> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 4);
+  messageDesc(file_pawl_api_v1_function, 5);
 
 /**
  * EventTrigger starts the function with each message of an event as its input.
@@ -239,7 +281,7 @@ export type EventTrigger = Message<"pawl.api.v1.EventTrigger"> & {
  * Use `create(EventTriggerSchema)` to create a new message.
  */
 export const EventTriggerSchema: GenMessage<EventTrigger> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 5);
+  messageDesc(file_pawl_api_v1_function, 6);
 
 /**
  * Declaration is the state of a trigger, or of the defaults of a step.
@@ -272,7 +314,7 @@ export type Declaration = Message<"pawl.api.v1.Declaration"> & {
  * Use `create(DeclarationSchema)` to create a new message.
  */
 export const DeclarationSchema: GenMessage<Declaration> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 6);
+  messageDesc(file_pawl_api_v1_function, 7);
 
 /**
  * @generated from enum pawl.api.v1.Declaration.State
@@ -330,7 +372,7 @@ export enum Declaration_State {
  * Describes the enum pawl.api.v1.Declaration.State.
  */
 export const Declaration_StateSchema: GenEnum<Declaration_State> = /*@__PURE__*/
-  enumDesc(file_pawl_api_v1_function, 6, 0);
+  enumDesc(file_pawl_api_v1_function, 7, 0);
 
 /**
  * @generated from message pawl.api.v1.RegisterStepsRequest
@@ -349,7 +391,7 @@ export type RegisterStepsRequest = Message<"pawl.api.v1.RegisterStepsRequest"> &
  * Use `create(RegisterStepsRequestSchema)` to create a new message.
  */
 export const RegisterStepsRequestSchema: GenMessage<RegisterStepsRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 7);
+  messageDesc(file_pawl_api_v1_function, 8);
 
 /**
  * StepDefaults holds the options that a step declares in code. Unset fields keep Pawl's defaults.
@@ -411,7 +453,7 @@ export type StepDefaults = Message<"pawl.api.v1.StepDefaults"> & {
  * Use `create(StepDefaultsSchema)` to create a new message.
  */
 export const StepDefaultsSchema: GenMessage<StepDefaults> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 8);
+  messageDesc(file_pawl_api_v1_function, 9);
 
 /**
  * @generated from enum pawl.api.v1.StepDefaults.Backoff
@@ -442,7 +484,7 @@ export enum StepDefaults_Backoff {
  * Describes the enum pawl.api.v1.StepDefaults.Backoff.
  */
 export const StepDefaults_BackoffSchema: GenEnum<StepDefaults_Backoff> = /*@__PURE__*/
-  enumDesc(file_pawl_api_v1_function, 8, 0);
+  enumDesc(file_pawl_api_v1_function, 9, 0);
 
 /**
  * @generated from message pawl.api.v1.RegisterStepsResponse
@@ -466,7 +508,7 @@ export type RegisterStepsResponse = Message<"pawl.api.v1.RegisterStepsResponse">
  * Use `create(RegisterStepsResponseSchema)` to create a new message.
  */
 export const RegisterStepsResponseSchema: GenMessage<RegisterStepsResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 9);
+  messageDesc(file_pawl_api_v1_function, 10);
 
 /**
  * @generated from message pawl.api.v1.ListTriggersRequest
@@ -490,7 +532,7 @@ export type ListTriggersRequest = Message<"pawl.api.v1.ListTriggersRequest"> & {
  * Use `create(ListTriggersRequestSchema)` to create a new message.
  */
 export const ListTriggersRequestSchema: GenMessage<ListTriggersRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 10);
+  messageDesc(file_pawl_api_v1_function, 11);
 
 /**
  * @generated from message pawl.api.v1.ListTriggersResponse
@@ -512,7 +554,7 @@ export type ListTriggersResponse = Message<"pawl.api.v1.ListTriggersResponse"> &
  * Use `create(ListTriggersResponseSchema)` to create a new message.
  */
 export const ListTriggersResponseSchema: GenMessage<ListTriggersResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 11);
+  messageDesc(file_pawl_api_v1_function, 12);
 
 /**
  * DeclaredTrigger is a trigger as its function last declared it.
@@ -557,7 +599,7 @@ export type DeclaredTrigger = Message<"pawl.api.v1.DeclaredTrigger"> & {
  * Use `create(DeclaredTriggerSchema)` to create a new message.
  */
 export const DeclaredTriggerSchema: GenMessage<DeclaredTrigger> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 12);
+  messageDesc(file_pawl_api_v1_function, 13);
 
 /**
  * @generated from message pawl.api.v1.ListFeaturesRequest
@@ -570,14 +612,15 @@ export type ListFeaturesRequest = Message<"pawl.api.v1.ListFeaturesRequest"> & {
  * Use `create(ListFeaturesRequestSchema)` to create a new message.
  */
 export const ListFeaturesRequestSchema: GenMessage<ListFeaturesRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 13);
+  messageDesc(file_pawl_api_v1_function, 14);
 
 /**
  * @generated from message pawl.api.v1.ListFeaturesResponse
  */
 export type ListFeaturesResponse = Message<"pawl.api.v1.ListFeaturesResponse"> & {
   /**
-   * Any of checkpoints, request_context, skipped_time, step_defaults, task_logs and triggers.
+   * Any of checkpoints, interaction, request_context, skipped_time, step_defaults, task_logs and
+   * triggers.
    *
    * @generated from field: repeated string features = 1;
    */
@@ -589,7 +632,7 @@ export type ListFeaturesResponse = Message<"pawl.api.v1.ListFeaturesResponse"> &
  * Use `create(ListFeaturesResponseSchema)` to create a new message.
  */
 export const ListFeaturesResponseSchema: GenMessage<ListFeaturesResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 14);
+  messageDesc(file_pawl_api_v1_function, 15);
 
 /**
  * @generated from message pawl.api.v1.ListCallsRequest
@@ -618,7 +661,7 @@ export type ListCallsRequest = Message<"pawl.api.v1.ListCallsRequest"> & {
  * Use `create(ListCallsRequestSchema)` to create a new message.
  */
 export const ListCallsRequestSchema: GenMessage<ListCallsRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 15);
+  messageDesc(file_pawl_api_v1_function, 16);
 
 /**
  * @generated from message pawl.api.v1.ListCallsResponse
@@ -640,7 +683,7 @@ export type ListCallsResponse = Message<"pawl.api.v1.ListCallsResponse"> & {
  * Use `create(ListCallsResponseSchema)` to create a new message.
  */
 export const ListCallsResponseSchema: GenMessage<ListCallsResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 16);
+  messageDesc(file_pawl_api_v1_function, 17);
 
 /**
  * NewCall is a call that a function makes for the first time.
@@ -703,14 +746,14 @@ export type NewCall = Message<"pawl.api.v1.NewCall"> & {
   version: number;
 
   /**
-   * SLEEP: the duration. SIGNAL: the timeout; 0 means none.
+   * SLEEP: the duration. SIGNAL, REQUEST, CALLBACK: the timeout; 0 means none. CHILD, START: the delay.
    *
    * @generated from field: int64 millis = 9;
    */
   millis: bigint;
 
   /**
-   * SLEEP, SIGNAL: the deadline, instead of millis.
+   * SLEEP, SIGNAL, REQUEST, CALLBACK: the deadline, instead of millis.
    *
    * @generated from field: google.protobuf.Timestamp until = 10;
    */
@@ -725,7 +768,7 @@ export type NewCall = Message<"pawl.api.v1.NewCall"> & {
 
   /**
    * STEP: the step that undoes this one. It gets the same input, and runs if any attempt was
-   * dispatched.
+   * dispatched. CHILD: the definition that undoes the child. It runs if the child has completed.
    *
    * @generated from field: string compensated_by = 12;
    */
@@ -745,6 +788,49 @@ export type NewCall = Message<"pawl.api.v1.NewCall"> & {
    * @generated from field: string replaces = 14;
    */
   replaces: string;
+
+  /**
+   * CHILD, START: the idempotency key of the execution. SEND: the deduplication key of the signal.
+   * CALLBACK: the id of its handle.
+   *
+   * @generated from field: string key = 15;
+   */
+  key: string;
+
+  /**
+   * STEP, TASK, COMPENSATION: the domain of the workers that may run it.
+   *
+   * @generated from field: string domain = 16;
+   */
+  domain: string;
+
+  /**
+   * REPLY: RecordedCall.request of the wait that received the request.
+   *
+   * @generated from field: string request = 17;
+   */
+  request: string;
+
+  /**
+   * REPLY: the input is {"error": {"type", "message", "data"}}, and the request fails.
+   *
+   * @generated from field: bool rejects = 18;
+   */
+  rejects: boolean;
+
+  /**
+   * COMPENSATION: the name is a definition, which runs as a child.
+   *
+   * @generated from field: bool child = 19;
+   */
+  child: boolean;
+
+  /**
+   * CALLBACK: the worker validates the body, so the POST waits for ACCEPTED or REJECTED_SIGNAL.
+   *
+   * @generated from field: bool validated = 20;
+   */
+  validated: boolean;
 };
 
 /**
@@ -752,7 +838,7 @@ export type NewCall = Message<"pawl.api.v1.NewCall"> & {
  * Use `create(NewCallSchema)` to create a new message.
  */
 export const NewCallSchema: GenMessage<NewCall> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 17);
+  messageDesc(file_pawl_api_v1_function, 18);
 
 /**
  * RecordedCall is the current state of a call, without its arguments.
@@ -837,6 +923,21 @@ export type RecordedCall = Message<"pawl.api.v1.RecordedCall"> & {
    * @generated from field: bool cleanup = 13;
    */
   cleanup: boolean;
+
+  /**
+   * REQUEST, REPLY: the id of the request's task.
+   *
+   * @generated from field: string request = 14;
+   */
+  request: string;
+
+  /**
+   * REQUEST, CALLBACK: no worker has accepted the result yet. The worker must validate it, and send
+   * the note ACCEPTED or REJECTED_SIGNAL.
+   *
+   * @generated from field: bool unvalidated = 15;
+   */
+  unvalidated: boolean;
 };
 
 /**
@@ -844,7 +945,7 @@ export type RecordedCall = Message<"pawl.api.v1.RecordedCall"> & {
  * Use `create(RecordedCallSchema)` to create a new message.
  */
 export const RecordedCallSchema: GenMessage<RecordedCall> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 18);
+  messageDesc(file_pawl_api_v1_function, 19);
 
 /**
  * @generated from enum pawl.api.v1.RecordedCall.Outcome
@@ -895,7 +996,7 @@ export enum RecordedCall_Outcome {
  * Describes the enum pawl.api.v1.RecordedCall.Outcome.
  */
 export const RecordedCall_OutcomeSchema: GenEnum<RecordedCall_Outcome> = /*@__PURE__*/
-  enumDesc(file_pawl_api_v1_function, 18, 0);
+  enumDesc(file_pawl_api_v1_function, 19, 0);
 
 /**
  * Journal holds recorded calls of one execution.
@@ -935,7 +1036,7 @@ export type Journal = Message<"pawl.api.v1.Journal"> & {
  * Use `create(JournalSchema)` to create a new message.
  */
 export const JournalSchema: GenMessage<Journal> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 19);
+  messageDesc(file_pawl_api_v1_function, 20);
 
 /**
  * AdvanceReport records a function's progress in one commit. The server applies its fields in order,
@@ -1056,7 +1157,7 @@ export type AdvanceReport = Message<"pawl.api.v1.AdvanceReport"> & {
  * Use `create(AdvanceReportSchema)` to create a new message.
  */
 export const AdvanceReportSchema: GenMessage<AdvanceReport> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 20);
+  messageDesc(file_pawl_api_v1_function, 21);
 
 /**
  * CallNote is something that a replay has learned about a recorded call.
@@ -1087,7 +1188,7 @@ export type CallNote = Message<"pawl.api.v1.CallNote"> & {
  * Use `create(CallNoteSchema)` to create a new message.
  */
 export const CallNoteSchema: GenMessage<CallNote> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 21);
+  messageDesc(file_pawl_api_v1_function, 22);
 
 /**
  * @generated from enum pawl.api.v1.CallNote.Kind
@@ -1113,7 +1214,8 @@ export enum CallNote_Kind {
   CLEANUP = 2,
 
   /**
-   * The signal that the call has received does not fit its type. The call waits again.
+   * The signal, request or callback that the call has received does not fit its type. The call
+   * waits again.
    *
    * @generated from enum value: REJECTED_SIGNAL = 3;
    */
@@ -1126,13 +1228,20 @@ export enum CallNote_Kind {
    * @generated from enum value: UNUSED = 4;
    */
   UNUSED = 4,
+
+  /**
+   * The request or callback that the call has received fits its type.
+   *
+   * @generated from enum value: ACCEPTED = 5;
+   */
+  ACCEPTED = 5,
 }
 
 /**
  * Describes the enum pawl.api.v1.CallNote.Kind.
  */
 export const CallNote_KindSchema: GenEnum<CallNote_Kind> = /*@__PURE__*/
-  enumDesc(file_pawl_api_v1_function, 21, 0);
+  enumDesc(file_pawl_api_v1_function, 22, 0);
 
 /**
  * @generated from message pawl.api.v1.StepResult
@@ -1161,7 +1270,7 @@ export type StepResult = Message<"pawl.api.v1.StepResult"> & {
  * Use `create(StepResultSchema)` to create a new message.
  */
 export const StepResultSchema: GenMessage<StepResult> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 22);
+  messageDesc(file_pawl_api_v1_function, 23);
 
 /**
  * @generated from message pawl.api.v1.SuspendFunction
@@ -1174,7 +1283,7 @@ export type SuspendFunction = Message<"pawl.api.v1.SuspendFunction"> & {
  * Use `create(SuspendFunctionSchema)` to create a new message.
  */
 export const SuspendFunctionSchema: GenMessage<SuspendFunction> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 23);
+  messageDesc(file_pawl_api_v1_function, 24);
 
 /**
  * @generated from message pawl.api.v1.ReturnFunction
@@ -1186,6 +1295,20 @@ export type ReturnFunction = Message<"pawl.api.v1.ReturnFunction"> & {
    * @generated from field: string output = 1;
    */
   output: string;
+
+  /**
+   * For a method of an entity: the new state as a JSON object; empty keeps the state.
+   *
+   * @generated from field: string entity_state = 2;
+   */
+  entityState: string;
+
+  /**
+   * For a method of an entity: delete the state.
+   *
+   * @generated from field: bool delete_entity = 3;
+   */
+  deleteEntity: boolean;
 };
 
 /**
@@ -1193,7 +1316,7 @@ export type ReturnFunction = Message<"pawl.api.v1.ReturnFunction"> & {
  * Use `create(ReturnFunctionSchema)` to create a new message.
  */
 export const ReturnFunctionSchema: GenMessage<ReturnFunction> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 24);
+  messageDesc(file_pawl_api_v1_function, 25);
 
 /**
  * @generated from message pawl.api.v1.FailFunction
@@ -1218,6 +1341,14 @@ export type FailFunction = Message<"pawl.api.v1.FailFunction"> & {
    * @generated from field: string cause = 3;
    */
   cause: string;
+
+  /**
+   * The reference names of other failed calls whose errors no code has handled, such as further items
+   * of the same batch; at most 1,000. A retry repeats them too.
+   *
+   * @generated from field: repeated string unhandled = 4;
+   */
+  unhandled: string[];
 };
 
 /**
@@ -1225,7 +1356,7 @@ export type FailFunction = Message<"pawl.api.v1.FailFunction"> & {
  * Use `create(FailFunctionSchema)` to create a new message.
  */
 export const FailFunctionSchema: GenMessage<FailFunction> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 25);
+  messageDesc(file_pawl_api_v1_function, 26);
 
 /**
  * @generated from message pawl.api.v1.CancelFunction
@@ -1238,7 +1369,7 @@ export type CancelFunction = Message<"pawl.api.v1.CancelFunction"> & {
  * Use `create(CancelFunctionSchema)` to create a new message.
  */
 export const CancelFunctionSchema: GenMessage<CancelFunction> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 26);
+  messageDesc(file_pawl_api_v1_function, 27);
 
 /**
  * @generated from message pawl.api.v1.ContinueFunction
@@ -1262,7 +1393,7 @@ export type ContinueFunction = Message<"pawl.api.v1.ContinueFunction"> & {
  * Use `create(ContinueFunctionSchema)` to create a new message.
  */
 export const ContinueFunctionSchema: GenMessage<ContinueFunction> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 27);
+  messageDesc(file_pawl_api_v1_function, 28);
 
 /**
  * Compensations says what happens to the registered compensations.
@@ -1296,7 +1427,7 @@ export enum ContinueFunction_Compensations {
  * Describes the enum pawl.api.v1.ContinueFunction.Compensations.
  */
 export const ContinueFunction_CompensationsSchema: GenEnum<ContinueFunction_Compensations> = /*@__PURE__*/
-  enumDesc(file_pawl_api_v1_function, 27, 0);
+  enumDesc(file_pawl_api_v1_function, 28, 0);
 
 /**
  * AdvanceResult is the response to an AdvanceReport.
@@ -1332,7 +1463,7 @@ export type AdvanceResult = Message<"pawl.api.v1.AdvanceResult"> & {
  * Use `create(AdvanceResultSchema)` to create a new message.
  */
 export const AdvanceResultSchema: GenMessage<AdvanceResult> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 28);
+  messageDesc(file_pawl_api_v1_function, 29);
 
 /**
  * CallReceipt confirms that a call is recorded.
@@ -1383,7 +1514,7 @@ export type CallReceipt = Message<"pawl.api.v1.CallReceipt"> & {
  * Use `create(CallReceiptSchema)` to create a new message.
  */
 export const CallReceiptSchema: GenMessage<CallReceipt> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 29);
+  messageDesc(file_pawl_api_v1_function, 30);
 
 /**
  * ReadReport asks for a page of the recorded calls of a leased function. A page has about 1 MiB, or
@@ -1419,7 +1550,7 @@ export type ReadReport = Message<"pawl.api.v1.ReadReport"> & {
  * Use `create(ReadReportSchema)` to create a new message.
  */
 export const ReadReportSchema: GenMessage<ReadReport> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 30);
+  messageDesc(file_pawl_api_v1_function, 31);
 
 /**
  * CallKind is the kind of a call that a function makes.
@@ -1503,6 +1634,34 @@ export enum CallKind {
    * @generated from enum value: CALL_KIND_CANCELLATION = 10;
    */
   CANCELLATION = 10,
+
+  /**
+   * A wait for the oldest request with the call's name. Its result is {"payload": VALUE}.
+   *
+   * @generated from enum value: CALL_KIND_REQUEST = 11;
+   */
+  REQUEST = 11,
+
+  /**
+   * The reply to a request, or its rejection. It ends at once and gets no journal entry.
+   *
+   * @generated from enum value: CALL_KIND_REPLY = 12;
+   */
+  REPLY = 12,
+
+  /**
+   * A wait for a POST to a callback URL. Its result is the body.
+   *
+   * @generated from enum value: CALL_KIND_CALLBACK = 13;
+   */
+  CALLBACK = 13,
+
+  /**
+   * A signal to another execution. The input has "id", or "definition" and "key", and "payload".
+   *
+   * @generated from enum value: CALL_KIND_SEND = 14;
+   */
+  SEND = 14,
 }
 
 /**

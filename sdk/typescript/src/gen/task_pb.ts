@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file pawl/api/v1/task.proto.
  */
 export const file_pawl_api_v1_task: GenFile = /*@__PURE__*/
-  fileDesc("ChZwYXdsL2FwaS92MS90YXNrLnByb3RvEgtwYXdsLmFwaS52MSK+CAoEVGFzaxIKCgJpZBgBIAEoCRIUCgxleGVjdXRpb25faWQYAiABKAkSDgoGc2VyaWFsGAMgASgNEgsKA3JlZhgEIAEoCRIMCgRuYW1lGAUgASgJEgwKBHR5cGUYBiABKAkSDAoEa2luZBgHIAEoCRIoCgZzdGF0dXMYCCABKA4yGC5wYXdsLmFwaS52MS5UYXNrLlN0YXR1cxILCgNzZXEYCSABKA0SDQoFcmV0cnkYCiABKA0SEQoJaXRlcmF0aW9uGAsgASgNEhIKCnJldHJpZWRfb2YYDCABKAkSDwoHcmV0cmllZBgNIAEoCBIQCghleGVjdXRlZBgOIAEoCBItCglzY2hlZHVsZWQYDyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEisKB3N0YXJ0ZWQYECABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEikKBWVuZGVkGBEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIrCgd1cGRhdGVkGBIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBINCgVpbnB1dBgTIAEoCRIOCgZvdXRwdXQYFCABKAkSDgoGcmVhc29uGBUgASgJEg4KBndvcmtlchgWIAEoCRINCgVsZWFzZRgXIAEoBBISCgpkb25lX2xlYXNlGBggASgEEhAKCHVuZmVuY2VkGBkgASgIEg0KBXF1ZXVlGBogASgJEhAKCGNoaWxkX2lkGBsgASgJEg0KBXBvbGxzGBwgASgNEhsKE3N0YXJ0X2RlbGF5X3NlY29uZHMYHSABKAMSGAoQY2FsbGJhY2tfc2Vjb25kcxgeIAEoAxInCgNkdWUYHyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBndpdGhpbhggIAEoDRIMCgRzdGVwGCEgASgJEg0KBWFmdGVyGCIgASgNEg0KBWVudHJ5GCMgASgNEhEKCXN1c3BlbmRlZBgkIAEoCBIUCgxjb21wZW5zYXRpb24YJSABKAgSGQoRY2hhbmdlZF9hcmd1bWVudHMYJiABKAgSEgoKY2hlY2twb2ludBgnIAEoCRIuCgpwcm9ncmVzc2VkGCggASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCLAAQoGU3RhdHVzEhYKElNUQVRVU19VTlNQRUNJRklFRBAAEg0KCVNDSEVEVUxFRBABEg8KC0lOX1BST0dSRVNTEAISDQoJQ09NUExFVEVEEAMSGQoVQ09NUExFVEVEX1dJVEhfRVJST1JTEAQSCwoHU0tJUFBFRBAFEgoKBkZBSUxFRBAGEh4KGkZBSUxFRF9XSVRIX1RFUk1JTkFMX0VSUk9SEAcSDQoJVElNRURfT1VUEAgSDAoIQ0FOQ0VMRUQQCSKoBQoKTGVhc2VkVGFzaxIPCgd0YXNrX2lkGAEgASgJEhQKDGV4ZWN1dGlvbl9pZBgCIAEoCRINCgVsZWFzZRgDIAEoBBINCgVxdWV1ZRgEIAEoCRIMCgR0eXBlGAUgASgJEgsKA3JlZhgGIAEoCRISCgpkZWZpbml0aW9uGAcgASgJEg0KBXJldHJ5GAggASgNEhEKCWl0ZXJhdGlvbhgJIAEoDRIQCghwcmlvcml0eRgKIAEoBRITCgtjb3JyZWxhdGlvbhgLIAEoCRINCgVpbnB1dBgMIAEoCRItCglzY2hlZHVsZWQYDSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhcKD3Jlc3BvbnNlX21pbGxpcxgOIAEoAxJGChBydW50aW1lX21ldGFkYXRhGA8gAygLMiwucGF3bC5hcGkudjEuTGVhc2VkVGFzay5SdW50aW1lTWV0YWRhdGFFbnRyeRIXCg9pZGVtcG90ZW5jeV9rZXkYECABKAkSDgoGcmVwbGF5GBEgASgIEgwKBHN0ZXAYEiABKAgSEwoLdHJhY2VwYXJlbnQYEyABKAkSEgoKdHJhY2VzdGF0ZRgUIAEoCRISCgp2YWx1ZV9zZWVkGBUgASgMEhcKD2NvbXBlbnNhdGVkX2tleRgWIAEoCRISCgpjaGVja3BvaW50GBcgASgJEjUKB2NvbnRleHQYGCADKAsyJC5wYXdsLmFwaS52MS5MZWFzZWRUYXNrLkNvbnRleHRFbnRyeRo2ChRSdW50aW1lTWV0YWRhdGFFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBGi4KDENvbnRleHRFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIkIKDkdldFRhc2tSZXF1ZXN0Eg8KB3Rhc2tfaWQYASABKAkSHwoEcmVhZBgCIAEoCzIRLnBhd2wuYXBpLnYxLlJlYWQiRAoPR2V0VGFza1Jlc3BvbnNlEh8KBHRhc2sYASABKAsyES5wYXdsLmFwaS52MS5UYXNrEhAKCHBvc2l0aW9uGAIgASgJIkMKD1Rhc2tMb2dzUmVxdWVzdBIPCgd0YXNrX2lkGAEgASgJEh8KBHJlYWQYAiABKAsyES5wYXdsLmFwaS52MS5SZWFkIkkKEFRhc2tMb2dzUmVzcG9uc2USIwoFbGluZXMYASADKAsyFC5wYXdsLmFwaS52MS5Mb2dMaW5lEhAKCHBvc2l0aW9uGAIgASgJIkEKB0xvZ0xpbmUSKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDAoEdGV4dBgCIAEoCSKvAQoQTGlzdFRhc2tzUmVxdWVzdBINCgVxdWVyeRgBIAEoCRIMCgR0ZXh0GAIgASgJEgwKBHNvcnQYAyABKAkSDgoGY3Vyc29yGAQgASgJEg0KBWxpbWl0GAUgASgFEg0KBWNvdW50GAYgASgIEh8KBHJlYWQYByABKAsyES5wYXdsLmFwaS52MS5SZWFkEg4KBnNlYXJjaBgIIAEoCRIRCgl0aW1lX3pvbmUYCSABKAkijwEKEUxpc3RUYXNrc1Jlc3BvbnNlEiUKBXRhc2tzGAEgAygLMhYucGF3bC5hcGkudjEuRm91bmRUYXNrEgwKBG5leHQYAiABKAkSDQoFdG90YWwYAyABKAMSEAoIcG9zaXRpb24YBCABKAkSDwoHcGFydGlhbBgFIAEoCBITCgtzZWFyY2hfbW9kZRgGIAEoCSJnCglGb3VuZFRhc2sSHwoEdGFzaxgBIAEoCzIRLnBhd2wuYXBpLnYxLlRhc2sSEgoKZGVmaW5pdGlvbhgCIAEoCRITCgtjb3JyZWxhdGlvbhgDIAEoCRIQCghwcmlvcml0eRgEIAEoBSJpChNDb21wbGV0ZVRhc2tSZXF1ZXN0Eg8KB3Rhc2tfaWQYASABKAkSDQoFbGVhc2UYAiABKAQSDgoGb3V0cHV0GAMgASgJEg4KBndvcmtlchgEIAEoCRISCgpyZXF1ZXN0X2lkGAUgASgJIigKFENvbXBsZXRlVGFza1Jlc3BvbnNlEhAKCHBvc2l0aW9uGAEgASgJIroBCg9GYWlsVGFza1JlcXVlc3QSDwoHdGFza19pZBgBIAEoCRINCgVsZWFzZRgCIAEoBBIOCgZyZWFzb24YAyABKAkSEAoIdGVybWluYWwYBCABKAgSDgoGb3V0cHV0GAUgASgJEg4KBndvcmtlchgGIAEoCRISCgpyZXF1ZXN0X2lkGAcgASgJEhoKEnJldHJ5X2FmdGVyX21pbGxpcxgIIAEoAxIVCg1jb2RlX21pc21hdGNoGAkgASgIIiQKEEZhaWxUYXNrUmVzcG9uc2USEAoIcG9zaXRpb24YASABKAki9gEKEVVwZGF0ZVRhc2tSZXF1ZXN0Eg8KB3Rhc2tfaWQYASABKAkSFAoMZXhlY3V0aW9uX2lkGAIgASgJEgsKA3JlZhgDIAEoCRIoCgZzdGF0dXMYBCABKA4yGC5wYXdsLmFwaS52MS5UYXNrLlN0YXR1cxIOCgZvdXRwdXQYBSABKAkSDgoGcmVhc29uGAYgASgJEg4KBndvcmtlchgHIAEoCRISCgpyZXF1ZXN0X2lkGAggASgJEg8KB3JlcGxhY2UYCSABKAgSFAoMZXh0ZW5kX2xlYXNlGAogASgIEhgKEGNhbGxiYWNrX3NlY29uZHMYCyABKAUiVgoSVXBkYXRlVGFza1Jlc3BvbnNlEg8KB3Rhc2tfaWQYASABKAkSEAoIcG9zaXRpb24YAiABKAkSDwoHaWdub3JlZBgDIAEoCBIMCgRrZXB0GAQgASgIIkcKEUV4dGVuZFRhc2tSZXF1ZXN0Eg8KB3Rhc2tfaWQYASABKAkSDQoFbGVhc2UYAiABKAQSEgoKcmVxdWVzdF9pZBgDIAEoCSJRChJFeHRlbmRUYXNrUmVzcG9uc2USEAoIcG9zaXRpb24YASABKAkSGAoQY2FuY2VsX3JlcXVlc3RlZBgCIAEoCBIPCgdkcm9wcGVkGAMgASgIIlYKFUNoZWNrcG9pbnRUYXNrUmVxdWVzdBIPCgd0YXNrX2lkGAEgASgJEg0KBWxlYXNlGAIgASgEEg4KBm51bWJlchgDIAEoBBINCgV2YWx1ZRgEIAEoCSIqChZDaGVja3BvaW50VGFza1Jlc3BvbnNlEhAKCHBvc2l0aW9uGAEgASgJImwKEUFwcGVuZExvZ3NSZXF1ZXN0Eg8KB3Rhc2tfaWQYASABKAkSDQoFbGVhc2UYAiABKAQSIwoFbGluZXMYAyADKAsyFC5wYXdsLmFwaS52MS5Mb2dMaW5lEhIKCnJlcXVlc3RfaWQYBCABKAkiJgoSQXBwZW5kTG9nc1Jlc3BvbnNlEhAKCHBvc2l0aW9uGAEgASgJImgKEFBvbGxUYXNrc1JlcXVlc3QSDgoGd29ya2VyGAEgASgJEg0KBXR5cGVzGAIgAygJEg4KBmRvbWFpbhgDIAEoCRINCgVjb3VudBgEIAEoBRIWCg50aW1lb3V0X21pbGxpcxgFIAEoBSI7ChFQb2xsVGFza3NSZXNwb25zZRImCgV0YXNrcxgBIAMoCzIXLnBhd2wuYXBpLnYxLkxlYXNlZFRhc2sy4gYKC1Rhc2tTZXJ2aWNlEkUKA0dldBIbLnBhd2wuYXBpLnYxLkdldFRhc2tSZXF1ZXN0GhwucGF3bC5hcGkudjEuR2V0VGFza1Jlc3BvbnNlIgOQAgESSgoETGlzdBIdLnBhd2wuYXBpLnYxLkxpc3RUYXNrc1JlcXVlc3QaHi5wYXdsLmFwaS52MS5MaXN0VGFza3NSZXNwb25zZSIDkAIBEkgKBExvZ3MSHC5wYXdsLmFwaS52MS5UYXNrTG9nc1JlcXVlc3QaHS5wYXdsLmFwaS52MS5UYXNrTG9nc1Jlc3BvbnNlIgOQAgESTwoIQ29tcGxldGUSIC5wYXdsLmFwaS52MS5Db21wbGV0ZVRhc2tSZXF1ZXN0GiEucGF3bC5hcGkudjEuQ29tcGxldGVUYXNrUmVzcG9uc2USQwoERmFpbBIcLnBhd2wuYXBpLnYxLkZhaWxUYXNrUmVxdWVzdBodLnBhd2wuYXBpLnYxLkZhaWxUYXNrUmVzcG9uc2USSQoGVXBkYXRlEh4ucGF3bC5hcGkudjEuVXBkYXRlVGFza1JlcXVlc3QaHy5wYXdsLmFwaS52MS5VcGRhdGVUYXNrUmVzcG9uc2USSQoGRXh0ZW5kEh4ucGF3bC5hcGkudjEuRXh0ZW5kVGFza1JlcXVlc3QaHy5wYXdsLmFwaS52MS5FeHRlbmRUYXNrUmVzcG9uc2USWAoMQXBwZW5kQ2h1bmtzEiAucGF3bC5hcGkudjEuQXBwZW5kQ2h1bmtzUmVxdWVzdBohLnBhd2wuYXBpLnYxLkFwcGVuZENodW5rc1Jlc3BvbnNlIgOQAgISWgoKQ2hlY2twb2ludBIiLnBhd2wuYXBpLnYxLkNoZWNrcG9pbnRUYXNrUmVxdWVzdBojLnBhd2wuYXBpLnYxLkNoZWNrcG9pbnRUYXNrUmVzcG9uc2UiA5ACAhJNCgpBcHBlbmRMb2dzEh4ucGF3bC5hcGkudjEuQXBwZW5kTG9nc1JlcXVlc3QaHy5wYXdsLmFwaS52MS5BcHBlbmRMb2dzUmVzcG9uc2USRQoEUG9sbBIdLnBhd2wuYXBpLnYxLlBvbGxUYXNrc1JlcXVlc3QaHi5wYXdsLmFwaS52MS5Qb2xsVGFza3NSZXNwb25zZUI0WjJnaXRodWIuY29tL3Bhd2xocS9wYXdsL3Byb3RvL2dlbi9wYXdsL2FwaS92MTthcGl2MWIGcHJvdG8z", [file_google_protobuf_timestamp, file_pawl_api_v1_common, file_pawl_api_v1_stream]);
+  fileDesc("ChZwYXdsL2FwaS92MS90YXNrLnByb3RvEgtwYXdsLmFwaS52MSK+CAoEVGFzaxIKCgJpZBgBIAEoCRIUCgxleGVjdXRpb25faWQYAiABKAkSDgoGc2VyaWFsGAMgASgNEgsKA3JlZhgEIAEoCRIMCgRuYW1lGAUgASgJEgwKBHR5cGUYBiABKAkSDAoEa2luZBgHIAEoCRIoCgZzdGF0dXMYCCABKA4yGC5wYXdsLmFwaS52MS5UYXNrLlN0YXR1cxILCgNzZXEYCSABKA0SDQoFcmV0cnkYCiABKA0SEQoJaXRlcmF0aW9uGAsgASgNEhIKCnJldHJpZWRfb2YYDCABKAkSDwoHcmV0cmllZBgNIAEoCBIQCghleGVjdXRlZBgOIAEoCBItCglzY2hlZHVsZWQYDyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEisKB3N0YXJ0ZWQYECABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEikKBWVuZGVkGBEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIrCgd1cGRhdGVkGBIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBINCgVpbnB1dBgTIAEoCRIOCgZvdXRwdXQYFCABKAkSDgoGcmVhc29uGBUgASgJEg4KBndvcmtlchgWIAEoCRINCgVsZWFzZRgXIAEoBBISCgpkb25lX2xlYXNlGBggASgEEhAKCHVuZmVuY2VkGBkgASgIEg0KBXF1ZXVlGBogASgJEhAKCGNoaWxkX2lkGBsgASgJEg0KBXBvbGxzGBwgASgNEhsKE3N0YXJ0X2RlbGF5X3NlY29uZHMYHSABKAMSGAoQY2FsbGJhY2tfc2Vjb25kcxgeIAEoAxInCgNkdWUYHyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBndpdGhpbhggIAEoDRIMCgRzdGVwGCEgASgJEg0KBWFmdGVyGCIgASgNEg0KBWVudHJ5GCMgASgNEhEKCXN1c3BlbmRlZBgkIAEoCBIUCgxjb21wZW5zYXRpb24YJSABKAgSGQoRY2hhbmdlZF9hcmd1bWVudHMYJiABKAgSEgoKY2hlY2twb2ludBgnIAEoCRIuCgpwcm9ncmVzc2VkGCggASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCLAAQoGU3RhdHVzEhYKElNUQVRVU19VTlNQRUNJRklFRBAAEg0KCVNDSEVEVUxFRBABEg8KC0lOX1BST0dSRVNTEAISDQoJQ09NUExFVEVEEAMSGQoVQ09NUExFVEVEX1dJVEhfRVJST1JTEAQSCwoHU0tJUFBFRBAFEgoKBkZBSUxFRBAGEh4KGkZBSUxFRF9XSVRIX1RFUk1JTkFMX0VSUk9SEAcSDQoJVElNRURfT1VUEAgSDAoIQ0FOQ0VMRUQQCSK+BQoKTGVhc2VkVGFzaxIPCgd0YXNrX2lkGAEgASgJEhQKDGV4ZWN1dGlvbl9pZBgCIAEoCRINCgVsZWFzZRgDIAEoBBINCgVxdWV1ZRgEIAEoCRIMCgR0eXBlGAUgASgJEgsKA3JlZhgGIAEoCRISCgpkZWZpbml0aW9uGAcgASgJEg0KBXJldHJ5GAggASgNEhEKCWl0ZXJhdGlvbhgJIAEoDRIQCghwcmlvcml0eRgKIAEoBRITCgtjb3JyZWxhdGlvbhgLIAEoCRINCgVpbnB1dBgMIAEoCRItCglzY2hlZHVsZWQYDSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhcKD3Jlc3BvbnNlX21pbGxpcxgOIAEoAxJGChBydW50aW1lX21ldGFkYXRhGA8gAygLMiwucGF3bC5hcGkudjEuTGVhc2VkVGFzay5SdW50aW1lTWV0YWRhdGFFbnRyeRIXCg9pZGVtcG90ZW5jeV9rZXkYECABKAkSDgoGcmVwbGF5GBEgASgIEgwKBHN0ZXAYEiABKAgSEwoLdHJhY2VwYXJlbnQYEyABKAkSEgoKdHJhY2VzdGF0ZRgUIAEoCRISCgp2YWx1ZV9zZWVkGBUgASgMEhcKD2NvbXBlbnNhdGVkX2tleRgWIAEoCRISCgpjaGVja3BvaW50GBcgASgJEjUKB2NvbnRleHQYGCADKAsyJC5wYXdsLmFwaS52MS5MZWFzZWRUYXNrLkNvbnRleHRFbnRyeRIUCgxlbnRpdHlfc3RhdGUYGSABKAkaNgoUUnVudGltZU1ldGFkYXRhRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ARouCgxDb250ZXh0RW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJPChRJc3N1ZUNhbGxiYWNrUmVxdWVzdBIPCgd0YXNrX2lkGAEgASgJEg0KBWxlYXNlGAIgASgEEgsKA3JlZhgDIAEoCRIKCgJpZBgEIAEoCSI2ChVJc3N1ZUNhbGxiYWNrUmVzcG9uc2USCwoDdXJsGAEgASgJEhAKCHBvc2l0aW9uGAIgASgJIkIKDkdldFRhc2tSZXF1ZXN0Eg8KB3Rhc2tfaWQYASABKAkSHwoEcmVhZBgCIAEoCzIRLnBhd2wuYXBpLnYxLlJlYWQiRAoPR2V0VGFza1Jlc3BvbnNlEh8KBHRhc2sYASABKAsyES5wYXdsLmFwaS52MS5UYXNrEhAKCHBvc2l0aW9uGAIgASgJIkMKD1Rhc2tMb2dzUmVxdWVzdBIPCgd0YXNrX2lkGAEgASgJEh8KBHJlYWQYAiABKAsyES5wYXdsLmFwaS52MS5SZWFkIkkKEFRhc2tMb2dzUmVzcG9uc2USIwoFbGluZXMYASADKAsyFC5wYXdsLmFwaS52MS5Mb2dMaW5lEhAKCHBvc2l0aW9uGAIgASgJIkEKB0xvZ0xpbmUSKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDAoEdGV4dBgCIAEoCSKvAQoQTGlzdFRhc2tzUmVxdWVzdBINCgVxdWVyeRgBIAEoCRIMCgR0ZXh0GAIgASgJEgwKBHNvcnQYAyABKAkSDgoGY3Vyc29yGAQgASgJEg0KBWxpbWl0GAUgASgFEg0KBWNvdW50GAYgASgIEh8KBHJlYWQYByABKAsyES5wYXdsLmFwaS52MS5SZWFkEg4KBnNlYXJjaBgIIAEoCRIRCgl0aW1lX3pvbmUYCSABKAkijwEKEUxpc3RUYXNrc1Jlc3BvbnNlEiUKBXRhc2tzGAEgAygLMhYucGF3bC5hcGkudjEuRm91bmRUYXNrEgwKBG5leHQYAiABKAkSDQoFdG90YWwYAyABKAMSEAoIcG9zaXRpb24YBCABKAkSDwoHcGFydGlhbBgFIAEoCBITCgtzZWFyY2hfbW9kZRgGIAEoCSJnCglGb3VuZFRhc2sSHwoEdGFzaxgBIAEoCzIRLnBhd2wuYXBpLnYxLlRhc2sSEgoKZGVmaW5pdGlvbhgCIAEoCRITCgtjb3JyZWxhdGlvbhgDIAEoCRIQCghwcmlvcml0eRgEIAEoBSJpChNDb21wbGV0ZVRhc2tSZXF1ZXN0Eg8KB3Rhc2tfaWQYASABKAkSDQoFbGVhc2UYAiABKAQSDgoGb3V0cHV0GAMgASgJEg4KBndvcmtlchgEIAEoCRISCgpyZXF1ZXN0X2lkGAUgASgJIigKFENvbXBsZXRlVGFza1Jlc3BvbnNlEhAKCHBvc2l0aW9uGAEgASgJIroBCg9GYWlsVGFza1JlcXVlc3QSDwoHdGFza19pZBgBIAEoCRINCgVsZWFzZRgCIAEoBBIOCgZyZWFzb24YAyABKAkSEAoIdGVybWluYWwYBCABKAgSDgoGb3V0cHV0GAUgASgJEg4KBndvcmtlchgGIAEoCRISCgpyZXF1ZXN0X2lkGAcgASgJEhoKEnJldHJ5X2FmdGVyX21pbGxpcxgIIAEoAxIVCg1jb2RlX21pc21hdGNoGAkgASgIIiQKEEZhaWxUYXNrUmVzcG9uc2USEAoIcG9zaXRpb24YASABKAki9gEKEVVwZGF0ZVRhc2tSZXF1ZXN0Eg8KB3Rhc2tfaWQYASABKAkSFAoMZXhlY3V0aW9uX2lkGAIgASgJEgsKA3JlZhgDIAEoCRIoCgZzdGF0dXMYBCABKA4yGC5wYXdsLmFwaS52MS5UYXNrLlN0YXR1cxIOCgZvdXRwdXQYBSABKAkSDgoGcmVhc29uGAYgASgJEg4KBndvcmtlchgHIAEoCRISCgpyZXF1ZXN0X2lkGAggASgJEg8KB3JlcGxhY2UYCSABKAgSFAoMZXh0ZW5kX2xlYXNlGAogASgIEhgKEGNhbGxiYWNrX3NlY29uZHMYCyABKAUiVgoSVXBkYXRlVGFza1Jlc3BvbnNlEg8KB3Rhc2tfaWQYASABKAkSEAoIcG9zaXRpb24YAiABKAkSDwoHaWdub3JlZBgDIAEoCBIMCgRrZXB0GAQgASgIIkcKEUV4dGVuZFRhc2tSZXF1ZXN0Eg8KB3Rhc2tfaWQYASABKAkSDQoFbGVhc2UYAiABKAQSEgoKcmVxdWVzdF9pZBgDIAEoCSJRChJFeHRlbmRUYXNrUmVzcG9uc2USEAoIcG9zaXRpb24YASABKAkSGAoQY2FuY2VsX3JlcXVlc3RlZBgCIAEoCBIPCgdkcm9wcGVkGAMgASgIIlYKFUNoZWNrcG9pbnRUYXNrUmVxdWVzdBIPCgd0YXNrX2lkGAEgASgJEg0KBWxlYXNlGAIgASgEEg4KBm51bWJlchgDIAEoBBINCgV2YWx1ZRgEIAEoCSIqChZDaGVja3BvaW50VGFza1Jlc3BvbnNlEhAKCHBvc2l0aW9uGAEgASgJImwKEUFwcGVuZExvZ3NSZXF1ZXN0Eg8KB3Rhc2tfaWQYASABKAkSDQoFbGVhc2UYAiABKAQSIwoFbGluZXMYAyADKAsyFC5wYXdsLmFwaS52MS5Mb2dMaW5lEhIKCnJlcXVlc3RfaWQYBCABKAkiJgoSQXBwZW5kTG9nc1Jlc3BvbnNlEhAKCHBvc2l0aW9uGAEgASgJImgKEFBvbGxUYXNrc1JlcXVlc3QSDgoGd29ya2VyGAEgASgJEg0KBXR5cGVzGAIgAygJEg4KBmRvbWFpbhgDIAEoCRINCgVjb3VudBgEIAEoBRIWCg50aW1lb3V0X21pbGxpcxgFIAEoBSI7ChFQb2xsVGFza3NSZXNwb25zZRImCgV0YXNrcxgBIAMoCzIXLnBhd2wuYXBpLnYxLkxlYXNlZFRhc2syugcKC1Rhc2tTZXJ2aWNlEkUKA0dldBIbLnBhd2wuYXBpLnYxLkdldFRhc2tSZXF1ZXN0GhwucGF3bC5hcGkudjEuR2V0VGFza1Jlc3BvbnNlIgOQAgESSgoETGlzdBIdLnBhd2wuYXBpLnYxLkxpc3RUYXNrc1JlcXVlc3QaHi5wYXdsLmFwaS52MS5MaXN0VGFza3NSZXNwb25zZSIDkAIBEkgKBExvZ3MSHC5wYXdsLmFwaS52MS5UYXNrTG9nc1JlcXVlc3QaHS5wYXdsLmFwaS52MS5UYXNrTG9nc1Jlc3BvbnNlIgOQAgESTwoIQ29tcGxldGUSIC5wYXdsLmFwaS52MS5Db21wbGV0ZVRhc2tSZXF1ZXN0GiEucGF3bC5hcGkudjEuQ29tcGxldGVUYXNrUmVzcG9uc2USQwoERmFpbBIcLnBhd2wuYXBpLnYxLkZhaWxUYXNrUmVxdWVzdBodLnBhd2wuYXBpLnYxLkZhaWxUYXNrUmVzcG9uc2USSQoGVXBkYXRlEh4ucGF3bC5hcGkudjEuVXBkYXRlVGFza1JlcXVlc3QaHy5wYXdsLmFwaS52MS5VcGRhdGVUYXNrUmVzcG9uc2USSQoGRXh0ZW5kEh4ucGF3bC5hcGkudjEuRXh0ZW5kVGFza1JlcXVlc3QaHy5wYXdsLmFwaS52MS5FeHRlbmRUYXNrUmVzcG9uc2USWAoMQXBwZW5kQ2h1bmtzEiAucGF3bC5hcGkudjEuQXBwZW5kQ2h1bmtzUmVxdWVzdBohLnBhd2wuYXBpLnYxLkFwcGVuZENodW5rc1Jlc3BvbnNlIgOQAgISWgoKQ2hlY2twb2ludBIiLnBhd2wuYXBpLnYxLkNoZWNrcG9pbnRUYXNrUmVxdWVzdBojLnBhd2wuYXBpLnYxLkNoZWNrcG9pbnRUYXNrUmVzcG9uc2UiA5ACAhJWCg1Jc3N1ZUNhbGxiYWNrEiEucGF3bC5hcGkudjEuSXNzdWVDYWxsYmFja1JlcXVlc3QaIi5wYXdsLmFwaS52MS5Jc3N1ZUNhbGxiYWNrUmVzcG9uc2USTQoKQXBwZW5kTG9ncxIeLnBhd2wuYXBpLnYxLkFwcGVuZExvZ3NSZXF1ZXN0Gh8ucGF3bC5hcGkudjEuQXBwZW5kTG9nc1Jlc3BvbnNlEkUKBFBvbGwSHS5wYXdsLmFwaS52MS5Qb2xsVGFza3NSZXF1ZXN0Gh4ucGF3bC5hcGkudjEuUG9sbFRhc2tzUmVzcG9uc2VCNFoyZ2l0aHViLmNvbS9wYXdsaHEvcGF3bC9wcm90by9nZW4vcGF3bC9hcGkvdjE7YXBpdjFiBnByb3RvMw", [file_google_protobuf_timestamp, file_pawl_api_v1_common, file_pawl_api_v1_stream]);
 
 /**
  * Task is one attempt at one step of an execution.
@@ -503,6 +503,14 @@ export type LeasedTask = Message<"pawl.api.v1.LeasedTask"> & {
    * @generated from field: map<string, string> context = 24;
    */
   context: { [key: string]: string };
+
+  /**
+   * For a method of an entity, if replay is not set: the output of its record "$entity", which is the
+   * entity's state as a JSON object.
+   *
+   * @generated from field: string entity_state = 25;
+   */
+  entityState: string;
 };
 
 /**
@@ -511,6 +519,64 @@ export type LeasedTask = Message<"pawl.api.v1.LeasedTask"> & {
  */
 export const LeasedTaskSchema: GenMessage<LeasedTask> = /*@__PURE__*/
   messageDesc(file_pawl_api_v1_task, 1);
+
+/**
+ * @generated from message pawl.api.v1.IssueCallbackRequest
+ */
+export type IssueCallbackRequest = Message<"pawl.api.v1.IssueCallbackRequest"> & {
+  /**
+   * @generated from field: string task_id = 1;
+   */
+  taskId: string;
+
+  /**
+   * @generated from field: uint64 lease = 2;
+   */
+  lease: bigint;
+
+  /**
+   * The callback's handle: NewCall.ref and NewCall.key of its wait.
+   *
+   * @generated from field: string ref = 3;
+   */
+  ref: string;
+
+  /**
+   * @generated from field: string id = 4;
+   */
+  id: string;
+};
+
+/**
+ * Describes the message pawl.api.v1.IssueCallbackRequest.
+ * Use `create(IssueCallbackRequestSchema)` to create a new message.
+ */
+export const IssueCallbackRequestSchema: GenMessage<IssueCallbackRequest> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_task, 2);
+
+/**
+ * @generated from message pawl.api.v1.IssueCallbackResponse
+ */
+export type IssueCallbackResponse = Message<"pawl.api.v1.IssueCallbackResponse"> & {
+  /**
+   * PUBLIC_URL/callbacks/TASK.TOKEN. Anyone who has it can complete the callback.
+   *
+   * @generated from field: string url = 1;
+   */
+  url: string;
+
+  /**
+   * @generated from field: string position = 2;
+   */
+  position: string;
+};
+
+/**
+ * Describes the message pawl.api.v1.IssueCallbackResponse.
+ * Use `create(IssueCallbackResponseSchema)` to create a new message.
+ */
+export const IssueCallbackResponseSchema: GenMessage<IssueCallbackResponse> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_task, 3);
 
 /**
  * @generated from message pawl.api.v1.GetTaskRequest
@@ -532,7 +598,7 @@ export type GetTaskRequest = Message<"pawl.api.v1.GetTaskRequest"> & {
  * Use `create(GetTaskRequestSchema)` to create a new message.
  */
 export const GetTaskRequestSchema: GenMessage<GetTaskRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_task, 2);
+  messageDesc(file_pawl_api_v1_task, 4);
 
 /**
  * @generated from message pawl.api.v1.GetTaskResponse
@@ -554,7 +620,7 @@ export type GetTaskResponse = Message<"pawl.api.v1.GetTaskResponse"> & {
  * Use `create(GetTaskResponseSchema)` to create a new message.
  */
 export const GetTaskResponseSchema: GenMessage<GetTaskResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_task, 3);
+  messageDesc(file_pawl_api_v1_task, 5);
 
 /**
  * @generated from message pawl.api.v1.TaskLogsRequest
@@ -576,7 +642,7 @@ export type TaskLogsRequest = Message<"pawl.api.v1.TaskLogsRequest"> & {
  * Use `create(TaskLogsRequestSchema)` to create a new message.
  */
 export const TaskLogsRequestSchema: GenMessage<TaskLogsRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_task, 4);
+  messageDesc(file_pawl_api_v1_task, 6);
 
 /**
  * @generated from message pawl.api.v1.TaskLogsResponse
@@ -598,7 +664,7 @@ export type TaskLogsResponse = Message<"pawl.api.v1.TaskLogsResponse"> & {
  * Use `create(TaskLogsResponseSchema)` to create a new message.
  */
 export const TaskLogsResponseSchema: GenMessage<TaskLogsResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_task, 5);
+  messageDesc(file_pawl_api_v1_task, 7);
 
 /**
  * LogLine is one line of a task's log.
@@ -624,7 +690,7 @@ export type LogLine = Message<"pawl.api.v1.LogLine"> & {
  * Use `create(LogLineSchema)` to create a new message.
  */
 export const LogLineSchema: GenMessage<LogLine> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_task, 6);
+  messageDesc(file_pawl_api_v1_task, 8);
 
 /**
  * @generated from message pawl.api.v1.ListTasksRequest
@@ -701,7 +767,7 @@ export type ListTasksRequest = Message<"pawl.api.v1.ListTasksRequest"> & {
  * Use `create(ListTasksRequestSchema)` to create a new message.
  */
 export const ListTasksRequestSchema: GenMessage<ListTasksRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_task, 7);
+  messageDesc(file_pawl_api_v1_task, 9);
 
 /**
  * @generated from message pawl.api.v1.ListTasksResponse
@@ -751,7 +817,7 @@ export type ListTasksResponse = Message<"pawl.api.v1.ListTasksResponse"> & {
  * Use `create(ListTasksResponseSchema)` to create a new message.
  */
 export const ListTasksResponseSchema: GenMessage<ListTasksResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_task, 8);
+  messageDesc(file_pawl_api_v1_task, 10);
 
 /**
  * FoundTask is a task with some fields of its execution.
@@ -785,7 +851,7 @@ export type FoundTask = Message<"pawl.api.v1.FoundTask"> & {
  * Use `create(FoundTaskSchema)` to create a new message.
  */
 export const FoundTaskSchema: GenMessage<FoundTask> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_task, 9);
+  messageDesc(file_pawl_api_v1_task, 11);
 
 /**
  * @generated from message pawl.api.v1.CompleteTaskRequest
@@ -824,7 +890,7 @@ export type CompleteTaskRequest = Message<"pawl.api.v1.CompleteTaskRequest"> & {
  * Use `create(CompleteTaskRequestSchema)` to create a new message.
  */
 export const CompleteTaskRequestSchema: GenMessage<CompleteTaskRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_task, 10);
+  messageDesc(file_pawl_api_v1_task, 12);
 
 /**
  * @generated from message pawl.api.v1.CompleteTaskResponse
@@ -841,7 +907,7 @@ export type CompleteTaskResponse = Message<"pawl.api.v1.CompleteTaskResponse"> &
  * Use `create(CompleteTaskResponseSchema)` to create a new message.
  */
 export const CompleteTaskResponseSchema: GenMessage<CompleteTaskResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_task, 11);
+  messageDesc(file_pawl_api_v1_task, 13);
 
 /**
  * @generated from message pawl.api.v1.FailTaskRequest
@@ -907,7 +973,7 @@ export type FailTaskRequest = Message<"pawl.api.v1.FailTaskRequest"> & {
  * Use `create(FailTaskRequestSchema)` to create a new message.
  */
 export const FailTaskRequestSchema: GenMessage<FailTaskRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_task, 12);
+  messageDesc(file_pawl_api_v1_task, 14);
 
 /**
  * @generated from message pawl.api.v1.FailTaskResponse
@@ -924,7 +990,7 @@ export type FailTaskResponse = Message<"pawl.api.v1.FailTaskResponse"> & {
  * Use `create(FailTaskResponseSchema)` to create a new message.
  */
 export const FailTaskResponseSchema: GenMessage<FailTaskResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_task, 13);
+  messageDesc(file_pawl_api_v1_task, 15);
 
 /**
  * @generated from message pawl.api.v1.UpdateTaskRequest
@@ -1004,7 +1070,7 @@ export type UpdateTaskRequest = Message<"pawl.api.v1.UpdateTaskRequest"> & {
  * Use `create(UpdateTaskRequestSchema)` to create a new message.
  */
 export const UpdateTaskRequestSchema: GenMessage<UpdateTaskRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_task, 14);
+  messageDesc(file_pawl_api_v1_task, 16);
 
 /**
  * @generated from message pawl.api.v1.UpdateTaskResponse
@@ -1040,7 +1106,7 @@ export type UpdateTaskResponse = Message<"pawl.api.v1.UpdateTaskResponse"> & {
  * Use `create(UpdateTaskResponseSchema)` to create a new message.
  */
 export const UpdateTaskResponseSchema: GenMessage<UpdateTaskResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_task, 15);
+  messageDesc(file_pawl_api_v1_task, 17);
 
 /**
  * @generated from message pawl.api.v1.ExtendTaskRequest
@@ -1067,7 +1133,7 @@ export type ExtendTaskRequest = Message<"pawl.api.v1.ExtendTaskRequest"> & {
  * Use `create(ExtendTaskRequestSchema)` to create a new message.
  */
 export const ExtendTaskRequestSchema: GenMessage<ExtendTaskRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_task, 16);
+  messageDesc(file_pawl_api_v1_task, 18);
 
 /**
  * @generated from message pawl.api.v1.ExtendTaskResponse
@@ -1096,7 +1162,7 @@ export type ExtendTaskResponse = Message<"pawl.api.v1.ExtendTaskResponse"> & {
  * Use `create(ExtendTaskResponseSchema)` to create a new message.
  */
 export const ExtendTaskResponseSchema: GenMessage<ExtendTaskResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_task, 17);
+  messageDesc(file_pawl_api_v1_task, 19);
 
 /**
  * @generated from message pawl.api.v1.CheckpointTaskRequest
@@ -1133,7 +1199,7 @@ export type CheckpointTaskRequest = Message<"pawl.api.v1.CheckpointTaskRequest">
  * Use `create(CheckpointTaskRequestSchema)` to create a new message.
  */
 export const CheckpointTaskRequestSchema: GenMessage<CheckpointTaskRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_task, 18);
+  messageDesc(file_pawl_api_v1_task, 20);
 
 /**
  * @generated from message pawl.api.v1.CheckpointTaskResponse
@@ -1150,7 +1216,7 @@ export type CheckpointTaskResponse = Message<"pawl.api.v1.CheckpointTaskResponse
  * Use `create(CheckpointTaskResponseSchema)` to create a new message.
  */
 export const CheckpointTaskResponseSchema: GenMessage<CheckpointTaskResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_task, 19);
+  messageDesc(file_pawl_api_v1_task, 21);
 
 /**
  * @generated from message pawl.api.v1.AppendLogsRequest
@@ -1186,7 +1252,7 @@ export type AppendLogsRequest = Message<"pawl.api.v1.AppendLogsRequest"> & {
  * Use `create(AppendLogsRequestSchema)` to create a new message.
  */
 export const AppendLogsRequestSchema: GenMessage<AppendLogsRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_task, 20);
+  messageDesc(file_pawl_api_v1_task, 22);
 
 /**
  * @generated from message pawl.api.v1.AppendLogsResponse
@@ -1203,7 +1269,7 @@ export type AppendLogsResponse = Message<"pawl.api.v1.AppendLogsResponse"> & {
  * Use `create(AppendLogsResponseSchema)` to create a new message.
  */
 export const AppendLogsResponseSchema: GenMessage<AppendLogsResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_task, 21);
+  messageDesc(file_pawl_api_v1_task, 23);
 
 /**
  * @generated from message pawl.api.v1.PollTasksRequest
@@ -1249,7 +1315,7 @@ export type PollTasksRequest = Message<"pawl.api.v1.PollTasksRequest"> & {
  * Use `create(PollTasksRequestSchema)` to create a new message.
  */
 export const PollTasksRequestSchema: GenMessage<PollTasksRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_task, 22);
+  messageDesc(file_pawl_api_v1_task, 24);
 
 /**
  * @generated from message pawl.api.v1.PollTasksResponse
@@ -1266,7 +1332,7 @@ export type PollTasksResponse = Message<"pawl.api.v1.PollTasksResponse"> & {
  * Use `create(PollTasksResponseSchema)` to create a new message.
  */
 export const PollTasksResponseSchema: GenMessage<PollTasksResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_task, 23);
+  messageDesc(file_pawl_api_v1_task, 25);
 
 /**
  * TaskService reads, polls and updates tasks with unary calls. WorkerService has a higher
@@ -1375,6 +1441,18 @@ export const TaskService: GenService<{
     methodKind: "unary";
     input: typeof CheckpointTaskRequestSchema;
     output: typeof CheckpointTaskResponseSchema;
+  },
+  /**
+   * IssueCallback returns a new URL that completes a callback of the leased task's execution.
+   * Errors: stale_lease; not_found if the handle belongs to another execution; exhausted after 100
+   * URLs; conflict if the node has no public URL.
+   *
+   * @generated from rpc pawl.api.v1.TaskService.IssueCallback
+   */
+  issueCallback: {
+    methodKind: "unary";
+    input: typeof IssueCallbackRequestSchema;
+    output: typeof IssueCallbackResponseSchema;
   },
   /**
    * AppendLogs adds lines to the log of a task, even if the task has ended.

@@ -224,7 +224,7 @@ func (x BulkExecutionsRequest_Verb) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BulkExecutionsRequest_Verb.Descriptor instead.
 func (BulkExecutionsRequest_Verb) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{51, 0}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{53, 0}
 }
 
 // Execution is one run of a definition.
@@ -299,9 +299,17 @@ type Execution struct {
 	Context map[string]string `protobuf:"bytes,40,rep,name=context,proto3" json:"context,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// JSON object: the type, message, stack and cause of the error behind stall_reason, if the worker
 	// reported them. It is empty in lists.
-	StallError    string `protobuf:"bytes,41,opt,name=stall_error,json=stallError,proto3" json:"stall_error,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	StallError string `protobuf:"bytes,41,opt,name=stall_error,json=stallError,proto3" json:"stall_error,omitempty"`
+	// The time at which a delayed execution begins. It is unset once the delay has ended.
+	DelayedUntil *timestamppb.Timestamp `protobuf:"bytes,42,opt,name=delayed_until,json=delayedUntil,proto3" json:"delayed_until,omitempty"`
+	// For a method of an entity: the entity's type and key.
+	Entity    string `protobuf:"bytes,43,opt,name=entity,proto3" json:"entity,omitempty"`
+	EntityKey string `protobuf:"bytes,44,opt,name=entity_key,json=entityKey,proto3" json:"entity_key,omitempty"`
+	// For a request: the function that it addresses, and the execution that received it, if any.
+	RequestFunction string `protobuf:"bytes,45,opt,name=request_function,json=requestFunction,proto3" json:"request_function,omitempty"`
+	RequestTargetId string `protobuf:"bytes,46,opt,name=request_target_id,json=requestTargetId,proto3" json:"request_target_id,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Execution) Reset() {
@@ -607,6 +615,41 @@ func (x *Execution) GetStallError() string {
 	return ""
 }
 
+func (x *Execution) GetDelayedUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.DelayedUntil
+	}
+	return nil
+}
+
+func (x *Execution) GetEntity() string {
+	if x != nil {
+		return x.Entity
+	}
+	return ""
+}
+
+func (x *Execution) GetEntityKey() string {
+	if x != nil {
+		return x.EntityKey
+	}
+	return ""
+}
+
+func (x *Execution) GetRequestFunction() string {
+	if x != nil {
+		return x.RequestFunction
+	}
+	return ""
+}
+
+func (x *Execution) GetRequestTargetId() string {
+	if x != nil {
+		return x.RequestTargetId
+	}
+	return ""
+}
+
 // UnreadMessage is a message that an execution has accepted and that no task has read yet.
 type UnreadMessage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -616,9 +659,11 @@ type UnreadMessage struct {
 	// JSON object.
 	Body string `protobuf:"bytes,3,opt,name=body,proto3" json:"body,omitempty"`
 	// The name of a function's signal, or the WAIT step that a signal is kept for; empty for a message.
-	Name          string `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Name string `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
+	// For a request: the id of its execution.
+	RequestExecutionId string `protobuf:"bytes,5,opt,name=request_execution_id,json=requestExecutionId,proto3" json:"request_execution_id,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *UnreadMessage) Reset() {
@@ -679,6 +724,13 @@ func (x *UnreadMessage) GetName() string {
 	return ""
 }
 
+func (x *UnreadMessage) GetRequestExecutionId() string {
+	if x != nil {
+		return x.RequestExecutionId
+	}
+	return ""
+}
+
 type StartExecutionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of a registered definition; empty when definition is given.
@@ -711,7 +763,10 @@ type StartExecutionRequest struct {
 	// The request context, such as a tenant or a user. All tasks and descendants of the execution
 	// receive it. It has at most 16 entries and 2,048 bytes. A key has 1 to 64 letters, digits, dots,
 	// underscores and hyphens. Check FunctionService.Features first, because an older node ignores it.
-	Context       map[string]string `protobuf:"bytes,15,rep,name=context,proto3" json:"context,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Context map[string]string `protobuf:"bytes,15,rep,name=context,proto3" json:"context,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Create the execution now, and begin it after this time. Until then it holds no permit, and its
+	// timeout does not run. Check FunctionService.Features first, because an older node ignores it.
+	DelayMillis   int64 `protobuf:"varint,16,opt,name=delay_millis,json=delayMillis,proto3" json:"delay_millis,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -849,6 +904,13 @@ func (x *StartExecutionRequest) GetContext() map[string]string {
 		return x.Context
 	}
 	return nil
+}
+
+func (x *StartExecutionRequest) GetDelayMillis() int64 {
+	if x != nil {
+		return x.DelayMillis
+	}
+	return 0
 }
 
 type StartExecutionResponse struct {
@@ -1096,6 +1158,127 @@ func (x *GetExecutionResponse) GetUnreadMessages() []*UnreadMessage {
 	return nil
 }
 
+type FindExecutionRequest struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Definition string                 `protobuf:"bytes,1,opt,name=definition,proto3" json:"definition,omitempty"`
+	Key        string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	// For a method: the entity's key. For a request: the key or id with which it addressed its target.
+	Scope         string `protobuf:"bytes,3,opt,name=scope,proto3" json:"scope,omitempty"`
+	Read          *Read  `protobuf:"bytes,4,opt,name=read,proto3" json:"read,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindExecutionRequest) Reset() {
+	*x = FindExecutionRequest{}
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindExecutionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindExecutionRequest) ProtoMessage() {}
+
+func (x *FindExecutionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindExecutionRequest.ProtoReflect.Descriptor instead.
+func (*FindExecutionRequest) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *FindExecutionRequest) GetDefinition() string {
+	if x != nil {
+		return x.Definition
+	}
+	return ""
+}
+
+func (x *FindExecutionRequest) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *FindExecutionRequest) GetScope() string {
+	if x != nil {
+		return x.Scope
+	}
+	return ""
+}
+
+func (x *FindExecutionRequest) GetRead() *Read {
+	if x != nil {
+		return x.Read
+	}
+	return nil
+}
+
+type FindExecutionResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	Position      string                 `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindExecutionResponse) Reset() {
+	*x = FindExecutionResponse{}
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindExecutionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindExecutionResponse) ProtoMessage() {}
+
+func (x *FindExecutionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindExecutionResponse.ProtoReflect.Descriptor instead.
+func (*FindExecutionResponse) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *FindExecutionResponse) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *FindExecutionResponse) GetPosition() string {
+	if x != nil {
+		return x.Position
+	}
+	return ""
+}
+
 type ListExecutionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Optional filters.
@@ -1140,7 +1323,7 @@ type ListExecutionsRequest struct {
 
 func (x *ListExecutionsRequest) Reset() {
 	*x = ListExecutionsRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1152,7 +1335,7 @@ func (x *ListExecutionsRequest) String() string {
 func (*ListExecutionsRequest) ProtoMessage() {}
 
 func (x *ListExecutionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1165,7 +1348,7 @@ func (x *ListExecutionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListExecutionsRequest.ProtoReflect.Descriptor instead.
 func (*ListExecutionsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{6}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListExecutionsRequest) GetDefinition() string {
@@ -1284,7 +1467,7 @@ type ListExecutionsResponse struct {
 
 func (x *ListExecutionsResponse) Reset() {
 	*x = ListExecutionsResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1296,7 +1479,7 @@ func (x *ListExecutionsResponse) String() string {
 func (*ListExecutionsResponse) ProtoMessage() {}
 
 func (x *ListExecutionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1309,7 +1492,7 @@ func (x *ListExecutionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListExecutionsResponse.ProtoReflect.Descriptor instead.
 func (*ListExecutionsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{7}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListExecutionsResponse) GetExecutions() []*Execution {
@@ -1385,7 +1568,7 @@ type WaitExecutionRequest struct {
 
 func (x *WaitExecutionRequest) Reset() {
 	*x = WaitExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1397,7 +1580,7 @@ func (x *WaitExecutionRequest) String() string {
 func (*WaitExecutionRequest) ProtoMessage() {}
 
 func (x *WaitExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1410,7 +1593,7 @@ func (x *WaitExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitExecutionRequest.ProtoReflect.Descriptor instead.
 func (*WaitExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{8}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *WaitExecutionRequest) GetExecutionId() string {
@@ -1455,7 +1638,7 @@ type WaitExecutionResponse struct {
 
 func (x *WaitExecutionResponse) Reset() {
 	*x = WaitExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1467,7 +1650,7 @@ func (x *WaitExecutionResponse) String() string {
 func (*WaitExecutionResponse) ProtoMessage() {}
 
 func (x *WaitExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1480,7 +1663,7 @@ func (x *WaitExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitExecutionResponse.ProtoReflect.Descriptor instead.
 func (*WaitExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{9}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *WaitExecutionResponse) GetEnded() bool {
@@ -1525,7 +1708,7 @@ type StartAndWaitRequest struct {
 
 func (x *StartAndWaitRequest) Reset() {
 	*x = StartAndWaitRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1537,7 +1720,7 @@ func (x *StartAndWaitRequest) String() string {
 func (*StartAndWaitRequest) ProtoMessage() {}
 
 func (x *StartAndWaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1550,7 +1733,7 @@ func (x *StartAndWaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartAndWaitRequest.ProtoReflect.Descriptor instead.
 func (*StartAndWaitRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{10}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StartAndWaitRequest) GetStart() *StartExecutionRequest {
@@ -1599,7 +1782,7 @@ type StartAndWaitResponse struct {
 
 func (x *StartAndWaitResponse) Reset() {
 	*x = StartAndWaitResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1611,7 +1794,7 @@ func (x *StartAndWaitResponse) String() string {
 func (*StartAndWaitResponse) ProtoMessage() {}
 
 func (x *StartAndWaitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1624,7 +1807,7 @@ func (x *StartAndWaitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartAndWaitResponse.ProtoReflect.Descriptor instead.
 func (*StartAndWaitResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{11}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *StartAndWaitResponse) GetExecutionId() string {
@@ -1687,7 +1870,7 @@ type WatchExecutionRequest struct {
 
 func (x *WatchExecutionRequest) Reset() {
 	*x = WatchExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1699,7 +1882,7 @@ func (x *WatchExecutionRequest) String() string {
 func (*WatchExecutionRequest) ProtoMessage() {}
 
 func (x *WatchExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1712,7 +1895,7 @@ func (x *WatchExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchExecutionRequest.ProtoReflect.Descriptor instead.
 func (*WatchExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{12}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *WatchExecutionRequest) GetExecutionId() string {
@@ -1754,7 +1937,7 @@ type WatchExecutionResponse struct {
 
 func (x *WatchExecutionResponse) Reset() {
 	*x = WatchExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1766,7 +1949,7 @@ func (x *WatchExecutionResponse) String() string {
 func (*WatchExecutionResponse) ProtoMessage() {}
 
 func (x *WatchExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1779,7 +1962,7 @@ func (x *WatchExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchExecutionResponse.ProtoReflect.Descriptor instead.
 func (*WatchExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{13}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *WatchExecutionResponse) GetExecution() *Execution {
@@ -1872,7 +2055,7 @@ type ExecutionChange struct {
 
 func (x *ExecutionChange) Reset() {
 	*x = ExecutionChange{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1884,7 +2067,7 @@ func (x *ExecutionChange) String() string {
 func (*ExecutionChange) ProtoMessage() {}
 
 func (x *ExecutionChange) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1897,7 +2080,7 @@ func (x *ExecutionChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutionChange.ProtoReflect.Descriptor instead.
 func (*ExecutionChange) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{14}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ExecutionChange) GetKind() string {
@@ -1985,16 +2168,19 @@ type SignalExecutionRequest struct {
 	// COMPLETED when unspecified; or FAILED or FAILED_WITH_TERMINAL_ERROR.
 	Status Task_Status `protobuf:"varint,3,opt,name=status,proto3,enum=pawl.api.v1.Task_Status" json:"status,omitempty"`
 	// JSON object: the output of the WAIT task.
-	Output        string `protobuf:"bytes,4,opt,name=output,proto3" json:"output,omitempty"`
-	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
-	RequestId     string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Output    string `protobuf:"bytes,4,opt,name=output,proto3" json:"output,omitempty"`
+	Reason    string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	RequestId string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// A deduplication key. The execution ignores a later signal with the same ref and key. Check
+	// FunctionService.Features first, because an older node ignores it.
+	Key           string `protobuf:"bytes,7,opt,name=key,proto3" json:"key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SignalExecutionRequest) Reset() {
 	*x = SignalExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2006,7 +2192,7 @@ func (x *SignalExecutionRequest) String() string {
 func (*SignalExecutionRequest) ProtoMessage() {}
 
 func (x *SignalExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2019,7 +2205,7 @@ func (x *SignalExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalExecutionRequest.ProtoReflect.Descriptor instead.
 func (*SignalExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{15}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SignalExecutionRequest) GetExecutionId() string {
@@ -2064,20 +2250,29 @@ func (x *SignalExecutionRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *SignalExecutionRequest) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
 type SignalExecutionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The task that was ended; empty if the signal was kept.
 	TaskId   string `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
 	Position string `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
 	// Nothing waits for the signal yet, so the execution keeps it.
-	Kept          bool `protobuf:"varint,3,opt,name=kept,proto3" json:"kept,omitempty"`
+	Kept bool `protobuf:"varint,3,opt,name=kept,proto3" json:"kept,omitempty"`
+	// The key had been used before, so nothing has changed.
+	Duplicate     bool `protobuf:"varint,4,opt,name=duplicate,proto3" json:"duplicate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SignalExecutionResponse) Reset() {
 	*x = SignalExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2089,7 +2284,7 @@ func (x *SignalExecutionResponse) String() string {
 func (*SignalExecutionResponse) ProtoMessage() {}
 
 func (x *SignalExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2102,7 +2297,7 @@ func (x *SignalExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalExecutionResponse.ProtoReflect.Descriptor instead.
 func (*SignalExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{16}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SignalExecutionResponse) GetTaskId() string {
@@ -2126,6 +2321,13 @@ func (x *SignalExecutionResponse) GetKept() bool {
 	return false
 }
 
+func (x *SignalExecutionResponse) GetDuplicate() bool {
+	if x != nil {
+		return x.Duplicate
+	}
+	return false
+}
+
 type PushMessageRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
@@ -2138,7 +2340,7 @@ type PushMessageRequest struct {
 
 func (x *PushMessageRequest) Reset() {
 	*x = PushMessageRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[17]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2150,7 +2352,7 @@ func (x *PushMessageRequest) String() string {
 func (*PushMessageRequest) ProtoMessage() {}
 
 func (x *PushMessageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[17]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2163,7 +2365,7 @@ func (x *PushMessageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushMessageRequest.ProtoReflect.Descriptor instead.
 func (*PushMessageRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{17}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PushMessageRequest) GetExecutionId() string {
@@ -2197,7 +2399,7 @@ type PushMessageResponse struct {
 
 func (x *PushMessageResponse) Reset() {
 	*x = PushMessageResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[18]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2209,7 +2411,7 @@ func (x *PushMessageResponse) String() string {
 func (*PushMessageResponse) ProtoMessage() {}
 
 func (x *PushMessageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[18]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2222,7 +2424,7 @@ func (x *PushMessageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushMessageResponse.ProtoReflect.Descriptor instead.
 func (*PushMessageResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{18}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PushMessageResponse) GetMessageId() string {
@@ -2251,7 +2453,7 @@ type PauseExecutionRequest struct {
 
 func (x *PauseExecutionRequest) Reset() {
 	*x = PauseExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[19]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2263,7 +2465,7 @@ func (x *PauseExecutionRequest) String() string {
 func (*PauseExecutionRequest) ProtoMessage() {}
 
 func (x *PauseExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[19]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2276,7 +2478,7 @@ func (x *PauseExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseExecutionRequest.ProtoReflect.Descriptor instead.
 func (*PauseExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{19}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PauseExecutionRequest) GetExecutionId() string {
@@ -2309,7 +2511,7 @@ type PauseExecutionResponse struct {
 
 func (x *PauseExecutionResponse) Reset() {
 	*x = PauseExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[20]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2321,7 +2523,7 @@ func (x *PauseExecutionResponse) String() string {
 func (*PauseExecutionResponse) ProtoMessage() {}
 
 func (x *PauseExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[20]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2334,7 +2536,7 @@ func (x *PauseExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseExecutionResponse.ProtoReflect.Descriptor instead.
 func (*PauseExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{20}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PauseExecutionResponse) GetPosition() string {
@@ -2356,7 +2558,7 @@ type ResumeExecutionRequest struct {
 
 func (x *ResumeExecutionRequest) Reset() {
 	*x = ResumeExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[21]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2368,7 +2570,7 @@ func (x *ResumeExecutionRequest) String() string {
 func (*ResumeExecutionRequest) ProtoMessage() {}
 
 func (x *ResumeExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[21]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2381,7 +2583,7 @@ func (x *ResumeExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeExecutionRequest.ProtoReflect.Descriptor instead.
 func (*ResumeExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{21}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ResumeExecutionRequest) GetExecutionId() string {
@@ -2414,7 +2616,7 @@ type ResumeExecutionResponse struct {
 
 func (x *ResumeExecutionResponse) Reset() {
 	*x = ResumeExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[22]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2426,7 +2628,7 @@ func (x *ResumeExecutionResponse) String() string {
 func (*ResumeExecutionResponse) ProtoMessage() {}
 
 func (x *ResumeExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[22]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2439,7 +2641,7 @@ func (x *ResumeExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeExecutionResponse.ProtoReflect.Descriptor instead.
 func (*ResumeExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{22}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ResumeExecutionResponse) GetPosition() string {
@@ -2462,7 +2664,7 @@ type TerminateExecutionRequest struct {
 
 func (x *TerminateExecutionRequest) Reset() {
 	*x = TerminateExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[23]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2474,7 +2676,7 @@ func (x *TerminateExecutionRequest) String() string {
 func (*TerminateExecutionRequest) ProtoMessage() {}
 
 func (x *TerminateExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[23]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2487,7 +2689,7 @@ func (x *TerminateExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TerminateExecutionRequest.ProtoReflect.Descriptor instead.
 func (*TerminateExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{23}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *TerminateExecutionRequest) GetExecutionId() string {
@@ -2527,7 +2729,7 @@ type TerminateExecutionResponse struct {
 
 func (x *TerminateExecutionResponse) Reset() {
 	*x = TerminateExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[24]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2539,7 +2741,7 @@ func (x *TerminateExecutionResponse) String() string {
 func (*TerminateExecutionResponse) ProtoMessage() {}
 
 func (x *TerminateExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[24]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2552,7 +2754,7 @@ func (x *TerminateExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TerminateExecutionResponse.ProtoReflect.Descriptor instead.
 func (*TerminateExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{24}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *TerminateExecutionResponse) GetPosition() string {
@@ -2574,7 +2776,7 @@ type CompensateExecutionRequest struct {
 
 func (x *CompensateExecutionRequest) Reset() {
 	*x = CompensateExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[25]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2586,7 +2788,7 @@ func (x *CompensateExecutionRequest) String() string {
 func (*CompensateExecutionRequest) ProtoMessage() {}
 
 func (x *CompensateExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[25]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2599,7 +2801,7 @@ func (x *CompensateExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompensateExecutionRequest.ProtoReflect.Descriptor instead.
 func (*CompensateExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{25}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CompensateExecutionRequest) GetExecutionId() string {
@@ -2634,7 +2836,7 @@ type CompensateExecutionResponse struct {
 
 func (x *CompensateExecutionResponse) Reset() {
 	*x = CompensateExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[26]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2646,7 +2848,7 @@ func (x *CompensateExecutionResponse) String() string {
 func (*CompensateExecutionResponse) ProtoMessage() {}
 
 func (x *CompensateExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[26]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2659,7 +2861,7 @@ func (x *CompensateExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompensateExecutionResponse.ProtoReflect.Descriptor instead.
 func (*CompensateExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{26}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CompensateExecutionResponse) GetPosition() string {
@@ -2690,7 +2892,7 @@ type CancelExecutionRequest struct {
 
 func (x *CancelExecutionRequest) Reset() {
 	*x = CancelExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[27]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2702,7 +2904,7 @@ func (x *CancelExecutionRequest) String() string {
 func (*CancelExecutionRequest) ProtoMessage() {}
 
 func (x *CancelExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[27]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2715,7 +2917,7 @@ func (x *CancelExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelExecutionRequest.ProtoReflect.Descriptor instead.
 func (*CancelExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{27}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CancelExecutionRequest) GetExecutionId() string {
@@ -2757,7 +2959,7 @@ type CancelExecutionResponse struct {
 
 func (x *CancelExecutionResponse) Reset() {
 	*x = CancelExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[28]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2769,7 +2971,7 @@ func (x *CancelExecutionResponse) String() string {
 func (*CancelExecutionResponse) ProtoMessage() {}
 
 func (x *CancelExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[28]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2782,7 +2984,7 @@ func (x *CancelExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelExecutionResponse.ProtoReflect.Descriptor instead.
 func (*CancelExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{28}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CancelExecutionResponse) GetPosition() string {
@@ -2813,7 +3015,7 @@ type RestartExecutionRequest struct {
 
 func (x *RestartExecutionRequest) Reset() {
 	*x = RestartExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[29]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2825,7 +3027,7 @@ func (x *RestartExecutionRequest) String() string {
 func (*RestartExecutionRequest) ProtoMessage() {}
 
 func (x *RestartExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[29]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2838,7 +3040,7 @@ func (x *RestartExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartExecutionRequest.ProtoReflect.Descriptor instead.
 func (*RestartExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{29}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RestartExecutionRequest) GetExecutionId() string {
@@ -2881,7 +3083,7 @@ type RestartExecutionResponse struct {
 
 func (x *RestartExecutionResponse) Reset() {
 	*x = RestartExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[30]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2893,7 +3095,7 @@ func (x *RestartExecutionResponse) String() string {
 func (*RestartExecutionResponse) ProtoMessage() {}
 
 func (x *RestartExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[30]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2906,7 +3108,7 @@ func (x *RestartExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartExecutionResponse.ProtoReflect.Descriptor instead.
 func (*RestartExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{30}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RestartExecutionResponse) GetPosition() string {
@@ -2937,7 +3139,7 @@ type RetryExecutionRequest struct {
 
 func (x *RetryExecutionRequest) Reset() {
 	*x = RetryExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[31]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2949,7 +3151,7 @@ func (x *RetryExecutionRequest) String() string {
 func (*RetryExecutionRequest) ProtoMessage() {}
 
 func (x *RetryExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[31]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2962,7 +3164,7 @@ func (x *RetryExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryExecutionRequest.ProtoReflect.Descriptor instead.
 func (*RetryExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{31}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RetryExecutionRequest) GetExecutionId() string {
@@ -3005,7 +3207,7 @@ type RetryExecutionResponse struct {
 
 func (x *RetryExecutionResponse) Reset() {
 	*x = RetryExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[32]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3017,7 +3219,7 @@ func (x *RetryExecutionResponse) String() string {
 func (*RetryExecutionResponse) ProtoMessage() {}
 
 func (x *RetryExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[32]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3030,7 +3232,7 @@ func (x *RetryExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryExecutionResponse.ProtoReflect.Descriptor instead.
 func (*RetryExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{32}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RetryExecutionResponse) GetPosition() string {
@@ -3068,7 +3270,7 @@ type RerunExecutionRequest struct {
 
 func (x *RerunExecutionRequest) Reset() {
 	*x = RerunExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[33]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3080,7 +3282,7 @@ func (x *RerunExecutionRequest) String() string {
 func (*RerunExecutionRequest) ProtoMessage() {}
 
 func (x *RerunExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[33]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3093,7 +3295,7 @@ func (x *RerunExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RerunExecutionRequest.ProtoReflect.Descriptor instead.
 func (*RerunExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{33}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RerunExecutionRequest) GetExecutionId() string {
@@ -3163,7 +3365,7 @@ type RerunExecutionResponse struct {
 
 func (x *RerunExecutionResponse) Reset() {
 	*x = RerunExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[34]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3175,7 +3377,7 @@ func (x *RerunExecutionResponse) String() string {
 func (*RerunExecutionResponse) ProtoMessage() {}
 
 func (x *RerunExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[34]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3188,7 +3390,7 @@ func (x *RerunExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RerunExecutionResponse.ProtoReflect.Descriptor instead.
 func (*RerunExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{34}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RerunExecutionResponse) GetPosition() string {
@@ -3222,7 +3424,7 @@ type SkipExecutionRequest struct {
 
 func (x *SkipExecutionRequest) Reset() {
 	*x = SkipExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[35]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3234,7 +3436,7 @@ func (x *SkipExecutionRequest) String() string {
 func (*SkipExecutionRequest) ProtoMessage() {}
 
 func (x *SkipExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[35]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3247,7 +3449,7 @@ func (x *SkipExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipExecutionRequest.ProtoReflect.Descriptor instead.
 func (*SkipExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{35}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *SkipExecutionRequest) GetExecutionId() string {
@@ -3303,7 +3505,7 @@ type SkipExecutionResponse struct {
 
 func (x *SkipExecutionResponse) Reset() {
 	*x = SkipExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[36]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3315,7 +3517,7 @@ func (x *SkipExecutionResponse) String() string {
 func (*SkipExecutionResponse) ProtoMessage() {}
 
 func (x *SkipExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[36]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3328,7 +3530,7 @@ func (x *SkipExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipExecutionResponse.ProtoReflect.Descriptor instead.
 func (*SkipExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{36}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SkipExecutionResponse) GetTaskId() string {
@@ -3361,7 +3563,7 @@ type JumpExecutionRequest struct {
 
 func (x *JumpExecutionRequest) Reset() {
 	*x = JumpExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[37]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3373,7 +3575,7 @@ func (x *JumpExecutionRequest) String() string {
 func (*JumpExecutionRequest) ProtoMessage() {}
 
 func (x *JumpExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[37]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3386,7 +3588,7 @@ func (x *JumpExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JumpExecutionRequest.ProtoReflect.Descriptor instead.
 func (*JumpExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{37}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *JumpExecutionRequest) GetExecutionId() string {
@@ -3433,7 +3635,7 @@ type JumpExecutionResponse struct {
 
 func (x *JumpExecutionResponse) Reset() {
 	*x = JumpExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[38]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3445,7 +3647,7 @@ func (x *JumpExecutionResponse) String() string {
 func (*JumpExecutionResponse) ProtoMessage() {}
 
 func (x *JumpExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[38]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3458,7 +3660,7 @@ func (x *JumpExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JumpExecutionResponse.ProtoReflect.Descriptor instead.
 func (*JumpExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{38}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *JumpExecutionResponse) GetPosition() string {
@@ -3488,7 +3690,7 @@ type UpgradeExecutionRequest struct {
 
 func (x *UpgradeExecutionRequest) Reset() {
 	*x = UpgradeExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[39]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3500,7 +3702,7 @@ func (x *UpgradeExecutionRequest) String() string {
 func (*UpgradeExecutionRequest) ProtoMessage() {}
 
 func (x *UpgradeExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[39]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3513,7 +3715,7 @@ func (x *UpgradeExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeExecutionRequest.ProtoReflect.Descriptor instead.
 func (*UpgradeExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{39}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *UpgradeExecutionRequest) GetExecutionId() string {
@@ -3578,7 +3780,7 @@ type UpgradeExecutionResponse struct {
 
 func (x *UpgradeExecutionResponse) Reset() {
 	*x = UpgradeExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[40]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3590,7 +3792,7 @@ func (x *UpgradeExecutionResponse) String() string {
 func (*UpgradeExecutionResponse) ProtoMessage() {}
 
 func (x *UpgradeExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[40]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3603,7 +3805,7 @@ func (x *UpgradeExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeExecutionResponse.ProtoReflect.Descriptor instead.
 func (*UpgradeExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{40}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *UpgradeExecutionResponse) GetVersion() int32 {
@@ -3643,7 +3845,7 @@ type SetExecutionVariablesRequest struct {
 
 func (x *SetExecutionVariablesRequest) Reset() {
 	*x = SetExecutionVariablesRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[41]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3655,7 +3857,7 @@ func (x *SetExecutionVariablesRequest) String() string {
 func (*SetExecutionVariablesRequest) ProtoMessage() {}
 
 func (x *SetExecutionVariablesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[41]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3668,7 +3870,7 @@ func (x *SetExecutionVariablesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetExecutionVariablesRequest.ProtoReflect.Descriptor instead.
 func (*SetExecutionVariablesRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{41}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SetExecutionVariablesRequest) GetExecutionId() string {
@@ -3715,7 +3917,7 @@ type SetExecutionVariablesResponse struct {
 
 func (x *SetExecutionVariablesResponse) Reset() {
 	*x = SetExecutionVariablesResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[42]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3727,7 +3929,7 @@ func (x *SetExecutionVariablesResponse) String() string {
 func (*SetExecutionVariablesResponse) ProtoMessage() {}
 
 func (x *SetExecutionVariablesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[42]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3740,7 +3942,7 @@ func (x *SetExecutionVariablesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetExecutionVariablesResponse.ProtoReflect.Descriptor instead.
 func (*SetExecutionVariablesResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{42}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SetExecutionVariablesResponse) GetPosition() string {
@@ -3767,7 +3969,7 @@ type ResetExecutionCallbacksRequest struct {
 
 func (x *ResetExecutionCallbacksRequest) Reset() {
 	*x = ResetExecutionCallbacksRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[43]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3779,7 +3981,7 @@ func (x *ResetExecutionCallbacksRequest) String() string {
 func (*ResetExecutionCallbacksRequest) ProtoMessage() {}
 
 func (x *ResetExecutionCallbacksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[43]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3792,7 +3994,7 @@ func (x *ResetExecutionCallbacksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetExecutionCallbacksRequest.ProtoReflect.Descriptor instead.
 func (*ResetExecutionCallbacksRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{43}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ResetExecutionCallbacksRequest) GetExecutionId() string {
@@ -3839,7 +4041,7 @@ type ResetExecutionCallbacksResponse struct {
 
 func (x *ResetExecutionCallbacksResponse) Reset() {
 	*x = ResetExecutionCallbacksResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3851,7 +4053,7 @@ func (x *ResetExecutionCallbacksResponse) String() string {
 func (*ResetExecutionCallbacksResponse) ProtoMessage() {}
 
 func (x *ResetExecutionCallbacksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3864,7 +4066,7 @@ func (x *ResetExecutionCallbacksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetExecutionCallbacksResponse.ProtoReflect.Descriptor instead.
 func (*ResetExecutionCallbacksResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{44}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ResetExecutionCallbacksResponse) GetPosition() string {
@@ -3884,7 +4086,7 @@ type DecideExecutionRequest struct {
 
 func (x *DecideExecutionRequest) Reset() {
 	*x = DecideExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3896,7 +4098,7 @@ func (x *DecideExecutionRequest) String() string {
 func (*DecideExecutionRequest) ProtoMessage() {}
 
 func (x *DecideExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3909,7 +4111,7 @@ func (x *DecideExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideExecutionRequest.ProtoReflect.Descriptor instead.
 func (*DecideExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{45}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *DecideExecutionRequest) GetExecutionId() string {
@@ -3935,7 +4137,7 @@ type DecideExecutionResponse struct {
 
 func (x *DecideExecutionResponse) Reset() {
 	*x = DecideExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3947,7 +4149,7 @@ func (x *DecideExecutionResponse) String() string {
 func (*DecideExecutionResponse) ProtoMessage() {}
 
 func (x *DecideExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3960,7 +4162,7 @@ func (x *DecideExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideExecutionResponse.ProtoReflect.Descriptor instead.
 func (*DecideExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{46}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *DecideExecutionResponse) GetPosition() string {
@@ -3982,7 +4184,7 @@ type DeleteExecutionRequest struct {
 
 func (x *DeleteExecutionRequest) Reset() {
 	*x = DeleteExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3994,7 +4196,7 @@ func (x *DeleteExecutionRequest) String() string {
 func (*DeleteExecutionRequest) ProtoMessage() {}
 
 func (x *DeleteExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4007,7 +4209,7 @@ func (x *DeleteExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionRequest.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{47}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *DeleteExecutionRequest) GetExecutionId() string {
@@ -4040,7 +4242,7 @@ type DeleteExecutionResponse struct {
 
 func (x *DeleteExecutionResponse) Reset() {
 	*x = DeleteExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4052,7 +4254,7 @@ func (x *DeleteExecutionResponse) String() string {
 func (*DeleteExecutionResponse) ProtoMessage() {}
 
 func (x *DeleteExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4065,7 +4267,7 @@ func (x *DeleteExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionResponse.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{48}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *DeleteExecutionResponse) GetPosition() string {
@@ -4090,7 +4292,7 @@ type DeleteExecutionTreeRequest struct {
 
 func (x *DeleteExecutionTreeRequest) Reset() {
 	*x = DeleteExecutionTreeRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4102,7 +4304,7 @@ func (x *DeleteExecutionTreeRequest) String() string {
 func (*DeleteExecutionTreeRequest) ProtoMessage() {}
 
 func (x *DeleteExecutionTreeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4115,7 +4317,7 @@ func (x *DeleteExecutionTreeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionTreeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionTreeRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{49}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DeleteExecutionTreeRequest) GetExecutionId() string {
@@ -4160,7 +4362,7 @@ type DeleteExecutionTreeResponse struct {
 
 func (x *DeleteExecutionTreeResponse) Reset() {
 	*x = DeleteExecutionTreeResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4172,7 +4374,7 @@ func (x *DeleteExecutionTreeResponse) String() string {
 func (*DeleteExecutionTreeResponse) ProtoMessage() {}
 
 func (x *DeleteExecutionTreeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4185,7 +4387,7 @@ func (x *DeleteExecutionTreeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionTreeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionTreeResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{50}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *DeleteExecutionTreeResponse) GetDeleted() uint32 {
@@ -4249,7 +4451,7 @@ type BulkExecutionsRequest struct {
 
 func (x *BulkExecutionsRequest) Reset() {
 	*x = BulkExecutionsRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4261,7 +4463,7 @@ func (x *BulkExecutionsRequest) String() string {
 func (*BulkExecutionsRequest) ProtoMessage() {}
 
 func (x *BulkExecutionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4274,7 +4476,7 @@ func (x *BulkExecutionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BulkExecutionsRequest.ProtoReflect.Descriptor instead.
 func (*BulkExecutionsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{51}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *BulkExecutionsRequest) GetVerb() BulkExecutionsRequest_Verb {
@@ -4407,7 +4609,7 @@ type BulkExecutionsResponse struct {
 
 func (x *BulkExecutionsResponse) Reset() {
 	*x = BulkExecutionsResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4419,7 +4621,7 @@ func (x *BulkExecutionsResponse) String() string {
 func (*BulkExecutionsResponse) ProtoMessage() {}
 
 func (x *BulkExecutionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4432,7 +4634,7 @@ func (x *BulkExecutionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BulkExecutionsResponse.ProtoReflect.Descriptor instead.
 func (*BulkExecutionsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{52}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *BulkExecutionsResponse) GetResults() []*BulkResult {
@@ -4464,7 +4666,7 @@ type BulkResult struct {
 
 func (x *BulkResult) Reset() {
 	*x = BulkResult{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4476,7 +4678,7 @@ func (x *BulkResult) String() string {
 func (*BulkResult) ProtoMessage() {}
 
 func (x *BulkResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4489,7 +4691,7 @@ func (x *BulkResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BulkResult.ProtoReflect.Descriptor instead.
 func (*BulkResult) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{53}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *BulkResult) GetExecutionId() string {
@@ -4527,7 +4729,7 @@ type ExplainExecutionRequest struct {
 
 func (x *ExplainExecutionRequest) Reset() {
 	*x = ExplainExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4539,7 +4741,7 @@ func (x *ExplainExecutionRequest) String() string {
 func (*ExplainExecutionRequest) ProtoMessage() {}
 
 func (x *ExplainExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4552,7 +4754,7 @@ func (x *ExplainExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainExecutionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{54}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ExplainExecutionRequest) GetId() string {
@@ -4591,7 +4793,7 @@ type ExplainExecutionResponse struct {
 
 func (x *ExplainExecutionResponse) Reset() {
 	*x = ExplainExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4603,7 +4805,7 @@ func (x *ExplainExecutionResponse) String() string {
 func (*ExplainExecutionResponse) ProtoMessage() {}
 
 func (x *ExplainExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4616,7 +4818,7 @@ func (x *ExplainExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainExecutionResponse.ProtoReflect.Descriptor instead.
 func (*ExplainExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{55}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ExplainExecutionResponse) GetStatus() Execution_Status {
@@ -4659,7 +4861,7 @@ type WaitReason struct {
 	// delayed, backoff, callback, queue_paused, rate, limit, behind, no_worker, leased, job,
 	// members, never, iteration, child, timer, signal, update, message, webhook,
 	// calls, stalled, unread_messages, failure_workflow, canceling, compensating, kept_signals,
-	// breaker, retry_after, debounce, hold.
+	// breaker, retry_after, debounce, hold, start_delay, request, callback_url, entity.
 	Kind string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
 	// A human-readable explanation.
 	Text string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
@@ -4687,7 +4889,7 @@ type WaitReason struct {
 
 func (x *WaitReason) Reset() {
 	*x = WaitReason{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4699,7 +4901,7 @@ func (x *WaitReason) String() string {
 func (*WaitReason) ProtoMessage() {}
 
 func (x *WaitReason) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4712,7 +4914,7 @@ func (x *WaitReason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitReason.ProtoReflect.Descriptor instead.
 func (*WaitReason) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{56}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *WaitReason) GetTaskId() string {
@@ -4816,7 +5018,7 @@ type InspectExecutionRequest struct {
 
 func (x *InspectExecutionRequest) Reset() {
 	*x = InspectExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4828,7 +5030,7 @@ func (x *InspectExecutionRequest) String() string {
 func (*InspectExecutionRequest) ProtoMessage() {}
 
 func (x *InspectExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4841,7 +5043,7 @@ func (x *InspectExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectExecutionRequest.ProtoReflect.Descriptor instead.
 func (*InspectExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{57}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *InspectExecutionRequest) GetExecutionId() string {
@@ -4892,7 +5094,7 @@ type InspectExecutionResponse struct {
 
 func (x *InspectExecutionResponse) Reset() {
 	*x = InspectExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4904,7 +5106,7 @@ func (x *InspectExecutionResponse) String() string {
 func (*InspectExecutionResponse) ProtoMessage() {}
 
 func (x *InspectExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4917,7 +5119,7 @@ func (x *InspectExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectExecutionResponse.ProtoReflect.Descriptor instead.
 func (*InspectExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{58}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *InspectExecutionResponse) GetExecution() *Execution {
@@ -5013,7 +5215,7 @@ type Fold struct {
 
 func (x *Fold) Reset() {
 	*x = Fold{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5025,7 +5227,7 @@ func (x *Fold) String() string {
 func (*Fold) ProtoMessage() {}
 
 func (x *Fold) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5038,7 +5240,7 @@ func (x *Fold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fold.ProtoReflect.Descriptor instead.
 func (*Fold) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{59}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Fold) GetSerial() uint32 {
@@ -5086,7 +5288,7 @@ type Intervention struct {
 
 func (x *Intervention) Reset() {
 	*x = Intervention{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5098,7 +5300,7 @@ func (x *Intervention) String() string {
 func (*Intervention) ProtoMessage() {}
 
 func (x *Intervention) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5111,7 +5313,7 @@ func (x *Intervention) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Intervention.ProtoReflect.Descriptor instead.
 func (*Intervention) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{60}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Intervention) GetVerb() string {
@@ -5168,7 +5370,7 @@ type SessionRequest struct {
 
 func (x *SessionRequest) Reset() {
 	*x = SessionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5180,7 +5382,7 @@ func (x *SessionRequest) String() string {
 func (*SessionRequest) ProtoMessage() {}
 
 func (x *SessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5193,7 +5395,7 @@ func (x *SessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRequest.ProtoReflect.Descriptor instead.
 func (*SessionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{61}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SessionRequest) GetStarts() []*SessionStart {
@@ -5223,7 +5425,7 @@ type SessionStart struct {
 
 func (x *SessionStart) Reset() {
 	*x = SessionStart{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5235,7 +5437,7 @@ func (x *SessionStart) String() string {
 func (*SessionStart) ProtoMessage() {}
 
 func (x *SessionStart) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5248,7 +5450,7 @@ func (x *SessionStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionStart.ProtoReflect.Descriptor instead.
 func (*SessionStart) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{62}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *SessionStart) GetCall() uint64 {
@@ -5282,7 +5484,7 @@ type SessionWait struct {
 
 func (x *SessionWait) Reset() {
 	*x = SessionWait{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5294,7 +5496,7 @@ func (x *SessionWait) String() string {
 func (*SessionWait) ProtoMessage() {}
 
 func (x *SessionWait) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5307,7 +5509,7 @@ func (x *SessionWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionWait.ProtoReflect.Descriptor instead.
 func (*SessionWait) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{63}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SessionWait) GetCall() uint64 {
@@ -5335,7 +5537,7 @@ type SessionResponse struct {
 
 func (x *SessionResponse) Reset() {
 	*x = SessionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5347,7 +5549,7 @@ func (x *SessionResponse) String() string {
 func (*SessionResponse) ProtoMessage() {}
 
 func (x *SessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5360,7 +5562,7 @@ func (x *SessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResponse.ProtoReflect.Descriptor instead.
 func (*SessionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{64}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *SessionResponse) GetStarted() []*SessionStarted {
@@ -5399,7 +5601,7 @@ type SessionStarted struct {
 
 func (x *SessionStarted) Reset() {
 	*x = SessionStarted{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[65]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5411,7 +5613,7 @@ func (x *SessionStarted) String() string {
 func (*SessionStarted) ProtoMessage() {}
 
 func (x *SessionStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[65]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5424,7 +5626,7 @@ func (x *SessionStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionStarted.ProtoReflect.Descriptor instead.
 func (*SessionStarted) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{65}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *SessionStarted) GetCall() uint64 {
@@ -5479,7 +5681,7 @@ type SessionEnded struct {
 
 func (x *SessionEnded) Reset() {
 	*x = SessionEnded{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[66]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5491,7 +5693,7 @@ func (x *SessionEnded) String() string {
 func (*SessionEnded) ProtoMessage() {}
 
 func (x *SessionEnded) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[66]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5504,7 +5706,7 @@ func (x *SessionEnded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionEnded.ProtoReflect.Descriptor instead.
 func (*SessionEnded) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{66}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SessionEnded) GetCall() uint64 {
@@ -5567,7 +5769,7 @@ type ExportExecutionsRequest struct {
 
 func (x *ExportExecutionsRequest) Reset() {
 	*x = ExportExecutionsRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[67]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5579,7 +5781,7 @@ func (x *ExportExecutionsRequest) String() string {
 func (*ExportExecutionsRequest) ProtoMessage() {}
 
 func (x *ExportExecutionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[67]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5592,7 +5794,7 @@ func (x *ExportExecutionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportExecutionsRequest.ProtoReflect.Descriptor instead.
 func (*ExportExecutionsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{67}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ExportExecutionsRequest) GetBehind() string {
@@ -5617,7 +5819,7 @@ type ExportExecutionsResponse struct {
 
 func (x *ExportExecutionsResponse) Reset() {
 	*x = ExportExecutionsResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[68]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5629,7 +5831,7 @@ func (x *ExportExecutionsResponse) String() string {
 func (*ExportExecutionsResponse) ProtoMessage() {}
 
 func (x *ExportExecutionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[68]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5642,7 +5844,7 @@ func (x *ExportExecutionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportExecutionsResponse.ProtoReflect.Descriptor instead.
 func (*ExportExecutionsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{68}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ExportExecutionsResponse) GetData() []byte {
@@ -5670,7 +5872,7 @@ var File_pawl_api_v1_execution_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\xb2\f\n" +
+	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\x81\x0e\n" +
 	"\tExecution\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -5719,7 +5921,13 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x11changed_arguments\x18' \x03(\tR\x10changedArguments\x12=\n" +
 	"\acontext\x18( \x03(\v2#.pawl.api.v1.Execution.ContextEntryR\acontext\x12\x1f\n" +
 	"\vstall_error\x18) \x01(\tR\n" +
-	"stallError\x1a:\n" +
+	"stallError\x12?\n" +
+	"\rdelayed_until\x18* \x01(\v2\x1a.google.protobuf.TimestampR\fdelayedUntil\x12\x16\n" +
+	"\x06entity\x18+ \x01(\tR\x06entity\x12\x1d\n" +
+	"\n" +
+	"entity_key\x18, \x01(\tR\tentityKey\x12)\n" +
+	"\x10request_function\x18- \x01(\tR\x0frequestFunction\x12*\n" +
+	"\x11request_target_id\x18. \x01(\tR\x0frequestTargetId\x1a:\n" +
 	"\fContextEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"s\n" +
@@ -5733,12 +5941,13 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x06FAILED\x10\x04\x12\r\n" +
 	"\tTIMED_OUT\x10\x05\x12\x0e\n" +
 	"\n" +
-	"TERMINATED\x10\x06\"\x7f\n" +
+	"TERMINATED\x10\x06\"\xb1\x01\n" +
 	"\rUnreadMessage\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x126\n" +
 	"\breceived\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\breceived\x12\x12\n" +
 	"\x04body\x18\x03 \x01(\tR\x04body\x12\x12\n" +
-	"\x04name\x18\x04 \x01(\tR\x04name\"\x8a\x06\n" +
+	"\x04name\x18\x04 \x01(\tR\x04name\x120\n" +
+	"\x14request_execution_id\x18\x05 \x01(\tR\x12requestExecutionId\"\xad\x06\n" +
 	"\x15StartExecutionRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x12\x14\n" +
@@ -5761,7 +5970,8 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
 	"tracestate\x18\x0e \x01(\tR\n" +
 	"tracestate\x12I\n" +
-	"\acontext\x18\x0f \x03(\v2/.pawl.api.v1.StartExecutionRequest.ContextEntryR\acontext\x1a?\n" +
+	"\acontext\x18\x0f \x03(\v2/.pawl.api.v1.StartExecutionRequest.ContextEntryR\acontext\x12!\n" +
+	"\fdelay_millis\x18\x10 \x01(\x03R\vdelayMillis\x1a?\n" +
 	"\x11TaskToDomainEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -5793,7 +6003,17 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\vnext_serial\x18\x03 \x01(\rR\n" +
 	"nextSerial\x12\x1a\n" +
 	"\bposition\x18\x04 \x01(\tR\bposition\x12C\n" +
-	"\x0funread_messages\x18\x05 \x03(\v2\x1a.pawl.api.v1.UnreadMessageR\x0eunreadMessages\"\x84\x03\n" +
+	"\x0funread_messages\x18\x05 \x03(\v2\x1a.pawl.api.v1.UnreadMessageR\x0eunreadMessages\"\x85\x01\n" +
+	"\x14FindExecutionRequest\x12\x1e\n" +
+	"\n" +
+	"definition\x18\x01 \x01(\tR\n" +
+	"definition\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12\x14\n" +
+	"\x05scope\x18\x03 \x01(\tR\x05scope\x12%\n" +
+	"\x04read\x18\x04 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"V\n" +
+	"\x15FindExecutionResponse\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1a\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\"\x84\x03\n" +
 	"\x15ListExecutionsRequest\x12\x1e\n" +
 	"\n" +
 	"definition\x18\x01 \x01(\tR\n" +
@@ -5877,7 +6097,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\fdelay_millis\x18\t \x01(\x03R\vdelayMillis\x12\x14\n" +
 	"\x05queue\x18\n" +
 	" \x01(\tR\x05queue\x12\x16\n" +
-	"\x06reason\x18\v \x01(\tR\x06reason\"\xce\x01\n" +
+	"\x06reason\x18\v \x01(\tR\x06reason\"\xe0\x01\n" +
 	"\x16SignalExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x10\n" +
 	"\x03ref\x18\x02 \x01(\tR\x03ref\x120\n" +
@@ -5885,11 +6105,13 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x06output\x18\x04 \x01(\tR\x06output\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x06 \x01(\tR\trequestId\"b\n" +
+	"request_id\x18\x06 \x01(\tR\trequestId\x12\x10\n" +
+	"\x03key\x18\a \x01(\tR\x03key\"\x80\x01\n" +
 	"\x17SignalExecutionResponse\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\tR\bposition\x12\x12\n" +
-	"\x04kept\x18\x03 \x01(\bR\x04kept\"j\n" +
+	"\x04kept\x18\x03 \x01(\bR\x04kept\x12\x1c\n" +
+	"\tduplicate\x18\x04 \x01(\bR\tduplicate\"j\n" +
 	"\x12PushMessageRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x12\n" +
 	"\x04body\x18\x02 \x01(\tR\x04body\x12\x1d\n" +
@@ -6185,10 +6407,11 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x18ExportExecutionsResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\tR\x04next\x12.\n" +
-	"\x04left\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04left2\xc0\x14\n" +
+	"\x04left\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04left2\x94\x15\n" +
 	"\x10ExecutionService\x12P\n" +
 	"\x05Start\x12\".pawl.api.v1.StartExecutionRequest\x1a#.pawl.api.v1.StartExecutionResponse\x12O\n" +
-	"\x03Get\x12 .pawl.api.v1.GetExecutionRequest\x1a!.pawl.api.v1.GetExecutionResponse\"\x03\x90\x02\x01\x12T\n" +
+	"\x03Get\x12 .pawl.api.v1.GetExecutionRequest\x1a!.pawl.api.v1.GetExecutionResponse\"\x03\x90\x02\x01\x12R\n" +
+	"\x04Find\x12!.pawl.api.v1.FindExecutionRequest\x1a\".pawl.api.v1.FindExecutionResponse\"\x03\x90\x02\x01\x12T\n" +
 	"\x04List\x12\".pawl.api.v1.ListExecutionsRequest\x1a#.pawl.api.v1.ListExecutionsResponse\"\x03\x90\x02\x01\x12S\n" +
 	"\fStartAndWait\x12 .pawl.api.v1.StartAndWaitRequest\x1a!.pawl.api.v1.StartAndWaitResponse\x12R\n" +
 	"\x04Wait\x12!.pawl.api.v1.WaitExecutionRequest\x1a\".pawl.api.v1.WaitExecutionResponse\"\x03\x90\x02\x01\x12W\n" +
@@ -6233,7 +6456,7 @@ func file_pawl_api_v1_execution_proto_rawDescGZIP() []byte {
 }
 
 var file_pawl_api_v1_execution_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_pawl_api_v1_execution_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
+var file_pawl_api_v1_execution_proto_msgTypes = make([]protoimpl.MessageInfo, 76)
 var file_pawl_api_v1_execution_proto_goTypes = []any{
 	(Execution_Status)(0),                   // 0: pawl.api.v1.Execution.Status
 	(StartExecutionRequest_Strategy)(0),     // 1: pawl.api.v1.StartExecutionRequest.Strategy
@@ -6244,209 +6467,215 @@ var file_pawl_api_v1_execution_proto_goTypes = []any{
 	(*StartExecutionResponse)(nil),          // 6: pawl.api.v1.StartExecutionResponse
 	(*GetExecutionRequest)(nil),             // 7: pawl.api.v1.GetExecutionRequest
 	(*GetExecutionResponse)(nil),            // 8: pawl.api.v1.GetExecutionResponse
-	(*ListExecutionsRequest)(nil),           // 9: pawl.api.v1.ListExecutionsRequest
-	(*ListExecutionsResponse)(nil),          // 10: pawl.api.v1.ListExecutionsResponse
-	(*WaitExecutionRequest)(nil),            // 11: pawl.api.v1.WaitExecutionRequest
-	(*WaitExecutionResponse)(nil),           // 12: pawl.api.v1.WaitExecutionResponse
-	(*StartAndWaitRequest)(nil),             // 13: pawl.api.v1.StartAndWaitRequest
-	(*StartAndWaitResponse)(nil),            // 14: pawl.api.v1.StartAndWaitResponse
-	(*WatchExecutionRequest)(nil),           // 15: pawl.api.v1.WatchExecutionRequest
-	(*WatchExecutionResponse)(nil),          // 16: pawl.api.v1.WatchExecutionResponse
-	(*ExecutionChange)(nil),                 // 17: pawl.api.v1.ExecutionChange
-	(*SignalExecutionRequest)(nil),          // 18: pawl.api.v1.SignalExecutionRequest
-	(*SignalExecutionResponse)(nil),         // 19: pawl.api.v1.SignalExecutionResponse
-	(*PushMessageRequest)(nil),              // 20: pawl.api.v1.PushMessageRequest
-	(*PushMessageResponse)(nil),             // 21: pawl.api.v1.PushMessageResponse
-	(*PauseExecutionRequest)(nil),           // 22: pawl.api.v1.PauseExecutionRequest
-	(*PauseExecutionResponse)(nil),          // 23: pawl.api.v1.PauseExecutionResponse
-	(*ResumeExecutionRequest)(nil),          // 24: pawl.api.v1.ResumeExecutionRequest
-	(*ResumeExecutionResponse)(nil),         // 25: pawl.api.v1.ResumeExecutionResponse
-	(*TerminateExecutionRequest)(nil),       // 26: pawl.api.v1.TerminateExecutionRequest
-	(*TerminateExecutionResponse)(nil),      // 27: pawl.api.v1.TerminateExecutionResponse
-	(*CompensateExecutionRequest)(nil),      // 28: pawl.api.v1.CompensateExecutionRequest
-	(*CompensateExecutionResponse)(nil),     // 29: pawl.api.v1.CompensateExecutionResponse
-	(*CancelExecutionRequest)(nil),          // 30: pawl.api.v1.CancelExecutionRequest
-	(*CancelExecutionResponse)(nil),         // 31: pawl.api.v1.CancelExecutionResponse
-	(*RestartExecutionRequest)(nil),         // 32: pawl.api.v1.RestartExecutionRequest
-	(*RestartExecutionResponse)(nil),        // 33: pawl.api.v1.RestartExecutionResponse
-	(*RetryExecutionRequest)(nil),           // 34: pawl.api.v1.RetryExecutionRequest
-	(*RetryExecutionResponse)(nil),          // 35: pawl.api.v1.RetryExecutionResponse
-	(*RerunExecutionRequest)(nil),           // 36: pawl.api.v1.RerunExecutionRequest
-	(*RerunExecutionResponse)(nil),          // 37: pawl.api.v1.RerunExecutionResponse
-	(*SkipExecutionRequest)(nil),            // 38: pawl.api.v1.SkipExecutionRequest
-	(*SkipExecutionResponse)(nil),           // 39: pawl.api.v1.SkipExecutionResponse
-	(*JumpExecutionRequest)(nil),            // 40: pawl.api.v1.JumpExecutionRequest
-	(*JumpExecutionResponse)(nil),           // 41: pawl.api.v1.JumpExecutionResponse
-	(*UpgradeExecutionRequest)(nil),         // 42: pawl.api.v1.UpgradeExecutionRequest
-	(*UpgradeExecutionResponse)(nil),        // 43: pawl.api.v1.UpgradeExecutionResponse
-	(*SetExecutionVariablesRequest)(nil),    // 44: pawl.api.v1.SetExecutionVariablesRequest
-	(*SetExecutionVariablesResponse)(nil),   // 45: pawl.api.v1.SetExecutionVariablesResponse
-	(*ResetExecutionCallbacksRequest)(nil),  // 46: pawl.api.v1.ResetExecutionCallbacksRequest
-	(*ResetExecutionCallbacksResponse)(nil), // 47: pawl.api.v1.ResetExecutionCallbacksResponse
-	(*DecideExecutionRequest)(nil),          // 48: pawl.api.v1.DecideExecutionRequest
-	(*DecideExecutionResponse)(nil),         // 49: pawl.api.v1.DecideExecutionResponse
-	(*DeleteExecutionRequest)(nil),          // 50: pawl.api.v1.DeleteExecutionRequest
-	(*DeleteExecutionResponse)(nil),         // 51: pawl.api.v1.DeleteExecutionResponse
-	(*DeleteExecutionTreeRequest)(nil),      // 52: pawl.api.v1.DeleteExecutionTreeRequest
-	(*DeleteExecutionTreeResponse)(nil),     // 53: pawl.api.v1.DeleteExecutionTreeResponse
-	(*BulkExecutionsRequest)(nil),           // 54: pawl.api.v1.BulkExecutionsRequest
-	(*BulkExecutionsResponse)(nil),          // 55: pawl.api.v1.BulkExecutionsResponse
-	(*BulkResult)(nil),                      // 56: pawl.api.v1.BulkResult
-	(*ExplainExecutionRequest)(nil),         // 57: pawl.api.v1.ExplainExecutionRequest
-	(*ExplainExecutionResponse)(nil),        // 58: pawl.api.v1.ExplainExecutionResponse
-	(*WaitReason)(nil),                      // 59: pawl.api.v1.WaitReason
-	(*InspectExecutionRequest)(nil),         // 60: pawl.api.v1.InspectExecutionRequest
-	(*InspectExecutionResponse)(nil),        // 61: pawl.api.v1.InspectExecutionResponse
-	(*Fold)(nil),                            // 62: pawl.api.v1.Fold
-	(*Intervention)(nil),                    // 63: pawl.api.v1.Intervention
-	(*SessionRequest)(nil),                  // 64: pawl.api.v1.SessionRequest
-	(*SessionStart)(nil),                    // 65: pawl.api.v1.SessionStart
-	(*SessionWait)(nil),                     // 66: pawl.api.v1.SessionWait
-	(*SessionResponse)(nil),                 // 67: pawl.api.v1.SessionResponse
-	(*SessionStarted)(nil),                  // 68: pawl.api.v1.SessionStarted
-	(*SessionEnded)(nil),                    // 69: pawl.api.v1.SessionEnded
-	(*ExportExecutionsRequest)(nil),         // 70: pawl.api.v1.ExportExecutionsRequest
-	(*ExportExecutionsResponse)(nil),        // 71: pawl.api.v1.ExportExecutionsResponse
-	nil,                                     // 72: pawl.api.v1.Execution.ContextEntry
-	nil,                                     // 73: pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
-	nil,                                     // 74: pawl.api.v1.StartExecutionRequest.ContextEntry
-	nil,                                     // 75: pawl.api.v1.ListExecutionsResponse.StatusesEntry
-	nil,                                     // 76: pawl.api.v1.Fold.CountsEntry
-	(*timestamppb.Timestamp)(nil),           // 77: google.protobuf.Timestamp
-	(*Problem)(nil),                         // 78: pawl.api.v1.Problem
-	(*Read)(nil),                            // 79: pawl.api.v1.Read
-	(*Task)(nil),                            // 80: pawl.api.v1.Task
-	(*GoElsewhere)(nil),                     // 81: pawl.api.v1.GoElsewhere
-	(Task_Status)(0),                        // 82: pawl.api.v1.Task.Status
-	(*ErrorDetail)(nil),                     // 83: pawl.api.v1.ErrorDetail
-	(*StreamExecutionRequest)(nil),          // 84: pawl.api.v1.StreamExecutionRequest
-	(*StreamExecutionResponse)(nil),         // 85: pawl.api.v1.StreamExecutionResponse
+	(*FindExecutionRequest)(nil),            // 9: pawl.api.v1.FindExecutionRequest
+	(*FindExecutionResponse)(nil),           // 10: pawl.api.v1.FindExecutionResponse
+	(*ListExecutionsRequest)(nil),           // 11: pawl.api.v1.ListExecutionsRequest
+	(*ListExecutionsResponse)(nil),          // 12: pawl.api.v1.ListExecutionsResponse
+	(*WaitExecutionRequest)(nil),            // 13: pawl.api.v1.WaitExecutionRequest
+	(*WaitExecutionResponse)(nil),           // 14: pawl.api.v1.WaitExecutionResponse
+	(*StartAndWaitRequest)(nil),             // 15: pawl.api.v1.StartAndWaitRequest
+	(*StartAndWaitResponse)(nil),            // 16: pawl.api.v1.StartAndWaitResponse
+	(*WatchExecutionRequest)(nil),           // 17: pawl.api.v1.WatchExecutionRequest
+	(*WatchExecutionResponse)(nil),          // 18: pawl.api.v1.WatchExecutionResponse
+	(*ExecutionChange)(nil),                 // 19: pawl.api.v1.ExecutionChange
+	(*SignalExecutionRequest)(nil),          // 20: pawl.api.v1.SignalExecutionRequest
+	(*SignalExecutionResponse)(nil),         // 21: pawl.api.v1.SignalExecutionResponse
+	(*PushMessageRequest)(nil),              // 22: pawl.api.v1.PushMessageRequest
+	(*PushMessageResponse)(nil),             // 23: pawl.api.v1.PushMessageResponse
+	(*PauseExecutionRequest)(nil),           // 24: pawl.api.v1.PauseExecutionRequest
+	(*PauseExecutionResponse)(nil),          // 25: pawl.api.v1.PauseExecutionResponse
+	(*ResumeExecutionRequest)(nil),          // 26: pawl.api.v1.ResumeExecutionRequest
+	(*ResumeExecutionResponse)(nil),         // 27: pawl.api.v1.ResumeExecutionResponse
+	(*TerminateExecutionRequest)(nil),       // 28: pawl.api.v1.TerminateExecutionRequest
+	(*TerminateExecutionResponse)(nil),      // 29: pawl.api.v1.TerminateExecutionResponse
+	(*CompensateExecutionRequest)(nil),      // 30: pawl.api.v1.CompensateExecutionRequest
+	(*CompensateExecutionResponse)(nil),     // 31: pawl.api.v1.CompensateExecutionResponse
+	(*CancelExecutionRequest)(nil),          // 32: pawl.api.v1.CancelExecutionRequest
+	(*CancelExecutionResponse)(nil),         // 33: pawl.api.v1.CancelExecutionResponse
+	(*RestartExecutionRequest)(nil),         // 34: pawl.api.v1.RestartExecutionRequest
+	(*RestartExecutionResponse)(nil),        // 35: pawl.api.v1.RestartExecutionResponse
+	(*RetryExecutionRequest)(nil),           // 36: pawl.api.v1.RetryExecutionRequest
+	(*RetryExecutionResponse)(nil),          // 37: pawl.api.v1.RetryExecutionResponse
+	(*RerunExecutionRequest)(nil),           // 38: pawl.api.v1.RerunExecutionRequest
+	(*RerunExecutionResponse)(nil),          // 39: pawl.api.v1.RerunExecutionResponse
+	(*SkipExecutionRequest)(nil),            // 40: pawl.api.v1.SkipExecutionRequest
+	(*SkipExecutionResponse)(nil),           // 41: pawl.api.v1.SkipExecutionResponse
+	(*JumpExecutionRequest)(nil),            // 42: pawl.api.v1.JumpExecutionRequest
+	(*JumpExecutionResponse)(nil),           // 43: pawl.api.v1.JumpExecutionResponse
+	(*UpgradeExecutionRequest)(nil),         // 44: pawl.api.v1.UpgradeExecutionRequest
+	(*UpgradeExecutionResponse)(nil),        // 45: pawl.api.v1.UpgradeExecutionResponse
+	(*SetExecutionVariablesRequest)(nil),    // 46: pawl.api.v1.SetExecutionVariablesRequest
+	(*SetExecutionVariablesResponse)(nil),   // 47: pawl.api.v1.SetExecutionVariablesResponse
+	(*ResetExecutionCallbacksRequest)(nil),  // 48: pawl.api.v1.ResetExecutionCallbacksRequest
+	(*ResetExecutionCallbacksResponse)(nil), // 49: pawl.api.v1.ResetExecutionCallbacksResponse
+	(*DecideExecutionRequest)(nil),          // 50: pawl.api.v1.DecideExecutionRequest
+	(*DecideExecutionResponse)(nil),         // 51: pawl.api.v1.DecideExecutionResponse
+	(*DeleteExecutionRequest)(nil),          // 52: pawl.api.v1.DeleteExecutionRequest
+	(*DeleteExecutionResponse)(nil),         // 53: pawl.api.v1.DeleteExecutionResponse
+	(*DeleteExecutionTreeRequest)(nil),      // 54: pawl.api.v1.DeleteExecutionTreeRequest
+	(*DeleteExecutionTreeResponse)(nil),     // 55: pawl.api.v1.DeleteExecutionTreeResponse
+	(*BulkExecutionsRequest)(nil),           // 56: pawl.api.v1.BulkExecutionsRequest
+	(*BulkExecutionsResponse)(nil),          // 57: pawl.api.v1.BulkExecutionsResponse
+	(*BulkResult)(nil),                      // 58: pawl.api.v1.BulkResult
+	(*ExplainExecutionRequest)(nil),         // 59: pawl.api.v1.ExplainExecutionRequest
+	(*ExplainExecutionResponse)(nil),        // 60: pawl.api.v1.ExplainExecutionResponse
+	(*WaitReason)(nil),                      // 61: pawl.api.v1.WaitReason
+	(*InspectExecutionRequest)(nil),         // 62: pawl.api.v1.InspectExecutionRequest
+	(*InspectExecutionResponse)(nil),        // 63: pawl.api.v1.InspectExecutionResponse
+	(*Fold)(nil),                            // 64: pawl.api.v1.Fold
+	(*Intervention)(nil),                    // 65: pawl.api.v1.Intervention
+	(*SessionRequest)(nil),                  // 66: pawl.api.v1.SessionRequest
+	(*SessionStart)(nil),                    // 67: pawl.api.v1.SessionStart
+	(*SessionWait)(nil),                     // 68: pawl.api.v1.SessionWait
+	(*SessionResponse)(nil),                 // 69: pawl.api.v1.SessionResponse
+	(*SessionStarted)(nil),                  // 70: pawl.api.v1.SessionStarted
+	(*SessionEnded)(nil),                    // 71: pawl.api.v1.SessionEnded
+	(*ExportExecutionsRequest)(nil),         // 72: pawl.api.v1.ExportExecutionsRequest
+	(*ExportExecutionsResponse)(nil),        // 73: pawl.api.v1.ExportExecutionsResponse
+	nil,                                     // 74: pawl.api.v1.Execution.ContextEntry
+	nil,                                     // 75: pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
+	nil,                                     // 76: pawl.api.v1.StartExecutionRequest.ContextEntry
+	nil,                                     // 77: pawl.api.v1.ListExecutionsResponse.StatusesEntry
+	nil,                                     // 78: pawl.api.v1.Fold.CountsEntry
+	(*timestamppb.Timestamp)(nil),           // 79: google.protobuf.Timestamp
+	(*Problem)(nil),                         // 80: pawl.api.v1.Problem
+	(*Read)(nil),                            // 81: pawl.api.v1.Read
+	(*Task)(nil),                            // 82: pawl.api.v1.Task
+	(*GoElsewhere)(nil),                     // 83: pawl.api.v1.GoElsewhere
+	(Task_Status)(0),                        // 84: pawl.api.v1.Task.Status
+	(*ErrorDetail)(nil),                     // 85: pawl.api.v1.ErrorDetail
+	(*StreamExecutionRequest)(nil),          // 86: pawl.api.v1.StreamExecutionRequest
+	(*StreamExecutionResponse)(nil),         // 87: pawl.api.v1.StreamExecutionResponse
 }
 var file_pawl_api_v1_execution_proto_depIdxs = []int32{
 	0,  // 0: pawl.api.v1.Execution.status:type_name -> pawl.api.v1.Execution.Status
-	77, // 1: pawl.api.v1.Execution.created:type_name -> google.protobuf.Timestamp
-	77, // 2: pawl.api.v1.Execution.updated:type_name -> google.protobuf.Timestamp
-	77, // 3: pawl.api.v1.Execution.ended:type_name -> google.protobuf.Timestamp
-	72, // 4: pawl.api.v1.Execution.context:type_name -> pawl.api.v1.Execution.ContextEntry
-	77, // 5: pawl.api.v1.UnreadMessage.received:type_name -> google.protobuf.Timestamp
-	1,  // 6: pawl.api.v1.StartExecutionRequest.strategy:type_name -> pawl.api.v1.StartExecutionRequest.Strategy
-	73, // 7: pawl.api.v1.StartExecutionRequest.task_to_domain:type_name -> pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
-	74, // 8: pawl.api.v1.StartExecutionRequest.context:type_name -> pawl.api.v1.StartExecutionRequest.ContextEntry
-	78, // 9: pawl.api.v1.StartExecutionResponse.warnings:type_name -> pawl.api.v1.Problem
-	79, // 10: pawl.api.v1.GetExecutionRequest.read:type_name -> pawl.api.v1.Read
-	3,  // 11: pawl.api.v1.GetExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	80, // 12: pawl.api.v1.GetExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	4,  // 13: pawl.api.v1.GetExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
-	0,  // 14: pawl.api.v1.ListExecutionsRequest.status:type_name -> pawl.api.v1.Execution.Status
-	79, // 15: pawl.api.v1.ListExecutionsRequest.read:type_name -> pawl.api.v1.Read
-	3,  // 16: pawl.api.v1.ListExecutionsResponse.executions:type_name -> pawl.api.v1.Execution
-	75, // 17: pawl.api.v1.ListExecutionsResponse.statuses:type_name -> pawl.api.v1.ListExecutionsResponse.StatusesEntry
-	3,  // 18: pawl.api.v1.WaitExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	80, // 19: pawl.api.v1.WaitExecutionResponse.reached:type_name -> pawl.api.v1.Task
-	5,  // 20: pawl.api.v1.StartAndWaitRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
-	3,  // 21: pawl.api.v1.StartAndWaitResponse.execution:type_name -> pawl.api.v1.Execution
-	80, // 22: pawl.api.v1.StartAndWaitResponse.reached:type_name -> pawl.api.v1.Task
-	78, // 23: pawl.api.v1.StartAndWaitResponse.warnings:type_name -> pawl.api.v1.Problem
-	3,  // 24: pawl.api.v1.WatchExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	80, // 25: pawl.api.v1.WatchExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	17, // 26: pawl.api.v1.WatchExecutionResponse.changes:type_name -> pawl.api.v1.ExecutionChange
-	81, // 27: pawl.api.v1.WatchExecutionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	77, // 28: pawl.api.v1.ExecutionChange.time:type_name -> google.protobuf.Timestamp
-	0,  // 29: pawl.api.v1.ExecutionChange.status:type_name -> pawl.api.v1.Execution.Status
-	82, // 30: pawl.api.v1.ExecutionChange.task_status:type_name -> pawl.api.v1.Task.Status
-	82, // 31: pawl.api.v1.SignalExecutionRequest.status:type_name -> pawl.api.v1.Task.Status
-	2,  // 32: pawl.api.v1.BulkExecutionsRequest.verb:type_name -> pawl.api.v1.BulkExecutionsRequest.Verb
-	56, // 33: pawl.api.v1.BulkExecutionsResponse.results:type_name -> pawl.api.v1.BulkResult
-	83, // 34: pawl.api.v1.BulkResult.error:type_name -> pawl.api.v1.ErrorDetail
-	79, // 35: pawl.api.v1.ExplainExecutionRequest.read:type_name -> pawl.api.v1.Read
-	0,  // 36: pawl.api.v1.ExplainExecutionResponse.status:type_name -> pawl.api.v1.Execution.Status
-	59, // 37: pawl.api.v1.ExplainExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
-	77, // 38: pawl.api.v1.WaitReason.until:type_name -> google.protobuf.Timestamp
-	79, // 39: pawl.api.v1.InspectExecutionRequest.read:type_name -> pawl.api.v1.Read
-	3,  // 40: pawl.api.v1.InspectExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	77, // 41: pawl.api.v1.InspectExecutionResponse.now:type_name -> google.protobuf.Timestamp
-	80, // 42: pawl.api.v1.InspectExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	62, // 43: pawl.api.v1.InspectExecutionResponse.folds:type_name -> pawl.api.v1.Fold
-	59, // 44: pawl.api.v1.InspectExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
-	63, // 45: pawl.api.v1.InspectExecutionResponse.interventions:type_name -> pawl.api.v1.Intervention
-	4,  // 46: pawl.api.v1.InspectExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
-	76, // 47: pawl.api.v1.Fold.counts:type_name -> pawl.api.v1.Fold.CountsEntry
-	77, // 48: pawl.api.v1.Intervention.time:type_name -> google.protobuf.Timestamp
-	65, // 49: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
-	66, // 50: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
-	5,  // 51: pawl.api.v1.SessionStart.start:type_name -> pawl.api.v1.StartExecutionRequest
-	68, // 52: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
-	69, // 53: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
-	81, // 54: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	83, // 55: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
-	0,  // 56: pawl.api.v1.SessionEnded.status:type_name -> pawl.api.v1.Execution.Status
-	83, // 57: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
-	77, // 58: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
-	5,  // 59: pawl.api.v1.ExecutionService.Start:input_type -> pawl.api.v1.StartExecutionRequest
-	7,  // 60: pawl.api.v1.ExecutionService.Get:input_type -> pawl.api.v1.GetExecutionRequest
-	9,  // 61: pawl.api.v1.ExecutionService.List:input_type -> pawl.api.v1.ListExecutionsRequest
-	13, // 62: pawl.api.v1.ExecutionService.StartAndWait:input_type -> pawl.api.v1.StartAndWaitRequest
-	11, // 63: pawl.api.v1.ExecutionService.Wait:input_type -> pawl.api.v1.WaitExecutionRequest
-	70, // 64: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
-	15, // 65: pawl.api.v1.ExecutionService.Watch:input_type -> pawl.api.v1.WatchExecutionRequest
-	84, // 66: pawl.api.v1.ExecutionService.Stream:input_type -> pawl.api.v1.StreamExecutionRequest
-	18, // 67: pawl.api.v1.ExecutionService.Signal:input_type -> pawl.api.v1.SignalExecutionRequest
-	20, // 68: pawl.api.v1.ExecutionService.PushMessage:input_type -> pawl.api.v1.PushMessageRequest
-	22, // 69: pawl.api.v1.ExecutionService.Pause:input_type -> pawl.api.v1.PauseExecutionRequest
-	24, // 70: pawl.api.v1.ExecutionService.Resume:input_type -> pawl.api.v1.ResumeExecutionRequest
-	26, // 71: pawl.api.v1.ExecutionService.Terminate:input_type -> pawl.api.v1.TerminateExecutionRequest
-	30, // 72: pawl.api.v1.ExecutionService.Cancel:input_type -> pawl.api.v1.CancelExecutionRequest
-	28, // 73: pawl.api.v1.ExecutionService.Compensate:input_type -> pawl.api.v1.CompensateExecutionRequest
-	32, // 74: pawl.api.v1.ExecutionService.Restart:input_type -> pawl.api.v1.RestartExecutionRequest
-	34, // 75: pawl.api.v1.ExecutionService.Retry:input_type -> pawl.api.v1.RetryExecutionRequest
-	36, // 76: pawl.api.v1.ExecutionService.Rerun:input_type -> pawl.api.v1.RerunExecutionRequest
-	38, // 77: pawl.api.v1.ExecutionService.Skip:input_type -> pawl.api.v1.SkipExecutionRequest
-	40, // 78: pawl.api.v1.ExecutionService.Jump:input_type -> pawl.api.v1.JumpExecutionRequest
-	42, // 79: pawl.api.v1.ExecutionService.Upgrade:input_type -> pawl.api.v1.UpgradeExecutionRequest
-	44, // 80: pawl.api.v1.ExecutionService.SetVariables:input_type -> pawl.api.v1.SetExecutionVariablesRequest
-	46, // 81: pawl.api.v1.ExecutionService.ResetCallbacks:input_type -> pawl.api.v1.ResetExecutionCallbacksRequest
-	48, // 82: pawl.api.v1.ExecutionService.Decide:input_type -> pawl.api.v1.DecideExecutionRequest
-	50, // 83: pawl.api.v1.ExecutionService.Delete:input_type -> pawl.api.v1.DeleteExecutionRequest
-	52, // 84: pawl.api.v1.ExecutionService.DeleteTree:input_type -> pawl.api.v1.DeleteExecutionTreeRequest
-	54, // 85: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
-	57, // 86: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
-	60, // 87: pawl.api.v1.ExecutionService.Inspect:input_type -> pawl.api.v1.InspectExecutionRequest
-	64, // 88: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
-	6,  // 89: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
-	8,  // 90: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
-	10, // 91: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
-	14, // 92: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
-	12, // 93: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
-	71, // 94: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
-	16, // 95: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
-	85, // 96: pawl.api.v1.ExecutionService.Stream:output_type -> pawl.api.v1.StreamExecutionResponse
-	19, // 97: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
-	21, // 98: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
-	23, // 99: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
-	25, // 100: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
-	27, // 101: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
-	31, // 102: pawl.api.v1.ExecutionService.Cancel:output_type -> pawl.api.v1.CancelExecutionResponse
-	29, // 103: pawl.api.v1.ExecutionService.Compensate:output_type -> pawl.api.v1.CompensateExecutionResponse
-	33, // 104: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
-	35, // 105: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
-	37, // 106: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
-	39, // 107: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
-	41, // 108: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
-	43, // 109: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
-	45, // 110: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
-	47, // 111: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
-	49, // 112: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
-	51, // 113: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
-	53, // 114: pawl.api.v1.ExecutionService.DeleteTree:output_type -> pawl.api.v1.DeleteExecutionTreeResponse
-	55, // 115: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
-	58, // 116: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
-	61, // 117: pawl.api.v1.ExecutionService.Inspect:output_type -> pawl.api.v1.InspectExecutionResponse
-	67, // 118: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
-	89, // [89:119] is the sub-list for method output_type
-	59, // [59:89] is the sub-list for method input_type
-	59, // [59:59] is the sub-list for extension type_name
-	59, // [59:59] is the sub-list for extension extendee
-	0,  // [0:59] is the sub-list for field type_name
+	79, // 1: pawl.api.v1.Execution.created:type_name -> google.protobuf.Timestamp
+	79, // 2: pawl.api.v1.Execution.updated:type_name -> google.protobuf.Timestamp
+	79, // 3: pawl.api.v1.Execution.ended:type_name -> google.protobuf.Timestamp
+	74, // 4: pawl.api.v1.Execution.context:type_name -> pawl.api.v1.Execution.ContextEntry
+	79, // 5: pawl.api.v1.Execution.delayed_until:type_name -> google.protobuf.Timestamp
+	79, // 6: pawl.api.v1.UnreadMessage.received:type_name -> google.protobuf.Timestamp
+	1,  // 7: pawl.api.v1.StartExecutionRequest.strategy:type_name -> pawl.api.v1.StartExecutionRequest.Strategy
+	75, // 8: pawl.api.v1.StartExecutionRequest.task_to_domain:type_name -> pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
+	76, // 9: pawl.api.v1.StartExecutionRequest.context:type_name -> pawl.api.v1.StartExecutionRequest.ContextEntry
+	80, // 10: pawl.api.v1.StartExecutionResponse.warnings:type_name -> pawl.api.v1.Problem
+	81, // 11: pawl.api.v1.GetExecutionRequest.read:type_name -> pawl.api.v1.Read
+	3,  // 12: pawl.api.v1.GetExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	82, // 13: pawl.api.v1.GetExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	4,  // 14: pawl.api.v1.GetExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
+	81, // 15: pawl.api.v1.FindExecutionRequest.read:type_name -> pawl.api.v1.Read
+	0,  // 16: pawl.api.v1.ListExecutionsRequest.status:type_name -> pawl.api.v1.Execution.Status
+	81, // 17: pawl.api.v1.ListExecutionsRequest.read:type_name -> pawl.api.v1.Read
+	3,  // 18: pawl.api.v1.ListExecutionsResponse.executions:type_name -> pawl.api.v1.Execution
+	77, // 19: pawl.api.v1.ListExecutionsResponse.statuses:type_name -> pawl.api.v1.ListExecutionsResponse.StatusesEntry
+	3,  // 20: pawl.api.v1.WaitExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	82, // 21: pawl.api.v1.WaitExecutionResponse.reached:type_name -> pawl.api.v1.Task
+	5,  // 22: pawl.api.v1.StartAndWaitRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
+	3,  // 23: pawl.api.v1.StartAndWaitResponse.execution:type_name -> pawl.api.v1.Execution
+	82, // 24: pawl.api.v1.StartAndWaitResponse.reached:type_name -> pawl.api.v1.Task
+	80, // 25: pawl.api.v1.StartAndWaitResponse.warnings:type_name -> pawl.api.v1.Problem
+	3,  // 26: pawl.api.v1.WatchExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	82, // 27: pawl.api.v1.WatchExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	19, // 28: pawl.api.v1.WatchExecutionResponse.changes:type_name -> pawl.api.v1.ExecutionChange
+	83, // 29: pawl.api.v1.WatchExecutionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	79, // 30: pawl.api.v1.ExecutionChange.time:type_name -> google.protobuf.Timestamp
+	0,  // 31: pawl.api.v1.ExecutionChange.status:type_name -> pawl.api.v1.Execution.Status
+	84, // 32: pawl.api.v1.ExecutionChange.task_status:type_name -> pawl.api.v1.Task.Status
+	84, // 33: pawl.api.v1.SignalExecutionRequest.status:type_name -> pawl.api.v1.Task.Status
+	2,  // 34: pawl.api.v1.BulkExecutionsRequest.verb:type_name -> pawl.api.v1.BulkExecutionsRequest.Verb
+	58, // 35: pawl.api.v1.BulkExecutionsResponse.results:type_name -> pawl.api.v1.BulkResult
+	85, // 36: pawl.api.v1.BulkResult.error:type_name -> pawl.api.v1.ErrorDetail
+	81, // 37: pawl.api.v1.ExplainExecutionRequest.read:type_name -> pawl.api.v1.Read
+	0,  // 38: pawl.api.v1.ExplainExecutionResponse.status:type_name -> pawl.api.v1.Execution.Status
+	61, // 39: pawl.api.v1.ExplainExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
+	79, // 40: pawl.api.v1.WaitReason.until:type_name -> google.protobuf.Timestamp
+	81, // 41: pawl.api.v1.InspectExecutionRequest.read:type_name -> pawl.api.v1.Read
+	3,  // 42: pawl.api.v1.InspectExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	79, // 43: pawl.api.v1.InspectExecutionResponse.now:type_name -> google.protobuf.Timestamp
+	82, // 44: pawl.api.v1.InspectExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	64, // 45: pawl.api.v1.InspectExecutionResponse.folds:type_name -> pawl.api.v1.Fold
+	61, // 46: pawl.api.v1.InspectExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
+	65, // 47: pawl.api.v1.InspectExecutionResponse.interventions:type_name -> pawl.api.v1.Intervention
+	4,  // 48: pawl.api.v1.InspectExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
+	78, // 49: pawl.api.v1.Fold.counts:type_name -> pawl.api.v1.Fold.CountsEntry
+	79, // 50: pawl.api.v1.Intervention.time:type_name -> google.protobuf.Timestamp
+	67, // 51: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
+	68, // 52: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
+	5,  // 53: pawl.api.v1.SessionStart.start:type_name -> pawl.api.v1.StartExecutionRequest
+	70, // 54: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
+	71, // 55: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
+	83, // 56: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	85, // 57: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
+	0,  // 58: pawl.api.v1.SessionEnded.status:type_name -> pawl.api.v1.Execution.Status
+	85, // 59: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
+	79, // 60: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
+	5,  // 61: pawl.api.v1.ExecutionService.Start:input_type -> pawl.api.v1.StartExecutionRequest
+	7,  // 62: pawl.api.v1.ExecutionService.Get:input_type -> pawl.api.v1.GetExecutionRequest
+	9,  // 63: pawl.api.v1.ExecutionService.Find:input_type -> pawl.api.v1.FindExecutionRequest
+	11, // 64: pawl.api.v1.ExecutionService.List:input_type -> pawl.api.v1.ListExecutionsRequest
+	15, // 65: pawl.api.v1.ExecutionService.StartAndWait:input_type -> pawl.api.v1.StartAndWaitRequest
+	13, // 66: pawl.api.v1.ExecutionService.Wait:input_type -> pawl.api.v1.WaitExecutionRequest
+	72, // 67: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
+	17, // 68: pawl.api.v1.ExecutionService.Watch:input_type -> pawl.api.v1.WatchExecutionRequest
+	86, // 69: pawl.api.v1.ExecutionService.Stream:input_type -> pawl.api.v1.StreamExecutionRequest
+	20, // 70: pawl.api.v1.ExecutionService.Signal:input_type -> pawl.api.v1.SignalExecutionRequest
+	22, // 71: pawl.api.v1.ExecutionService.PushMessage:input_type -> pawl.api.v1.PushMessageRequest
+	24, // 72: pawl.api.v1.ExecutionService.Pause:input_type -> pawl.api.v1.PauseExecutionRequest
+	26, // 73: pawl.api.v1.ExecutionService.Resume:input_type -> pawl.api.v1.ResumeExecutionRequest
+	28, // 74: pawl.api.v1.ExecutionService.Terminate:input_type -> pawl.api.v1.TerminateExecutionRequest
+	32, // 75: pawl.api.v1.ExecutionService.Cancel:input_type -> pawl.api.v1.CancelExecutionRequest
+	30, // 76: pawl.api.v1.ExecutionService.Compensate:input_type -> pawl.api.v1.CompensateExecutionRequest
+	34, // 77: pawl.api.v1.ExecutionService.Restart:input_type -> pawl.api.v1.RestartExecutionRequest
+	36, // 78: pawl.api.v1.ExecutionService.Retry:input_type -> pawl.api.v1.RetryExecutionRequest
+	38, // 79: pawl.api.v1.ExecutionService.Rerun:input_type -> pawl.api.v1.RerunExecutionRequest
+	40, // 80: pawl.api.v1.ExecutionService.Skip:input_type -> pawl.api.v1.SkipExecutionRequest
+	42, // 81: pawl.api.v1.ExecutionService.Jump:input_type -> pawl.api.v1.JumpExecutionRequest
+	44, // 82: pawl.api.v1.ExecutionService.Upgrade:input_type -> pawl.api.v1.UpgradeExecutionRequest
+	46, // 83: pawl.api.v1.ExecutionService.SetVariables:input_type -> pawl.api.v1.SetExecutionVariablesRequest
+	48, // 84: pawl.api.v1.ExecutionService.ResetCallbacks:input_type -> pawl.api.v1.ResetExecutionCallbacksRequest
+	50, // 85: pawl.api.v1.ExecutionService.Decide:input_type -> pawl.api.v1.DecideExecutionRequest
+	52, // 86: pawl.api.v1.ExecutionService.Delete:input_type -> pawl.api.v1.DeleteExecutionRequest
+	54, // 87: pawl.api.v1.ExecutionService.DeleteTree:input_type -> pawl.api.v1.DeleteExecutionTreeRequest
+	56, // 88: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
+	59, // 89: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
+	62, // 90: pawl.api.v1.ExecutionService.Inspect:input_type -> pawl.api.v1.InspectExecutionRequest
+	66, // 91: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
+	6,  // 92: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
+	8,  // 93: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
+	10, // 94: pawl.api.v1.ExecutionService.Find:output_type -> pawl.api.v1.FindExecutionResponse
+	12, // 95: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
+	16, // 96: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
+	14, // 97: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
+	73, // 98: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
+	18, // 99: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
+	87, // 100: pawl.api.v1.ExecutionService.Stream:output_type -> pawl.api.v1.StreamExecutionResponse
+	21, // 101: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
+	23, // 102: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
+	25, // 103: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
+	27, // 104: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
+	29, // 105: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
+	33, // 106: pawl.api.v1.ExecutionService.Cancel:output_type -> pawl.api.v1.CancelExecutionResponse
+	31, // 107: pawl.api.v1.ExecutionService.Compensate:output_type -> pawl.api.v1.CompensateExecutionResponse
+	35, // 108: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
+	37, // 109: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
+	39, // 110: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
+	41, // 111: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
+	43, // 112: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
+	45, // 113: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
+	47, // 114: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
+	49, // 115: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
+	51, // 116: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
+	53, // 117: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
+	55, // 118: pawl.api.v1.ExecutionService.DeleteTree:output_type -> pawl.api.v1.DeleteExecutionTreeResponse
+	57, // 119: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
+	60, // 120: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
+	63, // 121: pawl.api.v1.ExecutionService.Inspect:output_type -> pawl.api.v1.InspectExecutionResponse
+	69, // 122: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
+	92, // [92:123] is the sub-list for method output_type
+	61, // [61:92] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_execution_proto_init() }
@@ -6463,7 +6692,7 @@ func file_pawl_api_v1_execution_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_execution_proto_rawDesc), len(file_pawl_api_v1_execution_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   74,
+			NumMessages:   76,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

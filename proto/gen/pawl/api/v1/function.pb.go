@@ -49,6 +49,14 @@ const (
 	// A request to cancel the execution. Only the server creates this record. It has a journal entry,
 	// and the name "cancel", or "stop" if the function may make no further calls.
 	CallKind_CALL_KIND_CANCELLATION CallKind = 10
+	// A wait for the oldest request with the call's name. Its result is {"payload": VALUE}.
+	CallKind_CALL_KIND_REQUEST CallKind = 11
+	// The reply to a request, or its rejection. It ends at once and gets no journal entry.
+	CallKind_CALL_KIND_REPLY CallKind = 12
+	// A wait for a POST to a callback URL. Its result is the body.
+	CallKind_CALL_KIND_CALLBACK CallKind = 13
+	// A signal to another execution. The input has "id", or "definition" and "key", and "payload".
+	CallKind_CALL_KIND_SEND CallKind = 14
 )
 
 // Enum value maps for CallKind.
@@ -65,6 +73,10 @@ var (
 		8:  "CALL_KIND_STATE",
 		9:  "CALL_KIND_COMPENSATION",
 		10: "CALL_KIND_CANCELLATION",
+		11: "CALL_KIND_REQUEST",
+		12: "CALL_KIND_REPLY",
+		13: "CALL_KIND_CALLBACK",
+		14: "CALL_KIND_SEND",
 	}
 	CallKind_value = map[string]int32{
 		"CALL_KIND_UNSPECIFIED":  0,
@@ -78,6 +90,10 @@ var (
 		"CALL_KIND_STATE":        8,
 		"CALL_KIND_COMPENSATION": 9,
 		"CALL_KIND_CANCELLATION": 10,
+		"CALL_KIND_REQUEST":      11,
+		"CALL_KIND_REPLY":        12,
+		"CALL_KIND_CALLBACK":     13,
+		"CALL_KIND_SEND":         14,
 	}
 )
 
@@ -172,7 +188,7 @@ func (x Declaration_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Declaration_State.Descriptor instead.
 func (Declaration_State) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{6, 0}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{7, 0}
 }
 
 type StepDefaults_Backoff int32
@@ -224,7 +240,7 @@ func (x StepDefaults_Backoff) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StepDefaults_Backoff.Descriptor instead.
 func (StepDefaults_Backoff) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{8, 0}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{9, 0}
 }
 
 type RecordedCall_Outcome int32
@@ -287,7 +303,7 @@ func (x RecordedCall_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RecordedCall_Outcome.Descriptor instead.
 func (RecordedCall_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{18, 0}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{19, 0}
 }
 
 type CallNote_Kind int32
@@ -298,11 +314,14 @@ const (
 	CallNote_CHANGED_ARGUMENTS CallNote_Kind = 1
 	// The call may have run only because of a bug, so a later replay must not pass over it.
 	CallNote_CLEANUP CallNote_Kind = 2
-	// The signal that the call has received does not fit its type. The call waits again.
+	// The signal, request or callback that the call has received does not fit its type. The call
+	// waits again.
 	CallNote_REJECTED_SIGNAL CallNote_Kind = 3
 	// The code has not made this recorded call, so it has not acted on the result. Every report that is
 	// not partial repeats the note while it applies.
 	CallNote_UNUSED CallNote_Kind = 4
+	// The request or callback that the call has received fits its type.
+	CallNote_ACCEPTED CallNote_Kind = 5
 )
 
 // Enum value maps for CallNote_Kind.
@@ -313,6 +332,7 @@ var (
 		2: "CLEANUP",
 		3: "REJECTED_SIGNAL",
 		4: "UNUSED",
+		5: "ACCEPTED",
 	}
 	CallNote_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED":  0,
@@ -320,6 +340,7 @@ var (
 		"CLEANUP":           2,
 		"REJECTED_SIGNAL":   3,
 		"UNUSED":            4,
+		"ACCEPTED":          5,
 	}
 )
 
@@ -347,7 +368,7 @@ func (x CallNote_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CallNote_Kind.Descriptor instead.
 func (CallNote_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{21, 0}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{22, 0}
 }
 
 // Compensations says what happens to the registered compensations.
@@ -400,7 +421,7 @@ func (x ContinueFunction_Compensations) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ContinueFunction_Compensations.Descriptor instead.
 func (ContinueFunction_Compensations) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{27, 0}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{28, 0}
 }
 
 type RegisterFunctionRequest struct {
@@ -412,7 +433,11 @@ type RegisterFunctionRequest struct {
 	// until all nodes support it.
 	Protocol uint32 `protobuf:"varint,3,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	// The complete list of the function's triggers. If it is unset, the triggers do not change.
-	Triggers      *TriggerList `protobuf:"bytes,4,opt,name=triggers,proto3" json:"triggers,omitempty"`
+	Triggers *TriggerList `protobuf:"bytes,4,opt,name=triggers,proto3" json:"triggers,omitempty"`
+	// The requests that the function receives; at most 100. Each gets the definition FUNCTION.NAME.
+	Requests []*RequestDeclaration `protobuf:"bytes,5,rep,name=requests,proto3" json:"requests,omitempty"`
+	// The entity type, if the function is one of its methods. The name is then TYPE.METHOD.
+	Entity        string `protobuf:"bytes,6,opt,name=entity,proto3" json:"entity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -475,6 +500,75 @@ func (x *RegisterFunctionRequest) GetTriggers() *TriggerList {
 	return nil
 }
 
+func (x *RegisterFunctionRequest) GetRequests() []*RequestDeclaration {
+	if x != nil {
+		return x.Requests
+	}
+	return nil
+}
+
+func (x *RegisterFunctionRequest) GetEntity() string {
+	if x != nil {
+		return x.Entity
+	}
+	return ""
+}
+
+// RequestDeclaration declares a request that callers can send to a running function.
+type RequestDeclaration struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 1 to 64 letters, digits, underscores and hyphens.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The request may start the function if no execution with its key is open.
+	Starts        bool `protobuf:"varint,2,opt,name=starts,proto3" json:"starts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RequestDeclaration) Reset() {
+	*x = RequestDeclaration{}
+	mi := &file_pawl_api_v1_function_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RequestDeclaration) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RequestDeclaration) ProtoMessage() {}
+
+func (x *RequestDeclaration) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_function_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RequestDeclaration.ProtoReflect.Descriptor instead.
+func (*RequestDeclaration) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *RequestDeclaration) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RequestDeclaration) GetStarts() bool {
+	if x != nil {
+		return x.Starts
+	}
+	return false
+}
+
 type RegisterFunctionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The version was already registered.
@@ -490,7 +584,7 @@ type RegisterFunctionResponse struct {
 
 func (x *RegisterFunctionResponse) Reset() {
 	*x = RegisterFunctionResponse{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[1]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -502,7 +596,7 @@ func (x *RegisterFunctionResponse) String() string {
 func (*RegisterFunctionResponse) ProtoMessage() {}
 
 func (x *RegisterFunctionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[1]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -515,7 +609,7 @@ func (x *RegisterFunctionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterFunctionResponse.ProtoReflect.Descriptor instead.
 func (*RegisterFunctionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{1}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *RegisterFunctionResponse) GetExisting() bool {
@@ -556,7 +650,7 @@ type TriggerList struct {
 
 func (x *TriggerList) Reset() {
 	*x = TriggerList{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -568,7 +662,7 @@ func (x *TriggerList) String() string {
 func (*TriggerList) ProtoMessage() {}
 
 func (x *TriggerList) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -581,7 +675,7 @@ func (x *TriggerList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TriggerList.ProtoReflect.Descriptor instead.
 func (*TriggerList) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{2}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *TriggerList) GetTriggers() []*Trigger {
@@ -607,7 +701,7 @@ type Trigger struct {
 
 func (x *Trigger) Reset() {
 	*x = Trigger{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -619,7 +713,7 @@ func (x *Trigger) String() string {
 func (*Trigger) ProtoMessage() {}
 
 func (x *Trigger) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -632,7 +726,7 @@ func (x *Trigger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trigger.ProtoReflect.Descriptor instead.
 func (*Trigger) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{3}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Trigger) GetName() string {
@@ -704,7 +798,7 @@ type CronTrigger struct {
 
 func (x *CronTrigger) Reset() {
 	*x = CronTrigger{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -716,7 +810,7 @@ func (x *CronTrigger) String() string {
 func (*CronTrigger) ProtoMessage() {}
 
 func (x *CronTrigger) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -729,7 +823,7 @@ func (x *CronTrigger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CronTrigger.ProtoReflect.Descriptor instead.
 func (*CronTrigger) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{4}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *CronTrigger) GetExpression() string {
@@ -789,7 +883,7 @@ type EventTrigger struct {
 
 func (x *EventTrigger) Reset() {
 	*x = EventTrigger{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -801,7 +895,7 @@ func (x *EventTrigger) String() string {
 func (*EventTrigger) ProtoMessage() {}
 
 func (x *EventTrigger) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -814,7 +908,7 @@ func (x *EventTrigger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventTrigger.ProtoReflect.Descriptor instead.
 func (*EventTrigger) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{5}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *EventTrigger) GetEvent() string {
@@ -852,7 +946,7 @@ type Declaration struct {
 
 func (x *Declaration) Reset() {
 	*x = Declaration{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -864,7 +958,7 @@ func (x *Declaration) String() string {
 func (*Declaration) ProtoMessage() {}
 
 func (x *Declaration) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -877,7 +971,7 @@ func (x *Declaration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Declaration.ProtoReflect.Descriptor instead.
 func (*Declaration) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{6}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Declaration) GetName() string {
@@ -911,7 +1005,7 @@ type RegisterStepsRequest struct {
 
 func (x *RegisterStepsRequest) Reset() {
 	*x = RegisterStepsRequest{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -923,7 +1017,7 @@ func (x *RegisterStepsRequest) String() string {
 func (*RegisterStepsRequest) ProtoMessage() {}
 
 func (x *RegisterStepsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -936,7 +1030,7 @@ func (x *RegisterStepsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterStepsRequest.ProtoReflect.Descriptor instead.
 func (*RegisterStepsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{7}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RegisterStepsRequest) GetSteps() []*StepDefaults {
@@ -967,7 +1061,7 @@ type StepDefaults struct {
 
 func (x *StepDefaults) Reset() {
 	*x = StepDefaults{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -979,7 +1073,7 @@ func (x *StepDefaults) String() string {
 func (*StepDefaults) ProtoMessage() {}
 
 func (x *StepDefaults) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -992,7 +1086,7 @@ func (x *StepDefaults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepDefaults.ProtoReflect.Descriptor instead.
 func (*StepDefaults) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{8}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *StepDefaults) GetName() string {
@@ -1062,7 +1156,7 @@ type RegisterStepsResponse struct {
 
 func (x *RegisterStepsResponse) Reset() {
 	*x = RegisterStepsResponse{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1074,7 +1168,7 @@ func (x *RegisterStepsResponse) String() string {
 func (*RegisterStepsResponse) ProtoMessage() {}
 
 func (x *RegisterStepsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1087,7 +1181,7 @@ func (x *RegisterStepsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterStepsResponse.ProtoReflect.Descriptor instead.
 func (*RegisterStepsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{9}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RegisterStepsResponse) GetDeclarations() []*Declaration {
@@ -1115,7 +1209,7 @@ type ListTriggersRequest struct {
 
 func (x *ListTriggersRequest) Reset() {
 	*x = ListTriggersRequest{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1127,7 +1221,7 @@ func (x *ListTriggersRequest) String() string {
 func (*ListTriggersRequest) ProtoMessage() {}
 
 func (x *ListTriggersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1140,7 +1234,7 @@ func (x *ListTriggersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTriggersRequest.ProtoReflect.Descriptor instead.
 func (*ListTriggersRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{10}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListTriggersRequest) GetName() string {
@@ -1167,7 +1261,7 @@ type ListTriggersResponse struct {
 
 func (x *ListTriggersResponse) Reset() {
 	*x = ListTriggersResponse{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1179,7 +1273,7 @@ func (x *ListTriggersResponse) String() string {
 func (*ListTriggersResponse) ProtoMessage() {}
 
 func (x *ListTriggersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1192,7 +1286,7 @@ func (x *ListTriggersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTriggersResponse.ProtoReflect.Descriptor instead.
 func (*ListTriggersResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{11}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListTriggersResponse) GetTriggers() []*DeclaredTrigger {
@@ -1226,7 +1320,7 @@ type DeclaredTrigger struct {
 
 func (x *DeclaredTrigger) Reset() {
 	*x = DeclaredTrigger{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1238,7 +1332,7 @@ func (x *DeclaredTrigger) String() string {
 func (*DeclaredTrigger) ProtoMessage() {}
 
 func (x *DeclaredTrigger) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1251,7 +1345,7 @@ func (x *DeclaredTrigger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclaredTrigger.ProtoReflect.Descriptor instead.
 func (*DeclaredTrigger) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{12}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DeclaredTrigger) GetName() string {
@@ -1297,7 +1391,7 @@ type ListFeaturesRequest struct {
 
 func (x *ListFeaturesRequest) Reset() {
 	*x = ListFeaturesRequest{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1309,7 +1403,7 @@ func (x *ListFeaturesRequest) String() string {
 func (*ListFeaturesRequest) ProtoMessage() {}
 
 func (x *ListFeaturesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1322,12 +1416,13 @@ func (x *ListFeaturesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFeaturesRequest.ProtoReflect.Descriptor instead.
 func (*ListFeaturesRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{13}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{14}
 }
 
 type ListFeaturesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Any of checkpoints, request_context, skipped_time, step_defaults, task_logs and triggers.
+	// Any of checkpoints, interaction, request_context, skipped_time, step_defaults, task_logs and
+	// triggers.
 	Features      []string `protobuf:"bytes,1,rep,name=features,proto3" json:"features,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1335,7 +1430,7 @@ type ListFeaturesResponse struct {
 
 func (x *ListFeaturesResponse) Reset() {
 	*x = ListFeaturesResponse{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1347,7 +1442,7 @@ func (x *ListFeaturesResponse) String() string {
 func (*ListFeaturesResponse) ProtoMessage() {}
 
 func (x *ListFeaturesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1360,7 +1455,7 @@ func (x *ListFeaturesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFeaturesResponse.ProtoReflect.Descriptor instead.
 func (*ListFeaturesResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{14}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListFeaturesResponse) GetFeatures() []string {
@@ -1382,7 +1477,7 @@ type ListCallsRequest struct {
 
 func (x *ListCallsRequest) Reset() {
 	*x = ListCallsRequest{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1394,7 +1489,7 @@ func (x *ListCallsRequest) String() string {
 func (*ListCallsRequest) ProtoMessage() {}
 
 func (x *ListCallsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1407,7 +1502,7 @@ func (x *ListCallsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCallsRequest.ProtoReflect.Descriptor instead.
 func (*ListCallsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{15}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListCallsRequest) GetExecutionId() string {
@@ -1441,7 +1536,7 @@ type ListCallsResponse struct {
 
 func (x *ListCallsResponse) Reset() {
 	*x = ListCallsResponse{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1453,7 +1548,7 @@ func (x *ListCallsResponse) String() string {
 func (*ListCallsResponse) ProtoMessage() {}
 
 func (x *ListCallsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1466,7 +1561,7 @@ func (x *ListCallsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCallsResponse.ProtoReflect.Descriptor instead.
 func (*ListCallsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{16}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListCallsResponse) GetJournal() *Journal {
@@ -1501,27 +1596,40 @@ type NewCall struct {
 	Compensation bool `protobuf:"varint,7,opt,name=compensation,proto3" json:"compensation,omitempty"`
 	// CHILD, START: the version of the definition; 0 selects the highest.
 	Version int32 `protobuf:"varint,8,opt,name=version,proto3" json:"version,omitempty"`
-	// SLEEP: the duration. SIGNAL: the timeout; 0 means none.
+	// SLEEP: the duration. SIGNAL, REQUEST, CALLBACK: the timeout; 0 means none. CHILD, START: the delay.
 	Millis int64 `protobuf:"varint,9,opt,name=millis,proto3" json:"millis,omitempty"`
-	// SLEEP, SIGNAL: the deadline, instead of millis.
+	// SLEEP, SIGNAL, REQUEST, CALLBACK: the deadline, instead of millis.
 	Until *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=until,proto3" json:"until,omitempty"`
 	// An ordinary cancellation does not interrupt the call.
 	Shielded bool `protobuf:"varint,11,opt,name=shielded,proto3" json:"shielded,omitempty"`
 	// STEP: the step that undoes this one. It gets the same input, and runs if any attempt was
-	// dispatched.
+	// dispatched. CHILD: the definition that undoes the child. It runs if the child has completed.
 	CompensatedBy string `protobuf:"bytes,12,opt,name=compensated_by,json=compensatedBy,proto3" json:"compensated_by,omitempty"`
 	// The SDK delivers a cancellation through this call. The server records it as CANCELED, and never
 	// starts it.
 	Interrupted bool `protobuf:"varint,13,opt,name=interrupted,proto3" json:"interrupted,omitempty"`
 	// COMPENSATION: the reference name of a call whose compensated_by this registration replaces.
-	Replaces      string `protobuf:"bytes,14,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	Replaces string `protobuf:"bytes,14,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	// CHILD, START: the idempotency key of the execution. SEND: the deduplication key of the signal.
+	// CALLBACK: the id of its handle.
+	Key string `protobuf:"bytes,15,opt,name=key,proto3" json:"key,omitempty"`
+	// STEP, TASK, COMPENSATION: the domain of the workers that may run it.
+	Domain string `protobuf:"bytes,16,opt,name=domain,proto3" json:"domain,omitempty"`
+	// REPLY: RecordedCall.request of the wait that received the request.
+	Request string `protobuf:"bytes,17,opt,name=request,proto3" json:"request,omitempty"`
+	// REPLY: the input is {"error": {"type", "message", "data"}}, and the request fails.
+	Rejects bool `protobuf:"varint,18,opt,name=rejects,proto3" json:"rejects,omitempty"`
+	// COMPENSATION: the name is a definition, which runs as a child.
+	Child bool `protobuf:"varint,19,opt,name=child,proto3" json:"child,omitempty"`
+	// CALLBACK: the worker validates the body, so the POST waits for ACCEPTED or REJECTED_SIGNAL.
+	Validated     bool `protobuf:"varint,20,opt,name=validated,proto3" json:"validated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NewCall) Reset() {
 	*x = NewCall{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[17]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1533,7 +1641,7 @@ func (x *NewCall) String() string {
 func (*NewCall) ProtoMessage() {}
 
 func (x *NewCall) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[17]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1546,7 +1654,7 @@ func (x *NewCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewCall.ProtoReflect.Descriptor instead.
 func (*NewCall) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{17}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *NewCall) GetRef() string {
@@ -1647,6 +1755,48 @@ func (x *NewCall) GetReplaces() string {
 	return ""
 }
 
+func (x *NewCall) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *NewCall) GetDomain() string {
+	if x != nil {
+		return x.Domain
+	}
+	return ""
+}
+
+func (x *NewCall) GetRequest() string {
+	if x != nil {
+		return x.Request
+	}
+	return ""
+}
+
+func (x *NewCall) GetRejects() bool {
+	if x != nil {
+		return x.Rejects
+	}
+	return false
+}
+
+func (x *NewCall) GetChild() bool {
+	if x != nil {
+		return x.Child
+	}
+	return false
+}
+
+func (x *NewCall) GetValidated() bool {
+	if x != nil {
+		return x.Validated
+	}
+	return false
+}
+
 // RecordedCall is the current state of a call, without its arguments.
 type RecordedCall struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1670,13 +1820,18 @@ type RecordedCall struct {
 	// The call has the CallNote of the same name.
 	ChangedArguments bool `protobuf:"varint,12,opt,name=changed_arguments,json=changedArguments,proto3" json:"changed_arguments,omitempty"`
 	Cleanup          bool `protobuf:"varint,13,opt,name=cleanup,proto3" json:"cleanup,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// REQUEST, REPLY: the id of the request's task.
+	Request string `protobuf:"bytes,14,opt,name=request,proto3" json:"request,omitempty"`
+	// REQUEST, CALLBACK: no worker has accepted the result yet. The worker must validate it, and send
+	// the note ACCEPTED or REJECTED_SIGNAL.
+	Unvalidated   bool `protobuf:"varint,15,opt,name=unvalidated,proto3" json:"unvalidated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RecordedCall) Reset() {
 	*x = RecordedCall{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[18]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1688,7 +1843,7 @@ func (x *RecordedCall) String() string {
 func (*RecordedCall) ProtoMessage() {}
 
 func (x *RecordedCall) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[18]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1701,7 +1856,7 @@ func (x *RecordedCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordedCall.ProtoReflect.Descriptor instead.
 func (*RecordedCall) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{18}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RecordedCall) GetId() uint32 {
@@ -1795,6 +1950,20 @@ func (x *RecordedCall) GetCleanup() bool {
 	return false
 }
 
+func (x *RecordedCall) GetRequest() string {
+	if x != nil {
+		return x.Request
+	}
+	return ""
+}
+
+func (x *RecordedCall) GetUnvalidated() bool {
+	if x != nil {
+		return x.Unvalidated
+	}
+	return false
+}
+
 // Journal holds recorded calls of one execution.
 type Journal struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1811,7 +1980,7 @@ type Journal struct {
 
 func (x *Journal) Reset() {
 	*x = Journal{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[19]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1823,7 +1992,7 @@ func (x *Journal) String() string {
 func (*Journal) ProtoMessage() {}
 
 func (x *Journal) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[19]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1836,7 +2005,7 @@ func (x *Journal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Journal.ProtoReflect.Descriptor instead.
 func (*Journal) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{19}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Journal) GetTaskId() string {
@@ -1905,7 +2074,7 @@ type AdvanceReport struct {
 
 func (x *AdvanceReport) Reset() {
 	*x = AdvanceReport{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[20]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1917,7 +2086,7 @@ func (x *AdvanceReport) String() string {
 func (*AdvanceReport) ProtoMessage() {}
 
 func (x *AdvanceReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[20]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1930,7 +2099,7 @@ func (x *AdvanceReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceReport.ProtoReflect.Descriptor instead.
 func (*AdvanceReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{20}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AdvanceReport) GetKnown() uint32 {
@@ -2094,7 +2263,7 @@ type CallNote struct {
 
 func (x *CallNote) Reset() {
 	*x = CallNote{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[21]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2106,7 +2275,7 @@ func (x *CallNote) String() string {
 func (*CallNote) ProtoMessage() {}
 
 func (x *CallNote) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[21]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2119,7 +2288,7 @@ func (x *CallNote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallNote.ProtoReflect.Descriptor instead.
 func (*CallNote) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{21}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CallNote) GetRef() string {
@@ -2155,7 +2324,7 @@ type StepResult struct {
 
 func (x *StepResult) Reset() {
 	*x = StepResult{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[22]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2167,7 +2336,7 @@ func (x *StepResult) String() string {
 func (*StepResult) ProtoMessage() {}
 
 func (x *StepResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[22]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2180,7 +2349,7 @@ func (x *StepResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepResult.ProtoReflect.Descriptor instead.
 func (*StepResult) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{22}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *StepResult) GetTaskId() string {
@@ -2212,7 +2381,7 @@ type SuspendFunction struct {
 
 func (x *SuspendFunction) Reset() {
 	*x = SuspendFunction{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[23]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2224,7 +2393,7 @@ func (x *SuspendFunction) String() string {
 func (*SuspendFunction) ProtoMessage() {}
 
 func (x *SuspendFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[23]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2237,20 +2406,24 @@ func (x *SuspendFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspendFunction.ProtoReflect.Descriptor instead.
 func (*SuspendFunction) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{23}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{24}
 }
 
 type ReturnFunction struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// JSON object.
-	Output        string `protobuf:"bytes,1,opt,name=output,proto3" json:"output,omitempty"`
+	Output string `protobuf:"bytes,1,opt,name=output,proto3" json:"output,omitempty"`
+	// For a method of an entity: the new state as a JSON object; empty keeps the state.
+	EntityState string `protobuf:"bytes,2,opt,name=entity_state,json=entityState,proto3" json:"entity_state,omitempty"`
+	// For a method of an entity: delete the state.
+	DeleteEntity  bool `protobuf:"varint,3,opt,name=delete_entity,json=deleteEntity,proto3" json:"delete_entity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReturnFunction) Reset() {
 	*x = ReturnFunction{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[24]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2262,7 +2435,7 @@ func (x *ReturnFunction) String() string {
 func (*ReturnFunction) ProtoMessage() {}
 
 func (x *ReturnFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[24]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2275,7 +2448,7 @@ func (x *ReturnFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnFunction.ProtoReflect.Descriptor instead.
 func (*ReturnFunction) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{24}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ReturnFunction) GetOutput() string {
@@ -2285,6 +2458,20 @@ func (x *ReturnFunction) GetOutput() string {
 	return ""
 }
 
+func (x *ReturnFunction) GetEntityState() string {
+	if x != nil {
+		return x.EntityState
+	}
+	return ""
+}
+
+func (x *ReturnFunction) GetDeleteEntity() bool {
+	if x != nil {
+		return x.DeleteEntity
+	}
+	return false
+}
+
 type FailFunction struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Reason string                 `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
@@ -2292,14 +2479,17 @@ type FailFunction struct {
 	Output string `protobuf:"bytes,2,opt,name=output,proto3" json:"output,omitempty"`
 	// The reference name of the failed call that caused the failure, if there is one. A retry of the
 	// execution gives this call another attempt.
-	Cause         string `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`
+	Cause string `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`
+	// The reference names of other failed calls whose errors no code has handled, such as further items
+	// of the same batch; at most 1,000. A retry repeats them too.
+	Unhandled     []string `protobuf:"bytes,4,rep,name=unhandled,proto3" json:"unhandled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FailFunction) Reset() {
 	*x = FailFunction{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[25]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2311,7 +2501,7 @@ func (x *FailFunction) String() string {
 func (*FailFunction) ProtoMessage() {}
 
 func (x *FailFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[25]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2324,7 +2514,7 @@ func (x *FailFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailFunction.ProtoReflect.Descriptor instead.
 func (*FailFunction) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{25}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *FailFunction) GetReason() string {
@@ -2348,6 +2538,13 @@ func (x *FailFunction) GetCause() string {
 	return ""
 }
 
+func (x *FailFunction) GetUnhandled() []string {
+	if x != nil {
+		return x.Unhandled
+	}
+	return nil
+}
+
 type CancelFunction struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2356,7 +2553,7 @@ type CancelFunction struct {
 
 func (x *CancelFunction) Reset() {
 	*x = CancelFunction{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[26]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2368,7 +2565,7 @@ func (x *CancelFunction) String() string {
 func (*CancelFunction) ProtoMessage() {}
 
 func (x *CancelFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[26]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2381,7 +2578,7 @@ func (x *CancelFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelFunction.ProtoReflect.Descriptor instead.
 func (*CancelFunction) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{26}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{27}
 }
 
 type ContinueFunction struct {
@@ -2395,7 +2592,7 @@ type ContinueFunction struct {
 
 func (x *ContinueFunction) Reset() {
 	*x = ContinueFunction{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[27]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2407,7 +2604,7 @@ func (x *ContinueFunction) String() string {
 func (*ContinueFunction) ProtoMessage() {}
 
 func (x *ContinueFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[27]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2420,7 +2617,7 @@ func (x *ContinueFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContinueFunction.ProtoReflect.Descriptor instead.
 func (*ContinueFunction) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{27}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ContinueFunction) GetInput() string {
@@ -2453,7 +2650,7 @@ type AdvanceResult struct {
 
 func (x *AdvanceResult) Reset() {
 	*x = AdvanceResult{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[28]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2465,7 +2662,7 @@ func (x *AdvanceResult) String() string {
 func (*AdvanceResult) ProtoMessage() {}
 
 func (x *AdvanceResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[28]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2478,7 +2675,7 @@ func (x *AdvanceResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceResult.ProtoReflect.Descriptor instead.
 func (*AdvanceResult) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{28}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *AdvanceResult) GetEntries() uint32 {
@@ -2521,7 +2718,7 @@ type CallReceipt struct {
 
 func (x *CallReceipt) Reset() {
 	*x = CallReceipt{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[29]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2533,7 +2730,7 @@ func (x *CallReceipt) String() string {
 func (*CallReceipt) ProtoMessage() {}
 
 func (x *CallReceipt) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[29]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2546,7 +2743,7 @@ func (x *CallReceipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallReceipt.ProtoReflect.Descriptor instead.
 func (*CallReceipt) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{29}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CallReceipt) GetId() uint32 {
@@ -2607,7 +2804,7 @@ type ReadReport struct {
 
 func (x *ReadReport) Reset() {
 	*x = ReadReport{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[30]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2619,7 +2816,7 @@ func (x *ReadReport) String() string {
 func (*ReadReport) ProtoMessage() {}
 
 func (x *ReadReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[30]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2632,7 +2829,7 @@ func (x *ReadReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadReport.ProtoReflect.Descriptor instead.
 func (*ReadReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{30}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReadReport) GetFrom() uint32 {
@@ -2660,12 +2857,17 @@ var File_pawl_api_v1_function_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\n" +
-	"\x1apawl/api/v1/function.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"\x99\x01\n" +
+	"\x1apawl/api/v1/function.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"\xee\x01\n" +
 	"\x17RegisterFunctionRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x12\x1a\n" +
 	"\bprotocol\x18\x03 \x01(\rR\bprotocol\x124\n" +
-	"\btriggers\x18\x04 \x01(\v2\x18.pawl.api.v1.TriggerListR\btriggers\"\xa4\x01\n" +
+	"\btriggers\x18\x04 \x01(\v2\x18.pawl.api.v1.TriggerListR\btriggers\x12;\n" +
+	"\brequests\x18\x05 \x03(\v2\x1f.pawl.api.v1.RequestDeclarationR\brequests\x12\x16\n" +
+	"\x06entity\x18\x06 \x01(\tR\x06entity\"@\n" +
+	"\x12RequestDeclaration\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06starts\x18\x02 \x01(\bR\x06starts\"\xa4\x01\n" +
 	"\x18RegisterFunctionResponse\x12\x1a\n" +
 	"\bexisting\x18\x01 \x01(\bR\bexisting\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\tR\bposition\x12\x1a\n" +
@@ -2755,7 +2957,7 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x04read\x18\x03 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"_\n" +
 	"\x11ListCallsResponse\x12.\n" +
 	"\ajournal\x18\x01 \x01(\v2\x14.pawl.api.v1.JournalR\ajournal\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\tR\bposition\"\xa7\x03\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\"\xb9\x04\n" +
 	"\aNewCall\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.pawl.api.v1.CallKindR\x04kind\x12\x12\n" +
@@ -2771,7 +2973,13 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\bshielded\x18\v \x01(\bR\bshielded\x12%\n" +
 	"\x0ecompensated_by\x18\f \x01(\tR\rcompensatedBy\x12 \n" +
 	"\vinterrupted\x18\r \x01(\bR\vinterrupted\x12\x1a\n" +
-	"\breplaces\x18\x0e \x01(\tR\breplaces\"\xf6\x03\n" +
+	"\breplaces\x18\x0e \x01(\tR\breplaces\x12\x10\n" +
+	"\x03key\x18\x0f \x01(\tR\x03key\x12\x16\n" +
+	"\x06domain\x18\x10 \x01(\tR\x06domain\x12\x18\n" +
+	"\arequest\x18\x11 \x01(\tR\arequest\x12\x18\n" +
+	"\arejects\x18\x12 \x01(\bR\arejects\x12\x14\n" +
+	"\x05child\x18\x13 \x01(\bR\x05child\x12\x1c\n" +
+	"\tvalidated\x18\x14 \x01(\bR\tvalidated\"\xb2\x04\n" +
 	"\fRecordedCall\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x10\n" +
 	"\x03ref\x18\x02 \x01(\tR\x03ref\x12)\n" +
@@ -2786,7 +2994,9 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	" \x01(\bR\fcompensation\x12%\n" +
 	"\x0ecompensated_by\x18\v \x01(\tR\rcompensatedBy\x12+\n" +
 	"\x11changed_arguments\x18\f \x01(\bR\x10changedArguments\x12\x18\n" +
-	"\acleanup\x18\r \x01(\bR\acleanup\"X\n" +
+	"\acleanup\x18\r \x01(\bR\acleanup\x12\x18\n" +
+	"\arequest\x18\x0e \x01(\tR\arequest\x12 \n" +
+	"\vunvalidated\x18\x0f \x01(\bR\vunvalidated\"X\n" +
 	"\aOutcome\x12\b\n" +
 	"\x04OPEN\x10\x00\x12\r\n" +
 	"\tCOMPLETED\x10\x01\x12\n" +
@@ -2817,30 +3027,34 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"interrupts\x12+\n" +
 	"\x05notes\x18\f \x03(\v2\x15.pawl.api.v1.CallNoteR\x05notes\x12\x18\n" +
 	"\apartial\x18\r \x01(\bR\apartialB\x06\n" +
-	"\x04then\"\xc7\x01\n" +
+	"\x04then\"\xd5\x01\n" +
 	"\bCallNote\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12.\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1a.pawl.api.v1.CallNote.KindR\x04kind\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"a\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"o\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11CHANGED_ARGUMENTS\x10\x01\x12\v\n" +
 	"\aCLEANUP\x10\x02\x12\x13\n" +
 	"\x0fREJECTED_SIGNAL\x10\x03\x12\n" +
 	"\n" +
-	"\x06UNUSED\x10\x04\"S\n" +
+	"\x06UNUSED\x10\x04\x12\f\n" +
+	"\bACCEPTED\x10\x05\"S\n" +
 	"\n" +
 	"StepResult\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x14\n" +
 	"\x05lease\x18\x02 \x01(\x04R\x05lease\x12\x16\n" +
 	"\x06output\x18\x03 \x01(\tR\x06output\"\x11\n" +
-	"\x0fSuspendFunction\"(\n" +
+	"\x0fSuspendFunction\"p\n" +
 	"\x0eReturnFunction\x12\x16\n" +
-	"\x06output\x18\x01 \x01(\tR\x06output\"T\n" +
+	"\x06output\x18\x01 \x01(\tR\x06output\x12!\n" +
+	"\fentity_state\x18\x02 \x01(\tR\ventityState\x12#\n" +
+	"\rdelete_entity\x18\x03 \x01(\bR\fdeleteEntity\"r\n" +
 	"\fFailFunction\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x16\n" +
 	"\x06output\x18\x02 \x01(\tR\x06output\x12\x14\n" +
-	"\x05cause\x18\x03 \x01(\tR\x05cause\"\x10\n" +
+	"\x05cause\x18\x03 \x01(\tR\x05cause\x12\x1c\n" +
+	"\tunhandled\x18\x04 \x03(\tR\tunhandled\"\x10\n" +
 	"\x0eCancelFunction\"\xad\x01\n" +
 	"\x10ContinueFunction\x12\x14\n" +
 	"\x05input\x18\x01 \x01(\tR\x05input\x12Q\n" +
@@ -2865,7 +3079,7 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x04from\x18\x01 \x01(\rR\x04from\x12\x1f\n" +
 	"\vabove_entry\x18\x02 \x01(\rR\n" +
 	"aboveEntry\x12\x1a\n" +
-	"\bprotocol\x18\x03 \x01(\rR\bprotocol*\x84\x02\n" +
+	"\bprotocol\x18\x03 \x01(\rR\bprotocol*\xdc\x02\n" +
 	"\bCallKind\x12\x19\n" +
 	"\x15CALL_KIND_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eCALL_KIND_STEP\x10\x01\x12\x12\n" +
@@ -2878,7 +3092,11 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x0fCALL_KIND_STATE\x10\b\x12\x1a\n" +
 	"\x16CALL_KIND_COMPENSATION\x10\t\x12\x1a\n" +
 	"\x16CALL_KIND_CANCELLATION\x10\n" +
-	"2\xc5\x03\n" +
+	"\x12\x15\n" +
+	"\x11CALL_KIND_REQUEST\x10\v\x12\x13\n" +
+	"\x0fCALL_KIND_REPLY\x10\f\x12\x16\n" +
+	"\x12CALL_KIND_CALLBACK\x10\r\x12\x12\n" +
+	"\x0eCALL_KIND_SEND\x10\x0e2\xc5\x03\n" +
 	"\x0fFunctionService\x12\\\n" +
 	"\bRegister\x12$.pawl.api.v1.RegisterFunctionRequest\x1a%.pawl.api.v1.RegisterFunctionResponse\"\x03\x90\x02\x02\x12[\n" +
 	"\rRegisterSteps\x12!.pawl.api.v1.RegisterStepsRequest\x1a\".pawl.api.v1.RegisterStepsResponse\"\x03\x90\x02\x02\x12T\n" +
@@ -2899,7 +3117,7 @@ func file_pawl_api_v1_function_proto_rawDescGZIP() []byte {
 }
 
 var file_pawl_api_v1_function_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_pawl_api_v1_function_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_pawl_api_v1_function_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_pawl_api_v1_function_proto_goTypes = []any{
 	(CallKind)(0),                       // 0: pawl.api.v1.CallKind
 	(Declaration_State)(0),              // 1: pawl.api.v1.Declaration.State
@@ -2908,85 +3126,87 @@ var file_pawl_api_v1_function_proto_goTypes = []any{
 	(CallNote_Kind)(0),                  // 4: pawl.api.v1.CallNote.Kind
 	(ContinueFunction_Compensations)(0), // 5: pawl.api.v1.ContinueFunction.Compensations
 	(*RegisterFunctionRequest)(nil),     // 6: pawl.api.v1.RegisterFunctionRequest
-	(*RegisterFunctionResponse)(nil),    // 7: pawl.api.v1.RegisterFunctionResponse
-	(*TriggerList)(nil),                 // 8: pawl.api.v1.TriggerList
-	(*Trigger)(nil),                     // 9: pawl.api.v1.Trigger
-	(*CronTrigger)(nil),                 // 10: pawl.api.v1.CronTrigger
-	(*EventTrigger)(nil),                // 11: pawl.api.v1.EventTrigger
-	(*Declaration)(nil),                 // 12: pawl.api.v1.Declaration
-	(*RegisterStepsRequest)(nil),        // 13: pawl.api.v1.RegisterStepsRequest
-	(*StepDefaults)(nil),                // 14: pawl.api.v1.StepDefaults
-	(*RegisterStepsResponse)(nil),       // 15: pawl.api.v1.RegisterStepsResponse
-	(*ListTriggersRequest)(nil),         // 16: pawl.api.v1.ListTriggersRequest
-	(*ListTriggersResponse)(nil),        // 17: pawl.api.v1.ListTriggersResponse
-	(*DeclaredTrigger)(nil),             // 18: pawl.api.v1.DeclaredTrigger
-	(*ListFeaturesRequest)(nil),         // 19: pawl.api.v1.ListFeaturesRequest
-	(*ListFeaturesResponse)(nil),        // 20: pawl.api.v1.ListFeaturesResponse
-	(*ListCallsRequest)(nil),            // 21: pawl.api.v1.ListCallsRequest
-	(*ListCallsResponse)(nil),           // 22: pawl.api.v1.ListCallsResponse
-	(*NewCall)(nil),                     // 23: pawl.api.v1.NewCall
-	(*RecordedCall)(nil),                // 24: pawl.api.v1.RecordedCall
-	(*Journal)(nil),                     // 25: pawl.api.v1.Journal
-	(*AdvanceReport)(nil),               // 26: pawl.api.v1.AdvanceReport
-	(*CallNote)(nil),                    // 27: pawl.api.v1.CallNote
-	(*StepResult)(nil),                  // 28: pawl.api.v1.StepResult
-	(*SuspendFunction)(nil),             // 29: pawl.api.v1.SuspendFunction
-	(*ReturnFunction)(nil),              // 30: pawl.api.v1.ReturnFunction
-	(*FailFunction)(nil),                // 31: pawl.api.v1.FailFunction
-	(*CancelFunction)(nil),              // 32: pawl.api.v1.CancelFunction
-	(*ContinueFunction)(nil),            // 33: pawl.api.v1.ContinueFunction
-	(*AdvanceResult)(nil),               // 34: pawl.api.v1.AdvanceResult
-	(*CallReceipt)(nil),                 // 35: pawl.api.v1.CallReceipt
-	(*ReadReport)(nil),                  // 36: pawl.api.v1.ReadReport
-	(*Read)(nil),                        // 37: pawl.api.v1.Read
-	(*timestamppb.Timestamp)(nil),       // 38: google.protobuf.Timestamp
+	(*RequestDeclaration)(nil),          // 7: pawl.api.v1.RequestDeclaration
+	(*RegisterFunctionResponse)(nil),    // 8: pawl.api.v1.RegisterFunctionResponse
+	(*TriggerList)(nil),                 // 9: pawl.api.v1.TriggerList
+	(*Trigger)(nil),                     // 10: pawl.api.v1.Trigger
+	(*CronTrigger)(nil),                 // 11: pawl.api.v1.CronTrigger
+	(*EventTrigger)(nil),                // 12: pawl.api.v1.EventTrigger
+	(*Declaration)(nil),                 // 13: pawl.api.v1.Declaration
+	(*RegisterStepsRequest)(nil),        // 14: pawl.api.v1.RegisterStepsRequest
+	(*StepDefaults)(nil),                // 15: pawl.api.v1.StepDefaults
+	(*RegisterStepsResponse)(nil),       // 16: pawl.api.v1.RegisterStepsResponse
+	(*ListTriggersRequest)(nil),         // 17: pawl.api.v1.ListTriggersRequest
+	(*ListTriggersResponse)(nil),        // 18: pawl.api.v1.ListTriggersResponse
+	(*DeclaredTrigger)(nil),             // 19: pawl.api.v1.DeclaredTrigger
+	(*ListFeaturesRequest)(nil),         // 20: pawl.api.v1.ListFeaturesRequest
+	(*ListFeaturesResponse)(nil),        // 21: pawl.api.v1.ListFeaturesResponse
+	(*ListCallsRequest)(nil),            // 22: pawl.api.v1.ListCallsRequest
+	(*ListCallsResponse)(nil),           // 23: pawl.api.v1.ListCallsResponse
+	(*NewCall)(nil),                     // 24: pawl.api.v1.NewCall
+	(*RecordedCall)(nil),                // 25: pawl.api.v1.RecordedCall
+	(*Journal)(nil),                     // 26: pawl.api.v1.Journal
+	(*AdvanceReport)(nil),               // 27: pawl.api.v1.AdvanceReport
+	(*CallNote)(nil),                    // 28: pawl.api.v1.CallNote
+	(*StepResult)(nil),                  // 29: pawl.api.v1.StepResult
+	(*SuspendFunction)(nil),             // 30: pawl.api.v1.SuspendFunction
+	(*ReturnFunction)(nil),              // 31: pawl.api.v1.ReturnFunction
+	(*FailFunction)(nil),                // 32: pawl.api.v1.FailFunction
+	(*CancelFunction)(nil),              // 33: pawl.api.v1.CancelFunction
+	(*ContinueFunction)(nil),            // 34: pawl.api.v1.ContinueFunction
+	(*AdvanceResult)(nil),               // 35: pawl.api.v1.AdvanceResult
+	(*CallReceipt)(nil),                 // 36: pawl.api.v1.CallReceipt
+	(*ReadReport)(nil),                  // 37: pawl.api.v1.ReadReport
+	(*Read)(nil),                        // 38: pawl.api.v1.Read
+	(*timestamppb.Timestamp)(nil),       // 39: google.protobuf.Timestamp
 }
 var file_pawl_api_v1_function_proto_depIdxs = []int32{
-	8,  // 0: pawl.api.v1.RegisterFunctionRequest.triggers:type_name -> pawl.api.v1.TriggerList
-	12, // 1: pawl.api.v1.RegisterFunctionResponse.triggers:type_name -> pawl.api.v1.Declaration
-	9,  // 2: pawl.api.v1.TriggerList.triggers:type_name -> pawl.api.v1.Trigger
-	10, // 3: pawl.api.v1.Trigger.cron:type_name -> pawl.api.v1.CronTrigger
-	11, // 4: pawl.api.v1.Trigger.event:type_name -> pawl.api.v1.EventTrigger
-	1,  // 5: pawl.api.v1.Declaration.state:type_name -> pawl.api.v1.Declaration.State
-	14, // 6: pawl.api.v1.RegisterStepsRequest.steps:type_name -> pawl.api.v1.StepDefaults
-	2,  // 7: pawl.api.v1.StepDefaults.backoff:type_name -> pawl.api.v1.StepDefaults.Backoff
-	12, // 8: pawl.api.v1.RegisterStepsResponse.declarations:type_name -> pawl.api.v1.Declaration
-	37, // 9: pawl.api.v1.ListTriggersRequest.read:type_name -> pawl.api.v1.Read
-	18, // 10: pawl.api.v1.ListTriggersResponse.triggers:type_name -> pawl.api.v1.DeclaredTrigger
-	1,  // 11: pawl.api.v1.DeclaredTrigger.state:type_name -> pawl.api.v1.Declaration.State
-	37, // 12: pawl.api.v1.ListCallsRequest.read:type_name -> pawl.api.v1.Read
-	25, // 13: pawl.api.v1.ListCallsResponse.journal:type_name -> pawl.api.v1.Journal
-	0,  // 14: pawl.api.v1.NewCall.kind:type_name -> pawl.api.v1.CallKind
-	38, // 15: pawl.api.v1.NewCall.until:type_name -> google.protobuf.Timestamp
-	0,  // 16: pawl.api.v1.RecordedCall.kind:type_name -> pawl.api.v1.CallKind
-	3,  // 17: pawl.api.v1.RecordedCall.outcome:type_name -> pawl.api.v1.RecordedCall.Outcome
-	24, // 18: pawl.api.v1.Journal.calls:type_name -> pawl.api.v1.RecordedCall
-	28, // 19: pawl.api.v1.AdvanceReport.done:type_name -> pawl.api.v1.StepResult
-	23, // 20: pawl.api.v1.AdvanceReport.calls:type_name -> pawl.api.v1.NewCall
-	29, // 21: pawl.api.v1.AdvanceReport.suspend:type_name -> pawl.api.v1.SuspendFunction
-	30, // 22: pawl.api.v1.AdvanceReport.return:type_name -> pawl.api.v1.ReturnFunction
-	31, // 23: pawl.api.v1.AdvanceReport.fail:type_name -> pawl.api.v1.FailFunction
-	32, // 24: pawl.api.v1.AdvanceReport.canceled:type_name -> pawl.api.v1.CancelFunction
-	33, // 25: pawl.api.v1.AdvanceReport.continue:type_name -> pawl.api.v1.ContinueFunction
-	27, // 26: pawl.api.v1.AdvanceReport.notes:type_name -> pawl.api.v1.CallNote
-	4,  // 27: pawl.api.v1.CallNote.kind:type_name -> pawl.api.v1.CallNote.Kind
-	5,  // 28: pawl.api.v1.ContinueFunction.compensations:type_name -> pawl.api.v1.ContinueFunction.Compensations
-	35, // 29: pawl.api.v1.AdvanceResult.calls:type_name -> pawl.api.v1.CallReceipt
-	6,  // 30: pawl.api.v1.FunctionService.Register:input_type -> pawl.api.v1.RegisterFunctionRequest
-	13, // 31: pawl.api.v1.FunctionService.RegisterSteps:input_type -> pawl.api.v1.RegisterStepsRequest
-	16, // 32: pawl.api.v1.FunctionService.Triggers:input_type -> pawl.api.v1.ListTriggersRequest
-	19, // 33: pawl.api.v1.FunctionService.Features:input_type -> pawl.api.v1.ListFeaturesRequest
-	21, // 34: pawl.api.v1.FunctionService.Calls:input_type -> pawl.api.v1.ListCallsRequest
-	7,  // 35: pawl.api.v1.FunctionService.Register:output_type -> pawl.api.v1.RegisterFunctionResponse
-	15, // 36: pawl.api.v1.FunctionService.RegisterSteps:output_type -> pawl.api.v1.RegisterStepsResponse
-	17, // 37: pawl.api.v1.FunctionService.Triggers:output_type -> pawl.api.v1.ListTriggersResponse
-	20, // 38: pawl.api.v1.FunctionService.Features:output_type -> pawl.api.v1.ListFeaturesResponse
-	22, // 39: pawl.api.v1.FunctionService.Calls:output_type -> pawl.api.v1.ListCallsResponse
-	35, // [35:40] is the sub-list for method output_type
-	30, // [30:35] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	9,  // 0: pawl.api.v1.RegisterFunctionRequest.triggers:type_name -> pawl.api.v1.TriggerList
+	7,  // 1: pawl.api.v1.RegisterFunctionRequest.requests:type_name -> pawl.api.v1.RequestDeclaration
+	13, // 2: pawl.api.v1.RegisterFunctionResponse.triggers:type_name -> pawl.api.v1.Declaration
+	10, // 3: pawl.api.v1.TriggerList.triggers:type_name -> pawl.api.v1.Trigger
+	11, // 4: pawl.api.v1.Trigger.cron:type_name -> pawl.api.v1.CronTrigger
+	12, // 5: pawl.api.v1.Trigger.event:type_name -> pawl.api.v1.EventTrigger
+	1,  // 6: pawl.api.v1.Declaration.state:type_name -> pawl.api.v1.Declaration.State
+	15, // 7: pawl.api.v1.RegisterStepsRequest.steps:type_name -> pawl.api.v1.StepDefaults
+	2,  // 8: pawl.api.v1.StepDefaults.backoff:type_name -> pawl.api.v1.StepDefaults.Backoff
+	13, // 9: pawl.api.v1.RegisterStepsResponse.declarations:type_name -> pawl.api.v1.Declaration
+	38, // 10: pawl.api.v1.ListTriggersRequest.read:type_name -> pawl.api.v1.Read
+	19, // 11: pawl.api.v1.ListTriggersResponse.triggers:type_name -> pawl.api.v1.DeclaredTrigger
+	1,  // 12: pawl.api.v1.DeclaredTrigger.state:type_name -> pawl.api.v1.Declaration.State
+	38, // 13: pawl.api.v1.ListCallsRequest.read:type_name -> pawl.api.v1.Read
+	26, // 14: pawl.api.v1.ListCallsResponse.journal:type_name -> pawl.api.v1.Journal
+	0,  // 15: pawl.api.v1.NewCall.kind:type_name -> pawl.api.v1.CallKind
+	39, // 16: pawl.api.v1.NewCall.until:type_name -> google.protobuf.Timestamp
+	0,  // 17: pawl.api.v1.RecordedCall.kind:type_name -> pawl.api.v1.CallKind
+	3,  // 18: pawl.api.v1.RecordedCall.outcome:type_name -> pawl.api.v1.RecordedCall.Outcome
+	25, // 19: pawl.api.v1.Journal.calls:type_name -> pawl.api.v1.RecordedCall
+	29, // 20: pawl.api.v1.AdvanceReport.done:type_name -> pawl.api.v1.StepResult
+	24, // 21: pawl.api.v1.AdvanceReport.calls:type_name -> pawl.api.v1.NewCall
+	30, // 22: pawl.api.v1.AdvanceReport.suspend:type_name -> pawl.api.v1.SuspendFunction
+	31, // 23: pawl.api.v1.AdvanceReport.return:type_name -> pawl.api.v1.ReturnFunction
+	32, // 24: pawl.api.v1.AdvanceReport.fail:type_name -> pawl.api.v1.FailFunction
+	33, // 25: pawl.api.v1.AdvanceReport.canceled:type_name -> pawl.api.v1.CancelFunction
+	34, // 26: pawl.api.v1.AdvanceReport.continue:type_name -> pawl.api.v1.ContinueFunction
+	28, // 27: pawl.api.v1.AdvanceReport.notes:type_name -> pawl.api.v1.CallNote
+	4,  // 28: pawl.api.v1.CallNote.kind:type_name -> pawl.api.v1.CallNote.Kind
+	5,  // 29: pawl.api.v1.ContinueFunction.compensations:type_name -> pawl.api.v1.ContinueFunction.Compensations
+	36, // 30: pawl.api.v1.AdvanceResult.calls:type_name -> pawl.api.v1.CallReceipt
+	6,  // 31: pawl.api.v1.FunctionService.Register:input_type -> pawl.api.v1.RegisterFunctionRequest
+	14, // 32: pawl.api.v1.FunctionService.RegisterSteps:input_type -> pawl.api.v1.RegisterStepsRequest
+	17, // 33: pawl.api.v1.FunctionService.Triggers:input_type -> pawl.api.v1.ListTriggersRequest
+	20, // 34: pawl.api.v1.FunctionService.Features:input_type -> pawl.api.v1.ListFeaturesRequest
+	22, // 35: pawl.api.v1.FunctionService.Calls:input_type -> pawl.api.v1.ListCallsRequest
+	8,  // 36: pawl.api.v1.FunctionService.Register:output_type -> pawl.api.v1.RegisterFunctionResponse
+	16, // 37: pawl.api.v1.FunctionService.RegisterSteps:output_type -> pawl.api.v1.RegisterStepsResponse
+	18, // 38: pawl.api.v1.FunctionService.Triggers:output_type -> pawl.api.v1.ListTriggersResponse
+	21, // 39: pawl.api.v1.FunctionService.Features:output_type -> pawl.api.v1.ListFeaturesResponse
+	23, // 40: pawl.api.v1.FunctionService.Calls:output_type -> pawl.api.v1.ListCallsResponse
+	36, // [36:41] is the sub-list for method output_type
+	31, // [31:36] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_function_proto_init() }
@@ -2995,12 +3215,12 @@ func file_pawl_api_v1_function_proto_init() {
 		return
 	}
 	file_pawl_api_v1_common_proto_init()
-	file_pawl_api_v1_function_proto_msgTypes[3].OneofWrappers = []any{
+	file_pawl_api_v1_function_proto_msgTypes[4].OneofWrappers = []any{
 		(*Trigger_Cron)(nil),
 		(*Trigger_Event)(nil),
 	}
-	file_pawl_api_v1_function_proto_msgTypes[8].OneofWrappers = []any{}
-	file_pawl_api_v1_function_proto_msgTypes[20].OneofWrappers = []any{
+	file_pawl_api_v1_function_proto_msgTypes[9].OneofWrappers = []any{}
+	file_pawl_api_v1_function_proto_msgTypes[21].OneofWrappers = []any{
 		(*AdvanceReport_Suspend)(nil),
 		(*AdvanceReport_Return)(nil),
 		(*AdvanceReport_Fail)(nil),
@@ -3013,7 +3233,7 @@ func file_pawl_api_v1_function_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_function_proto_rawDesc), len(file_pawl_api_v1_function_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   31,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

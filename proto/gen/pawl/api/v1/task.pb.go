@@ -522,7 +522,10 @@ type LeasedTask struct {
 	// JSON object: the newest checkpoint of an earlier dispatch or attempt; empty if there is none.
 	Checkpoint string `protobuf:"bytes,23,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
 	// The request context of the execution.
-	Context       map[string]string `protobuf:"bytes,24,rep,name=context,proto3" json:"context,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Context map[string]string `protobuf:"bytes,24,rep,name=context,proto3" json:"context,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// For a method of an entity, if replay is not set: the output of its record "$entity", which is the
+	// entity's state as a JSON object.
+	EntityState   string `protobuf:"bytes,25,opt,name=entity_state,json=entityState,proto3" json:"entity_state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -725,6 +728,135 @@ func (x *LeasedTask) GetContext() map[string]string {
 	return nil
 }
 
+func (x *LeasedTask) GetEntityState() string {
+	if x != nil {
+		return x.EntityState
+	}
+	return ""
+}
+
+type IssueCallbackRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	TaskId string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	Lease  uint64                 `protobuf:"varint,2,opt,name=lease,proto3" json:"lease,omitempty"`
+	// The callback's handle: NewCall.ref and NewCall.key of its wait.
+	Ref           string `protobuf:"bytes,3,opt,name=ref,proto3" json:"ref,omitempty"`
+	Id            string `protobuf:"bytes,4,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IssueCallbackRequest) Reset() {
+	*x = IssueCallbackRequest{}
+	mi := &file_pawl_api_v1_task_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IssueCallbackRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IssueCallbackRequest) ProtoMessage() {}
+
+func (x *IssueCallbackRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_task_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IssueCallbackRequest.ProtoReflect.Descriptor instead.
+func (*IssueCallbackRequest) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *IssueCallbackRequest) GetTaskId() string {
+	if x != nil {
+		return x.TaskId
+	}
+	return ""
+}
+
+func (x *IssueCallbackRequest) GetLease() uint64 {
+	if x != nil {
+		return x.Lease
+	}
+	return 0
+}
+
+func (x *IssueCallbackRequest) GetRef() string {
+	if x != nil {
+		return x.Ref
+	}
+	return ""
+}
+
+func (x *IssueCallbackRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+type IssueCallbackResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// PUBLIC_URL/callbacks/TASK.TOKEN. Anyone who has it can complete the callback.
+	Url           string `protobuf:"bytes,1,opt,name=url,proto3" json:"url,omitempty"`
+	Position      string `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IssueCallbackResponse) Reset() {
+	*x = IssueCallbackResponse{}
+	mi := &file_pawl_api_v1_task_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IssueCallbackResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IssueCallbackResponse) ProtoMessage() {}
+
+func (x *IssueCallbackResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_task_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IssueCallbackResponse.ProtoReflect.Descriptor instead.
+func (*IssueCallbackResponse) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *IssueCallbackResponse) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
+func (x *IssueCallbackResponse) GetPosition() string {
+	if x != nil {
+		return x.Position
+	}
+	return ""
+}
+
 type GetTaskRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TaskId        string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
@@ -735,7 +867,7 @@ type GetTaskRequest struct {
 
 func (x *GetTaskRequest) Reset() {
 	*x = GetTaskRequest{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -747,7 +879,7 @@ func (x *GetTaskRequest) String() string {
 func (*GetTaskRequest) ProtoMessage() {}
 
 func (x *GetTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -760,7 +892,7 @@ func (x *GetTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTaskRequest.ProtoReflect.Descriptor instead.
 func (*GetTaskRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{2}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *GetTaskRequest) GetTaskId() string {
@@ -787,7 +919,7 @@ type GetTaskResponse struct {
 
 func (x *GetTaskResponse) Reset() {
 	*x = GetTaskResponse{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -799,7 +931,7 @@ func (x *GetTaskResponse) String() string {
 func (*GetTaskResponse) ProtoMessage() {}
 
 func (x *GetTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -812,7 +944,7 @@ func (x *GetTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTaskResponse.ProtoReflect.Descriptor instead.
 func (*GetTaskResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{3}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GetTaskResponse) GetTask() *Task {
@@ -839,7 +971,7 @@ type TaskLogsRequest struct {
 
 func (x *TaskLogsRequest) Reset() {
 	*x = TaskLogsRequest{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -851,7 +983,7 @@ func (x *TaskLogsRequest) String() string {
 func (*TaskLogsRequest) ProtoMessage() {}
 
 func (x *TaskLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -864,7 +996,7 @@ func (x *TaskLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskLogsRequest.ProtoReflect.Descriptor instead.
 func (*TaskLogsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{4}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *TaskLogsRequest) GetTaskId() string {
@@ -891,7 +1023,7 @@ type TaskLogsResponse struct {
 
 func (x *TaskLogsResponse) Reset() {
 	*x = TaskLogsResponse{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -903,7 +1035,7 @@ func (x *TaskLogsResponse) String() string {
 func (*TaskLogsResponse) ProtoMessage() {}
 
 func (x *TaskLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -916,7 +1048,7 @@ func (x *TaskLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskLogsResponse.ProtoReflect.Descriptor instead.
 func (*TaskLogsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{5}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *TaskLogsResponse) GetLines() []*LogLine {
@@ -945,7 +1077,7 @@ type LogLine struct {
 
 func (x *LogLine) Reset() {
 	*x = LogLine{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -957,7 +1089,7 @@ func (x *LogLine) String() string {
 func (*LogLine) ProtoMessage() {}
 
 func (x *LogLine) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -970,7 +1102,7 @@ func (x *LogLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogLine.ProtoReflect.Descriptor instead.
 func (*LogLine) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{6}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *LogLine) GetTime() *timestamppb.Timestamp {
@@ -1016,7 +1148,7 @@ type ListTasksRequest struct {
 
 func (x *ListTasksRequest) Reset() {
 	*x = ListTasksRequest{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1028,7 +1160,7 @@ func (x *ListTasksRequest) String() string {
 func (*ListTasksRequest) ProtoMessage() {}
 
 func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1041,7 +1173,7 @@ func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksRequest.ProtoReflect.Descriptor instead.
 func (*ListTasksRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{7}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListTasksRequest) GetQuery() string {
@@ -1125,7 +1257,7 @@ type ListTasksResponse struct {
 
 func (x *ListTasksResponse) Reset() {
 	*x = ListTasksResponse{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1137,7 +1269,7 @@ func (x *ListTasksResponse) String() string {
 func (*ListTasksResponse) ProtoMessage() {}
 
 func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1150,7 +1282,7 @@ func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksResponse.ProtoReflect.Descriptor instead.
 func (*ListTasksResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{8}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListTasksResponse) GetTasks() []*FoundTask {
@@ -1208,7 +1340,7 @@ type FoundTask struct {
 
 func (x *FoundTask) Reset() {
 	*x = FoundTask{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1220,7 +1352,7 @@ func (x *FoundTask) String() string {
 func (*FoundTask) ProtoMessage() {}
 
 func (x *FoundTask) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1233,7 +1365,7 @@ func (x *FoundTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundTask.ProtoReflect.Descriptor instead.
 func (*FoundTask) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{9}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *FoundTask) GetTask() *Task {
@@ -1278,7 +1410,7 @@ type CompleteTaskRequest struct {
 
 func (x *CompleteTaskRequest) Reset() {
 	*x = CompleteTaskRequest{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1290,7 +1422,7 @@ func (x *CompleteTaskRequest) String() string {
 func (*CompleteTaskRequest) ProtoMessage() {}
 
 func (x *CompleteTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1303,7 +1435,7 @@ func (x *CompleteTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteTaskRequest.ProtoReflect.Descriptor instead.
 func (*CompleteTaskRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{10}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CompleteTaskRequest) GetTaskId() string {
@@ -1350,7 +1482,7 @@ type CompleteTaskResponse struct {
 
 func (x *CompleteTaskResponse) Reset() {
 	*x = CompleteTaskResponse{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1362,7 +1494,7 @@ func (x *CompleteTaskResponse) String() string {
 func (*CompleteTaskResponse) ProtoMessage() {}
 
 func (x *CompleteTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1375,7 +1507,7 @@ func (x *CompleteTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteTaskResponse.ProtoReflect.Descriptor instead.
 func (*CompleteTaskResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{11}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CompleteTaskResponse) GetPosition() string {
@@ -1407,7 +1539,7 @@ type FailTaskRequest struct {
 
 func (x *FailTaskRequest) Reset() {
 	*x = FailTaskRequest{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1419,7 +1551,7 @@ func (x *FailTaskRequest) String() string {
 func (*FailTaskRequest) ProtoMessage() {}
 
 func (x *FailTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1432,7 +1564,7 @@ func (x *FailTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailTaskRequest.ProtoReflect.Descriptor instead.
 func (*FailTaskRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{12}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *FailTaskRequest) GetTaskId() string {
@@ -1507,7 +1639,7 @@ type FailTaskResponse struct {
 
 func (x *FailTaskResponse) Reset() {
 	*x = FailTaskResponse{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1519,7 +1651,7 @@ func (x *FailTaskResponse) String() string {
 func (*FailTaskResponse) ProtoMessage() {}
 
 func (x *FailTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1532,7 +1664,7 @@ func (x *FailTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailTaskResponse.ProtoReflect.Descriptor instead.
 func (*FailTaskResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{13}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FailTaskResponse) GetPosition() string {
@@ -1568,7 +1700,7 @@ type UpdateTaskRequest struct {
 
 func (x *UpdateTaskRequest) Reset() {
 	*x = UpdateTaskRequest{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1580,7 +1712,7 @@ func (x *UpdateTaskRequest) String() string {
 func (*UpdateTaskRequest) ProtoMessage() {}
 
 func (x *UpdateTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1593,7 +1725,7 @@ func (x *UpdateTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTaskRequest.ProtoReflect.Descriptor instead.
 func (*UpdateTaskRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{14}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *UpdateTaskRequest) GetTaskId() string {
@@ -1687,7 +1819,7 @@ type UpdateTaskResponse struct {
 
 func (x *UpdateTaskResponse) Reset() {
 	*x = UpdateTaskResponse{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1699,7 +1831,7 @@ func (x *UpdateTaskResponse) String() string {
 func (*UpdateTaskResponse) ProtoMessage() {}
 
 func (x *UpdateTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1712,7 +1844,7 @@ func (x *UpdateTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTaskResponse.ProtoReflect.Descriptor instead.
 func (*UpdateTaskResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{15}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *UpdateTaskResponse) GetTaskId() string {
@@ -1754,7 +1886,7 @@ type ExtendTaskRequest struct {
 
 func (x *ExtendTaskRequest) Reset() {
 	*x = ExtendTaskRequest{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1766,7 +1898,7 @@ func (x *ExtendTaskRequest) String() string {
 func (*ExtendTaskRequest) ProtoMessage() {}
 
 func (x *ExtendTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1779,7 +1911,7 @@ func (x *ExtendTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtendTaskRequest.ProtoReflect.Descriptor instead.
 func (*ExtendTaskRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{16}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ExtendTaskRequest) GetTaskId() string {
@@ -1815,7 +1947,7 @@ type ExtendTaskResponse struct {
 
 func (x *ExtendTaskResponse) Reset() {
 	*x = ExtendTaskResponse{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[17]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1827,7 +1959,7 @@ func (x *ExtendTaskResponse) String() string {
 func (*ExtendTaskResponse) ProtoMessage() {}
 
 func (x *ExtendTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[17]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1840,7 +1972,7 @@ func (x *ExtendTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtendTaskResponse.ProtoReflect.Descriptor instead.
 func (*ExtendTaskResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{17}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ExtendTaskResponse) GetPosition() string {
@@ -1879,7 +2011,7 @@ type CheckpointTaskRequest struct {
 
 func (x *CheckpointTaskRequest) Reset() {
 	*x = CheckpointTaskRequest{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[18]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1891,7 +2023,7 @@ func (x *CheckpointTaskRequest) String() string {
 func (*CheckpointTaskRequest) ProtoMessage() {}
 
 func (x *CheckpointTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[18]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1904,7 +2036,7 @@ func (x *CheckpointTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointTaskRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointTaskRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{18}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CheckpointTaskRequest) GetTaskId() string {
@@ -1944,7 +2076,7 @@ type CheckpointTaskResponse struct {
 
 func (x *CheckpointTaskResponse) Reset() {
 	*x = CheckpointTaskResponse{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[19]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1956,7 +2088,7 @@ func (x *CheckpointTaskResponse) String() string {
 func (*CheckpointTaskResponse) ProtoMessage() {}
 
 func (x *CheckpointTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[19]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1969,7 +2101,7 @@ func (x *CheckpointTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointTaskResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointTaskResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{19}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CheckpointTaskResponse) GetPosition() string {
@@ -1993,7 +2125,7 @@ type AppendLogsRequest struct {
 
 func (x *AppendLogsRequest) Reset() {
 	*x = AppendLogsRequest{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[20]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2005,7 +2137,7 @@ func (x *AppendLogsRequest) String() string {
 func (*AppendLogsRequest) ProtoMessage() {}
 
 func (x *AppendLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[20]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2018,7 +2150,7 @@ func (x *AppendLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogsRequest.ProtoReflect.Descriptor instead.
 func (*AppendLogsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{20}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AppendLogsRequest) GetTaskId() string {
@@ -2058,7 +2190,7 @@ type AppendLogsResponse struct {
 
 func (x *AppendLogsResponse) Reset() {
 	*x = AppendLogsResponse{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[21]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2070,7 +2202,7 @@ func (x *AppendLogsResponse) String() string {
 func (*AppendLogsResponse) ProtoMessage() {}
 
 func (x *AppendLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[21]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2083,7 +2215,7 @@ func (x *AppendLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogsResponse.ProtoReflect.Descriptor instead.
 func (*AppendLogsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{21}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AppendLogsResponse) GetPosition() string {
@@ -2111,7 +2243,7 @@ type PollTasksRequest struct {
 
 func (x *PollTasksRequest) Reset() {
 	*x = PollTasksRequest{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[22]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2123,7 +2255,7 @@ func (x *PollTasksRequest) String() string {
 func (*PollTasksRequest) ProtoMessage() {}
 
 func (x *PollTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[22]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2136,7 +2268,7 @@ func (x *PollTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PollTasksRequest.ProtoReflect.Descriptor instead.
 func (*PollTasksRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{22}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *PollTasksRequest) GetWorker() string {
@@ -2183,7 +2315,7 @@ type PollTasksResponse struct {
 
 func (x *PollTasksResponse) Reset() {
 	*x = PollTasksResponse{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[23]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2195,7 +2327,7 @@ func (x *PollTasksResponse) String() string {
 func (*PollTasksResponse) ProtoMessage() {}
 
 func (x *PollTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[23]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2208,7 +2340,7 @@ func (x *PollTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PollTasksResponse.ProtoReflect.Descriptor instead.
 func (*PollTasksResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{23}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *PollTasksResponse) GetTasks() []*LeasedTask {
@@ -2282,7 +2414,7 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\x06FAILED\x10\x06\x12\x1e\n" +
 	"\x1aFAILED_WITH_TERMINAL_ERROR\x10\a\x12\r\n" +
 	"\tTIMED_OUT\x10\b\x12\f\n" +
-	"\bCANCELED\x10\t\"\xbd\a\n" +
+	"\bCANCELED\x10\t\"\xe0\a\n" +
 	"\n" +
 	"LeasedTask\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12!\n" +
@@ -2316,13 +2448,22 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\n" +
 	"checkpoint\x18\x17 \x01(\tR\n" +
 	"checkpoint\x12>\n" +
-	"\acontext\x18\x18 \x03(\v2$.pawl.api.v1.LeasedTask.ContextEntryR\acontext\x1aB\n" +
+	"\acontext\x18\x18 \x03(\v2$.pawl.api.v1.LeasedTask.ContextEntryR\acontext\x12!\n" +
+	"\fentity_state\x18\x19 \x01(\tR\ventityState\x1aB\n" +
 	"\x14RuntimeMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fContextEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"P\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"g\n" +
+	"\x14IssueCallbackRequest\x12\x17\n" +
+	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x14\n" +
+	"\x05lease\x18\x02 \x01(\x04R\x05lease\x12\x10\n" +
+	"\x03ref\x18\x03 \x01(\tR\x03ref\x12\x0e\n" +
+	"\x02id\x18\x04 \x01(\tR\x02id\"E\n" +
+	"\x15IssueCallbackResponse\x12\x10\n" +
+	"\x03url\x18\x01 \x01(\tR\x03url\x12\x1a\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\"P\n" +
 	"\x0eGetTaskRequest\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12%\n" +
 	"\x04read\x18\x02 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"T\n" +
@@ -2435,7 +2576,7 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\x05count\x18\x04 \x01(\x05R\x05count\x12%\n" +
 	"\x0etimeout_millis\x18\x05 \x01(\x05R\rtimeoutMillis\"B\n" +
 	"\x11PollTasksResponse\x12-\n" +
-	"\x05tasks\x18\x01 \x03(\v2\x17.pawl.api.v1.LeasedTaskR\x05tasks2\xe2\x06\n" +
+	"\x05tasks\x18\x01 \x03(\v2\x17.pawl.api.v1.LeasedTaskR\x05tasks2\xba\a\n" +
 	"\vTaskService\x12E\n" +
 	"\x03Get\x12\x1b.pawl.api.v1.GetTaskRequest\x1a\x1c.pawl.api.v1.GetTaskResponse\"\x03\x90\x02\x01\x12J\n" +
 	"\x04List\x12\x1d.pawl.api.v1.ListTasksRequest\x1a\x1e.pawl.api.v1.ListTasksResponse\"\x03\x90\x02\x01\x12H\n" +
@@ -2446,7 +2587,8 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\x06Extend\x12\x1e.pawl.api.v1.ExtendTaskRequest\x1a\x1f.pawl.api.v1.ExtendTaskResponse\x12X\n" +
 	"\fAppendChunks\x12 .pawl.api.v1.AppendChunksRequest\x1a!.pawl.api.v1.AppendChunksResponse\"\x03\x90\x02\x02\x12Z\n" +
 	"\n" +
-	"Checkpoint\x12\".pawl.api.v1.CheckpointTaskRequest\x1a#.pawl.api.v1.CheckpointTaskResponse\"\x03\x90\x02\x02\x12M\n" +
+	"Checkpoint\x12\".pawl.api.v1.CheckpointTaskRequest\x1a#.pawl.api.v1.CheckpointTaskResponse\"\x03\x90\x02\x02\x12V\n" +
+	"\rIssueCallback\x12!.pawl.api.v1.IssueCallbackRequest\x1a\".pawl.api.v1.IssueCallbackResponse\x12M\n" +
 	"\n" +
 	"AppendLogs\x12\x1e.pawl.api.v1.AppendLogsRequest\x1a\x1f.pawl.api.v1.AppendLogsResponse\x12E\n" +
 	"\x04Poll\x12\x1d.pawl.api.v1.PollTasksRequest\x1a\x1e.pawl.api.v1.PollTasksResponseB4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3"
@@ -2464,86 +2606,90 @@ func file_pawl_api_v1_task_proto_rawDescGZIP() []byte {
 }
 
 var file_pawl_api_v1_task_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pawl_api_v1_task_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_pawl_api_v1_task_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_pawl_api_v1_task_proto_goTypes = []any{
 	(Task_Status)(0),               // 0: pawl.api.v1.Task.Status
 	(*Task)(nil),                   // 1: pawl.api.v1.Task
 	(*LeasedTask)(nil),             // 2: pawl.api.v1.LeasedTask
-	(*GetTaskRequest)(nil),         // 3: pawl.api.v1.GetTaskRequest
-	(*GetTaskResponse)(nil),        // 4: pawl.api.v1.GetTaskResponse
-	(*TaskLogsRequest)(nil),        // 5: pawl.api.v1.TaskLogsRequest
-	(*TaskLogsResponse)(nil),       // 6: pawl.api.v1.TaskLogsResponse
-	(*LogLine)(nil),                // 7: pawl.api.v1.LogLine
-	(*ListTasksRequest)(nil),       // 8: pawl.api.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),      // 9: pawl.api.v1.ListTasksResponse
-	(*FoundTask)(nil),              // 10: pawl.api.v1.FoundTask
-	(*CompleteTaskRequest)(nil),    // 11: pawl.api.v1.CompleteTaskRequest
-	(*CompleteTaskResponse)(nil),   // 12: pawl.api.v1.CompleteTaskResponse
-	(*FailTaskRequest)(nil),        // 13: pawl.api.v1.FailTaskRequest
-	(*FailTaskResponse)(nil),       // 14: pawl.api.v1.FailTaskResponse
-	(*UpdateTaskRequest)(nil),      // 15: pawl.api.v1.UpdateTaskRequest
-	(*UpdateTaskResponse)(nil),     // 16: pawl.api.v1.UpdateTaskResponse
-	(*ExtendTaskRequest)(nil),      // 17: pawl.api.v1.ExtendTaskRequest
-	(*ExtendTaskResponse)(nil),     // 18: pawl.api.v1.ExtendTaskResponse
-	(*CheckpointTaskRequest)(nil),  // 19: pawl.api.v1.CheckpointTaskRequest
-	(*CheckpointTaskResponse)(nil), // 20: pawl.api.v1.CheckpointTaskResponse
-	(*AppendLogsRequest)(nil),      // 21: pawl.api.v1.AppendLogsRequest
-	(*AppendLogsResponse)(nil),     // 22: pawl.api.v1.AppendLogsResponse
-	(*PollTasksRequest)(nil),       // 23: pawl.api.v1.PollTasksRequest
-	(*PollTasksResponse)(nil),      // 24: pawl.api.v1.PollTasksResponse
-	nil,                            // 25: pawl.api.v1.LeasedTask.RuntimeMetadataEntry
-	nil,                            // 26: pawl.api.v1.LeasedTask.ContextEntry
-	(*timestamppb.Timestamp)(nil),  // 27: google.protobuf.Timestamp
-	(*Read)(nil),                   // 28: pawl.api.v1.Read
-	(*AppendChunksRequest)(nil),    // 29: pawl.api.v1.AppendChunksRequest
-	(*AppendChunksResponse)(nil),   // 30: pawl.api.v1.AppendChunksResponse
+	(*IssueCallbackRequest)(nil),   // 3: pawl.api.v1.IssueCallbackRequest
+	(*IssueCallbackResponse)(nil),  // 4: pawl.api.v1.IssueCallbackResponse
+	(*GetTaskRequest)(nil),         // 5: pawl.api.v1.GetTaskRequest
+	(*GetTaskResponse)(nil),        // 6: pawl.api.v1.GetTaskResponse
+	(*TaskLogsRequest)(nil),        // 7: pawl.api.v1.TaskLogsRequest
+	(*TaskLogsResponse)(nil),       // 8: pawl.api.v1.TaskLogsResponse
+	(*LogLine)(nil),                // 9: pawl.api.v1.LogLine
+	(*ListTasksRequest)(nil),       // 10: pawl.api.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),      // 11: pawl.api.v1.ListTasksResponse
+	(*FoundTask)(nil),              // 12: pawl.api.v1.FoundTask
+	(*CompleteTaskRequest)(nil),    // 13: pawl.api.v1.CompleteTaskRequest
+	(*CompleteTaskResponse)(nil),   // 14: pawl.api.v1.CompleteTaskResponse
+	(*FailTaskRequest)(nil),        // 15: pawl.api.v1.FailTaskRequest
+	(*FailTaskResponse)(nil),       // 16: pawl.api.v1.FailTaskResponse
+	(*UpdateTaskRequest)(nil),      // 17: pawl.api.v1.UpdateTaskRequest
+	(*UpdateTaskResponse)(nil),     // 18: pawl.api.v1.UpdateTaskResponse
+	(*ExtendTaskRequest)(nil),      // 19: pawl.api.v1.ExtendTaskRequest
+	(*ExtendTaskResponse)(nil),     // 20: pawl.api.v1.ExtendTaskResponse
+	(*CheckpointTaskRequest)(nil),  // 21: pawl.api.v1.CheckpointTaskRequest
+	(*CheckpointTaskResponse)(nil), // 22: pawl.api.v1.CheckpointTaskResponse
+	(*AppendLogsRequest)(nil),      // 23: pawl.api.v1.AppendLogsRequest
+	(*AppendLogsResponse)(nil),     // 24: pawl.api.v1.AppendLogsResponse
+	(*PollTasksRequest)(nil),       // 25: pawl.api.v1.PollTasksRequest
+	(*PollTasksResponse)(nil),      // 26: pawl.api.v1.PollTasksResponse
+	nil,                            // 27: pawl.api.v1.LeasedTask.RuntimeMetadataEntry
+	nil,                            // 28: pawl.api.v1.LeasedTask.ContextEntry
+	(*timestamppb.Timestamp)(nil),  // 29: google.protobuf.Timestamp
+	(*Read)(nil),                   // 30: pawl.api.v1.Read
+	(*AppendChunksRequest)(nil),    // 31: pawl.api.v1.AppendChunksRequest
+	(*AppendChunksResponse)(nil),   // 32: pawl.api.v1.AppendChunksResponse
 }
 var file_pawl_api_v1_task_proto_depIdxs = []int32{
 	0,  // 0: pawl.api.v1.Task.status:type_name -> pawl.api.v1.Task.Status
-	27, // 1: pawl.api.v1.Task.scheduled:type_name -> google.protobuf.Timestamp
-	27, // 2: pawl.api.v1.Task.started:type_name -> google.protobuf.Timestamp
-	27, // 3: pawl.api.v1.Task.ended:type_name -> google.protobuf.Timestamp
-	27, // 4: pawl.api.v1.Task.updated:type_name -> google.protobuf.Timestamp
-	27, // 5: pawl.api.v1.Task.due:type_name -> google.protobuf.Timestamp
-	27, // 6: pawl.api.v1.Task.progressed:type_name -> google.protobuf.Timestamp
-	27, // 7: pawl.api.v1.LeasedTask.scheduled:type_name -> google.protobuf.Timestamp
-	25, // 8: pawl.api.v1.LeasedTask.runtime_metadata:type_name -> pawl.api.v1.LeasedTask.RuntimeMetadataEntry
-	26, // 9: pawl.api.v1.LeasedTask.context:type_name -> pawl.api.v1.LeasedTask.ContextEntry
-	28, // 10: pawl.api.v1.GetTaskRequest.read:type_name -> pawl.api.v1.Read
+	29, // 1: pawl.api.v1.Task.scheduled:type_name -> google.protobuf.Timestamp
+	29, // 2: pawl.api.v1.Task.started:type_name -> google.protobuf.Timestamp
+	29, // 3: pawl.api.v1.Task.ended:type_name -> google.protobuf.Timestamp
+	29, // 4: pawl.api.v1.Task.updated:type_name -> google.protobuf.Timestamp
+	29, // 5: pawl.api.v1.Task.due:type_name -> google.protobuf.Timestamp
+	29, // 6: pawl.api.v1.Task.progressed:type_name -> google.protobuf.Timestamp
+	29, // 7: pawl.api.v1.LeasedTask.scheduled:type_name -> google.protobuf.Timestamp
+	27, // 8: pawl.api.v1.LeasedTask.runtime_metadata:type_name -> pawl.api.v1.LeasedTask.RuntimeMetadataEntry
+	28, // 9: pawl.api.v1.LeasedTask.context:type_name -> pawl.api.v1.LeasedTask.ContextEntry
+	30, // 10: pawl.api.v1.GetTaskRequest.read:type_name -> pawl.api.v1.Read
 	1,  // 11: pawl.api.v1.GetTaskResponse.task:type_name -> pawl.api.v1.Task
-	28, // 12: pawl.api.v1.TaskLogsRequest.read:type_name -> pawl.api.v1.Read
-	7,  // 13: pawl.api.v1.TaskLogsResponse.lines:type_name -> pawl.api.v1.LogLine
-	27, // 14: pawl.api.v1.LogLine.time:type_name -> google.protobuf.Timestamp
-	28, // 15: pawl.api.v1.ListTasksRequest.read:type_name -> pawl.api.v1.Read
-	10, // 16: pawl.api.v1.ListTasksResponse.tasks:type_name -> pawl.api.v1.FoundTask
+	30, // 12: pawl.api.v1.TaskLogsRequest.read:type_name -> pawl.api.v1.Read
+	9,  // 13: pawl.api.v1.TaskLogsResponse.lines:type_name -> pawl.api.v1.LogLine
+	29, // 14: pawl.api.v1.LogLine.time:type_name -> google.protobuf.Timestamp
+	30, // 15: pawl.api.v1.ListTasksRequest.read:type_name -> pawl.api.v1.Read
+	12, // 16: pawl.api.v1.ListTasksResponse.tasks:type_name -> pawl.api.v1.FoundTask
 	1,  // 17: pawl.api.v1.FoundTask.task:type_name -> pawl.api.v1.Task
 	0,  // 18: pawl.api.v1.UpdateTaskRequest.status:type_name -> pawl.api.v1.Task.Status
-	7,  // 19: pawl.api.v1.AppendLogsRequest.lines:type_name -> pawl.api.v1.LogLine
+	9,  // 19: pawl.api.v1.AppendLogsRequest.lines:type_name -> pawl.api.v1.LogLine
 	2,  // 20: pawl.api.v1.PollTasksResponse.tasks:type_name -> pawl.api.v1.LeasedTask
-	3,  // 21: pawl.api.v1.TaskService.Get:input_type -> pawl.api.v1.GetTaskRequest
-	8,  // 22: pawl.api.v1.TaskService.List:input_type -> pawl.api.v1.ListTasksRequest
-	5,  // 23: pawl.api.v1.TaskService.Logs:input_type -> pawl.api.v1.TaskLogsRequest
-	11, // 24: pawl.api.v1.TaskService.Complete:input_type -> pawl.api.v1.CompleteTaskRequest
-	13, // 25: pawl.api.v1.TaskService.Fail:input_type -> pawl.api.v1.FailTaskRequest
-	15, // 26: pawl.api.v1.TaskService.Update:input_type -> pawl.api.v1.UpdateTaskRequest
-	17, // 27: pawl.api.v1.TaskService.Extend:input_type -> pawl.api.v1.ExtendTaskRequest
-	29, // 28: pawl.api.v1.TaskService.AppendChunks:input_type -> pawl.api.v1.AppendChunksRequest
-	19, // 29: pawl.api.v1.TaskService.Checkpoint:input_type -> pawl.api.v1.CheckpointTaskRequest
-	21, // 30: pawl.api.v1.TaskService.AppendLogs:input_type -> pawl.api.v1.AppendLogsRequest
-	23, // 31: pawl.api.v1.TaskService.Poll:input_type -> pawl.api.v1.PollTasksRequest
-	4,  // 32: pawl.api.v1.TaskService.Get:output_type -> pawl.api.v1.GetTaskResponse
-	9,  // 33: pawl.api.v1.TaskService.List:output_type -> pawl.api.v1.ListTasksResponse
-	6,  // 34: pawl.api.v1.TaskService.Logs:output_type -> pawl.api.v1.TaskLogsResponse
-	12, // 35: pawl.api.v1.TaskService.Complete:output_type -> pawl.api.v1.CompleteTaskResponse
-	14, // 36: pawl.api.v1.TaskService.Fail:output_type -> pawl.api.v1.FailTaskResponse
-	16, // 37: pawl.api.v1.TaskService.Update:output_type -> pawl.api.v1.UpdateTaskResponse
-	18, // 38: pawl.api.v1.TaskService.Extend:output_type -> pawl.api.v1.ExtendTaskResponse
-	30, // 39: pawl.api.v1.TaskService.AppendChunks:output_type -> pawl.api.v1.AppendChunksResponse
-	20, // 40: pawl.api.v1.TaskService.Checkpoint:output_type -> pawl.api.v1.CheckpointTaskResponse
-	22, // 41: pawl.api.v1.TaskService.AppendLogs:output_type -> pawl.api.v1.AppendLogsResponse
-	24, // 42: pawl.api.v1.TaskService.Poll:output_type -> pawl.api.v1.PollTasksResponse
-	32, // [32:43] is the sub-list for method output_type
-	21, // [21:32] is the sub-list for method input_type
+	5,  // 21: pawl.api.v1.TaskService.Get:input_type -> pawl.api.v1.GetTaskRequest
+	10, // 22: pawl.api.v1.TaskService.List:input_type -> pawl.api.v1.ListTasksRequest
+	7,  // 23: pawl.api.v1.TaskService.Logs:input_type -> pawl.api.v1.TaskLogsRequest
+	13, // 24: pawl.api.v1.TaskService.Complete:input_type -> pawl.api.v1.CompleteTaskRequest
+	15, // 25: pawl.api.v1.TaskService.Fail:input_type -> pawl.api.v1.FailTaskRequest
+	17, // 26: pawl.api.v1.TaskService.Update:input_type -> pawl.api.v1.UpdateTaskRequest
+	19, // 27: pawl.api.v1.TaskService.Extend:input_type -> pawl.api.v1.ExtendTaskRequest
+	31, // 28: pawl.api.v1.TaskService.AppendChunks:input_type -> pawl.api.v1.AppendChunksRequest
+	21, // 29: pawl.api.v1.TaskService.Checkpoint:input_type -> pawl.api.v1.CheckpointTaskRequest
+	3,  // 30: pawl.api.v1.TaskService.IssueCallback:input_type -> pawl.api.v1.IssueCallbackRequest
+	23, // 31: pawl.api.v1.TaskService.AppendLogs:input_type -> pawl.api.v1.AppendLogsRequest
+	25, // 32: pawl.api.v1.TaskService.Poll:input_type -> pawl.api.v1.PollTasksRequest
+	6,  // 33: pawl.api.v1.TaskService.Get:output_type -> pawl.api.v1.GetTaskResponse
+	11, // 34: pawl.api.v1.TaskService.List:output_type -> pawl.api.v1.ListTasksResponse
+	8,  // 35: pawl.api.v1.TaskService.Logs:output_type -> pawl.api.v1.TaskLogsResponse
+	14, // 36: pawl.api.v1.TaskService.Complete:output_type -> pawl.api.v1.CompleteTaskResponse
+	16, // 37: pawl.api.v1.TaskService.Fail:output_type -> pawl.api.v1.FailTaskResponse
+	18, // 38: pawl.api.v1.TaskService.Update:output_type -> pawl.api.v1.UpdateTaskResponse
+	20, // 39: pawl.api.v1.TaskService.Extend:output_type -> pawl.api.v1.ExtendTaskResponse
+	32, // 40: pawl.api.v1.TaskService.AppendChunks:output_type -> pawl.api.v1.AppendChunksResponse
+	22, // 41: pawl.api.v1.TaskService.Checkpoint:output_type -> pawl.api.v1.CheckpointTaskResponse
+	4,  // 42: pawl.api.v1.TaskService.IssueCallback:output_type -> pawl.api.v1.IssueCallbackResponse
+	24, // 43: pawl.api.v1.TaskService.AppendLogs:output_type -> pawl.api.v1.AppendLogsResponse
+	26, // 44: pawl.api.v1.TaskService.Poll:output_type -> pawl.api.v1.PollTasksResponse
+	33, // [33:45] is the sub-list for method output_type
+	21, // [21:33] is the sub-list for method input_type
 	21, // [21:21] is the sub-list for extension type_name
 	21, // [21:21] is the sub-list for extension extendee
 	0,  // [0:21] is the sub-list for field type_name
@@ -2562,7 +2708,7 @@ func file_pawl_api_v1_task_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_task_proto_rawDesc), len(file_pawl_api_v1_task_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   26,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -37,6 +37,8 @@ const (
 	ExecutionServiceStartProcedure = "/pawl.api.v1.ExecutionService/Start"
 	// ExecutionServiceGetProcedure is the fully-qualified name of the ExecutionService's Get RPC.
 	ExecutionServiceGetProcedure = "/pawl.api.v1.ExecutionService/Get"
+	// ExecutionServiceFindProcedure is the fully-qualified name of the ExecutionService's Find RPC.
+	ExecutionServiceFindProcedure = "/pawl.api.v1.ExecutionService/Find"
 	// ExecutionServiceListProcedure is the fully-qualified name of the ExecutionService's List RPC.
 	ExecutionServiceListProcedure = "/pawl.api.v1.ExecutionService/List"
 	// ExecutionServiceStartAndWaitProcedure is the fully-qualified name of the ExecutionService's
@@ -115,6 +117,9 @@ type ExecutionServiceClient interface {
 	Start(context.Context, *v1.StartExecutionRequest) (*v1.StartExecutionResponse, error)
 	// Get returns an execution and, optionally, a page of its tasks.
 	Get(context.Context, *v1.GetExecutionRequest) (*v1.GetExecutionResponse, error)
+	// Find returns the id of the newest execution with an idempotency key, even if it is archived.
+	// Errors: not_found, unsearched.
+	Find(context.Context, *v1.FindExecutionRequest) (*v1.FindExecutionResponse, error)
 	// List returns the matching executions, without payloads. An invalid query is rejected (malformed)
 	// with the location of the error.
 	List(context.Context, *v1.ListExecutionsRequest) (*v1.ListExecutionsResponse, error)
@@ -238,6 +243,13 @@ func NewExecutionServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			httpClient,
 			baseURL+ExecutionServiceGetProcedure,
 			connect.WithSchema(executionServiceMethods.ByName("Get")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		find: connect.NewClient[v1.FindExecutionRequest, v1.FindExecutionResponse](
+			httpClient,
+			baseURL+ExecutionServiceFindProcedure,
+			connect.WithSchema(executionServiceMethods.ByName("Find")),
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
@@ -420,6 +432,7 @@ func NewExecutionServiceClient(httpClient connect.HTTPClient, baseURL string, op
 type executionServiceClient struct {
 	start          *connect.Client[v1.StartExecutionRequest, v1.StartExecutionResponse]
 	get            *connect.Client[v1.GetExecutionRequest, v1.GetExecutionResponse]
+	find           *connect.Client[v1.FindExecutionRequest, v1.FindExecutionResponse]
 	list           *connect.Client[v1.ListExecutionsRequest, v1.ListExecutionsResponse]
 	startAndWait   *connect.Client[v1.StartAndWaitRequest, v1.StartAndWaitResponse]
 	wait           *connect.Client[v1.WaitExecutionRequest, v1.WaitExecutionResponse]
@@ -462,6 +475,15 @@ func (c *executionServiceClient) Start(ctx context.Context, req *v1.StartExecuti
 // Get calls pawl.api.v1.ExecutionService.Get.
 func (c *executionServiceClient) Get(ctx context.Context, req *v1.GetExecutionRequest) (*v1.GetExecutionResponse, error) {
 	response, err := c.get.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// Find calls pawl.api.v1.ExecutionService.Find.
+func (c *executionServiceClient) Find(ctx context.Context, req *v1.FindExecutionRequest) (*v1.FindExecutionResponse, error) {
+	response, err := c.find.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -712,6 +734,9 @@ type ExecutionServiceHandler interface {
 	Start(context.Context, *v1.StartExecutionRequest) (*v1.StartExecutionResponse, error)
 	// Get returns an execution and, optionally, a page of its tasks.
 	Get(context.Context, *v1.GetExecutionRequest) (*v1.GetExecutionResponse, error)
+	// Find returns the id of the newest execution with an idempotency key, even if it is archived.
+	// Errors: not_found, unsearched.
+	Find(context.Context, *v1.FindExecutionRequest) (*v1.FindExecutionResponse, error)
 	// List returns the matching executions, without payloads. An invalid query is rejected (malformed)
 	// with the location of the error.
 	List(context.Context, *v1.ListExecutionsRequest) (*v1.ListExecutionsResponse, error)
@@ -831,6 +856,13 @@ func NewExecutionServiceHandler(svc ExecutionServiceHandler, opts ...connect.Han
 		ExecutionServiceGetProcedure,
 		svc.Get,
 		connect.WithSchema(executionServiceMethods.ByName("Get")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	executionServiceFindHandler := connect.NewUnaryHandlerSimple(
+		ExecutionServiceFindProcedure,
+		svc.Find,
+		connect.WithSchema(executionServiceMethods.ByName("Find")),
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
@@ -1012,6 +1044,8 @@ func NewExecutionServiceHandler(svc ExecutionServiceHandler, opts ...connect.Han
 			executionServiceStartHandler.ServeHTTP(w, r)
 		case ExecutionServiceGetProcedure:
 			executionServiceGetHandler.ServeHTTP(w, r)
+		case ExecutionServiceFindProcedure:
+			executionServiceFindHandler.ServeHTTP(w, r)
 		case ExecutionServiceListProcedure:
 			executionServiceListHandler.ServeHTTP(w, r)
 		case ExecutionServiceStartAndWaitProcedure:
@@ -1083,6 +1117,10 @@ func (UnimplementedExecutionServiceHandler) Start(context.Context, *v1.StartExec
 
 func (UnimplementedExecutionServiceHandler) Get(context.Context, *v1.GetExecutionRequest) (*v1.GetExecutionResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.ExecutionService.Get is not implemented"))
+}
+
+func (UnimplementedExecutionServiceHandler) Find(context.Context, *v1.FindExecutionRequest) (*v1.FindExecutionResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.ExecutionService.Find is not implemented"))
 }
 
 func (UnimplementedExecutionServiceHandler) List(context.Context, *v1.ListExecutionsRequest) (*v1.ListExecutionsResponse, error) {

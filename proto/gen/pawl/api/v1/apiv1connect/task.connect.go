@@ -52,6 +52,9 @@ const (
 	TaskServiceAppendChunksProcedure = "/pawl.api.v1.TaskService/AppendChunks"
 	// TaskServiceCheckpointProcedure is the fully-qualified name of the TaskService's Checkpoint RPC.
 	TaskServiceCheckpointProcedure = "/pawl.api.v1.TaskService/Checkpoint"
+	// TaskServiceIssueCallbackProcedure is the fully-qualified name of the TaskService's IssueCallback
+	// RPC.
+	TaskServiceIssueCallbackProcedure = "/pawl.api.v1.TaskService/IssueCallback"
 	// TaskServiceAppendLogsProcedure is the fully-qualified name of the TaskService's AppendLogs RPC.
 	TaskServiceAppendLogsProcedure = "/pawl.api.v1.TaskService/AppendLogs"
 	// TaskServicePollProcedure is the fully-qualified name of the TaskService's Poll RPC.
@@ -89,6 +92,10 @@ type TaskServiceClient interface {
 	// restarts its progress timeout. It does not renew the lease. Errors: stale_lease; conflict if some
 	// nodes do not support checkpoints yet.
 	Checkpoint(context.Context, *v1.CheckpointTaskRequest) (*v1.CheckpointTaskResponse, error)
+	// IssueCallback returns a new URL that completes a callback of the leased task's execution.
+	// Errors: stale_lease; not_found if the handle belongs to another execution; exhausted after 100
+	// URLs; conflict if the node has no public URL.
+	IssueCallback(context.Context, *v1.IssueCallbackRequest) (*v1.IssueCallbackResponse, error)
 	// AppendLogs adds lines to the log of a task, even if the task has ended.
 	AppendLogs(context.Context, *v1.AppendLogsRequest) (*v1.AppendLogsResponse, error)
 	// Poll leases up to count tasks to a worker. It waits for the first task until the timeout, and
@@ -166,6 +173,12 @@ func NewTaskServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithIdempotency(connect.IdempotencyIdempotent),
 			connect.WithClientOptions(opts...),
 		),
+		issueCallback: connect.NewClient[v1.IssueCallbackRequest, v1.IssueCallbackResponse](
+			httpClient,
+			baseURL+TaskServiceIssueCallbackProcedure,
+			connect.WithSchema(taskServiceMethods.ByName("IssueCallback")),
+			connect.WithClientOptions(opts...),
+		),
 		appendLogs: connect.NewClient[v1.AppendLogsRequest, v1.AppendLogsResponse](
 			httpClient,
 			baseURL+TaskServiceAppendLogsProcedure,
@@ -183,17 +196,18 @@ func NewTaskServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 
 // taskServiceClient implements TaskServiceClient.
 type taskServiceClient struct {
-	get          *connect.Client[v1.GetTaskRequest, v1.GetTaskResponse]
-	list         *connect.Client[v1.ListTasksRequest, v1.ListTasksResponse]
-	logs         *connect.Client[v1.TaskLogsRequest, v1.TaskLogsResponse]
-	complete     *connect.Client[v1.CompleteTaskRequest, v1.CompleteTaskResponse]
-	fail         *connect.Client[v1.FailTaskRequest, v1.FailTaskResponse]
-	update       *connect.Client[v1.UpdateTaskRequest, v1.UpdateTaskResponse]
-	extend       *connect.Client[v1.ExtendTaskRequest, v1.ExtendTaskResponse]
-	appendChunks *connect.Client[v1.AppendChunksRequest, v1.AppendChunksResponse]
-	checkpoint   *connect.Client[v1.CheckpointTaskRequest, v1.CheckpointTaskResponse]
-	appendLogs   *connect.Client[v1.AppendLogsRequest, v1.AppendLogsResponse]
-	poll         *connect.Client[v1.PollTasksRequest, v1.PollTasksResponse]
+	get           *connect.Client[v1.GetTaskRequest, v1.GetTaskResponse]
+	list          *connect.Client[v1.ListTasksRequest, v1.ListTasksResponse]
+	logs          *connect.Client[v1.TaskLogsRequest, v1.TaskLogsResponse]
+	complete      *connect.Client[v1.CompleteTaskRequest, v1.CompleteTaskResponse]
+	fail          *connect.Client[v1.FailTaskRequest, v1.FailTaskResponse]
+	update        *connect.Client[v1.UpdateTaskRequest, v1.UpdateTaskResponse]
+	extend        *connect.Client[v1.ExtendTaskRequest, v1.ExtendTaskResponse]
+	appendChunks  *connect.Client[v1.AppendChunksRequest, v1.AppendChunksResponse]
+	checkpoint    *connect.Client[v1.CheckpointTaskRequest, v1.CheckpointTaskResponse]
+	issueCallback *connect.Client[v1.IssueCallbackRequest, v1.IssueCallbackResponse]
+	appendLogs    *connect.Client[v1.AppendLogsRequest, v1.AppendLogsResponse]
+	poll          *connect.Client[v1.PollTasksRequest, v1.PollTasksResponse]
 }
 
 // Get calls pawl.api.v1.TaskService.Get.
@@ -277,6 +291,15 @@ func (c *taskServiceClient) Checkpoint(ctx context.Context, req *v1.CheckpointTa
 	return nil, err
 }
 
+// IssueCallback calls pawl.api.v1.TaskService.IssueCallback.
+func (c *taskServiceClient) IssueCallback(ctx context.Context, req *v1.IssueCallbackRequest) (*v1.IssueCallbackResponse, error) {
+	response, err := c.issueCallback.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // AppendLogs calls pawl.api.v1.TaskService.AppendLogs.
 func (c *taskServiceClient) AppendLogs(ctx context.Context, req *v1.AppendLogsRequest) (*v1.AppendLogsResponse, error) {
 	response, err := c.appendLogs.CallUnary(ctx, connect.NewRequest(req))
@@ -326,6 +349,10 @@ type TaskServiceHandler interface {
 	// restarts its progress timeout. It does not renew the lease. Errors: stale_lease; conflict if some
 	// nodes do not support checkpoints yet.
 	Checkpoint(context.Context, *v1.CheckpointTaskRequest) (*v1.CheckpointTaskResponse, error)
+	// IssueCallback returns a new URL that completes a callback of the leased task's execution.
+	// Errors: stale_lease; not_found if the handle belongs to another execution; exhausted after 100
+	// URLs; conflict if the node has no public URL.
+	IssueCallback(context.Context, *v1.IssueCallbackRequest) (*v1.IssueCallbackResponse, error)
 	// AppendLogs adds lines to the log of a task, even if the task has ended.
 	AppendLogs(context.Context, *v1.AppendLogsRequest) (*v1.AppendLogsResponse, error)
 	// Poll leases up to count tasks to a worker. It waits for the first task until the timeout, and
@@ -399,6 +426,12 @@ func NewTaskServiceHandler(svc TaskServiceHandler, opts ...connect.HandlerOption
 		connect.WithIdempotency(connect.IdempotencyIdempotent),
 		connect.WithHandlerOptions(opts...),
 	)
+	taskServiceIssueCallbackHandler := connect.NewUnaryHandlerSimple(
+		TaskServiceIssueCallbackProcedure,
+		svc.IssueCallback,
+		connect.WithSchema(taskServiceMethods.ByName("IssueCallback")),
+		connect.WithHandlerOptions(opts...),
+	)
 	taskServiceAppendLogsHandler := connect.NewUnaryHandlerSimple(
 		TaskServiceAppendLogsProcedure,
 		svc.AppendLogs,
@@ -431,6 +464,8 @@ func NewTaskServiceHandler(svc TaskServiceHandler, opts ...connect.HandlerOption
 			taskServiceAppendChunksHandler.ServeHTTP(w, r)
 		case TaskServiceCheckpointProcedure:
 			taskServiceCheckpointHandler.ServeHTTP(w, r)
+		case TaskServiceIssueCallbackProcedure:
+			taskServiceIssueCallbackHandler.ServeHTTP(w, r)
 		case TaskServiceAppendLogsProcedure:
 			taskServiceAppendLogsHandler.ServeHTTP(w, r)
 		case TaskServicePollProcedure:
@@ -478,6 +513,10 @@ func (UnimplementedTaskServiceHandler) AppendChunks(context.Context, *v1.AppendC
 
 func (UnimplementedTaskServiceHandler) Checkpoint(context.Context, *v1.CheckpointTaskRequest) (*v1.CheckpointTaskResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.TaskService.Checkpoint is not implemented"))
+}
+
+func (UnimplementedTaskServiceHandler) IssueCallback(context.Context, *v1.IssueCallbackRequest) (*v1.IssueCallbackResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.TaskService.IssueCallback is not implemented"))
 }
 
 func (UnimplementedTaskServiceHandler) AppendLogs(context.Context, *v1.AppendLogsRequest) (*v1.AppendLogsResponse, error) {

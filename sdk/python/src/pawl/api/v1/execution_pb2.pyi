@@ -11,7 +11,7 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Execution(_message.Message):
-    __slots__ = ("id", "definition", "version", "status", "reason", "created", "updated", "ended", "input", "output", "variables", "correlation", "priority", "key", "created_by", "parent_task_id", "failed_refs", "failed_task_id", "task_count", "unread_message_count", "failure_workflow_id", "failed_execution_id", "failure_workflow_error", "started_by", "function", "canceling", "superseded_by", "policy", "policy_key", "compensating", "compensated", "trace_id", "trace_url", "stalled", "stall_reason", "failed_compensations", "changed_arguments", "context", "stall_error")
+    __slots__ = ("id", "definition", "version", "status", "reason", "created", "updated", "ended", "input", "output", "variables", "correlation", "priority", "key", "created_by", "parent_task_id", "failed_refs", "failed_task_id", "task_count", "unread_message_count", "failure_workflow_id", "failed_execution_id", "failure_workflow_error", "started_by", "function", "canceling", "superseded_by", "policy", "policy_key", "compensating", "compensated", "trace_id", "trace_url", "stalled", "stall_reason", "failed_compensations", "changed_arguments", "context", "stall_error", "delayed_until", "entity", "entity_key", "request_function", "request_target_id")
     class Status(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         STATUS_UNSPECIFIED: _ClassVar[Execution.Status]
@@ -74,6 +74,11 @@ class Execution(_message.Message):
     CHANGED_ARGUMENTS_FIELD_NUMBER: _ClassVar[int]
     CONTEXT_FIELD_NUMBER: _ClassVar[int]
     STALL_ERROR_FIELD_NUMBER: _ClassVar[int]
+    DELAYED_UNTIL_FIELD_NUMBER: _ClassVar[int]
+    ENTITY_FIELD_NUMBER: _ClassVar[int]
+    ENTITY_KEY_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_FUNCTION_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_TARGET_ID_FIELD_NUMBER: _ClassVar[int]
     id: str
     definition: str
     version: int
@@ -113,22 +118,29 @@ class Execution(_message.Message):
     changed_arguments: _containers.RepeatedScalarFieldContainer[str]
     context: _containers.ScalarMap[str, str]
     stall_error: str
-    def __init__(self, id: _Optional[str] = ..., definition: _Optional[str] = ..., version: _Optional[int] = ..., status: _Optional[_Union[Execution.Status, str]] = ..., reason: _Optional[str] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., ended: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., variables: _Optional[str] = ..., correlation: _Optional[str] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., created_by: _Optional[str] = ..., parent_task_id: _Optional[str] = ..., failed_refs: _Optional[_Iterable[str]] = ..., failed_task_id: _Optional[str] = ..., task_count: _Optional[int] = ..., unread_message_count: _Optional[int] = ..., failure_workflow_id: _Optional[str] = ..., failed_execution_id: _Optional[str] = ..., failure_workflow_error: _Optional[str] = ..., started_by: _Optional[str] = ..., function: bool = ..., canceling: bool = ..., superseded_by: _Optional[str] = ..., policy: _Optional[str] = ..., policy_key: _Optional[str] = ..., compensating: bool = ..., compensated: bool = ..., trace_id: _Optional[str] = ..., trace_url: _Optional[str] = ..., stalled: bool = ..., stall_reason: _Optional[str] = ..., failed_compensations: _Optional[int] = ..., changed_arguments: _Optional[_Iterable[str]] = ..., context: _Optional[_Mapping[str, str]] = ..., stall_error: _Optional[str] = ...) -> None: ...
+    delayed_until: _timestamp_pb2.Timestamp
+    entity: str
+    entity_key: str
+    request_function: str
+    request_target_id: str
+    def __init__(self, id: _Optional[str] = ..., definition: _Optional[str] = ..., version: _Optional[int] = ..., status: _Optional[_Union[Execution.Status, str]] = ..., reason: _Optional[str] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., ended: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., variables: _Optional[str] = ..., correlation: _Optional[str] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., created_by: _Optional[str] = ..., parent_task_id: _Optional[str] = ..., failed_refs: _Optional[_Iterable[str]] = ..., failed_task_id: _Optional[str] = ..., task_count: _Optional[int] = ..., unread_message_count: _Optional[int] = ..., failure_workflow_id: _Optional[str] = ..., failed_execution_id: _Optional[str] = ..., failure_workflow_error: _Optional[str] = ..., started_by: _Optional[str] = ..., function: bool = ..., canceling: bool = ..., superseded_by: _Optional[str] = ..., policy: _Optional[str] = ..., policy_key: _Optional[str] = ..., compensating: bool = ..., compensated: bool = ..., trace_id: _Optional[str] = ..., trace_url: _Optional[str] = ..., stalled: bool = ..., stall_reason: _Optional[str] = ..., failed_compensations: _Optional[int] = ..., changed_arguments: _Optional[_Iterable[str]] = ..., context: _Optional[_Mapping[str, str]] = ..., stall_error: _Optional[str] = ..., delayed_until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., entity: _Optional[str] = ..., entity_key: _Optional[str] = ..., request_function: _Optional[str] = ..., request_target_id: _Optional[str] = ...) -> None: ...
 
 class UnreadMessage(_message.Message):
-    __slots__ = ("id", "received", "body", "name")
+    __slots__ = ("id", "received", "body", "name", "request_execution_id")
     ID_FIELD_NUMBER: _ClassVar[int]
     RECEIVED_FIELD_NUMBER: _ClassVar[int]
     BODY_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     id: str
     received: _timestamp_pb2.Timestamp
     body: str
     name: str
-    def __init__(self, id: _Optional[str] = ..., received: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., body: _Optional[str] = ..., name: _Optional[str] = ...) -> None: ...
+    request_execution_id: str
+    def __init__(self, id: _Optional[str] = ..., received: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., body: _Optional[str] = ..., name: _Optional[str] = ..., request_execution_id: _Optional[str] = ...) -> None: ...
 
 class StartExecutionRequest(_message.Message):
-    __slots__ = ("name", "version", "input", "key", "strategy", "correlation", "priority", "task_to_domain", "definition", "created_by", "request_id", "job", "traceparent", "tracestate", "context")
+    __slots__ = ("name", "version", "input", "key", "strategy", "correlation", "priority", "task_to_domain", "definition", "created_by", "request_id", "job", "traceparent", "tracestate", "context", "delay_millis")
     class Strategy(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         FAIL: _ClassVar[StartExecutionRequest.Strategy]
@@ -166,6 +178,7 @@ class StartExecutionRequest(_message.Message):
     TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
     TRACESTATE_FIELD_NUMBER: _ClassVar[int]
     CONTEXT_FIELD_NUMBER: _ClassVar[int]
+    DELAY_MILLIS_FIELD_NUMBER: _ClassVar[int]
     name: str
     version: int
     input: str
@@ -181,7 +194,8 @@ class StartExecutionRequest(_message.Message):
     traceparent: str
     tracestate: str
     context: _containers.ScalarMap[str, str]
-    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., input: _Optional[str] = ..., key: _Optional[str] = ..., strategy: _Optional[_Union[StartExecutionRequest.Strategy, str]] = ..., correlation: _Optional[str] = ..., priority: _Optional[int] = ..., task_to_domain: _Optional[_Mapping[str, str]] = ..., definition: _Optional[str] = ..., created_by: _Optional[str] = ..., request_id: _Optional[str] = ..., job: bool = ..., traceparent: _Optional[str] = ..., tracestate: _Optional[str] = ..., context: _Optional[_Mapping[str, str]] = ...) -> None: ...
+    delay_millis: int
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., input: _Optional[str] = ..., key: _Optional[str] = ..., strategy: _Optional[_Union[StartExecutionRequest.Strategy, str]] = ..., correlation: _Optional[str] = ..., priority: _Optional[int] = ..., task_to_domain: _Optional[_Mapping[str, str]] = ..., definition: _Optional[str] = ..., created_by: _Optional[str] = ..., request_id: _Optional[str] = ..., job: bool = ..., traceparent: _Optional[str] = ..., tracestate: _Optional[str] = ..., context: _Optional[_Mapping[str, str]] = ..., delay_millis: _Optional[int] = ...) -> None: ...
 
 class StartExecutionResponse(_message.Message):
     __slots__ = ("execution_id", "position", "existing", "warnings")
@@ -226,6 +240,26 @@ class GetExecutionResponse(_message.Message):
     position: str
     unread_messages: _containers.RepeatedCompositeFieldContainer[UnreadMessage]
     def __init__(self, execution: _Optional[_Union[Execution, _Mapping]] = ..., tasks: _Optional[_Iterable[_Union[_task_pb2.Task, _Mapping]]] = ..., next_serial: _Optional[int] = ..., position: _Optional[str] = ..., unread_messages: _Optional[_Iterable[_Union[UnreadMessage, _Mapping]]] = ...) -> None: ...
+
+class FindExecutionRequest(_message.Message):
+    __slots__ = ("definition", "key", "scope", "read")
+    DEFINITION_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    SCOPE_FIELD_NUMBER: _ClassVar[int]
+    READ_FIELD_NUMBER: _ClassVar[int]
+    definition: str
+    key: str
+    scope: str
+    read: _common_pb2.Read
+    def __init__(self, definition: _Optional[str] = ..., key: _Optional[str] = ..., scope: _Optional[str] = ..., read: _Optional[_Union[_common_pb2.Read, _Mapping]] = ...) -> None: ...
+
+class FindExecutionResponse(_message.Message):
+    __slots__ = ("execution_id", "position")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    position: str
+    def __init__(self, execution_id: _Optional[str] = ..., position: _Optional[str] = ...) -> None: ...
 
 class ListExecutionsRequest(_message.Message):
     __slots__ = ("definition", "status", "correlation", "cursor", "limit", "read", "query", "text", "sort", "count", "tally", "search", "time_zone")
@@ -393,30 +427,34 @@ class ExecutionChange(_message.Message):
     def __init__(self, kind: _Optional[str] = ..., time: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[Execution.Status, str]] = ..., task_id: _Optional[str] = ..., ref: _Optional[str] = ..., task_status: _Optional[_Union[_task_pb2.Task.Status, str]] = ..., retry: _Optional[int] = ..., retries: bool = ..., delay_millis: _Optional[int] = ..., queue: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class SignalExecutionRequest(_message.Message):
-    __slots__ = ("execution_id", "ref", "status", "output", "reason", "request_id")
+    __slots__ = ("execution_id", "ref", "status", "output", "reason", "request_id", "key")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     REF_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
     OUTPUT_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     ref: str
     status: _task_pb2.Task.Status
     output: str
     reason: str
     request_id: str
-    def __init__(self, execution_id: _Optional[str] = ..., ref: _Optional[str] = ..., status: _Optional[_Union[_task_pb2.Task.Status, str]] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., request_id: _Optional[str] = ...) -> None: ...
+    key: str
+    def __init__(self, execution_id: _Optional[str] = ..., ref: _Optional[str] = ..., status: _Optional[_Union[_task_pb2.Task.Status, str]] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., request_id: _Optional[str] = ..., key: _Optional[str] = ...) -> None: ...
 
 class SignalExecutionResponse(_message.Message):
-    __slots__ = ("task_id", "position", "kept")
+    __slots__ = ("task_id", "position", "kept", "duplicate")
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     KEPT_FIELD_NUMBER: _ClassVar[int]
+    DUPLICATE_FIELD_NUMBER: _ClassVar[int]
     task_id: str
     position: str
     kept: bool
-    def __init__(self, task_id: _Optional[str] = ..., position: _Optional[str] = ..., kept: bool = ...) -> None: ...
+    duplicate: bool
+    def __init__(self, task_id: _Optional[str] = ..., position: _Optional[str] = ..., kept: bool = ..., duplicate: bool = ...) -> None: ...
 
 class PushMessageRequest(_message.Message):
     __slots__ = ("execution_id", "body", "request_id")

@@ -21,6 +21,10 @@ class CallKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     CALL_KIND_STATE: _ClassVar[CallKind]
     CALL_KIND_COMPENSATION: _ClassVar[CallKind]
     CALL_KIND_CANCELLATION: _ClassVar[CallKind]
+    CALL_KIND_REQUEST: _ClassVar[CallKind]
+    CALL_KIND_REPLY: _ClassVar[CallKind]
+    CALL_KIND_CALLBACK: _ClassVar[CallKind]
+    CALL_KIND_SEND: _ClassVar[CallKind]
 CALL_KIND_UNSPECIFIED: CallKind
 CALL_KIND_STEP: CallKind
 CALL_KIND_TASK: CallKind
@@ -32,18 +36,34 @@ CALL_KIND_VALUE: CallKind
 CALL_KIND_STATE: CallKind
 CALL_KIND_COMPENSATION: CallKind
 CALL_KIND_CANCELLATION: CallKind
+CALL_KIND_REQUEST: CallKind
+CALL_KIND_REPLY: CallKind
+CALL_KIND_CALLBACK: CallKind
+CALL_KIND_SEND: CallKind
 
 class RegisterFunctionRequest(_message.Message):
-    __slots__ = ("name", "version", "protocol", "triggers")
+    __slots__ = ("name", "version", "protocol", "triggers", "requests", "entity")
     NAME_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     PROTOCOL_FIELD_NUMBER: _ClassVar[int]
     TRIGGERS_FIELD_NUMBER: _ClassVar[int]
+    REQUESTS_FIELD_NUMBER: _ClassVar[int]
+    ENTITY_FIELD_NUMBER: _ClassVar[int]
     name: str
     version: int
     protocol: int
     triggers: TriggerList
-    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., protocol: _Optional[int] = ..., triggers: _Optional[_Union[TriggerList, _Mapping]] = ...) -> None: ...
+    requests: _containers.RepeatedCompositeFieldContainer[RequestDeclaration]
+    entity: str
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., protocol: _Optional[int] = ..., triggers: _Optional[_Union[TriggerList, _Mapping]] = ..., requests: _Optional[_Iterable[_Union[RequestDeclaration, _Mapping]]] = ..., entity: _Optional[str] = ...) -> None: ...
+
+class RequestDeclaration(_message.Message):
+    __slots__ = ("name", "starts")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    STARTS_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    starts: bool
+    def __init__(self, name: _Optional[str] = ..., starts: bool = ...) -> None: ...
 
 class RegisterFunctionResponse(_message.Message):
     __slots__ = ("existing", "position", "protocol", "triggers")
@@ -227,7 +247,7 @@ class ListCallsResponse(_message.Message):
     def __init__(self, journal: _Optional[_Union[Journal, _Mapping]] = ..., position: _Optional[str] = ...) -> None: ...
 
 class NewCall(_message.Message):
-    __slots__ = ("ref", "kind", "name", "digest", "input", "local", "compensation", "version", "millis", "until", "shielded", "compensated_by", "interrupted", "replaces")
+    __slots__ = ("ref", "kind", "name", "digest", "input", "local", "compensation", "version", "millis", "until", "shielded", "compensated_by", "interrupted", "replaces", "key", "domain", "request", "rejects", "child", "validated")
     REF_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
@@ -242,6 +262,12 @@ class NewCall(_message.Message):
     COMPENSATED_BY_FIELD_NUMBER: _ClassVar[int]
     INTERRUPTED_FIELD_NUMBER: _ClassVar[int]
     REPLACES_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    DOMAIN_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
+    REJECTS_FIELD_NUMBER: _ClassVar[int]
+    CHILD_FIELD_NUMBER: _ClassVar[int]
+    VALIDATED_FIELD_NUMBER: _ClassVar[int]
     ref: str
     kind: CallKind
     name: str
@@ -256,10 +282,16 @@ class NewCall(_message.Message):
     compensated_by: str
     interrupted: bool
     replaces: str
-    def __init__(self, ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., input: _Optional[str] = ..., local: bool = ..., compensation: bool = ..., version: _Optional[int] = ..., millis: _Optional[int] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., shielded: bool = ..., compensated_by: _Optional[str] = ..., interrupted: bool = ..., replaces: _Optional[str] = ...) -> None: ...
+    key: str
+    domain: str
+    request: str
+    rejects: bool
+    child: bool
+    validated: bool
+    def __init__(self, ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., input: _Optional[str] = ..., local: bool = ..., compensation: bool = ..., version: _Optional[int] = ..., millis: _Optional[int] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., shielded: bool = ..., compensated_by: _Optional[str] = ..., interrupted: bool = ..., replaces: _Optional[str] = ..., key: _Optional[str] = ..., domain: _Optional[str] = ..., request: _Optional[str] = ..., rejects: bool = ..., child: bool = ..., validated: bool = ...) -> None: ...
 
 class RecordedCall(_message.Message):
-    __slots__ = ("id", "ref", "kind", "name", "digest", "outcome", "entry", "output", "reason", "compensation", "compensated_by", "changed_arguments", "cleanup")
+    __slots__ = ("id", "ref", "kind", "name", "digest", "outcome", "entry", "output", "reason", "compensation", "compensated_by", "changed_arguments", "cleanup", "request", "unvalidated")
     class Outcome(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         OPEN: _ClassVar[RecordedCall.Outcome]
@@ -287,6 +319,8 @@ class RecordedCall(_message.Message):
     COMPENSATED_BY_FIELD_NUMBER: _ClassVar[int]
     CHANGED_ARGUMENTS_FIELD_NUMBER: _ClassVar[int]
     CLEANUP_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
+    UNVALIDATED_FIELD_NUMBER: _ClassVar[int]
     id: int
     ref: str
     kind: CallKind
@@ -300,7 +334,9 @@ class RecordedCall(_message.Message):
     compensated_by: str
     changed_arguments: bool
     cleanup: bool
-    def __init__(self, id: _Optional[int] = ..., ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., outcome: _Optional[_Union[RecordedCall.Outcome, str]] = ..., entry: _Optional[int] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., compensation: bool = ..., compensated_by: _Optional[str] = ..., changed_arguments: bool = ..., cleanup: bool = ...) -> None: ...
+    request: str
+    unvalidated: bool
+    def __init__(self, id: _Optional[int] = ..., ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., outcome: _Optional[_Union[RecordedCall.Outcome, str]] = ..., entry: _Optional[int] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., compensation: bool = ..., compensated_by: _Optional[str] = ..., changed_arguments: bool = ..., cleanup: bool = ..., request: _Optional[str] = ..., unvalidated: bool = ...) -> None: ...
 
 class Journal(_message.Message):
     __slots__ = ("task_id", "entries", "calls", "next")
@@ -351,11 +387,13 @@ class CallNote(_message.Message):
         CLEANUP: _ClassVar[CallNote.Kind]
         REJECTED_SIGNAL: _ClassVar[CallNote.Kind]
         UNUSED: _ClassVar[CallNote.Kind]
+        ACCEPTED: _ClassVar[CallNote.Kind]
     KIND_UNSPECIFIED: CallNote.Kind
     CHANGED_ARGUMENTS: CallNote.Kind
     CLEANUP: CallNote.Kind
     REJECTED_SIGNAL: CallNote.Kind
     UNUSED: CallNote.Kind
+    ACCEPTED: CallNote.Kind
     REF_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
@@ -379,20 +417,26 @@ class SuspendFunction(_message.Message):
     def __init__(self) -> None: ...
 
 class ReturnFunction(_message.Message):
-    __slots__ = ("output",)
+    __slots__ = ("output", "entity_state", "delete_entity")
     OUTPUT_FIELD_NUMBER: _ClassVar[int]
+    ENTITY_STATE_FIELD_NUMBER: _ClassVar[int]
+    DELETE_ENTITY_FIELD_NUMBER: _ClassVar[int]
     output: str
-    def __init__(self, output: _Optional[str] = ...) -> None: ...
+    entity_state: str
+    delete_entity: bool
+    def __init__(self, output: _Optional[str] = ..., entity_state: _Optional[str] = ..., delete_entity: bool = ...) -> None: ...
 
 class FailFunction(_message.Message):
-    __slots__ = ("reason", "output", "cause")
+    __slots__ = ("reason", "output", "cause", "unhandled")
     REASON_FIELD_NUMBER: _ClassVar[int]
     OUTPUT_FIELD_NUMBER: _ClassVar[int]
     CAUSE_FIELD_NUMBER: _ClassVar[int]
+    UNHANDLED_FIELD_NUMBER: _ClassVar[int]
     reason: str
     output: str
     cause: str
-    def __init__(self, reason: _Optional[str] = ..., output: _Optional[str] = ..., cause: _Optional[str] = ...) -> None: ...
+    unhandled: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, reason: _Optional[str] = ..., output: _Optional[str] = ..., cause: _Optional[str] = ..., unhandled: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class CancelFunction(_message.Message):
     __slots__ = ()
