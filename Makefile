@@ -38,7 +38,7 @@ LOCAL_PACKAGES ?= $(CURDIR)/bin/packages
 local-packages: $(if $(PAWL_BINARY),,program) ## wheels and npm packages of the SDKs and of bin/pawl or PAWL_BINARY, for this machine, in bin/packages
 	$(GO) run ./cmd/dist -local -program '$(or $(PAWL_BINARY),bin/pawl)' -version 0.0.0 -only sdks,servers -out '$(LOCAL_PACKAGES)'
 
-.PHONY: quick test-all test-long test-compiling test-race test-build test-all-build go-packages release-check corpus
+.PHONY: quick test-all test-long test-fsm test-compiling test-race test-build test-all-build go-packages release-check corpus
 quick: ## lint and short tests for the uncommitted change; SINCE=main adds commits, DEEP=1 tests all dependents
 	@. .ci/env && $(GO) run ./cmd/quick -go '$(GO)' -since '$(SINCE)' $(if $(DEEP),-deep)
 
@@ -55,6 +55,10 @@ COMPILING_PAGES = ^Test(QuickStarts|Examples)Run$$
 # CI sets LONG_TESTS in the environment, to the tests that "make test" skipped or reduced.
 test-long: test-all-build
 	$(GO) test $(TEST_FLAGS) -timeout 20m -run "^($${LONG_TESTS:-.*})$$" -skip '$(COMPILING_PAGES)|ScrapeConfiguration' $$($(GO) list ./... | grep -vxF "$$($(GO) list $(COMPILING))")
+
+# CI runs these tests of test-long beside another suite, because they do not depend on real time.
+test-fsm: ## the tests of the state machine at full size
+	$(GO) test $(TEST_FLAGS) -timeout 20m -run "^($${LONG_TESTS:-.*})$$" ./fsm
 
 test-compiling: test-all-build
 	$(GO) test $(TEST_FLAGS) $(COMPILING)

@@ -25,7 +25,7 @@ func (o *output) remaining(required []testID) []testID {
 	})
 }
 
-// selectTests returns the environment variable that limits test-long to these tests.
+// selectTests returns the environment variable that limits test-long and test-fsm to these tests.
 func selectTests(tests []testID) string {
 	names := make([]string, len(tests))
 	for i, id := range tests {

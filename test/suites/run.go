@@ -121,11 +121,11 @@ func (r runner) run(ctx context.Context, out *output, s suite, setup time.Durati
 	ctx, cancel := s.withTimeout(ctx, setup)
 	defer cancel()
 	required, variables := r.required[s.target], []string{}
-	if s.target == defaultSuite && r.short != nil {
+	if s.afterShort && r.short != nil {
 		required = r.short.remaining(required)
 		variables = append(variables, selectTests(required))
 	}
-	err := runMake(ctx, out, s.target, variables...)
+	err := s.make(ctx, out, s.target, variables...)
 	if len(out.failed) > 0 {
 		return cmp.Or(context.Cause(ctx), reportTests(out, "failed", out.failed))
 	}
@@ -146,9 +146,9 @@ func (r runner) setUp(ctx context.Context, out *output, s suite) error {
 	ctx, cancel := s.withTimeout(ctx, 0)
 	defer cancel()
 	for attempt := 1; ; attempt++ {
-		err := runMake(ctx, out, s.download)
+		err := s.make(ctx, out, s.download)
 		if err == nil {
-			return runMake(ctx, out, s.build)
+			return s.make(ctx, out, s.build)
 		}
 		if attempt == downloadAttempts || ctx.Err() != nil {
 			return err
@@ -158,13 +158,16 @@ func (r runner) setUp(ctx context.Context, out *output, s suite) error {
 	}
 }
 
-// runMake makes the targets, which are separated by spaces, and then kills the processes that they left behind.
-func runMake(ctx context.Context, out *output, targets string, variables ...string) error {
+// make makes the targets, which are separated by spaces, and then kills the processes that they left behind.
+func (s suite) make(ctx context.Context, out *output, targets string, variables ...string) error {
 	if targets == "" {
 		return nil
 	}
-	args := []string{"--keep-going", "--no-print-directory", "TEST_FLAGS=-vet=off -count=1 -json"}
-	c := exec.CommandContext(ctx, "make", append(args, strings.Fields(targets)...)...)
+	args := []string{"make", "--keep-going", "--no-print-directory", "TEST_FLAGS=-vet=off -count=1 -json"}
+	if s.background {
+		args = append([]string{"nice", "-n", "39"}, args...)
+	}
+	c := exec.CommandContext(ctx, args[0], append(args[1:], strings.Fields(targets)...)...)
 	// Inherited options, such as -j or -i, would run parts of a suite at the same time or hide their failures.
 	c.Env = slices.Concat(os.Environ(), variables, []string{"MAKEFLAGS="})
 	c.Stdout, c.Stderr, c.WaitDelay = out, out, stopDelay

@@ -171,7 +171,7 @@ func TestLong(t *testing.T) { SkipIfShort(t) }
 func TestLongPart(t *testing.T) { t.Run("part", func(t *testing.T) { SkipIfShort(t) }) }
 func TestRandom(t *testing.T) { t.Run("part", func(t *testing.T) { Runs(t, 10) }) }
 `})
-	table := []suite{{target: shortSuite, timeout: 5 * time.Minute}, {target: defaultSuite, timeout: 5 * time.Minute}}
+	table := []suite{{target: shortSuite, timeout: 5 * time.Minute}, {target: defaultSuite, afterShort: true, timeout: 5 * time.Minute}}
 	required, _, err := assignTests(table)
 	if err != nil {
 		t.Fatal(err)
@@ -201,6 +201,16 @@ func TestPairedSuitesRunAtTheSameTime(t *testing.T) {
 	err := runner{out: &out}.runAll(t.Context(), table)
 	if err == nil || err.Error() != "1 of 2 suites failed: read" || !strings.Contains(out.String(), "passed\n\n==> make read\nhello\n") {
 		t.Errorf("got %v, want separate outputs and the failure of read:\n%s", err, &out)
+	}
+}
+
+func TestBackgroundSuiteHasTheLowestPriority(t *testing.T) {
+	seed.SkipIfShort(t) // needs GNU nice
+	inRepository(t, map[string]string{"Makefile": "show: ; @echo priority $$(nice)\n"})
+	var out strings.Builder
+	err := runner{out: &out}.runAll(t.Context(), []suite{{target: "show", background: true, timeout: time.Minute}})
+	if err != nil || !strings.Contains(out.String(), "priority 19\n") {
+		t.Errorf("got %v, want priority 19:\n%s", err, &out)
 	}
 }
 

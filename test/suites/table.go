@@ -13,8 +13,13 @@ type suite struct {
 	download string
 	// build lists the make targets that compile for the suite. They finish before the suite starts.
 	build string
-	// beside names the previous suite, if the two mostly wait and can therefore run at the same time.
+	// beside names the previous suite, if the two can run at the same time because one or both mostly wait.
 	beside string
+	// background runs the suite at the lowest CPU priority, so that it uses only the time in which the suite beside it
+	// waits. It must not depend on real time.
+	background bool
+	// afterShort limits the suite to the tests that shortSuite has skipped or reduced.
+	afterShort bool
 	// goTests selects the Go tests that must pass in this suite; a skipped test or subtest fails it. A selector is
 	// a directory, optionally followed by a space and a regular expression for test names.
 	goTests []string
@@ -42,13 +47,13 @@ var groupTimeouts = map[string]time.Duration{ci: 88 * minutes, release: 345 * mi
 
 // suites lists all suites in the order in which they run. Directories are patterns for path.Match.
 var suites = []suite{
-	{target: "lint", group: ci, timeout: 20 * minutes, download: "go-packages"},
 	{target: "test", group: ci, timeout: 15 * minutes, download: "go-packages", build: "test-build",
 		goTests: []string{"sdk/sdktest ^TestExecutionsOutliveTheLeader$"}},
-	{target: "test-all", group: ci, timeout: 40 * minutes, download: "go-packages", build: "test-all-build",
+	{target: "test-all", group: ci, timeout: 40 * minutes, download: "go-packages", build: "test-all-build", afterShort: true,
 		otherTests: []string{quickstart + "go", quickstart + "go-json"}},
 	{target: "demo", group: ci, timeout: 10 * minutes, download: "go-packages"},
 	{target: "chaos", group: ci, timeout: 30 * minutes, download: "go-packages", build: "chaos-build"},
+	{target: "lint", group: ci, timeout: 30 * minutes, download: "go-packages", beside: "chaos", background: true},
 	{target: "upgrade", group: ci, timeout: 20 * minutes, download: "upgrade-packages", build: "upgrade-build",
 		goTests: []string{"test/upgrade Upgraded"}},
 	{target: "conformance", group: ci, timeout: 15 * minutes, download: "conformance-packages", build: "program python-sdk-build typescript-sdk-build",
@@ -68,6 +73,8 @@ var suites = []suite{
 	{target: "console-check", group: ci, timeout: 10 * minutes, download: "console-packages"},
 	{target: "console-test", group: ci, timeout: 15 * minutes, download: "console-packages chromium-packages",
 		otherTests: []string{"web/test"}},
+	{target: "test-fsm", group: ci, timeout: 25 * minutes, download: "go-packages", beside: "console-test", background: true, afterShort: true,
+		goTests: []string{"fsm"}},
 	{target: "conductor-go", group: ci, timeout: 10 * minutes, download: "conductor-go-packages", build: "program conductor-go-build",
 		goTests: []string{clients + "go"}},
 	{target: "conductor-python", group: ci, timeout: 10 * minutes, download: "conductor-python-packages", beside: "conductor-go",
