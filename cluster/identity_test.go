@@ -197,9 +197,9 @@ func TestLeaseReachesTheNodeOfItsWorkerWhole(t *testing.T) {
 	l.Schema.Source = nil
 	l.Key.First.Exec = l.Task.Exec
 	w := &wire.Writer{}
-	writeResumable(w, &l)
+	writeWithEntity(w, &l)
 	r := &wire.Reader{Rest: w.Buf}
-	if got := readResumable(r); r.Err != nil || len(r.Rest) != 0 || !cmp.Equal(got, l) {
+	if got := readWithEntity(r); r.Err != nil || len(r.Rest) != 0 || !cmp.Equal(got, l) {
 		t.Errorf("%s (%v)", cmp.Diff(l, got), r.Err)
 	}
 	l.Checkpoint, l.RequestContext = nil, ""

@@ -138,7 +138,9 @@ func (s *Slots) send() {
 // unknown version gets the newest one. If it cannot read that, it takes the leases from its own log.
 func (s *Slots) leaseFormat(node fsm.NodeID, guarded bool) (peer.Kind, func(*wire.Writer, *fsm.Leased)) {
 	switch h, known := s.links.Remote(node); {
-	case !known || h.MaxVersion >= uint16(fsm.Checkpoints):
+	case !known || h.MaxVersion >= uint16(fsm.Interaction):
+		return peer.EntityLeases, writeWithEntity
+	case h.MaxVersion >= uint16(fsm.Checkpoints):
 		return peer.ResumableLeases, writeResumable
 	case h.MaxVersion >= uint16(fsm.KeysSurviveRestores):
 		return peer.IdentifiedLeases, writeIdentified
@@ -346,5 +348,17 @@ func writeResumable(w *wire.Writer, l *fsm.Leased) {
 func readResumable(r *wire.Reader) fsm.Leased {
 	l := readIdentified(r)
 	l.Checkpoint, l.RequestContext = append([]byte(nil), r.Bytes()...), fsm.RequestContext(r.Text())
+	return l
+}
+
+// writeWithEntity adds the field of State version 16 to writeResumable.
+func writeWithEntity(w *wire.Writer, l *fsm.Leased) {
+	writeResumable(w, l)
+	w.Bytes(l.EntityState)
+}
+
+func readWithEntity(r *wire.Reader) fsm.Leased {
+	l := readResumable(r)
+	l.EntityState = append([]byte(nil), r.Bytes()...)
 	return l
 }

@@ -211,6 +211,8 @@ func (s *State) doItem(i item) (again bool) {
 		return s.forceMore(e, i)
 	case itemAdmit:
 		s.beginAdmitted(e.id)
+	case itemEntityDeadlock:
+		s.breakEntityDeadlock(e)
 	case itemJoined:
 		return s.hearJoined(e, i)
 	default:

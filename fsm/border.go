@@ -83,10 +83,14 @@ type Leased struct {
 	// Checkpoint is the JSON object that an earlier lease or attempt has stored, or nil. It is read only.
 	Checkpoint     []byte
 	RequestContext RequestContext
+	// EntityState is the state of a method's entity, unless Replay is set. It is read only.
+	EntityState []byte
 }
 
 // PayloadBytes returns the total size of the lease's payloads.
-func (l *Leased) PayloadBytes() int { return len(l.Input) + len(l.Checkpoint) + len(l.RequestContext) }
+func (l *Leased) PayloadBytes() int {
+	return len(l.Input) + len(l.Checkpoint) + len(l.RequestContext) + len(l.EntityState)
+}
 
 // StreamID names a worker's connection on its node; never used twice within a boot.
 type StreamID uint64
@@ -152,15 +156,17 @@ type Applied struct {
 	Ends    []End // of the executions that have ended, those whose output is at hand
 	// CallResults has the new journal entries of leased functions, except those that their workers reported themselves.
 	CallResults []CallResult
-	Unused      []Offer
-	Spent       int          // of MaxEntrySteps, by the commands
-	Worked      int          // of Entry.Work, by timers and the agenda
-	Produced    int          // bytes of payloads that templates have produced
-	Expired     int          // leases whose workers were silent for too long
-	Members     bool         // the members of the cluster have changed
-	Ready       []QueueReady // queues whose number of ready tasks changed
-	Permits     []LimitFree  // limits whose free permits changed
-	NextDue     Millis       // earliest timer; 0 when there is none
+	// Hints has the leases whose hints have changed. It may include those of rejected commands.
+	Hints    []LeaseHint
+	Unused   []Offer
+	Spent    int          // of MaxEntrySteps, by the commands
+	Worked   int          // of Entry.Work, by timers and the agenda
+	Produced int          // bytes of payloads that templates have produced
+	Expired  int          // leases whose workers were silent for too long
+	Members  bool         // the members of the cluster have changed
+	Ready    []QueueReady // queues whose number of ready tasks changed
+	Permits  []LimitFree  // limits whose free permits changed
+	NextDue  Millis       // earliest timer; 0 when there is none
 	// DueHints lists queues of the delayed tasks that come due next, at most MaxReach.
 	DueHints []Queue
 	More     bool // due timers or agenda are left: an entry with Work should follow at once

@@ -276,6 +276,9 @@ func (s *State) hear(t *task, c *execution) {
 	if c.status != Completed {
 		p := s.planOf(c)
 		reason = join("Sub workflow ", p.Name, ".", itoa(int64(p.Version)), "/", c.id.String(), " failure reason: ", c.reason)
+		if c.status == Failed && s.isMethod(c) {
+			reason = c.reason
+		}
 		status = s.childOutcome(r.e, t, childFailure(c.status))
 	}
 	t = s.endTask(r, t, status, reason)

@@ -78,9 +78,9 @@ func (s *State) drains(e *execution) bool {
 	return false
 }
 
-// atBarrier reports whether e must wait for a live child or a revoked lease before it compensates or ends.
+// atBarrier reports whether e must wait for a live child, a revoked lease or its entity's lock before it compensates or ends.
 func (s *State) atBarrier(e *execution) bool {
-	busy := e.liveChildren > 0 || s.lastRevoked(e).expires > s.now
+	busy := e.liveChildren > 0 || e.waitsForEntity() || s.lastRevoked(e).expires > s.now
 	return busy && (s.pendingCompensations(e) > 0 || s.keepsPermit(e))
 }
 
@@ -164,6 +164,7 @@ func (s *State) updateBarriers(e *execution, t *task, status TaskStatus) {
 // revokeLease runs before an attempt ends without its worker's report. It adds the lease to the barriers of the
 // attempt's execution and of its ancestors.
 func (s *State) revokeLease(e *execution, t *task) {
+	s.blockEntities(e, t)
 	if t.place != placeLeased || t.job != jobNone || e.isFunctionTask(t) || s.isUndoTask(e, t) || !s.since(compensationsAwaitTree) {
 		return
 	}
@@ -196,6 +197,9 @@ func (s *State) leaseExpiry(e *execution, t *task) (at Millis) {
 
 // releaseRevokedLease removes the lease of an attempt from all barriers, because its worker has finished.
 func (s *State) releaseRevokedLease(e *execution, id TaskID) {
+	if s.unblockEntities(e, id) {
+		e, _ = s.executions.Get(e.id) // it may have received the lock
+	}
 	ofTask := func(l revokedLease) bool { return l.task == id }
 	for ; e != nil; e = s.parentOf(e) {
 		if e.saga != nil && !e.loaded() && slices.ContainsFunc(e.saga.revoked, ofTask) {

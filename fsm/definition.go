@@ -92,6 +92,9 @@ func (s *State) compileAsked(source []byte, compile func([]byte) (*def.Plan, []d
 	if s.since(StepOptions) {
 		problems, asks = append(problems, compiled.Options.Problems...), slices.Concat(asks, compiled.Options.Asks)
 	}
+	if s.since(StepOptions) && !s.since(Interaction) {
+		problems = append(problems, compiled.EntityProblems...)
+	}
 	for _, a := range asks {
 		if t, ok := s.taskTypes.Get(a.Name); !ok || !a.Given(t.parsed) {
 			problems = append(problems, a.Problem)
@@ -140,6 +143,9 @@ func (c *PutDefinition) do(s *State) (Result, *Rejection) {
 	if compiled == nil {
 		return Result{}, Invalid(problems)
 	}
+	if rej := s.refuseMethodEdit(compiled); rej != nil {
+		return Result{}, rej
+	}
 	if s.sharesSettings(compiled) {
 		return s.putFunction(compiled, c.Overwrite)
 	}
@@ -183,6 +189,7 @@ func (s *State) storeDefinition(compiled *def.Plan) {
 	}
 	s.out.Defined = append(s.out.Defined, s.hintOf(key, compiled.Reach))
 	s.retuneQuota(key.name)
+	s.refreshEntityType(key.name)
 	s.emit(Event{Kind: DefinitionPut, Ref: key.name})
 }
 
@@ -230,6 +237,7 @@ func (c *DeleteDefinition) do(s *State) (Result, *Rejection) {
 		s.out.Defined = append(s.out.Defined, s.hintOf(next.Key(), p.compiled.Reach))
 	}
 	s.retuneQuota(c.Name)
+	s.refreshEntityType(c.Name)
 	s.emit(Event{Kind: DefinitionDeleted, Ref: c.Name})
 	return Result{Version: c.Version}, s.dropOrphanedTriggers(c.Name)
 }

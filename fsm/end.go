@@ -93,6 +93,7 @@ func (s *State) end(r *run, status Status, reason string, how ending) {
 		e.reason = cut(failure)
 	}
 	e.output = output
+	s.endMethod(e)
 	s.listUnconfirmed(e)
 	s.closeSaga(e)
 	r.stop = true
@@ -217,6 +218,7 @@ func (s *State) swept(e *execution) {
 	if e.sweep = sweepNone; cleanedUp {
 		s.reportFailures(e)
 	}
+	s.leaveEntityQueue(e)
 	s.uncountChild(e)
 	s.startAge(e)
 	switch {

@@ -82,6 +82,8 @@ type execution struct {
 	startedBy string
 	// function is nil unless its plan is a durable function.
 	function *functionState
+	// method is nil unless the execution has joined the queue of an entity.
+	method *methodCall
 	// saga is nil until the execution needs it for compensations.
 	saga *saga
 	// sampled is nil unless the execution produces spans.
@@ -103,6 +105,9 @@ func (e *execution) Key() ExecID { return e.id }
 
 // detach gives a copy of an execution its own revival and function state, to change.
 func (e *execution) detach() {
+	if e.method != nil {
+		unshare(&e.method)
+	}
 	if e.revival != nil {
 		v := *e.revival
 		e.revival = &v
@@ -199,4 +204,5 @@ func (e *execution) sagaFields(f *store.Codec) {
 	f.Flag(80, &e.live)
 	f.Flag(81, &e.undoes)
 	store.Num(f, 82, &e.liveChildren)
+	store.Optional(f, 110, &e.method, (*methodCall).fields)
 }

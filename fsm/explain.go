@@ -224,6 +224,9 @@ func (x *explainer) parked(e *execution, t *task) {
 // queued explains an execution that waits for a permit, and names the holders.
 func (x *explainer) queued(e *execution) {
 	switch {
+	case e.waitsForEntity():
+		x.entityLock(e)
+		return
 	case x.s.awaitsParent(e):
 		x.add(Reason{Kind: WhyQuota, Of: []TaskID{{Exec: e.parent.Exec}},
 			Text: join("The execution continues when its parent ", e.parent.Exec.String(), " is admitted. The parent is queued to run again.")})

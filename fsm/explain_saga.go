@@ -7,6 +7,8 @@ func (x *explainer) compensating(e *execution) {
 	left := x.s.pendingCompensations(e)
 	text := join("The execution is compensating and will end as ", e.saga.status.String(), ". ")
 	switch {
+	case e.waitsForEntity():
+		x.entityLock(e)
 	case e.openAll == 0 && x.s.atBarrier(e):
 		text = join(text, x.s.barrierText(e))
 	case !x.s.hasCompensations(e):

@@ -116,8 +116,10 @@ func (s *State) needsReplay(e *execution) bool {
 	if e.function.entries > 0 {
 		return true
 	}
-	for id := range s.fragments.From(TaskID{Exec: e.id}) {
-		return id.Exec == e.id
+	for id, f := range s.fragments.From(TaskID{Exec: e.id}) {
+		if id.Exec != e.id || e.method == nil || f.call.name != def.EntityRef { // the lease carries an entity's state
+			return id.Exec == e.id
+		}
 	}
 	return false
 }
@@ -182,6 +184,7 @@ type RegisterFunction struct {
 	Name     string
 	Version  int32
 	Protocol uint32 // of the worker
+	Entity   string // the entity type, if the function is a method
 }
 
 // maxFunctionName leaves space for the version in the name of the function's queue.
@@ -191,6 +194,7 @@ func (c *RegisterFunction) fields(f *store.Codec) {
 	store.Str(f, 1, &c.Name)
 	store.Signed(f, 2, &c.Version)
 	store.Num(f, 3, &c.Protocol)
+	store.Str(f, 60, &c.Entity)
 }
 
 func (c *RegisterFunction) validate() *Rejection {
@@ -200,12 +204,15 @@ func (c *RegisterFunction) validate() *Rejection {
 	case len(c.Name) > maxFunctionName:
 		return badField("name", "has ", itoa(int64(len(c.Name))), " bytes; at most ", itoa(int64(maxFunctionName)), " are allowed")
 	}
-	return first(checkName("name", c.Name, true), checkProtocol(c.Protocol))
+	return first(checkName("name", c.Name, true), checkProtocol(c.Protocol), c.validateEntity())
 }
 
 func (c *RegisterFunction) do(s *State) (Result, *Rejection) {
 	if !s.since(c.feature().Since) {
 		return Result{}, c.feature().Unavailable()
+	}
+	if rej := s.refuseMethodSwitch(c); rej != nil {
+		return Result{}, rej
 	}
 	d, exists := s.lookup(c.Name, c.Version)
 	if !exists {
@@ -220,6 +227,9 @@ func (c *RegisterFunction) do(s *State) (Result, *Rejection) {
 	}
 	if exists {
 		return Result{Version: c.Version, Repeated: true}, nil
+	}
+	if c.Entity != "" {
+		return s.registerMethod(c)
 	}
 	return (&PutDefinition{Source: def.FunctionDefinition(c.Name, c.Version)}).do(s)
 }

@@ -106,7 +106,7 @@ func (c *AdvanceFunction) masks() (m MaskedFields) {
 }
 
 func (c *AdvanceFunction) payloads() payloadRefs {
-	p := payloadRefs{first: &c.Payload, calls: c.Calls, large: "payload"}
+	p := payloadRefs{first: &c.Payload, third: &c.EntityState, calls: c.Calls, large: "payload"}
 	if c.Done != nil {
 		p.second = &c.Done.Output
 	}
@@ -175,7 +175,7 @@ func (c *AdvanceFunction) validate() *Rejection {
 		}
 	}
 	return first(checkTask("task", c.Task), checkLease(c.Lease), checkObject("output", c.Payload),
-		checkText("reason", c.Reason), checkName("cause", c.Cause, false), checkUnhandled(c.Unhandled), c.validateProtocol())
+		checkText("reason", c.Reason), checkName("cause", c.Cause, false), checkUnhandled(c.Unhandled), c.validateProtocol(), c.validateEntity())
 }
 
 // clone returns a copy whose payloads can be replaced.
@@ -202,6 +202,8 @@ func (c *AdvanceFunction) do(s *State) (Result, *Rejection) {
 	switch {
 	case !e.isFunctionTask(fn):
 		return Result{}, reject(Conflict, "task ", c.Task.String(), " is not a function")
+	case c.changesEntity() && e.method == nil:
+		return Result{}, badField("entity_state", "is allowed only for a method of an entity")
 	case finished:
 		res.Repeated, res.Index, res.Advance = true, fn.doneIndex, &Advanced{Entries: e.function.entries, Released: true}
 		return res, nil
@@ -299,7 +301,11 @@ func (s *State) completeLocal(r *run, c *AdvanceFunction) *Rejection {
 func (s *State) afterAdvance(e *execution, c *AdvanceFunction) (released bool, rej *Rejection) {
 	fn := s.taskAt(e, c.Task.Serial)
 	if c.Then == ThenReturn || c.Then == ThenContinue {
-		if end, refused := s.refusedSuccess(e, c.Then); refused {
+		end, refused := s.refusedSuccess(e, c.Then)
+		if !refused {
+			end, refused = e.stageEntityChange(c)
+		}
+		if refused {
 			_, rej = s.report(fn, end)
 			return true, rej
 		}

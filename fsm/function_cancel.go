@@ -85,12 +85,12 @@ func (e *execution) canceled() bool {
 // unclaimedRun reports whether e is a function without a parent that no worker has ever run. Its schedule terminates
 // it, because canceled runs would accumulate while the workers are down.
 func (e *execution) unclaimedRun() bool {
-	return e.parent == TaskID{} && e.begun == 0 && e.nextSerial <= 2 // the function's own task has serial 1
+	return e.parent == TaskID{} && e.begun == 0 && (e.nextSerial <= 2 || e.method != nil && e.nextSerial == 3) // its own task, and an entity's state
 }
 
 // mustBeReplaced reports whether a child has started to undo its steps. A retry of its parent then starts a new child.
 func (s *State) mustBeReplaced(child *execution) bool {
-	return child.compensating() || child.compensated() ||
+	return child.compensating() || child.compensated() || s.isMethod(child) && child.status.Terminal() && child.status != Completed ||
 		child.canceling() && child.status != Completed && s.since(orphanedFunctionsAreCanceled)
 }
 

@@ -53,8 +53,14 @@ func (c Call) usesInteraction() bool {
 		c.Kind == def.CallChild && c.CompensatedBy != ""
 }
 
-func (c *RegisterFunction) feature() *Feature { return functionFeature(c.Protocol != 0) }
-func (c *CancelExecution) feature() *Feature  { return functionFeature(c.Force) }
+func (c *RegisterFunction) feature() *Feature {
+	if c.Entity != "" {
+		return featureInteraction
+	}
+	return functionFeature(c.Protocol != 0)
+}
+
+func (c *CancelExecution) feature() *Feature { return functionFeature(c.Force) }
 
 // validateProtocol checks the fields that protocol 2 adds to a report.
 func (c *AdvanceFunction) validateProtocol() *Rejection {

@@ -14,6 +14,9 @@ func (s *State) refuseUndoneFunction(e *execution, byParent bool) *Rejection {
 	if e.function == nil {
 		return nil
 	}
+	if rej := s.refuseMethodRepair(e, "retry"); rej != nil {
+		return rej
+	}
 	if e.failedCompensations() > 0 && len(s.undoTasks(e)) > 0 {
 		return undoneRejection(e, "retry")
 	}

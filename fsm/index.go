@@ -41,6 +41,7 @@ func (s *State) moveStatus(e *execution, status Status) {
 		s.endPendingRevival(e, true)
 	case was.Terminal() && !status.Terminal():
 		s.rests(e, 0)
+		_ = s.joinEntityQueue(e) // beginMethod reports an invalid key
 		s.link(e, func(l *links) { l.supersededBy = ExecID{} })
 		if !s.since(uniformAdmission) {
 			s.regainQuota(e)

@@ -80,6 +80,7 @@ func (s *State) joinExecution(r *run, t *task, args *childArgs) {
 	}
 	s.executions.Mut(x).joiners = append(waiting, t.id)
 	s.suspectDeadlockAbove(r.e.id)
+	s.suspectEntityDeadlock(r.e)
 }
 
 // tellJoiners lets those hear of the end of an execution that wait for it and are no parent.

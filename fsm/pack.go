@@ -33,6 +33,7 @@ func (s *State) packBy(p store.Packing) {
 	s.executions.Packer = packerOf(p, (*execution).largestPayload, (*execution).shed)
 	s.executions.Packer.Index = s.signature
 	s.pages.Packer = pagePacker(p)
+	s.entities.Packer = entityPacker(p)
 	s.packTasks(p)
 	s.packCalls(p)
 	s.inbox.Shedder = shedderOf(p, func(m *message, to shedding) { to.shed(&m.body) })

@@ -9,8 +9,8 @@ import (
 
 // payloadRefs points to the payloads of a command: its JSON data, but not its definitions or templates.
 type payloadRefs struct {
-	first, second *[]byte
-	calls         []Call // the input of each
+	first, second, third *[]byte
+	calls                []Call // the input of each
 	// large is set if the payloads may total MaxPayload, in addition to MaxCommandBytes. It names them in errors.
 	large string
 }
@@ -31,6 +31,7 @@ func (r payloadRefs) each(f func(*[]byte)) {
 	}
 	visit(r.first)
 	visit(r.second)
+	visit(r.third)
 	for i := range r.calls {
 		visit(&r.calls[i].Input)
 	}

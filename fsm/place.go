@@ -405,6 +405,9 @@ func (s *State) grant(e *execution, t *task, o Offer) {
 		Step:           n.Type == def.StepType, Key: s.idempotencyKey(t), Context: s.leaseContext(e, t),
 		ValueSeed: s.valueSeed(e, t), Checkpoint: t.progress().checkpoint.given(), RequestContext: e.requestContext(),
 	})
+	if e.method != nil && e.isFunctionTask(t) {
+		s.completeMethodLease(e, &s.out.Grants[len(s.out.Grants)-1])
+	}
 }
 
 // startLease leases a task that is in no queue, and returns the time for which its worker may be silent.

@@ -281,6 +281,8 @@ func (s *State) policyConflicts(p *def.Policy) (problems []def.Problem) {
 		switch path := targetPath(p, field, target); {
 		case p.Workflows != nil && len(others) > 0:
 			add(path, "workflow ", quote(target), " already has the policy ", quote(others[0]), "; a workflow can have one policy")
+		case p.Workflows != nil && s.isMethodName(target):
+			add(path, quote(target), " is a method of an entity, and ", methodLimitAdvice)
 		case p.Workflows != nil && s.hasRateLimitConfig(target):
 			add(path, "workflow ", quote(target), " has a rateLimitConfig; remove it from the definition first, because a workflow cannot have both")
 		case len(others) >= MaxPoliciesOfType:

@@ -68,6 +68,8 @@ func (s *State) startLimitOf(e *execution) limitKey {
 func (s *State) evalStartLimit(e *execution) limitKey {
 	p := s.planOf(e)
 	switch policy := s.startPolicy(p.Name); {
+	case e.method != nil:
+		return ""
 	case policy != nil:
 		return s.policyStartLimit(policy, e)
 	case p.Quota == nil:
@@ -314,6 +316,10 @@ func (s *State) beginAdmitted(id ExecID) {
 // makeFirst makes the first record of an execution, or while its quota is used up one
 // that stands for it.
 func (s *State) makeFirst(r *run) {
+	if s.isMethod(r.e) {
+		s.beginMethod(r)
+		return
+	}
 	if s.admit(r.e) {
 		s.make(r, nodeRef{node: r.p.First}, 0, 0)
 		return
@@ -340,7 +346,7 @@ func (s *State) parkFirst(r *run) {
 
 // unpark makes the real first record in the place of the one that stood for it.
 func (s *State) unpark(r *run, t *task) {
-	if r.e.quotaState == quotaWaits {
+	if r.e.quotaState == quotaWaits || r.e.waitsForEntity() {
 		return
 	}
 	s.dropParked(r.e)
@@ -348,6 +354,7 @@ func (s *State) unpark(r *run, t *task) {
 		r.e.nextSerial, r.e.nextSeq = t.id.Serial, t.seq
 	}
 	s.make(r, t.node, 0, 0)
+	s.recordEntityState(r)
 }
 
 // dropParked takes away the record that stands for the first. An execution that ends

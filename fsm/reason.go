@@ -60,6 +60,7 @@ const (
 	WhyStalled     = "stalled"      // a function or a call whose code cannot continue
 	WhyBreaker     = "breaker"      // the circuit breaker of its key to close, or to allow a probe
 	WhyRetryAfter  = "retry_after"  // the end of the pause that a Retry-After caused for its key
+	WhyEntity      = "entity"       // the lock of its entity
 	WhyDebounce    = "debounce"     // a time without further starts of its key
 	WhyHold        = "hold"         // an operator to close the key or the policy that was opened by hand
 

@@ -53,6 +53,8 @@ type Rejection struct {
 	Exec      ExecID    // AlreadyExists: the execution that has the key; NotFound: the one that is not in State
 	Task      TaskID
 	Got, Want Lease // StaleLease
+	// RetryAfter is set if the same command may succeed after this time.
+	RetryAfter Millis `json:",omitempty"`
 	// Conductor is Conductor's wording of Message, if it has one. Its clients match on it, so
 	// Conductor's API returns it and failure reasons store it.
 	Conductor string

@@ -92,7 +92,7 @@ func (c *CompleteTask) validate() *Rejection {
 func (c *CompleteTask) do(s *State) (Result, *Rejection) {
 	t, done, rej := s.workerFenced(c.Task, c.Lease)
 	if rej != nil {
-		return Result{}, rej
+		return s.lateReport(c.Task, c.Lease, rej)
 	}
 	if done {
 		return again(t), nil
@@ -160,7 +160,7 @@ func (c *FailTask) validate() *Rejection {
 func (c *FailTask) do(s *State) (Result, *Rejection) {
 	t, done, rej := s.workerFenced(c.Task, c.Lease)
 	if rej != nil {
-		return Result{}, rej
+		return s.lateReport(c.Task, c.Lease, rej)
 	}
 	if done {
 		return again(t), nil

@@ -103,11 +103,11 @@ func (c *RerunExecution) do(s *State) (Result, *Rejection) {
 func (s *State) prepareRerun(c *RerunExecution, e *execution, t *task) *Rejection {
 	s.discardSignals(e, "", e.input.bytes(), c.WorkflowInput)
 	if t == nil {
-		return s.prepareRestart(e, c.WorkflowInput)
+		return first(s.refuseMethodRepair(e, "rerun"), s.prepareRestart(e, c.WorkflowInput))
 	}
 	at := s.execOf(t)
 	if at.function != nil {
-		if rej := s.refuseFunctionRerun(t, c.TaskInput); rej != nil {
+		if rej := first(s.refuseMethodRepair(at, "rerun"), s.refuseFunctionRerun(t, c.TaskInput)); rej != nil {
 			return rej
 		}
 		if rej := s.refuseByKeptChildren(at, t); rej != nil {

@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 
+	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
 )
 
@@ -42,7 +43,7 @@ type TaskSecrets struct {
 func (v View) TaskSecrets(id TaskID, lease Lease, open func(name, sealed string) (string, error)) (x TaskSecrets, found bool, err error) {
 	s := v.s()
 	t, ok := s.findTask(id)
-	if !ok {
+	if !ok || t.place == placeParked && s.execOf(t).method != nil { // the entity's state, and its secrets, are not recorded yet
 		return x, false, nil
 	}
 	e := s.execOf(t)
@@ -89,6 +90,9 @@ func (v View) secretNames(e *execution, t *task) (names []string) {
 	l := Leased{Task: t.id, Input: s.fullInput(e.id, inputOfTask(e, t, n)).bytes(), Wants: s.typeOf(n).RuntimeMetadata}
 	seen := map[string]bool{}
 	if e.isFunctionTask(t) {
+		if state := s.recordedEntityState(e); expr.HasEncrypted(state) {
+			l.Input = expr.SetKey(l.Input, def.EntityRef, state)
+		}
 		for _, p := range e.function.secrets {
 			seen[p.Name], names = true, append(names, p.Name)
 		}

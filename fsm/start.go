@@ -142,6 +142,9 @@ func (s *State) start(c *StartExecution, proven bool, startedBy string, origin t
 			}
 		}
 	}
+	if rej := s.refuseMethodStart(compiled, c.Input); rej != nil && proven {
+		return Result{}, rej
+	}
 	p, x := s.intern(compiled), &execution{
 		input: raw(c.Input), corr: c.Correlation, createdBy: c.CreatedBy, event: c.Event,
 		idempotencyKey: c.Key, priority: c.Priority, domains: slices.Clone(c.Domains), startedBy: startedBy, undoes: undoes,
@@ -206,7 +209,7 @@ func (s *State) planToStart(c *StartExecution) (*def.Plan, *Rejection) {
 		if compiled == nil {
 			return nil, Invalid(problems)
 		}
-		return compiled, nil
+		return compiled, s.refuseUnregisteredMethod(compiled)
 	}
 	d, ok := s.lookup(c.Name, c.Version)
 	if !ok {
@@ -270,6 +273,7 @@ func (s *State) addExecution(p *plan, e *execution, origin traceOrigin) *executi
 	s.sample(e, origin)
 	e = s.executions.Insert(e)
 	s.indexExecution(e)
+	_ = s.joinEntityQueue(e) // beginMethod reports an invalid key
 	s.armExecution(e)
 	s.emit(Event{Kind: ExecutionStarted, Exec: e.id, Ref: p.compiled.Name, Status: Running})
 	return e

@@ -186,6 +186,11 @@ func (g *waitGraph) addHolders(n *waitNode) {
 func (g *waitGraph) addWaits(n *waitNode) {
 	switch e, ok := g.s.find(n.exec); {
 	case !ok || e.status.Terminal():
+	case e.waitsForEntity():
+		if holder, ok := g.s.lockHolder(e.method.entity); ok {
+			g.addEdge(n, waitID{exec: holder.id})
+			n.needs = 1
+		}
 	case e.quotaState != quotaWaits:
 		for id := range g.s.waits.From(TaskID{Exec: e.id}) {
 			if id.Exec != e.id || g.left <= 0 {

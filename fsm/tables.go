@@ -106,6 +106,7 @@ type none struct{}
 // tables is everything that State stores but its scalars.
 type tables struct {
 	*store.Set
+	entityTables
 
 	plans       *store.Records[planID, plan, *plan]
 	definitions *store.Records[definitionKey, definition, *definition]
@@ -295,6 +296,7 @@ func (t *tables) enter(set *store.Set) {
 	store.AddRows(set, 100, &t.referenceKeys, cmp.Compare, settingRowFields)
 	store.AddRows(set, 101, &t.oldSecrets, cmp.Compare, oldSecretFields)
 	store.AddRows(set, 110, &t.triggers, compareTrigger, triggerFields)
+	t.enterEntities(set)
 }
 
 // enterFlowControl makes the tables of policies and compensations.

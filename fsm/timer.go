@@ -228,6 +228,10 @@ func (s *State) fireDue() {
 // to; the timer is judged again when that is resumed.
 func (s *State) quarantineTimer(k dueKey, o owner) {
 	s.due.Drop(k)
+	if o.kind == ownerEntity {
+		s.postponeEntityTimer(o)
+		return
+	}
 	if o.kind == ownerSchedule {
 		s.faultSchedule(o.limit)
 		return
@@ -254,6 +258,9 @@ func (s *State) fire(k dueKey, o owner) {
 	switch o.kind {
 	case ownerLimit:
 		s.fireLimit(k, limitKey(o.limit))
+		return
+	case ownerEntity:
+		s.fireEntity(o)
 		return
 	case ownerPolicy:
 		s.firePolicy(o.limit)

@@ -116,7 +116,7 @@ func (s *State) upgradable(c *UpgradeExecution) (*execution, *definition, *Rejec
 		rej = reject(Exhausted, "execution ", e.id.String(), " has reached the limit of ", itoa(MaxUpgrades), " upgrades").
 			inVersion7("The workflow ", s.named(e), " has gone over to another version ", itoa(MaxUpgrades), " times, and may not again")
 	default:
-		rej = s.refuseFunctionUpgrade(e, d)
+		rej = first(s.refuseFunctionUpgrade(e, d), s.refuseMethodUpgrade(e, d, c.Input))
 	}
 	return e, d, rej
 }

@@ -73,7 +73,7 @@ func (s *State) verifyAll() error {
 	}
 	return cmp.Or(s.verifyFragments(), s.verifyCompensations(), s.verifyQueues(), s.verifyRows(), s.verifyIndexes(), s.verifyPlans(), s.verifyDigest(), s.verifyBounds(), s.verifyUploads(),
 		s.verifySeeds(), s.verifyManifest(), s.verifySharedKeys(), s.verifyAccess(), s.verifyRevisions(), s.verifyPolicies(), s.verifyTracing(),
-		s.verifyEqualCalls(), s.verifyStalls(), s.verifyTriggers())
+		s.verifyEqualCalls(), s.verifyStalls(), s.verifyTriggers(), s.verifyEntities())
 }
 
 // recounted is what the records of an execution add up to.
@@ -130,7 +130,7 @@ func (s *State) verifyExecution(e *execution) error {
 	if c.jobs != e.jobs {
 		return broken(name, "jobs is ", itoa(int64(e.jobs)), ", recounted ", itoa(int64(c.jobs)))
 	}
-	if err := cmp.Or(s.verifyStructure(e, &c), s.verifyFunction(e), s.verifySaga(e)); err != nil {
+	if err := cmp.Or(s.verifyStructure(e, &c), s.verifyFunction(e), s.verifySaga(e), s.verifyMethod(e)); err != nil {
 		return broken(name, err.Error())
 	}
 	if err := s.verifyLife(e); err != nil {
@@ -303,7 +303,7 @@ func (s *State) verifyLife(e *execution) error {
 		}
 	}
 	switch {
-	case e.status == Running && e.sweep == sweepNone && e.open == 0 && (e.openAll == 0 && e.liveChildren == 0 && e.due.at == 0 || !e.compensating()) && items == 0 && !s.asked(e):
+	case e.status == Running && e.sweep == sweepNone && e.open == 0 && (e.openAll == 0 && e.liveChildren == 0 && e.due.at == 0 && !e.waitsForEntity() || !e.compensating()) && items == 0 && !s.asked(e):
 		return broken("runs and nothing will move it")
 	case e.faulted && e.status == Running || s.heldFault(e) && !e.faulted:
 		return broken("is at fault, and nobody can resume it")
@@ -383,6 +383,10 @@ func (s *State) verifyRows() error {
 		if o.kind == ownerLimit {
 			if l, ok := s.limits.Get(limitKey(o.limit)); !ok || l.due != k {
 				return broken("timer row has no limit")
+			}
+		} else if o.kind == ownerEntity {
+			if !s.ownsEntityTimer(k, o) {
+				return broken("timer row has no entity")
 			}
 		} else if o.kind == ownerPolicy {
 			if p, ok := s.policies.Get(o.limit); !ok || p.due != k {

@@ -233,7 +233,7 @@ func (v View) HeldElsewhere(node NodeID, boot uint32) iter.Seq[Leased] {
 
 func (v View) info(e *execution, t *task) TaskInfo {
 	i := v.brief(e, t)
-	i.Input, i.Output = v.masked(e, v.s().shownJSON(e, t)), v.masked(e, v.s().render(e, t.output))
+	i.Input, i.Output = v.masked(e, v.s().shownJSON(e, t)), v.maskedOutput(e, t, v.s().render(e, t.output))
 	if checkpoint := t.progress().checkpoint.given(); checkpoint != nil {
 		i.Checkpoint = v.masked(e, checkpoint)
 	}

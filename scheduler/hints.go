@@ -22,6 +22,11 @@ func (h *hints) observe(a *fsm.Applied) {
 			delete(h.old, t)
 		}
 	}
+	for _, x := range a.Hints {
+		if old, ok := h.get(x.Task); ok {
+			h.put(x.Task, hint{own: old.own, reach: x.Hints})
+		}
+	}
 	for i := range a.Grants {
 		g := &a.Grants[i]
 		h.put(g.Task, hint{own: g.Queue, reach: g.Hints})

@@ -55,6 +55,9 @@ func (b *books) followLocked(c *fsm.Command, max int, offers []fsm.Offer) []fsm.
 		for i := range body.Calls {
 			offers = b.callLocked(&body.Calls[i], max, offers)
 		}
+		if body.Then >= fsm.ThenReturn { // the end of a method starts the entity's next call
+			return b.reachLocked(body.Task, false, max, offers)
+		}
 	case *fsm.StartExecution:
 		for _, q := range b.starts.get(body.Name, body.Version) {
 			offers = b.hintLocked(b.domainLocked(q, body.Domains), "", max, offers)

@@ -136,7 +136,7 @@ func Describe(err error) Fault {
 	case errors.As(err, new(*access.DeniedError)):
 		f.Code, f.Definite, f.ConductorName = CodePermissionDenied, true, "ACCESS_DENIED"
 	case errors.As(err, &f.Rejection):
-		f.Code, f.Message = f.Rejection.Code, f.Rejection.Error()
+		f.Code, f.Message, retry = f.Rejection.Code, f.Rejection.Error(), f.Rejection.RetryAfter
 		if errors.As(err, &overloaded) {
 			retry = overloaded.RetryAfter
 		}

@@ -22,7 +22,7 @@ func (f *functions) Register(ctx context.Context, req *apiv1.RegisterFunctionReq
 	if err != nil {
 		return nil, changeError(f.s.noted(err))
 	}
-	out, err := f.s.change(ctx, "", &fsm.RegisterFunction{Name: req.Name, Version: req.Version, Protocol: commandProtocol(req.Protocol)})
+	out, err := f.s.change(ctx, "", &fsm.RegisterFunction{Name: req.Name, Entity: req.Entity, Version: req.Version, Protocol: commandProtocol(req.Protocol)})
 	if err != nil {
 		return nil, err
 	}

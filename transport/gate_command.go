@@ -288,7 +288,7 @@ func commandRequirement(body fsm.Body) (q *requirement, name string) {
 	case *fsm.PauseExecution, *fsm.ResumeExecution, *fsm.RestartExecution, *fsm.RetryExecution, *fsm.RerunExecution, *fsm.SkipTask,
 		*fsm.JumpTo, *fsm.UpgradeExecution, *fsm.SetVariables, *fsm.ResetCallbacks, *fsm.Decide, *fsm.AssignTask, *fsm.EscalateTask,
 		*fsm.PauseQueue, *fsm.ResumeQueue, *fsm.PauseDispatch, *fsm.PauseSchedule, *fsm.ResumeSchedule, *fsm.RunSchedule, *fsm.HoldSchedules,
-		*fsm.CancelExecution, *fsm.CompensateExecution, *fsm.HoldKey:
+		*fsm.CancelExecution, *fsm.CompensateExecution, *fsm.HoldKey, *fsm.SetEntity:
 		return &operateExecution, ""
 	case *fsm.TerminateExecution:
 		return &stopExecution, ""
@@ -297,7 +297,7 @@ func commandRequirement(body fsm.Body) (q *requirement, name string) {
 			return &deleteExecution, ""
 		}
 		return &operateExecution, ""
-	case *fsm.DeleteExecution, *fsm.SetRetention, *fsm.CutRetention:
+	case *fsm.DeleteExecution, *fsm.SetRetention, *fsm.CutRetention, *fsm.DeleteEntity:
 		return &deleteExecution, ""
 	case *fsm.PutDefinition, *fsm.DeleteDefinition, *fsm.PutTaskType, *fsm.DeleteTaskType, *fsm.PutSchema, *fsm.DeleteSchema,
 		*fsm.PutSchedule, *fsm.DeleteSchedule, *fsm.PutHandler, *fsm.DeleteHandler, *fsm.PutWebhook, *fsm.DeleteWebhook,

@@ -45,7 +45,7 @@ var admittedRoles = map[string]string{
 	"viewer operator developer": `
 		DefinitionService Validate Get List GetTaskType ListTaskTypes History; SchemaService Get List Check; PolicyService List Get ListKeys
 		EventService GetHandler ListHandlers ListHandled ListWebhooks; IntegrationService Get List; ListenerService Get List
-		ScheduleService Get List Next Runs; SettingService ListSecrets ListVariables; RetentionService List
+		ScheduleService Get List Next Runs; SettingService ListSecrets ListVariables; RetentionService List; EntityService Types Get List
 		QueueService List Get; WorkerService List; HumanService List; TaskService List
 		ExecutionService Get List Explain Inspect Watch Export Stream; GET /streams/{executionId}; FunctionService Calls Triggers
 		GET /api/metadata/workflow; POST /api/metadata/workflow/validate; GET /api/metadata/workflow/latest-versions
@@ -85,7 +85,7 @@ var admittedRoles = map[string]string{
 		POST /api/queue/update/{workflowId}/{taskRefName}/{status}; POST /api/queue/update/{workflowId}/task/{taskId}/{status}`,
 	"operator developer": `
 		ExecutionService Signal PushMessage Pause Resume Terminate Cancel Compensate Restart Retry Rerun Skip Jump Upgrade SetVariables ResetCallbacks Decide Bulk
-		HumanService Assign Escalate; QueueService Pause Resume; ScheduleService Pause Resume Run; PolicyService Open Close
+		HumanService Assign Escalate; QueueService Pause Resume; ScheduleService Pause Resume Run; PolicyService Open Close; EntityService Set
 		POST /api/tasks/{workflowId}/{status}/signal; POST /api/tasks/{workflowId}/{status}/signal/sync
 		POST /api/tasks/{workflowId}/{taskRefName}/{status}/sync; POST /api/tasks/queue/requeue/{taskType}
 		DELETE /api/workflow/{workflowId}; PUT /api/workflow/{workflowId}/pause; PUT /api/workflow/{workflowId}/resume
@@ -100,7 +100,7 @@ var admittedRoles = map[string]string{
 	"developer": `
 		DefinitionService Apply Test Delete DeleteTaskType Rollback; SchemaService Put Delete; ScheduleService Put Delete; PolicyService Delete
 		EventService PutHandler DeleteHandler PutWebhook DeleteWebhook; IntegrationService Put Delete Check; ListenerService Put Delete Drop
-		SettingService PutSecret DeleteSecret PutVariable DeleteVariable; ExecutionService Delete DeleteTree; RetentionService Set Remove Erase
+		SettingService PutSecret DeleteSecret PutVariable DeleteVariable; ExecutionService Delete DeleteTree; RetentionService Set Remove Erase; EntityService Delete
 		POST PUT /api/metadata/workflow; DELETE /api/metadata/workflow/{name}/{version}; PUT DELETE /api/metadata/workflow/{name}/rate-limit
 		POST PUT /api/metadata/taskdefs; DELETE /api/metadata/taskdefs/{taskType}; POST /api/workflow/test
 		POST PUT DELETE /api/metadata/workflow/{name}/tags; POST PUT DELETE /api/metadata/task/{name}/tags

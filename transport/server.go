@@ -114,6 +114,7 @@ func (s *Server) services() []service {
 	return []service{
 		serviceOf(apiv1connect.NewDefinitionServiceHandler)(&definitions{s}),
 		serviceOf(apiv1connect.NewPolicyServiceHandler)(&policies{s}),
+		serviceOf(apiv1connect.NewEntityServiceHandler)(&entities{s}),
 		serviceOf(apiv1connect.NewExecutionServiceHandler)(&executions{s}),
 		serviceOf(apiv1connect.NewTaskServiceHandler)(&tasks{s}),
 		serviceOf(apiv1connect.NewWorkerServiceHandler)(&workers{s}),

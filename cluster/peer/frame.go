@@ -69,6 +69,9 @@ const IdentifiedLeases Kind = 62
 // ResumableLeases replaces IdentifiedLeases for a node that supports State version 15. Each lease also has its checkpoint and its request context.
 const ResumableLeases Kind = 61
 
+// EntityLeases replaces ResumableLeases for a node that supports State version 16. The lease of a method also has its entity's state.
+const EntityLeases Kind = 60
+
 // What nodes say before they are members of one cluster.
 const (
 	Promise Kind = 64 + iota // asks for, or withdraws, the promise to one initiator

@@ -188,6 +188,7 @@ func (p *parser) codeWholeRules() {
 
 // markCode sets the fields of a plan that concern functions and jobs.
 func (p *parser) markCode(plan *Plan) {
+	plan.Entity, plan.EntityProblems = p.entity, p.entityProblems
 	for _, s := range p.code {
 		plan.InCode = append(plan.InCode, Problem{
 			Path:    s.at.member("name").String(),

@@ -84,6 +84,9 @@ func (p *parser) stepOptions(s *step) {
 	}
 	at, found := s.at.member(optionsMember), &report{strict: true}
 	rec := found.record(at, raw, optionFields)
+	if entity := p.entityOption(s, raw); entity != "" {
+		p.entity, p.entityProblems, found.problems = entity, found.problems, nil
+	}
 	switch {
 	case !rec.flag("keepSignals", false):
 	case s.kind != Wait && s.kind != Yield:

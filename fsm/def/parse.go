@@ -72,6 +72,9 @@ type parser struct {
 	all      []*step // in textual order
 	byRef    map[string]*step
 	asks     []Ask
+	// entity and entityProblems become Plan.Entity and Plan.EntityProblems.
+	entity         string
+	entityProblems []Problem
 	// allowsCode permits the step types $function and $step, and code lists the steps that have them.
 	allowsCode bool
 	code       []*step

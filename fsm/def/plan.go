@@ -88,6 +88,8 @@ type Plan struct {
 	Function bool
 	// Entity is the entity type of which the function is a method, or empty.
 	Entity string
+	// EntityProblems has the problems of a method for State versions without entities.
+	EntityProblems []Problem
 	// RequestTo is the function that a request's definition addresses. It is empty in other definitions.
 	RequestTo string
 	// InCode has a problem for each function and declared step, for State versions that refuse them.

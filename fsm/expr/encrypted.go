@@ -31,6 +31,9 @@ func SplitEncryptedName(name string) (key, ciphertext string, ok bool) {
 // HasEncrypted reports whether raw contains an encrypted reference.
 func HasEncrypted(raw []byte) bool { return findEscape(raw, 0, encryptedBegins) >= 0 }
 
+// HasReference reports whether raw contains a reference to a secret, encrypted or not.
+func HasReference(raw []byte) bool { return findEscape(raw, 0, nameBegins) >= 0 }
+
 // HideEncrypted returns raw with *** in place of each encrypted reference.
 func HideEncrypted(raw []byte) []byte {
 	return mapEncrypted(raw, unchanged, func([]byte) []byte { return []byte("***") })
