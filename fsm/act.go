@@ -27,6 +27,8 @@ func (s *State) actMore(e *execution, i item) (again bool) {
 	}
 	s.spend(1)
 	switch s.nodeOf(e, t.node).Kind {
+	case def.Request:
+		s.deliverRequest(e.id)
 	case def.TerminateWorkflow:
 		return s.terminateMore(e, t, i)
 	case def.UpdateTask:
@@ -42,7 +44,7 @@ func (s *State) actMore(e *execution, i item) (again bool) {
 
 // unfinished is the item that goes on with a record of heldExpand.
 func (s *State) unfinished(e *execution, serial uint32) itemKind {
-	if t, ok := s.tasks.Get(TaskID{Exec: e.id, Serial: serial}); ok && acts(s.nodeOf(e, t.node).Kind) {
+	if t, ok := s.tasks.Get(TaskID{Exec: e.id, Serial: serial}); ok && (acts(s.nodeOf(e, t.node).Kind) || s.nodeOf(e, t.node).Kind == def.Request) {
 		return itemAct
 	}
 	return itemExpand

@@ -57,7 +57,8 @@ func (v View) Awaits(b Body) bool {
 	case *Signal:
 		if e, ok := s.find(c.Exec); ok && e.function != nil {
 			_, waits := s.firstSignalWait(e, c.Ref)
-			return waits
+			callback, named := s.callbackNamed(e, c.Ref)
+			return waits || named && callback.open()
 		}
 		_, rej := s.signaled(c)
 		return rej == nil

@@ -161,7 +161,7 @@ const compileUnit = 1 << 10
 // planOfSource gives the plan of a definition that is not registered. One that many
 // children bring along is compiled once while any of them is there.
 func (s *State) planOfSource(source []byte) (*plan, string) {
-	if p, ok := s.plans.Get(s.planIDs[store.HashRow(source)]); ok && p.over == 0 && bytes.Equal(p.source.raw, source) {
+	if p, ok := s.plans.Get(s.planIDs[store.HashRow(source)]); ok && p.over == 0 && p.compiled.RequestTo == "" && bytes.Equal(p.source.raw, source) {
 		return p, ""
 	}
 	s.spend(1 + len(source)/compileUnit)
@@ -276,7 +276,7 @@ func (s *State) hear(t *task, c *execution) {
 	if c.status != Completed {
 		p := s.planOf(c)
 		reason = join("Sub workflow ", p.Name, ".", itoa(int64(p.Version)), "/", c.id.String(), " failure reason: ", c.reason)
-		if c.status == Failed && s.isMethod(c) {
+		if c.status == Failed && s.isMethod(c) || p.RequestTo != "" {
 			reason = c.reason
 		}
 		status = s.childOutcome(r.e, t, childFailure(c.status))

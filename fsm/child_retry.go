@@ -20,7 +20,7 @@ func (s *State) resumableChild(e *execution, t *task) (*execution, bool) {
 		return nil, false
 	}
 	c, ok := s.find(t.child)
-	return c, ok && c.parent == t.id && (e.function != nil || c.function != nil) && !s.isUndoTask(e, t)
+	return c, ok && c.parent == t.id && (e.function != nil || c.function != nil || c.requestLinks().read) && !s.isUndoTask(e, t)
 }
 
 // mayHaveUndone reports whether a child that has ended without success may have undone some of its work.
@@ -78,6 +78,8 @@ func (s *State) refuseByChildren(e *execution, left *int, selected func(*task) b
 			if c.canceling() {
 				return refuse("is still stopping; wait until execution ", c.id.String(), " ends")
 			}
+		case c.requestLinks().read:
+			return refuse("is a request that its function has read; if it is safe to send it again, run `pawl execution rerun ", e.id.String(), " --from ", t.id.String(), "`")
 		case !s.mayHaveUndone(c):
 			*left -= int(c.nextSerial)
 			if rej := s.refuseByChildren(c, left, anyFailed); rej != nil {
@@ -245,7 +247,7 @@ func (s *State) calledAfter(e *execution, t *task) bool {
 		if scanned++; id.Exec != e.id || f.call.after < t.entry {
 			break
 		}
-		if c := &f.call; scanned > maxRepeatScan || !c.unstarted && (c.kind.HasEffect() || c.kind == def.CallSleep || c.kind == def.CallSignal) {
+		if c := &f.call; scanned > maxRepeatScan || !c.unstarted && (c.kind.HasEffect() || c.kind == def.CallSleep || c.kind.Receives()) {
 			return true
 		}
 	}

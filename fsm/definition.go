@@ -109,7 +109,7 @@ func (s *State) compileAsked(source []byte, compile func([]byte) (*def.Plan, []d
 // Compile compiles a definition as PutDefinition would as of the View, or as
 // StartExecution with mayBeEmpty. It gives the plan or everything that is wrong.
 func (v View) Compile(source []byte, mayBeEmpty bool) (*def.Plan, []def.Problem) {
-	compile := def.Compile
+	compile := v.s().definitionCompiler()
 	if mayBeEmpty {
 		compile = def.CompileInline
 	}
@@ -139,11 +139,15 @@ func (c *PutDefinition) fields(f *store.Codec) {
 func (c *PutDefinition) validate() *Rejection { return checkSource(c.Source) }
 
 func (c *PutDefinition) do(s *State) (Result, *Rejection) {
-	compiled, problems := s.compileAsked(c.Source, def.Compile)
+	compiled, problems := s.compileAsked(c.Source, s.definitionCompiler())
 	if compiled == nil {
 		return Result{}, Invalid(problems)
 	}
 	if rej := s.refuseMethodEdit(compiled); rej != nil {
+		return Result{}, rej
+	}
+	compiled, rej := s.checkRequestEdit(compiled)
+	if rej != nil {
 		return Result{}, rej
 	}
 	if s.sharesSettings(compiled) {
@@ -172,7 +176,7 @@ func (s *State) putDefinition(compiled *def.Plan, overwrite bool) (Result, *Reje
 		return Result{}, rej
 	}
 	s.storeDefinition(compiled)
-	return Result{Version: key.version}, nil
+	return Result{Version: key.version}, s.shareMasksWithRequests(compiled)
 }
 
 // storeDefinition adds or replaces a version without any check.

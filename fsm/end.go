@@ -69,6 +69,9 @@ func (s *State) end(r *run, status Status, reason string, how ending) {
 	if s.replaceRerunTarget(r) {
 		return
 	}
+	if r.p.RequestTo != "" {
+		reason, how = s.interruptRequest(r.e, status, reason, how)
+	}
 	s.unparkToCompensate(r.e)
 	if s.deferFunctionEnd(r, status, reason, how) || s.deferEnd(r, status, reason, how) {
 		s.admitStopping(r.e)
@@ -121,7 +124,7 @@ func (s *State) end(r *run, status Status, reason string, how ending) {
 // closeAfter sweeps what an execution that has ended left open.
 func (s *State) closeAfter(e *execution) {
 	e.revival, e.cutTo = nil, 0
-	if _, _, kept := s.firstRow(e.id, inboxMessages, anyName()); kept && !s.since(messagesOutliveEnd) || e.openAll > 0 || e.ending > 0 || s.heldAny(e) {
+	if _, _, kept := s.firstRow(e.id, inboxMessages, anyName()); kept && !s.since(messagesOutliveEnd) || e.openAll > 0 || e.ending > 0 || s.heldAny(e) || s.pendingCount(e.id) > 0 {
 		e.sweep = sweepClosing
 		s.scratch.soon = append(s.scratch.soon, item{kind: itemClose, exec: e.id})
 		return
@@ -245,7 +248,7 @@ func (s *State) releaseParent(e *execution) {
 	if p, ok := s.executions.Get(e.parent.Exec); ok && p.ending > 0 {
 		p = s.executions.Mut(p)
 		p.ending--
-		if p.ending == 0 && p.openAll == 0 && p.status.Terminal() && p.sweep == sweepClosing {
+		if p.ending == 0 && p.openAll == 0 && p.status.Terminal() && p.sweep == sweepClosing && s.pendingCount(p.id) == 0 {
 			s.swept(p)
 		}
 	}
@@ -255,6 +258,9 @@ func (s *State) releaseParent(e *execution) {
 // leases, and running children are told to end. A record at fault is left for when a
 // person resumes the execution. It reports whether it is through.
 func (s *State) closeRecords(e *execution, from uint32) (next uint32, done bool) {
+	if s.closeRequests(e) {
+		return from, false
+	}
 	s.dropHeld(e)
 	if !s.since(messagesOutliveEnd) {
 		s.dropMessages(e)

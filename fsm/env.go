@@ -360,7 +360,7 @@ func typeName(n *def.Node) *string {
 		return &n.Name
 	case n.Kind == def.Fork || n.Kind == def.DynamicFork:
 		return &forkType
-	case n.Called == def.CallSignal:
+	case n.Called.Receives(), n.Kind == def.Request:
 		return &waitType
 	case n.Called != 0 && n.Kind == def.Noop:
 		return &noopType

@@ -288,6 +288,9 @@ func (x *explainer) waiting(e *execution, t *task) {
 	case t.suspended:
 		x.suspended(e)
 		return
+	case n.Called == def.CallRequest, n.Called == def.CallCallback:
+		x.reception(t, n)
+		return
 	case n.Called == def.CallSleep:
 		x.calledWait(t, "")
 		return
@@ -308,6 +311,8 @@ func (x *explainer) waiting(e *execution, t *task) {
 		}
 	case def.Call:
 		x.say(WhyUpdate, "The call was made. The task is waiting for an external update (asyncComplete).")
+	case def.Request:
+		x.request(e, t)
 	case def.PullMessages:
 		x.say(WhyMessage, "The task is waiting for a message. Send one with `pawl execution message`.")
 	case def.StartWorkflow, def.TerminateWorkflow, def.UpdateTask:

@@ -185,6 +185,7 @@ type RegisterFunction struct {
 	Version  int32
 	Protocol uint32 // of the worker
 	Entity   string // the entity type, if the function is a method
+	Requests []RequestDeclaration
 }
 
 // maxFunctionName leaves space for the version in the name of the function's queue.
@@ -194,6 +195,7 @@ func (c *RegisterFunction) fields(f *store.Codec) {
 	store.Str(f, 1, &c.Name)
 	store.Signed(f, 2, &c.Version)
 	store.Num(f, 3, &c.Protocol)
+	store.List(f, 50, &c.Requests, (*RequestDeclaration).fields)
 	store.Str(f, 60, &c.Entity)
 }
 
@@ -204,10 +206,18 @@ func (c *RegisterFunction) validate() *Rejection {
 	case len(c.Name) > maxFunctionName:
 		return badField("name", "has ", itoa(int64(len(c.Name))), " bytes; at most ", itoa(int64(maxFunctionName)), " are allowed")
 	}
-	return first(checkName("name", c.Name, true), checkProtocol(c.Protocol), c.validateEntity())
+	return first(checkName("name", c.Name, true), checkProtocol(c.Protocol), c.validateEntity(), c.validateRequests())
 }
 
 func (c *RegisterFunction) do(s *State) (Result, *Rejection) {
+	res, rej := c.define(s)
+	if rej != nil {
+		return Result{}, rej
+	}
+	return res, s.registerRequests(c)
+}
+
+func (c *RegisterFunction) define(s *State) (Result, *Rejection) {
 	if !s.since(c.feature().Since) {
 		return Result{}, c.feature().Unavailable()
 	}
@@ -219,7 +229,9 @@ func (c *RegisterFunction) do(s *State) (Result, *Rejection) {
 		d, _ = s.lookup(c.Name, 0)
 	}
 	if d != nil && d.name == c.Name {
-		if p, _ := s.plans.Get(d.plan); !p.compiled.Function {
+		if p, _ := s.plans.Get(d.plan); p.compiled.RequestTo != "" {
+			return Result{}, reject(Conflict, "cannot register function ", quote(c.Name), ": a request of function ", quote(p.compiled.RequestTo), " has that name")
+		} else if !p.compiled.Function {
 			return Result{}, reject(Conflict, "cannot register function ", quote(c.Name), ": version ", itoa(int64(d.version)),
 				" of that name is a JSON workflow; rename the function, or register its definition yourself under a new version: ",
 				string(def.FunctionDefinition(c.Name, max(c.Version, d.version+1))))

@@ -215,8 +215,11 @@ func (c *AdvanceFunction) do(s *State) (Result, *Rejection) {
 	if rej := refuseOldProtocol(e, c.Protocol); rej != nil {
 		return Result{}, rej
 	}
+	e = s.executions.Mut(e)
+	if rej := s.answerRequests(e, c); rej != nil {
+		return Result{}, rej
+	}
 	r := s.enter(e)
-	e = r.e
 	e.function.pinSecrets(c.Pins)
 	fn = s.noteProgress(e, fn, c)
 	if rej := s.completeLocal(r, c); rej != nil {

@@ -108,7 +108,7 @@ func (c *Call) validate() *Rejection {
 		return badField("calls.millis", "the duration and the deadline must be from 0 to ", itoa(int64(maxCallWait)), " ms")
 	}
 	return first(checkName("calls.ref", c.Ref, true), checkName("calls.name", c.Name, true), checkObject("calls.input", c.Input),
-		checkName("calls.compensated_by", c.CompensatedBy, false), checkName("calls.replaces", c.Replaces, false), c.validateDelta())
+		checkName("calls.compensated_by", c.CompensatedBy, false), checkName("calls.replaces", c.Replaces, false), c.validateDelta(), c.validateReception())
 }
 
 func reservedStep(name string) bool { return strings.HasPrefix(name, "$") || def.IsBuiltIn(name) }
@@ -156,6 +156,7 @@ type callInfo struct {
 	undoes         uint32
 	compensatedKey string
 	compensatedBy  string
+	reception      *reception
 }
 
 func (c *callInfo) fields(f *store.Codec) {
@@ -184,6 +185,7 @@ func (c *callInfo) fields(f *store.Codec) {
 	f.Flag(33, &c.childIntact)
 	store.Num(f, 34, &c.childGeneration)
 	f.Flag(35, &c.childLeftEffects)
+	store.Optional(f, 50, &c.reception, (*reception).fields)
 }
 
 // callOf returns the fragment of the call that t is an attempt of.
@@ -262,7 +264,7 @@ func (s *State) admitCall(e *execution, c *Call) *Rejection {
 	switch {
 	case e.nextSeq > MaxFunctionTasks:
 		return reject(Exhausted, "execution ", e.id.String(), " has reached the limit of ", itoa(MaxFunctionTasks), " tasks; a long loop must continue with new input")
-	case c.Kind == def.CallSignal && s.signalWaits(e.id) >= MaxMessages:
+	case c.Kind.ReadsInbox() && s.signalWaits(e.id) >= MaxMessages:
 		return reject(Exhausted, "execution ", e.id.String(), " has reached the limit of ", itoa(MaxMessages), " open waits for signals")
 	case c.recordsCompensation():
 		return s.admitCompensation(e, c)
@@ -278,7 +280,7 @@ func (s *State) admitCall(e *execution, c *Call) *Rejection {
 func (s *State) makeCall(r *run, c *Call, after uint32, fn *task, report *AdvanceFunction) *task {
 	t, n := s.newCall(r, callInfo{
 		kind: c.Kind, name: c.Name, digest: c.Digest, after: after, version: c.Version, compensation: c.Compensation,
-		shielded: c.Shielded, compensatedBy: c.CompensatedBy,
+		shielded: c.Shielded, compensatedBy: c.CompensatedBy, reception: newReception(c),
 	}, c.Ref, c.inputHash(), report.Drops)
 	if c.recordsCompensation() {
 		r.e.mutSaga()
@@ -335,7 +337,7 @@ func (s *State) setCallInput(t *task, c *Call) {
 		b := expr.AppendString([]byte(`{"startWorkflow":{"name":`), c.Name)
 		b = appendInt(append(b, `,"version":`...), int64(c.Version))
 		t.input = raw(append(append(append(b, `,"input":`...), raw(c.Input).bytes()...), "}}"...))
-	case def.CallSleep, def.CallSignal:
+	case def.CallSleep, def.CallSignal, def.CallRequest, def.CallCallback:
 		if t.ready = c.Until; t.ready == 0 && (c.Millis != 0 || c.Kind == def.CallSleep) {
 			t.ready = s.now + c.Millis
 		}
@@ -356,7 +358,7 @@ func untilInput(at Millis) Data {
 func (s *State) addCall(r *run, t *task, n *def.Node) {
 	r.given = t.id.Serial
 	s.addTask(r, t, n)
-	if n.Called == def.CallSignal {
+	if n.Called.ReadsInbox() {
 		s.awaitSignal(r, t)
 	}
 }
@@ -425,7 +427,7 @@ func (s *State) dropCall(r *run, ref string) *Rejection {
 	if rej != nil || s.dropEffect(r, t) {
 		return rej
 	}
-	if t.open() {
+	if t = s.dropCallback(r, t); t.open() {
 		s.cancelChild(t, droppedReason)
 		s.closeCall(r, t, TaskStatusCanceled, droppedReason)
 		return nil
@@ -436,12 +438,12 @@ func (s *State) dropCall(r *run, ref string) *Rejection {
 		t = s.tasks.Mut(t)
 		t.passedOn, t.settled = true, true
 	}
-	if name := s.callOf(t).call.name; s.returnSignal(r.e, t) {
+	if c := &s.callOf(t).call; !c.received().replied && s.returnSignal(r.e, t) {
 		t = s.tasks.Mut(t)
 		t.status, t.reason, t.output, t.entry = TaskStatusCanceled, droppedReason, Data{}, 0
 		s.bad.Put(t.id, none{})
 		s.emitTask(TaskCanceled, t)
-		s.deliverSignal(r, name)
+		s.deliverSignal(r, c.inboxFilter())
 	}
 	return nil
 }

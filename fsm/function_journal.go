@@ -35,6 +35,10 @@ type RecordedCall struct {
 	// CompensatedBy is as in Call. The flags mean that the call has these notes.
 	CompensatedBy             string
 	ChangedArguments, Cleanup bool
+	// Unvalidated means that the worker must accept or reject the result.
+	Unvalidated bool
+	// Request is the request that the call has received or answered.
+	Request TaskID
 }
 
 // CallResult is a new journal entry of a function that is leased to a worker.
@@ -103,6 +107,7 @@ func (s *State) recordedCall(e *execution, f *fragment, t *task) RecordedCall {
 	}
 	if c.Outcome != CallOpen {
 		c.Output, c.Reason = expr.OnlyEncrypted(t.output.bytes()), t.reason
+		c.Request, c.Unvalidated = f.call.received().request, f.call.unvalidated(t)
 	}
 	return c
 }

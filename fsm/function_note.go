@@ -33,8 +33,8 @@ func (n *CallNote) fields(f *store.Codec) {
 }
 
 func (n *CallNote) validate() *Rejection {
-	if n.Kind < NoteChangedArguments || n.Kind > NoteUnused {
-		return badField("notes.kind", "must be CHANGED_ARGUMENTS, CLEANUP, REJECTED_SIGNAL or UNUSED")
+	if n.Kind < NoteChangedArguments || n.Kind > NoteAccepted {
+		return badField("notes.kind", "must be CHANGED_ARGUMENTS, CLEANUP, REJECTED_SIGNAL, UNUSED or ACCEPTED")
 	}
 	return first(checkName("notes.ref", n.Ref, true), checkText("notes.reason", n.Reason))
 }
@@ -46,6 +46,9 @@ func (s *State) applyNote(r *run, n *CallNote, known uint32) *Rejection {
 		return rej
 	}
 	switch x, f := r.e.function, s.callOf(t); {
+	case n.Kind == NoteAccepted: // see answerRequests
+	case n.Kind == NoteRejectedSignal && (f.call.kind == def.CallRequest || f.call.kind == def.CallCallback):
+		s.rejectPayload(r, t, n.Reason, known)
 	case n.Kind == NoteRejectedSignal:
 		return s.rejectSignal(r, t, n.Reason, known)
 	case n.Kind == NoteUnused: // see noteSkippedResults

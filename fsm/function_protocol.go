@@ -54,7 +54,7 @@ func (c Call) usesInteraction() bool {
 }
 
 func (c *RegisterFunction) feature() *Feature {
-	if c.Entity != "" {
+	if c.Entity != "" || len(c.Requests) > 0 {
 		return featureInteraction
 	}
 	return functionFeature(c.Protocol != 0)

@@ -12,7 +12,7 @@ import (
 // children, so with byParent a cancellation alone is no reason.
 func (s *State) refuseUndoneFunction(e *execution, byParent bool) *Rejection {
 	if e.function == nil {
-		return nil
+		return refuseReadRequest(e, "retry")
 	}
 	if rej := s.refuseMethodRepair(e, "retry"); rej != nil {
 		return rej
@@ -84,7 +84,7 @@ func (s *State) refuseFunctionRerun(t *task, input []byte) *Rejection {
 		return reject(Conflict, "cannot rerun from task ", t.id.String(), ": it only records a compensation or a cancellation; choose a step, a child or a wait")
 	case kind.Immediate():
 		return reject(Conflict, "cannot rerun from task ", t.id.String(), ": it is a recorded value or a state change; choose a step, a child or a wait")
-	case len(input) > 0 && (kind == 0 || kind == def.CallSleep):
+	case len(input) > 0 && (kind == 0 || kind == def.CallSleep || kind == def.CallRequest || kind == def.CallCallback):
 		return badField("task_input", "is not allowed for task ", t.id.String(), ", which has no arguments of its own")
 	}
 	return nil
@@ -132,13 +132,16 @@ func (s *State) newCallRerun(e *execution, t *task) *callRerun {
 	if x.entry == 0 { // the function never saw a result, so every later call may depend on its absence
 		x.entry = f.call.after + 1
 	}
+	if f.call.kind == def.CallCallback { // its URLs are deleted, so the steps that have sent them must run again
+		x.entry = f.call.after
+	}
 	return x
 }
 
 // rerunDeletes reports whether the rerun of a function deletes a task.
 func (s *State) rerunDeletes(e *execution, t *task) bool {
 	x := e.revival.call
-	return e.isCall(t) && (t.node.fragment == x.id || s.callOf(t).call.after >= x.entry ||
+	return e.isCall(t) && (x.deletes(s.callOf(t)) ||
 		s.since(undoneWorkIsGuarded) && t.node.fragment > x.id && s.callOf(t).call.compensation)
 }
 
@@ -158,7 +161,7 @@ func (s *State) reopenInFunction(r *run, t *task) {
 	case t.retried:
 	case t.open():
 		s.arm(t)
-	case s.reopenInterrupted(r, t):
+	case s.reopenInterrupted(r, t), s.reopenCallback(r, t):
 	case r.e.isFunctionTask(t):
 		r.e.ended = false
 		s.attemptAgain(r, t)

@@ -15,6 +15,9 @@ func (s *State) signalFunction(e *execution, c *Signal) (Result, *Rejection) {
 	}
 	body := raw(c.Output).bytes()
 	waiting, waits := s.firstSignalWait(e, c.Ref)
+	if t, ok := s.callbackNamed(e, c.Ref); ok && !waits {
+		return s.completeCallback(t, body)
+	}
 	if why := s.fullInbox(e, len(body)); why != "" && !waits {
 		return Result{}, reject(Exhausted, why)
 	}
@@ -23,7 +26,7 @@ func (s *State) signalFunction(e *execution, c *Signal) (Result, *Rejection) {
 	res := Result{Exec: e.id}
 	if waits {
 		res.Task = waiting.id
-		s.takeSignal(r, waiting, c.Ref)
+		s.takeSignal(r, waiting)
 	} else {
 		s.emit(Event{Kind: MessageStored, Exec: e.id, Ref: messageID(e.id, r.e.received).String()})
 	}
@@ -37,7 +40,11 @@ func (s *State) signalWaits(id ExecID) int {
 }
 
 func (s *State) firstSignalWait(e *execution, name string) (*task, bool) {
-	k, _, ok := s.firstRow(e.id, inboxPulls, withName(name))
+	return s.firstInboxWait(e, withName(name))
+}
+
+func (s *State) firstInboxWait(e *execution, filter inboxFilter) (*task, bool) {
+	k, _, ok := s.firstRow(e.id, inboxPulls, filter)
 	if !ok {
 		return nil, false
 	}
@@ -46,18 +53,27 @@ func (s *State) firstSignalWait(e *execution, name string) (*task, bool) {
 
 // awaitSignal gives a new wait the oldest kept signal of its name, or lists it as waiting.
 func (s *State) awaitSignal(r *run, t *task) {
-	if name := s.callOf(t).call.name; !s.takeSignal(r, t, name) {
-		s.inbox.Put(pullKey(t.id), message{name: name})
+	if s.takeSignal(r, t) {
+		return
 	}
+	c := &s.callOf(t).call
+	row := message{name: c.name}
+	if c.kind == def.CallRequest {
+		row.request = &inboxRequest{}
+	}
+	s.inbox.Put(pullKey(t.id), row)
 }
 
 // takeSignal completes a wait with the oldest kept signal of its name, and reports whether there was one.
-func (s *State) takeSignal(r *run, t *task, name string) bool {
-	k, m, ok := s.takeInbox(r.e, inboxMessages, withName(name))
+func (s *State) takeSignal(r *run, t *task) bool {
+	k, m, ok := s.takeInbox(r.e, inboxMessages, s.callOf(t).call.inboxFilter())
 	if !ok {
 		return false
 	}
 	s.fragments.Mut(s.callOf(t)).call.signal = k.n
+	if m.request != nil {
+		s.takeRequest(r.e, t, k, m.request)
+	}
 	s.emit(Event{Kind: SignalReceived, Exec: r.e.id, Serial: t.id.Serial, Ref: t.ref})
 	s.completeInline(r, t, m.body.given())
 	s.linkSender(t.id, m.sender)
@@ -65,9 +81,9 @@ func (s *State) takeSignal(r *run, t *task, name string) bool {
 }
 
 // deliverSignal passes a returned signal to the oldest call that waits for its name.
-func (s *State) deliverSignal(r *run, name string) {
-	if t, ok := s.firstSignalWait(r.e, name); ok {
-		s.takeSignal(r, t, name)
+func (s *State) deliverSignal(r *run, filter inboxFilter) {
+	if t, ok := s.firstInboxWait(r.e, filter); ok {
+		s.takeSignal(r, t)
 	}
 }
 
@@ -81,8 +97,9 @@ func (s *State) returnSignal(e *execution, t *task) bool {
 	if f.call.signal == 0 {
 		return false
 	}
-	s.putInbox(e, inboxMessages, f.call.signal, message{at: t.end, body: raw(t.output.bytes()), name: f.call.name})
-	s.fragments.Mut(f).call.signal = 0
+	s.putInbox(e, inboxMessages, f.call.signal, message{at: t.end, body: raw(t.output.bytes()), name: f.call.name, request: s.returnRequest(e, &f.call)})
+	c := &s.fragments.Mut(f).call
+	c.signal, c.reception = 0, nil
 	return true
 }
 
@@ -97,8 +114,8 @@ func (s *State) beginCalledWait(r *run, t *task, n *def.Node) {
 
 // endWait ends a wait whose deadline has passed.
 func (s *State) endWait(r *run, t *task, n *def.Node) {
-	if n.Called == def.CallSignal {
-		s.emitTask(TaskTimedOut, s.endTask(r, t, TaskStatusTimedOut, join("no signal ", quote(n.Name), " arrived in time")))
+	if n.Called.Receives() {
+		s.emitTask(TaskTimedOut, s.endTask(r, t, TaskStatusTimedOut, join("no ", awaitedText(n), " arrived in time")))
 		return
 	}
 	s.emitTask(TaskCompleted, s.endTask(r, t, TaskStatusCompleted, ""))

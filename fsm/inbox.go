@@ -32,6 +32,7 @@ type UnreadMessage struct {
 	Received Millis
 	Name     string // of a function's signal, or of the WAIT step that a signal is kept for
 	Body     []byte // read only, with the definition's maskedFields hidden
+	Request  ExecID // zero unless the message is a request
 }
 
 // UnreadMessages returns the unread messages of an execution, oldest first.
@@ -42,7 +43,7 @@ func (v View) UnreadMessages(id ExecID) iter.Seq[UnreadMessage] {
 			return
 		}
 		for _, m := range v.s().messagesOf(e) {
-			if !yield(UnreadMessage{ID: messageID(id, m.n), Received: m.at, Name: m.name, Body: v.masked(e, m.body.given())}) {
+			if !yield(UnreadMessage{ID: messageID(id, m.n), Received: m.at, Name: m.name, Request: m.request.execution(), Body: v.masked(e, m.body.given())}) {
 				return
 			}
 		}
@@ -91,9 +92,10 @@ type message struct {
 	body Data
 	name string // of a signal, and of the signal that a call waits for
 	// status and reason are those of a signal that is kept for a WAIT step.
-	status TaskStatus
-	reason string
-	sender *SpanContext // of a signal for a sampled execution, or nil
+	status  TaskStatus
+	reason  string
+	sender  *SpanContext  // of a signal for a sampled execution, or nil
+	request *inboxRequest // nil unless the row is a request, or a wait for one
 }
 
 // inboxKey orders the messages of an execution by when they came, and the records that
@@ -127,6 +129,7 @@ func inboxFields(f *store.Codec, k *inboxKey, m *message) {
 	store.Num(f, 7, &m.status)
 	store.Str(f, 8, &m.reason)
 	store.Optional(f, 9, &m.sender, (*SpanContext).fields)
+	store.Optional(f, 50, &m.request, (*inboxRequest).fields)
 }
 
 // pullKey is the row of a record that waits for messages.
@@ -144,7 +147,7 @@ func (s *State) firstRow(id ExecID, list inboxList, filter inboxFilter) (inboxKe
 		if k.exec != id || k.list != list {
 			break
 		}
-		if !filter.byName || m.name == filter.name {
+		if !filter.byName || m.name == filter.name && (m.request != nil) == filter.request {
 			return k, m, true
 		}
 	}
@@ -153,8 +156,9 @@ func (s *State) firstRow(id ExecID, list inboxList, filter inboxFilter) (inboxKe
 
 // inboxFilter selects all rows of a list, or the rows with one name.
 type inboxFilter struct {
-	byName bool
-	name   string
+	byName  bool
+	request bool // the name is that of a request instead of a signal
+	name    string
 }
 
 func anyName() inboxFilter             { return inboxFilter{} }
@@ -348,7 +352,7 @@ func (s *State) verifyInbox() error {
 			continue
 		}
 		t, ok := s.tasks.Get(TaskID{Exec: k.exec, Serial: k.n})
-		if ok && t.place == placeWaiting && s.nodeOf(e, t.node).Called == def.CallSignal {
+		if ok && t.place == placeWaiting && s.nodeOf(e, t.node).Called.ReadsInbox() {
 			continue
 		}
 		if !ok || t.place != placeWaiting || s.nodeOf(e, t.node).Kind != def.PullMessages || s.messages(e.id) > 0 {

@@ -48,6 +48,9 @@ type ExecutionInfo struct {
 	// Stalled is set while the code of a function, or of one of its calls, cannot continue.
 	Stalled     bool
 	StallReason string
+	// RequestFunction and RequestTarget are set for a request. The target is zero until the delivery. Lists omit both.
+	RequestFunction string
+	RequestTarget   ExecID
 	// StallError is the error object that the worker reported, or nil. Lists omit it and Context.
 	StallError []byte
 	Context    RequestContext

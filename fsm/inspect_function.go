@@ -116,7 +116,7 @@ func (v View) SignalTarget(id ExecID) (exec ExecID, name string, ok bool) {
 	left, below := maxSignalWalk, []ExecID(nil)
 	t, ok := v.s().findWait(e, func(e *execution, t *task) bool {
 		n := v.s().nodeOf(e, t.node)
-		return (n.Kind == def.Wait || n.Kind == def.Yield) && n.Called != def.CallSleep && !e.over(t)
+		return (n.Kind == def.Wait || n.Kind == def.Yield) && (n.Called == 0 || n.Called == def.CallSignal) && !e.over(t)
 	}, &left, &below)
 	if !ok {
 		return ExecID{}, "", false

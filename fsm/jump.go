@@ -34,7 +34,7 @@ func (c *JumpTo) validate() *Rejection {
 func (c *JumpTo) do(s *State) (Result, *Rejection) {
 	e, rej := s.idle(c.Exec)
 	if rej == nil {
-		rej = first(refusedForFunction(e, "jump to a step"), refusedByCompensation(e, "jump to a step"), refusedWhileQueued(e, "jump to a step"))
+		rej = first(refusedForFunction(e, "jump to a step"), s.refusedForRequest(e, "jump to a step"), refusedByCompensation(e, "jump to a step"), refusedWhileQueued(e, "jump to a step"))
 	}
 	if rej != nil {
 		return Result{}, rej

@@ -24,6 +24,7 @@ type links struct {
 	// These flags mean that a continuation has kept or held the compensations of an earlier round.
 	keptEarlier, heldEarlier bool
 
+	request *requestLinks
 	lineage
 }
 
@@ -40,6 +41,7 @@ func (l *links) fields(f *store.Codec) {
 	store.Num(f, 22, &l.revivals)
 	store.Num(f, 23, &l.repeatedBelow)
 	l.permit.fields(f)
+	store.Optional(f, 50, &l.request, (*requestLinks).fields)
 	store.Str(f, 60, &l.context)
 	f.Flag(61, &l.keptEarlier)
 	f.Flag(62, &l.heldEarlier)

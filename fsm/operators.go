@@ -60,7 +60,7 @@ func (s *State) execute(r *run, t *task) {
 		if publishesHere(t, n) {
 			s.publishByTask(r, t, n)
 		}
-	case def.StartWorkflow, def.TerminateWorkflow, def.UpdateTask:
+	case def.StartWorkflow, def.TerminateWorkflow, def.UpdateTask, def.Request:
 		s.scratch.soon = append(s.scratch.soon, item{kind: itemAct, exec: r.e.id, serial: t.id.Serial})
 	}
 }

@@ -271,6 +271,7 @@ func (s *State) deleteHidden(e *execution) (more bool) {
 		gone, more = s.lastRecords(e, e.hideFrom, e.hideTo)
 	}
 	for _, t := range gone {
+		s.abandonRequest(e, t)
 		if e.revival.call != nil {
 			s.undoCall(e, t)
 		} else if partly {

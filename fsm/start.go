@@ -145,6 +145,9 @@ func (s *State) start(c *StartExecution, proven bool, startedBy string, origin t
 	if rej := s.refuseMethodStart(compiled, c.Input); rej != nil && proven {
 		return Result{}, rej
 	}
+	if rej := s.refuseRequestStart(compiled, c, proven, origin.source == byExecution); rej != nil {
+		return Result{}, rej
+	}
 	p, x := s.intern(compiled), &execution{
 		input: raw(c.Input), corr: c.Correlation, createdBy: c.CreatedBy, event: c.Event,
 		idempotencyKey: c.Key, priority: c.Priority, domains: slices.Clone(c.Domains), startedBy: startedBy, undoes: undoes,
@@ -294,7 +297,10 @@ func (s *State) beginExecution(e *execution) {
 	} else {
 		s.makeFirst(r)
 	}
-	s.leave(r)
+	isRequest := r.p.RequestTo != ""
+	if s.leave(r); isRequest {
+		s.deliverRequest(e.id)
+	}
 }
 
 func domainsOf(obj []byte) []Domain {

@@ -197,6 +197,8 @@ type tables struct {
 	stalled       *store.Rows[TaskID, string] // open attempts that have stalled, with the name of their function
 	equalCalls    *store.Rows[equalCallKey, none]
 	triggers      *store.Rows[triggerKey, declaredTrigger]
+
+	pendingRequests *store.Rows[inboxKey, pendingRequest]
 }
 
 func newTables(log *store.Log) tables {
@@ -296,6 +298,7 @@ func (t *tables) enter(set *store.Set) {
 	store.AddRows(set, 100, &t.referenceKeys, cmp.Compare, settingRowFields)
 	store.AddRows(set, 101, &t.oldSecrets, cmp.Compare, oldSecretFields)
 	store.AddRows(set, 110, &t.triggers, compareTrigger, triggerFields)
+	store.AddRows(set, 111, &t.pendingRequests, compareInbox, pendingRequestFields)
 	t.enterEntities(set)
 }
 

@@ -119,7 +119,7 @@ func (s *State) updateTask(c *UpdateTask, own bool) (Result, *Rejection) {
 		return Result{}, reject(Conflict, "task ", t.id.String(), " cannot be updated: its execution is queued by a concurrency limit and has not started").
 			inVersion7("task ", t.id.String(), ": its execution waits for its quota and has not begun")
 	}
-	if rej := s.refuseOrdinaryResult(t); rej != nil {
+	if rej := first(s.refuseOrdinaryResult(t), refuseRequestUpdate(t, s.nodeOf(e, t.node))); rej != nil {
 		return Result{}, rej
 	}
 	if c.ExtendLease {

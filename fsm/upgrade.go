@@ -116,7 +116,7 @@ func (s *State) upgradable(c *UpgradeExecution) (*execution, *definition, *Rejec
 		rej = reject(Exhausted, "execution ", e.id.String(), " has reached the limit of ", itoa(MaxUpgrades), " upgrades").
 			inVersion7("The workflow ", s.named(e), " has gone over to another version ", itoa(MaxUpgrades), " times, and may not again")
 	default:
-		rej = first(s.refuseFunctionUpgrade(e, d), s.refuseMethodUpgrade(e, d, c.Input))
+		rej = first(s.refuseFunctionUpgrade(e, d), s.refusedForRequest(e, "upgrade"), s.refuseUpgradeToRequest(d), s.refuseMethodUpgrade(e, d, c.Input))
 	}
 	return e, d, rej
 }

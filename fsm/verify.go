@@ -73,7 +73,7 @@ func (s *State) verifyAll() error {
 	}
 	return cmp.Or(s.verifyFragments(), s.verifyCompensations(), s.verifyQueues(), s.verifyRows(), s.verifyIndexes(), s.verifyPlans(), s.verifyDigest(), s.verifyBounds(), s.verifyUploads(),
 		s.verifySeeds(), s.verifyManifest(), s.verifySharedKeys(), s.verifyAccess(), s.verifyRevisions(), s.verifyPolicies(), s.verifyTracing(),
-		s.verifyEqualCalls(), s.verifyStalls(), s.verifyTriggers(), s.verifyEntities())
+		s.verifyEqualCalls(), s.verifyStalls(), s.verifyTriggers(), s.verifyEntities(), s.verifyPendingRequests())
 }
 
 // recounted is what the records of an execution add up to.

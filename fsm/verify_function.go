@@ -53,7 +53,7 @@ func (s *State) verifyStop(e *execution, taskIsOpen bool) error {
 
 func (s *State) verifyCall(e *execution, t *task) error {
 	c, id := s.callOf(t).call, t.id.String()
-	_, _, kept := s.firstRow(e.id, inboxMessages, withName(c.name))
+	_, _, kept := s.firstRow(e.id, inboxMessages, c.inboxFilter())
 	switch {
 	case c.after > e.function.entries || t.entry != 0 && t.entry <= c.after:
 		return broken(id, ": has ended before it was made")
@@ -61,9 +61,9 @@ func (s *State) verifyCall(e *execution, t *task) error {
 		return broken(id, ": is a value or a state change, and is open or has a journal entry")
 	case t.suspended || t.local && c.kind != def.CallStep:
 		return broken(id, ": is suspended or local, and cannot be")
-	case c.kind == def.CallSignal && t.open() && !s.inbox.Has(pullKey(t.id)):
+	case c.kind.ReadsInbox() && t.open() && !s.inbox.Has(pullKey(t.id)):
 		return broken(id, ": waits for a signal without a row in the inbox")
-	case c.kind == def.CallSignal && !e.over(t) && kept:
+	case c.kind.ReadsInbox() && !e.over(t) && kept:
 		return broken(id, ": waits for a signal that the inbox has")
 	case c.unstarted && (t.open() || t.last != 0), c.dropped && !t.retried && t.entry != 0:
 		return broken(id, ": has run although it was interrupted, or has a result although it was dropped")

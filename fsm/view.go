@@ -87,6 +87,7 @@ func (v View) Execution(id ExecID) (ExecutionInfo, bool) {
 	i.Input, i.Variables = v.masked(e, e.input.bytes()), v.masked(e, e.variables.bytes())
 	i.Output = v.masked(e, v.s().render(e, e.output))
 	i.FailedRefs, i.FailedNames = v.failed(e)
+	i.RequestFunction, i.RequestTarget = v.s().planOf(e).RequestTo, e.requestLinks().target
 	if c := e.requestContext(); c != "" {
 		i.Context = RequestContext(v.masked(e, []byte(c)))
 	}

@@ -82,7 +82,7 @@ func (s *State) passesOwnID(e *execution, f *fragment) bool {
 // leftEffects reports whether a function has completed an effect that no compensation has undone. A registered
 // compensation does not name its effect, so one that has run counts for all effects.
 func (s *State) leftEffects(e *execution) (left bool) {
-	if e.failedCompensations() > 0 {
+	if e.failedCompensations() > 0 || e.requestLinks().read {
 		return true
 	}
 	if e.function == nil || e.sweep == sweepReviving {

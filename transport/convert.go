@@ -132,6 +132,8 @@ func execution(x *fsm.ExecutionInfo) *apiv1.Execution {
 
 		UnreadMessageCount:   int32(x.Messages),
 		Function:             x.Function,
+		RequestFunction:      x.RequestFunction,
+		RequestTargetId:      taskIDText(fsm.TaskID{Exec: x.RequestTarget}),
 		Stalled:              x.Stalled,
 		StallReason:          validText(x.StallReason),
 		StallError:           text(x.StallError),
@@ -158,7 +160,8 @@ func unreadMessages(v fsm.View, id fsm.ExecID, limit int) (list []*apiv1.UnreadM
 		if len(list) == limit {
 			break
 		}
-		list = append(list, &apiv1.UnreadMessage{Id: m.ID.String(), Name: m.Name, Received: instant(m.Received), Body: text(m.Body)})
+		list = append(list, &apiv1.UnreadMessage{Id: m.ID.String(), Name: m.Name, Received: instant(m.Received), Body: text(m.Body),
+			RequestExecutionId: taskIDText(fsm.TaskID{Exec: m.Request})})
 	}
 	return list
 }

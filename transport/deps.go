@@ -278,6 +278,8 @@ type Deps struct {
 	Log     *slog.Logger
 	// Hosts are the names that clients know the server by.
 	Hosts Hosts
+	// PublicURL is the base of callback URLs. If it is empty, the node issues none.
+	PublicURL string
 	// TLS is optional.
 	TLS TLS
 	// PeerPolls returns the result of Server.Polls on the other nodes, and the client addresses of the nodes

@@ -22,7 +22,8 @@ func (f *functions) Register(ctx context.Context, req *apiv1.RegisterFunctionReq
 	if err != nil {
 		return nil, changeError(f.s.noted(err))
 	}
-	out, err := f.s.change(ctx, "", &fsm.RegisterFunction{Name: req.Name, Entity: req.Entity, Version: req.Version, Protocol: commandProtocol(req.Protocol)})
+	out, err := f.s.change(ctx, "", &fsm.RegisterFunction{Name: req.Name, Entity: req.Entity, Version: req.Version, Protocol: commandProtocol(req.Protocol),
+		Requests: declaredRequests(req)})
 	if err != nil {
 		return nil, err
 	}
@@ -38,6 +39,13 @@ func (f *functions) Register(ctx context.Context, req *apiv1.RegisterFunctionReq
 		err = f.setTriggers(ctx, triggers, res)
 	}
 	return res, err
+}
+
+func declaredRequests(req *apiv1.RegisterFunctionRequest) (list []fsm.RequestDeclaration) {
+	for _, d := range req.Requests {
+		list = append(list, fsm.RequestDeclaration{Name: d.GetName(), Starts: d.GetStarts()})
+	}
+	return list
 }
 
 // optionalFeatures has the State version from which all nodes support each feature. Skipped time and task logs do not
@@ -189,7 +197,10 @@ func wireCall(c *fsm.RecordedCall) *apiv1.RecordedCall {
 	m := &apiv1.RecordedCall{
 		Id: c.ID, Ref: c.Ref, Kind: apiv1.CallKind(c.Kind), Name: c.Name, Digest: c.Digest, Entry: c.Entry,
 		Outcome: apiv1.RecordedCall_Outcome(c.Outcome), Reason: validText(c.Reason), Compensation: c.Compensation,
-		CompensatedBy: c.CompensatedBy, ChangedArguments: c.ChangedArguments, Cleanup: c.Cleanup,
+		CompensatedBy: c.CompensatedBy, ChangedArguments: c.ChangedArguments, Cleanup: c.Cleanup, Unvalidated: c.Unvalidated,
+	}
+	if !c.Request.IsZero() {
+		m.Request = c.Request.String()
 	}
 	if c.Output != nil {
 		m.Output = text(c.Output)

@@ -271,7 +271,7 @@ var (
 func commandRequirement(body fsm.Body) (q *requirement, name string) {
 	switch c := body.(type) {
 	case *fsm.CompleteTask, *fsm.FailTask, *fsm.ProgressTask, *fsm.UpdateTask, *fsm.ExtendLeases, *fsm.ReturnLease, *fsm.AppendLogs,
-		*fsm.AppendChunks, *fsm.AdvanceFunction, *fsm.CheckpointTask:
+		*fsm.AppendChunks, *fsm.AdvanceFunction, *fsm.CheckpointTask, *fsm.IssueCallback:
 		return &updateTask, "" // the state machine checks the queue against the stamp
 	case *fsm.StartExecution:
 		return &startExecution, startedDefinition(c)

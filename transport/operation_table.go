@@ -100,6 +100,7 @@ func publicOperations() []operation {
 		rows(public, restLogin, "POST /api/token"),
 		// The webhook's secret authenticates a delivery.
 		rows(public, unaryCall, "POST /webhooks/{name}", "POST /webhook/{name}", "POST /api/webhook/{name}"),
+		rows(public, unaryCall, callbackPost, callbackGet),
 	)
 }
 

@@ -31,6 +31,9 @@ func (s *Server) redactReport(ctx context.Context, body fsm.Body) error {
 		*report = fsm.AdvanceFunction{Task: report.Task, Lease: report.Lease, Protocol: report.Protocol}
 		return nil
 	}
+	if report, ok := body.(*fsm.AdvanceFunction); ok && report.Done != nil {
+		report.Done.Output = withoutCallbackTokens(f.Task.Exec, report.Done.Output)
+	}
 	maskFields(&f, &secrets)
 	if !f.Encryptable || !secrets.Encrypts || len(secrets.Shared) == 0 {
 		return nil
@@ -80,6 +83,7 @@ func (s *Server) inputsOfJSONChildren(calls []fsm.Call) map[string]bool {
 
 // maskFields replaces secrets with a placeholder. In an output, it keeps the secrets that the receiver already has.
 func maskFields(f *fsm.MaskedFields, secrets *fsm.TaskSecrets) {
+	maskCallbackTokens(f)
 	m := redact.New(slices.Concat(secrets.Private, secrets.Shared))
 	for i := range f.Calls {
 		if c := &f.Calls[i]; c.Kind == def.CallState {

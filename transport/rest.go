@@ -30,9 +30,10 @@ func isREST(path string) bool {
 		strings.HasPrefix(path, "/actuator/") || strings.HasPrefix(path, "/swagger-ui")
 }
 
-// isDelivery reports whether a path is that of a webhook, in our words or in Conductor's.
+// isDelivery reports whether a path is that of a webhook or a callback, which have their own secrets.
 func isDelivery(path string) bool {
-	return strings.HasPrefix(path, "/webhooks/") || strings.HasPrefix(path, "/webhook/") || strings.HasPrefix(path, "/api/webhook/")
+	return strings.HasPrefix(path, "/webhooks/") || strings.HasPrefix(path, "/webhook/") || strings.HasPrefix(path, "/api/webhook/") ||
+		strings.HasPrefix(path, callbackPrefix)
 }
 
 func restFault(err error) conductor.Fault {

@@ -144,6 +144,8 @@ func (s *Server) routes() {
 	for _, path := range []string{"/webhooks/{name}", "/webhook/{name}", "/api/webhook/{name}"} { // ours, and Conductor's
 		s.Mount("POST "+path, http.HandlerFunc(s.deliver))
 	}
+	s.Mount(callbackPost, http.HandlerFunc(s.serveCallback))
+	s.Mount(callbackGet, http.HandlerFunc(s.serveCallback))
 	s.mountLogins()
 	s.router.row(streamEvents).stream = true
 	s.Mount(streamEvents, http.HandlerFunc(s.serveStreamEvents))

@@ -25,6 +25,7 @@ import (
 )
 
 type devFlags struct {
+	publicURL                                     string
 	listen, data, profile, logLevel, allow, hosts string
 	nodes                                         int
 	example, secure                               bool
@@ -81,6 +82,7 @@ client needs. With --data, the keys and the token are kept in that directory.`,
 	c.Flags().StringVar(&f.logLevel, "log-level", env("PAWL_LOG_LEVEL", devLogLevel), "log level: debug, info, warn or error (PAWL_LOG_LEVEL)")
 	c.Flags().StringVar(&f.allow, "allow-addresses", env("PAWL_ALLOW_ADDRESSES", server.Loopback), "address ranges that tasks may call in addition to the public internet (PAWL_ALLOW_ADDRESSES)")
 	c.Flags().StringVar(&f.hosts, "allow-hosts", os.Getenv("PAWL_ALLOW_HOSTS"), "host names that clients may use in addition to localhost and IP addresses (PAWL_ALLOW_HOSTS)")
+	c.Flags().StringVar(&f.publicURL, "public-url", os.Getenv("PAWL_PUBLIC_URL"), "base of callback URLs, such as that of a tunnel; the default is the node's own address (PAWL_PUBLIC_URL)")
 	return c
 }
 
@@ -235,6 +237,9 @@ func devConfigs(f devFlags) ([]server.Config, error) {
 			return nil, &usageError{err}
 		}
 		if err := c.Set("allow_hosts", f.hosts, "--allow-hosts or PAWL_ALLOW_HOSTS"); err != nil {
+			return nil, &usageError{err}
+		}
+		if err := c.Set("public_url", f.publicURL, "--public-url or PAWL_PUBLIC_URL"); err != nil {
 			return nil, &usageError{err}
 		}
 		if f.data != "" {

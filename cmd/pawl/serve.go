@@ -96,6 +96,7 @@ func serverFlags(f *pflag.FlagSet, d *server.Config) {
 	f.BoolVar(&d.WithoutTLS, "listen-without-tls", d.WithoutTLS, "serve plain text on non-loopback addresses, and allow such addresses without --keys (PAWL_LISTEN_WITHOUT_TLS)")
 	f.StringVar(&d.AllowAddresses, "allow-addresses", d.AllowAddresses, "comma-separated address ranges that tasks may call in addition to the public internet, such as 10.0.0.0/8 (PAWL_ALLOW_ADDRESSES)")
 	f.StringVar(&d.AllowHosts, "allow-hosts", d.AllowHosts, "comma-separated host names that clients may use in addition to localhost and IP addresses (PAWL_ALLOW_HOSTS)")
+	f.StringVar(&d.PublicURL, "public-url", d.PublicURL, "base of callback URLs, such as https://pawl.example.org (PAWL_PUBLIC_URL)")
 	f.StringVar(&d.Backup, "backup", d.Backup, "backup store for continuous backups: a directory or s3://BUCKET/PREFIX (PAWL_BACKUP)")
 	f.IntVar(&d.BackupKeepDays, "backup-keep-days", d.BackupKeepDays, "number of days for which point-in-time restore is possible (PAWL_BACKUP_KEEP_DAYS)")
 	f.StringVar(&d.BackupRecipient, "backup-recipient", d.BackupRecipient, "comma-separated age public keys that can decrypt backups in addition to the cluster key (PAWL_BACKUP_RECIPIENT)")

@@ -11,7 +11,9 @@ import (
 // Where the definition names a field twice the last one counts, and the others
 // are not in Plan.Source; a byte-order mark is not either.
 func Compile(src []byte) (*Plan, []Problem) {
-	return newParser().compile(src, false)
+	p := newParser()
+	p.allowsRequest = true
+	return p.compile(src, false)
 }
 
 // CompileInline is Compile for a definition that is not to be registered: it may
@@ -31,7 +33,7 @@ func CompileSub(src []byte) (*Plan, []Problem) {
 // Recompile compiles what one of the others has taken before.
 func Recompile(src []byte) (*Plan, []Problem) {
 	p := newParser()
-	p.sub = true
+	p.sub, p.allowsRequest = true, true
 	return p.compile(src, true)
 }
 
@@ -46,6 +48,7 @@ func (p *parser) compile(src []byte, mayBeEmpty bool) (*Plan, []Problem) {
 		return nil, p.problems
 	}
 	plan := p.header(raw, rec)
+	p.markRequest(plan, rec.raw("tasks"))
 	root := p.branch(rootField("tasks"), "", rec.raw("tasks"))
 	if len(root.steps) == 0 && !mayBeEmpty {
 		p.addReworded(rootField("tasks"), "must contain at least one step",
@@ -160,6 +163,7 @@ func (p *parser) finish(plan *Plan, root branch) (*Plan, []Problem) {
 		plan.First = c.link(root.steps, EndRoot)
 	}
 	p.markCode(plan)
+	finishRequest(plan)
 	c.joins(p.all)
 	c.reach()
 	return plan, nil

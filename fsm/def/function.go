@@ -136,6 +136,12 @@ func CallPlan(kind CallKind, name string) *Plan {
 		n.Type, n.Kind = "WAIT", Wait
 	case CallSignal:
 		n.Type, n.Kind = SignalType, Wait
+	case CallRequest:
+		n.Type, n.Kind = ReceiveType, Wait
+	case CallCallback:
+		n.Type, n.Kind = CallbackType, Wait
+	case CallReply:
+		n.Type, n.Kind = ReplyType, Noop
 	case CallValue:
 		n.Type, n.Kind = ValueType, Noop
 	case CallState:

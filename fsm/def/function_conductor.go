@@ -33,6 +33,8 @@ func ConductorStep(raw []byte) []byte {
 		case "type":
 			if typ, _ := expr.Unquote(value); typ == FunctionType || typ == StepType {
 				return []byte(`"SIMPLE"`)
+			} else if typ == RequestType {
+				return []byte(`"WAIT"`)
 			}
 		case "defaultCase", "loopOver":
 			return conductorSteps(value)
@@ -48,7 +50,8 @@ func ConductorStep(raw []byte) []byte {
 func conductorSteps(list []byte) []byte { return eachElement(list, ConductorStep) }
 
 func mentionsCode(raw []byte) bool {
-	return bytes.Contains(raw, []byte(`"`+FunctionType+`"`)) || bytes.Contains(raw, []byte(`"`+StepType+`"`))
+	return bytes.Contains(raw, []byte(`"`+FunctionType+`"`)) || bytes.Contains(raw, []byte(`"`+StepType+`"`)) ||
+		bytes.Contains(raw, []byte(`"`+RequestType+`"`))
 }
 
 // ConductorCall returns the step that Conductor's clients see for a call. version is that of a child, or 0.
@@ -57,9 +60,9 @@ func ConductorCall(n *Node, ref string, version int32) []byte {
 	switch n.Called {
 	case CallStep:
 		typ = "SIMPLE"
-	case CallSignal:
+	case CallSignal, CallRequest, CallCallback:
 		typ = "WAIT"
-	case CallValue, CallCompensation, CallCancellation:
+	case CallValue, CallCompensation, CallCancellation, CallReply:
 		typ = "NOOP"
 	}
 	step := stepSource(n.Name, ref, typ)

@@ -72,6 +72,8 @@ type parser struct {
 	all      []*step // in textual order
 	byRef    map[string]*step
 	asks     []Ask
+	// allowsRequest permits the definition of a request, and isRequest means that this is one.
+	allowsRequest, isRequest bool
 	// entity and entityProblems become Plan.Entity and Plan.EntityProblems.
 	entity         string
 	entityProblems []Problem

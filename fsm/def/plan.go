@@ -32,6 +32,7 @@ const (
 	TerminateWorkflow             // TERMINATE_WORKFLOW: ends executions
 	UpdateTask                    // UPDATE_TASK: reports on a task
 	AwaitWebhook                  // WAIT_FOR_WEBHOOK: waits for what a webhook brings
+	Request                       // $request: delivers a request to a function, and waits for the reply
 )
 
 // Successors that are no node.
@@ -92,6 +93,8 @@ type Plan struct {
 	EntityProblems []Problem
 	// RequestTo is the function that a request's definition addresses. It is empty in other definitions.
 	RequestTo string
+	// RequestStarts means that the request may start its function.
+	RequestStarts bool
 	// InCode has a problem for each function and declared step, for State versions that refuse them.
 	InCode []Problem
 	// Options summarizes the member "pawl" of its steps, and Compensates is set if a step has a compensation.

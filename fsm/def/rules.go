@@ -9,6 +9,10 @@ import (
 // rules checks what the step's type asks for, and reads what only that type has.
 func (p *parser) rules(s *step) {
 	s.kind = kindOf(s.typ)
+	if p.isRequest && s.typ == RequestType {
+		s.kind = Request
+		return
+	}
 	if p.codeRules(s) {
 		return
 	}

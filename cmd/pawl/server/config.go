@@ -100,6 +100,8 @@ type Config struct {
 	// AllowHosts lists names that clients may call the node by besides localhost and
 	// addresses, comma separated; *.x is what is below x.
 	AllowHosts string `yaml:"allow_hosts"`
+	// PublicURL is the address at which outside systems reach the cluster. Callback URLs start with it.
+	PublicURL string `yaml:"public_url"`
 	// Backup is the place that backups are kept in: a folder, or s3://BUCKET/PREFIX. None when
 	// empty.
 	Backup string `yaml:"backup"`
@@ -332,6 +334,9 @@ func (c *Config) Check() error {
 	}
 	if _, err := web.ParsePolicy(c.AllowAddresses); err != nil {
 		return bad("allow_addresses", err.Error())
+	}
+	if !validPublicURL(c.PublicURL) {
+		return bad("public_url", "must be an http or https URL without credentials, a query or a fragment, such as https://pawl.example.org")
 	}
 	if _, err := c.Hosts(); err != nil {
 		return bad("allow_hosts", err.Error())

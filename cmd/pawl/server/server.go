@@ -279,7 +279,7 @@ func (n *Node) open(ctx context.Context, cfg Config, opts Options, waiting func(
 		Evaluate: n.pool.Answer, Upcoming: builtin.Upcoming, TimeZone: builtin.TimeZone, Now: n.parts.Clock.Present,
 		Figures: n.figures, Past: n.parts.Archive.Past, History: apiHistory{n.parts.Archive}, Backup: n.writeBackup,
 		Checks: n.checks(cfg, views), Eraser: eraser{n.parts.Eraser}, TLS: n.tls.TLS, PeerPolls: n.peerPolls,
-		TraceCaller: n.traceCaller, TraceURL: cfg.TraceURL, Skipped: opts.Skipped, Development: opts.Development,
+		TraceCaller: n.traceCaller, TraceURL: cfg.TraceURL, Skipped: opts.Skipped, Development: opts.Development, PublicURL: cfg.PublicURL,
 	})
 	return nil
 }

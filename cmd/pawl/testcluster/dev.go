@@ -48,6 +48,9 @@ func ListenDev(cfgs []server.Config, opts server.Options) (*Dev, error) {
 			d.close()
 			return nil, fmt.Errorf("listen for clients: %w", err)
 		}
+		if cfg.PublicURL == "" {
+			cfg.PublicURL = "http://" + ln.Addr().String()
+		}
 		n := &devNode{cfg: cfg, opts: opts, ln: ln, relay: newRelay(ln.Addr())}
 		n.opts.Log = opts.Log.With("node", i+1)
 		if cfg.Data == "" {

@@ -98,6 +98,9 @@ func (r *run) open(ctx context.Context, cfg server.Config, opts server.Options) 
 	if err != nil {
 		return fmt.Errorf("listen for clients: %w", err)
 	}
+	if cfg.PublicURL == "" {
+		cfg.PublicURL = "http://" + ln.Addr().String()
+	}
 	r.listener = newListener(ln)
 	opts.Listener = r.listener
 	if r.server, err = server.Open(ctx, cfg, opts); err != nil {
