@@ -120,6 +120,8 @@ func traitsOf(req connect.AnyRequest) traits {
 		t.repeatable, t.optional = true, true
 	case *apiv1.CheckpointTaskRequest, *apiv1.RegisterFunctionRequest, *apiv1.ResizeClusterRequest:
 		t.repeatable = true
+	case *apiv1.IssueCallbackRequest:
+		t.repeatable = true // A lost response only leaves an unused token.
 	case *apiv1.EraseRequest:
 		t.repeatable, t.limit = true, longTry // A second erasure does no harm.
 	case *apiv1.RefillHistoryRequest:

@@ -14,7 +14,7 @@ import (
 var (
 	// ErrStepFailed matches a *CallError of a step, task or child that has no attempt left.
 	ErrStepFailed = errors.New("step failed")
-	// ErrTimedOut matches a *CallError of a signal wait that timed out. If the last attempt of another
+	// ErrTimedOut matches a *CallError of a signal wait, request wait or callback that timed out. If the last attempt of another
 	// call timed out, its error matches both ErrTimedOut and ErrStepFailed.
 	ErrTimedOut = errors.New("timed out")
 	// ErrCanceled matches a *CallError of a call that the cancellation of the execution interrupted.
@@ -35,6 +35,8 @@ type CallError struct {
 
 	kind    apiv1.CallKind
 	outcome apiv1.RecordedCall_Outcome
+	// unhandled lists the failed calls whose errors Each has discarded in favour of this one.
+	unhandled []string
 }
 
 func newCallError(r *apiv1.RecordedCall) *CallError {
@@ -71,7 +73,7 @@ func (e *CallError) Error() string {
 func (e *CallError) Is(target error) bool {
 	switch target {
 	case ErrStepFailed:
-		return e.outcome != apiv1.RecordedCall_CANCELED && (e.outcome != apiv1.RecordedCall_TIMED_OUT || e.kind != apiv1.CallKind_CALL_KIND_SIGNAL)
+		return e.outcome != apiv1.RecordedCall_CANCELED && (e.outcome != apiv1.RecordedCall_TIMED_OUT || !replay.WaitsForMessage(e.kind))
 	case ErrTimedOut:
 		return e.outcome == apiv1.RecordedCall_TIMED_OUT
 	case ErrCanceled:
@@ -85,6 +87,17 @@ func (e *CallError) ErrorType() string { return e.Type }
 
 // ErrorData returns e.Data.
 func (e *CallError) ErrorData() any { return e.Data }
+
+// maxUnhandled is the cluster's limit for FailFunction.unhandled.
+const maxUnhandled = 1000
+
+// addUnhandled adds the failed calls behind err, so that a retry repeats them if e ends the function.
+func (e *CallError) addUnhandled(err error) {
+	if other, ok := errors.AsType[*CallError](err); ok && other.Ref != e.Ref && !errors.Is(other, ErrCanceled) {
+		refs := append(append(e.unhandled, other.Ref), other.unhandled...)
+		e.unhandled = refs[:min(len(refs), maxUnhandled)]
+	}
+}
 
 // SignalError is the error of a wait whose signal does not fit the requested type. The signal is
 // consumed, so the function can wait for the next one. If the function returns the error, the server

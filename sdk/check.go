@@ -89,6 +89,9 @@ func (w *Worker) check(ctx context.Context, e *apiv1.Execution) (Finding, error)
 	if err != nil {
 		return finding, err
 	}
+	if h.function.entity != "" && past.entityState == "" { // The method has not begun, so its state is unknown.
+		return finding, nil
+	}
 	c := h.function.load(past, replay.Config{Declared: w.declares}, slog.New(slog.DiscardHandler))
 	defer c.unload()
 	m := c.machine
@@ -122,7 +125,7 @@ func (c *Client) history(ctx context.Context, id string) (history, error) {
 		if from == 0 {
 			h.known = page.Journal.GetEntries()
 		}
-		h.calls = append(h.calls, page.Journal.GetCalls()...)
+		h.add(page.Journal.GetCalls())
 		if from = page.Journal.GetNext(); from == 0 {
 			return h, nil
 		}

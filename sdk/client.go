@@ -46,6 +46,7 @@ type Client struct {
 	definitions  apiv1connect.DefinitionServiceClient
 	policies     apiv1connect.PolicyServiceClient
 	executions   apiv1connect.ExecutionServiceClient
+	entities     apiv1connect.EntityServiceClient
 	functions    apiv1connect.FunctionServiceClient
 	tasks        apiv1connect.TaskServiceClient
 	workers      apiv1connect.WorkerServiceClient
@@ -199,6 +200,7 @@ func (c *Client) connect() {
 	c.definitions = apiv1connect.NewDefinitionServiceClient(via, base, opts)
 	c.executions = apiv1connect.NewExecutionServiceClient(via, base, opts)
 	c.functions = apiv1connect.NewFunctionServiceClient(via, base, opts)
+	c.entities = apiv1connect.NewEntityServiceClient(via, base, opts)
 	c.tasks = apiv1connect.NewTaskServiceClient(via, base, opts)
 	c.workers = apiv1connect.NewWorkerServiceClient(via, base, opts)
 	c.queues = apiv1connect.NewQueueServiceClient(via, base, opts)
@@ -236,6 +238,9 @@ func (c *Client) Executions() apiv1connect.ExecutionServiceClient { return c.exe
 
 // Functions returns the raw FunctionService client; see Definitions.
 func (c *Client) Functions() apiv1connect.FunctionServiceClient { return c.functions }
+
+// Entities returns the raw EntityService client; see Definitions.
+func (c *Client) Entities() apiv1connect.EntityServiceClient { return c.entities }
 
 // Tasks returns the raw TaskService client; see Definitions.
 func (c *Client) Tasks() apiv1connect.TaskServiceClient { return c.tasks }

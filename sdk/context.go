@@ -1,6 +1,7 @@
 package pawl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -26,6 +27,8 @@ type Context struct {
 
 	requestContext map[string]string
 
+	entity *entityRun // nil unless the function is a method
+
 	seed  []byte // of UUIDs and random numbers; empty if the server has sent none
 	since map[string]bool
 	steps map[string]*stepOptions // the declaration of each step that the run has called
@@ -40,12 +43,27 @@ type history struct {
 	calls            []*apiv1.RecordedCall
 	known            uint32
 	requestContext   map[string]string
+	entityState      string // empty unless the execution is a method that has the entity's lock
+}
+
+// add appends a page of records. It stores the entity's state separately, because no call matches that record.
+func (h *history) add(calls []*apiv1.RecordedCall) {
+	for _, call := range calls {
+		if call.Ref == entityRef {
+			h.entityState = cmp.Or(call.Output, "{}")
+		} else {
+			h.calls = append(h.calls, call)
+		}
+	}
 }
 
 // load prepares a run of the function. It sets the Body, Input and Dropped of config.
 func (f *functionCode) load(h history, config replay.Config, log *slog.Logger) *Context {
 	c := &Context{code: f, execution: h.execution, log: log, unloaded: make(chan struct{}), now: time.Now, requestContext: h.requestContext}
 	input, fresh := h.input, len(h.calls) == 0
+	if f.entity != "" {
+		c.entity = &entityRun{stored: h.entityState, fresh: fresh}
+	}
 	config.Input, config.Dropped = input, f.dropped
 	config.Body = func() {
 		body := c.machine.Spawn(func() (any, error) { return f.run(c, input) })

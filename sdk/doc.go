@@ -6,6 +6,9 @@
 // WithResource, WithMiddleware, WithRequestContext and NewTaskLogHandler connect steps to the application. A long step
 // saves its progress with Checkpoint.
 //
+// NewRequest declares a message that a running function answers. NewEntity declares durable state by key, whose methods
+// run one at a time. NewCallback waits for a POST to a URL. Target has the ways to call a request or a method.
+//
 // The public Go API consists of this package, sdk/sdktest, sdk/pawlotel and the generated packages
 // below proto/gen. All other packages of the module are internal to the server and may change in any
 // release.

@@ -80,6 +80,18 @@ type ExecutionError struct {
 	// Task is the id of the task whose failure ended the execution, if any.
 	Task   string
 	Reason string
+	// Type, Message and Data describe the error of a failed function, method or request; see Failure. Data is JSON.
+	// Each is empty if the execution has not reported it.
+	Type, Message, Data string
+}
+
+func newExecutionError(id string, x *apiv1.Execution) *ExecutionError {
+	var output errorOutput
+	_ = json.Unmarshal([]byte(x.Output), &output) // A JSON workflow can have any output.
+	return &ExecutionError{
+		Execution: id, Status: Status(x.Status.String()), Task: x.FailedTaskId, Reason: x.Reason,
+		Type: output.Error.Type, Message: output.Error.Message, Data: string(output.Error.Data),
+	}
 }
 
 // Error returns the execution's status and reason.
@@ -108,6 +120,12 @@ func WithKeyFreeAtEnd() StartOption {
 	return func(r *apiv1.StartExecutionRequest) {
 		r.Strategy = apiv1.StartExecutionRequest_FAIL_ON_RUNNING
 	}
+}
+
+// WithDelay creates the execution now, and begins it after d. Its timeout does not run until then. A repeated start
+// with the same key keeps the original time. If d is not positive, there is no delay.
+func WithDelay(d time.Duration) StartOption {
+	return func(r *apiv1.StartExecutionRequest) { r.DelayMillis = ceilMillis(d) }
 }
 
 // WithPriority sets the priority of the execution's tasks, from 0 (the lowest and the default) to 99.
@@ -148,7 +166,7 @@ func (d Definition[In, Out]) Start(ctx context.Context, c *Client, in In, opts .
 }
 
 func startExecution[Out any](ctx context.Context, c *Client, req *apiv1.StartExecutionRequest, wrapped bool) (*Execution[Out], error) {
-	if err := c.attachRequestContext(ctx, req); err != nil {
+	if err := c.prepareStart(ctx, req); err != nil {
 		return nil, fmt.Errorf("start %s: %w", req.Name, err)
 	}
 	resp, err := c.executions.Start(ctx, req)
@@ -183,9 +201,13 @@ func (e *Execution[Out]) Wait(ctx context.Context) (Out, error) {
 	if err != nil {
 		return out, fmt.Errorf("wait for execution %s: %w", e.ID, err)
 	}
-	x := resp.Execution
+	return e.result(resp.Execution)
+}
+
+// result returns the output or the error of an execution that has ended.
+func (e *Execution[Out]) result(x *apiv1.Execution) (out Out, err error) {
 	if x.Status != apiv1.Execution_COMPLETED {
-		return out, &ExecutionError{Execution: e.ID, Status: Status(x.Status.String()), Task: x.FailedTaskId, Reason: x.Reason}
+		return out, newExecutionError(e.ID, x)
 	}
 	if e.wrapped {
 		err = decodeValue(x.Output, &out)
@@ -255,19 +277,30 @@ func (e *Execution[Out]) until(ctx context.Context, refs []string) (*apiv1.WaitE
 // For a function, ref is the signal's name, and the execution keeps a signal that it does not wait for
 // yet. If the handle comes from a Function, payload may be any value that encodes as JSON.
 func (e *Execution[Out]) Signal(ctx context.Context, ref string, payload any) (err error) {
+	_, err = e.SignalWithKey(ctx, ref, "", payload)
+	return err
+}
+
+// SignalWithKey is like Signal, but the execution ignores the signal if it has already received one with the same
+// ref and key. duplicate reports that case. An execution keeps its newest 1,000 keys. An empty key has no effect.
+func (e *Execution[Out]) SignalWithKey(ctx context.Context, ref, key string, payload any) (duplicate bool, err error) {
 	var output string
 	if e.wrapped && payload != nil {
 		output, err = encodeValue(payload, true)
 	} else {
 		output, err = object(payload)
 	}
+	if err == nil && key != "" {
+		err = e.client.require(ctx, featureInteraction)
+	}
+	var resp *apiv1.SignalExecutionResponse
 	if err == nil {
-		_, err = e.client.executions.Signal(ctx, &apiv1.SignalExecutionRequest{ExecutionId: e.ID, Ref: ref, Output: output})
+		resp, err = e.client.executions.Signal(ctx, &apiv1.SignalExecutionRequest{ExecutionId: e.ID, Ref: ref, Output: output, Key: key})
 	}
 	if err != nil {
-		return fmt.Errorf("signal execution %s: %w", e.ID, err)
+		return false, fmt.Errorf("signal execution %s: %w", e.ID, err)
 	}
-	return nil
+	return resp.Duplicate, nil
 }
 
 // Info returns the execution without its tasks. Its fields include Status, Stalled, StallReason,

@@ -14,6 +14,7 @@ import (
 // The optional features of a cluster.
 const (
 	featureCheckpoints    = "checkpoints"
+	featureInteraction    = "interaction"
 	featureRequestContext = "request_context"
 	featureStepDefaults   = "step_defaults"
 	featureTaskLogs       = "task_logs"
@@ -47,8 +48,33 @@ func (c *Client) require(ctx context.Context, feature string) error {
 		case err != nil && fault(err).Code != codeUnimplemented:
 			return err
 		case err != nil, time.Since(firstResponse) >= enableTime:
-			return unsupportedError("the cluster does not support " + strings.ReplaceAll(feature, "_", " ") + "; upgrade the servers before the workers")
+			return unsupportedError("the cluster does not support " + describeFeature(feature) + "; upgrade the servers before the workers")
 		}
 		_ = sleep(ctx, pause.next(0)) // The next call checks ctx.
 	}
+}
+
+func describeFeature(feature string) string {
+	if feature == featureInteraction {
+		return "requests, entities, callbacks and call options"
+	}
+	return strings.ReplaceAll(feature, "_", " ")
+}
+
+// needsInteraction reports whether a cluster without featureInteraction would refuse the call or ignore an option.
+func needsInteraction(call *apiv1.NewCall) bool {
+	if call.Kind == apiv1.CallKind_CALL_KIND_CHILD || call.Kind == apiv1.CallKind_CALL_KIND_START {
+		return call.Key != "" || call.Millis != 0 || call.CompensatedBy != ""
+	}
+	return call.Kind >= apiv1.CallKind_CALL_KIND_REQUEST || call.Domain != "" || call.Child
+}
+
+// prepareStart adds the request context to a start, and checks that the cluster supports its options.
+func (c *Client) prepareStart(ctx context.Context, req *apiv1.StartExecutionRequest) error {
+	if req.DelayMillis != 0 {
+		if err := c.require(ctx, featureInteraction); err != nil {
+			return err
+		}
+	}
+	return c.attachRequestContext(ctx, req)
 }

@@ -20,10 +20,13 @@ type Function[In, Out any] struct {
 type functionCode struct {
 	name       string
 	version    int
+	entity     string // the entity type, if the function is a method
 	dropped    []string
 	triggers   []trigger
 	location   string // of the declaration, as FILE:LINE
 	onContinue ContinuePolicy
+	// checkInput returns an error if an input does not fit. It is nil for a method.
+	checkInput func(input string) error
 	// run decodes the input, runs the body and encodes its result.
 	run func(c *Context, input string) (output string, err error)
 }
@@ -57,23 +60,29 @@ func NewFunction[In, Out any](name string, f func(*Context, In) (Out, error), op
 		if err := decodeValue(input, &in); err != nil {
 			return "", &payloadError{err: fmt.Errorf("input: %w", err), input: true}
 		}
-		out, err := f(c, in)
-		if err != nil {
-			return "", err
-		}
-		output, err := encodeValue(out, true)
-		if err != nil {
-			return "", &payloadError{err: fmt.Errorf("output: %w", err)}
-		}
-		return output, nil
+		return encodeOutput(f(c, in))
 	}}
 	for _, opt := range opts {
 		opt(code)
 	}
+	code.checkInput = validateValue[In]
 	prepareTriggers[In](code)
 	function := &Function[In, Out]{Definition: Definition[In, Out]{Name: name, Version: code.version}, code: code}
 	declared.add(function)
+	declared.addFunction(code)
 	return function
+}
+
+// encodeOutput encodes the results of a function's body.
+func encodeOutput[Out any](out Out, err error) (string, error) {
+	if err != nil {
+		return "", err
+	}
+	output, err := encodeValue(out, true)
+	if err != nil {
+		return "", &payloadError{err: fmt.Errorf("output: %w", err)}
+	}
+	return output, nil
 }
 
 // RemoteFunction refers to the highest version of a function by its name. Use it for a function that
@@ -95,15 +104,20 @@ func (f *Function[In, Out]) Start(ctx context.Context, c *Client, in In, opts ..
 		return nil, fmt.Errorf("start %s: input: %w", f.Name, err)
 	}
 	req := startRequest(f.Name, f.Version, input, opts)
-	e, err := startExecution[Out](ctx, c, req, true)
-	if f.code == nil || !errors.Is(err, ErrNotFound) {
-		return e, err
+	return startOrRegister(ctx, c, f.code, func() (*Execution[Out], error) { return startExecution[Out](ctx, c, req, true) })
+}
+
+// startOrRegister calls start. If the definition is missing and code is not nil, it registers code and calls start again.
+func startOrRegister[T any](ctx context.Context, c *Client, code *functionCode, start func() (*T, error)) (*T, error) {
+	started, err := start()
+	if code == nil || !errors.Is(err, ErrNotFound) {
+		return started, err
 	}
-	if _, refusal := c.register(ctx, f.code, 0, nil); refusal != nil {
+	if _, refusal := c.register(ctx, code, 0, nil); refusal != nil {
 		// Only the error of the start is wrapped, because it tells the caller that no execution exists.
 		return nil, fmt.Errorf("%v; %w", refusal, err)
 	}
-	return startExecution[Out](ctx, c, req, true)
+	return start()
 }
 
 // Execution returns a handle for an existing execution. It does not contact the cluster.
@@ -153,10 +167,13 @@ func (d Definition[In, Out]) target(kind apiv1.CallKind, wrapAll bool) target {
 	return target{kind: kind, name: d.Name, version: d.Version, wrapAll: wrapAll}
 }
 
+// executionRef is the result of a detached start or a sent signal.
+type executionRef struct {
+	ID string `json:"workflowId"`
+}
+
 func detach(c *Context, t target, in any) (string, error) {
-	started, err := invoke[struct {
-		ID string `json:"workflowId"`
-	}](c, t, in)
+	started, err := invoke[executionRef](c, t, in)
 	return started.ID, err
 }
 

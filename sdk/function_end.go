@@ -55,10 +55,16 @@ func (c *Context) conclude(body *replay.Future, fresh bool) *apiv1.AdvanceReport
 			return c.endCanceled()
 		}
 		output, _ := body.Value.(string)
-		return &apiv1.AdvanceReport{Then: &apiv1.AdvanceReport_Return{Return: &apiv1.ReturnFunction{Output: output}}}
+		result := &apiv1.ReturnFunction{Output: output}
+		c.addEntityState(result)
+		return &apiv1.AdvanceReport{Then: &apiv1.AdvanceReport_Return{Return: result}}
 	}
 	next, ok := errors.AsType[*continueError](body.Err)
 	if !ok {
+		return c.endWithError(body, fresh)
+	}
+	if c.entity != nil {
+		body.Err = Terminal(errors.New("a method of an entity cannot use ContinueWith; return, and start the next call with Detach"))
 		return c.endWithError(body, fresh)
 	}
 	input, err := encodeValue(next.input, true)
@@ -76,6 +82,7 @@ func (c *Context) conclude(body *replay.Future, fresh bool) *apiv1.AdvanceReport
 
 func (c *Context) endWithError(body *replay.Future, fresh bool) *apiv1.AdvanceReport {
 	m, err, cause := c.machine, body.Err, ""
+	var unhandled []string
 	payload, _ := errors.AsType[*payloadError](err)
 	call, _ := errors.AsType[*CallError](err)
 	signal, _ := errors.AsType[*SignalError](err)
@@ -88,7 +95,7 @@ func (c *Context) endWithError(body *replay.Future, fresh bool) *apiv1.AdvanceRe
 	case errors.Is(err, ErrCanceled) && (call != nil || m.Canceled() && !terminal):
 		return c.endCanceled()
 	case call != nil:
-		cause = call.Ref
+		cause, unhandled = call.Ref, call.unhandled
 	case payload != nil, terminal:
 	case signal != nil && signal.wait != nil:
 		m.RejectSignal(signal.wait, validText(shorten(signal.Err.Error())))
@@ -97,7 +104,7 @@ func (c *Context) endWithError(body *replay.Future, fresh bool) *apiv1.AdvanceRe
 	}
 	m.Settle()
 	return &apiv1.AdvanceReport{Then: &apiv1.AdvanceReport_Fail{Fail: &apiv1.FailFunction{
-		Reason: failureReason(err), Output: describeError(err).output(), Cause: cause,
+		Reason: failureReason(err), Output: describeError(err).output(), Cause: cause, Unhandled: unhandled,
 	}}}
 }
 

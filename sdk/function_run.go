@@ -3,6 +3,8 @@ package pawl
 import (
 	"container/list"
 	"context"
+	"errors"
+	"slices"
 	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -74,7 +76,7 @@ type stepEnd struct {
 
 // drive runs the function until its lease ends or ctx is canceled.
 func (r *functionRun) drive(ctx context.Context) {
-	r.loadStart = time.Now()
+	r.loadStart, r.history.entityState = time.Now(), r.job.task.EntityState
 	if r.job.task.Replay {
 		r.read(0, 0)
 	} else {
@@ -199,7 +201,7 @@ func (r *functionRun) proceed() time.Time {
 func (r *functionRun) handleFault() {
 	switch m := r.context.machine; {
 	case m.Salvage():
-		r.lane.sendRequest(r, &apiv1.Report{What: &apiv1.Report_Advance{Advance: m.Take(r.doneResult())}}, 0)
+		r.sendAdvance(m.Take(r.doneResult()), 0)
 	case m.FaultKind() == replay.RejectedSignal:
 		r.job.handler.log.warn("function rejected a signal", "execution", r.job.task.ExecutionId, "err", m.Fault())
 		r.handBack()
@@ -301,7 +303,24 @@ func (r *functionRun) advance(suspend bool) {
 	if suspend {
 		a.Then, r.suspended = &apiv1.AdvanceReport_Suspend{Suspend: &apiv1.SuspendFunction{}}, r.evicted
 	}
-	r.lane.sendRequest(r, &apiv1.Report{What: &apiv1.Report_Advance{Advance: a}}, locals)
+	r.sendAdvance(a, locals)
+}
+
+// sendAdvance sends a report, or stalls the function if the cluster is too old for one of its calls.
+func (r *functionRun) sendAdvance(a *apiv1.AdvanceReport, locals int) {
+	var err error
+	i := slices.IndexFunc(a.Calls, needsInteraction)
+	if i >= 0 {
+		err = r.lane.worker.client.require(r.job.ctx, featureInteraction)
+	}
+	switch {
+	case errors.Is(err, errors.ErrUnsupported):
+		r.stall("call "+a.Calls[i].Ref+": "+err.Error(), replay.Cause{})
+	case err != nil:
+		r.handBack()
+	default:
+		r.lane.sendRequest(r, &apiv1.Report{What: &apiv1.Report_Advance{Advance: a}}, locals)
+	}
 }
 
 func (r *functionRun) doneResult() *apiv1.StepResult {
@@ -314,7 +333,7 @@ func (r *functionRun) doneResult() *apiv1.StepResult {
 // serves reports whether the call is a step that can run on this lane.
 func (r *functionRun) serves(call *apiv1.NewCall) bool {
 	h := r.lane.handlers[call.Name]
-	return call.Kind == apiv1.CallKind_CALL_KIND_STEP && h != nil && h.function == nil && !r.evicted && !call.Interrupted
+	return call.Kind == apiv1.CallKind_CALL_KIND_STEP && h != nil && h.function == nil && !r.evicted && !call.Interrupted && call.Domain == ""
 }
 
 // answered handles the final response to the request.
@@ -387,7 +406,7 @@ func (r *functionRun) receivePage(read *apiv1.ReadReport, page *apiv1.Journal) {
 		r.history.known, r.history.calls = page.GetEntries(), []*apiv1.RecordedCall{}
 	}
 	r.reported = max(r.reported, page.GetEntries())
-	r.history.calls = append(r.history.calls, page.GetCalls()...)
+	r.history.add(page.GetCalls())
 	switch {
 	case page.GetNext() != 0:
 		r.readPage(page.Next, read.AboveEntry)

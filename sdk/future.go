@@ -30,7 +30,8 @@ type target struct {
 	name    string
 	step    *stepOptions // nil for other kinds
 	version int
-	wrapAll bool // see encodeValue
+	wrapAll bool    // see encodeValue
+	domain  *string // nil unless InDomain has set it
 }
 
 // newCall encodes a call. Arguments that cannot be stored are a bug, so they stall the function.
@@ -46,6 +47,11 @@ func (c *Context) newCall(t target, in any) *apiv1.NewCall {
 	if t.step != nil {
 		c.checkDeclaredOnce(t.name, t.step)
 		call.CompensatedBy = t.step.compensation
+	}
+	if t.domain != nil {
+		if call.Domain = *t.domain; call.Domain == "" {
+			c.machine.Stall("the domain of " + t.name + " is empty; if it comes from Attempt.StepDomain, start the worker with WithStepDomain")
+		}
 	}
 	return call
 }
@@ -128,6 +134,9 @@ func (f *Future[T]) await() (value T, err error) {
 	if _, unused := any((*T)(nil)).(*struct{}); unused {
 		return value, nil
 	}
+	if r.Kind == apiv1.CallKind_CALL_KIND_REQUEST {
+		return any(value).(requestReader).read(f.c, f.inner).(T), nil
+	}
 	return decodeResult[T](f.c, f.inner)
 }
 
@@ -178,7 +187,8 @@ func spawn[T any](c *Context, f func(*Context) (T, error)) *Future[T] {
 
 // Each calls f for each item in parallel branches, and returns the results in the order of the items.
 // At most limit items run at once; 0 means no limit. After an error, Each starts no more items, waits
-// for those that are running, and returns the first error together with the results so far.
+// for those that are running, and returns the first error together with the results so far. If the function
+// returns that error, a retry of the execution repeats all failed items.
 func Each[In, Out any](c *Context, items []In, limit int, f func(*Context, In) (Out, error)) ([]Out, error) {
 	if err := c.machine.Enter(); err != nil {
 		return nil, err
@@ -213,6 +223,11 @@ func Each[In, Out any](c *Context, items []In, limit int, f func(*Context, In) (
 		return results, nil
 	}
 	_, err := failed.await()
+	if first, ok := errors.AsType[*CallError](err); ok {
+		for _, b := range branches {
+			first.addUnhandled(b.inner.Err)
+		}
+	}
 	return results, err
 }
 

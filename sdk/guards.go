@@ -80,7 +80,12 @@ func (c *Context) checkDeclaredOnce(name string, step *stepOptions) {
 // refuseInFunction stalls a function that sends a write with a Client, because every replay would repeat the
 // write. A start with an idempotency key is safe to repeat.
 func refuseInFunction(ctx context.Context, req connect.AnyRequest) error {
+	advice := "move the call into a step"
 	switch m := req.Any().(type) {
+	case *apiv1.SignalExecutionRequest:
+		advice += ", or use Signal.ToID"
+	case *apiv1.StartAndWaitRequest:
+		advice += ", or use Call instead of Run"
 	case *apiv1.RegisterFunctionRequest:
 		return nil
 	case *apiv1.StartExecutionRequest:
@@ -89,7 +94,7 @@ func refuseInFunction(ctx context.Context, req connect.AnyRequest) error {
 		}
 	}
 	if replay.InBranch() {
-		panic("the function calls " + req.Spec().Procedure + " with a Client, which every replay would repeat; move the call into a step")
+		panic("the function calls " + req.Spec().Procedure + " with a Client, which every replay would repeat; " + advice)
 	}
 	if c, ok := ctx.Value(functionKey{}).(*Context); ok {
 		return c.machine.Enter() // It refuses a goroutine that is not a branch.

@@ -27,6 +27,7 @@ type job struct {
 
 	cancelRequested chan struct{} // set for a step; see Attempt.CancelRequested
 	cancelOnce      sync.Once
+	callbacks       callbackURLs
 
 	// Guarded by the mutex of the lane.
 	extending bool          // a renewal is unanswered
@@ -53,6 +54,9 @@ func (j *job) requestCancel() {
 // execute runs the handler and gives what to report, nil for nothing.
 func (j *job) execute(ctx context.Context) *apiv1.Report {
 	output, err := j.runInScope(traceOf(j.task).attach(ctx))
+	if err == nil {
+		output, err = j.callbacks.maskResult(output)
+	}
 	r := &apiv1.Report{TaskId: j.task.TaskId, Lease: j.task.Lease}
 	var snooze *snoozeError
 	switch {
@@ -77,6 +81,7 @@ func (j *job) execute(ctx context.Context) *apiv1.Report {
 		if after, ok := errors.AsType[*retryAfterError](err); ok && after.wait > 0 {
 			fail.Fail.RetryAfterMillis = max(1, after.wait.Milliseconds())
 		}
+		fail.Fail.Reason, fail.Fail.Output = j.callbacks.mask(fail.Fail.Reason), j.callbacks.mask(fail.Fail.Output)
 		r.What = fail
 	}
 	return r
@@ -132,7 +137,7 @@ func (r *report) endsDispatch() bool { return r.job.caller == nil && !r.extends(
 func (r *report) payloadBytes() int {
 	a := r.body.GetAdvance()
 	size := len(r.body.GetComplete().GetOutput()) + len(r.body.GetFail().GetOutput()) + len(a.GetDone().GetOutput()) +
-		len(a.GetReturn().GetOutput()) + len(a.GetFail().GetOutput()) + len(a.GetContinue().GetInput())
+		len(a.GetReturn().GetOutput()) + len(a.GetReturn().GetEntityState()) + len(a.GetFail().GetOutput()) + len(a.GetContinue().GetInput())
 	for _, call := range a.GetCalls() {
 		size += len(call.Input) + len(call.Ref) + len(call.Name)
 	}

@@ -90,6 +90,9 @@ func (l *lane) add(h *handler, domain string) {
 		l.protocol = replay.Protocol
 	}
 	l.queues = append(l.queues, h.queue(domain))
+	if extra := l.worker.options.stepDomain; h.step != nil && extra != "" && extra != domain {
+		l.queues = append(l.queues, h.queue(extra))
+	}
 	slices.Sort(l.queues)
 }
 

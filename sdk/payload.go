@@ -1,12 +1,12 @@
 package pawl
 
 import (
-	"crypto/sha256"
-	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"reflect"
 	"strings"
+
+	"github.com/pawlhq/pawl/sdk/internal/replay"
 )
 
 // The server stores only JSON objects. Steps and functions accept any JSON value, so they wrap other
@@ -142,7 +142,4 @@ func soleResult(text string) (value string, ok bool) {
 }
 
 // digest returns the hash by which a replay recognizes the arguments of a call.
-func digest(input string) uint64 {
-	sum := sha256.Sum256([]byte(input))
-	return binary.BigEndian.Uint64(sum[:])
-}
+func digest(input string) uint64 { return replay.Digest(input) }

@@ -182,7 +182,15 @@ func invalidIndex(err error, field string, length int) (i int, ok bool) {
 func (c *Client) register(ctx context.Context, f *functionCode, protocol uint32, triggers *apiv1.TriggerList) ([]*apiv1.Declaration, error) {
 	ctx, cancel := context.WithTimeout(ctx, registerTime)
 	defer cancel()
-	resp, err := c.functions.Register(ctx, &apiv1.RegisterFunctionRequest{Name: f.name, Version: int32(f.version), Protocol: protocol, Triggers: triggers})
+	req := &apiv1.RegisterFunctionRequest{
+		Name: f.name, Version: int32(f.version), Protocol: protocol, Triggers: triggers, Requests: declared.requestsOf(f.name), Entity: f.entity,
+	}
+	if len(req.Requests) > 0 || req.Entity != "" {
+		if err := c.require(ctx, featureInteraction); err != nil {
+			return nil, fmt.Errorf("register function %s: %w", f.name, err)
+		}
+	}
+	resp, err := c.functions.Register(ctx, req)
 	if err != nil && strings.Contains(err.Error(), notImplemented) {
 		err = errNoFunctions
 	} else if err == nil && resp.Protocol < protocol {

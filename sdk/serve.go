@@ -13,7 +13,7 @@ import (
 	"github.com/pawlhq/pawl/sdk/internal/replay"
 )
 
-// Declaration is a *Step or a *Function.
+// Declaration is a *Step, a *Function or a *Method.
 type Declaration interface {
 	// Queue returns the name of the queue that a worker serves for it.
 	Queue() string
@@ -25,6 +25,9 @@ type declarations struct {
 	mu     sync.Mutex
 	all    []Declaration
 	remote map[remoteName]bool
+
+	requests  map[string][]*requestOptions // by function
+	functions map[string]*functionCode     // the highest version of each name
 }
 
 // remoteName identifies a remote step or function.
@@ -39,6 +42,24 @@ func (d *declarations) add(item Declaration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.all = append(d.all, item)
+}
+
+func (d *declarations) addFunction(code *functionCode) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.functions == nil {
+		d.functions = make(map[string]*functionCode)
+	}
+	if other := d.functions[code.name]; other == nil || other.version <= code.version {
+		d.functions[code.name] = code
+	}
+}
+
+// function returns the highest version of a function, or nil if the process does not declare it.
+func (d *declarations) function(name string) *functionCode {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.functions[name]
 }
 
 func (d *declarations) addRemote(name remoteName) {
@@ -64,7 +85,7 @@ func declarationLocation() string {
 	return "unknown location"
 }
 
-// Declared returns the results of all calls of NewStep, NewMethodStep and NewFunction so far.
+// Declared returns the results of all calls of NewStep, NewMethodStep, NewFunction and NewMethod so far.
 func Declared() []Declaration {
 	declared.mu.Lock()
 	defer declared.mu.Unlock()
@@ -117,9 +138,18 @@ func (w *Worker) addAll(ds []Declaration) error {
 
 // declares reports whether the worker's code has the step or the function that a call refers to.
 func (w *Worker) declares(kind apiv1.CallKind, name string) bool {
-	if kind != apiv1.CallKind_CALL_KIND_CHILD && kind != apiv1.CallKind_CALL_KIND_START {
-		return w.handlers[name] != nil || declared.isRemote(remoteName{name: name})
+	switch kind {
+	case apiv1.CallKind_CALL_KIND_CHILD, apiv1.CallKind_CALL_KIND_START:
+		return w.declaresFunction(name)
+	case apiv1.CallKind_CALL_KIND_SEND:
+		return false
 	}
+	return w.handlers[name] != nil || declared.isRemote(remoteName{name: name}) ||
+		kind == apiv1.CallKind_CALL_KIND_COMPENSATION && w.declaresFunction(name)
+}
+
+// declaresFunction reports whether the worker's code has a function, method or request with this name.
+func (w *Worker) declaresFunction(name string) bool {
 	for _, h := range w.handlers {
 		if h.function != nil && h.function.name == name {
 			return true

@@ -125,7 +125,7 @@ func (s *Session) HandOver(ctx context.Context, name string, version int, input 
 
 func (s *Session) add(ctx context.Context, handed bool, name string, version int, input []byte, opts []StartOption) (*Pending, error) {
 	req := startRequest(name, version, validText(string(input)), opts)
-	if err := s.client.attachRequestContext(ctx, req); err != nil {
+	if err := s.client.prepareStart(ctx, req); err != nil {
 		return nil, err
 	}
 	if req.RequestId == "" {

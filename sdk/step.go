@@ -17,6 +17,7 @@ type Step[In, Out any] struct {
 	options  *stepOptions                           // shared with its mocks
 	body     func(context.Context, In) (Out, error) // nil for a remote step
 	receiver reflect.Type                           // set for a method step
+	domain   *string                                // nil unless InDomain has set it
 }
 
 type stepOptions struct {
@@ -130,11 +131,17 @@ func (s *Step[In, Out]) Start(ctx context.Context, c *Client, in In, opts ...Sta
 	}
 	req := startRequest(s.name, 0, input, opts)
 	req.Job = true
+	if s.domain != nil {
+		if *s.domain == "" {
+			return nil, fmt.Errorf("start %s: the domain is empty", s.name)
+		}
+		WithTaskDomain(s.name, *s.domain)(req)
+	}
 	return startExecution[Out](ctx, c, req, true)
 }
 
 func (s *Step[In, Out]) target() target {
-	return target{kind: apiv1.CallKind_CALL_KIND_STEP, name: s.name, step: s.options, wrapAll: true}
+	return target{kind: apiv1.CallKind_CALL_KIND_STEP, name: s.name, step: s.options, wrapAll: true, domain: s.domain}
 }
 
 func (s *Step[In, Out]) handlers() []*handler {
@@ -180,6 +187,8 @@ type Attempt struct {
 	IdempotencyKey string
 	// CompensatedKey is set in a compensation from CompensatedBy. It is the IdempotencyKey of the call to undo.
 	CompensatedKey string
+	// StepDomain is the argument of the worker's WithStepDomain, or empty. Pass it to Step.InDomain.
+	StepDomain string
 
 	cancelRequested chan struct{}
 }
@@ -205,9 +214,13 @@ func AttemptOf(ctx context.Context) (Attempt, bool) {
 
 func attemptOf(ctx context.Context, t *apiv1.LeasedTask) Attempt {
 	requested, _ := ctx.Value(cancelRequestKey{}).(chan struct{})
+	var domain string
+	if s := scopeOf(ctx); s != nil {
+		domain = s.stepDomain
+	}
 	return Attempt{
 		Execution: t.ExecutionId, Task: t.TaskId, Step: t.Type, Ref: t.Ref,
 		Number: int(t.Retry) + 1, Lease: t.Lease, IdempotencyKey: t.IdempotencyKey,
-		CompensatedKey: t.CompensatedKey, cancelRequested: requested,
+		CompensatedKey: t.CompensatedKey, StepDomain: domain, cancelRequested: requested,
 	}
 }

@@ -7,6 +7,8 @@ import (
 
 // taskScope holds the data that a step or handler reaches through its context.
 type taskScope struct {
+	job         *job // nil for a local attempt
+	stepDomain  string
 	resources   resources
 	checkpoints checkpointer
 	logs        logBuffer
@@ -22,7 +24,10 @@ func scopeOf(ctx context.Context) *taskScope {
 
 // runInScope runs the handler, and then sends its remaining checkpoint and log lines.
 func (j *job) runInScope(ctx context.Context) (output string, err error) {
-	s := &taskScope{resources: j.worker.options.resources, checkpoints: checkpointer{job: j, value: j.task.Checkpoint}, logs: logBuffer{job: j}}
+	s := &taskScope{
+		job: j, stepDomain: j.worker.options.stepDomain, resources: j.worker.options.resources,
+		checkpoints: checkpointer{job: j, value: j.task.Checkpoint}, logs: logBuffer{job: j},
+	}
 	defer s.checkpoints.sender.close()
 	defer s.logs.sender.close()
 	if len(j.task.Context) > 0 {

@@ -15,7 +15,8 @@ import (
 // maxTriggers is the cluster's limit for one function.
 const maxTriggers = 20
 
-var triggerName = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
+// shortName matches the names of triggers, requests, entities and methods.
+var shortName = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
 
 // trigger is a schedule or an event handler that a function declares.
 type trigger struct {
@@ -114,8 +115,8 @@ func prepareTriggers[In any](f *functionCode) {
 		var in In
 		switch {
 		case err != nil:
-		case !triggerName.MatchString(name):
-			err = errors.New("the name is invalid; use 1 to 64 letters, digits, underscores and hyphens")
+		case !shortName.MatchString(name):
+			err = errInvalidName
 		case seen[name]:
 			err = errors.New("the name is used twice; give each trigger its own name")
 		case i == maxTriggers:

@@ -19,9 +19,11 @@ func Now(c *Context) time.Time {
 }
 
 // UUID returns a random UUID of version 4. A replay returns the same UUID.
-func UUID(c *Context) string {
-	return recorded(c, "uuid", func() string {
-		b := c.randomBytes("uuid")
+func UUID(c *Context) string { return recordedUUID(c, "uuid") }
+
+func recordedUUID(c *Context, name string) string {
+	return recorded(c, name, func() string {
+		b := c.randomBytes(name)
 		b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
 		return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:16])
 	})

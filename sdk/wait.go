@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/sdk/internal/replay"
 )
 
 // Sleep waits for d, rounded up to milliseconds, without holding a worker. Its only error is the
@@ -20,7 +21,7 @@ func Sleep(c *Context, d time.Duration) error {
 func SleepUntil(c *Context, t time.Time) error {
 	_, err := wait[struct{}](c, &apiv1.NewCall{
 		Kind: apiv1.CallKind_CALL_KIND_SLEEP, Name: "sleep", Until: deadline(t), Digest: digest("@" + strconv.FormatInt(t.UnixMilli(), 10)),
-	}).Get()
+	}, nil).Get()
 	return err
 }
 
@@ -29,10 +30,10 @@ func After(c *Context, d time.Duration) *Future[struct{}] {
 	millis := ceilMillis(d)
 	return wait[struct{}](c, &apiv1.NewCall{
 		Kind: apiv1.CallKind_CALL_KIND_SLEEP, Name: "sleep", Millis: millis, Digest: digest(strconv.FormatInt(millis, 10)),
-	})
+	}, nil)
 }
 
-// WaitOption configures a wait for a signal.
+// WaitOption configures a wait for a signal, a request or a callback.
 type WaitOption func(*apiv1.NewCall)
 
 // Timeout ends a wait with ErrTimedOut after d. If d is not positive, the wait gets only a signal that
@@ -56,17 +57,20 @@ func WaitFor[T any](c *Context, name string, opts ...WaitOption) (T, error) {
 
 // Receive is like WaitFor, but does not wait for the signal.
 func Receive[T any](c *Context, name string, opts ...WaitOption) *Future[T] {
-	call := &apiv1.NewCall{Kind: apiv1.CallKind_CALL_KIND_SIGNAL, Name: name}
+	return waitForMessage[T](c, &apiv1.NewCall{Kind: apiv1.CallKind_CALL_KIND_SIGNAL, Name: name}, nil, opts)
+}
+
+func waitForMessage[T any](c *Context, call *apiv1.NewCall, delivery *replay.Options, opts []WaitOption) *Future[T] {
 	for _, opt := range opts {
 		opt(call)
 	}
-	return wait[T](c, call)
+	return wait[T](c, call, delivery)
 }
 
-func wait[T any](c *Context, call *apiv1.NewCall) *Future[T] {
+func wait[T any](c *Context, call *apiv1.NewCall, delivery *replay.Options) *Future[T] {
 	f := &Future[T]{c: c}
 	if c.machine.Enter() == nil {
-		f.inner = c.machine.Call(call, nil)
+		f.inner = c.machine.Call(call, delivery)
 	}
 	return f
 }

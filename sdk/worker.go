@@ -63,6 +63,7 @@ type Worker struct {
 type workerOptions struct {
 	name        string
 	domain      string
+	stepDomain  string
 	concurrency int
 	drain       time.Duration
 	hook        func(Completion)

@@ -50,7 +50,8 @@ func WithStepInterceptor(f StepInterceptor) WorkerOption {
 
 // WithLocalAttempt returns a context in which a unit test can call a step without a worker or a cluster. The attempt has
 // the number 1, the lease 0 and a random idempotency key. Checkpoints stay in memory, and emitted chunks are discarded.
-// Of the options, only WithResource has an effect. Do not use it in production, because the key prevents no duplicates.
+// Of the options, only WithResource and WithStepDomain have an effect.
+// Do not use it in production, because the key prevents no duplicates.
 func WithLocalAttempt(ctx context.Context, opts ...WorkerOption) context.Context {
 	var o workerOptions
 	for _, opt := range opts {
@@ -58,7 +59,7 @@ func WithLocalAttempt(ctx context.Context, opts ...WorkerOption) context.Context
 	}
 	ctx = context.WithValue(ctx, attemptKey{}, &apiv1.LeasedTask{IdempotencyKey: rand.Text()})
 	ctx = context.WithValue(ctx, emitterKey{}, new(emitter))
-	return context.WithValue(ctx, scopeKey{}, &taskScope{resources: o.resources})
+	return context.WithValue(ctx, scopeKey{}, &taskScope{resources: o.resources, stepDomain: o.stepDomain})
 }
 
 // Kill simulates a crash. The worker sends no further report, starts no further task, and cancels the

@@ -130,6 +130,9 @@ func (m *Machine) read(f *Future) {
 		}
 	case f.reader == nil:
 		f.reader, f.readerEffects = b, b.effects
+		if f.options.AutoReply && f.record.holdsSignal() {
+			m.Reply(f, `{"result":null}`, false)
+		}
 	}
 }
 

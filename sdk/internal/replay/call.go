@@ -42,6 +42,8 @@ type Future struct {
 	implicit bool    // registerDeclared has made this registration
 	paired   bool    // a registration has replaced the declared compensation of this step
 
+	replied bool // for a request wait: the request has been answered in this run
+
 	// These fields are for signal waits.
 	listed        bool    // it was added to lostWaits
 	actedOn       bool    // the signal does not fit its type, and the code has made an effect since
@@ -49,7 +51,7 @@ type Future struct {
 	readerEffects int     // reader.effects at that time
 }
 
-// Result returns the record of a call that has ended. The caller must not change it.
+// Result returns the record of a call. Only its names are valid before the call has ended. The caller must not change it.
 func (f *Future) Result() *apiv1.RecordedCall { return f.record.RecordedCall }
 
 // Call makes a call, or finds its record. It takes ownership of call, and sets its reference name.
@@ -68,8 +70,8 @@ func (m *Machine) Call(call *apiv1.NewCall, options *Options) *Future {
 	f := &Future{call: call, options: cmp.Or(options, &noOptions)}
 	m.makeCall(f)
 	m.noteUndeclared(f)
-	if call.Kind == kindSignal && m.newestWait[call.Name] != nil {
-		m.newestWait[call.Name] = f
+	if readsInbox(call.Kind) && m.newestWait[f.key()] != nil {
+		m.newestWait[f.key()] = f
 	}
 	return f
 }
@@ -123,19 +125,20 @@ func (m *Machine) noteOrphan(f *Future) {
 }
 
 // reopen handles a branch that waits for a call which an earlier run has dropped. That happens after
-// a retry of the execution or a change of its code. A timer or a signal wait is made again. Any other
-// call stalls the function, because its effect may have happened. reopen reports whether it found such a call.
+// a retry of the execution or a change of its code. A timer, a signal wait or a request wait is made again. Any other
+// call stalls the function: an effect may have happened, and the URLs of a callback are no longer valid.
+// reopen reports whether it found such a call.
 func (m *Machine) reopen() bool {
 	m.orphans = slices.DeleteFunc(m.orphans, func(f *Future) bool {
 		return f.ended > 0 || f.record.dropped || f.record.Outcome != apiv1.RecordedCall_DROPPED
 	})
-	i := slices.IndexFunc(m.orphans, func(f *Future) bool { return len(f.waiters) > 0 || f.polled && f.call.Kind == kindSignal })
+	i := slices.IndexFunc(m.orphans, func(f *Future) bool { return len(f.waiters) > 0 || f.polled && WaitsForMessage(f.call.Kind) })
 	if i < 0 || m.draining {
 		return false
 	}
 	f := m.orphans[i]
 	m.orphans = slices.Delete(m.orphans, i, i+1)
-	if isEffect(f.call.Kind) {
+	if isEffect(f.call.Kind) || f.call.Kind == kindCallback {
 		m.mismatch(fmt.Sprintf("the function waits for %s, but an earlier run dropped that call; restore the earlier code, or rerun from that call", f.record.Ref))
 		return true
 	}
@@ -186,7 +189,7 @@ func (m *Machine) drop(r *record) {
 }
 
 func (r *record) holdsSignal() bool {
-	return r.Kind == apiv1.CallKind_CALL_KIND_SIGNAL && r.Outcome == apiv1.RecordedCall_COMPLETED
+	return WaitsForMessage(r.Kind) && r.Outcome == apiv1.RecordedCall_COMPLETED
 }
 
 // DropAll drops every open call and every unread signal, without waking their branches.
@@ -198,14 +201,14 @@ func (m *Machine) DropAll() {
 	m.dropNewestFirst(records)
 }
 
-// DropSignals drops every open signal wait and every unread signal, without waking their branches.
+// DropSignals drops every open or unread wait for a signal, request or callback, without waking their branches.
 func (m *Machine) DropSignals() { m.dropNewestFirst(m.unreadSignals()) }
 
 func (m *Machine) unreadSignals() []*record {
 	var records []*record
 	for b := m.newestBranch; b != nil; b = b.older {
 		for _, f := range b.owned {
-			if f.call.GetKind() == apiv1.CallKind_CALL_KIND_SIGNAL {
+			if WaitsForMessage(f.call.GetKind()) {
 				records = append(records, f.record)
 			}
 		}

@@ -21,7 +21,7 @@ func (m *Machine) Register(call *apiv1.NewCall, options *Options) {
 		declared := source.call.CompensatedBy == call.Name
 		recorded := source.record.CompensatedBy == call.Name || slices.Contains(options.Was, source.record.CompensatedBy)
 		switch {
-		case declared && source.call.Digest != call.Digest: // It undoes other work.
+		case declared && source.inputDigest() != call.Digest: // It undoes other work.
 		case recorded:
 			source.paired, call.Replaces = true, source.record.Ref
 		case declared && source.lacksCompensation(): // registerDeclared has made this registration.
@@ -32,14 +32,33 @@ func (m *Machine) Register(call *apiv1.NewCall, options *Options) {
 	m.makeCall(&Future{call: call, options: options, source: source})
 }
 
+// inputDigest returns the digest that the call would have without its key.
+func (f *Future) inputDigest() uint64 {
+	if f.call.Key != "" {
+		return Digest(f.call.Input)
+	}
+	return f.call.Digest
+}
+
 // lacksCompensation reports whether the code declares a compensation that the call's record does not have.
 func (f *Future) lacksCompensation() bool {
+	if f.call.Kind == kindChild && f.record.Outcome != apiv1.RecordedCall_COMPLETED {
+		return false // Only a completed child is undone.
+	}
 	return f.call.CompensatedBy != "" && f.record.CompensatedBy == "" && !f.canceled()
 }
 
 // registerDeclared registers the declared compensation of a call that older code made without it.
 func (m *Machine) registerDeclared(f *Future) {
-	call := &apiv1.NewCall{Kind: kindRegistration, Name: f.call.CompensatedBy, Input: f.call.Input, Digest: f.call.Digest}
+	if f.call.Key != "" {
+		m.mismatch(fmt.Sprintf("the function declares a compensation for the recorded call %s, which has a key and may have joined "+
+			"another caller's execution; guard the change with Since", f.record.Ref))
+		return
+	}
+	call := &apiv1.NewCall{
+		Kind: kindRegistration, Name: f.call.CompensatedBy, Input: f.call.Input, Digest: f.call.Digest,
+		Domain: f.call.Domain, Child: f.call.Kind == kindChild,
+	}
 	// After a success, the older code may have registered the same step with other arguments.
 	options := &Options{Was: f.options.CompensationWas, Strict: f.record.Outcome != apiv1.RecordedCall_COMPLETED}
 	m.makeCall(&Future{call: call, options: options, source: f, implicit: true})

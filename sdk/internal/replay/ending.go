@@ -81,7 +81,7 @@ func (m *Machine) openEffects(b *branch, inLoser bool) (wanted, lost []*Future) 
 			w, l := m.openEffects(f.branch, loser && !f.branch.canceled && !f.branch.doomed)
 			wanted, lost = append(wanted, w...), append(lost, l...)
 		case !f.isOpenEffect():
-		case loser && f.call.Kind != kindStart && !f.call.Shielded:
+		case loser && !isDetached(f.call.Kind) && !f.call.Shielded:
 			lost = append(lost, f)
 		default:
 			wanted = append(wanted, f)
@@ -136,7 +136,7 @@ func byCreation(a, b *Future) int { return cmp.Compare(a.serial, b.serial) }
 
 // leftEffect reports whether f is a completed effect that only a registration can undo.
 func (f *Future) leftEffect() bool {
-	return f.record.Outcome == apiv1.RecordedCall_COMPLETED && f.call.Kind != kindStart && f.call.CompensatedBy == "" && f.record.CompensatedBy == ""
+	return f.record.Outcome == apiv1.RecordedCall_COMPLETED && !isDetached(f.call.Kind) && f.call.CompensatedBy == "" && f.record.CompensatedBy == ""
 }
 
 // stopBranch makes a branch end at its next call, after it has received the results of its running effects.
@@ -152,8 +152,8 @@ func (m *Machine) stopOwned(b *branch, mayCleanUp bool) {
 		switch r := f.record; {
 		case f.branch != nil:
 			m.stopBranch(f.branch, mayCleanUp)
-		case f.call.Shielded && !m.forced, r.Kind == kindStart, r.dropped:
-		case r.Kind == kindSignal:
+		case f.call.Shielded && !m.forced, isDetached(r.Kind), r.dropped:
+		case WaitsForMessage(r.Kind):
 			m.dropCall(f)
 		case r.unsent:
 			f.call.Interrupted = true

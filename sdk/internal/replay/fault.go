@@ -72,6 +72,7 @@ func (m *Machine) StallAfterError(body *Future, reason string) {
 
 // Salvage prepares the last reports of a run that has a fault, and reports whether Take has something to send. It
 // keeps the notes and the instant calls up to the last registration, so that the server can compensate without the code.
+// It discards replies, because the fixed code may answer differently.
 func (m *Machine) Salvage() bool {
 	if m.blocked || m.FaultKind() == CodeMismatch {
 		return false
@@ -81,7 +82,9 @@ func (m *Machine) Salvage() bool {
 		if m.verify(false) != "" {
 			m.outbox, m.notes = nil, nil
 		}
-		m.outbox = slices.DeleteFunc(m.outbox, func(op operation) bool { return op.future == nil || !isInstant(op.future.call.Kind) })
+		m.outbox = slices.DeleteFunc(m.outbox, func(op operation) bool {
+			return op.future == nil || !isInstant(op.future.call.Kind) || op.future.call.Kind == kindReply
+		})
 		for len(m.outbox) > 0 && m.outbox[len(m.outbox)-1].future.call.Kind != kindRegistration {
 			m.outbox = m.outbox[:len(m.outbox)-1]
 		}

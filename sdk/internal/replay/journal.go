@@ -31,6 +31,7 @@ func (j *journal) Update(calls []*apiv1.RecordedCall) {
 		}
 		if r := j.open[c.Ref]; r != nil {
 			r.Id, r.Outcome, r.Entry, r.Output, r.Reason = c.Id, c.Outcome, c.Entry, c.Output, c.Reason
+			r.Request, r.Unvalidated = c.Request, c.Unvalidated
 			j.close(r)
 		} else if c.Kind == kindCancellation {
 			j.size++
@@ -145,6 +146,8 @@ func (m *Machine) deliver() bool {
 			m.deliverCancellation(r)
 		case m.draining && !isEffect(r.Kind):
 			m.withheld = append(m.withheld, r)
+		case r.Unvalidated && !m.validate(r):
+			continue
 		default:
 			m.deliverResult(r.future)
 		}

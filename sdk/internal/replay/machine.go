@@ -55,6 +55,8 @@ type Machine struct {
 	notes    []*apiv1.CallNote
 	end      *apiv1.AdvanceReport // holds only Then
 	salvaged bool
+	// senderWaits means that a validation note must be sent even if no call is queued.
+	senderWaits bool
 
 	ran   uint32            // the highest entry that the last Run could deliver
 	trace map[string]uint64 // the digest of each call, by reference name

@@ -1,18 +1,30 @@
 package replay
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"slices"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
-// Options holds the properties of a step that affect matching.
+// Options holds the properties of a call that affect matching and delivery.
 type Options struct {
 	// Was lists earlier names of the step, and CompensationWas those of its declared compensation.
 	Was, CompensationWas []string
 	// Strict forbids the use of a record with other arguments.
 	Strict bool
+	// Validate returns an error if the result of a request wait or a callback does not fit its type. It must not panic.
+	Validate func(output string) error
+	// AutoReply answers a request with null when the code reads it.
+	AutoReply bool
+}
+
+// Digest returns the hash by which a replay recognizes the arguments of a call.
+func Digest(input string) uint64 {
+	sum := sha256.Sum256([]byte(input))
+	return binary.BigEndian.Uint64(sum[:])
 }
 
 // matcher finds the record of each call that a replay makes. A match by place is provisional until
@@ -82,7 +94,7 @@ func (m *matcher) byDigest(g *group, call *apiv1.NewCall) *record {
 func (m *matcher) byPlace(g *group, kind apiv1.CallKind) *record {
 	r := g.records.firstUnused()
 	switch {
-	case g.removed:
+	case g.removed, kind == kindReply:
 		return nil
 	case kind == kindState:
 		return g.firstAfter(m.highest)

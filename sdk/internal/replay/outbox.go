@@ -27,7 +27,7 @@ type operation struct {
 }
 
 // Pending reports whether Take has something to send.
-func (m *Machine) Pending() bool { return len(m.outbox) > 0 || m.end != nil }
+func (m *Machine) Pending() bool { return len(m.outbox) > 0 || m.end != nil || m.senderWaits }
 
 // Take returns the next report, with as many queued calls and drops as fit. It adds the function's end
 // when nothing else is queued. done is the result that was passed to Complete, or nil.
@@ -39,6 +39,11 @@ func (m *Machine) Take(done *apiv1.StepResult) *apiv1.AdvanceReport {
 	}
 	notes := min(len(m.notes), maxNotes-maxUnused)
 	report.Notes, m.notes = m.notes[:notes:notes], m.notes[notes:]
+	if slices.ContainsFunc(m.notes, isValidation) { // No call may be recorded before the validation that it depends on.
+		report.Partial, m.senderWaits = true, true
+		return report
+	}
+	m.senderWaits = false
 	taken, size := m.fill(report)
 	clear(m.outbox[:taken])
 	if report.Partial = m.salvaged || taken < len(m.outbox); report.Partial {
@@ -46,7 +51,7 @@ func (m *Machine) Take(done *apiv1.StepResult) *apiv1.AdvanceReport {
 		return report
 	}
 	m.outbox, report.Notes = m.outbox[:0], append(report.Notes, m.unusedNotes()...)
-	if e := m.end; e != nil && fits(size, e.GetReturn().GetOutput()+e.GetFail().GetOutput()+e.GetContinue().GetInput()) {
+	if e := m.end; e != nil && fits(size, e.GetReturn().GetOutput()+e.GetReturn().GetEntityState()+e.GetFail().GetOutput()+e.GetContinue().GetInput()) {
 		report.Then = e.Then
 	}
 	return report
@@ -92,6 +97,6 @@ func fits(size int, payload string) bool { return size == 0 || size+len(payload)
 // overtakes reports whether call could receive a later signal than the one that a drop returns to the
 // inbox. The server applies the calls of a report before its drops.
 func overtakes(call *apiv1.NewCall, drops []*record) bool {
-	return call.Kind == apiv1.CallKind_CALL_KIND_SIGNAL &&
+	return readsInbox(call.Kind) &&
 		slices.ContainsFunc(drops, func(r *record) bool { return r.Kind == call.Kind && r.Name == call.Name })
 }

@@ -22,6 +22,12 @@ const (
 	kindState        = apiv1.CallKind_CALL_KIND_STATE
 	kindRegistration = apiv1.CallKind_CALL_KIND_COMPENSATION
 	kindCancellation = apiv1.CallKind_CALL_KIND_CANCELLATION
+	kindRequest      = apiv1.CallKind_CALL_KIND_REQUEST
+	kindReply        = apiv1.CallKind_CALL_KIND_REPLY
+	kindCallback     = apiv1.CallKind_CALL_KIND_CALLBACK
+	kindSend         = apiv1.CallKind_CALL_KIND_SEND
+
+	kindCount = kindSend + 1
 )
 
 const (
@@ -49,10 +55,23 @@ type record struct {
 func (r *record) rank() uint32 { return cmp.Or(r.Entry, math.MaxUint32) }
 
 // isEffect reports whether repeating a call of this kind can be observed outside the execution.
-func isEffect(kind apiv1.CallKind) bool { return kind >= kindStep && kind <= kindStart }
+func isEffect(kind apiv1.CallKind) bool {
+	return kind >= kindStep && kind <= kindStart || kind == kindSend
+}
+
+// isDetached reports whether an effect of this kind is delivered even if its function fails or does not wait for it.
+func isDetached(kind apiv1.CallKind) bool { return kind == kindStart || kind == kindSend }
+
+// readsInbox reports whether a call of this kind takes a message from the execution's inbox.
+func readsInbox(kind apiv1.CallKind) bool { return kind == kindSignal || kind == kindRequest }
+
+// WaitsForMessage reports whether a call of this kind waits for a signal, a request or a callback.
+func WaitsForMessage(kind apiv1.CallKind) bool { return readsInbox(kind) || kind == kindCallback }
 
 // isInstant reports whether a call of this kind ends without an entry.
-func isInstant(kind apiv1.CallKind) bool { return kind >= kindValue && kind <= kindRegistration }
+func isInstant(kind apiv1.CallKind) bool {
+	return kind >= kindValue && kind <= kindRegistration || kind == kindReply
+}
 
 // isOrdered reports whether a call defines the places of the calls around it.
 func isOrdered(kind apiv1.CallKind, name string) bool {
@@ -137,11 +156,11 @@ type index struct {
 	lastAwaited   *record // the newest record that is neither instant nor removed
 	expected      int     // unused records that the code can still call
 
-	strays        [kindRegistration + 1][]*record // by class, with the latest result last
-	guards        recordList                      // change guards that are true
-	effects       recordList                      // steps, tasks and children
-	cleanups      recordList                      // records with the note CLEANUP
-	registrations map[*record]recordList          // by the ordered record before them
+	strays        [kindCount][]*record   // by class, with the latest result last
+	guards        recordList             // change guards that are true
+	effects       recordList             // steps, tasks and children
+	cleanups      recordList             // records with the note CLEANUP
+	registrations map[*record]recordList // by the ordered record before them
 }
 
 func (m *Machine) load(calls []*apiv1.RecordedCall) {
@@ -211,7 +230,7 @@ func (m *Machine) addToGroup(r *record) {
 	if r.Kind == kindValue || r.Kind == kindState {
 		g.unpassed = append(g.unpassed, r)
 	}
-	if isEffect(r.Kind) && r.Kind != kindStart {
+	if isEffect(r.Kind) && !isDetached(r.Kind) {
 		m.effects = append(m.effects, r)
 	}
 	if g.removed {

@@ -7,23 +7,25 @@ import (
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
-// signals tracks the signal waits that have lost a Select.
+// signals tracks the signal and request waits that have lost a Select.
 type signals struct {
 	lostWaits  []*Future
-	newestWait map[string]*Future // has a key for each name in lostWaits
+	newestWait map[groupKey]*Future // has a key for each name in lostWaits
 }
+
+func (f *Future) key() groupKey { return groupKey{f.call.Name, f.call.Kind} }
 
 // lose marks a future that the code has waited for, but that did not end first.
 func (m *Machine) lose(f *Future) {
-	if f.lost = true; f.call.GetKind() != kindSignal || f.listed {
+	if f.lost = true; !readsInbox(f.call.GetKind()) || f.listed {
 		return
 	}
 	if m.newestWait == nil {
-		m.newestWait = make(map[string]*Future)
+		m.newestWait = make(map[groupKey]*Future)
 	}
 	f.listed, m.lostWaits = true, append(m.lostWaits, f)
-	if m.newestWait[f.call.Name] == nil {
-		m.newestWait[f.call.Name] = f
+	if m.newestWait[f.key()] == nil {
+		m.newestWait[f.key()] = f
 	}
 }
 
@@ -34,7 +36,7 @@ func (m *Machine) releaseLostWaits() {
 		return
 	}
 	m.lostWaits = slices.DeleteFunc(m.lostWaits, func(f *Future) bool {
-		r, newer := f.record, m.newestWait[f.call.Name]
+		r, newer := f.record, m.newestWait[f.key()]
 		if f.owner == nil || f.polled || r.dropped || strings.HasSuffix(r.Ref, againSuffix) || r.Outcome != apiv1.RecordedCall_OPEN && !r.holdsSignal() {
 			return true
 		}

@@ -159,7 +159,7 @@ func (m *Machine) verifyNew(site callSite) string {
 }
 
 // otherForm maps a kind to the kind that runs the same work in another way.
-var otherForm = [kindRegistration + 1]apiv1.CallKind{kindStep: kindTask, kindTask: kindStep, kindChild: kindStart, kindStart: kindChild}
+var otherForm = [kindCount]apiv1.CallKind{kindStep: kindTask, kindTask: kindStep, kindChild: kindStart, kindStart: kindChild}
 
 // unusedNamesake returns an unused record of the same step, task type or workflow as f, or nil.
 func (m *Machine) unusedNamesake(f *Future) (r *record) {
@@ -179,7 +179,7 @@ func (m *Machine) verifyNotRenamed(site callSite, class apiv1.CallKind) string {
 	}
 	strays := m.strays[class]
 	r := strays[slices.IndexFunc(strays, func(r *record) bool { return r.rank() > site.position && r.group.stray })]
-	if class == kindChild || class == kindTask {
+	if class == kindChild || class == kindTask || class == kindSend || site.future.call.Child {
 		return fmt.Sprintf("the function makes the new call %s, but has not used the recorded call %s, whose name this worker does not declare; "+
 			"guard the change with Since, or add Dropped(%q) to the function if both calls should run", site.future.call.Ref, r.Ref, r.Name)
 	}
