@@ -22,6 +22,7 @@ var config struct {
 		Name             string
 		Version, Variant int
 		Dropped          []string
+		Requests         bool
 		Triggers         []struct {
 			Name, Cron, Event, Condition, Key string
 			Input                             any
@@ -36,6 +37,11 @@ var config struct {
 
 		Timeout, Progress int // seconds
 	}
+	Entities []struct {
+		Name    string
+		Variant int
+	}
+	StepDomain  string
 	Eager       bool
 	Concurrency int
 	Run         any
@@ -69,6 +75,7 @@ func main() {
 		log.Fatalf("CONFORMANCE: %v", err)
 	}
 	declare()
+	declareEntities()
 	if config.Run != nil {
 		value, err := scope{ctx: context.Background()}.eval(config.Run)
 		if err != nil {
@@ -77,7 +84,7 @@ func main() {
 		fmt.Printf("result %s\n", encode(value))
 		return
 	}
-	opts := []pawl.WorkerOption{pawl.WithConcurrency(config.Concurrency), pawl.WithKeepTime(time.Second)}
+	opts := []pawl.WorkerOption{pawl.WithConcurrency(config.Concurrency), pawl.WithKeepTime(time.Second), pawl.WithStepDomain(config.StepDomain)}
 	opts = append(opts, pawl.WithMiddleware(deny("outer"), deny("inner")), pawl.WithResource("warehouse"),
 		pawl.WithOnStall(func(s pawl.Stall) { fmt.Println("stall hook:", s.Execution, s.Function, s.Version) }))
 	if config.Eager {
@@ -108,8 +115,11 @@ func declare() {
 				opts = append(opts, pawl.OnEvent(t.Name, t.Event, pawl.EventCondition(t.Condition), pawl.EventKey(t.Key)))
 			}
 		}
+		if f.Requests {
+			declareRequests(f.Name)
+		}
 		pawl.NewFunction(f.Name, func(c *pawl.Context, in functionInput) (any, error) {
-			run := &functionRun{variant: f.Variant, futures: map[string]*pawl.Future[any]{}}
+			run := &functionRun{name: f.Name, variant: f.Variant, futures: map[string]*pawl.Future[any]{}}
 			return scope{ctx: c, test: in.Test, run: run}.eval(in.Script)
 		}, opts...)
 	}

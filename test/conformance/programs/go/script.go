@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -19,10 +21,17 @@ type scope struct {
 	test  string
 	index int
 	run   *functionRun // nil outside a function
+
+	// These fields belong to the innermost request and callback.
+	request responder
+	payload any
+	handle  pawl.CallbackHandle
 }
 
 // functionRun holds the data that the branches of a function share.
 type functionRun struct {
+	name    string
+	state   entityState // nil outside a method
 	variant int
 	futures map[string]*pawl.Future[any]
 	notes   []any
@@ -68,7 +77,7 @@ func (s scope) eval(script any) (any, error) {
 			return values[len(o)-1], nil
 		}
 		return values, nil
-	case "step", "compensate", "emit", "note", "checkpoint":
+	case "step", "compensate", "emit", "note", "checkpoint", "reply", "append":
 		value, err := s.eval(o[len(o)-1])
 		if err != nil {
 			return nil, err
@@ -108,7 +117,7 @@ func (s scope) eval(script any) (any, error) {
 	case "check":
 		return check(s.ctx)
 	}
-	return s.call(s.ctx.(*pawl.Context), op, o)
+	return s.interact(op, o)
 }
 
 // use runs an operation whose last operand has been evaluated.
@@ -118,6 +127,11 @@ func (s scope) use(op string, o operands, value any) (any, error) {
 		return nil, pawl.Emit(s.ctx, value)
 	case "checkpoint":
 		return nil, pawl.Checkpoint(s.ctx, value)
+	case "reply":
+		s.request.Reply(s.ctx.(*pawl.Context), value)
+		return nil, nil
+	case "append":
+		return s.run.state.add(value), nil
 	case "note":
 		s.run.notes = append(s.run.notes, value)
 		return nil, nil
@@ -220,8 +234,6 @@ func (s scope) control(c *pawl.Context, op string, o operands) (value any, err e
 		return s.run.futures[o.text(0)].Get()
 	case "notes":
 		return append([]any{}, s.run.notes...), nil
-	case "try":
-		return caught(s.eval(o[0]))
 	case "finally":
 		defer func() {
 			if _, failure := s.eval(o[1]); failure != nil {
@@ -261,6 +273,9 @@ func indexes(n int) []int {
 func caught(value any, err error) (any, error) {
 	if e, ok := errors.AsType[*pawl.CallError](err); ok && errors.Is(e, pawl.ErrStepFailed) {
 		return map[string]any{"caught": "StepFailed", "type": e.Type, "message": e.Message, "data": e.Data}, nil
+	}
+	if e, ok := errors.AsType[*pawl.ExecutionError](err); ok {
+		return map[string]any{"caught": "StepFailed", "type": e.Type, "message": e.Message, "data": json.RawMessage(cmp.Or(e.Data, "null"))}, nil
 	}
 	_, badSignal := errors.AsType[*pawl.SignalError](err)
 	switch {

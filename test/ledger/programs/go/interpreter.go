@@ -29,6 +29,7 @@ type scope struct {
 	c             *pawl.Context
 	order, suffix string
 	refunds       *[]transfer
+	ask           *pawl.Request[ticket, value] // nil in a method
 }
 
 func (s scope) eval(n *node) (value, error) {
@@ -57,12 +58,20 @@ func (s scope) eval(n *node) (value, error) {
 			return value{Abandoned: true}, nil
 		}
 		return v, err
-	case "child":
-		out, err := pawl.RemoteFunction[input, output]("plain").Call(s.c, input{s.order, n.Body[0], s.suffix})
+	case "request":
+		return s.request(n)
+	case "callback":
+		return s.callback(n)
+	case "child", "method":
+		call := pawl.RemoteFunction[input, output]("plain").Call
+		if n.Op == "method" {
+			call = pawl.RemoteMethod[input, output](wallet, "spend").On(s.order).Call
+		}
+		out, err := call(s.c, input{s.order, n.Body[0], s.suffix})
 		for _, t := range out.Refunds {
 			pawl.Compensate(s.c, refund, t)
 		}
-		return value{Parts: []value{out.Value}}, err
+		return value{Receipt: out.Count, Parts: []value{out.Value}}, err
 	}
 	return value{}, fmt.Errorf("cannot execute %s", n.Op)
 }

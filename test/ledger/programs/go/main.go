@@ -34,6 +34,7 @@ type input struct {
 type output struct {
 	Version int
 	Value   value
+	Count   int `json:"count,omitempty"` // set by a method
 	// Refunds lets a parent undo a completed child.
 	Refunds []transfer
 }
@@ -48,9 +49,10 @@ var (
 )
 
 func main() {
-	pawl.NewFunction("plain", interpret)
-	pawl.NewFunction("timed", interpret)
-	pawl.NewFunction("dropped", interpret, pawl.Dropped("pay", "wire", "book"))
+	declare("plain")
+	declare("timed")
+	declare("dropped", pawl.Dropped("pay", "wire", "book"))
+	pawl.NewMethod(wallet, "spend", spend)
 	opts := []pawl.WorkerOption{pawl.WithConcurrency(1000), pawl.WithLeaseTime(6 * time.Second), pawl.WithKeepTime(100 * time.Millisecond)}
 	if os.Getenv("LEDGER_EAGER") == "true" {
 		opts = append(opts, pawl.WithEagerReplay())
@@ -58,7 +60,12 @@ func main() {
 	log.Fatal(pawl.Serve(context.Background(), opts...))
 }
 
-func interpret(c *pawl.Context, in input) (out output, err error) {
+func declare(name string, opts ...pawl.FunctionOption) {
+	ask := pawl.NewRequest[ticket, value](name, "ask")
+	pawl.NewFunction(name, func(c *pawl.Context, in input) (output, error) { return interpret(c, in, ask) }, opts...)
+}
+
+func interpret(c *pawl.Context, in input, ask *pawl.Request[ticket, value]) (out output, err error) {
 	code := struct {
 		Version int
 		Program *node
@@ -70,40 +77,42 @@ func interpret(c *pawl.Context, in input) (out output, err error) {
 		}
 	}
 	out.Version = code.Version
-	out.Value, err = scope{c: c, order: in.Order, suffix: in.Suffix, refunds: &out.Refunds}.eval(code.Program)
+	out.Value, err = scope{c: c, ask: ask, order: in.Order, suffix: in.Suffix, refunds: &out.Refunds}.eval(code.Program)
 	return out, err
 }
 
 func bankStep(name string, opts ...pawl.StepOption) *pawl.Step[transfer, value] {
-	return pawl.NewStep(name, func(ctx context.Context, in transfer) (value, error) {
-		a, _ := pawl.AttemptOf(ctx)
-		checkpoint, _, err := pawl.LastCheckpoint[string](ctx)
-		if err != nil {
-			return value{}, err
-		}
-		body, err := json.Marshal(struct {
-			transfer
-			Step, Key, CompensatedKey, Execution, Ref, Tenant, Checkpoint string
-		}{in, name, a.IdempotencyKey, a.CompensatedKey, a.Execution, a.Ref, pawl.RequestContext(ctx)["tenant"], checkpoint})
-		if err != nil {
-			return value{}, err
-		}
-		resp, err := http.Post("http://"+os.Getenv("LEDGER_BANK"), "application/json", bytes.NewReader(body))
-		if err != nil {
-			return value{}, err
-		}
-		defer resp.Body.Close()
-		var reply struct {
-			Receipt int
-			Error   string
-		}
-		err = json.NewDecoder(resp.Body).Decode(&reply)
-		switch reply.Error {
-		case "terminal":
-			err = pawl.Terminal(errors.New("declined"))
-		case "temporary":
-			err = errors.Join(errors.New("unavailable"), pawl.Checkpoint(ctx, a.IdempotencyKey))
-		}
-		return value{Receipt: reply.Receipt}, err
-	}, opts...)
+	return pawl.NewStep(name, func(ctx context.Context, in transfer) (value, error) { return callBank(ctx, name, in, "") }, opts...)
+}
+
+func callBank(ctx context.Context, name string, in transfer, url string) (value, error) {
+	a, _ := pawl.AttemptOf(ctx)
+	checkpoint, _, err := pawl.LastCheckpoint[string](ctx)
+	if err != nil {
+		return value{}, err
+	}
+	body, err := json.Marshal(struct {
+		transfer
+		Step, Key, CompensatedKey, Execution, Ref, Tenant, Checkpoint, URL string
+	}{in, name, a.IdempotencyKey, a.CompensatedKey, a.Execution, a.Ref, pawl.RequestContext(ctx)["tenant"], checkpoint, url})
+	if err != nil {
+		return value{}, err
+	}
+	resp, err := http.Post("http://"+os.Getenv("LEDGER_BANK"), "application/json", bytes.NewReader(body))
+	if err != nil {
+		return value{}, err
+	}
+	defer resp.Body.Close()
+	var reply struct {
+		Receipt int
+		Error   string
+	}
+	err = json.NewDecoder(resp.Body).Decode(&reply)
+	switch reply.Error {
+	case "terminal":
+		err = pawl.Terminal(errors.New("declined"))
+	case "temporary":
+		err = errors.Join(errors.New("unavailable"), pawl.Checkpoint(ctx, a.IdempotencyKey))
+	}
+	return value{Receipt: reply.Receipt}, err
 }
