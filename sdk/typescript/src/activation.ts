@@ -1,5 +1,6 @@
 import type { RequestContext } from './context.js'
 import { decodeRecorded, inputSource } from './defaults.js'
+import { EntityState } from './entity-state.js'
 import {
   BadSignal,
   CallError,
@@ -8,10 +9,12 @@ import {
   Dropped,
   findCause,
   messageOf,
+  parseError,
   reasonOf,
   StepFailed,
   Terminal,
   TimedOut,
+  withTraceOf,
 } from './errors.js'
 import {
   CallKind,
@@ -19,13 +22,13 @@ import {
   ContinueFunction_Compensations as OnContinue,
   RecordedCall_Outcome as Outcome,
 } from './gen/function_pb.js'
-import { parse } from './json.js'
 import type { Ending } from './work-stream/messages.js'
 import type { Logger } from './log.js'
-import { decode, encode, isObject } from './payload.js'
+import { decode, encode } from './payload.js'
 import { scope } from './replay/branch.js'
-import type { CallRecord } from './replay/journal.js'
-import { Machine, type MachineConfig } from './replay/machine.js'
+import { type CallRecord, isWait } from './replay/journal.js'
+import { type FaultKind, Machine, type MachineConfig } from './replay/machine.js'
+import { entityRef } from './replay/records.js'
 import type { Spec } from './spec.js'
 import { type TraceContext, withTrace } from './tracing.js'
 
@@ -62,11 +65,14 @@ export class Activation extends Machine {
   readonly guards = new Map<string, boolean>()
   /** The bodies of the steps that the run has called, by name. */
   readonly stepBodies = new Map<string, Spec['body']>()
+  /** Set in a method of an entity. The key is parsed on first use. */
+  entityState: EntityState | undefined
+  entityKey: string | undefined
   /** The number of cancellations that the body was aware of when it ended. */
   private bodyAwareOf = 0
 
   constructor(
-    private readonly target: Spec,
+    readonly target: Spec,
     { executionId, input, calls, known, valueSeed, context = {}, traceContext = {} }: History,
     config: Omit<MachineConfig, 'dropped' | 'input'>,
     readonly logger: Logger,
@@ -75,8 +81,9 @@ export class Activation extends Machine {
     this.executionId = executionId
     this.context = Object.freeze(sortKeys(context))
     this.valueSeed = valueSeed
+    const state = target.entity && calls.find(({ ref }) => ref === entityRef)?.output
     const main = async () => {
-      const body = this.spawn(() => this.execute(input))
+      const body = this.spawn(() => this.execute(input, state))
       const halted = (await this.wait([body, this.cancellation.halted], true)) === 1
       const ending = halted ? canceled : await body
       if (ending) this.end(await this.finishOpenWork(ending))
@@ -85,16 +92,47 @@ export class Activation extends Machine {
     void this.spawn(() => withTrace(traceContext, main, replaying))
   }
 
+  /** Stalls the function, unless the error can be handled by rejecting a payload that has no schema. */
+  override stall(reason: string, kind: FaultKind = 'bug', error?: unknown): void {
+    if (!this.stopped && kind === 'bug' && isDataError(error)) {
+      if (this.acceptance.rollBack(reason, error) || this.rejectUncheckedInput(reason, error)) return
+    }
+    super.stall(reason, kind, error)
+  }
+
+  /** Fails a method that has no input schema and has sent no call. A stall would block all calls of its entity. */
+  private rejectUncheckedInput(reason: string, error: unknown): boolean {
+    const { name, entity, input } = this.target
+    if (!entity || input.schema || this.outbox.reported || this.records.loaded.length > 0) return false
+    const problem = `execution ${this.executionId}: ${name} has no input schema, so this error fails the call`
+    scope.run(undefined, () => this.logger.warn(`pawl: ${problem}: ${withTraceOf(reason, error)}`))
+    this.signals.dropUnread() // Otherwise end would queue drops for the discarded calls.
+    this.outbox.clear()
+    this.end(badRequest(reason))
+    return true
+  }
+
   /** Runs the body. It returns the ending that the body asks for, or undefined after a stall. */
-  private async execute(text: string): Promise<Ending | undefined> {
+  private async execute(text: string, state: string | undefined): Promise<Ending | undefined> {
     let input, result
     try {
       input = decodeRecorded(this, inputSource, text, this.target.input)
       if (input instanceof Promise) input = await input
     } catch (error) {
       // With records, the input has fitted before, so the new code is wrong.
-      if (this.records.loaded.length === 0) return failure(new Error(`input: ${messageOf(error)}`))
-      return void this.stall(`input: ${messageOf(error)}`, 'mismatch')
+      const reason = `input: ${messageOf(error)}`
+      if (this.records.loaded.length > 0) return void this.stall(reason, 'mismatch')
+      return this.target.entity ? badRequest(reason) : failure(new Error(reason))
+    }
+    if (this.target.entity) {
+      try {
+        if (state === undefined) throw new Error('the server has sent no state, so this execution is not a method call')
+        this.entityState = new EntityState(this.target.entity, state)
+        await this.entityState.check()
+      } catch (error) {
+        const advice = 'fix the code, or terminate the call and use `pawl entity set`'
+        return void this.stall(`stored entity state: ${messageOf(error)}; ${advice}`, 'mismatch')
+      }
     }
     try {
       result = await this.target.body?.(input)
@@ -108,7 +146,7 @@ export class Activation extends Machine {
       if (this.target.output.schema) await decode(output, this.target.output)
       return { case: 'return', value: { output } }
     } catch (error) {
-      return void this.stall(`output: ${messageOf(error)}`)
+      return void this.stall(`output: ${messageOf(error)}`, 'bug', error)
     }
   }
 
@@ -117,6 +155,9 @@ export class Activation extends Machine {
     const next = findCause(error, Continuation)
     const cause = findCause(error, CallError)
     const badSignal = findCause(error, BadSignal)
+    if (next && this.target.entity) {
+      return failure(new Terminal('a method of an entity cannot call pawl.continueWith; detach another call instead'))
+    }
     if (next) {
       try {
         const compensations = onContinue[this.target.onContinue ?? 'hold']
@@ -126,7 +167,7 @@ export class Activation extends Machine {
       }
     }
     if (cause instanceof Canceled) return canceled
-    if (cause || findCause(error, Terminal)) return failure(error, cause?.ref)
+    if (cause || findCause(error, Terminal)) return failure(error, cause && this.batchFailures.refs(cause))
     if (badSignal) return this.signals.reject(badSignal) ? undefined : failure(error)
     if (this.cancellation.requested && findCause(error, Dropped)) return canceled
     // The last effect may have run in a catch or finally block, and only because of this bug.
@@ -148,6 +189,7 @@ export class Activation extends Machine {
       const aware = this.bodyAwareOf === cancellation.count && !pending
       if (cancellation.halted.ended || !(aware || (drained && ending.case === 'return'))) ending = canceled
     }
+    if (ending.case === 'return' && this.entityState) ending = await this.commit(this.entityState, ending.value.output)
     if (ending.case === 'continue') {
       this.signals.dropUnread()
       for (const record of journal.open.values()) this.drop(record)
@@ -155,6 +197,16 @@ export class Activation extends Machine {
       await settlement.settle()
     }
     return ending
+  }
+
+  /** Returns the ending of a method. It runs after draining, because branches can change the state until then. */
+  private async commit(state: EntityState, output: string): Promise<Ending> {
+    try {
+      return { case: 'return', value: { output, ...(await state.commit(output)) } }
+    } catch (error) {
+      if (!(error instanceof Terminal)) this.stall(`new entity state: ${messageOf(error)}`, 'bug', error)
+      return failure(error) // A stalled run ignores its ending.
+    }
   }
 
   private warnOfDrop(ref: string): void {
@@ -168,8 +220,17 @@ function sortKeys(context: RequestContext): RequestContext {
   return Object.fromEntries(Object.entries(context).sort(([a], [b]) => (a < b ? -1 : 1)))
 }
 
-function failure(error: unknown, cause = ''): Ending {
-  return { case: 'fail', value: { reason: reasonOf(error), output: describeError(error, false), cause } }
+/** Reports whether an error is typical for code that uses a value of the wrong shape. */
+function isDataError(error: unknown): boolean {
+  return error instanceof TypeError || error instanceof RangeError || error instanceof SyntaxError
+}
+
+function badRequest(message: string): Ending {
+  return failure(new Terminal(message, { type: 'BadRequest' }))
+}
+
+function failure(error: unknown, [cause = '', ...unhandled]: string[] = []): Ending {
+  return { case: 'fail', value: { reason: reasonOf(error), output: describeError(error, false), cause, unhandled } }
 }
 
 /** Throws the error of a call that has not completed. */
@@ -177,11 +238,8 @@ export function checkOutcome({ outcome, kind, ref, reason, output }: CallRecord)
   if (outcome === Outcome.COMPLETED) return
   if (outcome === Outcome.CANCELED) throw new Canceled(ref, 'was canceled', reason, { type: 'Canceled' })
   if (outcome === Outcome.TIMED_OUT) {
-    throw new (kind === CallKind.SIGNAL ? TimedOut : StepFailed)(ref, 'timed out', reason, { type: 'TimedOut' })
+    throw new (isWait(kind) ? TimedOut : StepFailed)(ref, 'timed out', reason, { type: 'TimedOut' })
   }
-  // Other workers may report any output.
-  const { error } = parse(output || '{}') as { error?: unknown }
-  const { type, message, data } = isObject(error) ? error : ({} as Record<string, unknown>)
-  const text = (value: unknown, otherwise: string) => (typeof value === 'string' && value) || otherwise
-  throw new StepFailed(ref, 'failed', text(message, reason), { type: text(type, 'Error'), data })
+  const { message, ...details } = parseError(output, reason)
+  throw new StepFailed(ref, 'failed', message, details)
 }

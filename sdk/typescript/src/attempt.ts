@@ -19,16 +19,16 @@ const maxCheckpointBytes = 64 << 10
  *
  * @throws `TypeError` inside a durable function.
  */
-export function attempt(): Attempt {
+export function attempt(): Required<Attempt> {
   return currentStep('pawl.attempt')?.attempt ?? localAttempt()
 }
 
 /** Returns the description of an attempt that no worker runs. */
-export function localAttempt(): Attempt {
+export function localAttempt(): Required<Attempt> {
   const { signal } = new AbortController()
   const ids = { executionId: '', taskId: '', step: '', ref: '', idempotencyKey: randomUUID(), compensatedKey: '' }
   const signals = { signal, cancelRequested: false, cancelSignal: signal }
-  return { ...ids, ...signals, number: 0, lease: 0n, secrets: {}, context: context(), log() {} }
+  return { ...ids, ...signals, stepDomain: '', number: 0, lease: 0n, secrets: {}, context: context(), log() {} }
 }
 
 /**

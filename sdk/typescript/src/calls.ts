@@ -1,7 +1,7 @@
 // The calls that the code of a function can make.
 import { createHash, randomBytes } from 'node:crypto'
 import { Activation, checkOutcome, Continuation } from './activation.js'
-import type { Step } from './declarations.js'
+import { type Callable, checkNoChildOptions } from './call-options.js'
 import { decodeRecorded } from './defaults.js'
 import { type Duration, toMillis } from './duration.js'
 import { BadSignal, Dropped, messageOf } from './errors.js'
@@ -57,9 +57,7 @@ export interface WaitOptions<T> {
  * @throws `TypeError` outside a durable function.
  */
 export function waitFor<T = unknown>(name: string, { timeout, schema }: WaitOptions<T> = {}): Future<T> {
-  const call = newCall(CallKind.SIGNAL, name, '', 0n)
-  if (timeout instanceof Date) call.until = timestamp(timeout)
-  else if (timeout !== undefined) call.millis = BigInt(Math.max(toMillis(timeout), 1))
+  const call = newWait(CallKind.SIGNAL, name, timeout)
   const run = activation('pawl.waitFor')
   const payload = (record: CallRecord) =>
     convert(run, record, { schema }, (error) => new BadSignal(name, decode(record.output, {}), error))
@@ -82,10 +80,15 @@ export function now(): Date {
  * @throws `TypeError` outside a durable function.
  */
 export function uuid(): string {
-  const bytes = entropy('uuid')
+  return recordedUuid('uuid')
+}
+
+/** Returns a UUID that is recorded as a value with this name. */
+export function recordedUuid(name: string): string {
+  const bytes = entropy(name)
   bytes[6] = (bytes.readUInt8(6) & 0x0f) | 0x40
   bytes[8] = (bytes.readUInt8(8) & 0x3f) | 0x80
-  return recorded('uuid', bytes.toString('hex', 0, 16).replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-'))
+  return recorded(name, bytes.toString('hex', 0, 16).replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-'))
 }
 
 /**
@@ -128,18 +131,22 @@ export function setState(state: object): void {
 }
 
 /**
- * Registers a step that runs if the function fails, times out or is canceled. Compensations run newest first.
+ * Registers a call that runs if the function fails, times out or is canceled. Compensations run newest first.
  *
- * @param step - The step that undoes earlier work. Pass it without calling it.
- * @param input - The input of that step.
- * @throws `TypeError` if `step` is not a step, or outside a durable function.
+ * @param step - The step, function, method or addressed request that undoes earlier work. Pass it without calling it.
+ * @param input - The input of that call.
+ * @throws `TypeError` if `step` is none of these, or outside a durable function.
  */
-export function compensate<In>(step: Step<In, unknown>, input: NoInfer<In>): void {
+export function compensate<In>(step: Callable<In, unknown>, input: NoInfer<In>): void {
   const target = step?.[spec] as Spec | undefined
-  if (target?.kind !== 'step')
-    throw new TypeError('pawl.compensate needs a step and its input, without calling the step')
+  if (!target || target.kind === 'task' || target.methods) {
+    const others = 'a function, a method or an addressed request is also allowed'
+    throw new TypeError(`pawl.compensate needs a step and its input, without calling the step; ${others}`)
+  }
+  if (target.kind !== 'step') checkNoChildOptions(target)
   const run = activation('pawl.compensate')
   const call = encodeCall(run, target, CallKind.COMPENSATION, input)
+  if (call && target.kind !== 'step') call.child = true
   if (call) run.compensations.register(call, { was: target.was, strict: target.strict })
 }
 
@@ -203,7 +210,8 @@ export function spawn<T>(body: () => T): Future<Awaited<T>> {
 
 /**
  * Calls body for each item in parallel, and returns the results in the order of the items. After an error, it starts no
- * more items, waits for those that are running, and throws the first error.
+ * more items, waits for those that are running, and throws the first error. If that error fails the function, one
+ * retry of the execution repeats all failed items.
  *
  * @param items - The items, which must have the same order in every replay.
  * @param body - Receives an item and its index.
@@ -233,6 +241,7 @@ export async function each<In, Out>(
   const branches = Array.from({ length: Math.min(limit, list.length) }, () => run.spawn(work))
   for (const branch of branches) await run.wait([branch], true)
   if (errors.length === 0) return results
+  run.batchFailures.noteBatch(errors)
   run.cancellation.acknowledge(errors[0])
   throw errors[0]
 }
@@ -274,16 +283,27 @@ export function replaying(): boolean {
 export function invoke<Out>(target: Spec, kind: CallKind, input: unknown): Future<Out> {
   const advice = target.kind === 'task' ? '' : `; elsewhere, use ${target.name}.start or ${target.name}.run`
   const run = activation(target.name, advice)
+  const { was, strict, compensation, key, delayMillis } = target
+  if (compensation && kind === CallKind.START && target.kind !== 'step') {
+    throw new TypeError(`${target.name}: a detached call cannot declare a compensation; use pawl.compensate`)
+  }
   const call = encodeCall(run, target, kind, input)
   if (!call) return new Slot(run)
   const result = (record: CallRecord) => {
     if (kind !== CallKind.START) return convert(run, record, target.output, (error) => new Mismatch(record.ref, error))
-    checkOutcome(record)
-    return (JSON.parse(record.output) as { workflowId: string }).workflowId
+    return targetId(record)
   }
-  const { was, strict, compensation } = target
-  if (compensation && kind === CallKind.STEP) call.compensatedBy = compensation.name
-  return run.call(call, { convert: result, was, strict, compensationWas: compensation?.was })
+  const inputDigest = call.digest
+  if (compensation && kind !== CallKind.START) call.compensatedBy = compensation.name
+  if (key) Object.assign(call, { key, digest: digest(`${call.input}\n${key}`) })
+  if (delayMillis) call.millis = BigInt(delayMillis)
+  return run.call(call, { convert: result, was, strict, compensationWas: compensation?.was, inputDigest })
+}
+
+/** Returns the id of the execution that a call has started or signaled. */
+export function targetId(record: CallRecord): string {
+  checkOutcome(record)
+  return (JSON.parse(record.output) as { workflowId: string }).workflowId
 }
 
 /** Encodes a call. Arguments that cannot be stored are a bug, so they stall the function. */
@@ -296,9 +316,10 @@ function encodeCall(run: Activation, target: Spec, kind: CallKind, value: unknow
     run.stepBodies.set(name, body)
   }
   try {
-    const input = encodeInput(value, target.output.foreign)
+    const input = target.address?.encode(value) ?? encodeInput(value, target.output.foreign)
     const call = newCall(kind, target.name, input, digest(input))
     if (target.version) call.version = target.version
+    if (target.domain) call.domain = target.domain
     return call
   } catch (error) {
     run.stall(`arguments of ${target.name}: ${messageOf(error)}`, 'bug', error)
@@ -306,7 +327,13 @@ function encodeCall(run: Activation, target: Spec, kind: CallKind, value: unknow
   }
 }
 
-function convert(run: Activation, record: CallRecord, format: Format, mismatch: (error: unknown) => Error): unknown {
+/** Decodes the result of a call, or throws its error. mismatch wraps the error of a result that does not fit. */
+export function convert(
+  run: Activation,
+  record: CallRecord,
+  format: Format,
+  mismatch: (error: unknown) => Error,
+): unknown {
   checkOutcome(record)
   try {
     const value = decodeRecorded(run, record.ref, record.output, format)
@@ -330,7 +357,15 @@ function entropy(name: string): Buffer {
     : randomBytes(16)
 }
 
-function newCall(kind: CallKind, name: string, input: string, digest: bigint): NewCall {
+/** Returns a wait for a signal, a request or a callback. */
+export function newWait(kind: CallKind, name: string, timeout: Duration | Date | undefined): NewCall {
+  const call = newCall(kind, name, '', 0n)
+  if (timeout instanceof Date) call.until = timestamp(timeout)
+  else if (timeout !== undefined) call.millis = BigInt(Math.max(toMillis(timeout), 1))
+  return call
+}
+
+export function newCall(kind: CallKind, name: string, input: string, digest: bigint): NewCall {
   return { ref: '', kind, name, digest, input }
 }
 
@@ -345,7 +380,8 @@ function checkBody<T>(caller: string, body: () => T): () => T {
   return body
 }
 
-function activation(callee: string, advice = ''): Activation {
+/** Returns the running function, or throws a TypeError that names callee. */
+export function activation(callee: string, advice = ''): Activation {
   const machine = currentBranch()?.machine
   if (machine instanceof Activation) return machine
   throw new TypeError(`${callee} can only be called inside a durable function, and not inside a step${advice}`)

@@ -3,6 +3,7 @@ import { type Client, defaultClient } from './client/client.js'
 import type { ExecutionInfo } from './client/info.js'
 import { withTraceOf } from './errors.js'
 import type { RecordedCall } from './gen/function_pb.js'
+import { entityRef } from './replay/records.js'
 import type { CallOptions } from './rpc/connection.js'
 import { PawlError } from './rpc/error.js'
 import { requireNode } from './runtime.js'
@@ -69,13 +70,15 @@ async function replay(
   const target = queues.get(queueOf({ name: definition, version }))
   if (!target) return [true, `version ${version} of the function is not declared`]
   const past = await history(client, id, options)
+  const calls = past.calls.filter(({ ref }) => ref !== entityRef)
+  if (target.entity && calls.length === past.calls.length) return [false, ''] // The call still waits for the lock.
   const code = new Activation(target, past, { declares }, silent)
   await new Promise((idle) => code.run(idle))
   code.unload()
   const { fault, matcher, outbox } = code
   if (fault) return [code.faultKind !== 'rejected signal', withTraceOf(fault, code.faultError)]
   if (matcher.change || outbox.ending?.case !== 'fail') return [false, matcher.change]
-  return [false, matcher.past || past.calls.length === 0 ? `the function fails: ${outbox.ending.value.reason}` : '']
+  return [false, matcher.past || calls.length === 0 ? `the function fails: ${outbox.ending.value.reason}` : '']
 }
 
 async function history({ api }: Client, executionId: string, options: CallOptions): Promise<History> {

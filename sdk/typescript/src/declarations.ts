@@ -1,9 +1,11 @@
+import { type Callable, type ChildOptions, type StepCallOptions, withOptions } from './call-options.js'
 import { invoke } from './calls.js'
 import { type Client, defaultClient, type StartOptions } from './client/client.js'
 import type { Execution } from './client/execution.js'
 import { CallKind } from './gen/function_pb.js'
 import { decode, encode, type Schema } from './payload.js'
 import { currentBranch, type Future } from './replay/branch.js'
+import type { CallOptions } from './rpc/connection.js'
 import { type Declaration, register, type Spec, spec } from './spec.js'
 import { callerOf } from './stack.js'
 import { encodeDefaults, type StepDefaults } from './step-defaults.js'
@@ -11,7 +13,7 @@ import { checkTriggers, type Trigger } from './triggers.js'
 import type { Frozen, InputOf, JsonObject, MustBeJson, OutputOf, Result } from './types.js'
 import { checkKeys, validated } from './validation.js'
 
-/** A step, function or workflow that a client can start. */
+/** A step, function, workflow, method or addressed request that a client can start. */
 export interface Startable<In, Out> extends Declaration {
   /**
    * Starts an execution, and resolves when the start is durable. A step runs as a job.
@@ -36,6 +38,12 @@ export interface Startable<In, Out> extends Declaration {
   run(input: In, options?: StartOptions & { client?: Client }): Promise<Out>
   /** Returns a handle for an existing execution. It does not contact the cluster. */
   execution(id: string, options?: { client?: Client }): Execution<Out>
+  /**
+   * Returns a handle for the newest execution with an idempotency key, even if it has ended.
+   *
+   * @throws {@link PawlError} with the code `not_found` if there is none.
+   */
+  find(key: string, options?: CallOptions & { client?: Client }): Promise<Execution<Out>>
 }
 
 /** A named unit of work with effects. A call is durable inside a function, and a plain call anywhere else. */
@@ -47,9 +55,23 @@ export interface Step<In, Out> extends Startable<In, Out> {
    * @throws {@link Canceled} if the execution is canceled.
    */
   (input: In): Future<Out>
+  /**
+   * Sets options for a call inside a function, as in `resize.options({ domain })(file)`.
+   *
+   * @throws `TypeError` if an option is invalid.
+   */
+  options(options: StepCallOptions): Callable<In, Out>
 }
 
-/** A durable function or a JSON workflow. Calling it inside a function runs it as a child. */
+/** A task type. {@link task} returns it. */
+export interface Task<In, Out> {
+  /** Runs the task, and returns its output. */
+  (input: In): Future<Out>
+  /** Sets options for a call. */
+  options(options: StepCallOptions): (input: In) => Future<Out>
+}
+
+/** A function, JSON workflow, method or addressed request. Calling it inside a function runs it as a child. */
 export interface Fn<In, Out> extends Startable<In, Out> {
   /**
    * Runs a child execution, and returns its result.
@@ -61,6 +83,13 @@ export interface Fn<In, Out> extends Startable<In, Out> {
   (input: In): Future<Out>
   /** Inside a function, starts an execution that outlives the caller, and resolves with its id. */
   detach(input: In): Future<string>
+  /**
+   * Sets options for a call inside a function, as in `remind.options({ delay: '1h' }).detach(user)`. A client passes
+   * its options to `start` or `run` instead.
+   *
+   * @throws `TypeError` if an option is invalid.
+   */
+  options(options: ChildOptions<In>): Callable<In, Out> & Pick<Fn<In, Out>, 'detach'>
 }
 
 /** Options of {@link step}. */
@@ -237,12 +266,10 @@ export function workflow<In = object | void, Out = JsonObject>(
  * @param name - The task type.
  * @throws `TypeError` if the name or an option is invalid.
  */
-export function task<In = object | void, Out = JsonObject>(
-  name: string,
-  options?: RemoteOptions<Out>,
-): (input: In) => Future<Out> {
+export function task<In = object | void, Out = JsonObject>(name: string, options?: RemoteOptions<Out>): Task<In, Out> {
   const target = describeRemote('task', name, options)
-  return (input) => invoke(target, CallKind.TASK, input)
+  const bind = (bound: Spec) => (input: In) => invoke<Out>(bound, CallKind.TASK, input)
+  return Object.assign(bind(target), { options: (options: StepCallOptions) => bind(withOptions(target, options)) })
 }
 
 function declarer(kind: 'step' | 'function'): unknown {
@@ -266,13 +293,16 @@ function describeRemote(kind: Spec['kind'], name: string, options?: AnyOptions):
   })
 }
 
-function describe(kind: Spec['kind'], name: string, options: AnyOptions = {}): Spec {
+/** Validates the options of a declaration, and returns its description. */
+export function describe(kind: Spec['kind'], name: string, options: AnyOptions = {}): Spec {
   if (typeof name !== 'string' || !name) throw new TypeError(`the first argument must be the name of the ${kind}`)
   const { version = 0, was = [], dropped = [], input, output, strict, onContinue, triggers } = options
   const compensation = options.compensation?.[spec]
   if (options.compensation !== undefined && (kind !== 'step' || compensation?.kind !== 'step')) {
     throw new TypeError('compensation must be a step, and only a step can have one')
   }
+  if (compensation?.domain)
+    throw new TypeError('a declared compensation runs in the domain of its step; remove options')
   if (onContinue !== undefined && onContinue !== 'keep' && onContinue !== 'discard') {
     throw new TypeError(`onContinue is ${String(onContinue)}, but must be 'keep' or 'discard'`)
   }
@@ -287,16 +317,25 @@ function describe(kind: Spec['kind'], name: string, options: AnyOptions = {}): S
   return { kind, name, version, was, dropped, strict, compensation, onContinue, defaults, triggers, ...formats }
 }
 
-function create(target: Spec): Declaration {
-  type Options = StartOptions & { client?: Client }
+/** Returns the calls that a function can make on a target. */
+function callable(target: Spec): Declaration {
   const call = (input: unknown) => {
     if (target.kind !== 'step') return invoke(target, CallKind.CHILD, input)
     if (currentBranch()) return invoke(target, CallKind.STEP, input)
     return Object.assign(callBody(target, input), { cancel() {} })
   }
-  const declaration = Object.assign(Object.defineProperty(call, 'name', { value: target.name }), {
+  return Object.assign(Object.defineProperty(call, 'name', { value: target.name }), {
     [spec]: target,
     detach: (input: unknown) => invoke(target, CallKind.START, input),
+  })
+}
+
+/** Returns the public object for a target. */
+export function create(target: Spec): Declaration {
+  type Options = StartOptions & { client?: Client }
+  const declaration = Object.assign(callable(target), {
+    options: (options: object) => callable(withOptions(target, options)),
+    find: async (key: string, options?: Options) => (options?.client ?? defaultClient()).find(self, key, options),
     start: async (input: unknown, options?: Options) =>
       (options?.client ?? defaultClient()).start(self, input, options),
     run: async (input: unknown, options?: Options) => (options?.client ?? defaultClient()).run(self, input, options),

@@ -35,7 +35,7 @@ interface Field {
 export function decodeRecorded(machine: Machine, source: string, text: string, format: Format): unknown {
   if (!format.schema) return decode(text, format)
   return chain(decode(text, format), (value) => {
-    const raw = decode(text, { foreign: format.foreign })
+    const raw = decode(text, { ...format, schema: undefined })
     const added = addedFields(value, raw)
     if (added.length === 0) return value
     const identity = { ref: '', kind: CallKind.VALUE, name: defaultsName, digest: digest(source) }

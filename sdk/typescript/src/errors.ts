@@ -1,6 +1,7 @@
 import { inspect } from 'node:util'
 import { type Duration, toMillis } from './duration.js'
-import { stringify } from './json.js'
+import { parse, stringify } from './json.js'
+import { isObject } from './payload.js'
 import { formatStack } from './stack.js'
 
 /** The limit for the data of an error, because every failed attempt stores it. */
@@ -96,7 +97,7 @@ export class CallError extends Failure {
 /** A step, task or child has no attempt left. */
 export class StepFailed extends CallError {}
 
-/** A signal wait has timed out. A StepFailed whose last attempt timed out is also an instance of TimedOut. */
+/** A wait has timed out. A StepFailed whose last attempt timed out is also an instance of TimedOut. */
 export class TimedOut extends CallError {
   static override [Symbol.hasInstance](value: unknown): boolean {
     return value instanceof CallError && value.outcome === 'timed out'
@@ -224,6 +225,14 @@ export function describeError(error: unknown, withStacks = true): string {
   )
   const text = stringify(fields(error, typeOf(failure ?? error), cause))
   return `{"error":${text.slice(0, -1)}${dataField(failure?.data)}}}`
+}
+
+/** Reads the error in the output of a failed call or execution. Other workers may report any output. */
+export function parseError(output: string, reason: string): { type: string; message: string; data: unknown } {
+  const { error } = parse(output || '{}') as { error?: unknown }
+  const { type, message, data } = isObject(error) ? error : ({} as Record<string, unknown>)
+  const text = (value: unknown, otherwise: string) => (typeof value === 'string' && value) || otherwise
+  return { type: text(type, 'Error'), message: text(message, reason), data }
 }
 
 function typeOf(error: unknown): string {

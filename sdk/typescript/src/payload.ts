@@ -28,6 +28,8 @@ export interface Format {
   /** The other side is a task or a JSON workflow, whose objects are never wrapped. */
   readonly foreign?: boolean
   readonly schema?: Schema | undefined
+  /** A request has its value in the field payload. The input of a method has the additional field entityKey. */
+  readonly envelope?: 'request' | 'method'
 }
 
 /** Returns the payload for a value. It throws a PayloadError if the value is not JSON or too large. */
@@ -39,6 +41,14 @@ export function encode(value: unknown, foreign = false): string {
   if (text.length * 3 > maxPayload && Buffer.byteLength(text) > maxPayload) {
     throw new PayloadError(`the JSON has ${Buffer.byteLength(text)} bytes; at most ${maxPayload} are allowed`)
   }
+  return text
+}
+
+/** Like encode, but also applies a synchronous schema. Only the receiver can wait for an asynchronous one. */
+export function encodeChecked(value: unknown, schema: Schema | undefined): string {
+  const text = encode(value)
+  const checked = schema && decode(text, { schema })
+  if (checked instanceof Promise) checked.catch(() => {})
   return text
 }
 
@@ -55,11 +65,12 @@ export function encodeObject(value: unknown): string {
 }
 
 /** Decodes and validates a payload. It returns a promise only if the schema is asynchronous. */
-export function decode(text: string, { foreign, schema }: Format): unknown {
+export function decode(text: string, { foreign, schema, envelope }: Format): unknown {
   const whole = parse(text || '{}')
   if (isObject(whole) && typeHints in whole) delete whole[typeHints]
+  if (isObject(whole) && envelope === 'method') delete whole.entityKey
   const wrapped = !foreign && isWrapper(whole) && (!isObject(whole.result) || isWrapper(whole.result))
-  const value = wrapped ? whole.result : whole
+  const value = wrapped ? whole.result : envelope === 'request' && isObject(whole) ? (whole.payload ?? null) : whole
   if (!schema) return value
   const { validate } = schema['~standard']
   return chain(validate(value), (first) => {

@@ -1,8 +1,14 @@
-import { waitFor, type WaitOptions } from './calls.js'
-import type { Schema } from './payload.js'
-import type { Future } from './replay/branch.js'
+import { activation, newCall, targetId, waitFor, type WaitOptions } from './calls.js'
+import { messageOf } from './errors.js'
+import { CallKind } from './gen/function_pb.js'
+import { digest, encodeChecked, type Schema } from './payload.js'
+import { type Future, Slot } from './replay/branch.js'
+import type { Declaration } from './spec.js'
 import type { InputOf, OutputOf } from './types.js'
 import { checkKeys, validated } from './validation.js'
+
+/** A method type, which keeps every signal assignable to `Signal<unknown>`. */
+type Send<In> = { send(payload: In): Future<string> }['send']
 
 /** A signal with a name and a payload type. The sender passes `In`, and the function receives `Out`. */
 export interface Signal<In, Out = In> {
@@ -18,6 +24,15 @@ export interface Signal<In, Out = In> {
    * @throws {@link Canceled} if the execution is canceled.
    */
   wait(options?: Pick<WaitOptions<Out>, 'timeout'>): Future<Out>
+  /**
+   * Inside a function, addresses an execution by its id. Calling the result sends the signal exactly once, and returns
+   * the id. That call throws {@link StepFailed} with the type `NotRunning` or `Exhausted` if the signal is refused.
+   *
+   * @throws `TypeError` if the target is invalid.
+   */
+  to(target: { id: string }): Send<In>
+  /** Addresses the open execution of a function or a workflow by its idempotency key. */
+  to(fn: Declaration | string, target: { key: string }): Send<In>
 }
 
 /**
@@ -35,5 +50,28 @@ export function signal(name: string, options: { schema?: Schema } = {}): Signal<
     checkKeys(options, ['schema'])
     if (schema && !('~standard' in schema)) throw new TypeError('schema must be a Standard Schema')
   })
-  return { name, schema, wait: (options) => waitFor(name, { timeout: options?.timeout, schema }) }
+  return {
+    name,
+    schema,
+    wait: (options) => waitFor(name, { timeout: options?.timeout, schema }),
+    to(first: string | { id?: string; name?: string }, second?: { key: string }) {
+      const { id, name: definition } = typeof first === 'string' ? { id: undefined, name: first } : (first ?? {})
+      const target = second ? { definition, key: second.key } : { id }
+      if (!Object.values(target).every((value) => typeof value === 'string')) {
+        throw new TypeError(`signal ${name}: call to({ id }) or to(fn, { key }), where id and key are strings`)
+      }
+      return (payload) => send(name, schema, target, payload)
+    },
+  }
+}
+
+function send(name: string, schema: Schema | undefined, target: object, payload: unknown): Future<string> {
+  const run = activation(`${name}.to`, '; elsewhere, use the signal method of an execution')
+  try {
+    const input = `${JSON.stringify(target).slice(0, -1)},"payload":${encodeChecked(payload, schema)}}`
+    return run.call(newCall(CallKind.SEND, name, input, digest(input)), { convert: targetId })
+  } catch (error) {
+    run.stall(`payload of the signal ${name}: ${messageOf(error)}`, 'bug', error)
+    return new Slot(run)
+  }
 }

@@ -1,8 +1,9 @@
+import type { EntitySpec } from './entity-state.js'
 import { CallKind } from './gen/function_pb.js'
 import type { Format } from './payload.js'
 import type { EncodedDefaults } from './step-defaults.js'
 import type { Trigger } from './triggers.js'
-import type { Registration } from './work-stream/messages.js'
+import type { Registration, RequestRegistration } from './work-stream/messages.js'
 
 /** Describes a step, function, workflow or task type without its TypeScript types. */
 export interface Spec {
@@ -19,6 +20,17 @@ export interface Spec {
   triggers?: readonly Trigger[] | undefined
   /** Set if the body calls a method of a resource. */
   method?: { resource: { name: string }; name: string }
+  /** Set for an entity type, which has no body of its own. */
+  methods?: readonly Spec[]
+  /** Set for a method of an entity. */
+  entity?: EntitySpec
+  /** For a request: the name of the function that receives it. */
+  requestTo?: string
+  address?: Address
+  /** The options of one call. */
+  key?: string | undefined
+  delayMillis?: number
+  domain?: string | undefined
   /** The file and line of a declaration with a body. */
   location?: string
   input: Format
@@ -27,9 +39,17 @@ export interface Spec {
   body?: ((input: unknown) => unknown) | undefined
 }
 
+/** Binds a method to an entity, or a request to an execution. */
+export interface Address {
+  /** The entity key, or the execution's key or id. Idempotency keys are unique within it. */
+  scope: string
+  /** Returns the input of the execution, which contains the address and the value. */
+  encode(value: unknown): string
+}
+
 export const spec = Symbol('spec')
 
-/** A step or a function. */
+/** A step, a function or an entity type. */
 export interface Declaration {
   /** The declared name. */
   readonly name: string
@@ -39,14 +59,44 @@ export interface Declaration {
 
 const declarations: Declaration[] = []
 const remoteSteps = new Set<string>()
+/** The declared requests, by the name of their function. */
+const requests = new Map<string, Map<string, RequestRegistration>>()
 
 export function register(declaration: Declaration): Declaration {
-  if (declaration[spec].body) declarations.push(declaration)
+  if (declaration[spec].body || declaration[spec].methods) declarations.push(declaration)
   else remoteSteps.add(declaration.name)
   return declaration
 }
 
-/** Returns all steps and functions that the process has declared so far. */
+/** Adds a request to the registration of a function. Several modules may declare the same request. */
+export function registerRequest(fn: string, request: RequestRegistration): void {
+  const { name, starts, location } = request
+  const byName = requests.get(fn) ?? new Map<string, RequestRegistration>()
+  const first = byName.get(name) ?? request
+  if (first.starts !== starts) {
+    const problem = `the request ${fn}.${name} is also declared at ${first.location} with starts: ${first.starts}`
+    throw new TypeError(`${location}: ${problem}; share one declaration`)
+  }
+  requests.set(fn, byName.set(name, first))
+}
+
+export function requestsOf(fn: string): RequestRegistration[] {
+  return [...(requests.get(fn)?.values() ?? [])]
+}
+
+/** Returns the highest version of a function that this process declares. */
+export function declaredFunction(name: string): Spec | undefined {
+  const versions = declarations.flatMap(specsOf).filter((target) => target.kind === 'function' && target.name === name)
+  return versions.sort((a, b) => b.version - a.version)[0]
+}
+
+function specsOf(declaration: Declaration): readonly Spec[] {
+  const target = declaration?.[spec] as Spec | undefined
+  if (target?.body || target?.methods) return target.methods ?? [target]
+  throw new TypeError(`${declaration?.name} is not a result of pawl.step or pawl.fn, and is not an entity type`)
+}
+
+/** Returns all steps, functions and entity types that the process has declared so far. */
 export function declared(): Declaration[] {
   return [...declarations]
 }
@@ -56,9 +106,7 @@ export class Catalog {
   readonly queues = new Map<string, Spec>()
 
   constructor(served: readonly Declaration[] = declarations) {
-    for (const declaration of new Set(served)) {
-      const target = declaration?.[spec] as Spec | undefined
-      if (!target?.body) throw new TypeError(`${declaration?.name} is not a result of pawl.step or pawl.fn`)
+    for (const target of [...new Set(served)].flatMap(specsOf)) {
       for (const queue of queuesOf(target)) {
         const first = this.queues.get(queue)
         if (first) {
@@ -79,10 +127,12 @@ export class Catalog {
       steps: [...this.queues].flatMap(([name, { kind, location, defaults }]) =>
         kind === 'step' ? { name, location, defaults } : [],
       ),
-      functions: this.functions.map(({ name, version, location, triggers = [] }) => ({
+      functions: this.functions.map(({ name, version, location, entity, triggers = [] }) => ({
         name,
         version,
         location,
+        entity: entity?.type,
+        requests: requestsOf(name),
         triggers: withTriggers ? triggers : undefined,
       })),
     }
@@ -103,12 +153,13 @@ export class Catalog {
   /** Reports whether the code declares the step or the function that a call refers to. */
   readonly declares = (name: string, kind: CallKind): boolean => {
     if (kind === CallKind.CHILD || kind === CallKind.START) return this.functions.some((target) => target.name === name)
-    return kind !== CallKind.TASK && (this.queues.has(name) || remoteSteps.has(name))
+    if (kind === CallKind.COMPENSATION && this.declares(name, CallKind.CHILD)) return true
+    return kind !== CallKind.TASK && kind !== CallKind.SEND && (this.queues.has(name) || remoteSteps.has(name))
   }
 }
 
 export function queuesOf(target: Spec): string[] {
-  return target.kind === 'step' ? [target.name, ...target.was] : [queueOf(target)]
+  return target.kind === 'step' ? [target.name, ...target.was] : (target.methods ?? [target]).map(queueOf)
 }
 
 export function queueOf({ name, version }: { name: string; version: number }): string {

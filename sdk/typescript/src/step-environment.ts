@@ -1,4 +1,5 @@
 import { localAttempt } from './attempt.js'
+import type { CallbackHandle } from './callback.js'
 import { extendContext, type RequestContext } from './context.js'
 import { parse, stringify } from './json.js'
 import { decode, encode } from './payload.js'
@@ -17,10 +18,13 @@ export interface StepEnvironmentOptions {
   checkpoint?: unknown
   /** The number of the attempt. The default is 1. */
   number?: number
+  /** The value of `attempt().stepDomain`. The default is an empty string. */
+  stepDomain?: string
 }
 
 /**
  * Runs a step in a unit test, without a cluster, and collects its checkpoints, chunks and log lines.
+ * `callbackUrl` returns the placeholder `https://pawl.invalid/callbacks/REF.ID`.
  *
  * @example
  * ```ts
@@ -49,19 +53,20 @@ export class StepEnvironment {
 }
 
 class MemoryScope extends StepScope {
-  readonly attempt: Attempt
+  readonly attempt: Required<Attempt>
   readonly logger = console
   readonly resources: ReadonlyMap<object, unknown>
   lastCheckpoint: string
 
   constructor(
     private readonly results: StepEnvironment,
-    { resources, context, checkpoint, number = 1 }: StepEnvironmentOptions,
+    { resources, context, checkpoint, number = 1, stepDomain = '' }: StepEnvironmentOptions,
   ) {
     super()
     this.attempt = {
       ...localAttempt(),
       number,
+      stepDomain,
       context: extendContext(context),
       log: (text) => results.logs.push(text),
     }
@@ -73,6 +78,10 @@ class MemoryScope extends StepScope {
     if (!payload) return
     this.lastCheckpoint = payload
     this.results.checkpoints.push(decode(payload, {}))
+  }
+
+  callbackUrl({ ref, id }: CallbackHandle): string {
+    return `https://pawl.invalid/callbacks/${ref}.${id}`
   }
 
   emit(chunk: unknown): void {

@@ -1,3 +1,4 @@
+import type { CallbackHandle } from './callback.js'
 import type { Logger } from './log.js'
 import { scope } from './replay/branch.js'
 import type { Attempt } from './worker/step-run.js'
@@ -8,13 +9,14 @@ export abstract class StepScope {
   inTransaction = false
   /** The body and its middleware have returned. A pooled connection can still run callbacks in this scope. */
   ended = false
-  abstract readonly attempt: Attempt
+  abstract readonly attempt: Required<Attempt>
   abstract readonly logger: Logger
   abstract readonly resources: ReadonlyMap<object, unknown>
   /** The payload of the newest checkpoint, or an empty string. */
   abstract readonly lastCheckpoint: string
   /** Saves a payload. An empty string only reports progress. */
   abstract checkpoint(payload: string): void
+  abstract callbackUrl(handle: CallbackHandle): Promise<string> | string
   abstract emit(chunk: unknown): Promise<void> | void
   abstract flush(): Promise<void> | void
 }

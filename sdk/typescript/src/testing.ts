@@ -27,7 +27,7 @@ type ControlResponse = { time?: string; message?: string }
 /** Options of {@link testKit}. The worker options apply to the kit's own worker; `serve: []` disables that worker. */
 export interface KitOptions extends Pick<
   WorkerOptions,
-  'serve' | 'concurrency' | 'logger' | 'resources' | 'middleware'
+  'serve' | 'concurrency' | 'logger' | 'resources' | 'middleware' | 'stepDomain'
 > {
   /** Whether workers register the triggers of their functions. The default is false. */
   triggers?: boolean
@@ -93,9 +93,9 @@ export class Kit {
     private readonly control: string,
     private readonly options: KitOptions,
   ) {
-    const { serve, concurrency, logger, resources, middleware, triggers = false } = options
+    const { serve, concurrency, logger, resources, middleware, stepDomain, triggers = false } = options
     this.client = new Client({ address, ...noCredentials })
-    this.workers = new KitWorkers({ address, serve, concurrency, logger, resources, middleware }, (error) =>
+    this.workers = new KitWorkers({ address, serve, concurrency, logger, resources, middleware, stepDomain }, (error) =>
       this.problems.push(`the worker failed: ${error.message}`),
     )
     this.entry = {

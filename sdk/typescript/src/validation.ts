@@ -23,6 +23,17 @@ export function checkKeys(options: object, allowed: readonly string[]): void {
   }
 }
 
+/** Throws if an option is set to something other than a Standard Schema. */
+export function checkSchema(option: string, schema: unknown): void {
+  if (schema && !('~standard' in Object(schema))) throw new TypeError(`${option} must be a Standard Schema`)
+}
+
+/** Checks the name of a request or a method, which becomes the last part of a definition's name. */
+export function checkShortName(kind: string, name: unknown): void {
+  if (typeof name === 'string' && /^[\w-]{1,64}$/.test(name)) return
+  throw new TypeError(`the ${kind} name "${String(name)}" must have 1 to 64 letters, digits, underscores and hyphens`)
+}
+
 /** Converts an option to seconds. It rejects fractions, because `timeout: 30` is rarely meant as 30 milliseconds. */
 export function wholeSeconds(option: string, duration: Duration | undefined, minimum: number): number | undefined {
   if (duration === undefined) return undefined

@@ -3,6 +3,7 @@ import { AccessService, ProviderService } from '../gen/access_pb.js'
 import { AuditService } from '../gen/audit_pb.js'
 import { ClusterService } from '../gen/cluster_pb.js'
 import { DefinitionService } from '../gen/definition_pb.js'
+import { EntityService } from '../gen/entity_pb.js'
 import { EventService } from '../gen/event_pb.js'
 import { ExecutionService } from '../gen/execution_pb.js'
 import { FunctionService } from '../gen/function_pb.js'
@@ -25,6 +26,7 @@ interface Services {
   audit: typeof AuditService
   cluster: typeof ClusterService
   definitions: typeof DefinitionService
+  entities: typeof EntityService
   events: typeof EventService
   executions: typeof ExecutionService
   functions: typeof FunctionService
@@ -47,6 +49,7 @@ const services: Services = {
   audit: AuditService,
   cluster: ClusterService,
   definitions: DefinitionService,
+  entities: EntityService,
   events: EventService,
   executions: ExecutionService,
   functions: FunctionService,
@@ -92,10 +95,11 @@ export function createApi(connection: Connection): Api {
 }
 
 /** Stalls the calling function, if there is one. An error alone would be lost if the code did not await the request. */
-function refuseInFunction({ name }: DescMethod): void {
+export function refuseInFunction({ name }: { name: string }): void {
   const machine = currentBranch()?.machine
   if (!machine) return
-  const reason = `a function must not use a client, because every replay would repeat the ${name} request; move it into a step`
+  const alternative = name === 'Signal' ? ', or use the to method of pawl.signal' : ''
+  const reason = `a function must not use a client, because every replay would repeat the ${name} request; move it into a step${alternative}`
   machine.stall(reason)
   throw new TypeError(reason)
 }

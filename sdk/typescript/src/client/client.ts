@@ -1,6 +1,7 @@
 import { inspect } from 'node:util'
 import { extendContext, type RequestContext } from '../context.js'
 import type { Startable } from '../declarations.js'
+import { type Duration, toMillis } from '../duration.js'
 import { BulkExecutionsRequest_Verb as Verb, StartExecutionRequest_Strategy as Strategy } from '../gen/execution_pb.js'
 import { stringify } from '../json.js'
 import { type Logger, warner } from '../log.js'
@@ -11,9 +12,10 @@ import { fromDetail, PawlError } from '../rpc/error.js'
 import { requireFeature } from '../rpc/features.js'
 import type { ConnectionOptions } from '../rpc/settings.js'
 import { findSandbox, settingsFor } from '../sandboxes.js'
-import { type Spec, spec } from '../spec.js'
+import { declaredFunction, requestsOf, type Spec, spec } from '../spec.js'
 import { currentTrace } from '../tracing.js'
 import type { JsonObject } from '../types.js'
+import { protocol } from '../work-stream/messages.js'
 import { type Api, createApi } from './api.js'
 import { Execution, type OperationOptions, resultOf } from './execution.js'
 import { type ExecutionInfo, executionInfo } from './info.js'
@@ -30,13 +32,17 @@ export interface ClientOptions extends ConnectionOptions {
 export interface StartOptions extends CallOptions {
   /**
    * An idempotency key, which is unique for each function or workflow. By default, every start creates an execution.
+   * For a method or a request, the key is unique within its entity or target.
    */
   key?: string
   /**
    * The behaviour if the key is in use. `'fail'`, the default, throws `already_exists`. `'return-existing'` returns the
-   * existing execution. `'fail-if-running'` starts a new execution if the existing one has ended.
+   * existing execution. `'fail-if-running'` starts a new execution if the existing one has ended. For a method or a
+   * request, the default is `'return-existing'`.
    */
   ifExists?: keyof typeof strategies
+  /** Creates the execution now, and begins it after this delay. Its timeout does not run until then. */
+  delay?: Duration
   /** Entries of the request context. They override those of {@link withContext} and of the calling step. */
   context?: RequestContext
   /** An id to search by. It need not be unique. */
@@ -146,6 +152,7 @@ export class Client {
   async start(target: Target, input: unknown, options: StartOptions = {}): Promise<Execution<unknown>> {
     const request = startRequest(target, input, options)
     if (request.context) await requireFeature(this.connection, 'request_context', options)
+    if (request.delayMillis) await requireFeature(this.connection, 'interaction', options)
     const started = await this.registering(target, options, () => this.api.executions.start(request, options))
     return new Execution(this, started.executionId, formatOf(target), started.position, started.existing)
   }
@@ -169,6 +176,7 @@ export class Client {
     if (session) {
       const request = startRequest(target, input, options)
       if (request.context) await requireFeature(this.connection, 'request_context', options)
+      if (request.delayMillis) await requireFeature(this.connection, 'interaction', options)
       try {
         const ended = await this.registering(target, options, () =>
           session.run({ ...request, ...currentTrace() }, options.signal),
@@ -190,6 +198,23 @@ export class Client {
    */
   execution<Out = JsonObject>(id: string, target?: Startable<never, Out>): Execution<Out> {
     return new Execution(this, id, formatOf(target ?? ''))
+  }
+
+  /**
+   * Returns a handle for the newest execution with an idempotency key, even if it is archived.
+   *
+   * @param target - A function, workflow, method or addressed request, or the name of a workflow.
+   * @param key - The idempotency key of the start.
+   * @throws {@link PawlError} with the code `not_found` if there is no such execution.
+   */
+  async find<Out = JsonObject>(
+    target: Startable<never, Out> | string,
+    key: string,
+    options?: CallOptions,
+  ): Promise<Execution<Out>> {
+    const { name: definition, address, output } = specOf(target)
+    const found = await this.api.executions.find({ definition, key, scope: address?.scope }, options)
+    return new Execution(this, found.executionId, output, found.position)
   }
 
   /**
@@ -264,9 +289,14 @@ export class Client {
     try {
       return await start()
     } catch (error) {
-      const { kind, body, name, version } = specOf(target)
-      if (kind !== 'function' || !body || !(error instanceof PawlError) || error.code !== 'no_definition') throw error
-      await this.api.functions.register({ name, version }, options).catch(() => Promise.reject(error))
+      if (!(error instanceof PawlError) || error.code !== 'no_definition') throw error
+      const { requestTo } = specOf(target)
+      const fn = requestTo ? declaredFunction(requestTo) : specOf(target)
+      if (fn?.kind !== 'function' || !fn.body) throw error
+      const { name, version, entity } = fn
+      const interaction = (entity || requestTo) && { protocol, entity: entity?.type, requests: requestsOf(name) }
+      if (interaction) await requireFeature(this.connection, 'interaction', options)
+      await this.api.functions.register({ name, version, ...interaction }, options).catch(() => Promise.reject(error))
       return start()
     }
   }
@@ -274,7 +304,7 @@ export class Client {
 
 type Target = string | Startable<never, unknown>
 
-function specOf(target: Target): Pick<Spec, 'kind' | 'name' | 'version' | 'output' | 'body'> {
+function specOf(target: Target): Omit<Spec, 'was' | 'dropped' | 'input'> {
   return typeof target === 'string'
     ? { kind: 'workflow', name: target, version: 0, output: { foreign: true } }
     : target[spec]
@@ -285,12 +315,19 @@ function formatOf(target: Target): Format {
 }
 
 function startRequest(target: Target, value: unknown, options: StartOptions): StartRequest {
-  const { kind, name, version, output } = specOf(target)
+  const { kind, name, version, output, address } = specOf(target)
   if (currentBranch()) {
     const advice = kind === 'step' ? `call ${name}(input)` : `call ${name}(input) or ${name}.detach(input)`
     throw new TypeError(`a function must not use a client, because every replay would repeat the start; ${advice}`)
   }
-  const { key, ifExists = 'fail', correlation, priority = 0, taskToDomain, createdBy } = options
+  const {
+    key,
+    ifExists = address ? 'return-existing' : 'fail',
+    correlation,
+    priority = 0,
+    taskToDomain,
+    createdBy,
+  } = options
   const strategy = strategies[ifExists] as Strategy | undefined
   if (strategy === undefined) throw new TypeError(`ifExists must be one of ${Object.keys(strategies).join(', ')}`)
   // A request that cannot be encoded would break the stream that it shares with other starts.
@@ -302,7 +339,7 @@ function startRequest(target: Target, value: unknown, options: StartOptions): St
   ) {
     throw new TypeError('key, correlation, createdBy and the values of taskToDomain must be strings')
   }
-  const input = encodeInput(value, output.foreign)
+  const input = address?.encode(value) ?? encodeInput(value, output.foreign)
   const entries = extendContext(options.context)
   const context = Object.keys(entries).length > 0 ? entries : undefined
   return {
@@ -313,6 +350,7 @@ function startRequest(target: Target, value: unknown, options: StartOptions): St
     job: kind === 'step',
     key,
     strategy,
+    delayMillis: BigInt(toMillis(options.delay ?? 0)),
     correlation,
     priority,
     taskToDomain,

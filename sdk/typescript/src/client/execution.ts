@@ -1,10 +1,13 @@
+import { parseError } from '../errors.js'
 import { Execution_Status, type WaitExecutionResponse } from '../gen/execution_pb.js'
 import { decode, encode, encodeObject, type Format } from '../payload.js'
 import { Backoff, pause } from '../rpc/backoff.js'
 import type { CallOptions } from '../rpc/connection.js'
 import { PawlError } from '../rpc/error.js'
+import { requireFeature } from '../rpc/features.js'
 import type { Signal } from '../signal.js'
 import type { JsonObject } from '../types.js'
+import { refuseInFunction } from './api.js'
 import type { Client } from './client.js'
 import { type Change, changes, type Chunk, chunks } from './follow.js'
 import { type ExecutionInfo, executionInfo, type Status, statusName, type TaskInfo, taskInfo } from './info.js'
@@ -15,6 +18,12 @@ const waitMillis = 30_000
 /** An execution has ended without completing. */
 export class ExecutionFailed extends Error {
   override name = 'ExecutionFailed'
+  /** The type of the error or rejection, such as `BadRequest`. It is `Error` if the execution has recorded none. */
+  readonly type: string
+  /** The message of the error or rejection. It equals `reason` if the execution has recorded none. */
+  readonly errorMessage: string
+  /** The JSON details of the error or rejection, if it has any. */
+  readonly data: unknown
 
   constructor(
     /** The id of the execution. */
@@ -23,9 +32,21 @@ export class ExecutionFailed extends Error {
     readonly status: Status,
     /** The recorded reason. */
     readonly reason: string,
+    /** The stored output of the execution, as JSON. */
+    output = '',
   ) {
     super(`execution ${executionId}: ${status}: ${reason}`)
+    const { type, message, data } = parseError(output, reason)
+    this.type = type
+    this.errorMessage = message
+    this.data = data
   }
+}
+
+/** Options of {@link Execution.signal}. */
+export interface SignalOptions extends CallOptions {
+  /** A deduplication key. The execution ignores a signal with the same name and key. It remembers 1,000 keys. */
+  key?: string
 }
 
 /** Options of an operation that changes an execution. */
@@ -40,7 +61,8 @@ export function resultOf(
   end: { status: Execution_Status; reason: string; output: string },
   format: Format,
 ) {
-  if (end.status !== Execution_Status.COMPLETED) throw new ExecutionFailed(id, statusName(end.status), end.reason)
+  if (end.status !== Execution_Status.COMPLETED)
+    throw new ExecutionFailed(id, statusName(end.status), end.reason, end.output)
   return decode(end.output, format)
 }
 
@@ -93,20 +115,23 @@ export class Execution<Out = JsonObject> {
    * @throws {@link PawlError} if the execution has ended, or with the code `exhausted` if it has too many unread
    * signals.
    */
-  signal(name: string, payload?: unknown, options?: CallOptions): Promise<void>
+  signal(name: string, payload?: unknown, options?: SignalOptions): Promise<void>
   /**
    * Sends a typed signal.
    *
    * @throws {@link PayloadError} if the payload does not match the signal's schema. Nothing is sent.
    */
-  signal<In>(signal: Signal<In, unknown>, payload: NoInfer<In>, options?: CallOptions): Promise<void>
+  signal<In>(signal: Signal<In, unknown>, payload: NoInfer<In>, options?: SignalOptions): Promise<void>
   /** Sends a typed signal that has no payload. */
   signal(signal: Signal<void, unknown>): Promise<void>
-  async signal(signal: string | Signal<unknown>, payload?: unknown, options?: CallOptions): Promise<void> {
+  async signal(signal: string | Signal<unknown>, payload?: unknown, options?: SignalOptions): Promise<void> {
+    refuseInFunction({ name: 'Signal' })
+    const key = options?.key
     const typed = typeof signal !== 'string'
     const output = payload === undefined && !typed ? '{}' : encode(payload, !typed && this.format.foreign)
     if (typed && signal.schema) await decode(output, signal)
-    await this.api.signal({ executionId: this.id, ref: typed ? signal.name : signal, output }, options)
+    if (key) await requireFeature(this.client.connection, 'interaction', options)
+    await this.api.signal({ executionId: this.id, ref: typed ? signal.name : signal, output, key }, options)
   }
 
   /**
@@ -296,7 +321,7 @@ export class Execution<Out = JsonObject> {
   }
 
   /**
-   * Ends the delay of a stalled function, and of tasks that wait for a callback time.
+   * Ends the delay of a start, of a stalled function, and of tasks that wait for a callback time.
    *
    * @throws {@link PawlError} with the code `conflict` if the execution has ended.
    */

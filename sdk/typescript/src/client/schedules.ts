@@ -54,7 +54,8 @@ export class Schedules {
   async put<In>(name: string, target: Startable<In, unknown> | string, options: ScheduleOptions<NoInfer<In>>) {
     const started = typeof target === 'string' ? { kind: 'workflow', name: target, version: 0 } : target[spec]
     if (started.kind === 'step') throw new TypeError('a schedule starts a function or a workflow, but not a step')
-    const input = parse(encodeObject(options.input ?? {}))
+    const address = typeof target === 'string' ? undefined : target[spec].address
+    const input = parse(address?.encode(options.input ?? {}) ?? encodeObject(options.input ?? {}))
     const source = stringify({
       name,
       cronExpression: options.cron,

@@ -51,9 +51,15 @@ export interface Path {
 export interface CallOptions {
   /** Converts the record to the result. It may throw, or return a promise. */
   convert?: (record: CallRecord) => unknown
+  /** Called each time that the code obtains the payload of a wait. */
+  onRead?: () => void
+  /** The call waits for a request that has no input schema. */
+  unchecked?: boolean
   /** Earlier names of the step, and of its declared compensation. */
   was?: readonly string[] | undefined
   compensationWas?: readonly string[] | undefined
+  /** The digest of the input alone. The call's digest also covers its idempotency key. */
+  inputDigest?: bigint
   /** A record with other arguments stalls the function. */
   strict?: boolean | undefined
   /** A record with other arguments does not match. */

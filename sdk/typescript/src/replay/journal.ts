@@ -1,7 +1,7 @@
 import { CallKind, RecordedCall_Outcome as Outcome, type RecordedCall } from '../gen/function_pb.js'
 import type { Call } from './branch.js'
 
-type Optional = 'compensation' | 'compensatedBy' | 'changedArguments' | 'cleanup'
+type Optional = 'compensation' | 'compensatedBy' | 'changedArguments' | 'cleanup' | 'request' | 'unvalidated'
 
 /** A call that the server has recorded, or that is about to be sent. */
 export interface CallRecord
@@ -16,16 +16,37 @@ export interface CallRecord
 
 /** Reports whether repeating a call of this kind can be observed outside the execution. */
 export function isEffect(kind: CallKind): boolean {
-  return kind >= CallKind.STEP && kind <= CallKind.START
+  return (kind >= CallKind.STEP && kind <= CallKind.START) || kind === CallKind.SEND
+}
+
+/** Reports whether a call of this kind is an effect that the end of the function never interrupts or drops. */
+export function isDetached(kind: CallKind): boolean {
+  return kind === CallKind.START || kind === CallKind.SEND
+}
+
+/** Reports whether a call of this kind takes its result from the execution's inbox. */
+export function usesInbox(kind: CallKind): boolean {
+  return kind === CallKind.SIGNAL || kind === CallKind.REQUEST
+}
+
+/** Reports whether a call of this kind waits for a signal, a request or a callback. */
+export function isWait(kind: CallKind): boolean {
+  return usesInbox(kind) || kind === CallKind.CALLBACK
+}
+
+/** Returns a name such as "signal approved". A signal and a request with the same name are unrelated. */
+export function inboxName({ kind, name }: Pick<CallRecord, 'kind' | 'name'>): string {
+  return `${kind === CallKind.SIGNAL ? 'signal' : kind === CallKind.REQUEST ? 'request' : 'callback'} ${name}`
 }
 
 /** Reports whether a call of this kind ends without a position in the journal. */
 export function isInstant(kind: CallKind): boolean {
-  return kind === CallKind.VALUE || kind === CallKind.STATE || kind === CallKind.COMPENSATION
+  return kind === CallKind.VALUE || kind === CallKind.STATE || kind === CallKind.COMPENSATION || kind === CallKind.REPLY
 }
 
+/** Reports whether a wait has received its signal, request or callback. */
 export function holdsSignal(record: CallRecord): boolean {
-  return record.kind === CallKind.SIGNAL && record.outcome === Outcome.COMPLETED
+  return isWait(record.kind) && record.outcome === Outcome.COMPLETED
 }
 
 /** Tracks the results that the server has reported. */
@@ -45,10 +66,10 @@ export class Journal {
   /** Adds the results among calls. They may be repeated or out of order. */
   update(calls: readonly CallRecord[]): void {
     for (const call of calls) {
-      const { id, ref, entry, outcome, output, reason } = call
+      const { id, ref, entry, outcome, output, reason, request, unvalidated } = call
       if (entry <= this.known || this.ahead.has(entry)) continue
       const record = this.open.get(ref)
-      if (record) this.close(Object.assign(record, { id, entry, outcome, output, reason }))
+      if (record) this.close(Object.assign(record, { id, entry, outcome, output, reason, request, unvalidated }))
       else if (call.kind === CallKind.CANCELLATION) this.push(call)
       this.arrive(entry)
     }

@@ -1,4 +1,5 @@
 import type { Call, Path } from './branch.js'
+import { inboxName } from './journal.js'
 import type { Machine } from './machine.js'
 import { onAwait } from './rejections.js'
 
@@ -33,18 +34,18 @@ export class LostSignals {
   noteResult(promise: Promise<unknown>): void {
     if (this.lastRead?.path !== this.machine.path || !this.losers.has(promise)) return
     const { slot } = this.lastRead
-    this.consumed.set(slot.call.name, { slot, promise })
+    this.consumed.set(inboxName(slot.call), { slot, promise })
   }
 
   /** Returns the reason for a stall if a new wait has missed a signal. Waits that are already recorded never stall. */
   check(): string | undefined {
     for (const { call, record, serial } of this.waits.splice(0)) {
-      const lost = this.consumed.get(call.name)
+      const lost = this.consumed.get(inboxName(call))
       if (!lost || serial <= lost.slot.serial) continue
-      this.consumed.delete(call.name)
+      this.consumed.delete(inboxName(call))
       if (!record.unsent || !this.losers.has(lost.promise)) continue
       return (
-        `the function waits for the signal ${call.name} again, but a helper or then chain that lost a Promise.race or ` +
+        `the function waits for the ${inboxName(call)} again, but a helper or then chain that lost a Promise.race or ` +
         `Promise.any has consumed ${lost.slot.record.ref}; use pawl.race, which returns the signal to the inbox`
       )
     }

@@ -3,12 +3,14 @@ import { BadSignal, Canceled, Dropped, findCause, messageOf } from '../errors.js
 import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import type { Ending, NewCall } from '../work-stream/messages.js'
 import { bindTrace } from '../tracing.js'
+import { Acceptance } from './acceptance.js'
+import { BatchFailures } from './batch-failures.js'
 import { Branch, Call, type CallOptions, currentBranch, currentShield, type Path } from './branch.js'
 import { preventUnhandledRejections, scope, Shield, Slot, type Waiter } from './branch.js'
 import { Cancellation } from './cancellation.js'
 import { CollectedErrors } from './collected-errors.js'
 import { Compensations } from './compensations.js'
-import { type CallRecord, holdsSignal, isEffect, isInstant, Journal } from './journal.js'
+import { type CallRecord, holdsSignal, isEffect, isInstant, isWait, Journal } from './journal.js'
 import { LostSignals } from './lost-signals.js'
 import { Matcher } from './matcher.js'
 import { Outbox } from './outbox.js'
@@ -62,6 +64,8 @@ export class Machine {
   /** The path of the current turn, and the slots that the turn has created. */
   path: Path = { awareOf: 0, lastResult: undefined, badSignal: undefined, lateResults: 0, races: [] }
   created: Slot[] = []
+  readonly acceptance: Acceptance = new Acceptance(this)
+  readonly batchFailures = new BatchFailures()
   readonly cancellation: Cancellation = new Cancellation(this)
   readonly collectedErrors: CollectedErrors = new CollectedErrors(this)
   readonly compensations: Compensations = new Compensations(this)
@@ -98,7 +102,7 @@ export class Machine {
   private turns = 0
   private scheduled = false
   private converting = false
-  private stopped = false
+  protected stopped = false
   private repeating = false
   private replays: boolean
   private idle: ((ran: boolean) => void) | undefined
@@ -175,7 +179,8 @@ export class Machine {
   call<T>(call: NewCall, options: CallOptions = {}): Slot<T> {
     const instant = isInstant(call.kind)
     if (this.stopped) return new Slot(this)
-    if (call.kind !== CallKind.COMPENSATION && this.inDroppedBranch()) return this.refuse(new Slot<T>(this))
+    const survivesDrop = call.kind === CallKind.COMPENSATION || call.kind === CallKind.REPLY
+    if (!survivesDrop && this.inDroppedBranch()) return this.refuse(new Slot<T>(this))
     if (!instant && currentShield()) call.shielded = true
     if (!instant && this.settlement.stops(call)) return this.settlement.refuse()
     const slot = new Call<T>(this, call, options)
@@ -183,7 +188,7 @@ export class Machine {
     if (!this.match(slot)) return new Slot(this)
     this.retries.noteCall(slot)
     if (causesWork(call.kind)) this.signals.noteEffect()
-    if (call.kind === CallKind.SIGNAL) this.signals.add(slot)
+    if (isWait(call.kind)) this.signals.add(slot)
     if (instant) this.finish(slot, false, undefined)
     return slot
   }
@@ -405,6 +410,10 @@ export class Machine {
     this.disown(slot)
     if (!(slot instanceof Call)) return
     if (holdsSignal(slot.record)) this.lostSignals.noteRead(slot)
+    if (holdsSignal(slot.record) && !slot.failed) {
+      this.acceptance.noteRead(slot)
+      slot.options.onRead?.()
+    }
     if (slot.value instanceof BadSignal) this.signals.noteBad(slot, slot.value)
     if (!isEffect(slot.call.kind) || slot.record.dropped) return
     this.path.lastResult = slot
@@ -531,8 +540,12 @@ export class Machine {
     this.settlement.delivered(slot)
     const finish = (failed: boolean, value: unknown) => {
       this.converting = false
-      if (value instanceof Mismatch) this.stall(value.message, 'mismatch')
-      else this.finish(slot, failed, value instanceof Canceled ? this.cancellation.errorFor(slot, value) : value)
+      if (value instanceof Mismatch) {
+        return record.unvalidated ? this.acceptance.reject(slot, value.cause) : this.stall(value.message, 'mismatch')
+      }
+      this.acceptance.accept(slot)
+      if (failed) this.batchFailures.noteFailure(value, record.entry)
+      this.finish(slot, failed, value instanceof Canceled ? this.cancellation.errorFor(slot, value) : value)
     }
     try {
       const value = slot.options.convert?.(record)
@@ -550,8 +563,8 @@ export class Machine {
 
   /**
    * Handles a wait for a call that an earlier run has dropped, which happens after a retry of the execution or a
-   * change of its code. A timer or a signal wait is made again. Any other call stalls, because its effect may
-   * have happened.
+   * change of its code. A timer, or a wait for a signal or a request, is made again. An effect stalls because it may
+   * have happened, and a callback stalls because its URLs have expired.
    */
   private reopen(): boolean {
     for (const slot of this.orphans) {
@@ -559,7 +572,7 @@ export class Machine {
       if (slot.waiters.length === 0 || (this.settlement.draining && !slot.shield?.running)) continue
       if (this.retries.resolve(slot) !== slot) continue
       if (mayHaveLost(slot) && this.journal.open.size + this.journal.undelivered.length > 0) continue
-      if (isEffect(call.kind)) {
+      if (isEffect(call.kind) || call.kind === CallKind.CALLBACK) {
         const advice = 'restore the earlier code, or rerun from that call'
         this.stall(`the function waits for ${record.ref}, but an earlier run dropped that call; ${advice}`, 'mismatch')
         return true
@@ -577,10 +590,10 @@ const blocked =
   'it awaits a promise that does not come from Pawl, so move I/O and timers into a step. ' +
   'Do not share a lock or a limiter such as p-limit between executions, because a suspended function never releases it'
 
-/** A conversion throws Mismatch to stall the function instead of failing the call. */
+/** A conversion throws Mismatch to stall the function, or to reject a payload that no worker has accepted yet. */
 export class Mismatch extends Error {
   constructor(ref: string, cause: unknown) {
-    super(`the recorded result of ${ref} does not fit its type: ${messageOf(cause)}`)
+    super(`the recorded result of ${ref} does not fit its type: ${messageOf(cause)}`, { cause })
   }
 }
 

@@ -1,13 +1,14 @@
 import { CallKind, CallNote_Kind } from '../gen/function_pb.js'
 import type { Advance, Ending, NewCall, Note } from '../work-stream/messages.js'
 import { maxPayload } from '../payload.js'
-import { type CallRecord, isInstant } from './journal.js'
+import { type CallRecord, isInstant, usesInbox } from './journal.js'
 import type { Records } from './records.js'
 
 /** The limit for each list of one report: calls, drops, interrupts and notes. */
 const maxOperations = 256
 /** The number of notes in a report that are reserved for unused records. */
 const maxUnused = 100
+const maxNotes = maxOperations - maxUnused
 
 type Operation = { record: CallRecord } & ({ type: 'call'; call: NewCall } | { type: 'drop' | 'interrupt' })
 
@@ -16,13 +17,32 @@ export class Outbox {
   ending: Ending | undefined
   /** Notes wait for the next report, unless the run has a fault. */
   readonly notes: Note[] = []
+  /** The run has sent a report. */
+  reported = false
   private operations: Operation[] = []
   private salvaged = false
+  /** The queued notes need a report even if nothing else does. */
+  private notesDue = false
 
   constructor(private readonly records: Records) {}
 
   get pending(): boolean {
-    return this.operations.length > 0 || this.ending !== undefined || (this.salvaged && this.notes.length > 0)
+    return (
+      this.operations.length > 0 ||
+      this.ending !== undefined ||
+      ((this.salvaged || this.notesDue) && this.notes.length > 0)
+    )
+  }
+
+  /** Reports whether a queued call has a kind or a field that needs the cluster feature "interaction". */
+  get needsInteraction(): boolean {
+    return this.operations.some((operation) => operation.type === 'call' && needsInteraction(operation.call))
+  }
+
+  /** Queues a note that causes a report. */
+  sendNote(note: Note): void {
+    this.notes.push(note)
+    this.notesDue = true
   }
 
   call(call: NewCall, record: CallRecord): void {
@@ -43,7 +63,7 @@ export class Outbox {
 
   /** Keeps only the notes and the instant calls up to the last registration, so that the server can compensate. */
   salvage(): void {
-    const instant = this.operations.filter(({ record }) => isInstant(record.kind))
+    const instant = this.operations.filter(({ record }) => isInstant(record.kind) && record.kind !== CallKind.REPLY)
     this.operations = instant.slice(0, instant.findLastIndex(({ record }) => record.kind === CallKind.COMPENSATION) + 1)
     this.salvaged = true
   }
@@ -63,7 +83,13 @@ export class Outbox {
       size += Buffer.byteLength(payload)
       return empty || size <= maxPayload
     }
-    for (const operation of this.operations) {
+    const notes = this.notes.splice(0, maxNotes)
+    // The server must know that a payload was accepted before it records any call that depends on the payload.
+    this.notesDue = this.notes.some(
+      ({ kind }) => kind === CallNote_Kind.ACCEPTED || kind === CallNote_Kind.REJECTED_SIGNAL,
+    )
+    this.reported = true
+    for (const operation of this.notesDue ? [] : this.operations) {
       if (operation.type !== 'call') {
         const list = operation.type === 'drop' ? drops : interrupts
         if (list.length === maxOperations) break
@@ -75,11 +101,11 @@ export class Outbox {
       }
     }
     this.operations.splice(0, calls.length + drops.length + interrupts.length)
-    const partial = this.salvaged || this.operations.length > 0
-    const notes = this.notes.splice(0, maxOperations - maxUnused)
+    const more = this.notesDue || this.operations.length > 0
+    const partial = this.salvaged || more
     const unused = partial ? [] : this.records.unusedEffects().slice(-maxUnused)
     for (const { ref } of unused) notes.push({ ref, kind: CallNote_Kind.UNUSED })
-    const ends = this.ending && this.operations.length === 0 && fits(Object.values(this.ending.value).join(''))
+    const ends = this.ending && !more && fits(Object.values(this.ending.value).join(''))
     return {
       known: done ? known - 1 : known,
       done,
@@ -93,6 +119,11 @@ export class Outbox {
   }
 }
 
+function needsInteraction({ kind, key, domain, child, millis, compensatedBy }: NewCall): boolean {
+  const starts = kind === CallKind.CHILD || kind === CallKind.START
+  return kind >= CallKind.REQUEST || Boolean(key || domain || child || (starts && (millis || compensatedBy)))
+}
+
 /** The order of drops. Each dropped signal returns to the front of the inbox, so this order restores the inbox. */
 export function newestFirst(a: CallRecord, b: CallRecord): number {
   return (b.slot?.serial ?? 0) - (a.slot?.serial ?? 0) || b.id - a.id
@@ -103,5 +134,5 @@ export function newestFirst(a: CallRecord, b: CallRecord): number {
  * The server applies the calls of a report before its drops.
  */
 function overtakes(call: NewCall, drops: CallRecord[]): boolean {
-  return call.kind === CallKind.SIGNAL && drops.some((record) => record.kind === call.kind && record.name === call.name)
+  return usesInbox(call.kind) && drops.some((record) => record.kind === call.kind && record.name === call.name)
 }

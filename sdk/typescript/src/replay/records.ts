@@ -1,6 +1,6 @@
 // Indexes the records that were loaded before a run.
 import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
-import { type CallRecord, isEffect, isInstant, type Journal } from './journal.js'
+import { type CallRecord, isDetached, isEffect, isInstant, type Journal } from './journal.js'
 
 /** Marks the reference name of a wait that replaces a dropped one. */
 export const againSuffix = '__again'
@@ -8,6 +8,8 @@ export const againSuffix = '__again'
 export const guardPrefix = 'since.'
 /** The name of the value that records the generated defaults of a payload. */
 export const defaultsName = 'defaults'
+/** The name of the value in which the server records the state of a method's entity. */
+export const entityRef = '$entity'
 
 /** Describes the code that is matched against the records. */
 export interface Code {
@@ -105,6 +107,7 @@ export class Records {
   ) {
     const dropped = new Map<string, CallRecord>()
     for (const call of calls) {
+      if (call.ref === entityRef) continue
       if (call.entry > journal.known) journal.arrive(call.entry)
       this.highestEntry = Math.max(this.highestEntry, call.entry)
       if (call.kind === CallKind.CANCELLATION) {
@@ -192,7 +195,7 @@ export class Records {
     const group = (record.group = this.group(kind, name) ?? this.addGroup(record))
     group.records.push(record)
     if (kind === CallKind.VALUE || kind === CallKind.STATE) group.unpassed.records.push(record)
-    if (isEffect(kind) && kind !== CallKind.START) this.effects.push(record)
+    if (isEffect(kind) && !isDetached(kind)) this.effects.push(record)
     if (group.removed) return
     if (group.counted) this.expected++
     if (causesWork(kind) && record.outcome !== Outcome.DROPPED) {

@@ -1,8 +1,8 @@
 import { Dropped } from '../errors.js'
-import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
+import { RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import type { NewCall } from '../work-stream/messages.js'
 import { Branch, Call, currentShield, Slot } from './branch.js'
-import { type CallRecord, isEffect } from './journal.js'
+import { type CallRecord, isDetached, isEffect, isWait } from './journal.js'
 import type { Machine } from './machine.js'
 import { hasLost, mayHaveLost } from './races.js'
 
@@ -42,7 +42,7 @@ export class Settlement {
    */
   async drain(onUncertain: (ref: string) => void): Promise<boolean> {
     const { machine } = this
-    const lost = (slot: Call) => slot.call.kind !== CallKind.START && !slot.shield?.running && mayHaveLost(slot)
+    const lost = (slot: Call) => !isDetached(slot.call.kind) && !slot.shield?.running && mayHaveLost(slot)
     const wanted = (slot: Call) => mustFinish(slot) && !lost(slot)
     this.draining = true
     await this.until(() => true)
@@ -65,7 +65,7 @@ export class Settlement {
     if (!this.doomed) this.stopAll()
     await this.until(() => !some(this.machine.open, mustFinish))
     for (const { call, record } of this.unread) {
-      const covered = call.kind === CallKind.START || call.compensatedBy || record.compensatedBy
+      const covered = isDetached(call.kind) || call.compensatedBy || record.compensatedBy
       if (record.outcome === Outcome.COMPLETED && !covered) this.machine.drop(record) // It is listed as unconfirmed.
     }
   }
@@ -78,8 +78,8 @@ export class Settlement {
     for (const record of this.withheld.splice(0)) machine.journal.push(record)
     for (const slot of machine.open) {
       const { call, record } = slot
-      if (!this.stops(call) || call.kind === CallKind.START) continue
-      if (call.kind === CallKind.SIGNAL) machine.drop(record)
+      if (!this.stops(call) || isDetached(call.kind)) continue
+      if (isWait(call.kind)) machine.drop(record)
       else if (record.unsent) call.interrupted = true
       else if (record.outcome === Outcome.OPEN && !call.interrupted && !machine.cancellation.forced) {
         machine.outbox.interrupt(record)

@@ -1,12 +1,12 @@
 import { type BadSignal, messageOf } from '../errors.js'
 import { CallNote_Kind as Note, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import type { Call, Slot } from './branch.js'
-import { holdsSignal } from './journal.js'
+import { holdsSignal, inboxName, usesInbox } from './journal.js'
 import type { Machine } from './machine.js'
 import { mayHaveLost } from './races.js'
 import { againSuffix, isLoaded } from './records.js'
 
-/** Tracks the signal waits of a run, so that no signal is lost and a bad signal cannot block the function. */
+/** Tracks the waits of a run, so that no signal or request is lost and a bad signal cannot block the function. */
 export class Signals {
   /** Waits that are open, or whose signal the code has not read, oldest first. */
   private readonly unread = new Set<Call>()
@@ -20,13 +20,14 @@ export class Signals {
 
   add(slot: Call): void {
     this.unread.add(slot)
+    if (!usesInbox(slot.call.kind)) return
     this.machine.lostSignals.noteWait(slot)
-    this.newest.set(slot.call.name, slot)
+    this.newest.set(inboxName(slot.call), slot)
   }
 
   delete(slot: Call): void {
-    this.unread.delete(slot)
-    if (this.newest.get(slot.call.name) === slot) this.newest.delete(slot.call.name)
+    if (!this.unread.delete(slot)) return
+    if (this.newest.get(inboxName(slot.call)) === slot) this.newest.delete(inboxName(slot.call))
   }
 
   /** Drops all waits that are open or unread, without resuming their waiters. */
@@ -43,7 +44,7 @@ export class Signals {
     if (this.newest.size === 0 || journal.undelivered.length > 0 || !records.reachedEnd) return
     for (const slot of [...this.unread].reverse()) {
       const { record } = slot
-      const newer = this.newest.get(record.name)
+      const newer = this.newest.get(inboxName(record))
       const holds = !record.dropped && (record.outcome === Outcome.OPEN || holdsSignal(record))
       if (!holds || !newer?.waiters.length || mayHaveLost(newer) || record.ref.endsWith(againSuffix)) continue
       if (!mayHaveLost(slot)) continue

@@ -6,7 +6,7 @@ import { PawlError } from './error.js'
 /** A new cluster enables its features once the leader knows the versions of all nodes, which can take this long. */
 export const enableMillis = 3000
 
-type Feature = 'step_defaults' | 'triggers' | 'request_context' | 'skipped_time'
+type Feature = 'step_defaults' | 'triggers' | 'request_context' | 'skipped_time' | 'interaction'
 
 /** Throws unless all nodes support a feature. An older node would silently ignore the feature's request fields. */
 export async function requireFeature(connection: Connection, feature: Feature, options?: CallOptions): Promise<void> {
@@ -23,6 +23,7 @@ export async function requireFeature(connection: Connection, feature: Feature, o
     deadline ??= performance.now() + enableMillis
     if (performance.now() > deadline) break
   }
-  const problem = `the cluster does not support ${feature.replace('_', ' ')}`
+  const details = feature === 'interaction' ? ' (requests, entities, callbacks, delays and call options)' : ''
+  const problem = `the cluster does not support ${feature.replace('_', ' ')}${details}`
   throw new PawlError('unimplemented', `${problem}; upgrade the servers before the workers`)
 }

@@ -41,6 +41,15 @@ export interface FunctionRegistration {
   location?: string
   /** The complete list. If it is unset, the function's triggers do not change. */
   triggers?: readonly Trigger[]
+  /** The entity type, if the function is a method. */
+  entity?: string | undefined
+  requests?: RequestRegistration[]
+}
+
+export interface RequestRegistration {
+  name: string
+  starts: boolean
+  location: string
 }
 
 /** A leased task. Later messages refer to it by its handle. */
@@ -61,19 +70,21 @@ export interface Task extends TraceContext {
   compensatedKey?: string | undefined
   context?: Record<string, string> | undefined
   checkpoint?: string | undefined
+  /** For a method without records: the state of its entity. */
+  entityState?: string | undefined
   secrets?: Record<string, string> | undefined
 }
 
 export type NewCall = Pick<WireCall, 'ref' | 'kind' | 'name' | 'digest' | 'input'> &
-  Partial<
-    Pick<WireCall, 'local' | 'version' | 'millis' | 'shielded' | 'compensatedBy' | 'interrupted' | 'replaces'>
-  > & { until?: { seconds: bigint; nanos: number } }
+  Partial<Omit<WireCall, '$typeName' | '$unknown' | 'until' | 'compensation'>> & {
+    until?: { seconds: bigint; nanos: number }
+  }
 
 /** The last part of an advance. */
 export type Ending =
   | { case: 'suspend' | 'canceled'; value: Record<string, never> }
-  | { case: 'return'; value: { output: string } }
-  | { case: 'fail'; value: { reason: string; output: string; cause: string } }
+  | { case: 'return'; value: { output: string; entityState?: string; deleteEntity?: boolean } }
+  | { case: 'fail'; value: { reason: string; output: string; cause: string; unhandled: string[] } }
   | { case: 'continue'; value: { input: string; compensations: ContinueFunction_Compensations } }
 
 export interface Note {

@@ -16,6 +16,9 @@ export async function sendRegistration(
 ): Promise<Declaration[]> {
   if (steps.some(({ defaults }) => defaults)) await requireFeature(connection, 'step_defaults', options)
   if (functions.some(({ triggers }) => triggers?.length)) await requireFeature(connection, 'triggers', options)
+  if (functions.some(({ entity, requests }) => entity || requests?.length)) {
+    await requireFeature(connection, 'interaction', options)
+  }
   const states: Declaration[] = []
   // Steps come first, because a trigger can start its function immediately.
   for (let i = 0; i < steps.length; i += maxSteps) {
@@ -37,15 +40,17 @@ async function registerSteps(connection: Connection, steps: StepRegistration[], 
 }
 
 async function registerFunction(connection: Connection, target: FunctionRegistration, options: CallOptions) {
-  const { name, version, triggers, location } = target
-  const request = { name, version, protocol, triggers: triggers && { triggers: [...triggers] } }
+  const { name, version, triggers, entity, requests, location } = target
+  const request = { name, version, protocol, entity, requests, triggers: triggers && { triggers: [...triggers] } }
   try {
     const response = await connection.call(FunctionService.method.register, request, options)
     if (response.protocol >= protocol) return response.triggers
     const problem = `the cluster does not support version ${protocol} of the function protocol`
     throw new PawlError('unimplemented', `${problem}; upgrade the servers first`)
   } catch (error) {
-    throw error instanceof PawlError ? withLocation(error, `register function ${name}`, triggers, location) : error
+    if (!(error instanceof PawlError)) throw error
+    const items = (error.problems[0]?.path ?? error.field).startsWith('requests') ? requests : triggers
+    throw withLocation(error, `register function ${name}`, items, location)
   }
 }
 

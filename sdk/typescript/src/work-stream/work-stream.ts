@@ -191,10 +191,10 @@ export class WorkStream {
     const secrets = Object.keys(task.runtimeMetadata).length > 0 ? task.runtimeMetadata : undefined
     const trace = task.traceparent ? { traceparent: task.traceparent, tracestate: task.tracestate } : undefined
     const keys = { valueSeed: Buffer.from(task.valueSeed).toString('hex'), compensatedKey: task.compensatedKey }
-    const { context, checkpoint } = task
+    const { context, checkpoint, entityState } = task
     this.events.push({
       type: 'task',
-      task: { handle: held.handle, secrets, context, checkpoint, ...keys, ...fields, ...trace },
+      task: { handle: held.handle, secrets, context, checkpoint, entityState, ...keys, ...fields, ...trace },
     })
   }
 
@@ -358,7 +358,7 @@ export class WorkStream {
 /** Returns an upper bound for the size of the texts in a verdict or an ending. */
 function payloadBytes({ value }: Verdict | NonNullable<Advance['ending']>): number {
   let bytes = 0
-  for (const field of Object.values(value)) if (typeof field === 'string') bytes += 3 * field.length
+  for (const field of Object.values(value).flat()) if (typeof field === 'string') bytes += 3 * field.length
   return bytes
 }
 

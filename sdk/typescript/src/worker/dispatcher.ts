@@ -41,6 +41,7 @@ export interface DispatcherOptions {
   hooks: TestHooks
   middleware: readonly Middleware[]
   resources: ReadonlyMap<object, unknown>
+  stepDomain?: string | undefined
   onStall?: ((stall: Stall) => unknown) | undefined
 }
 

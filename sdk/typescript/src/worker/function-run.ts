@@ -1,8 +1,12 @@
 import { Activation } from '../activation.js'
 import { describeError, traceOf, withTraceOf } from '../errors.js'
-import { CallKind, type RecordedCall } from '../gen/function_pb.js'
+import { CallKind, type RecordedCall, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import { type Advance, handBack, type Page, type RunEvent, type Task, type Verdict } from '../work-stream/messages.js'
+import type { CallRecord } from '../replay/journal.js'
 import { difference } from '../replay/machine.js'
+import { entityRef } from '../replay/records.js'
+import { PawlError } from '../rpc/error.js'
+import { requireFeature } from '../rpc/features.js'
 import type { Spec } from '../spec.js'
 import type { Dispatcher } from './dispatcher.js'
 import type { StepRun } from './step-run.js'
@@ -82,7 +86,7 @@ export class FunctionRun {
 
   start(): void {
     if (this.task.replay) this.read(0, 0)
-    else this.load([], 0)
+    else this.load(this.task.entityState ? [entityRecord(this.task.entityState)] : [], 0)
   }
 
   handle(event: RunEvent): void {
@@ -197,7 +201,7 @@ export class FunctionRun {
   private handleFault(code: Activation, reason: string): void {
     if (code.outbox.pending) return this.send(code, false)
     if (code.faultKind !== 'rejected signal') return this.stall(reason, code.faultKind === 'mismatch', code.faultError)
-    this.dispatcher.warn(`execution ${this.task.executionId}: ${reason}`)
+    this.dispatcher.warn(`execution ${this.task.executionId}: ${withTraceOf(reason, code.faultError)}`)
     this.close(handBack)
   }
 
@@ -246,11 +250,15 @@ export class FunctionRun {
   private send(code: Activation, suspend: boolean): void {
     const { journal, outbox } = code
     const { done, dispatcher } = this
+    if (outbox.needsInteraction && !dispatcher.connection.features.includes('interaction')) {
+      return void this.requireInteraction()
+    }
     // A result that has arrived since the last run is not known to the code.
     const advance = outbox.take(code.horizon, done && { handle: done.step.task.handle, output: done.output })
-    const servable = ({ kind, name, ref, interrupted }: Advance['calls'][number]) =>
+    const servable = ({ kind, name, ref, interrupted, domain }: Advance['calls'][number]) =>
       kind === CallKind.STEP &&
       !interrupted &&
+      !domain &&
       dispatcher.catalog.queues.get(name)?.kind === 'step' &&
       journal.open.has(ref)
     const locals = outbox.ending || this.evicted ? [] : advance.calls.filter(servable)
@@ -262,13 +270,26 @@ export class FunctionRun {
     if (!busy && journal.open.size > 0 && this.reported <= journal.known && code.horizon === journal.known) {
       suspend ||= this.keep === 0 || this.sleepsLong(code)
     }
-    if (suspend) {
+    if (suspend && !advance.partial) {
       advance.ending = { case: 'suspend', value: {} }
       this.triedToSuspend = this.evicted
     }
     for (const call of locals.slice(0, dispatcher.reserve(this, locals.length))) call.local = true
     this.advance = advance
     dispatcher.send({ type: 'advance', handle: this.task.handle, advance })
+  }
+
+  /** Delays the next report until the cluster is known to support it. An older node would ignore its new fields. */
+  private async requireInteraction(): Promise<void> {
+    this.running = true
+    try {
+      await requireFeature(this.dispatcher.connection, 'interaction')
+      this.running = false
+      this.wake()
+    } catch (error) {
+      if (!this.over && error instanceof PawlError && !error.temporary) this.stall(error.message)
+      else this.close(handBack)
+    }
   }
 
   private advanced({ entries, released, receipts }: Extract<RunEvent, { type: 'advanced' }>): void {
@@ -349,7 +370,7 @@ export class FunctionRun {
     }
   }
 
-  private load(calls: RecordedCall[], known: number): void {
+  private load(calls: CallRecord[], known: number): void {
     const { catalog, options, warn, now } = this.dispatcher
     const { executionId, input, valueSeed, context } = this.task
     const { earlier } = this
@@ -391,4 +412,10 @@ export class FunctionRun {
       .then(options.onStall)
       .catch((thrown: unknown) => warn(`onStall failed: ${traceOf(thrown)}`))
   }
+}
+
+/** Returns the record that a read would return for the state in a method's lease. */
+function entityRecord(output: string): CallRecord {
+  const call = { id: 0, ref: entityRef, name: entityRef, kind: CallKind.VALUE, digest: 0n }
+  return { ...call, outcome: Outcome.COMPLETED, entry: 0, output, reason: '' }
 }

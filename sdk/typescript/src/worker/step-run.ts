@@ -1,3 +1,4 @@
+import type { CallbackHandle } from '../callback.js'
 import type { RequestContext } from '../context.js'
 import {
   describeError,
@@ -18,6 +19,7 @@ import { PawlError } from '../rpc/error.js'
 import type { Spec } from '../spec.js'
 import { StepScope } from '../step-scope.js'
 import { withTrace } from '../tracing.js'
+import { CallbackUrls } from './callback-urls.js'
 import { CheckpointSender } from './checkpoints.js'
 import type { Dispatcher } from './dispatcher.js'
 import { Emitter } from './emitter.js'
@@ -53,6 +55,8 @@ export interface Attempt {
   readonly cancelSignal: AbortSignal
   /** In a compensation that its step declares: the idempotency key of that step. Otherwise it is empty. */
   readonly compensatedKey: string
+  /** The `stepDomain` option of the worker, or an empty string. The SDK always sets it. */
+  readonly stepDomain?: string
   /** The request context of the execution. */
   readonly context: RequestContext
   /**
@@ -79,7 +83,8 @@ export class StepRun extends StepScope {
   private taskLog: TaskLog | undefined
   /** Set once the step has ended or lost its lease. */
   private closed: Error | undefined
-  private description: Attempt | undefined
+  private description: Required<Attempt> | undefined
+  private urls: CallbackUrls | undefined
 
   constructor(
     private readonly dispatcher: Dispatcher,
@@ -100,13 +105,14 @@ export class StepRun extends StepScope {
     return this.dispatcher.options.resources
   }
 
-  get attempt(): Attempt {
+  get attempt(): Required<Attempt> {
     const { executionId, taskId, type: step, ref, retry, lease, idempotencyKey, secrets = {} } = this.task
     const { signal } = (this.controller ??= new AbortController())
     const cancellation = () => (this.cancellation ??= new AbortController()).signal
     this.description ??= {
       ...{ executionId, taskId, step, ref, number: retry + 1, lease, idempotencyKey, secrets, signal },
       compensatedKey: this.task.compensatedKey ?? '',
+      stepDomain: this.dispatcher.options.stepDomain ?? '',
       context: Object.freeze({ ...this.task.context }),
       log: (text) => this.log(text),
       get cancelSignal() {
@@ -121,6 +127,10 @@ export class StepRun extends StepScope {
 
   start(): void {
     void scope.run(this, () => withTrace(this.task, () => this.execute()))
+  }
+
+  callbackUrl(handle: CallbackHandle): Promise<string> {
+    return (this.urls ??= new CallbackUrls(this.dispatcher.connection, this.task, this.attempt.signal)).get(handle)
   }
 
   emit(chunk: unknown): Promise<void> | undefined {
@@ -186,8 +196,9 @@ export class StepRun extends StepScope {
       if (input instanceof Promise) input = await input
       stage = ''
       const result = await this.runBody(input)
+      this.urls?.checkResult(result)
       stage = 'output'
-      const output = encode(result, !task.step)
+      const output = this.mask(encode(result, !task.step))
       if (target.output.schema) await decode(output, target.output)
       verdict = { case: 'complete', value: { output } }
     } catch (error) {
@@ -215,20 +226,24 @@ export class StepRun extends StepScope {
     const terminal = findCause(error, Terminal) !== undefined
     const { type, executionId, retry } = this.task
     const retryAfter = findCause(error, RetryAfter)
-    const details = terminal || retryAfter ? reasonOf(error) : traceOf(error)
+    const details = this.mask(terminal || retryAfter ? reasonOf(error) : traceOf(error))
     if (!this.dropped)
       this.dispatcher.warn(`step ${type} failed in execution ${executionId}, attempt ${retry + 1}: ${details}`)
     const minified = minifiedTypeWarning(error)
     if (minified) this.dispatcher.warn(`step ${type}: ${minified}`)
-    const value = { reason: reasonOf(error), terminal, output: describeError(error) }
+    const value = { reason: this.mask(reasonOf(error)), terminal, output: this.mask(describeError(error)) }
     return { case: 'fail', value: { ...value, retryAfterMillis: BigInt(retryAfter?.millis ?? 0) } }
+  }
+
+  private mask(text: string): string {
+    return this.urls?.mask(text) ?? text
   }
 
   private log(text: string): void {
     const { dispatcher, task } = this
     if (!this.closed)
       this.taskLog ??= new TaskLog(dispatcher.connection, task, (error) => this.warnOfLoss('log lines', error))
-    this.taskLog?.add(String(text), dispatcher.now())
+    this.taskLog?.add(this.mask(String(text)), dispatcher.now())
   }
 
   /** Sends the buffered data. A failure does not change the result, because a retry would repeat the effects. */

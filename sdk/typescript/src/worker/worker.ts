@@ -19,7 +19,7 @@ const lastReportsMillis = 5000
 
 /** Options of {@link serve} and {@link Worker}. */
 export interface WorkerOptions extends ConnectionOptions {
-  /** The steps and functions to serve. The default is all that the process has declared. */
+  /** The steps, functions and entity types to serve. The default is all that the process has declared. */
   serve?: readonly Declaration[]
   /** The number of steps that run at once, from 1 to 1,000. The default is 64. A waiting function uses no slot. */
   concurrency?: number
@@ -27,6 +27,11 @@ export interface WorkerOptions extends ConnectionOptions {
   name?: string
   /** The task domain whose queues the worker serves. The default is none. */
   domain?: string
+  /**
+   * An additional domain in which the worker serves its steps, such as its host name. A step can return
+   * `attempt().stepDomain`, so that the function can run later steps on the same host. The default is none.
+   */
+  stepDomain?: string
   /** How long running steps may take after a shutdown has begun. The default is 10 seconds. */
   drainTimeout?: Duration
   /**
@@ -153,7 +158,7 @@ export class Worker {
 }
 
 function dispatcherOptions(options: WorkerOptions): DispatcherOptions {
-  const { concurrency = 64, logger = console, hooks = {}, middleware = [], onStall } = options
+  const { concurrency = 64, logger = console, hooks = {}, middleware = [], onStall, stepDomain } = options
   if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > maxLeases) {
     throw new TypeError(`concurrency is ${inspect(concurrency)}, but must be an integer from 1 to ${maxLeases}`)
   }
@@ -161,20 +166,27 @@ function dispatcherOptions(options: WorkerOptions): DispatcherOptions {
     throw new TypeError('middleware must be an array of functions such as (attempt, next) => next()')
   }
   if (onStall !== undefined && typeof onStall !== 'function') throw new TypeError('onStall must be a function')
-  return { concurrency, logger, hooks, middleware, onStall, resources: resourceValues(options.resources) }
+  if (stepDomain !== undefined && (typeof stepDomain !== 'string' || stepDomain.includes(':'))) {
+    throw new TypeError(`stepDomain is ${inspect(stepDomain)}, but must be a string without a colon`)
+  }
+  return { concurrency, logger, hooks, middleware, onStall, stepDomain, resources: resourceValues(options.resources) }
 }
 
 function workStreamConfig(options: WorkerOptions, catalog: Catalog, triggers: boolean): WorkStreamConfig {
-  const { name = `${hostname()}:${process.pid}`, domain, leaseTime } = options
+  const { name = `${hostname()}:${process.pid}`, domain, stepDomain, leaseTime } = options
   const leaseMillis = toMillis(leaseTime ?? '15s')
   if (leaseMillis < 1000 || leaseMillis > 3_600_000) {
     throw new TypeError(`leaseTime is ${leaseTime}, but must be from 1 second to 1 hour`)
   }
+  const registration = catalog.registration(triggers)
+  const queues = [...catalog.queues.keys()].map((queue) => (domain ? `${domain}:${queue}` : queue))
+  if (stepDomain && stepDomain !== domain)
+    queues.push(...registration.steps.map((step) => `${stepDomain}:${step.name}`))
   return {
     settings: settingsFor(options),
     name,
-    queues: [...catalog.queues.keys()].map((queue) => (domain ? `${domain}:${queue}` : queue)),
-    registration: catalog.registration(triggers),
+    queues,
+    registration,
     leaseMillis,
     leaseOverrides: leaseTime !== undefined,
   }

@@ -1,6 +1,6 @@
 // The conformance program of the TypeScript SDK. test/conformance/README.md specifies its behaviour.
 import { request } from 'node:http'
-import { json } from 'node:stream/consumers'
+import { json, text } from 'node:stream/consumers'
 import { setTimeout } from 'node:timers/promises'
 import * as pawl from '../../../../sdk/typescript/dist/esm/index.js'
 
@@ -31,9 +31,21 @@ const sample = {
   },
 }
 
+/** Returns a Standard Schema that checks the fields of an object with predicates. */
+function objectSchema(fields) {
+  const validate = (value) => {
+    const invalid = Object.keys(fields).filter((key) => !fields[key](value?.[key]))
+    return invalid.length > 0 ? { issues: invalid.map((key) => ({ path: [key], message: 'invalid' })) } : { value }
+  }
+  return { '~standard': { version: 1, validate } }
+}
+
 const summary = ({ at, pair, names }) => [at.getUTCFullYear(), pair[0] + pair[1], names.get(7)]
 const indexes = (count) => Array.from({ length: count }, (_, i) => i)
 
+const functions = new Map()
+const requests = new Map()
+const entities = new Map()
 const steps = new Map()
 const stepNamed = (name) => steps.get(name)?.step ?? pawl.remoteStep(name)
 
@@ -126,6 +138,69 @@ const operations = {
   canceled: () => pawl.canceled(),
   block: (s, millis) => setTimeout(millis),
   variant: (s, ...scripts) => evaluate(s, scripts[Math.min(s.variant, scripts.length - 1)]),
+
+  call: (s, name, options, script) =>
+    call(s, functions.get(name), { test: s.test, script }, options, functions.get(options.compensation)),
+  method(s, type, key, options, script) {
+    const entity = entities.get(type)(key)
+    return call(s, entity.change, { test: s.test, script }, options, options.compensation && entity.revert)
+  },
+  async request(s, fn, name, options, script) {
+    const start = 'start' in options ? { test: s.test, script: options.start } : undefined
+    const target = requests.get(fn)[name].to({ id: options.id, key: options.to, start })
+    return call(s, target, await evaluate(s, script), options)
+  },
+  async send(s, fn, name, { id, to, key }, script) {
+    const signal = pawl.signal(name)
+    const payload = await evaluate(s, script)
+    if (s.client) await functions.get(fn).execution(id).signal(signal, payload, { key })
+    else await (id === undefined ? signal.to(fn, { key: to }) : signal.to({ id }))(payload)
+  },
+  find: async (s, fn, key) => (await functions.get(fn).find(key)).id,
+
+  async receive(s, name, millis, script) {
+    const received = await requests.get(s.fn)[name].wait({ timeout: millis || undefined })
+    return evaluate({ ...s, received, payload: name === 'typed' ? summary(received.value) : received.value }, script)
+  },
+  payload: (s) => s.payload,
+  reply: async (s, script) => s.received.reply(await evaluate(s, script)),
+  reject: (s, type, message, data) => s.received.reject(message, { type, data }),
+
+  async callback(s, millis, script, schema) {
+    const done = pawl.callback({ timeout: millis || undefined, schema })
+    await evaluate({ ...s, handle: done.handle }, script)
+    return done
+  },
+  callback_sample: async (s, millis, script) => summary(await operations.callback(s, millis, script, sample)),
+  handle: (s) => s.handle,
+  async publish({ test }, handle) {
+    const url = await pawl.callbackUrl(handle)
+    await text(await post({ test, url }))
+    return { url }
+  },
+
+  async step_in(s, name, domain, script) {
+    const step = stepNamed(name).options({ domain: (await evaluate(s, domain)) || undefined })
+    return step({ test: s.test, arg: await evaluate(s, script) })
+  },
+  step_domain: () => pawl.attempt().stepDomain,
+
+  append: async (s, script) => s.state.items.push(await evaluate(s, script)),
+  field: (s, name) => pawl.parseJson(pawl.stringifyJson(s.state[name])),
+  entity_key: () => pawl.entityKey(),
+  delete_entity: () => pawl.deleteEntity(),
+  entity_items: async (s, type, key) => (await entities.get(type)(key).state()).items,
+}
+
+/** Calls a function, a method or a request, from a client or from a function. */
+async function call({ client }, target, input, { key, delay, mode }, compensation) {
+  if (client) {
+    const options = { key, delay, ifExists: key && 'return-existing' }
+    return mode === 'detach' ? (await target.start(input, options)).id : target.run(input, options)
+  }
+  const configured = target.options({ key, delay, compensation })
+  if (mode === 'compensate') return pawl.compensate(configured, input)
+  return mode === 'detach' ? configured.detach(input) : configured(input)
 }
 
 async function evaluate(scope, script) {
@@ -138,21 +213,28 @@ function caught(error) {
   if (error instanceof pawl.StepFailed) {
     return { caught: 'StepFailed', type: error.type, message: error.message, data: error.data ?? null }
   }
+  if (error instanceof pawl.ExecutionFailed) {
+    return { caught: 'StepFailed', type: error.type, message: error.errorMessage, data: error.data ?? null }
+  }
   if (error instanceof pawl.TimedOut) return { caught: 'TimedOut' }
   if (error instanceof pawl.Canceled) return { caught: 'Canceled' }
   if (error instanceof pawl.BadSignal) return { caught: 'BadSignal' }
   throw error
 }
 
-/** Reports the start of a step to the driver, and evaluates the response. Unlike fetch, request has no timeout. */
+/** Reports the start of a step to the driver, and evaluates the response. */
 async function drive(step, { test, arg }) {
   const { executionId, ref, number, idempotencyKey, compensatedKey } = pawl.attempt()
   const start = { test, arg, step, execution: executionId, ref, attempt: number, key: number ? idempotencyKey : '' }
   start.undoes = compensatedKey
-  const response = await new Promise((resolve, reject) => {
-    request(config.driver, { method: 'POST' }, resolve).on('error', reject).end(pawl.stringifyJson(start))
+  return evaluate({ test }, await json(await post(start)))
+}
+
+/** Sends JSON to the driver. Unlike fetch, request has no timeout. */
+function post(body) {
+  return new Promise((resolve, reject) => {
+    request(config.driver, { method: 'POST' }, resolve).on('error', reject).end(pawl.stringifyJson(body))
   })
-  return evaluate({ test }, await json(response))
 }
 
 const toTrigger = ({ name, cron, input, event, condition, key }) =>
@@ -163,10 +245,25 @@ const denyingMiddleware = (name) => (attempt, next) => {
   return next()
 }
 
-for (const { name, version, variant, dropped, triggers } of config.functions) {
-  pawl.fn(name, { version, dropped, triggers: triggers?.map(toTrigger) }, ({ test, script }) =>
-    evaluate({ test, variant, index: 0, futures: new Map(), notes: [] }, script),
-  )
+const interpret = (scope, { test, script }) =>
+  evaluate({ ...scope, test, index: 0, futures: new Map(), notes: [] }, script)
+
+for (const { name, version, variant, dropped, triggers, requests: hasRequests } of config.functions) {
+  const options = { version, dropped, triggers: triggers?.map(toTrigger) }
+  const body = (input) => interpret({ fn: name, variant }, input)
+  functions.set(name, pawl.fn(name, options, body))
+  if (!hasRequests) continue
+  requests.set(name, {
+    ask: pawl.request(name, 'ask', { starts: true }),
+    notify: pawl.request(name, 'notify', { starts: true, reply: false }),
+    typed: pawl.request(name, 'typed', { input: sample }),
+  })
+}
+for (const { name, variant } of config.entities ?? []) {
+  const input = objectSchema({ test: (value) => typeof value === 'string' })
+  const method = (variant) => pawl.method({ input }, (state, input) => interpret({ state, variant }, input))
+  const defaults = variant ? { items: [], level: 7 } : { items: [], label: 'none' }
+  entities.set(name, pawl.entity(name, defaults, { change: method(0), revert: method(1) }))
 }
 for (const { name, kind, was, strict, compensation, retries, timeout, progress } of config.steps) {
   const body = (input) => (kind === 'echo' ? input.arg : drive(name, input))
@@ -176,10 +273,12 @@ for (const { name, kind, was, strict, compensation, retries, timeout, progress }
   steps.set(name, { kind, step: pawl.step(name, options, body) })
 }
 
-if (config.run !== null) console.log(`result ${pawl.stringifyJson(await evaluate({ test: '' }, config.run))}`)
+if (config.run !== null)
+  console.log(`result ${pawl.stringifyJson(await evaluate({ test: '', client: true }, config.run))}`)
 else
   await pawl.serve({
     concurrency: config.concurrency,
+    stepDomain: config.stepDomain,
     middleware: ['outer', 'inner'].map(denyingMiddleware),
     resources: [warehouse.provide('warehouse')],
     onStall: (stall) => console.log(`stall hook: ${stall.executionId} ${stall.function} ${stall.version}`),

@@ -9,20 +9,21 @@ import * as pawl from '../../../../sdk/typescript/dist/esm/index.js'
  * @typedef {{ op: string, id: string, form: number, body?: Statement[], kind?: string, n?: number, step?: string,
  *   undo?: string, uuid?: boolean }} Statement
  * @typedef {{ receipt?: number, branch?: number, abandoned?: boolean, parts?: Value[] }} Value
- * @typedef {{ order: string, suffix: string, refunds: object[] }} Scope
+ * @typedef {{ order: string, suffix: string, refunds: object[], ask?: object }} Scope
  * @typedef {() => Promise<Value>} Branch
  */
 
 /** @type {(step: string, options?: object) => (transfer: object) => Promise<Value>} */
 function bankStep(step, options = {}) {
-  return pawl.step(step, options, async (transfer) => {
+  return pawl.step(step, options, async ({ handle, ...transfer }) => {
+    const url = handle && (await pawl.callbackUrl(handle))
     const { executionId: execution, ref, idempotencyKey: key, compensatedKey } = pawl.attempt()
     const { tenant = '' } = pawl.context()
     const checkpoint = pawl.lastCheckpoint() ?? ''
     const response = await new Promise((resolve, reject) => {
       request(`http://${process.env.LEDGER_BANK}`, { method: 'POST' }, resolve)
         .on('error', reject)
-        .end(JSON.stringify({ ...transfer, step, key, compensatedKey, execution, ref, tenant, checkpoint }))
+        .end(JSON.stringify({ ...transfer, step, key, compensatedKey, execution, ref, tenant, checkpoint, url }))
     })
     const { receipt, error } = await json(response)
     if (error === 'temporary') pawl.checkpoint(key)
@@ -31,6 +32,16 @@ function bankStep(step, options = {}) {
   })
 }
 
+/** A Standard Schema for the payload of a request or a callback. */
+const ticket = {
+  '~standard': {
+    version: 1,
+    validate: (value) =>
+      Number.isInteger(value?.receipt) ? { value } : { issues: [{ path: ['receipt'], message: 'must be an integer' }] },
+  },
+}
+
+const link = bankStep('link')
 const refund = bankStep('refund')
 const steps = {
   pay: bankStep('pay'),
@@ -81,10 +92,27 @@ async function evaluate(scope, node) {
         if (error instanceof (node.kind === 'failed' ? pawl.StepFailed : pawl.Canceled)) return { abandoned: true }
         throw error
       }
-    case 'child': {
-      const { value, refunds } = await plain({ order: scope.order, program: node.body[0], suffix: scope.suffix })
+    case 'child':
+    case 'method': {
+      const target = node.op === 'child' ? plain : wallet(scope.order).spend
+      const { value, refunds, count } = await target({
+        order: scope.order,
+        program: node.body[0],
+        suffix: scope.suffix,
+      })
       for (const transfer of refunds) pawl.compensate(refund, transfer)
-      return { parts: [value] }
+      return { receipt: count, parts: [value] }
+    }
+    case 'request': {
+      const received = await scope.ask.wait()
+      const value = { receipt: received.value.receipt, parts: [await blocks[0]()] }
+      received.reply(value)
+      return value
+    }
+    case 'callback': {
+      const done = pawl.callback({ schema: ticket })
+      await link({ order: scope.order, item: node.id + scope.suffix, handle: done.handle })
+      return { receipt: (await done).receipt }
     }
   }
   throw new Error(`cannot execute ${node.op}`)
@@ -126,19 +154,28 @@ async function parallel(form, blocks) {
   return (await inOrder(promises.map((promise) => () => promise))).parts
 }
 
-/** @type {(input: { order: string, program?: Statement, suffix?: string }) => Promise<object>} */
-async function interpret({ order, program, suffix = '' }) {
+/** @type {(input: { order: string, program?: Statement, suffix?: string }, ask?: object) => Promise<object>} */
+async function interpret({ order, program, suffix = '' }, ask) {
   // The file represents the deployed code, so every replay reads it again.
   const code = program
     ? { version: 0, program }
     : JSON.parse(readFileSync(join(process.env.LEDGER_CODE, order), 'utf8'))
   const refunds = []
-  return { version: code.version, value: await evaluate({ order, suffix, refunds }, code.program), refunds }
+  return { version: code.version, value: await evaluate({ order, suffix, refunds, ask }, code.program), refunds }
 }
 
-const plain = pawl.fn('plain', interpret)
-pawl.fn('timed', interpret)
-pawl.fn('dropped', { dropped: Object.keys(steps) }, interpret)
+/** @type {(name: string, options?: object) => (input: object) => Promise<object>} */
+function declare(name, options = {}) {
+  const ask = pawl.request(name, 'ask', { input: ticket })
+  return pawl.fn(name, options, (input) => interpret(input, ask))
+}
+
+const plain = declare('plain')
+declare('timed')
+declare('dropped', { dropped: Object.keys(steps) })
+
+const spend = async (state, input) => ({ count: ++state.count, ...(await interpret(input)) })
+const wallet = pawl.entity('Wallet', { count: 0 }, { spend })
 
 const eagerReplay = process.env.LEDGER_EAGER === 'true'
 await pawl.serve({ concurrency: 1000, leaseTime: 6000, hooks: { eagerReplay, keepMillis: eagerReplay ? 0 : 100 } })

@@ -1,0 +1,63 @@
+// The options that a function sets on one call.
+import { inspect } from 'node:util'
+import { type Duration, toMillis } from './duration.js'
+import type { Future } from './replay/branch.js'
+import { type Declaration, type Spec, spec } from './spec.js'
+import { checkKeys } from './validation.js'
+
+/** A step, task, function, method or addressed request that a function can call. */
+export interface Callable<In, Out> extends Declaration {
+  /** Makes the call, and returns its result. */
+  (input: In): Future<Out>
+}
+
+/** Options for a call of a step or a task. */
+export interface StepCallOptions {
+  /** Only workers with this `stepDomain` or `domain` run the call, its retries and its declared compensation. */
+  domain?: string
+}
+
+/** Options for a call of a function, a workflow, a method or a request. */
+export interface ChildOptions<In> {
+  /** An idempotency key. If it is in use, the call joins that execution, and never cancels or compensates it. */
+  key?: string
+  /** Creates the execution now, and begins it after this delay. */
+  delay?: Duration
+  /**
+   * The function, or the method of the same entity, that undoes the call. It gets the same input. It runs if the call
+   * has completed and the caller fails, times out or is canceled. Requests and detached calls cannot have one.
+   */
+  compensation?: Callable<In, unknown> | Callable<void, unknown>
+}
+
+/** Validates the options of a call, and returns a copy of the target that has them. */
+export function withOptions(target: Spec, options: StepCallOptions & ChildOptions<never>): Spec {
+  const isStep = target.kind === 'step' || target.kind === 'task'
+  checkKeys(options, isStep ? ['domain'] : ['key', 'delay', 'compensation'])
+  const { domain, key, delay, compensation } = options
+  for (const [name, value] of Object.entries({ domain, key })) {
+    if (value === undefined || (typeof value === 'string' && value)) continue
+    const advice = name === 'domain' ? "; check the worker's stepDomain option" : ''
+    throw new TypeError(`${target.name}: ${name} is ${inspect(value)}, but must be a non-empty string${advice}`)
+  }
+  if (isStep) return { ...target, domain }
+  if (compensation !== undefined) checkCompensation(target, compensation?.[spec])
+  return { ...target, key, delayMillis: toMillis(delay ?? 0), compensation: compensation?.[spec] }
+}
+
+function checkCompensation({ name, entity, address, requestTo }: Spec, undo: Spec | undefined): void {
+  const refuse = (problem: string) => new TypeError(`${name}: ${problem}; use pawl.compensate for other cases`)
+  if (requestTo) throw refuse('a request cannot declare a compensation')
+  const isChild = (undo?.kind === 'function' || undo?.kind === 'workflow') && !undo.methods
+  if (!isChild || undo.entity?.type !== entity?.type || undo.address?.scope !== address?.scope) {
+    throw refuse(`compensation must be ${entity ? 'a method of the same entity and key' : 'a function or a workflow'}`)
+  }
+  checkNoChildOptions(undo)
+}
+
+/** Throws if a compensation has options that the server would not apply. */
+export function checkNoChildOptions({ name, key, delayMillis, compensation }: Spec): void {
+  if (key || delayMillis || compensation) {
+    throw new TypeError(`${name} is used as a compensation, so it cannot have the options key, delay or compensation`)
+  }
+}

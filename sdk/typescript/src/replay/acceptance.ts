@@ -1,0 +1,52 @@
+import { messageOf } from '../errors.js'
+import { CallKind, CallNote_Kind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
+import type { Note } from '../work-stream/messages.js'
+import type { Call } from './branch.js'
+import type { Machine } from './machine.js'
+
+/** Accepts or rejects the payloads of requests and callbacks that no worker has validated yet. */
+export class Acceptance {
+  /** Set while the most recently delivered result is a new request without a schema. */
+  private unchecked: { slot: Call; note: Note; read: boolean } | undefined
+
+  constructor(private readonly machine: Machine) {}
+
+  /** Must be called for each result that the code can receive. */
+  accept(slot: Call): void {
+    const { ref, kind, unvalidated, outcome } = slot.record
+    this.unchecked = undefined
+    if (!unvalidated || outcome !== Outcome.COMPLETED) return
+    const note = { ref, kind: CallNote_Kind.ACCEPTED }
+    // The HTTP request of a callback waits for the note.
+    if (kind === CallKind.CALLBACK) this.machine.outbox.sendNote(note)
+    else this.machine.outbox.notes.push(note)
+    if (slot.options.unchecked) this.unchecked = { slot, note, read: false }
+  }
+
+  /** Rejects a payload that the code has not seen, and reopens the wait. */
+  reject({ record }: Call, error: unknown): void {
+    const { outbox, journal } = this.machine
+    outbox.sendNote({ ref: record.ref, kind: CallNote_Kind.REJECTED_SIGNAL, reason: messageOf(error) })
+    Object.assign(record, { outcome: Outcome.OPEN, entry: 0, output: '', request: '', unvalidated: false })
+    journal.open.set(record.ref, record)
+  }
+
+  noteRead(slot: Call): void {
+    if (this.unchecked?.slot === slot) this.unchecked.read = true
+  }
+
+  /**
+   * Rejects a request without a schema that the code has just read, and ends the run. The function is then replayed
+   * without the request. It returns false if there is no such request, or if a report has already accepted it.
+   */
+  rollBack(reason: string, error: unknown): boolean {
+    const { machine, unchecked } = this
+    if (!unchecked?.read || !machine.outbox.notes.includes(unchecked.note)) return false
+    const { ref } = unchecked.note
+    machine.outbox.clear()
+    machine.outbox.sendNote({ ref, kind: CallNote_Kind.REJECTED_SIGNAL, reason })
+    const message = `the function rejects the request ${ref}, which has no input schema: ${reason}`
+    machine.stall(message, 'rejected signal', error)
+    return true
+  }
+}
