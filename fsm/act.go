@@ -33,7 +33,11 @@ func (s *State) actMore(e *execution, i item) (again bool) {
 		return s.terminateMore(e, t, i)
 	case def.UpdateTask:
 		s.scratch.fetched = i.done == 1
-		s.updateByTask(e, t)
+		if e.isCall(t) {
+			s.sendSignal(t)
+		} else {
+			s.updateByTask(e, t)
+		}
 	default:
 		s.scratch.fetched = i.done == 1
 		s.startByTask(e, t)

@@ -27,6 +27,8 @@ func (s *State) IsRepeat(c *Command) bool {
 	switch b := c.Body.(type) {
 	case *StartExecution:
 		return b.Key != "" && s.keyPreventsStart(b, c.Outside)
+	case *Signal:
+		return s.isDuplicateSignal(b)
 	case *PublishEvent:
 		m, ok := s.published.Get(s.publishedIDs[publishedName(b.Event, b.ID)])
 		return ok && m.event == b.Event && m.id == b.ID && !m.own
@@ -42,7 +44,7 @@ func (s *State) IsRepeat(c *Command) bool {
 
 // keyPreventsStart reports whether the idempotency key has a holder, or must first be looked up in the archive.
 func (s *State) keyPreventsStart(c *StartExecution, archive Outside) bool {
-	holder, certain := s.holderInState(startKey{name: c.definitionName(), key: c.Key}, c.Strategy)
+	holder, certain := s.holderInState(s.startKeyOf(c), c.Strategy)
 	if c.Strategy == FailOnRunning {
 		e, ok := s.find(holder)
 		return ok && !e.status.Terminal()

@@ -171,6 +171,8 @@ func (s *State) doItem(i item) (again bool) {
 	case itemDeadlock:
 		s.breakDeadlock(limitKey(i.cursor))
 		return false
+	case itemCallDelivered:
+		return s.startNextCall(i)
 	case itemBuffered:
 		return s.runBuffered(i)
 	case itemLetGo:
@@ -190,9 +192,7 @@ func (s *State) doItem(i item) (again bool) {
 	case itemAdvance:
 		return s.goOn(e)
 	case itemBegin:
-		if e.status == Running && e.sweep == sweepNone {
-			s.beginExecution(e)
-		}
+		s.beginChild(e)
 	case itemExpand:
 		return s.expandMore(e, i)
 	case itemAct:

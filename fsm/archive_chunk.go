@@ -132,7 +132,7 @@ type chunkEncoder struct {
 
 // newChunkEncoder divides an execution into groups. s must not change afterwards.
 func newChunkEncoder(s *State, e *execution) *chunkEncoder {
-	c := &chunkEncoder{chunkIndex: chunkIndex{key: e.idempotencyKey}}
+	c := &chunkEncoder{chunkIndex: chunkIndex{key: e.indexedKey()}}
 	var named remains
 	for _, next := range s.rowCursors(e) {
 		for next != nil {

@@ -41,7 +41,7 @@ func indexOfKept(k *Kept) (index chunkIndex, err error) {
 		return index, err
 	}
 	if r.exec != nil {
-		index.key = r.exec.idempotencyKey
+		index.key = r.exec.indexedKey()
 	}
 	if len(r.tasks) > 0 {
 		index.firstSerial = r.tasks[0].id.Serial

@@ -44,7 +44,7 @@ func (k *Keeper) Keep(l *Left) *Kept {
 		k.body = f.Written()
 		kept.Body, kept.Terms = slices.Clone(k.body), k.termsOf(l)
 	}
-	if key := l.exec.idempotencyKey; key != "" {
+	if key := l.exec.indexedKey(); key != "" {
 		kept.Key = KeyTerm(kept.Definition, key)
 	}
 	for _, p := range l.plans {
@@ -64,7 +64,7 @@ func (k *Keeper) termsOf(l *Left) []uint64 {
 	} else {
 		k.addLaidOut(l)
 	}
-	if key := l.exec.idempotencyKey; key != "" {
+	if key := l.exec.indexedKey(); key != "" {
 		k.terms.AddValue(search.StartKey, startKeyText(l.plans[0].Name, key))
 	}
 	return slices.Clone(k.terms.List())

@@ -212,7 +212,7 @@ func (s *State) finishLoad(e *execution) {
 		return
 	}
 	s.indexExecution(e)
-	if key := (startKey{name: s.planOf(e).Name, key: e.idempotencyKey}); e.idempotencyKey != "" && !s.keys.Has(key) {
+	if key := s.keyOf(e); e.idempotencyKey != "" && !s.keys.Has(key) {
 		s.keys.Put(key, e.id)
 	}
 	s.out.Back = append(s.out.Back, e.id)

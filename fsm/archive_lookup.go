@@ -90,18 +90,17 @@ func (s *State) recallInput(e *execution, t *task, n *def.Node) []byte {
 	case def.GetWorkflow:
 		id, _ = textInput(t, "id")
 	case def.UpdateTask:
-		if c, failure := s.updateRequest(e, t); failure == "" {
+		if n.Called == def.CallSend {
+			id = s.receiverOf(t.input.bytes()).String()
+		} else if c, failure := s.updateRequest(e, t); failure == "" {
 			id = c.target().String()
 		}
 	case def.SubWorkflow:
-		if p, _, failure := s.childPlan(e, t, n); failure == "" {
-			name = p.compiled.Name
-		}
-		v, _ := s.evaluate(e, t, n.SubKey)
-		key, _ = expr.Unquote(v)
+		k := s.childKeyToLookUp(e, t, n)
+		name, key = k.name, k.key
 	default:
 		if c, failure := s.startRequest(e, t); failure == "" {
-			name, key = c.definitionName(), c.Key
+			name, key = c.definitionName(), s.startKeyOf(c).key
 		}
 	}
 	b := expr.AppendString([]byte(`{"execution":`), id)

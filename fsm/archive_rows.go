@@ -69,7 +69,7 @@ func copyRow[R any](row *R) *R {
 
 func (r *remains) setExecution(e *execution) {
 	r.exec = e.asKept()
-	r.bytes += rowOverhead + e.input.size() + e.output.size() + e.variables.size() + len(e.trace.bytes())
+	r.bytes += rowOverhead + e.input.size() + e.output.size() + e.variables.size() + len(e.trace.bytes()) + e.options().signalKeys.size()
 }
 
 func (r *remains) addTask(t *task) {

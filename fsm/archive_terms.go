@@ -19,7 +19,7 @@ func (l *Left) chunkedTerms(v View, e *execution) (list []uint64, tooMany bool) 
 	}
 	terms.Add(executionSubject{v: v, e: e}, search.Executions)
 	if e.idempotencyKey != "" {
-		terms.AddValue(search.StartKey, startKeyText(l.plans[0].Name, e.idempotencyKey))
+		terms.AddValue(search.StartKey, startKeyText(l.plans[0].Name, e.indexedKey()))
 	}
 	shared := sharedTerms{pages: &argumentReader{exec: e.id, load: v.s().pages.Get}, masked: v.s().planOf(e).Masked}
 	for t := range v.recordsOf(e, 0) {

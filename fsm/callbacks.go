@@ -8,7 +8,8 @@ const RetryNow = Version11
 // itemRetryNow ends the retry delays of an execution from serial on. Its cursor is ResetCallbacks.TaskType.
 const itemRetryNow itemKind = 85
 
-// ResetCallbacks ends the start delays, retry delays and callback delays of an execution's queued tasks.
+// ResetCallbacks ends the start delays, retry delays and callback delays of an execution's queued tasks. For a delayed
+// execution, it ends the execution's own delay instead.
 type ResetCallbacks struct {
 	Exec ExecID
 	// RetriesOnly ends only retry delays, but also those of steps that use no queue, such as sub-workflows.
@@ -50,6 +51,10 @@ func (c *ResetCallbacks) do(s *State) (Result, *Rejection) {
 	if e.status.Terminal() {
 		return Result{}, reject(Conflict, "execution ", e.id.String(), " is ", e.status.String(), " and has no delayed tasks").
 			inConductor("Workflow is in terminal state. Status = ", e.status.String())
+	}
+	if e.delayed() && !c.RetriesOnly {
+		s.endStartDelay(s.executions.Mut(e))
+		return Result{Exec: e.id}, nil
 	}
 	i := item{kind: itemCallbacks, exec: e.id, serial: 1}
 	if c.RetriesOnly {

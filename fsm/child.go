@@ -14,6 +14,7 @@ const MaxDepth = 64
 // startChild starts the execution that a SUB_WORKFLOW step names. Its own first pass
 // follows as an item of its own, so that a tree never recurses.
 func (s *State) startChild(r *run, t *task, n *def.Node) {
+	t = s.tasks.Mut(t)
 	p, args, failure := s.childArgs(r, t, n)
 	if failure != "" {
 		s.failInline(r, t, TaskStatusFailed, failure)
@@ -27,13 +28,14 @@ func (s *State) startChild(r *run, t *task, n *def.Node) {
 		return
 	}
 	if !args.join.IsZero() {
+		s.releaseCall(t)
 		s.joinExecution(r, t, &args)
 		return
 	}
 	if c, ok := s.previousChild(r.e, t, args.shown); ok {
-		t = s.tasks.Mut(t)
 		t.input = raw(args.shown)
 		s.adoptChild(r.e, t, c)
+		s.releaseCall(t)
 		return
 	}
 	x := &execution{
@@ -42,12 +44,12 @@ func (s *State) startChild(r *run, t *task, n *def.Node) {
 		begun: r.e.begun, turn: r.e.turn, startedBy: r.e.startedBy, undoes: s.isUndoWork(r.e, t),
 	}
 	s.setRequestContext(x, r.e.requestContext())
+	s.setStartOptions(x, p, s.remainingDelay(r.e, t))
 	if why := s.refusedByQuota(p, x); why != "" {
 		s.failInline(r, t, TaskStatusFailed, why)
 		return
 	}
 	s.identify(x, s.childWork(r.e, t))
-	t = s.tasks.Mut(t)
 	t.input = raw(args.shown)
 	c := s.addExecution(p, x, r.e.origin(t.id.Serial))
 	s.askInput(c)
@@ -55,7 +57,9 @@ func (s *State) startChild(r *run, t *task, n *def.Node) {
 	s.countChild(c)
 	s.copySignalsDown(r.e, t, c)
 	s.awaitChild(r.e, t, c)
-	s.scratch.soon = append(s.scratch.soon, item{kind: itemBegin, exec: c.id})
+	if s.releaseCallWhenBegun(t, c.id); !c.delayed() {
+		s.scratch.soon = append(s.scratch.soon, item{kind: itemBegin, exec: c.id})
+	}
 }
 
 // awaitChild starts a task of e that waits for its child c.
@@ -195,7 +199,7 @@ func (s *State) childKey(e *execution, t *task, n *def.Node, p *plan, a *childAr
 	old, taken := s.keys.Get(startKey{name: p.compiled.Name, key: a.key})
 	if s.since(oneKeyRule) {
 		var rej *Rejection
-		old, rej = s.holderOf(startKey{name: p.compiled.Name, key: a.key}, st)
+		old, rej = s.holderOf(s.startKeyFor(p.compiled, a.key, childInput(t.input).bytes()), st)
 		_, taken = s.find(old)
 		a.lookUp = rej != nil || !old.IsZero() && !taken
 	}
@@ -264,6 +268,7 @@ func (s *State) hear(t *task, c *execution) {
 	e := s.execOf(t)
 	if e.over(t) {
 		s.resolveByChild(e, t, c)
+		s.recordLateChild(e, t, c)
 		return
 	}
 	r := s.enter(e)

@@ -72,7 +72,7 @@ var commands = [...]declaration{
 	8:  {empty[PauseExecution], featureBase, urgent, NoGrowth, noTasks, notMasked, audit{ofExecution, "execution.pause"}},
 	9:  {empty[ResumeExecution], featureBase, urgent, FinishesWork, noTasks, notMasked, audit{ofExecution, "execution.resume"}},
 	10: {empty[TerminateExecution], featureBase, urgent, FinishesWork, noTasks, notMasked, audit{ofExecution, "execution.terminate"}},
-	11: {empty[Signal], featureBase, normal, AddsToWork, noTasks, notMasked, audit{ofExecution, "execution.signal"}},
+	11: {empty[Signal], featureByFields, normal, AddsToWork, noTasks, notMasked, audit{ofExecution, "execution.signal"}},
 	12: {empty[PutDefinition], featureByFields, normal, AddsMetadata, noTasks, notMasked, audit{ofRegistry, "definition.put"}},
 	13: {empty[DeleteDefinition], featureBase, normal, NoGrowth, noTasks, notMasked, audit{ofTarget, "definition.delete"}},
 	14: {empty[PutTaskType], featureByFields, normal, AddsMetadata, noTasks, notMasked, audit{ofRevision, "task_type.put"}},

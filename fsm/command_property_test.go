@@ -31,6 +31,9 @@ var unmaskedFields = map[string]string{
 
 	"AdvanceFunction.Calls.CompensatedBy": callName,
 	"AdvanceFunction.Calls.Replaces":      callName,
+	"AdvanceFunction.Calls.Key":           callName,
+	"AdvanceFunction.Calls.Domain":        callName,
+	"AdvanceFunction.Unhandled":           callName,
 	"AdvanceFunction.Interrupts":          callName,
 	"AdvanceFunction.Notes.Ref":           callName,
 

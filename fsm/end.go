@@ -97,6 +97,8 @@ func (s *State) end(r *run, status Status, reason string, how ending) {
 	}
 	e.output = output
 	s.endMethod(e)
+	s.settleUndoRow(e)
+	s.releaseCaller(e)
 	s.listUnconfirmed(e)
 	s.closeSaga(e)
 	r.stop = true

@@ -60,7 +60,7 @@ func (x *explainer) task(e *execution, t *task) {
 		return
 	}
 	switch {
-	case x.stalled(e, t):
+	case x.stalled(e, t), x.earlierCall(t):
 	case t.job != jobNone:
 		x.job(t)
 	case t.place == placeReady:
@@ -109,6 +109,8 @@ func (x *explainer) expanding(t *task, n *def.Node) {
 func (x *explainer) delayed(t *task) {
 	r := Reason{Kind: WhyDelayed, Until: t.ready, Text: "The task's start delay ends"}
 	switch {
+	case x.s.nodeOf(x.s.execOf(t), t.node).Called == def.CallSend:
+		r.Text = "The receiver is busy with another operation. The signal is sent"
 	case t.callback > 0 && t.updated != 0:
 		r.Kind, r.Text = WhyCallback, join("The worker asked for a callback after ", itoa(t.callback), " s. The task becomes ready")
 	case t.polls == 0 && t.retry > 0, x.s.stalled.Has(t.id):

@@ -186,6 +186,8 @@ func (x *explainer) execution(e *execution) {
 		x.add(Reason{Kind: WhySweep, Count: agenda, Text: "The server is updating the execution's tasks after an operation such as a retry. The execution continues afterwards."})
 	case e.advancing:
 		x.add(Reason{Kind: WhyAgenda, Count: agenda, Text: join("The execution is advancing in several batches. ", backlog(agenda))})
+	case e.delayed():
+		x.startDelay(e)
 	case e.nextSerial == 1 && !e.ended && !e.faulted:
 		x.add(Reason{Kind: WhyAgenda, Count: agenda, Text: join("The execution is about to start. ", backlog(agenda))})
 	}

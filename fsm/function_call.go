@@ -34,10 +34,11 @@ type Call struct {
 	Compensation bool
 	Version      int32 // of a child or a detached execution; 0 is the highest
 	// Millis is the duration of a sleep or the timeout of a signal, and Until is the same as a deadline.
+	// For a child or a detached execution, Millis is the start delay.
 	Millis, Until Millis
 	// Shielded exempts the call from an ordinary cancellation. Interrupted records it as canceled without starting it.
 	Shielded, Interrupted bool
-	// CompensatedBy names the step that undoes this step, with the same input.
+	// CompensatedBy names the step or definition that undoes this step or child, with the same input.
 	CompensatedBy string
 	// Replaces is set in a registration. It is the reference name of a call whose CompensatedBy no longer applies.
 	Replaces string
@@ -94,11 +95,11 @@ func (c *Call) validate() *Rejection {
 		return badField("calls.ref", "must not be ", def.FunctionRef)
 	case c.Kind == def.CallTask && !def.Callable(c.Name):
 		return badField("calls.name", "a function cannot call a task of type ", quote(cut(c.Name)), "; allowed are task types of workers, ", def.CallableTypes)
-	case (c.Kind == def.CallStep || c.Kind == def.CallCompensation) && reservedStep(c.Name):
+	case (c.Kind == def.CallStep || c.Kind == def.CallCompensation && !c.Child) && reservedStep(c.Name):
 		return badField("calls.name", "the step name ", quote(cut(c.Name)), " is reserved for the server")
-	case c.CompensatedBy != "" && (c.Kind != def.CallStep || c.Compensation):
-		return badField("calls.compensated_by", "is allowed only for a STEP that is not a compensation")
-	case c.CompensatedBy != "" && reservedStep(c.CompensatedBy):
+	case c.CompensatedBy != "" && (c.Kind != def.CallStep && c.Kind != def.CallChild || c.Compensation):
+		return badField("calls.compensated_by", "is allowed only for a STEP or a CHILD that is not a compensation")
+	case c.CompensatedBy != "" && c.Kind == def.CallStep && reservedStep(c.CompensatedBy):
 		return badField("calls.compensated_by", "the step name ", quote(cut(c.CompensatedBy)), " is reserved for the server")
 	case c.Replaces != "" && c.Kind != def.CallCompensation:
 		return badField("calls.replaces", "is allowed only for the kind COMPENSATION")
@@ -108,7 +109,7 @@ func (c *Call) validate() *Rejection {
 		return badField("calls.millis", "the duration and the deadline must be from 0 to ", itoa(int64(maxCallWait)), " ms")
 	}
 	return first(checkName("calls.ref", c.Ref, true), checkName("calls.name", c.Name, true), checkObject("calls.input", c.Input),
-		checkName("calls.compensated_by", c.CompensatedBy, false), checkName("calls.replaces", c.Replaces, false), c.validateDelta(), c.validateReception())
+		checkName("calls.compensated_by", c.CompensatedBy, false), checkName("calls.replaces", c.Replaces, false), c.validateDelta(), c.validateOptions(), c.validateReception())
 }
 
 func reservedStep(name string) bool { return strings.HasPrefix(name, "$") || def.IsBuiltIn(name) }
@@ -156,6 +157,7 @@ type callInfo struct {
 	undoes         uint32
 	compensatedKey string
 	compensatedBy  string
+	optional       *callOptions
 	reception      *reception
 }
 
@@ -185,6 +187,7 @@ func (c *callInfo) fields(f *store.Codec) {
 	f.Flag(33, &c.childIntact)
 	store.Num(f, 34, &c.childGeneration)
 	f.Flag(35, &c.childLeftEffects)
+	store.Optional(f, 70, &c.optional, (*callOptions).fields)
 	store.Optional(f, 50, &c.reception, (*reception).fields)
 }
 
@@ -267,7 +270,9 @@ func (s *State) admitCall(e *execution, c *Call) *Rejection {
 	case c.Kind.ReadsInbox() && s.signalWaits(e.id) >= MaxMessages:
 		return reject(Exhausted, "execution ", e.id.String(), " has reached the limit of ", itoa(MaxMessages), " open waits for signals")
 	case c.recordsCompensation():
-		return s.admitCompensation(e, c)
+		return first(s.admitChildCompensation(c), s.admitCompensation(e, c))
+	case c.Kind == def.CallSend:
+		return s.admitSend(c)
 	case c.Kind == def.CallState:
 		if size := len(expr.Merge(e.variables.bytes(), raw(c.Input).bytes())); size > MaxVariables {
 			return tooManyVariables(e, size)
@@ -280,8 +285,8 @@ func (s *State) admitCall(e *execution, c *Call) *Rejection {
 func (s *State) makeCall(r *run, c *Call, after uint32, fn *task, report *AdvanceFunction) *task {
 	t, n := s.newCall(r, callInfo{
 		kind: c.Kind, name: c.Name, digest: c.Digest, after: after, version: c.Version, compensation: c.Compensation,
-		shielded: c.Shielded, compensatedBy: c.CompensatedBy, reception: newReception(c),
-	}, c.Ref, c.inputHash(), report.Drops)
+		shielded: c.Shielded, compensatedBy: c.CompensatedBy, optional: s.optionsOfCall(c), reception: newReception(c),
+	}, c.Ref, c.identity(), report.Drops)
 	if c.recordsCompensation() {
 		r.e.mutSaga()
 		r.e.function.pinned = true
@@ -306,7 +311,7 @@ func (s *State) makeCall(r *run, c *Call, after uint32, fn *task, report *Advanc
 		return s.completeImmediate(r, t, c.Kind)
 	case s.interruptsNewCall(r.e, c, report):
 		return s.interruptNewCall(r, t)
-	case c.Local && c.Kind == def.CallStep && s.leaseLocally(r, t, n, fn, report.StepLease):
+	case c.Local && c.Domain == "" && c.Kind == def.CallStep && s.leaseLocally(r, t, n, fn, report.StepLease):
 		return t
 	}
 	s.addCall(r, t, n)
@@ -336,6 +341,9 @@ func (s *State) setCallInput(t *task, c *Call) {
 	case def.CallStart:
 		b := expr.AppendString([]byte(`{"startWorkflow":{"name":`), c.Name)
 		b = appendInt(append(b, `,"version":`...), int64(c.Version))
+		if c.Key != "" {
+			b = expr.AppendString(append(b, `,"idempotencyStrategy":"RETURN_EXISTING","idempotencyKey":`...), c.Key)
+		}
 		t.input = raw(append(append(append(b, `,"input":`...), raw(c.Input).bytes()...), "}}"...))
 	case def.CallSleep, def.CallSignal, def.CallRequest, def.CallCallback:
 		if t.ready = c.Until; t.ready == 0 && (c.Millis != 0 || c.Kind == def.CallSleep) {
@@ -382,7 +390,7 @@ func (s *State) leaseLocally(r *run, t *task, n *def.Node, fn *task, lease Lease
 	if tt.InputSchema != nil || tt.OutputSchema != nil || len(tt.RuntimeMetadata) > 0 || s.scratch.leases >= maxLocalLeases {
 		return false
 	}
-	q, _ := s.queues.Get(s.queueFor(r.e, n, tt))
+	q, _ := s.queues.Get(s.queueFor(r.e, n, tt, ""))
 	own, _ := s.queues.Get(fn.queue)
 	domain := own.name[:strings.LastIndexByte(string(own.name), ':')+1]
 	switch {
@@ -471,6 +479,9 @@ func (s *State) finishCall(r *run, t *task) {
 // retryIfAllowed schedules another attempt of a call or a compensation that has ended, and reports whether it did.
 func (s *State) retryIfAllowed(r *run, t *task) bool {
 	n := s.nodeOf(r.e, t.node)
+	if n.Called == def.CallChild && s.callOf(t).call.isCompensatingChild() {
+		return s.retryCompensatingChild(r, t, n)
+	}
 	tt := s.retrySettings(r.e, t, n)
 	if !t.status.Retriable() || s.totalUsedUp(t, tt) || !s.hasAttemptLeft(r.e, t, n, tt) {
 		return false
@@ -487,5 +498,17 @@ func (s *State) childOfCall(e *execution, t *task) (*plan, childArgs, string) {
 		return nil, childArgs{}, s.notRegistered(c.name, c.version)
 	}
 	p, _ := s.plans.Get(d.plan)
-	return p, childArgs{input: t.input, shown: t.input.given(), priority: e.priority, domains: e.domains}, ""
+	a := childArgs{input: t.input, shown: t.input.given(), priority: e.priority, domains: e.domains, key: c.options().key}
+	if c.compensatedBy != "" && s.planNamed(c.compensatedBy, 0) == nil {
+		return nil, a, join("the child was not started, because it could not be compensated: ", s.notRegistered(c.compensatedBy, 0))
+	}
+	if x, ok := s.find(c.options().earlier); ok && (x.status == Completed || !x.status.Terminal()) { // an operator has retried it
+		a.join = x.id
+	}
+	if a.key != "" {
+		if errorType, message := s.resolveChildKey(e, t, p.compiled, &a); errorType != "" {
+			return nil, a, t.setCallError(errorType, message)
+		}
+	}
+	return p, a, ""
 }

@@ -21,7 +21,14 @@ type compensationCall struct {
 	// source is the id of the registration, or of the call that declares the compensation.
 	source uint32
 	// key is the idempotency key of the call or JSON step that declares the compensation.
-	key string
+	key    string
+	domain string
+	// child means that name is a definition, which runs as a child in that version.
+	child   bool
+	version int32
+	// earlier is the last child that has failed, and generation identifies the work of the next; see noteCompensatingChild.
+	earlier    ExecID
+	generation uint32
 }
 
 func (c *compensationCall) fields(f *store.Codec) {
@@ -29,6 +36,11 @@ func (c *compensationCall) fields(f *store.Codec) {
 	store.Num(f, 2, &c.digest)
 	store.Num(f, 3, &c.source)
 	store.Str(f, 4, &c.key)
+	store.Str(f, 70, &c.domain)
+	f.Flag(71, &c.child)
+	store.Signed(f, 72, &c.version)
+	execID(f, 73, &c.earlier)
+	store.Num(f, 74, &c.generation)
 }
 
 // admitCompensation rejects a new call whose compensation cannot be recorded.
@@ -47,7 +59,10 @@ func (s *State) admitCompensation(e *execution, c *Call) *Rejection {
 
 // registerCompensation adds the row of a new registration.
 func (s *State) registerCompensation(e *execution, t *task, c *Call) {
-	call := compensationCall{name: c.Name, digest: c.Digest, source: t.id.Serial}
+	call := compensationCall{name: c.Name, digest: c.Digest, source: t.id.Serial, domain: c.Domain}
+	if c.Child {
+		call.child, call.version = true, c.Version
+	}
 	if c.Replaces != "" {
 		declaring, _ := s.latestOf(e, c.Replaces)
 		for _, f := range s.callsSharingKey(s.callOf(declaring)) {
@@ -70,10 +85,16 @@ func (s *State) recordDeclared(e *execution, t *task) {
 	if f.call.compensatedBy == "" || f.call.replaced || !s.mayHaveEffect(e, t) {
 		return
 	}
+	if f.call.kind == def.CallChild {
+		s.recordChildCompensation(e, t)
+		return
+	}
 	for _, other := range s.callsSharingKey(f) {
 		s.dropRowOf(e, other)
 	}
-	s.addRowOf(e, t, compensationCall{name: f.call.compensatedBy, digest: f.call.digest, source: f.id.Serial, key: s.idempotencyKey(t).String()})
+	s.addRowOf(e, t, compensationCall{
+		name: f.call.compensatedBy, digest: f.call.digest, source: f.id.Serial, key: s.idempotencyKey(t).String(), domain: f.call.options().domain,
+	})
 }
 
 // callsSharingKey returns the calls that have the idempotency key of f, oldest first and including f. There are several
@@ -113,11 +134,15 @@ func (s *State) dropRowOf(e *execution, f *fragment) {
 	}
 }
 
-// startFunctionCompensation schedules a recorded compensation as a step.
+// startFunctionCompensation schedules a recorded compensation as a step or a child.
 func (s *State) startFunctionCompensation(r *run, row recordedCompensation) *task {
 	c := callInfo{
 		kind: def.CallStep, name: row.call.name, digest: row.call.digest, after: r.e.function.entries,
 		compensation: true, undoes: row.call.source, compensatedKey: row.call.key,
+		optional: callOptions{domain: row.call.domain, earlier: row.call.earlier}.orNil(),
+	}
+	if row.call.child {
+		c.kind, c.version = def.CallChild, row.call.version
 	}
 	identity := expr.HideEncrypted(row.input.given()) // see identityHash
 	if c.compensatedKey != "" {

@@ -95,7 +95,7 @@ func (s *State) interruptible(e *execution, t *task) bool {
 	switch x, c := e.function, &s.callOf(t).call; {
 	case c.compensation:
 		return false
-	case c.kind == def.CallStart && x.protocol2: // a detached start does not depend on the outcome of its function
+	case c.detached() && x.protocol2:
 		return x.stop != nil && x.stop.forced
 	default:
 		return x.stop != nil || c.interrupted || c.dropped || t.node.fragment < x.cancelBelow && !c.shielded
@@ -175,7 +175,7 @@ func (s *State) dropEffect(r *run, t *task) (staysOpen bool) {
 	if t.status == TaskStatusCompleted {
 		s.fragments.Mut(f).call.discarded = true
 	}
-	staysOpen = t.open() && (t.leasedToWorker() || f.call.kind == def.CallStart || s.cancelChild(t, droppedReason))
+	staysOpen = t.open() && (t.leasedToWorker() || f.call.detached() || s.cancelChild(t, droppedReason))
 	if staysOpen {
 		s.fragments.Mut(f).call.dropped = true
 		r.e.function.dropped++

@@ -70,11 +70,11 @@ func (x *functionState) clearUnconfirmed(id uint32) {
 func (s *State) mayLeaveEffect(e *execution, t *task) bool {
 	c := &s.callOf(t).call
 	if c.kind == def.CallChild { // a child that does not complete runs its own compensations
-		return t.status == TaskStatusCompleted || t.open() && !t.child.IsZero() || s.sentReadRequest(t)
+		return c.compensatedBy == "" && (t.status == TaskStatusCompleted || t.open() && !t.child.IsZero()) || s.sentReadRequest(t)
 	}
 	// A termination lists the compensations before the attempts that it cancels have recorded theirs.
 	covered := c.compensatedBy != "" && (c.row != 0 || !e.status.Terminal())
-	if !c.kind.HasEffect() || c.kind == def.CallStart || c.compensation || covered || evaluates(s.nodeOf(e, t.node).Kind) {
+	if !c.kind.HasEffect() || c.detached() || c.compensation || covered || evaluates(s.nodeOf(e, t.node).Kind) {
 		return false
 	}
 	for ok := true; ok; t, ok = s.tasks.Get(TaskID{Exec: e.id, Serial: t.retriedOf}) {

@@ -47,7 +47,7 @@ func sharedKeyFields(f *store.Codec, k *sharedKey, _ *none) {
 }
 
 func (s *State) keyOf(e *execution) startKey {
-	return startKey{name: s.planOf(e).Name, key: e.idempotencyKey}
+	return startKey{name: s.planOf(e).Name, key: e.indexedKey()}
 }
 
 // holderOf returns the holder of a key, zero if the key is free. The rejection is Unsearched: the
@@ -158,7 +158,7 @@ func (v View) KeyToLookUp(b Body) (StartKey, bool) {
 	if start == nil || start.Key == "" || s.lastLeft == 0 {
 		return StartKey{}, false
 	}
-	key, certain := startKey{name: start.definitionName(), key: start.Key}, false
+	key, certain := s.startKeyOf(start), false
 	if s.since(oneKeyRule) {
 		_, certain = s.holderInState(key, start.Strategy)
 	} else if s.keys.Has(key) {

@@ -34,6 +34,8 @@ type ExecutionInfo struct {
 	// Policy is the policy that Quota is a key of, and SupersededBy is the newer execution that replaced this one.
 	Policy       string
 	SupersededBy ExecID
+	// DelayedUntil is the end of the start delay, or 0 once the execution has begun or ended.
+	DelayedUntil Millis
 	// Jobs counts its open tasks that wait for work of the server itself, such as a
 	// script: at 0 all that a report has led to is there to see.
 	Jobs int

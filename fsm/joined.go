@@ -69,7 +69,9 @@ func (s *State) joinExecution(r *run, t *task, args *childArgs) {
 		return
 	}
 	t = s.tasks.Mut(t)
-	t.input, t.output = raw(args.shown), raw(childOutput(x.id))
+	if !r.e.isCall(t) { // a function gets exactly the execution's output
+		t.input, t.output = raw(args.shown), raw(childOutput(x.id))
+	}
 	t.child, t.status, t.start = x.id, TaskStatusInProgress, s.now
 	s.waits.Put(t.id, none{})
 	s.arm(t) // its time begins now

@@ -49,7 +49,7 @@ func (c *JumpTo) do(s *State) (Result, *Rejection) {
 		return Result{}, reject(Conflict, "workflow ", quote(p.Name), " has no step ", quote(c.Ref)).
 			inConductor("The task referenced by ", c.Ref, " does not exist in the WorkflowDefinition ", p.Name)
 	}
-	if e.parkedTask != 0 {
+	if e.parkedTask != 0 || e.delayed() {
 		return Result{}, reject(Conflict, "execution ", e.id.String(), " has not started yet, so it cannot jump to step ", quote(c.Ref)).
 			inVersion7("The workflow ", e.id.String(), " has not begun so it cannot jump to ", c.Ref)
 	}

@@ -18,6 +18,7 @@ type links struct {
 
 	supersededBy ExecID // the newer execution that replaced it before its first step
 	permit       permitLinks
+	options      *startOptions
 
 	context       RequestContext
 	repeatedBelow uint32 // the next serial at the time of the last restart or rerun
@@ -45,6 +46,7 @@ func (l *links) fields(f *store.Codec) {
 	store.Str(f, 60, &l.context)
 	f.Flag(61, &l.keptEarlier)
 	f.Flag(62, &l.heldEarlier)
+	store.Optional(f, 70, &l.options, (*startOptions).fields)
 }
 
 // linked returns a copy of the links of an execution.

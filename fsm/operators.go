@@ -16,7 +16,9 @@ func (s *State) execute(r *run, t *task) {
 		s.afterSwitch(r, t, n)
 		return
 	}
-	s.spend(1)
+	if s.spend(1); s.waitsForEarlierCall(t, n) {
+		return
+	}
 	switch n.Kind {
 	case def.Worker:
 		s.wakeFunction(r, t)

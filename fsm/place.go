@@ -13,7 +13,7 @@ const activeFor Millis = 10_000
 // placeWorker decides where a record that a worker does will wait.
 func (s *State) placeWorker(r *run, t *task, n *def.Node, tt *def.TaskType, delay int64, jitter Millis) {
 	t.status = TaskStatusScheduled
-	t.queue = s.queueFor(r.e, n, tt)
+	t.queue = s.queueFor(r.e, n, tt, s.optionsOfTask(r.e, t).domain)
 	t.place, t.ready = placeReady, s.now
 	if after := addSeconds(s.now, delay) + jitter; after > s.now {
 		t.place, t.ready = placeDelayed, after
@@ -58,6 +58,7 @@ func (s *State) retire(t *task) {
 	s.disarm(t)
 	s.questions.Drop(t.id)
 	s.unlistStall(t)
+	s.releaseCall(t)
 }
 
 // unfile takes an open record out of where it is, for another place.
@@ -155,7 +156,7 @@ func (s *State) internQueue(name Queue, limit string) *queue {
 
 // queueFor picks the queue of a step: its type, in the first domain that workers have
 // asked for lately, or the last one named.
-func (s *State) queueFor(e *execution, n *def.Node, tt *def.TaskType) queueID {
+func (s *State) queueFor(e *execution, n *def.Node, tt *def.TaskType, callDomain string) queueID {
 	base := n.Queue()
 	if n.Kind == def.Call { // for workers of the server itself
 		return s.internQueue(Queue(base), n.Name).id
@@ -166,6 +167,9 @@ func (s *State) queueFor(e *execution, n *def.Node, tt *def.TaskType) queueID {
 	}
 	if tt.Isolation != "" {
 		suffix = join(suffix, "-", tt.Isolation)
+	}
+	if callDomain != "" {
+		return s.internQueue(Queue(join(callDomain, ":", base, suffix)), n.Name).id
 	}
 	for rest := domainFor(e.domains, base); rest != ""; {
 		var first string

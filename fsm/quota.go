@@ -117,6 +117,9 @@ func (s *State) startRule(k limitKey, e *execution) rule {
 // refusedByQuota says why an execution may not be started, empty if it may.
 func (s *State) refusedByQuota(p *plan, e *execution) string {
 	e.plan = p.id
+	if e.delayed() { // endStartDelay checks the limit
+		return ""
+	}
 	if s.since(uniformAdmission) && (e.undoes || !e.linked().failed.IsZero()) { // no caller could repeat the start
 		return ""
 	}

@@ -102,6 +102,7 @@ func (s *State) revive(e *execution, mode revivalMode, phase revivalPhase) *exec
 	e.lastRetried = s.now
 	if mode == reviveRestart {
 		e.lastRetried = 0
+		s.clearStartDelay(e)
 	}
 	s.armExecution(e)
 	e.sweep = sweepReviving
@@ -228,7 +229,7 @@ func (s *State) walkPhase(e *execution, then revivalPhase, f func(r *run, t *tas
 // revived ends the sweep: the flow goes on.
 func (s *State) revived(r *run) {
 	e := r.e
-	if e.sweep == sweepReviving && e.nextSerial == e.revival.end && s.empty(e) && !r.stop {
+	if e.sweep == sweepReviving && e.nextSerial == e.revival.end && s.empty(e) && !r.stop && !e.delayed() {
 		if r.p.First == def.EndRoot {
 			e.ended = true
 		} else {

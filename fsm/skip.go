@@ -36,7 +36,8 @@ func (c *SkipTask) validate() *Rejection {
 func (c *SkipTask) do(s *State) (Result, *Rejection) {
 	e, rej := s.idle(c.Exec)
 	if rej == nil {
-		rej = first(refusedForFunction(e, "skip a step"), s.refusedForRequest(e, "skip a step"), refusedByCompensation(e, "skip a step"), refusedWhileQueued(e, "skip a step"))
+		rej = first(refusedForFunction(e, "skip a step"), s.refusedForRequest(e, "skip a step"), refusedByCompensation(e, "skip a step"),
+			refusedWhileQueued(e, "skip a step"), refusedWhileDelayed(e, "skip a step"))
 	}
 	if rej != nil {
 		return Result{}, rej

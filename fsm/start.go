@@ -27,6 +27,7 @@ type StartExecution struct {
 	CreatedBy   string
 	Event       string
 	Context     RequestContext
+	Delay       Millis // the time between the creation of the execution and its first task
 }
 
 // Strategy says what a start with an idempotency key does when the key is taken.
@@ -49,6 +50,9 @@ func (c *StartExecution) payloads() payloadRefs { return payloadRefs{first: &c.I
 func (*StartExecution) acceptsTrace()           {}
 
 func (c *StartExecution) feature() *Feature {
+	if c.Delay != 0 {
+		return featureInteraction
+	}
 	if c.Context != "" {
 		return featureRequestContext
 	}
@@ -68,6 +72,7 @@ func (c *StartExecution) fields(f *store.Codec) {
 	store.Str(f, 10, &c.CreatedBy)
 	store.Str(f, 11, &c.Event)
 	store.Str(f, 12, &c.Context)
+	store.Signed(f, 70, &c.Delay)
 }
 
 func (d *Domain) fields(f *store.Codec) {
@@ -89,6 +94,8 @@ func (c *StartExecution) validate() *Rejection {
 		return badField("version", "must be 0 for the latest, or above")
 	case c.Priority < 0 || c.Priority > MaxPriority:
 		return badField("priority", "is ", itoa(int64(c.Priority)), "; 0 to ", itoa(MaxPriority), " are allowed")
+	case c.Delay < 0 || c.Delay > MaxStartDelay:
+		return badField("delay_millis", "must be from 0 to ", itoa(int64(MaxStartDelay)), " (100 years)")
 	case c.Strategy > FailOnRunning:
 		return badField("strategy", "is not known")
 	case len(c.Domains) > MaxDomains:
@@ -108,6 +115,9 @@ func (c *StartExecution) validate() *Rejection {
 func (c *StartExecution) do(s *State) (Result, *Rejection) {
 	if c.Context != "" && !s.since(RequestContexts) {
 		return Result{}, featureRequestContext.Unavailable()
+	}
+	if c.Delay != 0 && !s.since(Interaction) {
+		return Result{}, featureInteraction.Unavailable()
 	}
 	if s.agenda.Len() > MaxAgenda {
 		return Result{}, reject(Exhausted, "the server has too much pending background work; try again later").
@@ -132,7 +142,7 @@ func (s *State) start(c *StartExecution, proven bool, startedBy string, origin t
 		return Result{}, rej
 	}
 	if c.Key != "" {
-		old, rej := s.holderForStart(startKey{name: compiled.Name, key: c.Key}, c.Strategy, proven)
+		old, rej := s.holderForStart(s.startKeyFor(compiled, c.Key, c.Input), c.Strategy, proven)
 		if rej != nil {
 			return Result{}, rej
 		}
@@ -142,16 +152,17 @@ func (s *State) start(c *StartExecution, proven bool, startedBy string, origin t
 			}
 		}
 	}
-	if rej := s.refuseMethodStart(compiled, c.Input); rej != nil && proven {
+	if rej := s.refuseMethodStart(compiled, c.Input); rej != nil && proven && !c.toleratesFullQueue(rej) {
 		return Result{}, rej
 	}
-	if rej := s.refuseRequestStart(compiled, c, proven, origin.source == byExecution); rej != nil {
+	if rej := s.refuseRequestStart(compiled, c, proven, origin.source == byExecution); rej != nil && !c.toleratesFullQueue(rej) {
 		return Result{}, rej
 	}
 	p, x := s.intern(compiled), &execution{
 		input: raw(c.Input), corr: c.Correlation, createdBy: c.CreatedBy, event: c.Event,
 		idempotencyKey: c.Key, priority: c.Priority, domains: slices.Clone(c.Domains), startedBy: startedBy, undoes: undoes,
 	}
+	s.setStartOptions(x, p, c.Delay)
 	if why := s.refusedByQuota(p, x); why != "" {
 		return Result{}, reject(Exhausted, why)
 	}
@@ -283,9 +294,9 @@ func (s *State) addExecution(p *plan, e *execution, origin traceOrigin) *executi
 }
 
 // beginExecution makes the first record of an execution and runs, unless its input is
-// still to be checked.
+// still to be checked or its start is delayed.
 func (s *State) beginExecution(e *execution) {
-	if s.asked(e) {
+	if s.asked(e) || e.delayed() {
 		return
 	}
 	if s.scopes.Len() > 0 && s.planOf(e).First != def.EndRoot {
@@ -297,6 +308,7 @@ func (s *State) beginExecution(e *execution) {
 	} else {
 		s.makeFirst(r)
 	}
+	s.releaseCaller(r.e)
 	isRequest := r.p.RequestTo != ""
 	if s.leave(r); isRequest {
 		s.deliverRequest(e.id)

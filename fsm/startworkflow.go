@@ -11,15 +11,18 @@ import (
 // child: nothing is heard of it.
 func (s *State) startByTask(e *execution, t *task) {
 	c, failure := s.startRequest(e, t)
-	if failure == "" && c.Key != "" && s.waitsForKey(t, startKey{name: c.definitionName(), key: c.Key}, c.Strategy) {
+	if failure == "" && c.Key != "" && s.waitsForKey(t, s.startKeyOf(c), c.Strategy) {
 		return
 	}
 	var res Result
 	if failure == "" {
 		var rej *Rejection
+		c.Delay = s.remainingDelay(e, t)
 		undoes := s.since(uniformAdmission) && s.isUndoWork(e, t)
 		if res, rej = s.start(c, false, e.startedBy, e.origin(t.id.Serial), s.childWork(e, t), undoes); rej != nil {
 			failure = s.storedReason(rej)
+		} else if !res.Repeated {
+			s.releaseCallWhenBegun(t, res.Exec)
 		}
 	}
 	var out []byte

@@ -196,6 +196,7 @@ type tables struct {
 	compensations *store.Rows[compensationKey, recordedCompensation]
 	stalled       *store.Rows[TaskID, string] // open attempts that have stalled, with the name of their function
 	equalCalls    *store.Rows[equalCallKey, none]
+	callOrder     *store.Rows[callOrderKey, callProgress]
 	triggers      *store.Rows[triggerKey, declaredTrigger]
 
 	pendingRequests *store.Rows[inboxKey, pendingRequest]
@@ -298,6 +299,7 @@ func (t *tables) enter(set *store.Set) {
 	store.AddRows(set, 100, &t.referenceKeys, cmp.Compare, settingRowFields)
 	store.AddRows(set, 101, &t.oldSecrets, cmp.Compare, oldSecretFields)
 	store.AddRows(set, 110, &t.triggers, compareTrigger, triggerFields)
+	store.AddRows(set, 120, &t.callOrder, compareCallOrder, callOrderFields)
 	store.AddRows(set, 111, &t.pendingRequests, compareInbox, pendingRequestFields)
 	t.enterEntities(set)
 }

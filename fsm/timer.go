@@ -159,6 +159,10 @@ func (s *State) disarm(t *task) {
 
 // armExecution sets the timer of an execution's own time limit.
 func (s *State) armExecution(e *execution) {
+	if e.delayed() {
+		s.armStartDelay(e)
+		return
+	}
 	if e.stopping() { // continueStop starts a new grace period
 		s.disarmExecution(e)
 		return
@@ -175,9 +179,9 @@ func (s *State) armExecution(e *execution) {
 // executionClock is when an execution's time began: it starts anew when resumed.
 func (s *State) executionClock(e *execution) Millis {
 	if e.lastRetried > 0 {
-		return e.lastRetried
+		return max(e.lastRetried, e.options().beginAt)
 	}
-	return e.created
+	return max(e.created, e.options().beginAt)
 }
 
 func (s *State) disarmExecution(e *execution) {
@@ -422,6 +426,10 @@ func policyName(p def.TimeoutPolicy) string {
 // fireExecution ends an execution whose time is up, paused or not.
 func (s *State) fireExecution(e *execution) {
 	e.due = dueKey{}
+	if e.delayed() {
+		s.endStartDelay(e)
+		return
+	}
 	if e.stopping() {
 		s.endGrace(e)
 		return

@@ -149,6 +149,16 @@ type TriggerPlan struct {
 	changes []triggerChange
 }
 
+// KindsOf returns the kinds of the changed triggers with a name.
+func (p TriggerPlan) KindsOf(name string) (kinds TriggerKinds) {
+	for _, change := range p.changes {
+		if change.key.name == name {
+			kinds |= change.key.kind
+		}
+	}
+	return kinds
+}
+
 type triggerChange struct {
 	key      triggerKey
 	row      *declaredTrigger // nil deletes the declaration

@@ -107,6 +107,8 @@ func (s *State) upgradable(c *UpgradeExecution) (*execution, *definition, *Rejec
 			inVersion7("The workflow ", s.named(e), " has ended: restart it with the latest definition instead")
 	case e.compensating():
 		rej = refusedByCompensation(e, "upgrade")
+	case e.delayed() && e.function == nil:
+		rej = refusedWhileDelayed(e, "upgrade")
 	case e.parkedTask != 0, e.revivalQueued():
 		rej = reject(Conflict, "execution ", e.id.String(), " is queued by a concurrency limit and cannot be upgraded until it starts").
 			inVersion7("The workflow ", s.named(e), " has not begun: it waits for its quota")

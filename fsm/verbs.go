@@ -186,6 +186,8 @@ type Signal struct {
 	Status TaskStatus // 0 or Completed, Failed, FailedTerminal
 	Output []byte
 	Reason string
+	// Key deduplicates the signals with one Ref. A duplicate changes nothing, and sets Result.Ignored.
+	Key string
 }
 
 func (c *Signal) isRoutine() bool       { return c.Reason == "" }
@@ -206,6 +208,7 @@ func (c *Signal) fields(f *store.Codec) {
 	store.Num(f, 3, &c.Status)
 	f.Bytes(4, &c.Output)
 	store.Str(f, 5, &c.Reason)
+	store.Str(f, 70, &c.Key)
 }
 
 func (c *Signal) validate() *Rejection {
@@ -214,10 +217,22 @@ func (c *Signal) validate() *Rejection {
 	default:
 		return badField("status", "must be COMPLETED, FAILED or FAILED_WITH_TERMINAL_ERROR")
 	}
-	return first(checkExec("execution", c.Exec), checkName("ref", c.Ref, false), checkObject("output", c.Output), checkText("reason", c.Reason))
+	return first(checkExec("execution", c.Exec), checkName("ref", c.Ref, false), checkName("key", c.Key, false),
+		checkObject("output", c.Output), checkText("reason", c.Reason))
 }
 
 func (c *Signal) do(s *State) (Result, *Rejection) {
+	switch {
+	case c.Key != "" && !s.since(Interaction):
+		return Result{}, featureInteraction.Unavailable()
+	case s.isDuplicateSignal(c):
+		return Result{Exec: c.Exec, Ignored: true}, nil
+	}
+	return s.acceptSignal(c, true)
+}
+
+// routeSignal delivers or keeps a signal. proven means that the command carries the result of the schema check.
+func (s *State) routeSignal(c *Signal, proven bool) (Result, *Rejection) {
 	if e, rej := s.signalReceiver(c.Exec); rej == nil && e.function != nil && !e.status.Terminal() {
 		return s.signalFunction(e, c)
 	}
@@ -228,8 +243,14 @@ func (c *Signal) do(s *State) (Result, *Rejection) {
 		return Result{}, rej
 	}
 	p := report{status: c.ends(), output: c.Output, unfenced: true, reason: c.Reason}
-	if rej := s.judge(t, &p); rej != nil {
-		return Result{}, rej
+	if proven {
+		if rej := s.judge(t, &p); rej != nil {
+			return Result{}, rej
+		}
+	} else if s.questions.Has(t.id) { // an earlier signal is being validated
+		return Result{}, busy(s.execOf(t))
+	} else if s.askOutput(t, &p, false) {
+		return Result{Exec: t.id.Exec, Task: t.id}, nil
 	}
 	s.emit(Event{Kind: SignalReceived, Exec: t.id.Exec, Serial: t.id.Serial, Ref: visibleRef(s, t)})
 	return s.report(t, p)

@@ -73,7 +73,7 @@ func (s *State) verifyAll() error {
 	}
 	return cmp.Or(s.verifyFragments(), s.verifyCompensations(), s.verifyQueues(), s.verifyRows(), s.verifyIndexes(), s.verifyPlans(), s.verifyDigest(), s.verifyBounds(), s.verifyUploads(),
 		s.verifySeeds(), s.verifyManifest(), s.verifySharedKeys(), s.verifyAccess(), s.verifyRevisions(), s.verifyPolicies(), s.verifyTracing(),
-		s.verifyEqualCalls(), s.verifyStalls(), s.verifyTriggers(), s.verifyEntities(), s.verifyPendingRequests())
+		s.verifyEqualCalls(), s.verifyCallOrder(), s.verifyStalls(), s.verifyTriggers(), s.verifyEntities(), s.verifyPendingRequests())
 }
 
 // recounted is what the records of an execution add up to.
@@ -90,7 +90,7 @@ type stepKey struct {
 
 func (s *State) verifyExecution(e *execution) error {
 	name := join("execution ", e.id.String(), ": ")
-	if err := cmp.Or(s.verifyTrace(e), s.verifySampling(e)); err != nil {
+	if err := cmp.Or(s.verifyTrace(e), s.verifySampling(e), s.verifyStartDelay(e)); err != nil {
 		return broken(name, err.Error())
 	}
 	if e.sweep == sweepComing { // the steps of its records may come with a later part
@@ -303,7 +303,7 @@ func (s *State) verifyLife(e *execution) error {
 		}
 	}
 	switch {
-	case e.status == Running && e.sweep == sweepNone && e.open == 0 && (e.openAll == 0 && e.liveChildren == 0 && e.due.at == 0 && !e.waitsForEntity() || !e.compensating()) && items == 0 && !s.asked(e):
+	case e.status == Running && e.sweep == sweepNone && e.open == 0 && (e.openAll == 0 && e.liveChildren == 0 && e.due.at == 0 && !e.waitsForEntity() || !e.compensating()) && items == 0 && !s.asked(e) && !e.delayed():
 		return broken("runs and nothing will move it")
 	case e.faulted && e.status == Running || s.heldFault(e) && !e.faulted:
 		return broken("is at fault, and nobody can resume it")
@@ -450,7 +450,7 @@ func (s *State) verifyIndexes() error {
 		}
 	}
 	for k, id := range s.keys.All() {
-		if e, ok := s.find(id); !ok || e.idempotencyKey != k.key || s.planOf(e).Name != k.name {
+		if e, ok := s.find(id); !ok || e.indexedKey() != k.key || s.planOf(e).Name != k.name {
 			return broken("the key ", k.key, " of ", k.name, " has no execution")
 		}
 	}

@@ -131,6 +131,9 @@ func (v View) summary(e *execution) ExecutionInfo {
 	l := e.linked()
 	i.FailureWorkflow, i.FailureWorkflowError, i.FailedExecution = l.failureWorkflow, l.failureError, l.failed
 	i.SupersededBy = l.supersededBy
+	if e.delayed() {
+		i.DelayedUntil = e.options().beginAt
+	}
 	if t, ok := v.s().stalledTask(e); ok {
 		i.Stalled, i.StallReason = true, t.reason
 	}

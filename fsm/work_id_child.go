@@ -14,7 +14,10 @@ import (
 // calledChildWork returns the identity of the child that an attempt of a function's call is about to start.
 func (s *State) calledChildWork(e *execution, t *task) WorkID {
 	c := &s.fragments.Mut(s.callOf(t)).call
-	if before, ok := s.tasks.Get(TaskID{Exec: e.id, Serial: t.retriedOf}); ok {
+	if c.isCompensatingChild() {
+		row, _ := s.compensations.Get(e.rowKey(runningRow))
+		c.childGeneration = row.call.generation
+	} else if before, ok := s.tasks.Get(TaskID{Exec: e.id, Serial: t.retriedOf}); ok {
 		if child, ok := s.find(before.child); ok {
 			c.childIntact = s.effectsStand(child)
 		}
@@ -100,6 +103,8 @@ func (s *State) leftEffects(e *execution) (left bool) {
 		switch c := &f.call; {
 		case c.compensation && c.compensatedKey == "":
 			return false
+		case c.kind == def.CallChild && c.compensatedBy != "" && s.newestAttempt(e, f).status != TaskStatusCompleted:
+			left = left || s.childLeftEffects(e, f)
 		case c.kind.HasEffect() && !c.compensation && c.compensatedBy == "":
 			left = left || s.childLeftEffects(e, f) || s.newestAttempt(e, f).status == TaskStatusCompleted
 		}

@@ -74,7 +74,7 @@ func (b *books) callLocked(c *fsm.Call, max int, offers []fsm.Offer) []fsm.Offer
 			offers = b.hintLocked(q, "", max, offers)
 		}
 	case c.Kind.HasEffect() && !c.Local:
-		return b.hintLocked(fsm.Queue(c.Name), "", max, offers)
+		return b.hintLocked(c.Queue(), "", max, offers)
 	}
 	return offers
 }

@@ -138,6 +138,7 @@ func execution(x *fsm.ExecutionInfo) *apiv1.Execution {
 		StallReason:          validText(x.StallReason),
 		StallError:           text(x.StallError),
 		Context:              x.Context.Map(),
+		DelayedUntil:         instant(x.DelayedUntil),
 		Canceling:            x.Canceling,
 		ChangedArguments:     x.ChangedArguments,
 		Compensating:         x.Compensating,

@@ -46,6 +46,7 @@ func startBody(req *apiv1.StartExecutionRequest) (*fsm.StartExecution, error) {
 		Strategy:    fsm.Strategy(req.Strategy),
 		CreatedBy:   req.CreatedBy,
 		Context:     requestContext(req.Context),
+		Delay:       fsm.Millis(req.DelayMillis),
 	}, nil
 }
 

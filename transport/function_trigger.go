@@ -129,7 +129,7 @@ func (f *functions) setTriggers(ctx context.Context, c *fsm.SetTriggers, res *ap
 	if c.MayChange = plan.Kinds; plan.Kinds != 0 && !plan.Outdated {
 		switch out, err := f.s.propose(ctx, byConnect, proposal{body: c}); {
 		case isDenied(err):
-			state, reason = apiv1.Declaration_DENIED, err.Error()+". Register the function with a credential that has this permission"
+			state, reason = apiv1.Declaration_DENIED, err.Error()+deniedTriggerAdvice
 		case err != nil:
 			return changeError(f.s.noted(err))
 		case !out.Result.Ignored:
@@ -140,7 +140,11 @@ func (f *functions) setTriggers(ctx context.Context, c *fsm.SetTriggers, res *ap
 		}
 	}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(plan.Names))) {
-		warning := fmt.Sprintf("trigger %s.%s differs from this code, and was not updated: %s", c.Function, name, reason)
+		why := reason
+		if state == apiv1.Declaration_DENIED && plan.Kinds != fsm.CronTrigger && plan.KindsOf(name) == fsm.CronTrigger {
+			why = f.cronDenial(ctx, c.Function)
+		}
+		warning := fmt.Sprintf("trigger %s.%s differs from this code, and was not updated: %s", c.Function, name, why)
 		res.Triggers = append(res.Triggers, &apiv1.Declaration{Name: name, State: state, Warning: warning})
 	}
 	for _, t := range v.Triggers(c.Function) {
@@ -149,6 +153,16 @@ func (f *functions) setTriggers(ctx context.Context, c *fsm.SetTriggers, res *ap
 		}
 	}
 	return nil
+}
+
+const deniedTriggerAdvice = ". Register the function with a credential that has this permission"
+
+// cronDenial returns the reason for a cron trigger that was denied together with an event trigger, which needs another permission.
+func (f *functions) cronDenial(ctx context.Context, function string) string {
+	if err := f.s.gate.authorize(ctx, &fsm.SetTriggers{Function: function, MayChange: fsm.CronTrigger}); err != nil {
+		return err.Error() + deniedTriggerAdvice
+	}
+	return "all triggers of a function are updated together, and the change of an event trigger was denied"
 }
 
 func triggerWarning(function string, t fsm.TriggerInfo) string {

@@ -184,6 +184,9 @@ func (g *gate) restamp(ctx context.Context, c *fsm.Command, rejected fsm.Outcome
 func (g *gate) convertStampRejection(ctx context.Context, out fsm.Outcome) (fsm.Outcome, error) {
 	switch r := out.Result.Rejection; {
 	case r == nil:
+	case r.Code == fsm.Forbidden && r.Field == fsm.SendField:
+		req := requestOf(ctx)
+		return fsm.Outcome{}, g.refused(req, fmt.Errorf("%s: %w", r.Message, g.current().rules.Deny(req.caller, access.ExecutionSignal, "")))
 	case r.Code == fsm.Forbidden:
 		req := requestOf(ctx)
 		return fsm.Outcome{}, g.refused(req, forbiddenTask(g.current().rules, req.caller, r.Task))

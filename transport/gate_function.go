@@ -31,15 +31,16 @@ func triggerRequirement(kinds fsm.TriggerKinds) *requirement {
 func (g *gate) checkCalls(req *request, rs *access.Rules, calls []fsm.Call) error {
 	for i := range calls {
 		c := &calls[i]
-		queue, prefix := c.Name, access.JobPrefix
-		switch {
-		case c.CompensatedBy != "":
-			if err := g.checkCalls(req, rs, []fsm.Call{{Kind: def.CallStep, Name: c.CompensatedBy}}); err != nil {
+		if c.CompensatedBy != "" {
+			if err := g.checkCalls(req, rs, []fsm.Call{{Kind: c.Kind, Name: c.CompensatedBy, Domain: c.Domain}}); err != nil {
 				return err
 			}
-		case !c.Kind.HasEffect() && c.Kind != def.CallCompensation:
+		}
+		queue, prefix := string(c.Queue()), access.JobPrefix
+		switch {
+		case !c.Kind.HasEffect() && c.Kind != def.CallCompensation, c.Kind == def.CallSend: // the state machine checks a SEND against the stamp
 			continue
-		case c.StartsExecution():
+		case c.StartsExecution(), c.Child:
 			queue, prefix = def.FunctionQueue(c.Name, max(1, c.Version)), ""
 		case c.Kind == def.CallTask && def.IsBuiltIn(c.Name):
 			queue, prefix = "", ""

@@ -67,7 +67,7 @@ var admittedRoles = map[string]string{
 		POST /api/workflow/correlated/batch; GET /api/workflow/search; GET /api/workflow/search-v2
 		GET /api/workflow/search-by-tasks; GET /api/workflow/search-by-tasks-v2`,
 	"starter operator developer": `
-		ExecutionService Start StartAndWait
+		ExecutionService Start StartAndWait; POST /call/{name}
 		POST /api/workflow; POST /api/workflow/{name}; POST /api/workflow/start/{name}/{version}
 		GET POST /api/workflow/execute/{name}; POST /api/workflow/execute/{name}/{version}`,
 	"starter viewer operator developer": `

@@ -120,6 +120,7 @@ var fieldNames = map[string]string{
 	"task_input":       "taskInput",
 	"workflow_input":   "workflowInput",
 	"execution":        "executionId",
+	"delay_millis":     "delayMillis",
 	"created_by":       "createdBy",
 	"domains":          "taskToDomain",
 	"callback_seconds": "callbackSeconds",

@@ -71,7 +71,7 @@ func (s *Server) inputsOfJSONChildren(calls []fsm.Call) map[string]bool {
 	v, _ := s.gate.Stale()
 	for i := range calls {
 		c := &calls[i]
-		if c.Kind != def.CallChild && c.Kind != def.CallStart || expr.Check(c.Input) != nil {
+		if !c.StartsExecution() && !c.Child || expr.Check(c.Input) != nil {
 			continue
 		}
 		if d, ok := v.Definition(c.Name, c.Version); ok && !def.IsFunction(d.Source) {
@@ -124,6 +124,8 @@ func checkCallNames(calls []fsm.Call, secrets []string) error {
 		for i := range calls {
 			if c := &calls[i]; strings.Contains(c.Name, secret) || strings.Contains(c.Ref, secret) || strings.Contains(c.CompensatedBy, secret) {
 				return badField("calls.name", "must not contain a secret; pass the secret as an argument")
+			} else if strings.Contains(c.Key, secret) || strings.Contains(c.Domain, secret) {
+				return badField("calls", "a key or a domain must not contain a secret, because it is stored unchanged")
 			}
 		}
 	}

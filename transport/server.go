@@ -149,6 +149,8 @@ func (s *Server) routes() {
 	s.mountLogins()
 	s.router.row(streamEvents).stream = true
 	s.Mount(streamEvents, http.HandlerFunc(s.serveStreamEvents))
+	s.Mount(callRoute, http.HandlerFunc(s.serveCall))
+	s.Mount(callResultRoute, http.HandlerFunc(s.serveCallResult))
 	s.Mount("GET /livez", http.HandlerFunc(s.livez))
 	s.Mount("GET /readyz", http.HandlerFunc(s.readyz))
 }

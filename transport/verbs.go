@@ -18,12 +18,15 @@ func (x *executions) Signal(ctx context.Context, req *apiv1.SignalExecutionReque
 		return nil, changeError(err)
 	}
 	out, err := x.s.change(ctx, req.RequestId, &fsm.Signal{
-		Exec: id, Ref: req.Ref, Status: status, Output: payload(req.Output), Reason: req.Reason,
+		Exec: id, Ref: req.Ref, Status: status, Output: payload(req.Output), Reason: req.Reason, Key: req.Key,
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.SignalExecutionResponse{TaskId: taskIDText(out.Result.Task), Position: out.Position.String(), Kept: out.Result.Task.IsZero()}, nil
+	return &apiv1.SignalExecutionResponse{
+		TaskId: taskIDText(out.Result.Task), Position: out.Position.String(),
+		Kept: out.Result.Task.IsZero() && !out.Result.Ignored, Duplicate: out.Result.Ignored,
+	}, nil
 }
 
 // PushMessage gives a message to an execution.

@@ -178,25 +178,8 @@ func (l *Loader) withKeyEvidence(ctx context.Context, c *fsm.Command, mayBlock b
 
 // Holder implements builtin.Archive.
 func (l *Loader) Holder(ctx context.Context, v fsm.View, key fsm.StartKey) (fsm.Outside, error) {
-	term := key.Term()
-	cursor := l.archive.Past(ctx, v).Scan(fsm.PastQuery{Any: [][]uint64{{term}}, Key: term, Definitions: []string{key.Definition}, From: -1 << 63, To: 1<<63 - 1})
-	defer cursor.Close()
-	var newest fsm.ExecID
-	for {
-		k, err := cursor.Next()
-		if err != nil || k == nil {
-			return v.KeyEvidence(key, newest), err
-		}
-		if !fsm.HasKey(k, key.Definition, key.Key) {
-			continue
-		}
-		if k.Exec.Compare(newest) > 0 {
-			newest = k.Exec
-		}
-		if !fsm.MayHaveRestarted(k) { // the scan is by start time, so all that follow have lower ids
-			return v.KeyEvidence(key, newest), nil
-		}
-	}
+	newest, err := fsm.NewestArchived(l.archive.Past(ctx, v), key)
+	return v.KeyEvidence(key, newest), err
 }
 
 // revives returns the executions that a command may run again. Their relatives may continue with them.

@@ -15,7 +15,7 @@ import (
 func wouldStart(ctx context.Context, c *pawl.Client, r *apiv1.StartExecutionRequest) (string, error) {
 	err := wellFormed(&fsm.StartExecution{Name: r.Name, Version: r.Version, Input: []byte(r.Input), Key: r.Key, Correlation: r.Correlation, Priority: r.Priority})
 	if err == nil {
-		err = checkRequestContextIsSupported(ctx, c, r)
+		err = checkStartIsSupported(ctx, c, r)
 	}
 	if err != nil {
 		return "", err

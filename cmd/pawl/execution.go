@@ -29,6 +29,7 @@ func newExecution(g *globals) *cobra.Command {
 }
 
 type startFlags struct {
+	delay                                        time.Duration
 	input, key, strategy, correlation, requestID string
 	number, priority                             int32
 	domains, until, requestContext               []string
@@ -58,6 +59,7 @@ func newExecutionStart(g *globals) *cobra.Command {
 	c.Flags().Int32Var(&f.priority, "priority", 0, "priority from 0 to 99; higher priorities run first")
 	c.Flags().StringArrayVar(&f.domains, "domain", nil, "route tasks of a type to the workers of a domain, as TYPE=DOMAIN; repeatable")
 	c.Flags().StringArrayVar(&f.requestContext, "request-context", nil, "entry of the request context, which all steps and children receive, as KEY=VALUE; repeatable")
+	c.Flags().DurationVar(&f.delay, "delay", 0, "create the execution now, and begin it after this time, such as 90s or 48h")
 	c.Flags().BoolVar(&f.job, "job", false, "run the step NAME on its own, without a definition")
 	c.Flags().BoolVar(&f.wait, "wait", false, "wait until the execution finishes, up to --timeout")
 	c.Flags().StringSliceVar(&f.until, "wait-for", nil, "wait until the first of these task reference names finishes")
@@ -73,6 +75,9 @@ func (f startFlags) request(cmd *cobra.Command, name string) (*apiv1.StartExecut
 	strategy, ok := apiv1.StartExecutionRequest_Strategy_value[strings.ToUpper(f.strategy)]
 	if !ok {
 		return nil, usagef("on-conflict: %q is not valid; use FAIL, RETURN_EXISTING or FAIL_ON_RUNNING", f.strategy)
+	}
+	if f.delay < 0 {
+		return nil, usagef("delay: must not be negative")
 	}
 	if f.job && f.number != 0 {
 		return nil, usagef("version: cannot be combined with --job")
@@ -94,11 +99,12 @@ func (f startFlags) request(cmd *cobra.Command, name string) (*apiv1.StartExecut
 		Name: name, Version: f.number, Input: input, Key: f.key, Strategy: apiv1.StartExecutionRequest_Strategy(strategy),
 		Correlation: f.correlation, Priority: f.priority, TaskToDomain: domains, RequestId: f.requestID, Job: f.job,
 		Traceparent: trace.Parent, Tracestate: trace.State, Context: requestContext,
+		DelayMillis: (f.delay + time.Millisecond - 1).Milliseconds(),
 	}, nil
 }
 
 func start(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.Client, req *apiv1.StartExecutionRequest, f startFlags) error {
-	if err := checkRequestContextIsSupported(ctx, c, req); err != nil {
+	if err := checkStartIsSupported(ctx, c, req); err != nil {
 		return err
 	}
 	if len(f.until) > 0 {
@@ -208,6 +214,9 @@ func printExecution(g *globals, cmd *cobra.Command, e *apiv1.Execution, reason s
 	} else if e.Compensating {
 		status += ", compensating"
 	}
+	if e.DelayedUntil != nil {
+		status += ", delayed"
+	}
 	if e.Stalled {
 		status += ", stalled"
 	}
@@ -221,7 +230,7 @@ func printExecution(g *globals, cmd *cobra.Command, e *apiv1.Execution, reason s
 		unread = fmt.Sprintf("%d unread", e.UnreadMessageCount)
 	}
 	printFields(out, [][2]string{
-		{"reason", reason}, {"created", when(e.Created)}, {"ended", when(e.Ended)}, {"key", e.Key}, {"correlation", e.Correlation},
+		{"reason", reason}, {"created", when(e.Created)}, {"begins", when(e.DelayedUntil)}, {"ended", when(e.Ended)}, {"key", e.Key}, {"correlation", e.Correlation},
 		{"started by", e.StartedBy}, {"parent", e.ParentTaskId}, {"failed", failed}, {"on failure", compensationText(e)}, {"compensates", e.FailedExecutionId},
 		{"not undone", notUndoneText(e)}, {"context", requestContextText(e.Context)},
 		{"policy", limitedBy(e)}, {"replaced by", e.SupersededBy}, {"trace", cmp.Or(e.TraceUrl, e.TraceId)},
@@ -494,9 +503,15 @@ arrives early. Send a value that is not an object as {"result": VALUE}.`,
 			}
 			req.ExecutionId, req.Output, req.Status = args[0], text, v
 			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				if err := requireFeature(ctx, c, req.Key != "", "interaction", "dedup-key"); err != nil {
+					return err
+				}
 				res, err := c.Executions().Signal(withTraceHeader(ctx), req)
 				if err != nil {
 					return err
+				}
+				if res.Duplicate {
+					return done(g, cmd, res, "duplicate: the execution has already accepted a signal with this key")
 				}
 				return done(g, cmd, res, cmp.Or(res.TaskId, keptText(req.Ref)))
 			})
@@ -504,6 +519,7 @@ arrives early. Send a value that is not an object as {"result": VALUE}.`,
 	}
 	c.Flags().StringVar(&output, "payload", "{}", "output of the WAIT task: a JSON object, @FILE, or - for standard input")
 	c.Flags().StringVar(&status, "status", "COMPLETED", "final status of the WAIT task")
+	c.Flags().StringVar(&req.Key, "dedup-key", "", "deduplication key; the execution ignores a later signal with the same --ref and this key")
 	c.Flags().StringVar(&req.Ref, "ref", "", "name of a function's signal, or reference name of the WAIT task; the default is the first open WAIT")
 	c.Flags().StringVar(&req.Reason, "reason", "", reasonUsage)
 	c.Flags().StringVar(&req.RequestId, "request-id", "", requestIDUsage)

@@ -25,15 +25,23 @@ func parseRequestContext(pairs []string) (map[string]string, error) {
 	return c.Map(), wellFormed(&fsm.StartExecution{Name: "any", Context: c})
 }
 
-// checkRequestContextIsSupported refuses a request context in a cluster with older nodes, which would ignore it.
-func checkRequestContextIsSupported(ctx context.Context, c *pawl.Client, req *apiv1.StartExecutionRequest) error {
-	if len(req.Context) == 0 {
+// checkStartIsSupported refuses a start with options that an older node would ignore.
+func checkStartIsSupported(ctx context.Context, c *pawl.Client, req *apiv1.StartExecutionRequest) error {
+	if err := requireFeature(ctx, c, len(req.Context) > 0, "request_context", "request-context"); err != nil {
+		return err
+	}
+	return requireFeature(ctx, c, req.DelayMillis != 0, "interaction", "delay")
+}
+
+// requireFeature refuses a flag that is used although some nodes lack its feature.
+func requireFeature(ctx context.Context, c *pawl.Client, used bool, feature, flag string) error {
+	if !used {
 		return nil
 	}
 	res, err := c.Functions().Features(ctx, &apiv1.ListFeaturesRequest{})
 	refusal, refused := errors.AsType[*pawl.Error](err)
-	if refused && refusal.Code == "unimplemented" || err == nil && !slices.Contains(res.Features, "request_context") {
-		return refusalf(string(fsm.Conflict), "request-context: is unavailable until all nodes are upgraded")
+	if refused && refusal.Code == "unimplemented" || err == nil && !slices.Contains(res.Features, feature) {
+		return refusalf(string(fsm.Conflict), "%s: is unavailable until all nodes are upgraded", flag)
 	}
 	return err
 }

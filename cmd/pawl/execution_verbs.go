@@ -419,7 +419,7 @@ func verbsOfSteps() []verb {
 		},
 	}, {
 		name: "reset-callbacks", short: "End all delays of queued tasks",
-		long:    `This ends start delays, retry delays and the callback delays that workers have asked for. "pawl execution retry-now" ends only retry delays.`,
+		long:    `This ends start delays, retry delays and the callback delays that workers have asked for. It also begins an execution that was started with a delay. "pawl execution retry-now" ends only retry delays.`,
 		example: "  pawl execution reset-callbacks 3f-05c2-a71",
 		done:    "reset", kind: apiv1.BulkExecutionsRequest_RESET_CALLBACKS,
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {

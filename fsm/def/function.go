@@ -15,6 +15,7 @@ const (
 	StepType     = "$step"
 	SignalType   = "$signal"
 	ValueType    = "$value"
+	SendType     = "$send"
 
 	CompensationType = "$compensation"
 	CancellationType = "$cancellation"
@@ -132,6 +133,8 @@ func CallPlan(kind CallKind, name string) *Plan {
 		n.Type, n.Kind = "SUB_WORKFLOW", SubWorkflow
 	case CallStart:
 		n.Type, n.Kind = "START_WORKFLOW", StartWorkflow
+	case CallSend:
+		n.Type, n.Kind = SendType, UpdateTask
 	case CallSleep:
 		n.Type, n.Kind = "WAIT", Wait
 	case CallSignal:
@@ -151,7 +154,7 @@ func CallPlan(kind CallKind, name string) *Plan {
 	case CallCancellation:
 		n.Type, n.Kind, n.Name = CancellationType, Noop, "$"+name
 	}
-	if !kind.HasEffect() { // a task type that has the name of a signal must not limit the wait
+	if !kind.HasEffect() || kind == CallSend { // a task type that has the name of a signal must not limit the wait
 		n.Embedded = &TaskType{Listened: true, TimeoutPolicy: Retry}
 	}
 	n.Written = stepSource(n.Name, name, n.Type)

@@ -58,6 +58,8 @@ func mentionsCode(raw []byte) bool {
 func ConductorCall(n *Node, ref string, version int32) []byte {
 	typ := n.Type
 	switch n.Called {
+	case CallSend:
+		typ = "UPDATE_TASK"
 	case CallStep:
 		typ = "SIMPLE"
 	case CallSignal, CallRequest, CallCallback:

@@ -1,0 +1,238 @@
+package transport
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/expr"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+// These routes are StartAndWait and Wait for plain HTTP clients. The bodies are the input and the result themselves.
+const (
+	callRoute       = "POST /call/{name}"
+	callResultRoute = "GET /call/{name}/{executionId}"
+
+	executionHeader      = "Pawl-Execution"
+	idempotencyKeyHeader = "Idempotency-Key"
+)
+
+// callParameters holds the query parameters of a call.
+type callParameters struct {
+	wait, delay fsm.Millis
+	version     int32
+}
+
+// serveCall starts an execution and waits for its result.
+func (s *Server) serveCall(w http.ResponseWriter, r *http.Request) {
+	ctx, name := r.Context(), r.PathValue("name")
+	start, wait, err := startOfCall(r)
+	if err != nil {
+		s.refuse(w, r, err)
+		return
+	}
+	requestID, _ := RequestID(rand.Text()) // lets the node repeat the start after a leader change
+	out, err := s.propose(ctx, byREST, proposal{id: requestID, body: start})
+	if err != nil {
+		s.refuse(w, r, s.noted(clientFields(err)))
+		return
+	}
+	id := out.Result.Exec
+	var x *apiv1.Execution
+	if out.Result.Repeated {
+		x, err = s.resultOfCall(ctx, name, id, wait)
+	} else if wait > 0 {
+		x, err = s.awaitCall(ctx, name, id, wait)
+	}
+	if err != nil || x == nil { // The start is committed, so the client must get its location in any case.
+		x = &apiv1.Execution{Id: id.String(), Status: apiv1.Execution_Status(fsm.Running)}
+	}
+	writeCallResult(w, name, x)
+}
+
+// serveCallResult waits for the result of an earlier call.
+func (s *Server) serveCallResult(w http.ResponseWriter, r *http.Request) {
+	name := r.PathValue("name")
+	p, err := parseCallParameters(r.URL.RawQuery, "wait")
+	id, badID := execID("executionId", r.PathValue("executionId"))
+	var x *apiv1.Execution
+	if err = cmp.Or(err, badID); err == nil {
+		x, err = s.resultOfCall(r.Context(), name, id, p.wait)
+	}
+	if err != nil {
+		s.refuse(w, r, s.noted(err))
+		return
+	}
+	writeCallResult(w, name, x)
+}
+
+// resultOfCall checks that an execution belongs to a definition whose results the caller may read, and waits for it.
+func (s *Server) resultOfCall(ctx context.Context, name string, id fsm.ExecID, wait fsm.Millis) (_ *apiv1.Execution, err error) {
+	defer fsm.CatchLost(&err)
+	v, err := s.gate.Linearizable(ctx)
+	if err == nil {
+		err = s.gate.requireResult(ctx, name)
+	}
+	if err == nil {
+		v, err = v.With(id, s.past(ctx, v))
+	}
+	if err != nil {
+		return nil, err
+	}
+	if v.StartName(id) != name {
+		return nil, notFound("execution", id.String()+" of "+strconv.Quote(truncate(name, fsm.MaxName)))
+	}
+	info, _ := v.Execution(id)
+	if wait == 0 || info.Status.Terminal() {
+		return execution(&info), info.OutputError()
+	}
+	return s.awaitCall(ctx, name, id, wait)
+}
+
+func (s *Server) awaitCall(ctx context.Context, name string, id fsm.ExecID, wait fsm.Millis) (*apiv1.Execution, error) {
+	resp, err := (&executions{s}).wait(ctx, id, name, int32(wait), nil)
+	return resp.GetExecution(), err
+}
+
+// startOfCall returns the command for a POST, and the time to wait for its result.
+func startOfCall(r *http.Request) (*fsm.StartExecution, fsm.Millis, error) {
+	p, err := parseCallParameters(r.URL.RawQuery, "wait", "version", "delay")
+	if err != nil {
+		return nil, 0, err
+	}
+	key := r.Header.Get(idempotencyKeyHeader)
+	if n := len(r.Header.Values(idempotencyKeyHeader)); n > 1 || n == 1 && key == "" || len(key) > fsm.MaxName {
+		return nil, 0, badField(idempotencyKeyHeader, fmt.Sprintf("must be one value of 1 to %d bytes", fsm.MaxName))
+	}
+	input, err := io.ReadAll(r.Body) // limitBody has bounded it
+	if err != nil {
+		return nil, 0, bodyError(err)
+	}
+	if input = bytes.TrimSpace(input); len(input) > 0 {
+		if err := expr.Check(input); err != nil {
+			return nil, 0, badField("body", "must be JSON: "+err.Error())
+		}
+		if expr.KindOf(input) != expr.Map {
+			input = fmt.Appendf(nil, `{"result":%s}`, input)
+		}
+	}
+	return &fsm.StartExecution{Name: r.PathValue("name"), Version: p.version, Input: input, Key: key, Strategy: fsm.ReturnExisting, Delay: p.delay}, p.wait, nil
+}
+
+// parseCallParameters rejects unknown parameters, because a misspelled delay would start the work immediately.
+func parseCallParameters(query string, allowed ...string) (callParameters, error) {
+	p := callParameters{wait: defaultWaitMillis}
+	values, err := url.ParseQuery(query)
+	if err != nil {
+		return p, badField("query", err.Error())
+	}
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		switch value := values.Get(name); {
+		case !slices.Contains(allowed, name):
+			err = badField("query", fmt.Sprintf("unknown parameter %.64q; allowed are %s", name, strings.Join(allowed, ", ")))
+		case len(values[name]) > 1:
+			err = badField(name, "must not be repeated")
+		case name == "wait":
+			p.wait, err = durationParameter(name, value, fsm.Millis(maxWait.Milliseconds()), "from 0 to 60s, such as 500ms or 30s")
+		case name == "delay":
+			p.delay, err = durationParameter(name, value, fsm.MaxStartDelay, "from 0 to 100 years, such as 90s, 10m or 48h")
+		default:
+			version, invalid := strconv.ParseUint(value, 10, 31)
+			if p.version = int32(version); invalid != nil {
+				err = badField(name, "must be a positive integer, or 0 for the latest")
+			}
+		}
+		if err != nil {
+			return p, err
+		}
+	}
+	return p, nil
+}
+
+// durationParameter parses a duration and rounds it up to milliseconds.
+func durationParameter(name, value string, limit fsm.Millis, allowed string) (fsm.Millis, error) {
+	d, err := time.ParseDuration(value)
+	if err != nil || d < 0 || d > time.Duration(limit)*time.Millisecond {
+		return 0, badField(name, "must be a duration "+allowed)
+	}
+	return fsm.Millis((d + time.Millisecond - 1).Milliseconds()), nil
+}
+
+func writeCallResult(w http.ResponseWriter, name string, x *apiv1.Execution) {
+	h := w.Header()
+	h.Set(executionHeader, x.Id)
+	h.Set("Content-Type", "application/json")
+	h.Set("Cache-Control", "no-store")
+	h.Set("X-Content-Type-Options", "nosniff")
+	var body []byte
+	switch status := fsm.Status(x.Status); {
+	case status == fsm.Completed:
+		body = unwrapResult([]byte(x.Output))
+	case status.Terminal():
+		w.WriteHeader(http.StatusUnprocessableEntity)
+		body = expr.SetKey(withTexts([]byte("{}"), "status", status.String()), "error", errorOfCall(x))
+	default:
+		h.Set("Location", "/call/"+url.PathEscape(name)+"/"+x.Id)
+		w.WriteHeader(http.StatusAccepted)
+		body = withTexts([]byte("{}"), "status", status.String(), "executionId", x.Id)
+	}
+	_, _ = w.Write(append(body, '\n')) // the client may have disconnected
+}
+
+// unwrapResult decodes an output like the SDKs; see "Payloads" in docs/protocol.md.
+func unwrapResult(output []byte) []byte {
+	object := []byte{'{'}
+	for key, value := range expr.Members(output) {
+		if key == "pawl.types" {
+			continue
+		}
+		if len(object) > 1 {
+			object = append(object, ',')
+		}
+		object = append(append(expr.AppendString(object, key), ':'), value...)
+	}
+	object = append(object, '}')
+	if inner, wrapped := onlyResult(object); wrapped {
+		if _, twice := onlyResult(inner); twice || expr.KindOf(inner) != expr.Map {
+			return inner
+		}
+	}
+	return object
+}
+
+// onlyResult returns the member "result" of a value, and whether that is its only member.
+func onlyResult(value []byte) ([]byte, bool) {
+	inner, ok := expr.Get(value, "result")
+	return inner, ok && expr.Count(value) == 1
+}
+
+// errorOfCall returns the type, message and data of a failure. It omits the stack trace.
+func errorOfCall(x *apiv1.Execution) []byte {
+	status, errorType := fsm.Status(x.Status), "Error"
+	switch status {
+	case fsm.TimedOut:
+		errorType = "TimedOut"
+	case fsm.Terminated:
+		errorType = "Canceled"
+	}
+	object := withTexts([]byte("{}"), "type", errorType, "message", cmp.Or(x.Reason, "the execution is "+status.String()))
+	reported, _ := expr.Get([]byte(x.Output), "error")
+	for key, value := range expr.Members(reported) {
+		if key == "data" || (key == "type" || key == "message") && expr.KindOf(value) == expr.String {
+			object = expr.SetKey(object, key, value)
+		}
+	}
+	return object
+}
