@@ -1,6 +1,7 @@
 """Durable functions for Pawl. Declare them with `step` and `function`, and run them with `serve`."""
 
 from pawl import aio
+from pawl._callbacks import Callback, CallbackFuture, callback
 from pawl._calls import (
     Signal,
     after,
@@ -25,6 +26,8 @@ from pawl._client.client import AsyncClient, Client
 from pawl._client.execution import AsyncExecution, Execution
 from pawl._client.records import Change, Chunk, ExecutionInfo, ScheduleInfo, TaskInfo, WaitReason
 from pawl._context import context
+from pawl._endpoints import Endpoint
+from pawl._entities import EntityRef, delete_entity, entity, entity_key, ref
 from pawl._errors import (
     AlreadyExists,
     BadSignal,
@@ -52,6 +55,7 @@ from pawl._errors import (
 )
 from pawl._parallel import each, race, select, spawn
 from pawl._replay.future import Future
+from pawl._requests import Request, RequestType, request
 from pawl._resources import resource
 from pawl._sealed import PayloadKeys, Sealed
 from pawl._step_defaults import Retries
@@ -77,14 +81,15 @@ from pawl._worker.stall import Stall
 from pawl._worker.worker import Worker, serve
 
 __all__ = [
-    "AlreadyExists", "AsyncClient", "AsyncExecution", "Attempt", "BadSignal", "CallError", "Canceled", "Change",
-    "Chunk", "Client", "ClusterError", "Conflict", "Cron", "Dropped", "Event", "Execution", "ExecutionFailed",
-    "ExecutionInfo", "Failure", "Finding", "Function", "Future", "LeaseLost", "Misconfigured", "NotFound", "Overloaded",
-    "PawlError", "PayloadError", "PayloadKeys", "PermissionDenied", "Remote", "Retries", "RetryAfter", "ScheduleInfo",
-    "Sealed", "Signal", "Snooze", "Stall", "Step", "StepFailed", "Target", "TaskInfo", "TaskLogHandler", "Terminal",
-    "TimedOut", "Unauthenticated", "Unavailable", "WaitReason", "Worker", "__version__", "after", "aio", "attempt",
-    "canceled", "check", "checkpoint", "compensate", "context", "continue_with", "declared", "each", "emit",
-    "execution_id", "flush", "function", "last_checkpoint", "now", "race", "random", "receive", "register",
-    "remote_function", "remote_step", "replaying", "resource", "select", "serve", "set_state", "shield", "since",
-    "sleep", "sleep_until", "spawn", "step", "task", "use_context", "uuid", "wait_for", "workflow",
+    "AlreadyExists", "AsyncClient", "AsyncExecution", "Attempt", "BadSignal", "CallError", "Callback", "CallbackFuture",
+    "Canceled", "Change", "Chunk", "Client", "ClusterError", "Conflict", "Cron", "Dropped", "Endpoint", "EntityRef",
+    "Event", "Execution", "ExecutionFailed", "ExecutionInfo", "Failure", "Finding", "Function", "Future", "LeaseLost",
+    "Misconfigured", "NotFound", "Overloaded", "PawlError", "PayloadError", "PayloadKeys", "PermissionDenied", "Remote",
+    "Request", "RequestType", "Retries", "RetryAfter", "ScheduleInfo", "Sealed", "Signal", "Snooze", "Stall", "Step",
+    "StepFailed", "Target", "TaskInfo", "TaskLogHandler", "Terminal", "TimedOut", "Unauthenticated", "Unavailable",
+    "WaitReason", "Worker", "__version__", "after", "aio", "attempt", "callback", "canceled", "check", "checkpoint",
+    "compensate", "context", "continue_with", "declared", "delete_entity", "each", "emit", "entity", "entity_key",
+    "execution_id", "flush", "function", "last_checkpoint", "now", "race", "random", "receive", "ref", "register",
+    "remote_function", "remote_step", "replaying", "request", "resource", "select", "serve", "set_state", "shield",
+    "since", "sleep", "sleep_until", "spawn", "step", "task", "use_context", "uuid", "wait_for", "workflow",
 ]  # fmt: skip

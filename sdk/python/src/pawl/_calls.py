@@ -10,15 +10,17 @@ from typing import Any, NoReturn, ParamSpec, TypeVar, cast, overload
 from pawl._client.execution import SignalType
 from pawl._context import current_context, freeze_context
 from pawl._duration import Duration, to_millis
-from pawl._errors import PayloadError
+from pawl._endpoints import Endpoint, SignalEndpoint, address
+from pawl._errors import PayloadError, Terminal
 from pawl._payload import decoder_of, digest, digest_value, encode, encode_object
 from pawl._replay.branches import Branch, current_branch
 from pawl._replay.future import Future, enter, invoke, outcome, perform
 from pawl._replay.invocation import Continue, Invocation, current_invocation
-from pawl._replay.records import COMPENSATION, SIGNAL, SLEEP, STATE, STEP, VALUE, Call
+from pawl._replay.records import CHILD, COMPENSATION, SIGNAL, SLEEP, STATE, STEP, VALUE, Call
 from pawl._replay.results import sleep_call
 from pawl._targets import Target
 from pawl._values.defects import ambiguous_union
+from pawl.api.v1.function_pb2 import CallKind
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -39,11 +41,16 @@ def _unix_millis(when: datetime) -> int:
     return max((when - _EPOCH) // timedelta(milliseconds=1), 1)
 
 
-def _signal_call(name: str, type: Any, timeout: Duration | None, deadline: datetime | None) -> Call:
+def wait_call(kind: CallKind, name: str, timeout: Duration | None, deadline: datetime | None) -> Call:
+    """Returns a wait for a signal, a request or a callback."""
     if timeout is not None and deadline is not None:
         raise ValueError(f"the wait for {name} has both a timeout and a deadline; set only one")
     millis = 0 if timeout is None else max(to_millis(timeout), 1)
-    call = Call(SIGNAL, name, millis=millis, until=0 if deadline is None else _unix_millis(deadline))
+    return Call(kind, name, millis=millis, until=0 if deadline is None else _unix_millis(deadline))
+
+
+def _signal_call(name: str, type: Any, timeout: Duration | None, deadline: datetime | None) -> Call:
+    call = wait_call(SIGNAL, name, timeout, deadline)
     if ambiguity := ambiguous_union(decoder_of(type).shape):  # The sender does not know the type, so it adds no tag.
         call.refusal = f"the type of the signal {name}: {ambiguity}"
     return call
@@ -149,6 +156,26 @@ class Signal(SignalType[T]):
             raise TypeError(refusal)
         self.name, self._type = name, type
 
+    def to(self, target: Target[..., Any] | str = "", /, *, key: str = "", id: str = "") -> Endpoint[[T], None]:
+        """In a function, selects the receiver. Calling the result with a payload sends the signal exactly once.
+
+        The call raises `StepFailed` with the type NotRunning or Exhausted if the signal cannot be delivered.
+
+        Args:
+            target: The function or workflow that the key belongs to, or its name.
+            key: The idempotency key of an open execution.
+            id: An execution id, instead of the target and the key.
+
+        Raises:
+            ValueError: The arguments do not select exactly one execution.
+        """
+        receiver = address(self.name, key, id)
+        if bool(target) != bool(key):
+            raise ValueError(f"{self.name}: use to(id=...) or to(function, key=...)")
+        if target:
+            receiver = {"definition": target if isinstance(target, str) else target.name, **receiver}
+        return SignalEndpoint(self.name, decoder_of(self._type), receiver)
+
     def wait(self, *, timeout: Duration | None = None, deadline: datetime | None = None) -> T:
         """In a def function, returns the oldest unread payload. It has the options and errors of `pawl.wait_for`."""
         return cast(T, wait_for(self.name, self._type, timeout=timeout, deadline=deadline))
@@ -222,19 +249,23 @@ def set_state(values: Mapping[str, Any] | None = None, /, **more: Any) -> None:
 
 
 def compensate(step: Target[P, Any], /, *args: P.args, **kwargs: P.kwargs) -> None:
-    """Registers a step that the server runs if the function fails, times out or is canceled, newest first.
+    """Registers a call that the server runs if the function fails, times out or is canceled, newest first.
 
     Args:
-        step: A step or a remote step. The remaining arguments are passed to it.
+        step: A step, a function, a workflow, an entity's method or a request. The remaining arguments are passed to it.
 
     Raises:
-        TypeError: The target is not a step, or the arguments do not match its parameters.
+        TypeError: The target is a task or a signal, it has an option other than domain, or the
+            arguments do not match its parameters.
     """
     branch = enter("pawl.compensate")
-    if not isinstance(step, Target) or step._kind != STEP:
-        raise TypeError("pawl.compensate takes a step and its arguments, as in pawl.compensate(refund, payment)")
+    if not isinstance(step, Target) or step._kind not in (STEP, CHILD):
+        example = "pawl.compensate(refund, payment)"
+        raise TypeError(f"pawl.compensate takes a step, function, method or request and its arguments, as in {example}")
     call = step._new_call(branch, args, kwargs)
-    call.kind, call.compensated_by = COMPENSATION, ""
+    if call.key or call.millis or step._undo is not None:
+        raise TypeError(f"the compensation {step.name} cannot have the options key, delay and compensation")
+    call.kind, call.compensated_by, call.child = COMPENSATION, "", step._kind == CHILD
     branch.machine.call(branch, call)
 
 
@@ -260,6 +291,8 @@ def shield() -> Iterator[None]:
 def continue_with(*args: Any, **kwargs: Any) -> NoReturn:
     """Starts the function again with these arguments and no records. The id, the state and unread signals remain."""
     branch, invocation = invocation_of("pawl.continue_with")
+    if invocation.code.entity is not None:
+        raise Terminal("an entity's method cannot use pawl.continue_with; detach another call and return")
     try:
         signature = invocation.code.signature
         text = signature.input.encode(signature.bind(args, kwargs))

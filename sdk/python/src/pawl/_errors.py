@@ -73,6 +73,8 @@ class CallError(PawlError):
     """
 
     _outcome = "failed"
+    _entry = 0  # the position of the failure in the journal
+    _siblings: tuple["CallError", ...] = ()  # the other failures of the same batch, which no code has received
 
     def __init__(self, ref: str, name: str, type: str, message: str, data: Any = None) -> None:
         super().__init__(ref, name, type, message, data)
@@ -87,11 +89,11 @@ class CallError(PawlError):
 
 
 class StepFailed(CallError):
-    """A step, task or child has no attempt left."""
+    """A step, task or child has no attempt left, or a request, a method or the sending of a signal has failed."""
 
 
 class TimedOut(CallError):
-    """A signal wait timed out, or the last attempt of another call did."""
+    """A wait for a signal, request or callback timed out, or the last attempt of another call did."""
 
     _outcome = "timed out"
 
@@ -133,13 +135,19 @@ class Dropped(PawlError):
 
 
 class ExecutionFailed(PawlError):
-    """An execution ended as FAILED, TIMED_OUT or TERMINATED. `type` and `data` describe the error of a function."""
+    """An execution ended as FAILED, TIMED_OUT or TERMINATED.
 
-    def __init__(self, execution_id: str, status: str, reason: str, type: str = "", data: Any = None) -> None:
+    `type`, `message` and `data` describe the error of a function or a method, or the rejection of a request.
+    """
+
+    def __init__(
+        self, execution_id: str, status: str, reason: str, type: str = "", data: Any = None, message: str = ""
+    ) -> None:
         super().__init__(execution_id, status, reason, type, data)
         self.execution_id = execution_id
         self.status = status
         self.reason = reason
+        self.message = message or reason
         self.type = type
         self.data = data
 

@@ -16,7 +16,9 @@ from typing import Any, Generic, TypeVar
 
 from pawl._client.client import Client
 from pawl._client.execution import Execution
+from pawl._endpoints import RequestEndpoint
 from pawl._errors import Conflict, ExecutionFailed, NotFound, Terminal
+from pawl._payload import decoder_of
 from pawl._threads import run_to_end
 from pawl._worker.attempt import Attempt, attempt
 from pawl.api.v1.execution_pb2 import GetExecutionRequest
@@ -28,6 +30,10 @@ log = logging.getLogger("pawl")
 
 # The name of a fault is its kind followed by the reference name of a call.
 _CRASH, _CANCEL, _FAIL_BEFORE, _FAIL_AFTER = _KINDS = "crash after", "cancel during", "fail before", "fail after"
+
+# The payloads to send, by the task kind and the name of their wait.
+Script = dict[tuple[str, str], Sequence[Any]]
+_SIGNAL, _REQUEST, _CALLBACK = "$signal", "$receive", "$callback"
 
 
 class SandboxError(AssertionError):
@@ -44,6 +50,23 @@ class Outcome(Generic[T]):
     """None if the execution has completed."""
     faults: tuple[str, ...]
     """The faults that were injected, such as "crash after charge"."""
+    requests: tuple[Execution[Any], ...] = ()
+    """The scripted requests that were sent, in order. Their results are the replies as plain JSON."""
+
+
+def script_of(
+    signals: Mapping[str, Sequence[Any]], requests: Mapping[str, Sequence[Any]], callbacks: Sequence[Any]
+) -> Script:
+    """Validates and combines the payload options of explore."""
+    options = [
+        *((f"signals[{name!r}]", _SIGNAL, name, payloads) for name, payloads in signals.items()),
+        *((f"requests[{name!r}]", _REQUEST, name, payloads) for name, payloads in requests.items()),
+        ("callbacks", _CALLBACK, "callback", callbacks),
+    ]
+    for option, _, _, payloads in options:
+        if not isinstance(payloads, list | tuple):
+            raise TypeError(f"{option} is not a list; pass one payload for each wait")
+    return {(kind, name): payloads for _, kind, name, payloads in options}
 
 
 def search(run: Callable[[list[str]], Injector], depth: int, max_runs: int, only: Sequence[str] | None) -> int:
@@ -77,10 +100,11 @@ def search(run: Callable[[list[str]], Injector], depth: int, max_runs: int, only
 class Injector:
     """Injects the faults of one run, and collects the faults that could follow them."""
 
-    def __init__(self, client: Client, faults: list[str], signals: Mapping[str, Sequence[Any]], timeout: float) -> None:
+    def __init__(self, client: Client, faults: list[str], script: Script, timeout: float) -> None:
         self._client, self._planned, self._timeout = client, faults, timeout
         self._root: Future[Execution[Any]] = Future()  # A step can start before the start request returns.
-        self._signals = {name: deque(payloads) for name, payloads in signals.items()}
+        self._script = {wait: deque(payloads) for wait, payloads in script.items()}
+        self._requests: list[Execution[Any]] = []
         self._visited_waits: set[str] = set()
         self._lock = threading.Condition()
         self._visits: Counter[str] = Counter()
@@ -104,7 +128,7 @@ class Injector:
         with self._lock:  # The steps of a crashed worker can outlive their leases.
             if not self._lock.wait_for(lambda: not self._running_steps, self._timeout):
                 raise SandboxError("a step is still running after the sandbox's timeout")
-        return Outcome(execution, output, error, tuple(self.injected))
+        return Outcome(execution, output, error, tuple(self.injected), tuple(self._requests))
 
     def run_step(self, body: Callable[[], Any]) -> Any:
         """Runs the current attempt with its fault. It returns a coroutine if the body does."""
@@ -133,7 +157,7 @@ class Injector:
     @contextmanager
     def _inject(self, step: Attempt) -> Iterator[None]:
         task = run_to_end(self._client._link.call(GetTaskRequest(task_id=step.task_id))).task
-        kind = self._visit(step.ref, [_CRASH] if task.compensation else _KINDS)
+        kind = self._visit(step.ref, [_CRASH] if task.compensation or self._is_compensating(task) else _KINDS)
         if kind in (_FAIL_BEFORE, _FAIL_AFTER):
             if kind == _FAIL_AFTER:
                 with suppress(Exception):
@@ -145,6 +169,12 @@ class Injector:
             with self._lock:
                 self._crashes.add((step.task_id, step.lease))
         yield
+
+    def _is_compensating(self, step: Task) -> bool:
+        """Reports whether a step belongs to a child that runs as a compensation."""
+        root = self._root.result(self._timeout).id
+        children = (task.child_id for task in self._open_tasks(root) if task.compensation and task.child_id)
+        return step.execution_id != root and any(t.id == step.id for child in children for t in self._open_tasks(child))
 
     def _visit(self, ref: str, kinds: Sequence[str]) -> str | None:
         """Returns the kind of fault to inject into a call, if any."""
@@ -168,7 +198,7 @@ class Injector:
         while time.monotonic() < deadline:
             now, delay = skip(delay), timedelta()
             tasks = list(self._open_tasks(execution.id))
-            if any(self._visit_wait(task) for task in tasks if task.kind in ("WAIT", "$signal")):
+            if any(self._visit_wait(task) for task in tasks if task.kind in ("WAIT", _SIGNAL, _REQUEST, _CALLBACK)):
                 continue
             family = [execution, *(self._client.execution(task.child_id) for task in tasks if task.child_id)]
             reasons = [(reason.kind, reason.ref, reason.until) for member in family for reason in member.why()]
@@ -194,17 +224,26 @@ class Injector:
             request.first_serial = page.next_serial
 
     def _visit_wait(self, task: Task) -> bool:
-        """Cancels the run or sends a signal if the wait requires it, and reports whether it did."""
+        """Cancels the run or sends a scripted payload if the wait requires it, and reports whether it did."""
         if task.id not in self._visited_waits:
             self._visited_waits.add(task.id)
             if self._visit(task.ref, [_CANCEL]):
                 self._cancel()
                 return True
-        if not (payloads := self._signals.get(task.name)):
+        if not (payloads := self._script.get((_SIGNAL if task.kind == "WAIT" else task.kind, task.name))):
             return False
         with suppress(Conflict, NotFound):  # The execution has just ended.
-            self._client.execution(task.execution_id).signal(task.name, payloads.popleft())
+            self._send(task, payloads.popleft())
         return True
+
+    def _send(self, wait: Task, payload: Any) -> None:
+        receiver = self._client.execution(wait.execution_id)
+        if wait.kind == _REQUEST:
+            function, target = receiver.info().name, {"id": receiver.id}
+            endpoint = RequestEndpoint(function, wait.name, decoder_of(type(payload)), decoder_of(Any), target, None)
+            self._requests.append(self._client.start(endpoint, payload))
+        else:
+            receiver.signal(wait.ref if wait.kind == _CALLBACK else wait.name, payload)
 
     def _cancel(self) -> None:
         with suppress(Conflict, NotFound):  # The execution has just ended.

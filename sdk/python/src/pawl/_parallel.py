@@ -8,7 +8,8 @@ from pawl._calls import invocation_of
 from pawl._errors import Canceled
 from pawl._replay.branches import Body, Branch
 from pawl._replay.future import Future, enter, invoke, outcome, perform
-from pawl._replay.records import SIGNAL, Promise
+from pawl._replay.invocation import link_failures
+from pawl._replay.records import INBOX_WAITS, Promise
 from pawl._replay.settling import stop_loser
 from pawl._targets import Target
 
@@ -105,6 +106,7 @@ async def _each(work: Callable[[Any], Any], items: list[Any], limit: int) -> lis
     branches = [parent.machine.spawn(parent, take_items, inline=isinstance(work, Target)) for _ in range(count)]
     await _join(parent, branches)
     if failed:
+        link_failures([promise.error for promise in failed if promise.error is not None])
         outcome(parent, failed[0], None)
     return results
 
@@ -161,7 +163,7 @@ def _mark_losers(alternatives: Iterable[Any]) -> None:
     for future in alternatives:
         if isinstance(future, Future) and not (promise := future._promise).lost:
             promise.lost = True
-            if promise.record is not None and promise.record.kind == SIGNAL:
+            if promise.record is not None and promise.record.kind in INBOX_WAITS:
                 future._machine.lost_waits.append(promise)
 
 

@@ -24,6 +24,7 @@ class StepEnvironment:
         checkpoint: The checkpoint of an earlier attempt. By default, there is none.
         number: The number of the attempt.
         idempotency_key: The key of every call. By default, each call gets a new one.
+        step_domain: As in `pawl.Worker`.
 
     Attributes:
         checkpoints: The values that steps have passed to `pawl.checkpoint`, as plain JSON.
@@ -38,10 +39,11 @@ class StepEnvironment:
         checkpoint: Any = None,
         number: int = 1,
         idempotency_key: str = "",
+        step_domain: str = "",
     ) -> None:
         self._resources, self._context = Resources(resources), freeze_context(context or {})
         self._checkpoint = "" if checkpoint is None else encode_signal(checkpoint)
-        self._number, self._key = number, idempotency_key
+        self._number, self._key, self._step_domain = number, idempotency_key, step_domain
         self._recorder = Recorder()
         self.checkpoints, self.chunks = self._recorder.checkpoints, self._recorder.chunks
 
@@ -59,7 +61,7 @@ class StepEnvironment:
             "local", "local", name, name, self._number, 0, self._key or str(uuid.uuid4()), {}, self._recorder
         )
         attempt.context = freeze_context({**self._context, **current_context.get()})
-        attempt._checkpoint = self._checkpoint
+        attempt._checkpoint, attempt.step_domain = self._checkpoint, self._step_domain
 
         async def complete(result: Awaitable[Any]) -> Any:
             with self._activate(attempt):

@@ -9,26 +9,27 @@ from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
 from types import MethodType
 from typing import Any, ClassVar, Concatenate, Generic, Literal, ParamSpec, Self, TypeVar, cast, get_args, overload
 
-from pawl._client.client import default_async_client, default_client
+from pawl._client.client import AsyncClient, Client, default_async_client, default_client
 from pawl._client.execution import AsyncExecution, Execution
 from pawl._client.startable import Startable
 from pawl._context import freeze_context
-from pawl._duration import Duration
+from pawl._duration import Duration, to_millis
 from pawl._errors import PayloadError
 from pawl._origin import Origin, is_defined_in_class, receiver_of
-from pawl._payload import Decoder, LossyValue, Signature, decoder_of, digest_value
+from pawl._payload import Decoder, LossyValue, Signature, decoder_of, digest, digest_value
 from pawl._replay.branches import Branch, current_branch
 from pawl._replay.foreign_threads import refuse_foreign_thread
 from pawl._replay.future import enter, invoke, perform
 from pawl._replay.invocation import Code
 from pawl._replay.matcher import Declares
-from pawl._replay.records import CHILD, START, STEP, TASK, Call
+from pawl._replay.records import CALLBACK_ID, CHILD, PROTOCOL, SEND, START, STEP, TASK, Call
 from pawl._resources import resource
 from pawl._step_defaults import Retries, step_defaults
+from pawl._threads import run_to_end
 from pawl._triggers import Cron, Event, check_triggers
 from pawl._values.defects import lost_field
 from pawl.api.v1.execution_pb2 import StartExecutionRequest
-from pawl.api.v1.function_pb2 import CallKind, TriggerList
+from pawl.api.v1.function_pb2 import CallKind, RegisterFunctionRequest, TriggerList
 
 P = ParamSpec("P")
 Q = ParamSpec("Q")
@@ -45,6 +46,9 @@ _STRATEGIES = {
 # The steps and functions of this process, by the place of their definition, so that a second import replaces them.
 _declared: dict[tuple[str, str, str], Step[..., Any, Any] | Function[..., Any, Any]] = {}
 _remotes: set[tuple[int, str]] = set()  # the kinds and names of all remote targets
+declared_requests: dict[str, dict[str, bool]] = {}  # the option starts, by function name and request name
+declared_entities: dict[type, dict[str, Function[..., Any, Any]]] = {}  # the methods of each class, by name
+compensated_steps: dict[str, dict[str, Step[..., Any, Any]]] = {}  # by the compensation's name and the step's name
 
 OnContinue = Literal["hold", "keep", "discard"]
 
@@ -53,47 +57,83 @@ class Target(Startable[P, T]):
     """A step, function, JSON workflow or task type, with the parameters P and the result type T."""
 
     was: tuple[str, ...] = ()
+    _on_conflict = "fail"
+    _compensable = True  # False for a request, whose input fits no other definition.
+    _domain = ""
+    _undo: Target[..., Any] | None = None
+    _client_options: tuple[str, ...] = ()  # the options that are set, but are invalid for a call in a function
 
     def options(
         self,
         *,
         key: str = "",
-        on_conflict: Literal["fail", "return_existing", "fail_if_running"] = "fail",
+        on_conflict: Literal["fail", "return_existing", "fail_if_running"] | None = None,
         correlation: str = "",
         priority: int = 0,
         domains: Mapping[str, str] | None = None,
         created_by: str = "",
         context: Mapping[str, str] | None = None,
+        delay: Duration = 0,
+        domain: str | None = None,
+        compensation: Target[..., Any] | None = None,
     ) -> Self:
-        """Returns a copy of the target with options for `start` and `run`. A call in a function takes no options.
+        """Returns a copy of the target with these options, which replace any earlier ones.
+
+        In a function, a child, method or request takes key and delay, and a child or method takes compensation.
+        A step or task takes domain, and a signal takes key. The other options apply only to `start` and `run`.
 
         Args:
             key: The idempotency key, scoped to the target's name. By default, every start creates an execution.
             on_conflict: The behaviour if the key is in use. "fail" raises `AlreadyExists`, and "return_existing"
                 returns that execution. "fail_if_running" (FAIL_ON_RUNNING in the CLI) raises only while it is open.
+                The default is "return_existing" for requests, methods and calls in a function, and otherwise "fail".
             correlation: An id to search by. It need not be unique.
             priority: From 0 to 99. Tasks with a higher priority are dispatched first.
             domains: The worker domain for each task type, or for "*".
             created_by: A name to record with the execution.
             context: Entries for the request context. They override those of `use_context`.
+            delay: The execution is created now, and begins after this time.
+            domain: Only workers with this `step_domain` or `domain` run the step or task.
+            compensation: A function, or a method of the same entity, that takes the same arguments. If the caller
+                fails or is canceled, the compensation runs if and only if this call has completed.
 
         Raises:
-            ValueError: on_conflict is invalid.
-            TypeError: The context has a value that is not a string.
+            ValueError: on_conflict is invalid, or the domain is empty.
+            TypeError: The context has a value that is not a string, or the domain or compensation does not apply.
         """
-        if on_conflict not in _STRATEGIES:
+        if on_conflict is not None and on_conflict not in _STRATEGIES:
             raise ValueError(f"on_conflict is {on_conflict!r}; the allowed values are {', '.join(_STRATEGIES)}")
+        self._check_call_options(domain, compensation)
         other = copy.copy(self)
+        other._domain, other._undo = domain or "", compensation
         other._options = StartExecutionRequest(
             key=key,
-            strategy=_STRATEGIES[on_conflict],
+            strategy=_STRATEGIES[on_conflict or (self._on_conflict if key else "fail")],
             correlation=correlation,
             priority=priority,
             task_to_domain=domains,
             created_by=created_by,
             context=dict(freeze_context(context or {})),
+            delay_millis=to_millis(delay),
         )
+        other._client_options = _client_options(self._kind, other._options, on_conflict)
         return other
+
+    def find(self, key: str, *, client: Client | None = None) -> Execution[T]:
+        """Returns the newest execution with an idempotency key, even if it is archived.
+
+        Args:
+            key: The idempotency key.
+            client: The client to use. The default comes from the environment.
+
+        Raises:
+            NotFound: No execution has the key.
+        """
+        return Execution(run_to_end((client or default_client())._async._find(self, key)))
+
+    async def find_async(self, key: str, *, client: AsyncClient | None = None) -> AsyncExecution[T]:
+        """Like `find`, for asyncio."""
+        return await (client or default_async_client())._find(self, key)
 
     def start(self, /, *args: P.args, **kwargs: P.kwargs) -> Execution[T]:
         """Starts an execution with the default client. It has the errors of `Client.start`. A step runs as a job."""
@@ -126,6 +166,8 @@ class Target(Startable[P, T]):
         branch = enter(f"{self.name}.detach")
         if self._kind != CHILD:
             raise TypeError(f"{self.name} cannot be detached, because it is not a function or a workflow")
+        if self._undo is not None:
+            raise TypeError(f"a detached call of {self.name} cannot have a compensation; wait for the call instead")
         call = self._new_call(branch, args, kwargs)
         call.kind = START
 
@@ -137,13 +179,55 @@ class Target(Startable[P, T]):
     def __repr__(self) -> str:
         return f"<pawl.{type(self).__name__} {self.name}>"
 
+    def _check_call_options(self, domain: str | None, undo: Target[..., Any] | None) -> None:
+        if domain is not None and self._kind not in (STEP, TASK):
+            raise TypeError(f"{self.name}: domain applies only to a step or a task; a start takes domains")
+        if domain is not None and not (domain and isinstance(domain, str)):
+            raise ValueError(f"{self.name}: domain is {domain!r}; set step_domain in the worker or the sandbox")
+        if undo is None:
+            return
+        if self._kind != CHILD or not self._compensable:
+            advice = "use @pawl.step(compensation=...) or pawl.compensate"
+            raise TypeError(f"{self.name}: the option compensation applies only to a child or a method; {advice}")
+        valid = isinstance(undo, Target) and undo._kind == CHILD and undo._compensable and undo._options is None
+        if not valid or undo._scope not in ("", self._scope):
+            advice = "use a function or a method of the same pawl.ref, without options"
+            raise TypeError(f"{self.name}: compensation is {undo!r}; {advice}")
+        self._check_same_arguments(undo)
+
+    def _check_same_arguments(self, undo: Target[..., Any]) -> None:
+        if (body := self._local_body()) is None or (undo_body := undo._local_body()) is None:
+            return
+        names = [p.name for p in inspect.signature(body).parameters.values() if p.kind != p.VAR_KEYWORD]
+        try:
+            inspect.signature(undo_body).bind(**dict.fromkeys(names))
+        except TypeError as error:
+            raise TypeError(
+                f"{self.name}: its compensation {undo.name} must take the same arguments: {error}"
+            ) from None
+
+    def _local_body(self) -> Callable[..., Any] | None:
+        return None
+
+    def _start_request(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> StartExecutionRequest:
+        if self._undo is not None:
+            raise TypeError(f"{self.name}: the option compensation applies only to a call in a function")
+        request = super()._start_request(args, kwargs)
+        if self._domain:
+            request.task_to_domain[self.name] = self._domain
+        return request
+
+    def _client_usage(self) -> str:
+        return f"use {self.name}.start(...) or {self.name}.run(...)"
+
     def _require_outside_function(self) -> None:
         if current_branch.get() is not None:
             raise RuntimeError(f"a function cannot use a client; call {self.name}(...) or {self.name}.detach(...)")
 
     def _new_call(self, branch: Branch, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Call:
-        if self._options is not None:
-            raise TypeError(f"{self.name}.options applies to start and run, and not to a call in a function")
+        if self._client_options:
+            names = ", ".join(self._client_options)
+            raise TypeError(f"{self.name}.options({names}) applies to start and run, and not to a call in a function")
         value = self._input(args, kwargs)
         refusal = self._refusal()
         try:
@@ -152,7 +236,13 @@ class Target(Startable[P, T]):
             text, refusal = error.text, f"arguments of {self.name}: {error}"
         except PayloadError as error:
             branch.machine.abort(branch, f"arguments of {self.name}: {error}")
-        return Call(self._kind, self.name, text, digest_value(value, text), self.was, self.version, refusal=refusal)
+        call = Call(self._kind, self.name, text, digest_value(value, text), self.was, self.version, refusal=refusal)
+        if (options := self._options) is not None:
+            call.key, call.millis, call.domain = options.key, options.delay_millis, self._domain
+            call.compensated_by = "" if self._undo is None else self._undo.name
+            if call.key:
+                call.digest = digest(f"{call.digest}\n{call.key}")
+        return call
 
     def _refusal(self) -> str:
         """Returns the reason why a function must not make a new call, or the empty string."""
@@ -160,10 +250,22 @@ class Target(Startable[P, T]):
 
     def _call(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
         if current_branch.get() is None:
-            advice = f"use {self.name}.start(...) or {self.name}.run(...)"
+            advice = self._client_usage()
             raise RuntimeError(f"only a @pawl.function can call {self.name} directly; elsewhere, {advice}")
         branch = enter(self.name)
         return perform(branch, self.name, invoke(self._new_call(branch, args, kwargs), self._result))
+
+
+def _client_options(kind: CallKind, options: StartExecutionRequest, on_conflict: str | None) -> tuple[str, ...]:
+    """Returns the names of the given options that a call in a function does not support."""
+    given = {
+        "key": options.key and kind not in (CHILD, SEND),
+        "delay": options.delay_millis and kind != CHILD,
+        "on_conflict": on_conflict not in (None, "return_existing"),
+        "domains": options.task_to_domain,
+        **{name: getattr(options, name) for name in ("correlation", "priority", "created_by", "context")},
+    }
+    return tuple(name for name, value in given.items() if value)
 
 
 class _Declaration(Target[P, T]):
@@ -197,6 +299,9 @@ class _Declaration(Target[P, T]):
     def _result(self) -> Decoder:
         return self._signature.result
 
+    def _local_body(self) -> Callable[..., Any] | None:
+        return self._body
+
     def _input(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
         return self._signature.bind(args, kwargs)
 
@@ -214,6 +319,7 @@ class Step(_Declaration[P, T], Generic[P, R, T]):
     """A unit of work with effects, from `@pawl.step`. R is T, or a coroutine of T if the body is async."""
 
     _kind = STEP
+    _transactional = False
     _method: _Method | None = None
     _instance: object = None  # set if the step was read from an instance, as in billing.charge
     _subclass: type | None = None  # set if the step was read from a class that inherits it
@@ -243,6 +349,7 @@ class Step(_Declaration[P, T], Generic[P, R, T]):
             )
             if compensation is not None:
                 self._check_compensation(compensation)
+                compensated_steps.setdefault(compensation.name, {})[self.name] = self
 
     def __set_name__(self, owner: type, attribute: str) -> None:
         if self._method is not None and self._method.owner is None:
@@ -304,14 +411,7 @@ class Step(_Declaration[P, T], Generic[P, R, T]):
     def _check_compensation(self, compensation: Target[..., Any]) -> None:
         if not isinstance(compensation, Target) or compensation._kind != STEP:
             raise TypeError(f"{self.name}: compensation is {compensation!r}; it must be a step")
-        if isinstance(compensation, Step):
-            names = [p.name for p in inspect.signature(self._body).parameters.values() if p.kind != p.VAR_KEYWORD]
-            try:
-                inspect.signature(compensation._body).bind(**dict.fromkeys(names))
-            except TypeError as error:
-                raise TypeError(
-                    f"{self.name}: its compensation {compensation.name} must take the same arguments: {error}"
-                ) from None
+        self._check_same_arguments(compensation)
 
     def _new_call(self, branch: Branch, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Call:
         call = super()._new_call(branch, args, kwargs)
@@ -356,7 +456,7 @@ class Function(_Declaration[P, T], Generic[P, R, T]):
     """A durable function, from `@pawl.function`."""
 
     _kind = CHILD
-    _registrable = True
+    _entity = ""  # the entity type, if the function is a method
 
     def __init__(
         self,
@@ -377,12 +477,22 @@ class Function(_Declaration[P, T], Generic[P, R, T]):
             raise ValueError(f"{self.name}: on_continue is {on_continue!r}; the allowed values are hold, keep, discard")
         self.version, self.on_continue = version, on_continue
         self.dropped = frozenset((dropped,) if isinstance(dropped, str) else dropped)
+        if "callback" in self.dropped:
+            self.dropped |= {CALLBACK_ID}
         self.queue = f"{self.name}.v{version}"
 
     def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> R:
         """In a function, runs this one as a child and returns its result."""
         result: R = self._call(args, kwargs)
         return result
+
+    def _registration(self) -> RegisterFunctionRequest:
+        request = RegisterFunctionRequest(name=self.name, version=self.version, entity=self._entity)
+        for name, starts in sorted(declared_requests.get(self.name, {}).items()):
+            request.requests.add(name=name, starts=starts)
+        if request.entity or request.requests:
+            request.protocol = PROTOCOL
+        return request
 
     def _trigger_list(self) -> TriggerList:
         message, signature = TriggerList(), self._signature
@@ -402,7 +512,7 @@ class Remote(Target[..., T]):
 
     def __init__(self, kind: CallKind, name: str, returns: Any, version: int = 0, wraps: bool = True) -> None:
         self._kind, self.name, self._returns, self.version, self._wraps = kind, name, returns, version, wraps
-        _remotes.add((kind, name))
+        declare_remote(kind, name)
 
     def __call__(self, /, *args: Any, **kwargs: Any) -> T:
         """In a def function, makes the call and returns its result."""
@@ -416,8 +526,18 @@ def _declare(declaration: Any) -> Any:
     return declaration
 
 
+def declare_remote(kind: CallKind, name: str) -> None:
+    _remotes.add((kind, name))
+
+
+def find_function(name: str) -> Function[..., Any, Any] | None:
+    """Returns the highest version of a function that this process declares."""
+    versions = [item for item in declared() if item.name == name and isinstance(item, Function)]
+    return max(versions, key=lambda item: item.version, default=None)
+
+
 def declared() -> list[Step[..., Any, Any] | Function[..., Any, Any]]:
-    """Returns all steps and functions that this process has declared so far."""
+    """Returns all steps, functions and entity methods that this process has declared so far."""
     return list(_declared.values())
 
 

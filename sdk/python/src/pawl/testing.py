@@ -11,7 +11,7 @@ import shutil
 import subprocess
 import threading
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import replace
 from datetime import datetime
 from importlib import metadata
@@ -22,18 +22,18 @@ from pawl._client.client import AsyncClient, Client, default_async_client, defau
 from pawl._client.execution import Execution
 from pawl._duration import Duration, to_millis, to_seconds
 from pawl._errors import Conflict
-from pawl._explore import Injector, Outcome, SandboxError, search
-from pawl._payload import Signature
+from pawl._explore import Injector, Outcome, SandboxError, script_of, search
+from pawl._payload import Signature, to_json
 from pawl._resources import ResourceOption
 from pawl._set_order import SetOrder
 from pawl._step_environment import StepEnvironment
-from pawl._targets import Step, Target, declared
+from pawl._targets import Step, Target
 from pawl._threads import Mailbox, run_in_thread, run_to_end
 from pawl._transport.channel import Channel
 from pawl._worker.attempt import Attempt, current_attempt
 from pawl._worker.job import StepCode
 from pawl._worker.middleware import Middleware
-from pawl._worker.registration import Declaration, Registration, bind_methods, collect
+from pawl._worker.registration import Declaration, Registration, bind_methods, collect, expand
 from pawl._worker.stall import Stall
 from pawl._worker.worker import Program, Service, Worker
 
@@ -141,7 +141,7 @@ class Sandbox:
     A direct call of a step works as in a `StepEnvironment`.
 
     Args:
-        *declarations: The steps and functions of the sandbox's worker.
+        *declarations: The steps, functions and entity classes of the sandbox's worker.
         nodes: 1, 3 or 5.
         replay: Whether to replay after every result. The cost grows with the square of the number of calls.
         timeout: The real time in which an execution must end or a skip must finish.
@@ -150,6 +150,7 @@ class Sandbox:
         triggers: Whether to register the triggers of functions.
         share_loop: Whether async def steps run on the event loop of a test that awaits a start, a result or
             `advance_async`. Such a test must await all of its waits. If false, the steps get their own loop.
+        step_domain: The step domain of the sandbox's worker and of direct calls.
 
     Raises:
         SandboxError: The server does not start, or a function has stalled.
@@ -160,7 +161,7 @@ class Sandbox:
 
     def __init__(
         self,
-        *declarations: Declaration,
+        *declarations: Declaration | type,
         nodes: int = 1,
         replay: bool = True,
         timeout: Duration = 30,
@@ -168,16 +169,17 @@ class Sandbox:
         middleware: Sequence[Middleware] = (),
         triggers: bool = False,
         share_loop: bool = True,
+        step_domain: str = "",
     ) -> None:
         self._triggers, self._share_loop = triggers, share_loop
-        self._direct_calls = StepEnvironment(resources=resources)
+        self._direct_calls = StepEnvironment(resources=resources, step_domain=step_domain)
         self._declarations, self._nodes, self._replay = declarations, nodes, replay
         self._timeout = min(to_seconds(timeout), _MAX_SKIP_SECONDS)
         self._lock = threading.RLock()
         self._mocks: dict[str, StepCode] = {}
         self._crashes: list[str] = []  # the steps after which the worker must still crash
         self._stalls: list[str] = []  # not reported yet
-        self._worker = _TestWorker(name="test-worker", middleware=middleware)
+        self._worker = _TestWorker(name="test-worker", middleware=middleware, step_domain=step_domain)
         self._worker._options.resources = self._direct_calls._resources
         self._own: Service | None = None  # the current run of the sandbox's worker
         self._applications: list[Service] = []  # the runs of the application's workers
@@ -262,6 +264,22 @@ class Sandbox:
         """Like `advance`, but lets steps run on the caller's event loop meanwhile."""
         await asyncio.to_thread(self._skip_by, duration, asyncio.get_running_loop())
 
+    def post_callback(self, url: str, payload: Any = None) -> int:
+        """Posts to a callback URL as an outside system does, and returns the HTTP status.
+
+        Args:
+            url: A URL that a step or a mock has obtained from `Callback.url` in this sandbox.
+            payload: A JSON value.
+
+        Raises:
+            ValueError: The URL does not belong to the sandbox.
+        """
+        if (parts := urlsplit(url)).netloc not in self.address.split(","):
+            raise ValueError(f"the callback URL has the host {parts.netloc!r}, but the sandbox is at {self.address}")
+        with closing(http.client.HTTPConnection(parts.netloc, timeout=self._timeout)) as connection:
+            connection.request("POST", parts.path, to_json(payload).encode(), {"Content-Type": "application/json"})
+            return connection.getresponse().status
+
     def explore(
         self,
         target: Target[..., _T],
@@ -270,6 +288,8 @@ class Sandbox:
         check: Callable[[Outcome[_T]], object],
         setup: Callable[[], object] = lambda: None,
         signals: Mapping[str, Sequence[Any]] | None = None,
+        requests: Mapping[str, Sequence[Any]] | None = None,
+        callbacks: Sequence[Any] = (),
         depth: int = 1,
         max_runs: int = 1000,
         faults: Sequence[str] | None = None,
@@ -284,17 +304,17 @@ class Sandbox:
             check: Runs after each execution. It raises an exception or returns False if the effects are wrong.
             setup: Runs before each execution. Use it to reset the services that the steps call.
             signals: The payloads for each signal name. Each wait gets the next one, or times out if none is left.
+            requests: The payloads for each request name, such as "add_item". They are sent like signals.
+            callbacks: One payload for each callback, in order.
             depth: The maximum number of faults in one run.
             max_runs: The test fails if it needs more runs.
             faults: Runs only this sequence. Copy it from the message of a failed test.
         """
-        for name, payloads in (signals or {}).items():
-            if not isinstance(payloads, list | tuple):
-                raise TypeError(f"signals[{name!r}] is not a list; pass one payload for each wait")
+        script = script_of(signals or {}, requests or {}, callbacks)
 
         def run(sequence: list[str]) -> Injector:
             _require_synchronous("setup", setup())
-            injector = self._injector = Injector(self.client, sequence, signals or {}, self._timeout)
+            injector = self._injector = Injector(self.client, sequence, script, self._timeout)
             try:
                 outcome = injector.finish(self.start(target, *args, **kwargs), self._skip_by)
             finally:
@@ -407,7 +427,7 @@ class Sandbox:
         return any(code.asynchronous and code.name not in self._mocks for code in service.program.steps.values())
 
     def _served(self) -> list[Declaration]:
-        return list(self._declarations or declared())
+        return expand(self._declarations)
 
     def _intercept(self, original: StepCode) -> StepCode:
         code = self._mocks.get(original.name, original)

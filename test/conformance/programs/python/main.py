@@ -5,6 +5,7 @@ block. With CONFORMANCE_ASYNC=1, the functions are async def.
 """
 
 import contextlib
+import copy
 import http.client
 import inspect
 import json
@@ -14,7 +15,7 @@ import random
 import threading
 import time
 from collections.abc import Callable, Coroutine, Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field, make_dataclass, replace
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import Any
@@ -27,6 +28,10 @@ import pawl
 CONFIG = json.loads(os.environ["CONFORMANCE"])
 ASYNC = os.environ.get("CONFORMANCE_ASYNC") == "1"
 STEPS: dict[str, Any] = {}
+FUNCTIONS: dict[str, Any] = {}
+ENTITIES: dict[str, type] = {}
+REQUESTS: dict[tuple[str, str], pawl.RequestType[Any, Any]] = {}
+IS_CLIENT = CONFIG["run"] is not None
 log = logging.getLogger("conformance")
 log.addHandler(pawl.TaskLogHandler())
 
@@ -74,6 +79,10 @@ class Scope:
     index: int = 0
     futures: dict[str, pawl.Future[Any]] = field(default_factory=dict)
     notes: list[Any] = field(default_factory=list)
+    function: str = ""
+    entity: Any = None
+    request: Any = None
+    handle: pawl.Callback | None = None
 
     def branch(self, script: Any) -> Callable[[], Any]:
         return styled(lambda: self.eval(script))
@@ -81,7 +90,8 @@ class Scope:
     async def eval(self, script: Any) -> Any:
         if not isinstance(script, list):
             return script
-        for group in (self.anywhere, self.in_step, self.call, self.control, self.parallel):
+        interaction = self.send, self.receive, self.entity_state
+        for group in (self.anywhere, self.in_step, self.call, self.control, self.parallel, *interaction):
             if (value := await group(script)) is not NotImplemented:
                 return value
         raise AssertionError(f"unknown operation {script[0]}")
@@ -134,6 +144,12 @@ class Scope:
                 return log.info("%s", text)
             case ["resource"]:
                 return pawl.resource(str)
+            case ["step_domain"]:
+                return pawl.attempt().step_domain
+            case ["publish", handle]:
+                url = pawl.Callback(**handle).url()
+                post_to_driver({"test": self.test, "url": url})
+                return {"url": url}
         return NotImplemented
 
     async def call(self, script: list[Any]) -> Any:
@@ -227,13 +243,90 @@ class Scope:
                 return await self.futures[name] if ASYNC else self.futures[name].result()
         return NotImplemented
 
+    async def send(self, script: list[Any]) -> Any:
+        match script:
+            case ["call", name, options, child]:
+                undo = FUNCTIONS.get(options.get("compensation"))
+                return await call_with(FUNCTIONS[name], options, undo, self.test, child)
+            case ["method", name, key, options, child]:
+                entity = pawl.ref(ENTITIES[name], key)
+                undo = (
+                    entity.revert
+                    if options.get("compensation") == "revert"
+                    else FUNCTIONS.get(options.get("compensation"))
+                )
+                return await call_with(entity.change, options, undo, self.test, child)
+            case ["request", function, name, options, e]:
+                start = {"test": self.test, "script": options["start"]} if "start" in options else None
+                target = REQUESTS[function, name].to(key=options.get("to", ""), id=options.get("id", ""), start=start)
+                return await call_with(target, options, None, await self.eval(e))
+            case ["send", _, name, options, e] if IS_CLIENT:
+                with pawl.Client() as client:
+                    return client.execution(options["id"]).signal(name, await self.eval(e), key=options["key"])
+            case ["send", function, name, options, e]:
+                signal = pawl.Signal(name, Any)
+                target = signal.to(id=options["id"]) if "id" in options else signal.to(function, key=options["to"])
+                return await settled(target(await self.eval(e)))
+            case ["step_in", name, domain, e]:
+                step = (STEPS.get(name) or pawl.remote_step(name)).options(domain=await self.eval(domain))
+                return await settled(step(test=self.test, arg=await self.eval(e)))
+            case ["find", name, key]:
+                return FUNCTIONS[name].find(key).id
+        return NotImplemented
+
+    async def receive(self, script: list[Any]) -> Any:
+        match script:
+            case ["receive", name, millis, e]:
+                request = await settled(REQUESTS[self.function, name].wait(timeout=millis / 1000 or None))
+                return await replace(self, request=request).eval(e)
+            case ["payload"]:
+                return summarize(self.request.value)
+            case ["reply", e]:
+                return self.request.reply(await self.eval(e))
+            case ["reject", kind, message, data]:
+                return self.request.reject(message, type=kind, data=data)
+            case ["callback" | "callback_sample" as operation, millis, e]:
+                done = pawl.callback(Any if operation == "callback" else Sample, timeout=millis / 1000 or None)
+                await replace(self, handle=done.handle).eval(e)
+                return summarize(await done if ASYNC else done.result())
+            case ["handle"]:
+                return self.handle
+        return NotImplemented
+
+    async def entity_state(self, script: list[Any]) -> Any:
+        match script:
+            case ["append", e]:
+                self.entity.items.append(await self.eval(e))
+                return len(self.entity.items)
+            case ["field", name]:
+                return copy.deepcopy(getattr(self.entity, name))
+            case ["entity_key"]:
+                return pawl.entity_key()
+            case ["delete_entity"]:
+                return pawl.delete_entity()
+            case ["entity_items", name, key]:
+                return pawl.ref(ENTITIES[name], key).state().items
+        return NotImplemented
+
     async def attempt(self, script: Any) -> Any:
         try:
             return await self.eval(script)
-        except pawl.StepFailed as error:
+        except (pawl.StepFailed, pawl.ExecutionFailed) as error:
             return {"caught": "StepFailed", "type": error.type, "message": error.message, "data": error.data}
         except (pawl.TimedOut, pawl.Canceled, pawl.BadSignal) as error:
             return {"caught": type(error).__name__}
+
+
+async def call_with(target: Any, options: dict[str, Any], undo: Any, *args: Any) -> Any:
+    """Calls a function, a method or a request with the options of a script."""
+    key, delay = options.get("key", ""), options.get("delay", 0) / 1000
+    target = target.options(key=key, on_conflict="return_existing" if key else None, delay=delay, compensation=undo)
+    match options.get("mode"):
+        case "compensate":
+            return pawl.compensate(target, *args)
+        case "detach":
+            return target.start(*args).id if IS_CLIENT else await settled(target.detach(*args))
+    return target.run(*args) if IS_CLIENT else await settled(target(*args))
 
 
 def drive(name: str, test: str, arg: Any) -> Any:
@@ -245,11 +338,14 @@ def drive(name: str, test: str, arg: Any) -> Any:
             execution=attempt.execution_id, ref=attempt.ref, attempt=attempt.number, key=attempt.idempotency_key
         )
         start["undoes"] = attempt.compensated_key
+    return run_blocking(Scope(test).eval(json.loads(post_to_driver(start))))
+
+
+def post_to_driver(body: dict[str, Any]) -> bytes:
     url = urlsplit(CONFIG["driver"])
     with contextlib.closing(http.client.HTTPConnection(url.netloc)) as connection:
-        connection.request("POST", url.path, json.dumps(start).encode(), {"Content-Type": "application/json"})
-        script = json.load(connection.getresponse())
-    return run_blocking(Scope(test).eval(script))
+        connection.request("POST", url.path, json.dumps(body).encode(), {"Content-Type": "application/json"})
+        return connection.getresponse().read()
 
 
 def declare_step(
@@ -268,15 +364,41 @@ def declare_step(
     STEPS[name] = declare({"echo": echo, "driven": driven, "sample": sample}[kind])
 
 
-def declare_function(name: str, version: int, variant: int, dropped: list[str], triggers: Sequence[Any] = ()) -> None:
+def declare_function(
+    name: str, version: int, variant: int, dropped: list[str], triggers: Sequence[Any] = (), requests: bool = False
+) -> None:
     def blocking(test: str, script: Any) -> Any:
-        return run_blocking(Scope(test, variant).eval(script))
+        return run_blocking(Scope(test, variant, function=name).eval(script))
 
     async def awaiting(test: str, script: Any) -> Any:
-        return await Scope(test, variant).eval(script)
+        return await Scope(test, variant, function=name).eval(script)
 
     declared = [pawl.Cron(t["name"], t["cron"], input=t["input"]) if "cron" in t else pawl.Event(**t) for t in triggers]
-    pawl.function(name=name, version=version, dropped=dropped, triggers=declared)(awaiting if ASYNC else blocking)
+    declare = pawl.function(name=name, version=version, dropped=dropped, triggers=declared)
+    FUNCTIONS[name] = declare(awaiting if ASYNC else blocking)
+    if requests:
+        REQUESTS[name, "ask"] = pawl.request(name, "ask", returns=Any, starts=True)
+        REQUESTS[name, "notify"] = pawl.request(name, "notify", starts=True)
+        REQUESTS[name, "typed"] = pawl.request(name, "typed", Sample, returns=Any)
+
+
+def entity_method(variant: int) -> Callable[..., Any]:
+    def blocking(self: Any, test: str, script: Any) -> Any:
+        return run_blocking(Scope(test, variant, entity=self).eval(script))
+
+    async def awaiting(self: Any, test: str, script: Any) -> Any:
+        return await Scope(test, variant, entity=self).eval(script)
+
+    return awaiting if ASYNC else blocking
+
+
+def declare_entity(name: str, variant: int) -> None:
+    fields = [
+        ("items", list[Any], field(default_factory=list)),
+        ("level", int, 7) if variant else ("label", str, "none"),
+    ]
+    methods = {"change": entity_method(0), "revert": entity_method(1)}
+    ENTITIES[name] = pawl.entity(name=name)(make_dataclass("State", fields, namespace=methods))
 
 
 @contextlib.contextmanager
@@ -294,7 +416,9 @@ for function in CONFIG["functions"]:
     declare_function(**function)
 for step in CONFIG["steps"]:
     declare_step(**step)
-if CONFIG["run"] is not None:
+for entity in CONFIG.get("entities") or ():
+    declare_entity(**entity)
+if IS_CLIENT:
     print("result", json.dumps(run_blocking(Scope().eval(CONFIG["run"]))))
 else:
     pawl.serve(
@@ -304,4 +428,5 @@ else:
         resources=["warehouse"],
         middleware=[partial(guard, "outer"), partial(guard, "inner")],
         on_stall=print_stall,
+        step_domain=CONFIG.get("stepDomain", ""),
     )

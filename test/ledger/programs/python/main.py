@@ -16,6 +16,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from pydantic import StrictInt
+
 import pawl
 
 Json = dict[str, Any]
@@ -23,21 +25,34 @@ Branch = Callable[[], Coroutine[Any, Any, Json]]
 ABANDONED: Json = {"abandoned": True}
 
 
+@dataclass
+class Ticket:
+    receipt: StrictInt
+
+
+def call_bank(name: str, **request: Any) -> Json:
+    attempt = pawl.attempt()
+    request.update(step=name, execution=attempt.execution_id, ref=attempt.ref)
+    request.update(key=attempt.idempotency_key, compensatedKey=attempt.compensated_key)
+    request.update(tenant=pawl.context().get("tenant", ""), checkpoint=pawl.last_checkpoint(str) or "")
+    with contextlib.closing(http.client.HTTPConnection(os.environ["LEDGER_BANK"])) as connection:
+        connection.request("POST", "/", json.dumps(request).encode())
+        reply = json.load(connection.getresponse())
+    if reply["error"] == "temporary":
+        pawl.checkpoint(attempt.idempotency_key)
+    if reply["error"]:
+        raise pawl.Terminal("declined") if reply["error"] == "terminal" else ConnectionError("unavailable")
+    return {"receipt": reply["receipt"]}
+
+
+@pawl.step
+def link(order: str, item: str, handle: pawl.Callback) -> Json:
+    return call_bank("link", order=order, item=item, url=handle.url())
+
+
 def bank_step(name: str, **options: Any) -> Any:
     def call(order: str, item: str, amount: int, nonce: str, receipt: int = 0) -> Json:
-        attempt = pawl.attempt()
-        request: Json = {"order": order, "item": item, "amount": amount, "nonce": nonce, "receipt": receipt}
-        request.update(step=name, execution=attempt.execution_id, ref=attempt.ref)
-        request.update(key=attempt.idempotency_key, compensatedKey=attempt.compensated_key)
-        request.update(tenant=pawl.context().get("tenant", ""), checkpoint=pawl.last_checkpoint(str) or "")
-        with contextlib.closing(http.client.HTTPConnection(os.environ["LEDGER_BANK"])) as connection:
-            connection.request("POST", "/", json.dumps(request).encode())
-            reply = json.load(connection.getresponse())
-        if reply["error"] == "temporary":
-            pawl.checkpoint(attempt.idempotency_key)
-        if reply["error"]:
-            raise pawl.Terminal("declined") if reply["error"] == "terminal" else ConnectionError("unavailable")
-        return {"receipt": reply["receipt"]}
+        return call_bank(name, order=order, item=item, amount=amount, nonce=nonce, receipt=receipt)
 
     return pawl.step(name=name, **options)(call)
 
@@ -123,6 +138,7 @@ class Scope:
     order: str
     suffix: str
     is_async: bool
+    ask: Any = None  # the request of the running function
     refunds: list[Json] = field(default_factory=list)
 
     async def interpret(self, program: Json | None) -> Json:
@@ -142,14 +158,31 @@ class Scope:
                 signal = pawl.Signal(node["id"], Any)
                 await resolve(signal.wait_async() if self.is_async else signal.wait())
             case "child":
-                child = pawl.remote_function("plain_async" if self.is_async else "plain")
-                output = await resolve(child(order=self.order, program=node["body"][0], suffix=self.suffix))
-                for transfer in output["refunds"]:
-                    pawl.compensate(REFUND, **transfer)
+                output = await self.delegate(pawl.remote_function("plain_async" if self.is_async else "plain"), node)
                 return {"parts": [output["value"]]}
+            case "method":
+                wallet = pawl.ref(Wallet, self.order)
+                output = await self.delegate(wallet.spend_async if self.is_async else wallet.spend, node)
+                return {"receipt": output["count"], "parts": [output["value"]]}
+            case "request":
+                request = await resolve(self.ask.wait())
+                value = {"receipt": request.value.receipt, "parts": [await self.eval(node["body"][0])]}
+                request.reply(value)
+                return value
+            case "callback":
+                done = pawl.callback(Ticket)
+                await resolve(link(self.order, node["id"] + self.suffix, done.handle))
+                return {"receipt": (await done if self.is_async else done.result()).receipt}
             case _:
                 return await self.control(node, self.branches(node))
         return {}
+
+    async def delegate(self, target: Any, node: Json) -> Json:
+        """Runs a block in a child or a method, and registers its refunds."""
+        output: Json = await resolve(target(order=self.order, program=node["body"][0], suffix=self.suffix))
+        for transfer in output["refunds"]:
+            pawl.compensate(REFUND, **transfer)
+        return output
 
     async def control(self, node: Json, blocks: list[Branch]) -> Json:
         match node["op"]:
@@ -197,14 +230,30 @@ class Scope:
         return [partial(replace(self, suffix=self.suffix + suffix).eval, node["body"][0]) for suffix in suffixes]
 
 
+@pawl.entity
+@dataclass
+class Wallet:
+    count: int = 0
+
+    def spend(self, order: str, program: Json, suffix: str = "") -> Any:
+        self.count += 1
+        return run_blocking(partial(Scope(order, suffix, is_async=False).interpret, program)) | {"count": self.count}
+
+    async def spend_async(self, order: str, program: Json, suffix: str = "") -> Any:
+        self.count += 1
+        return await Scope(order, suffix, is_async=True).interpret(program) | {"count": self.count}
+
+
 def declare(name: str, dropped: list[str]) -> None:
+    ask, ask_async = (pawl.request(function, "ask", Ticket, returns=Any) for function in (name, f"{name}_async"))
+
     @pawl.function(name=name, dropped=dropped)
     def blocking(order: str, program: Json | None = None, suffix: str = "") -> Any:
-        return run_blocking(partial(Scope(order, suffix, is_async=False).interpret, program))
+        return run_blocking(partial(Scope(order, suffix, is_async=False, ask=ask).interpret, program))
 
     @pawl.function(name=f"{name}_async", dropped=dropped)
     async def awaiting(order: str, program: Json | None = None, suffix: str = "") -> Any:
-        return await Scope(order, suffix, is_async=True).interpret(program)
+        return await Scope(order, suffix, is_async=True, ask=ask_async).interpret(program)
 
 
 declare("plain", [])

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import json
 import os
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
 from pathlib import Path
@@ -24,8 +25,12 @@ from pawl._transport.channel import method_of, new_request_id
 from pawl._transport.settings import Settings
 from pawl.api.v1 import schedule_pb2
 from pawl.api.v1.definition_pb2 import ApplyDefinitionRequest
-from pawl.api.v1.execution_pb2 import BulkExecutionsRequest, ListExecutionsRequest, StartExecutionRequest
-from pawl.api.v1.function_pb2 import RegisterFunctionRequest
+from pawl.api.v1.execution_pb2 import (
+    BulkExecutionsRequest,
+    FindExecutionRequest,
+    ListExecutionsRequest,
+    StartExecutionRequest,
+)
 from pawl.api.v1.task_pb2 import ListTasksRequest
 
 P = ParamSpec("P")
@@ -245,8 +250,8 @@ class AsyncClient(_Connected):
         Args:
             name: The name of the schedule.
             cron: A cron expression, such as "0 2 * * *".
-            target: A function, a workflow or a name.
-            input: The arguments by name. By default, there are none.
+            target: A function, a workflow, an entity's method, a request or a name.
+            input: The arguments by name, or the payload of a request. By default, there are none.
             time_zone: The IANA time zone of the expression.
             **fields: Further keys of the schedule's document, such as overlapPolicy.
 
@@ -258,6 +263,8 @@ class AsyncClient(_Connected):
         if target._kind == STEP:
             raise TypeError(f"a schedule starts a function or a workflow, but {target.name} is a step")
         await self._register(target)
+        if target._scope:
+            input = json.loads(target._scheduled_input(input))
         start = {"name": target.name, "input": {} if input is None else input}
         if target.version:
             start["version"] = target.version
@@ -342,7 +349,14 @@ class AsyncClient(_Connected):
         request = target._start_request(args, kwargs)
         if request.context:
             await self._link.require("request_context")
+        if request.delay_millis:
+            await self._link.require("interaction")
         return request
+
+    async def _find(self, target: Startable[Any, T], key: str) -> AsyncExecution[T]:
+        await self._link.require("interaction")
+        found = await self._link.call(FindExecutionRequest(definition=target.name, key=key, scope=target._scope))
+        return AsyncExecution(self._link, found.execution_id, target._result, target._wraps, found.position)
 
     async def _start(
         self, target: Startable[Any, T], request: StartExecutionRequest, unknown: bool = False
@@ -362,9 +376,11 @@ class AsyncClient(_Connected):
 
     async def _register(self, target: Startable[Any, Any]) -> bool:
         """Registers a function before any worker has, if the caller is permitted to."""
-        if target._registrable:
+        if (request := target._registration()) is not None:
+            if request.entity or request.requests:
+                await self._link.require("interaction")
             with contextlib.suppress(PermissionDenied):
-                await self._link.call(RegisterFunctionRequest(name=target.name, version=target.version))
+                await self._link.call(request)
                 return True
         return False
 

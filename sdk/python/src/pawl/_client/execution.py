@@ -92,15 +92,16 @@ class AsyncExecution(Generic[T]):
         return TaskInfo._of(response.reached) if response.HasField("reached") else None
 
     @overload
-    async def signal(self, name: SignalType[Payload], payload: Payload) -> None: ...
+    async def signal(self, name: SignalType[Payload], payload: Payload, *, key: str = "") -> None: ...
     @overload
-    async def signal(self, name: str, payload: Any = ...) -> None: ...
-    async def signal(self, name: SignalType[Any] | str, payload: Any = ...) -> None:
+    async def signal(self, name: str, payload: Any = ..., *, key: str = "") -> None: ...
+    async def signal(self, name: SignalType[Any] | str, payload: Any = ..., *, key: str = "") -> None:
         """Sends a signal to a function, which keeps it until it waits. In a JSON workflow, it ends that WAIT task.
 
         Args:
             name: A `Signal`, or the name of one.
             payload: A JSON value. The default is an empty object.
+            key: A deduplication key. The execution ignores a signal that repeats the name and key of a recent one.
 
         Raises:
             PayloadError: The payload is not JSON, or does not fit the type of the `Signal`.
@@ -114,7 +115,9 @@ class AsyncExecution(Generic[T]):
             name = name.name
         else:
             output = encode_signal(payload) if self._wraps else encode(payload, wrap_all=False)
-        await self._link.call(pb.SignalExecutionRequest(execution_id=self.id, ref=name, output=output))
+        if key:
+            await self._link.require("interaction")
+        await self._link.call(pb.SignalExecutionRequest(execution_id=self.id, ref=name, output=output, key=key))
 
     async def info(self) -> ExecutionInfo:
         """Returns the status and the payloads."""
@@ -340,7 +343,7 @@ class AsyncExecution(Generic[T]):
         )
 
     async def reset_callbacks(self, reason: str = "") -> None:
-        """Makes delayed tasks ready now. It also retries a stalled function now.
+        """Makes delayed tasks ready now. It also retries a stalled function, and ends the delay of a start.
 
         Args:
             reason: A note for the execution's history.
@@ -422,8 +425,8 @@ class AsyncExecution(Generic[T]):
 
     def _outcome(self, end: pb.Execution | pb.SessionEnded) -> T:
         if end.status != pb.Execution.COMPLETED:
-            kind, _, data = error_details(end.output)
-            raise ExecutionFailed(self.id, status_name(end.status), end.reason, kind, data)
+            kind, message, data = error_details(end.output)
+            raise ExecutionFailed(self.id, status_name(end.status), end.reason, kind, data, message)
         try:
             value: T = self._result.decode(end.output)
         except PayloadError as error:
@@ -503,22 +506,23 @@ class Execution(Generic[T]):
         return run_to_end(self._async.result(timeout))
 
     @overload
-    def signal(self, name: SignalType[Payload], payload: Payload) -> None: ...
+    def signal(self, name: SignalType[Payload], payload: Payload, *, key: str = "") -> None: ...
     @overload
-    def signal(self, name: str, payload: Any = ...) -> None: ...
-    def signal(self, name: Any, payload: Any = ...) -> None:
+    def signal(self, name: str, payload: Any = ..., *, key: str = "") -> None: ...
+    def signal(self, name: Any, payload: Any = ..., *, key: str = "") -> None:
         """Sends a signal to a function, which keeps it until it waits. In a JSON workflow, it ends that WAIT task.
 
         Args:
             name: A `Signal`, or the name of one.
             payload: A JSON value. The default is an empty object.
+            key: A deduplication key. The execution ignores a signal that repeats the name and key of a recent one.
 
         Raises:
             PayloadError: The payload is not JSON, or does not fit the type of the `Signal`.
             Conflict: The execution has ended, or no WAIT task is open.
             Overloaded: The execution has 1,000 unread signals, or 4 MiB of them.
         """
-        run_to_end(self._async.signal(name, payload))
+        run_to_end(self._async.signal(name, payload, key=key))
 
     wait_for = blocking(AsyncExecution.wait_for)
     info = blocking(AsyncExecution.info)

@@ -82,7 +82,8 @@ class Link:
 
     def _connect(self) -> tuple[Channel, Session]:
         if current_branch.get() is not None:
-            raise RuntimeError("a function cannot use a client, because replays would repeat the request; use a step")
+            advice = "use a step, or send a signal with Signal.to"
+            raise RuntimeError(f"a function cannot use a client, because replays would repeat the request; {advice}")
         current = engine()
         if self._open is None or self._open[0].engine is not current:  # The process may have forked.
             channel = Channel(current, self.settings, self.timeout)

@@ -50,6 +50,12 @@ class ExecutionInfo:
     """The calls whose recorded result a replay has used for other arguments."""
     context: dict[str, str] = field(default_factory=dict)
     """The request context."""
+    delayed_until: datetime | None = None
+    """The time at which a delayed execution begins, or None once it has begun."""
+    entity_key: str = ""
+    """For a method, the key of the entity."""
+    request_target_id: str = ""
+    """For a request, the execution that has received it."""
 
     @classmethod
     def _of(cls, x: execution_pb2.Execution) -> Self:
@@ -67,6 +73,9 @@ class ExecutionInfo:
             x.failed_compensations,
             tuple(x.changed_arguments),
             dict(x.context),
+            time_of(x, "delayed_until"),
+            x.entity_key,
+            x.request_target_id,
         )
 
 

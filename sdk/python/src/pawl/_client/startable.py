@@ -7,7 +7,7 @@ from pawl._errors import PayloadError
 from pawl._payload import Decoder, decoder_of, encode
 from pawl._replay.records import CHILD, STEP, TASK
 from pawl.api.v1.execution_pb2 import StartExecutionRequest
-from pawl.api.v1.function_pb2 import CallKind
+from pawl.api.v1.function_pb2 import CallKind, RegisterFunctionRequest
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -24,7 +24,7 @@ class Startable(Generic[P, T]):
     _kind: CallKind = CHILD
     _returns: Any = Any
     _wraps = True  # The other side knows how the SDKs wrap payloads.
-    _registrable = False  # True for a function that this process declares.
+    _scope = ""  # For a method or a request, the receiver to which idempotency keys are scoped.
     _options: StartExecutionRequest | None = None
 
     @property
@@ -38,6 +38,14 @@ class Startable(Generic[P, T]):
 
     def _encode(self, value: Any, in_function: bool) -> str:
         return encode(value, self._wraps)
+
+    def _registration(self) -> RegisterFunctionRequest | None:
+        """Returns the request that registers the target, if this process declares its code."""
+        return None
+
+    def _scheduled_input(self, input: Any) -> str:
+        """Encodes the input argument of put_schedule."""
+        return self._encode(self._input((), dict(input or {})), in_function=False)
 
     def _start_request(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> StartExecutionRequest:
         if self._kind == TASK:

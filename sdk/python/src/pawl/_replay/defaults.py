@@ -13,7 +13,8 @@ from pydantic import PydanticUserError, RootModel
 from pawl._errors import PayloadError
 from pawl._payload import Decoder, Signature, decoder_of, digest, to_json
 from pawl._replay.branches import Branch
-from pawl._replay.records import SIGNAL, VALUE, Call, Record
+from pawl._replay.records import MESSAGE_WAITS, VALUE, Call, Record
+from pawl._replay.validation import decode_message
 from pawl._values.defects import has_custom_code
 from pawl._values.shape import Field, Path, Shape, class_name, is_record
 from pawl._values.tags import TAGS_KEY, pointer
@@ -24,24 +25,21 @@ _CONSTANT_FACTORIES = (None, list, dict, set, frozenset, tuple, str, int, float,
 def decode_input(branch: Branch, signature: Signature, text: str) -> dict[str, Any]:
     """Returns the arguments of a function."""
     arguments = signature.arguments(text)
-    _pin_defaults(branch, "$input", signature.input, text, arguments)
+    pin_defaults(branch, "$input", signature.input, text, arguments)
     return arguments
 
 
 def decode_result(branch: Branch, record: Record, decoder: Decoder) -> Any:
     """Returns the result of a completed call."""
-    text = record.output
-    if record.kind == SIGNAL and text == '{"result":null}':  # For a type that excludes None, this means no payload.
-        try:
-            return decoder.exact("null")
-        except PayloadError:
-            text = "{}"
-    value = decoder.decode(text)
-    _pin_defaults(branch, record.ref, decoder, text, value)
+    if record.kind in MESSAGE_WAITS:
+        value, text = decode_message(record, decoder)
+    else:
+        value, text = decoder.decode(record.output), record.output
+    pin_defaults(branch, record.ref, decoder, text, value)
     return value
 
 
-def _pin_defaults(branch: Branch, source: str, decoder: Decoder, text: str, value: Any) -> None:
+def pin_defaults(branch: Branch, source: str, decoder: Decoder, text: str, value: Any) -> None:
     """Records the generated defaults in a value that was decoded from text, or replaces them with the recorded ones."""
     if not _may_generate(decoder.shape) and TAGS_KEY not in text:
         return

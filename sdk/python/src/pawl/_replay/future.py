@@ -65,13 +65,18 @@ async def invoke(call: Call, decoder: Decoder) -> Any:
     """Makes a call and waits for its result."""
     branch = enter(call.name)  # In an async def function, another task may await the call.
     promise = branch.machine.call(branch, call)
+    await wait_or_drop(branch, promise)
+    return outcome(branch, promise, decoder)
+
+
+async def wait_or_drop(branch: Branch, promise: Promise) -> None:
+    """Waits for a call, and drops it if the wait is interrupted."""
     try:
         await branch.machine.wait(branch, promise)
     except BaseException:  # asyncio has canceled the task.
         if not branch.machine.stopping and not branch.doomed:
             branch.machine.cancel(branch, promise)
         raise
-    return outcome(branch, promise, decoder)
 
 
 def outcome(branch: Branch, promise: Promise, decoder: Decoder | None) -> Any:
@@ -129,7 +134,7 @@ class Future(Generic[T_co]):
         """Reports whether the result is ready. The answer changes only while the branch waits for something."""
         self._enter()
         if self._promise.ended:
-            self._promise.disown()
+            self._machine.mark_read(self._promise)
         return self._promise.ended > 0
 
     def cancel(self) -> None:

@@ -2,9 +2,10 @@
 
 import asyncio
 import contextvars
+import functools
 import logging
 import time
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, NoReturn
 
@@ -14,6 +15,7 @@ from pawl._errors import BadSignal, CallError, Canceled, PayloadError, Terminal
 from pawl._payload import Signature, explain, shorten
 from pawl._replay.branches import Branch, Stop
 from pawl._replay.defaults import decode_input
+from pawl._replay.entity_state import ENTITY_RECORD, EntityState, split_key
 from pawl._replay.machine import CLEANUP_CALLS, Machine
 from pawl._replay.matcher import Declares, Matcher
 from pawl._replay.outbox import Ending
@@ -27,6 +29,7 @@ from pawl.api.v1.function_pb2 import CallNote, RecordedCall
 BLOCK_SECONDS = 10
 BLOCKED = f"the function blocked for {BLOCK_SECONDS}s outside a step; move I/O, locks and long computations into a step"
 _MAX_CAUSES = 32
+_MAX_UNHANDLED = 1000  # the server's limit for FailFunction.unhandled
 
 current_invocation: contextvars.ContextVar["Invocation | None"] = contextvars.ContextVar("pawl.function", default=None)
 
@@ -46,6 +49,7 @@ class Code:
     signature: Signature
     asynchronous: bool
     on_continue: str
+    entity: type | None = None  # For a method, the body takes an instance of this class as its first argument.
 
 
 class Invocation:
@@ -60,6 +64,7 @@ class Invocation:
         known: int,
         declares: Declares,
         trace: TraceContext = NO_TRACE,
+        entity_state: str = "",
     ) -> None:
         self.code = code
         self.execution_id = execution_id
@@ -69,9 +74,15 @@ class Invocation:
         self.context = NO_CONTEXT
         self.clock: Callable[[], float] = time.time
         self._trace = trace
+        self.entity_key, self.deletes_entity = "", False
+        self._stored_state = entity_state
+        if code.entity is not None:
+            self._stored_state = next((call.output for call in calls if call.ref == ENTITY_RECORD), entity_state)
+            calls = [call for call in calls if call.ref != ENTITY_RECORD]
         self._fresh = not calls
         self.machine = Machine(Matcher(declares, code.dropped), calls, known, code.asynchronous)
         self.machine.input = input
+        self.machine.size += code.entity is not None
         self.machine.spawn(None, self._main)
 
     async def _main(self, branch: Branch) -> None:
@@ -88,16 +99,23 @@ class Invocation:
 
     async def _run(self, branch: Branch) -> Ending:
         code, machine = self.code, self.machine
+        input, is_method = machine.input, code.entity is not None
         try:
-            arguments = decode_input(branch, code.signature, machine.input)
+            if is_method:
+                input, self.entity_key = split_key(input)
+            arguments = decode_input(branch, code.signature, input)
         except PayloadError as error:
             if self._fresh:
-                return _failure(PayloadError(f"input: {error}"))
+                return _failure(Terminal(f"input: {error}", type="BadRequest" if is_method else ""))
             machine.abort(branch, f"the recorded input does not fit the function's parameters: {error}")
         except Exception as error:  # A validator has a bug.
+            if self._fresh and is_method:  # A stall would block all other callers of the entity.
+                return _failure(Terminal(f"input: {explain(error)}", type="BadRequest"))
             machine.abort(branch, f"the validation of the input raised {explain(error)}", error=error)
+        state = None if code.entity is None else self._load_state(branch, code.entity)
+        body = code.body if state is None else functools.partial(code.body, state.instance)
         try:
-            value = await code.body(**arguments) if code.asynchronous else code.body(**arguments)
+            value = await body(**arguments) if code.asynchronous else body(**arguments)
         except BaseException as error:
             if machine.stopping and isinstance(error, Stop | asyncio.CancelledError):
                 raise
@@ -107,7 +125,28 @@ class Invocation:
             ending = Ending("return", code.signature.result.encode(value))
         except PayloadError as error:
             machine.abort(branch, f"the function's output: {error}")
-        return await self._succeed(branch, ending)
+        ending = await self._succeed(branch, ending)
+        return ending if state is None or ending.kind != "return" else await self._save_state(branch, state, ending)
+
+    def _load_state(self, branch: Branch, cls: type) -> EntityState:
+        if not self._stored_state:
+            self.machine.abort(branch, f"{self.code.name} was not started as an entity's method", mismatch=True)
+        try:
+            return EntityState(branch, cls, self._stored_state)
+        except Exception as error:  # A validator may raise anything.
+            problem = str(error) if isinstance(error, PayloadError) else explain(error)
+            self.machine.abort(branch, f"the entity's state does not fit its class: {problem}", mismatch=True)
+
+    async def _save_state(self, branch: Branch, state: EntityState, ending: Ending) -> Ending:
+        """Adds the state to a return. It runs after draining, because other branches may change the state."""
+        ending.deletes_entity = self.deletes_entity
+        try:
+            ending.entity_state = "" if self.deletes_entity else state.encode()
+        except PayloadError as error:
+            self.machine.abort(branch, f"the entity's new state: {error}")
+        except Exception as error:
+            return await self._conclude(branch, error)
+        return ending
 
     async def _succeed(self, branch: Branch, ending: Ending) -> Ending:
         machine, continues = self.machine, ending.kind == "continue"
@@ -134,6 +173,7 @@ class Invocation:
             if isinstance(cause, BadSignal) and not cleanup:
                 self._reject(branch, cause)
         await settle(branch)
+        link_failures([error])
         return Ending("canceled") if cause is None or isinstance(cause, Canceled) else _failure(cause)
 
     def _cleanup_calls(self, error: BaseException) -> list[Record]:
@@ -163,9 +203,26 @@ def _terminal(error: BaseException, depth: int = 0) -> BaseException | None:
     return _terminal(error.__cause__, depth + 1) if error.__cause__ and depth < _MAX_CAUSES else None
 
 
+def link_failures(errors: Sequence[BaseException]) -> None:
+    """Attaches the failed calls of a batch to its first error. If that ends the function, a retry repeats them all."""
+    if errors and isinstance(first := _terminal(errors[0]), CallError):
+        first._siblings = tuple({e.ref: e for e in _call_errors(errors) if e.ref != first.ref}.values())
+
+
+def _call_errors(errors: Iterable[BaseException]) -> Iterator[CallError]:
+    for error in errors:
+        if isinstance(error, BaseExceptionGroup):
+            yield from _call_errors(error.exceptions)
+        elif isinstance(cause := _terminal(error), CallError) and not isinstance(cause, Canceled):
+            yield from (cause, *cause._siblings)
+
+
 def _failure(error: BaseException) -> Ending:
-    cause = error.ref if isinstance(error, CallError) else ""
-    return Ending("fail", error_output(error, stack=False), error_reason(error, causes=False), cause)
+    ending = Ending("fail", error_output(error, stack=False), error_reason(error, causes=False))
+    if isinstance(error, CallError):  # The server ignores failures that precede the cause, so the oldest is the cause.
+        ending.cause, *others = (e.ref for e in sorted((error, *error._siblings), key=lambda e: e._entry))
+        ending.unhandled = tuple(others[:_MAX_UNHANDLED])
+    return ending
 
 
 _filtering = False

@@ -16,15 +16,17 @@ from pawl._replay.matcher import Matcher
 from pawl._replay.outbox import Ending, Queue, before_stall, newest_first
 from pawl._replay.records import (
     AGAIN,
+    CALLBACK,
     CANCELED,
     CANCELLATION,
     COMPENSATION,
     COMPLETED,
     DROPPED,
     EFFECTS,
+    INBOX_WAITS,
     INSTANT,
+    MESSAGE_WAITS,
     OPEN,
-    SIGNAL,
     SLEEP,
     VALUE,
     Call,
@@ -33,7 +35,8 @@ from pawl._replay.records import (
     Stall,
 )
 from pawl._replay.registration import declared_registration, relate
-from pawl._replay.results import derive_value
+from pawl._replay.results import derive_value, reply_call
+from pawl._replay.validation import Validation
 from pawl._threads import run_in_thread
 from pawl.api.v1.function_pb2 import CallNote, RecordedCall
 
@@ -75,6 +78,7 @@ class Machine:
         "lost_waits",
         "matcher",
         "mismatch",
+        "needs_interaction",
         "on_idle",
         "outbox",
         "replay_again",
@@ -103,6 +107,7 @@ class Machine:
         self.mismatch = False  # The fault is a difference between the code and the records, and not a bug.
         self.replay_again = False  # The fault is a rejected signal, so the function is handed back.
         self.stopping = False
+        self.needs_interaction = False  # A new call needs that feature of the server.
         self.input, self.value_seed = "", b""
         self.cancellations = 0  # the number that have been delivered
         self.forced = False  # The server stops the function, which may only register compensations.
@@ -273,12 +278,19 @@ class Machine:
                 if promise.ended and (winner is None or promise.ended < winner.ended):
                     winner = promise
             if winner is not None:
-                winner.disown()
+                self.mark_read(winner)
                 return winner
             branch.awaited = promises
             for promise in promises:
                 promise.waiters.append(branch)
             await self._park(branch)
+
+    def mark_read(self, promise: Promise) -> None:
+        """Makes the result of an ended promise final. Only an unread message still has an owner at this point."""
+        if promise.owner is not None:
+            promise.disown()
+            if promise.call is not None and promise.call.replies_on_read and promise.record is not None:
+                self._bind(reply_call(promise.record, '{"result":null}'))
 
     def spawn(self, parent: Branch | None, body: Body, inline: bool = False) -> Promise:
         """Creates a branch, which starts after those that can already run. An inline body must not block."""
@@ -420,6 +432,7 @@ class Machine:
         if self.size > _MAX_RECORDS:
             self.stall(f"the execution has reached the limit of {_MAX_RECORDS} calls; use pawl.continue_with in loops")
         call.queued = True
+        self.needs_interaction |= call.needs_interaction()
         record = Record(call.ref, call.kind, call.name, compensated_by=call.compensated_by)
         if call.kind in INSTANT:
             record.outcome, record.output = COMPLETED, call.input
@@ -433,17 +446,17 @@ class Machine:
             record.dropped = True
             self.journal.open.pop(record.ref, None)
             unseen = record.kind in EFFECTS and record.outcome != DROPPED and not self.matcher.past()
-            if unseen or record.outcome in (OPEN, CANCELED) or record.holds_signal():
+            if unseen or record.outcome in (OPEN, CANCELED) or record.holds_message():
                 self.outbox.append(record)
 
     def _unread_signals(self) -> list[Record]:
-        return [p.record for b in self.branches for p in b.owned if p.record is not None and p.record.kind == SIGNAL]
+        return [p.record for b in self.branches for p in b.owned if p.record and p.record.kind in MESSAGE_WAITS]
 
     def _finish(self, promise: Promise) -> None:
         """Ends a promise and wakes its waiters. A signal keeps its owner until a branch reads it."""
         self._serial += 1
         promise.ended = self._serial
-        if promise.record is None or not promise.record.holds_signal():
+        if promise.record is None or not promise.record.holds_message():
             promise.disown()
         waiters, promise.waiters = promise.waiters, []
         for branch in waiters:
@@ -490,18 +503,20 @@ class Machine:
 
     def _release_lost_waits(self) -> None:
         """Drops a wait that has lost a select if it would take the signal of a newer wait. It can be awaited again."""
-        for call in [item for item in self.outbox if isinstance(item, Call) and item.kind == SIGNAL]:
+        for call in [item for item in self.outbox if isinstance(item, Call) and item.kind in INBOX_WAITS]:
             newer = self.journal.open.get(call.ref)
             if newer is None or newer.future is None or not newer.future.waiters:
                 continue
             self.lost_waits = [p for p in self.lost_waits if p.owner and p.record and p.record.outcome != DROPPED]
             for promise in self.lost_waits:
                 old = promise.record
-                if old and old.name == call.name and not promise.waiters and promise.serial < newer.future.serial:
+                if old is None or (old.kind, old.name) != (call.kind, call.name):
+                    continue
+                if not promise.waiters and promise.serial < newer.future.serial:
                     old.dropped = True
                     self.journal.open.pop(old.ref, None)
                     self.outbox.insert(self.outbox.index(call), old)
-                    promise.record, promise.ended = Record(old.ref, SIGNAL, old.name, outcome=DROPPED), 0
+                    promise.record, promise.ended = Record(old.ref, old.kind, old.name, outcome=DROPPED), 0
                     self._orphans.append(promise)
 
     def _next_to_unload(self) -> Runnable | None:
@@ -519,6 +534,10 @@ class Machine:
             entry, record = results[0]
             if entry > self.horizon and not record.dropped:
                 break
+            if record.unvalidated and not record.dropped:
+                assert record.future and record.future.call and record.future.call.decoder
+                self.runnable.append(Validation(self.journal, self.outbox, record.future.call.decoder))
+                return True
             heappop(results)
             if record.kind == CANCELLATION:
                 self._deliver_cancellation(record)
@@ -530,7 +549,7 @@ class Machine:
             self.turns += 1
             self._note_delivery(record, record.future)
             self._finish(record.future)
-            if record.outcome == COMPLETED and record.kind != SIGNAL:  # It can never be dropped.
+            if record.outcome == COMPLETED and record.kind not in MESSAGE_WAITS:  # It can never be dropped.
                 record.future = _DELIVERED
             return True
         return False
@@ -545,9 +564,9 @@ class Machine:
             self.unread[record] = promise
         elif record.kind == SLEEP and record.outcome == COMPLETED:
             self.clock = max(self.clock, call.clock + call.millis / 1000)
-        if call.compensated_by and not record.compensated_by and record.outcome != CANCELED:
+        if call.compensated_by and not record.compensated_by and (undo := declared_registration(call, record)):
             try:
-                self._bind(declared_registration(call))
+                self._bind(undo)
             except Stall as stall:
                 self.stall(str(stall), mismatch=True)
 
@@ -567,7 +586,7 @@ class Machine:
             return False
         self._orphans.remove(promise)
         call, ref = promise.call, promise.record.ref
-        if call.kind in EFFECTS:  # Its effect may have happened.
+        if call.kind in EFFECTS or call.kind == CALLBACK:  # An effect may have happened, and a dropped URL is invalid.
             self.stall(
                 f"the function waits for {ref}, but an earlier run dropped that call; "
                 "restore the earlier code, or rerun from that call",

@@ -11,10 +11,12 @@ from pawl._replay.records import (
     CANCELLATION,
     CHILD,
     COMPENSATION,
+    DETACHED,
     DROPPED,
     EFFECTS,
     INSTANT,
     OPEN,
+    REPLY,
     SLEEP,
     START,
     STATE,
@@ -28,7 +30,7 @@ from pawl._replay.records import (
 )
 from pawl.api.v1.function_pb2 import RecordedCall
 
-# Reports whether the code knows a name. The kind is STEP, TASK or CHILD.
+# Reports whether the code knows a name. The kind is STEP, TASK, CHILD or SEND.
 Declares = Callable[[int, str], bool]
 
 
@@ -154,7 +156,7 @@ class Matcher:
         if not record.compensation:  # Only the server runs compensations, and it knows those that have run.
             self.loaded.append(record)
             self._unused += 1
-            if record.kind in EFFECTS and record.kind != START:
+            if record.kind in EFFECTS and record.kind not in DETACHED:
                 self._uncalled.append(record)
         self._order.load(record)
         if record.kind == VALUE and name.startswith("since.") and "true" in record.output and name not in self._dropped:
@@ -206,7 +208,7 @@ class Matcher:
         return record
 
     def _fits_by_place(self, call: Call, record: Record) -> bool:
-        if call.kind == VALUE or record.name in self._dropped:
+        if call.kind in (VALUE, REPLY) or record.name in self._dropped:
             return False
         return (
             record.place == self._order.next_place
@@ -283,7 +285,8 @@ class Matcher:
             if name == call.name or name in call.was:
                 record = next(unused, None)
             elif kind == COMPENSATION:
-                record = next((r for r in unused if r.place == place or not self._declares(STEP, name)), None)
+                declared = self._declares(STEP, name) or self._declares(CHILD, name)
+                record = next((r for r in unused if r.place == place or not declared), None)
             elif kind != STEP and not group.called and not self._declares(_class_of(kind), name):
                 record = next((r for r in unused if r.place >= place), None)
             else:

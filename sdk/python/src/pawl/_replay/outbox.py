@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Literal
 
 from pawl._payload import MAX_PAYLOAD, size_of
-from pawl._replay.records import COMPENSATION, INSTANT, SIGNAL, Call, Interrupt, Record
+from pawl._replay.records import COMPENSATION, INBOX_WAITS, INSTANT, REPLY, Call, Interrupt, Record
 from pawl.api.v1.function_pb2 import AdvanceReport, CallNote
 
 _MAX_CALLS = 256
@@ -25,6 +25,13 @@ class Ending:
     reason: str = ""
     cause: str = ""
     compensations: str = "hold"  # of a continue
+    unhandled: tuple[str, ...] = ()  # the failed calls besides the cause
+    entity_state: str = ""
+    deletes_entity: bool = False
+
+    @property
+    def size(self) -> int:
+        return size_of(self.payload) + size_of(self.entity_state)
 
     def write(self, report: AdvanceReport) -> None:
         then = getattr(report, self.kind)
@@ -35,6 +42,9 @@ class Ending:
             then.output = self.payload
         if self.kind == "fail":
             then.reason, then.cause = self.reason, self.cause
+            then.unhandled.extend(self.unhandled)
+        elif self.entity_state or self.deletes_entity:
+            then.entity_state, then.delete_entity = self.entity_state, self.deletes_entity
 
 
 def newest_first(records: list[Record]) -> list[Record]:
@@ -64,7 +74,7 @@ def fill(report: AdvanceReport, queue: Queue, size: int, ending: Ending | None) 
             if len(calls) == _MAX_CALLS or (size and size + more > MAX_PAYLOAD):
                 break
             # The server applies calls before drops, so this wait could overtake a signal that a drop returns.
-            if item.kind == SIGNAL and any(r.kind == SIGNAL and r.name == item.name for r in drops):
+            if item.kind in INBOX_WAITS and any(r.kind == item.kind and r.name == item.name for r in drops):
                 break
             size += more
             calls.append(item)
@@ -73,7 +83,7 @@ def fill(report: AdvanceReport, queue: Queue, size: int, ending: Ending | None) 
     report.partial = bool(queue)
     if drops:
         report.drops.extend(record.ref for record in newest_first(drops))
-    if ending is not None and not queue and (not size or size + size_of(ending.payload) <= MAX_PAYLOAD):
+    if ending is not None and not queue and (not size or size + ending.size <= MAX_PAYLOAD):
         ending.write(report)
     return calls
 
@@ -86,7 +96,7 @@ def note_unused(report: AdvanceReport, effects: list[Record]) -> None:
 
 def before_stall(queue: Queue) -> Queue:
     """Returns the items that a bug must not discard: notes, registrations, and the values that precede those."""
-    calls = [item for item in queue if isinstance(item, Call) and item.kind in INSTANT]
+    calls = [item for item in queue if isinstance(item, Call) and item.kind in INSTANT and item.kind != REPLY]
     while calls and calls[-1].kind != COMPENSATION:
         calls.pop()
     return deque([*calls, *(item for item in queue if isinstance(item, CallNote))])
@@ -101,5 +111,9 @@ def _add(report: AdvanceReport, call: Call) -> None:
         message.shielded, message.interrupted = call.shielded, call.interrupted
     if call.compensated_by or call.replaces:
         message.compensated_by, message.replaces = call.compensated_by, call.replaces
+    if call.key or call.domain or call.child:
+        message.key, message.domain, message.child = call.key, call.domain, call.child
+    if call.request or call.validated:
+        message.request, message.rejects, message.validated = call.request, call.rejects, call.validated
     if call.until:
         message.until.FromMilliseconds(call.until)

@@ -9,13 +9,21 @@ from typing import TYPE_CHECKING, Any
 from pawl.api.v1 import function_pb2 as pb
 
 if TYPE_CHECKING:
+    from pawl._payload import Decoder
     from pawl._replay.branches import Branch
 
 STEP, TASK, CHILD, START = pb.CALL_KIND_STEP, pb.CALL_KIND_TASK, pb.CALL_KIND_CHILD, pb.CALL_KIND_START
 SLEEP, SIGNAL, VALUE, STATE = pb.CALL_KIND_SLEEP, pb.CALL_KIND_SIGNAL, pb.CALL_KIND_VALUE, pb.CALL_KIND_STATE
-EFFECTS = frozenset((STEP, TASK, CHILD, START))
+REQUEST, REPLY, CALLBACK, SEND = pb.CALL_KIND_REQUEST, pb.CALL_KIND_REPLY, pb.CALL_KIND_CALLBACK, pb.CALL_KIND_SEND
+EFFECTS = frozenset((STEP, TASK, CHILD, START, SEND))
+DETACHED = frozenset((START, SEND))  # A function never interrupts or abandons these effects.
+INBOX_WAITS = frozenset((SIGNAL, REQUEST))  # Dropping such a wait returns its message to the inbox.
+MESSAGE_WAITS = INBOX_WAITS | {CALLBACK}
 COMPENSATION, CANCELLATION = pb.CALL_KIND_COMPENSATION, pb.CALL_KIND_CANCELLATION
-INSTANT = frozenset((VALUE, STATE, COMPENSATION))
+INSTANT = frozenset((VALUE, STATE, COMPENSATION, REPLY))
+
+# The name of the recorded value that identifies a callback.
+CALLBACK_ID = "callback.id"
 
 PROTOCOL = 2
 
@@ -52,6 +60,20 @@ class Call:
     clock: float = 0  # the machine's clock at the call
     ref: str = ""
     refusal: str = ""  # If it is set, the call may use a record, but a new call stalls with this reason.
+    key: str = ""
+    domain: str = ""
+    child: bool = False  # The registered compensation is a definition.
+    request: str = ""  # the request that a reply answers
+    rejects: bool = False
+    validated: bool = False
+    decoder: Decoder | None = None  # validates the result of a wait for a request or a callback
+    replies_on_read: bool = False
+
+    def needs_interaction(self) -> bool:
+        """Reports whether a server without the feature "interaction" would refuse the call or ignore an option."""
+        if self.kind in (CHILD, START):
+            return bool(self.key or self.millis or self.compensated_by)
+        return self.kind >= REQUEST or self.child or bool(self.domain)
 
 
 @dataclass(slots=True, eq=False)
@@ -76,12 +98,16 @@ class Record:
     place: int = 0  # see Order
     guess: Call | None = None  # the call with other arguments that has taken the record by its place
     misplaced: str = ""  # the change that makes that match invalid
+    request: str = ""  # the request that the wait has received
+    unvalidated: bool = False
 
     def take_result(self, call: pb.RecordedCall) -> None:
         self.outcome, self.entry, self.output, self.reason = call.outcome, call.entry, call.output, call.reason
+        if self.kind in MESSAGE_WAITS:
+            self.request, self.unvalidated = call.request, call.unvalidated and call.outcome == COMPLETED
 
-    def holds_signal(self) -> bool:
-        return self.kind == SIGNAL and self.outcome == COMPLETED
+    def holds_message(self) -> bool:
+        return self.kind in MESSAGE_WAITS and self.outcome == COMPLETED
 
 
 @dataclass(slots=True)
@@ -93,7 +119,7 @@ class Interrupt:
 
 def is_ordered(call: Call | Record) -> bool:
     """Reports whether the place of a call counts in a comparison of two versions of the code."""
-    return call.kind not in INSTANT or (call.kind == VALUE and call.name in ("now", "uuid", "random"))
+    return call.kind not in INSTANT or (call.kind == VALUE and call.name in ("now", "uuid", "random", CALLBACK_ID))
 
 
 class Promise:

@@ -3,12 +3,16 @@
 import json
 from typing import Any
 
-from pawl._replay.records import COMPENSATION, Call, Promise, Stall
+from pawl._replay.records import CANCELED, CHILD, COMPENSATION, COMPLETED, Call, Promise, Record, Stall
 
 
-def declared_registration(step: Call) -> Call:
-    """Returns the registration for a step that was recorded before it declared its compensation."""
-    return Call(COMPENSATION, step.compensated_by, step.input, step.digest)
+def declared_registration(call: Call, record: Record) -> Call | None:
+    """Returns the registration for a call that was recorded before it declared its compensation, if it needs one."""
+    child = call.kind == CHILD
+    # A call with a key may have joined the execution of another caller, which it must not undo.
+    if record.outcome == CANCELED or (child and (record.outcome != COMPLETED or call.key)):
+        return None
+    return Call(COMPENSATION, call.compensated_by, call.input, call.digest, domain=call.domain, child=child)
 
 
 def relate(registration: Call, delivered: Promise | None, function_input: str) -> None:

@@ -6,7 +6,7 @@ from uuid import UUID
 from pawl._duration import Duration, to_millis
 from pawl._errors import CallError, Canceled, StepFailed, StepTimedOut, TimedOut
 from pawl._payload import digest, encode, error_details
-from pawl._replay.records import CANCELED, EFFECTS, SIGNAL, SLEEP, TIMED_OUT, Call, Record
+from pawl._replay.records import CALLBACK_ID, CANCELED, EFFECTS, MESSAGE_WAITS, REPLY, SLEEP, TIMED_OUT, Call, Record
 
 
 def sleep_call(duration: Duration) -> Call:
@@ -14,9 +14,20 @@ def sleep_call(duration: Duration) -> Call:
     return Call(SLEEP, "sleep", digest=digest(str(millis)), millis=millis)
 
 
+def reply_call(wait: Record, text: str, rejects: bool = False) -> Call:
+    return Call(REPLY, f"reply.{wait.name}", text, digest(wait.request), request=wait.request, rejects=rejects)
+
+
 def call_error(record: Record) -> CallError:
+    error = _error_of(record)
+    error._entry = record.entry
+    return error
+
+
+def _error_of(record: Record) -> CallError:
     if record.outcome == TIMED_OUT:
-        return (TimedOut if record.kind == SIGNAL else StepTimedOut)(record.ref, record.name, "TimedOut", record.reason)
+        timeout = TimedOut if record.kind in MESSAGE_WAITS else StepTimedOut
+        return timeout(record.ref, record.name, "TimedOut", record.reason)
     if record.outcome == CANCELED:
         error = Canceled(record.ref, record.name, "Canceled", record.reason)
         error._of_effect = record.kind in EFFECTS
@@ -28,7 +39,7 @@ def call_error(record: Record) -> CallError:
 def derive_value(call: Call, seed: bytes) -> None:
     """Replaces a new UUID or random number with one that a restored cluster also gets."""
     hashed = hashlib.sha256(seed + call.ref.encode()).digest()
-    if call.name == "uuid":
+    if call.name in ("uuid", CALLBACK_ID):
         call.input = encode(UUID(bytes=hashed[:16], version=4))
     elif call.name == "random":
         call.input = encode((int.from_bytes(hashed[:8]) >> 11) / 2**53)

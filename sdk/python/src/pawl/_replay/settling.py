@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from pawl._replay.branches import Branch
-from pawl._replay.records import CANCELED, DROPPED, EFFECTS, OPEN, START, Interrupt, Promise
+from pawl._replay.records import CANCELED, DETACHED, DROPPED, EFFECTS, OPEN, Interrupt, Promise
 
 if TYPE_CHECKING:
     from pawl._replay.machine import Machine
@@ -27,7 +27,9 @@ def _open_effects(machine: Machine) -> Iterator[Promise]:
 def _interrupt(machine: Machine, promise: Promise) -> None:
     """Keeps an effect from starting. If it is running, it still gets its result."""
     call, record = promise.call, promise.record
-    if call is None or record is None or call.kind == START or call.shielded or call.handles_error or call.interrupted:
+    if call is None or record is None or call.kind in DETACHED:
+        return
+    if call.shielded or call.handles_error or call.interrupted:
         return
     call.interrupted = True
     if record.outcome == OPEN and not call.queued:
@@ -92,7 +94,7 @@ async def settle(current: Branch) -> None:
 
 
 def _is_abandoned(promise: Promise) -> bool:
-    if promise.call is not None and (promise.call.shielded or promise.call.kind == START):
+    if promise.call is not None and (promise.call.shielded or promise.call.kind in DETACHED):
         return False
     while not promise.lost and promise.owner is not None:
         promise = promise.owner.promise

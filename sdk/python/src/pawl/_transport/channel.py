@@ -65,7 +65,7 @@ def method_of(request: Descriptor) -> Method:
         response=GetMessageClass(method.output_type),
         streams=method.server_streaming,
         reads=level == _NO_SIDE_EFFECTS,
-        repeatable=bool(level or id_field),
+        repeatable=bool(level or id_field) or method.name == "IssueCallback",  # An unused URL is harmless.
         id_field=id_field,
     )
 

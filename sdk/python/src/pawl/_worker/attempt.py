@@ -12,7 +12,7 @@ from typing import Any, TypeVar, overload
 
 from pawl._context import NO_CONTEXT
 from pawl._errors import ClusterError, PayloadError, Terminal, cluster_error
-from pawl._payload import decoder_of, encode_signal, size_of, to_json
+from pawl._payload import decoder_of, encode, encode_signal, size_of, to_json
 from pawl._threads import engine, log
 from pawl._transport.channel import Channel
 from pawl._worker.checkpoint_writer import CheckpointWriter
@@ -156,6 +156,9 @@ class Attempt:
     """In a compensation that its step declares, the idempotency key of that step."""
     context: Mapping[str, str] = field(default_factory=lambda: NO_CONTEXT, repr=False)
     """The request context of the execution."""
+    step_domain: str = ""
+    """The worker's option of the same name. Pass it to `options(domain=...)` to run another step on this worker."""
+    _callback_urls: dict[tuple[str, str], str] = field(default_factory=dict, repr=False)
     _checkpoint: str = field(default="", repr=False)
     _checkpoint_writer: CheckpointWriter | None = field(default=None, repr=False)
     _log_writer: LogWriter | None = field(default=None, repr=False)
@@ -179,6 +182,15 @@ def _current(operation: str) -> Attempt:
         advice = "to call the step in a test, use pawl_sandbox or pawl.testing.StepEnvironment"
         raise LookupError(f"{operation} works only in a step that a worker runs; {advice}")
     return current
+
+
+def mask_callback_urls(current: Attempt, output: str) -> str:
+    """Masks the attempt's callback tokens as the server does, so that a replay gets the same result."""
+    for url in list(current._callback_urls.values()):
+        if output == encode(url):
+            raise Terminal("a step cannot return a callback URL; pass the handle to the step that sends the URL")
+        output = output.replace(url.rpartition(".")[2], "***")
+    return output
 
 
 def checkpoint(value: Any = ...) -> None:

@@ -7,12 +7,13 @@ from dataclasses import dataclass
 from pawl._client.client import Client, default_client
 from pawl._context import freeze_context
 from pawl._errors import NotFound
-from pawl._payload import to_json
+from pawl._payload import message_of, to_json
+from pawl._replay.entity_state import ENTITY_RECORD, split_key
 from pawl._replay.foreign_threads import watch_threads
 from pawl._replay.invocation import BLOCK_SECONDS, BLOCKED, Code, Invocation, silence_replays
 from pawl._replay.matcher import Declares
-from pawl._targets import declared, declares
-from pawl._worker.registration import Declaration, collect
+from pawl._targets import declares
+from pawl._worker.registration import Declaration, collect, expand
 from pawl.api.v1.execution_pb2 import GetExecutionRequest
 from pawl.api.v1.function_pb2 import ListCallsRequest
 
@@ -31,13 +32,13 @@ class Finding:
         return f"{self.function} {self.execution_id} {'stalls' if self.stalls else 'changes'}: {self.reason}"
 
 
-def check(*declarations: Declaration, query: str = "", client: Client | None = None) -> list[Finding]:
+def check(*declarations: Declaration | type, query: str = "", client: Client | None = None) -> list[Finding]:
     """Replays the open executions that match a query against the given steps and functions, or all declared ones.
 
     It runs no step and changes nothing, so CI can call it before a deployment.
 
     Args:
-        *declarations: The steps and functions. The default is all that are declared.
+        *declarations: The steps, functions and entity classes. The default is all that are declared.
         query: A search query that narrows the executions. By default, all open ones are checked.
         client: The client to use. The default comes from the environment.
 
@@ -45,7 +46,7 @@ def check(*declarations: Declaration, query: str = "", client: Client | None = N
         ValueError: No function is declared.
         ClusterError: A request has failed.
     """
-    steps, functions = collect(declarations or declared())
+    steps, functions = collect(expand(declarations))
     if not functions:
         raise ValueError("no function is declared; import the modules that declare them first")
     silence_replays()
@@ -74,6 +75,9 @@ def _replay(client: Client, code: Code, id: str, known_names: Declares) -> tuple
         page = client.call(request).journal
         records.extend(page.calls)
 
+    # A method that waits for its entity has no state yet, so only its input can be checked.
+    if code.entity is not None and not any(record.ref == ENTITY_RECORD for record in records):
+        return False, _input_problem(code, execution.input)
     invocation = Invocation(code, id, execution.input, records, known, known_names)
     invocation.context = freeze_context(execution.context)
     machine, idle, turns = invocation.machine, threading.Event(), -1
@@ -88,3 +92,11 @@ def _replay(client: Client, code: Code, id: str, known_names: Declares) -> tuple
         reason = f"the function fails: {ending.reason}"
     machine.unload()
     return bool(fault) and not machine.replay_again, fault or reason
+
+
+def _input_problem(method: Code, input: str) -> str:
+    try:
+        method.signature.arguments(split_key(input)[0])
+    except Exception as error:  # A validator may raise anything.
+        return f"the function fails: BadRequest: input: {message_of(error)}"
+    return ""

@@ -7,7 +7,7 @@ import time
 from typing import TYPE_CHECKING
 
 from pawl._error_report import error_output
-from pawl._errors import Failure, LeaseLost, NotFound, from_detail
+from pawl._errors import ClusterError, Failure, LeaseLost, NotFound, from_detail
 from pawl._payload import shorten, size_of
 from pawl._replay import outbox
 from pawl._replay.invocation import BLOCK_SECONDS, BLOCKED, Code, Invocation
@@ -47,7 +47,7 @@ class Driver:
         self._machine: Machine | None = None  # None while the records are read
         self._earlier: Machine | None = None  # the run that the next replay is compared with
         self._running = False  # The code runs, so the machine must not be used.
-        self._repeating = self._unloaded = False
+        self._repeating = self._unloaded = self._checking_features = False
         self._journals: list[Journal] = []
         self._ended: list[tuple[Job, Verdict]] = []
         self._done: tuple[Job, CompleteReport] | None = None  # used by the code, but not confirmed by the server
@@ -95,7 +95,7 @@ class Driver:
 
     def pump(self) -> None:
         """Handles the events that have arrived, and continues the function as far as possible."""
-        if self._running or self.over:
+        if self._running or self.over or self._checking_features:
             return
         self._deadline = math.inf
         if self.job.lost and self.request is None:  # The response to a request may still lease steps to this worker.
@@ -200,7 +200,10 @@ class Driver:
                 replay = time.monotonic() - self._load_start
                 self._keep = min(max(_KEEP_FACTOR * replay, _MIN_KEEP_SECONDS), _MAX_KEEP_SECONDS)
             self._load_start = 0
-        if machine.fault:
+        if machine.needs_interaction and "interaction" not in self._work_stream.channel.features:
+            self._checking_features = True
+            self._work_stream.engine.background(self._require_interaction())
+        elif machine.fault:
             self._conclude_fault(machine)
         elif machine.pending or self._done is not None:
             self._advance(machine, suspend=False)
@@ -208,6 +211,18 @@ class Driver:
             self._reload(machine)
         elif not after_run:
             self._wait(machine)
+
+    async def _require_interaction(self) -> None:
+        """Delays the next report until the cluster confirms the feature. An older server would ignore new fields."""
+        try:
+            await self._work_stream.channel.require("interaction")
+        except ClusterError as error:
+            if error.temporary:
+                self._hand_back()
+            elif not self.over:
+                self._stall(f"the function uses a callback, Signal.to or an option of a call, but {error}")
+        self._checking_features = False
+        self.pump()
 
     def _conclude_fault(self, machine: Machine) -> None:
         machine.discard_calls()
@@ -273,7 +288,7 @@ class Driver:
             local = [
                 i
                 for i, c in enumerate(self._sent)
-                if c.kind == STEP and c.name in served and c.ref in journal.open and not c.interrupted
+                if c.kind == STEP and c.name in served and c.ref in journal.open and not (c.interrupted or c.domain)
             ]
         delivered = self._reported <= journal.known == machine.horizon
         if delivered and not (suspend or local or self.steps or machine.pending or machine.fault or self._unchecked):
@@ -345,7 +360,14 @@ class Driver:
     def _load(self, records: list[RecordedCall], known: int) -> None:
         work_stream, execution = self._work_stream, self.job.attempt.execution_id
         invocation = Invocation(
-            self._code, execution, self.job.input, records, known, work_stream.declares, self.job.trace
+            self._code,
+            execution,
+            self.job.input,
+            records,
+            known,
+            work_stream.declares,
+            self.job.trace,
+            self.job.entity_state,
         )
         invocation.context, invocation.clock = self.job.attempt.context, work_stream.clock
         machine = self._machine = invocation.machine

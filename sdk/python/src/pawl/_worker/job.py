@@ -20,7 +20,7 @@ from pawl._resources import current_resources
 from pawl._threads import run_in_thread
 from pawl._tracing import NO_TRACE, TraceContext, attach_trace
 from pawl._worker import middleware
-from pawl._worker.attempt import Attempt, current_attempt
+from pawl._worker.attempt import Attempt, current_attempt, mask_callback_urls
 from pawl.api.v1.worker_pb2 import CompleteReport, FailReport, ProgressReport, Report
 
 if TYPE_CHECKING:
@@ -56,6 +56,7 @@ class Job:
     wraps: bool = True  # The caller knows how the SDKs wrap payloads.
     replay: bool = False
     value_seed: bytes = b""
+    entity_state: str = ""
     trace: TraceContext = NO_TRACE
     queued_call: bool = False  # A function called the step through its queue, possibly from other code.
     caller: Driver | None = None  # set for a local step
@@ -94,6 +95,7 @@ def start_step(work_stream: WorkStream, job: Job, code: StepCode) -> None:
     """Runs the body of a step, and then calls work_stream.finish on the I/O thread."""
 
     options = work_stream.options
+    job.attempt.step_domain = options.step_domain
 
     def prepare() -> dict[str, Any]:
         current_attempt.set(job.attempt)
@@ -155,10 +157,11 @@ def _arguments(job: Job, code: StepCode) -> dict[str, Any]:
 
 def _success(job: Job, code: StepCode, value: Any) -> Verdict:
     try:
-        return CompleteReport(output=code.signature.result.encode(value) if job.wraps else encode(value, False))
+        output = code.signature.result.encode(value) if job.wraps else encode(value, False)
     except Exception as error:  # A serializer or a computed field may raise anything.
         problem = str(error) if isinstance(error, PayloadError) else explain(error)
         raise _CodeMismatch(f"output: {problem}", type="Error") from None
+    return CompleteReport(output=mask_callback_urls(job.attempt, output))
 
 
 def _failure(work_stream: WorkStream, job: Job, error: BaseException) -> Verdict:

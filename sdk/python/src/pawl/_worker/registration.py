@@ -11,7 +11,7 @@ from pawl._errors import ClusterError, Conflict, cluster_error
 from pawl._replay.invocation import Code
 from pawl._replay.records import PROTOCOL
 from pawl._resources import Resources
-from pawl._targets import Function, Step, declared
+from pawl._targets import Function, Step, declared, declared_entities
 from pawl._threads import log, run_to_end
 from pawl._transport.channel import ENABLE_SECONDS, Channel
 from pawl._transport.nodes import Backoff
@@ -23,13 +23,13 @@ Declaration = Step[..., Any, Any] | Function[..., Any, Any]
 _MAX_STEPS = 256  # in one request
 
 
-def register(*declarations: Declaration, client: Client | None = None) -> None:
+def register(*declarations: Declaration | type, client: Client | None = None) -> None:
     """Registers functions, their triggers and the defaults of steps, without serving them.
 
     A worker does this at its start. Call it from a deployment job if workers lack the permission to change triggers.
 
     Args:
-        *declarations: The steps and functions. The default is all that are declared.
+        *declarations: The steps, functions and entity classes. The default is all that are declared.
         client: The client to use. The default comes from the environment.
 
     Raises:
@@ -37,10 +37,24 @@ def register(*declarations: Declaration, client: Client | None = None) -> None:
         PermissionDenied: The caller may not change a trigger or a step's defaults.
         ClusterError: The cluster rejects a declaration, or needs an upgrade.
     """
-    if not (items := declarations or declared()):
+    if not (items := expand(declarations)):
         raise ValueError("no step or function is declared; import the modules that declare them first")
     collect(items)
     Registration(items, strict=True).send_with(client or default_client())
+
+
+def expand(declarations: Iterable[Declaration | type]) -> list[Declaration]:
+    """Replaces each entity class with its methods. An empty list selects all declarations of the process."""
+    items: list[Declaration] = []
+    for item in declarations:
+        if isinstance(item, type) and item in declared_entities:
+            items += declared_entities[item].values()
+        elif isinstance(item, Step | Function):
+            items.append(item)
+        else:
+            advice = "requests and signals need not be listed"
+            raise TypeError(f"{item!r} is not a @pawl.step, a @pawl.function or a @pawl.entity; {advice}")
+    return items or declared()
 
 
 def collect(declarations: Iterable[Declaration]) -> tuple[dict[str, StepCode], dict[str, Code]]:
@@ -49,8 +63,6 @@ def collect(declarations: Iterable[Declaration]) -> tuple[dict[str, StepCode], d
     functions: dict[str, Code] = {}
     owners: dict[str, Declaration] = {}
     for item in dict.fromkeys(declarations):
-        if not isinstance(item, Step | Function):
-            raise TypeError(f"{item!r} is not a @pawl.step or a @pawl.function")
         for queue in (item.queue, *item.was):
             if queue in owners:
                 raise ValueError(
@@ -91,9 +103,8 @@ class Registration:
             if isinstance(item, Step):
                 self._steps += [(name, item) for name in (item.name, *item.was)]
                 continue
-            request = pb.RegisterFunctionRequest(
-                name=item.name, version=item.version, protocol=PROTOCOL, triggers=item._trigger_list()
-            )
+            request = pb.RegisterFunctionRequest(protocol=PROTOCOL, triggers=item._trigger_list())
+            request.MergeFrom(item._registration())
             if not triggers:
                 request.ClearField("triggers")
             self._functions.append((item, request))
@@ -110,7 +121,7 @@ class Registration:
                 await self._send_function(channel, request)
             except ClusterError as error:
                 error.message = f"register function {function.name}: {error.message}"
-                if error.code == "invalid_definition":
+                if error.code in ("invalid_definition", "malformed", "conflict"):
                     error.message = f"{function._origin}: {error.message}"
                 raise
 
@@ -132,6 +143,8 @@ class Registration:
     async def _send_function(self, channel: Channel, request: pb.RegisterFunctionRequest) -> None:
         if request.triggers.triggers:
             await channel.require("triggers")
+        if request.entity or request.requests:
+            await channel.require("interaction")
         deadline, backoff = 0.0, Backoff(0.02, 0.5)
         while True:
             try:

@@ -11,7 +11,7 @@ import math
 import os
 import time
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 
 from pawl._context import freeze_context
@@ -62,11 +62,18 @@ class Options:
     resources: Resources = field(default_factory=Resources)
     middleware: tuple[Middleware, ...] = ()
     on_stall: Callable[[Stall], None] = _ignore
+    step_domain: str = ""
     # Hooks of the test kit, which run on the I/O thread.
     check_replay: bool = False
     intercept: Callable[[StepCode], StepCode] = lambda code: code
     crashes_after: Callable[[Attempt], bool | None] = _ignore
     on_crash: Callable[[str], None] = _ignore  # receives the name of the crashed worker
+
+    def queues(self, steps: Collection[str], functions: Collection[str]) -> list[str]:
+        """Returns the queues of a worker that serves these names."""
+        prefix = f"{self.domain}:" if self.domain else ""
+        pinned = {f"{self.step_domain}:{name}" for name in steps if self.step_domain}
+        return sorted(pinned | {prefix + name for name in (*steps, *functions)})
 
 
 @dataclass(slots=True, eq=False)
@@ -134,11 +141,11 @@ class WorkStream:
     def attach(self, stream: Stream) -> None:
         """Sends the Hello of a new stream, and queues all unanswered reports again."""
         self._streams += 1
-        prefix, lease = f"{self.options.domain}:" if self.options.domain else "", self.options.lease_time
+        lease = self.options.lease_time
         hello = Hello(
             worker=self.name,
             stream=self._streams,
-            queues=sorted(prefix + name for name in (*self.steps, *self.functions)),
+            queues=self.options.queues(self.steps, self.functions),
             return_others=True,
             lease_millis=15_000 if lease is None else round(lease * 1000),
             lease_overrides=bool(lease),
@@ -321,7 +328,7 @@ class WorkStream:
         job.queued_call = task.step and not task.definition == task.ref == task.type  # A job has the name of its step.
         job.value_seed, attempt.compensated_key = task.value_seed, task.compensated_key
         attempt.context, attempt._checkpoint = freeze_context(task.context), task.checkpoint
-        job.trace = task.traceparent, task.tracestate
+        job.trace, job.entity_state = (task.traceparent, task.tracestate), task.entity_state
         if self.leaving:
             self._return(job)
             return

@@ -24,14 +24,13 @@ from pawl._origin import Origin
 from pawl._replay.foreign_threads import watch_threads
 from pawl._replay.invocation import Code, silence_replays
 from pawl._resources import ResourceOption, Resources
-from pawl._targets import declared
 from pawl._threads import Mailbox, engine, log, start_loop
 from pawl._transport.channel import Channel
 from pawl._transport.nodes import Backoff
 from pawl._worker.attempt import TaskLogHandler
 from pawl._worker.job import StepCode
 from pawl._worker.middleware import Middleware
-from pawl._worker.registration import Declaration, Registration, bind_methods, collect
+from pawl._worker.registration import Declaration, Registration, bind_methods, collect, expand
 from pawl._worker.stall import Stall, in_background
 from pawl._worker.work_stream import MAX_LEASES, Options, WorkStream
 from pawl.api.v1.worker_pb2 import WorkRequest, WorkResponse
@@ -60,7 +59,7 @@ class Program:
 
 
 class Worker:
-    """Serves steps and functions: the given ones, or else all that are declared when it starts.
+    """Serves steps, functions and entities: the given ones, or else all that are declared when it starts.
 
     Use `run` in a worker process, `with` to serve in the background, or `async with` to also run async def steps on
     the caller's event loop. A worker can start again after it has stopped. It does not run in a forked child.
@@ -79,6 +78,8 @@ class Worker:
         middleware: Callables that take an `Attempt` and return a sync or async context manager. They wrap each
             attempt of a step, the first outermost. Their exceptions count as those of the step.
         on_stall: A def function that receives each `Stall` on a background thread. Its exceptions are logged.
+        step_domain: A domain in which the worker also serves its steps, such as the host name. A step can return
+            `attempt().step_domain`, so that the function can run later steps there with `options(domain=...)`.
 
     Raises:
         TypeError, ValueError: An option is invalid. Starting the worker raises them for an invalid declaration.
@@ -88,7 +89,7 @@ class Worker:
 
     def __init__(
         self,
-        *declarations: Declaration,
+        *declarations: Declaration | type,
         client: Client | AsyncClient | None = None,
         concurrency: int = 64,
         name: str = "",
@@ -100,8 +101,11 @@ class Worker:
         resources: ResourceOption = (),
         middleware: Iterable[Middleware] = (),
         on_stall: Callable[[Stall], object] | None = None,
+        step_domain: str = "",
     ) -> None:
         _check_hooks(middleware := tuple(middleware), on_stall)
+        if not isinstance(step_domain, str) or ":" in step_domain:
+            raise ValueError(f"step_domain is {step_domain!r}; use a string without a colon")
         if not 1 <= concurrency <= MAX_LEASES:
             raise ValueError(f"concurrency is {concurrency}; it must be from 1 to {MAX_LEASES}")
         lease = None if lease_time is None else to_seconds(lease_time)
@@ -113,6 +117,7 @@ class Worker:
         self._name = name[:_MAX_NAME]
         self._drain = to_seconds(drain_timeout)
         self._options = Options(name, domain, concurrency, lease, eager_replay, keep, Resources(resources), middleware)
+        self._options.step_domain = step_domain
         if on_stall is not None:
             self._options.on_stall = in_background(on_stall)
         self._loop: asyncio.AbstractEventLoop | None = None
@@ -165,7 +170,7 @@ class Worker:
             await asyncio.shield(asyncio.wrap_future(service.ended))
 
     def _program(self) -> Program:
-        declarations = list(self._declarations or declared())
+        declarations = expand(self._declarations)
         steps, functions = collect(declarations)
         bind_methods(declarations, self._options.resources, required=True)
         return Program(declarations, steps, functions, Registration(declarations), replace(self._options))
@@ -178,8 +183,10 @@ class Worker:
         ):
             raise RuntimeError("the worker is already running")
         program, self._loop = self._program(), loop
-        if not 0 < (count := len(program.steps) + len(program.functions)) <= _MAX_QUEUES:
+        if not 0 < (count := len(program.options.queues(program.steps, program.functions))) <= _MAX_QUEUES:
             advice = "import the modules that declare them first" if count == 0 else "divide them among several workers"
+            if count and program.options.step_domain:
+                advice += " (each step counts twice with a step_domain)"
             raise ValueError(f"a worker serves 1 to {_MAX_QUEUES} steps and functions, but has {count}; {advice}")
         silence_replays()
         watch_threads()
@@ -375,7 +382,7 @@ class Service:
         return time.monotonic() - self._refused_since < _CREDENTIAL_SECONDS
 
 
-def serve(*declarations: Declaration, **options: Any) -> None:
+def serve(*declarations: Declaration | type, **options: Any) -> None:
     """Serves all declared steps and functions, or the given ones, until SIGTERM or SIGINT.
 
     It connects to PAWL_ADDR, and takes the options of `Worker`. If the program has not configured logging, it logs

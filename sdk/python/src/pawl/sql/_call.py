@@ -12,7 +12,7 @@ from pawl._errors import PayloadError, Terminal
 from pawl._origin import Origin
 from pawl._payload import explain
 from pawl._targets import Step, step
-from pawl._worker.attempt import _MAX_NESTING, _nesting, current_attempt, in_transaction
+from pawl._worker.attempt import _MAX_NESTING, _nesting, current_attempt, in_transaction, mask_callback_urls
 from pawl._worker.job import _CodeMismatch
 
 AnyStep = Step[..., Any, Any]
@@ -35,6 +35,7 @@ def declare(body: Callable[..., Any], wrapper: Any, options: dict[str, Any]) -> 
     functools.update_wrapper(wrapper, body)
     wrapper.__signature__ = signature.replace(parameters=parameters[1:])
     declared: AnyStep = step(**options)(wrapper)
+    declared._transactional = True
     return declared
 
 
@@ -61,7 +62,7 @@ def encode(declared: AnyStep, value: Any) -> str:
         if _nesting(json.loads(text)) > _MAX_NESTING:
             raise PayloadError(f"the JSON is nested deeper than {_MAX_NESTING} levels")
         declared._result.decode(text)
-        return text
+    return text if (attempt := current_attempt.get()) is None else mask_callback_urls(attempt, text)
 
 
 def decode(declared: AnyStep, text: str) -> Any:

@@ -1,0 +1,55 @@
+"""Decodes requests and callbacks, and rejects invalid ones before the function sees them."""
+
+import contextvars
+from dataclasses import dataclass
+from heapq import heappop
+from typing import Any
+
+from pawl._envelope import decode_unwrapped, split_object
+from pawl._errors import PayloadError
+from pawl._payload import Decoder, explain, shorten
+from pawl._replay.journal import Journal
+from pawl._replay.outbox import Queue
+from pawl._replay.records import OPEN, REQUEST, Record
+from pawl._values.tags import TAGS_KEY
+from pawl.api.v1.function_pb2 import CallNote
+
+
+@dataclass
+class Validation:
+    """Validates the next result. It is a runnable item, because validators must not run on the I/O thread."""
+
+    journal: Journal
+    outbox: Queue
+    decoder: Decoder
+    inline = True
+
+    def resume(self) -> None:
+        record = self.journal.results[0][1]
+        record.unvalidated = False
+        note = CallNote(ref=record.ref, kind=CallNote.ACCEPTED)
+        try:
+            contextvars.Context().run(decode_message, record, self.decoder)
+        except BaseException as error:  # A validator may raise anything, and the sender must not stall the function.
+            note.kind = CallNote.REJECTED_SIGNAL
+            note.reason = shorten(str(error)) if isinstance(error, PayloadError) else explain(error)
+            heappop(self.journal.results)
+            record.outcome, record.entry, record.output, record.request = OPEN, 0, "", ""
+            self.journal.open[record.ref] = record
+        self.outbox.appendleft(note)
+
+
+def decode_message(record: Record, decoder: Decoder) -> tuple[Any, str]:
+    """Returns the value of a signal, request or callback, and a payload from which Decoder.parse reads its JSON."""
+    text = record.output
+    if record.kind == REQUEST:
+        members = split_object(text)
+        if (text := members.get("payload", "null")) != "null":
+            value = decode_unwrapped(decoder, text, members.get(TAGS_KEY, ""))
+            return value, text if text[0] == "{" else '{"result":' + text + "}"
+    elif text != '{"result":null}':
+        return decoder.decode(text), text
+    try:
+        return decoder.exact("null"), '{"result":null}'
+    except PayloadError:  # For a type that excludes None, null means that the sender passed no payload.
+        return decoder.exact("{}"), "{}"
