@@ -109,6 +109,7 @@ func everyCommand() []*Command {
 		&Command{Body: &SetTracing{TracingSettings: sampleAll, Salt: 9}}, &Command{Body: &MarkSpansSent{Number: 9}},
 		&Command{Body: &Signal{Exec: id}, Caller: &remoteCaller}, &Command{Body: &Signal{Exec: id}, Caller: &SpanContext{}},
 		&Command{Body: &CheckpointTask{Task: task, Lease: 7, Number: 2, Value: []byte(`{}`)}}, &Command{Body: &StartExecution{Name: "f", Context: tenantContext}},
+		&Command{Body: registerMethodOfE("m")}, &Command{Body: setEntity("a", `{}`)}, &Command{Body: &DeleteEntity{EntityTarget{"E", "a", true, 3}}},
 		&Command{Body: retriesInCode(1)}, &Command{Body: declare(2, cronAt(2))})
 }
 
@@ -276,7 +277,8 @@ func TestBytesOfRecordsAreForEver(t *testing.T) {
 	declared.must(&StartExecution{Definition: def.JobDefinition("pay"), Context: tenantContext})
 	declared.must(checkpointOf(declared.mustPoll("pay"), 1, `{"page":1}`))
 	rows := map[TableID]int{}
-	for file, state := range map[string]*State{"records.golden": lived(t).a, "records13.golden": f.a, "records14.golden": secrets.a, "records15.golden": declared.a} {
+	for file, state := range map[string]*State{"records.golden": lived(t).a, "records13.golden": f.a, "records14.golden": secrets.a, "records15.golden": declared.a,
+		"records16_entities.golden": livedEntities(t)} {
 		var lines []string
 		for table := range state.View().Tables() {
 			n := 0

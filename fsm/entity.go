@@ -3,7 +3,6 @@ package fsm
 import (
 	"bytes"
 	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/pawlhq/pawl/fsm/expr"
@@ -170,8 +169,8 @@ func (c *SetEntity) refusePlaceholders(s *State) *Rejection {
 	if !bytes.Contains(c.State, []byte("***")) {
 		return nil
 	}
-	if name, ok := placeholderIn(c.State, s.entityMasks(c.Type)); ok {
-		return badField("state", "the masked field ", quote(cut(name)), ` has the placeholder "***"; provide its real value`)
+	if rej := CheckPlaceholders(c.State, s.entityMasks(c.Type)); rej != nil {
+		return rej
 	}
 	if x, ok := s.entities.Get(c.id()); ok && expr.HasEncrypted(x.state.bytes()) {
 		return badField("state", `contains the placeholder "***", which hides a secret in the current state; provide the real value`)
@@ -179,26 +178,15 @@ func (c *SetEntity) refusePlaceholders(s *State) *Rejection {
 	return nil
 }
 
-// placeholderIn returns the name of a masked member, at any depth, whose value is the placeholder.
-func placeholderIn(value []byte, masked []string) (name string, found bool) {
-	switch expr.KindOf(value) {
-	case expr.Map:
-		for name, member := range expr.Members(value) {
-			if string(member) == `"***"` && slices.Contains(masked, name) {
-				return name, true
-			}
-			if name, found := placeholderIn(member, masked); found {
-				return name, true
-			}
-		}
-	case expr.Array:
-		for element := range expr.Elements(value) {
-			if name, found := placeholderIn(element, masked); found {
-				return name, true
-			}
+// CheckPlaceholders rejects a state in which a masked field, at any depth, has the value "***".
+func CheckPlaceholders(state []byte, masked []string) *Rejection {
+	state = alike(state)
+	for _, name := range masked {
+		if bytes.Contains(state, append(expr.AppendString(nil, name), `:"***"`...)) {
+			return badField("state", "the masked field ", quote(cut(name)), ` has the placeholder "***"; provide its real value`)
 		}
 	}
-	return "", false
+	return nil
 }
 
 // DeleteEntity deletes the state of an entity. It is rejected while a call holds the lock. Result.Repeated means that

@@ -15,13 +15,16 @@ const MaxEntityMethods = 1000
 // lists are sorted, and never changed in place.
 type entityType struct {
 	methods []string
-	masked  []string // the maskedFields of all methods
+	masked  []string // the maskedFields of all methods, and retired
+	// retired has the fields that only deleted methods have masked. A field leaves this list when another method masks it.
+	retired []string
 }
 
 func entityTypeFields(f *store.Codec, name *string, x *entityType) {
 	store.Str(f, 1, name)
 	store.Each(f, 2, &x.methods, store.Str)
 	store.Each(f, 3, &x.masked, store.Str)
+	store.Each(f, 4, &x.retired, store.Str)
 }
 
 func noEntityType(name string) *Rejection {
@@ -67,15 +70,17 @@ func (s *State) refreshEntityType(definition string) {
 	if !s.isMethodName(definition) && !slices.Contains(old.methods, changed) {
 		return
 	}
-	var x entityType
+	x := entityType{retired: old.retired}
 	for _, method := range sortedUnion(old.methods, []string{changed}) {
 		for p := range s.functionVersions(join(name, ".", method), 1) { // all versions have the same settings
 			x.methods, x.masked = append(x.methods, method), append(x.masked, p.Masked...)
 		}
 	}
-	if x.masked = sortedUnion(x.masked, nil); len(x.methods) == 0 {
-		x.masked = old.masked
+	if len(x.methods) < len(old.methods) {
+		x.retired = old.masked
 	}
+	x.retired = slices.DeleteFunc(slices.Clone(x.retired), func(field string) bool { return slices.Contains(x.masked, field) })
+	x.masked = sortedUnion(x.masked, x.retired)
 	s.entityTypes.Put(name, x)
 }
 

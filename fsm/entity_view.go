@@ -109,8 +109,24 @@ func (v View) maskedOutput(e *execution, t *task, output []byte) []byte {
 	if e.method == nil || t.ref != def.EntityRef {
 		return v.masked(e, output)
 	}
-	p := v.s().planOf(e)
-	return maskedBy(output, slices.Concat(p.Masked, e.method.masked, v.s().entityMasks(p.Entity)))
+	return maskedBy(output, v.s().stateMasks(e))
+}
+
+// stateMasks returns the masked fields of an execution. For a method, it includes those of the whole entity type.
+func (s *State) stateMasks(e *execution) []string {
+	p := s.planOf(e)
+	if e.method == nil {
+		return p.Masked
+	}
+	return slices.Concat(p.Masked, e.method.masked, s.entityMasks(p.Entity))
+}
+
+// exportedOutput returns the output of a task for another execution, such as a failure workflow.
+func (s *State) exportedOutput(e *execution, t *task) Data {
+	if e.method == nil || t.ref != def.EntityRef {
+		return t.output
+	}
+	return raw(maskedBy(t.output.bytes(), s.stateMasks(e)))
 }
 
 // entityLabel names an entity in a message.

@@ -456,6 +456,9 @@ func (c *chaos) command() *Command {
 }
 
 func (c *chaos) body() Body {
+	if c.a.since(Interaction) && c.r.IntN(100) == 0 {
+		return c.entityChange()
+	}
 	if c.a.since(Checkpoints) && c.r.IntN(25) == 0 {
 		return c.declarationOrCheckpoint()
 	}

@@ -225,7 +225,7 @@ func (s *State) wholeTask(e *execution, t *task, defined bool, r *rendering) ([]
 		domain = ""
 	}
 	o.text("domain", domain)
-	err := cmp.Or(o.payload(s.shownInput(e, t), r, "inputData", "input"), o.payload(s.dataValue(e, t, t.output), r, "outputData", "output"))
+	err := cmp.Or(o.payload(s.shownInput(e, t), r, "inputData", "input"), o.payload(s.dataValue(e, t, s.exportedOutput(e, t)), r, "outputData", "output"))
 	if err != nil {
 		return nil, err
 	}

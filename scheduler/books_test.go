@@ -134,6 +134,8 @@ func TestStampFollowsCommands(t *testing.T) {
 		{"progress", &fsm.ProgressTask{Task: task}, "1:a"},
 		{"return", &fsm.ReturnLease{Task: task}, "1:a"},
 		{"update", &fsm.UpdateTask{Task: task}, "2:b 3:c"},
+		{"return of a method", &fsm.AdvanceFunction{Task: task, Then: fsm.ThenReturn}, "2:b 3:c"},
+		{"suspension", &fsm.AdvanceFunction{Task: task, Then: fsm.ThenSuspend}, ""},
 		{"unknown task", &fsm.CompleteTask{Task: fsm.TaskID{Serial: 9}}, ""},
 		{"start", &fsm.StartExecution{Name: "d"}, "3:c"},
 		{"start of a version", &fsm.StartExecution{Name: "d", Version: 1}, "2:b"},

@@ -91,6 +91,14 @@ func argumentOffers(cmd *cobra.Command, word string) offers {
 		return fromCluster(executionOffers)
 	case "TASK":
 		return fromCluster(taskOffers)
+	case "TYPE":
+		return fromCluster(entityTypeOffers)
+	case "KEY":
+		if nounOf(cmd) == "entity" {
+			return fromCluster(entityKeyOffers)
+		}
+	case "METHOD":
+		return fromCluster(entityMethodOffers)
 	case "LANGUAGE":
 		return fixedOffers(scaffold.Languages()...)
 	case "REF":

@@ -78,6 +78,10 @@ func effectOfRequest(ctx context.Context, c *pawl.Client, req proto.Message) (st
 		return wouldOpen(ctx, c, r)
 	case *apiv1.ClosePolicyRequest:
 		return wouldClose(ctx, c, r)
+	case *apiv1.SetEntityRequest:
+		return wouldSetEntity(ctx, c, r)
+	case *apiv1.DeleteEntityRequest:
+		return wouldDeleteEntity(ctx, c, r)
 	case *apiv1.PublishRequest:
 		return wouldPublish(ctx, c, r)
 	case *apiv1.DropNoticesRequest:

@@ -338,6 +338,7 @@ func newExecutionGet(g *globals) *cobra.Command {
 				if err := printExecution(g, cmd, res.Execution, reason); err != nil {
 					return err
 				}
+				printFields(cmd.OutOrStdout(), [][2]string{{"entity", calledEntity(ctx, c, res.Execution)}})
 				for _, m := range res.UnreadMessages {
 					label := "message"
 					if m.Name != "" {

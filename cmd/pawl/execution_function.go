@@ -77,7 +77,7 @@ func functionActivity(ctx context.Context, c *pawl.Client, e *apiv1.Execution) s
 	}
 	res, _ := c.Executions().Explain(ctx, &apiv1.ExplainExecutionRequest{Id: e.Id, Ref: def.FunctionRef}) // the status is useful without it
 	for _, r := range res.GetReasons() {
-		if r.Kind == fsm.WhyCalls || r.Kind == fsm.WhyStalled {
+		if r.Kind == fsm.WhyCalls || r.Kind == fsm.WhyEntity || r.Kind == fsm.WhyStalled {
 			first, _, _ := strings.Cut(r.Text, "\n") // "why" prints the stack trace
 			return first
 		}

@@ -105,7 +105,7 @@ func (h *hints) ofAnswer(answer any) {
 		if a.GetFailedCompensations() > 0 && a.GetStatus() >= apiv1.Execution_COMPLETED {
 			h.add("execution compensate", a.Id)
 		}
-		if a.GetCompensated() && hasFailed(a) { // a retry would be refused
+		if (a.GetCompensated() || nounOf(h.cmd) == "entity") && hasFailed(a) { // a retry would be refused
 			h.add("execution get --tasks", a.Id)
 			h.add("execution restart", a.Id)
 			return
@@ -189,6 +189,8 @@ func (h *hints) ofWaiting(res *apiv1.ExplainExecutionResponse) {
 		case r.Kind == fsm.WhyNoWorker, r.Kind == fsm.WhyBehind:
 			h.add("queue list")
 			h.add("worker run --help")
+		case r.Kind == fsm.WhyEntity && len(r.Of) > 0:
+			h.add("execution why", executionOfTask(r.Of[0]))
 		case r.Kind == fsm.WhyQueuePaused:
 			h.add("queue resume", r.Queue)
 		case r.Kind == fsm.WhyCalls, r.Kind == fsm.WhyCanceling, r.Kind == fsm.WhyUnreadMessages,
@@ -237,6 +239,10 @@ func (h *hints) ofCommand() {
 	case verb == "logs" && of == "TASK":
 		h.add("task get", args[0])
 	case h.cmd.Flag("dry-run") == nil, verb == "apply": // nothing changed, or each document is reported
+	case noun == "entity" && verb == "delete":
+		h.add(deleteCallsCommand(args[0], args[1]))
+	case noun == "entity":
+		h.add("entity get", args[0], args[1])
 	case noun == "human":
 		h.list()
 	case noun == "policy" && verb == "open" && keyFlag(h.cmd) != nil:

@@ -66,7 +66,7 @@ For the codes 64 to 74, see "pawl server --help".`,
 	g.flags(root)
 	root.AddCommand(
 		newDev(g), newServer(), newDemo(g), newSandbox(), newChaos(g), newBench(g), newTop(g),
-		newDefinition(g), newExecution(g), newTask(g), newHuman(g), newWorker(g), newQueue(g), newPolicy(g), newSchedule(g), newHandler(g), newListener(g),
+		newDefinition(g), newExecution(g), newEntity(g), newTask(g), newHuman(g), newWorker(g), newQueue(g), newPolicy(g), newSchedule(g), newHandler(g), newListener(g),
 		newIntegration(g), newSchema(g), newSecret(g), newEnv(g), newImport(g), newCluster(g), newNode(g), newRetention(g), newBackup(g), newDoctor(g), newVersion(g), newEvalWorker(),
 	)
 	root.AddCommand(newContext(g), newReady(g), newNew(g))

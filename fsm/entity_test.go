@@ -1,0 +1,367 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/fsm/store"
+)
+
+// entityRig has the entity type E with the methods m and n, and the function f.
+type entityRig struct{ *twin }
+
+func registerMethodOfE(method string) *RegisterFunction {
+	return &RegisterFunction{Name: "E." + method, Entity: "E", Version: 1, Protocol: 2}
+}
+
+func newEntityRig(w *twin) entityRig {
+	w.must(registerMethodOfE("m"))
+	w.must(registerMethodOfE("n"))
+	w.must(&RegisterFunction{Name: "f", Version: 1, Protocol: 2})
+	return entityRig{w}
+}
+
+func entityInput(key string) []byte { return []byte(`{"entityKey":"` + key + `"}`) }
+
+func entityChild(key string) Call {
+	return Call{Kind: def.CallChild, Ref: key, Name: "E.m", Input: entityInput(key)}
+}
+
+func setEntity(key, state string) *SetEntity {
+	return &SetEntity{EntityTarget{Type: "E", Key: key}, []byte(state)}
+}
+
+func editedMethod(method, field, value string) *PutDefinition {
+	return &PutDefinition{Source: expr.SetKey(def.MethodDefinition("E", "E."+method, 1), field, []byte(value)), Overwrite: true}
+}
+
+func (w entityRig) enqueue(key string) ExecID { return w.start("E.m", string(entityInput(key))) }
+
+func (w entityRig) leaseFrom(q Queue) protocol2Run {
+	w.t.Helper()
+	l := w.mustPoll(q)
+	return protocol2Run{&functionRun{twin: w.twin, id: l.Task.Exec, lease: l}}
+}
+
+// next leases a call of m, and checks the state that it receives.
+func (w entityRig) next(state string) protocol2Run {
+	w.t.Helper()
+	f := w.leaseFrom("E.m.v1")
+	if string(f.lease.EntityState) != state || f.lease.Replay {
+		w.t.Fatalf("got the state %s and replay %t, want %s without a replay", f.lease.EntityState, f.lease.Replay, state)
+	}
+	return f
+}
+
+// hold starts and leases a call of an entity without a state.
+func (w entityRig) hold(key string) protocol2Run {
+	w.t.Helper()
+	w.enqueue(key)
+	return w.next(`{}`)
+}
+
+func (w entityRig) wantBlocked(id ExecID, why string) {
+	w.t.Helper()
+	policyRig{w.twin}.wantWhy(id, WhyEntity, why)
+}
+
+func (w entityRig) wantState(key, want string) EntityInfo {
+	w.t.Helper()
+	got, rej := w.a.View().Entity("E", key)
+	if rej != nil || string(got.State) != want {
+		w.t.Fatalf("got the state %s and %v, want %s", got.State, rej, want)
+	}
+	return got
+}
+
+func (f protocol2Run) commitState(state string) {
+	f.t.Helper()
+	f.report(AdvanceFunction{Then: ThenReturn, EntityState: []byte(state)})
+}
+
+// livedEntities returns a State with rows in all tables of entities.
+func livedEntities(t *testing.T) *State {
+	w := newEntityRig(newTwin(t))
+	w.must(setEntity("b", `{"n":1}`))
+	f := w.hold("a")
+	f.record(localStep("pay"))
+	w.enqueue("a")
+	w.must(&TerminateExecution{Exec: f.id})
+	return w.a
+}
+
+func TestEntityCallCommitsItsStateWithItsResult(t *testing.T) {
+	w := newEntityRig(newTwin(t))
+	f := w.hold("7")
+	w.wantBlocked(w.start("E.m", `{"entityKey":7}`), f.id.String())
+	detached := entityChild("7")
+	detached.Kind = def.CallStart
+	f.record(detached)
+	if got := w.wantState("7", ""); got.Running.Exec != f.id || got.WaitingCount != 2 || len(got.Waiting) != 2 {
+		t.Fatalf("got %+v, want the holder and two waiting calls", got)
+	}
+	f.commitState(`{"n":1}`)
+	second := w.next(`{"n":1}`)
+	second.wantCalls(`$entity completed {"n":1}`)
+	second.commitState(`{"n":2}`)
+	f.commitState(`{"n":1}`) // repeated after a lost response
+	w.wantState("7", `{"n":2}`)
+	w.next(`{"n":2}`).report(AdvanceFunction{Then: ThenReturn, DeleteEntity: true})
+	w.hold("7").commitState("")
+	w.wantState("7", "")
+}
+
+func TestEntityFailureKeepsTheStateAndReleasesTheLockAfterCompensations(t *testing.T) {
+	for want, end := range map[string]func(protocol2Run){
+		"declined":                 func(f protocol2Run) { f.then(ThenFail) },
+		"unwanted":                 func(f protocol2Run) { f.force() },
+		"a method cannot continue": func(f protocol2Run) { f.then(ThenContinue) },
+		`"type":"TooLarge"`:        func(f protocol2Run) { f.commitState(`{"a":"` + strings.Repeat("x", MaxEntityState) + `"}`) },
+		"bad output": func(f protocol2Run) {
+			f.commitState(`{"n":1}`)
+			for check := range f.a.View().SchemaChecks() {
+				f.must(&AnswerSchemaCheck{Exec: f.id, Proof: Proof{Sum: check.Sum, Fault: "bad output"}})
+			}
+		},
+	} {
+		w := newEntityRig(newTwin(t))
+		w.must(editedMethod("m", "outputSchema", `{"name":"S","type":"JSON","data":{"type":"object"}}`))
+		f, waiter := w.hold("a"), w.enqueue("a")
+		f.record(undoOf("1"))
+		end(f)
+		w.wantBlocked(waiter, "is compensating")
+		w.complete(w.mustPoll("undo"), `{}`)
+		if x := w.execution(f.id); !strings.Contains(x.Reason+string(x.Output), want) {
+			t.Errorf("got %q and %s, want %q", x.Reason, x.Output, want)
+		}
+		w.next(`{}`)
+	}
+}
+
+func TestEntityWaitsForTheStepOfATerminatedCall(t *testing.T) {
+	for _, deleted := range []bool{false, true} {
+		w := newEntityRig(newTwin(t))
+		f, waiter := w.hold("a"), w.enqueue("a")
+		f.record(callNamed(def.CallChild, "f"))
+		child := f.leaseChild()
+		step := child.record(localStep("pay"))[0]
+		if deleted {
+			w.must(&DeleteExecution{Exec: f.id, Force: true})
+		} else {
+			w.must(&TerminateExecution{Exec: f.id})
+		}
+		w.tick(step.ResponseMillis - 1)
+		if w.wantBlocked(waiter, "may still be running"); deleted {
+			w.tick(1000)
+		} else {
+			child.finish(step, `{}`)
+		}
+		w.next(`{}`)
+	}
+}
+
+func TestEntityQueueKeepsPausedCallsAndDropsCanceledOnes(t *testing.T) {
+	w := newEntityRig(newTwin(t))
+	f, canceled, paused, last := w.hold("a"), w.enqueue("a"), w.enqueue("a"), w.enqueue("a")
+	w.must(&CancelExecution{Exec: canceled})
+	w.must(&PauseExecution{Exec: paused})
+	f.commitState(`{"n":1}`)
+	w.wantBlocked(last, paused.String()+" holds the lock and is paused")
+	w.must(&ResumeExecution{Exec: paused})
+	if got := w.next(`{"n":1}`).id; got != paused {
+		t.Errorf("got the call %s, want %s", got, paused)
+	}
+}
+
+func TestEntityRepairsTakeTheLockOrAreRefused(t *testing.T) {
+	w := newEntityRig(newTwin(t))
+	f := w.hold("a")
+	wantRejected(t, w.do(&UpgradeExecution{Exec: f.id, Input: entityInput("b")}), Malformed, "another entity")
+	f.then(ThenFail)
+	for _, b := range []Body{&RetryExecution{Exec: f.id}, &RerunExecution{Exec: f.id}, &RerunExecution{Exec: f.id, Task: f.lease.Task}} {
+		wantRejected(t, w.do(b), Conflict, "call the method again")
+	}
+	other := w.hold("a")
+	w.must(&RestartExecution{Exec: f.id})
+	other.commitState(`{"n":1}`)
+	w.next(`{"n":1}`).record(undoOf("1"))
+	w.must(&TerminateExecution{Exec: f.id})
+	holder := w.enqueue("a")
+	w.must(&CompensateExecution{Exec: f.id})
+	w.wantBlocked(f.id, holder.String())
+	w.next(`{"n":1}`).commitState("")
+	w.wantBlocked(w.enqueue("a"), f.id.String())
+	w.complete(w.mustPoll("undo"), `{}`)
+	w.next(`{"n":1}`)
+}
+
+func TestEntityCallIsReplacedByTheRetryOfItsParent(t *testing.T) {
+	for _, paid := range []bool{false, true} {
+		w := newEntityRig(newTwin(t))
+		parent := protocol2Run{w.startFunction("f")}
+		parent.record(entityChild("a"))
+		f := w.next(`{}`)
+		if paid {
+			f.finish(f.record(localStep("pay"))[0], `{}`)
+		}
+		f.then(ThenFail)
+		parent.report(AdvanceFunction{Then: ThenFail, Cause: "a"})
+		w.must(setEntity("a", `{"n":1}`))
+		if res := w.do(&RetryExecution{Exec: parent.id}); paid {
+			wantRejected(t, res, Conflict, "would repeat them")
+		} else if w.next(`{"n":1}`).id == f.id {
+			t.Error("the retry resumed the failed call")
+		}
+	}
+}
+
+func TestEntityCycleFailsItsLastCall(t *testing.T) {
+	for length := 1; length <= 3; length++ {
+		w := newEntityRig(newTwin(t))
+		var holders []protocol2Run
+		for i := range length {
+			holders = append(holders, w.hold(strconv.Itoa(i)))
+		}
+		for i, f := range holders {
+			f.record(callNamed(def.CallChild, "f"))
+			between := f.leaseChild()
+			between.record(entityChild(strconv.Itoa((i + 1) % length)))
+			page, _ := w.a.View().Calls(CallQuery{Exec: between.id})
+			c := page.Calls[0]
+			if got := strings.HasPrefix(c.Reason, "Deadlock: ") && strings.Contains(string(c.Output), `"type":"Deadlock"`); got != (i == length-1) {
+				t.Errorf("call %d of %d: got %+v", i+1, length, c)
+			}
+		}
+	}
+}
+
+func TestEntityCycleThroughAPolicyIsBroken(t *testing.T) {
+	w := newEntityRig(newTwin(t))
+	policyRig(w).policy(`"workflows":["f"],"concurrency":1`)
+	function, method := protocol2Run{w.startFunction("f")}, w.hold("a")
+	method.record(callNamed(def.CallChild, "f"))
+	w.tick(deadlockDelay)
+	function.record(entityChild("a"))
+	w.tick(deadlockDelay)
+	method.wantCalls("$entity completed", "f failed 1")
+}
+
+func TestEntityKeysAndDefinitionsAreChecked(t *testing.T) {
+	w := newEntityRig(newTwin(t))
+	for _, input := range []string{``, `{"entityKey":""}`, `{"entityKey":1.5}`, `{"entityKey":null}`, string(entityInput(strings.Repeat("k", 256)))} {
+		wantRejected(t, w.do(&StartExecution{Name: "E.m", Input: []byte(input)}), Malformed, "input.entityKey")
+	}
+	f := protocol2Run{w.startFunction("f")}
+	f.record(Call{Kind: def.CallChild, Ref: "c", Name: "E.m", Input: entityInput("")})
+	f.wantCalls(`c failed 1 {"error":{"type":"BadRequest","message":"input.entityKey: must not be empty"}}`)
+	wantRejected(t, f.tryReport(AdvanceFunction{Then: ThenReturn, DeleteEntity: true}), Malformed, "only for a method")
+	w.must(&RegisterFunction{Name: "E.plain", Version: 1})
+	wantRejected(t, w.do(registerMethodOfE("plain")), Conflict, "not a method")
+	wantRejected(t, w.do(&RegisterFunction{Name: "E.m", Version: 1}), Conflict, "is a method")
+	for _, b := range []Body{
+		&PutDefinition{Source: def.FunctionDefinition("E.m", 2)}, editedMethod("plain", "description", `""`),
+		&StartExecution{Definition: def.MethodDefinition("E", "E.m", 1), Input: entityInput("a")},
+	} {
+		wantRejected(t, w.do(b), InvalidDefinition, entityOptionPath)
+	}
+	wantRejected(t, w.do(editedMethod("m", "rateLimitConfig", `{"rateLimitKey":"k","concurrentExecLimit":1}`)), InvalidDefinition, methodLimitAdvice)
+	wantRejected(t, w.do(&PutPolicy{Source: []byte(`{"policy":"p","workflows":["E.m"],"concurrency":1}`)}), InvalidDefinition, methodLimitAdvice)
+
+	old := newTwin(t)
+	old.a.version, old.b.version = Version15, Version15
+	wantRejected(t, old.do(registerMethodOfE("m")), Conflict, "upgraded")
+	wantRejected(t, old.do(editedMethod("m", "description", `""`)), InvalidDefinition, "keepSignals")
+}
+
+func TestEntityStateIsMaskedAndOutlivesItsCalls(t *testing.T) {
+	base, archive := leavers(t)
+	w := newEntityRig(base)
+	w.must(editedMethod("n", "maskedFields", `["pin"]`))
+	const state, masked = `{"cards":[{"pin":"hidden"}]}`, `{"cards":[{"pin":"***"}]}`
+	w.must(setEntity("a", state))
+	wantRejected(t, w.do(setEntity("a", `{"cards": [{"pin" : "***"}]}`)), Malformed, `"pin"`)
+	id := w.enqueue("a")
+	w.next(state).commitState("")
+	reader := w.must(&StartExecution{Definition: []byte(workflow("reader",
+		`{"name":"g","taskReferenceName":"g","type":"GET_WORKFLOW","inputParameters":{"includeTasks":true,"id":"`+id.String()+`"}}`))}).Exec
+	if got := w.execution(reader).Output; !strings.Contains(string(got), masked) {
+		t.Errorf("GET_WORKFLOW: got %s, want %s in it", got, masked)
+	}
+	w.archiveAll()
+	shelf := New(1).View().Shelf()
+	if err := shelf.Lay(archive.kept[id]); err != nil {
+		t.Fatal(err)
+	}
+	if got := slices.Collect(shelf.View().Tasks(id, 0))[1].Output; string(got) != masked {
+		t.Errorf("the archived call has %s, want %s", got, masked)
+	}
+	w.recall(archive.kept[id])
+	w.must(&RestartExecution{Exec: id})
+	w.next(state)
+	w.must(&DeleteDefinition{Name: "E.n", Version: 1})
+	w.wantState("a", masked)
+	w.must(&DeleteDefinition{Name: "E.m", Version: 1})
+	w.wantState("a", masked)
+}
+
+func TestEntityDeletionIsErasedFromSpilledPages(t *testing.T) {
+	w, disk := newEntityRig(newTwin(t)), newSpillRecorder()
+	for _, key := range []string{"a", "b", "c"} {
+		w.must(setEntity(key, `{"customer":"`+strings.Repeat(key, 1000)+`"}`))
+	}
+	w.a.packUntil(3*packing.Rest, disk.spill)
+	w.must(&DeleteEntity{EntityTarget{Type: "E", Key: "a"}})
+	for first := true; w.a.Scrub(PackStep{Most: 100, Spill: disk.spill}, first); first = false {
+	}
+	if got := strings.Count(string(disk.referencedBy(w.a)), "customer"); got != 2 {
+		t.Errorf("got %d states in pages, want 2", got)
+	}
+}
+
+func TestEntityWithAFullQueueRefusesClients(t *testing.T) {
+	s, call := New(1), &Command{Body: &StartExecution{Name: "E.m", Input: entityInput("a")}}
+	mustApply(s, &Entry{Commands: []*Command{{Body: registerMethodOfE("m")}, call}})
+	for range MaxEntityWaiters / 100 {
+		mustApply(s, &Entry{Commands: slices.Repeat([]*Command{call}, 100)})
+	}
+	if rej := s.Apply(s.index+1, &Entry{Commands: []*Command{call}}).Results[0].Rejection; rej == nil || rej.Code != Exhausted || rej.RetryAfter == 0 {
+		t.Errorf("got %+v, want a retryable refusal", rej)
+	}
+	mustApply(s, &Entry{Commands: []*Command{{Body: &StartExecution{Name: "E.m", Input: entityInput("b")}}}})
+}
+
+// PAWL_ENTITIES sets the number of entities.
+func TestIdleEntitiesFitTheirMemoryBudget(t *testing.T) {
+	count, err := strconv.Atoi(cmp.Or(os.Getenv("PAWL_ENTITIES"), "5000"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	before, s, spilled := heapMiB(), New(1), 0
+	discard := func(b []byte) store.Spilled {
+		size := len(b)
+		spilled += size
+		return func() []byte { panic(fmt.Sprint("an idle page was read; size ", size)) }
+	}
+	mustApply(s, &Entry{Commands: []*Command{{Body: registerMethodOfE("m")}}})
+	state, now := `{"a":"`+strings.Repeat("x", 1016)+`"}`, int64(0)
+	for i := range count {
+		mustApply(s, &Entry{Commands: []*Command{{Body: setEntity(fmt.Sprintf("%036d", uint32(i)*2654435761), state)}}})
+		for end := now + 2*packing.Rest; (count-1-i)%100_000 == 0 && now < end; {
+			for now += packing.Rest; s.Pack(PackStep{Now: now, Most: 4096, Spill: discard}); {
+			}
+		}
+	}
+	each := (heapMiB() - before) * (1 << 20) / float64(count)
+	runtime.KeepAlive(s)
+	if t.Logf("%d entities take %.0f bytes of heap each", count, each); each > 400 || spilled < count*len(state) {
+		t.Errorf("got %.0f bytes each and %d spilled bytes, want at most 400 and all states spilled", each, spilled)
+	}
+}
