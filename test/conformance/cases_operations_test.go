@@ -307,3 +307,20 @@ func caseRerunWithInput(r *run) {
 	check(r, x.Rerun(r.ctx, pawl.FromTask(x.task("a").Id), pawl.WithTaskInput(map[string]any{"test": r.name, "arg": 2})))
 	x.expect(echoes("a", 2, 3) + echoes("b", 2, 3) + `COMPLETED {"result":2}`)
 }
+
+// One retry repeats all failed items of nested batches, but no call whose error the code has handled.
+func caseRetryOfEach(r *run) {
+	r.useStable()
+	r.repeats = true
+	for _, name := range []string{"a", "b", "c"} {
+		r.reply(name, declined)
+	}
+	x := r.start(`["all", ["each",3,0,["step","a",["index"]]], ["each",2,0,["step","b",["index"]]], ["try",["step","c",0]]]`)
+	x.expectOutcome("FAILED *")
+	x.await(6, "step * FAILED *")
+	for _, name := range []string{"a", "b", "c"} {
+		r.reply(name, "1")
+	}
+	check(r, x.Retry(r.ctx))
+	x.expectResult(`[[1,1,1],[1,1],` + declinedCaught + `]`)
+}

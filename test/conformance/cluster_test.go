@@ -27,6 +27,7 @@ func startProcesses(t *testing.T) cluster {
 	check(t, err)
 	for _, n := range f.Nodes {
 		n.Program = binary
+		n.Args = append(n.Args, "--public-url", "http://"+n.Client)
 	}
 	t.Cleanup(func() {
 		for _, n := range f.Nodes {

@@ -291,7 +291,8 @@ func (x *execution) records() (lines []string) {
 		if !known { // The function has made the call since the first read.
 			continue
 		}
-		if c.Kind == apiv1.CallKind_CALL_KIND_SLEEP || c.Kind == apiv1.CallKind_CALL_KIND_SIGNAL {
+		switch c.Kind {
+		case apiv1.CallKind_CALL_KIND_SLEEP, apiv1.CallKind_CALL_KIND_SIGNAL, apiv1.CallKind_CALL_KIND_REQUEST, apiv1.CallKind_CALL_KIND_CALLBACK:
 			input = "" // It is the deadline.
 		}
 		kind := strings.ToLower(strings.TrimPrefix(c.Kind.String(), "CALL_KIND_"))

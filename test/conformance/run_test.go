@@ -42,6 +42,7 @@ type run struct {
 	points     int // that the case has passed
 	joined     int // the rounds that the case has joined
 	starts     []start
+	urls       []string // the callback URLs that steps have published
 	gates      map[string]chan struct{}
 	replies    map[string]func(start) string
 }
@@ -50,6 +51,7 @@ type run struct {
 type start struct {
 	Test, Step, Execution, Ref, Key string
 	Undoes                          string // the key of the step that declares this compensation
+	URL                             string // set only by the operation publish, which is not a start
 	Arg                             any
 	Attempt                         int
 
@@ -245,7 +247,7 @@ func (r *run) printed(text string) (n int) {
 	return n
 }
 
-var namedOperation = regexp.MustCompile(`\["(step|compensate|child|detach)", *"`)
+var namedOperation = regexp.MustCompile(`\["(step|compensate|child|detach|call|method|request|send|step_in|entity_items|find)", *"`)
 
 // qualify adds the prefix to the steps and functions in a script or a definition. It also replaces
 // $PREFIX and $TEST, for the other places that need them.

@@ -49,7 +49,10 @@ type suite struct {
 
 // commonCode is the code of the shared workers. Version 2 of fragile is a second deployment.
 var commonCode = code{
-	Functions: []function{{Name: "main"}, {Name: "fragile"}, {Name: "fragile", Version: 2, Variant: 1}, {Name: "brittle"}, {Name: "brittle", Version: 2, Variant: 1}},
+	Functions: []function{{Name: "main", Requests: true}, {Name: "reverse", Variant: 1},
+		{Name: "fragile"}, {Name: "fragile", Version: 2, Variant: 1}, {Name: "brittle"}, {Name: "brittle", Version: 2, Variant: 1}},
+	Entities:   []entity{{Name: "Account"}, {Name: "Upgraded", Variant: 1}},
+	StepDomain: "host",
 	Steps: append(driven("a", "b", "c", "undo", "a__2", "limited", "flaky", "twice", "slow", "timed"),
 		step{Name: "echo", Kind: "echo"}, step{Name: "typed", Kind: "sample"}, step{Name: "pay", Kind: "driven", Compensation: "undo"}),
 }
@@ -132,6 +135,11 @@ func (s *suite) serveStep(w http.ResponseWriter, req *http.Request) {
 	if !ok {
 		s.t.Errorf("step %s started for the unknown test %q", body.Step, body.Test)
 		http.NotFound(w, req)
+		return
+	}
+	if body.URL != "" {
+		r.(*run).addURL(body.URL)
+		fmt.Fprint(w, "null")
 		return
 	}
 	body.worker, _ = strconv.Atoi(req.PathValue("worker"))

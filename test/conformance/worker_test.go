@@ -22,6 +22,8 @@ import (
 type code struct {
 	Functions   []function      `json:"functions"`
 	Steps       []step          `json:"steps"`
+	Entities    []entity        `json:"entities"`
+	StepDomain  string          `json:"stepDomain"`
 	Concurrency int             `json:"concurrency"`
 	Run         json.RawMessage `json:"run"`
 
@@ -36,6 +38,21 @@ type function struct {
 	Dropped []string `json:"dropped"`
 
 	Triggers []trigger `json:"triggers,omitempty"`
+	Requests bool      `json:"requests,omitempty"`
+}
+
+type entity struct {
+	Name    string `json:"name"`
+	Variant int    `json:"variant"`
+}
+
+// definitions returns the functions and the methods of the entities.
+func (c code) definitions() []function {
+	all := slices.Clone(c.Functions)
+	for _, e := range c.Entities {
+		all = append(all, function{Name: e.Name + ".change"}, function{Name: e.Name + ".revert"})
+	}
+	return all
 }
 
 type trigger struct {
@@ -96,9 +113,9 @@ func (r *run) register(c code) {
 	for _, s := range c.Steps {
 		types = append(types, r.taskType(s.Name, `"retryCount":50,"retryDelaySeconds":0`))
 	}
-	for _, f := range c.Functions {
+	for _, f := range c.definitions() {
 		delay := 0
-		if f.Name == "fragile" { // It stalls until a case fixes it.
+		if f.Name == "fragile" || f.Name == "Upgraded.change" { // It stalls until a case fixes it.
 			delay = 1
 		}
 		queue := fmt.Sprintf("%s.v%d", f.Name, max(f.Version, 1))
@@ -125,7 +142,7 @@ func (r *run) launch(c code) *worker {
 	r.workers = append(r.workers, w)
 	r.mu.Unlock()
 	if c.Run == nil {
-		for _, f := range c.Functions {
+		for _, f := range c.definitions() {
 			r.awaitDefinition(w, f)
 		}
 	}
@@ -145,11 +162,14 @@ func (r *run) configuration(c code, worker int) string {
 		Driver string `json:"driver"`
 		Eager  bool   `json:"eager"`
 	}{
-		code{Functions: []function{}, Steps: []step{}, Concurrency: cmp.Or(c.Concurrency, 128), Run: c.Run},
+		code{Functions: []function{}, Steps: []step{}, Entities: []entity{}, StepDomain: c.StepDomain, Concurrency: cmp.Or(c.Concurrency, 128), Run: c.Run},
 		fmt.Sprint(r.driver, "/steps/", worker), r.mode == replay,
 	}
 	for _, f := range c.Functions {
-		config.Functions = append(config.Functions, function{r.prefix + f.Name, max(f.Version, 1), f.Variant, qualified(f.Dropped), f.Triggers})
+		config.Functions = append(config.Functions, function{r.prefix + f.Name, max(f.Version, 1), f.Variant, qualified(f.Dropped), f.Triggers, f.Requests})
+	}
+	for _, e := range c.Entities {
+		config.Entities = append(config.Entities, entity{r.prefix + e.Name, e.Variant})
 	}
 	for _, s := range c.Steps {
 		s.Name, s.Was = r.prefix+s.Name, qualified(s.Was)
