@@ -25,6 +25,9 @@ type request struct {
 	// Tenant comes from the request context. A step saves its Key as the Checkpoint after a temporary error.
 	Tenant     string `json:"tenant"`
 	Checkpoint string `json:"checkpoint"`
+
+	// URL is the callback URL that the step link sends.
+	URL string `json:"url"`
 }
 
 func (q request) isRefund() bool { return q.Step == "refund" || q.Step == "unbook" }
@@ -71,6 +74,8 @@ type account struct {
 // apply executes a request of a payment node. It returns the ledger entry if the request made or repeated a payment.
 func (a *account) apply(q request, n *node) (response, *payment) {
 	switch {
+	case n.Op == "callback":
+		return response{}, nil
 	case a.outage > 0:
 		a.outage--
 		return response{Error: "temporary"}, nil

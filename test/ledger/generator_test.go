@@ -58,6 +58,9 @@ func generate(seed uint64, json bool) scenario {
 		}
 		s.add(s.fault, at)
 	}
+	if !json && g.oneIn(2) {
+		g.interactions(s.program, false)
+	}
 	return s
 }
 
@@ -182,6 +185,28 @@ func (g *generator) payment(at position) *node {
 		n.bank = "slow"
 	}
 	return n
+}
+
+// interactions turns some children into methods and some waits into callbacks, and wraps some statements in requests.
+// It keeps the ids, so the disturbances also occur in the new statements. Edits and the waits after them do not change.
+func (g *generator) interactions(block *node, inChild bool) {
+	for i, n := range block.Body {
+		if n.Op == "edit" || n.Kind == "cleanup" || i > 0 && block.Body[i-1].Op == "edit" {
+			continue
+		}
+		for _, inner := range n.Body {
+			g.interactions(inner, inChild || n.Op == "child")
+		}
+		switch {
+		case n.Op == "child":
+			n.Op = "method"
+		case n.Op == "wait":
+			n.Op, n.Kind = "callback", pick(g, "early", "late")
+		case !inChild && g.oneIn(5):
+			block.Body[i] = g.node("request")
+			block.Body[i].Body = []*node{seq(n)}
+		}
+	}
 }
 
 // deployment adds an edit to the program, and the disturbances that deploy it.

@@ -39,7 +39,8 @@ const (
 var (
 	required = []string{"COMPLETED", "FAILED", "TERMINATED", "TIMED_OUT", "cancel", "force", "retry", "rerun", "restart",
 		"compensate", "breaker", "kill-workers", "kill-leader", "restore", "checkpoint"}
-	requiredOfFunctions = []string{"deploy", "mix", "rollback", "stall"}
+	requiredOfFunctions = []string{"deploy", "mix", "rollback", "stall",
+		"reply", "BadRequest", "Unanswered", "method", "rival", "callback", "bad callback"}
 )
 
 func TestLedger(t *testing.T) {

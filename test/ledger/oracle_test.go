@@ -3,6 +3,7 @@
 package ledger_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -31,12 +32,22 @@ type evidence struct {
 	switches int
 	// late has the item of each attempt that an earlier run dispatched, and that had not reached the bank at its end.
 	late []string
+	// tickets lists the payloads of the driver's requests and callbacks. A ticket's receipt is its position, from 1.
+	tickets []*ticket
+	// wallet is the count in the committed state of the scenario's entity.
+	wallet int
 }
 
 // output is the output of an execution.
 type output struct {
-	Version     int
-	Value       value
+	Version int
+	Value   value
+	Count   int // of a method
+	Receipt int // of a reply
+	Error   struct {
+		Type string
+		Data struct{ Read bool }
+	}
 	Failed      []listing `json:"pawl.failed_compensations"`
 	Unconfirmed []listing `json:"pawl.unconfirmed_steps"`
 }
@@ -55,7 +66,7 @@ type value struct {
 
 // check returns the first violation. All executions of the scenario must have ended.
 func (e *evidence) check() *violation {
-	if v := e.checkStatus(); v != nil {
+	if v := cmp.Or(e.checkStatus(), e.checkRequests(), e.checkWallet()); v != nil {
 		return v
 	}
 	if e.ambiguousEdit() {
@@ -203,9 +214,12 @@ func (e *evidence) checkCleanup(p *payment) *violation {
 	return nil
 }
 
+// claims is the set of payments, tickets and method calls that the statements of a result have received.
+type claims map[any]bool
+
 // checkCompleted compares the ledger with the version of the program that returned the result.
 func (e *evidence) checkCompleted() *violation {
-	out, claimed := e.output(e.root), map[*payment]bool{}
+	out, claimed := e.output(e.root), claims{}
 	if v := e.claim(e.program.version(out.Version), out.Value, "", claimed); v != nil {
 		return v
 	}
@@ -219,13 +233,22 @@ func (e *evidence) checkCompleted() *violation {
 }
 
 // claim follows the path of a result through the program, and matches each payment to its own ledger entry.
-func (e *evidence) claim(n *node, result value, suffix string, claimed map[*payment]bool) *violation {
+func (e *evidence) claim(n *node, result value, suffix string, claimed claims) *violation {
 	body := n.Body
 	switch {
 	case n.Op == "pay":
 		return e.claimPayment(n, result.Receipt, n.ID+suffix, claimed)
 	case result.Abandoned && (losableRace(n) || n.Op == "catch"):
 		return nil
+	case is("request", "callback")(n):
+		if v := e.claimTicket(n, result.Receipt, n.ID+suffix, claimed); v != nil {
+			return v
+		}
+	case n.Op == "method":
+		if result.Receipt < 1 || result.Receipt > e.wallet || claimed[result.Receipt] {
+			return violated("result of another call", "%s got the count %d of %d", n.ID, result.Receipt, e.wallet)
+		}
+		claimed[result.Receipt] = true
 	case is("if", "since")(n):
 		body = body[result.Branch:][:1]
 	case is("loop", "each")(n):
@@ -246,7 +269,7 @@ func (e *evidence) claim(n *node, result value, suffix string, claimed map[*paym
 	return nil
 }
 
-func (e *evidence) claimPayment(n *node, receipt int, item string, claimed map[*payment]bool) *violation {
+func (e *evidence) claimPayment(n *node, receipt int, item string, claimed claims) *violation {
 	if receipt < 1 || receipt > len(e.payments) {
 		return violated("wrong result", "%s got the unknown receipt %d", item, receipt)
 	}

@@ -64,7 +64,7 @@ func runRound(t *testing.T, target target, scenarios []scenario) []*run {
 	for i, s := range scenarios {
 		arrived.Add(1)
 		r.runs = append(r.runs, &run{round: r, order: strconv.Itoa(i), arrive: sync.OnceFunc(arrived.Done),
-			evidence: evidence{scenario: s, taken: map[string]int{}}, pending: slices.Clone(s.disturbances)})
+			evidence: evidence{scenario: s, taken: map[string]int{}}, rivals: map[string]string{}, pending: slices.Clone(s.disturbances)})
 	}
 	r.startBank(ctx)
 	r.startCluster(ctx, fault)
@@ -130,6 +130,7 @@ func (r *round) startCluster(ctx context.Context, fault string) {
 	check(r.t, err)
 	for _, n := range f.Nodes {
 		n.Program = f.Program
+		n.Args = append(n.Args, "--public-url", "http://"+n.Client)
 	}
 	r.t.Cleanup(func() {
 		for _, n := range f.Nodes {
@@ -154,7 +155,7 @@ func (r *round) connect(ctx context.Context) {
 func (r *round) configure(ctx context.Context, fault string) {
 	steps := []string{"pay", "wire", "book", "refund", "unbook"}
 	var documents []object
-	for _, name := range steps {
+	for _, name := range append(steps, "link") {
 		documents = append(documents, object{"name": name, "retryCount": 10, "retryDelaySeconds": 0, "timeoutPolicy": "RETRY"})
 	}
 	for _, name := range []string{"timed", "timed_async"} {

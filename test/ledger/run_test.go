@@ -44,6 +44,8 @@ type run struct {
 	forbidden []string
 	// handled contains the task ids of the waits that the driver has seen.
 	handled map[string]bool
+	// rivals maps a call of a method to the call that the driver has started during it.
+	rivals map[string]string
 	// calls lists the bank's requests in order.
 	calls                         []call
 	started, progressed, deployed time.Time
@@ -115,6 +117,9 @@ func (r *run) poll(ctx context.Context) bool {
 			r.fail(r.read(ctx, id))
 		}
 	}
+	for _, id := range r.rivals {
+		r.watch(id)
+	}
 	for _, x := range r.executions {
 		open = open || x.GetExecution().GetEnded() == nil
 	}
@@ -125,6 +130,7 @@ func (r *run) poll(ctx context.Context) bool {
 		return false
 	}
 	r.logf("ended as %s", r.executions[r.root].Execution.Status)
+	r.fail(r.readWallet(ctx))
 	if v := r.check(); v != nil {
 		r.fail(v)
 		return true
@@ -142,16 +148,22 @@ func (r *run) read(ctx context.Context, id string) error {
 		r.resolveStall(ctx, x.Execution)
 	}
 	for _, t := range x.Tasks {
-		if _, known := r.executions[t.ChildId]; t.ChildId != "" && !known {
-			r.executions[t.ChildId] = nil
-		}
+		r.watch(t.ChildId)
 		isWait := t.Type == "$signal" || t.Type == "WAIT" && strings.HasPrefix(t.Ref, "w")
 		if isWait && t.Ended == nil && !r.handled[t.Id] {
 			r.handled[t.Id] = true
 			r.signal(ctx, t)
 		}
 	}
+	r.answerWaits(ctx, x)
 	return nil
+}
+
+// watch adds an execution to those that must end. It ignores an empty id.
+func (r *run) watch(id string) {
+	if _, known := r.executions[id]; id != "" && !known {
+		r.executions[id] = nil
+	}
 }
 
 // signal ends a wait, unless a disturbance at that wait must end it.
@@ -199,6 +211,7 @@ func (r *run) serve(ctx context.Context, q request) response {
 		r.fail(violated("shared key", "%q and %q have the key %q", earlier, work, q.Key))
 	}
 	r.checkAttempt(q)
+	r.startRival(ctx, q)
 	length := len(r.payments)
 	reply, p := r.apply(q, n)
 	r.logf("bank: %s %s of %d, ref %s, key %s: %+v", q.Step, q.Item, q.Amount, q.Ref, q.Key, reply)
@@ -217,6 +230,9 @@ func (r *run) serve(ctx context.Context, q request) response {
 		r.mu.Unlock()
 		syncx.Sleep(ctx, delay)
 		r.mu.Lock()
+	}
+	if n.Op == "callback" {
+		r.receiveLink(ctx, q, n)
 	}
 	return reply
 }

@@ -85,3 +85,38 @@ func TestShrinkerKeepsOnlyTheCause(t *testing.T) {
 		t.Errorf("shrunk to %s, want one payment and one cancellation", got)
 	}
 }
+
+func TestOracleReportsViolationsOfRequestsCallbacksAndEntities(t *testing.T) {
+	set := func(e *evidence, id string, status apiv1.Execution_Status, output string) {
+		e.executions[id] = &apiv1.GetExecutionResponse{Execution: &apiv1.Execution{Definition: id, Status: status, Output: output}}
+	}
+	result := func(e *evidence, request, callback, method int) {
+		set(e, "root", apiv1.Execution_COMPLETED, encode(output{Value: value{Parts: []value{{Receipt: request}, {Receipt: callback}, {Receipt: method}}}}))
+	}
+	for want, damage := range map[string]func(*evidence){
+		"":                         func(*evidence) {},
+		"bad ticket accepted":      func(e *evidence) { e.tickets[0].bad = true },
+		"reply to another request": func(e *evidence) { set(e, "ask", apiv1.Execution_COMPLETED, `{"receipt":2}`) },
+		"valid ticket rejected":    func(e *evidence) { set(e, "ask", apiv1.Execution_FAILED, `{"error":{"type":"BadRequest"}}`) },
+		"lost reply":               func(e *evidence) { set(e, "ask", apiv1.Execution_FAILED, `{"error":{"type":"Unanswered"}}`) },
+		"wrong entity state":       func(e *evidence) { set(e, walletMethod, apiv1.Execution_FAILED, "{}") },
+		"ticket of another wait":   func(e *evidence) { e.tickets[1].link.Item = "w9" },
+		"duplicate ticket":         func(e *evidence) { result(e, 1, 1, 1) },
+		"result of another call":   func(e *evidence) { result(e, 1, 2, 2) },
+	} {
+		e := &evidence{root: "root", wallet: 1, taken: map[string]int{}, executions: map[string]*apiv1.GetExecutionResponse{},
+			tickets: []*ticket{{receipt: 1, execution: "ask"}, {receipt: 2, link: request{Item: "w2"}, posts: 1}}}
+		e.program = seq(&node{Op: "request", ID: "r1"}, &node{Op: "callback", ID: "w2"}, &node{Op: "method", ID: "c3"})
+		result(e, 1, 2, 1)
+		set(e, "ask", apiv1.Execution_COMPLETED, `{"receipt":1}`)
+		set(e, walletMethod, apiv1.Execution_COMPLETED, `{"count":1}`)
+		damage(e)
+		got := ""
+		if v := e.check(); v != nil {
+			got = v.rule
+		}
+		if got != want {
+			t.Errorf("got the violation %q, want %q", got, want)
+		}
+	}
+}
