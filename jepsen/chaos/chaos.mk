@@ -19,7 +19,7 @@ CHAOS_disks = $(CHAOS_LOAD),history --nemesis disk-slow,disk-hang,disk-fail,disk
 # This run sends a fixed amount of data, so it can outlast its faults. It creates accounts, so it ignores SECURE=0.
 CHAOS_pressure = --secure --patience 1m --leader-only --nemesis kill --workload pressure
 # Without --pace, a faster machine writes a longer log, so rebuilds take no less time and nodes use more memory.
-CHAOS_LOAD = --pace 200ms --patience 15s --workload orders,signals,registers,families,effects,limits,rates,keys,schedules,messages,verbs,rest,lists,functions,sagas,tenants,breakers,bursts$(if $(CHAOS_SECURE),$(COMMA)access)
+CHAOS_LOAD = --pace 200ms --patience 15s --workload orders,signals,registers,families,effects,limits,rates,keys,schedules,messages,verbs,rest,lists,functions,sagas,bank,tenants,breakers,bursts$(if $(CHAOS_SECURE),$(COMMA)access)
 
 # The clusters are secure and rotate their keys, unless SECURE=0.
 CHAOS_SECURE = $(if $(filter 0,$(SECURE)),,--secure)

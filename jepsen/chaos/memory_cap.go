@@ -26,7 +26,8 @@ func (r *Run) limitHeap() error {
 	if slices.ContainsFunc(r.Faults, func(name string) bool { return find(name).needsBuild() }) {
 		return errors.New("the workload pressure cannot run with internal faults, which keep a copy of the disk in memory; select others with --nemesis")
 	}
-	r.Fleet.NodeVariables = []string{fmt.Sprint("GOMEMLIMIT=", workload.PressureMemory/4*3), inject.DisableVariable + "=1"}
+	r.Fleet.NodeVariables = []string{fmt.Sprint("GOMEMLIMIT=", workload.PressureMemory/4*3), inject.DisableVariable + "=1",
+		"PAWL_PUBLIC_URL=https://" + r.Fleet.Nodes[0].Client}
 	return nil
 }
 

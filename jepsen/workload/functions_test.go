@@ -9,11 +9,12 @@ import (
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
-// The load ends after a number of operations instead of a time, so a busy machine checks as many cases.
-func TestFunctionsKeepTheirGuarantees(t *testing.T) {
-	const operations = 600
+func TestFunctionsKeepTheirGuarantees(t *testing.T) { checkWorkload(t, functions.name, 600) }
+
+// checkWorkload ends the load after a number of operations instead of a time, so a busy machine checks as many cases.
+func checkWorkload(t *testing.T, name string, operations int) {
 	c := sdktest.Start(t, 1)
-	r := &Run{Addresses: []string{c.Address(0)}, Kinds: []string{functions.name}, Seed: 1, HTTP: c.HTTPClient("")}
+	r := &Run{Addresses: []string{c.Address(0)}, Kinds: []string{name}, Seed: 1, HTTP: c.HTTPClient("")}
 	load, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()
 	go func() {

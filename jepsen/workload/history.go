@@ -216,5 +216,5 @@ func (o *Op) Patient() bool {
 // Call reports whether the operation was a request to the cluster as a whole. The other operations are records for a
 // checker, and reads that a node serves locally.
 func (o *Op) Call() bool {
-	return !o.Stale && (o.Kind != AccessKind || o.Do == doGrant || o.Do == doRevoke) && !slices.Contains([]string{doEffect, doFound, doWait, doExpect, doKeyed, doAbandon, doPlan, doStep, doStall, doRevision}, o.Do)
+	return !o.Stale && (o.Kind != AccessKind || o.Do == doGrant || o.Do == doRevoke) && !slices.Contains([]string{doEffect, doFound, doWait, doExpect, doKeyed, doAbandon, doPlan, doStep, doStall, doRevision, doPosting, doMovement}, o.Do)
 }

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,12 +48,15 @@ type flood struct {
 	targets map[*source][]target
 	small   []target
 
-	mu      sync.Mutex
-	backlog []target
-	stored  []request // the acknowledged requests of sources with a remove RPC
+	mu         sync.Mutex
+	backlog    []target
+	stored     []request // the acknowledged requests of sources with a remove RPC
+	entities   []string  // the keys of the acknowledged entity states
+	calledBack []string  // the targets with an acknowledged callback
 }
 
-type target struct{ definition, id, task, key string }
+// target is an execution that the workload must finish. Its definition is empty if it completes without a signal.
+type target struct{ definition, id, task, key, callback string }
 
 // concurrently calls do for each number below n. A goroutine stops at its first error.
 func concurrently(n int, do func(i int) error) error {
@@ -77,6 +81,9 @@ func (f *flood) prepare(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	if err := f.registerInteractions(ctx); err != nil {
+		return err
+	}
 	if _, err := f.Schedules().Put(ctx, &apiv1.PutScheduleRequest{Source: `{"name":"pressure","cronExpression":"0 0 0 1 1 *","startWorkflowRequest":{"name":"pressure_note"}}`}); err != nil {
 		return err
 	}
@@ -98,7 +105,7 @@ func (f *flood) prepare(ctx context.Context) (err error) {
 			r = f.offer(ctx, s, 0)
 		}
 		if r.code != "" {
-			return fmt.Errorf("send %s: %s: %s", s.commands, r.code, r.Message)
+			return fmt.Errorf("send %s: %s: %s", cmp.Or(s.commands, s.path), r.code, r.Message)
 		}
 	}
 	f.small, err = f.startTargets(ctx, &source{target: pressureSmall})
@@ -121,7 +128,7 @@ func (f *flood) startTargets(ctx context.Context, s *source) ([]target, error) {
 		if err != nil || len(got.Tasks) == 0 {
 			return errors.Join(fmt.Errorf("read the first task of %s", e.ID), err)
 		}
-		targets[i] = target{s.target, e.ID, got.Tasks[0].Id, key}
+		targets[i] = target{s.target, e.ID, got.Tasks[0].Id, key, ""}
 		switch f.started(targets[i]); {
 		case s.finished:
 			err = e.Terminate(ctx, "it will run again")
@@ -129,6 +136,8 @@ func (f *flood) startTargets(ctx context.Context, s *source) ([]target, error) {
 			_, err = f.Executions().Pause(ctx, &apiv1.PauseExecutionRequest{ExecutionId: e.ID})
 		case s.target == pressureSaga:
 			err = f.end(ctx, e)
+		case s.target == pressureHook:
+			targets[i].callback, err = callbackPath(ctx, e.ID)
 		}
 		return err
 	})
@@ -199,6 +208,9 @@ func (f *flood) drain(ctx context.Context) (err error) {
 	if err := concurrently(len(f.backlog), func(i int) error { return f.complete(ctx, f.backlog[i]) }); err != nil {
 		return err
 	}
+	if err := concurrently(len(f.entities), func(i int) error { return f.removeEntity(ctx, f.entities[i]) }); err != nil {
+		return err
+	}
 	if f.small, err = f.startTargets(ctx, &source{target: pressureSmall}); err != nil {
 		return err
 	}
@@ -219,7 +231,12 @@ func (f *flood) complete(ctx context.Context, t target) error {
 		return nil
 	}
 	return f.op(Op{Do: doFinish, Of: t.id, Value: t.definition}, func(*Op) error {
-		err := e.Signal(ctx, "gate", numbered{})
+		var err error
+		if t.definition == pressureHook {
+			err = f.callBack(ctx, t.id)
+		} else if t.definition != "" {
+			err = e.Signal(ctx, "gate", numbered{})
+		}
 		if err == nil && t.definition == pressureInbox {
 			err = e.Signal(ctx, "kept", numbered{})
 		}
@@ -239,20 +256,29 @@ type request struct {
 // offer sends one request of a source to one of its targets, and records the response.
 func (f *flood) offer(ctx context.Context, s *source, index int) (r response) {
 	t, number := f.targets[s][index], strconv.FormatInt(f.number(), 10)
-	fill := strings.NewReplacer("$NODE", f.run.Addresses[0], "$N", number, "$ID", t.id, "$TASK", t.task, "$PAD", padding(s.kib))
-	_ = f.op(Op{Do: doOffer, Node: s.commands, Of: t.id, Value: number}, func(o *Op) error {
+	fill := strings.NewReplacer("$NODE", f.run.Addresses[0], "$N", number, "$ID", t.id, "$TASK", t.task, "$CALLBACK", t.callback, "$PAD", padding(s.kib))
+	_ = f.op(Op{Do: doOffer, Node: cmp.Or(s.commands, s.path), Of: t.id, Value: number}, func(o *Op) error {
 		r = f.post(ctx, fill.Replace(s.path), fill.Replace(s.body))
 		o.Code = r.code
 		return r.err()
 	})
 	switch {
 	case r.code != "":
-	case s.remove != "":
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		f.stored = append(f.stored, request{s, number})
+		return r
+	case s.awaited:
+		f.started(target{id: r.ExecutionID})
 	case s.path == "ExecutionService/Start":
 		f.started(target{definition: pressureGate, id: r.ExecutionID})
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch {
+	case s.remove != "":
+		f.stored = append(f.stored, request{s, number})
+	case s.entity:
+		f.entities = append(f.entities, number)
+	case s.target == pressureHook:
+		f.calledBack = append(f.calledBack, t.id)
 	}
 	return r
 }

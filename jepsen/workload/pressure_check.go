@@ -20,7 +20,7 @@ const codeNoRetryAfter = "no_retry_after"
 
 var pressureChecks = []check{
 	{"A full cluster refuses input with 429 and Retry-After", checkRefusals, falsify(doOffer, func(o *Op) { o.Code = codeNoRetryAfter })},
-	{"Acknowledged signals and documents survive a memory shortage", checkStored, falsify(doRemove, func(o *Op) { o.Code = "not_found" })},
+	{"Acknowledged signals, documents and entities survive a memory shortage", checkStored, falsify(doRemove, func(o *Op) { o.Code = "not_found" })},
 	{"A repeated start returns its first response", checkRepeats, falsify(doRepeat, func(o *Op) { o.Value = "" })},
 	{"Running executions complete, and the backlog drains", checkDrained, falsify(doFinish, func(o *Op) { o.Of = "" })},
 }

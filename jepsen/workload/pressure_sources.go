@@ -13,8 +13,9 @@ import (
 
 // source is a request that enlarges State. In its path and bodies, $N is a unique number, $ID and $TASK identify a
 // target execution and its first task, $NODE is the address of a node of the run, and $PAD is the padding.
+// $CALLBACK is the path of the target's callback URL.
 type source struct {
-	// commands names the state machine commands that the request causes, separated by spaces.
+	// commands names the state machine commands that the request causes, separated by spaces. It omits those of other sources.
 	commands string
 	// path is an RPC, or a REST path if it starts with a slash. The body of an RPC omits the outer braces.
 	path, body string
@@ -24,6 +25,8 @@ type source struct {
 	target     string // the definition of the executions that receive the requests
 	finished   bool   // the targets are terminated first
 	paused     bool   // the targets are paused first
+	awaited    bool   // the request starts an execution that completes without a signal
+	entity     bool   // the request stores the state of the entity with the key $N
 	// remove is the RPC that deletes the stored object, and removeBody has its fields other than the name.
 	remove, removeBody string
 }
@@ -38,14 +41,18 @@ const (
 	pressureSmall = "pressure_small" // calls a small step after a signal
 	pressureSaga  = "pressure_saga"  // fails, and so does its compensation
 	pressureJob   = "pressure_job"   // runs a script and a schema check on the leader after a signal
+	pressureDesk  = "pressure_desk"  // answers its kept requests after a signal
+	pressureHook  = "pressure_hook"  // waits for a callback
+	pressureStore = "pressure_store" // an entity type with large states
 )
 
 const (
-	padded   = `"{\"n\":$N,\"pad\":\"$PAD\"}"`
-	onTarget = `"executionId":"$ID",`
-	openGate = onTarget + `"ref":"gate"`
-	gateTask = `{"name":"gate","taskReferenceName":"gate","type":"WAIT"}`
-	holdTask = gateTask + `,{"name":"b","taskReferenceName":"b","type":"WAIT"},{"name":"c","taskReferenceName":"c","type":"WAIT"}`
+	padded       = `"{\"n\":$N,\"pad\":\"$PAD\"}"`
+	paddedObject = `{"n":$N,"pad":"$PAD"}`
+	onTarget     = `"executionId":"$ID",`
+	openGate     = onTarget + `"ref":"gate"`
+	gateTask     = `{"name":"gate","taskReferenceName":"gate","type":"WAIT"}`
+	holdTask     = gateTask + `,{"name":"b","taskReferenceName":"b","type":"WAIT"},{"name":"c","taskReferenceName":"c","type":"WAIT"}`
 )
 
 // named returns the body of a request that stores a document with a unique name.
@@ -80,6 +87,13 @@ var sources = []source{
 	{commands: "AnswerCondition ResolveKeys", path: "EventService/Publish", body: `"event":"conductor:keyed","messageId":"$N","payload":` + padded},
 	{commands: "CompleteTask FailTask ProgressTask", path: "ExecutionService/Signal", body: openGate, target: pressureTask},
 	{commands: "AdvanceFunction AppendChunks CheckpointTask", path: "ExecutionService/Signal", body: openGate, target: pressureCalls},
+	{path: "/call/pressure_note?wait=0s", body: paddedObject, kib: 120},
+	{path: "ExecutionService/Start", kib: 120, target: pressureDesk, awaited: true,
+		body: `"name":"pressure_desk.ask","input":` + strconv.Quote(`{"id":"$ID","payload":`+paddedObject+`}`)},
+	{path: "ExecutionService/Start", kib: 120, awaited: true, entity: true,
+		body: `"name":"pressure_store.put","input":` + strconv.Quote(`{"entityKey":"$N","n":$N,"pad":"$PAD"}`)},
+	{commands: "SetEntity", path: "EntityService/Set", body: `"type":"pressure_store","key":"$N","state":` + padded, kib: 200, entity: true},
+	{commands: "CompleteCallback", path: "$CALLBACK", body: paddedObject, kib: 240, target: pressureHook},
 	{commands: "PublishEvent", path: "EventService/Publish", body: `"event":"conductor:pressure","messageId":"$N","payload":` + padded, kib: 200},
 	{commands: "RunSchedule", path: "ScheduleService/Run", body: `"name":"pressure"`},
 	{commands: "PutDefinition", path: "DefinitionService/Apply", body: named(`"version":1,"description":"$PAD","tasks":[` + gateTask + `]`), kib: 120,
@@ -141,6 +155,7 @@ func padding(kib int) string { return strings.Repeat("x", kib<<10) }
 
 // handlePressure registers the code that the targets run.
 func handlePressure(w *pawl.Worker) {
+	handleInteractions(w)
 	var snoozed sync.Map
 	pawl.Handle(w, "pressure_result", func(_ context.Context, t *pawl.Task[struct{}]) (map[string]string, error) {
 		switch _, again := snoozed.LoadOrStore(t.ID, true); {

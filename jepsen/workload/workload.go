@@ -61,7 +61,7 @@ type check struct {
 }
 
 // kinds lists all workloads in display order.
-var kinds = []kind{timers, signals, registers, families, effects, limits, rates, keys, schedules, messages, verbs, rest, lists, functions, sagas, tenants, breakers, bursts, archived, accessControl, leases, pressure}
+var kinds = []kind{timers, signals, registers, families, effects, limits, rates, keys, schedules, messages, verbs, rest, lists, functions, sagas, bank, tenants, breakers, bursts, archived, accessControl, leases, pressure}
 
 // Kinds returns the names of all workloads.
 func Kinds() []string {
