@@ -199,7 +199,7 @@ func (o *openFunctions) finish(t *testing.T, ctx context.Context, now program) {
 }
 
 func (o *openFunctions) startWorker(t *testing.T, d *deployment, p program) {
-	config := fmt.Sprintf(`{"driver":%q, "eager":false, "concurrency":32, "run":null,
+	config := fmt.Sprintf(`{"driver":%q, "eager":false, "concurrency":32, "run":null, "entities":[], "stepDomain":"",
 		"functions":[{"name":%q,"version":1,"variant":0,"dropped":[]}],
 		"steps":[{"name":"%[2]s_step","kind":"driven","was":[]}]}`, o.driver, d.name)
 	environment := append(o.fleet.Environment(), "CONFORMANCE="+config, "PAWL_ADDR="+strings.Join(o.fleet.Addresses(), ","))

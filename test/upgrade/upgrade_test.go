@@ -230,6 +230,7 @@ func (j *upgradeRun) restore(t *testing.T, ctx context.Context, now program) {
 	if err := j.ledger.Check(ctx, j.HTTPClient(), restored.Client); err != nil {
 		t.Errorf("the restored cluster: %v", err)
 	}
+	checkCounter(t, ctx, dial(t, ctx, j.Fleet, pawl.WithAddresses(restored.Client)))
 	if j.policy != nil {
 		j.policy.checkRestored(t, ctx, dial(t, ctx, j.Fleet, pawl.WithAddresses(restored.Client)))
 		j.policy.checkRelease(t, ctx, j.client)
@@ -278,14 +279,18 @@ func upgradeFrom(t *testing.T, old, now program, oldVersion fsm.Version) {
 		j.onlyStepsAreServed(t, ctx)
 		j.policy.checkEnforced(t, ctx, j.client)
 	}
+	j.interactionsRefused(t, ctx)
 	j.changeHistory(t, ctx)
 	j.to(t, ctx, old, f.Nodes[2]) // one of the upgraded nodes is the leader meanwhile
 	j.killLeader(t, ctx)
 	j.to(t, ctx, old, f.Nodes[:2]...)
 
+	f.NodeVariables = []string{"PAWL_PUBLIC_URL=http://" + f.Nodes[0].Client}
 	j.to(t, ctx, now, f.Nodes...)
+	f.NodeVariables = nil
 	j.version(t, ctx, fsm.Newest)
 	j.functionRuns(t, ctx)
+	j.interactionsWork(t, ctx)
 	if j.functions != nil {
 		j.functions.finish(t, ctx, now)
 		j.policy.checkEnforced(t, ctx, j.client)
