@@ -19,6 +19,8 @@ type bug struct {
 	places []place
 	layers []layer   // cheapest first
 	chaos  *chaosRun // if set, this run must detect the bug too
+	// ledgerRule, if set, is the rule of the ledger test that the bug must violate. Such a bug needs no layers.
+	ledgerRule string
 }
 
 // place is a replacement of whole lines in a source file.
@@ -51,6 +53,7 @@ func readBugs() ([]*bug, error) {
 // parse reads a bug file. The first lines describe the bug. Each change follows as in a patch without line numbers: a
 // line "--- FILE", then lines prefixed with "-" (removed), a space (context) or "+" (added). The last lines name the
 // layers, each a package with an optional test pattern. A line "chaos RUN PATTERN" names a chaos run and its failure.
+// A line "ledger RULE" names a rule of the ledger test.
 func parse(name, text string) (*bug, error) {
 	b := &bug{name: name}
 	var at *place
@@ -79,13 +82,15 @@ func parse(name, text string) (*bug, error) {
 				return nil, fmt.Errorf("%s.txt:%d: a chaos run needs a regular expression for its failure", name, n+1)
 			}
 			b.chaos = &chaosRun{runName, reason}
+		case at == nil && len(b.places) > 0 && strings.HasPrefix(line, "ledger "):
+			b.ledgerRule = strings.TrimPrefix(line, "ledger ")
 		case at == nil && len(b.places) == 0:
 			b.wrong = strings.TrimSpace(b.wrong + " " + line)
 		default:
 			return nil, fmt.Errorf("%s.txt:%d: neither a place nor a layer: %s", name, n+1, line)
 		}
 	}
-	if b.wrong == "" || len(b.places) == 0 || len(b.layers) == 0 {
+	if b.wrong == "" || len(b.places) == 0 || len(b.layers) == 0 && b.ledgerRule == "" {
 		return nil, fmt.Errorf("%s.txt: needs to say what is wrong, a place and a layer", name)
 	}
 	return b, nil

@@ -54,6 +54,9 @@ func run(ctx context.Context, out io.Writer, names []string) error {
 	found := 0
 	for _, b := range bugs {
 		by, err := f.plant(ctx, b)
+		if b.ledgerRule != "" && (err == nil || len(b.layers) == 0) {
+			by, err = f.plantInLedger(ctx, b)
+		}
 		if err == nil && b.chaos != nil {
 			by.test += ", chaos " + b.chaos.name
 			err = f.plantInChaos(ctx, b)

@@ -1,0 +1,44 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"time"
+)
+
+// ledgerSeeds is the number of scenarios within which the ledger test must detect a bug.
+const ledgerSeeds = 60
+
+// plantInLedger runs the ledger test with the bug in the server and in the Go interpreter. It returns errNotFound if the test passes.
+func (f *workspace) plantInLedger(ctx context.Context, b *bug) (finding, error) {
+	overlay, err := f.overlay(b)
+	if err != nil {
+		return finding{}, err
+	}
+	goCommand := func(args ...string) ([]byte, error) {
+		c := exec.CommandContext(ctx, "go", args...)
+		c.Dir, c.WaitDelay = f.root, time.Second
+		// The test builds the interpreter itself, so the overlay must be in the environment.
+		c.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" '-overlay="+overlay+"'", fmt.Sprint("PAWL_RUNS=", ledgerSeeds))
+		return c.CombinedOutput()
+	}
+	binary := filepath.Join(f.temp, "pawl")
+	if out, err := goCommand("build", "-o", binary, "./cmd/pawl"); err != nil {
+		return finding{}, fmt.Errorf("build the server: %w\n%s", err, out)
+	}
+	began := time.Now()
+	out, err := goCommand("test", "-vet=off", "-count=1", "-run=^TestLedger$", "./test/ledger", "-args", "-pawl", binary, "-languages=go", "-shrink=0")
+	violation := regexp.MustCompile(`seed \d+: ` + regexp.QuoteMeta(b.ledgerRule)).Find(out)
+	found := finding{layer{pkg: "./test/ledger"}, string(violation), time.Since(began)}
+	switch {
+	case err == nil:
+		return found, errNotFound
+	case violation == nil:
+		return found, fmt.Errorf("the ledger test failed without reporting %q: %w\n%s", b.ledgerRule, err, out)
+	}
+	return found, nil
+}
