@@ -1,4 +1,4 @@
-// Command peers runs the same three-step function on Pawl, DBOS and Restate, and prints the results as
+// Command peers runs the same workloads on Pawl, DBOS and Restate, and prints the results as
 // Markdown tables. "make bench-peers" installs the packages and runs it in this directory; see README.md.
 package main
 
@@ -22,6 +22,7 @@ import (
 )
 
 var (
+	allWorkloads = []string{"chain", "counter"}
 	allLanguages = []string{"go", "python", "typescript"}
 	allSystems   = []string{"pawl", "dbos", "restate"}
 	clusterSizes = []int{1, 3}
@@ -38,6 +39,7 @@ const (
 
 // bench holds the options of a run.
 type bench struct {
+	workloads          []string
 	languages, systems []string
 	seconds            float64
 	rounds             int
@@ -51,6 +53,7 @@ type bench struct {
 type cell struct {
 	language, system string
 	nodes, inFlight  int
+	keys             int // of the counter workload; 0 for the chain
 }
 
 func main() {
@@ -76,6 +79,7 @@ func main() {
 
 func parseFlags(args []string) (*bench, error) {
 	b, flags := &bench{}, flag.NewFlagSet("peers", flag.ExitOnError)
+	workloads := flags.String("workloads", strings.Join(allWorkloads, ","), "workloads to measure")
 	languages := flags.String("languages", strings.Join(allLanguages, ","), "languages to measure")
 	systems := flags.String("systems", strings.Join(allSystems, ","), "systems to measure")
 	flags.Float64Var(&b.seconds, "seconds", 4, "duration of a throughput measurement; a latency measurement takes half as long")
@@ -85,13 +89,17 @@ func parseFlags(args []string) (*bench, error) {
 	flags.StringVar(&b.node, "node", "../../bin/nodejs/bin/node", "the Node binary, version 22 or later")
 	flags.StringVar(&b.programs, "programs", "../../bin/peers", "the directory with the compiled Go programs")
 	_ = flags.Parse(args) // It exits on an error.
-	var errs [4]error
+	var errs [5]error
 	b.languages, errs[0] = choose("languages", *languages, allLanguages)
 	b.systems, errs[1] = choose("systems", *systems, allSystems)
 	if !(b.seconds >= 1 && b.seconds <= 3600) || b.rounds < 1 {
 		errs[2] = errors.New("seconds must be from 1 to 3600, and rounds must be at least 1")
 	}
 	b.postgres, errs[3] = filepath.Abs(b.postgres) // PostgreSQL runs in another directory.
+	b.workloads, errs[4] = choose("workloads", *workloads, allWorkloads)
+	if errors.Join(errs[:]...) == nil && len(b.cells(0)) == 0 {
+		return nil, errors.New("the workload counter needs the language go, and the system pawl or restate")
+	}
 	return b, errors.Join(errs[:]...)
 }
 
@@ -124,6 +132,9 @@ func (b *bench) run(ctx context.Context) error {
 	for round := range b.rounds {
 		for _, c := range b.cells(round) {
 			fmt.Fprintf(os.Stderr, "round %d, %s, %d-node %s, %d in flight: ", round+1, c.language, c.nodes, c.system, c.inFlight)
+			if c.keys > 0 {
+				fmt.Fprintf(os.Stderr, "%d-key counter: ", c.keys)
+			}
 			r, err := b.measure(ctx, c)
 			switch {
 			case ctx.Err() != nil:
@@ -149,19 +160,27 @@ func (b *bench) run(ctx context.Context) error {
 // reverses their order, so that a drift of the machine's speed affects them equally.
 func (b *bench) cells(round int) (cells []cell) {
 	for _, language := range b.languages {
-		for _, nodes := range clusterSizes {
+		for _, nodes := range b.chainSizes() {
 			systems := b.systemsWith(nodes)
 			if round%2 == 1 {
 				slices.Reverse(systems)
 			}
 			for _, inFlight := range []int{manyInFlight, 1} {
 				for _, system := range systems {
-					cells = append(cells, cell{language, system, nodes, inFlight})
+					cells = append(cells, cell{language, system, nodes, inFlight, 0})
 				}
 			}
 		}
 	}
-	return cells
+	return append(cells, b.counterCells(round)...)
+}
+
+// chainSizes returns the cluster sizes on which the chain workload runs.
+func (b *bench) chainSizes() []int {
+	if !slices.Contains(b.workloads, "chain") {
+		return nil
+	}
+	return clusterSizes
 }
 
 // systemsWith returns the selected systems that can run on the given number of nodes.
@@ -195,7 +214,7 @@ func (b *bench) measure(ctx context.Context, c cell) (r load.Result, err error) 
 	if err != nil {
 		return r, err
 	}
-	settings.InFlight, settings.WarmUp, settings.Seconds = c.inFlight, warmUp.Seconds(), seconds
+	settings.InFlight, settings.WarmUp, settings.Seconds, settings.Keys = c.inFlight, warmUp.Seconds(), seconds, c.keys
 	argument, err := json.Marshal(settings)
 	if err != nil {
 		return r, err

@@ -10,7 +10,8 @@ PEERS_NODE ?= $(CURDIR)/bin/nodejs/bin/node
 
 bench-peers: bench-peers-packages $(if $(PAWL_BINARY),,build) ## compare with DBOS and Restate; needs Linux, Python 3.11 with venv, Node 20 with npm, and micromamba
 	cd $(PEERS) && ../../bin/peers/peers -pawl '$(abspath $(or $(PAWL_BINARY),bin/pawl))' -postgres '$(abspath $(POSTGRES))' -node '$(PEERS_NODE)' \
-	  -languages '$(PEERS_LANGUAGES)' -systems '$(PEERS_SYSTEMS)' $(if $(BENCH_SECONDS),-seconds $(BENCH_SECONDS)) $(if $(ROUNDS),-rounds $(ROUNDS))
+	  -languages '$(PEERS_LANGUAGES)' -systems '$(PEERS_SYSTEMS)' $(if $(BENCH_SECONDS),-seconds $(BENCH_SECONDS)) $(if $(ROUNDS),-rounds $(ROUNDS)) \
+	  $(if $(WORKLOADS),-workloads '$(WORKLOADS)')
 
 peers-test: ## lint and test the Go code of that comparison
 	cd $(PEERS) && $(GO) vet ./... && $(STATICCHECK) && $(GO) test $(TEST_FLAGS) .
@@ -27,7 +28,7 @@ bench-peers-packages: $(if $(filter dbos,$(PEERS_SYSTEMS)),$(POSTGRES)/postgres)
   $(if $(filter restate,$(PEERS_SYSTEMS)),$(PEERS)/typescript/node_modules/ready) \
   $(if $(filter python,$(PEERS_LANGUAGES)),$(PEERS)/python/.venv/ready) \
   $(if $(filter typescript,$(PEERS_LANGUAGES)),$(PEERS_NODE) bench-peers-typescript)
-	$(GO) -C $(PEERS) build -gcflags=all= -o ../../bin/peers/ . $(if $(filter go,$(PEERS_LANGUAGES)),./go/...)
+	$(GO) -C $(PEERS) build -gcflags=all= -o ../../bin/peers/ . $(if $(filter go,$(PEERS_LANGUAGES)),$(addprefix ./go/,$(filter pawl dbos restate,$(PEERS_SYSTEMS))))
 
 bench-peers-typescript: $(PEERS)/typescript/node_modules/ready typescript-sdk-build
 	$(TS_SDK)/node_modules/.bin/tsc -p $(PEERS)/typescript

@@ -34,7 +34,7 @@ var metrics = []metric{
 // report returns a Markdown table for each cluster size and metric.
 func (b *bench) report(all results) string {
 	var tables []string
-	for _, nodes := range clusterSizes {
+	for _, nodes := range b.chainSizes() {
 		systems := b.systemsWith(nodes)
 		if len(systems) == 0 {
 			continue
@@ -47,10 +47,13 @@ func (b *bench) report(all results) string {
 			table := fmt.Sprintf("%d-node setup: %s\n\n%s Pawl / %s |\n", nodes, m.title, header("Language", systems), peer)
 			table += "|---|" + strings.Repeat("--:|", len(systems)+1) + "\n"
 			for _, language := range b.languages {
-				table += m.row(all, language, systems, nodes)
+				table += m.row(all, titles[language], systems, cell{language: language, nodes: nodes})
 			}
 			tables = append(tables, table)
 		}
+	}
+	if len(b.counterSystems()) > 0 {
+		tables = append(tables, b.counterTable(all))
 	}
 	return strings.Join(tables, "\n")
 }
@@ -65,13 +68,14 @@ func header(first string, systems []string) string {
 
 // row shows the median and the range of the rounds for each system. It shows a ratio only if Pawl and
 // all selected peers have a result, because a missing peer may be the faster one.
-func (m metric) row(all results, language string, systems []string, nodes int) string {
-	line, complete := "| "+titles[language]+" |", true
+func (m metric) row(all results, title string, systems []string, c cell) string {
+	line, complete := "| "+title+" |", true
 	var pawl float64
 	var peers []float64
 	for _, system := range systems {
 		var values []float64
-		for _, r := range all[cell{language, system, nodes, m.inFlight}] {
+		c.system, c.inFlight = system, m.inFlight
+		for _, r := range all[c] {
 			values = append(values, m.value(r))
 		}
 		n := len(values)

@@ -6,16 +6,16 @@ import (
 )
 
 func TestReportComparesMediansWithTheFasterPeer(t *testing.T) {
-	b := &bench{languages: []string{"go", "python"}, systems: allSystems}
+	b := &bench{workloads: []string{"chain"}, languages: []string{"go", "python"}, systems: allSystems}
 	got := b.report(results{
-		{"go", "pawl", 1, 64}:     {{PerSecond: 700}, {PerSecond: 500}},
-		{"go", "dbos", 1, 64}:     {{PerSecond: 100}},
-		{"go", "restate", 1, 64}:  {{PerSecond: 900}, {PerSecond: 10}, {PerSecond: 200}},
-		{"go", "pawl", 1, 1}:      {{P50: 3}},
-		{"go", "dbos", 1, 1}:      {{P50: 2}},
-		{"go", "restate", 1, 1}:   {{P50: 6}},
-		{"python", "pawl", 1, 64}: {{PerSecond: 50}},
-		{"python", "dbos", 1, 64}: {{PerSecond: 5}},
+		{"go", "pawl", 1, 64, 0}:     {{PerSecond: 700}, {PerSecond: 500}},
+		{"go", "dbos", 1, 64, 0}:     {{PerSecond: 100}},
+		{"go", "restate", 1, 64, 0}:  {{PerSecond: 900}, {PerSecond: 10}, {PerSecond: 200}},
+		{"go", "pawl", 1, 1, 0}:      {{P50: 3}},
+		{"go", "dbos", 1, 1, 0}:      {{P50: 2}},
+		{"go", "restate", 1, 1, 0}:   {{P50: 6}},
+		{"python", "pawl", 1, 64, 0}: {{PerSecond: 50}},
+		{"python", "dbos", 1, 64, 0}: {{PerSecond: 5}},
 	})
 	for _, want := range []string{
 		"| Go | 600 (500 to 700) | 100 | 200 (10 to 900) | 3.00 |\n",
@@ -29,13 +29,13 @@ func TestReportComparesMediansWithTheFasterPeer(t *testing.T) {
 }
 
 func TestReportComparesOnlyEqualClusterSizes(t *testing.T) {
-	b := &bench{languages: []string{"go"}, systems: allSystems}
+	b := &bench{workloads: []string{"chain"}, languages: []string{"go"}, systems: allSystems}
 	got := b.report(results{
-		{"go", "pawl", 1, 64}:    {{PerSecond: 900}},
-		{"go", "dbos", 1, 64}:    {{PerSecond: 450}},
-		{"go", "restate", 1, 64}: {{PerSecond: 300}},
-		{"go", "pawl", 3, 64}:    {{PerSecond: 500}},
-		{"go", "restate", 3, 64}: {{PerSecond: 100}},
+		{"go", "pawl", 1, 64, 0}:    {{PerSecond: 900}},
+		{"go", "dbos", 1, 64, 0}:    {{PerSecond: 450}},
+		{"go", "restate", 1, 64, 0}: {{PerSecond: 300}},
+		{"go", "pawl", 3, 64, 0}:    {{PerSecond: 500}},
+		{"go", "restate", 3, 64, 0}: {{PerSecond: 100}},
 	})
 	const title = "-node setup: executions per second with 64 in flight. Higher is better.\n\n"
 	for _, want := range []string{

@@ -20,6 +20,7 @@ type Settings struct {
 	InFlight int     `json:"in_flight"`
 	WarmUp   float64 `json:"warm_up"` // in seconds
 	Seconds  float64 `json:"seconds"`
+	Keys     int     `json:"keys,omitempty"` // selects the counter workload
 }
 
 // Result is the last line that a program prints, encoded as JSON.
@@ -61,14 +62,17 @@ func Main(run func(Settings) error) {
 // interval, because executions tend to complete in waves.
 func (s Settings) Measure(execute func(Payload) (Payload, error)) error {
 	var count atomic.Int64
-	one := func() error {
+	return s.measure(func() error {
 		in := Payload{fmt.Sprintf("%0*d", width, count.Add(1))}
 		out, err := execute(in)
 		if want := in.P[3:] + "abc"; err == nil && out.P != want {
 			err = fmt.Errorf("wrong result %q, expected %q", out.P, want)
 		}
 		return err
-	}
+	})
+}
+
+func (s Settings) measure(one func() error) error {
 	if err := one(); err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-// Command restate measures the three-step function on Restate.
+// Command restate measures the three-step function or the counter on Restate.
 package main
 
 import (
@@ -29,11 +29,21 @@ func chain(ctx restate.Context, p load.Payload) (load.Payload, error) {
 	return p, nil
 }
 
+func add(ctx restate.ObjectContext, in load.Count) (load.Count, error) {
+	n, err := restate.Get[int64](ctx, "n") // The invocation includes the state, so this needs no round trip.
+	if err != nil {
+		return in, err
+	}
+	restate.Set(ctx, "n", n+in.N)
+	return load.Count{N: n + in.N}, nil
+}
+
 func main() { load.Main(run) }
 
 func run(s load.Settings) error {
 	handler, err := server.NewRestate().
 		WithLogger(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}), true).
+		Bind(restate.NewObject("Counter").Handler("add", restate.NewObjectHandler(add))).
 		Bind(restate.NewService("bench").Handler("chain", restate.NewServiceHandler(chain))).Handler()
 	if err != nil {
 		return err
@@ -51,7 +61,13 @@ func run(s load.Settings) error {
 	if err := register(client, s); err != nil {
 		return err
 	}
-	call := ingress.Service[load.Payload, load.Payload](ingress.NewClient(s.Address, ingress.WithHttpClient(client)), "bench", "chain")
+	caller := ingress.NewClient(s.Address, ingress.WithHttpClient(client))
+	if s.Keys > 0 {
+		return s.MeasureCounter(func(key string, in load.Count) (load.Count, error) {
+			return ingress.Object[load.Count, load.Count](caller, "Counter", key, "add").Request(context.Background(), in)
+		})
+	}
+	call := ingress.Service[load.Payload, load.Payload](caller, "bench", "chain")
 	return s.Measure(func(in load.Payload) (load.Payload, error) { return call.Request(context.Background(), in) })
 }
 
