@@ -76,6 +76,9 @@ type stepEnd struct {
 
 // drive runs the function until its lease ends or ctx is canceled.
 func (r *functionRun) drive(ctx context.Context) {
+	if hook, t := r.lane.worker.settings.BeginMethod, r.job.task; hook != nil && t.EntityState != "" {
+		hook(t.ExecutionId, t.Definition)
+	}
 	r.loadStart, r.history.entityState = time.Now(), r.job.task.EntityState
 	if r.job.task.Replay {
 		r.read(0, 0)

@@ -8,6 +8,7 @@ import (
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk/internal/replay"
+	"github.com/pawlhq/pawl/sdk/internal/txcontext"
 )
 
 // Step is a named unit of work with effects. Its name is a task type, which sets its retries,
@@ -85,6 +86,9 @@ func newStep[In, Out any](name string, f func(context.Context, In) (Out, error),
 	}
 	if err := cmp.Or(s.options.err, s.options.checkTypes(reflect.TypeFor[In](), reflect.TypeFor[Out]())); err != nil {
 		panic(fmt.Sprintf("pawl: %s: step %s: %v", s.options.location, name, err))
+	}
+	if o := s.options; o.compensation != "" {
+		txcontext.DeclareCompensation(name, append([]string{o.compensation}, o.CompensationWas...))
 	}
 	return s
 }

@@ -57,6 +57,7 @@ func NewStep[In, Out any](db DB, name string, f func(ctx context.Context, tx Tx,
 		_, file, line, _ := runtime.Caller(1)
 		panic(fmt.Sprintf("pawlsql: %s:%d: step %s needs a database and a body; call sql.Open before NewStep", file, line, name))
 	}
+	txcontext.DeclareTransactional(name)
 	var step *pawl.Step[In, Out]
 	step = pawl.NewStep(name, func(ctx context.Context, in In) (out Out, err error) {
 		key, err := keyOf(ctx, step.Names())

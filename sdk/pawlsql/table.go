@@ -10,6 +10,7 @@ import (
 	"time"
 
 	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk/internal/txcontext"
 )
 
 // All SDKs share this table. The result is NULL while the step runs, and empty if a compensation has blocked the key.
@@ -58,13 +59,22 @@ func Prune(ctx context.Context, db *sql.DB, olderThan time.Duration) (int64, err
 // Committed reports whether the call that this compensation undoes has committed. If it has not, Committed blocks
 // its key, so that a late attempt cannot commit. The compensation must be declared with pawl.CompensatedBy, on a
 // transactional step of the same database.
+//
+// Only a transactional step stores its key. Committed therefore returns a terminal error instead of false unless the
+// program declares such a step with this compensation, and no other kind of step with it.
 func Committed(ctx context.Context, tx Tx) (bool, error) {
 	attempt, _ := pawl.AttemptOf(ctx)
 	if attempt.CompensatedKey == "" {
 		return false, pawl.Terminal(errors.New("pawlsql.Committed works only in a compensation that is declared with pawl.CompensatedBy"))
 	}
 	_, stored, err := claim(ctx, tx, attempt.CompensatedKey, sql.NullString{Valid: true})
-	return stored != "", err
+	if err != nil || stored != "" {
+		return stored != "", err
+	}
+	if err := txcontext.CheckCompensation(attempt.Step); err != nil {
+		return false, pawl.Terminal(fmt.Errorf("pawlsql.Committed cannot determine the outcome: %w", err))
+	}
+	return false, nil
 }
 
 // runOnce commits body together with its result, unless the key already exists. In that case it returns the stored result.

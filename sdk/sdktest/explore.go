@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/pawlhq/pawl/cmd/pawl/testcluster"
@@ -24,6 +25,10 @@ type Scenario[In, Out any] struct {
 	// Signals has the payloads to send for each signal name. Each wait gets the next payload. A wait for
 	// which no payload is left times out.
 	Signals map[string][]any
+	// Requests is like Signals for requests, by their short names such as "add_item".
+	Requests map[string][]any
+	// Callbacks has the payloads of the callbacks. Each callback gets the next one.
+	Callbacks []any
 	// Depth is the maximum number of faults in one run. The default is 1.
 	Depth int
 	// MaxRuns limits the number of runs, and the test fails if Explore needs more. The default is 1,000.
@@ -44,7 +49,8 @@ type Outcome[Out any] struct {
 
 // Explore runs f once without a fault, and then once for each possible fault:
 //   - "crash after STEP": the worker crashes after the step's body, before it reports the result.
-//   - "cancel during CALL": the execution is canceled during a step, a sleep or a signal wait.
+//   - "cancel during CALL": the execution is canceled during a step, a method of an entity, a sleep, or a wait
+//     for a signal, request or callback.
 //   - "fail before STEP" and "fail after STEP": the step fails terminally, without or with its effect.
 //
 // It includes the calls of children. Compensations only get crashes. Explore tries shorter sequences first, and
@@ -84,6 +90,7 @@ func exploreOnce[In, Out any](c *Cluster, f *pawl.Function[In, Out], s Scenario[
 		s.Setup()
 	}
 	x, passed := newInjector(c, faults, s.Signals), false
+	x.requests, x.callbacks = maps.Clone(s.Requests), s.Callbacks
 	c.kit.injector.Store(x)
 	defer func() { // A stall, and a Check that calls t.Fatal, also end here.
 		if c.kit.injector.Store(nil); !passed {

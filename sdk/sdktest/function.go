@@ -131,6 +131,11 @@ func (c *Cluster) Serve(opts ...Option) {
 // run runs w with the kit's checks, and replaces it after each crash, until ctx ends.
 func (s *serving) run(ctx context.Context, w testhook.Worker, settings testhook.Settings) error {
 	settings.SkipTriggers = !s.triggers
+	settings.BeginMethod = func(execution, name string) {
+		if x := s.cluster.kit.injector.Load(); x != nil {
+			x.beginMethod(execution, name)
+		}
+	}
 	settings.Options = func(kill func()) any { return s.workerOptions(kill) }
 	for {
 		if err := w.Run(ctx, settings); !errors.Is(err, pawl.ErrAbandon) || ctx.Err() != nil {

@@ -33,8 +33,9 @@ type injector struct {
 	running atomic.Int32  // attempts
 
 	// Only the test's goroutine uses these fields.
-	signals map[string][]any
-	waits   map[string]bool // the task ids of the waits that have been visited
+	signals, requests map[string][]any
+	callbacks         []any
+	waits             map[string]bool // the task ids of the waits that have been visited
 
 	mu             sync.Mutex
 	visits         map[string]int // by reference name
@@ -83,7 +84,7 @@ func (x *injector) runStep(a pawl.Attempt, run func() error, crash func()) error
 	defer cancel()
 	kinds := []string{crashAfter, cancelDuring, failBefore, failAfter}
 	resp, err := x.cluster.Client.Tasks().Get(ctx, &apiv1.GetTaskRequest{TaskId: a.Task})
-	if x.noteError(err); resp.GetTask().GetCompensation() {
+	if x.noteError(err); resp.GetTask().GetCompensation() || x.compensates(ctx, a.Execution) {
 		kinds = kinds[:1]
 	}
 	switch x.visit(a.Ref, kinds...) {
@@ -100,14 +101,14 @@ func (x *injector) runStep(a pawl.Attempt, run func() error, crash func()) error
 	return run()
 }
 
-// visitWaits cancels the run or sends a signal at the first new wait of an execution or its children that
+// visitWaits cancels the run or sends a payload at the first new wait of an execution or its children that
 // requires it. It reports whether it did.
 func (x *injector) visitWaits(ctx context.Context, execution string) bool {
 	for serial := uint32(1); serial != 0; {
 		page, err := x.cluster.Client.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: execution, Tasks: true, FirstSerial: serial, PageBySize: true})
 		x.noteError(err)
 		for _, t := range page.GetTasks() {
-			if t.Ended == nil && (t.ChildId != "" && x.visitWaits(ctx, t.ChildId) || x.visitWait(ctx, t)) {
+			if t.Ended == nil && (t.ChildId != "" && x.visitWaits(ctx, t.ChildId) || x.visitWait(ctx, page.Execution, t)) {
 				return true
 			}
 		}
@@ -116,23 +117,65 @@ func (x *injector) visitWaits(ctx context.Context, execution string) bool {
 	return false
 }
 
-func (x *injector) visitWait(ctx context.Context, t *apiv1.Task) bool {
-	if t.Kind != "WAIT" && t.Kind != "$signal" {
+func (x *injector) visitWait(ctx context.Context, e *apiv1.Execution, t *apiv1.Task) bool {
+	if !slices.Contains([]string{"WAIT", "$signal", "$receive", "$callback"}, t.Kind) {
 		return false
 	}
 	if !x.waits[t.Id] {
-		if x.waits[t.Id] = true; x.visit(t.Ref, cancelDuring) != "" {
+		if x.waits[t.Id] = true; !x.compensates(ctx, e.Id) && x.visit(t.Ref, cancelDuring) != "" {
 			x.cancel(ctx)
 			return true
 		}
 	}
-	payloads := x.signals[t.Name]
-	if len(payloads) == 0 {
+	return x.sendPayload(ctx, e, t)
+}
+
+// sendPayload sends the next scripted payload to a wait, and reports whether there was one.
+func (x *injector) sendPayload(ctx context.Context, e *apiv1.Execution, t *apiv1.Task) bool {
+	var err error
+	switch signals, requests := x.signals[t.Name], x.requests[t.Name]; {
+	case t.Kind == "$signal" && len(signals) > 0, t.Kind == "WAIT" && len(signals) > 0:
+		x.signals[t.Name] = signals[1:]
+		err = x.execution(e.Id).Signal(ctx, t.Name, signals[0])
+	case t.Kind == "$receive" && len(requests) > 0:
+		x.requests[t.Name] = requests[1:]
+		request := pawl.Definition[map[string]any, any]{Name: e.Definition + "." + t.Name}
+		_, err = request.Start(ctx, x.cluster.Client, map[string]any{"id": e.Id, "payload": requests[0]})
+	case t.Kind == "$callback" && len(x.callbacks) > 0:
+		err = x.execution(e.Id).Signal(ctx, t.Ref, x.callbacks[0])
+		x.callbacks = x.callbacks[1:]
+	default:
 		return false
 	}
-	x.signals[t.Name] = payloads[1:]
-	x.noteError(x.execution(t.ExecutionId).Signal(ctx, t.Name, payloads[0]))
+	x.noteError(err)
 	return true
+}
+
+// beginMethod injects the fault of a method that a worker is about to run. A method often has no step, so no other
+// fault would interrupt it.
+func (x *injector) beginMethod(execution, name string) {
+	x.running.Add(1)
+	defer x.running.Add(-1)
+	<-x.started
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	if !x.compensates(ctx, execution) && x.visit(name, cancelDuring) != "" {
+		x.cancel(ctx)
+	}
+}
+
+// compensates reports whether an execution, or one of its ancestors, runs as a compensation.
+func (x *injector) compensates(ctx context.Context, execution string) bool {
+	if execution == x.root || execution == "" {
+		return false
+	}
+	e, err := x.execution(execution).Info(ctx)
+	if x.noteError(err); e.GetParentTaskId() == "" {
+		return false
+	}
+	parent, err := x.cluster.Client.Tasks().Get(ctx, &apiv1.GetTaskRequest{TaskId: e.ParentTaskId})
+	x.noteError(err)
+	return parent.GetTask().GetCompensation() || x.compensates(ctx, parent.GetTask().GetExecutionId())
 }
 
 func (x *injector) cancel(ctx context.Context) {

@@ -15,12 +15,26 @@ func Run[In, Out any](c *Cluster, f *pawl.Function[In, Out], in In, opts ...pawl
 	return Wait(c, Begin(c, f, in, opts...))
 }
 
+// Call starts a method, a request or another Target, and returns its result, as Wait does. It fails the test if the
+// cluster rejects the start.
+func Call[In, Out any](c *Cluster, target pawl.Target[In, Out], in In, opts ...pawl.StartOption) (Out, error) {
+	c.t.Helper()
+	return Wait(c, begin(c, func(ctx context.Context) (*pawl.Execution[Out], error) {
+		return target.Start(ctx, c.Client, in, opts...)
+	}))
+}
+
 // Begin starts a function, and fails the test if the cluster rejects the start.
 func Begin[In, Out any](c *Cluster, f *pawl.Function[In, Out], in In, opts ...pawl.StartOption) *pawl.Execution[Out] {
 	c.t.Helper()
+	return begin(c, func(ctx context.Context) (*pawl.Execution[Out], error) { return f.Start(ctx, c.Client, in, opts...) })
+}
+
+func begin[Out any](c *Cluster, start func(context.Context) (*pawl.Execution[Out], error)) *pawl.Execution[Out] {
+	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	run, err := f.Start(ctx, c.Client, in, opts...)
+	run, err := start(ctx)
 	if err != nil {
 		c.t.Fatalf("sdktest: %v", err)
 	}

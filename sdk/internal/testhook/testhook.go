@@ -38,4 +38,6 @@ type Settings struct {
 	SkipTriggers bool
 	// Registered is called after the copy has registered its declarations.
 	Registered func()
+	// BeginMethod is called before the copy runs a method of an entity that has made no call yet.
+	BeginMethod func(execution, name string)
 }

@@ -1,4 +1,5 @@
-// Package txcontext marks the context of a transactional step's body. Only the SDK and pawlsql use it.
+// Package txcontext marks the context of a transactional step's body, and records which steps are transactional.
+// Only the SDK and pawlsql use it.
 package txcontext
 
 import "context"
