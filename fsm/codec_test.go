@@ -108,6 +108,8 @@ func everyCommand() []*Command {
 		&Command{Body: &PauseDispatch{Resume: true}}, &Command{Body: &RaiseVersion{To: Version13, ValueSecret: []byte{1}}},
 		&Command{Body: &SetTracing{TracingSettings: sampleAll, Salt: 9}}, &Command{Body: &MarkSpansSent{Number: 9}},
 		&Command{Body: &Signal{Exec: id}, Caller: &remoteCaller}, &Command{Body: &Signal{Exec: id}, Caller: &SpanContext{}},
+		&Command{Body: &IssueCallback{Task: task, Lease: 7, Ref: "callback", Handle: "h", TokenHash: "t"}},
+		&Command{Body: &CompleteCallback{Task: task, TokenHash: "t", Body: []byte(`{}`)}}, &Command{Body: registerCart()},
 		&Command{Body: &CheckpointTask{Task: task, Lease: 7, Number: 2, Value: []byte(`{}`)}}, &Command{Body: &StartExecution{Name: "f", Context: tenantContext}},
 		&Command{Body: registerMethodOfE("m")}, &Command{Body: setEntity("a", `{}`)}, &Command{Body: &DeleteEntity{EntityTarget{"E", "a", true, 3}}},
 		&Command{Body: retriesInCode(1)}, &Command{Body: declare(2, cronAt(2))})

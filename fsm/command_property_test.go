@@ -40,6 +40,10 @@ var unmaskedFields = map[string]string{
 	"AdvanceFunction.Calls.Delta.Base":     callName,
 	"AdvanceFunction.Calls.Delta.Literals": "parts of an input whose secrets are already encrypted",
 
+	"IssueCallback.Ref":       callName,
+	"IssueCallback.Handle":    "compared with a recorded id, and not stored",
+	"IssueCallback.TokenHash": setByNode,
+
 	"AdvanceFunction.Pins.Name":      setByNode,
 	"AdvanceFunction.Pins.Reference": setByNode,
 }

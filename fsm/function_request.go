@@ -115,8 +115,12 @@ func parseRequestInput(p *def.Plan, input []byte) (in requestInput, rej *Rejecti
 			return in, badField(join("input.", cutAt(name, MaxName)), "is not a member of a request; allowed are key, id, start and payload")
 		case expr.KindOf(value) == expr.Null:
 		case name == "key":
-			if in.key, _ = expr.Unquote(value); in.key == "" || len(in.key) > MaxName || expr.HasEncrypted(value) {
-				return in, badField("input.key", "must be a string of 1 to ", itoa(MaxName), " bytes that contains no secret")
+			in.key, _ = expr.Unquote(value)
+			if _, isInteger := atoi(value); isInteger { // events often have numeric ids
+				in.key = string(value)
+			}
+			if in.key == "" || len(in.key) > MaxName || expr.HasEncrypted(value) {
+				return in, badField("input.key", "must be an integer, or a string of 1 to ", itoa(MaxName), " bytes that contains no secret")
 			}
 		case name == "id":
 			text, _ := expr.Unquote(value)
