@@ -279,7 +279,8 @@ func TestBytesOfRecordsAreForEver(t *testing.T) {
 	declared.must(&StartExecution{Definition: def.JobDefinition("pay"), Context: tenantContext})
 	declared.must(checkpointOf(declared.mustPoll("pay"), 1, `{"page":1}`))
 	rows := map[TableID]int{}
-	for file, state := range map[string]*State{"records.golden": lived(t).a, "records13.golden": f.a, "records14.golden": secrets.a, "records15.golden": declared.a,
+	for file, state := range map[string]*State{"records16_requests.golden": livedRequests(t),
+		"records.golden": lived(t).a, "records13.golden": f.a, "records14.golden": secrets.a, "records15.golden": declared.a,
 		"records16_entities.golden": livedEntities(t)} {
 		var lines []string
 		for table := range state.View().Tables() {

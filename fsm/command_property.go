@@ -103,7 +103,7 @@ type MaskedFields struct {
 	Reason *string
 	Chunks [][]byte
 	Lines  []LogLine
-	// Calls are the new calls of a function. Only the inputs of the kind def.CallState may be masked.
+	// Calls are the new calls of a function. Only the inputs of the kinds def.CallState and def.CallReply may be masked.
 	Calls []Call
 	Notes []CallNote // their reasons are masked
 	// Encryptable means that the report may be passed to EncryptPayloads.

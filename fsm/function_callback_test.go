@@ -33,6 +33,15 @@ func (c callbackRun) wantState(want CallbackState) {
 	}
 }
 
+// livedRequests returns a State with the records of requests and callbacks.
+func livedRequests(t *testing.T) *State {
+	c := startCallback(newTwin(t))
+	c.send(1)
+	c.send(`2,"start":{}`)
+	c.receive("add")
+	return c.a
+}
+
 func TestCallbackTokensNeedTheHandleAndALease(t *testing.T) {
 	c := startCallback(newTwin(t))
 	wantRejected(t, c.do(c.issue("other", "x")), NotFound, "a handle is valid only")
@@ -59,7 +68,7 @@ func TestRetryOfAFailedSubmitterReopensItsCallback(t *testing.T) {
 		c.failStep(c.step, true)
 		c.report(AdvanceFunction{Drops: []string{"callback"}, Then: ThenFail, Cause: "submit"})
 		c.wantState(CallbackGone)
-		c.tick(3_600_000)
+		c.tick(6000)
 		if c.must(&RetryExecution{Exec: c.id}); !early {
 			c.must(c.post)
 		}

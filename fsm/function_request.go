@@ -16,8 +16,8 @@ import (
 const (
 	// MaxRequestPayload limits the payload of a request, and the body of a callback.
 	MaxRequestPayload = 1 << 20
-	// maxPendingRequests limits the unanswered requests of one target, read or not.
-	maxPendingRequests = 2 * MaxMessages
+	// MaxPendingRequests limits the unanswered requests of one target, read or not.
+	MaxPendingRequests = 2 * MaxMessages
 	// retryFullInbox is the time that a client should wait after a full inbox has refused its request.
 	retryFullInbox Millis = 1000
 )
@@ -169,8 +169,8 @@ func (s *State) addressedExecution(p *def.Plan, in *requestInput) (*execution, b
 
 // requestOverflow returns the reason why a target cannot accept another request of a size, or "".
 func (s *State) requestOverflow(target *execution, name string, size int) string {
-	if s.pendingCount(target.id) >= maxPendingRequests {
-		return join("execution ", target.id.String(), " has reached the limit of ", itoa(maxPendingRequests), " unanswered requests")
+	if s.pendingCount(target.id) >= MaxPendingRequests {
+		return join("execution ", target.id.String(), " has reached the limit of ", itoa(MaxPendingRequests), " unanswered requests")
 	}
 	if _, waits := s.firstInboxWait(target, requestNamed(name)); waits {
 		return ""

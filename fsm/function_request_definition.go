@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// maxDeclaredRequests and maxRequestName limit one registration.
-	maxDeclaredRequests = 100
+	// MaxDeclaredRequests and maxRequestName limit one registration.
+	MaxDeclaredRequests = 100
 	maxRequestName      = 64
 	// maxRequestDefinitions limits the requests of all deployments of a function, because one edit may rewrite them all.
 	maxRequestDefinitions = 1000
@@ -29,8 +29,8 @@ func (d *RequestDeclaration) fields(f *store.Codec) {
 }
 
 func (c *RegisterFunction) validateRequests() *Rejection {
-	if len(c.Requests) > maxDeclaredRequests {
-		return badField("requests", "at most ", itoa(maxDeclaredRequests), " requests are allowed")
+	if len(c.Requests) > MaxDeclaredRequests {
+		return badField("requests", "at most ", itoa(MaxDeclaredRequests), " requests are allowed")
 	}
 	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
 	for i, d := range c.Requests {

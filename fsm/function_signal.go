@@ -71,6 +71,7 @@ func (s *State) takeSignal(r *run, t *task) bool {
 		return false
 	}
 	s.fragments.Mut(s.callOf(t)).call.signal = k.n
+	s.pinReceivedSecrets(r.e, m.body)
 	if m.request != nil {
 		s.takeRequest(r.e, t, k, m.request)
 	}

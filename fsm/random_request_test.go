@@ -28,9 +28,9 @@ type requestWorld struct {
 }
 
 func TestRandomRequestsAreProcessedAtMostOnceAndEndTruthfully(t *testing.T) {
-	outcomes := map[string]int{}
+	first, outcomes := seed.Of(t), map[string]int{}
 	for run := range seed.Runs(t, 12) {
-		w := &requestWorld{twin: newTwin(t), r: rand.New(rand.NewPCG(seed.Of(t), run)), outcomes: outcomes,
+		w := &requestWorld{twin: newTwin(t), r: rand.New(rand.NewPCG(first, run)), outcomes: outcomes,
 			processed: map[ExecID]TaskID{}, replied: map[ExecID]string{}, unread: map[ExecID]bool{}}
 		w.restoreEvery, w.told = 97, w.checkEnds
 		w.must(registerCart())

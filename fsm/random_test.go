@@ -462,6 +462,9 @@ func (c *chaos) body() Body {
 	if c.a.since(Checkpoints) && c.r.IntN(25) == 0 {
 		return c.declarationOrCheckpoint()
 	}
+	if c.a.since(Interaction) && c.r.IntN(500) < c.functionShare {
+		return c.requestOrCallback()
+	}
 	if c.a.since(DurableFunctions) && c.r.IntN(100) < c.functionShare {
 		return c.functionBody()
 	}

@@ -134,6 +134,19 @@ func (x *functionState) pinSecrets(pins []PinnedSecret) {
 	}
 }
 
+// pinReceivedSecrets pins the secrets that another function has sent in a request or a signal, so that the receiver's
+// reports encrypt them too. Encryption is deterministic, so a secret needs only one pin for all messages.
+func (s *State) pinReceivedSecrets(e *execution, body Data) {
+	if s.referenceKeys.Len() == 0 || !s.since(Interaction) {
+		return
+	}
+	for _, name := range expr.EncryptedNames(body.given()) {
+		if len(e.function.secrets) < MaxSettings {
+			e.function.pinSecrets([]PinnedSecret{{Name: name, Reference: name}})
+		}
+	}
+}
+
 func (x *functionState) pinnedSecret(name string) (reference string, ok bool) {
 	for _, p := range x.secrets {
 		if p.Name == name {

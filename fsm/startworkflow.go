@@ -20,7 +20,7 @@ func (s *State) startByTask(e *execution, t *task) {
 		c.Delay = s.remainingDelay(e, t)
 		undoes := s.since(uniformAdmission) && s.isUndoWork(e, t)
 		if res, rej = s.start(c, false, e.startedBy, e.origin(t.id.Serial), s.childWork(e, t), undoes); rej != nil {
-			failure = s.storedReason(rej)
+			failure = s.startFailureText(t, rej)
 		} else if !res.Repeated {
 			s.releaseCallWhenBegun(t, res.Exec)
 		}
@@ -30,6 +30,16 @@ func (s *State) startByTask(e *execution, t *task) {
 		out = append(expr.AppendString([]byte(`{"workflowId":`), res.Exec.String()), '}')
 	}
 	s.acted(t.id, out, failure)
+}
+
+// startFailureText returns the reason for a task whose start was rejected. For a full inbox, it also sets the task's error.
+func (s *State) startFailureText(t *task, rej *Rejection) string {
+	if rej.Code != Exhausted || rej.RetryAfter == 0 {
+		return s.storedReason(rej)
+	}
+	x := requestError{typ: requestExhausted, message: rej.Message}
+	s.tasks.Mut(s.taskAt(s.execOf(t), t.id.Serial)).output = x.output()
+	return x.reason()
 }
 
 // startRequest reads the request of a START_WORKFLOW record. Correlation id and domains

@@ -102,7 +102,7 @@ func (s *Server) handleCallback(r *http.Request) (callbackResponse, error) {
 	if err != nil {
 		return callbackResponse{}, err
 	}
-	c := &fsm.CompleteCallback{Task: id, TokenHash: hashCallbackToken(token), Body: body}
+	c := &fsm.CompleteCallback{Task: id, TokenHash: hashCallbackToken(token), Body: withoutCallbackTokens(id.Exec, body)}
 	if r.Method == http.MethodPost {
 		return s.postCallback(r.Context(), v, c)
 	}
@@ -124,12 +124,12 @@ func (s *Server) readCallback(ctx context.Context, v fsm.View, c *fsm.CompleteCa
 
 // postCallback stores a body as soon as the callback is open, and waits for its validation.
 func (s *Server) postCallback(ctx context.Context, v fsm.View, c *fsm.CompleteCallback) (callbackResponse, error) {
-	deadline, stored := time.Now().Add(callbackWait), false
+	timeout, stored := s.deps.After(callbackWait), false
 	for delay := minCallbackPoll; ; delay = min(2*delay, maxCallbackPoll) {
 		info, err := s.readCallback(ctx, v, c)
 		stored = stored || info.State == fsm.CallbackUnvalidated && info.HasBody
 		res, final := callbackOutcome(info, stored)
-		if err != nil || final || !time.Now().Before(deadline) {
+		if err != nil || final {
 			return res, err
 		}
 		at := position(v)
@@ -144,7 +144,9 @@ func (s *Server) postCallback(ctx context.Context, v fsm.View, c *fsm.CompleteCa
 			select {
 			case <-ctx.Done():
 				return res, nil
-			case <-time.After(delay):
+			case <-timeout:
+				return res, nil
+			case <-s.deps.After(delay):
 			}
 		}
 		if v, err = s.gate.AtLeast(ctx, at); err != nil {

@@ -37,7 +37,7 @@ var admittedRoles = map[string]string{
 		GET /api/health; GET /api/actuator/health; GET /api/actuator/info; GET /api/version
 		GET /api/api-docs; GET /api/swagger-ui; GET /api/swagger-ui/{page...}; GET /docs/; GET /console; GET POST /dev/state
 		POST /api/token; GET /auth/login/{provider}; GET /auth/callback; POST /auth/session; POST /auth/exchange
-		POST /webhooks/{name}; POST /webhook/{name}; POST /api/webhook/{name}`,
+		POST /webhooks/{name}; POST /webhook/{name}; POST /api/webhook/{name}; GET POST /callbacks/{token}`,
 	"any": `
 		AccessService WhoAmI Logout Can; ClusterService Status; FunctionService Features; GET /api/token/userInfo`,
 	"monitor": `
@@ -75,7 +75,7 @@ var admittedRoles = map[string]string{
 	"publisher operator developer": `
 		EventService Publish; POST /api/event/handleIncomingEvent`,
 	"worker developer": `
-		WorkerService Work; TaskService Poll AppendChunks Checkpoint AppendLogs; FunctionService Register RegisterSteps
+		WorkerService Work; TaskService Poll AppendChunks Checkpoint AppendLogs IssueCallback; FunctionService Register RegisterSteps
 		GET /api/tasks/poll/{taskType}; GET /api/tasks/poll/batch/{taskType}; POST /api/tasks/{taskId}/ack; GET /api/tasks/queue/{taskType}/{taskId}`,
 	"worker viewer operator developer": `
 		TaskService Get Logs; GET /api/tasks/{taskId}; GET /api/tasks/{taskId}/log`,

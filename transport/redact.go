@@ -86,14 +86,18 @@ func maskFields(f *fsm.MaskedFields, secrets *fsm.TaskSecrets) {
 	maskCallbackTokens(f)
 	m := redact.New(slices.Concat(secrets.Private, secrets.Shared))
 	for i := range f.Calls {
-		if c := &f.Calls[i]; c.Kind == def.CallState {
+		switch c := &f.Calls[i]; {
+		case c.Kind == def.CallState:
 			c.Input = m.JSON(c.Input)
+		case c.Kind == def.CallReply && c.Rejects:
+			c.Input = m.Strict().JSON(c.Input)
+		case c.Kind == def.CallReply: // like the function's result
+			c.Input = redact.New(unreturnable(secrets)).JSON(c.Input)
 		}
 	}
 	strict := m.Strict()
 	if f.Encryptable && (secrets.IsCall || secrets.Encrypts && !f.Failed) {
-		own := slices.DeleteFunc(slices.Clone(secrets.Shared), func(x string) bool { return slices.Contains(secrets.Returnable, x) })
-		m = redact.New(slices.Concat(secrets.Private, own))
+		m = redact.New(unreturnable(secrets))
 	}
 	if f.Failed {
 		m = m.Strict()
@@ -113,6 +117,12 @@ func maskFields(f *fsm.MaskedFields, secrets *fsm.TaskSecrets) {
 	for i := range f.Lines {
 		f.Lines[i].Text = strict.Text(f.Lines[i].Text)
 	}
+}
+
+// unreturnable returns the secrets that the receiver of an output must not get.
+func unreturnable(secrets *fsm.TaskSecrets) []string {
+	own := slices.DeleteFunc(slices.Clone(secrets.Shared), func(x string) bool { return slices.Contains(secrets.Returnable, x) })
+	return slices.Concat(secrets.Private, own)
 }
 
 // checkCallNames rejects a secret in a name. Names select queues, definitions and signals, so they must be stored unchanged.

@@ -72,7 +72,7 @@ func serveWith(t *testing.T, m *machine, proposer Proposer, checks ...Check) *si
 	s := &site{machine: m, url: "http://" + ln.Addr().String(), stop: cancel, done: make(chan error, 1)}
 	s.server = New(Deps{
 		Proposer: proposer, Views: m, Parking: m, Cluster: m, Scripts: m, Secrets: m.keys, Schemas: engine{}, Integrations: outside{},
-		Events: m.open, Checks: checks, After: m.after, Now: m.now, Past: m.past, Upcoming: builtin.Upcoming, TimeZone: builtin.TimeZone,
+		Events: m.open, Checks: checks, After: m.after, Now: m.now, Past: m.past, Upcoming: builtin.Upcoming, TimeZone: builtin.TimeZone, PublicURL: s.url,
 		Log: slog.New(slog.NewTextHandler(io.Discard, nil)),
 	})
 	h1, h2 := &http.Transport{Protocols: new(http.Protocols)}, &http.Transport{Protocols: new(http.Protocols)}

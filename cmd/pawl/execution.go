@@ -25,7 +25,7 @@ func newExecution(g *globals) *cobra.Command {
 	return group("execution", "Start, inspect and manage workflow executions",
 		"  pawl execution start order --input '{\"id\":1}' --wait\n  pawl execution retry --query 'status = FAILED'", []string{"workflow", "wf", "run"},
 		append(guardOperations(g, newVerbs(g)), newExecutionStart(g), newExecutionGet(g), newExecutionHistory(g), newExecutionList(g), newExecutionWhy(g), newExecutionWatch(g),
-			newExecutionTrace(g), newExecutionSignal(g), newExecutionMessage(g), newExecutionExport(g), newExecutionStream(g))...)
+			newExecutionTrace(g), newExecutionSignal(g), newExecutionRequest(g), newExecutionMessage(g), newExecutionExport(g), newExecutionStream(g))...)
 }
 
 type startFlags struct {
@@ -209,6 +209,9 @@ func printExecution(g *globals, cmd *cobra.Command, e *apiv1.Execution, reason s
 	if e.Function {
 		kind, inbox, state = "function", "signals", strings.TrimPrefix(e.Variables, "{}")
 	}
+	if e.RequestFunction != "" {
+		kind = "request"
+	}
 	if e.Canceling {
 		status += ", canceling"
 	} else if e.Compensating {
@@ -232,7 +235,7 @@ func printExecution(g *globals, cmd *cobra.Command, e *apiv1.Execution, reason s
 	printFields(out, [][2]string{
 		{"reason", reason}, {"created", when(e.Created)}, {"begins", when(e.DelayedUntil)}, {"ended", when(e.Ended)}, {"key", e.Key}, {"correlation", e.Correlation},
 		{"started by", e.StartedBy}, {"parent", e.ParentTaskId}, {"failed", failed}, {"on failure", compensationText(e)}, {"compensates", e.FailedExecutionId},
-		{"not undone", notUndoneText(e)}, {"context", requestContextText(e.Context)},
+		{"target", e.RequestTargetId}, {"not undone", notUndoneText(e)}, {"context", requestContextText(e.Context)},
 		{"policy", limitedBy(e)}, {"replaced by", e.SupersededBy}, {"trace", cmp.Or(e.TraceUrl, e.TraceId)},
 		{inbox, unread}, {"input", shownPayload(cmd, e.Input)}, {"state", shownPayload(cmd, state)}, {"output", shownPayload(cmd, e.Output)},
 		{"warning", changedArgumentsText(e.ChangedArguments...)},
@@ -265,7 +268,7 @@ func failedTaskOf(ctx context.Context, c *pawl.Client, e *apiv1.Execution) *apiv
 func failureText(e *apiv1.Execution, failed *apiv1.Task) string {
 	cause := rootCause(e.GetReason())
 	switch {
-	case failed == nil || cause == "" || failed.Kind == def.FunctionType:
+	case failed == nil || cause == "" || failed.Kind == def.FunctionType || failed.Kind == def.RequestType:
 		return cause
 	case failed.Retry == 0:
 		return fmt.Sprintf("Step %s failed: %s", failed.Ref, cause)
@@ -341,7 +344,9 @@ func newExecutionGet(g *globals) *cobra.Command {
 				printFields(cmd.OutOrStdout(), [][2]string{{"entity", calledEntity(ctx, c, res.Execution)}})
 				for _, m := range res.UnreadMessages {
 					label := "message"
-					if m.Name != "" {
+					if m.RequestExecutionId != "" {
+						label = "request"
+					} else if m.Name != "" {
 						label = "signal"
 					}
 					printFields(cmd.OutOrStdout(), [][2]string{{label, strings.TrimSpace(when(m.Received)+" "+m.Name) + " " + shownPayload(cmd, m.Body)}})
@@ -491,7 +496,8 @@ A signal that arrives before the WAIT is rejected, unless the step has
 "pawl": {"keepSignals": true} and --ref names it. The signal is then kept.
 
 A function receives the signal by the name in --ref. It keeps a signal that
-arrives early. Send a value that is not an object as {"result": VALUE}.`,
+arrives early. Send a value that is not an object as {"result": VALUE}.
+To complete a callback without its URL, pass its reference name to --ref.`,
 		Example: "  pawl execution signal 3f-05c2-a71 --ref parcel --payload '{\"tracking\":\"42\"}'", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			text, err := payload(cmd, "payload", output)

@@ -60,7 +60,7 @@ func wouldSignalFunction(r *apiv1.SignalExecutionRequest, reasons []*apiv1.WaitR
 		return "", refusalf("malformed", "status: must be COMPLETED for a function; put the outcome into the signal's payload")
 	}
 	for _, w := range reasons {
-		if w.Depth == 0 && w.Kind == fsm.WhySignal && slices.Contains(w.Names, r.Ref) {
+		if w.Depth == 0 && (w.Kind == fsm.WhySignal || w.Kind == fsm.WhyCallbackURL) && slices.Contains(w.Names, r.Ref) {
 			return fmt.Sprintf("end %s (task %s) with the signal", w.Ref, w.TaskId), nil
 		}
 	}
@@ -93,7 +93,7 @@ func callOffers(ctx context.Context, c *pawl.Client, q *completing, id string) (
 		case r.Depth > 0 || r.Ref == "":
 		case q.cmd.Name() != "signal":
 			out = append(out, r.Ref)
-		case r.Kind == fsm.WhySignal:
+		case r.Kind == fsm.WhySignal, r.Kind == fsm.WhyCallbackURL:
 			out = append(out, r.Names...)
 		}
 	}

@@ -201,7 +201,11 @@ func (h *hints) ofWaiting(res *apiv1.ExplainExecutionResponse) {
 		case r.Kind == fsm.WhyBackoff:
 			h.add("task get", r.TaskId)
 			h.add("execution retry-now", executionOfTask(r.TaskId))
-		case r.Kind == fsm.WhySignal && len(r.Names) > 0: // a function, which may be a child
+		case r.Kind == fsm.WhyRequest && len(r.Of) > 0:
+			h.add("execution why", r.Of[0])
+		case r.Kind == fsm.WhyRequest:
+			h.add("execution request --help")
+		case (r.Kind == fsm.WhySignal || r.Kind == fsm.WhyCallbackURL) && len(r.Names) > 0: // a function, which may be a child
 			h.add("execution signal --ref "+shellWord(r.Names[0]), executionOfTask(r.TaskId))
 		case r.Kind == fsm.WhySignal:
 			h.add("execution signal --ref "+shellWord(r.Ref), id)

@@ -36,7 +36,7 @@ func (f *payloadKeyFile) Set(path string) (err error) {
 
 // attachPayloadKeys adds --payload-key-file to the commands that print payloads.
 func attachPayloadKeys(root *cobra.Command) {
-	for _, path := range []string{"execution start", "execution get", "execution history", "task get", "task poll"} {
+	for _, path := range []string{"execution start", "execution request", "execution get", "execution history", "task get", "task poll"} {
 		c, _, _ := root.Find(strings.Fields(path))
 		c.Flags().Var(&payloadKeyFile{}, payloadKeyFlag, "file with payload keys; encrypted values in the output are decrypted locally")
 	}

@@ -180,6 +180,7 @@ var besideTheTour = map[string]string{
 	"entity call": "TestEntities", "entity get": "TestEntities", "entity list": "TestEntities", "entity set": "TestEntities", "entity delete": "TestEntities",
 	"server": "prints its log alone", "sandbox": "prints what its command does", "execution watch": "is a stream",
 	"execution stream": "TestStreamPrintsChunks", "execution cancel": "TestCommandsForFunctions",
+	"execution request":    "TestCommandsForRequestsAndCallbacks",
 	"execution compensate": "TestCommandsAndRoutesForSagas", "definition triggers": "TestTriggersCanBeListedAndReset",
 	"dev": "startDev", "demo": "TestDemoLosesNothingWhileLeadersAreKilled", "doctor": "TestDoctorSaysWhatToMend",
 	"chaos run": "TestChaosBreaksACutAndAKilledNodeAndReports", "chaos check": "TestChaosBreaksACutAndAKilledNodeAndReports",

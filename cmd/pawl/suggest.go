@@ -35,7 +35,7 @@ func didYouMean(name string, names []string) string {
 func explainMissingDefinition(ctx context.Context, cmd *cobra.Command, c *pawl.Client, err error) error {
 	var remote *pawl.Error
 	if !errors.As(err, &remote) || remote.Code != "no_definition" && remote.Code != "not_found" ||
-		!slices.Contains([]string{"execution start", "definition get", "definition delete"}, pathOf(cmd)) {
+		!slices.Contains([]string{"execution start", "execution request", "definition get", "definition delete"}, pathOf(cmd)) {
 		return err
 	}
 	name, kind := cmd.Flags().Arg(0), "definition"

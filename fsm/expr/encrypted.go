@@ -31,6 +31,15 @@ func SplitEncryptedName(name string) (key, ciphertext string, ok bool) {
 // HasEncrypted reports whether raw contains an encrypted reference.
 func HasEncrypted(raw []byte) bool { return findEscape(raw, 0, encryptedBegins) >= 0 }
 
+// EncryptedNames returns the names of the encrypted references in raw, except for those with a path after the name.
+func EncryptedNames(raw []byte) (names []string) {
+	fillEncrypted(raw, func(name string) (string, bool) {
+		names = append(names, name)
+		return "", true
+	})
+	return names
+}
+
 // HasReference reports whether raw contains a reference to a secret, encrypted or not.
 func HasReference(raw []byte) bool { return findEscape(raw, 0, nameBegins) >= 0 }
 
