@@ -30,9 +30,9 @@ func TestSnippetsComeFromTestedExamples(t *testing.T) {
 			}
 		}
 		snippet := regexp.MustCompile("(?s)\n```" + language + "\n(.*?)\n```")
-		for _, page := range []string{"functions", "steps", "clients", "testing", "schedules", "streams", "recipes"} {
+		for _, page := range []string{"functions", "steps", "clients", "testing", "schedules", "streams", "requests", "entities", "callbacks", "signals"} {
 			snippets := snippet.FindAllStringSubmatch(read("../"+page+".md"), -1)
-			if len(snippets) == 0 && page != "recipes" {
+			if len(snippets) == 0 {
 				t.Errorf("%s.md has no snippet in %s", page, language)
 			}
 			for _, match := range snippets {

@@ -3,6 +3,8 @@ package guide
 import (
 	"context"
 	"errors"
+	"net/http"
+	"strings"
 	"sync"
 
 	pawl "github.com/pawlhq/pawl/sdk"
@@ -63,3 +65,12 @@ type Catalog map[string]int
 
 // Price returns the price of an item in cents, or 0 for an unknown item.
 func (c Catalog) Price(_ context.Context, item string) (int, error) { return c[item], nil }
+
+// sendLink simulates a reviewer who approves before the function waits.
+func sendLink(url string) error {
+	res, err := http.Post(url, "application/json", strings.NewReader(`{"approved": true}`))
+	if err != nil {
+		return err
+	}
+	return res.Body.Close()
+}

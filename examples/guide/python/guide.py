@@ -2,9 +2,10 @@
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from datetime import datetime, timedelta
+from dataclasses import dataclass
+from datetime import timedelta
 
-from services import bank, locks, report, warehouse
+from services import bank, locks, report, send_link, warehouse
 
 import pawl
 
@@ -82,36 +83,79 @@ def close_day() -> str:
     return pawl.context()["pawl.scheduledTime"]
 
 
-@pawl.function
-def checkout_at(when: datetime, cents: int) -> str:
-    pawl.sleep_until(when)
-    return str(checkout.detach(cents))
+add_item = pawl.request("cart", "add_item", str, returns=int, starts=True)
 
 
 @pawl.function
-def cart(items: dict[str, int]) -> None:
-    for _ in range(100):
-        items |= pawl.wait_for("quantities", dict[str, int])
-        pawl.set_state(items=items)
-    pawl.continue_with(items)
+def cart() -> list[str]:
+    items: list[str] = []
+    while len(items) < 3:
+        request = add_item.wait()
+        if request.value == "caviar":
+            request.reject("caviar is sold out", type="SoldOut")
+            continue
+        items.append(request.value)
+        request.reply(len(items))
+    return items
 
 
-def set_quantity(user: str, item: str, quantity: int) -> None:
-    run = cart.options(key=user, on_conflict="return_existing").start({})
-    run.signal("quantities", {item: quantity})
+@pawl.entity
+@dataclass
+class Account:
+    cents: int = 0
+
+    def deposit(self, cents: int) -> int:
+        self.cents += cents
+        return self.cents
+
+    def withdraw(self, cents: int) -> int:
+        if cents > self.cents:
+            raise pawl.Terminal("insufficient funds")
+        self.cents -= cents
+        return self.cents
+
+
+@pawl.function
+def transfer(sender: str, receiver: str, cents: int) -> None:
+    source, target = pawl.ref(Account, sender), pawl.ref(Account, receiver)
+    source.withdraw.options(compensation=source.deposit)(cents)
+    target.deposit.options(compensation=target.withdraw)(cents)
+
+
+@dataclass
+class Decision:
+    approved: bool
 
 
 @pawl.step
-def request_scan(reference: str) -> None:
-    on_scan_finished(reference, "clean")  # This service calls back before the function waits.
+def ask_reviewer(answer: pawl.Callback) -> None:
+    send_link(answer.url())
 
 
 @pawl.function
-def scan() -> str:
-    request_scan(reference=pawl.execution_id())
-    return pawl.wait_for("scanned", str, timeout=3600)
+def review() -> bool:
+    answer = pawl.callback(Decision, timeout=timedelta(days=1))
+    ask_reviewer(answer.handle)
+    return answer.result().approved
 
 
-def on_scan_finished(reference: str, verdict: str) -> None:
-    with pawl.Client() as client:
-        client.execution(reference).signal("scanned", verdict)
+@pawl.function
+def renew(order: str) -> None:
+    checkout.options(key=order, delay=timedelta(days=30)).detach(500)
+    shipped.to(checkout, key=order)("P7")  # or to(id=...)
+
+
+@pawl.step
+def download(video: str) -> str:
+    return pawl.attempt().step_domain
+
+
+@pawl.step
+def encode(video: str) -> str:
+    return f"{pawl.attempt().step_domain}/{video}"
+
+
+@pawl.function
+def publish(video: str) -> str:
+    host = download(video)  # returns pawl.attempt().step_domain
+    return encode.options(domain=host)(video)

@@ -1,5 +1,7 @@
 """Fake services for the manual's snippets."""
 
+from urllib.request import Request, urlopen
+
 
 class Bank:
     """Deduplicates charges by idempotency key."""
@@ -39,3 +41,8 @@ reported: list[tuple[str, str | None]] = []
 
 def report(error: Exception, tenant: str | None) -> None:
     reported.append((str(error), tenant))
+
+
+def send_link(url: str) -> None:
+    """Simulates a reviewer who approves before the function waits."""
+    urlopen(Request(url, b'{"approved": true}', {"Content-Type": "application/json"})).close()

@@ -1,19 +1,22 @@
-from datetime import UTC, datetime, timedelta
+from datetime import datetime, timedelta
 
 import pytest
 from guide import (
+    Account,
     Catalog,
+    add_item,
     charge,
     checkout,
-    checkout_at,
     copy_pages,
     freeze,
+    publish,
     quote,
     refund,
+    renew,
     report_errors,
-    scan,
-    set_quantity,
+    review,
     shipped,
+    transfer,
 )
 from services import bank, locks, reported, warehouse
 
@@ -71,22 +74,40 @@ def test_trigger_passes_its_scheduled_time(pawl_sandbox: Sandbox) -> None:
     assert datetime.fromisoformat(pawl_sandbox.client.execution(run.id).result()).tzinfo
 
 
-def test_delayed_start_charges_after_its_time(pawl_sandbox: Sandbox) -> None:
+def test_delayed_starts_keep_their_signals(pawl_sandbox: Sandbox) -> None:
     bank.reset()
-    checkout_at.start(datetime.now(UTC) + timedelta(hours=2), 500)
+    run = checkout.options(key="order-8", delay=timedelta(hours=2)).start(500)
+    checkout.find("order-8").signal(shipped, "P8", key="scan-1")
+    renew.run("order-9")
     pawl_sandbox.advance(timedelta(hours=1))
     assert bank.total() == 0
-    pawl_sandbox.advance(timedelta(hours=2))
-    assert bank.total() == 500
+    assert run.result() == "P8"
+    assert checkout.find("order-9").result() == "P7"
 
 
-def test_cart_has_one_execution_and_ignores_duplicates(pawl_sandbox: Sandbox) -> None:
-    for item in ("tea", "tea", "milk"):
-        set_quantity("ada", item, 2)
-    pawl_sandbox.advance()
-    (run,) = pawl_sandbox.client.search("workflowType = cart")
-    assert pawl_sandbox.client.execution(run.id).state() == {"items": {"tea": 2, "milk": 2}}
+def test_cart_replies_once_and_rejects(pawl_sandbox: Sandbox) -> None:
+    for _ in range(2):
+        count = add_item.to(key="ada", start={}).options(key="click-1").run("tea")
+        assert count == 1
+    with pytest.raises(pawl.ExecutionFailed, match="sold out"):
+        add_item.to(key="ada").run("caviar")
+
+
+def test_transfer_moves_only_available_money(pawl_sandbox: Sandbox) -> None:
+    account = pawl.ref(Account, "ada")
+    balance = account.deposit.options(key="payment-1").run(500)
+    state = account.state()
+    assert balance == state.cents == 500
+    transfer.run("ada", "bob", 300)
+    with pytest.raises(pawl.ExecutionFailed, match="insufficient funds"):
+        transfer.run("ada", "bob", 300)
+    assert (account.state().cents, pawl.ref(Account, "bob").state().cents) == (200, 300)
 
 
 def test_early_callback_is_received(pawl_sandbox: Sandbox) -> None:
-    assert scan.run() == "clean"
+    assert review.run() is True
+
+
+@pytest.mark.pawl(resources=[Catalog({})], step_domain="host-7")
+def test_step_runs_in_the_returned_domain(pawl_sandbox: Sandbox) -> None:
+    assert publish.run("intro") == "host-7/intro"

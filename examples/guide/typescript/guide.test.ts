@@ -3,6 +3,8 @@ import { test } from 'node:test'
 import * as pawl from '@pawlhq/sdk'
 import { testKit } from '@pawlhq/sdk/testing'
 import {
+  account,
+  addItem,
   catalog,
   charge,
   checkout,
@@ -10,9 +12,13 @@ import {
   copyPages,
   freeze,
   price,
+  publish,
   refund,
+  renew,
   reportErrors,
+  review,
   shipped,
+  transfer,
 } from './guide.js'
 import { bank, Catalog, locks, reported, warehouse } from './services.js'
 
@@ -71,4 +77,45 @@ test('a trigger passes its scheduled time', async (t) => {
   for await (const { id } of kit.client.search('workflowType = close_day'))
     times.push(await kit.execution(id, closeDay).result())
   assert.ok(Date.parse(times[0]))
+})
+
+test('delayed starts keep their signals', async (t) => {
+  const kit = await testKit(t, { resources })
+  bank.reset()
+  const run = await checkout.start(500, { key: 'order-8', delay: '2h' })
+  const found = await checkout.find('order-8')
+  await found.signal(shipped, 'P8', { key: 'scan-1' })
+  await kit.run(renew, 'order-9')
+  await kit.advance('1h')
+  assert.equal(bank.total(), 0)
+  await kit.advance('30 days')
+  assert.equal(await run.result(), 'P8')
+  assert.equal(await (await checkout.find('order-9')).result(), 'P7')
+})
+
+test('requests, entities, callbacks and domains', async (t) => {
+  const kit = await testKit(t, { resources, stepDomain: 'host-7' })
+
+  await t.test('a cart replies once, and rejects', async () => {
+    for (let i = 0; i < 2; i++) {
+      const count = await addItem.to({ key: 'ada', start: null }).run('tea', { key: 'click-1' })
+      assert.equal(count, 1)
+    }
+    await assert.rejects(addItem.to({ key: 'ada' }).run('caviar'), { type: 'SoldOut' })
+  })
+
+  await t.test('a transfer moves only available money', async () => {
+    const balance = await account('ada').deposit.run({ cents: 500 }, { key: 'payment-1' })
+    const state = await account('ada').state()
+    assert.deepEqual([balance, state.cents], [500, 500])
+    await kit.run(transfer, { from: 'ada', to: 'bob', cents: 300 })
+    await assert.rejects(kit.run(transfer, { from: 'ada', to: 'bob', cents: 300 }), /insufficient funds/)
+    assert.deepEqual([await account('ada').state(), await account('bob').state()], [{ cents: 200 }, { cents: 300 }])
+  })
+
+  await t.test('an early callback is received', async () => assert.equal(await review.run(), true))
+
+  await t.test('a step runs in the returned domain', async () => {
+    assert.equal(await kit.run(publish, 'intro'), 'host-7/intro')
+  })
 })

@@ -1,6 +1,6 @@
 // The TypeScript snippets of the manual.
 import * as pawl from '@pawlhq/sdk'
-import { bank, type Catalog, locks, report, warehouse } from './services.js'
+import { bank, type Catalog, locks, report, sendLink, warehouse } from './services.js'
 
 export const shipped = pawl.signal<string>('shipped')
 export const refund = pawl.step('refund', () => bank.refundIfCharged(pawl.attempt().compensatedKey))
@@ -45,3 +45,56 @@ export const reportErrors: pawl.Middleware = (attempt, next) =>
 
 const triggers = [pawl.cron('nightly', '0 2 * * *', { zone: 'Europe/Paris' })]
 export const closeDay = pawl.fn('close_day', { triggers }, async () => pawl.context()['pawl.scheduledTime'])
+
+export const addItem = pawl.request<string, number>('cart', 'add_item', { starts: true })
+
+export const cart = pawl.fn('cart', async () => {
+  const items: string[] = []
+  while (items.length < 3) {
+    const request = await addItem.wait()
+    if (request.value === 'caviar') request.reject('caviar is sold out', { type: 'SoldOut' })
+    else request.reply(items.push(request.value))
+  }
+  return items
+})
+
+export const account = pawl.entity(
+  'Account',
+  { cents: 0 },
+  {
+    deposit: (state, { cents }: { cents: number }) => (state.cents += cents),
+    withdraw: (state, { cents }: { cents: number }) => {
+      if (cents > state.cents) throw new pawl.Terminal('insufficient funds')
+      return (state.cents -= cents)
+    },
+  },
+)
+
+export const transfer = pawl.fn('transfer', async (input: { from: string; to: string; cents: number }) => {
+  const [source, target] = [account(input.from), account(input.to)]
+  await source.withdraw.options({ compensation: source.deposit })({ cents: input.cents })
+  await target.deposit.options({ compensation: target.withdraw })({ cents: input.cents })
+})
+
+const askReviewer = pawl.step('ask_reviewer', async (answer: pawl.CallbackHandle) => {
+  await sendLink(await pawl.callbackUrl(answer))
+})
+
+export const review = pawl.fn('review', async () => {
+  const answer = pawl.callback<{ approved: unknown }>({ timeout: '1 day' })
+  await askReviewer(answer.handle)
+  return (await answer).approved === true
+})
+
+export const renew = pawl.fn('renew', async (order: string) => {
+  await checkout.options({ key: order, delay: '30 days' }).detach(500)
+  await shipped.to(checkout, { key: order })('P7') // or to({ id })
+})
+
+const download = pawl.step<string, string>('download', () => pawl.attempt().stepDomain ?? '')
+const encode = pawl.step('encode', (video: string) => `${pawl.attempt().stepDomain}/${video}`)
+
+export const publish = pawl.fn('publish', async (video: string) => {
+  const host = await download(video) // returns pawl.attempt().stepDomain
+  return encode.options({ domain: host })(video)
+})

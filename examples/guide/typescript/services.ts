@@ -30,3 +30,7 @@ export class Catalog {
 export const locks = new Set<string>()
 export const reported: string[] = []
 export const report = (error: unknown, tenant?: string) => reported.push(`${tenant}: ${String(error)}`)
+
+/** Simulates a reviewer who approves before the function waits. */
+export const sendLink = (url: string) =>
+  fetch(url, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: '{"approved": true}' })
