@@ -21,7 +21,8 @@ import (
 func (r *run) begin(name, input string, opts ...pawl.StartOption) *execution {
 	r.Helper()
 	r.point()
-	return r.observe(pawl.Definition[any, any]{Name: r.prefix + name}.Start(r.ctx, r.client, json.RawMessage(r.qualify(input)), opts...))
+	opts = append(opts, pawl.WithReturnExisting())
+	return r.observe(pawl.RemoteFunction[any, any](r.prefix+name).Start(r.ctx, r.client, json.RawMessage(r.qualify(input)), opts...))
 }
 
 func scriptInput(script string) string { return `{"test":"$TEST","script":` + script + `}` }
