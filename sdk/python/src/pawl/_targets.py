@@ -349,7 +349,8 @@ class Step(_Declaration[P, T], Generic[P, R, T]):
             )
             if compensation is not None:
                 self._check_compensation(compensation)
-                compensated_steps.setdefault(compensation.name, {})[self.name] = self
+                for name in (compensation.name, *compensation.was):
+                    compensated_steps.setdefault(name, {})[self.name] = self
 
     def __set_name__(self, owner: type, attribute: str) -> None:
         if self._method is not None and self._method.owner is None:

@@ -120,3 +120,26 @@ def test_an_attempt_without_a_lease_does_not_commit(engine: Engine) -> None:
     with pytest.raises(pawl.LeaseLost), StepEnvironment():
         late()
     assert entries(engine) == []
+
+
+def test_committed_fails_for_a_step_that_is_not_transactional(tmp_path: Path) -> None:
+    db = Database(create_engine(f"sqlite:///{tmp_path}/test.db"))
+    db.install()
+
+    @db.step
+    def refund(tx: Session) -> bool:
+        return db.committed(tx)
+
+    @pawl.step(compensation=refund)
+    def charge() -> None:
+        raise pawl.Terminal("the response was lost")
+
+    @pawl.function
+    def purchase() -> None:
+        charge()
+
+    with Sandbox(refund, charge, purchase) as sandbox:
+        run = purchase.start()
+        sandbox.advance()
+        assert run.info().failed_compensations == 1
+        assert "charge is not transactional" in next(task.reason for task in run.tasks() if task.name == "refund")

@@ -104,6 +104,10 @@ class Database:
 
         If it has not, its key is blocked, so that a late attempt cannot commit. The compensation must be declared with
         `compensation=`, on a transactional step of the same database.
+
+        Raises:
+            Terminal: The key is missing, and a step with this compensation is not transactional, or this process
+                declares no such step.
         """
         return _table.committed(tx)
 

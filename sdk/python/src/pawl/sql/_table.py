@@ -9,6 +9,7 @@ from sqlalchemy.exc import DBAPIError
 from sqlalchemy.orm import Session
 
 from pawl._errors import Terminal
+from pawl._targets import compensated_steps
 from pawl._worker.attempt import attempt
 from pawl.sql import _lease
 
@@ -97,7 +98,17 @@ def commit(tx: Session, key: str, result: str) -> None:
 def committed(tx: Session) -> bool:
     if not (key := attempt().compensated_key):
         raise Terminal("committed works only in a compensation that is declared on its step")
-    return bool(_claim(tx, key, ""))
+    if _claim(tx, key, ""):
+        return True
+    # A missing key proves a rollback only if the step writes its key.
+    steps = compensated_steps.get(attempt().step, {})
+    if plain := [name for name, step in steps.items() if not step._transactional]:
+        advice = "give it a separate compensation that does not call committed"
+        raise Terminal(f"committed has no answer, because the step {plain[0]} is not transactional; {advice}")
+    if not steps:
+        advice = f"import the transactional step that has compensation={attempt().step} in this worker"
+        raise Terminal(f"committed has no answer, because the compensated step is unknown; {advice}")
+    return False
 
 
 def _claim(tx: Session, key: str, result: str | None) -> str | None:
