@@ -5,6 +5,8 @@ import pytest
 from support import Cluster
 
 import pawl
+from pawl._targets import declared_entities
+from pawl.testing import Sandbox
 
 
 @pytest.fixture(scope="session")
@@ -25,3 +27,13 @@ def isolated_environment(monkeypatch: pytest.MonkeyPatch) -> None:
     for name in [name for name in os.environ if name.startswith("PAWL_")]:
         if name not in ("PAWL_BINARY", "PAWL_LEAK_EXECUTIONS"):
             monkeypatch.delenv(name)
+
+
+@pytest.fixture(scope="module")
+def shared_sandbox(request: pytest.FixtureRequest) -> Iterator[Sandbox]:
+    """One sandbox for all steps, functions and entities at the top level of a test module."""
+    members = vars(request.module).values()
+    entities = [item for item in members if isinstance(item, type) and item in declared_entities]
+    declarations = [item for item in members if isinstance(item, pawl.Step | pawl.Function)]
+    with Sandbox(*declarations, *entities, step_domain="host-7") as sandbox:
+        yield sandbox

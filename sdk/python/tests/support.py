@@ -13,6 +13,9 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, Self
 
+import pytest
+
+import pawl
 from pawl.testing import _ServerProcess
 
 BINARY = os.environ.get("PAWL_BINARY", "pawl")
@@ -113,3 +116,9 @@ class Relay:
                     self.dropped = True
                 else:
                     sink.sendall(data)
+
+
+def failure_of(call: Callable[..., Any], *args: Any, **kwargs: Any) -> pawl.ExecutionFailed:
+    with pytest.raises(pawl.ExecutionFailed) as failure:
+        call(*args, **kwargs)
+    return failure.value

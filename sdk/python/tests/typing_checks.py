@@ -1,5 +1,6 @@
 """Checks the types that users see. mypy reads this file, and nothing runs it."""
 
+from dataclasses import dataclass
 from typing import assert_type
 
 import pawl
@@ -70,3 +71,34 @@ def typed_senders(run: pawl.Execution[None]) -> None:
     Billing.charge("1")  # type: ignore[arg-type]
     run.signal(approved, True)
     run.signal(approved, "yes")  # type: ignore[misc]
+
+
+@pawl.entity
+@dataclass
+class Counter:
+    count: int = 0
+
+    async def add(self, amount: int) -> int:
+        return self.count + amount
+
+
+rename = pawl.request("interacting", "rename", str, returns=int)
+
+
+@pawl.function
+async def interacting() -> None:
+    request = await rename.wait_async()
+    assert_type(request.value, str)
+    request.reply("1")  # type: ignore[arg-type]
+    assert_type(await pawl.callback(float), float)
+    assert_type(await pawl.spawn(rename.to(key="k"), "new"), int)
+    await approved.to(blocking, key="k").call_async("yes")  # type: ignore[arg-type]
+    pawl.compensate(pawl.ref(Counter, "k").method(Counter.add), "1")  # type: ignore[arg-type]
+
+
+def typed_endpoints() -> None:
+    counter = pawl.ref(Counter, "k")
+    assert_type(counter.state(), Counter)
+    assert_type(counter.method(Counter.add).options(delay=1).run(amount=1), int)
+    assert_type(rename.to(id="id").find("k").result(), int)
+    rename.to(key="k").run(1)  # type: ignore[arg-type]

@@ -1,11 +1,12 @@
 """Targets that are bound to one receiver: a method of an entity, and a request or a signal to an execution."""
 
+import json
 from collections.abc import Callable, Mapping
 from typing import Any, ParamSpec, TypeVar
 
 from pawl._envelope import join_object, split_object, unwrap
 from pawl._errors import PayloadError
-from pawl._payload import Decoder, encode, to_json
+from pawl._payload import Decoder, encode, encode_object, to_json
 from pawl._replay.entity_state import ENTITY_KEY
 from pawl._replay.records import SEND
 from pawl._targets import Target, find_function
@@ -48,6 +49,9 @@ class MethodEndpoint(Endpoint[..., Any]):
         if ENTITY_KEY in text and ENTITY_KEY in split_object(text):
             raise PayloadError(f"the field {ENTITY_KEY} is reserved; pass the key to pawl.ref")
         return f'{{"{ENTITY_KEY}":{to_json(self._scope)}{"" if text == "{}" else ","}{text[1:]}'
+
+    def _scheduled_input(self, input: Any) -> Any:
+        return {**json.loads(encode_object(input)), ENTITY_KEY: self._scope}
 
     def _refusal(self) -> str:
         return self._method._refusal()
@@ -92,8 +96,8 @@ class RequestEndpoint(Endpoint[..., Any]):
         members["payload"], members[TAGS_KEY] = unwrap(payload)
         return join_object(members)
 
-    def _scheduled_input(self, input: Any) -> str:
-        return self._encode(self._input((input,), {}), in_function=False)
+    def _scheduled_input(self, input: Any) -> Any:
+        return json.loads(self._encode(self._input((input,), {}), in_function=False))
 
     def _registration(self) -> RegisterFunctionRequest | None:
         function = find_function(self._function)

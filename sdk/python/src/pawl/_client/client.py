@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import functools
-import json
 import os
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
 from pathlib import Path
@@ -263,9 +262,7 @@ class AsyncClient(_Connected):
         if target._kind == STEP:
             raise TypeError(f"a schedule starts a function or a workflow, but {target.name} is a step")
         await self._register(target)
-        if target._scope:
-            input = json.loads(target._scheduled_input(input))
-        start = {"name": target.name, "input": {} if input is None else input}
+        start = {"name": target.name, "input": target._scheduled_input(input)}
         if target.version:
             start["version"] = target.version
         document = {"name": name, "cronExpression": cron, "zoneId": time_zone, "startWorkflowRequest": start, **fields}

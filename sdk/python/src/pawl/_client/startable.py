@@ -43,9 +43,9 @@ class Startable(Generic[P, T]):
         """Returns the request that registers the target, if this process declares its code."""
         return None
 
-    def _scheduled_input(self, input: Any) -> str:
-        """Encodes the input argument of put_schedule."""
-        return self._encode(self._input((), dict(input or {})), in_function=False)
+    def _scheduled_input(self, input: Any) -> Any:
+        """Returns the start input for the input argument of put_schedule."""
+        return {} if input is None else input
 
     def _start_request(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> StartExecutionRequest:
         if self._kind == TASK:

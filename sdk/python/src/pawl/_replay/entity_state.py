@@ -47,7 +47,7 @@ class EntityState:
             if name not in self._attributes and not name.startswith("_") and not hasattr(cls, name):
                 raise PayloadError(f"self.{name} would not be stored; declare it as a field of {cls.__name__}")
         if (size := size_of(to_json(self.instance))) > MAX_PAYLOAD // 2:  # The report might not reach the server.
-            raise Terminal(f"the entity's state has {size} bytes; at most 256 KiB are allowed", type="StateTooLarge")
+            raise Terminal(f"the entity's state has {size} bytes; at most 256 KiB are allowed", type="TooLarge")
         if (payload := self._encode_known()) == self._initial:
             return ""
         text, tags = unwrap(payload)
