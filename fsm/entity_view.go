@@ -129,6 +129,16 @@ func (s *State) exportedOutput(e *execution, t *task) Data {
 	return raw(maskedBy(t.output.bytes(), s.stateMasks(e)))
 }
 
+// calledEntity returns the entity type and key of a method's execution as readers see them, or empty strings.
+func (s *State) calledEntity(e *execution) (entityType, key string) {
+	if e.method != nil {
+		if _, key = e.method.entity.split(); slices.Contains(s.stateMasks(e), def.EntityKeyField) {
+			key = "***"
+		}
+	}
+	return s.planOf(e).Entity, key
+}
+
 // entityLabel names an entity in a message.
 func (s *State) entityLabel(id entityID) string {
 	entityType, key := id.split()

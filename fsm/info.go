@@ -53,6 +53,8 @@ type ExecutionInfo struct {
 	// RequestFunction and RequestTarget are set for a request. The target is zero until the delivery. Lists omit both.
 	RequestFunction string
 	RequestTarget   ExecID
+	// Entity and EntityKey are set for a call of a method. The key may be masked. Lists omit both.
+	Entity, EntityKey string
 	// StallError is the error object that the worker reported, or nil. Lists omit it and Context.
 	StallError []byte
 	Context    RequestContext

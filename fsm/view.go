@@ -88,6 +88,7 @@ func (v View) Execution(id ExecID) (ExecutionInfo, bool) {
 	i.Output = v.masked(e, v.s().render(e, e.output))
 	i.FailedRefs, i.FailedNames = v.failed(e)
 	i.RequestFunction, i.RequestTarget = v.s().planOf(e).RequestTo, e.requestLinks().target
+	i.Entity, i.EntityKey = v.s().calledEntity(e)
 	if c := e.requestContext(); c != "" {
 		i.Context = RequestContext(v.masked(e, []byte(c)))
 	}

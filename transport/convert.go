@@ -134,6 +134,8 @@ func execution(x *fsm.ExecutionInfo) *apiv1.Execution {
 		Function:             x.Function,
 		RequestFunction:      x.RequestFunction,
 		RequestTargetId:      taskIDText(fsm.TaskID{Exec: x.RequestTarget}),
+		Entity:               x.Entity,
+		EntityKey:            validText(x.EntityKey),
 		Stalled:              x.Stalled,
 		StallReason:          validText(x.StallReason),
 		StallError:           text(x.StallError),
