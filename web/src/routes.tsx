@@ -30,6 +30,7 @@ interface MenuEntry {
 export const menu: MenuEntry[] = [
   { name: 'Home', icon: 'home', key: 'h', sections: [''] },
   { name: 'Executions', icon: 'bars', key: 'e', sections: ['executions', 'tasks'] },
+  { name: 'Entities', icon: 'box', key: 'n', sections: ['entities'] },
   { name: 'Definitions', icon: 'graph', key: 'd', sections: ['definitions', 'task-types', 'schemas', 'editor'] },
   { name: 'Queues', icon: 'layers', key: 'q', sections: ['queues'] },
   { name: 'Policies', icon: 'sliders', key: 'p', sections: ['policies'] },
@@ -53,6 +54,8 @@ export function pageAt(path: string[]): ComponentChildren {
       return name ? <ExecutionPage id={name} /> : <ExecutionsPage />
     case 'tasks':
       return <TasksPage />
+    case 'entities':
+      return <PageScript>{(s) => <s.EntitiesPage name={name} />}</PageScript>
     case 'definitions':
       return name ? <DefinitionPage name={name} /> : <DefinitionsPage />
     case 'task-types':

@@ -23,6 +23,12 @@ export async function send<T>(operation: Operation, path: string, body?: object)
   }
 }
 
+/** Throws unless all nodes support delayed starts and signal keys. An older node would ignore those fields. */
+export async function requireInteraction(field: string): Promise<void> {
+  const { features } = await call('Function.Features')
+  if (!features?.includes('interaction')) throw new Error(`${field}: upgrade all nodes to use this option.`)
+}
+
 /** An id that makes a change safe to repeat. crypto.randomUUID is not there without TLS. */
 export const newRequestId = (): string =>
   Array.from(crypto.getRandomValues(new Uint32Array(4)), (n) => n.toString(16)).join('-')

@@ -1,11 +1,11 @@
 import { useMemo } from 'preact/hooks'
 import { go, here, href, useParams } from '../address'
-import { call } from '../api/call'
+import { call, requireInteraction } from '../api/call'
 import { useCall } from '../api/live'
 import type { Definition } from '../api/types'
 import { Graph } from '../graph/graph'
 import { flatten, stepsOf } from '../graph/steps'
-import { asList, asText, fieldsOf, members, objectOf, pretty, stringify } from '../json'
+import { asList, asObject, asText, fieldsOf, members, objectOf, pretty, stringify } from '../json'
 import { PageScript } from '../scripts'
 import { executionsWhere } from '../search/links'
 import { type Action, ActionButton, LinkButton } from '../ui/action'
@@ -136,8 +136,10 @@ function Steps({ source }: { source: string }) {
 
 /** An input with the names that a definition declares or reads, and its defaults. */
 export function blankInput(source = ''): string {
+  if (stepsOf(source)[0]?.type === '$request') return pretty('{"key":"","payload":{}}')
   const read = Array.from(source.matchAll(/\$\{workflow\.input\.(\w+)/g), (match) => match[1])
   const names = [...asList(fieldsOf(source).inputParameters).map(asText), ...read]
+  if (asObject(stepsOf(source)[0]?.own.pawl).entity) names.unshift('entityKey')
   const defaults = fieldsOf(source).inputTemplate ? members(new Map(members(source)).get('inputTemplate')!) : []
   return pretty(objectOf([...new Map([...names.map((name) => [name, '""'] as const), ...defaults])]))
 }
@@ -153,9 +155,25 @@ function start({ name, version, source }: Definition): Action {
     fields: {
       input: { label: 'Input', kind: 'code', initial: blankInput(source) },
       key: { label: 'Idempotency key', hint: 'Optional. A second start with the same key is rejected.' },
+      delay: {
+        label: 'Delay in seconds',
+        kind: 'number',
+        bounds: { min: '0' },
+        hint: 'Optional. The execution is created now, and begins after the delay.',
+      },
     },
-    command: ({ input, key }) => command('execution start', [name], { version: String(version ?? ''), input, key }),
-    run: async ({ input, key }, requestId) =>
-      go(href(['executions', (await call('Execution.Start', { name, version, input, key, requestId })).executionId])),
+    command: ({ input, key, delay }) =>
+      command('execution start', [name], {
+        version: String(version ?? ''),
+        input,
+        key,
+        delay: delay && `${Number(delay)}s`,
+      }),
+    async run({ input, key, delay }, requestId) {
+      const delayMillis = Number(delay) ? String(1000 * Number(delay)) : undefined
+      if (delayMillis) await requireInteraction('Delay')
+      const { executionId } = await call('Execution.Start', { name, version, input, key, delayMillis, requestId })
+      go(href(['executions', executionId]))
+    },
   }
 }

@@ -58,7 +58,10 @@ export function Selection({ run, nested, steps }: { run: Inspected; nested: Map<
       <div class="stack">
         {execution.context && <Json title="Request context" text={stringify(execution.context)} />}
         <Json title="Input" text={execution.input} />
-        <Json title="Output" text={execution.output} />
+        <Json
+          title={execution.requestFunction && execution.status === 'COMPLETED' ? 'Reply' : 'Output'}
+          text={execution.output}
+        />
         {(execution.variables ?? '{}') !== '{}' && (
           <Json title={execution.function ? 'State' : 'Variables'} text={execution.variables} />
         )}
@@ -106,8 +109,10 @@ export function UnreadMessages({ run: { execution, unreadMessages } }: { run: In
   if (!unreadMessages) return null
   const total = execution?.unreadMessageCount ?? 0
   const signals = unreadMessages.filter(({ name }) => name).length
-  const noun =
+  const requests = unreadMessages.filter(({ requestExecutionId }) => requestExecutionId).length
+  const others =
     execution?.function || signals === unreadMessages.length ? 'signals' : signals ? 'signals and messages' : 'messages'
+  const noun = requests === unreadMessages.length ? 'requests' : requests ? 'requests and signals' : others
   return (
     <Card title={`Unread ${noun}`} actions={<span class="muted">{count(total)}</span>}>
       <div class="stack">
@@ -120,12 +125,15 @@ export function UnreadMessages({ run: { execution, unreadMessages } }: { run: In
               : 'a PULL_WORKFLOW_MESSAGES step reads'}{' '}
           them.
         </p>
-        {unreadMessages.slice(0, messagesShown).map(({ id, name, received, body }) => (
-          <Json
-            key={id}
-            title={`${name ? `${name}, received` : 'Received'} ${relative(millis(received))}`}
-            text={body}
-          />
+        {unreadMessages.slice(0, messagesShown).map(({ id, name, received, body, requestExecutionId }) => (
+          <div key={id}>
+            <Json title={`${name ? `${name}, received` : 'Received'} ${relative(millis(received))}`} text={body} />
+            {requestExecutionId && (
+              <small>
+                Request <ExecutionLink id={requestExecutionId} />
+              </small>
+            )}
+          </div>
         ))}
         {total > messagesShown && (
           <p class="muted">

@@ -56,12 +56,13 @@ export function EndReason({ run: { execution = {}, tasks } }: { run: Inspected }
   const { failedTaskId: taskId, ended } = execution
   // Inspect omits the task's output, which has the type and the stack trace.
   const { data } = useLive(
-    async () => (taskId && execution.function ? call('Task.Get', { taskId }) : undefined),
+    async () =>
+      taskId && (execution.function || execution.requestFunction) ? call('Task.Get', { taskId }) : undefined,
     [taskId, ended],
     once,
   )
   const task = data?.task ?? tasks?.find(({ id }) => id === taskId)
-  const step = task?.kind === '$function' ? undefined : task
+  const step = task?.kind === '$function' || execution.requestFunction ? undefined : task
   const reason = cause(execution.reason)
   const fromCall = execution.function && step?.reason
   return (

@@ -5,7 +5,7 @@ import { refresh, useLive } from '../api/live'
 import { CallError } from '../api/request'
 import { count, duration, millis } from '../format'
 import { stepsOf } from '../graph/steps'
-import { executionsWhere, tasksWhere } from '../search/links'
+import { entityHref, executionsWhere, tasksWhere } from '../search/links'
 import { ActionButton } from '../ui/action'
 import { Card, Facts, Page, Tabs } from '../ui/page'
 import { Badge, Notice, Status } from '../ui/status'
@@ -18,6 +18,7 @@ import { EndReason } from './error'
 import { FailureWorkflowLinks, Related } from './failure-workflow'
 import { History } from './history'
 import { Progress } from './progress'
+import { RequestButton } from './request'
 import { type Inspected, type Row, rowsOf } from './rows'
 import { Stream } from './stream'
 import { executionActions } from './verbs'
@@ -94,9 +95,14 @@ export function ExecutionPage({ id }: { id: string }) {
           <StateBadge run={run} />
         </>
       }
-      actions={executionActions(run, hasCompensations(steps)).map((action) => (
-        <ActionButton key={action.label} action={action} />
-      ))}
+      actions={
+        <>
+          {calls && !run.execution?.ended && !run.execution?.entity && <RequestButton run={run} />}
+          {executionActions(run, hasCompensations(steps)).map((action) => (
+            <ActionButton key={action.label} action={action} />
+          ))}
+        </>
+      }
     >
       <Summary run={run} />
       <div class="split">
@@ -168,6 +174,12 @@ function StateBadge({ run: { execution, reasons, tasks } }: { run: Inspected }) 
         Canceling
       </Badge>
     )
+  if (execution?.delayedUntil && !execution.ended)
+    return (
+      <Badge tone="quiet" icon="clock">
+        Delayed
+      </Badge>
+    )
   return tasks?.some((task) => task.suspended) ? (
     <Badge tone="quiet" icon="clock">
       Suspended
@@ -217,7 +229,18 @@ function Summary({ run }: { run: Inspected }) {
               </>
             ),
             Definition: <a href={href(['definitions', definition], { version })}>version {version ?? 0}</a>,
-            Started: <Time of={created} />,
+            Entity: execution.entity && (
+              <a href={entityHref(execution.entity, execution.entityKey)}>
+                {execution.entity} {execution.entityKey}
+              </a>
+            ),
+            'Request to': execution.requestTargetId ? (
+              <Related id={execution.requestTargetId} />
+            ) : (
+              execution.requestFunction
+            ),
+            [execution.delayedUntil ? 'Created' : 'Started']: <Time of={created} />,
+            Begins: !ended && execution.delayedUntil && <Time of={execution.delayedUntil} />,
             'Started by': execution.startedBy,
             [ended ? 'Duration' : 'Elapsed']: duration(millis(ended ?? run.now) - millis(created)),
             'Idempotency key': execution.key,

@@ -35,6 +35,9 @@ const waiting = new Set([
   'SUB_WORKFLOW',
   '$function',
   '$signal',
+  '$request',
+  '$receive',
+  '$callback',
 ])
 
 export const onlyWaits = (task: Task): boolean => waiting.has(task.kind ?? '')

@@ -1,16 +1,18 @@
 import { href } from '../address'
 import { call } from '../api/call'
-import { useLive } from '../api/live'
+import { once, useLive } from '../api/live'
 import type { Fold, Task } from '../api/types'
 import { count, duration, millis } from '../format'
 import { kindName } from '../graph/kinds'
-import { tasksWhere } from '../search/links'
+import { asText, fieldsOf } from '../json'
+import { executionOf, tasksWhere } from '../search/links'
 import { ActionButton } from '../ui/action'
 import { Facts, Loaded } from '../ui/page'
 import { Json } from '../ui/payload'
 import { Notice, Status, StatusIcon } from '../ui/status'
 import { Copy, ExecutionLink, Time } from '../ui/text'
 import { ErrorDetails } from './error'
+import { Related } from './failure-workflow'
 import { attemptsOf, hasFailed, type Inspected, isOpen, onlyWaits, readyAt, timesOf } from './rows'
 import { taskActions } from './verbs'
 import { Why } from './why'
@@ -22,6 +24,14 @@ async function readTask(taskId: string) {
     call('Task.Logs', { taskId }),
   ])
   return { task, lines, reasons: isOpen(task) ? (await call('Execution.Explain', { id: taskId })).reasons : [] }
+}
+
+/** Returns the task ID of the request that a wait has received, or that a reply has answered. */
+async function requestOf({ kind, status, executionId, serial, retriedOf, ref }: Task) {
+  if (status !== 'COMPLETED' || (kind !== '$receive' && kind !== '$reply')) return
+  // The ID of a call is the serial number of its first attempt.
+  const { journal } = await call('Function.Calls', { executionId, from: retriedOf ? 0 : serial })
+  return journal?.calls?.find((record) => record.ref === ref)?.request
 }
 
 export function TaskDetail({ id, run, onAttempt }: { id: string; run: Inspected; onAttempt: (id: string) => void }) {
@@ -97,6 +107,7 @@ export function TaskDetail({ id, run, onAttempt }: { id: string; run: Inspected;
 function TaskFacts({ task, now, fold, isCall }: { task: Task; now: number; fold?: Fold; isCall?: boolean }) {
   const [made, begun, end] = timesOf(task, now)
   const ready = readyAt(task, now)
+  const request = useLive(() => requestOf(task), [task.id, task.ended], once).data
   return (
     <Facts
       of={{
@@ -113,6 +124,10 @@ function TaskFacts({ task, now, fold, isCall }: { task: Task; now: number; fold?
         [task.kind === '$function' ? 'Duration' : onlyWaits(task) ? 'Wait time' : 'Run time']:
           task.started && duration(end - begun),
         'Last progress': task.progressed && <Time of={task.progressed} />,
+        Request: request && <Related id={executionOf(request)} />,
+        Receiver: task.kind === '$send' && task.status === 'COMPLETED' && (
+          <Related id={asText(fieldsOf(task.output).workflowId)} />
+        ),
         'Sub-workflow': task.childId && <ExecutionLink id={task.childId} />,
         [isCall ? 'Calls with this name' : 'Nested tasks']:
           fold &&

@@ -1,11 +1,11 @@
 // What people can do to one execution, and what each of it does.
 import { go } from '../address'
 import { waitingTask } from '../api/access'
-import { call } from '../api/call'
+import { call, requireInteraction } from '../api/call'
 import type { BulkExecutionsRequest, Execution, Task, TaskStatus, WaitReason } from '../api/types'
 import { plural, shortId } from '../format'
 import { title } from '../graph/kinds'
-import { pretty } from '../json'
+import { asObject, fieldsOf, pretty } from '../json'
 import { executionOf } from '../search/links'
 import { type Action, reasonField } from '../ui/action'
 import type { Field } from '../ui/form'
@@ -28,12 +28,29 @@ export const plainVerbs = {
 export type PlainVerb = keyof typeof plainVerbs
 
 const outputField: Field = { label: 'Output', kind: 'code', initial: '{}' }
+const payloadField: Field = {
+  ...outputField,
+  label: 'Payload',
+  hint: 'A JSON object. Send any other value as {"result": VALUE}.',
+}
 
 /** Throws the error that the operation would return, and asks for confirmation if it would return a warning. */
 async function dryRun(id: string, request: BulkExecutionsRequest) {
   const { results } = await call('Execution.Bulk', { ...request, executionIds: [id], dryRun: true })
   if (results?.[0].error) throw new Error(results[0].error.message)
   return confirmRepeat(results?.[0].warning)
+}
+
+/**
+ * The dry run is a bulk operation, which skips a child whose failure a function has handled. A single retry accepts
+ * that child, so a conflict only asks for confirmation. The retry itself reports any other conflict.
+ */
+async function previewChildRetry({ id = '', failureWorkflowId }: Execution) {
+  const { results } = await call('Execution.Bulk', { verb: 'RETRY', executionIds: [id], dryRun: true })
+  const { error, warning } = results?.[0] ?? {}
+  if (!error) return confirmRepeat(warning)
+  if (error.code !== 'conflict') throw new Error(error.message)
+  return confirmRepeat(error.message + (failureWorkflowId ? '. Its failure workflow has already been started.' : ''))
 }
 
 /** compensates is true if a step of the execution's JSON definition has a compensation. */
@@ -50,19 +67,32 @@ export function executionActions(
     operation: `Execution.${label}`,
     says: plainVerbs[label] + more,
     fields: { reason: reasonField },
-    preview: () => dryRun(id, { verb: label.toUpperCase() as Uppercase<PlainVerb> }),
+    preview: () =>
+      label === 'Retry' && execution.parentTaskId
+        ? previewChildRetry(execution)
+        : dryRun(id, { verb: label.toUpperCase() as Uppercase<PlainVerb> }),
     command: ({ reason }) => command(`execution ${label.toLowerCase()}`, [id], { reason }),
     run: ({ reason }, requestId) => call(`Execution.${label}`, { executionId: id, reason, requestId }),
   })
+  const begin = execution.delayedUntil ? [beginNow(id, subject)] : []
+  if (!execution.ended && execution.requestFunction)
+    return [
+      ...begin,
+      status === 'PAUSED' ? plain('Resume', 'primary') : plain('Pause'),
+      cancelRequest(execution, subject),
+    ]
   if (!execution.ended) {
     const wait = tasks.find(takesSignal)
     const awaited = tasks.find((task) => isOpen(task) && task.kind === '$signal')
+    const callbacks = tasks.filter((task) => isOpen(task) && task.kind === '$callback')
     const delayed = reasons.filter(
       ({ kind, taskId, until }) => taskId && (kind === 'backoff' || (kind === 'stalled' && until)),
     )
     const undoes = execution.function || compensates || execution.compensating
     return [
+      ...begin,
       ...(delayed.length ? [retryNow(delayed, subject)] : []),
+      ...(callbacks.length === 1 ? [completeCallback(callbacks[0])] : []),
       ...(execution.function
         ? [signalFunction(id, awaited?.name)]
         : [...(wait ? [signal(wait)] : []), sendMessage(id, subject)]),
@@ -88,12 +118,18 @@ export function executionActions(
   }
   return [
     ...(execution.failedCompensations ? [compensate(id, subject)] : []),
-    ...(status === 'COMPLETED' || execution.compensated
+    ...(status === 'COMPLETED' || execution.compensated || execution.entity || wasRead(execution)
       ? []
       : [plain('Retry', 'primary', named('Failed or canceled', unfinished))]),
-    plain('Restart'),
+    ...(wasRead(execution) ? [] : [plain('Restart')]),
     remove,
   ]
+}
+
+/** Reports whether a finished execution is a request that its target has read. Such a request cannot run again. */
+function wasRead({ requestTargetId, status, output }: Execution): boolean {
+  const { read } = asObject(asObject(fieldsOf(output).error).data)
+  return !!requestTargetId && (status === 'COMPLETED' || read !== false)
 }
 
 function named(what: string, tasks: Task[]): string {
@@ -102,16 +138,19 @@ function named(what: string, tasks: Task[]): string {
 }
 
 export function taskActions(execution: Execution, task: Task): Action[] {
+  if (execution.requestFunction) return []
   if (execution.function) {
+    if (isOpen(task) && task.kind === '$callback') return [completeCallback(task)]
     if (isOpen(task) && task.kind === '$signal') return [signalFunction(execution.id!, task.name)]
     // The code ends a function, and a rerun cannot start at a record that did no work.
-    if (['$function', '$value', '$compensation', '$cancellation', 'SET_VARIABLE'].includes(task.kind ?? '')) return []
+    if (['$function', '$value', '$compensation', '$cancellation', '$reply', 'SET_VARIABLE'].includes(task.kind ?? ''))
+      return []
     if (isOpen(task) && task.kind === 'WAIT') return [finish(task)]
   }
   if (isOpen(task))
     return takesSignal(task) ? [signal(task)] : task.queue || task.kind === 'HUMAN' ? [finish(task)] : []
   // A function can be rerun from a call that precedes all compensated work. The dry run refuses any other call.
-  const repeatable = execution.function ? !task.compensation : !execution.compensated
+  const repeatable = execution.function ? !task.compensation && !execution.entity : !execution.compensated
   return execution.ended && repeatable ? [rerun(execution, task)] : []
 }
 
@@ -153,14 +192,57 @@ function signalFunction(executionId: string, awaited = ''): Action {
     says: 'The function receives the signal by its name. If it is not waiting for that name yet, the signal is kept.',
     fields: {
       ref: { label: 'Name', initial: awaited, required: true },
-      output: { ...outputField, label: 'Payload', hint: 'A JSON object. Send any other value as {"result": VALUE}.' },
+      output: payloadField,
+      key: { label: 'Deduplication key', hint: 'Optional. The function ignores later signals with this name and key.' },
       reason: reasonField,
     },
-    command: ({ ref, output, reason }) => command('execution signal', [executionId], { ref, payload: output, reason }),
-    run: ({ ref, output, reason }, requestId) =>
+    command: ({ ref, output, key, reason }) =>
+      command('execution signal', [executionId], { ref, payload: output, 'dedup-key': key, reason }),
+    async run({ ref, output, key, reason }, requestId) {
+      if (key) await requireInteraction('Deduplication key')
+      const request = { executionId, ref, output, key, reason: reason || 'from the console', requestId }
+      if ((await call('Execution.Signal', request)).duplicate)
+        return {
+          view: (
+            <div class="stack">
+              <Notice tone="warn">The signal was ignored, because an earlier signal had the same name and key.</Notice>
+            </div>
+          ),
+        }
+    },
+  }
+}
+
+function completeCallback({ executionId, ref }: Task): Action {
+  return {
+    label: 'Complete callback',
+    subject: `(${ref})`,
+    operation: 'Execution.Signal',
+    says: 'The function receives this payload instead of a POST to the callback URL. If the payload does not fit its type, the callback stays open.',
+    fields: { output: payloadField, reason: reasonField },
+    command: ({ output, reason }) => command('execution signal', [executionId], { ref, payload: output, reason }),
+    run: ({ output, reason }, requestId) =>
       call('Execution.Signal', { executionId, ref, output, reason: reason || 'from the console', requestId }),
   }
 }
+
+function beginNow(executionId: string, subject: string): Action {
+  return {
+    label: 'Begin now',
+    subject: `(${subject})`,
+    look: 'primary',
+    operation: 'Execution.ResetCallbacks',
+    says: 'The start delay ends now. Policies and limits still apply.',
+    fields: { reason: reasonField },
+    command: ({ reason }) => command('execution reset-callbacks', [executionId], { reason }),
+    run: ({ reason }, requestId) => call('Execution.ResetCallbacks', { executionId, reason, requestId }),
+  }
+}
+
+const cancelRequest = (execution: Execution, subject: string): Action => ({
+  ...cancelActions(execution, subject)[0],
+  says: 'An unread request is removed from the inbox. If the function has read it, the function still processes it, and the reply is discarded.',
+})
 
 /** The delayed attempts may belong to sub-workflows, so each of their executions gets its own request. */
 function retryNow(delayed: WaitReason[], subject: string): Action {

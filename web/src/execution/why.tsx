@@ -42,7 +42,10 @@ export function Why({ reasons = [], execution = {} }: { reasons?: WaitReason[]; 
             <li>
               {ref && (
                 <>
-                  <a href={taskHref(taskId)}>{ref === '$function' ? 'Function' : ref}</a>:{' '}
+                  <a href={taskHref(taskId)}>
+                    {ref === '$function' ? 'Function' : ref === '$request' ? 'Request' : ref}
+                  </a>
+                  :{' '}
                 </>
               )}
               {text

@@ -12,10 +12,10 @@ const typesByIcon: Partial<Record<IconName, string[]>> = {
   stopped: ['TERMINATE', 'TERMINATE_WORKFLOW', '$cancellation'],
   clock: ['WAIT', 'YIELD'],
   person: ['HUMAN'],
-  globe: ['HTTP', 'HTTP_POLL', 'GRPC'],
+  globe: ['HTTP', 'HTTP_POLL', 'GRPC', '$callback'],
   code: ['INLINE', 'LAMBDA', 'JSON_JQ_TRANSFORM', 'SET_VARIABLE', 'BUSINESS_RULE', '$function', '$value'],
   graph: ['SUB_WORKFLOW', 'START_WORKFLOW', 'GET_WORKFLOW'],
-  message: ['PULL_WORKFLOW_MESSAGES', 'WAIT_FOR_WEBHOOK', '$signal'],
+  message: ['PULL_WORKFLOW_MESSAGES', 'WAIT_FOR_WEBHOOK', '$signal', '$request', '$receive', '$reply', '$send'],
   bolt: ['EVENT', 'KAFKA_PUBLISH'],
   skipped: ['NOOP'],
 }
@@ -25,6 +25,8 @@ export const kindIcon = (type: string): IconName =>
 
 const kindNames: Partial<Record<string, string>> = {
   SIMPLE: 'Worker task',
+  $receive: 'Request wait',
+  $send: 'Sent signal',
   $compensation: 'Registered compensation',
   $cancellation: 'Cancellation request',
 }
@@ -38,7 +40,7 @@ export const kindName = (type = ''): string =>
 
 /** The name of a step for display. A function's own step shows its queue, NAME.vVERSION. */
 export const title = ({ ref, name, repeated }: { ref?: string; name?: string; repeated?: boolean }): string =>
-  (repeated || ref === '$function' ? name : ref) ?? ''
+  (repeated || ref === '$function' || ref === '$request' ? name : ref) ?? ''
 
 /** The second line of a node. It names the task type of a worker step, unless that repeats the first line. */
 export const caption = ({ type, name, ref }: Step): string =>

@@ -1,4 +1,5 @@
-// The entry point of the script with the pages of functions, schedules, events, human tasks, integrations and secrets.
+// The script with the pages of entities, functions, schedules, events, human tasks, integrations and secrets.
+export { EntitiesPage } from '../entity/list'
 export { FunctionOverview } from '../function/overview'
 export { EventsPage, HandlerPage } from './events'
 export { InboxPage } from './inbox'

@@ -14,6 +14,7 @@ export const icons = {
   home: 'M2.5 7L8 2.3 13.5 7v6.5H10v-4H6v4H2.5Z',
   bars: 'M2 3.5h6M5 8h7m-3 4.5h5',
   graph: 'M6 2h4v3H6ZM2 11h4v3H2Zm8 0h4v3h-4ZM8 5v3m-4 3V8h8v3',
+  box: 'M8 1.8l5.5 3v6.4l-5.5 3-5.5-3V4.8ZM2.5 4.8l5.5 3 5.5-3M8 7.8v6.4',
   layers: 'M8 2l6 3-6 3-6-3ZM2 8l6 3 6-3M2 11l6 3 6-3',
   sliders: 'M2 4.5h6.5m4 0H14m-3.5-2a2 2 0 1 0 .01 0ZM2 11.5h1.5m4 0H14m-8.5-2a2 2 0 1 0 .01 0Z',
   bolt: 'M9 1.8L3 9h4.5L7 14.2 13 7H8.5Z',
