@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk/internal/replay"
@@ -35,12 +36,13 @@ type CallError struct {
 
 	kind    apiv1.CallKind
 	outcome apiv1.RecordedCall_Outcome
+	entry   uint32
 	// unhandled lists the failed calls whose errors Each has discarded in favour of this one.
-	unhandled []string
+	unhandled []*CallError
 }
 
 func newCallError(r *apiv1.RecordedCall) *CallError {
-	e := &CallError{Ref: r.Ref, Name: r.Name, Message: r.Reason, kind: r.Kind, outcome: r.Outcome}
+	e := &CallError{Ref: r.Ref, Name: r.Name, Message: r.Reason, kind: r.Kind, outcome: r.Outcome, entry: r.Entry}
 	switch r.Outcome {
 	case apiv1.RecordedCall_TIMED_OUT:
 		e.Type = "TimedOut"
@@ -94,9 +96,20 @@ const maxUnhandled = 1000
 // addUnhandled adds the failed calls behind err, so that a retry repeats them if e ends the function.
 func (e *CallError) addUnhandled(err error) {
 	if other, ok := errors.AsType[*CallError](err); ok && other.Ref != e.Ref && !errors.Is(other, ErrCanceled) {
-		refs := append(append(e.unhandled, other.Ref), other.unhandled...)
-		e.unhandled = refs[:min(len(refs), maxUnhandled)]
+		all := append(append(e.unhandled, other), other.unhandled...)
+		e.unhandled = all[:min(len(all), maxUnhandled)]
 	}
+}
+
+// failedCalls returns the reference names of the calls that a retry must repeat. The cause is the call that failed
+// first, because the server ignores failures before the cause. With nested batches, that call may not be e.
+func (e *CallError) failedCalls() (cause string, others []string) {
+	all := append([]*CallError{e}, e.unhandled...)
+	slices.SortStableFunc(all, func(a, b *CallError) int { return cmp.Compare(a.entry, b.entry) })
+	for _, other := range all[1:] {
+		others = append(others, other.Ref)
+	}
+	return all[0].Ref, others
 }
 
 // SignalError is the error of a wait whose signal does not fit the requested type. The signal is

@@ -95,7 +95,7 @@ func (c *Context) endWithError(body *replay.Future, fresh bool) *apiv1.AdvanceRe
 	case errors.Is(err, ErrCanceled) && (call != nil || m.Canceled() && !terminal):
 		return c.endCanceled()
 	case call != nil:
-		cause, unhandled = call.Ref, call.unhandled
+		cause, unhandled = call.failedCalls()
 	case payload != nil, terminal:
 	case signal != nil && signal.wait != nil:
 		m.RejectSignal(signal.wait, validText(shorten(signal.Err.Error())))
