@@ -39,6 +39,10 @@ export interface ExploreOptions<Out> {
   setup?: () => unknown
   /** The payloads for each signal name. Each wait gets the next one, or times out if none is left. */
   signals?: Readonly<Record<string, readonly unknown[]>>
+  /** The payloads for each request name, such as `add_item`. They are used like those of `signals`. */
+  requests?: Readonly<Record<string, readonly unknown[]>>
+  /** The bodies for the callbacks, in order. A callback times out if none is left. */
+  callbacks?: readonly unknown[]
   /** The maximum number of faults in one run. The default is 1. */
   depth?: number
   /** The test fails if it needs more runs. The default is 1,000. */
@@ -61,16 +65,14 @@ export interface Harness<Out> {
 
 /** Runs and checks each sequence of faults, shortest first, and returns the number of runs. */
 export async function explore<Out>(harness: Harness<Out>, options: ExploreOptions<Out>): Promise<number> {
-  const { check, setup, signals = {}, depth = 1, maxRuns = defaultMaxRuns, faults: only } = options
+  const { check, setup, depth = 1, maxRuns = defaultMaxRuns, faults: only } = options
   if (!(depth >= 1 && maxRuns >= 1))
     throw new TypeError(`depth is ${depth} and maxRuns is ${maxRuns}; both must be at least 1`)
-  for (const [name, payloads] of Object.entries(signals))
-    if (!Array.isArray(payloads)) throw new TypeError(`signals.${name} is not an array; pass one payload for each wait`)
   const queue = [only ?? []]
   for (const [runs, faults] of queue.entries()) {
     if (runs >= maxRuns)
       throw new Error(`explore: ${runs} runs have passed, but more are needed; raise maxRuns or lower depth`)
-    const injector = new Injector(harness, faults, signals)
+    const injector = new Injector(harness, faults, scriptOf(options))
     const list = JSON.stringify(faults)
     try {
       await setup?.()
@@ -90,11 +92,30 @@ export async function explore<Out>(harness: Harness<Out>, options: ExploreOption
   return queue.length
 }
 
+/** Returns a copy of the scripted payloads, by the path of their option. */
+function scriptOf<Out>({ signals = {}, requests = {}, callbacks = [] }: ExploreOptions<Out>): Map<string, unknown[]> {
+  const script = new Map<string, unknown[]>()
+  const add = (path: string, payloads: readonly unknown[]) => {
+    if (!Array.isArray(payloads)) throw new TypeError(`${path} is not an array; pass one payload for each wait`)
+    script.set(path, [...payloads])
+  }
+  for (const [name, payloads] of Object.entries(signals)) add(`signals.${name}`, payloads)
+  for (const [name, payloads] of Object.entries(requests)) add(`requests.${name}`, payloads)
+  add('callbacks', callbacks)
+  return script
+}
+
+/** Returns the path of the option that has the payloads for a task, or undefined if the task is not a wait. */
+function scriptPath({ kind, name }: Task): string | undefined {
+  if (kind === 'WAIT' || kind === '$signal') return `signals.${name}`
+  if (kind === '$receive') return `requests.${name}`
+  return kind === '$callback' ? 'callbacks' : undefined
+}
+
 /** Injects the faults of one run, and collects the faults that could follow them. */
 export class Injector<Out> {
   readonly injected: string[] = []
   readonly candidates: string[] = []
-  private readonly signals: Map<string, unknown[]>
   private readonly visits = new Map<string, number>()
   private readonly visitedWaits = new Set<string>()
   /** A promise, because a step can start before the start request returns. */
@@ -104,10 +125,8 @@ export class Injector<Out> {
   constructor(
     private readonly harness: Harness<Out>,
     private readonly planned: readonly string[],
-    signals: NonNullable<ExploreOptions<Out>['signals']>,
-  ) {
-    this.signals = new Map(Object.entries(signals).map(([name, payloads]) => [name, [...payloads]]))
-  }
+    private readonly script: Map<string, unknown[]>,
+  ) {}
 
   /** Starts an execution, and returns when it and its steps have ended. */
   async run(): Promise<Outcome<Out>> {
@@ -203,20 +222,28 @@ export class Injector<Out> {
     return open
   }
 
-  /** Cancels the run or sends a signal at the first wait that requires it, and reports whether it did. */
+  /** Cancels the run or sends a payload at the first wait that requires it, and reports whether it did. */
   private async visitWaits(tasks: Task[]): Promise<boolean> {
-    const { client, target } = this.harness
-    for (const { id, executionId, kind, ref, name } of tasks) {
-      if (kind !== 'WAIT' && kind !== '$signal') continue
+    for (const task of tasks) {
+      const { id, ref } = task
+      const path = scriptPath(task)
+      if (!path) continue
       const cancels = !this.visitedWaits.has(id) && this.visit(ref, ['cancel during'])
       this.visitedWaits.add(id)
-      const payloads = this.signals.get(name) ?? []
+      const payloads = this.script.get(path) ?? []
       if (!cancels && payloads.length === 0) continue
       if (cancels) await this.cancel()
-      else await client.execution(executionId, target).signal(name, payloads.shift()).catch(ignoreEnded)
+      else await this.send(task, payloads.shift()).catch(ignoreEnded)
       return true
     }
     return false
+  }
+
+  private async send({ executionId: id, kind, ref, name }: Task, payload: unknown): Promise<void> {
+    const { client, target } = this.harness
+    const execution = client.execution(id, target)
+    if (kind === '$receive') await client.start(`${(await execution.get()).definition}.${name}`, { id, payload })
+    else await execution.signal(kind === '$callback' ? ref : name, payload)
   }
 
   private async cancel(): Promise<void> {

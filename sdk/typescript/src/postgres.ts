@@ -7,6 +7,7 @@ import { type Duration, toMillis } from './duration.js'
 import { messageOf, Terminal } from './errors.js'
 import { parse, stringify } from './json.js'
 import { decode, encode, type Schema } from './payload.js'
+import { type Declaration, spec, stepsUndoneBy } from './spec.js'
 import { currentStep } from './step-scope.js'
 import type { InputOf, MustBeJson, OutputOf, Result } from './types.js'
 import { validated } from './validation.js'
@@ -100,6 +101,8 @@ export interface Database<Tx> {
   /**
    * Reports whether the call that this compensation undoes has committed. If it has not, its key is blocked, so that a
    * late attempt cannot commit. The compensation must be declared on a transactional step of the same database.
+   *
+   * @throws `Terminal` if no commit is recorded and the call may belong to a step that is not transactional.
    */
   committed(tx: Tx): Promise<boolean>
 }
@@ -128,9 +131,22 @@ export function database<P extends Pool>(pool: P): Database<Pick<P, 'query'>> {
     async committed(tx) {
       const key = attempt().compensatedKey
       if (!key) throw new Terminal('committed works only in a compensation that is declared on its step')
-      return Boolean(await claim(tx, key, ''))
+      if (await claim(tx, key, '')) return true
+      checkUndoesTransactions(attempt().step)
+      return false
     },
   }
+}
+
+/** Throws unless all steps with this compensation record their commits. Otherwise a missing row proves nothing. */
+function checkUndoesTransactions(compensation: string): void {
+  const steps = stepsUndoneBy(compensation)
+  const other = steps.find(({ transactional }) => !transactional)
+  if (steps.length > 0 && !other) return
+  const problem = other
+    ? `${compensation} undoes the step ${other.name}, which is not transactional; give that step a compensation that does not call committed`
+    : `this process declares no transactional step with the compensation ${compensation}; import the module of that step`
+  throw new Terminal(`committed cannot determine whether the call took effect: ${problem}`)
 }
 
 function declareStep(pool: Pool, name: string, { isolation, ...options }: Options, body: Body): unknown {
@@ -141,8 +157,8 @@ function declareStep(pool: Pool, name: string, { isolation, ...options }: Option
     }
   })
   const begin = isolation ? `BEGIN ISOLATION LEVEL ${isolation}` : 'BEGIN'
-  const declare = step as (name: string, options: StepOptions, body: (input: unknown) => unknown) => unknown
-  return declare(name, options, async (input) => {
+  const declare = step as (name: string, options: StepOptions, body: (input: unknown) => unknown) => Declaration
+  const declaration = declare(name, options, async (input) => {
     const current = attempt()
     const scope = currentStep(name)
     // A recursive call would wait for its own key forever.
@@ -161,6 +177,8 @@ function declareStep(pool: Pool, name: string, { isolation, ...options }: Option
       if (scope) scope.inTransaction = false
     }
   })
+  declaration[spec].transactional = true
+  return declaration
 }
 
 async function encodeResult(result: unknown, schema?: Schema): Promise<string> {

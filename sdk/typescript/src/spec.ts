@@ -20,6 +20,8 @@ export interface Spec {
   triggers?: readonly Trigger[] | undefined
   /** Set if the body calls a method of a resource. */
   method?: { resource: { name: string }; name: string }
+  /** The step records its commit in a database. */
+  transactional?: boolean
   /** Set for an entity type, which has no body of its own. */
   methods?: readonly Spec[]
   /** Set for a method of an entity. */
@@ -59,13 +61,23 @@ export interface Declaration {
 
 const declarations: Declaration[] = []
 const remoteSteps = new Set<string>()
+/** The local and remote steps that declare a compensation, by name. */
+const compensatedSteps = new Map<string, Spec>()
 /** The declared requests, by the name of their function. */
 const requests = new Map<string, Map<string, RequestRegistration>>()
 
 export function register(declaration: Declaration): Declaration {
   if (declaration[spec].body || declaration[spec].methods) declarations.push(declaration)
   else remoteSteps.add(declaration.name)
+  if (declaration[spec].compensation) compensatedSteps.set(declaration.name, declaration[spec])
   return declaration
+}
+
+/** Returns the steps of this process that declare a compensation with this name or earlier name. */
+export function stepsUndoneBy(name: string): Spec[] {
+  return [...compensatedSteps.values()].filter(
+    ({ compensation }) => compensation && queuesOf(compensation).includes(name),
+  )
 }
 
 /** Adds a request to the registration of a function. Several modules may declare the same request. */

@@ -18,7 +18,7 @@ test('a client and a worker run from one minified file', async (t) => {
   const input = fileURLToPath(new URL('bundled-app.js', import.meta.url))
   await build({ input, platform: 'node', external: '@opentelemetry/api', output: { file, minify: true } })
   const { stdout, stderr } = await promisify(execFile)(process.execPath, [file, address], { cwd })
-  assert.match(stdout, /^StepFailed:Terminal StepFailed:Declined StepFailed:\S{1,2}\n$/)
+  assert.match(stdout, /^StepFailed:Terminal StepFailed:Declined StepFailed:\S{1,2}\nRejected 7\n$/)
   assert.equal(stderr.match(/looks minified.*--keep-names/g)?.length, 1, stderr)
 })
 

@@ -12,7 +12,18 @@ const types = pawl.fn('types', () =>
   pawl.each([0, 1, 2], (index) => fail(index).catch((error: pawl.StepFailed) => `${error.name}:${error.type}`)),
 )
 
+const counter = pawl.entity('Counter', { count: 0 }, { add: (state, n: number) => (state.count += n) })
+const ask = pawl.request<number, never>('refuse', 'ask', { starts: true })
+pawl.fn('refuse', async () => {
+  const request = await ask.wait()
+  request.reject(String(await counter('a').add(request.value)))
+})
+
 const address = process.argv[2]
 const worker = new pawl.Worker({ address })
-console.log(...(await new pawl.Client({ address }).run(types, undefined)))
+const client = new pawl.Client({ address })
+console.log(...(await client.run(types, undefined)))
+await client
+  .run(ask.to({ key: 'a', start: null }), 7)
+  .catch((error: pawl.ExecutionFailed) => console.log(error.type, error.errorMessage))
 await worker.stop()

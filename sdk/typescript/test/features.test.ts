@@ -139,6 +139,16 @@ test('an older server refuses new features, and still serves programs that use n
     new pawl.Client(without('Features')).run(single, undefined, { context: { a: 'b' } }),
     /not support request context/,
   )
+  const unsupported = /not support interaction.*upgrade the servers/
+  const counter = pawl.entity('Counter', { count: 0 }, { add: (state) => ++state.count })
+  await assert.rejects(work(t, { ...without('Features'), serve: [counter] }).stopped, unsupported)
+  await assert.rejects(new pawl.Client(without('Features')).run(single, undefined, { delay: '1h' }), unsupported)
+  await assert.rejects(new pawl.Client(without('Features')).execution('1').signal('a', 1, { key: 'k' }), unsupported)
+  const pinned = pawl.fn('pinned', () => single.options({ domain: 'host-7' })())
+  const stall = new Promise<pawl.Stall>((onStall) => work(t, { ...without('Features'), serve: [pinned], onStall }))
+  const stalled = await pinned.start()
+  assert.match((await stall).message, unsupported)
+  await stalled.terminate()
   const plain = pawl.step('plain', () => 1)
   work(t, { ...without('RegisterSteps'), serve: [plain] })
   assert.equal(await plain.run(undefined), 1)

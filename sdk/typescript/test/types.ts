@@ -112,3 +112,66 @@ service.step('add')
 type Complaint = MustBeJson<{ id: bigint; content: string | ({ text: string } | { image?: string | URL })[] }[]>
 declare const fields: Complaint[keyof Complaint]
 typeOf(fields).is<'value[].id' | 'value[].content[].image'>(true)
+
+const amount = z.object({ cents: z.number().default(1) })
+const account = pawl.entity(
+  'Account',
+  { cents: 0, notes: [] as string[] },
+  {
+    deposit: (state, { cents }: { cents: number }) => (state.cents += cents),
+    untyped: async (state, { cents }) => (state.cents -= cents),
+    notes: (state) => state.notes,
+    withdraw: pawl.method({ input: amount }, async (state, { cents }) => (state.cents -= cents)),
+    stamp: pawl.method({ input: z.string(), output: dated }, (state, at) => ({ at, count: state.cents })),
+    clear: pawl.method({ version: 2 }, (state) => state.notes.splice(0)),
+    note: pawl.method({ dropped: ['old'] }, (state, text: string) => state.notes.push(text)),
+    async later(state): Promise<string> {
+      return account(pawl.entityKey()).deposit.options({ delay: '1h' }).detach(state)
+    },
+  },
+)
+// @ts-expect-error JSON changes the state.
+pawl.entity('Dated', { at: new Date() }, { get: () => 1 })
+// @ts-expect-error JSON changes the result.
+pawl.entity('Dated', {}, { get: () => new Date() })
+// @ts-expect-error The state has no such field.
+pawl.entity('Empty', { cents: 0 }, { get: pawl.method({ input: amount }, (state) => state.euros) })
+
+const addItem = pawl.request<string, number, Order>('checkout', 'add_item', { starts: true })
+const reschedule = pawl.request('checkout', 'reschedule', { input: dated, output: z.string() })
+const comment = pawl.request<string>('checkout', 'comment', { reply: false })
+// @ts-expect-error A request needs a reply type, or reply: false.
+pawl.request<string>('checkout', 'unclear')
+
+pawl.fn('interaction', async () => {
+  const a = account('a')
+  typeOf(await a.state()).is<{ cents: number; notes: string[] }>(true)
+  typeOf(await a.notes()).is<string[]>(true)
+  typeOf(await a.clear()).is<string[]>(true)
+  typeOf(await a.withdraw.run({})).is<number>(true)
+  typeOf((await a.stamp('2030-01-01')).at).is<Date>(true)
+  typeOf(await a.deposit.options({ compensation: a.withdraw })({ cents: 1 })).is<number>(true)
+  typeOf(await pawl.remoteEntity<{ add(n: number): string }>('Remote')('a').add(1)).is<string>(true)
+  typeOf((await reschedule.wait()).value.at).is<Date>(true)
+  typeOf(await addItem.to({ id: '1' })('sku')).is<number>(true)
+  typeOf(await comment.to({ key: 'k' }).run('text')).is<null>(true)
+  typeOf((await pawl.callback({ schema: dated })).at).is<Date>(true)
+  pawl.compensate(a.deposit, { cents: 1 })
+  pawl.compensate(ping.options({ domain: 'host' }), undefined)
+  // @ts-expect-error The input has the wrong type.
+  await a.note(1)
+  // @ts-expect-error The method has no input.
+  await a.clear('all')
+  // @ts-expect-error The compensation cannot take the input.
+  a.deposit.options({ compensation: a.note })
+  // @ts-expect-error The function's input has the wrong type.
+  addItem.to({ key: 'k', start: 1 })
+  // @ts-expect-error A target has an id or a key, but not both.
+  addItem.to({ id: '1', key: 'k' })
+  // @ts-expect-error The reply has the wrong type.
+  await addItem.wait().then((request) => request.reply('one'))
+  // @ts-expect-error The SDK sends the reply.
+  await comment.wait().then((request) => request.reply(null))
+  // @ts-expect-error The payload has the wrong type.
+  await pawl.signal<number>('count').to(checkout, { key: 'k' })('one')
+})
