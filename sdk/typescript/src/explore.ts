@@ -163,6 +163,11 @@ export class Injector<Out> {
     }
   }
 
+  /** Injects a cancellation while a method holds its lock. A method without steps has no other point for a fault. */
+  async beforeMethod(name: string): Promise<void> {
+    if (this.visit(name, ['cancel during'])) await this.cancel()
+  }
+
   /** Returns the kind of fault to inject into a call, if any. */
   private visit(ref: string, kinds: readonly FaultKind[]): FaultKind | undefined {
     // Retries and children repeat reference names, so later visits get a number.

@@ -239,6 +239,8 @@ export class Kit {
     }
     const runStep = (step: StepRun, body: () => unknown) =>
       this.injector ? this.injector.runStep(step.attempt, body, crash) : body()
+    const beforeMethod = (name: string) =>
+      this.injector?.beforeMethod(name).catch((error: Error) => void this.problems.push(error.message))
     const stalled = (id: string, reason: string) => {
       this.problems.push(`execution ${id} stalled: ${reason}`)
       if (!this.closed)
@@ -249,7 +251,16 @@ export class Kit {
             .catch(ignoreEnded),
         )
     }
-    return { eagerReplay: checkReplay, checkReplay, keepMillis: 0, mocks: this.mocks, runStep, stepEnded, stalled }
+    return {
+      eagerReplay: checkReplay,
+      checkReplay,
+      keepMillis: 0,
+      mocks: this.mocks,
+      runStep,
+      beforeMethod,
+      stepEnded,
+      stalled,
+    }
   }
 
   private track(work: Promise<unknown>): void {

@@ -29,10 +29,10 @@ writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }')
 const tarball = await node(local('scripts/pack.js'), '1.2.3', cwd)
 await run('npm', 'install', '--prefer-offline', '--no-audit', '--no-fund', tarball)
 mkdirSync(join(cwd, 'node_modules/@types'))
-for (const tool of ['@types/node', 'vitest'])
+for (const tool of ['@types/node', 'vitest', 'zod'])
   symlinkSync(local(`node_modules/${tool}`), join(cwd, 'node_modules', tool))
 cpSync(local('../../examples/quickstart/typescript'), join(cwd, 'quickstart'), { recursive: true, filter })
-for (const name of ['saga', 'approval', 'fanout', 'agent']) {
+for (const name of ['saga', 'approval', 'fanout', 'agent', 'cart', 'transfer', 'approval-link']) {
   cpSync(local(`../../examples/functions/${name}/typescript`), join(cwd, name), { recursive: true, filter })
 }
 cpSync(local('test/consumers'), cwd, { recursive: true })
@@ -62,10 +62,10 @@ test('the tests of the quick start and the examples pass with node:test', async 
   const files = readdirSync(join(cwd, 'dist'), { recursive: true, encoding: 'utf8' }).filter((f) =>
     f.endsWith('.test.js'),
   )
-  assert.equal(files.length, 5)
+  assert.equal(files.length, 8)
   // One process runs all files, which is faster than one for each.
   const imports = files.map((file) => `await import('./dist/${file}')`).join('\n')
-  assert.match(await node('--test-reporter=tap', '--input-type=module', '-e', imports), /# pass 8\n# fail 0/)
+  assert.match(await node('--test-reporter=tap', '--input-type=module', '-e', imports), /# pass 11\n# fail 0/)
 })
 
 test('the kit works with Vitest', async () => {

@@ -30,6 +30,8 @@ export interface TestHooks {
   mocks?: ReadonlyMap<string, Spec['body']>
   /** Runs the body of each step, so that the test kit can inject faults. */
   runStep?: (step: StepRun, body: () => unknown) => unknown
+  /** Delays the first run of each method, so that the test kit can cancel its caller. It must not reject. */
+  beforeMethod?: (name: string) => Promise<void> | undefined
   /** Called after the body of a step has ended, and before its result is reported. */
   stepEnded?: (step: string, completed: boolean) => void
   stalled?: (executionId: string, reason: string) => void

@@ -85,8 +85,12 @@ export class FunctionRun {
   ) {}
 
   start(): void {
-    if (this.task.replay) this.read(0, 0)
-    else this.load(this.task.entityState ? [entityRecord(this.task.entityState)] : [], 0)
+    const { replay, entityState } = this.task
+    if (replay) return this.read(0, 0)
+    const delay = entityState && this.dispatcher.options.hooks.beforeMethod?.(this.target.name)
+    // The hook may add a cancellation record, so the records are read afterwards.
+    if (delay) void delay.then(() => this.over || this.read(0, 0))
+    else this.load(entityState ? [entityRecord(entityState)] : [], 0)
   }
 
   handle(event: RunEvent): void {

@@ -1,0 +1,25 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { testKit } from '@pawlhq/sdk/testing'
+import { addItem, checkout, placeOrder } from './cart.js'
+
+const pen = { sku: 'pen', count: 2 }
+const ink = { sku: 'ink', count: 1 }
+
+test('a cart answers every request, including one that arrives during the checkout', async (t) => {
+  const kit = await testKit(t)
+  const add = addItem.to({ key: 'ada', start: { customer: 'ada' } })
+  const close = checkout.to({ key: 'ada' })
+
+  assert.equal(await kit.run(add, pen, { key: 'click-1' }), 1)
+  assert.equal(await kit.run(add, pen, { key: 'click-1' }), 1)
+  await assert.rejects(kit.run(add, { ...pen, count: 0 }), { type: 'Invalid' })
+  await assert.rejects(kit.run(add, { ...pen, count: 1.5 }), { type: 'BadRequest', errorMessage: /count/ })
+
+  kit.mock(placeOrder, async () => void (await add.start(ink, { key: 'late' })))
+  assert.deepEqual(await kit.run(close, undefined), [pen])
+  assert.equal(await (await add.find('late')).result(), 1)
+
+  await kit.advance('2 days')
+  await assert.rejects(kit.run(close, undefined), { type: 'NotRunning' })
+})

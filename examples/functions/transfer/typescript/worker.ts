@@ -1,0 +1,4 @@
+import { serve } from '@pawlhq/sdk'
+import './transfer.js'
+
+await serve()
