@@ -105,8 +105,9 @@ func caseEntityTimeoutAndCompensation(r *run) {
 	r.release("undo")
 	next.expectResult("[]")
 
-	r.apply(`{"name":"$PREFIXUpgraded.revert","version":1,"timeoutSeconds":1,"timeoutPolicy":"TIME_OUT_WF",
+	definition := r.qualify(`{"name":"$PREFIXUpgraded.revert","version":1,"timeoutSeconds":1,"timeoutPolicy":"TIME_OUT_WF",
 		"tasks":[{"name":"$PREFIXUpgraded.revert.v1","taskReferenceName":"$function","type":"$function","pawl":{"entity":"$PREFIXUpgraded"}}]}`)
+	check(r, r.client.ApplyWith(r.ctx, []byte(definition), pawl.ApplyOptions{Overwrite: true}))
 	timed := r.begin("Upgraded.revert", methodInput("", `["do",["append",1],["wait","never",0]]`))
 	r.begin("Upgraded.change", methodInput("", `["field","items"]`)).expectResult("[]")
 	timed.expectOutcome("TIMED_OUT*")

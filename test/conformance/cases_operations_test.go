@@ -315,9 +315,13 @@ func caseRetryOfEach(r *run) {
 	for _, name := range []string{"a", "b", "c"} {
 		r.reply(name, declined)
 	}
+	r.hold("b", "a 2")
 	x := r.start(`["all", ["each",3,0,["step","a",["index"]]], ["each",2,0,["step","b",["index"]]], ["try",["step","c",0]]]`)
+	x.await(3, "step * FAILED *")
+	r.release("b") // This batch raises the function's error, although the other batch had the first failure.
+	x.await(5, "step * FAILED *")
+	r.release("a 2")
 	x.expectOutcome("FAILED *")
-	x.await(6, "step * FAILED *")
 	for _, name := range []string{"a", "b", "c"} {
 		r.reply(name, "1")
 	}

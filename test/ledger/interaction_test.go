@@ -39,10 +39,11 @@ func (r *run) sendsBadTickets() bool { return r.seed%2 == 1 }
 // answerWaits sends a request for each new wait of an execution. While a callback is open, it posts to all URLs of the
 // execution, because a retry or a restore can reopen a callback whose URL was used before.
 func (r *run) answerWaits(ctx context.Context, x *apiv1.GetExecutionResponse) {
-	callbackOpen := false
-	for _, t := range x.Tasks {
-		callbackOpen = callbackOpen || t.Name == "callback" && t.Ended == nil
-		if t.Name == "ask" && t.ExecutionId == r.root && t.Ended == nil && !r.handled[t.Id] {
+	open := func(kind string) bool {
+		return slices.ContainsFunc(x.Tasks, func(t *apiv1.Task) bool { return t.Type == kind && t.Ended == nil })
+	}
+	for _, t := range x.Tasks { // A finished wait also counts, because it may have taken the request for an open wait.
+		if t.Type == "$receive" && open(t.Type) && !r.handled[t.Id] {
 			r.handled[t.Id] = true
 			r.reach(ctx, "request")
 			if r.sendsBadTickets() {
@@ -52,7 +53,7 @@ func (r *run) answerWaits(ctx context.Context, x *apiv1.GetExecutionResponse) {
 		}
 	}
 	for _, t := range r.tickets {
-		if callbackOpen && t.link.Execution == x.Execution.Id {
+		if t.link.Execution == x.Execution.Id && open("$callback") {
 			r.callBack(ctx, t)
 		}
 	}
