@@ -49,6 +49,7 @@ func (s *State) startChild(r *run, t *task, n *def.Node) {
 		s.failInline(r, t, TaskStatusFailed, why)
 		return
 	}
+	s.markCompensable(r.e, t, x)
 	s.identify(x, s.childWork(r.e, t))
 	t.input = raw(args.shown)
 	c := s.addExecution(p, x, r.e.origin(t.id.Serial))
@@ -268,7 +269,6 @@ func (s *State) hear(t *task, c *execution) {
 	e := s.execOf(t)
 	if e.over(t) {
 		s.resolveByChild(e, t, c)
-		s.recordLateChild(e, t, c)
 		return
 	}
 	r := s.enter(e)

@@ -89,7 +89,7 @@ func (s *State) refuseByChildren(e *execution, left *int, selected func(*task) b
 			return refuse("has compensations that failed or did not run; first run `pawl execution compensate ", c.id.String(), "`")
 		case s.leftEffects(c):
 			advice := join("first run `pawl execution restart ", c.id.String(), "`")
-			if c.lineage().round > 0 { // a restart would repeat only the work since its last continuation
+			if c.lineage().round > 0 || c.options().compensable { // a restart is refused, or would repeat only the work since its last continuation
 				advice = join("run `pawl execution rerun ", e.id.String(), " --from ", t.id.String(), "`")
 			}
 			return refuse("may have undone only some of its effects, and a new child would repeat them with new idempotency keys; ",

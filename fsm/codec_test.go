@@ -112,7 +112,8 @@ func everyCommand() []*Command {
 		&Command{Body: &CompleteCallback{Task: task, TokenHash: "t", Body: []byte(`{}`)}}, &Command{Body: registerCart()},
 		&Command{Body: &CheckpointTask{Task: task, Lease: 7, Number: 2, Value: []byte(`{}`)}}, &Command{Body: &StartExecution{Name: "f", Context: tenantContext}},
 		&Command{Body: registerMethodOfE("m")}, &Command{Body: setEntity("a", `{}`)}, &Command{Body: &DeleteEntity{EntityTarget{"E", "a", true, 3}}},
-		&Command{Body: retriesInCode(1)}, &Command{Body: declare(2, cronAt(2))})
+		&Command{Body: retriesInCode(1)}, &Command{Body: declare(2, cronAt(2))},
+		&Command{Body: &StartExecution{Name: "f", Delay: 5}}, &Command{Body: &Signal{Exec: id, Key: "k"}})
 }
 
 var referenceKey = &ReferenceKey{Name: "enc:k", Value: "key"}
@@ -281,7 +282,7 @@ func TestBytesOfRecordsAreForEver(t *testing.T) {
 	rows := map[TableID]int{}
 	for file, state := range map[string]*State{"records16_requests.golden": livedRequests(t),
 		"records.golden": lived(t).a, "records13.golden": f.a, "records14.golden": secrets.a, "records15.golden": declared.a,
-		"records16_entities.golden": livedEntities(t)} {
+		"records16_entities.golden": livedEntities(t), "records16_calls.golden": livedCallOptions(t)} {
 		var lines []string
 		for table := range state.View().Tables() {
 			n := 0

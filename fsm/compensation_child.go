@@ -44,13 +44,19 @@ func (s *State) recordChildCompensation(e *execution, t *task) {
 	s.changeOptions(s.executions.Mut(s.changing(child)), func(o *startOptions) { o.undoRow, o.undoPending = e.saga.last, child.status != Completed })
 }
 
-// recordLateChild records the compensation of a child that an operator has retried successfully after its call failed.
-func (s *State) recordLateChild(e *execution, t *task, child *execution) {
-	if e.isCall(t) && !t.open() && !child.gone && s.needsUndoRow(t, child) {
-		e = s.executions.Mut(s.changing(e))
-		s.recordChildCompensation(e, t)
-		s.relistFailures(e)
+// markCompensable marks the new child of a call that declares a compensation.
+func (s *State) markCompensable(e *execution, t *task, child *execution) {
+	if e.isCall(t) && s.callOf(t).call.compensatedBy != "" {
+		s.changeOptions(child, func(o *startOptions) { o.compensable = true })
 	}
+}
+
+// refuseCompensableChild rejects running such a child again without its parent, which would not undo the new effect.
+func (s *State) refuseCompensableChild(e *execution) *Rejection {
+	if !e.options().compensable || s.parentOf(e) == nil {
+		return nil
+	}
+	return reject(Conflict, "cannot run child ", e.id.String(), " again by itself, because its parent could not compensate it; retry or rerun the parent ", e.parent.Exec.String())
 }
 
 // settleUndoRow runs when a child ends. It deletes a compensation that was recorded early, unless the child has completed.
@@ -76,7 +82,7 @@ func (s *State) settleUndoRow(child *execution) {
 	}
 }
 
-// relistFailures updates the count and the list of failed compensations after a row was added or deleted.
+// relistFailures updates the count and the list of failed compensations after a row was deleted.
 func (s *State) relistFailures(e *execution) {
 	if !e.status.Terminal() {
 		s.countUnresolved(e)

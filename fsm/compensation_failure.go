@@ -58,7 +58,9 @@ func (s *State) countUnresolved(e *execution) {
 // finishRunningRow deletes the row of the running compensation, or keeps it if its last attempt t has not succeeded.
 func (s *State) finishRunningRow(e *execution, t *task) {
 	s.noteCompensatingChild(e, t)
-	if c, ok := s.takeRow(e, oneRow(runningRow)); ok && !t.status.Successful() {
+	// Successful includes open attempts. adoptFailures would rebuild their rows without the options and the compensated key.
+	interrupted := t.open() && e.function != nil && s.since(Interaction)
+	if c, ok := s.takeRow(e, oneRow(runningRow)); ok && (interrupted || !t.status.Successful()) {
 		s.keepFailure(e, t, c)
 	}
 }

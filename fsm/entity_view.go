@@ -132,9 +132,12 @@ func (s *State) exportedOutput(e *execution, t *task) Data {
 // calledEntity returns the entity type and key of a method's execution as readers see them, or empty strings.
 func (s *State) calledEntity(e *execution) (entityType, key string) {
 	if e.method != nil {
-		if _, key = e.method.entity.split(); slices.Contains(s.stateMasks(e), def.EntityKeyField) {
-			key = "***"
-		}
+		_, key = e.method.entity.split()
+	} else if s.isMethod(e) && e.options().delayed {
+		key = s.keyScope(s.planOf(e), e.input.bytes())
+	}
+	if key != "" && slices.Contains(s.stateMasks(e), def.EntityKeyField) {
+		key = "***"
 	}
 	return s.planOf(e).Entity, key
 }

@@ -12,8 +12,8 @@ import (
 // arrives exactly once.
 
 const (
-	// maxSendBytes limits the payload, like that of a client's signal.
-	maxSendBytes = 1 << 20
+	// MaxSendBytes limits the payload, like that of a client's signal.
+	MaxSendBytes = 1 << 20
 	// sendRetryDelay is the wait for a receiver that is busy with an operation, such as a continuation.
 	sendRetryDelay Millis = 100
 )
@@ -116,8 +116,8 @@ func (s *State) deliverSent(c *Signal, o callOptions, q *request) *Rejection {
 			return notFound("execution ", quote(cut(id)), " is not running")
 		}
 		return notFound("no execution of ", quote(cut(definition)), " with this key is running")
-	case len(c.Output) > maxSendBytes:
-		return reject(Exhausted, "the payload has ", itoa(int64(len(c.Output))), " bytes; at most ", itoa(maxSendBytes), " are allowed")
+	case len(c.Output) > MaxSendBytes:
+		return reject(Exhausted, "the payload has ", itoa(int64(len(c.Output))), " bytes; at most ", itoa(MaxSendBytes), " are allowed")
 	}
 	_, rej := s.acceptSignal(c, false)
 	return rej

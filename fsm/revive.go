@@ -502,7 +502,7 @@ func (s *State) reviveAbove(e *execution, completedToo bool) *Rejection {
 		return rej
 	}
 	for range MaxDepth {
-		if rej := s.keyConflict(e); rej != nil {
+		if rej := first(s.keyConflict(e), s.refuseCompensableChild(e)); rej != nil {
 			return rej
 		}
 		t, ok := s.findTask(e.parent)

@@ -12,6 +12,8 @@ type startOptions struct {
 	delayed bool
 	// caller is the row of callOrder that is released when the execution begins or ends.
 	caller callOrderKey
+	// compensable means that the parent's call declares a compensation for this child.
+	compensable bool
 	// undoRow is the number of the parent's compensation for this child, or 0. undoPending means that the row was
 	// recorded while the child was still running.
 	undoRow     uint32
@@ -29,6 +31,7 @@ func (o *startOptions) fields(f *store.Codec) {
 	store.Num(f, 6, &o.undoRow)
 	f.Flag(7, &o.undoPending)
 	data(f, 8, &o.signalKeys)
+	f.Flag(9, &o.compensable)
 }
 
 func (e *execution) options() startOptions {
@@ -43,7 +46,7 @@ func (s *State) changeOptions(e *execution, change func(*startOptions)) {
 	o := e.options()
 	change(&o)
 	s.link(e, func(l *links) {
-		if l.options = &o; o.keyScope == "" && o.beginAt == 0 && o.caller.task.IsZero() && o.undoRow == 0 && o.signalKeys.size() == 0 {
+		if l.options = &o; o.keyScope == "" && o.beginAt == 0 && o.caller.task.IsZero() && !o.compensable && o.signalKeys.size() == 0 {
 			l.options = nil
 		}
 	})

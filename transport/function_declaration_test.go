@@ -25,8 +25,9 @@ func TestOnlyChangedTriggersNeedAPermission(t *testing.T) {
 	s := serveEnforced(t)
 	worker, developer := s.account("worker", access.RoleWorker), s.account("developer", access.RoleDeveloper)
 	s.expect(t, worker, registerCall, withTriggers(nightlyTrigger), 200, "DENIED", "execution.start")
+	s.expect(t, worker, registerCall, withTriggers(nightlyTrigger, largeTrigger), 200, "execution.start", "definition.write")
 	s.commit(&fsm.PutBinding{Binding: access.Binding{Subject: "account:worker", Role: access.RoleStarter, Patterns: []string{"report"}}})
-	s.expect(t, worker, registerCall, withTriggers(nightlyTrigger, largeTrigger), 200, "DENIED", "definition.write")
+	s.expect(t, worker, registerCall, withTriggers(nightlyTrigger, largeTrigger), 200, "DENIED", "definition.write", "the change of an event trigger was denied")
 	if got := s.latest().Triggers("report"); got != nil {
 		t.Fatalf("a refused registration has stored %v", got)
 	}
@@ -126,6 +127,39 @@ func TestOlderStateRefusesDeclarationsVisibly(t *testing.T) {
 	}
 	raise(fsm.Version15)
 	expect(apiv1connect.FunctionServiceFeaturesProcedure, `{}`, "[checkpoints request_context skipped_time step_defaults task_logs triggers]")
+}
+
+func TestUnhandledCallsAreOmittedForAnOlderState(t *testing.T) {
+	for version, want := range map[fsm.Version]fsm.CallOutcome{fsm.Version15: fsm.CallFailed, fsm.Interaction: fsm.CallOpen} {
+		m := newMachine()
+		m.state = fsm.Blank(0)
+		s := serveMachine(t, m)
+		commit := func(b fsm.Body) fsm.ExecID {
+			out, err := refused(m.Propose(t.Context(), &fsm.Command{Body: b}))
+			if err != nil {
+				t.Fatal(err)
+			}
+			return out.Result.Exec
+		}
+		commit(&fsm.RaiseVersion{To: version})
+		commit(&fsm.RegisterFunction{Name: "f", Version: 1})
+		id := commit(&fsm.StartExecution{Name: "f"})
+		w := leaseFunction(t, s.clients(s.h2), "f.v1")
+		const step = apiv1.CallKind_CALL_KIND_STEP
+		w.advanceInProtocol2(&apiv1.AdvanceReport{Calls: []*apiv1.NewCall{{Kind: step, Ref: "a", Name: "a"}, {Kind: step, Ref: "b", Name: "b"}}})
+		for _, ref := range []string{"a", "b"} {
+			commit(&fsm.UpdateTask{Exec: id, Ref: ref, Status: fsm.TaskStatusFailedTerminal})
+		}
+		fail := &apiv1.AdvanceReport_Fail{Fail: &apiv1.FailFunction{Cause: "a", Unhandled: []string{"b"}}}
+		if err := w.advanceInProtocol2(&apiv1.AdvanceReport{Then: fail}).GetError(); err != nil {
+			t.Fatalf("version %d: %v", version, err)
+		}
+		commit(&fsm.RetryExecution{Exec: id})
+		v, _ := m.Linearizable(t.Context())
+		if page, _ := v.Calls(fsm.CallQuery{Exec: id}); page.Calls[1].Outcome != want {
+			t.Errorf("version %d: got %+v after the retry, want outcome %d", version, page.Calls[1], want)
+		}
+	}
 }
 
 func TestSecretsAreMaskedInCheckpointsAndLogs(t *testing.T) {

@@ -47,7 +47,7 @@ var admittedRoles = map[string]string{
 		EventService GetHandler ListHandlers ListHandled ListWebhooks; IntegrationService Get List; ListenerService Get List
 		ScheduleService Get List Next Runs; SettingService ListSecrets ListVariables; RetentionService List; EntityService Types Get List
 		QueueService List Get; WorkerService List; HumanService List; TaskService List
-		ExecutionService Get List Explain Inspect Watch Export Stream; GET /streams/{executionId}; FunctionService Calls Triggers
+		ExecutionService Get Find List Explain Inspect Watch Export Stream; GET /streams/{executionId}; FunctionService Calls Triggers
 		GET /api/metadata/workflow; POST /api/metadata/workflow/validate; GET /api/metadata/workflow/latest-versions
 		GET /api/metadata/workflow/names; GET /api/metadata/workflow/names-and-versions; GET /api/metadata/workflow/{name}
 		GET /api/metadata/workflow/{name}/versions; GET /api/metadata/workflow/{name}/rate-limit; GET /api/metadata/workflow/{name}/tags
@@ -71,7 +71,7 @@ var admittedRoles = map[string]string{
 		POST /api/workflow; POST /api/workflow/{name}; POST /api/workflow/start/{name}/{version}
 		GET POST /api/workflow/execute/{name}; POST /api/workflow/execute/{name}/{version}`,
 	"starter viewer operator developer": `
-		ExecutionService Wait Session`,
+		ExecutionService Wait Session; GET /call/{name}/{executionId}`,
 	"publisher operator developer": `
 		EventService Publish; POST /api/event/handleIncomingEvent`,
 	"worker developer": `

@@ -58,7 +58,7 @@ func effectOfRequest(ctx context.Context, c *pawl.Client, req proto.Message) (st
 	case *apiv1.StartExecutionRequest:
 		return wouldStart(ctx, c, r)
 	case *apiv1.SignalExecutionRequest:
-		return wouldSignal(ctx, c, r)
+		return wouldSignalOnce(ctx, c, r)
 	case *apiv1.PushMessageRequest:
 		id, _, err := openWaits(ctx, c, r.ExecutionId, "")
 		return "send a message to execution " + r.ExecutionId, cmp.Or(err, wellFormed(&fsm.PushMessage{Exec: id, Message: []byte(r.Body)}))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -13,7 +14,8 @@ import (
 )
 
 func wouldStart(ctx context.Context, c *pawl.Client, r *apiv1.StartExecutionRequest) (string, error) {
-	err := wellFormed(&fsm.StartExecution{Name: r.Name, Version: r.Version, Input: []byte(r.Input), Key: r.Key, Correlation: r.Correlation, Priority: r.Priority})
+	err := wellFormed(&fsm.StartExecution{Name: r.Name, Version: r.Version, Input: []byte(r.Input), Key: r.Key, Correlation: r.Correlation, Priority: r.Priority,
+		Delay: fsm.Millis(r.DelayMillis)})
 	if err == nil {
 		err = checkStartIsSupported(ctx, c, r)
 	}
@@ -26,10 +28,13 @@ func wouldStart(ctx context.Context, c *pawl.Client, r *apiv1.StartExecutionRequ
 		res, err = c.Definitions().Get(ctx, &apiv1.GetDefinitionRequest{Name: r.Name, Version: r.Version})
 		effect = fmt.Sprintf("start an execution of %s version %d", r.Name, res.GetDefinition().GetVersion())
 	}
+	if r.DelayMillis > 0 {
+		effect += " after " + (time.Duration(r.DelayMillis) * time.Millisecond).String()
+	}
 	if err != nil || r.Key == "" {
 		return effect, err
 	}
-	holder, err := newestExecution(ctx, c, r.Name, keyIs(r.Key))
+	holder, err := keyHolder(ctx, c, r)
 	switch {
 	case holder == nil, r.Strategy == apiv1.StartExecutionRequest_FAIL_ON_RUNNING && holder.Status >= apiv1.Execution_COMPLETED:
 		return effect, err
@@ -56,7 +61,7 @@ func openWaits(ctx context.Context, c *pawl.Client, execution, ref string) (fsm.
 
 func wouldSignal(ctx context.Context, c *pawl.Client, r *apiv1.SignalExecutionRequest) (string, error) {
 	id, res, err := openWaits(ctx, c, r.ExecutionId, "")
-	if err = cmp.Or(err, wellFormed(&fsm.Signal{Exec: id, Ref: r.Ref, Output: []byte(r.Output), Reason: r.Reason})); err != nil {
+	if err = cmp.Or(err, wellFormed(&fsm.Signal{Exec: id, Ref: r.Ref, Output: []byte(r.Output), Reason: r.Reason, Key: r.Key})); err != nil {
 		return "", err
 	}
 	got, err := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: r.ExecutionId})

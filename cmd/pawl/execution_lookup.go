@@ -135,8 +135,9 @@ func (l *executionLookup) findByKey(ctx context.Context, c *pawl.Client) (string
 		return "", err
 	case e == nil:
 		return "", refusalf("not_found", "no execution of %s has the key %q", cmp.Or(l.definition, "any definition"), l.key)
-	case l.definition != "":
-		return e.Id, nil
+	}
+	if err := checkOneScope(ctx, c, e); err != nil || l.definition != "" {
+		return e.Id, err
 	}
 	other, err := newestExecution(ctx, c, "", keyIs(l.key)+" AND workflowType != "+queryLiteral(e.Definition))
 	if other != nil {

@@ -1,0 +1,252 @@
+package fsm
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/jepsen/seed"
+)
+
+func compensatedWithdrawal(account string, n int) Call {
+	c := keyedCall(def.CallChild, fmt.Sprint("Account.withdraw__", n), "", accountInput(account, n))
+	c.CompensatedBy = "Account.deposit"
+	return c
+}
+
+// wantRefund runs the only pending deposit, and checks that the function then ends with nothing left to undo.
+func (f callerRun) wantRefund() {
+	f.t.Helper()
+	refund := f.leased("Account.deposit")
+	if got, want := string(refund.lease.Input), accountInput("a", 1); got != want {
+		f.t.Fatalf("got the refund %s, want %s", got, want)
+	}
+	refund.returns(`{}`)
+	f.wantNothingToUndo()
+}
+
+func (f callerRun) wantNothingToUndo() {
+	f.t.Helper()
+	f.tick(0)
+	f.wantNotReady("Account.deposit")
+	if x := f.execution(f.id); !x.Status.Terminal() || x.FailedCompensations != 0 {
+		f.t.Fatalf("got %s with %s, want an end without failed compensations", x.Status, x.Output)
+	}
+}
+
+func TestTransferIsRefundedIfAndOnlyIfItsWithdrawalCompletes(t *testing.T) {
+	for name, abandon := range map[string]func(callerRun){
+		"cancel":  func(f callerRun) { f.cancel(); f.then(ThenCanceled) },
+		"drop":    func(f callerRun) { f.report(AdvanceFunction{Drops: []string{"Account.withdraw__1"}, Then: ThenFail}) },
+		"timeout": func(f callerRun) { f.tick(2000); f.raises("TimedOut") },
+	} {
+		for _, completes := range []bool{true, false} {
+			t.Run(fmt.Sprint(name, completes), func(t *testing.T) {
+				f := newCallerRun(t)
+				f.taskType(`{"name":"Account.withdraw","timeoutSeconds":2,"responseTimeoutSeconds":1,"timeoutPolicy":"RETRY","retryCount":0}`)
+				f.record(compensatedWithdrawal("a", 1))
+				withdrawal := f.leased("Account.withdraw")
+				abandon(f)
+				f.wantEnd(Running, "")
+				if completes {
+					withdrawal.returns(`{}`)
+					f.wantRefund()
+				} else {
+					withdrawal.then(ThenCanceled)
+					f.wantNothingToUndo()
+				}
+				f.wantUnconfirmed()
+			})
+		}
+	}
+}
+
+func TestRefundOfAForcedTransferWaitsForTheLockAndIsRetried(t *testing.T) {
+	f := newCallerRun(t)
+	f.record(compensatedWithdrawal("a", 1))
+	f.leased("Account.withdraw").returns(`{}`)
+	f.start("Account.withdraw", accountInput("a", 2))
+	f.force()
+	f.tick(stopGrace)
+	f.wantNotReady("Account.deposit")
+	f.leased("Account.withdraw").returns(`{}`)
+	seeds := map[WorkID]bool{}
+	for _, errorType := range []string{callDeadlock, callExhausted, "Frozen"} {
+		f.tick(5000)
+		refund := f.leased("Account.deposit")
+		e, _ := f.a.find(refund.id)
+		seeds[e.work()] = true
+		refund.raises(errorType)
+		f.wantNotReady("Account.deposit")
+	}
+	if f.wantEnd(Terminated, failedCompensationsKey); len(seeds) != 1 {
+		t.Errorf("got %d work ids, want the same idempotency keys for all attempts", len(seeds))
+	}
+	f.archiveAll()
+	f.recall(f.past.kept[f.id])
+	f.must(&CompensateExecution{Exec: f.id})
+	f.wantRefund()
+}
+
+func TestCompensateJoinsARefundThatAnOperatorHasRestarted(t *testing.T) {
+	f := newCallerRun(t)
+	f.then(ThenFail, Call{Kind: def.CallCompensation, Ref: "undo", Name: "Account.deposit", Child: true, Input: []byte(accountInput("a", 1))})
+	refund := f.leased("Account.deposit")
+	refund.raises("Frozen")
+	f.must(&RestartExecution{Exec: refund.id})
+	f.must(&CompensateExecution{Exec: f.id})
+	f.wantRefund()
+}
+
+func TestRequestCanCompensateButCannotDeclareACompensation(t *testing.T) {
+	f := newCallerRun(t)
+	wantRejected(t, f.tryReport(AdvanceFunction{Calls: []Call{{Kind: def.CallChild, Ref: "a", Name: "cart.add", CompensatedBy: "f"}}}), Malformed, "request")
+	f.record(Call{Kind: def.CallChild, Ref: "b", Name: "cart", CompensatedBy: "missing"})
+	f.wantResult("b", CallFailed, "could not be compensated")
+	f.then(ThenFail, Call{Kind: def.CallCompensation, Ref: "undo", Name: "cart.add", Child: true, Input: []byte(`{"key":"c","start":{},"payload":1}`)})
+	f.wantUnread(f.leased("cart").id, `{"payload":1}`)
+}
+
+func TestRestartDoesNotReuseARefundedWithdrawal(t *testing.T) {
+	f, c := newCallerRun(t), compensatedWithdrawal("a", 1)
+	c.Key = "k"
+	f.record(c)
+	withdrawal := f.leased("Account.withdraw")
+	withdrawal.returns(`{}`)
+	wantRejected(t, f.do(&RestartExecution{Exec: withdrawal.id}), Conflict, "could not compensate it")
+	f.raises("Stop")
+	f.wantRefund()
+	f.must(&RestartExecution{Exec: f.id})
+	f.resume()
+	f.record(c)
+	f.wantResult(c.Ref, CallFailed, `"type":"Conflict"`)
+}
+
+// transferChaos runs one function that never succeeds, so each completed withdrawal must be refunded exactly once.
+type transferChaos struct {
+	callerRun
+	r       *rand.Rand
+	calls   int
+	running []callerRun
+	failed  []ExecID
+	// completed counts the completed calls of each queue by their input.
+	completed map[Queue]map[string]int
+}
+
+func TestRandomTransfersAreRefundedExactlyOnce(t *testing.T) {
+	refunds := 0
+	for run := range seed.Runs(t, 20) {
+		t.Run(fmt.Sprint(run), func(t *testing.T) {
+			withdrawn, refunded := map[string]int{}, map[string]int{}
+			c := &transferChaos{callerRun: newCallerRun(t), r: rand.New(rand.NewPCG(seed.Of(t), run)),
+				completed: map[Queue]map[string]int{"Account.withdraw.v1": withdrawn, "Account.deposit.v1": refunded}}
+			c.restoreEvery = 50
+			c.must(&SetStay{For: 3_600_000})
+			c.taskType(fmt.Sprintf(`{"name":"Account.withdraw","timeoutSeconds":3,"responseTimeoutSeconds":1,"timeoutPolicy":"RETRY","retryCount":%d,"retryDelaySeconds":1}`, run%2))
+			if c.requireLookups(); run%3 == 0 {
+				c.requireSchemaCheck("Account.withdraw")
+			}
+			for range 120 {
+				if c.step(); c.a.verifyCallOrder() != nil {
+					t.Fatal(c.a.verifyCallOrder())
+				}
+			}
+			c.drain()
+			if err := c.a.Verify(Full); err != nil || !maps.Equal(refunded, withdrawn) {
+				t.Fatalf("got the refunds %v (%v), want %v", refunded, err, withdrawn)
+			}
+			refunds += len(refunded)
+		})
+	}
+	if refunds == 0 {
+		t.Error("no withdrawal has completed")
+	}
+}
+
+func (c *transferChaos) step() {
+	switch n := c.r.IntN(20); {
+	case n < 5:
+		c.advanceCaller()
+	case n < 12:
+		c.runMethods(c.r.IntN(4) == 0)
+	case n < 14:
+		c.serveLookups(c.past)
+		c.passSchemaChecks()
+	case n < 16:
+		c.tick(Millis(c.r.IntN(2500)))
+	case n == 16 && len(c.failed) > 0:
+		if id := c.failed[c.r.IntN(len(c.failed))]; c.execution(id).Status != Completed {
+			c.do(&RestartExecution{Exec: id})
+		}
+	default:
+		operations := []Body{&CancelExecution{Exec: c.id, Force: c.r.IntN(2) == 0}, &TerminateExecution{Exec: c.id}, &PauseExecution{Exec: c.id},
+			&ResumeExecution{Exec: c.id}, &ResumeExecution{Exec: c.id}, &RetryExecution{Exec: c.id}, &RestartExecution{Exec: c.id}, &CompensateExecution{Exec: c.id},
+			&RerunExecution{Exec: c.id, Task: TaskID{Exec: c.id, Serial: 1 + c.r.Uint32N(8)}}}
+		c.do(operations[c.r.IntN(len(operations))])
+	}
+}
+
+func (c *transferChaos) advanceCaller() {
+	if l, ok := c.poll("f.v1"); ok {
+		c.lease = l
+	}
+	report := AdvanceFunction{Then: [...]Then{ThenFail, ThenContinue, 9: ThenRun}[c.r.IntN(10)], OnContinue: OnContinue(c.r.IntN(2))}
+	page, _ := c.a.View().Calls(CallQuery{Exec: c.id})
+	for _, call := range page.Calls {
+		if call.Outcome == CallOpen && (report.Then == ThenContinue || c.r.IntN(5) == 0) {
+			report.Drops = append(report.Drops, call.Ref)
+		}
+	}
+	for n := c.r.IntN(4); n > 0 && report.Then != ThenContinue; n-- {
+		c.calls++
+		call := [...]Call{compensatedWithdrawal("a", c.calls), compensatedWithdrawal("a", c.calls), compensatedWithdrawal("b", c.calls), sendToCart(c.calls),
+			keyedCall(def.CallStart, fmt.Sprint("cart.add__", c.calls), "", `{"key":"c","start":{}}`)}[c.r.IntN(5)]
+		if call.Millis = Millis(c.r.IntN(4) / 3 * 700); c.r.IntN(3) == 0 {
+			call.Key = fmt.Sprint(c.r.IntN(3))
+		}
+		report.Calls = append(report.Calls, call)
+	}
+	c.tryReport(report)
+}
+
+// runMethods ends the methods that the previous call has leased, and leases the next ones.
+func (c *transferChaos) runMethods(fail bool) {
+	for _, m := range c.running {
+		report := AdvanceFunction{Then: ThenReturn}
+		if fail {
+			report = AdvanceFunction{Then: ThenFail, Payload: callErrorOutput([]string{callDeadlock, "Frozen"}[c.r.IntN(2)], "no").bytes()}
+		}
+		if m.tryReport(report).Rejection == nil && c.execution(m.id).Status == Completed {
+			c.completed[m.lease.Queue][string(m.lease.Input)]++
+		} else {
+			c.failed = append(c.failed, m.id)
+		}
+	}
+	c.running = nil
+	for _, queue := range []Queue{"Account.withdraw.v1", "Account.deposit.v1"} {
+		if l, ok := c.poll(queue); ok {
+			c.running = append(c.running, c.holding(l))
+		}
+	}
+}
+
+// drain stops the function, and runs all its compensations.
+func (c *transferChaos) drain() {
+	for range 200 {
+		x, v := c.execution(c.id), c.a.View()
+		if x.Status.Terminal() && x.FailedCompensations+v.Count(Running, "Account.withdraw")+v.Count(Running, "Account.deposit") == 0 && c.a.agenda.Len() == 0 {
+			return
+		}
+		c.apply(&Entry{Commands: []*Command{{Body: &ResumeExecution{Exec: c.id}}, {Body: &CancelExecution{Exec: c.id, Force: true}}, {Body: &CompensateExecution{Exec: c.id}}}})
+		if x.Jobs > 0 {
+			c.serveLookups(c.past)
+		}
+		c.passSchemaChecks()
+		c.runMethods(false)
+		c.tick(4000)
+	}
+	why, _ := c.a.View().ExplainExecution(c.id)
+	c.t.Fatalf("the function does not end: %+v (%v)", why, c.a.Verify(Full))
+}
