@@ -111,6 +111,7 @@ func parseRequestInput(p *def.Plan, input []byte) (in requestInput, rej *Rejecti
 	payload, types := []byte("null"), []byte(nil)
 	for name, value := range expr.Members(input) {
 		switch {
+		case isTriggerMetadata(name):
 		case !slices.Contains([]string{"key", "id", "start", "payload", "pawl.types"}, name):
 			return in, badField(join("input.", cutAt(name, MaxName)), "is not a member of a request; allowed are key, id, start and payload")
 		case expr.KindOf(value) == expr.Null:
@@ -140,6 +141,15 @@ func parseRequestInput(p *def.Plan, input []byte) (in requestInput, rej *Rejecti
 	}
 	in.body = slices.Concat([]byte(`{"payload":`), payload, types, []byte("}"))
 	return in, in.validate(p)
+}
+
+// isTriggerMetadata reports whether a schedule or an event handler adds a member with this name to every input.
+func isTriggerMetadata(name string) bool {
+	switch name {
+	case "_startedByScheduler", "_scheduledTime", "_executedTime", "_executionId", "_schedulerCron", "conductor.event.messageId", "conductor.event.name":
+		return true
+	}
+	return false
 }
 
 func (in *requestInput) validate(p *def.Plan) *Rejection {

@@ -112,6 +112,53 @@ func TestMalformedRequestIsRefusedWithItsField(t *testing.T) {
 	c.wantOutcome(c.start("cart.add", `{"key":7,"start":{}}`), Running)
 }
 
+func TestSchedulesAndEventHandlersSendRequests(t *testing.T) {
+	c := startCart(newTwin(t))
+	c.must(&PutSchedule{Source: []byte(`{"name":"s","cronExpression":"0 0 0 * * *","startWorkflowRequest":{"name":"cart.add","input":{"key":"k","payload":1}}}`)})
+	c.must(&RunSchedule{Name: "s"})
+	c.must(&PutHandler{Source: []byte(`{"name":"h","event":"e","active":true,"actions":[{"action":"start_workflow",
+		"start_workflow":{"name":"cart.add","input":{"key":"k","payload":"${n}"}}}]}`)})
+	c.must(&PublishEvent{Event: "e", ID: "1", Payload: []byte(`{"n":2}`)})
+	c.receive("add", "add__2")
+	c.wantCalls(`add completed 1 {"payload":1}`, `add__2 completed 2 {"payload":2}`)
+}
+
+func TestUnansweredRequestsAreBoundedAndEndWithTheirTarget(t *testing.T) {
+	c := startCart(newTwin(t))
+	c.restoreEvery = 1 << 20
+	const batch = 100
+	for n := 0; n < MaxPendingRequests; n += batch {
+		var waits []Call
+		for i := range batch {
+			waits = append(waits, callNamed(def.CallRequest, fmt.Sprint("add__", n+i)))
+		}
+		c.apply(&Entry{Commands: slices.Repeat([]*Command{{Body: addRequest(`1,"start":{}`)}}, batch)})
+		if n < MaxPendingRequests-MaxMessages {
+			c.report(AdvanceFunction{Calls: waits})
+		}
+	}
+	wantRejected(t, c.do(addRequest(1)), Exhausted, "2000 unanswered requests")
+	c.report(AdvanceFunction{Then: ThenReturn})
+	c.settle()
+	if failed, moved := c.a.View().Count(Failed, "cart.add"), c.execution(leaseCart(c.twin).id).Messages; failed != 1000 || moved != 1000 {
+		t.Errorf("got %d failed and %d moved requests, want 1000 of each", failed, moved)
+	}
+	c.wantOutcome(c.id, Completed)
+}
+
+func TestCanceledParentListsAReadRequestAsUnconfirmed(t *testing.T) {
+	c := startCart(newTwin(t))
+	c.receive("add")
+	caller := cartRun{c.startFunction("cart")}
+	caller.report(AdvanceFunction{Calls: []Call{{Kind: def.CallCompensation, Ref: "compensate.undo", Name: "undo"},
+		{Kind: def.CallChild, Ref: "r", Name: "cart.add", Input: addRequest(1).Input}}})
+	c.must(&CancelExecution{Exec: caller.id})
+	c.settle()
+	caller.report(AdvanceFunction{Then: ThenCanceled})
+	c.complete(c.mustPoll("undo"), `{}`)
+	c.wantOutcome(caller.id, Terminated, unconfirmedStepsKey, "Canceled: ", "had read the request")
+}
+
 func TestRejectedPayloadKeepsTheAttemptAndTheDeadline(t *testing.T) {
 	c := startCart(newTwin(t))
 	c.report(AdvanceFunction{Calls: []Call{{Kind: def.CallRequest, Ref: "add", Name: "add", Millis: 1000}}})

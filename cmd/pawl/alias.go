@@ -41,7 +41,7 @@ func attachAliases(c *cobra.Command) {
 	}
 	own := map[string]string{}
 	for alias, name := range flagAliases {
-		if f := c.Flags().Lookup(name); f != nil && nounOf(c) != "policy" { // its --key is no idempotency key
+		if f := c.Flags().Lookup(name); f != nil && c.Flags().Lookup(alias) == nil && nounOf(c) != "policy" { // its --key is no idempotency key
 			own[alias] = name
 			text, _, _ := strings.Cut(f.Usage, " (PAWL_")
 			f.Usage = text + "; alias --" + alias + f.Usage[len(text):]

@@ -11,7 +11,7 @@ import (
 // selectorFlags narrow the executions, tasks, rules or backups that a command acts on. Omitting one
 // selects more, so an empty value, usually from an unset shell variable, must not count as omitted.
 var selectorFlags = []string{
-	"assignee", "cluster", "correlation", "dedup-key", "definition", "event", "execution", "from", "id", "key", "name",
+	"assignee", "cluster", "correlation", "dedup-key", "definition", "event", "execution", "from", "id", "idempotency-key", "key", "name",
 	"only", "query", "ref", "status", "text", "time", "type",
 	"action", "as", "chain", "head", "subject", "target",
 }

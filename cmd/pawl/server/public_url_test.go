@@ -8,7 +8,7 @@ func TestPublicURLMustAcceptAPath(t *testing.T) {
 		"pawl.example.org": false, "ftp://example.org": false, "https://": false, "https://a:b@example.org": false, "https://example.org?": false,
 	} {
 		c := Defaults()
-		if c.PublicURL = text; (c.Check() == nil) != want {
+		if c.Expect, c.PublicURL = 1, text; (c.Check() == nil) != want {
 			t.Errorf("%q: got the error %v, want valid = %v", text, c.Check(), want)
 		}
 	}
