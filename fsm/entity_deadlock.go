@@ -28,7 +28,7 @@ func (s *State) breakEntityDeadlock(e *execution) {
 	case victim != nil:
 		blocker, _ := s.lockHolder(victim.method.entity)
 		r := s.enter(victim)
-		s.failMethod(r, "Deadlock", join("execution ", blocker.id.String(), " holds the lock of ", s.entityLabel(victim.method.entity),
+		s.failMethod(r, callDeadlock, join("execution ", blocker.id.String(), " holds the lock of ", s.entityLabel(victim.method.entity),
 			" and waits for this call, directly or through other calls; detach the call, or call the entities from a function"))
 		s.leave(r)
 		s.suspectEntityDeadlock(e) // it may be part of further cycles

@@ -99,8 +99,8 @@ func (s *State) entityQueueLength(id entityID) int {
 	return s.queuedBefore(entityQueueKey{id, math.MaxUint64})
 }
 
-// joinEntityQueue appends the call of a method to its entity's queue, unless it is there or is delayed. It ignores other
-// executions, and returns the problem of an invalid key. The caller must be allowed to change e.
+// joinEntityQueue appends the call of a method to its entity's queue, unless it is there or is delayed. It ignores delayed
+// calls and other executions, and returns the problem of an invalid key. The caller must be allowed to change e.
 func (s *State) joinEntityQueue(e *execution) *Rejection {
 	if e.inEntityQueue() || e.delayed() {
 		return nil

@@ -365,3 +365,55 @@ func TestIdleEntitiesFitTheirMemoryBudget(t *testing.T) {
 		t.Errorf("got %.0f bytes each and %d spilled bytes, want at most 400 and all states spilled", each, spilled)
 	}
 }
+
+func TestEntityCycleSparesACompensation(t *testing.T) {
+	w := newEntityRig(newTwin(t))
+	a, b := w.hold("a"), w.hold("b")
+	b.record(entityChild("a"))
+	undo := entityChild("b")
+	undo.Kind, undo.Child = def.CallCompensation, true
+	a.then(ThenFail, undo)
+	if page, _ := w.a.View().Calls(CallQuery{Exec: b.id}); !strings.HasPrefix(page.Calls[1].Reason, "Deadlock") {
+		t.Fatalf("got %+v, want the older call to fail", page.Calls[1])
+	}
+	b.then(ThenFail)
+	w.next(`{}`).commitState("")
+	a.wantEnd(Failed, "declined")
+}
+
+func TestEntityQueueAdmitsADelayedCallWhenItsDelayEnds(t *testing.T) {
+	w := newEntityRig(newTwin(t))
+	delayed := w.must(&StartExecution{Name: "E.m", Input: entityInput("a"), Delay: 1000}).Exec
+	f := w.hold("a")
+	w.tick(1000)
+	w.wantBlocked(delayed, f.id.String())
+	f.commitState(`{"n":1}`)
+	w.next(`{"n":1}`)
+}
+
+func TestEntityCycleBeyondTheSearchLimitIsFoundLater(t *testing.T) {
+	w := newEntityRig(newTwin(t))
+	a, b := w.hold("a"), w.hold("b")
+	s := w.a // A second State would make this test slow.
+	report := func(f protocol2Run, c AdvanceFunction) {
+		c.Task, c.Lease, c.Protocol = f.lease.Task, f.lease.Lease, 2
+		mustApply(s, &Entry{Commands: []*Command{{Body: &c}}})
+	}
+	children := slices.Repeat([]Call{callNamed(def.CallChild, "f")}, MaxDeadlockSearch/2)
+	for i := range children {
+		children[i].Ref = strconv.Itoa(i)
+	}
+	for calls := range slices.Chunk(children, MaxAdvanceCalls) {
+		report(a, AdvanceFunction{Calls: calls})
+	}
+	report(a, AdvanceFunction{Calls: []Call{entityChild("b")}, Then: ThenSuspend})
+	report(b, AdvanceFunction{Calls: []Call{entityChild("a")}, Then: ThenSuspend})
+	for _, id := range executionIDs(s)[100:200] {
+		mustApply(s, &Entry{Commands: []*Command{{Body: &TerminateExecution{Exec: id}}}})
+	}
+	before := s.View().Count(Failed, "E.m")
+	s.Apply(s.index+1, &Entry{Time: s.now + deadlockRetry, Work: MaxWork})
+	if after, err := s.View().Count(Failed, "E.m"), s.verifyEntities(); before != 0 || after != 1 || err != nil {
+		t.Errorf("got %d and then %d failed calls and %v, want 0 and then 1", before, after, err)
+	}
+}

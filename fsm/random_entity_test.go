@@ -18,6 +18,7 @@ func TestRandomEntityCallsAreExclusiveOrderedAndFinish(t *testing.T) {
 		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
 			m := &entityModel{entityRig: newEntityRig(newTwin(t)), r: rand.New(rand.NewPCG(first+i, 0)), seen: seen,
 				keys: map[ExecID]string{}, queues: map[string][]ExecID{}, states: map[string]string{}, returned: map[ExecID]string{}}
+			m.must(&SetStay{For: MaxStay}) // The model has no archive in which to look up keys.
 			m.restoreEvery, m.told = 97, m.observe
 			for range 200 {
 				m.submit(m.randomCommand())
@@ -116,7 +117,7 @@ func (m *entityModel) randomKey() string { return string(rune('a' + m.r.IntN(3))
 func (m *entityModel) randomCommand() Body {
 	switch x := m.r.IntN(100); {
 	case x < 12 || len(m.all) == 0:
-		return &StartExecution{Name: "E.m", Input: entityInput(m.randomKey())}
+		return &StartExecution{Name: "E.m", Input: entityInput(m.randomKey()), Key: []string{"", fmt.Sprint(m.index / 40)}[m.r.IntN(2)]}
 	case x < 70 && len(m.leases) > 0:
 		return m.report(m.r.IntN(12))
 	case x < 74:
@@ -156,7 +157,12 @@ func (m *entityModel) report(choice int) Body {
 	case choice > 6:
 		child, detached, step := entityChild(m.randomKey()), entityChild(m.randomKey()), throughQueue(declaresUndo("pay"))
 		detached.Kind = def.CallStart
-		c.Calls = []Call{[]Call{child, child, detached, step, step}[choice-7]}
+		keyed := child
+		keyed.Key = fmt.Sprint(m.index / 40)
+		if m.r.IntN(3) == 0 {
+			child.CompensatedBy = "E.m"
+		}
+		c.Calls = []Call{[]Call{child, keyed, detached, step, step}[choice-7]}
 		c.Calls[0].Ref = fmt.Sprint("call", m.index)
 	case open >= 0:
 		c.Then = ThenSuspend
@@ -184,7 +190,7 @@ func (m *entityModel) drain() {
 		for len(m.leases) > 0 {
 			m.submit(m.report(0))
 		}
-		m.now += 2000
+		m.now += Millis(n) * 2000
 		m.submit(nil)
 	}
 }

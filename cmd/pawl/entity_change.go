@@ -78,8 +78,11 @@ Past calls keep copies of the state until they expire. This command prints the
 
 // deleteCallsCommand returns the command that previews the deletion of an entity's calls.
 func deleteCallsCommand(entityType, key string) string {
-	query := fmt.Sprintf("def STARTS_WITH %s AND input.%s IN (%s)", queryLiteral(entityType+"."), def.EntityKeyField, queryLiteral(key))
-	return "execution delete --query " + shellWord(query) + " --dry-run"
+	return "execution delete --query " + shellWord(entityCallsQuery(entityType, key)) + " --dry-run"
+}
+
+func entityCallsQuery(entityType, key string) string {
+	return fmt.Sprintf("def STARTS_WITH %s AND input.%s = %s", queryLiteral(entityType+"."), def.EntityKeyField, queryLiteral(key))
 }
 
 func expectedRevision(cmd *cobra.Command) *uint64 {
