@@ -16,9 +16,9 @@ from pawl._payload import decoder_of, digest, digest_value, encode, encode_objec
 from pawl._replay.branches import Branch, current_branch
 from pawl._replay.future import Future, enter, invoke, outcome, perform
 from pawl._replay.invocation import Continue, Invocation, current_invocation
-from pawl._replay.records import CHILD, COMPENSATION, SIGNAL, SLEEP, STATE, STEP, VALUE, Call
+from pawl._replay.records import CHILD, COMPENSATION, SEND, SIGNAL, SLEEP, STATE, STEP, VALUE, Call
 from pawl._replay.results import sleep_call
-from pawl._targets import Target
+from pawl._targets import Target, declare_remote
 from pawl._values.defects import ambiguous_union
 from pawl.api.v1.function_pb2 import CallKind
 
@@ -155,6 +155,7 @@ class Signal(SignalType[T]):
         if refusal := _signal_call(name, type, None, None).refusal:
             raise TypeError(refusal)
         self.name, self._type = name, type
+        declare_remote(SEND, name)
 
     def to(self, target: Target[..., Any] | str = "", /, *, key: str = "", id: str = "") -> Endpoint[[T], None]:
         """In a function, selects the receiver. Calling the result with a payload sends the signal exactly once.
