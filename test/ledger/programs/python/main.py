@@ -161,8 +161,7 @@ class Scope:
                 output = await self.delegate(pawl.remote_function("plain_async" if self.is_async else "plain"), node)
                 return {"parts": [output["value"]]}
             case "method":
-                wallet = pawl.ref(Wallet, self.order)
-                output = await self.delegate(wallet.spend_async if self.is_async else wallet.spend, node)
+                output = await self.delegate(pawl.ref(Wallet, self.order).spend, node)
                 return {"receipt": output["count"], "parts": [output["value"]]}
             case "request":
                 request = await resolve(self.ask.wait())
@@ -238,10 +237,6 @@ class Wallet:
     def spend(self, order: str, program: Json, suffix: str = "") -> Any:
         self.count += 1
         return run_blocking(partial(Scope(order, suffix, is_async=False).interpret, program)) | {"count": self.count}
-
-    async def spend_async(self, order: str, program: Json, suffix: str = "") -> Any:
-        self.count += 1
-        return await Scope(order, suffix, is_async=True).interpret(program) | {"count": self.count}
 
 
 def declare(name: str, dropped: list[str]) -> None:
