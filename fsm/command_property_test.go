@@ -179,7 +179,8 @@ func checkFields(t *testing.T, exempt map[string]string, accepts func(b Body, fi
 
 func TestEveryTaskIDOfACommandIsDeclared(t *testing.T) {
 	serial := uint32(100)
-	checkFields(t, nil, func(b Body, field any) bool {
+	exempt := map[string]string{"AdvanceFunction.Calls.Request": "State checks that the reporting function has read this request"}
+	checkFields(t, exempt, func(b Body, field any) bool {
 		id, isID := field.(*TaskID)
 		if !isID || !implements[taskReferrer](b) {
 			return !isID

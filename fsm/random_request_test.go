@@ -213,25 +213,13 @@ func (w *requestWorld) endTargets() {
 	}
 }
 
-// requestOrCallback returns the next command in the life of a function that receives requests and a callback.
-func (c *chaos) requestOrCallback() Body {
-	if _, ok := c.a.lookup("cart.add", 0); !ok {
-		return registerCart()
+// startReceiver adds a function with a callback and two requests to a history, for its random operations to act on.
+func (c *chaos) startReceiver(completed bool) {
+	f := startCallback(c.twin)
+	f.receive("add")
+	c.execs = append(c.execs, f.id, f.send(1), f.send(`2,"start":{}`))
+	if c.met.done["*fsm.IssueCallback"]++; completed {
+		c.must(f.post)
+		c.met.done["*fsm.CompleteCallback"]++
 	}
-	if c.r.IntN(2) == 0 {
-		return addRequest(`1,"start":{}`)
-	}
-	for k, lease := range c.a.leases.All() {
-		t, _ := c.a.tasks.Get(k.task)
-		e := c.a.execOf(t)
-		switch wait, made := c.a.callbackNamed(e, "callback"); {
-		case e.isFunctionTask(t) && !made:
-			return &AdvanceFunction{Task: t.id, Lease: lease, Protocol: 2, Calls: []Call{{Kind: def.CallCallback, Ref: "callback", Name: "callback", Key: "h"}, localStep("submit")}}
-		case made && wait.open() && len(c.a.callOf(wait).call.reception.tokens) > 0:
-			return &CompleteCallback{Task: wait.id, TokenHash: "t"}
-		case made && wait.open() && e.isCall(t):
-			return &IssueCallback{Task: t.id, Lease: lease, Ref: "callback", Handle: "h", TokenHash: "t"}
-		}
-	}
-	return addRequest(1)
 }

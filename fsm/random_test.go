@@ -104,6 +104,9 @@ func history(t *testing.T, seed uint64, met *coverage) {
 			}
 		}
 	}()
+	if seed%4 == 3 {
+		c.startReceiver(seed%8 == 3)
+	}
 	c.setUp()
 	c.startFailingSaga()
 	for range 60 + c.r.IntN(120) {
@@ -461,9 +464,6 @@ func (c *chaos) body() Body {
 	}
 	if c.a.since(Checkpoints) && c.r.IntN(25) == 0 {
 		return c.declarationOrCheckpoint()
-	}
-	if c.a.since(Interaction) && c.r.IntN(500) < c.functionShare {
-		return c.requestOrCallback()
 	}
 	if c.a.since(DurableFunctions) && c.r.IntN(100) < c.functionShare {
 		return c.functionBody()
