@@ -70,7 +70,7 @@ func (x *functionState) clearUnconfirmed(id uint32) {
 func (s *State) mayLeaveEffect(e *execution, t *task) bool {
 	c := &s.callOf(t).call
 	if c.kind == def.CallChild { // a child that does not complete runs its own compensations
-		return c.compensatedBy == "" && !c.isCompensatingChild() && (t.status == TaskStatusCompleted || t.open() && !t.child.IsZero()) || s.sentReadRequest(t)
+		return c.compensatedBy == "" && !c.isCompensatingChild() && (t.status == TaskStatusCompleted || t.open() && !t.child.IsZero() || s.sentReadRequest(t))
 	}
 	// A termination lists the compensations before the attempts that it cancels have recorded theirs.
 	covered := c.compensatedBy != "" && (c.row != 0 || !e.status.Terminal())

@@ -299,9 +299,14 @@ func (t *tables) enter(set *store.Set) {
 	store.AddRows(set, 100, &t.referenceKeys, cmp.Compare, settingRowFields)
 	store.AddRows(set, 101, &t.oldSecrets, cmp.Compare, oldSecretFields)
 	store.AddRows(set, 110, &t.triggers, compareTrigger, triggerFields)
-	store.AddRows(set, 120, &t.callOrder, compareCallOrder, callOrderFields)
+	t.enterInteraction(set)
+}
+
+// enterInteraction makes the tables of requests, entities and ordered calls.
+func (t *tables) enterInteraction(set *store.Set) {
 	store.AddRows(set, 111, &t.pendingRequests, compareInbox, pendingRequestFields)
 	t.enterEntities(set)
+	store.AddRows(set, 120, &t.callOrder, compareCallOrder, callOrderFields)
 }
 
 // enterFlowControl makes the tables of policies and compensations.
