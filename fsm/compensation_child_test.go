@@ -106,7 +106,12 @@ func TestRequestCanCompensateButCannotDeclareACompensation(t *testing.T) {
 	f.record(Call{Kind: def.CallChild, Ref: "b", Name: "cart", CompensatedBy: "missing"})
 	f.wantResult("b", CallFailed, "could not be compensated")
 	f.then(ThenFail, Call{Kind: def.CallCompensation, Ref: "undo", Name: "cart.add", Child: true, Input: []byte(`{"key":"c","start":{},"payload":1}`)})
-	f.wantUnread(f.leased("cart").id, `{"payload":1}`)
+	cart := f.leased("cart")
+	cart.record(callNamed(def.CallRequest, "add"))
+	cart.wantResult("add", CallCompleted, `{"payload":1}`)
+	cart.record(Call{Kind: def.CallReply, Ref: "reply.add", Name: "reply.add", Request: f.a.requestsTo(cart.id)[0].task})
+	f.wantNothingToUndo()
+	f.wantUnconfirmed()
 }
 
 func TestRestartDoesNotReuseARefundedWithdrawal(t *testing.T) {

@@ -76,7 +76,7 @@ func (c *Call) validateOptions() *Rejection {
 	case c.Domain == "":
 	case !queued:
 		return badField("calls.domain", "is allowed only for a step, a worker's task, or a compensation that is a step")
-	case strings.Contains(c.Domain, ",") || strings.TrimSpace(c.Domain) != c.Domain || c.Domain[0] == '$' || def.NoDomain(c.Domain):
+	case strings.Contains(c.Domain, ",") || trimBlanks(c.Domain) != c.Domain || c.Domain[0] == '$' || def.NoDomain(c.Domain):
 		return badField("calls.domain", "must be one domain other than NO_DOMAIN, without commas, surrounding spaces or a leading $")
 	case len(c.Domain)+1+max(len(c.Name), len(c.CompensatedBy)) > MaxName:
 		return badField("calls.domain", "is too long; the queue name DOMAIN:NAME may have at most ", itoa(MaxName), " bytes")
