@@ -26,6 +26,7 @@ export async function tour(pawl: Pawl): Promise<Record<string, string>> {
     graph: `/executions/${human.task?.executionId}?view=graph`,
     history: `/executions/${failed.id}?view=history`,
     tasks: '/tasks',
+    entities: '/entities',
     definitions: '/definitions',
     definition: '/definitions/example_order',
     function: '/definitions/example_return',

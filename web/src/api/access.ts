@@ -12,7 +12,7 @@ export type Operation = keyof Calls | 'Dev.Get' | 'Dev.KillLeader'
 export const readOnly = remembered('readOnly', false)
 
 const reads =
-  /\.(Get\w*|List\w*|Inspect|Explain|Logs|Status|Activity|Next|Runs|History|Validate|Test|Check|Report|Triggers|Types|Features)$/
+  /\.(Get\w*|List\w*|Inspect|Explain|Logs|Status|Activity|Next|Runs|History|Validate|Test|Check|Report|Triggers|Types|Features|Calls)$/
 
 /** Permissions that deniedProcedures does not report. Any caller gets a reduced Cluster.Status, which no page uses. */
 const otherPermissions: Partial<Record<Operation, string>> = {

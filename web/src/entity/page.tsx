@@ -5,7 +5,7 @@ import { useCall, useLive } from '../api/live'
 import type { Entity, EntityCall } from '../api/types'
 import { Why } from '../execution/why'
 import { cause, count, shortId } from '../format'
-import { query } from '../search/links'
+import { literal } from '../search/complete'
 import { ActionButton } from '../ui/action'
 import { Card, Empty, Facts, Loaded, Page } from '../ui/page'
 import { Json } from '../ui/payload'
@@ -95,10 +95,10 @@ function WaitReasons({ id }: { id?: string }) {
 }
 
 async function readPastCalls(type: string, key: string, cursor?: string) {
-  const conditions = `${query({ workflowType: `${type}.*`, 'input.entityKey': key })} AND ended IS NOT null`
+  const conditions = `workflowType STARTS_WITH ${literal(`${type}.`)} AND input.entityKey = ${literal(key)} AND ended IS NOT null`
   const list = await call('Execution.List', { query: conditions, cursor, limit: 20 })
-  if (!key.includes('*') && Number.isNaN(Number(key))) return list
-  // The search may have matched other keys, because it treats * as a wildcard and compares numbers by value.
+  if (Number.isNaN(Number(key))) return list
+  // The search may have matched other keys, because it compares numbers by value.
   const { executions = [] } = list
   const details = await Promise.all(executions.map(({ id }) => call('Execution.Get', { executionId: id })))
   return { ...list, executions: executions.filter((_, i) => details[i].execution?.entityKey === key) }

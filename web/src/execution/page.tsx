@@ -7,7 +7,7 @@ import { count, duration, millis } from '../format'
 import { stepsOf } from '../graph/steps'
 import { entityHref, executionsWhere, tasksWhere } from '../search/links'
 import { ActionButton } from '../ui/action'
-import { Card, Facts, Page, Tabs } from '../ui/page'
+import { Card, Empty, Facts, Page, Tabs } from '../ui/page'
 import { Badge, Notice, Status } from '../ui/status'
 import { command, Copy, Time } from '../ui/text'
 import { Family, Selection, Trace, UnreadMessages } from './aside'
@@ -127,7 +127,9 @@ export function ExecutionPage({ id }: { id: string }) {
                 <a href={tasksWhere({ workflowId: id })}>View all tasks</a>
               </div>
             )}
-            {view === 'graph' ? (
+            {!run.tasks && (view === 'waterfall' || (calls && view === 'graph')) ? (
+              <Empty>No step has started.</Empty>
+            ) : view === 'graph' ? (
               <>
                 <Progress steps={steps} run={run} selection={{ task, step }} />
                 <Compensations run={run} />

@@ -12,7 +12,6 @@ import { Json } from '../ui/payload'
 import { Notice, Status, StatusIcon } from '../ui/status'
 import { Copy, ExecutionLink, Time } from '../ui/text'
 import { ErrorDetails } from './error'
-import { Related } from './failure-workflow'
 import { attemptsOf, hasFailed, type Inspected, isOpen, onlyWaits, readyAt, timesOf } from './rows'
 import { taskActions } from './verbs'
 import { Why } from './why'
@@ -124,9 +123,9 @@ function TaskFacts({ task, now, fold, isCall }: { task: Task; now: number; fold?
         [task.kind === '$function' ? 'Duration' : onlyWaits(task) ? 'Wait time' : 'Run time']:
           task.started && duration(end - begun),
         'Last progress': task.progressed && <Time of={task.progressed} />,
-        Request: request && <Related id={executionOf(request)} />,
+        Request: request && <ExecutionLink id={executionOf(request)} />,
         Receiver: task.kind === '$send' && task.status === 'COMPLETED' && (
-          <Related id={asText(fieldsOf(task.output).workflowId)} />
+          <ExecutionLink id={asText(fieldsOf(task.output).workflowId)} />
         ),
         'Sub-workflow': task.childId && <ExecutionLink id={task.childId} />,
         [isCall ? 'Calls with this name' : 'Nested tasks']:

@@ -97,7 +97,9 @@ export function executionActions(
         ? [signalFunction(id, awaited?.name)]
         : [...(wait ? [signal(wait)] : []), sendMessage(id, subject)]),
       status === 'PAUSED' ? plain('Resume', 'primary') : plain('Pause'),
-      ...(execution.compensating ? [] : [upgrade(execution, subject)]),
+      ...(execution.compensating || (execution.delayedUntil && !execution.function)
+        ? []
+        : [upgrade(execution, subject)]),
       ...(undoes && !execution.compensating ? cancelActions(execution, subject) : []),
       plain(
         'Terminate',
@@ -235,7 +237,8 @@ function beginNow(executionId: string, subject: string): Action {
     says: 'The start delay ends now. Policies and limits still apply.',
     fields: { reason: reasonField },
     command: ({ reason }) => command('execution reset-callbacks', [executionId], { reason }),
-    run: ({ reason }, requestId) => call('Execution.ResetCallbacks', { executionId, reason, requestId }),
+    run: ({ reason }, requestId) =>
+      call('Execution.ResetCallbacks', { executionId, reason: reason || 'ended the start delay', requestId }),
   }
 }
 

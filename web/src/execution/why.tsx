@@ -53,7 +53,7 @@ export function Why({ reasons = [], execution = {} }: { reasons?: WaitReason[]; 
                 .split('\n')[0]
                 .split('`')
                 .map((part, i) => (i % 2 ? <code>{part}</code> : part))}
-              {until && !['stalled', 'backoff', 'leased'].includes(kind ?? '') && !policy && (
+              {until && !['stalled', 'backoff', 'leased', 'start_delay'].includes(kind ?? '') && !policy && (
                 <>
                   {' '}
                   (<Time of={until} />)
