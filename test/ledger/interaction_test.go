@@ -40,10 +40,10 @@ func (r *run) sendsBadTickets() bool { return r.seed%2 == 1 }
 // execution, because a retry or a restore can reopen a callback whose URL was used before.
 func (r *run) answerWaits(ctx context.Context, x *apiv1.GetExecutionResponse) {
 	open := func(kind string) bool {
-		return slices.ContainsFunc(x.Tasks, func(t *apiv1.Task) bool { return t.Type == kind && t.Ended == nil })
+		return slices.ContainsFunc(x.Tasks, func(t *apiv1.Task) bool { return t.Kind == kind && t.Ended == nil })
 	}
 	for _, t := range x.Tasks { // A finished wait also counts, because it may have taken the request for an open wait.
-		if t.Type == "$receive" && open(t.Type) && !r.handled[t.Id] {
+		if t.Kind == "$receive" && open(t.Kind) && !r.handled[t.Id] {
 			r.handled[t.Id] = true
 			r.reach(ctx, "request")
 			if r.sendsBadTickets() {
