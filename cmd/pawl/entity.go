@@ -194,16 +194,9 @@ func entityMethods(ctx context.Context, c *pawl.Client, entityType string) ([]st
 }
 
 // calledEntity returns the type and the key of the entity that an execution calls, or "".
-func calledEntity(ctx context.Context, c *pawl.Client, e *apiv1.Execution) string {
-	value, ok := expr.Get([]byte(e.Input), def.EntityKeyField)
-	if !ok || !e.Function {
-		return ""
+func calledEntity(e *apiv1.Execution) string {
+	if e.EntityKey == "" {
+		return e.Entity
 	}
-	res, _ := c.Executions().Inspect(ctx, &apiv1.InspectExecutionRequest{ExecutionId: e.Id}) // the other fields are useful without it
-	plan, _ := def.Recompile([]byte(res.GetDefinition()))
-	if plan == nil || plan.Entity == "" {
-		return ""
-	}
-	key, _ := expr.Unquote(value)
-	return plan.Entity + " " + shellWord(cmp.Or(key, string(value)))
+	return e.Entity + " " + shellWord(e.EntityKey)
 }

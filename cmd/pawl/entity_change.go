@@ -67,7 +67,8 @@ Past calls keep copies of the state until they expire. This command prints the
 				}
 				h := hints{cmd: cmd}
 				h.add(deleteCallsCommand(req.Type, req.Key))
-				return done(g, cmd, res, "deleted\nPast calls keep copies of the state. To delete them, run this without --dry-run:\n  "+h.lines[0])
+				return done(g, cmd, res, "deleted\nPast calls keep copies of the state. To delete them, preview this command and then run it without --dry-run:\n  "+
+					h.lines[0]+"\nCheck the preview, because a search treats numeric keys such as 7 and 007 as equal.")
 			})
 		},
 	}

@@ -236,7 +236,7 @@ func printExecution(g *globals, cmd *cobra.Command, e *apiv1.Execution, reason s
 		{"reason", reason}, {"created", when(e.Created)}, {"begins", when(e.DelayedUntil)}, {"ended", when(e.Ended)}, {"key", e.Key}, {"correlation", e.Correlation},
 		{"started by", e.StartedBy}, {"parent", e.ParentTaskId}, {"failed", failed}, {"on failure", compensationText(e)}, {"compensates", e.FailedExecutionId},
 		{"target", e.RequestTargetId}, {"not undone", notUndoneText(e)}, {"context", requestContextText(e.Context)},
-		{"policy", limitedBy(e)}, {"replaced by", e.SupersededBy}, {"trace", cmp.Or(e.TraceUrl, e.TraceId)},
+		{"entity", calledEntity(e)}, {"policy", limitedBy(e)}, {"replaced by", e.SupersededBy}, {"trace", cmp.Or(e.TraceUrl, e.TraceId)},
 		{inbox, unread}, {"input", shownPayload(cmd, e.Input)}, {"state", shownPayload(cmd, state)}, {"output", shownPayload(cmd, e.Output)},
 		{"warning", changedArgumentsText(e.ChangedArguments...)},
 	})
@@ -341,7 +341,6 @@ func newExecutionGet(g *globals) *cobra.Command {
 				if err := printExecution(g, cmd, res.Execution, reason); err != nil {
 					return err
 				}
-				printFields(cmd.OutOrStdout(), [][2]string{{"entity", calledEntity(ctx, c, res.Execution)}})
 				for _, m := range res.UnreadMessages {
 					label := "message"
 					if m.RequestExecutionId != "" {
