@@ -114,9 +114,13 @@ func TestRequestCanCompensateButCannotDeclareACompensation(t *testing.T) {
 	f.wantUnconfirmed()
 }
 
-func TestRestartDoesNotReuseARefundedWithdrawal(t *testing.T) {
+func TestRefundedWithdrawalCannotBeReused(t *testing.T) {
 	f, c := newCallerRun(t), compensatedWithdrawal("a", 1)
-	c.Key = "k"
+	keyed := c
+	keyed.Key = "k"
+	if rej := keyed.validate(); rej == nil || rej.Field != "calls.key" {
+		t.Errorf("got %v, want the rejection of a key beside a compensation", rej)
+	}
 	f.record(c)
 	withdrawal := f.leased("Account.withdraw")
 	withdrawal.returns(`{}`)
@@ -126,7 +130,9 @@ func TestRestartDoesNotReuseARefundedWithdrawal(t *testing.T) {
 	f.must(&RestartExecution{Exec: f.id})
 	f.resume()
 	f.record(c)
-	f.wantResult(c.Ref, CallFailed, `"type":"Conflict"`)
+	if again := f.leased("Account.withdraw"); again.id == withdrawal.id {
+		t.Errorf("got execution %s again, want a new withdrawal", again.id)
+	}
 }
 
 // transferChaos runs one function that never succeeds, so each completed withdrawal must be refunded exactly once.
@@ -208,7 +214,7 @@ func (c *transferChaos) advanceCaller() {
 		c.calls++
 		call := [...]Call{compensatedWithdrawal("a", c.calls), compensatedWithdrawal("a", c.calls), compensatedWithdrawal("b", c.calls), sendToCart(c.calls),
 			keyedCall(def.CallStart, fmt.Sprint("cart.add__", c.calls), "", `{"key":"c","start":{}}`)}[c.r.IntN(5)]
-		if call.Millis = Millis(c.r.IntN(4) / 3 * 700); c.r.IntN(3) == 0 {
+		if call.Millis = Millis(c.r.IntN(4) / 3 * 700); c.r.IntN(3) == 0 && call.CompensatedBy == "" {
 			call.Key = fmt.Sprint(c.r.IntN(3))
 		}
 		report.Calls = append(report.Calls, call)

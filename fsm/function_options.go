@@ -71,6 +71,9 @@ func (c *Call) validateOptions() *Rejection {
 	switch {
 	case c.Key != "" && !c.StartsExecution() && c.Kind != def.CallSend && c.Kind != def.CallCallback:
 		return badField("calls.key", "is allowed only for the kinds CHILD, START, SEND and CALLBACK")
+	case c.Key != "" && c.CompensatedBy != "":
+		return badField("calls.key", "cannot be combined with a compensation, because another call with this key would get the result of work that ",
+			"was undone; give the key to the calling function instead")
 	case c.Child && c.Kind != def.CallCompensation:
 		return badField("calls.child", "is allowed only for the kind COMPENSATION")
 	case c.Domain == "":
@@ -131,10 +134,8 @@ func (s *State) resolveChildKey(e *execution, t *task, p *def.Plan, a *childArgs
 		return "", ""
 	}
 	starter, exists := s.findTask(x.parent)
-	switch own := x.parent.Exec == e.id; {
-	case own && exists && starter.node == t.node && x.status.Terminal(): // a retry resumes or replaces the call's own child
-	case own && !exists && x.parent.Serial < e.linked().repeatedBelow && x.options().undoRow != 0:
-		return callConflict, join("execution ", holder.String(), " has this key, and may have been compensated before the restart or rerun; use another key")
+	switch {
+	case x.parent.Exec == e.id && exists && starter.node == t.node && x.status.Terminal(): // a retry resumes or replaces the call's own child
 	case def.IsJob(p.Source) != def.IsJob(s.planOf(x).Source):
 		return callConflict, join("execution ", holder.String(), " has this key, but one of the two is a job and the other a workflow; use another key")
 	case !x.status.Terminal() && s.waitsFor(holder, e.id):

@@ -51,10 +51,9 @@ func caseOptionDelay(r *run) {
 	q.expectResult(1)
 }
 
-// Children with the same key share one execution, also after archiving. A caller that has joined it neither cancels nor
-// compensates it.
+// Children with the same key share one execution, also after archiving. A caller that has joined it does not cancel it.
 func caseOptionChildKey(r *run) {
-	const call = `["call","main",{"key":"$TEST","compensation":"$PREFIXreverse"},["variant",["step","a",["wait","s",0]],["step","undo",0]]]`
+	const call = `["call","main",{"key":"$TEST"},["step","a",["wait","s",0]]]`
 	owner := r.start(call)
 	child := owner.child("main")
 	joined, canceled := r.start(call), r.start(call)
