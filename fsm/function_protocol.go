@@ -54,13 +54,21 @@ func (c Call) usesInteraction() bool {
 }
 
 func (c *RegisterFunction) feature() *Feature {
+	if c.declaresTools() {
+		return featureTools
+	}
 	if c.Entity != "" || len(c.Requests) > 0 {
 		return featureInteraction
 	}
 	return functionFeature(c.Protocol != 0)
 }
 
-func (c *CancelExecution) feature() *Feature { return functionFeature(c.Force) }
+func (c *CancelExecution) feature() *Feature {
+	if c.Tool != "" {
+		return featureTools
+	}
+	return functionFeature(c.Force)
+}
 
 // validateProtocol checks the fields that protocol 2 adds to a report.
 func (c *AdvanceFunction) validateProtocol() *Rejection {

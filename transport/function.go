@@ -22,8 +22,12 @@ func (f *functions) Register(ctx context.Context, req *apiv1.RegisterFunctionReq
 	if err != nil {
 		return nil, changeError(f.s.noted(err))
 	}
-	out, err := f.s.change(ctx, "", &fsm.RegisterFunction{Name: req.Name, Entity: req.Entity, Version: req.Version, Protocol: commandProtocol(req.Protocol),
-		Requests: declaredRequests(req)})
+	register := &fsm.RegisterFunction{Name: req.Name, Entity: req.Entity, Version: req.Version, Protocol: commandProtocol(req.Protocol),
+		Requests: declaredRequests(req)}
+	if err := f.declareTools(ctx, req, register); err != nil {
+		return nil, changeError(f.s.noted(err))
+	}
+	out, err := f.s.change(ctx, "", register)
 	if err != nil {
 		return nil, err
 	}
@@ -51,6 +55,7 @@ func declaredRequests(req *apiv1.RegisterFunctionRequest) (list []fsm.RequestDec
 // optionalFeatures has the State version from which all nodes support each feature. Skipped time and task logs do not
 // change State, but arrived in the same release as checkpoints.
 var optionalFeatures = map[string]fsm.Version{
+	"tools":       fsm.Tools,
 	"checkpoints": fsm.Checkpoints, "request_context": fsm.RequestContexts, "skipped_time": fsm.Checkpoints,
 	"step_defaults": fsm.StepDefaults, "task_logs": fsm.Checkpoints, "triggers": fsm.Triggers, "interaction": fsm.Interaction,
 }
