@@ -84,7 +84,7 @@ var commands = [...]declaration{
 	20: {empty[FinishJob], featureBase, urgent, FinishesWork, anyTasks, notMasked, notAudited},
 	21: {empty[RestartExecution], featureBase, urgent, ReopensWork, noTasks, notMasked, audit{ofExecution, "execution.restart"}},
 	22: {empty[RetryExecution], featureBase, urgent, ReopensWork, noTasks, notMasked, audit{ofExecution, "execution.retry"}},
-	23: {empty[RerunExecution], featureBase, urgent, ReopensWork, anyTasks, notMasked, audit{ofExecution, "execution.rerun"}},
+	23: {empty[RerunExecution], featureByFields, urgent, ReopensWork, anyTasks, notMasked, audit{ofExecution, "execution.rerun"}},
 	24: {empty[SkipTask], featureBase, urgent, FinishesWork, noTasks, notMasked, audit{ofExecution, "execution.skip"}},
 	25: {empty[JumpTo], featureBase, urgent, AddsToWork, noTasks, notMasked, audit{ofExecution, "execution.jump"}},
 	26: {empty[SetVariables], featureBase, urgent, AddsToWork, noTasks, notMasked, audit{ofExecution, "execution.set_variables"}},

@@ -33,6 +33,9 @@ func functionFeature(hasSagaFields bool) *Feature {
 }
 
 func (c *AdvanceFunction) feature() *Feature {
+	if slices.ContainsFunc(c.Calls, Call.isInline) {
+		return featureInlineSteps
+	}
 	if c.usesInteraction() {
 		return featureInteraction
 	}
@@ -95,7 +98,7 @@ func (c *AdvanceFunction) validateProtocol() *Rejection {
 }
 
 func (c Call) needsProtocol2() bool {
-	return c.Kind == def.CallCompensation || c.Shielded || c.Interrupted || c.CompensatedBy != "" || c.usesInteraction()
+	return c.Kind == def.CallCompensation || c.Shielded || c.Interrupted || c.Inline || c.CompensatedBy != "" || c.usesInteraction()
 }
 
 // isTrueGuard reports whether the call records that the execution follows newer code. A protocol 1 worker with the older

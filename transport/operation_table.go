@@ -170,7 +170,7 @@ func executionOperations() []operation {
 			rpc.EventServiceListHandledProcedure, rpc.ScheduleServiceRunsProcedure, rpc.FunctionServiceCallsProcedure,
 			rpc.PolicyServiceListKeysProcedure, rpc.EntityServiceTypesProcedure, rpc.EntityServiceGetProcedure, rpc.EntityServiceListProcedure),
 		rows(needs(access.ExecutionRead), serverStream, rpc.ExecutionServiceWatchProcedure, rpc.ExecutionServiceExportProcedure,
-			rpc.ExecutionServiceStreamProcedure, streamEvents),
+			rpc.ExecutionServiceStreamProcedure, streamEvents, recordingRoute),
 		rows(needs(access.ExecutionRead), restCall,
 			"GET /api/workflow/{workflowId}", "GET /api/workflow/{workflowId}/status", "GET /api/workflow/{workflowId}/tasks",
 			"GET /api/workflow/running/{name}", "GET /api/workflow/{name}/correlated/{correlationId}",
