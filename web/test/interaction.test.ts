@@ -28,7 +28,7 @@ test('an entity is called, inspected, set and deleted', async ({ page, pawl, exp
   expected.push(/status of 4\d\d.*EntityService\/Set/)
   const [name, key, dialog] = ['Account.deposit', '42.0', page.getByRole('dialog')]
   await register(pawl, { name, entity: 'Account' })
-  await pawl.start(name, { entityKey: '42' }) // A search for the other key also finds this call.
+  await pawl.start(name, { entityKey: 42 }) // A search for the other key also finds this call.
   await runFunction(pawl, name, advance({ return: { output: '{}', entityState: '{"cents":20}' } }))
   await page.goto('/entities')
   await link(page, 'Account').click()

@@ -97,8 +97,8 @@ function WaitReasons({ id }: { id?: string }) {
 async function readPastCalls(type: string, key: string, cursor?: string) {
   const conditions = `workflowType STARTS_WITH ${literal(`${type}.`)} AND input.entityKey = ${literal(key)} AND ended IS NOT null`
   const list = await call('Execution.List', { query: conditions, cursor, limit: 20 })
-  if (Number.isNaN(Number(key))) return list
-  // The search may have matched other keys, because it compares numbers by value.
+  if (Number.isNaN(Number(key)) || String(Number(key)) === key) return list
+  // A search for a key such as "007" also finds the calls whose key was sent as the JSON number 7.
   const { executions = [] } = list
   const details = await Promise.all(executions.map(({ id }) => call('Execution.Get', { executionId: id })))
   return { ...list, executions: executions.filter((_, i) => details[i].execution?.entityKey === key) }
