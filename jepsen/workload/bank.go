@@ -29,7 +29,7 @@ const (
 
 var bank = kind{
 	name: "bank", about: "transfer money between entities, cancel transfers, and kill and redeploy their workers",
-	documents: bankPolicies(), clients: 1, begin: registerBank, serve: serveBank, turn: bankTurn, checks: bankChecks,
+	documents: bankPolicies(), clients: 2, begin: registerBank, serve: serveBank, turn: bankTurn, checks: bankChecks,
 }
 
 // serveBank runs two workers until ctx ends. A killed worker restarts with the other version of the code.
