@@ -68,7 +68,8 @@ func (c *client) postOnce(ctx context.Context, url, body string) (r response, ok
 		return response{Message: err.Error()}, false
 	}
 	defer res.Body.Close()
-	if err := json.NewDecoder(res.Body).Decode(&r); err != nil && res.ContentLength != 0 && res.StatusCode != http.StatusNotFound {
+	textError := res.StatusCode >= http.StatusBadRequest && strings.HasPrefix(res.Header.Get("Content-Type"), "text/plain")
+	if err := json.NewDecoder(res.Body).Decode(&r); err != nil && res.ContentLength != 0 && res.StatusCode != http.StatusNotFound && !textError {
 		return response{Message: err.Error()}, false
 	}
 	switch {
