@@ -190,3 +190,5 @@ def test_a_compensation_must_have_the_same_key_and_arguments():
         shelf.add.options(compensation=pawl.ref(Shelf, "b").remove)
     with pytest.raises(TypeError, match="same arguments"):
         shelf.add.options(compensation=shelf.clear)
+    with pytest.raises(ValueError, match="key cannot be combined"):
+        shelf.add.options(key="k", compensation=shelf.remove)

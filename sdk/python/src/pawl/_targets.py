@@ -98,12 +98,17 @@ class Target(Startable[P, T]):
                 fails or is canceled, the compensation runs if and only if this call has completed.
 
         Raises:
-            ValueError: on_conflict is invalid, or the domain is empty.
+            ValueError: on_conflict is invalid, the domain is empty, or both key and compensation are set.
             TypeError: The context has a value that is not a string, or the domain or compensation does not apply.
         """
         if on_conflict is not None and on_conflict not in _STRATEGIES:
             raise ValueError(f"on_conflict is {on_conflict!r}; the allowed values are {', '.join(_STRATEGIES)}")
         self._check_call_options(domain, compensation)
+        if key and compensation is not None:
+            raise ValueError(
+                f"{self.name}: key cannot be combined with a compensation, because another call with this key would "
+                "get the result of work that was undone; give the key to the calling function instead"
+            )
         other = copy.copy(self)
         other._domain, other._undo = domain or "", compensation
         other._options = StartExecutionRequest(

@@ -9,8 +9,7 @@ from pawl._replay.records import CANCELED, CHILD, COMPENSATION, COMPLETED, Call,
 def declared_registration(call: Call, record: Record) -> Call | None:
     """Returns the registration for a call that was recorded before it declared its compensation, if it needs one."""
     child = call.kind == CHILD
-    # A call with a key may have joined the execution of another caller, which it must not undo.
-    if record.outcome == CANCELED or (child and (record.outcome != COMPLETED or call.key)):
+    if record.outcome == CANCELED or (child and record.outcome != COMPLETED):
         return None
     return Call(COMPENSATION, call.compensated_by, call.input, call.digest, domain=call.domain, child=child)
 
