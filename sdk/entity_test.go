@@ -76,6 +76,7 @@ func TestMisuseOfCallOptionsNamesTheFix(t *testing.T) {
 		"only with Call and Go":       func(c *Context) error { return errorOf(function.CompensatedBy(function).Detach(c, 1)) },
 		"only with Request.ToKey":     func(c *Context) error { return errorOf(request.ToID("a").OrStart(1).Call(c, 1)) },
 		"remove WithKey":              func(c *Context) error { function.WithKey("k").Compensate(c, 1); return nil },
+		"both a key and a comp":       func(c *Context) error { return errorOf(function.CompensatedBy(function).WithKey("k").Call(c, 1)) },
 		"not valid UTF-8":             func(c *Context) error { return errorOf(method.On("\xff").Call(c, 1)) },
 		"reserved field":              func(c *Context) error { return errorOf(method.On("a").Call(c, map[string]int{"entityKey": 1})) },
 		"with WithStepDomain":         func(c *Context) error { return errorOf(RemoteStep[int, int]("s").InDomain("").Call(c, 1)) },

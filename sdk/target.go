@@ -39,7 +39,7 @@ type callee struct {
 type Compensator[In any] interface{ compensator(In) callee }
 
 // WithKey sets the idempotency key of the call. If the key is in use, the call returns the result of the existing
-// execution, and never cancels or compensates it. Keys are separate for each entity and for each receiver of a request.
+// execution, and never cancels it. Keys are separate for each entity and for each receiver of a request.
 func (t Target[In, Out]) WithKey(key string) Target[In, Out] {
 	t.key = key
 	return t
@@ -55,7 +55,7 @@ func (t Target[In, Out]) WithDelay(d time.Duration) Target[In, Out] {
 // runs with the same input if this call has completed, even if it completed after the cancellation.
 //
 // The compensation of a method must be a method of the same entity type, and gets the same key. A request cannot have
-// one. The option works only with Call and Go. A violation of these rules stalls the calling function.
+// one. The option works only with Call and Go, and not with WithKey. A violation of these rules stalls the calling function.
 func (t Target[In, Out]) CompensatedBy(undo Compensator[In]) Target[In, Out] {
 	var in In
 	other := undo.compensator(in)
@@ -184,6 +184,9 @@ func (t Target[In, Out]) encode(kind apiv1.CallKind, in In) (string, error) {
 		return "", t.err
 	case t.undo != "" && kind != apiv1.CallKind_CALL_KIND_CHILD:
 		return "", errors.New("the option CompensatedBy works only with Call and Go")
+	case t.undo != "" && t.key != "":
+		return "", errors.New("a call cannot have both a key and a compensation, because a later call with the key would get an undone result; " +
+			"give the key to the calling function instead")
 	case !utf8.ValidString(t.key), !utf8.ValidString(t.scope): // JSON would map different keys to the same text.
 		return "", errors.New("the key is not valid UTF-8; encode a binary key as hexadecimal or base64")
 	case t.request != nil:

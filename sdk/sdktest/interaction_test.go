@@ -155,8 +155,6 @@ func TestCallOptionsRouteAndDeduplicate(t *testing.T) {
 		a, _ := pawl.AttemptOf(ctx)
 		return a.StepDomain, nil
 	})
-	var undone atomic.Bool
-	undo := pawl.NewFunction("unlisten", func(*pawl.Context, int) (bool, error) { return undone.Swap(true), nil })
 	listener := pawl.NewFunction("listener", func(c *pawl.Context, _ int) (string, error) {
 		return word.Receive(c).Must() + word.Receive(c).Must(), nil
 	})
@@ -164,9 +162,9 @@ func TestCallOptionsRouteAndDeduplicate(t *testing.T) {
 		if _, err := word.ToKey("listener", "k").Send(c, host.InDomain("b").Must(c, 0)); err != nil {
 			return "", err
 		}
-		return "", pawl.Terminal(&pawl.Failure{Type: listener.WithKey("k").CompensatedBy(undo).Go(c, 0).Must()})
+		return listener.WithKey("k").Call(c, 0)
 	})
-	ctx, c := t.Context(), serve(t, listener, undo)
+	ctx, c := t.Context(), serve(t, listener)
 	for domain, ds := range map[string][]pawl.Declaration{"a": {sender, host}, "b": {host}} {
 		w := pawl.NewWorker(c.Client, pawl.WithStepDomain(domain))
 		w.Add(ds...)
@@ -177,9 +175,6 @@ func TestCallOptionsRouteAndDeduplicate(t *testing.T) {
 	same(t, outcome(word.SendWithKey(ctx, run, "once", "again ")), "true")
 	same(t, outcome(sdktest.Run(c, sender, 0)), "host b")
 	same(t, outcome(sdktest.Run(c, sender, 0)), "NotRunning")
-	if undone.Load() {
-		t.Error("the sender has compensated an execution that it only joined")
-	}
 }
 
 func TestExploreSendsRequestsAndCallbacks(t *testing.T) {

@@ -21,7 +21,7 @@ func (m *Machine) Register(call *apiv1.NewCall, options *Options) {
 		declared := source.call.CompensatedBy == call.Name
 		recorded := source.record.CompensatedBy == call.Name || slices.Contains(options.Was, source.record.CompensatedBy)
 		switch {
-		case declared && source.inputDigest() != call.Digest: // It undoes other work.
+		case declared && source.call.Digest != call.Digest: // It undoes other work.
 		case recorded:
 			source.paired, call.Replaces = true, source.record.Ref
 		case declared && source.lacksCompensation(): // registerDeclared has made this registration.
@@ -30,14 +30,6 @@ func (m *Machine) Register(call *apiv1.NewCall, options *Options) {
 		}
 	}
 	m.makeCall(&Future{call: call, options: options, source: source})
-}
-
-// inputDigest returns the digest that the call would have without its key.
-func (f *Future) inputDigest() uint64 {
-	if f.call.Key != "" {
-		return Digest(f.call.Input)
-	}
-	return f.call.Digest
 }
 
 // lacksCompensation reports whether the code declares a compensation that the call's record does not have.
@@ -50,11 +42,6 @@ func (f *Future) lacksCompensation() bool {
 
 // registerDeclared registers the declared compensation of a call that older code made without it.
 func (m *Machine) registerDeclared(f *Future) {
-	if f.call.Key != "" {
-		m.mismatch(fmt.Sprintf("the function declares a compensation for the recorded call %s, which has a key and may have joined "+
-			"another caller's execution; guard the change with Since", f.record.Ref))
-		return
-	}
 	call := &apiv1.NewCall{
 		Kind: kindRegistration, Name: f.call.CompensatedBy, Input: f.call.Input, Digest: f.call.Digest,
 		Domain: f.call.Domain, Child: f.call.Kind == kindChild,
