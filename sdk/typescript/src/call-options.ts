@@ -19,13 +19,14 @@ export interface StepCallOptions {
 
 /** Options for a call of a function, a workflow, a method or a request. */
 export interface ChildOptions<In> {
-  /** An idempotency key. If it is in use, the call joins that execution, and never cancels or compensates it. */
+  /** An idempotency key. If it is in use, the call joins that execution, and never cancels it. */
   key?: string
   /** Creates the execution now, and begins it after this delay. */
   delay?: Duration
   /**
    * The function, or the method of the same entity, that undoes the call. It gets the same input. It runs if the call
-   * has completed and the caller fails, times out or is canceled. Requests and detached calls cannot have one.
+   * has completed and the caller fails, times out or is canceled. Requests, detached calls and calls with a `key`
+   * cannot have one.
    */
   compensation?: Callable<In, unknown> | Callable<void, unknown>
 }
@@ -41,6 +42,12 @@ export function withOptions(target: Spec, options: StepCallOptions & ChildOption
     throw new TypeError(`${target.name}: ${name} is ${inspect(value)}, but must be a non-empty string${advice}`)
   }
   if (isStep) return { ...target, domain }
+  if (key && compensation) {
+    throw new TypeError(
+      `${target.name}: key cannot be combined with a compensation, because another call with this key would get the ` +
+        'result of work that was undone; give the key to the calling function instead',
+    )
+  }
   if (compensation !== undefined) checkCompensation(target, compensation?.[spec])
   return { ...target, key, delayMillis: toMillis(delay ?? 0), compensation: compensation?.[spec] }
 }

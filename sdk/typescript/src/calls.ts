@@ -293,11 +293,10 @@ export function invoke<Out>(target: Spec, kind: CallKind, input: unknown): Futur
     if (kind !== CallKind.START) return convert(run, record, target.output, (error) => new Mismatch(record.ref, error))
     return targetId(record)
   }
-  const inputDigest = call.digest
   if (compensation && kind !== CallKind.START) call.compensatedBy = compensation.name
   if (key) Object.assign(call, { key, digest: digest(`${call.input}\n${key}`) })
   if (delayMillis) call.millis = BigInt(delayMillis)
-  return run.call(call, { convert: result, was, strict, compensationWas: compensation?.was, inputDigest })
+  return run.call(call, { convert: result, was, strict, compensationWas: compensation?.was })
 }
 
 /** Returns the id of the execution that a call has started or signaled. */

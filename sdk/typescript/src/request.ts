@@ -5,10 +5,11 @@ import { create, describe, type Fn } from './declarations.js'
 import { describeError, Failure, type FailureOptions, messageOf } from './errors.js'
 import { CallKind } from './gen/function_pb.js'
 import { parse } from './json.js'
-import { chain, digest, encode, encodeChecked, type Schema } from './payload.js'
+import { chain, encode, encodeChecked, type Schema } from './payload.js'
 import type { Future } from './replay/branch.js'
 import type { CallRecord } from './replay/journal.js'
 import { Mismatch } from './replay/machine.js'
+import { replyDigest, replyPrefix } from './replay/records.js'
 import { type Address, registerRequest } from './spec.js'
 import { callerOf } from './stack.js'
 import type { InputOf, OutputOf } from './types.js'
@@ -186,7 +187,7 @@ function received(run: Activation, { ref, name, request = '' }: CallRecord, valu
     if (answered) return run.stall(`the request ${ref} has already been answered; call reply or reject only once`)
     answered = true
     try {
-      const call = newCall(CallKind.REPLY, `reply.${name}`, toInput(), digest(request))
+      const call = newCall(CallKind.REPLY, replyPrefix + name, toInput(), replyDigest(request, rejects))
       void run.call({ ...call, request, rejects }, { exact: true })
     } catch (error) {
       run.stall(`reply to ${ref}: ${messageOf(error)}`, 'bug', error)

@@ -130,3 +130,43 @@ test('a bug sends the registrations before it, but no effect', async () => {
   const { last } = await record('a undo &b bug')
   assert.deepEqual([last.calls.map((call) => call.ref), last.partial], [['compensate.undo'], true])
 })
+
+test('a deployment cannot change the answer to a request', async () => {
+  const spend = pawl.request<number, null>('f', 'spend')
+  const limited = (limit: () => number) => async () => {
+    const end = pawl.waitFor('go') // The answer is then the last record.
+    const request = await spend.wait()
+    if (request.value > limit()) request.reject('too much')
+    else request.reply(null)
+    await end
+  }
+  const changes = [
+    [10, 100, /^stall: .*no longer rejects the request spend.*since/],
+    [100, 10, /^stall: .*now rejects the request spend.*since/],
+  ] as const
+  for (const [before, after, stall] of changes) {
+    const story = new Story(limited(() => before))
+    await story.replay()
+    story.records[1]!.request = 'task-1'
+    assert.equal(await story.end(['spend', { payload: 50 }]), 'reply.spend')
+    assert.equal(await story.replay(), '')
+    assert.match(await story.replay(limited(() => after)), stall)
+    assert.deepEqual(story.last.calls, [])
+    assert.equal(await story.replay(limited(() => (pawl.since('limit') ? after : before))), 'since.limit')
+    story.options = { dropped: ['spend'] }
+    assert.equal(await story.replay(() => pawl.waitFor('go')), '')
+  }
+})
+
+test('reordered callbacks stall instead of swapping their answers', async () => {
+  const ask = async (recipient: string) => {
+    const answer = pawl.callback()
+    await pawl.remoteStep('a')({ recipient, handle: answer.handle })
+    return answer
+  }
+  const story = new Story(() => Promise.all(['boss', 'legal'].map(ask)))
+  await story.replay()
+  await story.end(['a', 0], ['a__2', 0])
+  assert.equal(await story.replay(), '')
+  assert.match(await story.replay(() => Promise.all(['legal', 'boss'].map(ask))), /^stall: .*another recipient/)
+})

@@ -252,6 +252,7 @@ test('invalid declarations and call options are refused with a fix', () => {
     [() => ask.to({ id: '1', key: 'k' } as never), /needs \{ id \}, \{ key \}/],
     [() => ask.to({ id: '1' }).options({ compensation: counter('a').add }), /a request cannot declare/],
     [() => counter('a').add.options({ compensation: counter('b').add }), /same entity and key/],
+    [() => counter('a').add.options({ key: 'k', compensation: counter('a').add }), /key cannot be combined/],
     [() => counter(undefined as never), /must be a string/],
     [() => echo.options({ domain: '' }), /stepDomain/],
     [() => echo.options({ key: 'k' } as never), /the options are domain/],

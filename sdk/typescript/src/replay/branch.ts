@@ -58,8 +58,6 @@ export interface CallOptions {
   /** Earlier names of the step, and of its declared compensation. */
   was?: readonly string[] | undefined
   compensationWas?: readonly string[] | undefined
-  /** The digest of the input alone. The call's digest also covers its idempotency key. */
-  inputDigest?: bigint
   /** A record with other arguments stalls the function. */
   strict?: boolean | undefined
   /** A record with other arguments does not match. */
@@ -148,6 +146,8 @@ export class Call<T = unknown> extends Slot<T> {
   record!: CallRecord
   /** The record has other arguments. */
   byPlace = false
+  /** The call was matched by place, and its input contains the handle of a callback. */
+  passesHandle = false
   verified = false
   /** A registration has replaced the declared compensation of this step. */
   paired = false

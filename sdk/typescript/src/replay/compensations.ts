@@ -24,7 +24,7 @@ export class Compensations {
       const declared = source.call.compensatedBy === call.name
       const recorded = compensatedBy === call.name || (options.was?.includes(compensatedBy) ?? false)
       source.paired = declared
-        ? inputDigest(source) === call.digest && (recorded || lacksCompensation(source))
+        ? source.call.digest === call.digest && (recorded || lacksCompensation(source))
         : recorded
       if (source.paired && !recorded) return // The delivery of the result has made this registration.
       if (source.paired) call.replaces = ref
@@ -44,12 +44,11 @@ export class Compensations {
   /** Registers the declared compensation of a call that older code made without it. */
   delivered(source: Call): void {
     if (!lacksCompensation(source)) return
-    const { compensatedBy: name = '', kind, input, domain } = source.call
+    const { compensatedBy: name = '', kind, input, digest, domain } = source.call
     // After a success, the older code may have registered the same step with other arguments.
     const exact = source.record.outcome !== Outcome.COMPLETED
     const options = { was: source.options.compensationWas, exact, implicit: true, source }
     const child = kind === CallKind.CHILD
-    const digest = inputDigest(source)
     void this.machine.call({ ref: '', kind: CallKind.COMPENSATION, name, input, digest, domain, child }, options)
   }
 
@@ -79,10 +78,6 @@ export class Compensations {
     }
     return undefined
   }
-}
-
-function inputDigest({ call, options }: Call): bigint {
-  return options.inputDigest ?? call.digest
 }
 
 /** Reports whether the code declares a compensation that the call's record does not have. */

@@ -4,6 +4,8 @@ import type { Call } from './branch.js'
 import { type CallRecord, isInstant } from './journal.js'
 import { type Group, isOrdered, type Loaded, older, type Records, skipRemoved } from './records.js'
 
+const uuids = /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/g
+
 /** Finds the record of each call that a replay makes. A match by place is provisional until the Verifier accepts it. */
 export class Matcher {
   /** Describes the first difference between the code and the records that does not stall the function. */
@@ -14,6 +16,8 @@ export class Matcher {
   private cursor: Loaded | undefined
   /** The highest place of an ordered record that has been used. */
   private highest = 0
+  /** The ids of the callback handles that this run has created. */
+  private readonly handles = new Set<string | undefined>()
 
   constructor(private readonly records: Records) {}
 
@@ -30,6 +34,7 @@ export class Matcher {
    */
   match(slot: Call): Loaded | string | undefined {
     const { call, options } = slot
+    if (call.kind === CallKind.CALLBACK) this.handles.add(call.key)
     let same, candidate, taken
     for (const name of [call.name, ...(options.was ?? [])]) {
       const group = this.records.group(call.kind, name)
@@ -57,6 +62,7 @@ export class Matcher {
       candidate.group.taken.set(candidate.digest, list)
       list.push(candidate)
       slot.byPlace = true
+      slot.passesHandle = this.handles.size > 0 && (call.input.match(uuids) ?? []).some((id) => this.handles.has(id))
     }
     return this.use(candidate)
   }

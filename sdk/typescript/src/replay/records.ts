@@ -1,11 +1,14 @@
 // Indexes the records that were loaded before a run.
 import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
+import { digest } from '../payload.js'
 import { type CallRecord, isDetached, isEffect, isInstant, type Journal } from './journal.js'
 
 /** Marks the reference name of a wait that replaces a dropped one. */
 export const againSuffix = '__again'
 /** Starts the name of the value that records a change guard. */
 export const guardPrefix = 'since.'
+/** Starts the name of a reply or a rejection. The name of the request follows. */
+export const replyPrefix = 'reply.'
 /** The name of the value that records the generated defaults of a payload. */
 export const defaultsName = 'defaults'
 /** The name of the value in which the server records the state of a method's entity. */
@@ -85,6 +88,8 @@ export class Records {
   readonly guards = new RecordList()
   /** Records with the note CLEANUP. */
   readonly cleanups = new RecordList()
+  /** Rejections of requests. */
+  readonly rejections = new RecordList()
   /** Registrations, by the ordered record before them. */
   readonly registrations = new Map<CallRecord | undefined, RecordList>()
   readonly highestEntry: number = 0
@@ -202,6 +207,9 @@ export class Records {
       group.live.records.push(record)
       if (group.stray) (this.strays[classOf(kind)] ??= []).push(record)
     }
+    if (kind === CallKind.REPLY && record.digest === replyDigest(record.request ?? '', true)) {
+      this.rejections.records.push(record)
+    }
     if (record.cleanup) this.cleanups.records.push(record)
     if (!isInstant(kind)) this.lastAwaited = record
     else if (kind === CallKind.COMPENSATION) addTo(this.registrations, record.previous, record)
@@ -210,12 +218,18 @@ export class Records {
 
   private addGroup({ kind, name }: Named): Group {
     const group = new Group()
-    group.removed = this.code.dropped.includes(name)
+    const isReply = kind === CallKind.REPLY
+    group.removed = this.code.dropped.includes(isReply ? name.slice(replyPrefix.length) : name)
     group.stray = !group.removed && causesWork(kind) && !this.code.declares(name, kind)
-    group.counted = !group.removed && !isInstant(kind) && !(group.stray && kind === CallKind.STEP)
+    group.counted = !group.removed && (isReply || !isInstant(kind)) && !(group.stray && kind === CallKind.STEP)
     this.groups.set(`${kind} ${name}`, group)
     return group
   }
+}
+
+/** Returns the digest of a REPLY, which identifies the request and whether it was rejected. */
+export function replyDigest(request: string, rejects: boolean): bigint {
+  return digest(rejects ? `${request}\nrejected` : request)
 }
 
 export function isLoaded(record: CallRecord): record is Loaded {

@@ -2,7 +2,17 @@ import { CallKind, CallNote_Kind as Note } from '../gen/function_pb.js'
 import type { Call } from './branch.js'
 import { type CallRecord, isEffect } from './journal.js'
 import type { Machine } from './machine.js'
-import { causesWork, guardPrefix, isLoaded, isOrdered, type Loaded, older, skipRemoved } from './records.js'
+import {
+  causesWork,
+  guardPrefix,
+  isLoaded,
+  isOrdered,
+  type Loaded,
+  older,
+  replyDigest,
+  replyPrefix,
+  skipRemoved,
+} from './records.js'
 
 /** A call, with the progress of the replay when it was made. */
 interface CallSite {
@@ -44,7 +54,7 @@ export class Verifier {
 
   /** Returns the reason why the code does not fit the records. succeeds is set before a return or a continue. */
   verify(succeeds: boolean): string | undefined {
-    const { guards, cleanups } = this.machine.records
+    const { guards, cleanups, rejections } = this.machine.records
     const guard = guards.firstUnused()
     if (guard) {
       return (
@@ -58,6 +68,8 @@ export class Verifier {
       const reason = this.verifyCall(site, i)
       if (reason) return reason
     }
+    const rejection = rejections.firstUnused()
+    if (rejection) return changedAnswer('no longer rejects', rejection, 'a rejection')
     for (const { slot } of this.sites.splice(0)) {
       slot.verified = true
       if (slot.byPlace && !slot.options.implicit && slot.call.kind !== CallKind.SLEEP) this.noteChanged(slot.record)
@@ -85,7 +97,13 @@ export class Verifier {
   }
 
   /** Checks a call that has used a record with other arguments. */
-  private verifyPlace({ call, options }: Call, record: Loaded): string | undefined {
+  private verifyPlace({ call, options, passesHandle }: Call, record: Loaded): string | undefined {
+    if (passesHandle && !options.implicit) {
+      return (
+        `the function passes a callback handle to ${call.name} with other arguments than the recorded call ${record.ref}, so the ` +
+        'handle may have gone to another recipient; restore the order and the arguments, or guard the change with pawl.since'
+      )
+    }
     if (options.strict) {
       return (
         `the function calls the strict step ${call.name} with other arguments than the recorded call ${record.ref}; ` +
@@ -138,6 +156,9 @@ export class Verifier {
         `earlier call of ${name}; guard the added call with pawl.since`
       )
     }
+    const { rejects, request = '' } = slot.call
+    const reply = rejects && records.group(kind, name)?.withDigest(replyDigest(request, false))
+    if (reply) return changedAnswer('now rejects', reply, 'a reply')
     if (!causesWork(kind)) return undefined
     const cleanup = isEffect(kind) && records.cleanups.firstUnused()
     if (cleanup) return skippedCleanup(`makes the new call ${ref}`, cleanup)
@@ -184,6 +205,13 @@ function movedAndChanged({ name, ref }: CallRecord, evidence: string): string {
   return (
     `the function calls ${name} with other arguments than the recorded call ${ref}, and the order of calls has changed ` +
     `too: ${evidence}; guard the change with pawl.since, or list removed calls in the dropped option`
+  )
+}
+
+function changedAnswer(action: string, { name, ref }: CallRecord, answer: string): string {
+  return (
+    `the function ${action} the request ${name.slice(replyPrefix.length)}, but its caller has already received ${answer} ` +
+    `(${ref}); guard the change with pawl.since, or deploy it as a new version`
   )
 }
 
