@@ -43,7 +43,7 @@ class Execution:
     def _record(self, report):
         for call in report.calls:
             record = self.records[call.ref] = RecordedCall(id=len(self.records) + 1)
-            for field in ("ref", "kind", "name", "digest", "compensated_by"):
+            for field in ("ref", "kind", "name", "digest", "compensated_by", "request"):
                 setattr(record, field, getattr(call, field))
             if call.kind in INSTANT:
                 record.outcome, record.output = RecordedCall.COMPLETED, call.input

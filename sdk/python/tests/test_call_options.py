@@ -30,7 +30,7 @@ def elect() -> list[int]:
     id = count_votes.options(key="poll", delay=600).detach()
     vote.to(id=id)(1)
     vote.to(count_votes, key="poll")(2)
-    return count_votes.options(key="poll")()
+    return count_votes.options(key="poll", delay=None)()
 
 
 pinned = pawl.Function(lambda domain: locate.options(domain=domain or locate())(), "pinned")

@@ -228,7 +228,8 @@ def since(tag: str) -> bool:
     """
     branch, invocation = invocation_of("pawl.since")
     if tag not in invocation.guards:
-        invocation.guards[tag] = _recorded(f"since.{tag}", not branch.machine.matcher.past())
+        matcher = branch.machine.matcher
+        invocation.guards[tag] = _recorded(f"since.{tag}", not (matcher.past() or matcher.replies.unused))
     return invocation.guards[tag]
 
 

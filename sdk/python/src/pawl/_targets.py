@@ -73,7 +73,7 @@ class Target(Startable[P, T]):
         domains: Mapping[str, str] | None = None,
         created_by: str = "",
         context: Mapping[str, str] | None = None,
-        delay: Duration = 0,
+        delay: Duration | None = None,
         domain: str | None = None,
         compensation: Target[..., Any] | None = None,
     ) -> Self:
@@ -119,7 +119,7 @@ class Target(Startable[P, T]):
             task_to_domain=domains,
             created_by=created_by,
             context=dict(freeze_context(context or {})),
-            delay_millis=to_millis(delay),
+            delay_millis=to_millis(delay or 0),
         )
         other._client_options = _client_options(self._kind, other._options, on_conflict)
         return other

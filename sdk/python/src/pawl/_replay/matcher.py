@@ -1,5 +1,6 @@
 """Finds the record of each call that a replay makes."""
 
+import re
 import sys
 from collections import deque
 from collections.abc import Callable, Collection, Iterable
@@ -8,6 +9,7 @@ from pawl._replay.journal import Journal
 from pawl._replay.order import Order
 from pawl._replay.records import (
     AGAIN,
+    CALLBACK,
     CANCELLATION,
     CHILD,
     COMPENSATION,
@@ -28,10 +30,13 @@ from pawl._replay.records import (
     Stall,
     is_ordered,
 )
+from pawl._replay.replies import Replies
 from pawl.api.v1.function_pb2 import RecordedCall
 
 # Reports whether the code knows a name. The kind is STEP, TASK, CHILD or SEND.
 Declares = Callable[[int, str], bool]
+
+_UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
 
 def _class_of(kind: int) -> int:
@@ -97,6 +102,8 @@ class Matcher:
         self.added = ""  # the first new effect since all branches last waited
         self.finding = ""  # describes the first new call before the end of the records
         self.on_change: Callable[[str], object] | None = None  # called for the first call with other arguments
+        self.replies = Replies(dropped)
+        self._callback_ids: set[str] = set()  # of this run's handles
         self._declares = declares
         self._dropped = dropped
         self._groups: dict[tuple[str, int, bool], _Group] = {}
@@ -159,6 +166,8 @@ class Matcher:
             if record.kind in EFFECTS and record.kind not in DETACHED:
                 self._uncalled.append(record)
         self._order.load(record)
+        if record.kind == REPLY:
+            self.replies.load(record)
         if record.kind == VALUE and name.startswith("since.") and "true" in record.output and name not in self._dropped:
             self._guards.append(record)
         prefix = _prefix(record)
@@ -179,6 +188,10 @@ class Matcher:
         """
         if not self._groups:
             return None
+        if call.kind == REPLY:
+            self.replies.use(call)
+        elif call.kind == CALLBACK:
+            self._callback_ids.add(call.key)
         same = oldest = taken = None
         for name in (call.name, *call.was):
             if (group := self._groups.get((name, call.kind, False))) is None:
@@ -238,7 +251,7 @@ class Matcher:
                 f'the execution has passed pawl.since("{guard.name.removeprefix("since.")}"), which this code does not '
                 f'reach; it needs the newer code, or dropped=["{guard.name}"] if you have removed the guard'
             )
-        if reason := self._order.problem():
+        if reason := self.replies.problem() or self._order.problem():
             raise Stall(reason)
         for record, call in guesses:
             self._verify_guess(record, call)
@@ -253,6 +266,12 @@ class Matcher:
         return [record for record, _ in guesses if record.kind != SLEEP]
 
     def _verify_guess(self, record: Record, call: Call) -> None:
+        if self._callback_ids and not self._callback_ids.isdisjoint(_UUID.findall(call.input)):
+            raise Stall(
+                f"the function passes a callback's handle to {call.name} with other arguments than the recorded call "
+                f"{record.ref} has, so the handle may have gone to another recipient; restore the arguments and the "
+                "order of the callbacks, or guard the change with pawl.since"
+            )
         if call.strict:
             raise Stall(
                 f"the function passes other arguments to the strict step {call.name} than the recorded call "

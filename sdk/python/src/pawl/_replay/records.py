@@ -98,12 +98,12 @@ class Record:
     place: int = 0  # see Order
     guess: Call | None = None  # the call with other arguments that has taken the record by its place
     misplaced: str = ""  # the change that makes that match invalid
-    request: str = ""  # the request that the wait has received
+    request: str = ""  # the request that the call has received or answered
     unvalidated: bool = False
 
     def take_result(self, call: pb.RecordedCall) -> None:
         self.outcome, self.entry, self.output, self.reason = call.outcome, call.entry, call.output, call.reason
-        if self.kind in MESSAGE_WAITS:
+        if self.kind in MESSAGE_WAITS or self.kind == REPLY:
             self.request, self.unvalidated = call.request, call.unvalidated and call.outcome == COMPLETED
 
     def holds_message(self) -> bool:

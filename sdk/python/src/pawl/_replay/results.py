@@ -7,6 +7,7 @@ from pawl._duration import Duration, to_millis
 from pawl._errors import CallError, Canceled, StepFailed, StepTimedOut, TimedOut
 from pawl._payload import digest, encode, error_details
 from pawl._replay.records import CALLBACK_ID, CANCELED, EFFECTS, MESSAGE_WAITS, REPLY, SLEEP, TIMED_OUT, Call, Record
+from pawl._replay.replies import reply_digest
 
 
 def sleep_call(duration: Duration) -> Call:
@@ -15,7 +16,8 @@ def sleep_call(duration: Duration) -> Call:
 
 
 def reply_call(wait: Record, text: str, rejects: bool = False) -> Call:
-    return Call(REPLY, f"reply.{wait.name}", text, digest(wait.request), request=wait.request, rejects=rejects)
+    request = wait.request
+    return Call(REPLY, f"reply.{wait.name}", text, reply_digest(request, rejects), request=request, rejects=rejects)
 
 
 def call_error(record: Record) -> CallError:
