@@ -68,7 +68,7 @@ func (e *execution) run() string {
 		a := e.Take(nil)
 		var words []string
 		for _, c := range a.Calls {
-			r := &apiv1.RecordedCall{Id: uint32(len(e.calls) + 1), Ref: c.Ref, Kind: c.Kind, Name: c.Name, Digest: c.Digest, CompensatedBy: c.CompensatedBy}
+			r := &apiv1.RecordedCall{Id: uint32(len(e.calls) + 1), Ref: c.Ref, Kind: c.Kind, Name: c.Name, Digest: c.Digest, CompensatedBy: c.CompensatedBy, Request: c.Request}
 			if isInstant(c.Kind) {
 				r.Outcome, r.Output = apiv1.RecordedCall_COMPLETED, c.Input
 			}

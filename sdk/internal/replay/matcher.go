@@ -36,12 +36,20 @@ type matcher struct {
 	position  uint32  // the entry of the loaded result that was delivered last
 	replaying bool    // the running code has run before
 	finding   string  // see Change
+
+	handles map[string]bool // the ids of the callbacks that this run has created
 }
 
 // match gives a call its record, and reports whether there is one.
 func (m *Machine) match(f *Future) bool {
 	if len(m.loaded) == 0 {
 		return false
+	}
+	if f.call.Kind == kindCallback {
+		if m.handles == nil {
+			m.handles = make(map[string]bool)
+		}
+		m.handles[f.call.Key] = true
 	}
 	m.unverified = append(m.unverified, callSite{future: f, position: m.position, afterEnd: m.reachedEnd()})
 	var same, candidate, taken *record
@@ -207,7 +215,7 @@ func (m *matcher) noteAdded(call *apiv1.NewCall, before *record) {
 		return
 	}
 	if before == nil {
-		before = m.loaded[slices.IndexFunc(m.loaded, func(r *record) bool { return r.future == nil && !isInstant(r.Kind) && !r.group.removed })]
+		before = m.loaded[slices.IndexFunc(m.loaded, func(r *record) bool { return r.future == nil && showsProgress(r.Kind) && !r.group.removed })]
 	}
 	m.finding = fmt.Sprintf("the function makes the new call %s before the recorded call %s", call.Ref, before.Ref)
 }

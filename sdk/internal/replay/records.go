@@ -73,6 +73,9 @@ func isInstant(kind apiv1.CallKind) bool {
 	return kind >= kindValue && kind <= kindRegistration || kind == kindReply
 }
 
+// showsProgress reports whether an unused record of this kind shows that the execution is ahead of the running code.
+func showsProgress(kind apiv1.CallKind) bool { return !isInstant(kind) || kind == kindReply }
+
 // isOrdered reports whether a call defines the places of the calls around it.
 func isOrdered(kind apiv1.CallKind, name string) bool {
 	return !isInstant(kind) || kind == kindValue && !strings.HasPrefix(name, GuardPrefix) && name != "defaults"
@@ -160,6 +163,7 @@ type index struct {
 	guards        recordList             // change guards that are true
 	effects       recordList             // steps, tasks and children
 	cleanups      recordList             // records with the note CLEANUP
+	rejections    recordList             // replies that reject a request
 	registrations map[*record]recordList // by the ordered record before them
 }
 
@@ -255,6 +259,8 @@ func (m *Machine) addToGroup(r *record) {
 			m.registrations = make(map[*record]recordList)
 		}
 		m.registrations[r.previous] = append(m.registrations[r.previous], r)
+	case r.Kind == kindReply && r.Digest == replyDigest(r.Request, true):
+		m.rejections = append(m.rejections, r)
 	case strings.HasPrefix(r.Name, GuardPrefix) && strings.Contains(r.Output, "true"):
 		m.guards = append(m.guards, r)
 	}
@@ -264,9 +270,13 @@ func (m *Machine) groupOf(r *record) *group {
 	key := groupKey{r.Name, r.Kind}
 	g := m.groups[key]
 	if g == nil {
-		g = &group{removed: slices.Contains(m.config.Dropped, r.Name)}
+		name := r.Name
+		if r.Kind == kindReply {
+			name = strings.TrimPrefix(name, replyPrefix)
+		}
+		g = &group{removed: slices.Contains(m.config.Dropped, name)}
 		g.stray = !g.removed && (isEffect(r.Kind) || r.Kind == kindRegistration) && !m.config.Declared(r.Kind, r.Name)
-		g.counted = !g.removed && !isInstant(r.Kind) && !(g.stray && r.Kind == kindStep)
+		g.counted = !g.removed && showsProgress(r.Kind) && !(g.stray && r.Kind == kindStep)
 		m.groups[key] = g
 	}
 	return g

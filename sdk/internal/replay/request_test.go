@@ -107,3 +107,49 @@ func TestOnlyANewerWaitForTheSameRequestReplacesALostWait(t *testing.T) {
 		})
 	}
 }
+
+func TestDeploymentCannotChangeTheAnswerToARequest(t *testing.T) {
+	for rejected, stall := range map[bool]string{true: "stall: no longer rejects the request ask", false: "stall: now rejects the request ask"} {
+		bubble(t, func(t *testing.T, e *execution) {
+			code := func(rejects func() bool) func() {
+				return func() {
+					end, f := e.signal("go"), e.receive(kindRequest) // The answer is the last record.
+					e.Wait(f)
+					e.Reply(f, "{}", rejects())
+					e.Wait(end)
+				}
+			}
+			unchanged := code(func() bool { return rejected })
+			e.start(unchanged)
+			e.offer("ask", "good")
+			e.want(e.run(), "reply.ask")
+			e.find("ask").Unvalidated = false
+			e.want(e.start(unchanged), "")
+			e.want(e.start(code(func() bool { return !rejected })), stall)
+			// A new change guard is false while Past is true, and selects the old rule.
+			e.want(e.start(code(func() bool { return e.Past() == rejected })), "")
+			e.want(e.start(code(func() bool { e.launch("a", 0); return rejected })), "a")
+			e.want(e.Change(), "the function makes the new call a before the recorded call reply.ask")
+			e.dropped = []string{"ask"}
+			e.want(e.start(e.script("go")), "")
+		})
+	}
+}
+
+func TestReorderedCallbacksStallInsteadOfSwappingTheirAnswers(t *testing.T) {
+	bubble(t, func(t *testing.T, e *execution) {
+		ask := func(note string, recipients ...string) func() {
+			return func() {
+				for i, recipient := range recipients {
+					id := fmt.Sprintf("00000000-0000-4000-8000-%012d", i)
+					e.Call(&apiv1.NewCall{Kind: kindCallback, Name: "callback", Key: id}, nil)
+					e.script("&a:" + recipient + "," + id)()
+				}
+				e.script("b:" + note)()
+			}
+		}
+		e.start(ask("old", "boss", "legal"))
+		e.want(e.start(ask("11111111-0000-4000-8000-000000000000", "boss", "legal")), "")
+		e.want(e.start(ask("old", "legal", "boss")), "stall: another recipient")
+	})
+}

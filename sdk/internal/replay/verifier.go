@@ -48,6 +48,9 @@ func (m *Machine) verify(succeeds bool) string {
 			return reason
 		}
 	}
+	if r := m.rejections.firstUnused(); r != nil {
+		return changedAnswer("no longer rejects", r, "a rejection")
+	}
 	for _, site := range sites {
 		if f := site.future; f.byPlace && !f.implicit && f.call.Kind != kindSleep {
 			m.noteChanged(f.record)
@@ -87,6 +90,10 @@ func placeOf(r *record) int {
 // verifyPlace checks a call that has used a record with other arguments.
 func (m *Machine) verifyPlace(f *Future) string {
 	r := f.record
+	if !f.implicit && m.containsHandle(f.call.Input) {
+		return fmt.Sprintf("the function passes a callback handle to %s with other arguments than the recorded call %s, so the handle "+
+			"may have gone to another recipient; restore the order and the arguments, or guard the change with Since", f.call.Name, r.Ref)
+	}
 	if f.options.Strict {
 		return fmt.Sprintf("the function calls the strict step %s with other arguments than the recorded call %s; restore the arguments, "+
 			"guard the change with Since, or add Dropped(%q) to the function if the recorded call was removed", f.call.Name, r.Ref, r.Name)
@@ -141,6 +148,9 @@ func (m *Machine) verifyNew(site callSite) string {
 	if g := m.groups[groupKey{call.Name, call.Kind}]; g != nil && g.doubtful != nil && !site.afterEnd {
 		return fmt.Sprintf("the function makes the new call %s, and the recorded call %s may belong to it or to an earlier call of %s; "+
 			"guard the added call with Since", call.Ref, g.doubtful.Ref, call.Name)
+	}
+	if call.Rejects {
+		return m.verifyRejection(call)
 	}
 	if !isEffect(call.Kind) && call.Kind != kindRegistration {
 		return ""
