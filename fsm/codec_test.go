@@ -113,7 +113,9 @@ func everyCommand() []*Command {
 		&Command{Body: &CheckpointTask{Task: task, Lease: 7, Number: 2, Value: []byte(`{}`)}}, &Command{Body: &StartExecution{Name: "f", Context: tenantContext}},
 		&Command{Body: registerMethodOfE("m")}, &Command{Body: setEntity("a", `{}`)}, &Command{Body: &DeleteEntity{EntityTarget{"E", "a", true, 3}}},
 		&Command{Body: retriesInCode(1)}, &Command{Body: declare(2, cronAt(2))},
-		&Command{Body: &StartExecution{Name: "f", Delay: 5}}, &Command{Body: &Signal{Exec: id, Key: "k"}})
+		&Command{Body: &StartExecution{Name: "f", Delay: 5}}, &Command{Body: &Signal{Exec: id, Key: "k"}},
+		&Command{Body: &AdvanceFunction{Task: task, Lease: 7, Protocol: 2, Calls: []Call{queuedInlineStep("a")}}},
+		&Command{Body: &RerunExecution{Exec: id, Task: task, TaskInput: []byte(`{}`), AsResult: true}})
 }
 
 var referenceKey = &ReferenceKey{Name: "enc:k", Value: "key"}

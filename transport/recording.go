@@ -41,7 +41,7 @@ func (s *Server) serveRecording(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Disposition", `attachment; filename="`+id.String()+`.json"`)
 	h.Set("Cache-Control", "no-store")
 	h.Set("X-Content-Type-Options", "nosniff")
-	out := &recordingEncoder{w: bufio.NewWriterSize(pace(w), recordingBuffer), canceled: ctx.Err, now: v.Time()}
+	out := &recordingEncoder{w: bufio.NewWriterSize(w, recordingBuffer), canceled: ctx.Err, now: v.Time()}
 	if withChildren {
 		out.seen = map[fsm.ExecID]bool{id: true}
 	}

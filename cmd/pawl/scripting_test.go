@@ -179,7 +179,7 @@ audit list; audit verify; audit status; !audit sink --remove`
 var besideTheTour = map[string]string{
 	"entity call": "TestEntities", "entity get": "TestEntities", "entity list": "TestEntities", "entity set": "TestEntities", "entity delete": "TestEntities",
 	"server": "prints its log alone", "sandbox": "prints what its command does", "execution watch": "is a stream",
-	"execution stream": "TestStreamPrintsChunks", "execution cancel": "TestCommandsForFunctions",
+	"execution stream": "TestStreamPrintsChunks", "execution cancel": "TestCommandsForFunctions", "execution record": "TestRecordingsAndRerunsWithAResult",
 	"execution request":    "TestCommandsForRequestsAndCallbacks",
 	"execution compensate": "TestCommandsAndRoutesForSagas", "definition triggers": "TestTriggersCanBeListedAndReset",
 	"dev": "startDev", "demo": "TestDemoLosesNothingWhileLeadersAreKilled", "doctor": "TestDoctorSaysWhatToMend",
