@@ -22,7 +22,7 @@ LAYERS = [
     "_targets",
     "_endpoints",
     "_calls _worker",
-    "_callbacks _entities _explore _parallel _requests _step_environment",
+    "_callbacks _entities _explore _in_function _inline _parallel _requests _step_environment",
     "aio sql testing",
     "__init__ _pytest_plugin",
 ]

@@ -15,7 +15,7 @@ from pawl._client.startable import Startable
 from pawl._context import freeze_context
 from pawl._duration import Duration, to_millis
 from pawl._errors import PayloadError
-from pawl._origin import Origin, is_defined_in_class, receiver_of
+from pawl._origin import Origin, is_defined_in_class, mark_coroutine_function, receiver_of
 from pawl._payload import Decoder, LossyValue, Signature, decoder_of, digest, digest_value
 from pawl._replay.branches import Branch, current_branch
 from pawl._replay.foreign_threads import refuse_foreign_thread
@@ -59,6 +59,7 @@ class Target(Startable[P, T]):
     was: tuple[str, ...] = ()
     _on_conflict = "fail"
     _compensable = True  # False for a request, whose input fits no other definition.
+    _inline = False
     _domain = ""
     _undo: Target[..., Any] | None = None
     _client_options: tuple[str, ...] = ()  # the options that are set, but are invalid for a call in a function
@@ -289,9 +290,14 @@ class _Declaration(Target[P, T]):
         functools.update_wrapper(cast(Any, self), body, updated=())
         self.name = name or body.__name__
         self._body = body
-        self._origin = Origin(body)
+        self._origin = self._locate(body)
         self._asynchronous = inspect.iscoroutinefunction(body)
         self._signatures: list[Signature] = []  # shared with the copies that options makes
+        if self._asynchronous:
+            mark_coroutine_function(self)
+
+    def _locate(self, body: Callable[..., Any]) -> Origin:
+        return Origin(body)
 
     @property
     def _signature(self) -> Signature:
@@ -417,6 +423,8 @@ class Step(_Declaration[P, T], Generic[P, R, T]):
     def _check_compensation(self, compensation: Target[..., Any]) -> None:
         if not isinstance(compensation, Target) or compensation._kind != STEP:
             raise TypeError(f"{self.name}: compensation is {compensation!r}; it must be a step")
+        if compensation._inline:
+            raise TypeError(f"the inline step {compensation.name} cannot be a compensation; use @pawl.step")
         self._check_same_arguments(compensation)
 
     def _new_call(self, branch: Branch, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Call:

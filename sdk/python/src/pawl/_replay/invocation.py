@@ -32,6 +32,7 @@ _MAX_CAUSES = 32
 _MAX_UNHANDLED = 1000  # the server's limit for FailFunction.unhandled
 
 current_invocation: contextvars.ContextVar["Invocation | None"] = contextvars.ContextVar("pawl.function", default=None)
+terminal_classes: set[type[Exception]] = set()  # from pawl.terminal_errors
 
 
 class Continue(BaseException):
@@ -200,7 +201,8 @@ def _terminal(error: BaseException, depth: int = 0) -> BaseException | None:
         return None if None in causes else next((c for c in causes if isinstance(c, Canceled)), causes[0])
     if isinstance(error, CallError | Terminal | Continue) or (isinstance(error, BadSignal) and error._ref):
         return error
-    return _terminal(error.__cause__, depth + 1) if error.__cause__ and depth < _MAX_CAUSES else None
+    cause = _terminal(error.__cause__, depth + 1) if error.__cause__ and depth < _MAX_CAUSES else None
+    return error if cause is None and isinstance(error, tuple(terminal_classes)) else cause
 
 
 def link_failures(errors: Sequence[BaseException]) -> None:

@@ -74,7 +74,7 @@ def collect(declarations: Iterable[Declaration]) -> tuple[dict[str, StepCode], d
             if isinstance(item, Function):
                 functions[queue] = item._code()
             else:
-                steps[queue] = StepCode(item.name, item._body, item._signature, item._asynchronous)
+                steps[queue] = StepCode(item.name, item._body, item._signature, item._asynchronous, item._inline)
     return steps, functions
 
 
