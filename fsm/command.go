@@ -137,7 +137,7 @@ var commands = [...]declaration{
 	87: {empty[CancelExecution], featureByFields, urgent, FinishesWork, noTasks, notMasked, audit{ofExecution, "execution.cancel"}},
 	88: {empty[RegisterFunction], featureByFields, normal, AddsMetadata, noTasks, notMasked, audit{ofRegistry, "definition.put"}},
 	89: {empty[AppendChunks], featureStreams, urgent, AddsToWork, workerTasks, masked, notAudited},
-	90: {empty[PutPolicy], featurePolicies, urgent, AddsMetadata, noTasks, notMasked, audit{ofRevision, "policy.put"}},
+	90: {empty[PutPolicy], featureByFields, urgent, AddsMetadata, noTasks, notMasked, audit{ofRevision, "policy.put"}},
 	91: {empty[DeletePolicy], featurePolicies, urgent, NoGrowth, noTasks, notMasked, audit{ofRevision, "policy.delete"}},
 	92: {empty[HoldKey], featurePolicies, urgent, AddsMetadata, noTasks, notMasked, audit{ofRegistry, actionByFields}},
 	93: {empty[SetClusterSize], featureResize, urgent, NoGrowth, noTasks, notMasked, notAudited},

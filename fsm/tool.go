@@ -106,6 +106,12 @@ func (s *State) declareTool(name string, version int32, declared *ToolDeclaratio
 	return s.checkTool(d.Key())
 }
 
+// changesTool reports whether the registration of an existing version still needs an audit record.
+func changesTool(b Body, events []Event) bool {
+	c, ok := b.(*RegisterFunction)
+	return ok && c.declaresTools() && len(events) > 0
+}
+
 // inheritedTool returns the declaration for a new version of a function, until its worker sends one.
 func (s *State) inheritedTool(p *def.Plan) *ToolDeclaration {
 	if d, ok := s.lookup(p.Name, 0); ok && p.Function {
@@ -137,7 +143,7 @@ func (s *State) keepToolEdits(p *def.Plan, source []byte) []byte {
 		source = def.CopySettings(source, highest.Source, "pawl")
 	}
 	d, _ := s.lookup(p.Name, 0)
-	if _, given := expr.Get(source, "description"); !given && p.Version > highest.Version && s.isTool(d) {
+	if _, given := expr.Get(source, "description"); !given && p.Version > highest.Version && (d.tool != nil || highest.Tool.Set) {
 		source = def.CopySettings(source, highest.Source, "description")
 	}
 	return source

@@ -344,7 +344,7 @@ export interface ExportExecutionsResponse { data?: string; next?: string; left?:
 export interface Policy { name?: string; revision?: number; created?: string; updated?: string; source?: string; taskTypes?: string[]; workflows?: string[]; key?: string; rules?: string[]; hold?: PolicyHold; recounting?: boolean; usage?: PolicyUsage; description?: string; }
 export interface PolicyUsage { running?: number; waiting?: number; keys?: number; openBreakers?: number; oldestWaitingMillis?: string; }
 export interface PolicyHold { until?: string; by?: string; reason?: string; }
-export interface PolicyKey { key?: string; running?: number; waiting?: number; oldestWaitingMillis?: string; concurrency?: number; rate?: number; rateSeconds?: number; weight?: number; blocked?: string; until?: string; breaker?: PolicyKeyBreaker; failures?: number; results?: number; lastFailedWorker?: string; hold?: PolicyHold; }
+export interface PolicyKey { key?: string; running?: number; waiting?: number; oldestWaitingMillis?: string; concurrency?: number; rate?: number; rateSeconds?: number; weight?: number; blocked?: string; until?: string; breaker?: PolicyKeyBreaker; failures?: number; results?: number; lastFailedWorker?: string; hold?: PolicyHold; reserve?: number; unitsUsed?: string; }
 export type PolicyKeyBreaker = 'NONE' | 'CLOSED' | 'OPEN' | 'HALF_OPEN'
 export interface FieldChange { path?: string; oldValue?: string; newValue?: string; }
 export interface ChangePreview { diff?: FieldChange[]; diffTruncated?: boolean; tasks?: number; held?: number; released?: number; timedOut?: number; missingKey?: number; truncated?: boolean; keys?: PolicyKey[]; }
