@@ -37,7 +37,8 @@ var admittedRoles = map[string]string{
 		GET /api/health; GET /api/actuator/health; GET /api/actuator/info; GET /api/version
 		GET /api/api-docs; GET /api/swagger-ui; GET /api/swagger-ui/{page...}; GET /docs/; GET /console; GET POST /dev/state
 		POST /api/token; GET /auth/login/{provider}; GET /auth/callback; POST /auth/session; POST /auth/exchange
-		POST /webhooks/{name}; POST /webhook/{name}; POST /api/webhook/{name}; GET POST /callbacks/{token}`,
+		POST /webhooks/{name}; POST /webhook/{name}; POST /api/webhook/{name}; GET POST /callbacks/{token}
+		GET /mcp; GET /.well-known/oauth-protected-resource/mcp`,
 	"any": `
 		AccessService WhoAmI Logout Can; ClusterService Status; FunctionService Features; GET /api/token/userInfo`,
 	"monitor": `
@@ -67,7 +68,7 @@ var admittedRoles = map[string]string{
 		POST /api/workflow/correlated/batch; GET /api/workflow/search; GET /api/workflow/search-v2
 		GET /api/workflow/search-by-tasks; GET /api/workflow/search-by-tasks-v2`,
 	"starter operator developer": `
-		ExecutionService Start StartAndWait; POST /call/{name}
+		ExecutionService Start StartAndWait; POST /call/{name}; POST /mcp
 		POST /api/workflow; POST /api/workflow/{name}; POST /api/workflow/start/{name}/{version}
 		GET POST /api/workflow/execute/{name}; POST /api/workflow/execute/{name}/{version}`,
 	"starter viewer operator developer": `

@@ -147,6 +147,7 @@ func (s *Server) routes() {
 	s.Mount(callbackPost, http.HandlerFunc(s.serveCallback))
 	s.Mount(callbackGet, http.HandlerFunc(s.serveCallback))
 	s.mountLogins()
+	s.mountMCP()
 	s.router.row(streamEvents).stream = true
 	s.Mount(streamEvents, http.HandlerFunc(s.serveStreamEvents))
 	s.router.row(recordingRoute).stream = true

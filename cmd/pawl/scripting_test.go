@@ -186,6 +186,7 @@ var besideTheTour = map[string]string{
 	"chaos run": "TestChaosBreaksACutAndAKilledNodeAndReports", "chaos check": "TestChaosBreaksACutAndAKilledNodeAndReports",
 	"doctor bundle": "TestBundleHasDiagnosticsButNoPayloadsOrSecrets",
 	"bench":         "TestBenchTakesItsFigures", "chaos doctor": "takes minutes",
+	"mcp":            "TestMCPBridgeMovesToTheNextNode",
 	"worker run":     "TestWorkerSaysWhatItServesAndWhatFailed",
 	"cluster demote": "TestCommandsForNodes", "cluster remove": "TestCommandsForNodes",
 	"node rebuild": "TestCommandsForNodes", "node recover": "TestCommandsForNodes",
