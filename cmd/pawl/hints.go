@@ -113,7 +113,7 @@ func (h *hints) ofAnswer(answer any) {
 		if a.GetSupersededBy() != "" {
 			h.add("execution get", a.SupersededBy)
 		}
-		h.ofExecution(a.GetId(), a.GetStatus(), a.GetFailedTaskId())
+		h.ofExecution(a)
 	case interface{ GetExecution() *apiv1.Execution }:
 		h.ofAnswer(a.GetExecution())
 	case *apiv1.ListExecutionsResponse:
@@ -131,9 +131,9 @@ func (h *hints) ofAnswer(answer any) {
 			h.add(fmt.Sprint("task fail --lease ", a.Tasks[0].Lease), a.Tasks[0].TaskId)
 		}
 	case *apiv1.StartExecutionResponse:
-		h.ofExecution(a.ExecutionId, apiv1.Execution_RUNNING, "")
+		h.ofExecution(&apiv1.Execution{Id: a.ExecutionId, Status: apiv1.Execution_RUNNING})
 	case *apiv1.RunScheduleResponse:
-		h.ofExecution(a.ExecutionId, apiv1.Execution_RUNNING, "")
+		h.ofExecution(&apiv1.Execution{Id: a.ExecutionId, Status: apiv1.Execution_RUNNING})
 	case *apiv1.ListPoliciesResponse:
 		if len(a.Policies) > 0 {
 			h.add("policy keys", a.Policies[0].Name)
@@ -151,7 +151,8 @@ func (h *hints) ofAnswer(answer any) {
 	}
 }
 
-func (h *hints) ofExecution(id string, status apiv1.Execution_Status, failedTask string) {
+func (h *hints) ofExecution(x *apiv1.Execution) {
+	id, status, failedTask := x.GetId(), x.GetStatus(), x.GetFailedTaskId()
 	if pathOf(h.cmd) == "definition test" { // its execution is not in a cluster
 		if status == apiv1.Execution_COMPLETED {
 			h.add("definition apply", h.cmd.Flags().Args()...)
@@ -168,7 +169,9 @@ func (h *hints) ofExecution(id string, status apiv1.Execution_Status, failedTask
 		if failedTask != "" {
 			h.add("task get", failedTask)
 		}
-		h.add("execution retry", id)
+		if x.Entity == "" && x.RequestFunction == "" { // a method and a request that was read cannot be retried
+			h.add("execution retry", id)
+		}
 	case apiv1.Execution_COMPLETED, apiv1.Execution_TERMINATED:
 		if h.cmd.Name() != "history" {
 			h.add("execution history", id)
