@@ -55,6 +55,7 @@ func TestKeyOfATriggerDiscardsOnlyDuplicates(t *testing.T) {
 	token := s.account("developer", access.RoleDeveloper)
 	keyed := func(key string) string { return `{"name":"a","event":{"event":"webhook:shop","key":"` + key + `"}}` }
 	s.expect(t, token, registerCall, withTriggers(keyed("$.order")), 400, "is constant")
+	s.expect(t, token, registerCall, withTriggers(keyed("paid-${order")), 400, "without its }")
 	s.expect(t, token, registerCall, withTriggers(largeTrigger, keyed("${order}")), 400, "add a prefix")
 	s.expect(t, token, registerCall, withTriggers(keyed("paid-${order}")), 200)
 	for i, message := range []string{`{"order":1}`, `{"order":1}`, `{"n":1}`, `{"n":2}`} {

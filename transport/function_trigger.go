@@ -66,7 +66,9 @@ func (f *functions) triggerCommand(ctx context.Context, req *apiv1.RegisterFunct
 func eventKeyProblem(key string, earlier []*apiv1.Trigger) string {
 	switch {
 	case key == "":
-	case !strings.Contains(key, "${"):
+	case strings.Count(key, "${") > strings.Count(key, "}") || strings.LastIndex(key, "${") > strings.LastIndex(key, "}"):
+		return "has a ${ without its }, so different messages would count as duplicates"
+	case !strings.Contains(strings.ReplaceAll(key, "$${", ""), "${"):
 		return "is constant, so only the first message would start the function; refer to a field, as in ${order}"
 	case slices.ContainsFunc(earlier, func(t *apiv1.Trigger) bool { return t.GetEvent().GetKey() == key }):
 		return "equals the key of another trigger, so their messages would count as duplicates; add a prefix, as in paid-${order}"
