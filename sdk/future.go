@@ -188,7 +188,8 @@ func spawn[T any](c *Context, f func(*Context) (T, error)) *Future[T] {
 // Each calls f for each item in parallel branches, and returns the results in the order of the items.
 // At most limit items run at once; 0 means no limit. After an error, Each starts no more items, waits
 // for those that are running, and returns the first error together with the results so far. If the function
-// returns that error, a retry of the execution repeats all failed items.
+// returns that error, a retry of the execution repeats all failed items. The retry is refused if another item has started
+// a step after the first failure, so make an item with several steps a child function.
 func Each[In, Out any](c *Context, items []In, limit int, f func(*Context, In) (Out, error)) ([]Out, error) {
 	if err := c.machine.Enter(); err != nil {
 		return nil, err

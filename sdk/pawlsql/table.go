@@ -125,6 +125,9 @@ func claim(ctx context.Context, tx Tx, key string, result sql.NullString) (claim
 		table = step.table
 	}
 	inserted, err := tx.ExecContext(ctx, fmt.Sprintf(insertKey, table), key, result)
+	if err != nil && isConflict(err) {
+		return false, "", fmt.Errorf("insert into pawl_steps (with SQLite, set busy_timeout): %w", err)
+	}
 	if err != nil {
 		return false, "", fmt.Errorf("insert into pawl_steps, which pawlsql.Install creates: %w", err)
 	}

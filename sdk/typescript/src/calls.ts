@@ -211,7 +211,8 @@ export function spawn<T>(body: () => T): Future<Awaited<T>> {
 /**
  * Calls body for each item in parallel, and returns the results in the order of the items. After an error, it starts no
  * more items, waits for those that are running, and throws the first error. If that error fails the function, one
- * retry of the execution repeats all failed items.
+ * retry of the execution repeats all failed items. The retry is refused if another item has started a step after the
+ * first failure, so make an item with several steps a child function.
  *
  * @param items - The items, which must have the same order in every replay.
  * @param body - Receives an item and its index.
