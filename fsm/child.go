@@ -39,7 +39,7 @@ func (s *State) startChild(r *run, t *task, n *def.Node) {
 		return
 	}
 	x := &execution{
-		input: args.input, parent: t.id, corr: r.e.corr, priority: args.priority,
+		input: args.input, parent: t.id, corr: r.e.corr, priority: int8(args.priority),
 		domains: args.domains, createdBy: r.e.createdBy, depth: r.e.depth + 1, idempotencyKey: args.key,
 		begun: r.e.begun, turn: r.e.turn, startedBy: r.e.startedBy, undoes: s.isUndoWork(r.e, t),
 	}

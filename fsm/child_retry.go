@@ -92,8 +92,11 @@ func (s *State) refuseByChildren(e *execution, left *int, selected func(*task) b
 			if c.lineage().round > 0 || c.options().compensable { // a restart is refused, or would repeat only the work since its last continuation
 				advice = join("run `pawl execution rerun ", e.id.String(), " --from ", t.id.String(), "`")
 			}
-			return refuse("may have undone only some of its effects, and a new child would repeat them with new idempotency keys; ",
-				"if that is safe, ", advice)
+			problem := "may have undone only some of its effects"
+			if s.isMethod(c) {
+				problem = "is a method that cannot be resumed; its steps may have had effects"
+			}
+			return refuse(problem, ", and a new child would repeat them with new idempotency keys; if that is safe, ", advice)
 		}
 	}
 	return nil
@@ -247,7 +250,7 @@ func (s *State) calledAfter(e *execution, t *task) bool {
 		if scanned++; id.Exec != e.id || f.call.after < t.entry {
 			break
 		}
-		if c := &f.call; scanned > maxRepeatScan || !c.unstarted && (c.kind.HasEffect() || c.kind == def.CallSleep || c.kind.Receives()) {
+		if c := &f.call; scanned > maxRepeatScan || !c.unstarted && (c.kind.HasEffect() || c.kind == def.CallSleep || c.kind == def.CallReply || c.kind.Receives()) {
 			return true
 		}
 	}

@@ -114,14 +114,14 @@ func (s *State) noteCompensatingChild(e *execution, t *task) {
 }
 
 // retryCompensatingChild schedules another attempt after a deadlock or a full queue, and reports whether it did. It
-// never repeats a child that is still running or may have left an effect.
+// never repeats a child that is still running or may have left an effect, or whose deadlock is permanent.
 func (s *State) retryCompensatingChild(r *run, t *task, n *def.Node) bool {
 	object, _ := expr.Get(t.output.bytes(), "error")
 	errorType := (&request{in: object}).text("type")
 	if t.status.Successful() || errorType != callDeadlock && errorType != callExhausted {
 		return false
 	}
-	if child, ok := s.executions.Get(t.child); ok && (!child.status.Terminal() || child.requestLinks().read || s.leftEffects(child)) {
+	if child, ok := s.executions.Get(t.child); ok && (!child.status.Terminal() || child.requestLinks().read || s.leftEffects(child) || s.lockedAbove(r.e, child)) {
 		return false
 	}
 	tt := def.DefaultStep.ForCompensation()

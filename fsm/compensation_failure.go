@@ -59,7 +59,7 @@ func (s *State) countUnresolved(e *execution) {
 func (s *State) finishRunningRow(e *execution, t *task) {
 	s.noteCompensatingChild(e, t)
 	// Successful includes open attempts. adoptFailures would rebuild their rows without the options and the compensated key.
-	interrupted := t.open() && e.function != nil && s.since(Interaction)
+	interrupted := t.open() && s.since(Interaction)
 	if c, ok := s.takeRow(e, oneRow(runningRow)); ok && (interrupted || !t.status.Successful()) {
 		s.keepFailure(e, t, c)
 	}

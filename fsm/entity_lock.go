@@ -184,6 +184,16 @@ func (s *State) methodsAbove(e *execution) iter.Seq[*methodCall] {
 	}
 }
 
+// lockedAbove reports whether e or one of its ancestors holds the lock that a call needs.
+func (s *State) lockedAbove(e, call *execution) bool {
+	for m := range s.methodsAbove(e) {
+		if m.holds && call.method != nil && m.entity == call.method.entity {
+			return true
+		}
+	}
+	return false
+}
+
 // blockEntities runs before an attempt ends without its worker's report.
 func (s *State) blockEntities(e *execution, t *task) {
 	if s.entityQueues.Len() == 0 || t.place != placeLeased || t.job != jobNone || e.isFunctionTask(t) {

@@ -223,6 +223,27 @@ func TestEntityCallIsReplacedByTheRetryOfItsParent(t *testing.T) {
 	}
 }
 
+func TestRetryDoesNotRepeatAnUncertainStepOfAMethod(t *testing.T) {
+	w := newEntityRig(newTwin(t))
+	parent := protocol2Run{w.startFunction("f")}
+	parent.record(entityChild("a"))
+	f := w.next(`{}`)
+	f.record(localStep("pay"))
+	w.must(&TerminateExecution{Exec: f.id})
+	parent.report(AdvanceFunction{Then: ThenFail, Cause: "a"})
+	wantRejected(t, w.do(&RetryExecution{Exec: parent.id}), Conflict, "may have had effects")
+}
+
+func TestCompensationThatNeedsItsOwnLockFailsAtOnce(t *testing.T) {
+	w := newEntityRig(newTwin(t))
+	f := w.hold("a")
+	f.then(ThenFail, Call{Kind: def.CallCompensation, Ref: "undo", Name: "E.m", Child: true, Input: entityInput("a")})
+	if x := w.execution(f.id); x.Status != Failed || x.FailedCompensations != 1 {
+		t.Errorf("got %v with %d failed compensations, want FAILED with 1", x.Status, x.FailedCompensations)
+	}
+	w.hold("a")
+}
+
 func TestEntityCycleFailsItsLastCall(t *testing.T) {
 	for length := 1; length <= 3; length++ {
 		w := newEntityRig(newTwin(t))

@@ -29,6 +29,9 @@ type execution struct {
 	live               bool // its parent counts it in liveChildren
 	undoes             bool // a compensation has started it or one of its ancestors
 
+	priority int8
+	depth    uint8 // the number of ancestors
+
 	// Counters of records, equal to a recount but while uncounted says otherwise.
 	open    uint32 // open records in the root scope
 	openAll uint32 // open records in all scopes; swept ones count until swept
@@ -47,9 +50,7 @@ type execution struct {
 	idempotencyKey           string
 	domains                  []Domain // shared, immutable
 	reason                   string
-	priority                 int32
 	failedTask               uint32 // serial of the record whose failure ended it
-	depth                    uint32 // ancestors
 
 	// Records from hideFrom up to hideTo are deleted for every reader.
 	hideFrom, hideTo uint32

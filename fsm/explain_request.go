@@ -26,6 +26,9 @@ func (x *explainer) request(e *execution, t *task) {
 		r.Count = x.s.inbox.Rank(k) - x.s.inbox.Rank(messageKey(k.exec, 0))
 		r.Text = join("The request is unread at position ", itoa(int64(r.Count)+1), " in the inbox of ", name, ".")
 	}
+	if target.delayed() {
+		r.Text = join(r.Text, " That execution is waiting for the end of its start delay.")
+	}
 	if e.parent.Exec == k.exec {
 		r.Text = join(r.Text, " That execution has sent the request itself, so only another of its branches can answer.")
 	}

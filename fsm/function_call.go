@@ -498,7 +498,7 @@ func (s *State) childOfCall(e *execution, t *task) (*plan, childArgs, string) {
 		return nil, childArgs{}, s.notRegistered(c.name, c.version)
 	}
 	p, _ := s.plans.Get(d.plan)
-	a := childArgs{input: t.input, shown: t.input.given(), priority: e.priority, domains: e.domains, key: c.options().key}
+	a := childArgs{input: t.input, shown: t.input.given(), priority: int32(e.priority), domains: e.domains, key: c.options().key}
 	if c.compensatedBy != "" && s.planNamed(c.compensatedBy, 0) == nil {
 		return nil, a, join("the child was not started, because it could not be compensated: ", s.notRegistered(c.compensatedBy, 0))
 	}

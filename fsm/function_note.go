@@ -75,6 +75,7 @@ func (s *State) rejectSignal(r *run, t *task, reason string, known uint32) *Reje
 	if rej := s.admitCall(r.e, &Call{Kind: def.CallSignal}); rej != nil {
 		return rej
 	}
+	s.releaseSignalKeys(r.e, func(number uint32) bool { return number == f.call.signal })
 	s.fragments.Mut(f).call.signal = 0
 	t = s.tasks.Mut(t)
 	t.status, t.reason, t.updated = TaskStatusFailed, cut(join("the function rejected the signal: ", reason)), s.now

@@ -109,7 +109,7 @@ func livedCallOptions(t *testing.T) *State {
 	f := newCallerRun(t)
 	f.requireSchemaCheck("Account.withdraw")
 	c := compensatedWithdrawal("a", 1)
-	c.Key = "k"
+	c.Key, c.CompensatedBy = "k", ""
 	f.record(c, compensatedWithdrawal("a", 2), Call{Kind: def.CallCompensation, Ref: "undo", Name: "cart", Version: 1, Child: true})
 	f.must(&Signal{Exec: f.id, Ref: "ok", Key: "k"})
 	return f.a
@@ -158,7 +158,6 @@ func TestKeyedChildJoinsAnExecutionWithoutOwningIt(t *testing.T) {
 	cart.record(keyedCall(def.CallChild, "cart", "c", ""))
 	cart.wantResult("cart", CallFailed, `"type":"Deadlock"`)
 	second := keyedCall(def.CallChild, "cart__2", "c", "")
-	second.CompensatedBy = "f"
 	f.record(keyedCall(def.CallChild, "cart", "c", ""), second)
 	if f.report(AdvanceFunction{Drops: []string{"cart"}}); f.execution(cart.id).Canceling {
 		t.Fatal("the drop has canceled the joined execution")
@@ -267,6 +266,26 @@ func TestSignalKeysAreBoundedAndSurviveAContinuationAndTheEnd(t *testing.T) {
 	f.must(&TerminateExecution{Exec: f.id})
 	want("a", "bc", true)
 	wantRejected(t, f.do(&Signal{Exec: f.id, Ref: "a", Key: "refused"}), Conflict, "has ended")
+}
+
+func TestSignalKeyIsFreeAfterARejectionOrARestart(t *testing.T) {
+	f := newCallerRun(t)
+	want := func(name string, duplicate bool) {
+		t.Helper()
+		if got := f.must(&Signal{Exec: f.id, Ref: name, Key: "k"}).Ignored; got != duplicate {
+			t.Fatalf("%s: got duplicate %t, want %t", name, got, duplicate)
+		}
+	}
+	want("unread", false)
+	want("a", false)
+	f.record(signalWait("a"))
+	f.report(AdvanceFunction{Known: 1, Notes: []CallNote{{Ref: "a", Kind: NoteRejectedSignal, Reason: "n: must be a number"}}})
+	want("a", false)
+	want("a", true)
+	f.raises("Stop")
+	f.must(&RestartExecution{Exec: f.id})
+	want("a", false)
+	want("unread", true)
 }
 
 func TestDomainAppliesToRetriesRerunsAndCompensations(t *testing.T) {

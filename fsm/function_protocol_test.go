@@ -141,10 +141,10 @@ func TestMalformedProtocol2ReportsAreRejected(t *testing.T) {
 	wantRejected(t, f.try(AdvanceFunction{Calls: []Call{undoOf("a")}}), Malformed, "must be 2")
 	wantRejected(t, f.try(AdvanceFunction{Protocol: 3}), Malformed, "only 1 and 2")
 	for text, c := range map[string]AdvanceFunction{
-		"STATE or COMPENSATION":   {Calls: []Call{callNamed(def.CallCancellation, "cancel")}},
+		"CALLBACK or SEND":        {Calls: []Call{callNamed(def.CallCancellation, "cancel")}},
 		`"HTTP" is reserved`:      {Calls: []Call{callNamed(def.CallCompensation, "HTTP")}},
 		`"$x" is reserved`:        {Calls: []Call{{Kind: def.CallStep, Ref: "b", Name: "b", CompensatedBy: "$x"}}},
-		"only for a STEP":         {Calls: []Call{{Kind: def.CallChild, Ref: "b", Name: "b", CompensatedBy: "x"}}},
+		"only for a STEP":         {Calls: []Call{{Kind: def.CallStart, Ref: "b", Name: "b", CompensatedBy: "x"}}},
 		"declares a compensation": {Calls: []Call{{Kind: def.CallCompensation, Ref: "b", Name: "b", Replaces: "a"}}},
 		`has no call "b"`:         {Interrupts: []string{"b"}},
 		"at most 256":             {Interrupts: slices.Repeat([]string{"a"}, 257)},

@@ -40,7 +40,7 @@ func (s *State) refuseUndoneFunction(e *execution, byParent bool) *Rejection {
 		case f.call.compensation:
 			return refuse("it called the compensation ", quote(f.call.name))
 		case f.call.unstarted:
-		case caused && f.call.kind.HasEffect() && f.call.after >= cause.entry:
+		case caused && (f.call.kind.HasEffect() || f.call.kind == def.CallReply) && f.call.after >= cause.entry:
 			return refuse("it called ", quote(f.call.name), " after ", quote(cause.ref), " had failed")
 		}
 	}
@@ -107,7 +107,7 @@ func (s *State) refuseByKeptChildren(e *execution, from *task) *Rejection {
 // hides everything.
 func (s *State) rerunFunctionAt(e *execution, t *task, input []byte) *execution {
 	if e.isFunctionTask(t) {
-		return s.beginAgain(e, reviveRestart)
+		return s.repeatFromStart(e)
 	}
 	f, x := s.callOf(t), s.newCallRerun(e, t)
 	if s.pendingCompensations(e) > 0 {

@@ -249,7 +249,7 @@ func (s *State) findOrStartTarget(id TaskID, in *requestInput) (ExecID, *request
 			return ExecID{}, &requestError{typ: requestNotRunning, message: join("function ", quote(p.RequestTo), " is not registered")}
 		}
 		c := &StartExecution{Name: p.RequestTo, Input: slices.Clone(in.start), Key: in.key, Strategy: FailOnRunning,
-			Correlation: e.corr, CreatedBy: e.createdBy, Priority: e.priority, Domains: e.domains, Context: e.requestContext()}
+			Correlation: e.corr, CreatedBy: e.createdBy, Priority: int32(e.priority), Domains: e.domains, Context: e.requestContext()}
 		work := e.work().derive(workOfChild, def.RequestRef, uint64(e.requestLinks().deliveries))
 		if _, rej := s.start(c, false, e.startedBy, e.origin(id.Serial), work, false); rej != nil && rej.Code == Exhausted {
 			return ExecID{}, &requestError{typ: requestExhausted, message: rej.Message}

@@ -118,8 +118,11 @@ func (s *State) closeRequests(e *execution) (more bool) {
 }
 
 func (s *State) failUnanswered(target *execution, p pendingRequest, event string) {
-	s.failRequest(p.task, requestError{typ: requestUnanswered, read: p.wait != 0,
-		message: join("execution ", target.id.String(), " ", event, " before it replied; ", readText(p.wait != 0))})
+	message := join("execution ", target.id.String(), " ", event, " before it replied; ", readText(p.wait != 0))
+	if p.movable && target.status == Failed && target.requestLinks().consumed == 0 {
+		message = join(message, "; check that start fits the function's input")
+	}
+	s.failRequest(p.task, requestError{typ: requestUnanswered, read: p.wait != 0, message: message})
 }
 
 // moveRequests passes the unread requests with "start" from a completed target to one new execution. It moves all of

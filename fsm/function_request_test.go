@@ -308,3 +308,14 @@ func TestOnlyRegistrationCreatesARequest(t *testing.T) {
 	w.define(workflow("cart.pay", waitStep))
 	wantRejected(t, w.do(&RegisterFunction{Name: "cart", Version: 1, Requests: []RequestDeclaration{{Name: "pay"}}}), Conflict, "rename the request")
 }
+
+func TestRetryDoesNotRepeatAStepWhoseFailureWasReportedToTheSender(t *testing.T) {
+	c := startCart(newTwin(t))
+	c.receive("add")
+	rejection := replyTo(c.send(1), `{"error":{"type":"Declined","message":"no"}}`)
+	rejection[0].Rejects = true
+	c.report(AdvanceFunction{Calls: []Call{callNamed(def.CallStep, "pay")}})
+	c.failLease(c.mustPoll("pay"), true)
+	c.report(AdvanceFunction{Calls: rejection, Then: ThenFail, Cause: "pay"})
+	wantRejected(t, c.do(&RetryExecution{Exec: c.id}), Conflict, `after "pay" had failed`)
+}

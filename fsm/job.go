@@ -113,7 +113,7 @@ func (s *State) grantJob(e *execution, t *task, o Offer) bool {
 	s.scratch.jobBytes += len(input)
 	s.out.Grants = append(s.out.Grants, Leased{
 		Slot: o.Slot, Task: t.id, Lease: lease, Queue: o.Queue, Type: string(t.job.queue()), Ref: visibleRef(s, t),
-		Definition: s.planOf(e).Name, Retry: t.retry, Iteration: t.iteration, Priority: e.priority, Correlation: e.corr,
+		Definition: s.planOf(e).Name, Retry: t.retry, Iteration: t.iteration, Priority: int32(e.priority), Correlation: e.corr,
 		Worker: o.Worker, Input: input, Scheduled: t.scheduled, ResponseMillis: ownLease, Hints: s.hints(e, n.Reach),
 		Index: s.index,
 	})

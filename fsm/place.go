@@ -401,7 +401,7 @@ func (s *State) grant(e *execution, t *task, o Offer) {
 	}
 	s.addGrant(Leased{
 		Slot: o.Slot, Task: t.id, Lease: t.lease, Queue: o.Queue, Type: shownType(n), Ref: visibleRef(s, t),
-		Definition: p.Name, Retry: t.retry, Iteration: t.iteration, Priority: e.priority, Correlation: e.corr,
+		Definition: p.Name, Retry: t.retry, Iteration: t.iteration, Priority: int32(e.priority), Correlation: e.corr,
 		Worker: o.Worker, Input: s.fullInput(e.id, inputOfTask(e, t, n)).bytes(), Scheduled: t.scheduled,
 		ResponseMillis: silence, Hints: hints, Index: s.index, Wants: tt.RuntimeMetadata,
 		Schema: s.enforced(tt.InputSchema), Replay: e.isFunctionTask(t) && s.needsReplay(e),

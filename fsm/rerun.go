@@ -88,7 +88,7 @@ func (c *RerunExecution) do(s *State) (Result, *Rejection) {
 		s.indexExecution(e)
 	}
 	if t == nil {
-		at = s.beginAgain(e, reviveRestart)
+		at = s.repeatFromStart(e)
 		at.lastRetried = s.now
 		s.armExecution(at)
 	} else {

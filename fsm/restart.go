@@ -63,7 +63,7 @@ func (c *RestartExecution) do(s *State) (Result, *Rejection) {
 	s.indexExecution(e)
 	e.variables = raw(s.literal(e, s.planOf(e).Variables))
 	s.noteRepeat(e)
-	e = s.beginAgain(e, reviveRestart)
+	e = s.repeatFromStart(e)
 	s.emit(Event{Kind: ExecutionRestarted, Exec: e.id, Status: Running})
 	return Result{Exec: e.id}, s.reviveAbove(e, true)
 }
@@ -81,6 +81,14 @@ func (s *State) takeLatest(e *execution) *Rejection {
 		e.plan = p.id
 	}
 	return nil
+}
+
+// repeatFromStart is beginAgain for a restart or a rerun. The new run does not receive the signals that were read, so
+// their keys become free.
+func (s *State) repeatFromStart(e *execution) *execution {
+	e = s.beginAgain(e, reviveRestart)
+	s.releaseSignalKeys(e, func(number uint32) bool { return !s.inbox.Has(messageKey(e.id, number)) })
+	return e
 }
 
 // beginAgain hides all records of an execution and lets it begin once they are gone.

@@ -47,7 +47,7 @@ func (v View) SearchTasks(q Query) (TaskPage, error) {
 		}
 		v, page.View = l.view(), l.view()
 		t := v.s().taskAt(e, at.Serial)
-		found := TaskHit{TaskInfo: v.brief(e, t), Definition: v.s().planOf(e).Name, Correlation: e.corr, Priority: e.priority}
+		found := TaskHit{TaskInfo: v.brief(e, t), Definition: v.s().planOf(e).Name, Correlation: e.corr, Priority: int32(e.priority)}
 		if q.Payloads {
 			found.Input, found.Output = v.masked(e, v.s().shownJSON(e, t)), v.maskedOutput(e, t, v.s().render(e, t.output))
 		}

@@ -160,7 +160,7 @@ func (s *State) start(c *StartExecution, proven bool, startedBy string, origin t
 	}
 	p, x := s.intern(compiled), &execution{
 		input: raw(c.Input), corr: c.Correlation, createdBy: c.CreatedBy, event: c.Event,
-		idempotencyKey: c.Key, priority: c.Priority, domains: slices.Clone(c.Domains), startedBy: startedBy, undoes: undoes,
+		idempotencyKey: c.Key, priority: int8(c.Priority), domains: slices.Clone(c.Domains), startedBy: startedBy, undoes: undoes,
 	}
 	s.setStartOptions(x, p, c.Delay)
 	if why := s.refusedByQuota(p, x); why != "" {

@@ -113,7 +113,7 @@ func (v View) summary(e *execution) ExecutionInfo {
 	p := v.s().planOf(e)
 	i := ExecutionInfo{
 		ID: e.id, Definition: p.Name, Version: p.Version, Status: e.status, Reason: e.reason,
-		Created: e.created, Updated: e.updated, Ended: e.endTime, Correlation: e.corr, Priority: e.priority,
+		Created: e.created, Updated: e.updated, Ended: e.endTime, Correlation: e.corr, Priority: int32(e.priority),
 		CreatedBy: e.createdBy, Key: e.idempotencyKey, Parent: e.parent, Tasks: v.records(e), Jobs: int(e.jobs),
 		Source: p.Source, Domains: e.domains, Event: e.event, Revived: e.lastRetried, StartedBy: e.startedBy,
 		Function: e.function != nil, Canceling: e.canceled(), Compensating: e.compensating() || e.stopping(), Compensated: e.compensated(),

@@ -106,10 +106,20 @@ func (s *State) leftEffects(e *execution) (left bool) {
 		case c.kind == def.CallChild && c.compensatedBy != "" && s.newestAttempt(e, f).status != TaskStatusCompleted:
 			left = left || s.childLeftEffects(e, f)
 		case c.kind.HasEffect() && !c.compensation && c.compensatedBy == "":
-			left = left || s.childLeftEffects(e, f) || s.newestAttempt(e, f).status == TaskStatusCompleted
+			left = left || s.childLeftEffects(e, f) || s.newestAttempt(e, f).status == TaskStatusCompleted || s.uncertainInMethod(e, f)
 		}
 	}
 	return left || scanned > maxRetryScan
+}
+
+// uncertainInMethod reports whether an unsuccessful step of a method, or of its descendant, may have had its effect. A
+// method cannot be resumed, so a new call would repeat that step with a new idempotency key.
+func (s *State) uncertainInMethod(e *execution, f *fragment) bool {
+	for range s.methodsAbove(e) {
+		t := s.newestAttempt(e, f)
+		return f.call.kind <= def.CallTask && (t.retry > 0 || t.polls > 0 && t.status != TaskStatusFailedTerminal)
+	}
+	return false
 }
 
 // refuseChildRetry rejects the retry of a function if a new child would repeat an effect under a new key.

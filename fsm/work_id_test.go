@@ -213,6 +213,11 @@ func TestCompensationOfAJSONStepGetsTheKeyOfItsStep(t *testing.T) {
 	if got := g.mustPoll("undo").CompensatedKey; got != step.Key.String() {
 		t.Errorf("got the compensated key %q, want %s", got, step.Key)
 	}
+	g.must(&TerminateExecution{Exec: step.Task.Exec})
+	g.must(&CompensateExecution{Exec: step.Task.Exec})
+	if got := g.mustPoll("undo").CompensatedKey; got != step.Key.String() {
+		t.Errorf("got the compensated key %q after a termination, want %s", got, step.Key)
+	}
 }
 
 // archiveAndLoad lets all finished executions leave State, and loads only that of f again.

@@ -221,13 +221,13 @@ func num[T ~uint8 | ~uint32 | ~uint64 | ~int32](f *Codec, tag int, v *T) {
 }
 
 // Signed is a number that may be negative.
-func Signed[T ~int32 | ~int64](f *Codec, tag int, v *T) {
+func Signed[T ~int8 | ~int32 | ~int64](f *Codec, tag int, v *T) {
 	if f.tag == tag || *v != 0 {
 		signed(f, tag, v)
 	}
 }
 
-func signed[T ~int32 | ~int64](f *Codec, tag int, v *T) {
+func signed[T ~int8 | ~int32 | ~int64](f *Codec, tag int, v *T) {
 	if !f.reading {
 		f.putNum(tag, uint64(int64(*v)<<1^int64(*v)>>63))
 	} else if f.tag == tag {
