@@ -143,7 +143,12 @@ func (f *Future[T]) await() (value T, err error) {
 func decodeResult[T any](c *Context, f *replay.Future) (T, error) {
 	r := f.Result()
 	var value, zero T
-	err := decodeValue(r.Output, &value)
+	var err error
+	if r.Kind == apiv1.CallKind_CALL_KIND_SIGNAL {
+		err = decodeReceived(r.Output, &value)
+	} else {
+		err = decodeValue(r.Output, &value)
+	}
 	switch {
 	case err != nil && r.Kind == apiv1.CallKind_CALL_KIND_SIGNAL:
 		c.machine.NoteBadSignal(f)

@@ -75,6 +75,23 @@ func decodeValue[T any](text string, into *T) error {
 	return fit(unwrap(text, reflect.TypeFor[T]()), into)
 }
 
+// decodeReceived is decodeValue for a payload from outside. It rejects a wrapped array or scalar that would otherwise
+// leave a struct empty.
+func decodeReceived[T any](text string, into *T) error {
+	t := reflect.TypeFor[T]()
+	text = unwrap(text, t)
+	for t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	if inner, sole := soleResult(text); sole && inner[0] != '{' && inner != "null" && t.Kind() == reflect.Struct && t.Size() > 0 {
+		d := json.NewDecoder(strings.NewReader(`{"result":null}`))
+		if d.DisallowUnknownFields(); !decodesItself(t) && d.Decode(new(T)) != nil { // T has no field "result"
+			text = inner
+		}
+	}
+	return fit(text, into)
+}
+
 // typeHintsKey is a member that the Python SDK adds to a payload whose types JSON cannot express.
 const typeHintsKey = "pawl.types"
 

@@ -125,3 +125,16 @@ func BenchmarkReplayOf10000Steps(b *testing.B) {
 		}
 	}
 }
+
+func TestWrappedArrayOrScalarFromOutsideDoesNotFitAStruct(t *testing.T) {
+	for _, text := range []string{`{"result":"yes"}`, `{"result":[{"OK":true}]}`} {
+		if validateValue[struct{ OK bool }](text) == nil || validateValue[*struct{ OK bool }](text) == nil {
+			t.Errorf("%s was accepted as an empty struct", text)
+		}
+		for _, err := range []error{validateValue[struct{ Result any }](text), validateValue[struct{}](text), validateValue[map[string]any](text)} {
+			if err != nil {
+				t.Errorf("%s: got %v, want no error", text, err)
+			}
+		}
+	}
+}

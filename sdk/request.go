@@ -208,7 +208,7 @@ func validate[T any](decode func(string, *T) error, text string) (err error) {
 	return decode(text, new(T))
 }
 
-func validateValue[T any](text string) error { return validate(decodeValue[T], text) }
+func validateValue[T any](text string) error { return validate(decodeReceived[T], text) }
 
 func (d *declarations) addRequest(o *requestOptions) error {
 	d.mu.Lock()
