@@ -72,7 +72,11 @@ func (s *State) refuseByChildren(e *execution, left *int, selected func(*task) b
 		c, ok := s.resumableChild(e, t)
 		switch {
 		case s.lostChild(e, t):
-			return refuse(lostChildReason(t))
+			rej := refuse(lostChildReason(t))
+			if s.since(Interaction) { // the node loads the child if it has just been archived
+				rej.Exec = t.child
+			}
+			return rej
 		case !ok, c.status == Completed:
 		case !c.status.Terminal():
 			if c.canceling() {

@@ -20,9 +20,13 @@ func (s *State) refuseUndoneFunction(e *execution, byParent bool) *Rejection {
 	if e.failedCompensations() > 0 && len(s.undoTasks(e)) > 0 {
 		return undoneRejection(e, "retry")
 	}
+	warning := ""
+	if s.since(Interaction) {
+		warning = "; both repeat all later calls with new idempotency keys"
+	}
 	refuse := func(why ...string) *Rejection {
 		return reject(Conflict, "cannot retry execution ", e.id.String(), ": ", join(why...),
-			", so earlier steps may have been undone; rerun it from the first call that must run again, or restart it")
+			", so earlier steps may have been undone; rerun it from the first call that must run again, or restart it", warning)
 	}
 	if e.function.interrupted && (!byParent || s.actedOnCancellation(e)) {
 		return refuse("it was canceled")
@@ -167,7 +171,7 @@ func (s *State) reopenInFunction(r *run, t *task) {
 		r.e.ended = false
 		s.attemptAgain(r, t)
 		s.callAgain(r)
-	case failedYet(t), (x.failedBy(t) || s.unhandledChild(r.e, t)) && r.e.revival.mode != reviveRerun:
+	case failedYet(t), (x.failedBy(t) || s.unhandledChild(r.e, t)) && r.e.revival.mode != reviveRerun, x.unhandledAfter(r.e.revival.call, t):
 		s.attemptAgain(r, t)
 	}
 }

@@ -46,3 +46,9 @@ func (x *functionState) failedBy(t *task) bool {
 	_, listed := slices.BinarySearch(x.unhandled, t.id.Serial)
 	return listed || t.id.Serial == x.cause
 }
+
+// unhandledAfter reports whether t is an unhandled failure that followed the call of a rerun. It would fail the
+// function again, and each further rerun would repeat the later calls.
+func (x *functionState) unhandledAfter(rerun *callRerun, t *task) bool {
+	return rerun != nil && len(x.unhandled) > 0 && t.entry > rerun.entry && x.failedBy(t)
+}

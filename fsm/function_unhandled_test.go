@@ -1,6 +1,10 @@
 package fsm
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/def"
+)
 
 func TestOneRetryRepeatsExactlyTheUnhandledCalls(t *testing.T) {
 	f := newProtocol2Run(t)
@@ -15,5 +19,28 @@ func TestOneRetryRepeatsExactlyTheUnhandledCalls(t *testing.T) {
 	f.wantCalls("earlier failed 1", "cause open", "other open", "handled failed 4", "ok completed 5")
 	if got := f.mustPoll("other"); got.Key.String() != steps[2].Key {
 		t.Errorf("got the key %s, want %s", got.Key, steps[2].Key)
+	}
+}
+
+func TestOneRerunRepeatsTheLaterUnhandledCalls(t *testing.T) {
+	f := newProtocol2Run(t)
+	steps := f.record(localStep("cause"), localStep("other"))
+	for _, step := range steps {
+		f.failStep(step, true)
+	}
+	f.report(AdvanceFunction{Then: ThenFail, Cause: "cause", Unhandled: []string{"other"}})
+	f.must(&RerunExecution{Exec: f.id, Task: TaskID{Exec: f.id, Serial: steps[0].ID}})
+	f.wantCalls("other open")
+}
+
+func TestRetryNamesTheChildThatMustBeLoaded(t *testing.T) {
+	f := newProtocol2Run(t)
+	f.record(callNamed(def.CallChild, "f"))
+	child := f.leaseChild()
+	child.then(ThenFail)
+	f.report(AdvanceFunction{Then: ThenFail, Cause: "f"})
+	f.archiveAndLoad()
+	if rej := f.do(&RetryExecution{Exec: f.id}).Rejection; rej == nil || rej.Exec != child.id {
+		t.Errorf("got %+v, want a rejection that names %s", rej, child.id)
 	}
 }

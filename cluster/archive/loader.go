@@ -40,7 +40,7 @@ func NewLoader(a *Archive) *Loader {
 // Step returns the pipeline step that lets callers treat archived executions like those in State.
 func (l *Loader) Step() pipeline.Step {
 	return pipeline.Step{
-		Prepare: l.prepare, Handles: needsArchive, Recover: l.provide, MaxRetries: maxTries, Finish: l.retryArchived, Go: l.inBackground,
+		Prepare: l.prepare, Handles: mayRecover, Recover: l.provide, MaxRetries: maxTries, Finish: l.retryArchived, Go: l.inBackground,
 	}
 }
 
@@ -104,13 +104,21 @@ func needsArchive(rej *fsm.Rejection) bool {
 	return rej != nil && (rej.Code == fsm.Unsearched || rej.Code == fsm.NotFound && !rej.Exec.IsZero())
 }
 
+// mayRecover also includes the conflict of a retry whose child was archived after prepare.
+func mayRecover(rej *fsm.Rejection) bool {
+	return needsArchive(rej) || rej != nil && rej.Code == fsm.Conflict && !rej.Exec.IsZero()
+}
+
 // provide looks up or loads the data that a rejected command needs. It returns nil if a retry cannot succeed.
 func (l *Loader) provide(ctx context.Context, c *fsm.Command, rejected fsm.Outcome) (*fsm.Command, error) {
+	rej := rejected.Result.Rejection
+	if rej.Code == fsm.Conflict && len(revives(c.Body)) == 0 {
+		return nil, nil
+	}
 	// The leader may have responded before this node applied the entry that caused the rejection.
 	if _, err := l.node.At(ctx, rejected.Position.Index); err != nil {
 		return nil, err
 	}
-	rej := rejected.Result.Rejection
 	if rej.Exec.IsZero() {
 		return l.withKeyEvidence(ctx, c, true)
 	}

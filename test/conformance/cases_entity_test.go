@@ -163,14 +163,12 @@ func caseEntityCompensationAfterCancel(r *run) {
 	}
 }
 
-// The retry of an archived parent makes a new call of a failed method, which reads the current state.
+// The retry of a parent makes a new call of a failed method, which reads the current state.
 func caseEntityRetryOfParent(r *run) {
 	r.reply("a []", declined)
 	x := r.start(`["method","Account","$TEST",{},["append",["step","a",["field","items"]]]]`)
 	x.expectOutcome("FAILED *")
 	r.change("", `["append",1]`).expectResult(1)
-	x.child("Account.change").awaitArchived()
-	x.awaitArchived()
 	check(r, x.Retry(r.ctx))
 	x.expectResult(2)
 	r.expectItems("", "[1,[1]]")
