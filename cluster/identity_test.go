@@ -202,7 +202,7 @@ func TestLeaseReachesTheNodeOfItsWorkerWhole(t *testing.T) {
 	if got := readWithEntity(r); r.Err != nil || len(r.Rest) != 0 || !cmp.Equal(got, l) {
 		t.Errorf("%s (%v)", cmp.Diff(l, got), r.Err)
 	}
-	l.Checkpoint, l.RequestContext = nil, ""
+	l.Checkpoint, l.RequestContext, l.EntityState = nil, "", nil
 	w = &wire.Writer{}
 	writeIdentified(w, &l)
 	r = &wire.Reader{Rest: w.Buf}

@@ -153,7 +153,7 @@ func (e *End) Size() int { return e.output.size() }
 // or may be in a file.
 func (s *State) noteEnd(e *execution) {
 	if e.endIndex == s.index && e.status.Terminal() && !e.gone && e.output.kind <= dataRaw && e.output.size() <= largePayload {
-		s.out.Ends = append(s.out.Ends, End{Exec: e.id, Status: e.status, Reason: e.reason, output: e.output, masked: s.planOf(e).Masked})
+		s.out.Ends = append(s.out.Ends, End{Exec: e.id, Status: e.status, Reason: e.reason, output: e.output, masked: s.maskedFields(e)})
 	}
 }
 

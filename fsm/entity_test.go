@@ -310,7 +310,10 @@ func TestEntityStateIsMaskedAndOutlivesItsCalls(t *testing.T) {
 	w.must(setEntity("a", state))
 	wantRejected(t, w.do(setEntity("a", `{"cards": [{"pin" : "***"}]}`)), Malformed, `"pin"`)
 	id := w.enqueue("a")
-	w.next(state).commitState("")
+	w.next(state).report(AdvanceFunction{Then: ThenReturn, Payload: []byte(state)})
+	if got := w.execution(id).Output; string(got) != masked {
+		t.Errorf("got the result %s, want %s", got, masked)
+	}
 	reader := w.must(&StartExecution{Definition: []byte(workflow("reader",
 		`{"name":"g","taskReferenceName":"g","type":"GET_WORKFLOW","inputParameters":{"includeTasks":true,"id":"`+id.String()+`"}}`))}).Exec
 	if got := w.execution(reader).Output; !strings.Contains(string(got), masked) {

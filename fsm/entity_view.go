@@ -104,21 +104,16 @@ func (v View) entityCall(e *execution) *EntityCallInfo {
 	return &EntityCallInfo{Exec: e.id, Method: method, Created: e.created}
 }
 
-// maskedOutput masks the output of a task. The record of an entity's state also hides the fields of the other methods.
-func (v View) maskedOutput(e *execution, t *task, output []byte) []byte {
-	if e.method == nil || t.ref != def.EntityRef {
-		return v.masked(e, output)
-	}
-	return maskedBy(output, v.s().stateMasks(e))
-}
-
-// stateMasks returns the masked fields of an execution. For a method, it includes those of the whole entity type.
-func (s *State) stateMasks(e *execution) []string {
+// maskedFields returns the masked fields of an execution. For a method, it includes those of the whole entity type.
+func (s *State) maskedFields(e *execution) []string {
 	p := s.planOf(e)
-	if e.method == nil {
-		return p.Masked
+	switch {
+	case e.method != nil:
+		return slices.Concat(p.Masked, e.method.masked, s.entityMasks(p.Entity))
+	case p.Entity != "": // the call is delayed
+		return slices.Concat(p.Masked, s.entityMasks(p.Entity))
 	}
-	return slices.Concat(p.Masked, e.method.masked, s.entityMasks(p.Entity))
+	return p.Masked
 }
 
 // exportedOutput returns the output of a task for another execution, such as a failure workflow.
@@ -126,7 +121,7 @@ func (s *State) exportedOutput(e *execution, t *task) Data {
 	if e.method == nil || t.ref != def.EntityRef {
 		return t.output
 	}
-	return raw(maskedBy(t.output.bytes(), s.stateMasks(e)))
+	return raw(maskedBy(t.output.bytes(), s.maskedFields(e)))
 }
 
 // calledEntity returns the entity type and key of a method's execution as readers see them, or empty strings.
@@ -136,7 +131,7 @@ func (s *State) calledEntity(e *execution) (entityType, key string) {
 	} else if s.isMethod(e) && e.options().delayed {
 		key = s.keyScope(s.planOf(e), e.input.bytes())
 	}
-	if key != "" && slices.Contains(s.stateMasks(e), def.EntityKeyField) {
+	if key != "" && slices.Contains(s.maskedFields(e), def.EntityKeyField) {
 		key = "***"
 	}
 	return s.planOf(e).Entity, key

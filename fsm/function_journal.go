@@ -187,7 +187,7 @@ func (v View) Calls(q CallQuery) (CallPage, *Rejection) {
 		}
 		c := s.recordedCall(e, f, t)
 		if q.Masked && c.Output != nil {
-			c.Output = v.maskedOutput(e, t, c.Output)
+			c.Output = v.masked(e, c.Output)
 		}
 		page.Calls = append(page.Calls, c)
 	}

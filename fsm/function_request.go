@@ -189,7 +189,7 @@ func (s *State) requestOverflow(target *execution, name string, size int) string
 }
 
 // refuseRequestStart rejects a request before it has an execution, so that its idempotency key stays unused. A client
-// learns of a malformed input, and a client or a step learns of a full inbox.
+// learns of a malformed input, and a client or a step learns of a full inbox or a rejected start.
 func (s *State) refuseRequestStart(p *def.Plan, c *StartExecution, byClient, byStep bool) *Rejection {
 	if p.RequestTo == "" || !byClient && !byStep {
 		return nil
@@ -198,12 +198,28 @@ func (s *State) refuseRequestStart(p *def.Plan, c *StartExecution, byClient, byS
 	if rej != nil && byClient {
 		return rej
 	}
-	if target, ok := s.addressedExecution(p, &in); rej == nil && ok && !target.status.Terminal() {
-		if why := s.requestOverflow(target, p.RequestName(), len(in.body)); why != "" {
-			return &Rejection{Code: Exhausted, Message: why, RetryAfter: retryFullInbox}
-		}
+	why := ""
+	switch target, ok := s.addressedExecution(p, &in); {
+	case rej != nil:
+	case ok && !target.status.Terminal():
+		why = s.requestOverflow(target, p.RequestName(), len(in.body))
+	case in.start != nil:
+		why = s.targetRefusal(p, c, &in)
 	}
-	return nil
+	if why == "" {
+		return nil
+	}
+	return &Rejection{Code: Exhausted, Message: why, RetryAfter: retryFullInbox}
+}
+
+// targetRefusal returns the reason why a limit would reject the execution that a request starts, or "".
+func (s *State) targetRefusal(p *def.Plan, c *StartExecution, in *requestInput) string {
+	d, ok := s.lookup(p.RequestTo, 0)
+	if !ok {
+		return ""
+	}
+	function, _ := s.plans.Get(d.plan)
+	return s.refusedByQuota(function, &execution{input: raw(in.start), corr: c.Correlation, createdBy: c.CreatedBy, idempotencyKey: in.key, priority: int8(c.Priority)})
 }
 
 // deliverRequest delivers a request whose step has begun, unless that is done. No run may be active. A start calls it

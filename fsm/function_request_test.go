@@ -319,3 +319,16 @@ func TestRetryDoesNotRepeatAStepWhoseFailureWasReportedToTheSender(t *testing.T)
 	c.report(AdvanceFunction{Calls: rejection, Then: ThenFail, Cause: "pay"})
 	wantRejected(t, c.do(&RetryExecution{Exec: c.id}), Conflict, `after "pay" had failed`)
 }
+
+func TestRequestKeepsItsKeyIfAPolicyRejectsItsStart(t *testing.T) {
+	w := newTwin(t)
+	w.must(registerCart())
+	policyRig{w}.policy(`"workflows":["cart"],"concurrency":1,"onLimit":"REJECT"`)
+	holder := w.must(&StartExecution{Name: "cart"}).Exec
+	request := &StartExecution{Name: "cart.add", Key: "click", Input: []byte(`{"key":"new","start":{}}`)}
+	wantRejected(t, w.do(request), Exhausted, "concurrency limit")
+	w.must(&TerminateExecution{Exec: holder})
+	if x := w.execution(w.must(request).Exec); x.Status != Running {
+		t.Errorf("got %v (%s), want RUNNING", x.Status, x.Reason)
+	}
+}

@@ -27,7 +27,7 @@ func (s *State) getWorkflow(r *run, t *task) {
 		s.failInline(r, t, TaskStatusFailedTerminal, join("Workflow ", id.String(), " is larger than the output of a task may be"))
 		return
 	}
-	s.completeInline(r, t, expr.Mask(s.read(out), s.stateMasks(e))) // it is a read like others
+	s.completeInline(r, t, expr.Mask(s.read(out), s.maskedFields(e))) // it is a read like others
 }
 
 // shownWorkflow is an execution as a step reads it.

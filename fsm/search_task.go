@@ -49,7 +49,7 @@ func (v View) SearchTasks(q Query) (TaskPage, error) {
 		t := v.s().taskAt(e, at.Serial)
 		found := TaskHit{TaskInfo: v.brief(e, t), Definition: v.s().planOf(e).Name, Correlation: e.corr, Priority: int32(e.priority)}
 		if q.Payloads {
-			found.Input, found.Output = v.masked(e, v.s().shownJSON(e, t)), v.maskedOutput(e, t, v.s().render(e, t.output))
+			found.Input, found.Output = v.masked(e, v.s().shownJSON(e, t)), v.masked(e, v.s().render(e, t.output))
 		}
 		page.Items = append(page.Items, found)
 	}

@@ -154,7 +154,7 @@ func (x taskSubject) fact(f search.Field) search.Value {
 	case search.Input:
 		return search.Value{Text: string(x.v.masked(x.e, x.v.s().fullInput(x.e.id, t.input).bytes())), JSON: true}
 	case search.Output:
-		return search.Value{Text: string(x.v.maskedOutput(x.e, t, x.v.s().render(x.e, t.output))), JSON: true}
+		return search.Value{Text: string(x.v.masked(x.e, x.v.s().render(x.e, t.output))), JSON: true}
 	case search.Domain:
 		if q, ok := x.v.s().queues.Get(t.queue); ok {
 			if domain, _, has := strings.Cut(string(q.name), ":"); has {

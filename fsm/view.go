@@ -101,7 +101,7 @@ func (v View) Execution(id ExecID) (ExecutionInfo, bool) {
 // masked is a payload as readers see it: in one spelling, also what version 1 has kept in
 // another, and without the values that the definition hides.
 func (v View) masked(e *execution, payload []byte) []byte {
-	return maskedBy(payload, v.s().planOf(e).Masked)
+	return maskedBy(payload, v.s().maskedFields(e))
 }
 
 func maskedBy(payload []byte, names []string) []byte {
@@ -238,7 +238,7 @@ func (v View) HeldElsewhere(node NodeID, boot uint32) iter.Seq[Leased] {
 
 func (v View) info(e *execution, t *task) TaskInfo {
 	i := v.brief(e, t)
-	i.Input, i.Output = v.masked(e, v.s().shownJSON(e, t)), v.maskedOutput(e, t, v.s().render(e, t.output))
+	i.Input, i.Output = v.masked(e, v.s().shownJSON(e, t)), v.masked(e, v.s().render(e, t.output))
 	if checkpoint := t.progress().checkpoint.given(); checkpoint != nil {
 		i.Checkpoint = v.masked(e, checkpoint)
 	}

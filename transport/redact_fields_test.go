@@ -15,11 +15,13 @@ import (
 // call cannot.
 var callReferences = map[string]bool{
 	"advance.calls.replaces": true, "advance.drops": true, "advance.interrupts": true, "advance.notes.ref": true, "advance.fail.cause": true,
+	"advance.fail.unhandled": true,
 }
 
 // refusedFields are the fields in which a secret makes the report invalid.
 var refusedFields = map[string]bool{
 	"task_id": true, "advance.done.task_id": true, "advance.calls.ref": true, "advance.calls.name": true, "advance.calls.compensated_by": true,
+	"advance.calls.key": true, "advance.calls.domain": true, "advance.calls.request": true,
 }
 
 // visitTextFields calls visit for every string and bytes field below a message type, with a function that sets the field to secretData.

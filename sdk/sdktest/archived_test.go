@@ -88,6 +88,7 @@ TaskService/Complete {"taskId":"TASK","lease":"LEASE","requestId":"complete-KEY"
 TaskService/Fail {"taskId":"TASK","lease":"LEASE"}
 TaskService/AppendChunks {"taskId":"TASK","lease":"LEASE","number":1,"chunks":["1"]}
 TaskService/Checkpoint {"taskId":"TASK","lease":"LEASE","number":1}
+TaskService/IssueCallback {"taskId":"TASK","lease":"LEASE","ref":"callback","id":"handle"}
 TaskService/AppendLogs {"taskId":"TASK","lines":[{"text":"late"}]}
 TaskService/Extend {"taskId":"TASK","lease":"LEASE"}
 TaskService/Update {"taskId":"TASK","status":"COMPLETED"}
