@@ -206,7 +206,7 @@ func decodeMethodInput[In any](run *entityRun, input string, in *In) error {
 		run.key = string(key) // The server also accepts an integer.
 	}
 	delete(members, entityKeyField)
-	err := validate(func(text string, _ *In) error { return decodeReceived(text, in) }, members.String())
+	err := validate(func(text string, _ *In) error { return decodeInput(text, in) }, members.String())
 	switch {
 	case err == nil:
 		return nil

@@ -57,7 +57,7 @@ func Dropped(steps ...string) FunctionOption {
 func NewFunction[In, Out any](name string, f func(*Context, In) (Out, error), opts ...FunctionOption) *Function[In, Out] {
 	code := &functionCode{name: name, version: 1, location: declarationLocation(), run: func(c *Context, input string) (string, error) {
 		var in In
-		if err := decodeReceived(input, &in); err != nil {
+		if err := decodeInput(input, &in); err != nil {
 			return "", &payloadError{err: fmt.Errorf("input: %w", err), input: true}
 		}
 		return encodeOutput(f(c, in))
