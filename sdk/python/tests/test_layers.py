@@ -17,6 +17,7 @@ LAYERS = [
     "_values",
     "_payload",
     "_envelope _error_report",
+    "_trigger_metadata",
     "_replay _sealed _transport _triggers",
     "_client _set_order",
     "_targets",

@@ -15,6 +15,7 @@ from pawl._payload import Decoder, Signature, decoder_of, digest, to_json
 from pawl._replay.branches import Branch
 from pawl._replay.records import MESSAGE_WAITS, VALUE, Call, Record
 from pawl._replay.validation import decode_message
+from pawl._trigger_metadata import select_input
 from pawl._values.defects import has_custom_code
 from pawl._values.shape import Field, Path, Shape, class_name, is_record
 from pawl._values.tags import TAGS_KEY, pointer
@@ -24,6 +25,7 @@ _CONSTANT_FACTORIES = (None, list, dict, set, frozenset, tuple, str, int, float,
 
 def decode_input(branch: Branch, signature: Signature, text: str) -> dict[str, Any]:
     """Returns the arguments of a function."""
+    text = select_input(signature, text)
     arguments = signature.arguments(text)
     pin_defaults(branch, "$input", signature.input, text, arguments)
     return arguments

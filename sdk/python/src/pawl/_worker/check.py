@@ -13,6 +13,7 @@ from pawl._replay.foreign_threads import watch_threads
 from pawl._replay.invocation import BLOCK_SECONDS, BLOCKED, Code, Invocation, silence_replays
 from pawl._replay.matcher import Declares
 from pawl._targets import declares
+from pawl._trigger_metadata import select_input
 from pawl._worker.registration import Declaration, collect, expand
 from pawl.api.v1.execution_pb2 import GetExecutionRequest
 from pawl.api.v1.function_pb2 import ListCallsRequest
@@ -96,7 +97,7 @@ def _replay(client: Client, code: Code, id: str, known_names: Declares) -> tuple
 
 def _input_problem(method: Code, input: str) -> str:
     try:
-        method.signature.arguments(split_key(input)[0])
+        method.signature.arguments(select_input(method.signature, split_key(input)[0]))
     except Exception as error:  # A validator may raise anything.
         return f"the function fails: BadRequest: input: {message_of(error)}"
     return ""

@@ -1,0 +1,29 @@
+"""Handles the members that schedules and event handlers add to an input. See docs/protocol.md."""
+
+from pawl._envelope import join_object, split_object
+from pawl._errors import PayloadError
+from pawl._payload import Signature
+
+_NAMES = (
+    "_startedByScheduler",
+    "_scheduledTime",
+    "_executedTime",
+    "_executionId",
+    "_schedulerCron",
+    "conductor.event.messageId",
+    "conductor.event.name",
+)
+
+
+def select_input(signature: Signature, text: str) -> str:
+    """Returns the input to decode. It omits the metadata if that would prevent unwrapping or fail validation."""
+    if not any(name in text for name in _NAMES):
+        return text
+    stripped = join_object({name: value for name, value in split_object(text).items() if name not in _NAMES})
+    try:
+        if signature.arguments(text):
+            return text
+    except PayloadError:
+        return stripped
+    # No parameter has received a value, but an optional parameter may accept a wrapped one.
+    return stripped
