@@ -24,13 +24,14 @@ import {
 } from './gen/function_pb.js'
 import type { Ending } from './work-stream/messages.js'
 import type { Logger } from './log.js'
-import { decode, encode } from './payload.js'
+import { chain, decode, encode } from './payload.js'
 import { scope } from './replay/branch.js'
 import { type CallRecord, isWait } from './replay/journal.js'
 import { type FaultKind, Machine, type MachineConfig } from './replay/machine.js'
 import { entityRef } from './replay/records.js'
 import type { Spec } from './spec.js'
 import { type TraceContext, withTrace } from './tracing.js'
+import { selectInput } from './trigger-metadata.js'
 
 /** The recorded state of an execution. */
 export interface History {
@@ -116,7 +117,8 @@ export class Activation extends Machine {
   private async execute(text: string, state: string | undefined): Promise<Ending | undefined> {
     let input, result
     try {
-      input = decodeRecorded(this, inputSource, text, this.target.input)
+      const format = this.target.input
+      input = chain(selectInput(text, format), (selected) => decodeRecorded(this, inputSource, selected, format))
       if (input instanceof Promise) input = await input
     } catch (error) {
       // With records, the input has fitted before, so the new code is wrong.

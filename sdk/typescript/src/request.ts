@@ -186,6 +186,7 @@ function received(run: Activation, { ref, name, request = '' }: CallRecord, valu
   const answer = (rejects: boolean, toInput: () => string) => {
     if (answered) return run.stall(`the request ${ref} has already been answered; call reply or reject only once`)
     answered = true
+    run.acceptance.noteAnswer(ref)
     try {
       const call = newCall(CallKind.REPLY, replyPrefix + name, toInput(), replyDigest(request, rejects))
       void run.call({ ...call, request, rejects }, { exact: true })

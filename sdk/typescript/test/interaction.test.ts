@@ -261,3 +261,54 @@ test('invalid declarations and call options are refused with a fix', () => {
   ]
   for (const [declare, message] of cases) assert.throws(declare, message)
 })
+
+test('a request is not rejected while another unanswered request could be the cause', async (t) => {
+  const put = pawl.request<{ name: string }, null>('pair', 'put', { starts: true })
+  const pair = pawl.fn('pair', async () => {
+    const requests = [await put.wait(), await put.wait()]
+    for (const request of requests) request.reply(null)
+    return requests.map(({ value }) => value.name.trim())
+  })
+  const { stalls, hooks } = expectingStalls()
+  const logger = recorder()
+  work(t, { serve: [pair], hooks, logger })
+  const target = put.to({ key: 'a', start: null })
+  await target.start({} as never)
+  await target.start({ name: 'a' })
+  await until(() => stalls.length || logger.lines.length)
+  assert.doesNotMatch(logger.lines.join(), /rejects the request/)
+  const execution = await pair.find('a')
+  await until(async () => (await execution.get()).stalled)
+  await execution.terminate()
+})
+
+test('trigger metadata does not change an argument, and stays readable', async (t) => {
+  const schedule = {
+    _startedByScheduler: 's',
+    _scheduledTime: 1,
+    _executedTime: 2,
+    _executionId: 'e',
+    _schedulerCron: 'c',
+  }
+  const metadata = { ...schedule, 'conductor.event.messageId': 'm', 'conductor.event.name': 'e' }
+  const cases: [pawl.Schema | undefined, object, unknown][] = [
+    [undefined, { result: 5 }, 5],
+    [z.coerce.string(), { result: 5 }, '5'],
+    [z.strictObject({ n: z.number() }), { n: 5 }, { n: 5 }],
+    [z.strictObject({}).refine(async () => true), {}, {}],
+    [undefined, { n: 5 }, { n: 5, ...metadata }],
+    [
+      z.object({ result: z.number(), _scheduledTime: z.number().optional() }),
+      { result: 5 },
+      { result: 5, _scheduledTime: 1 },
+    ],
+  ]
+  for (const [i, [input, members, want]] of cases.entries()) {
+    const options = { input } as { input: z.ZodUnknown }
+    const fn = pawl.fn(`triggered${i}`, options, async (value) => [value])
+    const entity = pawl.entity(`Triggered${i}`, {}, { echo: pawl.method(options, (_, value) => [value]) })
+    work(t, { serve: [fn, entity] })
+    assert.deepEqual(await fn.run({ ...members, ...metadata }), [want])
+    assert.deepEqual(await entity('a').echo.run({ ...members, ...metadata }), [want])
+  }
+})

@@ -6,8 +6,11 @@ import type { Machine } from './machine.js'
 
 /** Accepts or rejects the payloads of requests and callbacks that no worker has validated yet. */
 export class Acceptance {
-  /** Set while the most recently delivered result is a new request without a schema. */
+  /** Set while the most recently delivered result is a new request without a schema, and no other request is unanswered. */
   private unchecked: { slot: Call; note: Note; read: boolean } | undefined
+  /** The reference names of the requests that the code has read and not answered. */
+  private readonly unanswered = new Set<string>()
+  private readonly seen = new WeakSet<Call>()
 
   constructor(private readonly machine: Machine) {}
 
@@ -20,7 +23,7 @@ export class Acceptance {
     // The HTTP request of a callback waits for the note.
     if (kind === CallKind.CALLBACK) this.machine.outbox.sendNote(note)
     else this.machine.outbox.notes.push(note)
-    if (slot.options.unchecked) this.unchecked = { slot, note, read: false }
+    if (slot.options.unchecked && this.unanswered.size === 0) this.unchecked = { slot, note, read: false }
   }
 
   /** Rejects a payload that the code has not seen, and reopens the wait. */
@@ -32,12 +35,21 @@ export class Acceptance {
   }
 
   noteRead(slot: Call): void {
+    if (slot.record.kind !== CallKind.REQUEST || this.seen.has(slot)) return
+    this.seen.add(slot)
+    this.unanswered.add(slot.record.ref)
     if (this.unchecked?.slot === slot) this.unchecked.read = true
+    else this.unchecked = undefined // Either request could cause the next error.
+  }
+
+  noteAnswer(ref: string): void {
+    this.unanswered.delete(ref)
   }
 
   /**
    * Rejects a request without a schema that the code has just read, and ends the run. The function is then replayed
-   * without the request. It returns false if there is no such request, or if a report has already accepted it.
+   * without the request. It returns false if there is no such request, if a report has already accepted it, or if
+   * another unanswered request could have caused the error.
    */
   rollBack(reason: string, error: unknown): boolean {
     const { machine, unchecked } = this
