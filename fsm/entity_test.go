@@ -70,7 +70,7 @@ func (w entityRig) hold(key string) protocol2Run {
 
 func (w entityRig) wantBlocked(id ExecID, why string) {
 	w.t.Helper()
-	policyRig{w.twin}.wantWhy(id, WhyEntity, why)
+	policyRig(w).wantWhy(id, WhyEntity, why)
 }
 
 func (w entityRig) wantState(key, want string) EntityInfo {

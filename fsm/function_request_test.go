@@ -314,7 +314,7 @@ func TestRetryDoesNotRepeatAStepWhoseFailureWasReportedToTheSender(t *testing.T)
 	c.receive("add")
 	rejection := replyTo(c.send(1), `{"error":{"type":"Declined","message":"no"}}`)
 	rejection[0].Rejects = true
-	c.report(AdvanceFunction{Calls: []Call{callNamed(def.CallStep, "pay")}})
+	c.report(AdvanceFunction{Calls: []Call{{Kind: def.CallStep, Ref: "pay", Name: "pay"}}})
 	c.failLease(c.mustPoll("pay"), true)
 	c.report(AdvanceFunction{Calls: rejection, Then: ThenFail, Cause: "pay"})
 	wantRejected(t, c.do(&RetryExecution{Exec: c.id}), Conflict, `after "pay" had failed`)
