@@ -61,9 +61,13 @@ func (c *chaos) quotaDefinition() Body {
 // stands above, and what had begun before a definition lowered the limit.
 func (c *chaos) checkQuotas(e *Entry, events []Event) {
 	before, held := c.holders, map[limitKey][]ExecID{}
+	lenders := c.lenders
+	c.lenders = map[ExecID]ExecID{}
 	for k, id := range c.a.parked.All() {
 		if x, _ := c.a.executions.Get(id); k.holds && x.ownsPermit() {
 			held[k.limit] = append(held[k.limit], id)
+		} else if x.quotaState == quotaHolds && x.borrows() {
+			c.lenders[id] = x.linked().permit.lender
 		}
 	}
 	c.holders = held
@@ -89,6 +93,8 @@ func (c *chaos) checkQuotas(e *Entry, events []Event) {
 		for _, id := range ids {
 			if x, _ := c.a.executions.Get(id); revived[id] || c.a.since(uniformAdmission) && x.neverQueues() && !slices.Contains(before[name], id) {
 				again++
+			} else if lender, borrowed := lenders[id]; borrowed && !slices.Contains(ids, lender) {
+				continue // it has inherited the permit of its lender
 			} else if !slices.Contains(before[name], id) {
 				begun++
 			}

@@ -67,6 +67,7 @@ type chaos struct {
 	rates    map[string][]Millis
 	swept    bool                  // the sweep over open work ran before the entry at hand
 	holders  map[limitKey][]ExecID // by quota, after the entry before
+	lenders  map[ExecID]ExecID     // of the running borrowers, after the previous entry
 	handled  int                   // records of what handlers did, likewise
 	past     *outside
 	// functionShare is the percentage of commands that concern functions.
