@@ -70,7 +70,7 @@ func (w entityRig) hold(key string) protocol2Run {
 
 func (w entityRig) wantBlocked(id ExecID, why string) {
 	w.t.Helper()
-	policyRig{w.twin}.wantWhy(id, WhyEntity, why)
+	policyRig(w).wantWhy(id, WhyEntity, why)
 }
 
 func (w entityRig) wantState(key, want string) EntityInfo {
@@ -223,6 +223,27 @@ func TestEntityCallIsReplacedByTheRetryOfItsParent(t *testing.T) {
 	}
 }
 
+func TestRetryDoesNotRepeatAnUncertainStepOfAMethod(t *testing.T) {
+	w := newEntityRig(newTwin(t))
+	parent := protocol2Run{w.startFunction("f")}
+	parent.record(entityChild("a"))
+	f := w.next(`{}`)
+	f.record(localStep("pay"))
+	w.must(&TerminateExecution{Exec: f.id})
+	parent.report(AdvanceFunction{Then: ThenFail, Cause: "a"})
+	wantRejected(t, w.do(&RetryExecution{Exec: parent.id}), Conflict, "may have had effects")
+}
+
+func TestCompensationThatNeedsItsOwnLockFailsAtOnce(t *testing.T) {
+	w := newEntityRig(newTwin(t))
+	f := w.hold("a")
+	f.then(ThenFail, Call{Kind: def.CallCompensation, Ref: "undo", Name: "E.m", Child: true, Input: entityInput("a")})
+	if x := w.execution(f.id); x.Status != Failed || x.FailedCompensations != 1 {
+		t.Errorf("got %v with %d failed compensations, want FAILED with 1", x.Status, x.FailedCompensations)
+	}
+	w.hold("a")
+}
+
 func TestEntityCycleFailsItsLastCall(t *testing.T) {
 	for length := 1; length <= 3; length++ {
 		w := newEntityRig(newTwin(t))
@@ -289,7 +310,10 @@ func TestEntityStateIsMaskedAndOutlivesItsCalls(t *testing.T) {
 	w.must(setEntity("a", state))
 	wantRejected(t, w.do(setEntity("a", `{"cards": [{"pin" : "***"}]}`)), Malformed, `"pin"`)
 	id := w.enqueue("a")
-	w.next(state).commitState("")
+	w.next(state).report(AdvanceFunction{Then: ThenReturn, Payload: []byte(state)})
+	if got := w.execution(id).Output; string(got) != masked {
+		t.Errorf("got the result %s, want %s", got, masked)
+	}
 	reader := w.must(&StartExecution{Definition: []byte(workflow("reader",
 		`{"name":"g","taskReferenceName":"g","type":"GET_WORKFLOW","inputParameters":{"includeTasks":true,"id":"`+id.String()+`"}}`))}).Exec
 	if got := w.execution(reader).Output; !strings.Contains(string(got), masked) {

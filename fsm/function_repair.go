@@ -20,9 +20,13 @@ func (s *State) refuseUndoneFunction(e *execution, byParent bool) *Rejection {
 	if e.failedCompensations() > 0 && len(s.undoTasks(e)) > 0 {
 		return undoneRejection(e, "retry")
 	}
+	warning := ""
+	if s.since(Interaction) {
+		warning = "; both repeat all later calls with new idempotency keys"
+	}
 	refuse := func(why ...string) *Rejection {
 		return reject(Conflict, "cannot retry execution ", e.id.String(), ": ", join(why...),
-			", so earlier steps may have been undone; rerun it from the first call that must run again, or restart it")
+			", so earlier steps may have been undone; rerun it from the first call that must run again, or restart it", warning)
 	}
 	if e.function.interrupted && (!byParent || s.actedOnCancellation(e)) {
 		return refuse("it was canceled")
@@ -40,7 +44,7 @@ func (s *State) refuseUndoneFunction(e *execution, byParent bool) *Rejection {
 		case f.call.compensation:
 			return refuse("it called the compensation ", quote(f.call.name))
 		case f.call.unstarted:
-		case caused && f.call.kind.HasEffect() && f.call.after >= cause.entry:
+		case caused && (f.call.kind.HasEffect() || f.call.kind == def.CallReply) && f.call.after >= cause.entry:
 			return refuse("it called ", quote(f.call.name), " after ", quote(cause.ref), " had failed")
 		}
 	}
@@ -112,7 +116,7 @@ func (s *State) refuseByKeptChildren(e *execution, from *task) *Rejection {
 // hides everything.
 func (s *State) rerunFunctionAt(e *execution, t *task, rerun *RerunExecution) *execution {
 	if e.isFunctionTask(t) {
-		return s.beginAgain(e, reviveRestart)
+		return s.repeatFromStart(e)
 	}
 	f, x, input := s.callOf(t), s.newCallRerun(e, t, rerun.AsResult), rerun.TaskInput
 	if s.pendingCompensations(e) > 0 {
@@ -173,7 +177,7 @@ func (s *State) reopenInFunction(r *run, t *task) {
 		r.e.ended = false
 		s.attemptAgain(r, t)
 		s.callAgain(r)
-	case failedYet(t), (x.failedBy(t) || s.unhandledChild(r.e, t)) && r.e.revival.mode != reviveRerun:
+	case failedYet(t), (x.failedBy(t) || s.unhandledChild(r.e, t)) && r.e.revival.mode != reviveRerun, x.unhandledAfter(r.e.revival.call, t):
 		s.attemptAgain(r, t)
 	}
 }

@@ -101,7 +101,7 @@ func (v View) Execution(id ExecID) (ExecutionInfo, bool) {
 // masked is a payload as readers see it: in one spelling, also what version 1 has kept in
 // another, and without the values that the definition hides.
 func (v View) masked(e *execution, payload []byte) []byte {
-	return maskedBy(payload, v.s().planOf(e).Masked)
+	return maskedBy(payload, v.s().maskedFields(e))
 }
 
 func maskedBy(payload []byte, names []string) []byte {
@@ -113,7 +113,7 @@ func (v View) summary(e *execution) ExecutionInfo {
 	p := v.s().planOf(e)
 	i := ExecutionInfo{
 		ID: e.id, Definition: p.Name, Version: p.Version, Status: e.status, Reason: e.reason,
-		Created: e.created, Updated: e.updated, Ended: e.endTime, Correlation: e.corr, Priority: e.priority,
+		Created: e.created, Updated: e.updated, Ended: e.endTime, Correlation: e.corr, Priority: int32(e.priority),
 		CreatedBy: e.createdBy, Key: e.idempotencyKey, Parent: e.parent, Tasks: v.records(e), Jobs: int(e.jobs),
 		Source: p.Source, Domains: e.domains, Event: e.event, Revived: e.lastRetried, StartedBy: e.startedBy,
 		Function: e.function != nil, Canceling: e.canceled(), Compensating: e.compensating() || e.stopping(), Compensated: e.compensated(),
@@ -238,7 +238,7 @@ func (v View) HeldElsewhere(node NodeID, boot uint32) iter.Seq[Leased] {
 
 func (v View) info(e *execution, t *task) TaskInfo {
 	i := v.brief(e, t)
-	i.Input, i.Output = v.masked(e, v.s().shownJSON(e, t)), v.maskedOutput(e, t, v.s().render(e, t.output))
+	i.Input, i.Output = v.masked(e, v.s().shownJSON(e, t)), v.masked(e, v.s().render(e, t.output))
 	if checkpoint := t.progress().checkpoint.given(); checkpoint != nil {
 		i.Checkpoint = v.masked(e, checkpoint)
 	}

@@ -143,7 +143,12 @@ func (f *Future[T]) await() (value T, err error) {
 func decodeResult[T any](c *Context, f *replay.Future) (T, error) {
 	r := f.Result()
 	var value, zero T
-	err := decodeValue(r.Output, &value)
+	var err error
+	if r.Kind == apiv1.CallKind_CALL_KIND_SIGNAL {
+		err = decodeReceived(r.Output, &value)
+	} else {
+		err = decodeValue(r.Output, &value)
+	}
 	if err != nil {
 		c.noteDecodeError(r.Ref, err)
 	}
@@ -191,7 +196,8 @@ func spawn[T any](c *Context, f func(*Context) (T, error)) *Future[T] {
 // Each calls f for each item in parallel branches, and returns the results in the order of the items.
 // At most limit items run at once; 0 means no limit. After an error, Each starts no more items, waits
 // for those that are running, and returns the first error together with the results so far. If the function
-// returns that error, a retry of the execution repeats all failed items.
+// returns that error, a retry of the execution repeats all failed items. The retry is refused if another item has started
+// a step after the first failure, so make an item with several steps a child function.
 func Each[In, Out any](c *Context, items []In, limit int, f func(*Context, In) (Out, error)) ([]Out, error) {
 	if err := c.machine.Enter(); err != nil {
 		return nil, err
