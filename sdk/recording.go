@@ -23,8 +23,8 @@ var (
 // codesByStatus classifies the errors of a download, which are plain text.
 var codesByStatus = map[int]string{
 	http.StatusBadRequest: codeMalformed, http.StatusUnauthorized: codeUnauthenticated, http.StatusForbidden: codePermissionDenied,
-	http.StatusConflict: "busy", http.StatusTooManyRequests: "overloaded",
-	http.StatusBadGateway: "unavailable", http.StatusServiceUnavailable: "unavailable", http.StatusGatewayTimeout: "unavailable",
+	http.StatusTooManyRequests: "overloaded",
+	http.StatusBadGateway:      "unavailable", http.StatusServiceUnavailable: "unavailable", http.StatusGatewayTimeout: "unavailable",
 }
 
 // RecordOption configures Execution.Record.
