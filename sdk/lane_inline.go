@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk/internal/replay"
@@ -120,14 +121,15 @@ func (l *lane) replayClosure(ctx context.Context, j *job, page *apiv1.Journal) (
 			return nil, err
 		}
 	}
-	c := h.function.load(past, replay.Config{Declared: l.worker.declares}, slog.New(slog.DiscardHandler))
-	c.seed, c.now, c.readOnly = caller.ValueSeed, l.now, true
-	if !c.machine.IsOpen(t.Ref) { // The function has dropped the call since the dispatch.
-		c.unload()
-		l.dropStep(j)
+	if !slices.ContainsFunc(past.calls, func(r *apiv1.RecordedCall) bool { return r.Ref == t.Ref && r.Outcome == apiv1.RecordedCall_OPEN }) {
+		l.dropStep(j) // The function has dropped the call since the dispatch.
 		return nil, ErrLeaseLost
 	}
-	c.machine.Seek(t.Ref)
+	c := replayToCall(t.Ref, func() *Context {
+		c := h.function.load(past, replay.Config{Declared: l.worker.declares}, slog.New(slog.DiscardHandler))
+		c.seed, c.now, c.readOnly = caller.ValueSeed, l.now, true
+		return c
+	})
 	body, reason := c.machine.Closure(t.Ref)
 	if reason != "" {
 		c.unload()
@@ -135,6 +137,18 @@ func (l *lane) replayClosure(ctx context.Context, j *job, page *apiv1.Journal) (
 		return nil, &mismatchError{errors.New(shorten(reason))}
 	}
 	return &closure{body.(taskBody), c}, nil
+}
+
+// replayToCall returns a run that has stopped at the open call ref. After a rerun or a deployment, the verification may
+// need calls that follow later results. It then returns a complete replay, which is equivalent to a loaded function.
+func replayToCall(ref string, load func() *Context) *Context {
+	c := load()
+	if c.machine.Seek(ref); c.machine.FaultKind() == replay.CodeMismatch {
+		c.unload()
+		c = load()
+		c.machine.Repeat(c.machine.Known())
+	}
+	return c
 }
 
 // readCalls reads one page of a function's records under the lease of an inline step. Its error is the step's result.

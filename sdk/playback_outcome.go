@@ -102,7 +102,8 @@ func (p *playback) compareEnd(o *ReplayOutcome) {
 	switch {
 	case p.isUnfinished():
 	case e.Status == Completed && o.Status == ReplayCompleted:
-		difference = p.masked[""].difference("output", end.GetReturn().Output, string(e.Output))
+		result, masked := p.file.result()
+		difference = masked.difference("output", end.GetReturn().Output, result)
 	case e.Status != Completed && o.Status == ReplayFailed && hasError(e.Output):
 		actual, recorded := parseObject(end.GetFail().Output)["error"], parseObject(string(e.Output))["error"]
 		difference = p.masked[""].difference("output.error", string(actual), string(recorded))

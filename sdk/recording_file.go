@@ -40,6 +40,11 @@ type recording struct {
 		Ref, Path string
 		Serial    uint32
 	}
+	Attempts []struct {
+		Ref    string
+		Serial uint32
+		Output json.RawMessage
+	}
 	Children []recording
 }
 
@@ -93,6 +98,27 @@ func (r *recording) maskedPaths() map[string]pathSet {
 		paths[m.Ref][m.Path] = true
 	}
 	return paths
+}
+
+// result returns the result of a completed function, and its masked paths. The function's last attempt has the result
+// if the definition's outputParameters have changed the execution's output.
+func (r *recording) result() (string, pathSet) {
+	output, serial := r.Execution.Output, uint32(0)
+	for _, a := range slices.Backward(r.Attempts) {
+		if a.Ref == functionRef {
+			if a.Output != nil {
+				output, serial = a.Output, a.Serial
+			}
+			break
+		}
+	}
+	paths := pathSet{}
+	for _, m := range r.Masked {
+		if m.Serial == serial && (serial != 0 || m.Ref == "") {
+			paths[m.Path] = true
+		}
+	}
+	return string(output), paths
 }
 
 // record returns the call in the form that a worker reads from the cluster.

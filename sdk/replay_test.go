@@ -70,6 +70,7 @@ func TestReplayReportsDifferencesAndInvalidFiles(t *testing.T) {
 		{`{"order":9007199254740993,`, `{"order":9007199254740992,`, "a.tool has other arguments: input.order is 9007199254740993, but was 9007199254740992"},
 		{`,"id":"1"}`, `}`, `input.id is "1", but was missing`},
 		{`{"result":"shipped"}`, `{"result":"lost"}`, `output.result is "shipped", but was "lost"`},
+		{`"future":true`, `"attempts":[{"serial":1,"ref":"$function","output":{"result":"raw"}}]`, `but was "raw"`},
 		{`"status":"COMPLETED"`, `"status":"FAILED"`, "the status is completed, but was FAILED"},
 		{`"output":{"id":"1"`, `"output":{"text":"shipped"`, "does not make the recorded call a.tool"},
 		{`{"text":"shipped"}`, `{}`, "makes the new call a.model__3"},

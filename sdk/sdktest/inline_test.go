@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
@@ -43,7 +44,8 @@ func TestLoadedFunctionLendsItsClosureAndOutlivesIt(t *testing.T) {
 	running, release := make(chan struct{}), make(chan struct{})
 	ask := pawl.NewInlineStep[int32]("ask", pawl.RetryDelay(0, time.Second))
 	chat := pawl.NewFunction("chat", func(c *pawl.Context, _ struct{}) (int32, error) {
-		if runs.Add(1) == 1 {
+		number := runs.Add(1)
+		if number == 1 {
 			defer unloads.Add(1)
 		}
 		answer := ask.Go(c, nil, func(ctx context.Context) (int32, error) {
@@ -54,25 +56,29 @@ func TestLoadedFunctionLendsItsClosureAndOutlivesIt(t *testing.T) {
 			<-release
 			return unloads.Load(), nil
 		})
-		if _, err := pawl.WaitFor[int](c, "go"); err != nil {
-			return 0, err
+		for number == 1 {
+			pawl.Receive[int](c, "go").Must()
 		}
-		close(release)
+		if number == 2 {
+			close(release)
+		}
 		return answer.Get()
 	})
 	c := sdktest.Start(t, 1)
-	w := pawl.NewWorker(c.Client, pawl.WithKeepTime(time.Hour))
-	w.Add(chat, ask)
-	c.Work(w)
+	first, second := pawl.NewWorker(c.Client, pawl.WithKeepTime(time.Hour), pawl.WithDrainTimeout(testwait.Timeout)), pawl.NewWorker(c.Client)
+	first.Add(chat, ask)
+	second.Add(chat)
+	ctx, stop := context.WithCancel(t.Context())
+	stopped := make(chan error, 1)
+	go func() { stopped <- first.Run(ctx) }()
 	run := sdktest.Begin(c, chat, struct{}{})
 	<-running
 	same(t, fmt.Sprint(runs.Load()), "1")
-	// The pause ends the function's lease, so a second run releases the closure of the first.
-	if err := errors.Join(run.Pause(t.Context()), run.Signal(t.Context(), "go", 1), run.Resume(t.Context())); err != nil {
-		t.Fatal(err)
-	}
+	stop() // The worker gives up the function, but finishes the step.
+	c.Work(second)
+	testwait.Until(t, "the second run", func() bool { return runs.Load() > 1 || run.Signal(t.Context(), "go", 1) != nil })
 	same(t, outcome(run.Wait(t.Context())), "0")
-	same(t, fmt.Sprint(runs.Load(), unloads.Load()), "2 1")
+	same(t, fmt.Sprint(<-stopped, unloads.Load()), "<nil> 1")
 }
 
 func TestExploreCompensatesAnInlineStep(t *testing.T) {
