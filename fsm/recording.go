@@ -126,7 +126,7 @@ func (r *Recording) call(f *fragment) RecordingCall {
 	c := RecordingCall{Call: s.recordedCall(e, f, t), Key: f.call.options().key}
 	c.Output, c.Call.Output = r.payload(c.Call.Output), nil
 	if t.ref == def.EntityRef {
-		c.Output.names = s.stateMasks(e)
+		c.Output.names = s.maskedFields(e)
 	}
 	switch input := s.fullInput(e.id, t.input).bytes(); f.call.kind {
 	case def.CallStep, def.CallTask, def.CallChild, def.CallCompensation, def.CallSend:
