@@ -361,7 +361,7 @@ export interface OpenPolicyResponse { position?: string; }
 export interface ClosePolicyRequest { name?: string; key?: string; reason?: string; requestId?: string; }
 export interface ClosePolicyResponse { position?: string; }
 export type DefinitionKind = 'DEFINITION_KIND_UNSPECIFIED' | 'WORKFLOW' | 'TASK_TYPE' | 'POLICY'
-export interface Definition { name?: string; version?: number; created?: string; updated?: string; source?: string; }
+export interface Definition { name?: string; version?: number; created?: string; updated?: string; source?: string; toolName?: string; toolProblem?: string; }
 export interface TaskType { name?: string; created?: string; updated?: string; source?: string; revision?: number; }
 export interface Revision { revision?: number; created?: string; by?: string; reason?: string; asDefault?: boolean; deleted?: boolean; source?: string; diff?: FieldChange[]; diffTruncated?: boolean; }
 export interface ApplyDefinitionRequest { source?: string; overwrite?: boolean; requestId?: string; ifRevision?: number; ifAbsent?: boolean; asDefault?: boolean; reason?: string; dryRun?: boolean; }
