@@ -10,10 +10,8 @@ import (
 
 const (
 	// recordingRoute serves an execution as one JSON file, which docs/protocol.md specifies.
-	recordingRoute = "GET /recordings/{executionId}"
-	// maxRecordedChildren bounds the descendants in one recording, because their ids stay in memory.
-	maxRecordedChildren = 10_000
-	recordingBuffer     = 64 << 10
+	recordingRoute  = "GET /recordings/{executionId}"
+	recordingBuffer = 64 << 10
 )
 
 // serveRecording streams the recording of an execution. All executions in it are read from one View.

@@ -107,7 +107,7 @@ func (e *recordingEncoder) attempt(a fsm.RecordingAttempt) bool {
 	t := &a.Task
 	switch {
 	case e.seen == nil || t.Child.IsZero() || e.seen[t.Child]:
-	case len(e.children) == maxRecordedChildren:
+	case len(e.children) == recording.MaxChildren:
 		e.omitted++
 	default:
 		e.seen[t.Child], e.children = true, append(e.children, t.Child)

@@ -15,6 +15,9 @@ const (
 	Version = 1
 )
 
+// MaxChildren bounds the descendants in one recording, because the server keeps their ids in memory.
+const MaxChildren = 10_000
+
 // File is the recording of an execution.
 type File struct {
 	Format        string          `json:"format"`
