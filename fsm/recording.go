@@ -22,6 +22,7 @@ type Recording struct {
 	Input, Output, Variables, Context RecordedPayload
 	Entries                           uint32 // the highest journal number
 	Interventions                     []Intervention
+	MaskedFields                      []string // including the inherited ones
 
 	v View
 	e *execution
@@ -48,8 +49,8 @@ type RecordingAttempt struct {
 	Input, Output RecordedPayload
 }
 
-// Recording returns the recording of an execution.
-func (v View) Recording(id ExecID) (*Recording, *Rejection) {
+// Recording returns the recording of an execution. It masks the fields in inherited as well as those of the definition.
+func (v View) Recording(id ExecID, inherited ...string) (*Recording, *Rejection) {
 	e, ok := v.s().find(id)
 	switch {
 	case !ok:
@@ -58,6 +59,7 @@ func (v View) Recording(id ExecID) (*Recording, *Rejection) {
 		return nil, busy(e)
 	}
 	r := &Recording{Execution: v.summary(e), Interventions: e.trace.list(), v: v, e: e}
+	r.MaskedFields = slices.Compact(slices.Sorted(slices.Values(slices.Concat(inherited, v.s().maskedFields(e)))))
 	r.Input, r.Context = r.payload(e.input.bytes()), r.payload(raw([]byte(e.requestContext())).bytes())
 	r.Output, r.Variables = r.redacted(v.s().render(e, e.output)), r.redacted(e.variables.bytes())
 	if e.function != nil {
@@ -94,10 +96,13 @@ func (r *Recording) Attempts() iter.Seq[RecordingAttempt] {
 		s, e := r.v.s(), r.e
 		for t := range r.v.recordsOf(e, 1) {
 			a := RecordingAttempt{Task: r.v.brief(e, t)}
-			if e.function == nil {
+			switch {
+			case e.function == nil:
 				a.Input, a.Output = r.payload(s.shownJSON(e, t)), r.payload(s.render(e, t.output))
-			} else if t.retried {
+			case t.retried:
 				a.Output = r.payload(t.output.given())
+			case e.isFunctionTask(t) && t.status == TaskStatusCompleted && !bytes.Equal(t.output.bytes(), r.Output.raw): // as with outputParameters
+				a.Output = r.redacted(t.output.bytes())
 			}
 			if !yield(a) {
 				return
@@ -125,9 +130,6 @@ func (r *Recording) call(f *fragment) RecordingCall {
 	t := s.newestAttempt(e, f)
 	c := RecordingCall{Call: s.recordedCall(e, f, t), Key: f.call.options().key}
 	c.Output, c.Call.Output = r.payload(c.Call.Output), nil
-	if t.ref == def.EntityRef {
-		c.Output.names = s.maskedFields(e)
-	}
 	switch input := s.fullInput(e.id, t.input).bytes(); f.call.kind {
 	case def.CallStep, def.CallTask, def.CallChild, def.CallCompensation, def.CallSend:
 		c.Input = r.payload(input)
@@ -142,7 +144,7 @@ func (r *Recording) call(f *fragment) RecordingCall {
 }
 
 func (r *Recording) payload(raw []byte) RecordedPayload {
-	return RecordedPayload{raw: raw, names: r.v.s().planOf(r.e).Masked}
+	return RecordedPayload{raw: raw, names: r.MaskedFields}
 }
 
 func (r *Recording) redacted(raw []byte) RecordedPayload {

@@ -14,6 +14,13 @@ const (
 	recordingBuffer = 64 << 10
 )
 
+// recordedExecution is an execution with the masked fields of its ancestors. Without them, a child's input could reveal
+// a value that the same file masks.
+type recordedExecution struct {
+	id    fsm.ExecID
+	masks []string
+}
+
 // serveRecording streams the recording of an execution. All executions in it are read from one View.
 func (s *Server) serveRecording(w http.ResponseWriter, r *http.Request) {
 	ctx, stop := s.gate.follow(r.Context())
@@ -28,7 +35,7 @@ func (s *Server) serveRecording(w http.ResponseWriter, r *http.Request) {
 	var root *fsm.Recording
 	if err == nil {
 		v = s.present(v)
-		root, err = s.loadRecording(ctx, v, id)
+		root, err = s.loadRecording(ctx, v, recordedExecution{id: id})
 	}
 	if err != nil {
 		s.refuse(w, r, s.noted(err))
@@ -43,7 +50,7 @@ func (s *Server) serveRecording(w http.ResponseWriter, r *http.Request) {
 	if withChildren {
 		out.seen = map[fsm.ExecID]bool{id: true}
 	}
-	if err := out.file(root, func(child fsm.ExecID) (*fsm.Recording, error) { return s.loadRecording(ctx, v, child) }); err != nil {
+	if err := out.file(root, func(child recordedExecution) (*fsm.Recording, error) { return s.loadRecording(ctx, v, child) }); err != nil {
 		if ctx.Err() == nil {
 			s.deps.Log.Warn("failed to send a recording", "execution", id.String(), "err", err)
 		}
@@ -61,16 +68,16 @@ func recordingRequest(r *http.Request) (id fsm.ExecID, withChildren bool, err er
 }
 
 // loadRecording finds an open or archived execution, and reserves the memory for encoding it.
-func (s *Server) loadRecording(ctx context.Context, v fsm.View, id fsm.ExecID) (_ *fsm.Recording, err error) {
+func (s *Server) loadRecording(ctx context.Context, v fsm.View, x recordedExecution) (_ *fsm.Recording, err error) {
 	defer fsm.CatchLost(&err)
-	if v, err = v.With(id, s.meteredPast(ctx, v)); err != nil {
+	if v, err = v.With(x.id, s.meteredPast(ctx, v)); err != nil {
 		return nil, err
 	}
-	size := v.ExecutionSize(id, false)
+	size := v.ExecutionSize(x.id, false)
 	if err := reserve(ctx, size); err != nil {
 		return nil, err
 	}
-	r, rej := v.Recording(id)
+	r, rej := v.Recording(x.id, x.masks...)
 	if rej != nil {
 		return nil, rej
 	}

@@ -23,16 +23,17 @@ type recordingEncoder struct {
 	now      fsm.Millis
 	err      error
 
-	separator string // precedes the next element of the current array
-	hasMasked bool   // the current execution has had a masked value
+	separator string   // precedes the next element of the current array
+	hasMasked bool     // the current execution has had a masked value
+	masks     []string // the masked fields of the current execution
 
 	seen     map[fsm.ExecID]bool // nil unless descendants are included
-	children []fsm.ExecID
+	children []recordedExecution
 	omitted  int
 }
 
 // file writes the whole recording. load returns a descendant.
-func (e *recordingEncoder) file(root *fsm.Recording, load func(fsm.ExecID) (*fsm.Recording, error)) (err error) {
+func (e *recordingEncoder) file(root *fsm.Recording, load func(recordedExecution) (*fsm.Recording, error)) (err error) {
 	defer fsm.CatchLost(&err)
 	e.execution(root)
 	e.array("children", func() {
@@ -61,7 +62,7 @@ func (e *recordingEncoder) file(root *fsm.Recording, load func(fsm.ExecID) (*fsm
 // execution writes the object of one execution, without its closing brace.
 func (e *recordingEncoder) execution(r *fsm.Recording) {
 	x := &r.Execution
-	e.hasMasked = false
+	e.hasMasked, e.masks = false, r.MaskedFields
 	e.write(`{"format":"` + recording.Format + `","formatVersion":` + strconv.Itoa(recording.Version))
 	e.member("recorded", recordedTime(e.now))
 	e.member("execution", recording.Execution{
@@ -110,7 +111,7 @@ func (e *recordingEncoder) attempt(a fsm.RecordingAttempt) bool {
 	case len(e.children) == recording.MaxChildren:
 		e.omitted++
 	default:
-		e.seen[t.Child], e.children = true, append(e.children, t.Child)
+		e.seen[t.Child], e.children = true, append(e.children, recordedExecution{t.Child, e.masks})
 	}
 	return e.element(recording.Attempt{
 		Serial: t.ID.Serial, Ref: t.Ref, Step: t.Step, Name: t.Name, Type: t.Kind, Status: t.Status.String(), Retry: t.Retry, Iteration: t.Iteration,

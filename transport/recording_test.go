@@ -112,6 +112,20 @@ func TestRecordingListsTheDescendantsThatExist(t *testing.T) {
 	}
 }
 
+func TestRecordingFollowsTheSettingsOfAFunction(t *testing.T) {
+	f := startSecretFunction(t, fsm.Newest)
+	f.define(t, `{"name":"g","version":1,"maskedFields":["card"],"outputParameters":{"done":true},
+ "tasks":[{"name":"g.v1","taskReferenceName":"$function","type":"$function"}]}`)
+	id := f.site.start(t, f.c, "g")
+	f.functionWorker = leaseFunction(t, f.c, "g.v1")
+	f.record(apiv1.CallKind_CALL_KIND_CHILD, "child", `{"card":"visa"}`)
+	f.advance(&apiv1.AdvanceReport{Then: &apiv1.AdvanceReport_Return{Return: &apiv1.ReturnFunction{Output: `{"n":1}`}}})
+	r, text := f.site.recording(t, id+"?children=true")
+	if len(r.Children) != 1 || strings.Contains(text, "visa") || string(r.Attempts[0].Output) != `{"n":1}` {
+		t.Errorf("got %s, want a masked child and the function's own result", text)
+	}
+}
+
 func TestOnlyTheConsoleDownloadsARecordingWithItsCookie(t *testing.T) {
 	s := serveEnforced(t)
 	id, _ := s.run("greet")
