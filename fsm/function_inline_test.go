@@ -14,6 +14,8 @@ func TestInlineStepWaitsForAWorkerWithItsClosure(t *testing.T) {
 	f := newProtocol2Run(t)
 	f.record(queuedInlineStep("ask"))
 	f.then(ThenSuspend)
+	// The budget fits one dispatch, so a worker without the closure must not use any of it.
+	policyRig{f.twin}.policy(`"taskTypes":["ask"],"rate":{"limit":100,"seconds":86400,"cost":"${output.a}","reserve":100}`)
 	first := f.mustPoll("ask")
 	l := first
 	for n := range 2 * quickFunctionRetries {

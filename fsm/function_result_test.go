@@ -124,3 +124,14 @@ func TestSuppliedResultMustMatchTheOutputSchema(t *testing.T) {
 	f.send(&Command{Body: c, Proof: check.proof(nil)})
 	f.wantCalls(`score completed 2 {"given":1}`)
 }
+
+func TestResultMustNotContainAMaskedPlaceholder(t *testing.T) {
+	w := newTwin(t)
+	w.define(`{"name":"f","maskedFields":["pin"],"tasks":[{"name":"f.v1","taskReferenceName":"$function","type":"$function"}]}`)
+	f := scriptedSaga{functionRun: w.startFunction("f")}
+	f.play("score")
+	f.report(AdvanceFunction{Then: ThenReturn})
+	c := f.resultFor("score")
+	c.TaskInput = []byte(`{"pin":"***"}`)
+	wantRejected(t, f.do(c), Malformed, "placeholder")
+}

@@ -108,6 +108,8 @@ func (s *State) requeueStalled(e *execution, t *task, p report, mismatch bool) {
 	delay := s.stallDelay(e, t, mismatch)
 	if s.lacksClosure(e, t, p) {
 		delay = closureRetryDelay(t)
+		t.postponeReservations()
+		s.endReservations(t) // the step has not run, so it has no cost
 	}
 	t.changeRare(func(r *rareState) { r.stalls++ })
 	t.status, t.reason = TaskStatusScheduled, cut(p.reason)
