@@ -56,6 +56,8 @@ from pawl._errors import (
 from pawl._in_function import in_function, terminal_errors
 from pawl._inline import InlineStep, inline_step
 from pawl._parallel import each, race, select, spawn
+from pawl._recording.outcome import Replay, ReplayCall
+from pawl._recording.player import replay
 from pawl._replay.future import Future
 from pawl._requests import Request, RequestType, request
 from pawl._resources import resource
@@ -87,12 +89,12 @@ __all__ = [
     "Canceled", "Change", "Chunk", "Client", "ClusterError", "Conflict", "Cron", "Dropped", "Endpoint", "EntityRef",
     "Event", "Execution", "ExecutionFailed", "ExecutionInfo", "Failure", "Finding", "Function", "Future", "InlineStep",
     "LeaseLost", "Misconfigured", "NotFound", "Overloaded", "PawlError", "PayloadError", "PayloadKeys",
-    "PermissionDenied", "Remote", "Request", "RequestType", "Retries", "RetryAfter", "ScheduleInfo", "Sealed", "Signal",
-    "Snooze", "Stall", "Step", "StepFailed", "Target", "TaskInfo", "TaskLogHandler", "Terminal", "TimedOut",
-    "Unauthenticated", "Unavailable", "WaitReason", "Worker", "__version__", "after", "aio", "attempt", "callback",
-    "canceled", "check", "checkpoint", "compensate", "context", "continue_with", "declared", "delete_entity", "each",
-    "emit", "entity", "entity_key", "execution_id", "flush", "function", "in_function", "inline_step",
-    "last_checkpoint", "now", "race", "random", "receive", "ref", "register", "remote_function", "remote_step",
-    "replaying", "request", "resource", "select", "serve", "set_state", "shield", "since", "sleep", "sleep_until",
-    "spawn", "step", "task", "terminal_errors", "use_context", "uuid", "wait_for", "workflow",
+    "PermissionDenied", "Remote", "Replay", "ReplayCall", "Request", "RequestType", "Retries", "RetryAfter",
+    "ScheduleInfo", "Sealed", "Signal", "Snooze", "Stall", "Step", "StepFailed", "Target", "TaskInfo", "TaskLogHandler",
+    "Terminal", "TimedOut", "Unauthenticated", "Unavailable", "WaitReason", "Worker", "__version__", "after", "aio",
+    "attempt", "callback", "canceled", "check", "checkpoint", "compensate", "context", "continue_with", "declared",
+    "delete_entity", "each", "emit", "entity", "entity_key", "execution_id", "flush", "function", "in_function",
+    "inline_step", "last_checkpoint", "now", "race", "random", "receive", "ref", "register", "remote_function",
+    "remote_step", "replay", "replaying", "request", "resource", "select", "serve", "set_state", "shield", "since",
+    "sleep", "sleep_until", "spawn", "step", "task", "terminal_errors", "use_context", "uuid", "wait_for", "workflow",
 ]  # fmt: skip

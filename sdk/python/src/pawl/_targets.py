@@ -26,10 +26,11 @@ from pawl._replay.records import CALLBACK_ID, CHILD, PROTOCOL, SEND, START, STEP
 from pawl._resources import resource
 from pawl._step_defaults import Retries, step_defaults
 from pawl._threads import run_to_end
+from pawl._tools import check_tool_option, function_tool
 from pawl._triggers import Cron, Event, check_triggers
 from pawl._values.defects import lost_field
 from pawl.api.v1.execution_pb2 import StartExecutionRequest
-from pawl.api.v1.function_pb2 import CallKind, RegisterFunctionRequest, TriggerList
+from pawl.api.v1.function_pb2 import CallKind, RegisterFunctionRequest, ToolDeclaration, TriggerList
 
 P = ParamSpec("P")
 Q = ParamSpec("Q")
@@ -47,6 +48,7 @@ _STRATEGIES = {
 _declared: dict[tuple[str, str, str], Step[..., Any, Any] | Function[..., Any, Any]] = {}
 _remotes: set[tuple[int, str]] = set()  # the kinds and names of all remote targets
 declared_requests: dict[str, dict[str, bool]] = {}  # the option starts, by function name and request name
+request_tools: dict[tuple[str, str], ToolDeclaration] = {}  # by function name and request name
 declared_entities: dict[type, dict[str, Function[..., Any, Any]]] = {}  # the methods of each class, by name
 compensated_steps: dict[str, dict[str, Step[..., Any, Any]]] = {}  # by the compensation's name and the step's name
 
@@ -480,11 +482,13 @@ class Function(_Declaration[P, T], Generic[P, R, T]):
         dropped: str | Iterable[str] = (),
         on_continue: OnContinue = "hold",
         triggers: Sequence[Cron | Event] = (),
+        tool: bool | str = False,
     ) -> None:
         super().__init__(body, name)
         with self._origin.locate_errors():
             check_triggers(triggers)
-        self.triggers = tuple(triggers)
+            check_tool_option(tool)
+        self.triggers, self._tool = tuple(triggers), tool
         if version < 1:
             raise ValueError(f"{self.name}: version is {version}; it must be at least 1")
         if on_continue not in get_args(OnContinue):
@@ -507,6 +511,14 @@ class Function(_Declaration[P, T], Generic[P, R, T]):
         if request.entity or request.requests:
             request.protocol = PROTOCOL
         return request
+
+    def _add_tools(self, request: RegisterFunctionRequest) -> None:
+        """Completes a worker's registration. A disabled tool deletes the declaration of earlier code."""
+        signature = self._signature
+        with self._origin.locate_errors():
+            request.tool.CopyFrom(function_tool(self._tool, self._body, signature))
+        for item in request.requests:
+            item.tool.CopyFrom(request_tools.get((self.name, item.name), ToolDeclaration()))
 
     def _trigger_list(self) -> TriggerList:
         message, signature = TriggerList(), self._signature
@@ -652,6 +664,7 @@ def function(
     dropped: str | Iterable[str] = (),
     on_continue: OnContinue = "hold",
     triggers: Sequence[Cron | Event] = (),
+    tool: bool | str = False,
 ) -> _FunctionDecorator: ...
 def function(
     body: Callable[..., Any] | None = None,
@@ -662,6 +675,7 @@ def function(
     dropped: str | Iterable[str] = (),
     on_continue: OnContinue = "hold",
     triggers: Sequence[Cron | Event] = (),
+    tool: bool | str = False,
 ) -> Any:
     """Declares a durable function.
 
@@ -676,11 +690,13 @@ def function(
         on_continue: Whether `continue_with` keeps the compensations, discards them, or holds them for an operator.
         triggers: Up to 20 `Cron` and `Event` triggers. Only those of the highest version apply. A worker creates,
             changes and deletes them at its start, but keeps an operator's edits.
+        tool: True or a description offers the function as an MCP tool. True uses the docstring. The schemas come from
+            the annotations; describe a parameter with `Annotated[T, pydantic.Field(description=...)]`.
 
     Raises:
         TypeError, ValueError: The body or an option is invalid.
     """
-    decorate = _FunctionDecorator(name, version, dropped, on_continue, triggers)
+    decorate = _FunctionDecorator(name, version, dropped, on_continue, triggers, tool)
     return decorate if body is None else decorate(body)
 
 

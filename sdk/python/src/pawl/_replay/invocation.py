@@ -63,7 +63,7 @@ class Invocation:
         input: str,
         calls: Sequence[RecordedCall],
         known: int,
-        declares: Declares,
+        matching: Declares | Matcher,
         trace: TraceContext = NO_TRACE,
         entity_state: str = "",
     ) -> None:
@@ -72,6 +72,7 @@ class Invocation:
         self.guards: dict[str, bool] = {}
         self.unread: dict[Promise, None] = {}  # spawned branches whose exception nobody has received
         self.quiet = False  # Discard all log records.
+        self.logs_replay = False  # Keep the log records of code that has run before.
         self.context = NO_CONTEXT
         self.clock: Callable[[], float] = time.time
         self._trace = trace
@@ -81,10 +82,15 @@ class Invocation:
             self._stored_state = next((call.output for call in calls if call.ref == ENTITY_RECORD), entity_state)
             calls = [call for call in calls if call.ref != ENTITY_RECORD]
         self._fresh = not calls
-        self.machine = Machine(Matcher(declares, code.dropped), calls, known, code.asynchronous)
+        matcher = matching if isinstance(matching, Matcher) else Matcher(matching, code.dropped)
+        self.machine = Machine(matcher, calls, known, code.asynchronous)
         self.machine.input = input
         self.machine.size += code.entity is not None
         self.machine.spawn(None, self._main)
+
+    @property
+    def discards_logs(self) -> bool:
+        return self.quiet or (self.machine.stopping if self.logs_replay else self.machine.replaying)
 
     async def _main(self, branch: Branch) -> None:
         current_invocation.set(self)
@@ -239,7 +245,7 @@ def silence_replays() -> None:
 
     def create_record(*args: Any, **kwargs: Any) -> logging.LogRecord:
         record, invocation = create(*args, **kwargs), current_invocation.get()
-        if invocation is not None and (invocation.quiet or invocation.machine.replaying):
+        if invocation is not None and invocation.discards_logs:
             record.levelno = logging.NOTSET - 1  # No handler accepts this level.
         return record
 
