@@ -128,7 +128,7 @@ def test_a_live_model_uses_the_recorded_tools(monkeypatch):
 def desk() -> None:
     request = upper.wait()
     request.reply(request.value.upper())
-    pawl.race(pawl.callback(), pawl.remote_step("unserved"))
+    pawl.race(pawl.callback(), pawl.after(3600))
 
 
 @pytest.mark.parametrize(("end", "status"), [("pause", "waiting"), ("terminate", "waiting"), ("cancel", "canceled")])

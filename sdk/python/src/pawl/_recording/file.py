@@ -39,6 +39,16 @@ class Recording:
         for item in data.get("masked", ()):
             if not item.get("serial"):
                 self.masked.setdefault(item["ref"], set()).add(item["path"])
+        if self.status == "COMPLETED":
+            self._use_function_output(data)
+
+    def _use_function_output(self, data: dict[str, Any]) -> None:
+        """Prefers the function's own result, because outputParameters may have replaced the execution's output."""
+        last = next((attempt for attempt in reversed(data["attempts"]) if attempt["ref"] == "$function"), None)
+        if last is not None and "output" in last:
+            self.output = _payload(last, "output")
+            paths = (item["path"] for item in data.get("masked", ()) if item.get("serial") == last["serial"])
+            self.masked.setdefault("", set()).update(paths)
 
     def difference(self, ref: str, root: str, actual: str, recorded: str, ignored: Collection[str] = ()) -> str:
         """Describes the first difference outside the masked and ignored paths, or returns the empty string."""
