@@ -13,7 +13,7 @@ import { Icon } from '../ui/icon'
 import { Facts, Loaded } from '../ui/page'
 import { Failure, Notice, Status, StatusIcon } from '../ui/status'
 import { ConversationReader, type Transcript } from './reader'
-import type { Entry, ModelCall, Part, TextPart, ToolCall } from './records'
+import type { Entry, ModelCall, Part, TextPart, ToolCall, Usage } from './records'
 
 /** The interval in milliseconds at which the reader checks the page's data for changes. */
 const checkInterval = 300
@@ -112,7 +112,6 @@ function EntryView({ of: entry, chunks }: { of: Entry; chunks: Chunk[] }) {
 
 function Response({ of: { task, model, parts, usage, reason }, chunks }: { of: ModelCall; chunks: Chunk[] }) {
   const shown = useMemo(() => (isOpen(task) ? streamedParts(task, chunks) : parts), [task, chunks])
-  const tokens = usage && `${count(usage.input)} in, ${count(usage.output)} out`
   return (
     <article aria-label={task.ref}>
       <div class="actions">
@@ -121,7 +120,7 @@ function Response({ of: { task, model, parts, usage, reason }, chunks }: { of: M
         </TaskLink>
         <small>{model}</small>
         {task.status !== 'COMPLETED' && <Status of={task.status} />}
-        <Measures of={task} tokens={tokens} />
+        <Measures of={task} usage={usage} />
       </div>
       {reason && <Notice tone={hasFailed(task) ? 'bad' : 'quiet'}>{reason}</Notice>}
       {shown.slice(0, maxParts).map((part) => (
@@ -153,7 +152,7 @@ function PartView({ of: part, streaming }: { of: Part; streaming: boolean }) {
   return <Collapsed title={part.type === 'reasoning' ? 'Reasoning' : 'Other output'} text={part.text} />
 }
 
-function Tool({ of: { name, arguments: args, task, result } }: { of: ToolCall }) {
+function Tool({ of: { name, arguments: args, task, usage, result } }: { of: ToolCall }) {
   const handledError = task?.status === 'COMPLETED' && result?.label === 'Error'
   return (
     <div class="tool" role="group" aria-label={`Tool ${name}`}>
@@ -161,7 +160,7 @@ function Tool({ of: { name, arguments: args, task, result } }: { of: ToolCall })
         {task ? <StatusIcon of={handledError ? 'COMPLETED_WITH_ERRORS' : task.status} /> : <Icon name="plug" />}
         {task ? <TaskLink to={task}>{name}</TaskLink> : <span>{name}</span>}
         <small>Tool call</small>
-        {task && <Measures of={task} />}
+        {task && <Measures of={task} usage={usage} />}
       </div>
       <Facts
         of={{
@@ -173,7 +172,8 @@ function Tool({ of: { name, arguments: args, task, result } }: { of: ToolCall })
   )
 }
 
-function Measures({ of: { retry, started, ended }, tokens }: { of: Task; tokens?: string }) {
+function Measures({ of: { retry, started, ended }, usage }: { of: Task; usage?: Usage }) {
+  const tokens = usage && `${count(usage.input)} in, ${count(usage.output)} out`
   const time = started && ended && duration(millis(ended) - millis(started))
   return <span class="took">{[retry && `attempt ${retry + 1}`, tokens, time].filter(Boolean).join(' · ')}</span>
 }

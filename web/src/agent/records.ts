@@ -23,6 +23,7 @@ export interface ToolCall {
   arguments: string
   /** It is missing for a handoff, a pending approval, and a tool that makes its own durable calls. */
   task?: Task
+  usage?: Usage
   result?: { label: 'Result' | 'Error' | 'Deferred'; text: string }
 }
 
@@ -75,7 +76,12 @@ export function entriesOf(tasks: Task[], input = '{}'): Entry[] {
       for (const part of parts) if (part.type === 'tool') requested.set(`${part.id} ${part.name}`, part)
     } else if (isToolCall(task)) {
       const record = fieldsOf(task.input)
-      const call = { ...toolCall(record.id, record.name ?? task.name, record.arguments), task, result: resultOf(task) }
+      const call = {
+        ...toolCall(record.id, record.name ?? task.name, record.arguments),
+        task,
+        usage: usageOf(task),
+        result: resultOf(task),
+      }
       const request = requested.get(`${call.id} ${call.name}`)
       if (request && !request.task) Object.assign(request, call)
       else entries.push(call)
