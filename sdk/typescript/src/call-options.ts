@@ -65,7 +65,9 @@ function checkCompensation({ name, entity, address, requestTo }: Spec, undo: Spe
 /** Throws if a compensation is an inline step. */
 export function checkNotInline({ name, inline }: Spec): void {
   if (!inline) return
-  throw new TypeError(`the inline step ${name} cannot be a compensation, which runs without the function's code; use pawl.step`)
+  throw new TypeError(
+    `the inline step ${name} cannot be a compensation, which runs without the function's code; use pawl.step`,
+  )
 }
 
 /** Throws if a compensation has options that the server would not apply. */

@@ -382,9 +382,12 @@ function checkBody<T>(caller: string, body: () => T): () => T {
   return body
 }
 
+/** A step or ordinary code has made a call that only a function can make. */
+export class OutsideFunction extends TypeError {}
+
 /** Returns the running function, or throws a TypeError that names callee. */
 export function activation(callee: string, advice = ''): Activation {
   const machine = currentBranch()?.machine
   if (machine instanceof Activation) return machine
-  throw new TypeError(`${callee} can only be called inside a durable function, and not inside a step${advice}`)
+  throw new OutsideFunction(`${callee} can only be called inside a durable function, and not inside a step${advice}`)
 }

@@ -55,7 +55,10 @@ export function inlineStep(name: string, options: StepOptions & { output?: Schem
   return validated(inlineStep, `inline step ${name}`, () => {
     if (currentBranch()) throw new TypeError('declare it outside the function, before the worker starts')
     if (typeof options !== 'object') throw new TypeError('pass the closure to each call, and not to the declaration')
-    checkKeys(options, optionNames.step.filter((option) => option !== 'input'))
+    checkKeys(
+      options,
+      optionNames.step.filter((option) => option !== 'input'),
+    )
     const body = () => {
       throw new TypeError(`the inline step ${name} has no body; only a function can call it, with a closure`)
     }

@@ -93,7 +93,9 @@ export function registerRequest(fn: string, request: RequestRegistration): void 
     throw new TypeError(`${location}: ${problem}; share one declaration`)
   }
   if (first.tool && request.tool && JSON.stringify(first.tool) !== JSON.stringify(request.tool)) {
-    throw new TypeError(`${location}: the request ${fn}.${name} is declared as another tool at ${first.location}; share one declaration`)
+    throw new TypeError(
+      `${location}: the request ${fn}.${name} is declared as another tool at ${first.location}; share one declaration`,
+    )
   }
   requests.set(fn, byName.set(name, request.tool ? request : first))
 }

@@ -42,7 +42,13 @@ export function requestTool({ tool, input, output }: Options): ToolRegistration 
   checkKeys(tool, ['description', 'inputSchema', 'outputSchema'])
   for (const option of ['inputSchema', 'outputSchema'] as const) {
     const value = tool[option]
-    if (value === undefined || (isObject(value) && Object.getPrototypeOf(value) === Object.prototype && !Object.keys(value).includes('~standard'))) continue
+    if (
+      value === undefined ||
+      (isObject(value) &&
+        Object.getPrototypeOf(value) === Object.prototype &&
+        !Object.keys(value).includes('~standard'))
+    )
+      continue
     throw new TypeError(`tool.${option} must be a JSON Schema object; pass a validator as input or output instead`)
   }
   const { description, inputSchema = toJsonSchema(input), outputSchema = toJsonSchema(output) } = tool

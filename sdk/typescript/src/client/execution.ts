@@ -278,7 +278,9 @@ export class Execution<Out = JsonObject> {
    * @throws {@link PawlError} with the code `conflict` if the execution is running, or `not_found` if it has no such
    * task.
    */
-  async rerun(options: OperationOptions & { from?: string; taskInput?: object; input?: object; result?: unknown } = {}): Promise<void> {
+  async rerun(
+    options: OperationOptions & { from?: string; taskInput?: object; input?: object; result?: unknown } = {},
+  ): Promise<void> {
     refuseInFunction({ name: 'Rerun' })
     const result = options.result === undefined ? '' : encode(options.result)
     if (result) await requireFeature(this.client.connection, 'rerun_result', options)

@@ -10,7 +10,10 @@ import type { CallRecord } from '../replay/journal.js'
 const formatVersion = 1
 
 /** A call as the file has it. */
-export interface FileCall extends Pick<CallRecord, 'id' | 'ref' | 'name' | 'compensation' | 'compensatedBy' | 'cleanup' | 'request' | 'unvalidated'> {
+export interface FileCall extends Pick<
+  CallRecord,
+  'id' | 'ref' | 'name' | 'compensation' | 'compensatedBy' | 'cleanup' | 'request' | 'unvalidated'
+> {
   kind: keyof typeof CallKind
   outcome: keyof typeof Outcome
   digest?: string
@@ -53,9 +56,12 @@ export class Recording {
   readonly hasCancellation: boolean
 
   private constructor({ execution, entries = 0, calls, masked = [] }: FileContent) {
-    if (typeof execution?.name !== 'string' || !Array.isArray(calls)) throw new TypeError('execution or calls is missing')
+    if (typeof execution?.name !== 'string' || !Array.isArray(calls))
+      throw new TypeError('execution or calls is missing')
     if (!execution.function) {
-      throw new TypeError(`${execution.name} is not a function; test a JSON workflow with \`pawl definition test --recording\``)
+      throw new TypeError(
+        `${execution.name} is not a function; test a JSON workflow with \`pawl definition test --recording\``,
+      )
     }
     for (const [i, call] of calls.entries()) checkCall(call, i)
     this.execution = execution
@@ -77,9 +83,13 @@ export class Recording {
         throw new TypeError('this is not a recording; create one with `pawl execution record ID`')
       }
       if (root.formatVersion > formatVersion) {
-        throw new TypeError(`formatVersion is ${root.formatVersion}, but this SDK reads only up to ${formatVersion}; upgrade it`)
+        throw new TypeError(
+          `formatVersion is ${root.formatVersion}, but this SDK reads only up to ${formatVersion}; upgrade it`,
+        )
       }
-      const content = [root, ...(root.children ?? [])].find(({ execution }) => !executionId || execution.id === executionId)
+      const content = [root, ...(root.children ?? [])].find(
+        ({ execution }) => !executionId || execution.id === executionId,
+      )
       if (!content) throw new TypeError(`it has no execution ${executionId}; record the parent with --children`)
       return new Recording(content)
     } catch (cause) {

@@ -147,13 +147,18 @@ export class OfflineRun extends Activation {
   private async supplyResults(): Promise<boolean> {
     const { recording, changed, runStep } = this.options
     const interrupted = [...this.open].filter(
-      (slot) => slot.record.outcome === Outcome.OPEN && (this.cancellation.interrupts(slot) || this.settlement.stops(slot.call)),
+      (slot) =>
+        slot.record.outcome === Outcome.OPEN &&
+        (this.cancellation.interrupts(slot) || this.settlement.stops(slot.call)),
     )
     for (const { record } of interrupted) this.setResult(record, { outcome: Outcome.CANCELED, output: '', reason: '' })
     const queued = this.liveCalls.splice(0)
     const live = queued.filter((slot) => this.open.has(slot) && this.isLive(slot))
-    for (const [{ record }, result] of await Promise.all(live.map(async (slot) => [slot, await runStep(slot)] as const))) {
-      if (result.outcome !== record.outcome || recording.compare(record.ref, 'output', parse(result.output))) changed.add(record.ref)
+    for (const [{ record }, result] of await Promise.all(
+      live.map(async (slot) => [slot, await runStep(slot)] as const),
+    )) {
+      if (result.outcome !== record.outcome || recording.compare(record.ref, 'output', parse(result.output)))
+        changed.add(record.ref)
       this.setResult(record, result)
     }
     return interrupted.length + queued.length > 0

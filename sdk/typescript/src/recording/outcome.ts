@@ -10,7 +10,13 @@ import type { OfflineRun } from './offline-run.js'
 
 /** The number of masked paths that a reason lists. */
 const maxHints = 10
-const statuses = { return: 'completed', fail: 'failed', canceled: 'canceled', continue: 'continued', suspend: 'waiting' } as const
+const statuses = {
+  return: 'completed',
+  fail: 'failed',
+  canceled: 'canceled',
+  continue: 'continued',
+  suspend: 'waiting',
+} as const
 
 /** The end of a replay. `waiting` means that the function needs a result that the recording lacks. */
 export type ReplayStatus = 'completed' | 'failed' | 'canceled' | 'continued' | 'waiting' | 'stalled'
@@ -70,7 +76,9 @@ export class ReplayOutcome {
 
 /** Reports whether the recording ends before the function does, so that the code may continue after its last call. */
 function isPartial({ execution: { status }, hasCancellation }: Recording): boolean {
-  return status === 'TERMINATED' || status === 'TIMED_OUT' ? !hasCancellation : status !== 'COMPLETED' && status !== 'FAILED'
+  return status === 'TERMINATED' || status === 'TIMED_OUT'
+    ? !hasCancellation
+    : status !== 'COMPLETED' && status !== 'FAILED'
 }
 
 function* changedCalls(run: OfflineRun): Generator<string> {
@@ -97,7 +105,10 @@ function* unusedCalls({ records }: OfflineRun): Generator<string> {
   }
 }
 
-function* changedOutcome({ options, outbox, records }: OfflineRun, { status, reason }: ReplayOutcome): Generator<string> {
+function* changedOutcome(
+  { options, outbox, records }: OfflineRun,
+  { status, reason }: ReplayOutcome,
+): Generator<string> {
   const { recording } = options
   const { ending } = outbox
   const recorded = recording.execution.status
@@ -122,5 +133,7 @@ function maskingHint({ options: { recording, supplied }, records }: OfflineRun):
       .filter((path) => path.startsWith(ref ? 'output' : 'input') && !unused.has(ref) && !supplied.has(ref))
       .map((path) => (ref ? `results['${ref}']${path.slice('output'.length)}` : path)),
   )
-  return hints.length > 0 ? `\nThe recording has masked values; supply them in the options: ${hints.slice(-maxHints).join(', ')}` : ''
+  return hints.length > 0
+    ? `\nThe recording has masked values; supply them in the options: ${hints.slice(-maxHints).join(', ')}`
+    : ''
 }

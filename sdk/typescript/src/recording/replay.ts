@@ -61,8 +61,10 @@ export async function replay(source: string | URL | Uint8Array, options: ReplayO
   const { id: executionId, name, version } = recording.execution
   const context = recording.execution.context ?? {}
   const target = queues.get(queueOf({ name, version }))
-  if (!target) throw new TypeError(`version ${version} of the function ${name} is not declared; import its module first`)
-  if (target.entity && !recording.calls.has(entityRef)) throw new TypeError(`the recorded call of ${name} has not started`)
+  if (!target)
+    throw new TypeError(`version ${version} of the function ${name} is not declared; import its module first`)
+  if (target.entity && !recording.calls.has(entityRef))
+    throw new TypeError(`the recorded call of ${name} has not started`)
 
   const supplied = new Set(Object.keys(results))
   const changed = new Set<string>()
@@ -70,7 +72,8 @@ export async function replay(source: string | URL | Uint8Array, options: ReplayO
   let known = recording.entries
   for (const record of calls.filter(({ ref }) => supplied.has(ref))) {
     const output = encodeResult(record, results[record.ref])
-    if (record.outcome !== Outcome.COMPLETED || recording.compare(record.ref, 'output', parse(output))) changed.add(record.ref)
+    if (record.outcome !== Outcome.COMPLETED || recording.compare(record.ref, 'output', parse(output)))
+      changed.add(record.ref)
     if (!isInstant(record.kind)) record.entry ||= ++known
     Object.assign(record, { outcome: Outcome.COMPLETED, output, reason: '', unvalidated: false })
   }
@@ -81,10 +84,20 @@ export async function replay(source: string | URL | Uint8Array, options: ReplayO
     if (recording.compare('', 'input', input)) changed.add('')
   }
 
-  const runStep = (slot: Call) => new StepEnvironment({ resources, context }).run(() => runLive(queues.get(slot.call.name) as Spec, slot))
+  const runStep = (slot: Call) =>
+    new StepEnvironment({ resources, context }).run(() => runLive(queues.get(slot.call.name) as Spec, slot))
   const history = { executionId, context, calls, known, input: stringify(input) }
   const live = new Set(options.live)
-  const run = new OfflineRun(target, history, { recording, declares, logger, breakAt, supplied, changed, live, runStep })
+  const run = new OfflineRun(target, history, {
+    recording,
+    declares,
+    logger,
+    breakAt,
+    supplied,
+    changed,
+    live,
+    runStep,
+  })
   await run.complete()
   return new ReplayOutcome(run)
 }
@@ -93,13 +106,15 @@ function checkOptions(options: ReplayOptions, recording: Recording, queues: Cata
   const { results = {}, live = [], breakAt, resources } = options
   checkKeys(options, ['results', 'input', 'live', 'breakAt', 'execution', 'serve', 'resources', 'logger'])
   resourceValues(resources)
-  if (!isObject(results) || Symbol.iterator in results) throw new TypeError('results must be a plain object whose keys are reference names')
+  if (!isObject(results) || Symbol.iterator in results)
+    throw new TypeError('results must be a plain object whose keys are reference names')
   for (const ref of Object.keys(results)) recording.requireCall('results', ref)
   if (breakAt !== undefined) recording.requireCall('breakAt', breakAt)
   if (!Array.isArray(live)) throw new TypeError('live must be an array of step names')
   const steps = new Set([...queues.values()].flatMap(({ kind, name }) => (kind === 'step' ? name : [])))
   for (const name of live) {
-    if (!steps.has(name)) throw new TypeError(`live: ${name} is not a declared step; the steps are: ${[...steps].join(', ')}`)
+    if (!steps.has(name))
+      throw new TypeError(`live: ${name} is not a declared step; the steps are: ${[...steps].join(', ')}`)
   }
 }
 

@@ -7,7 +7,7 @@ import { ClusterService } from '../gen/cluster_pb.js'
 import type { GoElsewhere } from '../gen/common_pb.js'
 import { currentTrace } from '../tracing.js'
 import { Backoff, pause } from './backoff.js'
-import { fromResponse, fromWire, PawlError, type WireError } from './error.js'
+import { fromDownload, fromResponse, fromWire, PawlError, type WireError } from './error.js'
 import { frame, FrameReader } from './frames.js'
 import { type Headers, Http1Link, Http2Link, type Receiver, type Sender } from './link.js'
 import { type Node, Nodes } from './nodes.js'
@@ -326,6 +326,7 @@ export class Connection {
       node.link = node.http1 ? new Http1Link(node, tls) : new Http2Link(node, tls(), this.settings.keepaliveMillis)
     }
     const link = node.link
+    const toError = typeof target === 'string' ? fromDownload : fromResponse
     let status = 0
     let sender!: Sender
     const done = new Promise<Headers>((resolve, reject) => {
@@ -348,10 +349,13 @@ export class Connection {
         end: (error) => {
           this.senders.delete(sender)
           if (!error && status === 200) resolve(received)
-          else reject(this.note(node, error ?? fromResponse(node.host, status, Buffer.concat(page))))
+          else reject(this.note(node, error ?? toError(node.host, status, Buffer.concat(page))))
         },
       }
-      sender = typeof target === 'string' ? link.request(target, headers, receiver, 'GET') : link.request(`/${target.parent.typeName}/${target.name}`, headers, receiver)
+      sender =
+        typeof target === 'string'
+          ? link.request(target, headers, receiver, 'GET')
+          : link.request(`/${target.parent.typeName}/${target.name}`, headers, receiver)
       this.senders.add(sender)
     })
     const timeOut = (problem: string) => {

@@ -54,7 +54,8 @@ export class ClosureSearch {
     const { catalog, now } = this.dispatcher
     const { task } = this.step
     const target = catalog.queues.get(queueOf(caller))
-    if (!target) throw new MissingClosure(`the worker does not serve version ${caller.version} of the function ${caller.name}`)
+    if (!target)
+      throw new MissingClosure(`the worker does not serve version ${caller.version} of the function ${caller.name}`)
     const known = page.entries
     const calls: CallRecord[] = page.calls
     while (page.next > 0) {
@@ -84,13 +85,18 @@ export class ClosureSearch {
     step.attempt.signal.throwIfAborted()
     if (response.type === 'page') return response.page
     if (response.code !== 'conflict') throw new MissingClosure(response.message)
-    throw new MissingClosure('it was started as a job, a JSON task, a compensation or an ordinary step; declare it with pawl.step', true)
+    throw new MissingClosure(
+      'it was started as a job, a JSON task, a compensation or an ordinary step; declare it with pawl.step',
+      true,
+    )
   }
 }
 
 function closureOf({ records, target }: Activation, { slot, compensatedBy }: CallRecord): Closure {
   if (!slot?.options.closure) {
-    throw new MissingClosure(`the replay of ${target.name} does not make this call; restore the earlier code, or guard the change with pawl.since`)
+    throw new MissingClosure(
+      `the replay of ${target.name} does not make this call; restore the earlier code, or guard the change with pawl.since`,
+    )
   }
   const isChangedRegistration = ({ kind, slot }: CallRecord) => kind === CallKind.COMPENSATION && slot?.byPlace
   if (slot.byPlace && (compensatedBy || records.loaded.some(isChangedRegistration))) {

@@ -15,19 +15,19 @@ import * as pawl from '../../../../sdk/typescript/dist/esm/index.js'
 
 /** @type {(step: string, transfer: object) => Promise<Value>} */
 async function callBank(step, { handle, ...transfer }) {
-    const url = handle && (await pawl.callbackUrl(handle))
-    const { executionId: execution, ref, idempotencyKey: key, compensatedKey } = pawl.attempt()
-    const { tenant = '' } = pawl.context()
-    const checkpoint = pawl.lastCheckpoint() ?? ''
-    const response = await new Promise((resolve, reject) => {
-      request(`http://${process.env.LEDGER_BANK}`, { method: 'POST' }, resolve)
-        .on('error', reject)
-        .end(JSON.stringify({ ...transfer, step, key, compensatedKey, execution, ref, tenant, checkpoint, url }))
-    })
-    const { receipt, error } = await json(response)
-    if (error === 'temporary') pawl.checkpoint(key)
-    if (error) throw error === 'terminal' ? new pawl.Terminal('declined') : new Error('unavailable')
-    return { receipt }
+  const url = handle && (await pawl.callbackUrl(handle))
+  const { executionId: execution, ref, idempotencyKey: key, compensatedKey } = pawl.attempt()
+  const { tenant = '' } = pawl.context()
+  const checkpoint = pawl.lastCheckpoint() ?? ''
+  const response = await new Promise((resolve, reject) => {
+    request(`http://${process.env.LEDGER_BANK}`, { method: 'POST' }, resolve)
+      .on('error', reject)
+      .end(JSON.stringify({ ...transfer, step, key, compensatedKey, execution, ref, tenant, checkpoint, url }))
+  })
+  const { receipt, error } = await json(response)
+  if (error === 'temporary') pawl.checkpoint(key)
+  if (error) throw error === 'terminal' ? new pawl.Terminal('declined') : new Error('unavailable')
+  return { receipt }
 }
 
 /** @type {(step: string, options?: object) => (transfer: object) => Promise<Value>} */
