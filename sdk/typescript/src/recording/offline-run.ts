@@ -70,6 +70,13 @@ export class OfflineRun extends Activation {
     return this.reachedNewEffect || this.liveCalls.length > 0
   }
 
+  /** The end of an execution drops its open calls, so a run that waits for one has reached the end of the recording. */
+  protected override reopen(): boolean {
+    return (
+      !this.simulation && !/^(TERMINATED|TIMED_OUT)$/.test(this.options.recording.execution.status) && super.reopen()
+    )
+  }
+
   /** Runs the code and its live steps until it ends, stalls or needs a result that the recording lacks. */
   async complete(): Promise<void> {
     do await new Promise((idle) => this.run(idle))

@@ -576,7 +576,7 @@ export class Machine {
    * change of its code. A timer, or a wait for a signal or a request, is made again. An effect stalls because it may
    * have happened, and a callback stalls because its URLs have expired.
    */
-  private reopen(): boolean {
+  protected reopen(): boolean {
     for (const slot of this.orphans) {
       const { call, record } = slot
       if (slot.waiters.length === 0 || (this.settlement.draining && !slot.shield?.running)) continue
