@@ -137,6 +137,15 @@ test('masked values are not compared, and an error names those that the code nee
   assert.deepEqual((await replay(masked, { input: { pin: 1 }, results: { issue: { pin: 2 } } })).differences, [])
 })
 
+test("the function's own result is compared if the definition changes the output", async () => {
+  const { definition } = await kit.client.api.definitions.get({ name: 'parent' })
+  const edited = { ...JSON.parse(definition?.source ?? ''), outputParameters: { done: true } }
+  await kit.client.apply(edited, { overwrite: true })
+  const recording = await record(parent, undefined)
+  assert.deepEqual(contentOf(recording).execution.output, { done: true })
+  assert.deepEqual((await replay(recording)).differences, [])
+})
+
 test("breakAt pauses a debugger with the function's frame on the stack", async (t) => {
   const session = new Session()
   const pauses: boolean[] = []

@@ -41,6 +41,7 @@ interface FileContent {
   execution: FileExecution
   entries?: number
   calls: FileCall[]
+  attempts?: { serial: number; ref: string; status: string; output?: unknown }[]
   masked?: { ref: string; path: string; serial?: number }[]
   children?: FileContent[]
 }
@@ -55,7 +56,7 @@ export class Recording {
   readonly masked = new Map<string, Set<string>>()
   readonly hasCancellation: boolean
 
-  private constructor({ execution, entries = 0, calls, masked = [] }: FileContent) {
+  private constructor({ execution, entries = 0, calls, attempts = [], masked = [] }: FileContent) {
     if (typeof execution?.name !== 'string' || !Array.isArray(calls))
       throw new TypeError('execution or calls is missing')
     if (!execution.function) {
@@ -64,12 +65,17 @@ export class Recording {
       )
     }
     for (const [i, call] of calls.entries()) checkCall(call, i)
-    this.execution = execution
+    // If outputParameters has changed the execution's output, the function's last attempt has its result.
+    const last = attempts.findLast(({ ref }) => ref === '$function')
+    const returned = last?.status === 'COMPLETED' && last.output ? last : undefined
+    this.execution = { ...execution, output: (returned ?? execution).output }
     this.entries = entries
     this.calls = new Map(calls.map((call) => [call.ref, call]))
     this.hasCancellation = calls.some(({ kind }) => kind === 'CANCELLATION')
     for (const { ref, path, serial } of masked) {
-      if (!serial) this.masked.set(ref, (this.masked.get(ref) ?? new Set<string>()).add(path))
+      if (serial && serial !== returned?.serial) continue
+      const owner = serial ? '' : ref
+      this.masked.set(owner, (this.masked.get(owner) ?? new Set<string>()).add(path))
     }
   }
 
