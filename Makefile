@@ -338,6 +338,7 @@ include sdk/python/sdk.mk
 include test/install/install.mk
 include test/apps/apps.mk
 include docs/docs.mk
+include test/mcp/mcp.mk
 include test/peers/peers.mk
 include test/release/release.mk
 include jepsen/chaos/chaos.mk

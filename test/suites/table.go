@@ -75,6 +75,7 @@ var suites = []suite{
 		otherTests: []string{"web/test"}},
 	{target: "test-fsm", group: ci, timeout: 25 * minutes, download: "go-packages", beside: "console-test", background: true, afterShort: true,
 		goTests: []string{"fsm"}},
+	{target: "mcp", group: ci, timeout: 10 * minutes, download: "mcp-packages", build: "program typescript-sdk-build", otherTests: []string{"test/mcp"}},
 	{target: "conductor-go", group: ci, timeout: 10 * minutes, download: "conductor-go-packages", build: "program conductor-go-build",
 		goTests: []string{clients + "go"}},
 	{target: "conductor-python", group: ci, timeout: 10 * minutes, download: "conductor-python-packages", beside: "conductor-go",
