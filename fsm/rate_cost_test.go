@@ -55,8 +55,9 @@ func TestInvalidCostKeepsTheReservation(t *testing.T) {
 	} {
 		w := newPolicyRig(t, keyedA+costRate(100, 60, 10))
 		w.startKey("a", "x")
-		w.complete(w.mustPoll("a"), `{"n":`+value+`}`)
-		invalid := slices.ContainsFunc(w.events, func(e Event) bool { return e.Kind == PolicyCostInvalid && e.Ref == "p" })
+		l := w.mustPoll("a")
+		out := w.apply(&Entry{Commands: []*Command{{Body: &CompleteTask{Task: l.Task, Lease: l.Lease, Output: []byte(`{"n":` + value + `}`)}}}})
+		invalid := slices.ContainsFunc(out.Events, func(e Event) bool { return e.Kind == PolicyCostInvalid && e.Ref == "p" })
 		if got := w.key("x").UnitsUsed; got != want || invalid != (want == 10) {
 			t.Errorf("the cost %s counts as %d (invalid: %t), want %d", value, got, invalid, want)
 		}

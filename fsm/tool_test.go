@@ -17,11 +17,19 @@ func declaredTool(description string) *ToolDeclaration {
 
 var someToolCall = ToolCall{Token: "t", Caller: "c", Arguments: "a"}
 
-func toolCommands(id ExecID) []*Command {
-	return []*Command{
-		{Body: &RegisterFunction{Name: "f", Version: 1, Tool: declaredTool("d"), Requests: []RequestDeclaration{{Name: "r", Tool: &ToolDeclaration{}}}}},
-		{Body: &StartExecution{Name: "f", Tool: &someToolCall}}, {Body: &CancelExecution{Exec: id, Tool: "f"}},
-	}
+func registerToolF() *RegisterFunction {
+	return &RegisterFunction{Name: "f", Version: 1, Tool: declaredTool("d"), Requests: []RequestDeclaration{{Name: "r", Tool: &ToolDeclaration{}}}}
+}
+
+// livedTools returns a State with a tool declaration, a tool call and a reservation of units.
+func livedTools(t *testing.T) *State {
+	w := policyRig{newTwin(t)}
+	w.a.version, w.b.version = Version17, Version17
+	w.must(registerToolF())
+	w.policy(`"taskTypes":["f.v1"],` + costRate(100, 60, 10))
+	w.must(&StartExecution{Name: "f", Tool: &someToolCall})
+	w.mustPoll("f.v1")
+	return w.a
 }
 
 func toolWorkflow(name, members string) *PutDefinition {
@@ -152,8 +160,8 @@ func TestToolCallIsCanceledOnlyOnce(t *testing.T) {
 func TestToolsAndCostsNeedTheirStateVersion(t *testing.T) {
 	w := newTwin(t)
 	w.a.version, w.b.version = Version16, Version16
-	for _, c := range toolCommands(newExecID(1, 0, 0)) {
-		w.wantRefused(Conflict, c.Body)
+	for _, b := range []Body{registerToolF(), &StartExecution{Name: "f", Tool: &someToolCall}, &CancelExecution{Exec: newExecID(1, 0, 0), Tool: "f"}} {
+		w.wantRefused(Conflict, b)
 	}
 	w.must(toolWorkflow("a b", `"pawl":{"tool":true,"other":1}`))
 	w.wantTools()
