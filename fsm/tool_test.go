@@ -80,6 +80,9 @@ func TestEditOfAToolSurvivesDeploymentsAndRollbacks(t *testing.T) {
 	deploy(1)
 	deploy(2)
 	w.wantTools("f edited")
+	if tool, _ := w.a.View().Tool("f"); tool.Output == nil {
+		t.Error("got no output schema, want the declared one")
+	}
 	w.must(editedFunction(2, `"pawl":{"tool":false}`))
 	w.must(&DeleteDefinition{Name: "f", Version: 2})
 	w.wantTools()

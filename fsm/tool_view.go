@@ -1,9 +1,11 @@
 package fsm
 
 import (
+	"bytes"
 	"cmp"
 	"iter"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/pawlhq/pawl/fsm/def"
@@ -93,8 +95,8 @@ func (s *State) signatureOf(d *definition) Tool {
 	if output == nil && t.Plan.Output == nil {
 		output = def.InlineSchema(d.name, []byte(declared.OutputSchema))
 	}
-	if len(t.Plan.Masked) == 0 && (t.Plan.Entity == "" || len(s.entityMasks(t.Plan.Entity)) == 0) { // a mask does not fit the schema
-		t.Output, _ = s.toolSchema(output)
+	if output, _ = s.toolSchema(output); output != nil && !s.masksOutput(t.Plan, output) {
+		t.Output = output
 	}
 	own := def.InlineSchema(d.name, []byte(declared.InputSchema))
 	if input == nil && t.Plan.RequestTo != "" {
@@ -111,6 +113,14 @@ func (s *State) signatureOf(d *definition) Tool {
 		t.Problem = "the argument " + def.EntityKeyField + " is reserved; rename it"
 	}
 	return t
+}
+
+// masksOutput reports whether a result may contain a masked value, which would not fit its schema. Every definition
+// masks _secrets and _masked, so those count only if the schema names them.
+func (s *State) masksOutput(p *def.Plan, output *def.Schema) bool {
+	return slices.ContainsFunc(slices.Concat(p.Masked, s.entityMasks(p.Entity)), func(field string) bool {
+		return field != "_secrets" && field != "_masked" || bytes.Contains(s.whole(output).Data, []byte(quote(field)))
+	})
 }
 
 // toolSchema looks up a schema that a definition only names. It returns nil and a problem if the schema is unusable.

@@ -83,6 +83,9 @@ class ClientTest(unittest.IsolatedAsyncioTestCase):
         cls.token = subprocess.check_output(create, text=True).split("PAWL_TOKEN=")[1].split()[0]
         cls.enterClassContext(pawl.Worker())
 
+    async def asyncSetUp(self) -> None:
+        asyncio.get_running_loop().set_debug(False)  # It logs every slow callback.
+
     @asynccontextmanager
     async def over_http(self, mode: str) -> AsyncIterator[Client]:
         url = os.environ["CONDUCTOR_SERVER_URL"].removesuffix("/api") + "/mcp"
@@ -99,9 +102,15 @@ class ClientTest(unittest.IsolatedAsyncioTestCase):
             async with self.over_http(mode) as client:
                 for key, balance in [("a", 5), ("a", 5), ("b", 10)]:
                     deposit = {"entityKey": mode, "cents": 5, "idempotencyKey": key}
-                    assert await call(client, "Account_deposit", deposit) == {"result": balance}
-                request = {"key": mode, "start": {}, "payload": {"name": "set", "parts": [{"name": "cup", "parts": []}]}}
-                assert await call(client, "cart_add_item", request) == {"result": 1}
+                    result = await call(client, "Account_deposit", deposit)
+                    assert result == {"result": balance}, result
+                request = {
+                    "key": mode,
+                    "start": {},
+                    "payload": {"name": "set", "parts": [{"name": "cup", "parts": []}]},
+                }
+                result = await call(client, "cart_add_item", request)
+                assert result == {"result": 1}, result
                 assert (await client.call_tool("Account_deposit", {"entityKey": mode})).is_error
 
     async def test_handle_survives_a_failover_and_its_cancellation_compensates(self) -> None:
@@ -114,5 +123,5 @@ class ClientTest(unittest.IsolatedAsyncioTestCase):
             assert await call(client, "book", {"idempotencyKey": "seat"}) == running
         async with self.over_http("auto") as client:
             result = await client.call_tool("pawl_cancel", {"handle": running["handle"]})
-        assert "TERMINATED" in str(result.content)
+        assert "TERMINATED" in str(result.content), result
         assert released.is_set()
