@@ -225,6 +225,24 @@ def test_changed_code_does_not_run_another_closure(client, seat, reason):
     assert events == [1]
 
 
+def test_a_call_that_a_deployment_adds_before_a_recorded_guard_runs(client):
+    def old() -> None:
+        pawl.sleep(0)
+        pawl.since("guard")
+        pawl.wait_for("never")
+
+    def new() -> None:
+        pawl.spawn(work, lambda: events.append("added"))
+        old()
+
+    with pawl.Worker(function := pawl.Function(old, "guarded"), client=client):
+        execution = client.start(function)
+        eventually(lambda: any(task.ref == "never" for task in execution.tasks()))
+    with pawl.Worker(pawl.Function(new, "guarded"), work, client=client, eager_replay=True, on_stall=events.append):
+        execution.signal("never")
+        assert eventually(lambda: events) == ["added"]
+
+
 def test_misuse_is_refused():
     assert ask(lambda: pawl.attempt().step) == "ask"
     assert "inline step work" in failure_of(pawl.remote_step("work").run).reason

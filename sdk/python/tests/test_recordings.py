@@ -183,10 +183,11 @@ def vault(password: str) -> str:
     return summarize(lambda: "issued", input={"card": card})
 
 
-def test_masked_values_are_ignored_or_requested(shared_sandbox):
+def test_a_replay_handles_masked_fields_and_output_parameters(shared_sandbox):
     shared_sandbox.serve()
     definition = json.loads(shared_sandbox.client.call(GetDefinitionRequest(name="vault")).definition.source)
-    shared_sandbox.client.apply(definition | {"maskedFields": ["password", "pin"]}, overwrite=True)
+    settings = {"maskedFields": ["password", "pin"], "outputParameters": {"result": "replaced"}}
+    shared_sandbox.client.apply(definition | settings, overwrite=True)
     recording = record(vault, "hunter2")
     assert b"hunter2" not in recording and b"987654321" not in recording
     assert 'supply output.pin in results["issue"]' in pawl.replay(recording, vault).reason
