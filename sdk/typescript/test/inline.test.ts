@@ -116,16 +116,28 @@ test('an older server gets no inline step, tool or supplied result', async (t) =
 const tool = { description: 'Refund an order.' }
 const input = z.object({ order: z.string().describe('The order number') })
 
-test('functions, methods and requests are tools until a deployment removes the option', async () => {
-  const source = async (name: string) => (await kit.client.api.definitions.get({ name })).definition?.source ?? ''
+async function mcp(method: string, params = {}) {
+  const response = await fetch(`http://${kit.address.replace('http://', '')}/mcp`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json', accept: 'application/json, text/event-stream' },
+    body: JSON.stringify({ jsonrpc: '2.0', id: 1, method, params }),
+  })
+  return ((await response.json()) as { result: { tools: { name: string }[]; content: { text: string }[] } }).result
+}
+
+test('functions, methods and requests are tools until a deployment removes the option', async (t) => {
+  const listed = async (name: string) => (await mcp('tools/list')).tools.find((tool) => tool.name === name)
   const wallet = pawl.entity('Wallet', {}, { pay: pawl.method({ tool, input }, (_, { order }) => order) })
+  const options = { tool, input: input.shape.order, output: z.string() }
   pawl.request('refund', 'amend', { tool, input })
-  await pawl.register({ serve: [wallet, pawl.fn('refund', { tool, input, output: z.string() }, ({ order }) => order)] })
-  for (const name of ['refund', 'refund.amend', 'Wallet.pay']) {
-    for (const text of [/Refund an order/, /The order number/]) assert.match(await source(name), text)
+  await work(t, { serve: [wallet, pawl.fn('refund', options, (order) => `refunded ${order}`)] }).ready
+  for (const name of ['refund', 'refund_amend', 'Wallet_pay']) {
+    for (const text of [/Refund an order/, /The order number/]) assert.match(JSON.stringify(await listed(name)), text)
   }
+  const { content } = await mcp('tools/call', { name: 'refund', arguments: { result: 'o-7' } })
+  assert.match(content[0]?.text ?? '', /refunded o-7/)
   await pawl.register({ serve: [pawl.fn('refund', () => 1)] })
-  assert.doesNotMatch(await source('refund'), /Refund an order/)
+  assert.equal(await listed('refund'), undefined)
 })
 
 test("a tool's schema describes the stored input, or the declaration fails", () => {
