@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/modelcontextprotocol/go-sdk/jsonrpc"
 	"github.com/modelcontextprotocol/go-sdk/mcp"
@@ -36,10 +37,7 @@ func (m *mcpServer) callTool(ctx context.Context, client mcpClient, p *mcp.CallT
 		return errorResult(f.Message), nil
 	}
 	if !call.status().Terminal() && client.wait > 0 {
-		// The start is committed, so the client must get its handle even if the wait fails.
-		if x, err := m.s.awaitCall(ctx, call.x.Definition, call.id, client.wait); err == nil && fsm.Status(x.Status).Terminal() && reserve(ctx, len(x.Output)) == nil {
-			call.x = x
-		}
+		m.await(ctx, call, client.wait)
 	}
 	if client.tasks && !call.status().Terminal() {
 		return call.task("task"), nil
@@ -49,6 +47,21 @@ func (m *mcpServer) callTool(ctx context.Context, client mcpClient, p *mcp.CallT
 		res.IsError = false
 	}
 	return res, nil
+}
+
+// await waits for the end of a call, also during an election. If the wait fails, the call stays unchanged, because the
+// start is committed and the client needs its handle.
+func (m *mcpServer) await(ctx context.Context, call *toolCall, wait fsm.Millis) {
+	end := time.Now().Add(within(ctx, int32(wait)))
+	retrying, cancel := context.WithDeadline(ctx, end)
+	defer cancel()
+	_, _ = m.s.repeat(retrying, byREST, func() (fsm.Outcome, error) {
+		x, err := m.s.awaitCall(ctx, call.x.Definition, call.id, fsm.Millis(max(1, time.Until(end).Milliseconds())))
+		if err == nil && fsm.Status(x.Status).Terminal() && reserve(ctx, len(x.Output)) == nil {
+			call.x = x
+		}
+		return fsm.Outcome{}, err
+	})
 }
 
 // resolveCall starts the execution of a tool, or finds the one that a handle names.

@@ -222,6 +222,33 @@ func TestMCPDisconnectEndsOnlyTheWait(t *testing.T) {
 	}
 }
 
+// brieflyIsolated reports once that the node has lost the cluster, and then calls recovered.
+type brieflyIsolated struct {
+	Cluster
+	calls     atomic.Int32
+	recovered func()
+}
+
+func (c *brieflyIsolated) Adrift() <-chan struct{} {
+	lost := make(chan struct{})
+	if c.calls.Add(1) == 1 {
+		close(lost)
+	} else {
+		c.recovered()
+	}
+	return lost
+}
+
+func TestMCPWaitContinuesAfterAnElection(t *testing.T) {
+	s := serveTools(t, func(s *secureSite, d *Deps) {
+		d.Cluster = &brieflyIsolated{Cluster: d.Cluster, recovered: func() {
+			id, _ := s.latest().FindByKey("pay", "k", "", nil)
+			s.commit(&fsm.TerminateExecution{Exec: id})
+		}}
+	})
+	s.toolClient(t, s.rootToken(), "").call("pay", `{"cents":1,"idempotencyKey":"k"}`, "isError", "TERMINATED")
+}
+
 // lossyLog commits the first start, and reports an unknown outcome for it.
 type lossyLog struct {
 	Proposer

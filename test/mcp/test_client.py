@@ -81,6 +81,7 @@ class ClientTest(unittest.IsolatedAsyncioTestCase):
     def setUpClass(cls) -> None:
         create = [BINARY, "account", "create", "py-agent", "--role", "starter", "--only", "book,cart.*,Account.*"]
         cls.token = subprocess.check_output(create, text=True).split("PAWL_TOKEN=")[1].split()[0]
+        pawl.register()  # The worker would register only in the background.
         cls.enterClassContext(pawl.Worker())
 
     async def asyncSetUp(self) -> None:
