@@ -2,6 +2,7 @@
 // framework can give a record any shape, so no member is required.
 import type { Task } from '../api/types'
 import { isModelCall } from '../execution/rows'
+import { millis } from '../format'
 import { asList, asObject, asText, type Fields, fieldsOf, parse, stringify } from '../json'
 
 export interface Usage {
@@ -64,7 +65,8 @@ export function entriesOf(tasks: Task[], input = '{}'): Entry[] {
   const entries: Entry[] = []
   const requested = new Map<string, ToolCall>()
   const reasons = new Map(tasks.map(({ id, reason }) => [id, reason]))
-  const newestAttempts = new Map(tasks.map((task) => [task.ref, task])).values()
+  const ordered = tasks.toSorted((a, b) => timeOf(a) - timeOf(b))
+  const newestAttempts = new Map(ordered.map((task) => [task.ref, task])).values()
   for (const task of newestAttempts) {
     if (isModelCall(task)) {
       const { model, prompt } = fieldsOf(task.input)
@@ -91,9 +93,15 @@ export function entriesOf(tasks: Task[], input = '{}'): Entry[] {
     } else if (!hiddenKinds.includes(task.kind ?? '')) entries.push({ type: 'call', task })
   }
   // Without a request or a recorded prompt, the input usually contains the question.
-  if (input !== '{}' && entries.find(({ type }) => type !== 'call')?.type === 'model')
+  const hasInput = Object.values(fieldsOf(input)).some((value) => value !== null)
+  if (hasInput && entries.find(({ type }) => type !== 'call')?.type === 'model')
     entries.unshift({ type: 'message', role: 'Input', text: unwrap(input) })
   return entries
+}
+
+/** A wait appears at its end, because a function opens a callback before it asks for the answer. */
+function timeOf({ kind = '', scheduled, ended }: Task): number {
+  return messageRoles[kind] ? millis(ended) || Number.MAX_VALUE : millis(scheduled ?? ended)
 }
 
 /** Appends recorded prompts. A prompt replaces the preceding request or signal if their texts are equal. */
