@@ -337,6 +337,7 @@ include sdk/typescript/sdk.mk
 include sdk/python/sdk.mk
 include test/install/install.mk
 include test/apps/apps.mk
+include test/agents/agents.mk
 include docs/docs.mk
 include test/mcp/mcp.mk
 include test/peers/peers.mk

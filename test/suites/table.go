@@ -70,6 +70,8 @@ var suites = []suite{
 	{target: "pawlotel", group: ci, timeout: 10 * minutes, download: "pawlotel-packages", goTests: []string{"sdk/pawlotel"}},
 	{target: "apps", group: ci, timeout: 15 * minutes, download: "apps-packages python-sdk-packages typescript-sdk-packages", build: "program",
 		goTests: []string{"test/apps"}, otherTests: []string{"test/apps/programs/python", "examples/frameworks/fastapi"}},
+	{target: "agents", group: ci, timeout: 10 * minutes, download: "agents-packages python-sdk-packages", build: "program",
+		otherTests: []string{"test/agents"}},
 	{target: "console-check", group: ci, timeout: 10 * minutes, download: "console-packages"},
 	{target: "console-test", group: ci, timeout: 15 * minutes, download: "console-packages chromium-packages",
 		otherTests: []string{"web/test"}},
@@ -109,5 +111,6 @@ var suites = []suite{
 
 	{target: "corpus", group: manual, timeout: 15 * minutes, download: "go-packages",
 		goTests: []string{"builtin Corpus", "fsm/def Corpus", "fsm/expr Corpus", "jepsen/behaviour Corpus"}},
+	{target: "test-model", group: manual, timeout: 20 * minutes, download: "test-model-packages", build: "program"},
 	{target: "upgrade-fixtures", group: manual, timeout: 20 * minutes, goTests: []string{"test/upgrade RecordFixtures"}},
 }

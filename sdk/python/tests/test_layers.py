@@ -24,7 +24,8 @@ LAYERS = [
     "_endpoints",
     "_calls _worker",
     "_callbacks _entities _explore _in_function _inline _parallel _recording _requests _step_environment",
-    "aio sql testing",
+    "_agents",
+    "aio openai_agents pydantic_ai sql testing",
     "__init__ _pytest_plugin",
 ]
 LEVELS = {name: level for level, names in enumerate(LAYERS) for name in names.split()}

@@ -51,6 +51,8 @@ declared_requests: dict[str, dict[str, bool]] = {}  # the option starts, by func
 request_tools: dict[tuple[str, str], ToolDeclaration] = {}  # by function name and request name
 declared_entities: dict[type, dict[str, Function[..., Any, Any]]] = {}  # the methods of each class, by name
 compensated_steps: dict[str, dict[str, Step[..., Any, Any]]] = {}  # by the compensation's name and the step's name
+# Each callback declares the steps for the tools that an agent has gained since its creation.
+late_declarations: dict[str, Callable[[], object]] = {}
 
 OnContinue = Literal["hold", "keep", "discard"]
 
@@ -564,6 +566,9 @@ def find_function(name: str) -> Function[..., Any, Any] | None:
 
 def declared() -> list[Step[..., Any, Any] | Function[..., Any, Any]]:
     """Returns all steps, functions and entity methods that this process has declared so far."""
+    if current_branch.get() is None:
+        for declare in list(late_declarations.values()):
+            declare()
     return list(_declared.values())
 
 

@@ -70,6 +70,7 @@ class Invocation:
         self.code = code
         self.execution_id = execution_id
         self.guards: dict[str, bool] = {}
+        self.adapters: dict[object, Any] = {}  # the state of each agent adapter in this run
         self.unread: dict[Promise, None] = {}  # spawned branches whose exception nobody has received
         self.quiet = False  # Discard all log records.
         self.logs_replay = False  # Keep the log records of code that has run before.
