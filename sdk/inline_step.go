@@ -26,7 +26,8 @@ func NewInlineStep[Out any](name string, opts ...StepOption) *InlineStep[Out] {
 	return s
 }
 
-// Call runs f as a step, and returns its result; see Step.Call. Outside a function, it only calls f.
+// Call runs f as a step, and returns its result; see Step.Call. Outside a function, it only calls f. A result above
+// 10 MiB fails the call with the error type TooLarge.
 //
 // input may be nil. Replays, policies and a declared compensation use it as the step's arguments. Calls with equal
 // inputs differ only by their order, so put the values that identify the call into input.
@@ -98,10 +99,10 @@ func (s *InlineStep[Out]) body(f func(context.Context) (Out, error)) taskBody {
 		if err == nil {
 			return output, nil
 		}
-		err = Terminal(fmt.Errorf("result of the inline step %s: %w", s.step.name, err))
+		err = fmt.Errorf("result of the inline step %s: %w", s.step.name, err)
 		if _, large := errors.AsType[payloadSizeError](err); large { // The size depends on the data, so the function may handle it.
-			return "", err
+			return "", Terminal(&Failure{Type: "TooLarge", Message: err.Error()})
 		}
-		return "", &mismatchError{err}
+		return "", &mismatchError{Terminal(err)}
 	}
 }

@@ -2,15 +2,17 @@ package sdktest_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/pawlhq/pawl/internal/testwait"
-	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
@@ -115,16 +117,41 @@ func TestToolsAreRegisteredAndRemoved(t *testing.T) {
 	pawl.NewRequest[order, pawl.NoReply]("tooled", "amend", pawl.RequestTool("Amend an order."))
 	method := pawl.NewMethod(pawl.NewEntity[order]("Shelf"), "add", func(*pawl.Context, *order, order) (int, error) { return 0, nil }, pawl.Tool("Add."))
 	c := sdktest.Start(t, 1)
-	register := func(opts ...pawl.FunctionOption) (described []bool) {
+	register := func(opts ...pawl.FunctionOption) string {
 		if err := pawl.Register(t.Context(), c.Client, method, pawl.NewFunction("tooled", body, opts...)); err != nil {
 			t.Fatal(err)
 		}
-		for _, name := range []string{"tooled", "tooled.amend", "Shelf.add"} {
-			resp, err := c.Client.Definitions().Get(t.Context(), &apiv1.GetDefinitionRequest{Name: name})
-			described = append(described, err == nil && strings.Contains(resp.String(), "The order number"))
-		}
-		return described
+		return strings.Join(toolsWithArgument(t, c, "The order number"), " ")
 	}
-	same(t, fmt.Sprint(register(pawl.Tool("Place an order."))), "[true true true]")
-	same(t, fmt.Sprint(register()), "[false true true]")
+	same(t, register(pawl.Tool("Place an order.")), "Shelf_add tooled tooled_amend")
+	same(t, register(), "Shelf_add tooled_amend")
+}
+
+// toolsWithArgument returns the sorted names of the MCP tools whose input schema contains a description.
+func toolsWithArgument(t *testing.T, c *sdktest.Cluster, description string) (names []string) {
+	body := strings.NewReader(`{"jsonrpc":"2.0","id":1,"method":"tools/list"}`)
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+c.Address(0)+"/mcp", body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	req.Header = http.Header{"Content-Type": {"application/json"}, "Accept": {"application/json, text/event-stream"}, "Connection": {"close"}}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	var list struct {
+		Result struct{ Tools []map[string]any }
+		Error  any
+	}
+	if err := json.NewDecoder(resp.Body).Decode(&list); err != nil || list.Error != nil {
+		t.Fatal(resp.Status, err, list.Error)
+	}
+	for _, tool := range list.Result.Tools {
+		if strings.Contains(fmt.Sprint(tool["inputSchema"]), description) {
+			names = append(names, fmt.Sprint(tool["name"]))
+		}
+	}
+	slices.Sort(names)
+	return names
 }

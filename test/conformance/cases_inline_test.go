@@ -102,7 +102,7 @@ func caseInlineMisuse(r *run) {
 	job.expect("FAILED*")
 	job.expectReason("inline")
 	r.reply("think", `["big",11000000]`)
-	r.start(`["try",["inline","think",null,2]]`).expectResult(`{"caught":"StepFailed",*think*}`)
+	r.start(`["try",["inline","think",null,2]]`).expectOutcome(`COMPLETED {"caught":"StepFailed",*think*"type":"TooLarge"}`)
 	r.expectCalls("think 2")
 }
 
