@@ -7,7 +7,6 @@ TS_FORMAT = $(TS_BIN)/prettier --log-level warn --config $(TS_SDK)/package.json 
 TS_CODE += cmd/pawl/scaffold/typescript
 # The Vercel AI SDK needs Node 22.
 NODE22 ?= $(CURDIR)/bin/node22/bin/node
-LOOPBACK_ONLY ?= unshare --net $(if $(filter 0,$(shell id -u)),,--map-root-user) sh -c 'ip link set lo up && exec "$$@"' sh
 
 .PHONY: typescript-sdk typescript-sdk-lint typescript-sdk-test typescript-sdk-format typescript-sdk-generate \
   typescript-sdk-dist typescript-sdk-build typescript-sdk-packages typescript-sdk-test-build typescript-ai-test typescript-ai-packages
