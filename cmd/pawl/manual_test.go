@@ -132,6 +132,12 @@ func TestPageOfLimitsHasThoseOfTheCode(t *testing.T) {
 		"Secret size":                                         spellBytes(fsm.MaxSetting),
 		"Backlog of a listener":                               spellCount(fsm.MaxNotices),
 
+		"Tool name":                        spellBytes(def.MaxToolName),
+		"Tool description in code":         spellBytes(fsm.MaxToolDescription),
+		"Tool schema in code":              spellBytes(fsm.MaxToolSchema),
+		"MCP request":                      spellBytes(transport.MaxRequestBytes),
+		"Requests in flight in `pawl mcp`": spellCount(maxBridgedCalls),
+
 		"Age of a trace in minutes":                              spellCount(int(fsm.MaxTraceAge / 60_000)),
 		"Tasks of one execution in its trace":                    spellCount(fsm.MaxTraceTasks),
 		"First tasks whose children and messages join the trace": spellCount(fsm.MaxTraceStarters),
