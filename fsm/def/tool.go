@@ -7,6 +7,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/expr"
 )
 
+// The names that MCP clients see.
 const (
 	// MaxToolName is the longest name that the APIs of model providers accept.
 	MaxToolName = 64
