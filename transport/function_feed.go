@@ -212,7 +212,7 @@ func (ws *workStream) readCalls(ctx context.Context, r *apiv1.Report) (*apiv1.Jo
 	if rej != nil {
 		return nil, fsm.Position{}, rej
 	}
-	if len(caller.GetInput()) > maxReadBytes { // a large input and a large result do not fit in one message
+	if len(caller.GetInput()) > largeCallerInput {
 		page.Calls, page.Next = nil, 1
 	}
 	if err := v.DecryptCalls(&page, ws.s.deps.Secrets.Open); err != nil {

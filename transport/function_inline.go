@@ -9,6 +9,9 @@ import (
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
+// largeCallerInput is the size above which the input gets its own page. With a large result, it might not fit in a message.
+const largeCallerInput = 256 << 10
+
 // inlineCaller authorises a read under the lease of an inline step, and returns the function for the first page.
 // It returns nil for later pages, and for a function's own lease.
 func (ws *workStream) inlineCaller(ctx context.Context, v fsm.View, id fsm.TaskID, read *apiv1.ReadReport) (*apiv1.InlineCaller, error) {

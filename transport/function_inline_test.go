@@ -68,7 +68,7 @@ func TestInlineStepNeedsThePermissionForItsFunction(t *testing.T) {
 
 func TestLargeInputOfAnInlineCallerHasItsOwnPage(t *testing.T) {
 	f := startSecretFunction(t, fsm.Newest)
-	input := `{"x":"` + strings.Repeat("x", maxReadBytes) + `"}`
+	input := `{"x":"` + strings.Repeat("x", largeCallerInput) + `"}`
 	if _, err := f.c.executions.Start(t.Context(), &apiv1.StartExecutionRequest{Name: "child", Input: input}); err != nil {
 		t.Fatal(err)
 	}
