@@ -6,17 +6,17 @@ APPS_NODE = examples/frameworks/nextjs examples/frameworks/nestjs $(APPS)/progra
 PY_CODE += $(APPS_PYTHON)
 TS_CODE += $(APPS_NODE)
 # Debian installs the server outside the PATH.
-POSTGRES ?= $$(dirname "$$(command -v initdb || ls /usr/lib/postgresql/*/bin/initdb 2>/dev/null | tail -1)")
+APPS_POSTGRES ?= $$(dirname "$$(command -v initdb || ls /usr/lib/postgresql/*/bin/initdb 2>/dev/null | tail -1)")
 
 .PHONY: apps apps-build apps-go apps-python $(APPS_NODE:%=%/build) apps-test apps-packages
 # The tests depend on real time, so they start after the build has finished, even with make -j.
-apps: apps-packages python-sdk-packages local-packages ## transactional steps and the framework examples; needs Python, Node, and PostgreSQL or POSTGRES=BIN_DIRECTORY
+apps: apps-packages python-sdk-packages local-packages ## transactional steps and the framework examples; needs Python, Node, and PostgreSQL or APPS_POSTGRES=BIN_DIRECTORY
 	$(MAKE) --no-print-directory -j2 apps-build
 	$(MAKE) --no-print-directory apps-test
 
 # The framework tests run while the seven combinations of an SDK and a driver wait for leases.
 apps-test:
-	$(GO) -C $(APPS) test $(TEST_FLAGS) -count=1 -parallel 11 . -args -postgres "$(POSTGRES)"
+	$(GO) -C $(APPS) test $(TEST_FLAGS) -count=1 -parallel 11 . -args -postgres "$(APPS_POSTGRES)"
 
 apps-build: apps-python $(APPS_NODE:%=%/build) apps-go
 
@@ -36,4 +36,4 @@ $(APPS_NODE:%=%/build):
 
 apps-packages: $(APPS)/.venv/ready $(APPS_NODE:%=%/node_modules/ready)
 	$(GO) -C $(APPS) mod download
-	test -x "$(POSTGRES)/initdb" || { $(APT_INSTALL) postgresql; } >/dev/null
+	test -x "$(APPS_POSTGRES)/initdb" || { $(APT_INSTALL) postgresql; } >/dev/null
