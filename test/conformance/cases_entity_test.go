@@ -163,10 +163,11 @@ func caseEntityCompensationAfterCancel(r *run) {
 	}
 }
 
-// The retry of a parent makes a new call of a failed method, which reads the current state.
+// The retry of a parent makes a new call of a failed method, which reads the current state. The step declares a
+// compensation, because the retry is refused if a killed attempt may have left an effect.
 func caseEntityRetryOfParent(r *run) {
-	r.reply("a []", declined)
-	x := r.start(`["method","Account","$TEST",{},["append",["step","a",["field","items"]]]]`)
+	r.reply("pay []", declined)
+	x := r.start(`["method","Account","$TEST",{},["append",["step","pay",["field","items"]]]]`)
 	x.expectOutcome("FAILED *")
 	r.change("", `["append",1]`).expectResult(1)
 	check(r, x.Retry(r.ctx))
