@@ -337,7 +337,9 @@ include sdk/typescript/sdk.mk
 include sdk/python/sdk.mk
 include test/install/install.mk
 include test/apps/apps.mk
+include test/agents/agents.mk
 include docs/docs.mk
+include test/mcp/mcp.mk
 include test/peers/peers.mk
 include test/release/release.mk
 include jepsen/chaos/chaos.mk

@@ -52,9 +52,10 @@ var floors = map[string][]string{
 	"builtin/web":      {"internal/charset"},
 	"builtin/broker":   {"fsm/def", "builtin/web"},
 	"builtin":          {"internal/pipeline", "internal/keyring", "fsm/access", "internal/redact", "fsm", "fsm/def", "fsm/expr", "meter", "builtin/cron", "builtin/web", "builtin/broker"},
-	"transport":        {"internal/pipeline", "internal/keyring", "fsm/access", "internal/redact", "internal/charset", "meter", "transport/document", "transport/conductor", "transport/trial", "transport/oidc", "fsm", "fsm/def", "fsm/expr", "proto/gen"},
+	"transport":        {"internal/recording", "internal/pipeline", "internal/keyring", "fsm/access", "internal/redact", "internal/charset", "meter", "transport/document", "transport/conductor", "transport/trial", "transport/oidc", "fsm", "fsm/def", "fsm/expr", "proto/gen"},
 
 	"internal/pipeline":   {"fsm"},
+	"internal/recording":  nil,
 	"cluster/journal":     {"fsm"},
 	"cluster/wire":        {"fsm/types"},
 	"cluster/clock":       {"fsm"},
@@ -122,7 +123,7 @@ var floors = map[string][]string{
 	"cmd/pawl/ports":  nil,
 	"cmd/pawl/server": {"internal/pipeline", "internal/tracing", "cluster/journal", "internal/keyring", "fsm/access", "cluster/archive", "cluster/clock", "internal/charset", "meter", "fsm", "fsm/def", "backup", "backup/store", "cluster", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "scheduler", "builtin", "builtin/web", "builtin/broker", "transport", "transport/conductor", "transport/document"},
 	"cmd/pawl/doctor": {"internal/keyring", "fsm/access", "backup", "cmd/pawl/server", "cluster/disk", "cluster/guard", "fsm/def", "meter", "proto/gen"},
-	"cmd/pawl":        {"internal/keyring", "fsm/access", "backup", "backup/store", "internal/charset", "docs", "web", "cmd/pawl/scaffold", "cmd/pawl/supervisor", "cmd/pawl/doctor", "cmd/pawl/testcluster", "cmd/pawl/shop", "jepsen/inject", "cmd/pawl/server", "cmd/pawl/ports", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "builtin", "sdk", "proto/gen", "fsm", "fsm/def", "fsm/expr", "fsm/query", "fsm/search", "cluster/guard", "transport/document", "transport/oidc"},
+	"cmd/pawl":        {"internal/recording", "internal/keyring", "fsm/access", "backup", "backup/store", "internal/charset", "docs", "web", "cmd/pawl/scaffold", "cmd/pawl/supervisor", "cmd/pawl/doctor", "cmd/pawl/testcluster", "cmd/pawl/shop", "jepsen/inject", "cmd/pawl/server", "cmd/pawl/ports", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "builtin", "sdk", "proto/gen", "fsm", "fsm/def", "fsm/expr", "fsm/query", "fsm/search", "cluster/guard", "transport/document", "transport/oidc"},
 }
 
 // testOnly lists what test files may import besides.

@@ -13,11 +13,13 @@ type policyCounters struct {
 	byName map[string]policyCounts
 }
 
-type policyCounts struct{ trips, superseded, missingKeys int64 }
+type policyCounts struct{ trips, superseded, missingKeys, costs, invalidCosts int64 }
 
 // count adds an event, if it is one of those that policies count.
 func (p *policyCounters) count(e *fsm.Event) {
-	if e.Kind != fsm.BreakerTripped && e.Kind != fsm.ExecutionSuperseded && e.Kind != fsm.PolicyKeyMissing && e.Kind != fsm.PolicyDeleted {
+	switch e.Kind {
+	case fsm.BreakerTripped, fsm.ExecutionSuperseded, fsm.PolicyKeyMissing, fsm.PolicyCostSettled, fsm.PolicyCostInvalid, fsm.PolicyDeleted:
+	default:
 		return
 	}
 	p.mu.Lock()
@@ -30,6 +32,10 @@ func (p *policyCounters) count(e *fsm.Event) {
 		counts.superseded++
 	case fsm.PolicyKeyMissing:
 		counts.missingKeys++
+	case fsm.PolicyCostSettled:
+		counts.costs += int64(e.Retry)
+	case fsm.PolicyCostInvalid:
+		counts.invalidCosts++
 	default:
 		delete(p.byName, e.Ref)
 		return
@@ -50,7 +56,8 @@ func (p *policyCounters) metrics(v fsm.View) (all []meter.Sample) {
 		c := p.byName[policy.Name]
 		kept[policy.Name] = c
 		all = append(all, meter.PolicyTrips.Is(float64(c.trips), policy.Name), meter.PolicySuperseded.Is(float64(c.superseded), policy.Name),
-			meter.PolicyMissingKeys.Is(float64(c.missingKeys), policy.Name))
+			meter.PolicyMissingKeys.Is(float64(c.missingKeys), policy.Name),
+			meter.PolicyCosts.Is(float64(c.costs), policy.Name), meter.PolicyInvalidCosts.Is(float64(c.invalidCosts), policy.Name))
 	}
 	p.byName = kept
 	return all

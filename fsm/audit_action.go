@@ -46,7 +46,7 @@ func NeedsPrincipal(b Body) bool {
 
 // auditCommand writes the audit records of a command that has taken effect. The events are those that it has emitted.
 func (s *State) auditCommand(c *Command, res Result, events []Event) {
-	if s.access == nil || res.Repeated || res.Ignored {
+	if s.access == nil || res.Repeated && !changesTool(c.Body, events) || res.Ignored {
 		return
 	}
 	action := auditActionOf(c.Body)

@@ -113,7 +113,10 @@ func everyCommand() []*Command {
 		&Command{Body: &CheckpointTask{Task: task, Lease: 7, Number: 2, Value: []byte(`{}`)}}, &Command{Body: &StartExecution{Name: "f", Context: tenantContext}},
 		&Command{Body: registerMethodOfE("m")}, &Command{Body: setEntity("a", `{}`)}, &Command{Body: &DeleteEntity{EntityTarget{"E", "a", true, 3}}},
 		&Command{Body: retriesInCode(1)}, &Command{Body: declare(2, cronAt(2))},
-		&Command{Body: &StartExecution{Name: "f", Delay: 5}}, &Command{Body: &Signal{Exec: id, Key: "k"}})
+		&Command{Body: &StartExecution{Name: "f", Delay: 5}}, &Command{Body: &Signal{Exec: id, Key: "k"}},
+		&Command{Body: &AdvanceFunction{Task: task, Lease: 7, Protocol: 2, Calls: []Call{queuedInlineStep("a")}}},
+		&Command{Body: &RerunExecution{Exec: id, Task: task, TaskInput: []byte(`{}`), AsResult: true}},
+		&Command{Body: registerToolF()}, &Command{Body: &StartExecution{Name: "f", Tool: &someToolCall}}, &Command{Body: &CancelExecution{Exec: id, Tool: "f"}})
 }
 
 var referenceKey = &ReferenceKey{Name: "enc:k", Value: "key"}
@@ -282,7 +285,7 @@ func TestBytesOfRecordsAreForEver(t *testing.T) {
 	rows := map[TableID]int{}
 	for file, state := range map[string]*State{"records16_requests.golden": livedRequests(t),
 		"records.golden": lived(t).a, "records13.golden": f.a, "records14.golden": secrets.a, "records15.golden": declared.a,
-		"records16_entities.golden": livedEntities(t), "records16_calls.golden": livedCallOptions(t)} {
+		"records16_entities.golden": livedEntities(t), "records16_calls.golden": livedCallOptions(t), "records17_tools.golden": livedTools(t)} {
 		var lines []string
 		for table := range state.View().Tables() {
 			n := 0

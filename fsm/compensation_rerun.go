@@ -24,7 +24,7 @@ const (
 
 // deletes reports whether the rerun deletes a call because it may depend on the call that runs again.
 func (x *callRerun) deletes(f *fragment) bool {
-	return f.id.Serial == x.id || f.id.Serial > x.id && f.call.after >= x.entry
+	return f.id.Serial == x.id && !x.completes || f.id.Serial > x.id && f.call.after >= x.entry
 }
 
 // rerunEffects summarizes the dispatched effects of a function for a rerun.
@@ -66,7 +66,7 @@ func (s *State) effectsOfRerun(e *execution, x *callRerun) (found rerunEffects) 
 
 // prepareFunctionRerun rejects a rerun from t that would keep undone work, and records the compensations that an
 // allowed rerun deletes.
-func (s *State) prepareFunctionRerun(e *execution, t *task) *Rejection {
+func (s *State) prepareFunctionRerun(e *execution, t *task, withResult bool) *Rejection {
 	if !s.since(undoneWorkIsGuarded) {
 		return nil
 	}
@@ -74,7 +74,7 @@ func (s *State) prepareFunctionRerun(e *execution, t *task) *Rejection {
 		return s.prepareRestart(e, nil)
 	}
 	if undone := s.undoTasks(e); len(undone) > 0 {
-		if why := s.undoneWorkKept(e, s.newCallRerun(e, t), undone); why != "" {
+		if why := s.undoneWorkKept(e, s.newCallRerun(e, t, withResult), undone); why != "" {
 			return reject(Conflict, "cannot rerun from task ", t.id.String(), ": ", why)
 		}
 	}

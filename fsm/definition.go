@@ -129,7 +129,12 @@ type PutDefinition struct {
 	Overwrite bool
 }
 
-func (c *PutDefinition) feature() *Feature { return featureStepOptions.when(def.UsesOptions(c.Source)) }
+func (c *PutDefinition) feature() *Feature {
+	if def.UsesToolOption(c.Source) {
+		return featureTools
+	}
+	return featureStepOptions.when(def.UsesOptions(c.Source))
+}
 
 func (c *PutDefinition) fields(f *store.Codec) {
 	f.Bytes(1, &c.Source)
@@ -176,7 +181,7 @@ func (s *State) putDefinition(compiled *def.Plan, overwrite bool) (Result, *Reje
 		return Result{}, rej
 	}
 	s.storeDefinition(compiled)
-	return Result{Version: key.version}, s.shareMasksWithRequests(compiled)
+	return Result{Version: key.version}, first(s.shareMasksWithRequests(compiled), s.checkTool(key))
 }
 
 // storeDefinition adds or replaces a version without any check.
@@ -188,8 +193,11 @@ func (s *State) storeDefinition(compiled *def.Plan) {
 		s.release(old.plan)
 		d := s.definitions.Mut(old)
 		d.plan, d.updated = p.id, s.now
+		if !compiled.Function && compiled.RequestTo == "" {
+			d.tool = nil
+		}
 	} else {
-		s.definitions.Insert(&definition{name: key.name, version: key.version, plan: p.id, created: s.now, updated: s.now})
+		s.definitions.Insert(&definition{name: key.name, version: key.version, plan: p.id, created: s.now, updated: s.now, tool: s.inheritedTool(compiled)})
 	}
 	s.out.Defined = append(s.out.Defined, s.hintOf(key, compiled.Reach))
 	s.retuneQuota(key.name)

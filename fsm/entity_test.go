@@ -314,6 +314,9 @@ func TestEntityStateIsMaskedAndOutlivesItsCalls(t *testing.T) {
 	if got := w.execution(id).Output; string(got) != masked {
 		t.Errorf("got the result %s, want %s", got, masked)
 	}
+	if r, _ := w.a.View().Recording(id); string(r.Output.JSON()) != masked {
+		t.Errorf("got the recorded result %s, want %s", r.Output.JSON(), masked)
+	}
 	reader := w.must(&StartExecution{Definition: []byte(workflow("reader",
 		`{"name":"g","taskReferenceName":"g","type":"GET_WORKFLOW","inputParameters":{"includeTasks":true,"id":"`+id.String()+`"}}`))}).Exec
 	if got := w.execution(reader).Output; !strings.Contains(string(got), masked) {

@@ -110,7 +110,9 @@ const (
 	BreakerTripped
 	BreakerReset
 	ExecutionSuperseded
-	PolicyKeyMissing // the key of a task or an execution has no value
+	PolicyKeyMissing  // the key of a task or an execution has no value
+	PolicyCostSettled // Retry is the cost of a completed task
+	PolicyCostInvalid // the cost of a completed task is not a non-negative number
 )
 
 // The events of compensations.

@@ -36,6 +36,9 @@ func (x *explainer) policyReason(l *limit, r rule, free permits, unit, more stri
 		reason.Count, text = r.concurrency, concurrencyText(int(l.inflight), r.concurrency, unit)
 	case WhyRate:
 		reason.Count, text = r.rate, join("the rate limit of ", rateText(r), " is reached. The next ", unit, " starts", x.in(free.until), ".")
+		if r.cost != nil {
+			text = x.costText(l, r, free.until)
+		}
 	case WhyRetryAfter:
 		text = join("a Retry-After has paused it. The pause ends", x.in(free.until), ".")
 	case WhyDebounce:

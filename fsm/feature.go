@@ -19,6 +19,9 @@ var (
 
 	featureSharedArguments = &Feature{sharedArguments, "shared arguments are unavailable until all nodes are upgraded"}
 
+	featureRateCosts = &Feature{RateCosts, "rate limits by cost are unavailable until all nodes are upgraded"}
+	featureTools     = &Feature{Tools, "MCP tools are unavailable until all nodes are upgraded"}
+
 	featureCheckpoints    = &Feature{Checkpoints, "checkpoints and progress timeouts are unavailable until all nodes are upgraded"}
 	featureRequestContext = &Feature{RequestContexts, "request contexts are unavailable until all nodes are upgraded"}
 	featureStepDefaults   = &Feature{StepDefaults, "step options in code are unavailable until all nodes are upgraded"}

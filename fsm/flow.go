@@ -207,6 +207,9 @@ func (s *State) endTask(r *run, t *task, status TaskStatus, reason string) *task
 	if status == TaskStatusCompleted && t.limits() != "" && t.place != placeReady {
 		s.recordResult(t, false)
 	}
+	if status == TaskStatusCompleted {
+		s.settleCosts(r.e, t)
+	}
 	s.updateBarriers(r.e, t, status)
 	s.retire(t)
 	t.status = status

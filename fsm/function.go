@@ -186,6 +186,7 @@ type RegisterFunction struct {
 	Protocol uint32 // of the worker
 	Entity   string // the entity type, if the function is a method
 	Requests []RequestDeclaration
+	Tool     *ToolDeclaration // nil leaves the declaration unchanged
 }
 
 // maxFunctionName leaves space for the version in the name of the function's queue.
@@ -197,6 +198,7 @@ func (c *RegisterFunction) fields(f *store.Codec) {
 	store.Num(f, 3, &c.Protocol)
 	store.List(f, 50, &c.Requests, (*RequestDeclaration).fields)
 	store.Str(f, 60, &c.Entity)
+	store.Optional(f, 90, &c.Tool, (*ToolDeclaration).fields)
 }
 
 func (c *RegisterFunction) validate() *Rejection {
@@ -206,7 +208,7 @@ func (c *RegisterFunction) validate() *Rejection {
 	case len(c.Name) > maxFunctionName:
 		return badField("name", "has ", itoa(int64(len(c.Name))), " bytes; at most ", itoa(int64(maxFunctionName)), " are allowed")
 	}
-	return first(checkName("name", c.Name, true), checkProtocol(c.Protocol), c.validateEntity(), c.validateRequests())
+	return first(checkName("name", c.Name, true), checkProtocol(c.Protocol), c.validateEntity(), c.validateRequests(), c.validateTools())
 }
 
 func (c *RegisterFunction) do(s *State) (Result, *Rejection) {
@@ -214,7 +216,10 @@ func (c *RegisterFunction) do(s *State) (Result, *Rejection) {
 	if rej != nil {
 		return Result{}, rej
 	}
-	return res, s.registerRequests(c)
+	if rej := s.registerRequests(c); rej != nil {
+		return res, rej
+	}
+	return res, s.registerTools(c)
 }
 
 func (c *RegisterFunction) define(s *State) (Result, *Rejection) {

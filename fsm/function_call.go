@@ -57,6 +57,8 @@ type Call struct {
 	Rejects bool
 	// Validated means that the worker accepts or rejects the body of a callback.
 	Validated bool
+	// Inline means that the body of the step is a closure in the function's code.
+	Inline bool
 }
 
 // StartsExecution reports whether the call starts a child or a detached execution.
@@ -85,6 +87,7 @@ func (c *Call) fields(f *store.Codec) {
 	taskID(f, 44, &c.Request)
 	f.Flag(45, &c.Rejects)
 	f.Flag(46, &c.Validated)
+	f.Flag(80, &c.Inline)
 }
 
 func (c *Call) validate() *Rejection {
@@ -109,7 +112,8 @@ func (c *Call) validate() *Rejection {
 		return badField("calls.millis", "the duration and the deadline must be from 0 to ", itoa(int64(maxCallWait)), " ms")
 	}
 	return first(checkName("calls.ref", c.Ref, true), checkName("calls.name", c.Name, true), checkObject("calls.input", c.Input),
-		checkName("calls.compensated_by", c.CompensatedBy, false), checkName("calls.replaces", c.Replaces, false), c.validateDelta(), c.validateOptions(), c.validateReception())
+		checkName("calls.compensated_by", c.CompensatedBy, false), checkName("calls.replaces", c.Replaces, false), c.validateDelta(), c.validateOptions(), c.validateReception(),
+		c.validateInline())
 }
 
 func reservedStep(name string) bool { return strings.HasPrefix(name, "$") || def.IsBuiltIn(name) }
@@ -142,6 +146,7 @@ type callInfo struct {
 	kind         def.CallKind // 0 in other fragments
 	compensation bool
 	shielded     bool
+	inline       bool
 	// interrupted means that the call gets no further attempt, and unstarted that it was canceled when it was made.
 	interrupted, unstarted bool
 	// dropped means that the function dropped the call while it was running, and the attempt stayed open.
@@ -189,6 +194,7 @@ func (c *callInfo) fields(f *store.Codec) {
 	f.Flag(35, &c.childLeftEffects)
 	store.Optional(f, 70, &c.optional, (*callOptions).fields)
 	store.Optional(f, 50, &c.reception, (*reception).fields)
+	f.Flag(80, &c.inline)
 }
 
 // callOf returns the fragment of the call that t is an attempt of.
@@ -285,7 +291,7 @@ func (s *State) admitCall(e *execution, c *Call) *Rejection {
 func (s *State) makeCall(r *run, c *Call, after uint32, fn *task, report *AdvanceFunction) *task {
 	t, n := s.newCall(r, callInfo{
 		kind: c.Kind, name: c.Name, digest: c.Digest, after: after, version: c.Version, compensation: c.Compensation,
-		shielded: c.Shielded, compensatedBy: c.CompensatedBy, optional: s.optionsOfCall(c), reception: newReception(c),
+		shielded: c.Shielded, inline: c.Inline, compensatedBy: c.CompensatedBy, optional: s.optionsOfCall(c), reception: newReception(c),
 	}, c.Ref, c.identity(), report.Drops)
 	if c.recordsCompensation() {
 		r.e.mutSaga()

@@ -28,6 +28,8 @@ type CancelExecution struct {
 	Reason string
 	// Force stops the execution's functions even if they are stalled or ignore the request.
 	Force bool
+	// Tool names the definition if an MCP client cancels its own call. Such a cancellation is never delivered twice.
+	Tool string
 }
 
 func (c *CancelExecution) describe(*State) operation {
@@ -38,10 +40,11 @@ func (c *CancelExecution) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
 	store.Str(f, 2, &c.Reason)
 	f.Flag(3, &c.Force)
+	store.Str(f, 90, &c.Tool)
 }
 
 func (c *CancelExecution) validate() *Rejection {
-	return first(checkExec("execution", c.Exec), checkText("reason", c.Reason))
+	return first(checkExec("execution", c.Exec), checkText("reason", c.Reason), checkName("tool", c.Tool, false))
 }
 
 func (c *CancelExecution) do(s *State) (Result, *Rejection) {
@@ -49,8 +52,10 @@ func (c *CancelExecution) do(s *State) (Result, *Rejection) {
 	switch {
 	case !s.since(c.feature().Since):
 		return Result{}, c.feature().Unavailable()
-	case !ok:
+	case !ok, c.Tool != "" && !s.isCallOfTool(e, c.Tool):
 		return Result{}, noExecution(c.Exec)
+	case c.Tool != "" && (e.status.Terminal() || e.canceling()):
+		return Result{Exec: e.id, Repeated: true}, nil
 	case e.status == Terminated, !e.status.Terminal() && e.canceling() && !c.Force && !e.acceptsRepeatedCancel():
 		return Result{Exec: e.id, Repeated: true}, nil
 	case e.status.Terminal():

@@ -28,6 +28,7 @@ type RecordedCall struct {
 	Kind         def.CallKind
 	Outcome      CallOutcome
 	Compensation bool
+	Inline       bool
 	Entry        uint32 // the journal number; 0 for open and dropped calls, values and state changes
 	Digest       uint64
 	Output       []byte // read only
@@ -103,7 +104,7 @@ func (s *State) recordedCall(e *execution, f *fragment, t *task) RecordedCall {
 	c := RecordedCall{
 		ID: f.id.Serial, Ref: t.ref, Name: f.call.name, Kind: f.call.kind, Digest: f.call.digest,
 		Compensation: f.call.compensation, Entry: t.entry, Outcome: outcomeOf(e, &f.call, t),
-		CompensatedBy: f.call.compensatedBy, ChangedArguments: f.call.changedArguments, Cleanup: f.call.cleanup,
+		CompensatedBy: f.call.compensatedBy, ChangedArguments: f.call.changedArguments, Cleanup: f.call.cleanup, Inline: f.call.inline,
 	}
 	if c.Outcome != CallOpen {
 		c.Output, c.Reason = expr.OnlyEncrypted(t.output.bytes()), t.reason
@@ -200,7 +201,7 @@ func (v View) HasSeen(lease Lease) bool { return leaseIndex(lease) <= v.s().inde
 // leaseIndex returns the index of the entry that granted a lease.
 func leaseIndex(lease Lease) uint64 { return uint64(lease) >> 14 & maxLeaseIndex }
 
-// CheckFunctionLease rejects a lease that is not the current lease of a function in one of the queues.
+// CheckFunctionLease rejects a lease that is not the current lease of a function or an inline step in one of the queues.
 func (v View) CheckFunctionLease(id TaskID, lease Lease, queues []Queue) *Rejection {
 	s := v.s()
 	t, ok := s.findTask(id)
@@ -208,8 +209,8 @@ func (v View) CheckFunctionLease(id TaskID, lease Lease, queues []Queue) *Reject
 		return noTask(id)
 	}
 	e := s.execOf(t)
-	if q, ok := s.queues.Get(t.queue); !ok || !slices.Contains(queues, q.name) || !e.isFunctionTask(t) {
-		return reject(Conflict, "task ", id.String(), " is not a function in one of this worker's queues")
+	if q, ok := s.queues.Get(t.queue); !ok || !slices.Contains(queues, q.name) || !e.isFunctionTask(t) && !s.isInlineStep(e, t) {
+		return reject(Conflict, "task ", id.String(), " is not a function or an inline step in one of this worker's queues")
 	}
 	if t.lease != lease || lease == 0 || e.over(t) {
 		return stale(e, t, lease)

@@ -33,6 +33,9 @@ func functionFeature(hasSagaFields bool) *Feature {
 }
 
 func (c *AdvanceFunction) feature() *Feature {
+	if slices.ContainsFunc(c.Calls, Call.isInline) {
+		return featureInlineSteps
+	}
 	if c.usesInteraction() {
 		return featureInteraction
 	}
@@ -54,13 +57,21 @@ func (c Call) usesInteraction() bool {
 }
 
 func (c *RegisterFunction) feature() *Feature {
+	if c.declaresTools() {
+		return featureTools
+	}
 	if c.Entity != "" || len(c.Requests) > 0 {
 		return featureInteraction
 	}
 	return functionFeature(c.Protocol != 0)
 }
 
-func (c *CancelExecution) feature() *Feature { return functionFeature(c.Force) }
+func (c *CancelExecution) feature() *Feature {
+	if c.Tool != "" {
+		return featureTools
+	}
+	return functionFeature(c.Force)
+}
 
 // validateProtocol checks the fields that protocol 2 adds to a report.
 func (c *AdvanceFunction) validateProtocol() *Rejection {
@@ -87,7 +98,7 @@ func (c *AdvanceFunction) validateProtocol() *Rejection {
 }
 
 func (c Call) needsProtocol2() bool {
-	return c.Kind == def.CallCompensation || c.Shielded || c.Interrupted || c.CompensatedBy != "" || c.usesInteraction()
+	return c.Kind == def.CallCompensation || c.Shielded || c.Interrupted || c.Inline || c.CompensatedBy != "" || c.usesInteraction()
 }
 
 // isTrueGuard reports whether the call records that the execution follows newer code. A protocol 1 worker with the older

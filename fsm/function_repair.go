@@ -53,7 +53,9 @@ func (s *State) refuseUndoneFunction(e *execution, byParent bool) *Rejection {
 
 // callRerun describes the rerun of a function from one of its calls. It is immutable.
 type callRerun struct {
-	id uint32 // the call, all of whose attempts are deleted
+	id uint32 // the call
+	// completes keeps the call, and makes the revival's input its result. Otherwise all its attempts are deleted.
+	completes bool
 	// entry is the call's journal number. The calls that were made after that entry are deleted too.
 	entry uint32
 	// again makes the call again with the revival's input. Without it, the function's code makes the call.
@@ -75,11 +77,12 @@ func (x *callRerun) fields(f *store.Codec) {
 	store.Num(f, 20, &x.keptEntries)
 	f.Flag(21, &x.keepsUnregistered)
 	store.Num(f, 22, &x.firstEffect)
+	f.Flag(80, &x.completes)
 }
 
 // refuseFunctionRerun rejects a task that a function cannot be rerun from.
-func (s *State) refuseFunctionRerun(t *task, input []byte) *Rejection {
-	e := s.execOf(t)
+func (s *State) refuseFunctionRerun(t *task, c *RerunExecution) *Rejection {
+	e, input := s.execOf(t), c.TaskInput
 	if e.function == nil {
 		return nil
 	}
@@ -90,6 +93,8 @@ func (s *State) refuseFunctionRerun(t *task, input []byte) *Rejection {
 		return reject(Conflict, "cannot rerun from task ", t.id.String(), ": it is a recorded value or a state change; choose a step, a child or a wait")
 	case len(input) > 0 && (kind == 0 || kind == def.CallSleep || kind == def.CallRequest || kind == def.CallCallback):
 		return badField("task_input", "is not allowed for task ", t.id.String(), ", which has no arguments of its own")
+	case len(input) > 0 && !c.AsResult && s.isInlineStep(e, t):
+		return badField("task_input", "is not allowed for the inline step ", quote(t.ref), ", whose closure does not read it; rerun it without an input, or with a result")
 	}
 	return nil
 }
@@ -99,7 +104,7 @@ func (s *State) refuseByKeptChildren(e *execution, from *task) *Rejection {
 	if !e.isCall(from) {
 		return nil
 	}
-	x, left := s.newCallRerun(e, from), maxRetryScan
+	x, left := s.newCallRerun(e, from, false), maxRetryScan
 	return s.refuseByChildren(e, &left, func(t *task) bool {
 		c := &s.callOf(t).call
 		kept := t.node.fragment < x.id || t.node.fragment > x.id && c.after < x.entry && !c.compensation
@@ -109,16 +114,16 @@ func (s *State) refuseByKeptChildren(e *execution, from *task) *Rejection {
 
 // rerunFunctionAt hides a call and the calls that may depend on its result. A rerun from the function's own task
 // hides everything.
-func (s *State) rerunFunctionAt(e *execution, t *task, input []byte) *execution {
+func (s *State) rerunFunctionAt(e *execution, t *task, rerun *RerunExecution) *execution {
 	if e.isFunctionTask(t) {
 		return s.repeatFromStart(e)
 	}
-	f, x := s.callOf(t), s.newCallRerun(e, t)
+	f, x, input := s.callOf(t), s.newCallRerun(e, t, rerun.AsResult), rerun.TaskInput
 	if s.pendingCompensations(e) > 0 {
 		effects := s.effectsOfRerun(e, x)
 		x.keepsUnregistered, x.firstEffect = effects.keepsUnregistered, effects.firstDeleted
 	}
-	if c := f.call; len(input) > 0 {
+	if c := f.call; len(input) > 0 && !x.completes {
 		x.again = &Call{Ref: t.ref, Kind: c.kind, Name: c.name, Digest: c.digest, Compensation: c.compensation, Version: c.version}
 		x.again.Shielded, x.again.CompensatedBy = c.shielded, c.compensatedBy
 		x.again.Key, x.again.Domain, x.again.Millis = c.options().key, c.options().domain, s.remainingDelay(e, t)
@@ -131,10 +136,11 @@ func (s *State) rerunFunctionAt(e *execution, t *task, input []byte) *execution 
 }
 
 // newCallRerun returns the rerun from the call of t.
-func (s *State) newCallRerun(e *execution, t *task) *callRerun {
+func (s *State) newCallRerun(e *execution, t *task, withResult bool) *callRerun {
 	f := s.callOf(t)
 	x := &callRerun{id: f.id.Serial, entry: s.newestAttempt(e, f).entry, keptEntries: s.entriesKeptByRerun(&f.call)}
-	if x.entry == 0 { // the function never saw a result, so every later call may depend on its absence
+	x.completes = withResult && f.call.kind != def.CallSignal // callAgain replaces a signal
+	if x.entry == 0 {                                         // the function never saw a result, so every later call may depend on its absence
 		x.entry = f.call.after + 1
 	}
 	if f.call.kind == def.CallCallback { // its URLs are deleted, so the steps that have sent them must run again
@@ -163,7 +169,7 @@ func (s *State) undoCall(e *execution, t *task) {
 func (s *State) reopenInFunction(r *run, t *task) {
 	x := r.e.function
 	switch {
-	case t.retried:
+	case t.retried, r.e.revival.call.completesCallOf(t):
 	case t.open():
 		s.arm(t)
 	case s.reopenInterrupted(r, t), s.reopenCallback(r, t):
@@ -176,9 +182,13 @@ func (s *State) reopenInFunction(r *run, t *task) {
 	}
 }
 
-// callAgain makes the call of a rerun that has new input.
+// callAgain makes the call of a rerun that has new input, or completes the call of a rerun that has a result.
 func (s *State) callAgain(r *run) {
 	v := r.e.revival
+	if v.call != nil && v.call.completes {
+		s.supplyResult(r)
+		return
+	}
 	if v.call == nil || v.call.again == nil {
 		return
 	}
@@ -201,13 +211,7 @@ func (s *State) callAgain(r *run) {
 // attemptAgain makes a new attempt of a function or a call, without a delay.
 func (s *State) attemptAgain(r *run, old *task) {
 	old = s.tasks.Mut(old)
-	old.retried = true
-	r.e.function.clearUnconfirmed(old.node.fragment)
-	n := s.nodeOf(r.e, old.node)
-	r.as = &attempt{retry: old.retry + 1, retriedOf: old.id.Serial, key: s.idempotencyKey(old), keep: true, input: old.input}
-	t := s.newTask(r, old.node, n, 0, 0)
-	t.ref = old.ref
-	t.takeCheckpoint(old)
+	t, n := s.successorOf(r, old)
 	switch {
 	case r.e.isFunctionTask(t):
 		r.e.function.retryBase = t.retry
@@ -219,6 +223,19 @@ func (s *State) attemptAgain(r *run, old *task) {
 	}
 	s.addCall(r, t, n)
 	s.inheritChild(r, old, s.taskAt(r.e, t.id.Serial))
+}
+
+// successorOf marks old as retried, and returns its successor, which is in no table yet.
+func (s *State) successorOf(r *run, old *task) (*task, *def.Node) {
+	old = s.tasks.Mut(old)
+	old.retried = true
+	r.e.function.clearUnconfirmed(old.node.fragment)
+	n := s.nodeOf(r.e, old.node)
+	r.as = &attempt{retry: old.retry + 1, retriedOf: old.id.Serial, key: s.idempotencyKey(old), keep: true, input: old.input}
+	t := s.newTask(r, old.node, n, 0, 0)
+	t.ref = old.ref
+	t.takeCheckpoint(old)
+	return t, n
 }
 
 // refuseFunctionUpgrade rejects an upgrade between a function and a JSON workflow.

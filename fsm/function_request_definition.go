@@ -19,13 +19,15 @@ const (
 
 // RequestDeclaration declares a request that a function receives.
 type RequestDeclaration struct {
-	Name   string // without the function's name
-	Starts bool   // the request may start the function
+	Name   string           // without the function's name
+	Starts bool             // the request may start the function
+	Tool   *ToolDeclaration // nil leaves the declaration unchanged
 }
 
 func (d *RequestDeclaration) fields(f *store.Codec) {
 	store.Str(f, 1, &d.Name)
 	f.Flag(2, &d.Starts)
+	store.Optional(f, 90, &d.Tool, (*ToolDeclaration).fields)
 }
 
 func (c *RegisterFunction) validateRequests() *Rejection {
@@ -128,6 +130,9 @@ func (s *State) shareMasksWithRequests(function *def.Plan) *Rejection {
 
 // definitionCompiler returns the compiler for the definitions that this State version can register.
 func (s *State) definitionCompiler() func([]byte) (*def.Plan, []def.Problem) {
+	if s.since(Tools) {
+		return def.CompileWithTools
+	}
 	if s.since(Interaction) {
 		return def.Compile
 	}

@@ -87,11 +87,14 @@ func (v View) KeptSettings(source []byte) (names []string) {
 func (s *State) putFunction(p *def.Plan, overwrite bool) (Result, *Rejection) {
 	current := s.currentSettings(p.Name, p.Version)
 	source, _ := def.KeepSettings(p.Source, current)
-	p, problems := s.compileAsked(source, def.Compile)
+	p, problems := s.compileAsked(s.keepToolEdits(p, source), def.Compile)
 	if p == nil {
 		return Result{}, Invalid(problems)
 	}
 	res, rej := s.putDefinition(p, overwrite)
+	if rej == nil {
+		rej = s.shareToolOption(p)
+	}
 	changed := def.SettingDifferences(current, source)
 	if rej != nil || len(changed) == 0 {
 		return res, rej
@@ -124,7 +127,7 @@ func (s *State) shareSettings(from *def.Plan, names []string) *Rejection {
 
 // replaceSettings stores a new source for a registered version, if its settings differ.
 func (s *State) replaceSettings(old *def.Plan, source []byte) *Rejection {
-	if len(def.SettingDifferences(old.Source, source)) == 0 {
+	if len(def.SettingDifferences(old.Source, source)) == 0 && def.SameToolOption(old.Source, source) {
 		return nil
 	}
 	p, problems := def.Compile(source)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
@@ -66,6 +67,8 @@ type rule struct {
 	rate        int // 0 for no rate limit
 	window      Millis
 	weight      int32
+	reserve     uint32 // 0 without a cost
+	cost        *expr.Template
 	policy      *policy // nil unless the limit belongs to a policy that exists
 }
 
@@ -77,6 +80,7 @@ func (s *State) ruleOf(k limitKey) rule {
 		if p, ok := s.policies.Get(name); ok && (p.parsed.Workflows != nil) == k.countsExecutions() {
 			l := p.parsed.LimitsOf(key)
 			r = rule{concurrency: int(l.Concurrency), rate: int(l.Rate.Limit), window: seconds(l.Rate.Seconds), weight: l.Weight, policy: p}
+			r.cost, r.reserve = l.Rate.Cost, uint32(l.Rate.Reserve)
 		}
 	} else if k.kind() == limitOfFunctions {
 		name, key := k.split()
@@ -176,11 +180,15 @@ func (s *State) acquirePermits(t *task) {
 	if name == "" {
 		return
 	}
+	if t.place == placeLeased {
+		s.endReservations(t)
+	}
 	for x := range t.limits().all() { // first, because the table caches the row that was used last
 		l, r := s.mutLimit(x.name), s.ruleOf(x.name)
 		l.inflight++
 		if t.place == placeLeased {
 			s.noteGrant(l, r)
+			s.reserve(t, l, r)
 			s.beginProbe(l, r.policy, t.lease)
 			s.recordTurn(l, q.id)
 		}
@@ -189,7 +197,7 @@ func (s *State) acquirePermits(t *task) {
 	l := s.mutLimit(typeLimit(name))
 	l.inflight++
 	if r := s.ruleOf(l.name); t.place == placeLeased && r.rate > 0 {
-		l.grants, l.queue = addGrant(l.grants, s.now, r.rate, r.window), q.id
+		l.grants, l.queue = addGrant(l.grants, s.now, 1, r.rate, r.window), q.id
 		s.armTypeLimit(l)
 	}
 	s.touchLimit(l.name)

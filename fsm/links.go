@@ -19,6 +19,7 @@ type links struct {
 	supersededBy ExecID // the newer execution that replaced it before its first step
 	permit       permitLinks
 	options      *startOptions
+	toolCall     *ToolCall
 
 	context       RequestContext
 	repeatedBelow uint32 // the next serial at the time of the last restart or rerun
@@ -47,6 +48,7 @@ func (l *links) fields(f *store.Codec) {
 	f.Flag(61, &l.keptEarlier)
 	f.Flag(62, &l.heldEarlier)
 	store.Optional(f, 70, &l.options, (*startOptions).fields)
+	store.Optional(f, 90, &l.toolCall, (*ToolCall).fields)
 }
 
 // linked returns a copy of the links of an execution.

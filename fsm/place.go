@@ -56,6 +56,7 @@ func (s *State) leavePlace(t *task) {
 func (s *State) retire(t *task) {
 	s.leavePlace(t)
 	s.disarm(t)
+	t.setReservations(nil)
 	s.questions.Drop(t.id)
 	s.unlistStall(t)
 	s.releaseCall(t)

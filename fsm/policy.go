@@ -214,7 +214,7 @@ func (c *PutPolicy) do(s *State) (Result, *Rejection) {
 	if !s.since(Policies) {
 		return Result{}, PoliciesUnavailable()
 	}
-	parsed, problems := def.ParsePolicy(c.Source)
+	parsed, problems := s.parsePolicy(c.Source)
 	if parsed == nil {
 		return Result{}, invalidPolicy(problems)
 	}

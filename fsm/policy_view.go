@@ -55,6 +55,7 @@ type KeyInfo struct {
 	Running, Waiting int
 	OldestWaiting    Millis // the wait of its next task or execution
 	Limits           def.KeyLimits
+	UnitsUsed        int64 // in the current window, including reservations; 0 unless the rate has a cost
 	// Blocked is the Why word of the rule that leaves the key no permit, or "". Until is the time at which that ends
 	// by itself, or 0.
 	Blocked           string
@@ -229,6 +230,9 @@ func (s *State) keyInfo(l *limit) KeyInfo {
 	}
 	if free := s.startPermits(l, r, next); free.free == 0 && free.why != WhyAgenda {
 		i.Blocked, i.Until = free.why, free.until
+	}
+	if r.cost != nil {
+		i.UnitsUsed = s.unitsUsed(l, r)
 	}
 	if c := p.parsed.Breaker; c != nil {
 		i.Breaker = ks.breaker.state(s.now)

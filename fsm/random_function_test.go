@@ -2,6 +2,8 @@ package fsm
 
 import (
 	"fmt"
+	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm/def"
@@ -82,6 +84,7 @@ func (c *chaos) checkJournals(results map[TaskID]RecordedCall, outcomes map[Call
 		if rej != nil {
 			continue
 		}
+		c.checkRecording(v, id, page)
 		for _, call := range page.Calls {
 			outcomes[call.Outcome]++
 			key := TaskID{Exec: id, Serial: call.ID}
@@ -94,6 +97,20 @@ func (c *chaos) checkJournals(results map[TaskID]RecordedCall, outcomes map[Call
 				results[key] = call
 			}
 		}
+	}
+}
+
+// checkRecording requires that a recording has the calls that a worker reads, and that each inline step has a caller.
+func (c *chaos) checkRecording(v View, id ExecID, page CallPage) {
+	if c.index%8 != 0 {
+		return
+	}
+	r, _ := v.Recording(id)
+	if !slices.EqualFunc(slices.Collect(r.Calls()), page.Calls, func(got RecordingCall, want RecordedCall) bool {
+		got.Call.Output = got.Output.raw
+		return reflect.DeepEqual(got.Call, want) && want.Inline == (v.InlineCaller(TaskID{Exec: id, Serial: want.ID}) != nil)
+	}) {
+		c.t.Fatalf("index %d: the recording of %s differs from its calls %+v", c.index, id, page.Calls)
 	}
 }
 
@@ -138,10 +155,24 @@ func (c *chaos) functionBody() Body {
 		b := &RerunExecution{Exec: ended()}
 		if b.Task = c.anyTask(b.Exec); c.r.IntN(3) == 0 {
 			b.TaskInput = c.output()
+		} else if step := c.lastStep(b.Exec); !step.IsZero() && c.index%2 == 0 && c.a.since(RerunResults) {
+			b.Task, b.TaskInput, b.AsResult = step, []byte(`{"given":1}`), true
 		}
 		return b
 	}
 	return c.advance()
+}
+
+// lastStep returns the newest attempt of a function's steps and tasks, or the zero id.
+func (c *chaos) lastStep(id ExecID) (last TaskID) {
+	if e, ok := c.a.find(id); ok {
+		for t := range c.a.View().recordsOf(e, 1) {
+			if kind := c.a.nodeOf(e, t.node).Called; kind == def.CallStep || kind == def.CallTask {
+				last = t.id
+			}
+		}
+	}
+	return last
 }
 
 // advance returns a report on a leased function, which is usually valid.
@@ -194,6 +225,7 @@ func (c *chaos) useProtocol2(e *execution, b *AdvanceFunction) {
 	for i := range b.Calls {
 		x := &b.Calls[i]
 		x.Compensation, x.Shielded, x.Interrupted = false, c.r.IntN(8) == 0, c.r.IntN(15) == 0
+		x.Inline = x.Kind == def.CallStep && c.index%3 == 0 && c.a.since(InlineSteps)
 		if x.Kind == def.CallStep && c.r.IntN(3) == 0 {
 			x.CompensatedBy = "s1"
 		}

@@ -142,7 +142,11 @@ func beginPolicy(r *rand.Rand, name, field string, targets []string) *policyText
 		}
 	}
 	p.WriteByte(']')
-	p.maybe(3, `"rate":{"limit":%d,"seconds":%d}`, 1+r.IntN(3), 1+r.IntN(9))
+	limit, window, cost := 1+r.IntN(3), 1+r.IntN(9), ""
+	if field == "taskTypes" && window%2 == 0 {
+		limit, cost = 2*limit, `,"cost":"${output.x}","reserve":2`
+	}
+	p.maybe(3, `"rate":{"limit":%d,"seconds":%d%s}`, limit, window, cost)
 	return p
 }
 

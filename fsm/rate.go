@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+	"math"
 	"slices"
 
 	"github.com/pawlhq/pawl/fsm/store"
@@ -18,42 +20,49 @@ const (
 // granted is leases of a type that were given at one time, or within one slice.
 type granted struct {
 	at Millis
-	n  uint32
+	n  uint32 // leases, or units if the rate has a cost
+	// reservedFrom is the time of the first reservation in it, or 0. It keeps an expired reservation from refunding a later one.
+	reservedFrom Millis
 }
 
 func (g *granted) fields(f *store.Codec) {
 	store.Signed(f, 1, &g.at)
 	store.Num(f, 2, &g.n)
+	store.Signed(f, 90, &g.reservedFrom)
 }
 
 // noteGrant records a lease or a start in the window of a policy's limit.
-func (s *State) noteGrant(l *limit, r rule) {
+func (s *State) noteGrant(l *limit, r rule) { s.noteUnits(l, r, max(1, r.reserve)) }
+
+func (s *State) noteUnits(l *limit, r rule, units uint32) {
 	if r.rate == 0 {
 		return
 	}
 	for len(l.grants) > 0 && l.grants[0].at <= s.now-r.window {
 		l.grants = l.grants[1:]
 	}
-	l.grants = addGrant(l.grants, s.now, r.rate, r.window)
+	l.grants = addGrant(l.grants, s.now, units, r.rate, r.window)
 }
 
-// addGrant adds a lease at now. The list it is given is left as it was: a View may
-// see it.
-func addGrant(grants []granted, now Millis, most int, window Millis) []granted {
+// addGrant returns a copy of grants with more units at now. A View may see the original.
+func addGrant(grants []granted, now Millis, units uint32, most int, window Millis) []granted {
 	out := append(make([]granted, 0, min(len(grants)+1, maxGrants+1)), grants...)
 	if n := len(out); n > 0 && sameSlice(out[n-1].at, now, most, window) {
-		out[n-1].at, out[n-1].n = now, out[n-1].n+1
+		out[n-1].at, out[n-1].n = now, addUnits(out[n-1].n, units)
 	} else {
-		out = append(out, granted{at: now, n: 1})
+		out = append(out, granted{at: now, n: units})
 	}
 	if len(out) <= maxGrants {
 		return out
 	}
 	if out[0].at > now-window { // limits were changed: keep it, as if it were younger
-		out[1].n += out[0].n
+		out[1].n, out[1].reservedFrom = addUnits(out[1].n, out[0].n), cmp.Or(out[0].reservedFrom, out[1].reservedFrom)
 	}
 	return out[1:]
 }
+
+// addUnits saturates at twice the highest limit, so refunds cannot bring a saturated grant below its limit.
+func addUnits(a, b uint32) uint32 { return a + min(b, math.MaxUint32-a) }
 
 // sameSlice says whether two leases are remembered as one.
 func sameSlice(a, b Millis, most int, window Millis) bool {
@@ -68,14 +77,14 @@ func (s *State) ratePermits(l *limit, r rule) permits {
 	if r.rate == 0 {
 		return unlimited
 	}
-	free := r.rate
+	free, needed := int64(r.rate), int64(max(1, r.reserve))
 	for _, g := range slices.Backward(l.grants) {
 		if g.at <= s.now-r.window {
 			break
 		}
-		if free -= int(g.n); free <= 0 {
+		if free -= int64(g.n); free < needed {
 			return permits{why: WhyRate, until: g.at + r.window}
 		}
 	}
-	return permits{free: free}
+	return permits{free: int(free / needed)}
 }

@@ -39,7 +39,7 @@ func TestRateHoldsInEveryWindow(t *testing.T) {
 						break
 					}
 					l := s.mutLimit("a")
-					l.grants = addGrant(l.grants, s.now, most, window)
+					l.grants = addGrant(l.grants, s.now, 1, most, window)
 					s.armTypeLimit(l)
 					given = append(given, s.now)
 				}

@@ -297,6 +297,7 @@ func (s *State) callBack(t *task, p report, after int64) (Result, *Rejection) {
 	}
 	t = s.tasks.Mut(t)
 	s.leavePlace(t)
+	t.postponeReservations()
 	t.output = out
 	t.status, t.updated, t.callback = TaskStatusScheduled, s.now, after
 	if p.worker != "" {

@@ -14,10 +14,18 @@ type RerunExecution struct {
 	TaskInput     []byte // JSON object: the task's input; empty keeps what it had
 	WorkflowInput []byte // JSON object: the execution's input; empty keeps what it had
 	Correlation   string // empty keeps what it had
+	// AsResult makes TaskInput the result of a function's call, which then does not run again.
+	AsResult bool
 }
 
-func (c *RerunExecution) tasks() taskRefs           { return taskRefs{id: c.Task} }
-func (c *RerunExecution) describe(*State) operation { return operation{verb: "rerun", exec: c.Exec} }
+func (c *RerunExecution) tasks() taskRefs { return taskRefs{id: c.Task} }
+
+func (c *RerunExecution) describe(*State) operation {
+	if c.AsResult {
+		return operation{verb: "rerun-with-result", exec: c.Exec}
+	}
+	return operation{verb: "rerun", exec: c.Exec}
+}
 
 func (c *RerunExecution) payloads() payloadRefs {
 	return payloadRefs{first: &c.TaskInput, second: &c.WorkflowInput}
@@ -36,9 +44,13 @@ func (c *RerunExecution) fields(f *store.Codec) {
 	f.Bytes(3, &c.TaskInput)
 	f.Bytes(4, &c.WorkflowInput)
 	store.Str(f, 5, &c.Correlation)
+	f.Flag(80, &c.AsResult)
 }
 
 func (c *RerunExecution) validate() *Rejection {
+	if rej := c.validateResult(); rej != nil {
+		return rej
+	}
 	if !c.Task.IsZero() {
 		if rej := checkTask("task", c.Task); rej != nil {
 			return rej
@@ -62,6 +74,9 @@ func (c *RerunExecution) do(s *State) (Result, *Rejection) {
 			return Result{}, rej
 		}
 		if _, rej = s.again(c.Task.Exec, "rerun"); rej != nil {
+			return Result{}, rej
+		}
+		if rej = s.refuseResult(c, t); rej != nil {
 			return Result{}, rej
 		}
 		if s.since(failedCompensationsAreKept) && s.isUndoTask(s.execOf(t), t) {
@@ -92,7 +107,7 @@ func (c *RerunExecution) do(s *State) (Result, *Rejection) {
 		at.lastRetried = s.now
 		s.armExecution(at)
 	} else {
-		at = s.beginAt(at, t, c.TaskInput)
+		at = s.beginAt(at, t, c)
 	}
 	s.noteRepeat(s.executions.Mut(at))
 	s.emit(Event{Kind: ExecutionReran, Exec: at.id, Status: Running})
@@ -107,13 +122,13 @@ func (s *State) prepareRerun(c *RerunExecution, e *execution, t *task) *Rejectio
 	}
 	at := s.execOf(t)
 	if at.function != nil {
-		if rej := first(s.refuseMethodRepair(at, "rerun"), s.refuseFunctionRerun(t, c.TaskInput)); rej != nil {
+		if rej := first(s.refuseMethodRepair(at, "rerun"), s.refuseFunctionRerun(t, c)); rej != nil {
 			return rej
 		}
 		if rej := s.refuseByKeptChildren(at, t); rej != nil {
 			return rej
 		}
-		return s.prepareFunctionRerun(at, t)
+		return s.prepareFunctionRerun(at, t, c.AsResult)
 	}
 	if !t.child.IsZero() {
 		s.discardSignals(at, s.signalPrefix(t), childInput(t.input).bytes(), c.TaskInput)
@@ -151,13 +166,13 @@ func (s *State) taskBelow(c *RerunExecution, e *execution) (*task, *Rejection) {
 }
 
 // beginAt hides what follows from a record and lets that be made anew in its place.
-func (s *State) beginAt(e *execution, t *task, input []byte) *execution {
+func (s *State) beginAt(e *execution, t *task, c *RerunExecution) *execution {
 	if e.function != nil {
-		return s.rerunFunctionAt(e, t, input)
+		return s.rerunFunctionAt(e, t, c)
 	}
 	e = s.revive(e, reviveRerun, phaseDelete)
 	v := e.revival
-	v.target, v.given, v.input = t.id.Serial, len(input) > 0, raw(input)
+	v.target, v.given, v.input = t.id.Serial, len(c.TaskInput) > 0, raw(c.TaskInput)
 	if s.since(Version2) {
 		v.undone = s.following(e, t)
 		e.hideFrom, e.hideTo = 1, e.nextSerial

@@ -74,7 +74,7 @@ func (s *State) stall(e *execution, t *task, p report, mismatch bool) (Result, *
 	}
 	requeue := s.outlastsRetries(e, t)
 	if mismatch {
-		requeue = t.stalls() > 0 || t.rareState().spared.earlier >= maxSpared
+		requeue = t.stalls() > 0 || t.rareState().spared.earlier >= maxSpared || s.lacksClosure(e, t, p)
 	}
 	if requeue {
 		s.requeueStalled(e, t, p, mismatch)
@@ -106,6 +106,11 @@ func (s *State) requeueStalled(e *execution, t *task, p report, mismatch bool) {
 	t = s.tasks.Mut(t)
 	s.leavePlace(t)
 	delay := s.stallDelay(e, t, mismatch)
+	if s.lacksClosure(e, t, p) {
+		delay = closureRetryDelay(t)
+		t.postponeReservations()
+		s.endReservations(t) // the step has not run, so it has no cost
+	}
 	t.changeRare(func(r *rareState) { r.stalls++ })
 	t.status, t.reason = TaskStatusScheduled, cut(p.reason)
 	if s.since(codeErrorsAreDetailed) {
@@ -124,8 +129,7 @@ func (s *State) stallDelay(e *execution, t *task, mismatch bool) Millis {
 	if e.isFunctionTask(t) {
 		tt, quick = s.typeOf(s.nodeOf(e, t.node)), quickFunctionRetries
 	}
-	// Workers take turns. Without jitter, tasks that stall together could always return to the same workers.
-	jitter := drawJitter(TaskID{Exec: e.id, Serial: t.id.Serial + t.polls}, int32(quickRetryDelay))
+	jitter := stallJitter(t)
 	failures := t.retry - e.retryBase(t)
 	if mismatch {
 		if t.stalls() < quick {
@@ -134,6 +138,11 @@ func (s *State) stallDelay(e *execution, t *task, mismatch bool) Millis {
 		failures = t.stalls() - quick
 	}
 	return max(minStallBackoff, addSeconds(0, def.RetryDelay(tt, failures))) + jitter
+}
+
+// stallJitter keeps tasks that stall together from always returning to the same workers, which take turns.
+func stallJitter(t *task) Millis {
+	return drawJitter(TaskID{Exec: t.id.Exec, Serial: t.id.Serial + t.polls}, int32(quickRetryDelay))
 }
 
 // inheritStall passes a stall to the next attempt. A call that timed out, or that an operator failed, is no longer stalled.

@@ -27,7 +27,8 @@ type StartExecution struct {
 	CreatedBy   string
 	Event       string
 	Context     RequestContext
-	Delay       Millis // the time between the creation of the execution and its first task
+	Delay       Millis    // the time between the creation of the execution and its first task
+	Tool        *ToolCall // set for the call of an MCP tool
 }
 
 // Strategy says what a start with an idempotency key does when the key is taken.
@@ -50,6 +51,9 @@ func (c *StartExecution) payloads() payloadRefs { return payloadRefs{first: &c.I
 func (*StartExecution) acceptsTrace()           {}
 
 func (c *StartExecution) feature() *Feature {
+	if c.Tool != nil {
+		return featureTools
+	}
 	if c.Delay != 0 {
 		return featureInteraction
 	}
@@ -73,6 +77,7 @@ func (c *StartExecution) fields(f *store.Codec) {
 	store.Str(f, 11, &c.Event)
 	store.Str(f, 12, &c.Context)
 	store.Signed(f, 70, &c.Delay)
+	store.Optional(f, 90, &c.Tool, (*ToolCall).fields)
 }
 
 func (d *Domain) fields(f *store.Codec) {
@@ -85,7 +90,7 @@ func (c *StartExecution) validate() *Rejection {
 		checkName("name", c.Name, len(c.Definition) == 0),
 		checkObject("input", c.Input), checkName("correlation", c.Correlation, false),
 		checkName("key", c.Key, false), checkName("created_by", c.CreatedBy, false), checkName("event", c.Event, false),
-		c.Context.validate(),
+		c.Context.validate(), c.Tool.validate(),
 	); rej != nil {
 		return rej
 	}
@@ -118,6 +123,9 @@ func (c *StartExecution) do(s *State) (Result, *Rejection) {
 	}
 	if c.Delay != 0 && !s.since(Interaction) {
 		return Result{}, featureInteraction.Unavailable()
+	}
+	if c.Tool != nil && !s.since(Tools) {
+		return Result{}, featureTools.Unavailable()
 	}
 	if s.agenda.Len() > MaxAgenda {
 		return Result{}, reject(Exhausted, "the server has too much pending background work; try again later").
@@ -173,6 +181,7 @@ func (s *State) start(c *StartExecution, proven bool, startedBy string, origin t
 	}
 	s.identify(x, work)
 	s.setRequestContext(x, c.Context)
+	s.setToolCall(x, c.Tool)
 	e := s.addExecution(p, x, origin)
 	if !proven {
 		s.askInput(e)

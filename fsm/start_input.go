@@ -11,6 +11,9 @@ func (s *State) newInputCheck(b Body) (SchemaCheck, bool) {
 	}
 	switch c := b.(type) {
 	case *RerunExecution:
+		if c.AsResult {
+			return s.resultCheck(c)
+		}
 		if e, ok := s.find(c.Exec); ok && len(c.WorkflowInput) > 0 {
 			return s.schemaCheck(s.planOf(e).InputSchema, "input", raw(c.WorkflowInput))
 		}
@@ -43,7 +46,7 @@ func (s *State) checkNewInput(b Body) *Rejection {
 		return rej
 	}
 	if _, bulk := b.(*Bulk); !bulk && s.scratch.proof.Fault != "" { // a Bulk reports it for each execution
-		return badField("input", s.scratch.proof.Fault)
+		return badField(check.What, s.scratch.proof.Fault)
 	}
 	return nil
 }

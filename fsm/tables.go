@@ -357,6 +357,7 @@ type definition struct {
 	version          int32
 	plan             planID
 	created, updated Millis
+	tool             *ToolDeclaration // never changed in place
 }
 
 func (d *definition) Key() definitionKey { return definitionKey{name: d.name, version: d.version} }
@@ -366,6 +367,7 @@ func (d *definition) Fields(f *store.Codec) {
 	store.Num(f, 3, &d.plan)
 	store.Signed(f, 4, &d.created)
 	store.Signed(f, 5, &d.updated)
+	store.Optional(f, 90, &d.tool, (*ToolDeclaration).fields)
 }
 
 // taskType is a registered task type.

@@ -178,12 +178,13 @@ func (t *task) Fields(f *store.Codec) {
 	t.leaseFields(f)
 	t.policyFields(f)
 	store.Num(f, 93, &t.response)
-	if t.rare == nil && (f.Has(96) || f.Has(98) || f.Has(100) || f.Has(101)) {
+	if t.rare == nil && (f.Has(96) || f.Has(98) || f.Has(99) || f.Has(100) || f.Has(101)) {
 		t.rare = &rareState{}
 	}
 	if t.rare != nil {
 		store.Num(f, 96, &t.rare.compensation)
 		store.Signed(f, 98, &t.rare.unblockedAt)
+		store.List(f, 99, &t.rare.reservations, (*reservation).fields)
 		store.Num(f, 100, &t.rare.stalls)
 		f.Flag(101, &t.rare.exactTimeout)
 	}
@@ -267,7 +268,8 @@ type rareState struct {
 	limits       taskLimits // set only while the task is ready, leased or awaited
 	unblockedAt  Millis     // lastBlocked at the last change of the limits
 	spared       sparing
-	stalls       uint32 // see task.stalls
+	reservations []reservation // never changed in place
+	stalls       uint32        // see task.stalls
 	// exactTimeout means that the attempt's delay does not extend its timeout.
 	exactTimeout bool
 	lost         bool // the attempt timed out because its short lease expired
@@ -276,7 +278,7 @@ type rareState struct {
 
 func (r *rareState) empty() bool {
 	return !r.lost && r.assigned == nil && r.superseded == nil && r.key == keyOrigin{} && r.items == nil && r.limits == "" && r.spared == sparing{} &&
-		r.compensation == 0 && r.stalls == 0 && !r.exactTimeout && r.unblockedAt == 0 && r.progress == nil
+		r.compensation == 0 && r.stalls == 0 && !r.exactTimeout && r.unblockedAt == 0 && r.progress == nil && len(r.reservations) == 0
 }
 
 // policyFields continues the fields of a task with its limits and its spared attempts.

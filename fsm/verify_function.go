@@ -59,6 +59,8 @@ func (s *State) verifyCall(e *execution, t *task) error {
 		return broken(id, ": has ended before it was made")
 	case c.kind.Immediate() && (t.entry != 0 || t.status != TaskStatusCompleted):
 		return broken(id, ": is a value or a state change, and is open or has a journal entry")
+	case c.inline && (c.kind != def.CallStep || c.compensation || !s.since(InlineSteps)):
+		return broken(id, ": is inline, but is not an ordinary step or precedes that State version")
 	case t.suspended || t.local && c.kind != def.CallStep:
 		return broken(id, ": is suspended or local, and cannot be")
 	case c.kind.ReadsInbox() && t.open() && !s.inbox.Has(pullKey(t.id)):

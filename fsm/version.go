@@ -30,9 +30,10 @@ const (
 	Version14 // the same rules for every start, fair limits across queues, and settings that belong to a function
 	Version15 // checkpoints, request context, and triggers that are declared in code
 	Version16 // requests, entities, callback URLs, delayed starts and options for calls
+	Version17 // inline steps, rate limits by cost, MCP tools, and reruns with a given result
 
 	// Newest is the version that this program raises a cluster to.
-	Newest = Version16
+	Newest = Version17
 )
 
 // since reports whether State is at v or above, so that what came with v holds.

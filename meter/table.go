@@ -69,6 +69,8 @@ var (
 	PolicyTrips        = figure(Counter, "pawl_policy_trips_total", "Times that a circuit breaker opened.", "policy")
 	PolicySuperseded   = figure(Counter, "pawl_policy_superseded_total", "Executions that a newer start replaced.", "policy")
 	PolicyMissingKeys  = figure(Counter, "pawl_policy_missing_keys_total", "Tasks or executions whose key had no value, and which therefore share the empty key.", "policy")
+	PolicyCosts        = figure(Counter, "pawl_policy_cost_units_total", "Units that completed tasks have used under a rate with a cost.", "policy")
+	PolicyInvalidCosts = figure(Counter, "pawl_policy_invalid_costs_total", "Completed tasks whose cost was missing or not a non-negative number. They count as their reservation.", "policy")
 )
 
 // The metrics of clients and workers.

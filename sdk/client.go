@@ -41,6 +41,8 @@ type Client struct {
 	credentials *credentials
 	log         *slog.Logger
 	outage      *outageLog
+	router      *router
+	caller      *caller
 	features    atomic.Pointer[[]string] // that the cluster has confirmed
 
 	definitions  apiv1connect.DefinitionServiceClient
@@ -193,8 +195,9 @@ func (c *Client) connect() {
 	const base = "http://pawl" // the router puts the node's address in its place
 	via := &router{credentials: c.credentials, nodes: c.nodes, log: c.log}
 	look := apiv1connect.NewClusterServiceClient(via, base)
+	c.router, c.caller = via, &caller{client: c, nodes: c.nodes, look: look, outage: c.outage}
 	opts := connect.WithClientOptions(
-		connect.WithInterceptors(&caller{client: c, nodes: c.nodes, look: look, outage: c.outage}),
+		connect.WithInterceptors(c.caller),
 		connect.WithReadMaxBytes(maxMessage),
 	)
 	c.definitions = apiv1connect.NewDefinitionServiceClient(via, base, opts)

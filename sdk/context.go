@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -28,6 +29,10 @@ type Context struct {
 	requestContext map[string]string
 
 	entity *entityRun // nil unless the function is a method
+
+	closures     atomic.Int32     // the number of running closures that the driver has lent
+	readOnly     bool             // the run only provides a closure
+	decodeErrors map[string]error // see noteDecodeError
 
 	seed  []byte // of UUIDs and random numbers; empty if the server has sent none
 	since map[string]bool
@@ -75,8 +80,12 @@ func (f *functionCode) load(h history, config replay.Config, log *slog.Logger) *
 	return c
 }
 
-// unload ends the goroutines of the function.
+// unload ends the goroutines of the function. The driver and the holder of each lent closure call it once, and only the
+// last call has an effect.
 func (c *Context) unload() {
+	if c.closures.Add(-1) >= 0 {
+		return
+	}
 	close(c.unloaded)
 	c.machine.Unload()
 }

@@ -9,6 +9,9 @@
 // NewRequest declares a message that a running function answers. NewEntity declares durable state by key, whose methods
 // run one at a time. NewCallback waits for a POST to a URL. Target has the ways to call a request or a method.
 //
+// NewInlineStep declares a step whose body is a closure. Tool publishes a function as an MCP tool. Execution.Record
+// downloads a recording, and Replay runs it without a cluster.
+//
 // The public Go API consists of this package, sdk/sdktest, sdk/pawlotel and the generated packages
 // below proto/gen. All other packages of the module are internal to the server and may change in any
 // release.

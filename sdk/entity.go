@@ -12,6 +12,7 @@ import (
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk/internal/replay"
+	"github.com/pawlhq/pawl/sdk/internal/schema"
 )
 
 const (
@@ -86,7 +87,7 @@ func (e *Entity[S]) State(ctx context.Context, c *Client, key string) (state S, 
 type Method[In, Out any] struct{ callee callee }
 
 // NewMethod declares the method TYPE.NAME of an entity, typically as a package variable. f follows the rules of
-// NewFunction, but cannot use ContinueWith. The options are Version, Dropped and OnEvent.
+// NewFunction, but cannot use ContinueWith. The options are Version, Dropped, OnEvent and Tool.
 //
 // The changes that f makes to the state commit together with its result. If the call fails or is canceled, the state
 // is unchanged. The entity stays locked while f sleeps or is stalled, so reject a call with Terminal, and use
@@ -99,10 +100,12 @@ func NewMethod[S, In, Out any](e *Entity[S], name string, f func(*Context, *S, I
 	code.run = func(c *Context, input string) (string, error) {
 		var in In
 		if err := decodeMethodInput(c.entity, input, &in); err != nil {
+			c.noteDecodeError("", err)
 			return "", err
 		}
 		state := new(S)
 		if err := c.entity.load(e.defaults, state); err != nil {
+			c.noteDecodeError(entityRef, err)
 			c.machine.Mismatch(fmt.Sprintf("the state of %s does not fit its type: %v; change the type, or cancel the call and run `pawl entity set`", e.name, err))
 		}
 		return encodeOutput(f(c, state, in))
@@ -114,6 +117,7 @@ func NewMethod[S, In, Out any](e *Entity[S], name string, f func(*Context, *S, I
 		panic(fmt.Sprintf("pawl: %s: method %q of entity %s: %v", code.location, name, e.name, err))
 	}
 	prepareTriggers[In](code)
+	prepareTool[In, Out](code.tool, code.name, schema.Arguments)
 	m := &Method[In, Out]{callee{name: code.name, version: code.version, code: code, entity: e.name}}
 	declared.add(m)
 	return m

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -14,10 +15,13 @@ import (
 // The optional features of a cluster.
 const (
 	featureCheckpoints    = "checkpoints"
+	featureInlineSteps    = "inline_steps"
 	featureInteraction    = "interaction"
 	featureRequestContext = "request_context"
+	featureRerunResult    = "rerun_result"
 	featureStepDefaults   = "step_defaults"
 	featureTaskLogs       = "task_logs"
+	featureTools          = "tools"
 	featureTriggers       = "triggers"
 )
 
@@ -59,6 +63,23 @@ func describeFeature(feature string) string {
 		return "requests, entities, callbacks and call options"
 	}
 	return strings.ReplaceAll(feature, "_", " ")
+}
+
+// requireCalls returns an error unless the cluster supports all calls.
+func (c *Client) requireCalls(ctx context.Context, calls []*apiv1.NewCall) error {
+	for _, call := range calls {
+		var err error
+		switch {
+		case call.Inline: // This feature implies the older ones.
+			err = c.require(ctx, featureInlineSteps)
+		case needsInteraction(call):
+			err = c.require(ctx, featureInteraction)
+		}
+		if err != nil {
+			return fmt.Errorf("call %s: %w", call.Ref, err)
+		}
+	}
+	return nil
 }
 
 // needsInteraction reports whether a cluster without featureInteraction would refuse the call or ignore an option.

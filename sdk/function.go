@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/sdk/internal/schema"
 )
 
 // Function is a workflow that is written in Go. In and Out may be any types that encode as JSON. It is
@@ -23,7 +24,8 @@ type functionCode struct {
 	entity     string // the entity type, if the function is a method
 	dropped    []string
 	triggers   []trigger
-	location   string // of the declaration, as FILE:LINE
+	location   string                 // of the declaration, as FILE:LINE
+	tool       *apiv1.ToolDeclaration // nil unless the function is a tool
 	onContinue ContinuePolicy
 	// checkInput returns an error if an input does not fit. It is nil for a method.
 	checkInput func(input string) error
@@ -46,7 +48,7 @@ func Dropped(steps ...string) FunctionOption {
 }
 
 // NewFunction declares a durable function, typically as a package variable. name is the name of its workflow. The
-// options are Version, Dropped, OnContinue, Cron and OnEvent.
+// options are Version, Dropped, OnContinue, Cron, OnEvent and Tool.
 //
 // f may run again from its first line at any time. In such a replay, calls that have ended return their
 // recorded results. Effects, clocks and random numbers therefore belong in steps, and concurrency in
@@ -58,6 +60,7 @@ func NewFunction[In, Out any](name string, f func(*Context, In) (Out, error), op
 	code := &functionCode{name: name, version: 1, location: declarationLocation(), run: func(c *Context, input string) (string, error) {
 		var in In
 		if err := decodeInput(input, &in); err != nil {
+			c.noteDecodeError("", err)
 			return "", &payloadError{err: fmt.Errorf("input: %w", err), input: true}
 		}
 		return encodeOutput(f(c, in))
@@ -67,6 +70,7 @@ func NewFunction[In, Out any](name string, f func(*Context, In) (Out, error), op
 	}
 	code.checkInput = validateValue[In]
 	prepareTriggers[In](code)
+	prepareTool[In, Out](code.tool, name, schema.Arguments)
 	function := &Function[In, Out]{Definition: Definition[In, Out]{Name: name, Version: code.version}, code: code}
 	declared.add(function)
 	declared.addFunction(code)

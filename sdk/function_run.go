@@ -4,7 +4,6 @@ import (
 	"container/list"
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -63,6 +62,7 @@ type runEvents struct {
 	answer   *apiv1.ReportResult
 	journals []*apiv1.Journal
 	steps    []stepEnd
+	closures []closureRequest
 	stale    bool
 	evicted  bool
 	lost     bool
@@ -136,6 +136,9 @@ func (r *functionRun) handle(events runEvents) {
 	r.ended = append(r.ended, events.steps...)
 	r.stale, r.evicted = r.stale || events.stale, r.evicted || events.evicted
 	r.early = append(r.early, events.journals...)
+	for _, request := range events.closures {
+		request.response <- r.lendClosure(request.ref)
+	}
 	if events.answer != nil {
 		r.answered(events.answer)
 	}
@@ -311,14 +314,9 @@ func (r *functionRun) advance(suspend bool) {
 
 // sendAdvance sends a report, or stalls the function if the cluster is too old for one of its calls.
 func (r *functionRun) sendAdvance(a *apiv1.AdvanceReport, locals int) {
-	var err error
-	i := slices.IndexFunc(a.Calls, needsInteraction)
-	if i >= 0 {
-		err = r.lane.worker.client.require(r.job.ctx, featureInteraction)
-	}
-	switch {
+	switch err := r.lane.worker.client.requireCalls(r.job.ctx, a.Calls); {
 	case errors.Is(err, errors.ErrUnsupported):
-		r.stall("call "+a.Calls[i].Ref+": "+err.Error(), replay.Cause{})
+		r.stall(err.Error(), replay.Cause{})
 	case err != nil:
 		r.handBack()
 	default:
@@ -335,6 +333,9 @@ func (r *functionRun) doneResult() *apiv1.StepResult {
 
 // serves reports whether the call is a step that can run on this lane.
 func (r *functionRun) serves(call *apiv1.NewCall) bool {
+	if call.Inline && r.lane.worker.replaysClosures() {
+		return false
+	}
 	h := r.lane.handlers[call.Name]
 	return call.Kind == apiv1.CallKind_CALL_KIND_STEP && h != nil && h.function == nil && !r.evicted && !call.Interrupted && call.Domain == ""
 }

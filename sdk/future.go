@@ -149,6 +149,9 @@ func decodeResult[T any](c *Context, f *replay.Future) (T, error) {
 	} else {
 		err = decodeValue(r.Output, &value)
 	}
+	if err != nil {
+		c.noteDecodeError(r.Ref, err)
+	}
 	switch {
 	case err != nil && r.Kind == apiv1.CallKind_CALL_KIND_SIGNAL:
 		c.machine.NoteBadSignal(f)

@@ -18,14 +18,26 @@ import (
 
 // checkTypes returns an error if the input and output types of a step contradict its options.
 func (o *stepOptions) checkTypes(in, out reflect.Type) error {
+	if !o.inline { // Each call of an inline step has its own input type.
+		if err := o.checkInput(in); err != nil {
+			return err
+		}
+	}
+	return o.checkStrict(out)
+}
+
+func (o *stepOptions) checkInput(in reflect.Type) error {
 	if t := o.compensationInput; t != nil && t != in && t != reflect.TypeFor[any]() && t != reflect.TypeFor[json.RawMessage]() {
 		return fmt.Errorf("its input is %v, but its compensation %s takes %v; a declared compensation gets the step's input", in, o.compensation, t)
 	}
+	return o.checkStrict(in)
+}
+
+func (o *stepOptions) checkStrict(t reflect.Type) error {
 	if !o.Strict {
 		return nil
 	}
-	seen := make(map[reflect.Type]bool)
-	return cmp.Or(checkLossless(in, in.String(), seen), checkLossless(out, out.String(), seen))
+	return checkLossless(t, t.String(), make(map[reflect.Type]bool))
 }
 
 // checkLossless returns an error if JSON omits or cannot restore a part of type t. path names t in the error.

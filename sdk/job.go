@@ -20,10 +20,12 @@ var errGoexit = errors.New("handler exited its goroutine without returning")
 type job struct {
 	task    *apiv1.LeasedTask
 	worker  *Worker
+	lane    *lane
 	handler *handler
 	ctx     context.Context // of the handler, which may start later
 	cancel  context.CancelCauseFunc
 	caller  *functionRun // set for a local step
+	closure *closure     // set for an inline step once it has been found
 
 	cancelRequested chan struct{} // set for a step; see Attempt.CancelRequested
 	cancelOnce      sync.Once
@@ -97,7 +99,10 @@ func (j *job) guarded(ctx context.Context) (output string, err error) {
 	if j.task.Ref == functionRef {
 		return "", &mismatchError{fmt.Errorf("%s is a durable function; declare it with NewFunction", j.task.Type)}
 	}
-	if h := j.worker.mocked(j.handler); h.step != nil {
+	switch h := j.worker.mocked(j.handler); {
+	case h.inline:
+		return j.lane.runInline(ctx, j)
+	case h.step != nil:
 		return j.worker.runStep(ctx, j.task, h.run)
 	}
 	return j.handler.run(ctx, j.task)
@@ -118,6 +123,8 @@ type report struct {
 	job  *job
 	body *apiv1.Report
 
+	response chan *apiv1.ReportResult // set for the read of an inline step
+
 	// Guarded by the mutex of the lane.
 	queued bool // to be sent on this stream
 	sent   bool // unanswered on this stream
@@ -127,7 +134,7 @@ type report struct {
 	interruptions       int // the streams that ended while this large report was unanswered
 }
 
-// isRequest reports whether a functionRun waits for the response.
+// isRequest reports whether a functionRun or an inline step waits for the response.
 func (r *report) isRequest() bool { return r.body.GetAdvance() != nil || r.body.GetRead() != nil }
 
 // endsDispatch reports whether it ends the lease of a task that came from a queue.

@@ -86,7 +86,7 @@ func newLane(w *Worker, concurrency int) *lane {
 
 func (l *lane) add(h *handler, domain string) {
 	l.handlers[h.name] = h
-	if h.function != nil {
+	if h.function != nil || h.inline {
 		l.protocol = replay.Protocol
 	}
 	l.queues = append(l.queues, h.queue(domain))
@@ -375,6 +375,10 @@ func (l *lane) answered(res *apiv1.ReportResult) (c Completion, tell bool) {
 		return Completion{}, false
 	}
 	l.dropLocked(r)
+	if r.response != nil {
+		r.response <- res
+		return Completion{}, false
+	}
 	if r.isRequest() {
 		r.job.run.inbox.answer = res
 		token(r.job.run.wake)

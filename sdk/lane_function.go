@@ -124,12 +124,15 @@ func (l *lane) stopWaitingLocked(r *functionRun) {
 // granted no earlier than since.
 func (l *lane) startStep(r *functionRun, call *apiv1.NewCall, receipt *apiv1.CallReceipt, since time.Time) {
 	t := r.job.task
-	j := &job{worker: l.worker, handler: l.handlers[call.Name], caller: r, task: &apiv1.LeasedTask{
+	j := &job{worker: l.worker, lane: l, handler: l.handlers[call.Name], caller: r, task: &apiv1.LeasedTask{
 		TaskId: receipt.TaskId, Lease: receipt.Lease, ResponseMillis: receipt.ResponseMillis, IdempotencyKey: receipt.IdempotencyKey,
 		ExecutionId: t.ExecutionId, Definition: t.Definition, Priority: t.Priority, Correlation: t.Correlation,
 		Type: call.Name, Ref: call.Ref, Input: call.Input, Step: true, Context: t.Context,
 		Traceparent: cmp.Or(receipt.Traceparent, t.Traceparent), Tracestate: t.Tracestate,
 	}}
+	if call.Inline {
+		j.closure = r.lendClosure(call.Ref)
+	}
 	if r.steps == nil {
 		r.steps = make(map[string]*job)
 	}
@@ -196,6 +199,9 @@ func (l *lane) closeRun(r *functionRun) {
 	}
 	for _, s := range append(r.ended, r.inbox.steps...) {
 		l.reportStepLocked(s)
+	}
+	for _, request := range r.inbox.closures {
+		request.response <- nil
 	}
 	if r.verdict != nil {
 		r.verdict.TaskId, r.verdict.Lease = t.TaskId, t.Lease

@@ -18,7 +18,7 @@ func (l *lane) begin(t *apiv1.LeasedTask) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.open = max(l.open-1, 0)
-	j := &job{task: t, worker: l.worker, handler: l.handlers[t.Type]}
+	j := &job{task: t, worker: l.worker, lane: l, handler: l.handlers[t.Type]}
 	if l.leaving || j.handler == nil {
 		j.cancel = func(error) {}
 		l.returnLocked(j)
@@ -84,6 +84,9 @@ func (l *lane) startLocked(j *job) {
 
 // finish reports the result of a job and frees its slot. A local step passes both to its function.
 func (l *lane) finish(j *job, body *apiv1.Report) {
+	if j.closure != nil {
+		j.closure.owner.unload()
+	}
 	if f := body.GetFail(); f != nil && !l.isDropped(j) {
 		j.handler.log.failed(j.task, f)
 	}

@@ -24,9 +24,16 @@ func encodeValue(v any, wrapAll bool) (string, error) {
 		text = `{"result":` + text + "}"
 	}
 	if len(text) > maxOutput {
-		return "", fmt.Errorf("the JSON has %d bytes; at most %d are allowed", len(text), maxOutput)
+		return "", payloadSizeError(len(text))
 	}
 	return text, nil
+}
+
+// payloadSizeError holds the size in bytes of a payload that exceeds the limit.
+type payloadSizeError int
+
+func (e payloadSizeError) Error() string {
+	return fmt.Sprintf("the JSON has %d bytes; at most %d are allowed", int(e), maxOutput)
 }
 
 // marshal returns the result of json.Marshal as valid UTF-8.

@@ -111,6 +111,11 @@ func (r registration) retry(ctx context.Context, send func(context.Context) erro
 func (r registration) sendSteps(ctx context.Context, steps []*handler) error {
 	req, hasDefaults := new(apiv1.RegisterStepsRequest), false
 	for _, h := range steps {
+		if h.inline {
+			if err := r.client.require(ctx, featureInlineSteps); err != nil {
+				return fmt.Errorf("%s: register step %s: %w", h.step.location, h.name, err)
+			}
+		}
 		defaults := new(apiv1.StepDefaults)
 		if h.step.defaults != nil {
 			if err := r.client.require(ctx, featureStepDefaults); err != nil {
@@ -184,6 +189,12 @@ func (c *Client) register(ctx context.Context, f *functionCode, protocol uint32,
 	defer cancel()
 	req := &apiv1.RegisterFunctionRequest{
 		Name: f.name, Version: int32(f.version), Protocol: protocol, Triggers: triggers, Requests: declared.requestsOf(f.name), Entity: f.entity,
+		Tool: f.tool,
+	}
+	if resolveTools(req) {
+		if err := c.require(ctx, featureTools); err != nil {
+			return nil, fmt.Errorf("register function %s: %w", f.name, err)
+		}
 	}
 	if len(req.Requests) > 0 || req.Entity != "" {
 		if err := c.require(ctx, featureInteraction); err != nil {

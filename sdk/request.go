@@ -8,8 +8,11 @@ import (
 	"reflect"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk/internal/replay"
+	"github.com/pawlhq/pawl/sdk/internal/schema"
 )
 
 // maxRequests is the cluster's limit for one function.
@@ -35,6 +38,7 @@ type requestOptions struct {
 	function, name string
 	location       string // of the declaration, as FILE:LINE
 	starts         bool
+	tool           *apiv1.ToolDeclaration // nil unless the request is a tool
 }
 
 // NoReply is the reply type of a request without a result. The SDK replies when the function reads the request.
@@ -57,6 +61,7 @@ func NewRequest[In, Out any](function, name string, opts ...RequestOption) *Requ
 	for _, opt := range opts {
 		opt(o)
 	}
+	prepareTool[In, Out](o.tool, function+"."+name, schema.Payload)
 	if err := declared.addRequest(o); err != nil {
 		panic(fmt.Sprintf("pawl: %s: request %q of function %q: %v", o.location, name, function, err))
 	}
@@ -168,6 +173,7 @@ type requestReader interface {
 func (*Received[In, Out]) read(c *Context, wait *replay.Future) any {
 	r := &Received[In, Out]{wait: wait}
 	if err := decodePayload(wait.Result().Output, &r.Value); err != nil {
+		c.noteDecodeError(wait.Result().Ref, err)
 		c.machine.Mismatch(fmt.Sprintf("the recorded request %s was accepted by an earlier run, but does not fit its type: %v", wait.Result().Ref, err))
 	}
 	return r
@@ -219,7 +225,7 @@ func (d *declarations) addRequest(o *requestOptions) error {
 		return errors.New("the function's name is empty; use the first argument of NewFunction")
 	case !shortName.MatchString(o.name):
 		return errInvalidName
-	case i >= 0 && others[i].starts != o.starts:
+	case i >= 0 && (others[i].starts != o.starts || !proto.Equal(others[i].tool, o.tool)):
 		return fmt.Errorf("it is also declared at %s with other options; share one declaration", others[i].location)
 	case i >= 0:
 		return nil
@@ -238,7 +244,7 @@ func (d *declarations) requestsOf(function string) (list []*apiv1.RequestDeclara
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, o := range d.requests[function] {
-		list = append(list, &apiv1.RequestDeclaration{Name: o.name, Starts: o.starts})
+		list = append(list, &apiv1.RequestDeclaration{Name: o.name, Starts: o.starts, Tool: o.tool})
 	}
 	return list
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/pawlhq/pawl/sdk/internal/replay"
 )
 
-// Declaration is a *Step, a *Function or a *Method.
+// Declaration is a *Step, an *InlineStep, a *Function or a *Method.
 type Declaration interface {
 	// Queue returns the name of the queue that a worker serves for it.
 	Queue() string
@@ -85,7 +85,7 @@ func declarationLocation() string {
 	return "unknown location"
 }
 
-// Declared returns the results of all calls of NewStep, NewMethodStep, NewFunction and NewMethod so far.
+// Declared returns the results of all calls of NewStep, NewMethodStep, NewInlineStep, NewFunction and NewMethod so far.
 func Declared() []Declaration {
 	declared.mu.Lock()
 	defer declared.mu.Unlock()

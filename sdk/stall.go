@@ -34,10 +34,7 @@ func WithOnStall(f func(Stall)) WorkerOption {
 // stall fails the function's attempt, so that the cluster dispatches the function again after a delay.
 func (r *functionRun) stall(reason string, cause replay.Cause) {
 	t, f := r.job.task, r.job.handler.function
-	s := Stall{Execution: t.ExecutionId, Function: f.name, Version: f.version, Message: shorten(reason), Err: cause.Err, Stack: cause.Stack}
-	if cause.Panic != nil {
-		s.Err = &PanicError{Value: cause.Panic, Stack: cause.Stack}
-	}
+	s := newStall(t.ExecutionId, f, reason, cause)
 	details := &errorDetails{Type: "Stall", Message: s.Message, Stack: s.Stack}
 	if s.Err != nil {
 		details = describeWithCauses(s.Err)
@@ -49,6 +46,14 @@ func (r *functionRun) stall(reason string, cause replay.Cause) {
 	for _, hook := range r.lane.worker.options.onStall {
 		callStallHook(hook, s, &r.job.handler.log)
 	}
+}
+
+func newStall(execution string, f *functionCode, reason string, cause replay.Cause) Stall {
+	s := Stall{Execution: execution, Function: f.name, Version: f.version, Message: shorten(reason), Err: cause.Err, Stack: cause.Stack}
+	if cause.Panic != nil {
+		s.Err = &PanicError{Value: cause.Panic, Stack: cause.Stack}
+	}
+	return s
 }
 
 func callStallHook(hook func(Stall), s Stall, log *taskLog) {

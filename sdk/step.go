@@ -27,7 +27,7 @@ type stepOptions struct {
 	location          string              // of the declaration, as FILE:LINE
 	defaults          *apiv1.StepDefaults // nil if no option sets one
 	err               error               // of the first invalid option
-	remote            bool
+	remote, inline    bool
 	compensation      string
 	compensationInput reflect.Type
 }

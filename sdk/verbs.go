@@ -37,6 +37,7 @@ const (
 type verbOptions struct {
 	apiv1.BulkExecutionsRequest
 	task, taskInput string
+	result          string
 	tree            bool
 	given           []string // names of the options
 	err             error
@@ -50,7 +51,7 @@ type VerbOption func(*verbOptions)
 var verbOwn = map[Verb][]string{
 	RestartVerb:         {"WithLatestDefinition"},
 	RetryVerb:           {"WithResumedChildren"},
-	RerunVerb:           {"FromTask", "WithTaskInput", "WithInput", "WithNewCorrelation"},
+	RerunVerb:           {"FromTask", "WithTaskInput", "WithInput", "WithNewCorrelation", "WithResult"},
 	SkipVerb:            {"WithInput", "WithOutput"},
 	JumpVerb:            {"WithInput"},
 	TerminateVerb:       {"WithReason", "WithFailureWorkflow"},
@@ -96,6 +97,16 @@ func FromTask(id string) VerbOption {
 // WithTaskInput replaces the input of the task that FromTask selects.
 func WithTaskInput(in any) VerbOption {
 	return option("WithTaskInput", func(o *verbOptions) { o.taskInput = o.object("task input", in) })
+}
+
+// WithResult makes Rerun complete the function's call that FromTask selects with this result, instead of running it.
+func WithResult(result any) VerbOption {
+	return option("WithResult", func(o *verbOptions) {
+		var err error
+		if o.result, err = encodeValue(result, true); err != nil && o.err == nil {
+			o.err = fmt.Errorf("result: %w", err)
+		}
+	})
 }
 
 // WithInput sets the execution's input for Rerun and Upgrade, the step's input for Skip and Jump,
@@ -190,7 +201,7 @@ type BulkResult struct {
 // no individual results are available.
 func (c *Client) Bulk(ctx context.Context, verb Verb, ids []string, opts ...VerbOption) ([]BulkResult, error) {
 	o := optionsOf(verb, opts, bulkOwn[verb]...)
-	if o.task != "" || o.taskInput != "" {
+	if o.task != "" || o.taskInput != "" || o.result != "" {
 		o.err = errors.Join(o.err, errors.New("a task belongs to one execution: rerun it with Rerun"))
 	}
 	if o.err != nil {
@@ -296,9 +307,12 @@ func (e *Execution[Out]) Retry(ctx context.Context, opts ...VerbOption) error {
 func (e *Execution[Out]) Rerun(ctx context.Context, opts ...VerbOption) error {
 	o := optionsOf(RerunVerb, opts)
 	err := o.err
+	if err == nil && o.result != "" {
+		err = e.client.require(ctx, featureRerunResult)
+	}
 	if err == nil {
 		err = e.reopen(e.client.executions.Rerun(ctx, &apiv1.RerunExecutionRequest{
-			ExecutionId: e.ID, TaskId: o.task, TaskInput: o.taskInput, WorkflowInput: o.Input, Correlation: o.Correlation,
+			ExecutionId: e.ID, TaskId: o.task, TaskInput: o.taskInput, WorkflowInput: o.Input, Correlation: o.Correlation, Result: o.result,
 		}))
 	}
 	return e.did("rerun", err)

@@ -93,6 +93,8 @@ type handler struct {
 	function *functionCode
 	// step is set if run belongs to a Step.
 	step *stepOptions
+	// inline is set instead of run for an InlineStep.
+	inline bool
 	// receiver is the type of the resource that a method step needs.
 	receiver reflect.Type
 }

@@ -209,7 +209,7 @@ func bodyError(err error) error {
 // refuse answers a request that no service has seen, in the words of the one that it is for.
 func (s *Server) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	if isUnauthenticated(err) {
-		w.Header().Set("WWW-Authenticate", `Bearer realm="pawl"`)
+		w.Header().Set("WWW-Authenticate", s.challenge(r))
 	}
 	if isREST(r.URL.Path) {
 		s.rest.Refuse(w, err)

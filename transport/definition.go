@@ -150,18 +150,26 @@ func (d *definitions) Get(ctx context.Context, req *apiv1.GetDefinitionRequest) 
 	if !ok {
 		return nil, readError(notFound("definition", numbered(req.Name, req.Version)))
 	}
-	def := definition(&info)
+	def := definition(v, &info)
 	def.Source = text(info.Source)
 	return &apiv1.GetDefinitionResponse{Definition: def, Position: position(v).String()}, nil
 }
 
-func definition(d *fsm.DefinitionInfo) *apiv1.Definition {
-	return &apiv1.Definition{Name: d.Name, Version: d.Version, Created: instant(d.Created), Updated: instant(d.Updated)}
+func definition(v fsm.View, d *fsm.DefinitionInfo) *apiv1.Definition {
+	m := &apiv1.Definition{Name: d.Name, Version: d.Version, Created: instant(d.Created), Updated: instant(d.Updated)}
+	if highest, _ := v.Definition(d.Name, 0); highest.Version != d.Version {
+		return m
+	}
+	name, _ := def.ToolName(d.Name)
+	if tool, ok := v.Tool(name); ok && tool.Plan.Name == d.Name {
+		m.ToolName, m.ToolProblem = name, validText(tool.Problem)
+	}
+	return m
 }
 
 // List gives all definitions without their documents.
 func (d *definitions) List(ctx context.Context, req *apiv1.ListDefinitionsRequest) (*apiv1.ListDefinitionsResponse, error) {
-	all, at, err := listed(ctx, d.s, req.Read, fsm.View.Definitions, definition)
+	all, at, err := listedWithView(ctx, d.s, req.Read, fsm.View.Definitions, definition)
 	return &apiv1.ListDefinitionsResponse{Definitions: all, Position: at}, err
 }
 

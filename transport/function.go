@@ -22,8 +22,12 @@ func (f *functions) Register(ctx context.Context, req *apiv1.RegisterFunctionReq
 	if err != nil {
 		return nil, changeError(f.s.noted(err))
 	}
-	out, err := f.s.change(ctx, "", &fsm.RegisterFunction{Name: req.Name, Entity: req.Entity, Version: req.Version, Protocol: commandProtocol(req.Protocol),
-		Requests: declaredRequests(req)})
+	register := &fsm.RegisterFunction{Name: req.Name, Entity: req.Entity, Version: req.Version, Protocol: commandProtocol(req.Protocol),
+		Requests: declaredRequests(req)}
+	if err := f.declareTools(ctx, req, register); err != nil {
+		return nil, changeError(f.s.noted(err))
+	}
+	out, err := f.s.change(ctx, "", register)
 	if err != nil {
 		return nil, err
 	}
@@ -51,8 +55,10 @@ func declaredRequests(req *apiv1.RegisterFunctionRequest) (list []fsm.RequestDec
 // optionalFeatures has the State version from which all nodes support each feature. Skipped time and task logs do not
 // change State, but arrived in the same release as checkpoints.
 var optionalFeatures = map[string]fsm.Version{
+	"tools":       fsm.Tools,
 	"checkpoints": fsm.Checkpoints, "request_context": fsm.RequestContexts, "skipped_time": fsm.Checkpoints,
 	"step_defaults": fsm.StepDefaults, "task_logs": fsm.Checkpoints, "triggers": fsm.Triggers, "interaction": fsm.Interaction,
+	"inline_steps": fsm.InlineSteps, "rerun_result": fsm.RerunResults,
 }
 
 // Features returns the optional features that all nodes support.
@@ -160,7 +166,7 @@ func commandCall(x *apiv1.NewCall) (c fsm.Call, err error) {
 		Ref: x.Ref, Kind: def.CallKind(x.Kind), Name: x.Name, Digest: x.Digest, Input: payload(x.Input),
 		Local: x.Local, Compensation: x.Compensation, Version: x.Version, Millis: fsm.Millis(x.Millis),
 		Shielded: x.Shielded, Interrupted: x.Interrupted, CompensatedBy: x.CompensatedBy, Replaces: x.Replaces,
-		Key: x.Key, Domain: x.Domain, Child: x.Child, Rejects: x.Rejects, Validated: x.Validated,
+		Key: x.Key, Domain: x.Domain, Child: x.Child, Rejects: x.Rejects, Validated: x.Validated, Inline: x.Inline,
 	}
 	if x.Until != nil { // a deadline before the epoch has passed too
 		c.Until = fsm.Millis(max(1, x.Until.AsTime().UnixMilli()))
@@ -197,7 +203,7 @@ func wireCall(c *fsm.RecordedCall) *apiv1.RecordedCall {
 	m := &apiv1.RecordedCall{
 		Id: c.ID, Ref: c.Ref, Kind: apiv1.CallKind(c.Kind), Name: c.Name, Digest: c.Digest, Entry: c.Entry,
 		Outcome: apiv1.RecordedCall_Outcome(c.Outcome), Reason: validText(c.Reason), Compensation: c.Compensation,
-		CompensatedBy: c.CompensatedBy, ChangedArguments: c.ChangedArguments, Cleanup: c.Cleanup, Unvalidated: c.Unvalidated,
+		CompensatedBy: c.CompensatedBy, ChangedArguments: c.ChangedArguments, Cleanup: c.Cleanup, Unvalidated: c.Unvalidated, Inline: c.Inline,
 	}
 	if !c.Request.IsZero() {
 		m.Request = c.Request.String()

@@ -167,6 +167,7 @@ func (ws *workStream) answerReads(ctx context.Context) {
 	for r := ws.feed.nextRead(ctx); r != nil; r = ws.feed.nextRead(ctx) {
 		a, size := reportAnswer{call: r.Call}, 0
 		if a.journal, a.at, a.err = ws.readCalls(ctx, r); a.err == nil {
+			size = len(a.journal.Caller.GetInput())
 			for _, c := range a.journal.Calls {
 				size += pushOverhead + len(c.Output)
 			}
@@ -179,7 +180,7 @@ func (ws *workStream) answerReads(ctx context.Context) {
 	}
 }
 
-// readCalls reads a page of calls for the holder of a function's lease. The View includes the lease and every entry
+// readCalls reads a page of calls under the lease of a function or an inline step. The View includes the lease and every entry
 // that will not be pushed any more, so the worker misses no result.
 func (ws *workStream) readCalls(ctx context.Context, r *apiv1.Report) (*apiv1.Journal, fsm.Position, error) {
 	id, err := taskID("taskId", r.TaskId)
@@ -200,12 +201,24 @@ func (ws *workStream) readCalls(ctx context.Context, r *apiv1.Report) (*apiv1.Jo
 		return nil, fsm.Position{}, rej
 	}
 	read := r.GetRead()
+	caller, err := ws.inlineCaller(ctx, v, id, read)
+	if err != nil {
+		return nil, fsm.Position{}, err
+	}
+	if caller.GetLoaded() {
+		return &apiv1.Journal{TaskId: r.TaskId, Caller: caller}, position(v), nil
+	}
 	page, rej := v.Calls(fsm.CallQuery{Exec: id.Exec, From: read.GetFrom(), AboveEntry: read.GetAboveEntry(), Protocol: max(1, read.GetProtocol())})
 	if rej != nil {
 		return nil, fsm.Position{}, rej
 	}
+	if len(caller.GetInput()) > largeCallerInput {
+		page.Calls, page.Next = nil, 1
+	}
 	if err := v.DecryptCalls(&page, ws.s.deps.Secrets.Open); err != nil {
 		return nil, fsm.Position{}, ws.s.noted(err)
 	}
-	return wireJournal(r.TaskId, &page), position(v), nil
+	journal := wireJournal(r.TaskId, &page)
+	journal.Caller = caller
+	return journal, position(v), nil
 }

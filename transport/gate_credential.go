@@ -87,7 +87,7 @@ func credentialOf(r *http.Request, op *operation) (token string, fromCookie bool
 	if isIssued(bare) {
 		return bare, false
 	}
-	if (r.Method == http.MethodPost && (op.rpc || op.name == killLeader) || isOwnEventSource(r, op)) && len(r.Header["Cookie"]) > 0 {
+	if (r.Method == http.MethodPost && (op.rpc || op.name == killLeader) || isOwnDownload(r, op)) && len(r.Header["Cookie"]) > 0 {
 		if cookie, err := r.Cookie(sessionCookie); err == nil && cookie.Value != "" {
 			return cookie.Value, true
 		}

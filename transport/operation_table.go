@@ -101,6 +101,7 @@ func publicOperations() []operation {
 		// The webhook's secret authenticates a delivery.
 		rows(public, unaryCall, "POST /webhooks/{name}", "POST /webhook/{name}", "POST /api/webhook/{name}"),
 		rows(public, unaryCall, callbackPost, callbackGet),
+		rows(public, unaryCall, mcpStreamRoute, resourceMetadataRoute),
 	)
 }
 
@@ -170,7 +171,7 @@ func executionOperations() []operation {
 			rpc.EventServiceListHandledProcedure, rpc.ScheduleServiceRunsProcedure, rpc.FunctionServiceCallsProcedure,
 			rpc.PolicyServiceListKeysProcedure, rpc.EntityServiceTypesProcedure, rpc.EntityServiceGetProcedure, rpc.EntityServiceListProcedure),
 		rows(needs(access.ExecutionRead), serverStream, rpc.ExecutionServiceWatchProcedure, rpc.ExecutionServiceExportProcedure,
-			rpc.ExecutionServiceStreamProcedure, streamEvents),
+			rpc.ExecutionServiceStreamProcedure, streamEvents, recordingRoute),
 		rows(needs(access.ExecutionRead), restCall,
 			"GET /api/workflow/{workflowId}", "GET /api/workflow/{workflowId}/status", "GET /api/workflow/{workflowId}/tasks",
 			"GET /api/workflow/running/{name}", "GET /api/workflow/{name}/correlated/{correlationId}",
@@ -180,6 +181,7 @@ func executionOperations() []operation {
 			"GET /api/event/execution", "GET /api/event/execution/{name}", "GET /api/event/message", "GET /api/event/message/{event...}"),
 		rows(needs(access.ExecutionStart), startCall, rpc.ExecutionServiceStartProcedure),
 		rows(needs(access.ExecutionStart), startAndWait, rpc.ExecutionServiceStartAndWaitProcedure, callRoute),
+		rows(needs(access.ExecutionStart), waitCall, mcpRoute),
 		rows(needs(access.ExecutionStart, access.ExecutionRead), sessionStream, rpc.ExecutionServiceSessionProcedure),
 		rows(needs(access.ExecutionRead, access.ExecutionStart), waitCall, rpc.ExecutionServiceWaitProcedure, callResultRoute),
 		rows(needs(access.ExecutionStart), restCall,

@@ -37,7 +37,8 @@ var admittedRoles = map[string]string{
 		GET /api/health; GET /api/actuator/health; GET /api/actuator/info; GET /api/version
 		GET /api/api-docs; GET /api/swagger-ui; GET /api/swagger-ui/{page...}; GET /docs/; GET /console; GET POST /dev/state
 		POST /api/token; GET /auth/login/{provider}; GET /auth/callback; POST /auth/session; POST /auth/exchange
-		POST /webhooks/{name}; POST /webhook/{name}; POST /api/webhook/{name}; GET POST /callbacks/{token}`,
+		POST /webhooks/{name}; POST /webhook/{name}; POST /api/webhook/{name}; GET POST /callbacks/{token}
+		GET /mcp; GET /.well-known/oauth-protected-resource/mcp`,
 	"any": `
 		AccessService WhoAmI Logout Can; ClusterService Status; FunctionService Features; GET /api/token/userInfo`,
 	"monitor": `
@@ -47,7 +48,7 @@ var admittedRoles = map[string]string{
 		EventService GetHandler ListHandlers ListHandled ListWebhooks; IntegrationService Get List; ListenerService Get List
 		ScheduleService Get List Next Runs; SettingService ListSecrets ListVariables; RetentionService List; EntityService Types Get List
 		QueueService List Get; WorkerService List; HumanService List; TaskService List
-		ExecutionService Get Find List Explain Inspect Watch Export Stream; GET /streams/{executionId}; FunctionService Calls Triggers
+		ExecutionService Get Find List Explain Inspect Watch Export Stream; GET /streams/{executionId}; GET /recordings/{executionId}; FunctionService Calls Triggers
 		GET /api/metadata/workflow; POST /api/metadata/workflow/validate; GET /api/metadata/workflow/latest-versions
 		GET /api/metadata/workflow/names; GET /api/metadata/workflow/names-and-versions; GET /api/metadata/workflow/{name}
 		GET /api/metadata/workflow/{name}/versions; GET /api/metadata/workflow/{name}/rate-limit; GET /api/metadata/workflow/{name}/tags
@@ -67,7 +68,7 @@ var admittedRoles = map[string]string{
 		POST /api/workflow/correlated/batch; GET /api/workflow/search; GET /api/workflow/search-v2
 		GET /api/workflow/search-by-tasks; GET /api/workflow/search-by-tasks-v2`,
 	"starter operator developer": `
-		ExecutionService Start StartAndWait; POST /call/{name}
+		ExecutionService Start StartAndWait; POST /call/{name}; POST /mcp
 		POST /api/workflow; POST /api/workflow/{name}; POST /api/workflow/start/{name}/{version}
 		GET POST /api/workflow/execute/{name}; POST /api/workflow/execute/{name}/{version}`,
 	"starter viewer operator developer": `

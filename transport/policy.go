@@ -121,8 +121,9 @@ func (d *definitions) validatePolicy(ctx context.Context, source []byte) (*apiv1
 		if err != nil {
 			return nil, err
 		}
-		if problems = v.PolicyConflicts(p); v.Version() < fsm.Policies {
-			problems = append(problems, def.Problem{Message: fsm.PoliciesUnavailable().Message})
+		feature := fsm.RequiredFeature(&fsm.PutPolicy{Source: source})
+		if problems = v.PolicyConflicts(p); v.Version() < feature.Since {
+			problems = append(problems, def.Problem{Message: feature.Unavailable().Message})
 		}
 		resp.Warnings = wireProblems(v.PolicyWarnings(p))
 	}
@@ -158,7 +159,9 @@ func policyRules(p *def.Policy) (rules []string) {
 	if p.Concurrency != def.Unlimited {
 		rules = append(rules, fmt.Sprint("concurrency ", p.Concurrency))
 	}
-	if p.Rate.Limit > 0 {
+	if p.Rate.Cost != nil {
+		rules = append(rules, fmt.Sprintf("%d units per %ds", p.Rate.Limit, p.Rate.Seconds))
+	} else if p.Rate.Limit > 0 {
 		rules = append(rules, fmt.Sprintf("%d per %ds", p.Rate.Limit, p.Rate.Seconds))
 	}
 	if p.OnLimit != def.OnLimitQueue {
@@ -201,7 +204,7 @@ func policyKeys(keys []fsm.KeyInfo) (list []*apiv1.PolicyKey) {
 		list = append(list, &apiv1.PolicyKey{
 			Key: validText(k.Key), Running: int32(k.Running), Waiting: int32(k.Waiting), OldestWaitingMillis: int64(k.OldestWaiting),
 			Concurrency: k.Limits.Concurrency, Rate: k.Limits.Rate.Limit, RateSeconds: k.Limits.Rate.Seconds, Weight: k.Limits.Weight,
-			Blocked: k.Blocked, Until: instant(k.Until), Hold: policyHold(k.Hold),
+			Blocked: k.Blocked, Until: instant(k.Until), Hold: policyHold(k.Hold), Reserve: k.Limits.Rate.Reserve, UnitsUsed: k.UnitsUsed,
 			Breaker: breakerStates[k.Breaker], Failures: int32(k.Failures), Results: int32(k.Results), LastFailedWorker: validText(k.LastFailedWorker),
 		})
 	}

@@ -147,8 +147,11 @@ func (s *Server) routes() {
 	s.Mount(callbackPost, http.HandlerFunc(s.serveCallback))
 	s.Mount(callbackGet, http.HandlerFunc(s.serveCallback))
 	s.mountLogins()
+	s.mountMCP()
 	s.router.row(streamEvents).stream = true
 	s.Mount(streamEvents, http.HandlerFunc(s.serveStreamEvents))
+	s.router.row(recordingRoute).stream = true
+	s.Mount(recordingRoute, http.HandlerFunc(s.serveRecording))
 	s.Mount(callRoute, http.HandlerFunc(s.serveCall))
 	s.Mount(callResultRoute, http.HandlerFunc(s.serveCallResult))
 	s.Mount("GET /livez", http.HandlerFunc(s.livez))

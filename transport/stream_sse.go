@@ -136,8 +136,8 @@ func (e *eventWriter) flush() error {
 	return http.NewResponseController(e.w).Flush()
 }
 
-// isOwnEventSource reports whether a page of this server's origin requests a stream. Such a request may use the
-// console's cookie, because an EventSource cannot set headers.
-func isOwnEventSource(r *http.Request, op *operation) bool {
-	return op.name == streamEvents && r.Header.Get("Sec-Fetch-Site") == "same-origin"
+// isOwnDownload reports whether a page of this server's origin requests a stream or a recording. Such a request may use the
+// console's cookie, because an EventSource and a link cannot set headers.
+func isOwnDownload(r *http.Request, op *operation) bool {
+	return (op.name == streamEvents || op.name == recordingRoute) && r.Header.Get("Sec-Fetch-Site") == "same-origin"
 }

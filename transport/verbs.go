@@ -141,6 +141,12 @@ func (x *executions) Rerun(ctx context.Context, req *apiv1.RerunExecutionRequest
 	body := &fsm.RerunExecution{
 		Exec: id, TaskInput: payload(req.TaskInput), WorkflowInput: payload(req.WorkflowInput), Correlation: req.Correlation,
 	}
+	if req.Result != "" {
+		if req.TaskInput != "" {
+			return nil, changeError(badField("result", "cannot be combined with taskInput, because the task does not run"))
+		}
+		body.TaskInput, body.AsResult = payload(req.Result), true
+	}
 	if req.TaskId != "" {
 		if body.Task, err = taskID("taskId", req.TaskId); err != nil {
 			return nil, changeError(err)

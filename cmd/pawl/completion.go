@@ -58,7 +58,7 @@ func attachCompletion(g *globals, c *cobra.Command) {
 }
 
 // fileFlags are the flags for which the shell completes file names.
-var fileFlags = []string{"backup", "config", "data", "exec", "file", "mocks", "profiles", "report", "sdk", "secret-key-file", "watch"}
+var fileFlags = []string{"backup", "config", "data", "exec", "file", "mocks", "profiles", "recording", "report", "sdk", "secret-key-file", "watch"}
 
 // placeholder returns the name of argument i in a command's usage line, such as ID, or "" after the last argument.
 func placeholder(cmd *cobra.Command, i int) string {

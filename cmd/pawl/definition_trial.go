@@ -10,12 +10,16 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/internal/recording"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
+// definitionTest holds the flags of "pawl definition test".
+type definitionTest struct{ mocks, input, name, recording string }
+
 func newDefinitionTest(g *globals) *cobra.Command {
-	var mocks, input, name string
+	var t definitionTest
 	c := &cobra.Command{
 		Use: "test FILE...", Short: "Test a definition with mocked task results, without registering it",
 		Long: `Run the first workflow definition in the files in an isolated state machine.
@@ -30,54 +34,70 @@ are an object that maps reference names to outputs:
 A list has one result per attempt. A result has the fields status, output and
 reason; any other object is the output itself. To mock sub-workflows too, use
 {"taskRefToMockOutput": …, "subWorkflowTestRequest": {REF: …}}. The exit code is
-1 unless the execution completes.`,
+1 unless the execution completes.
+
+With --recording, the input, the results and the definitions of sub-workflows
+come from a recorded execution. --input, --mocks and the files override them.
+Scripts and control flow run again.`,
 		Example: "  echo '{\"charge\":[{\"status\":\"FAILED\"},{\"output\":{\"paid\":true}}]}' > mocks.json\n  pawl definition test order.json --mocks mocks.json --input '{\"id\":1}'",
 		Args:    wantArgs(1, 1000),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			req := &apiv1.TestDefinitionRequest{Start: &apiv1.StartExecutionRequest{Name: name}}
-			docs, err := readDocuments(cmd, args)
-			if err != nil {
-				return err
-			}
-			verdict, err := checkDocs(cmd.Context(), docs, onServer)
-			if err != nil {
-				return err
-			}
-			// A test runs one execution, so policies have no effect on it.
-			docs = slices.DeleteFunc(docs, func(d doc) bool { return d.shape == def.ShapePolicy })
-			if found := append(verdict.findings(), untried(docs)...); len(found) > 0 {
-				return &findingsError{summary: "nothing was run", code: exitRefused, findings: found}
-			}
-			for _, d := range docs {
-				req.Sources = append(req.Sources, string(d.source))
-				if d.shape == def.ShapeWorkflow && req.Start.Name == "" {
-					req.Start.Name = d.name
-				}
-			}
-			if req.Start.Input, err = payload(cmd, "input", input); err != nil {
-				return err
-			}
-			if mocks != "" {
-				if req.Mocks, err = readMocks(cmd, mocks); err != nil {
-					return err
-				}
-			}
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Definitions().Test(ctx, req)
-				if err != nil {
-					return err
-				}
-				for _, stray := range strayMocks(req, res) {
-					fmt.Fprintln(cmd.ErrOrStderr(), stray)
-				}
-				return printTest(g, cmd, res)
-			})
-		},
+		RunE:    func(cmd *cobra.Command, args []string) error { return t.run(g, cmd, args) },
 	}
-	c.Flags().StringVar(&mocks, "mocks", "", "JSON or YAML file with the mocked results, or - for standard input")
-	c.Flags().StringVarP(&input, "input", "i", "{}", "execution input: a JSON object, @FILE, or - for standard input")
-	c.Flags().StringVar(&name, "name", "", "definition to run, instead of the first one in the files")
+	c.Flags().StringVar(&t.mocks, "mocks", "", "JSON or YAML file with the mocked results, or - for standard input")
+	c.Flags().StringVarP(&t.input, "input", "i", "{}", "execution input: a JSON object, @FILE, or - for standard input")
+	c.Flags().StringVar(&t.name, "name", "", "definition to run, instead of the first one in the files")
+	c.Flags().StringVar(&t.recording, "recording", "", `file from "pawl execution record" that supplies the input and the results`)
 	return c
+}
+
+func (t *definitionTest) run(g *globals, cmd *cobra.Command, args []string) error {
+	req := &apiv1.TestDefinitionRequest{Start: &apiv1.StartExecutionRequest{Name: t.name}}
+	docs, err := readDocuments(cmd, args)
+	if err != nil {
+		return err
+	}
+	verdict, err := checkDocs(cmd.Context(), docs, onServer)
+	if err != nil {
+		return err
+	}
+	// A test runs one execution, so policies have no effect on it.
+	docs = slices.DeleteFunc(docs, func(d doc) bool { return d.shape == def.ShapePolicy })
+	if found := append(verdict.findings(), untried(docs)...); len(found) > 0 {
+		return &findingsError{summary: "nothing was run", code: exitRefused, findings: found}
+	}
+	for _, d := range docs {
+		req.Sources = append(req.Sources, string(d.source))
+		if d.shape == def.ShapeWorkflow && req.Start.Name == "" {
+			req.Start.Name = d.name
+		}
+	}
+	if req.Start.Input, err = payload(cmd, "input", t.input); err != nil {
+		return err
+	}
+	if t.mocks != "" {
+		if req.Mocks, err = readMocks(cmd, t.mocks); err != nil {
+			return err
+		}
+	}
+	var recorded *recording.File
+	if t.recording != "" {
+		if recorded, err = useRecording(cmd, t.recording, docs, req); err != nil {
+			return err
+		}
+	}
+	return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+		res, err := c.Definitions().Test(ctx, req)
+		if err != nil {
+			return err
+		}
+		for _, stray := range strayMocks(req, res) {
+			fmt.Fprintln(cmd.ErrOrStderr(), stray)
+		}
+		if recorded != nil {
+			fmt.Fprintln(cmd.ErrOrStderr(), compareWithRecording(&recorded.Execution, res.Execution))
+		}
+		return printTest(g, cmd, res)
+	})
 }
 
 // untried finds documents that have no part in a test.

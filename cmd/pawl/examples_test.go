@@ -43,7 +43,7 @@ func TestExamplesRun(t *testing.T) {
 
 func TestPagesRunInATerminal(t *testing.T) {
 	seed.SkipIfShort(t)
-	for _, name := range []string{"workflow-language", "search", "events", "schedules", "workers", "testing", "errors", "compensation", "from-temporal", "policies", "http-calls"} {
+	for _, name := range []string{"workflow-language", "search", "events", "schedules", "workers", "testing", "errors", "compensation", "from-temporal", "policies", "http-calls", "mcp"} {
 		t.Run(name, func(t *testing.T) { typePage(t, name, "") })
 	}
 }

@@ -76,6 +76,7 @@ func (v verb) command(g *globals) *cobra.Command {
 		Example: v.example,
 		Args:    wantArgs(0, maxSelected),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			withResult := v.kind == apiv1.BulkExecutionsRequest_RERUN && cmd.Flags().Changed("result")
 			switch {
 			case len(args) == 0 && s.query == "" && s.TaskType == "":
 				return usagef("%s takes at least one id, --key or --query; see %s --help", cmd.CommandPath(), cmd.CommandPath())
@@ -85,6 +86,8 @@ func (v verb) command(g *globals) *cobra.Command {
 				return usagef("from: a task belongs to one execution, so pass exactly one id")
 			case s.taskInput != "" && s.task == "":
 				return usagef("task-input: requires --from")
+			case withResult && s.task == "":
+				return usagef("result: requires --from")
 			}
 			if err := s.read(cmd); err != nil {
 				return err
@@ -93,6 +96,9 @@ func (v verb) command(g *globals) *cobra.Command {
 				return err
 			}
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+				if err := requireFeature(ctx, c, withResult, "rerun_result", "result"); err != nil {
+					return err
+				}
 				if s.force {
 					if err := checkForceIsSupported(ctx, c); err != nil {
 						return err
@@ -453,12 +459,13 @@ func verbsOfEnded() []verb {
 		},
 	}, {
 		name: "rerun", short: "Rerun finished executions from a task or from the first step",
-		long:    "Tasks after the chosen task are discarded; completed tasks in parallel branches are kept. The task may belong to a sub-workflow. In a function, the chosen call and all calls that were made after its result are discarded.",
-		example: "  pawl execution rerun 3f-05c2-a71 --from charge --task-input '{\"n\":2}'",
+		long:    "Tasks after the chosen task are discarded; completed tasks in parallel branches are kept. The task may belong to a sub-workflow. In a function, the chosen call and all calls that were made after its result are discarded. With --result, the function's step, task or signal wait completes with that result and does not run again. This is refused if a compensation may have undone the call.",
+		example: "  pawl execution rerun 3f-05c2-a71 --from charge --task-input '{\"n\":2}'\n  pawl execution rerun 3f-05c2-a71 --from score --result '{\"risk\":0}'",
 		done:    "reran", kind: apiv1.BulkExecutionsRequest_RERUN, tries: true,
 		flags: func(f *pflag.FlagSet, s *steering) {
 			f.StringVar(&s.task, "from", "", "id or reference name of the task to rerun from; the default is the first step")
 			f.StringVar(&s.taskInput, "task-input", "", "new input for that task: a JSON object, @FILE, or - for standard input")
+			f.StringVar(&s.Output, "result", "", `result for that call of a function: a JSON object, @FILE, or - for standard input; write other values as {"result": VALUE}`)
 			inputFlag(f, s, "new execution input")
 			f.StringVar(&s.Correlation, "correlation", "", "new correlation id")
 		},
@@ -467,7 +474,7 @@ func verbsOfEnded() []verb {
 			if err != nil {
 				return nil, err
 			}
-			return x.Rerun(ctx, &apiv1.RerunExecutionRequest{ExecutionId: id, TaskId: task, TaskInput: s.taskInput,
+			return x.Rerun(ctx, &apiv1.RerunExecutionRequest{ExecutionId: id, TaskId: task, TaskInput: s.taskInput, Result: s.Output,
 				WorkflowInput: s.Input, Correlation: s.Correlation, DryRun: s.DryRun, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {

@@ -197,7 +197,9 @@ func keyLimitsText(k *apiv1.PolicyKey) string {
 	if k.Concurrency >= 0 {
 		parts = append(parts, fmt.Sprint(k.Concurrency, " at a time"))
 	}
-	if k.Rate > 0 {
+	if k.Reserve > 0 {
+		parts = append(parts, fmt.Sprintf("%d of %d units per %ds", k.UnitsUsed, k.Rate, k.RateSeconds))
+	} else if k.Rate > 0 {
 		parts = append(parts, fmt.Sprintf("%d per %ds", k.Rate, k.RateSeconds))
 	}
 	if k.Weight > 1 {

@@ -26,7 +26,8 @@ func newPolicySet(g *globals) *cobra.Command {
 		Use: "set NAME", Short: "Change the limits of a policy, or override them for one key",
 		Long: `Change the concurrency or the rate of a policy. With --key, override them or the
 weight for that key only. The change creates a revision, and applies to waiting
-work immediately. Running work is never interrupted.
+work immediately. Running work is never interrupted. If the rate has a cost,
+--rate sets its limit in units, and keeps the cost and the reserve.
 
 The command fails if somebody else changes the policy at the same time. A later
 "pawl definition apply" replaces the whole policy, including its overrides.`,
@@ -123,6 +124,9 @@ func withLimits(policy []byte, key *string, values map[string][]byte) []byte {
 	change := func(object []byte) []byte {
 		for _, name := range limitFields {
 			if value, ok := values[name]; ok {
+				if old, _ := expr.Get(object, name); value != nil && expr.KindOf(old) == expr.Map { // a rate keeps its cost and its reserve
+					value = expr.Merge(old, value)
+				}
 				object = withMember(object, name, value)
 			}
 		}

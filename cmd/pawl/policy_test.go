@@ -259,3 +259,23 @@ func TestPoliciesSurviveABackupAndRestore(t *testing.T) {
 	t.Setenv("PAWL_ADDR", f.Addresses()[0])
 	d.wantChangesAndHolds()
 }
+
+func TestPolicyWithACostShowsUnits(t *testing.T) {
+	d := newDesk(t)
+	d.applySMS("ann", "ann", "ann")
+	d.want(0, "definition apply "+write(t, "parts.yaml",
+		"{policy: parts, taskTypes: [sms], key: '${workflow.input.to}', rate: {limit: 10, seconds: 60, cost: '${output.parts}', reserve: 4}}"))
+	d.want(0, "policy set parts --rate 20/1h")
+	d.want(0, "policy list", "20 units per 3600s")
+	d.vars["last"] = d.vars["executionId"]
+	for _, output := range []string{`{}`, `{"parts":15}`} {
+		d.document("task poll --type sms")
+		d.want(0, "task complete $taskId --lease $lease --result '"+output+"'")
+	}
+	d.want(0, "execution why $last", "19 of 20 units")
+	d.want(0, "policy set parts --key ann --rate 30/1h --dry-run", "1 would be released")
+	d.want(0, "policy keys parts", "19 of 20 units per 3600s")
+	if got := d.metrics(0); got.Value(meter.PolicyCosts, "parts") != 15 || got.Value(meter.PolicyInvalidCosts, "parts") != 1 {
+		t.Errorf("got %v units and %v invalid costs, want 15 and 1", got.Value(meter.PolicyCosts, "parts"), got.Value(meter.PolicyInvalidCosts, "parts"))
+	}
+}

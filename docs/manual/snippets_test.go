@@ -18,8 +18,10 @@ func TestSnippetsComeFromTestedExamples(t *testing.T) {
 		return string(text)
 	}
 	normalize := func(code string) string { return " " + strings.Join(strings.Fields(code), " ") + " " }
+	// These snippets run in the suites that install the frameworks.
+	agents := normalize(read("../../test/agents/test_manual.py") + read("../../sdk/typescript/test/ai/manual.test.ts"))
 	for language, extension := range map[string]string{"python": ".py", "typescript": ".ts", "go": ".go"} {
-		var examples string
+		examples := agents
 		for _, pattern := range []string{"guide/*/*", "functions/*/*/*"} {
 			paths, err := filepath.Glob("../../examples/" + pattern + extension)
 			if len(paths) == 0 {
@@ -30,9 +32,9 @@ func TestSnippetsComeFromTestedExamples(t *testing.T) {
 			}
 		}
 		snippet := regexp.MustCompile("(?s)\n```" + language + "\n(.*?)\n```")
-		for _, page := range []string{"functions", "steps", "clients", "testing", "schedules", "streams", "requests", "entities", "callbacks", "signals"} {
+		for _, page := range []string{"functions", "steps", "clients", "testing", "schedules", "streams", "requests", "entities", "callbacks", "signals", "agents", "recordings"} {
 			snippets := snippet.FindAllStringSubmatch(read("../"+page+".md"), -1)
-			if len(snippets) == 0 {
+			if len(snippets) == 0 && (page != "agents" || language != "go") { // Go has no adapter
 				t.Errorf("%s.md has no snippet in %s", page, language)
 			}
 			for _, match := range snippets {

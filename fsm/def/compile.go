@@ -114,6 +114,7 @@ func (p *parser) header(raw []byte, rec record) *Plan {
 		FailureWorkflowVersion: int32(rec.boxed("failureWorkflowVersion", 0)),
 		Listened:               rec.flag("workflowStatusListenerEnabled", false),
 	}
+	plan.Tool = toolOption(raw)
 	plan.Metadata, _ = expr.Get(raw, "metadata")
 	if plan.Listened {
 		plan.ListenerSink = rec.text("workflowStatusListenerSink")
@@ -128,7 +129,7 @@ func (p *parser) header(raw []byte, rec record) *Plan {
 	if rec.text("failureWorkflow") != "" {
 		plan.FailureWorkflow = p.template(rootField("failureWorkflow"), asString(rec.raw("failureWorkflow")))
 	}
-	plan.InputSchema, plan.OutputSchema = p.schemas(nil, rec, true)
+	plan.InputSchema, plan.OutputSchema = p.schemas(nil, rec, true, plan.Tool.Enabled)
 	plan.Masked = append(rec.names("maskedFields"), "_secrets", "_masked")
 	if raw := rec.raw("cacheConfig"); raw != nil {
 		p.record(rootField("cacheConfig"), raw, cacheFields)

@@ -100,6 +100,8 @@ type Plan struct {
 	// Options summarizes the member "pawl" of its steps, and Compensates is set if a step has a compensation.
 	Options     Options
 	Compensates bool
+	// Tool is the member "pawl.tool" of the definition.
+	Tool ToolOption
 	// Rules selects meanings that changed between releases; 0 is the first set.
 	Rules uint16
 }

@@ -56,7 +56,12 @@ type KeyLimits struct {
 }
 
 // Rate allows Limit leases or starts in any window of Seconds. The zero value allows any number.
-type Rate struct{ Limit, Seconds int32 }
+type Rate struct {
+	Limit, Seconds int32
+	// If Cost is set, Limit counts units. A lease counts as Reserve units until its task completes with a cost.
+	Cost    *expr.Template
+	Reserve int32
+}
 
 // Override holds the settings of one key, including those that it inherits from its policy.
 type Override struct {
@@ -132,12 +137,15 @@ var (
 // policyParser reads the members of one policy.
 type policyParser struct {
 	report
-	p *Policy
+	p          *Policy
+	rateFields []field
 }
 
 // ParsePolicy reads one policy. It returns the policy, or nil and all its problems. Unknown fields are problems.
-func ParsePolicy(src []byte) (*Policy, []Problem) {
-	r := policyParser{report: report{strict: true}}
+func ParsePolicy(src []byte) (*Policy, []Problem) { return parsePolicy(src, costRateFields) }
+
+func parsePolicy(src []byte, rateFields []field) (*Policy, []Problem) {
+	r := policyParser{report: report{strict: true}, rateFields: rateFields}
 	raw := r.document(src)
 	if raw == nil {
 		return nil, r.problems
@@ -263,8 +271,7 @@ func (r *policyParser) limits(rec record, l KeyLimits) KeyLimits {
 	l.Concurrency = r.ranged(rec, "concurrency", l.Concurrency, 0, maxPolicyCount)
 	l.Weight = r.ranged(rec, "weight", l.Weight, 1, MaxWeight)
 	if raw := rec.raw("rate"); raw != nil {
-		rate := r.record(rec.at.member("rate"), raw, rateFields)
-		l.Rate = Rate{Limit: r.required(rate, "limit", maxPolicyCount), Seconds: r.required(rate, "seconds", maxPolicySeconds)}
+		l.Rate = r.rate(r.record(rec.at.member("rate"), raw, r.rateFields), l.Rate)
 	}
 	return l
 }

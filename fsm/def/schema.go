@@ -94,7 +94,7 @@ func (s *Schema) Programs() []Program {
 
 // schemas reads the schemas for input and output that a record has. They are nil when
 // they are not to be enforced.
-func (r *report) schemas(at *place, rec record, enforced bool) (input, output *Schema) {
+func (r *report) schemas(at *place, rec record, enforced, isTool bool) (input, output *Schema) {
 	enforced = rec.flag("enforceSchema", enforced)
 	for _, x := range []struct {
 		name string
@@ -107,7 +107,7 @@ func (r *report) schemas(at *place, rec record, enforced bool) (input, output *S
 		known := len(r.programs)
 		if s := r.schema(at.member(x.name), raw); enforced {
 			*x.to = s
-		} else {
+		} else if !isTool {
 			r.programs = r.programs[:known] // nobody will evaluate it
 		}
 	}

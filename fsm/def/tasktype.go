@@ -68,7 +68,7 @@ func (r *report) taskType(at *place, raw []byte, name string) *TaskType {
 	if t.RateWindow == 0 {
 		t.RateWindow = defaultRateWindow
 	}
-	t.InputSchema, t.OutputSchema = r.schemas(at, rec, false)
+	t.InputSchema, t.OutputSchema = r.schemas(at, rec, false, false)
 	t.InputExpr = r.template(at.member("inputTemplate"), t.InputTemplate)
 	r.policies(at, rec, t)
 	t.namesPolicy = rec.raw("timeoutPolicy") != nil

@@ -5,6 +5,8 @@ PY_EXAMPLES = $(wildcard examples/functions/*/python)
 PY_CODE = $(PY_SDK) $(PY_EXAMPLES) examples/quickstart/python test/conformance/programs/python test/ledger/programs/python test/peers/python test/proxy/programs/python test/release/tracing/programs/python
 PY_TEST = PAWL_BINARY='$(CURDIR)/bin/pawl' $(PY_BIN)/python -m pytest -q -p no:cacheprovider -c $(PY_SDK)/pyproject.toml
 PY_CODE += cmd/pawl/scaffold/python
+# "make agents" checks the types of these packages, because it installs their frameworks.
+PY_ADAPTERS = $(PY_SDK)/src/pawl/openai_agents $(PY_SDK)/src/pawl/pydantic_ai
 
 .PHONY: python-sdk python-sdk-packages python-sdk-build python-sdk-lint python-sdk-test \
   python-sdk-generate python-sdk-dist python-sdk-leak
@@ -21,7 +23,7 @@ python-sdk-lint: python-sdk-packages
 	$(PY_BIN)/python $(PY_SDK)/scripts/generate.py --check
 	$(PY_BIN)/ruff check --config $(PY_SDK)/pyproject.toml $(PY_CODE)
 	$(PY_BIN)/ruff format --check --config $(PY_SDK)/pyproject.toml $(PY_CODE)
-	$(PY_BIN)/mypy --config-file $(PY_SDK)/pyproject.toml --cache-dir $(PY_SDK)/.mypy_cache \
+	$(PY_BIN)/mypy --config-file $(PY_SDK)/pyproject.toml --cache-dir $(PY_SDK)/.mypy_cache $(PY_ADAPTERS:%=--exclude %) \
 	  $(PY_SDK)/src $(PY_SDK)/tests/typing_checks.py cmd/pawl/scaffold/python $(PY_EXAMPLES)
 
 python-sdk-generate: python-sdk-packages ## the Python SDK's code from the schemas in proto

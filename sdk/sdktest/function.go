@@ -2,6 +2,7 @@ package sdktest
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -56,6 +57,18 @@ func Mock[In, Out any](step *pawl.Step[In, Out], f func(context.Context, In) (Ou
 	return func(s *serving) { s.mocks = append(s.mocks, step.Mock(f)) }
 }
 
+// MockInline is like Mock for an inline step. f runs instead of the closures, and receives the input of each call.
+func MockInline[In, Out any](step *pawl.InlineStep[Out], f func(context.Context, In) (Out, error)) Option {
+	mock := step.Mock(func(ctx context.Context, input json.RawMessage) (out Out, err error) {
+		var in In
+		if err := json.Unmarshal(input, &in); err != nil {
+			return out, pawl.Terminal(fmt.Errorf("input of the mock of %s: %w", step.Queue(), err))
+		}
+		return f(ctx, in)
+	})
+	return func(s *serving) { s.mocks = append(s.mocks, mock) }
+}
+
 // Only serves the given steps and functions, and the mocks, instead of all that are declared.
 // Without arguments, it leaves all other steps and functions to the application's workers.
 func Only(ds ...pawl.Declaration) Option {
@@ -91,7 +104,8 @@ func Serve(t testing.TB, opts ...Option) *Cluster {
 // The worker replays a function after every result, and the test fails if a replay makes other calls
 // than the previous run. The test also fails as soon as a function stalls, which happens if it panics or
 // returns an error that is neither a *pawl.CallError nor terminal. In both cases the execution is
-// terminated with the reason, so that every wait for it returns.
+// terminated with the reason, so that every wait for it returns. The closure of an inline step always runs in a
+// separate replay, so the function never sees the changes that it makes to variables.
 //
 // These checks and CrashAfter also apply to the application's own workers, if they start after Serve and in this
 // process. While such a worker serves a step or function, the kit's worker does not, so steps get the application's
@@ -130,7 +144,7 @@ func (c *Cluster) Serve(opts ...Option) {
 
 // run runs w with the kit's checks, and replaces it after each crash, until ctx ends.
 func (s *serving) run(ctx context.Context, w testhook.Worker, settings testhook.Settings) error {
-	settings.SkipTriggers = !s.triggers
+	settings.SkipTriggers, settings.ReplayClosures = !s.triggers, true
 	settings.BeginMethod = func(execution, name string) {
 		if x := s.cluster.kit.injector.Load(); x != nil {
 			x.beginMethod(execution, name)

@@ -5,21 +5,32 @@ TS_CODE = $(TS_SDK) $(wildcard examples/functions/*/typescript) examples/quickst
 TS_FORMAT = $(TS_BIN)/prettier --log-level warn --config $(TS_SDK)/package.json \
   $(foreach dir,$(TS_CODE),'$(dir)/**/*.{ts,cts,js,mjs}') '!**/{gen,dist,build,.next}/**' '!**/next-env.d.ts' --no-error-on-unmatched-pattern
 TS_CODE += cmd/pawl/scaffold/typescript
+# The Vercel AI SDK needs Node 22.
+NODE22 ?= $(CURDIR)/bin/node22/bin/node
 
 .PHONY: typescript-sdk typescript-sdk-lint typescript-sdk-test typescript-sdk-format typescript-sdk-generate \
-  typescript-sdk-dist typescript-sdk-build typescript-sdk-packages
+  typescript-sdk-dist typescript-sdk-build typescript-sdk-packages typescript-sdk-test-build typescript-ai-test typescript-ai-packages
 
-typescript-sdk: typescript-sdk-lint typescript-sdk-test ## lint and test the TypeScript SDK, its examples and its tarball; needs Node 20 with npm
+typescript-sdk: typescript-sdk-lint typescript-sdk-test typescript-ai-test ## lint and test the TypeScript SDK, its examples and its tarball; needs Linux, Node 20 with npm, and micromamba
 
 typescript-sdk-lint: typescript-sdk-packages
 	node $(TS_SDK)/scripts/generate.js --check
 	$(TS_BIN)/eslint --config $(TS_SDK)/eslint.config.js $(TS_CODE)
 	$(TS_FORMAT) --check
 
-typescript-sdk-test: typescript-sdk-build program
+typescript-sdk-test-build: typescript-sdk-build
 	rm -rf $(TS_SDK)/build
 	$(TS_BIN)/tsc --project $(TS_SDK)/test
+
+typescript-sdk-test: typescript-sdk-test-build program
 	PAWL_BINARY='$(CURDIR)/bin/pawl' node --test --test-concurrency=3 --test-timeout=300000 $(TS_SDK)/build/*.test.js
+
+typescript-ai-test: typescript-ai-packages typescript-sdk-test-build program
+	PAWL_BINARY='$(CURDIR)/bin/pawl' $(LOOPBACK_ONLY) '$(NODE22)' --test --test-timeout=300000 $(TS_SDK)/build/ai/*.test.js
+
+typescript-ai-packages: typescript-sdk-packages $(NODE22)
+$(CURDIR)/bin/node22/bin/node:
+	micromamba create -y -q -p $(CURDIR)/bin/node22 -c conda-forge nodejs=22
 
 typescript-sdk-format: typescript-sdk-packages
 	$(TS_FORMAT) --write

@@ -1,7 +1,7 @@
 import { OptionDefaults } from 'typedoc'
 
 export default {
-  entryPoints: ['src/index.ts', 'src/testing.ts', 'src/postgres.ts'],
+  entryPoints: ['src/index.ts', 'src/testing.ts', 'src/postgres.ts', 'src/ai.ts'],
   tsconfig: 'tsconfig.json',
   readme: 'none',
   disableSources: true,

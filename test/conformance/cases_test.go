@@ -130,4 +130,12 @@ var cases = []func(*run){
 	caseOptionDomain,
 	caseCallOverHTTP,
 	caseClientCalls,
+
+	caseInlineRecords,
+	caseInlineRetries,
+	caseInlineDeployment,
+	caseInlineCancellation,
+	caseInlineMisuse,
+	caseRerunWithResult,
+	caseRecordingReplays,
 }

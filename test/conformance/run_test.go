@@ -247,7 +247,7 @@ func (r *run) printed(text string) (n int) {
 	return n
 }
 
-var namedOperation = regexp.MustCompile(`\["(step|compensate|child|detach|call|method|request|send|step_in|entity_items|find)", *"`)
+var namedOperation = regexp.MustCompile(`\["(step|inline|compensate|child|detach|call|method|request|send|step_in|entity_items|find)", *"`)
 
 // qualify adds the prefix to the steps and functions in a script or a definition. It also replaces
 // $PREFIX and $TEST, for the other places that need them.

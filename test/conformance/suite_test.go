@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -53,8 +54,8 @@ var commonCode = code{
 		{Name: "fragile"}, {Name: "fragile", Version: 2, Variant: 1}, {Name: "brittle"}, {Name: "brittle", Version: 2, Variant: 1}},
 	Entities:   []entity{{Name: "Account"}, {Name: "Upgraded", Variant: 1}},
 	StepDomain: "host",
-	Steps: append(driven("a", "b", "c", "undo", "a__2", "limited", "flaky", "twice", "slow", "timed"),
-		step{Name: "echo", Kind: "echo"}, step{Name: "typed", Kind: "sample"}, step{Name: "pay", Kind: "driven", Compensation: "undo"}),
+	Steps: slices.Concat(driven("a", "b", "c", "undo", "a__2", "limited", "flaky", "twice", "slow", "timed"),
+		[]step{{Name: "echo", Kind: "echo"}, {Name: "typed", Kind: "sample"}, {Name: "pay", Kind: "driven", Compensation: "undo"}}, inlineSteps),
 }
 
 func newSuite(t *testing.T, m mode, p programs, c cluster) *suite {

@@ -61,6 +61,9 @@ func generate(seed uint64, json bool) scenario {
 	if !json && g.oneIn(2) {
 		g.interactions(s.program, false)
 	}
+	if !json && g.IntN(5) < 2 {
+		g.inlineSteps(s.program)
+	}
 	return s
 }
 
@@ -206,6 +209,17 @@ func (g *generator) interactions(block *node, inChild bool) {
 			block.Body[i] = g.node("request")
 			block.Body[i].Body = []*node{seq(n)}
 		}
+	}
+}
+
+// inlineSteps makes most payments inline. A payment has the same form in both versions of an edit.
+func (g *generator) inlineSteps(program *node) {
+	inline := map[string]bool{}
+	for _, n := range program.find(is("pay")) {
+		if _, decided := inline[n.ID]; !decided {
+			inline[n.ID] = !g.oneIn(5)
+		}
+		n.Inline = inline[n.ID]
 	}
 }
 

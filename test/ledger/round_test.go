@@ -153,7 +153,7 @@ func (r *round) connect(ctx context.Context) {
 
 // configure removes the retry delays, and sets the time limit and the circuit breaker.
 func (r *round) configure(ctx context.Context, fault string) {
-	steps := []string{"pay", "wire", "book", "refund", "unbook"}
+	steps := []string{"pay", "wire", "book", "pay_inline", "wire_inline", "book_inline", "refund", "unbook"}
 	var documents []object
 	for _, name := range append(steps, "link") {
 		documents = append(documents, object{"name": name, "retryCount": 10, "retryDelaySeconds": 0, "timeoutPolicy": "RETRY"})

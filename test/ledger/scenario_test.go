@@ -43,6 +43,8 @@ type node struct {
 	Step string `json:"step,omitempty"`
 	Undo string `json:"undo,omitempty"`
 	UUID bool   `json:"uuid,omitempty"`
+	// Inline selects the inline variant of Step.
+	Inline bool `json:"inline,omitempty"`
 	// bank is the bank's behaviour for a payment.
 	bank string
 }
@@ -74,7 +76,7 @@ func (n *node) String() string {
 		return "{" + strings.Join(body, "; ") + "}"
 	}
 	args := []string{n.ID}
-	for _, a := range [][2]any{{"", n.Kind}, {"", n.Step}, {"", n.N}, {"form=", n.Form}, {"undo=", n.Undo}, {"uuid=", n.UUID}, {"bank=", n.bank}} {
+	for _, a := range [][2]any{{"", n.Kind}, {"", n.Step}, {"", n.N}, {"form=", n.Form}, {"undo=", n.Undo}, {"uuid=", n.UUID}, {"inline=", n.Inline}, {"bank=", n.bank}} {
 		if a[1] != "" && a[1] != 0 && a[1] != false {
 			args = append(args, fmt.Sprint(a[0], a[1]))
 		}

@@ -71,6 +71,9 @@ func reductions(s *scenario) (list []func()) {
 	visit = func(block *node) {
 		for i, n := range block.Body {
 			list = append(list, func() { block.Body = slices.Delete(block.Body, i, i+1) })
+			if n.Inline {
+				list = append(list, func() { n.Inline = false })
+			}
 			if n.bank != "" || n.UUID {
 				list = append(list, func() { n.bank, n.UUID = "", false })
 			}

@@ -41,6 +41,7 @@ export function followLinks(): void {
       !to?.startsWith('/') ||
       to.startsWith('/docs') ||
       to.startsWith('/auth/') ||
+      link?.hasAttribute('download') ||
       event.ctrlKey ||
       event.metaKey ||
       event.shiftKey ||

@@ -38,7 +38,7 @@ export function bytes(size: number | string = 0): string {
 
 /** A constant of the API in words: TIMED_OUT is "Timed out". */
 export const words = (name = ''): string =>
-  name.slice(0, 1).toUpperCase() + name.slice(1).toLowerCase().replaceAll('_', ' ')
+  name.slice(0, 1).toUpperCase() + name.slice(1).toLowerCase().replace(/[_-]/g, ' ')
 
 /** The part of an id that tells executions apart. */
 export function shortId(id = ''): string {

@@ -1,6 +1,8 @@
 // What needs no browser.
 import { expect, test } from '@playwright/test'
+import { entriesOf } from '../src/agent/records'
 import { matches } from '../src/api/pattern'
+import type { Task } from '../src/api/types'
 import { toJson, toYaml } from '../src/definition/yaml'
 import { idleSpans, scaleOf } from '../src/execution/scale'
 import { cause, duration, shortId } from '../src/format'
@@ -169,4 +171,25 @@ test('a form accepts recursive schemas and choices that look alike', () => {
   expect(fields.loop.kind).toBe('code')
   expect(fields.one.options).toEqual(['', '1', '"1"'])
   expect(answer({ loop: '', one: '"1"' })).toBe('{"one":"1"}')
+})
+
+test('a conversation shows a request once, and an approval after the step that asks for it', () => {
+  const time = (seconds: number) => new Date(1000 * seconds).toISOString()
+  const calls: Task[] = [
+    { kind: '$receive', name: 'say', output: '{"payload":"Refund it"}' },
+    { name: 'support.model', input: '{"prompt":[{"role":"user","text":"Refund it"}]}' },
+    { kind: '$callback', name: 'callback', output: '{"result":"yes"}', ended: time(5) },
+    { name: 'ask' },
+    { name: 'pay' },
+  ]
+  const tasks = calls.map((call, i): Task => ({
+    kind: '$step',
+    status: 'COMPLETED',
+    ref: call.name,
+    scheduled: time(i + 1),
+    ended: time(i + 1),
+    ...call,
+  }))
+  const shown = entriesOf(tasks).map((entry) => (entry.type === 'message' ? entry.text : entry.task?.name))
+  expect(shown).toEqual(['Refund it', 'support.model', 'ask', 'yes', 'pay'])
 })

@@ -1,6 +1,8 @@
 // Takes the pictures of docs/console.md and prints its figures. All pages go to test-results, to be looked at.
 import { copyFileSync, existsSync } from 'node:fs'
 import type { Page } from '@playwright/test'
+import type { NewCall } from '../src/api/types'
+import { runFunction, startFunction } from './function-worker'
 import { startLong, startWide } from './large'
 import { badge, button, expect, flow, type Pawl, step, test } from './rig'
 import { open, tour } from './tour'
@@ -72,6 +74,60 @@ test('picture of a policy', async ({ page, pawl }) => {
   await page.setViewportSize({ width: 1440, height: 860 })
   await open(page, await busyPolicy(pawl))
   await shoot(page, 'policy')
+})
+
+/** Plays the worker of an agent that looks up an order and answers. */
+async function supportChat(pawl: Pawl) {
+  const id = await startFunction(pawl, 'support_chat')
+  const [model, order] = ['small', { order: 'A-1' }]
+  const user = (text: string) => ({ model, prompt: [{ role: 'user', text }] })
+  const reply = (input: number, output: number, part: object) => ({
+    response: { content: [part] },
+    usage: { input, output, total: input + output },
+  })
+  const steps: [string, object, object][] = [
+    [
+      'model',
+      user('Where is my order A-1?'),
+      reply(412, 19, { type: 'tool-call', toolCallId: 'c1', toolName: 'look_up', input: order }),
+    ],
+    [
+      'tool.look_up',
+      { id: 'c1', name: 'look_up', arguments: order },
+      { output: { item: 'teapot', status: 'shipped', due: 'Friday' } },
+    ],
+    [
+      'model',
+      { model },
+      reply(468, 14, { type: 'text', text: 'Your teapot has shipped, and should arrive on Friday.' }),
+    ],
+    [
+      'model',
+      user('Can I return it if I do not like it?'),
+      reply(501, 22, {
+        type: 'text',
+        text: 'Yes, within 30 days. Write to me here, and I will send you a return label.',
+      }),
+    ],
+  ]
+  let taskId
+  for (const [known, [suffix, input, output]] of steps.entries()) {
+    const name = `support.${suffix}`
+    const ref = known > 1 ? `${name}__${known}` : name
+    const calls: NewCall[] = [{ kind: 'CALL_KIND_STEP', name, ref, input: JSON.stringify(input) }]
+    await runFunction(pawl, 'support_chat', { advance: { protocol: 2, known, calls, suspend: {} } })
+    const task = await pawl.lease(name)
+    await pawl.call('Task.Complete', { ...task, output: JSON.stringify(output) })
+    if (suffix !== 'model') taskId = task.taskId
+  }
+  await runFunction(pawl, 'support_chat', { advance: { protocol: 2, known: steps.length, return: { output: '{}' } } })
+  return `/executions/${id}?view=conversation&task=${taskId}`
+}
+
+test('picture of a conversation', async ({ page, pawl }) => {
+  await page.setViewportSize({ width: 1440, height: 860 })
+  await open(page, await supportChat(pawl))
+  await shoot(page, 'conversation')
 })
 
 test('figures', async ({ browser, pawl }) => {

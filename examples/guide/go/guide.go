@@ -83,3 +83,17 @@ func readText(ctx context.Context, run *pawl.Execution[bool]) (text string, err 
 	}
 	return text, nil
 }
+
+var ask = pawl.NewInlineStep[string]("ask", pawl.Retries(3))
+
+var interview = pawl.NewFunction("interview", func(c *pawl.Context, questions []string) ([]string, error) {
+	var history []string
+	for turn, question := range questions {
+		history = append(history, question)
+		answer := ask.Must(c, map[string]int{"turn": turn}, func(ctx context.Context) (string, error) {
+			return complete(ctx, history)
+		})
+		history = append(history, answer)
+	}
+	return history, nil
+})

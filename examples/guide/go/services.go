@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -73,4 +74,9 @@ func sendLink(url string) error {
 		return err
 	}
 	return res.Body.Close()
+}
+
+// complete simulates a language model.
+func complete(_ context.Context, history []string) (string, error) {
+	return strconv.Itoa(len(history)) + " read", nil
 }

@@ -5,7 +5,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import timedelta
 
-from services import bank, locks, report, send_link, warehouse
+from services import bank, complete, locks, report, send_link, warehouse
 
 import pawl
 
@@ -159,3 +159,15 @@ def encode(video: str) -> str:
 def publish(video: str) -> str:
     host = download(video)  # returns pawl.attempt().step_domain
     return encode.options(domain=host)(video)
+
+
+ask = pawl.inline_step("ask", str, retries=3)
+
+
+@pawl.function
+def interview(questions: list[str]) -> list[str]:
+    history: list[str] = []
+    for turn, question in enumerate(questions):
+        history.append(question)
+        history.append(ask(lambda: complete(history), input={"turn": turn}))
+    return history

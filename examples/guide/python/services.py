@@ -46,3 +46,8 @@ def report(error: Exception, tenant: str | None) -> None:
 def send_link(url: str) -> None:
     """Simulates a reviewer who approves before the function waits."""
     urlopen(Request(url, b'{"approved": true}', {"Content-Type": "application/json"})).close()
+
+
+def complete(history: list[str]) -> str:
+    """Simulates a language model."""
+    return f"{len(history)} read"

@@ -1,4 +1,5 @@
 from datetime import datetime, timedelta
+from pathlib import Path
 
 import pytest
 from guide import (
@@ -9,6 +10,7 @@ from guide import (
     checkout,
     copy_pages,
     freeze,
+    interview,
     publish,
     quote,
     refund,
@@ -111,3 +113,14 @@ def test_early_callback_is_received(pawl_sandbox: Sandbox) -> None:
 @pytest.mark.pawl(resources=[Catalog({})], step_domain="host-7")
 def test_step_runs_in_the_returned_domain(pawl_sandbox: Sandbox) -> None:
     assert publish.run("intro") == "host-7/intro"
+
+
+def test_recorded_interview_replays(pawl_sandbox: Sandbox, tmp_path: Path) -> None:
+    run, path = interview.start(["Why?", "How?"]), tmp_path / "run.json"
+    assert run.result() == ["Why?", "1 read", "How?", "3 read"]
+    run.record(path)
+
+    pawl.replay(path).assert_same()
+
+    outcome = pawl.replay(path, results={"ask": "No."})
+    assert outcome.new_calls[0].name == "ask"

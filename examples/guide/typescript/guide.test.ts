@@ -11,6 +11,7 @@ import {
   closeDay,
   copyPages,
   freeze,
+  interview,
   price,
   publish,
   refund,
@@ -118,4 +119,17 @@ test('requests, entities, callbacks and domains', async (t) => {
   await t.test('a step runs in the returned domain', async () => {
     assert.equal(await kit.run(publish, 'intro'), 'host-7/intro')
   })
+})
+
+test('a recorded interview replays', async (t) => {
+  await testKit(t, { resources })
+  const run = await interview.start(['Why?', 'How?'])
+  assert.deepEqual(await run.result(), ['Why?', '1 read', 'How?', '3 read'])
+  const recording = await run.record()
+
+  const original = await pawl.replay(recording)
+  original.assertSame()
+
+  const outcome = await pawl.replay(recording, { results: { ask: 'No.' } })
+  assert.equal(outcome.newCalls[0].name, 'ask')
 })

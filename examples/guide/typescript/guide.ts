@@ -1,6 +1,6 @@
 // The TypeScript snippets of the manual.
 import * as pawl from '@pawlhq/sdk'
-import { bank, type Catalog, locks, report, sendLink, warehouse } from './services.js'
+import { bank, type Catalog, complete, locks, report, sendLink, warehouse } from './services.js'
 
 export const shipped = pawl.signal<string>('shipped')
 export const refund = pawl.step('refund', () => bank.refundIfCharged(pawl.attempt().compensatedKey))
@@ -97,4 +97,15 @@ const encode = pawl.step('encode', (video: string) => `${pawl.attempt().stepDoma
 export const publish = pawl.fn('publish', async (video: string) => {
   const host = await download(video) // returns pawl.attempt().stepDomain
   return encode.options({ domain: host })(video)
+})
+
+const ask = pawl.inlineStep<string>('ask', { retries: 3 })
+
+export const interview = pawl.fn('interview', async (questions: string[]) => {
+  const history: string[] = []
+  for (const [turn, question] of questions.entries()) {
+    history.push(question)
+    history.push(await ask(() => complete(history), { turn }))
+  }
+  return history
 })

@@ -34,3 +34,6 @@ export const report = (error: unknown, tenant?: string) => reported.push(`${tena
 /** Simulates a reviewer who approves before the function waits. */
 export const sendLink = (url: string) =>
   fetch(url, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: '{"approved": true}' })
+
+/** Simulates a language model. */
+export const complete = (history: string[]) => Promise.resolve(`${history.length} read`)

@@ -224,7 +224,10 @@ func (f *Future) disown() {
 // finish ends a future and wakes its waiters. A signal keeps its owner until a branch reads it.
 func (m *Machine) finish(f *Future) {
 	m.serial++
-	f.ended, f.endedAfter = m.serial, m.cancellations
+	f.ended, f.endedAfter, f.Closure = m.serial, m.cancellations, nil
+	if m.config.Offline != nil && f.record != nil {
+		m.config.Offline.Delivered(f)
+	}
 	if f.record == nil || !f.record.holdsSignal() {
 		f.disown()
 	}

@@ -19,6 +19,8 @@ type Future struct {
 	Err   error
 	// Dropped reports that the future was canceled, and has no result.
 	Dropped bool
+	// Closure is the body of an inline step. It is released when the call ends.
+	Closure any
 
 	call    *apiv1.NewCall // with record, if this is a call
 	record  *record
@@ -86,6 +88,9 @@ func (m *Machine) makeCall(f *Future) {
 		m.noteAdded(f.call, nil)
 	} else if m.trace != nil {
 		m.trace[f.record.Ref] = f.call.Digest
+	}
+	if m.config.Offline != nil {
+		m.config.Offline.Called(f.call, f)
 	}
 	if isInstant(f.call.Kind) {
 		m.finish(f)

@@ -37,6 +37,8 @@ type Config struct {
 	Changed func(ref string)
 	// Trace makes the machine remember its calls for Differs.
 	Trace bool
+	// Offline is set for the replay of a recording.
+	Offline Offline
 }
 
 // Machine is one run of a function, from its first line until it ends or is unloaded.
@@ -58,8 +60,9 @@ type Machine struct {
 	// senderWaits means that a validation note must be sent even if no call is queued.
 	senderWaits bool
 
-	ran   uint32            // the highest entry that the last Run could deliver
-	trace map[string]uint64 // the digest of each call, by reference name
+	target *record           // the argument of Seek
+	ran    uint32            // the highest entry that the last Run could deliver
+	trace  map[string]uint64 // the digest of each call, by reference name
 
 	// These fields are shared with a blocked branch and with goroutines that misuse the function's context.
 	fault     atomic.Pointer[fault]
@@ -177,6 +180,10 @@ func first(found, ref string) string {
 
 // watch waits until no branch can run, or until one branch has run for BlockTime.
 func (m *Machine) watch() {
+	if m.config.Offline != nil {
+		<-m.idle
+		return
+	}
 	const interval = BlockTime / blockChecks
 	if m.watchdog == nil {
 		m.watchdog = time.NewTimer(interval)
@@ -209,13 +216,15 @@ func (m *Machine) next() *branch {
 		if b := m.popRunnable(); b != nil {
 			return b
 		}
-		if m.deliver() || m.reopen() {
+		if !m.paused() && (m.deliver() || m.reopen()) {
 			continue
 		}
 		m.replaying = false
 		switch reason := m.verify(false); {
 		case reason != "":
 			m.mismatch(reason)
+		case m.paused():
+			return nil
 		case len(m.open)+len(m.results) > 0:
 			m.releaseLostWaits()
 			return nil

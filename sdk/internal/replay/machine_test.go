@@ -37,6 +37,11 @@ func bubble(t *testing.T, test func(t *testing.T, e *execution)) {
 
 // start replays body from the beginning, and records its new calls.
 func (e *execution) start(body func()) string {
+	e.prepare(body)
+	return e.run()
+}
+
+func (e *execution) prepare(body func()) {
 	if e.Machine != nil {
 		e.Unload()
 	}
@@ -54,7 +59,6 @@ func (e *execution) start(body func()) string {
 		Dropped:  e.dropped, Trace: true,
 		Changed: func(ref string) { e.changed = append(e.changed, ref) },
 	}, calls, e.entries)
-	return e.run()
 }
 
 // run returns the reports of one run, separated by "|", or the fault.

@@ -59,7 +59,7 @@ func (m *Machine) match(f *Future) bool {
 			continue
 		}
 		m.declare(g, f.call.Kind)
-		same, candidate = older(same, m.byDigest(g, f.call)), older(candidate, m.byPlace(g, f.call.Kind))
+		same, candidate = older(same, m.byArguments(g, f.call)), older(candidate, m.byPlace(g, f.call.Kind))
 		if list := g.taken[f.call.Digest]; len(list) > 0 {
 			taken = older(taken, list[0])
 		}
@@ -75,7 +75,7 @@ func (m *Machine) match(f *Future) bool {
 		m.mismatch(fmt.Sprintf("the function calls %s with the arguments of the recorded call %s, but an earlier call of %s with other arguments "+
 			"has used that record; guard the added call with Since", f.call.Name, taken.Ref, f.call.Name))
 		return false
-	case candidate != nil && !(f.implicit && f.options.Strict):
+	case candidate != nil && !(f.implicit && f.options.Strict) && m.allowsPlace(candidate):
 		m.useByPlace(f, candidate)
 	default:
 		return false
@@ -200,7 +200,9 @@ func (m *matcher) hasStray(class apiv1.CallKind, position uint32) bool {
 func (m *matcher) reachedEnd() bool { return m.lastAwaited == nil || m.lastAwaited.future != nil }
 
 // Replaying reports whether the running code has run before, or runs only because its branch is unloaded.
-func (m *Machine) Replaying() bool { return m.stopping.Load() || m.repeating.Load() || m.replaying }
+func (m *Machine) Replaying() bool {
+	return m.stopping.Load() || m.repeating.Load() || m.config.Offline == nil && m.replaying
+}
 
 // Past reports whether the execution has recorded calls that this run has not reached yet.
 func (m *matcher) Past() bool { return m.expected > 0 || m.hasStray(kindStep, m.position) }

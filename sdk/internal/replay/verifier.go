@@ -21,6 +21,8 @@ type verifier struct {
 	highestChange *record // the same among the records that were used by place
 	doubtfulValue *record // a value whose call is followed by another call than its record
 	warned        bool
+
+	registeredByPlace bool // a registration has other arguments than its record
 }
 
 // callSite is a call, with the progress of the replay when it was made.
@@ -33,6 +35,9 @@ type callSite struct {
 // verify returns the reason why the code does not fit the records, or "". succeeds is set if the function
 // is about to return or continue.
 func (m *Machine) verify(succeeds bool) string {
+	if m.config.Offline != nil && !m.config.Offline.Verifies() {
+		return ""
+	}
 	if r := m.guards.firstUnused(); r != nil {
 		return fmt.Sprintf("the execution has recorded the guard %s as true, but this worker's code has not called Since(%q); "+
 			"deploy the newer code, or add Dropped(%q) to the function if the guard was removed", r.Ref, strings.TrimPrefix(r.Name, GuardPrefix), r.Name)
@@ -69,6 +74,7 @@ func (m *Machine) verifyCall(site callSite, later []callSite) (reason string) {
 		reason = movedAndChanged(m.highestChange, "it now precedes "+r.Ref)
 	case f.byPlace:
 		reason = m.verifyPlace(f)
+		m.registeredByPlace = m.registeredByPlace || r.Kind == kindRegistration
 	case ordered && r.Kind == kindValue:
 		reason = m.verifyValue(r, later)
 	}

@@ -36,6 +36,8 @@ type Settings struct {
 	OmitMethods bool
 	// SkipTriggers keeps the copy from registering triggers.
 	SkipTriggers bool
+	// ReplayClosures makes the copy find the closure of every inline step by a separate replay.
+	ReplayClosures bool
 	// Registered is called after the copy has registered its declarations.
 	Registered func()
 	// BeginMethod is called before the copy runs a method of an entity that has made no call yet.

@@ -18,13 +18,14 @@ LAYERS = [
     "_payload",
     "_envelope _error_report",
     "_trigger_metadata",
-    "_replay _sealed _transport _triggers",
+    "_replay _sealed _tools _transport _triggers",
     "_client _set_order",
     "_targets",
     "_endpoints",
     "_calls _worker",
-    "_callbacks _entities _explore _parallel _requests _step_environment",
-    "aio sql testing",
+    "_callbacks _entities _explore _in_function _inline _parallel _recording _requests _step_environment",
+    "_agents",
+    "aio openai_agents pydantic_ai sql testing",
     "__init__ _pytest_plugin",
 ]
 LEVELS = {name: level for level, names in enumerate(LAYERS) for name in names.split()}

@@ -102,3 +102,14 @@ def typed_endpoints() -> None:
     assert_type(counter.method(Counter.add).options(delay=1).run(amount=1), int)
     assert_type(rename.to(id="id").find("k").result(), int)
     rename.to(key="k").run(1)  # type: ignore[arg-type]
+
+
+check = pawl.inline_step("check", bool, retries=3)
+
+
+@pawl.function(tool=True)
+async def inline() -> None:
+    assert_type(check(lambda: True, input={"n": 1}), bool)
+    assert_type(await check(lambda: send("hi")), bool)
+    assert_type(await check.call_async(lambda: True), bool)
+    check(True)  # type: ignore[call-overload]

@@ -30,6 +30,7 @@ import { type CallRecord, isWait } from './replay/journal.js'
 import { type FaultKind, Machine, type MachineConfig } from './replay/machine.js'
 import { entityRef } from './replay/records.js'
 import type { Spec } from './spec.js'
+import { failsFunction } from './terminal-errors.js'
 import { type TraceContext, withTrace } from './tracing.js'
 import { selectInput } from './trigger-metadata.js'
 
@@ -91,6 +92,11 @@ export class Activation extends Machine {
     }
     const replaying = () => this.replaying
     void this.spawn(() => withTrace(traceContext, main, replaying))
+  }
+
+  /** Reports whether pawl.log writes the lines of the running code. */
+  get logs(): boolean {
+    return !this.replaying
   }
 
   /** Stalls the function, unless the error can be handled by rejecting a payload that has no schema. */
@@ -169,7 +175,7 @@ export class Activation extends Machine {
       }
     }
     if (cause instanceof Canceled) return canceled
-    if (cause || findCause(error, Terminal)) return failure(error, cause && this.batchFailures.refs(cause))
+    if (cause || failsFunction(error)) return failure(error, cause && this.batchFailures.refs(cause))
     if (badSignal) return this.signals.reject(badSignal) ? undefined : failure(error)
     if (this.cancellation.requested && findCause(error, Dropped)) return canceled
     // The last effect may have run in a catch or finally block, and only because of this bug.

@@ -89,7 +89,7 @@ export async function flush(): Promise<void> {
 function level(name: keyof Logger): Logger['info'] {
   return (...line) => {
     const current = currentBranch()?.machine ?? scope.getStore()
-    if (current instanceof Activation && current.replaying) return
+    if (current instanceof Activation && !current.logs) return
     const logger = current instanceof Activation || current instanceof StepScope ? current.logger : console
     scope.run(currentBranch() ? undefined : current, () => logger[name](...line)) // A logger may start timers.
   }

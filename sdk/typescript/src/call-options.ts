@@ -62,6 +62,14 @@ function checkCompensation({ name, entity, address, requestTo }: Spec, undo: Spe
   checkNoChildOptions(undo)
 }
 
+/** Throws if a compensation is an inline step. */
+export function checkNotInline({ name, inline }: Spec): void {
+  if (!inline) return
+  throw new TypeError(
+    `the inline step ${name} cannot be a compensation, which runs without the function's code; use pawl.step`,
+  )
+}
+
 /** Throws if a compensation has options that the server would not apply. */
 export function checkNoChildOptions({ name, key, delayMillis, compensation }: Spec): void {
   if (key || delayMillis || compensation) {

@@ -1,14 +1,14 @@
 // The calls that the code of a function can make.
 import { createHash, randomBytes } from 'node:crypto'
 import { Activation, checkOutcome, Continuation } from './activation.js'
-import { type Callable, checkNoChildOptions } from './call-options.js'
+import { type Callable, checkNoChildOptions, checkNotInline } from './call-options.js'
 import { decodeRecorded } from './defaults.js'
 import { type Duration, toMillis } from './duration.js'
 import { BadSignal, Dropped, messageOf } from './errors.js'
 import { CallKind } from './gen/function_pb.js'
 import type { NewCall } from './work-stream/messages.js'
 import { decode, digest, encode, encodeInput, encodeObject, type Format, type Schema } from './payload.js'
-import { type Branch, Call, currentBranch, type Future, scope, Shield, Slot } from './replay/branch.js'
+import { type Branch, Call, type Closure, currentBranch, type Future, scope, Shield, Slot } from './replay/branch.js'
 import type { CallRecord } from './replay/journal.js'
 import { Mismatch } from './replay/machine.js'
 import { type Spec, spec } from './spec.js'
@@ -143,6 +143,7 @@ export function compensate<In>(step: Callable<In, unknown>, input: NoInfer<In>):
     const others = 'a function, a method or an addressed request is also allowed'
     throw new TypeError(`pawl.compensate needs a step and its input, without calling the step; ${others}`)
   }
+  checkNotInline(target)
   if (target.kind !== 'step') checkNoChildOptions(target)
   const run = activation('pawl.compensate')
   const call = encodeCall(run, target, CallKind.COMPENSATION, input)
@@ -281,7 +282,7 @@ export function replaying(): boolean {
 }
 
 /** Calls a step, a task or a child, or starts a detached execution. */
-export function invoke<Out>(target: Spec, kind: CallKind, input: unknown): Future<Out> {
+export function invoke<Out>(target: Spec, kind: CallKind, input: unknown, closure?: Closure): Future<Out> {
   const advice = target.kind === 'task' ? '' : `; elsewhere, use ${target.name}.start or ${target.name}.run`
   const run = activation(target.name, advice)
   const { was, strict, compensation, key, delayMillis } = target
@@ -297,7 +298,8 @@ export function invoke<Out>(target: Spec, kind: CallKind, input: unknown): Futur
   if (compensation && kind !== CallKind.START) call.compensatedBy = compensation.name
   if (key) Object.assign(call, { key, digest: digest(`${call.input}\n${key}`) })
   if (delayMillis) call.millis = BigInt(delayMillis)
-  return run.call(call, { convert: result, was, strict, compensationWas: compensation?.was })
+  if (closure) call.inline = true
+  return run.call(call, { convert: result, closure, was, strict, compensationWas: compensation?.was })
 }
 
 /** Returns the id of the execution that a call has started or signaled. */
@@ -380,9 +382,12 @@ function checkBody<T>(caller: string, body: () => T): () => T {
   return body
 }
 
+/** A step or ordinary code has made a call that only a function can make. */
+export class OutsideFunction extends TypeError {}
+
 /** Returns the running function, or throws a TypeError that names callee. */
 export function activation(callee: string, advice = ''): Activation {
   const machine = currentBranch()?.machine
   if (machine instanceof Activation) return machine
-  throw new TypeError(`${callee} can only be called inside a durable function, and not inside a step${advice}`)
+  throw new OutsideFunction(`${callee} can only be called inside a durable function, and not inside a step${advice}`)
 }

@@ -3,6 +3,7 @@ import { type Client, defaultClient } from './client/client.js'
 import type { ExecutionInfo } from './client/info.js'
 import { withTraceOf } from './errors.js'
 import type { RecordedCall } from './gen/function_pb.js'
+import { silent } from './log.js'
 import { entityRef } from './replay/records.js'
 import type { CallOptions } from './rpc/connection.js'
 import { PawlError } from './rpc/error.js'
@@ -30,9 +31,6 @@ export interface CheckOptions extends CallOptions {
   /** The default is a shared client that the environment configures. */
   client?: Client
 }
-
-const ignore = () => {}
-const silent = { debug: ignore, info: ignore, warn: ignore, error: ignore }
 
 /**
  * Replays open executions against the declared functions. It runs no step and changes nothing.

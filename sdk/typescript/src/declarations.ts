@@ -1,4 +1,4 @@
-import { type Callable, type ChildOptions, type StepCallOptions, withOptions } from './call-options.js'
+import { type Callable, checkNotInline, type ChildOptions, type StepCallOptions, withOptions } from './call-options.js'
 import { invoke } from './calls.js'
 import { type Client, defaultClient, type StartOptions } from './client/client.js'
 import type { Execution } from './client/execution.js'
@@ -9,6 +9,7 @@ import type { CallOptions } from './rpc/connection.js'
 import { type Declaration, register, type Spec, spec } from './spec.js'
 import { callerOf } from './stack.js'
 import { encodeDefaults, type StepDefaults } from './step-defaults.js'
+import { functionTool, type ToolOptions } from './tool.js'
 import { checkTriggers, type Trigger } from './triggers.js'
 import type { Frozen, InputOf, JsonObject, MustBeJson, OutputOf, Result } from './types.js'
 import { checkKeys, validated } from './validation.js'
@@ -124,6 +125,8 @@ export interface FunctionOptions<In = never> {
    * and deletes the triggers that it no longer contains. An operator's edit, pause or deletion stays in effect.
    */
   triggers?: readonly Trigger<In>[]
+  /** Lets MCP clients call it as a tool. By default, it is not a tool. */
+  tool?: ToolOptions
 }
 
 interface Kinds<In, Out> {
@@ -192,9 +195,9 @@ export interface Declare<Kind extends keyof Kinds<never, never>, Options> {
 
 type AnyOptions = StepOptions & FunctionOptions & Schemas<Schema, Schema>
 
-const optionNames: Record<'step' | 'function', (keyof AnyOptions)[]> = {
+export const optionNames: Record<'step' | 'function', (keyof AnyOptions)[]> = {
   step: ['input', 'output', 'was', 'strict', 'compensation', 'retries', 'timeout', 'totalTimeout', 'progressTimeout'],
-  function: ['input', 'output', 'version', 'dropped', 'onContinue', 'triggers'],
+  function: ['input', 'output', 'version', 'dropped', 'onContinue', 'triggers', 'tool'],
 }
 
 /**
@@ -279,7 +282,8 @@ function declarer(kind: 'step' | 'function'): unknown {
       const target = describe(kind, name, { version: kind === 'function' ? 1 : 0, ...options })
       if (typeof body !== 'function') throw new TypeError('the last argument must be the body')
       checkKeys({ ...options }, optionNames[kind])
-      return register(create({ ...target, body, location: callerOf(declare) }))
+      const tool = functionTool({ ...options }, body.length > 0)
+      return register(create({ ...target, body, tool, location: callerOf(declare) }))
     })
   return declare
 }
@@ -289,6 +293,7 @@ function describeRemote(kind: Spec['kind'], name: string, options?: AnyOptions):
     const target = describe(kind, name, options)
     if (target.defaults || target.triggers)
       throw new TypeError('declare retries, timeouts and triggers in the program that serves it')
+    if (options?.tool) throw new TypeError('declare the tool in the program that serves it')
     return target
   })
 }
@@ -301,6 +306,7 @@ export function describe(kind: Spec['kind'], name: string, options: AnyOptions =
   if (options.compensation !== undefined && (kind !== 'step' || compensation?.kind !== 'step')) {
     throw new TypeError('compensation must be a step, and only a step can have one')
   }
+  if (compensation) checkNotInline(compensation)
   if (compensation?.domain)
     throw new TypeError('a declared compensation runs in the domain of its step; remove options')
   if (onContinue !== undefined && onContinue !== 'keep' && onContinue !== 'discard') {
@@ -346,7 +352,7 @@ export function create(target: Spec): Declaration {
 }
 
 /** Calls a step outside a function. Its schemas still apply, because they may convert the values. */
-async function callBody({ name, body, input, output }: Spec, value: unknown): Promise<unknown> {
+export async function callBody({ name, body, input, output }: Spec, value: unknown): Promise<unknown> {
   if (!body) throw new TypeError(`the remote step ${name} can only be called by a function, or started as a job`)
   const result = await body(input.schema ? await decode(encode(value), input) : value)
   return output.schema ? decode(encode(result), output) : (result ?? null)

@@ -9,6 +9,7 @@ import { encode, encodeObject, isObject, type Schema } from './payload.js'
 import type { CallOptions } from './rpc/connection.js'
 import { type Declaration, register, type Spec, spec } from './spec.js'
 import { callerOf } from './stack.js'
+import { functionTool } from './tool.js'
 import type { InputOf, JsonObject, MustBeJson, OutputOf, Result } from './types.js'
 import { checkKeys, checkSchema, checkShortName, validated } from './validation.js'
 
@@ -21,7 +22,7 @@ export interface Method<State, In, Out> {
 }
 
 /** Options of {@link method}, besides the `input` and `output` schemas. */
-export type MethodOptions = Pick<FunctionOptions, 'version' | 'dropped'>
+export type MethodOptions = Pick<FunctionOptions, 'version' | 'dropped' | 'tool'>
 
 /** Options of {@link entity}. */
 export interface EntityOptions {
@@ -144,7 +145,7 @@ export function method<State, In = void, Out = void>(
 export function method(options: object, body: unknown): unknown {
   validated(method, 'method', () => {
     if (!isObject(options) || typeof body !== 'function') throw new TypeError('pass the options and then the body')
-    checkKeys(options, ['input', 'output', 'version', 'dropped'])
+    checkKeys(options, ['input', 'output', 'version', 'dropped', 'tool'])
   })
   return { options, body }
 }
@@ -207,6 +208,7 @@ function localMethod(owner: EntitySpec, methods: Record<string, unknown>, name: 
     ...target,
     version: target.version || 1,
     entity: owner,
+    tool: functionTool(options as MethodOptions, body.length > 1),
     input: { ...target.input, envelope: 'method' },
     body: (input) => body.call(methods, currentState(target.name).value, input),
   }

@@ -6,6 +6,11 @@ export interface Logger {
   error(message: unknown, ...details: unknown[]): void
 }
 
+const ignore = () => {}
+
+/** Discards all lines. */
+export const silent: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore }
+
 /** Limits the SDK's warnings, so that a failing step cannot flood the log. */
 const warningsPerSecond = 20
 

@@ -32,6 +32,9 @@ export interface Format {
   readonly envelope?: 'request' | 'method'
 }
 
+/** A payload exceeds maxPayload. */
+export class PayloadTooLarge extends PayloadError {}
+
 /** Returns the payload for a value. It throws a PayloadError if the value is not JSON or too large. */
 export function encode(value: unknown, foreign = false): string {
   let text = stringify(value)
@@ -39,7 +42,7 @@ export function encode(value: unknown, foreign = false): string {
     text = `{"result":${text}}`
   }
   if (text.length * 3 > maxPayload && Buffer.byteLength(text) > maxPayload) {
-    throw new PayloadError(`the JSON has ${Buffer.byteLength(text)} bytes; at most ${maxPayload} are allowed`)
+    throw new PayloadTooLarge(`the JSON has ${Buffer.byteLength(text)} bytes; at most ${maxPayload} are allowed`)
   }
   return text
 }

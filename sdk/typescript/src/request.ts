@@ -12,6 +12,7 @@ import { Mismatch } from './replay/machine.js'
 import { replyDigest, replyPrefix } from './replay/records.js'
 import { type Address, registerRequest } from './spec.js'
 import { callerOf } from './stack.js'
+import { requestTool, type ToolOptions } from './tool.js'
 import type { InputOf, OutputOf } from './types.js'
 import { checkKeys, checkShortName, validated } from './validation.js'
 
@@ -25,6 +26,8 @@ export interface RequestOptions<In = unknown, Out = unknown> {
   output?: Schema<unknown, Out>
   /** If false, the SDK replies with null when the function reads the request. The default is true. */
   reply?: boolean
+  /** Lets MCP clients send the request as a tool call. By default, it is not a tool. */
+  tool?: ToolOptions
 }
 
 /** Selects the execution that receives a request. */
@@ -78,7 +81,7 @@ export interface Request<In, Out, Start = unknown, Received = ReceivedRequest<In
   to(target: RequestTarget<Start>): Fn<In, Out>
 }
 
-type Starts = Pick<RequestOptions, 'starts'>
+type Common = Pick<RequestOptions, 'starts' | 'tool'>
 
 /**
  * Declares a request, and infers its types from the `input` and `output` schemas. Every worker that serves the
@@ -96,19 +99,19 @@ type Starts = Pick<RequestOptions, 'starts'>
 export function request<I extends Schema, O extends Schema>(
   fn: string,
   name: string,
-  options: Starts & { input: I; output: O; reply?: true },
+  options: Common & { input: I; output: O; reply?: true },
 ): Request<InputOf<I>, OutputOf<O>, unknown, ReceivedRequest<OutputOf<I>, InputOf<O>>>
 /** Declares a request that the SDK answers with null, and infers its type from the `input` schema. */
 export function request<I extends Schema>(
   fn: string,
   name: string,
-  options: Starts & { input: I; reply: false },
+  options: Common & { input: I; reply: false },
 ): Request<InputOf<I>, null, unknown, { readonly value: OutputOf<I> }>
 /** Infers the payload type from the `input` schema. The reply has the type unknown. */
 export function request<I extends Schema>(
   fn: string,
   name: string,
-  options: Starts & { input: I; reply?: true },
+  options: Common & { input: I; reply?: true },
 ): Request<InputOf<I>, unknown, unknown, ReceivedRequest<OutputOf<I>, unknown>>
 /** Declares a request with a JSON payload of type `In`, which the SDK answers with null. */
 export function request<In = void>(
@@ -130,14 +133,14 @@ export function request(
   const target = validated(request, `request ${name}`, () => {
     if (typeof fn !== 'string' || !fn) throw new TypeError('the first argument must be the name of the function')
     checkShortName('request', name)
-    checkKeys(options, ['starts', 'input', 'output', 'reply'])
+    checkKeys(options, ['starts', 'input', 'output', 'reply', 'tool'])
     const { starts = false, reply = true, input, output } = options
     if (typeof starts !== 'boolean' || typeof reply !== 'boolean')
       throw new TypeError('starts and reply must be booleans')
     if (!reply && output) throw new TypeError('a request with reply: false has no result; remove output')
-    return { ...describe('function', `${fn}.${name}`, { input, output }), requestTo: fn }
+    return { ...describe('function', `${fn}.${name}`, { input, output }), requestTo: fn, tool: requestTool(options) }
   })
-  registerRequest(fn, { name, starts: options.starts ?? false, location: callerOf(request) })
+  registerRequest(fn, { name, starts: options.starts ?? false, tool: target.tool, location: callerOf(request) })
   return {
     name: target.name,
     to: (to) => create({ ...target, address: addressOf(target.name, to) }) as Fn<unknown, unknown>,

@@ -3,7 +3,7 @@ import { CallKind } from './gen/function_pb.js'
 import type { Format } from './payload.js'
 import type { EncodedDefaults } from './step-defaults.js'
 import type { Trigger } from './triggers.js'
-import type { Registration, RequestRegistration } from './work-stream/messages.js'
+import type { Registration, RequestRegistration, ToolRegistration } from './work-stream/messages.js'
 
 /** Describes a step, function, workflow or task type without its TypeScript types. */
 export interface Spec {
@@ -18,6 +18,9 @@ export interface Spec {
   onContinue?: 'keep' | 'discard' | undefined
   defaults?: EncodedDefaults | undefined
   triggers?: readonly Trigger[] | undefined
+  tool?: ToolRegistration | undefined
+  /** Each call of the step supplies a closure, which runs instead of the body. */
+  inline?: boolean
   /** Set if the body calls a method of a resource. */
   method?: { resource: { name: string }; name: string }
   /** The step records its commit in a database. */
@@ -89,7 +92,12 @@ export function registerRequest(fn: string, request: RequestRegistration): void 
     const problem = `the request ${fn}.${name} is also declared at ${first.location} with starts: ${first.starts}`
     throw new TypeError(`${location}: ${problem}; share one declaration`)
   }
-  requests.set(fn, byName.set(name, first))
+  if (first.tool && request.tool && JSON.stringify(first.tool) !== JSON.stringify(request.tool)) {
+    throw new TypeError(
+      `${location}: the request ${fn}.${name} is declared as another tool at ${first.location}; share one declaration`,
+    )
+  }
+  requests.set(fn, byName.set(name, request.tool ? request : first))
 }
 
 export function requestsOf(fn: string): RequestRegistration[] {
@@ -139,11 +147,12 @@ export class Catalog {
       steps: [...this.queues].flatMap(([name, { kind, location, defaults }]) =>
         kind === 'step' ? { name, location, defaults } : [],
       ),
-      functions: this.functions.map(({ name, version, location, entity, triggers = [] }) => ({
+      functions: this.functions.map(({ name, version, location, entity, tool, triggers = [] }) => ({
         name,
         version,
         location,
         entity: entity?.type,
+        tool,
         requests: requestsOf(name),
         triggers: withTriggers ? triggers : undefined,
       })),

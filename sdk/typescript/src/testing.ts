@@ -4,6 +4,7 @@ import type { Execution } from './client/execution.js'
 import type { Startable, Step } from './declarations.js'
 import { type Duration, toMillis } from './duration.js'
 import { explore, type ExploreOptions, type Harness, ignoreEnded, type Injector } from './explore.js'
+import type { InlineStep } from './inline-step.js'
 import { KitWorkers } from './kit-workers.js'
 import { requireFeature } from './rpc/features.js'
 import { noCredentials, openSandboxes, type Sandbox } from './sandboxes.js'
@@ -181,7 +182,10 @@ export class Kit {
   mock<In, Out, const Mocked extends Frozen<Out>>(
     step: Step<In, Out>,
     body: (input: In) => Mocked | Promise<Mocked>,
-  ): In[] {
+  ): In[]
+  /** Replaces the closures of an inline step. The replacement gets the `input` of each call. */
+  mock<Out, In = JsonObject>(step: InlineStep<Out, unknown>, body: (input: In) => NoInfer<Out | Promise<Out>>): In[]
+  mock<In>(step: Declaration, body: (input: In) => unknown): In[] {
     if (!step[spec].body)
       throw new TypeError(`${step.name} is a remote step; declare a stand-in with pawl.step instead`)
     const inputs: In[] = []
@@ -254,6 +258,7 @@ export class Kit {
     return {
       eagerReplay: checkReplay,
       checkReplay,
+      replayClosures: true,
       keepMillis: 0,
       mocks: this.mocks,
       runStep,

@@ -23,6 +23,9 @@ export async function cluster(nodes = 1) {
   return { address, control, client: new pawl.Client({ address, logger: recorder() }) }
 }
 
+/** Overrides the hooks of a test kit, so that a function stays loaded and runs its inline steps locally. */
+export const productionHooks = { replayClosures: false, eagerReplay: false, checkReplay: false, keepMillis: 60_000 }
+
 /** Starts a worker that is killed when the test ends. */
 export function work(t: TestContext, options: pawl.WorkerOptions): pawl.Worker {
   const worker = new pawl.Worker({ logger: recorder(), ...options })

@@ -23,10 +23,10 @@ export async function send<T>(operation: Operation, path: string, body?: object)
   }
 }
 
-/** Throws unless all nodes support delayed starts and signal keys. An older node would ignore those fields. */
-export async function requireInteraction(field: string): Promise<void> {
+/** Throws unless all nodes support a feature. An older node would ignore the field that uses it. */
+export async function requireFeature(feature: string, field: string): Promise<void> {
   const { features } = await call('Function.Features')
-  if (!features?.includes('interaction')) throw new Error(`${field}: upgrade all nodes to use this option.`)
+  if (!features?.includes(feature)) throw new Error(`${field}: upgrade all nodes to use this option.`)
 }
 
 /** An id that makes a change safe to repeat. crypto.randomUUID is not there without TLS. */

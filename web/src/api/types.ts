@@ -304,7 +304,7 @@ export interface RestartExecutionRequest { executionId?: string; latest?: boolea
 export interface RestartExecutionResponse { position?: string; warning?: string; }
 export interface RetryExecutionRequest { executionId?: string; resumeSubworkflows?: boolean; requestId?: string; reason?: string; }
 export interface RetryExecutionResponse { position?: string; warning?: string; }
-export interface RerunExecutionRequest { executionId?: string; taskId?: string; taskInput?: string; workflowInput?: string; correlation?: string; requestId?: string; reason?: string; dryRun?: boolean; }
+export interface RerunExecutionRequest { executionId?: string; taskId?: string; taskInput?: string; workflowInput?: string; correlation?: string; requestId?: string; reason?: string; dryRun?: boolean; result?: string; }
 export interface RerunExecutionResponse { position?: string; warning?: string; }
 export interface SkipExecutionRequest { executionId?: string; ref?: string; input?: string; output?: string; requestId?: string; reason?: string; }
 export interface SkipExecutionResponse { taskId?: string; position?: string; }
@@ -344,7 +344,7 @@ export interface ExportExecutionsResponse { data?: string; next?: string; left?:
 export interface Policy { name?: string; revision?: number; created?: string; updated?: string; source?: string; taskTypes?: string[]; workflows?: string[]; key?: string; rules?: string[]; hold?: PolicyHold; recounting?: boolean; usage?: PolicyUsage; description?: string; }
 export interface PolicyUsage { running?: number; waiting?: number; keys?: number; openBreakers?: number; oldestWaitingMillis?: string; }
 export interface PolicyHold { until?: string; by?: string; reason?: string; }
-export interface PolicyKey { key?: string; running?: number; waiting?: number; oldestWaitingMillis?: string; concurrency?: number; rate?: number; rateSeconds?: number; weight?: number; blocked?: string; until?: string; breaker?: PolicyKeyBreaker; failures?: number; results?: number; lastFailedWorker?: string; hold?: PolicyHold; }
+export interface PolicyKey { key?: string; running?: number; waiting?: number; oldestWaitingMillis?: string; concurrency?: number; rate?: number; rateSeconds?: number; weight?: number; blocked?: string; until?: string; breaker?: PolicyKeyBreaker; failures?: number; results?: number; lastFailedWorker?: string; hold?: PolicyHold; reserve?: number; unitsUsed?: string; }
 export type PolicyKeyBreaker = 'NONE' | 'CLOSED' | 'OPEN' | 'HALF_OPEN'
 export interface FieldChange { path?: string; oldValue?: string; newValue?: string; }
 export interface ChangePreview { diff?: FieldChange[]; diffTruncated?: boolean; tasks?: number; held?: number; released?: number; timedOut?: number; missingKey?: number; truncated?: boolean; keys?: PolicyKey[]; }
@@ -361,7 +361,7 @@ export interface OpenPolicyResponse { position?: string; }
 export interface ClosePolicyRequest { name?: string; key?: string; reason?: string; requestId?: string; }
 export interface ClosePolicyResponse { position?: string; }
 export type DefinitionKind = 'DEFINITION_KIND_UNSPECIFIED' | 'WORKFLOW' | 'TASK_TYPE' | 'POLICY'
-export interface Definition { name?: string; version?: number; created?: string; updated?: string; source?: string; }
+export interface Definition { name?: string; version?: number; created?: string; updated?: string; source?: string; toolName?: string; toolProblem?: string; }
 export interface TaskType { name?: string; created?: string; updated?: string; source?: string; revision?: number; }
 export interface Revision { revision?: number; created?: string; by?: string; reason?: string; asDefault?: boolean; deleted?: boolean; source?: string; diff?: FieldChange[]; diffTruncated?: boolean; }
 export interface ApplyDefinitionRequest { source?: string; overwrite?: boolean; requestId?: string; ifRevision?: number; ifAbsent?: boolean; asDefault?: boolean; reason?: string; dryRun?: boolean; }
@@ -426,8 +426,9 @@ export interface ListWebhooksResponse { webhooks?: Webhook[]; position?: string;
 export interface DeleteWebhookRequest { name?: string; requestId?: string; }
 export interface DeleteWebhookResponse { position?: string; }
 export type CallKind = 'CALL_KIND_UNSPECIFIED' | 'CALL_KIND_STEP' | 'CALL_KIND_TASK' | 'CALL_KIND_CHILD' | 'CALL_KIND_START' | 'CALL_KIND_SLEEP' | 'CALL_KIND_SIGNAL' | 'CALL_KIND_VALUE' | 'CALL_KIND_STATE' | 'CALL_KIND_COMPENSATION' | 'CALL_KIND_CANCELLATION' | 'CALL_KIND_REQUEST' | 'CALL_KIND_REPLY' | 'CALL_KIND_CALLBACK' | 'CALL_KIND_SEND'
-export interface RegisterFunctionRequest { name?: string; version?: number; protocol?: number; triggers?: TriggerList; requests?: RequestDeclaration[]; entity?: string; }
-export interface RequestDeclaration { name?: string; starts?: boolean; }
+export interface RegisterFunctionRequest { name?: string; version?: number; protocol?: number; triggers?: TriggerList; requests?: RequestDeclaration[]; entity?: string; tool?: ToolDeclaration; }
+export interface ToolDeclaration { enabled?: boolean; description?: string; inputSchema?: string; outputSchema?: string; }
+export interface RequestDeclaration { name?: string; starts?: boolean; tool?: ToolDeclaration; }
 export interface RegisterFunctionResponse { existing?: boolean; position?: string; protocol?: number; triggers?: Declaration[]; }
 export interface TriggerList { triggers?: Trigger[]; }
 export interface Trigger { name?: string; cron?: CronTrigger; event?: EventTrigger; }
@@ -446,10 +447,11 @@ export interface ListFeaturesRequest { }
 export interface ListFeaturesResponse { features?: string[]; }
 export interface ListCallsRequest { executionId?: string; from?: number; read?: Read; }
 export interface ListCallsResponse { journal?: Journal; position?: string; }
-export interface NewCall { ref?: string; kind?: CallKind; name?: string; digest?: string; input?: string; local?: boolean; compensation?: boolean; version?: number; millis?: string; until?: string; shielded?: boolean; compensatedBy?: string; interrupted?: boolean; replaces?: string; key?: string; domain?: string; request?: string; rejects?: boolean; child?: boolean; validated?: boolean; }
-export interface RecordedCall { id?: number; ref?: string; kind?: CallKind; name?: string; digest?: string; outcome?: RecordedCallOutcome; entry?: number; output?: string; reason?: string; compensation?: boolean; compensatedBy?: string; changedArguments?: boolean; cleanup?: boolean; request?: string; unvalidated?: boolean; }
+export interface NewCall { ref?: string; kind?: CallKind; name?: string; digest?: string; input?: string; local?: boolean; compensation?: boolean; version?: number; millis?: string; until?: string; shielded?: boolean; compensatedBy?: string; interrupted?: boolean; replaces?: string; key?: string; domain?: string; request?: string; rejects?: boolean; child?: boolean; validated?: boolean; inline?: boolean; }
+export interface RecordedCall { id?: number; ref?: string; kind?: CallKind; name?: string; digest?: string; outcome?: RecordedCallOutcome; entry?: number; output?: string; reason?: string; compensation?: boolean; compensatedBy?: string; changedArguments?: boolean; cleanup?: boolean; request?: string; unvalidated?: boolean; inline?: boolean; }
 export type RecordedCallOutcome = 'OPEN' | 'COMPLETED' | 'FAILED' | 'TIMED_OUT' | 'CANCELED' | 'DROPPED'
-export interface Journal { taskId?: string; entries?: number; calls?: RecordedCall[]; next?: number; }
+export interface Journal { taskId?: string; entries?: number; calls?: RecordedCall[]; next?: number; caller?: InlineCaller; }
+export interface InlineCaller { name?: string; version?: number; input?: string; valueSeed?: string; loaded?: boolean; }
 export interface AdvanceReport { known?: number; done?: StepResult; calls?: NewCall[]; drops?: string[]; suspend?: SuspendFunction; return?: ReturnFunction; fail?: FailFunction; canceled?: CancelFunction; continue?: ContinueFunction; protocol?: number; interrupts?: string[]; notes?: CallNote[]; partial?: boolean; }
 export interface CallNote { ref?: string; kind?: CallNoteKind; reason?: string; }
 export type CallNoteKind = 'KIND_UNSPECIFIED' | 'CHANGED_ARGUMENTS' | 'CLEANUP' | 'REJECTED_SIGNAL' | 'UNUSED' | 'ACCEPTED'
@@ -462,7 +464,7 @@ export interface ContinueFunction { input?: string; compensations?: ContinueFunc
 export type ContinueFunctionCompensations = 'HOLD' | 'KEEP' | 'DISCARD'
 export interface AdvanceResult { entries?: number; released?: boolean; calls?: CallReceipt[]; }
 export interface CallReceipt { id?: number; taskId?: string; lease?: string; responseMillis?: string; idempotencyKey?: string; traceparent?: string; }
-export interface ReadReport { from?: number; aboveEntry?: number; protocol?: number; }
+export interface ReadReport { from?: number; aboveEntry?: number; protocol?: number; functionLease?: string; }
 export interface HumanTask { task?: Task; definition?: string; title?: string; assignee?: string; escalates?: string; nextAssignee?: string; overdue?: boolean; schema?: string; due?: string; problems?: Problem[]; }
 export interface ListHumanTasksRequest { assignee?: string; limit?: number; cursor?: string; read?: Read; }
 export interface ListHumanTasksResponse { tasks?: HumanTask[]; next?: string; position?: string; }

@@ -10,7 +10,7 @@ import { query } from '../search/links'
 import { LinkButton } from '../ui/action'
 import { WhenVisible } from '../ui/lazy'
 import { Card, Empty, Page, Tabs } from '../ui/page'
-import { StatusIcon } from '../ui/status'
+import { Badge, StatusIcon } from '../ui/status'
 import { Table } from '../ui/table'
 import { Time } from '../ui/text'
 
@@ -44,7 +44,20 @@ export function DefinitionsPage() {
             filterBy={(d) => d.name}
             empty={<Empty command="pawl definition apply FILE">No workflows are registered.</Empty>}
             columns={[
-              ['Name', (d) => <a href={href(['definitions', d.name])}>{d.name}</a>],
+              [
+                'Name',
+                (d) => (
+                  <>
+                    <a href={href(['definitions', d.name])}>{d.name}</a>
+                    {d.toolName && (
+                      <>
+                        {' '}
+                        <ToolBadge of={d} />
+                      </>
+                    )}
+                  </>
+                ),
+              ],
               ['Latest version', (d) => d.version ?? 0],
               ['Updated', (d) => <Time of={d.updated ?? d.created} />],
               [
@@ -71,6 +84,13 @@ export function DefinitionsPage() {
     </Page>
   )
 }
+
+/** Marks a definition that is an MCP tool, and shows the name of the tool if it differs. */
+export const ToolBadge = ({ of: { name, toolName, toolProblem } }: { of: Definition }) => (
+  <Badge tone={toolProblem ? 'warn' : 'active'} icon={toolProblem ? 'warning' : 'plug'}>
+    MCP tool{toolName !== name && `: ${toolName}`}
+  </Badge>
+)
 
 function Description({ of: { name, version } }: { of: Definition }) {
   const source = useCall('Definition.Get', { name, version }, once).data?.definition?.source

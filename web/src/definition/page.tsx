@@ -1,6 +1,6 @@
 import { useMemo } from 'preact/hooks'
 import { go, here, href, useParams } from '../address'
-import { call, requireInteraction } from '../api/call'
+import { call, requireFeature } from '../api/call'
 import { useCall } from '../api/live'
 import type { Definition } from '../api/types'
 import { Graph } from '../graph/graph'
@@ -15,6 +15,7 @@ import { deleteAction } from '../ui/registry'
 import { Badge, Notice } from '../ui/status'
 import { command } from '../ui/text'
 import { Difference } from './difference'
+import { ToolBadge } from './list'
 
 export function DefinitionPage({ name }: { name: string }) {
   const params = useParams()
@@ -47,11 +48,14 @@ export function DefinitionPage({ name }: { name: string }) {
       parent={['Definitions', '/definitions']}
       live={live}
       badge={
-        isFunction && (
-          <Badge tone="quiet" icon="code">
-            Function, version {version}
-          </Badge>
-        )
+        <>
+          {isFunction && (
+            <Badge tone="quiet" icon="code">
+              Function, version {version}
+            </Badge>
+          )}
+          {definition?.toolName && <ToolBadge of={definition} />}
+        </>
       }
       actions={
         definition && (
@@ -68,6 +72,9 @@ export function DefinitionPage({ name }: { name: string }) {
         )
       }
     >
+      {definition?.toolProblem && (
+        <Notice tone="warn">MCP clients cannot call this tool: {definition.toolProblem}</Notice>
+      )}
       {isFunction && (
         <Tabs
           label="Views"
@@ -171,7 +178,7 @@ function start({ name, version, source }: Definition): Action {
       }),
     async run({ input, key, delay }, requestId) {
       const delayMillis = Number(delay) ? String(1000 * Number(delay)) : undefined
-      if (delayMillis) await requireInteraction('Delay')
+      if (delayMillis) await requireFeature('interaction', 'Delay')
       const { executionId } = await call('Execution.Start', { name, version, input, key, delayMillis, requestId })
       go(href(['executions', executionId]))
     },

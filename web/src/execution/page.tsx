@@ -5,8 +5,10 @@ import { refresh, useLive } from '../api/live'
 import { CallError } from '../api/request'
 import { count, duration, millis } from '../format'
 import { stepsOf } from '../graph/steps'
+import { PageScript } from '../scripts'
 import { entityHref, executionsWhere, tasksWhere } from '../search/links'
 import { ActionButton } from '../ui/action'
+import { Icon } from '../ui/icon'
 import { Card, Empty, Facts, Page, Tabs } from '../ui/page'
 import { Badge, Notice, Status } from '../ui/status'
 import { command, Copy, Time } from '../ui/text'
@@ -19,8 +21,7 @@ import { FailureWorkflowLinks, Related } from './failure-workflow'
 import { History } from './history'
 import { Progress } from './progress'
 import { RequestButton } from './request'
-import { type Inspected, type Row, rowsOf } from './rows'
-import { Stream } from './stream'
+import { type Inspected, isModelCall, type Row, rowsOf } from './rows'
 import { executionActions } from './verbs'
 import { Waterfall } from './waterfall'
 import { Why } from './why'
@@ -115,10 +116,13 @@ export function ExecutionPage({ id }: { id: string }) {
                 Waterfall: here({ view: '' }),
                 Graph: here({ view: 'graph' }),
                 History: here({ view: 'history' }),
+                ...((view === 'conversation' || run.tasks?.some(isModelCall)) && {
+                  Conversation: here({ view: 'conversation' }),
+                }),
                 ...(run.lastCursor && { Stream: here({ view: 'stream' }) }),
               }}
             />
-            {incomplete && view !== 'stream' && (
+            {incomplete && view !== 'stream' && view !== 'conversation' && (
               <div class="filter omitted">
                 <span class="muted">
                   {count(shown.tasks?.length)} of {count(run.execution?.taskCount)} tasks are shown.
@@ -135,7 +139,9 @@ export function ExecutionPage({ id }: { id: string }) {
                 <Compensations run={run} />
               </>
             ) : view === 'stream' ? (
-              <Stream run={run} />
+              <PageScript>{(s) => <s.Stream run={run} />}</PageScript>
+            ) : view === 'conversation' ? (
+              <PageScript>{(s) => <s.Conversation run={run} />}</PageScript>
             ) : view === 'history' ? (
               <History run={listed} />
             ) : (
@@ -259,7 +265,19 @@ function Summary({ run }: { run: Inspected }) {
             'Trace ID': execution.traceId && <TraceLink id={execution.traceId} url={execution.traceUrl} />,
           }}
         />
-        <Copy named label="Copy as command" text={command('execution get', [id], { tasks: true })} />
+        <div class="actions">
+          <a
+            class="button"
+            href={href(['recordings', id], { children: 'true' })}
+            aria-label="Download recording"
+            title="Download a recording of this execution and its descendants"
+            download
+          >
+            <Icon name="download" />
+            Recording
+          </a>
+          <Copy named label="Copy as command" text={command('execution get', [id], { tasks: true })} />
+        </div>
       </div>
       {supersededBy && (
         <Notice tone="quiet" icon="skipped">

@@ -19,6 +19,9 @@ export interface Row {
 
 export const isOpen = ({ status }: Task): boolean => status === 'SCHEDULED' || status === 'IN_PROGRESS'
 
+/** Reports whether a task has the name that the agent adapters give to a model call. */
+export const isModelCall = ({ kind, name = '' }: Task): boolean => kind === '$step' && name.endsWith('.model')
+
 export const hasFailed = ({ status = '' }: { status?: string }): boolean =>
   status.startsWith('FAILED') || status === 'TIMED_OUT'
 

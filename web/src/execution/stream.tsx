@@ -13,7 +13,7 @@ const renderDelay = 50
 const maxReopens = 100
 const reopenDelay = 3000
 
-interface Chunk {
+export interface Chunk {
   cursor: number
   taskId: string
   ref: string
@@ -47,11 +47,12 @@ function runsOf(chunks: Chunk[]): Chunk[][] {
 }
 
 /** Follows the stream of an execution. The browser reconnects and resumes after a failover. */
-export function Stream({ run: { execution = {}, lastCursor = '0' } }: { run: Inspected }) {
+export function useChunks({ execution = {}, lastCursor = '0' }: Inspected, enabled = true) {
   const [chunks, setChunks] = useState<Chunk[]>([])
   const [failed, setFailed] = useState(false)
   const [reopened, setReopened] = useState(0)
   useEffect(() => {
+    if (!enabled) return
     const after = Math.max(chunks.at(-1)?.cursor ?? 0, Number(lastCursor) - maxChunks)
     const events = new EventSource(`/streams/${execution.id}?after=${after}`)
     const kept = [...chunks]
@@ -76,17 +77,26 @@ export function Stream({ run: { execution = {}, lastCursor = '0' } }: { run: Ins
       events.close()
       clearTimeout(timer)
     }
-  }, [execution.ended, reopened]) // A finished execution can run again.
+  }, [execution.ended, reopened, enabled]) // A finished execution can run again.
+  return { chunks, failed: failed && enabled, reconnects: reopened < maxReopens }
+}
+
+export function StreamFailure({ failed, reconnects }: { failed: boolean; reconnects: boolean }) {
+  if (!failed) return null
+  return reconnects ? (
+    <Notice tone="warn">The stream was interrupted. Reconnecting…</Notice>
+  ) : (
+    <Notice tone="bad">The stream could not be read. Reload the page to try again.</Notice>
+  )
+}
+
+export function Stream({ run }: { run: Inspected }) {
+  const { chunks, failed, reconnects } = useChunks(run)
   const runs = runsOf(chunks)
   const newest = new Map(runs.map((run) => [run[0].ref, run]))
   return (
     <div class="stack stream">
-      {failed &&
-        (reopened < maxReopens ? (
-          <Notice tone="warn">The stream was interrupted. Reconnecting…</Notice>
-        ) : (
-          <Notice tone="bad">The stream could not be read. Reload the page to try again.</Notice>
-        ))}
+      <StreamFailure failed={failed} reconnects={reconnects} />
       {!failed && !chunks.length && (
         <p class="muted">
           Waiting for chunks. If none appear, check that no proxy buffers the responses of <code>/streams/</code>.

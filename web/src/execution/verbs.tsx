@@ -1,11 +1,11 @@
 // What people can do to one execution, and what each of it does.
 import { go } from '../address'
 import { waitingTask } from '../api/access'
-import { call, requireInteraction } from '../api/call'
+import { call, requireFeature } from '../api/call'
 import type { BulkExecutionsRequest, Execution, Task, TaskStatus, WaitReason } from '../api/types'
 import { plural, shortId } from '../format'
 import { title } from '../graph/kinds'
-import { asObject, fieldsOf, pretty } from '../json'
+import { asObject, checked, fieldsOf, pretty } from '../json'
 import { executionOf } from '../search/links'
 import { type Action, reasonField } from '../ui/action'
 import type { Field } from '../ui/form'
@@ -153,7 +153,9 @@ export function taskActions(execution: Execution, task: Task): Action[] {
     return takesSignal(task) ? [signal(task)] : task.queue || task.kind === 'HUMAN' ? [finish(task)] : []
   // A function can be rerun from a call that precedes all compensated work. The dry run refuses any other call.
   const repeatable = execution.function ? !task.compensation && !execution.entity : !execution.compensated
-  return execution.ended && repeatable ? [rerun(execution, task)] : []
+  if (!execution.ended || !repeatable) return []
+  const takesResult = execution.function && ['$step', '$signal', 'SIMPLE'].includes(task.kind ?? '')
+  return [rerun(execution, task), ...(takesResult ? [rerunWithResult(execution, task)] : [])]
 }
 
 const takesSignal = (task: Task): boolean => isOpen(task) && (task.kind === 'WAIT' || task.kind === 'YIELD')
@@ -201,7 +203,7 @@ function signalFunction(executionId: string, awaited = ''): Action {
     command: ({ ref, output, key, reason }) =>
       command('execution signal', [executionId], { ref, payload: output, 'dedup-key': key, reason }),
     async run({ ref, output, key, reason }, requestId) {
-      if (key) await requireInteraction('Deduplication key')
+      if (key) await requireFeature('interaction', 'Deduplication key')
       const request = { executionId, ref, output, key, reason: reason || 'from the console', requestId }
       if ((await call('Execution.Signal', request)).duplicate)
         return {
@@ -355,6 +357,33 @@ function rerun({ id: executionId }: Execution, task: Task): Action {
       command('execution rerun', [executionId], { from: task.id, 'task-input': edited(input), reason }),
     run: ({ input, reason }, requestId) =>
       call('Execution.Rerun', { executionId, taskId: task.id, taskInput: edited(input), reason, requestId }),
+  }
+}
+
+function rerunWithResult({ id: executionId }: Execution, { id: taskId, ref, status, output = '{}' }: Task): Action {
+  const initial = status === 'COMPLETED' ? pretty(output) : '{}'
+  return {
+    label: 'Rerun with result',
+    subject: `(${ref})`,
+    operation: 'Execution.Rerun',
+    says: 'This call returns the result below, and does not run again. Later calls are discarded, and run again with new idempotency keys.',
+    fields: { result: { ...payloadField, label: 'Result', initial }, reason: reasonField },
+    async preview({ result }) {
+      // Without a result, or on an older node, the rerun would repeat the call.
+      checked('Result', result)
+      await requireFeature('rerun_result', 'Result')
+      const { warning } = await call('Execution.Rerun', { executionId, taskId, result, dryRun: true })
+      const masked = initial.includes('***') && result.includes('***')
+      return (
+        <>
+          {masked && confirmRepeat('The result contains ***. The function receives this text, not the masked value.')}
+          {confirmRepeat(warning)}
+        </>
+      )
+    },
+    command: ({ result, reason }) =>
+      command('execution rerun', [executionId], { from: taskId, result: result || 'JSON', reason }),
+    run: ({ result, reason }, requestId) => call('Execution.Rerun', { executionId, taskId, result, reason, requestId }),
   }
 }
 

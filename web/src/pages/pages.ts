@@ -1,5 +1,8 @@
-// The script with the pages of entities, functions, schedules, events, human tasks, integrations and secrets.
+// The script with the pages of entities, functions, schedules, events, human tasks, integrations and secrets, and
+// with the conversation and the stream of an execution.
+export { Conversation } from '../agent/conversation'
 export { EntitiesPage } from '../entity/list'
+export { Stream } from '../execution/stream'
 export { FunctionOverview } from '../function/overview'
 export { EventsPage, HandlerPage } from './events'
 export { InboxPage } from './inbox'

@@ -3,7 +3,7 @@ import { go, here, useParams } from '../address'
 import { call } from '../api/call'
 import { useCall, useSettled } from '../api/live'
 import type { Policy, PolicyHold, PolicyKey } from '../api/types'
-import { count, duration, millis, relative } from '../format'
+import { count, duration, millis, plural, relative } from '../format'
 import { type Action, ActionButton } from '../ui/action'
 import { Card, Empty, Loaded } from '../ui/page'
 import { Badge, type Tone } from '../ui/status'
@@ -45,7 +45,9 @@ export function stateOf(key: PolicyKey): [Tone, string, string] {
       return [
         'warn',
         'Rate limited',
-        `The limit is ${count(key.rate)} per ${key.rateSeconds} s. Work continues ${when}.`,
+        key.reserve
+          ? `The next task needs ${plural(key.reserve, 'unit')}. Work continues ${when}.`
+          : `The limit is ${count(key.rate)} per ${key.rateSeconds} s. Work continues ${when}.`,
       ]
     case 'debounce':
       return ['active', 'Debounced', `The newest execution begins ${when}.`]
@@ -61,6 +63,18 @@ export function KeyState({ of }: { of: PolicyKey }) {
 
 const isOpen = ({ hold, breaker, blocked }: PolicyKey): boolean =>
   !!hold || breaker === 'OPEN' || breaker === 'HALF_OPEN' || blocked === 'retry_after'
+
+const unitsColumn: Column<PolicyKey> = [
+  'Units used',
+  ({ reserve, unitsUsed, rate }) =>
+    reserve && (
+      <>
+        {count(unitsUsed)}
+        <span class="muted"> of {count(rate)}</span>
+      </>
+    ),
+  'number',
+]
 
 export function Keys({ policy }: { policy: Policy }) {
   const { name = '', key: template } = policy
@@ -81,6 +95,7 @@ export function Keys({ policy }: { policy: Policy }) {
       ),
       'number',
     ],
+    ...(live.data?.keys?.some((k) => k.reserve) ? [unitsColumn] : []),
     ['Waiting', (k) => count(k.waiting), 'number'],
     ['Oldest wait', oldestWait, 'number'],
     [

@@ -9,8 +9,8 @@ const seconds = (value: unknown): string => duration(1000 * Number(value))
 
 const present = (value: unknown): boolean => value !== undefined && value !== null
 
-const rateOf = (value: unknown): string =>
-  `${count(Number(asObject(value).limit))} per ${seconds(asObject(value).seconds)}`
+const rateOf = ({ limit, seconds: window, cost }: Fields): string =>
+  `${cost ? plural(Number(limit), 'unit') : count(Number(limit))} per ${seconds(window)}`
 
 const onLimit: Partial<Record<string, string>> = {
   QUEUE: 'A start that cannot begin waits for its turn.',
@@ -32,8 +32,13 @@ export function describeRules(source: string): Record<string, string> {
       ? `At most ${plural(Number(concurrency), unit)} can run at a time${scope}.`
       : `No ${unit} can start${overrides ? ', unless its key has an override' : ''}.`
   if (present(rate)) {
-    const { limit, seconds: window } = asObject(rate)
-    rules.Rate = `At most ${plural(Number(limit), unit)} can start in any ${seconds(window)}${scope}.`
+    const { limit, seconds: window, cost, reserve } = asObject(rate)
+    const allowance = cost
+      ? `The budget is ${plural(Number(limit), 'unit')}`
+      : `At most ${plural(Number(limit), unit)} can start`
+    rules.Rate = `${allowance} in any ${seconds(window)}${scope}.`
+    if (cost)
+      rules.Cost = `A task reserves ${plural(Number(reserve ?? 1), 'unit')} when it starts, and is charged ${asText(cost)} when it completes.`
   }
   if (workflows) rules['At a limit'] = onLimit[asText(rest.onLimit) || 'QUEUE'] ?? ''
   if (asText(fair) === 'true')
@@ -42,7 +47,7 @@ export function describeRules(source: string): Record<string, string> {
   if (present(retryAfter))
     rules['Retry-After'] =
       `A failure with Retry-After pauses ${key ? 'its key' : 'all tasks'} for up to ${seconds(asObject(retryAfter).maxSeconds ?? 3600)}.`
-  if (present(overrides)) rules.Overrides = describeOverrides(asObject(overrides))
+  if (present(overrides)) rules.Overrides = describeOverrides(asObject(overrides), asObject(rate).cost)
   return rules
 }
 
@@ -64,13 +69,13 @@ function describeBreaker(breaker: Fields, keyed: boolean): Record<string, string
   }
 }
 
-function describeOverrides(overrides: Fields): string {
+function describeOverrides(overrides: Fields, inheritedCost: unknown): string {
   const all = Object.entries(overrides)
   const described = all.slice(0, overridesShown).map(([key, value]) => {
     const { concurrency, rate, weight } = asObject(value)
     const settings = [
       present(concurrency) && `concurrency ${count(Number(concurrency))}`,
-      present(rate) && rateOf(rate),
+      present(rate) && rateOf({ cost: inheritedCost, ...asObject(rate) }),
       present(weight) && `weight ${count(Number(weight))}`,
     ]
     return `${key || '(empty key)'}: ${settings.filter(Boolean).join(', ')}`

@@ -53,7 +53,11 @@ from pawl._errors import (
     Unauthenticated,
     Unavailable,
 )
+from pawl._in_function import in_function, terminal_errors
+from pawl._inline import InlineStep, inline_step
 from pawl._parallel import each, race, select, spawn
+from pawl._recording.outcome import Replay, ReplayCall
+from pawl._recording.player import replay
 from pawl._replay.future import Future
 from pawl._requests import Request, RequestType, request
 from pawl._resources import resource
@@ -83,13 +87,14 @@ from pawl._worker.worker import Worker, serve
 __all__ = [
     "AlreadyExists", "AsyncClient", "AsyncExecution", "Attempt", "BadSignal", "CallError", "Callback", "CallbackFuture",
     "Canceled", "Change", "Chunk", "Client", "ClusterError", "Conflict", "Cron", "Dropped", "Endpoint", "EntityRef",
-    "Event", "Execution", "ExecutionFailed", "ExecutionInfo", "Failure", "Finding", "Function", "Future", "LeaseLost",
-    "Misconfigured", "NotFound", "Overloaded", "PawlError", "PayloadError", "PayloadKeys", "PermissionDenied", "Remote",
-    "Request", "RequestType", "Retries", "RetryAfter", "ScheduleInfo", "Sealed", "Signal", "Snooze", "Stall", "Step",
-    "StepFailed", "Target", "TaskInfo", "TaskLogHandler", "Terminal", "TimedOut", "Unauthenticated", "Unavailable",
-    "WaitReason", "Worker", "__version__", "after", "aio", "attempt", "callback", "canceled", "check", "checkpoint",
-    "compensate", "context", "continue_with", "declared", "delete_entity", "each", "emit", "entity", "entity_key",
-    "execution_id", "flush", "function", "last_checkpoint", "now", "race", "random", "receive", "ref", "register",
-    "remote_function", "remote_step", "replaying", "request", "resource", "select", "serve", "set_state", "shield",
-    "since", "sleep", "sleep_until", "spawn", "step", "task", "use_context", "uuid", "wait_for", "workflow",
+    "Event", "Execution", "ExecutionFailed", "ExecutionInfo", "Failure", "Finding", "Function", "Future", "InlineStep",
+    "LeaseLost", "Misconfigured", "NotFound", "Overloaded", "PawlError", "PayloadError", "PayloadKeys",
+    "PermissionDenied", "Remote", "Replay", "ReplayCall", "Request", "RequestType", "Retries", "RetryAfter",
+    "ScheduleInfo", "Sealed", "Signal", "Snooze", "Stall", "Step", "StepFailed", "Target", "TaskInfo", "TaskLogHandler",
+    "Terminal", "TimedOut", "Unauthenticated", "Unavailable", "WaitReason", "Worker", "__version__", "after", "aio",
+    "attempt", "callback", "canceled", "check", "checkpoint", "compensate", "context", "continue_with", "declared",
+    "delete_entity", "each", "emit", "entity", "entity_key", "execution_id", "flush", "function", "in_function",
+    "inline_step", "last_checkpoint", "now", "race", "random", "receive", "ref", "register", "remote_function",
+    "remote_step", "replay", "replaying", "request", "resource", "select", "serve", "set_state", "shield", "since",
+    "sleep", "sleep_until", "spawn", "step", "task", "terminal_errors", "use_context", "uuid", "wait_for", "workflow",
 ]  # fmt: skip

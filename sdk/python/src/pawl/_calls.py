@@ -264,6 +264,8 @@ def compensate(step: Target[P, Any], /, *args: P.args, **kwargs: P.kwargs) -> No
     if not isinstance(step, Target) or step._kind not in (STEP, CHILD):
         example = "pawl.compensate(refund, payment)"
         raise TypeError(f"pawl.compensate takes a step, function, method or request and its arguments, as in {example}")
+    if step._inline:
+        raise TypeError(f"the inline step {step.name} cannot be a compensation; use @pawl.step")
     call = step._new_call(branch, args, kwargs)
     if call.key or call.millis or step._undo is not None:
         raise TypeError(f"the compensation {step.name} cannot have the options key, delay and compensation")

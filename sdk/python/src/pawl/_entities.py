@@ -127,10 +127,16 @@ class _MethodFunction(Function[..., Any, Any]):
 def entity(cls: type[E], /) -> type[E]: ...
 @overload
 def entity(
-    *, name: str | None = None, version: int = 1, dropped: str | Iterable[str] = ()
+    *, name: str | None = None, version: int = 1, dropped: str | Iterable[str] = (), tools: str | Iterable[str] = ()
 ) -> Callable[[type[E]], type[E]]: ...
 def entity(
-    cls: type | None = None, /, *, name: str | None = None, version: int = 1, dropped: str | Iterable[str] = ()
+    cls: type | None = None,
+    /,
+    *,
+    name: str | None = None,
+    version: int = 1,
+    dropped: str | Iterable[str] = (),
+    tools: str | Iterable[str] = (),
 ) -> Any:
     """Declares an entity. Its fields are the state of one key, and its public methods are durable functions.
 
@@ -142,6 +148,7 @@ def entity(
         name: The name in the cluster. The default is the name of the class.
         version: The version of all methods, as in `pawl.function`. All versions share the state.
         dropped: The names of calls that the methods no longer make.
+        tools: The names of the methods to offer as MCP tools. Their docstrings are the descriptions.
 
     Raises:
         TypeError, ValueError: The class or an option is invalid.
@@ -149,11 +156,18 @@ def entity(
     caller = sys._getframe(1)
     origin = f"@pawl.entity ({caller.f_code.co_filename}:{caller.f_lineno})"
     removed = (dropped,) if isinstance(dropped, str) else tuple(dropped)
+    if not isinstance(tools, Iterable):
+        raise TypeError(f"{origin}: tools is {tools!r}; use a list of method names")
+    offered = (tools,) if isinstance(tools, str) else tuple(tools)
 
     def decorate(cls: type) -> type:
         if problem := _class_problem(cls):
             raise TypeError(f"{origin}: {problem}")
         methods = {m: _MethodFunction(cls, name or cls.__name__, m, version, removed) for m in _public_methods(cls)}
+        for method in offered:
+            if method not in methods:
+                raise ValueError(f"{origin}: tools has {method!r}; the allowed values are {', '.join(methods)}")
+            methods[method]._tool = True
         declared_entities[cls] = {method: _declare(function) for method, function in methods.items()}
         return cls
 

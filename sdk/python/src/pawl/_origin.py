@@ -65,6 +65,15 @@ def _captured(body: Callable[..., Any]) -> list[Any]:
     return bound + [cell.cell_contents for cell in getattr(body, "__closure__", None) or ()]
 
 
+def mark_coroutine_function(declaration: object) -> None:
+    """Makes inspect.iscoroutinefunction true for a callable object, so that frameworks await it without a thread."""
+
+    async def template(*args: Any, **kwargs: Any) -> None:
+        """Python 3.11 has no inspect.markcoroutinefunction, but accepts an object with a function's attributes."""
+
+    vars(declaration).update(__code__=template.__code__, __defaults__=None, __kwdefaults__=None)
+
+
 def is_defined_in_class(body: Callable[..., Any]) -> bool:
     """Reports whether the body is an unbound function from a class definition."""
     return inspect.isfunction(body) and body.__qualname__.split(".")[-2:-1] not in ([], ["<locals>"])

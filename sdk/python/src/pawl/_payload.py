@@ -117,7 +117,7 @@ def size_of(text: str) -> int:
 
 def _bounded(text: str) -> str:
     if (size := size_of(text)) > MAX_PAYLOAD:
-        raise PayloadError(f"the JSON has {size} bytes; at most {MAX_PAYLOAD} are allowed")
+        raise TooLarge(f"the JSON has {size} bytes; at most {MAX_PAYLOAD} are allowed")
     return text
 
 
@@ -176,6 +176,10 @@ class LossyValue(PayloadError):
     """A value would not arrive as it was sent. text is its plain JSON, which a call may already have recorded."""
 
     text = ""
+
+
+class TooLarge(PayloadError):
+    """A payload exceeds the server's limit."""
 
 
 class _WrongStructure(PayloadError):

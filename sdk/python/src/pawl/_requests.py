@@ -20,7 +20,8 @@ from pawl._replay.branches import Branch, current_branch
 from pawl._replay.future import Future, enter, outcome, perform, wait_or_drop
 from pawl._replay.records import CHILD, REQUEST, Record
 from pawl._replay.results import reply_call
-from pawl._targets import declare_remote, declared_requests
+from pawl._targets import declare_remote, declared_requests, request_tools
+from pawl._tools import check_tool_option, request_tool
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -171,23 +172,27 @@ class _RequestFuture(Future[Request[T, R]]):
 
 
 @overload
-def request(function: str, name: str, type: type[T], *, starts: bool = False) -> RequestType[T, None]: ...
+def request(
+    function: str, name: str, type: type[T], *, starts: bool = False, tool: bool | str = False
+) -> RequestType[T, None]: ...
 @overload
 def request(
-    function: str, name: str, type: type[T], *, returns: type[R], starts: bool = False
+    function: str, name: str, type: type[T], *, returns: type[R], starts: bool = False, tool: bool | str = False
 ) -> RequestType[T, R]: ...
 @overload
-def request(function: str, name: str, type: type[T], *, returns: Any, starts: bool = False) -> RequestType[T, Any]: ...
+def request(
+    function: str, name: str, type: type[T], *, returns: Any, starts: bool = False, tool: bool | str = False
+) -> RequestType[T, Any]: ...
 @overload
 def request(
-    function: str, name: str, type: Any = ..., *, returns: type[R], starts: bool = False
+    function: str, name: str, type: Any = ..., *, returns: type[R], starts: bool = False, tool: bool | str = False
 ) -> RequestType[Any, R]: ...
 @overload
 def request(
-    function: str, name: str, type: Any = ..., *, returns: Any = ..., starts: bool = False
+    function: str, name: str, type: Any = ..., *, returns: Any = ..., starts: bool = False, tool: bool | str = False
 ) -> RequestType[Any, Any]: ...
 def request(
-    function: str, name: str, type: Any = Any, *, returns: Any = ..., starts: bool = False
+    function: str, name: str, type: Any = Any, *, returns: Any = ..., starts: bool = False, tool: bool | str = False
 ) -> RequestType[Any, Any]:
     """Declares a request to a running function. A worker that serves the function registers it as FUNCTION.NAME.
 
@@ -197,6 +202,7 @@ def request(
         type: The type of the payload. The default is plain JSON.
         returns: The type of the reply. If it is omitted, the SDK replies with None when the code reads the request.
         starts: Whether a caller may start the function with this request.
+        tool: True or a description offers the request as an MCP tool, with schemas from type and returns.
 
     Raises:
         TypeError, ValueError: The declaration is invalid.
@@ -213,7 +219,14 @@ def request(
         declaration: RequestType[Any, Any] = RequestType(function, name, type, returns, starts)
     except (NameError, PydanticUserError) as error:
         raise TypeError(f"{origin}: type and returns must be JSON types: {str(error).split('. ')[0]}") from None
+    try:
+        check_tool_option(tool)
+        offered = request_tool(tool, function, name, declaration._payload, declaration._reply)
+    except TypeError as error:
+        raise TypeError(f"{origin}: {error}") from None
     if declared_requests.setdefault(function, {}).setdefault(name, starts) != starts:
         raise ValueError(f"{origin}: {function}.{name} is also declared with starts={not starts}; keep one declaration")
+    if tool:  # A sender in the same process may declare the request again without this option.
+        request_tools[function, name] = offered
     declare_remote(CHILD, f"{function}.{name}")
     return declaration

@@ -99,7 +99,7 @@ def called(function: Any) -> Any:
 def _reverses(value: Any) -> bool:
     if type(value) not in (set, frozenset) or len(value) < 2 or (run := current_invocation.get()) is None:
         return False
-    if run.machine.stopping or all(map(_has_stable_hash, value)):
+    if run.machine.stopping or run.quiet or run.logs_replay or all(map(_has_stable_hash, value)):
         return False
     order = _orders.setdefault(run.execution_id, _Order(weakref.ref(run)))
     if order.run() is not run:

@@ -15,7 +15,7 @@ from pawl._client.startable import Startable
 from pawl._context import freeze_context
 from pawl._duration import Duration, to_millis
 from pawl._errors import PayloadError
-from pawl._origin import Origin, is_defined_in_class, receiver_of
+from pawl._origin import Origin, is_defined_in_class, mark_coroutine_function, receiver_of
 from pawl._payload import Decoder, LossyValue, Signature, decoder_of, digest, digest_value
 from pawl._replay.branches import Branch, current_branch
 from pawl._replay.foreign_threads import refuse_foreign_thread
@@ -26,10 +26,11 @@ from pawl._replay.records import CALLBACK_ID, CHILD, PROTOCOL, SEND, START, STEP
 from pawl._resources import resource
 from pawl._step_defaults import Retries, step_defaults
 from pawl._threads import run_to_end
+from pawl._tools import check_tool_option, function_tool
 from pawl._triggers import Cron, Event, check_triggers
 from pawl._values.defects import lost_field
 from pawl.api.v1.execution_pb2 import StartExecutionRequest
-from pawl.api.v1.function_pb2 import CallKind, RegisterFunctionRequest, TriggerList
+from pawl.api.v1.function_pb2 import CallKind, RegisterFunctionRequest, ToolDeclaration, TriggerList
 
 P = ParamSpec("P")
 Q = ParamSpec("Q")
@@ -47,8 +48,11 @@ _STRATEGIES = {
 _declared: dict[tuple[str, str, str], Step[..., Any, Any] | Function[..., Any, Any]] = {}
 _remotes: set[tuple[int, str]] = set()  # the kinds and names of all remote targets
 declared_requests: dict[str, dict[str, bool]] = {}  # the option starts, by function name and request name
+request_tools: dict[tuple[str, str], ToolDeclaration] = {}  # by function name and request name
 declared_entities: dict[type, dict[str, Function[..., Any, Any]]] = {}  # the methods of each class, by name
 compensated_steps: dict[str, dict[str, Step[..., Any, Any]]] = {}  # by the compensation's name and the step's name
+# Each callback declares the steps for the tools that an agent has gained since its creation.
+late_declarations: dict[str, Callable[[], object]] = {}
 
 OnContinue = Literal["hold", "keep", "discard"]
 
@@ -59,6 +63,7 @@ class Target(Startable[P, T]):
     was: tuple[str, ...] = ()
     _on_conflict = "fail"
     _compensable = True  # False for a request, whose input fits no other definition.
+    _inline = False
     _domain = ""
     _undo: Target[..., Any] | None = None
     _client_options: tuple[str, ...] = ()  # the options that are set, but are invalid for a call in a function
@@ -289,9 +294,14 @@ class _Declaration(Target[P, T]):
         functools.update_wrapper(cast(Any, self), body, updated=())
         self.name = name or body.__name__
         self._body = body
-        self._origin = Origin(body)
+        self._origin = self._locate(body)
         self._asynchronous = inspect.iscoroutinefunction(body)
         self._signatures: list[Signature] = []  # shared with the copies that options makes
+        if self._asynchronous:
+            mark_coroutine_function(self)
+
+    def _locate(self, body: Callable[..., Any]) -> Origin:
+        return Origin(body)
 
     @property
     def _signature(self) -> Signature:
@@ -417,6 +427,8 @@ class Step(_Declaration[P, T], Generic[P, R, T]):
     def _check_compensation(self, compensation: Target[..., Any]) -> None:
         if not isinstance(compensation, Target) or compensation._kind != STEP:
             raise TypeError(f"{self.name}: compensation is {compensation!r}; it must be a step")
+        if compensation._inline:
+            raise TypeError(f"the inline step {compensation.name} cannot be a compensation; use @pawl.step")
         self._check_same_arguments(compensation)
 
     def _new_call(self, branch: Branch, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Call:
@@ -472,11 +484,13 @@ class Function(_Declaration[P, T], Generic[P, R, T]):
         dropped: str | Iterable[str] = (),
         on_continue: OnContinue = "hold",
         triggers: Sequence[Cron | Event] = (),
+        tool: bool | str = False,
     ) -> None:
         super().__init__(body, name)
         with self._origin.locate_errors():
             check_triggers(triggers)
-        self.triggers = tuple(triggers)
+            check_tool_option(tool)
+        self.triggers, self._tool = tuple(triggers), tool
         if version < 1:
             raise ValueError(f"{self.name}: version is {version}; it must be at least 1")
         if on_continue not in get_args(OnContinue):
@@ -499,6 +513,14 @@ class Function(_Declaration[P, T], Generic[P, R, T]):
         if request.entity or request.requests:
             request.protocol = PROTOCOL
         return request
+
+    def _add_tools(self, request: RegisterFunctionRequest) -> None:
+        """Completes a worker's registration. A disabled tool deletes the declaration of earlier code."""
+        signature = self._signature
+        with self._origin.locate_errors():
+            request.tool.CopyFrom(function_tool(self._tool, self._body, signature))
+        for item in request.requests:
+            item.tool.CopyFrom(request_tools.get((self.name, item.name), ToolDeclaration()))
 
     def _trigger_list(self) -> TriggerList:
         message, signature = TriggerList(), self._signature
@@ -544,6 +566,9 @@ def find_function(name: str) -> Function[..., Any, Any] | None:
 
 def declared() -> list[Step[..., Any, Any] | Function[..., Any, Any]]:
     """Returns all steps, functions and entity methods that this process has declared so far."""
+    if current_branch.get() is None:
+        for declare in list(late_declarations.values()):
+            declare()
     return list(_declared.values())
 
 
@@ -644,6 +669,7 @@ def function(
     dropped: str | Iterable[str] = (),
     on_continue: OnContinue = "hold",
     triggers: Sequence[Cron | Event] = (),
+    tool: bool | str = False,
 ) -> _FunctionDecorator: ...
 def function(
     body: Callable[..., Any] | None = None,
@@ -654,6 +680,7 @@ def function(
     dropped: str | Iterable[str] = (),
     on_continue: OnContinue = "hold",
     triggers: Sequence[Cron | Event] = (),
+    tool: bool | str = False,
 ) -> Any:
     """Declares a durable function.
 
@@ -668,11 +695,13 @@ def function(
         on_continue: Whether `continue_with` keeps the compensations, discards them, or holds them for an operator.
         triggers: Up to 20 `Cron` and `Event` triggers. Only those of the highest version apply. A worker creates,
             changes and deletes them at its start, but keeps an operator's edits.
+        tool: True or a description offers the function as an MCP tool. True uses the docstring. The schemas come from
+            the annotations; describe a parameter with `Annotated[T, pydantic.Field(description=...)]`.
 
     Raises:
         TypeError, ValueError: The body or an option is invalid.
     """
-    decorate = _FunctionDecorator(name, version, dropped, on_continue, triggers)
+    decorate = _FunctionDecorator(name, version, dropped, on_continue, triggers, tool)
     return decorate if body is None else decorate(body)
 
 

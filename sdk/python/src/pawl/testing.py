@@ -403,7 +403,7 @@ class Sandbox:
             application_hook(stall)
             self._on_stall(stall.execution_id, stall.message)
 
-        options.keep_time, options.check_replay = 0, self._replay
+        options.keep_time, options.check_replay, options.reuse_closures = 0, self._replay, False
         options.eager_replay |= self._replay
         options.on_stall, options.intercept = on_stall, self._intercept
         options.crashes_after, options.on_crash = self._crashes_after, self._on_crash
@@ -424,7 +424,8 @@ class Sandbox:
         return [service for service in (self._own, *self._applications) if service and not service.ended.done()]
 
     def _needs_loop(self, service: Service) -> bool:
-        return any(code.asynchronous and code.name not in self._mocks for code in service.program.steps.values())
+        steps = service.program.steps.values()
+        return any((code.asynchronous or code.inline) and code.name not in self._mocks for code in steps)
 
     def _served(self) -> list[Declaration]:
         return expand(self._declarations)

@@ -294,7 +294,8 @@ export class Client {
       const fn = requestTo ? declaredFunction(requestTo) : specOf(target)
       if (fn?.kind !== 'function' || !fn.body) throw error
       const { name, version, entity } = fn
-      const interaction = (entity || requestTo) && { protocol, entity: entity?.type, requests: requestsOf(name) }
+      const requests = requestsOf(name).map(({ name, starts }) => ({ name, starts })) // Only workers declare tools.
+      const interaction = (entity || requestTo) && { protocol, entity: entity?.type, requests }
       if (interaction) await requireFeature(this.connection, 'interaction', options)
       await this.api.functions.register({ name, version, ...interaction }, options).catch(() => Promise.reject(error))
       return start()

@@ -1,3 +1,4 @@
+import { writeFile } from 'node:fs/promises'
 import { parseError } from '../errors.js'
 import { Execution_Status, type WaitExecutionResponse } from '../gen/execution_pb.js'
 import { decode, encode, encodeObject, type Format } from '../payload.js'
@@ -164,6 +165,21 @@ export class Execution<Out = JsonObject> {
     }
   }
 
+  /**
+   * Downloads a recording of the open or finished execution, for {@link replay}. Masked values stay masked.
+   *
+   * @param options - `children` includes the descendants. `file` also saves the recording, readable only by its owner.
+   * @returns The recording as UTF-8 JSON.
+   */
+  async record(options: CallOptions & { file?: string | URL; children?: boolean } = {}): Promise<Uint8Array> {
+    refuseInFunction({ name: 'Record' })
+    if (typeof options !== 'object') throw new TypeError("record needs options, such as { file: 'run.json' }")
+    const path = `/recordings/${encodeURIComponent(this.id)}${options.children ? '?children=true' : ''}`
+    const recording = await this.client.connection.download(path, options)
+    if (options.file !== undefined) await writeFile(options.file, recording, { mode: 0o600 })
+    return recording
+  }
+
   /** Returns the reasons why the execution is waiting. */
   async why(options?: CallOptions): Promise<{ kind: string; ref: string; text: string }[]> {
     const { reasons } = await this.api.explain({ id: this.id }, options)
@@ -258,18 +274,23 @@ export class Execution<Out = JsonObject> {
    * Runs a finished execution again from one of its tasks, and discards the later tasks.
    *
    * @param options - `from` is the task's reference name; the default is the start. `taskInput` and `input` replace the
-   * inputs of the task and the execution.
+   * inputs of the task and the execution. With `result`, a function's call completes with that value instead of running.
    * @throws {@link PawlError} with the code `conflict` if the execution is running, or `not_found` if it has no such
    * task.
    */
-  async rerun(options: OperationOptions & { from?: string; taskInput?: object; input?: object } = {}): Promise<void> {
+  async rerun(
+    options: OperationOptions & { from?: string; taskInput?: object; input?: object; result?: unknown } = {},
+  ): Promise<void> {
+    refuseInFunction({ name: 'Rerun' })
+    const result = options.result === undefined ? '' : encode(options.result)
+    if (result) await requireFeature(this.client.connection, 'rerun_result', options)
     let taskId = ''
     if (options.from !== undefined) {
       for await (const task of this.tasks(options)) if (task.ref === options.from) taskId = task.id
       if (!taskId) throw new PawlError('not_found', `execution ${this.id} has no task ${options.from}`)
     }
     const inputs = { taskInput: optional(options.taskInput), workflowInput: optional(options.input) }
-    this.position = (await this.api.rerun({ ...this.request(options), taskId, ...inputs }, options)).position
+    this.position = (await this.api.rerun({ ...this.request(options), taskId, result, ...inputs }, options)).position
   }
 
   /**

@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file pawl/api/v1/function.proto.
  */
 export const file_pawl_api_v1_function: GenFile = /*@__PURE__*/
-  fileDesc("ChpwYXdsL2FwaS92MS9mdW5jdGlvbi5wcm90bxILcGF3bC5hcGkudjEiuQEKF1JlZ2lzdGVyRnVuY3Rpb25SZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoBRIQCghwcm90b2NvbBgDIAEoDRIqCgh0cmlnZ2VycxgEIAEoCzIYLnBhd2wuYXBpLnYxLlRyaWdnZXJMaXN0EjEKCHJlcXVlc3RzGAUgAygLMh8ucGF3bC5hcGkudjEuUmVxdWVzdERlY2xhcmF0aW9uEg4KBmVudGl0eRgGIAEoCSIyChJSZXF1ZXN0RGVjbGFyYXRpb24SDAoEbmFtZRgBIAEoCRIOCgZzdGFydHMYAiABKAgifAoYUmVnaXN0ZXJGdW5jdGlvblJlc3BvbnNlEhAKCGV4aXN0aW5nGAEgASgIEhAKCHBvc2l0aW9uGAIgASgJEhAKCHByb3RvY29sGAMgASgNEioKCHRyaWdnZXJzGAQgAygLMhgucGF3bC5hcGkudjEuRGVjbGFyYXRpb24iNQoLVHJpZ2dlckxpc3QSJgoIdHJpZ2dlcnMYASADKAsyFC5wYXdsLmFwaS52MS5UcmlnZ2VyInUKB1RyaWdnZXISDAoEbmFtZRgBIAEoCRIoCgRjcm9uGAIgASgLMhgucGF3bC5hcGkudjEuQ3JvblRyaWdnZXJIABIqCgVldmVudBgDIAEoCzIZLnBhd2wuYXBpLnYxLkV2ZW50VHJpZ2dlckgAQgYKBGtpbmQieAoLQ3JvblRyaWdnZXISEgoKZXhwcmVzc2lvbhgBIAEoCRIMCgR6b25lGAIgASgJEg0KBWlucHV0GAMgASgJEg8KB292ZXJsYXAYBCABKAkSDwoHY2F0Y2h1cBgFIAEoCRIWCg5qaXR0ZXJfc2Vjb25kcxgGIAEoBSI9CgxFdmVudFRyaWdnZXISDQoFZXZlbnQYASABKAkSEQoJY29uZGl0aW9uGAIgASgJEgsKA2tleRgDIAEoCSLGAQoLRGVjbGFyYXRpb24SDAoEbmFtZRgBIAEoCRItCgVzdGF0ZRgCIAEoDjIeLnBhd2wuYXBpLnYxLkRlY2xhcmF0aW9uLlN0YXRlEg8KB3dhcm5pbmcYAyABKAkiaQoFU3RhdGUSFQoRU1RBVEVfVU5TUEVDSUZJRUQQABIKCgZBQ1RJVkUQARIKCgZFRElURUQQAhIKCgZQQVVTRUQQAxILCgdERUxFVEVEEAQSDAoIT1VUREFURUQQBRIKCgZERU5JRUQQBiJAChRSZWdpc3RlclN0ZXBzUmVxdWVzdBIoCgVzdGVwcxgBIAMoCzIZLnBhd2wuYXBpLnYxLlN0ZXBEZWZhdWx0cyLuAwoMU3RlcERlZmF1bHRzEgwKBG5hbWUYASABKAkSFAoHcmV0cmllcxgCIAEoBUgAiAEBEiAKE3JldHJ5X2RlbGF5X3NlY29uZHMYAyABKAVIAYgBARIkChdtYXhfcmV0cnlfZGVsYXlfc2Vjb25kcxgEIAEoBUgCiAEBEjIKB2JhY2tvZmYYBSABKA4yIS5wYXdsLmFwaS52MS5TdGVwRGVmYXVsdHMuQmFja29mZhIcCg90aW1lb3V0X3NlY29uZHMYBiABKAVIA4gBARIiChV0b3RhbF90aW1lb3V0X3NlY29uZHMYByABKAVIBIgBARIlChhwcm9ncmVzc190aW1lb3V0X3NlY29uZHMYCCABKAVIBYgBASJKCgdCYWNrb2ZmEhcKE0JBQ0tPRkZfVU5TUEVDSUZJRUQQABIJCgVGSVhFRBABEgoKBkxJTkVBUhACEg8KC0VYUE9ORU5USUFMEANCCgoIX3JldHJpZXNCFgoUX3JldHJ5X2RlbGF5X3NlY29uZHNCGgoYX21heF9yZXRyeV9kZWxheV9zZWNvbmRzQhIKEF90aW1lb3V0X3NlY29uZHNCGAoWX3RvdGFsX3RpbWVvdXRfc2Vjb25kc0IbChlfcHJvZ3Jlc3NfdGltZW91dF9zZWNvbmRzIlkKFVJlZ2lzdGVyU3RlcHNSZXNwb25zZRIuCgxkZWNsYXJhdGlvbnMYASADKAsyGC5wYXdsLmFwaS52MS5EZWNsYXJhdGlvbhIQCghwb3NpdGlvbhgCIAEoCSJEChNMaXN0VHJpZ2dlcnNSZXF1ZXN0EgwKBG5hbWUYASABKAkSHwoEcmVhZBgCIAEoCzIRLnBhd2wuYXBpLnYxLlJlYWQiWAoUTGlzdFRyaWdnZXJzUmVzcG9uc2USLgoIdHJpZ2dlcnMYASADKAsyHC5wYXdsLmFwaS52MS5EZWNsYXJlZFRyaWdnZXISEAoIcG9zaXRpb24YAiABKAkifQoPRGVjbGFyZWRUcmlnZ2VyEgwKBG5hbWUYASABKAkSDAoEa2luZBgCIAEoCRItCgVzdGF0ZRgDIAEoDjIeLnBhd2wuYXBpLnYxLkRlY2xhcmF0aW9uLlN0YXRlEg4KBnNvdXJjZRgEIAEoCRIPCgdyZW1vdmVkGAUgASgIIhUKE0xpc3RGZWF0dXJlc1JlcXVlc3QiKAoUTGlzdEZlYXR1cmVzUmVzcG9uc2USEAoIZmVhdHVyZXMYASADKAkiVwoQTGlzdENhbGxzUmVxdWVzdBIUCgxleGVjdXRpb25faWQYASABKAkSDAoEZnJvbRgCIAEoDRIfCgRyZWFkGAMgASgLMhEucGF3bC5hcGkudjEuUmVhZCJMChFMaXN0Q2FsbHNSZXNwb25zZRIlCgdqb3VybmFsGAEgASgLMhQucGF3bC5hcGkudjEuSm91cm5hbBIQCghwb3NpdGlvbhgCIAEoCSKLAwoHTmV3Q2FsbBILCgNyZWYYASABKAkSIwoEa2luZBgCIAEoDjIVLnBhd2wuYXBpLnYxLkNhbGxLaW5kEgwKBG5hbWUYAyABKAkSDgoGZGlnZXN0GAQgASgGEg0KBWlucHV0GAUgASgJEg0KBWxvY2FsGAYgASgIEhQKDGNvbXBlbnNhdGlvbhgHIAEoCBIPCgd2ZXJzaW9uGAggASgFEg4KBm1pbGxpcxgJIAEoAxIpCgV1bnRpbBgKIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIc2hpZWxkZWQYCyABKAgSFgoOY29tcGVuc2F0ZWRfYnkYDCABKAkSEwoLaW50ZXJydXB0ZWQYDSABKAgSEAoIcmVwbGFjZXMYDiABKAkSCwoDa2V5GA8gASgJEg4KBmRvbWFpbhgQIAEoCRIPCgdyZXF1ZXN0GBEgASgJEg8KB3JlamVjdHMYEiABKAgSDQoFY2hpbGQYEyABKAgSEQoJdmFsaWRhdGVkGBQgASgIIqcDCgxSZWNvcmRlZENhbGwSCgoCaWQYASABKA0SCwoDcmVmGAIgASgJEiMKBGtpbmQYAyABKA4yFS5wYXdsLmFwaS52MS5DYWxsS2luZBIMCgRuYW1lGAQgASgJEg4KBmRpZ2VzdBgFIAEoBhIyCgdvdXRjb21lGAYgASgOMiEucGF3bC5hcGkudjEuUmVjb3JkZWRDYWxsLk91dGNvbWUSDQoFZW50cnkYByABKA0SDgoGb3V0cHV0GAggASgJEg4KBnJlYXNvbhgJIAEoCRIUCgxjb21wZW5zYXRpb24YCiABKAgSFgoOY29tcGVuc2F0ZWRfYnkYCyABKAkSGQoRY2hhbmdlZF9hcmd1bWVudHMYDCABKAgSDwoHY2xlYW51cBgNIAEoCBIPCgdyZXF1ZXN0GA4gASgJEhMKC3VudmFsaWRhdGVkGA8gASgIIlgKB091dGNvbWUSCAoET1BFThAAEg0KCUNPTVBMRVRFRBABEgoKBkZBSUxFRBACEg0KCVRJTUVEX09VVBADEgwKCENBTkNFTEVEEAQSCwoHRFJPUFBFRBAFImMKB0pvdXJuYWwSDwoHdGFza19pZBgBIAEoCRIPCgdlbnRyaWVzGAIgASgNEigKBWNhbGxzGAMgAygLMhkucGF3bC5hcGkudjEuUmVjb3JkZWRDYWxsEgwKBG5leHQYBCABKA0izQMKDUFkdmFuY2VSZXBvcnQSDQoFa25vd24YASABKA0SJQoEZG9uZRgCIAEoCzIXLnBhd2wuYXBpLnYxLlN0ZXBSZXN1bHQSIwoFY2FsbHMYAyADKAsyFC5wYXdsLmFwaS52MS5OZXdDYWxsEg0KBWRyb3BzGAQgAygJEi8KB3N1c3BlbmQYBSABKAsyHC5wYXdsLmFwaS52MS5TdXNwZW5kRnVuY3Rpb25IABItCgZyZXR1cm4YBiABKAsyGy5wYXdsLmFwaS52MS5SZXR1cm5GdW5jdGlvbkgAEikKBGZhaWwYByABKAsyGS5wYXdsLmFwaS52MS5GYWlsRnVuY3Rpb25IABIvCghjYW5jZWxlZBgIIAEoCzIbLnBhd2wuYXBpLnYxLkNhbmNlbEZ1bmN0aW9uSAASMQoIY29udGludWUYCSABKAsyHS5wYXdsLmFwaS52MS5Db250aW51ZUZ1bmN0aW9uSAASEAoIcHJvdG9jb2wYCiABKA0SEgoKaW50ZXJydXB0cxgLIAMoCRIkCgVub3RlcxgMIAMoCzIVLnBhd2wuYXBpLnYxLkNhbGxOb3RlEg8KB3BhcnRpYWwYDSABKAhCBgoEdGhlbiLCAQoIQ2FsbE5vdGUSCwoDcmVmGAEgASgJEigKBGtpbmQYAiABKA4yGi5wYXdsLmFwaS52MS5DYWxsTm90ZS5LaW5kEg4KBnJlYXNvbhgDIAEoCSJvCgRLaW5kEhQKEEtJTkRfVU5TUEVDSUZJRUQQABIVChFDSEFOR0VEX0FSR1VNRU5UUxABEgsKB0NMRUFOVVAQAhITCg9SRUpFQ1RFRF9TSUdOQUwQAxIKCgZVTlVTRUQQBBIMCghBQ0NFUFRFRBAFIjwKClN0ZXBSZXN1bHQSDwoHdGFza19pZBgBIAEoCRINCgVsZWFzZRgCIAEoBBIOCgZvdXRwdXQYAyABKAkiEQoPU3VzcGVuZEZ1bmN0aW9uIk0KDlJldHVybkZ1bmN0aW9uEg4KBm91dHB1dBgBIAEoCRIUCgxlbnRpdHlfc3RhdGUYAiABKAkSFQoNZGVsZXRlX2VudGl0eRgDIAEoCCJQCgxGYWlsRnVuY3Rpb24SDgoGcmVhc29uGAEgASgJEg4KBm91dHB1dBgCIAEoCRINCgVjYXVzZRgDIAEoCRIRCgl1bmhhbmRsZWQYBCADKAkiEAoOQ2FuY2VsRnVuY3Rpb24ilwEKEENvbnRpbnVlRnVuY3Rpb24SDQoFaW5wdXQYASABKAkSQgoNY29tcGVuc2F0aW9ucxgCIAEoDjIrLnBhd2wuYXBpLnYxLkNvbnRpbnVlRnVuY3Rpb24uQ29tcGVuc2F0aW9ucyIwCg1Db21wZW5zYXRpb25zEggKBEhPTEQQABIICgRLRUVQEAESCwoHRElTQ0FSRBACIlsKDUFkdmFuY2VSZXN1bHQSDwoHZW50cmllcxgBIAEoDRIQCghyZWxlYXNlZBgCIAEoCBInCgVjYWxscxgDIAMoCzIYLnBhd2wuYXBpLnYxLkNhbGxSZWNlaXB0IoABCgtDYWxsUmVjZWlwdBIKCgJpZBgBIAEoDRIPCgd0YXNrX2lkGAIgASgJEg0KBWxlYXNlGAMgASgEEhcKD3Jlc3BvbnNlX21pbGxpcxgEIAEoAxIXCg9pZGVtcG90ZW5jeV9rZXkYBSABKAkSEwoLdHJhY2VwYXJlbnQYBiABKAkiQQoKUmVhZFJlcG9ydBIMCgRmcm9tGAEgASgNEhMKC2Fib3ZlX2VudHJ5GAIgASgNEhAKCHByb3RvY29sGAMgASgNKtwCCghDYWxsS2luZBIZChVDQUxMX0tJTkRfVU5TUEVDSUZJRUQQABISCg5DQUxMX0tJTkRfU1RFUBABEhIKDkNBTExfS0lORF9UQVNLEAISEwoPQ0FMTF9LSU5EX0NISUxEEAMSEwoPQ0FMTF9LSU5EX1NUQVJUEAQSEwoPQ0FMTF9LSU5EX1NMRUVQEAUSFAoQQ0FMTF9LSU5EX1NJR05BTBAGEhMKD0NBTExfS0lORF9WQUxVRRAHEhMKD0NBTExfS0lORF9TVEFURRAIEhoKFkNBTExfS0lORF9DT01QRU5TQVRJT04QCRIaChZDQUxMX0tJTkRfQ0FOQ0VMTEFUSU9OEAoSFQoRQ0FMTF9LSU5EX1JFUVVFU1QQCxITCg9DQUxMX0tJTkRfUkVQTFkQDBIWChJDQUxMX0tJTkRfQ0FMTEJBQ0sQDRISCg5DQUxMX0tJTkRfU0VORBAOMsUDCg9GdW5jdGlvblNlcnZpY2USXAoIUmVnaXN0ZXISJC5wYXdsLmFwaS52MS5SZWdpc3RlckZ1bmN0aW9uUmVxdWVzdBolLnBhd2wuYXBpLnYxLlJlZ2lzdGVyRnVuY3Rpb25SZXNwb25zZSIDkAICElsKDVJlZ2lzdGVyU3RlcHMSIS5wYXdsLmFwaS52MS5SZWdpc3RlclN0ZXBzUmVxdWVzdBoiLnBhd2wuYXBpLnYxLlJlZ2lzdGVyU3RlcHNSZXNwb25zZSIDkAICElQKCFRyaWdnZXJzEiAucGF3bC5hcGkudjEuTGlzdFRyaWdnZXJzUmVxdWVzdBohLnBhd2wuYXBpLnYxLkxpc3RUcmlnZ2Vyc1Jlc3BvbnNlIgOQAgESVAoIRmVhdHVyZXMSIC5wYXdsLmFwaS52MS5MaXN0RmVhdHVyZXNSZXF1ZXN0GiEucGF3bC5hcGkudjEuTGlzdEZlYXR1cmVzUmVzcG9uc2UiA5ACARJLCgVDYWxscxIdLnBhd2wuYXBpLnYxLkxpc3RDYWxsc1JlcXVlc3QaHi5wYXdsLmFwaS52MS5MaXN0Q2FsbHNSZXNwb25zZSIDkAIBQjRaMmdpdGh1Yi5jb20vcGF3bGhxL3Bhd2wvcHJvdG8vZ2VuL3Bhd2wvYXBpL3YxO2FwaXYxYgZwcm90bzM", [file_google_protobuf_timestamp, file_pawl_api_v1_common]);
+  fileDesc("ChpwYXdsL2FwaS92MS9mdW5jdGlvbi5wcm90bxILcGF3bC5hcGkudjEi5QEKF1JlZ2lzdGVyRnVuY3Rpb25SZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoBRIQCghwcm90b2NvbBgDIAEoDRIqCgh0cmlnZ2VycxgEIAEoCzIYLnBhd2wuYXBpLnYxLlRyaWdnZXJMaXN0EjEKCHJlcXVlc3RzGAUgAygLMh8ucGF3bC5hcGkudjEuUmVxdWVzdERlY2xhcmF0aW9uEg4KBmVudGl0eRgGIAEoCRIqCgR0b29sGAcgASgLMhwucGF3bC5hcGkudjEuVG9vbERlY2xhcmF0aW9uImQKD1Rvb2xEZWNsYXJhdGlvbhIPCgdlbmFibGVkGAEgASgIEhMKC2Rlc2NyaXB0aW9uGAIgASgJEhQKDGlucHV0X3NjaGVtYRgDIAEoCRIVCg1vdXRwdXRfc2NoZW1hGAQgASgJIl4KElJlcXVlc3REZWNsYXJhdGlvbhIMCgRuYW1lGAEgASgJEg4KBnN0YXJ0cxgCIAEoCBIqCgR0b29sGAMgASgLMhwucGF3bC5hcGkudjEuVG9vbERlY2xhcmF0aW9uInwKGFJlZ2lzdGVyRnVuY3Rpb25SZXNwb25zZRIQCghleGlzdGluZxgBIAEoCBIQCghwb3NpdGlvbhgCIAEoCRIQCghwcm90b2NvbBgDIAEoDRIqCgh0cmlnZ2VycxgEIAMoCzIYLnBhd2wuYXBpLnYxLkRlY2xhcmF0aW9uIjUKC1RyaWdnZXJMaXN0EiYKCHRyaWdnZXJzGAEgAygLMhQucGF3bC5hcGkudjEuVHJpZ2dlciJ1CgdUcmlnZ2VyEgwKBG5hbWUYASABKAkSKAoEY3JvbhgCIAEoCzIYLnBhd2wuYXBpLnYxLkNyb25UcmlnZ2VySAASKgoFZXZlbnQYAyABKAsyGS5wYXdsLmFwaS52MS5FdmVudFRyaWdnZXJIAEIGCgRraW5kIngKC0Nyb25UcmlnZ2VyEhIKCmV4cHJlc3Npb24YASABKAkSDAoEem9uZRgCIAEoCRINCgVpbnB1dBgDIAEoCRIPCgdvdmVybGFwGAQgASgJEg8KB2NhdGNodXAYBSABKAkSFgoOaml0dGVyX3NlY29uZHMYBiABKAUiPQoMRXZlbnRUcmlnZ2VyEg0KBWV2ZW50GAEgASgJEhEKCWNvbmRpdGlvbhgCIAEoCRILCgNrZXkYAyABKAkixgEKC0RlY2xhcmF0aW9uEgwKBG5hbWUYASABKAkSLQoFc3RhdGUYAiABKA4yHi5wYXdsLmFwaS52MS5EZWNsYXJhdGlvbi5TdGF0ZRIPCgd3YXJuaW5nGAMgASgJImkKBVN0YXRlEhUKEVNUQVRFX1VOU1BFQ0lGSUVEEAASCgoGQUNUSVZFEAESCgoGRURJVEVEEAISCgoGUEFVU0VEEAMSCwoHREVMRVRFRBAEEgwKCE9VVERBVEVEEAUSCgoGREVOSUVEEAYiQAoUUmVnaXN0ZXJTdGVwc1JlcXVlc3QSKAoFc3RlcHMYASADKAsyGS5wYXdsLmFwaS52MS5TdGVwRGVmYXVsdHMi7gMKDFN0ZXBEZWZhdWx0cxIMCgRuYW1lGAEgASgJEhQKB3JldHJpZXMYAiABKAVIAIgBARIgChNyZXRyeV9kZWxheV9zZWNvbmRzGAMgASgFSAGIAQESJAoXbWF4X3JldHJ5X2RlbGF5X3NlY29uZHMYBCABKAVIAogBARIyCgdiYWNrb2ZmGAUgASgOMiEucGF3bC5hcGkudjEuU3RlcERlZmF1bHRzLkJhY2tvZmYSHAoPdGltZW91dF9zZWNvbmRzGAYgASgFSAOIAQESIgoVdG90YWxfdGltZW91dF9zZWNvbmRzGAcgASgFSASIAQESJQoYcHJvZ3Jlc3NfdGltZW91dF9zZWNvbmRzGAggASgFSAWIAQEiSgoHQmFja29mZhIXChNCQUNLT0ZGX1VOU1BFQ0lGSUVEEAASCQoFRklYRUQQARIKCgZMSU5FQVIQAhIPCgtFWFBPTkVOVElBTBADQgoKCF9yZXRyaWVzQhYKFF9yZXRyeV9kZWxheV9zZWNvbmRzQhoKGF9tYXhfcmV0cnlfZGVsYXlfc2Vjb25kc0ISChBfdGltZW91dF9zZWNvbmRzQhgKFl90b3RhbF90aW1lb3V0X3NlY29uZHNCGwoZX3Byb2dyZXNzX3RpbWVvdXRfc2Vjb25kcyJZChVSZWdpc3RlclN0ZXBzUmVzcG9uc2USLgoMZGVjbGFyYXRpb25zGAEgAygLMhgucGF3bC5hcGkudjEuRGVjbGFyYXRpb24SEAoIcG9zaXRpb24YAiABKAkiRAoTTGlzdFRyaWdnZXJzUmVxdWVzdBIMCgRuYW1lGAEgASgJEh8KBHJlYWQYAiABKAsyES5wYXdsLmFwaS52MS5SZWFkIlgKFExpc3RUcmlnZ2Vyc1Jlc3BvbnNlEi4KCHRyaWdnZXJzGAEgAygLMhwucGF3bC5hcGkudjEuRGVjbGFyZWRUcmlnZ2VyEhAKCHBvc2l0aW9uGAIgASgJIn0KD0RlY2xhcmVkVHJpZ2dlchIMCgRuYW1lGAEgASgJEgwKBGtpbmQYAiABKAkSLQoFc3RhdGUYAyABKA4yHi5wYXdsLmFwaS52MS5EZWNsYXJhdGlvbi5TdGF0ZRIOCgZzb3VyY2UYBCABKAkSDwoHcmVtb3ZlZBgFIAEoCCIVChNMaXN0RmVhdHVyZXNSZXF1ZXN0IigKFExpc3RGZWF0dXJlc1Jlc3BvbnNlEhAKCGZlYXR1cmVzGAEgAygJIlcKEExpc3RDYWxsc1JlcXVlc3QSFAoMZXhlY3V0aW9uX2lkGAEgASgJEgwKBGZyb20YAiABKA0SHwoEcmVhZBgDIAEoCzIRLnBhd2wuYXBpLnYxLlJlYWQiTAoRTGlzdENhbGxzUmVzcG9uc2USJQoHam91cm5hbBgBIAEoCzIULnBhd2wuYXBpLnYxLkpvdXJuYWwSEAoIcG9zaXRpb24YAiABKAkimwMKB05ld0NhbGwSCwoDcmVmGAEgASgJEiMKBGtpbmQYAiABKA4yFS5wYXdsLmFwaS52MS5DYWxsS2luZBIMCgRuYW1lGAMgASgJEg4KBmRpZ2VzdBgEIAEoBhINCgVpbnB1dBgFIAEoCRINCgVsb2NhbBgGIAEoCBIUCgxjb21wZW5zYXRpb24YByABKAgSDwoHdmVyc2lvbhgIIAEoBRIOCgZtaWxsaXMYCSABKAMSKQoFdW50aWwYCiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhAKCHNoaWVsZGVkGAsgASgIEhYKDmNvbXBlbnNhdGVkX2J5GAwgASgJEhMKC2ludGVycnVwdGVkGA0gASgIEhAKCHJlcGxhY2VzGA4gASgJEgsKA2tleRgPIAEoCRIOCgZkb21haW4YECABKAkSDwoHcmVxdWVzdBgRIAEoCRIPCgdyZWplY3RzGBIgASgIEg0KBWNoaWxkGBMgASgIEhEKCXZhbGlkYXRlZBgUIAEoCBIOCgZpbmxpbmUYFSABKAgitwMKDFJlY29yZGVkQ2FsbBIKCgJpZBgBIAEoDRILCgNyZWYYAiABKAkSIwoEa2luZBgDIAEoDjIVLnBhd2wuYXBpLnYxLkNhbGxLaW5kEgwKBG5hbWUYBCABKAkSDgoGZGlnZXN0GAUgASgGEjIKB291dGNvbWUYBiABKA4yIS5wYXdsLmFwaS52MS5SZWNvcmRlZENhbGwuT3V0Y29tZRINCgVlbnRyeRgHIAEoDRIOCgZvdXRwdXQYCCABKAkSDgoGcmVhc29uGAkgASgJEhQKDGNvbXBlbnNhdGlvbhgKIAEoCBIWCg5jb21wZW5zYXRlZF9ieRgLIAEoCRIZChFjaGFuZ2VkX2FyZ3VtZW50cxgMIAEoCBIPCgdjbGVhbnVwGA0gASgIEg8KB3JlcXVlc3QYDiABKAkSEwoLdW52YWxpZGF0ZWQYDyABKAgSDgoGaW5saW5lGBAgASgIIlgKB091dGNvbWUSCAoET1BFThAAEg0KCUNPTVBMRVRFRBABEgoKBkZBSUxFRBACEg0KCVRJTUVEX09VVBADEgwKCENBTkNFTEVEEAQSCwoHRFJPUFBFRBAFIo4BCgdKb3VybmFsEg8KB3Rhc2tfaWQYASABKAkSDwoHZW50cmllcxgCIAEoDRIoCgVjYWxscxgDIAMoCzIZLnBhd2wuYXBpLnYxLlJlY29yZGVkQ2FsbBIMCgRuZXh0GAQgASgNEikKBmNhbGxlchgFIAEoCzIZLnBhd2wuYXBpLnYxLklubGluZUNhbGxlciJgCgxJbmxpbmVDYWxsZXISDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgFEg0KBWlucHV0GAMgASgJEhIKCnZhbHVlX3NlZWQYBCABKAwSDgoGbG9hZGVkGAUgASgIIs0DCg1BZHZhbmNlUmVwb3J0Eg0KBWtub3duGAEgASgNEiUKBGRvbmUYAiABKAsyFy5wYXdsLmFwaS52MS5TdGVwUmVzdWx0EiMKBWNhbGxzGAMgAygLMhQucGF3bC5hcGkudjEuTmV3Q2FsbBINCgVkcm9wcxgEIAMoCRIvCgdzdXNwZW5kGAUgASgLMhwucGF3bC5hcGkudjEuU3VzcGVuZEZ1bmN0aW9uSAASLQoGcmV0dXJuGAYgASgLMhsucGF3bC5hcGkudjEuUmV0dXJuRnVuY3Rpb25IABIpCgRmYWlsGAcgASgLMhkucGF3bC5hcGkudjEuRmFpbEZ1bmN0aW9uSAASLwoIY2FuY2VsZWQYCCABKAsyGy5wYXdsLmFwaS52MS5DYW5jZWxGdW5jdGlvbkgAEjEKCGNvbnRpbnVlGAkgASgLMh0ucGF3bC5hcGkudjEuQ29udGludWVGdW5jdGlvbkgAEhAKCHByb3RvY29sGAogASgNEhIKCmludGVycnVwdHMYCyADKAkSJAoFbm90ZXMYDCADKAsyFS5wYXdsLmFwaS52MS5DYWxsTm90ZRIPCgdwYXJ0aWFsGA0gASgIQgYKBHRoZW4iwgEKCENhbGxOb3RlEgsKA3JlZhgBIAEoCRIoCgRraW5kGAIgASgOMhoucGF3bC5hcGkudjEuQ2FsbE5vdGUuS2luZBIOCgZyZWFzb24YAyABKAkibwoES2luZBIUChBLSU5EX1VOU1BFQ0lGSUVEEAASFQoRQ0hBTkdFRF9BUkdVTUVOVFMQARILCgdDTEVBTlVQEAISEwoPUkVKRUNURURfU0lHTkFMEAMSCgoGVU5VU0VEEAQSDAoIQUNDRVBURUQQBSI8CgpTdGVwUmVzdWx0Eg8KB3Rhc2tfaWQYASABKAkSDQoFbGVhc2UYAiABKAQSDgoGb3V0cHV0GAMgASgJIhEKD1N1c3BlbmRGdW5jdGlvbiJNCg5SZXR1cm5GdW5jdGlvbhIOCgZvdXRwdXQYASABKAkSFAoMZW50aXR5X3N0YXRlGAIgASgJEhUKDWRlbGV0ZV9lbnRpdHkYAyABKAgiUAoMRmFpbEZ1bmN0aW9uEg4KBnJlYXNvbhgBIAEoCRIOCgZvdXRwdXQYAiABKAkSDQoFY2F1c2UYAyABKAkSEQoJdW5oYW5kbGVkGAQgAygJIhAKDkNhbmNlbEZ1bmN0aW9uIpcBChBDb250aW51ZUZ1bmN0aW9uEg0KBWlucHV0GAEgASgJEkIKDWNvbXBlbnNhdGlvbnMYAiABKA4yKy5wYXdsLmFwaS52MS5Db250aW51ZUZ1bmN0aW9uLkNvbXBlbnNhdGlvbnMiMAoNQ29tcGVuc2F0aW9ucxIICgRIT0xEEAASCAoES0VFUBABEgsKB0RJU0NBUkQQAiJbCg1BZHZhbmNlUmVzdWx0Eg8KB2VudHJpZXMYASABKA0SEAoIcmVsZWFzZWQYAiABKAgSJwoFY2FsbHMYAyADKAsyGC5wYXdsLmFwaS52MS5DYWxsUmVjZWlwdCKAAQoLQ2FsbFJlY2VpcHQSCgoCaWQYASABKA0SDwoHdGFza19pZBgCIAEoCRINCgVsZWFzZRgDIAEoBBIXCg9yZXNwb25zZV9taWxsaXMYBCABKAMSFwoPaWRlbXBvdGVuY3lfa2V5GAUgASgJEhMKC3RyYWNlcGFyZW50GAYgASgJIlkKClJlYWRSZXBvcnQSDAoEZnJvbRgBIAEoDRITCgthYm92ZV9lbnRyeRgCIAEoDRIQCghwcm90b2NvbBgDIAEoDRIWCg5mdW5jdGlvbl9sZWFzZRgEIAEoBCrcAgoIQ2FsbEtpbmQSGQoVQ0FMTF9LSU5EX1VOU1BFQ0lGSUVEEAASEgoOQ0FMTF9LSU5EX1NURVAQARISCg5DQUxMX0tJTkRfVEFTSxACEhMKD0NBTExfS0lORF9DSElMRBADEhMKD0NBTExfS0lORF9TVEFSVBAEEhMKD0NBTExfS0lORF9TTEVFUBAFEhQKEENBTExfS0lORF9TSUdOQUwQBhITCg9DQUxMX0tJTkRfVkFMVUUQBxITCg9DQUxMX0tJTkRfU1RBVEUQCBIaChZDQUxMX0tJTkRfQ09NUEVOU0FUSU9OEAkSGgoWQ0FMTF9LSU5EX0NBTkNFTExBVElPThAKEhUKEUNBTExfS0lORF9SRVFVRVNUEAsSEwoPQ0FMTF9LSU5EX1JFUExZEAwSFgoSQ0FMTF9LSU5EX0NBTExCQUNLEA0SEgoOQ0FMTF9LSU5EX1NFTkQQDjLFAwoPRnVuY3Rpb25TZXJ2aWNlElwKCFJlZ2lzdGVyEiQucGF3bC5hcGkudjEuUmVnaXN0ZXJGdW5jdGlvblJlcXVlc3QaJS5wYXdsLmFwaS52MS5SZWdpc3RlckZ1bmN0aW9uUmVzcG9uc2UiA5ACAhJbCg1SZWdpc3RlclN0ZXBzEiEucGF3bC5hcGkudjEuUmVnaXN0ZXJTdGVwc1JlcXVlc3QaIi5wYXdsLmFwaS52MS5SZWdpc3RlclN0ZXBzUmVzcG9uc2UiA5ACAhJUCghUcmlnZ2VycxIgLnBhd2wuYXBpLnYxLkxpc3RUcmlnZ2Vyc1JlcXVlc3QaIS5wYXdsLmFwaS52MS5MaXN0VHJpZ2dlcnNSZXNwb25zZSIDkAIBElQKCEZlYXR1cmVzEiAucGF3bC5hcGkudjEuTGlzdEZlYXR1cmVzUmVxdWVzdBohLnBhd2wuYXBpLnYxLkxpc3RGZWF0dXJlc1Jlc3BvbnNlIgOQAgESSwoFQ2FsbHMSHS5wYXdsLmFwaS52MS5MaXN0Q2FsbHNSZXF1ZXN0Gh4ucGF3bC5hcGkudjEuTGlzdENhbGxzUmVzcG9uc2UiA5ACAUI0WjJnaXRodWIuY29tL3Bhd2xocS9wYXdsL3Byb3RvL2dlbi9wYXdsL2FwaS92MTthcGl2MWIGcHJvdG8z", [file_google_protobuf_timestamp, file_pawl_api_v1_common]);
 
 /**
  * @generated from message pawl.api.v1.RegisterFunctionRequest
@@ -60,6 +60,13 @@ export type RegisterFunctionRequest = Message<"pawl.api.v1.RegisterFunctionReque
    * @generated from field: string entity = 6;
    */
   entity: string;
+
+  /**
+   * Whether the function is an MCP tool. If it is unset, that does not change.
+   *
+   * @generated from field: pawl.api.v1.ToolDeclaration tool = 7;
+   */
+  tool?: ToolDeclaration | undefined;
 };
 
 /**
@@ -68,6 +75,47 @@ export type RegisterFunctionRequest = Message<"pawl.api.v1.RegisterFunctionReque
  */
 export const RegisterFunctionRequestSchema: GenMessage<RegisterFunctionRequest> = /*@__PURE__*/
   messageDesc(file_pawl_api_v1_function, 0);
+
+/**
+ * ToolDeclaration is the default description of an MCP tool. An operator's edit overrides it.
+ *
+ * @generated from message pawl.api.v1.ToolDeclaration
+ */
+export type ToolDeclaration = Message<"pawl.api.v1.ToolDeclaration"> & {
+  /**
+   * If false, the declaration of earlier code is deleted.
+   *
+   * @generated from field: bool enabled = 1;
+   */
+  enabled: boolean;
+
+  /**
+   * @generated from field: string description = 2;
+   */
+  description: string;
+
+  /**
+   * The JSON Schema of a function's or a method's arguments, which must be an object, or of a request's
+   * payload. The server adds the members that address the entity or the function.
+   *
+   * @generated from field: string input_schema = 3;
+   */
+  inputSchema: string;
+
+  /**
+   * The JSON Schema of the result before it is wrapped; empty if it is unknown.
+   *
+   * @generated from field: string output_schema = 4;
+   */
+  outputSchema: string;
+};
+
+/**
+ * Describes the message pawl.api.v1.ToolDeclaration.
+ * Use `create(ToolDeclarationSchema)` to create a new message.
+ */
+export const ToolDeclarationSchema: GenMessage<ToolDeclaration> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_function, 1);
 
 /**
  * RequestDeclaration declares a request that callers can send to a running function.
@@ -88,6 +136,13 @@ export type RequestDeclaration = Message<"pawl.api.v1.RequestDeclaration"> & {
    * @generated from field: bool starts = 2;
    */
   starts: boolean;
+
+  /**
+   * As in RegisterFunctionRequest.
+   *
+   * @generated from field: pawl.api.v1.ToolDeclaration tool = 3;
+   */
+  tool?: ToolDeclaration | undefined;
 };
 
 /**
@@ -95,7 +150,7 @@ export type RequestDeclaration = Message<"pawl.api.v1.RequestDeclaration"> & {
  * Use `create(RequestDeclarationSchema)` to create a new message.
  */
 export const RequestDeclarationSchema: GenMessage<RequestDeclaration> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 1);
+  messageDesc(file_pawl_api_v1_function, 2);
 
 /**
  * @generated from message pawl.api.v1.RegisterFunctionResponse
@@ -133,7 +188,7 @@ export type RegisterFunctionResponse = Message<"pawl.api.v1.RegisterFunctionResp
  * Use `create(RegisterFunctionResponseSchema)` to create a new message.
  */
 export const RegisterFunctionResponseSchema: GenMessage<RegisterFunctionResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 2);
+  messageDesc(file_pawl_api_v1_function, 3);
 
 /**
  * @generated from message pawl.api.v1.TriggerList
@@ -152,7 +207,7 @@ export type TriggerList = Message<"pawl.api.v1.TriggerList"> & {
  * Use `create(TriggerListSchema)` to create a new message.
  */
 export const TriggerListSchema: GenMessage<TriggerList> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 3);
+  messageDesc(file_pawl_api_v1_function, 4);
 
 /**
  * Trigger declares a schedule or an event handler named FUNCTION.NAME, which starts the function.
@@ -194,7 +249,7 @@ export type Trigger = Message<"pawl.api.v1.Trigger"> & {
  * Use `create(TriggerSchema)` to create a new message.
  */
 export const TriggerSchema: GenMessage<Trigger> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 4);
+  messageDesc(file_pawl_api_v1_function, 5);
 
 /**
  * CronTrigger has the settings of a schedule; see ScheduleService.
@@ -246,7 +301,7 @@ export type CronTrigger = Message<"pawl.api.v1.CronTrigger"> & {
  * Use `create(CronTriggerSchema)` to create a new message.
  */
 export const CronTriggerSchema: GenMessage<CronTrigger> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 5);
+  messageDesc(file_pawl_api_v1_function, 6);
 
 /**
  * EventTrigger starts the function with each message of an event as its input.
@@ -281,7 +336,7 @@ export type EventTrigger = Message<"pawl.api.v1.EventTrigger"> & {
  * Use `create(EventTriggerSchema)` to create a new message.
  */
 export const EventTriggerSchema: GenMessage<EventTrigger> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 6);
+  messageDesc(file_pawl_api_v1_function, 7);
 
 /**
  * Declaration is the state of a trigger, or of the defaults of a step.
@@ -314,7 +369,7 @@ export type Declaration = Message<"pawl.api.v1.Declaration"> & {
  * Use `create(DeclarationSchema)` to create a new message.
  */
 export const DeclarationSchema: GenMessage<Declaration> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 7);
+  messageDesc(file_pawl_api_v1_function, 8);
 
 /**
  * @generated from enum pawl.api.v1.Declaration.State
@@ -372,7 +427,7 @@ export enum Declaration_State {
  * Describes the enum pawl.api.v1.Declaration.State.
  */
 export const Declaration_StateSchema: GenEnum<Declaration_State> = /*@__PURE__*/
-  enumDesc(file_pawl_api_v1_function, 7, 0);
+  enumDesc(file_pawl_api_v1_function, 8, 0);
 
 /**
  * @generated from message pawl.api.v1.RegisterStepsRequest
@@ -391,7 +446,7 @@ export type RegisterStepsRequest = Message<"pawl.api.v1.RegisterStepsRequest"> &
  * Use `create(RegisterStepsRequestSchema)` to create a new message.
  */
 export const RegisterStepsRequestSchema: GenMessage<RegisterStepsRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 8);
+  messageDesc(file_pawl_api_v1_function, 9);
 
 /**
  * StepDefaults holds the options that a step declares in code. Unset fields keep Pawl's defaults.
@@ -453,7 +508,7 @@ export type StepDefaults = Message<"pawl.api.v1.StepDefaults"> & {
  * Use `create(StepDefaultsSchema)` to create a new message.
  */
 export const StepDefaultsSchema: GenMessage<StepDefaults> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 9);
+  messageDesc(file_pawl_api_v1_function, 10);
 
 /**
  * @generated from enum pawl.api.v1.StepDefaults.Backoff
@@ -484,7 +539,7 @@ export enum StepDefaults_Backoff {
  * Describes the enum pawl.api.v1.StepDefaults.Backoff.
  */
 export const StepDefaults_BackoffSchema: GenEnum<StepDefaults_Backoff> = /*@__PURE__*/
-  enumDesc(file_pawl_api_v1_function, 9, 0);
+  enumDesc(file_pawl_api_v1_function, 10, 0);
 
 /**
  * @generated from message pawl.api.v1.RegisterStepsResponse
@@ -508,7 +563,7 @@ export type RegisterStepsResponse = Message<"pawl.api.v1.RegisterStepsResponse">
  * Use `create(RegisterStepsResponseSchema)` to create a new message.
  */
 export const RegisterStepsResponseSchema: GenMessage<RegisterStepsResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 10);
+  messageDesc(file_pawl_api_v1_function, 11);
 
 /**
  * @generated from message pawl.api.v1.ListTriggersRequest
@@ -532,7 +587,7 @@ export type ListTriggersRequest = Message<"pawl.api.v1.ListTriggersRequest"> & {
  * Use `create(ListTriggersRequestSchema)` to create a new message.
  */
 export const ListTriggersRequestSchema: GenMessage<ListTriggersRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 11);
+  messageDesc(file_pawl_api_v1_function, 12);
 
 /**
  * @generated from message pawl.api.v1.ListTriggersResponse
@@ -554,7 +609,7 @@ export type ListTriggersResponse = Message<"pawl.api.v1.ListTriggersResponse"> &
  * Use `create(ListTriggersResponseSchema)` to create a new message.
  */
 export const ListTriggersResponseSchema: GenMessage<ListTriggersResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 12);
+  messageDesc(file_pawl_api_v1_function, 13);
 
 /**
  * DeclaredTrigger is a trigger as its function last declared it.
@@ -599,7 +654,7 @@ export type DeclaredTrigger = Message<"pawl.api.v1.DeclaredTrigger"> & {
  * Use `create(DeclaredTriggerSchema)` to create a new message.
  */
 export const DeclaredTriggerSchema: GenMessage<DeclaredTrigger> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 13);
+  messageDesc(file_pawl_api_v1_function, 14);
 
 /**
  * @generated from message pawl.api.v1.ListFeaturesRequest
@@ -612,15 +667,15 @@ export type ListFeaturesRequest = Message<"pawl.api.v1.ListFeaturesRequest"> & {
  * Use `create(ListFeaturesRequestSchema)` to create a new message.
  */
 export const ListFeaturesRequestSchema: GenMessage<ListFeaturesRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 14);
+  messageDesc(file_pawl_api_v1_function, 15);
 
 /**
  * @generated from message pawl.api.v1.ListFeaturesResponse
  */
 export type ListFeaturesResponse = Message<"pawl.api.v1.ListFeaturesResponse"> & {
   /**
-   * Any of checkpoints, interaction, request_context, skipped_time, step_defaults, task_logs and
-   * triggers.
+   * Any of checkpoints, inline_steps, interaction, request_context, rerun_result, skipped_time,
+   * step_defaults, task_logs, tools and triggers.
    *
    * @generated from field: repeated string features = 1;
    */
@@ -632,7 +687,7 @@ export type ListFeaturesResponse = Message<"pawl.api.v1.ListFeaturesResponse"> &
  * Use `create(ListFeaturesResponseSchema)` to create a new message.
  */
 export const ListFeaturesResponseSchema: GenMessage<ListFeaturesResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 15);
+  messageDesc(file_pawl_api_v1_function, 16);
 
 /**
  * @generated from message pawl.api.v1.ListCallsRequest
@@ -661,7 +716,7 @@ export type ListCallsRequest = Message<"pawl.api.v1.ListCallsRequest"> & {
  * Use `create(ListCallsRequestSchema)` to create a new message.
  */
 export const ListCallsRequestSchema: GenMessage<ListCallsRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 16);
+  messageDesc(file_pawl_api_v1_function, 17);
 
 /**
  * @generated from message pawl.api.v1.ListCallsResponse
@@ -683,7 +738,7 @@ export type ListCallsResponse = Message<"pawl.api.v1.ListCallsResponse"> & {
  * Use `create(ListCallsResponseSchema)` to create a new message.
  */
 export const ListCallsResponseSchema: GenMessage<ListCallsResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 17);
+  messageDesc(file_pawl_api_v1_function, 18);
 
 /**
  * NewCall is a call that a function makes for the first time.
@@ -831,6 +886,13 @@ export type NewCall = Message<"pawl.api.v1.NewCall"> & {
    * @generated from field: bool validated = 20;
    */
   validated: boolean;
+
+  /**
+   * STEP: the body is a closure in the function's code. The step's lease may read the function's calls.
+   *
+   * @generated from field: bool inline = 21;
+   */
+  inline: boolean;
 };
 
 /**
@@ -838,7 +900,7 @@ export type NewCall = Message<"pawl.api.v1.NewCall"> & {
  * Use `create(NewCallSchema)` to create a new message.
  */
 export const NewCallSchema: GenMessage<NewCall> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 18);
+  messageDesc(file_pawl_api_v1_function, 19);
 
 /**
  * RecordedCall is the current state of a call, without its arguments.
@@ -938,6 +1000,13 @@ export type RecordedCall = Message<"pawl.api.v1.RecordedCall"> & {
    * @generated from field: bool unvalidated = 15;
    */
   unvalidated: boolean;
+
+  /**
+   * As in NewCall.
+   *
+   * @generated from field: bool inline = 16;
+   */
+  inline: boolean;
 };
 
 /**
@@ -945,7 +1014,7 @@ export type RecordedCall = Message<"pawl.api.v1.RecordedCall"> & {
  * Use `create(RecordedCallSchema)` to create a new message.
  */
 export const RecordedCallSchema: GenMessage<RecordedCall> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 19);
+  messageDesc(file_pawl_api_v1_function, 20);
 
 /**
  * @generated from enum pawl.api.v1.RecordedCall.Outcome
@@ -996,7 +1065,7 @@ export enum RecordedCall_Outcome {
  * Describes the enum pawl.api.v1.RecordedCall.Outcome.
  */
 export const RecordedCall_OutcomeSchema: GenEnum<RecordedCall_Outcome> = /*@__PURE__*/
-  enumDesc(file_pawl_api_v1_function, 19, 0);
+  enumDesc(file_pawl_api_v1_function, 20, 0);
 
 /**
  * Journal holds recorded calls of one execution.
@@ -1029,6 +1098,13 @@ export type Journal = Message<"pawl.api.v1.Journal"> & {
    * @generated from field: uint32 next = 4;
    */
   next: number;
+
+  /**
+   * Set on the first page that the lease of an inline step reads.
+   *
+   * @generated from field: pawl.api.v1.InlineCaller caller = 5;
+   */
+  caller?: InlineCaller | undefined;
 };
 
 /**
@@ -1036,7 +1112,51 @@ export type Journal = Message<"pawl.api.v1.Journal"> & {
  * Use `create(JournalSchema)` to create a new message.
  */
 export const JournalSchema: GenMessage<Journal> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 20);
+  messageDesc(file_pawl_api_v1_function, 21);
+
+/**
+ * InlineCaller describes the function that has called an inline step.
+ *
+ * @generated from message pawl.api.v1.InlineCaller
+ */
+export type InlineCaller = Message<"pawl.api.v1.InlineCaller"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * @generated from field: int32 version = 2;
+   */
+  version: number;
+
+  /**
+   * As in the LeasedTask of the function.
+   *
+   * @generated from field: string input = 3;
+   */
+  input: string;
+
+  /**
+   * @generated from field: bytes value_seed = 4;
+   */
+  valueSeed: Uint8Array;
+
+  /**
+   * ReadReport.function_lease is still valid, so the worker may use the closure of its loaded function.
+   * The page then has no input and no calls.
+   *
+   * @generated from field: bool loaded = 5;
+   */
+  loaded: boolean;
+};
+
+/**
+ * Describes the message pawl.api.v1.InlineCaller.
+ * Use `create(InlineCallerSchema)` to create a new message.
+ */
+export const InlineCallerSchema: GenMessage<InlineCaller> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_function, 22);
 
 /**
  * AdvanceReport records a function's progress in one commit. The server applies its fields in order,
@@ -1157,7 +1277,7 @@ export type AdvanceReport = Message<"pawl.api.v1.AdvanceReport"> & {
  * Use `create(AdvanceReportSchema)` to create a new message.
  */
 export const AdvanceReportSchema: GenMessage<AdvanceReport> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 21);
+  messageDesc(file_pawl_api_v1_function, 23);
 
 /**
  * CallNote is something that a replay has learned about a recorded call.
@@ -1188,7 +1308,7 @@ export type CallNote = Message<"pawl.api.v1.CallNote"> & {
  * Use `create(CallNoteSchema)` to create a new message.
  */
 export const CallNoteSchema: GenMessage<CallNote> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 22);
+  messageDesc(file_pawl_api_v1_function, 24);
 
 /**
  * @generated from enum pawl.api.v1.CallNote.Kind
@@ -1241,7 +1361,7 @@ export enum CallNote_Kind {
  * Describes the enum pawl.api.v1.CallNote.Kind.
  */
 export const CallNote_KindSchema: GenEnum<CallNote_Kind> = /*@__PURE__*/
-  enumDesc(file_pawl_api_v1_function, 22, 0);
+  enumDesc(file_pawl_api_v1_function, 24, 0);
 
 /**
  * @generated from message pawl.api.v1.StepResult
@@ -1270,7 +1390,7 @@ export type StepResult = Message<"pawl.api.v1.StepResult"> & {
  * Use `create(StepResultSchema)` to create a new message.
  */
 export const StepResultSchema: GenMessage<StepResult> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 23);
+  messageDesc(file_pawl_api_v1_function, 25);
 
 /**
  * @generated from message pawl.api.v1.SuspendFunction
@@ -1283,7 +1403,7 @@ export type SuspendFunction = Message<"pawl.api.v1.SuspendFunction"> & {
  * Use `create(SuspendFunctionSchema)` to create a new message.
  */
 export const SuspendFunctionSchema: GenMessage<SuspendFunction> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 24);
+  messageDesc(file_pawl_api_v1_function, 26);
 
 /**
  * @generated from message pawl.api.v1.ReturnFunction
@@ -1316,7 +1436,7 @@ export type ReturnFunction = Message<"pawl.api.v1.ReturnFunction"> & {
  * Use `create(ReturnFunctionSchema)` to create a new message.
  */
 export const ReturnFunctionSchema: GenMessage<ReturnFunction> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 25);
+  messageDesc(file_pawl_api_v1_function, 27);
 
 /**
  * @generated from message pawl.api.v1.FailFunction
@@ -1356,7 +1476,7 @@ export type FailFunction = Message<"pawl.api.v1.FailFunction"> & {
  * Use `create(FailFunctionSchema)` to create a new message.
  */
 export const FailFunctionSchema: GenMessage<FailFunction> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 26);
+  messageDesc(file_pawl_api_v1_function, 28);
 
 /**
  * @generated from message pawl.api.v1.CancelFunction
@@ -1369,7 +1489,7 @@ export type CancelFunction = Message<"pawl.api.v1.CancelFunction"> & {
  * Use `create(CancelFunctionSchema)` to create a new message.
  */
 export const CancelFunctionSchema: GenMessage<CancelFunction> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 27);
+  messageDesc(file_pawl_api_v1_function, 29);
 
 /**
  * @generated from message pawl.api.v1.ContinueFunction
@@ -1393,7 +1513,7 @@ export type ContinueFunction = Message<"pawl.api.v1.ContinueFunction"> & {
  * Use `create(ContinueFunctionSchema)` to create a new message.
  */
 export const ContinueFunctionSchema: GenMessage<ContinueFunction> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 28);
+  messageDesc(file_pawl_api_v1_function, 30);
 
 /**
  * Compensations says what happens to the registered compensations.
@@ -1427,7 +1547,7 @@ export enum ContinueFunction_Compensations {
  * Describes the enum pawl.api.v1.ContinueFunction.Compensations.
  */
 export const ContinueFunction_CompensationsSchema: GenEnum<ContinueFunction_Compensations> = /*@__PURE__*/
-  enumDesc(file_pawl_api_v1_function, 28, 0);
+  enumDesc(file_pawl_api_v1_function, 30, 0);
 
 /**
  * AdvanceResult is the response to an AdvanceReport.
@@ -1463,7 +1583,7 @@ export type AdvanceResult = Message<"pawl.api.v1.AdvanceResult"> & {
  * Use `create(AdvanceResultSchema)` to create a new message.
  */
 export const AdvanceResultSchema: GenMessage<AdvanceResult> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 29);
+  messageDesc(file_pawl_api_v1_function, 31);
 
 /**
  * CallReceipt confirms that a call is recorded.
@@ -1514,7 +1634,7 @@ export type CallReceipt = Message<"pawl.api.v1.CallReceipt"> & {
  * Use `create(CallReceiptSchema)` to create a new message.
  */
 export const CallReceiptSchema: GenMessage<CallReceipt> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 30);
+  messageDesc(file_pawl_api_v1_function, 32);
 
 /**
  * ReadReport asks for a page of the recorded calls of a leased function. A page has about 1 MiB, or
@@ -1543,6 +1663,13 @@ export type ReadReport = Message<"pawl.api.v1.ReadReport"> & {
    * @generated from field: uint32 protocol = 3;
    */
   protocol: number;
+
+  /**
+   * For an inline step: the lease with which this worker has the function loaded, or 0.
+   *
+   * @generated from field: uint64 function_lease = 4;
+   */
+  functionLease: bigint;
 };
 
 /**
@@ -1550,7 +1677,7 @@ export type ReadReport = Message<"pawl.api.v1.ReadReport"> & {
  * Use `create(ReadReportSchema)` to create a new message.
  */
 export const ReadReportSchema: GenMessage<ReadReport> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 31);
+  messageDesc(file_pawl_api_v1_function, 33);
 
 /**
  * CallKind is the kind of a call that a function makes.

@@ -48,7 +48,12 @@ export interface Path {
   races: readonly NativeRace[]
 }
 
+/** The body of one call of an inline step. */
+export type Closure = () => unknown
+
 export interface CallOptions {
+  /** Set for an inline step until the call ends. */
+  closure?: Closure | undefined
   /** Converts the record to the result. It may throw, or return a promise. */
   convert?: (record: CallRecord) => unknown
   /** Called each time that the code obtains the payload of a wait. */

@@ -1,5 +1,5 @@
 import { Canceled, Dropped, findCause } from '../errors.js'
-import { type Call, scope, Slot } from './branch.js'
+import { type Call, currentShield, scope, Slot } from './branch.js'
 import { type CallRecord, isEffect, isInstant } from './journal.js'
 import type { Machine } from './machine.js'
 
@@ -49,6 +49,13 @@ export class Cancellation {
     if (!findCause(error, Canceled)) return
     this.machine.path.awareOf = this.count
     this.machine.rejections.watchTurn()
+  }
+
+  /** Throws Canceled in unshielded code after a cancellation, even if the code has caught it before. */
+  throwIfRequested(): void {
+    if (!this.error || currentShield()) return
+    this.acknowledge(this.error)
+    throw this.error
   }
 
   /** Reports whether an interrupted effect has caused an error. */

@@ -1,7 +1,7 @@
 import { CallKind, RecordedCall_Outcome as Outcome, type RecordedCall } from '../gen/function_pb.js'
 import type { Call } from './branch.js'
 
-type Optional = 'compensation' | 'compensatedBy' | 'changedArguments' | 'cleanup' | 'request' | 'unvalidated'
+type Optional = 'compensation' | 'compensatedBy' | 'changedArguments' | 'cleanup' | 'request' | 'unvalidated' | 'inline'
 
 /** A call that the server has recorded, or that is about to be sent. */
 export interface CallRecord

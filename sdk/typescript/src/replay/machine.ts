@@ -47,6 +47,10 @@ export interface MachineConfig extends Code {
   wake?: () => void
   /** The clock for new time values. The default is Date.now. */
   now?: () => number
+  /** The run delivers no more results once a call has used this record. */
+  stopAt?: CallRecord
+  /** The run is a simulation that may deviate from its records. Its calls must never be sent. */
+  unverified?: boolean
 }
 
 /**
@@ -280,6 +284,7 @@ export class Machine {
     if (failed && findCause(value, Canceled)) slot.canceledBy = this.cancellation.count
     if (slot instanceof Call) {
       if (isEffect(slot.call.kind)) slot.call = { ...slot.call, input: '' } // The arguments may be large.
+      if (slot.options.closure) slot.options.closure = undefined
       this.orphans.delete(slot)
       this.open.delete(slot)
       this.retries.noteEnd(slot)
@@ -505,6 +510,11 @@ export class Machine {
     idle(this.ran)
   }
 
+  /** Reports whether the run must become idle instead of delivering the next result. */
+  protected get paused(): boolean {
+    return this.config.stopAt?.slot !== undefined
+  }
+
   private get waitsForCall(): boolean {
     return this.awaited.size > 0 || this.settlement.waiting
   }
@@ -520,7 +530,7 @@ export class Machine {
       if (typeof timer === 'string') this.stall(timer)
       else if (timer > 0) this.watchdog = setTimeout(() => this.schedule(), timer)
       if (timer) return false
-      if (this.stopped || !(this.deliver() || this.reopen())) return false
+      if (this.stopped || this.paused || !(this.deliver() || this.reopen())) return false
       this.ran = true
       if (this.converting || this.stopped) return true
     }
@@ -566,7 +576,7 @@ export class Machine {
    * change of its code. A timer, or a wait for a signal or a request, is made again. An effect stalls because it may
    * have happened, and a callback stalls because its URLs have expired.
    */
-  private reopen(): boolean {
+  protected reopen(): boolean {
     for (const slot of this.orphans) {
       const { call, record } = slot
       if (slot.waiters.length === 0 || (this.settlement.draining && !slot.shield?.running)) continue

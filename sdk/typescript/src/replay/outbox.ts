@@ -1,6 +1,7 @@
 import { CallKind, CallNote_Kind } from '../gen/function_pb.js'
 import type { Advance, Ending, NewCall, Note } from '../work-stream/messages.js'
 import { maxPayload } from '../payload.js'
+import type { Feature } from '../rpc/features.js'
 import { type CallRecord, isInstant, usesInbox } from './journal.js'
 import type { Records } from './records.js'
 
@@ -34,9 +35,14 @@ export class Outbox {
     )
   }
 
-  /** Reports whether a queued call has a kind or a field that needs the cluster feature "interaction". */
-  get needsInteraction(): boolean {
-    return this.operations.some((operation) => operation.type === 'call' && needsInteraction(operation.call))
+  /** Returns a cluster feature that a queued call needs, and that is not among the supported ones. */
+  missingFeature(supported: readonly string[]): Feature | undefined {
+    for (const operation of this.operations) {
+      if (operation.type !== 'call') continue
+      if (needsInteraction(operation.call) && !supported.includes('interaction')) return 'interaction'
+      if (operation.call.inline && !supported.includes('inline_steps')) return 'inline_steps'
+    }
+    return undefined
   }
 
   /** Queues a note that causes a report. */

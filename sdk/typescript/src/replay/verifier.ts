@@ -9,6 +9,7 @@ import {
   isOrdered,
   type Loaded,
   older,
+  type RecordList,
   replyDigest,
   replyPrefix,
   skipRemoved,
@@ -54,27 +55,34 @@ export class Verifier {
 
   /** Returns the reason why the code does not fit the records. succeeds is set before a return or a continue. */
   verify(succeeds: boolean): string | undefined {
+    if (this.machine.config.unverified) return undefined
     const { guards, cleanups, rejections } = this.machine.records
-    const guard = guards.firstUnused()
+    const guard = this.skipped(guards)
     if (guard) {
       return (
         `the execution has recorded the guard ${guard.ref} as true, but this worker's code has not called ` +
         `pawl.since('${guard.name.slice(guardPrefix.length)}'); deploy the newer code, or ${addDropped(guard)} if the guard was removed`
       )
     }
-    const cleanup = succeeds && cleanups.firstUnused()
+    const cleanup = succeeds && this.skipped(cleanups)
     if (cleanup) return skippedCleanup('returns', cleanup)
     for (const [i, site] of this.sites.entries()) {
       const reason = this.verifyCall(site, i)
       if (reason) return reason
     }
-    const rejection = rejections.firstUnused()
+    const rejection = this.skipped(rejections)
     if (rejection) return changedAnswer('no longer rejects', rejection, 'a rejection')
     for (const { slot } of this.sites.splice(0)) {
       slot.verified = true
       if (slot.byPlace && !slot.options.implicit && slot.call.kind !== CallKind.SLEEP) this.noteChanged(slot.record)
     }
     return undefined
+  }
+
+  /** Returns the oldest unused record of a list, unless the run stops before it. */
+  private skipped(list: RecordList): Loaded | undefined {
+    const record = list.firstUnused()
+    return record && record.id < (this.machine.config.stopAt?.id ?? Infinity) ? record : undefined
   }
 
   private verifyCall(site: CallSite, index: number): string | undefined {
@@ -160,7 +168,7 @@ export class Verifier {
     const reply = rejects && records.group(kind, name)?.withDigest(replyDigest(request, false))
     if (reply) return changedAnswer('now rejects', reply, 'a reply')
     if (!causesWork(kind)) return undefined
-    const cleanup = isEffect(kind) && records.cleanups.firstUnused()
+    const cleanup = isEffect(kind) && this.skipped(records.cleanups)
     if (cleanup) return skippedCleanup(`makes the new call ${ref}`, cleanup)
     const namesake = this.unusedNamesake(slot)
     if (namesake) {

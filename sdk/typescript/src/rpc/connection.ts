@@ -7,7 +7,7 @@ import { ClusterService } from '../gen/cluster_pb.js'
 import type { GoElsewhere } from '../gen/common_pb.js'
 import { currentTrace } from '../tracing.js'
 import { Backoff, pause } from './backoff.js'
-import { fromResponse, fromWire, PawlError, type WireError } from './error.js'
+import { fromDownload, fromResponse, fromWire, PawlError, type WireError } from './error.js'
 import { frame, FrameReader } from './frames.js'
 import { type Headers, Http1Link, Http2Link, type Receiver, type Sender } from './link.js'
 import { type Node, Nodes } from './nodes.js'
@@ -92,15 +92,47 @@ export class Connection {
   ): Promise<MessageShape<O>> {
     const { body, reads, repeatable, limit } = prepare(method, init)
     const trace = traced.has(method.input.name) ? currentTrace() : undefined
+    const send = (node: Node) => this.exchange(node, method, body, limit, signal, trace)
+    return (await this.retry(send, { reads, repeatable, signal })).message
+  }
+
+  /** Returns the JSON body of a GET request. It retries like call, and its timeout restarts whenever data arrives. */
+  download(path: string, { signal }: CallOptions = {}): Promise<Buffer> {
+    const send = async (node: Node) => {
+      signal?.throwIfAborted()
+      const chunks: Buffer[] = []
+      const { sender, done, timeOut } = this.request(node, path, 'application/json', (chunk) => {
+        chunks.push(chunk)
+        timer.refresh()
+      })
+      const timer = setTimeout(() => timeOut('timed out'), longTryMillis)
+      const abort = () => sender.abort(new PawlError('canceled', 'the call was aborted', false))
+      signal?.addEventListener('abort', abort)
+      try {
+        sender.end()
+        if (String((await done)['content-type']).startsWith('application/json')) return Buffer.concat(chunks)
+        throw new PawlError('unimplemented', `${node.host} does not serve ${path}; upgrade the servers`)
+      } finally {
+        clearTimeout(timer)
+        signal?.removeEventListener('abort', abort)
+      }
+    }
+    return this.retry(send, { reads: true, repeatable: true, signal })
+  }
+
+  private async retry<T>(
+    send: (node: Node) => Promise<T>,
+    { reads, repeatable, signal }: CallOptions & { reads: boolean; repeatable: boolean },
+  ): Promise<T> {
     const backoff = new Backoff(5, 1000)
     const began = performance.now()
     for (let unknown = false, renewed = false; ;) {
       const authorization = this.credentials.authorization()
       try {
         const node = await this.pick(signal)
-        const response = await this.exchange(node, method, body, limit, signal, trace)
+        const response = await send(node)
         this.nodes.responded(node)
-        return response.message
+        return response
       } catch (error) {
         signal?.throwIfAborted()
         if (!(error instanceof PawlError)) throw error
@@ -276,10 +308,10 @@ export class Connection {
     }
   }
 
-  /** Starts an HTTP request. done resolves with the response headers after the last data. */
+  /** Starts an RPC, or a GET request for a path. done resolves with the response headers after the last data. */
   private request(
     node: Node,
-    method: DescMethod,
+    target: DescMethod | string,
     contentType: string,
     data: (chunk: Buffer) => void,
     extra?: Record<string, string>,
@@ -294,6 +326,7 @@ export class Connection {
       node.link = node.http1 ? new Http1Link(node, tls) : new Http2Link(node, tls(), this.settings.keepaliveMillis)
     }
     const link = node.link
+    const toError = typeof target === 'string' ? fromDownload : fromResponse
     let status = 0
     let sender!: Sender
     const done = new Promise<Headers>((resolve, reject) => {
@@ -316,10 +349,13 @@ export class Connection {
         end: (error) => {
           this.senders.delete(sender)
           if (!error && status === 200) resolve(received)
-          else reject(this.note(node, error ?? fromResponse(node.host, status, Buffer.concat(page))))
+          else reject(this.note(node, error ?? toError(node.host, status, Buffer.concat(page))))
         },
       }
-      sender = link.request(`/${method.parent.typeName}/${method.name}`, headers, receiver)
+      sender =
+        typeof target === 'string'
+          ? link.request(target, headers, receiver, 'GET')
+          : link.request(`/${target.parent.typeName}/${target.name}`, headers, receiver)
       this.senders.add(sender)
     })
     const timeOut = (problem: string) => {

@@ -90,6 +90,22 @@ export function fromResponse(host: string, status: number, body: Buffer): PawlEr
   }
 }
 
+const downloadCodes: Record<number, string> = {
+  400: 'malformed',
+  401: 'unauthenticated',
+  403: 'permission_denied',
+  404: 'not_found',
+  500: 'internal',
+}
+
+/** Like fromResponse, but for a path that is not an RPC. A node describes its error in plain text. */
+export function fromDownload(host: string, status: number, body: Buffer): PawlError {
+  const code = downloadCodes[status]
+  const text = body.toString().trim()
+  const isErrorPage = /^([<{]|404 page not found|$)/.test(text)
+  return code && !isErrorPage ? new PawlError(code, text) : fromResponse(host, status, body)
+}
+
 const tlsAdvice: [RegExp, string][] = [
   [/ALTNAME/, "the server's certificate is not valid for this address; connect by a name in the certificate"],
   [/CERT_HAS_EXPIRED|CERT_NOT_YET_VALID/, "the server's certificate has expired or is not valid yet; check the clocks"],

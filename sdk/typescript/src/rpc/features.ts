@@ -6,7 +6,15 @@ import { PawlError } from './error.js'
 /** A new cluster enables its features once the leader knows the versions of all nodes, which can take this long. */
 export const enableMillis = 3000
 
-type Feature = 'step_defaults' | 'triggers' | 'request_context' | 'skipped_time' | 'interaction'
+export type Feature =
+  | 'step_defaults'
+  | 'triggers'
+  | 'request_context'
+  | 'skipped_time'
+  | 'interaction'
+  | 'inline_steps'
+  | 'rerun_result'
+  | 'tools'
 
 /** Throws unless all nodes support a feature. An older node would silently ignore the feature's request fields. */
 export async function requireFeature(connection: Connection, feature: Feature, options?: CallOptions): Promise<void> {

@@ -37,7 +37,7 @@ export interface Sender {
 /** The connection to one node. It keeps the process alive only while a request is open. */
 export interface Link {
   readonly usable: boolean
-  request(path: string, headers: Record<string, string>, receiver: Receiver): Sender
+  request(path: string, headers: Record<string, string>, receiver: Receiver, method?: 'GET' | 'POST'): Sender
   /** Keeps new requests off a connection that may be dead. Open requests continue. */
   drain(): void
   close(): void
@@ -81,8 +81,8 @@ export class Http2Link implements Link {
     return !this.draining && !this.session.closed && !this.session.destroyed
   }
 
-  request(path: string, headers: Record<string, string>, receiver: Receiver): Sender {
-    const stream = this.session.request({ ':method': 'POST', ':path': path, ...headers })
+  request(path: string, headers: Record<string, string>, receiver: Receiver, method = 'POST'): Sender {
+    const stream = this.session.request({ ':method': method, ':path': path, ...headers })
     const finish = (error?: PawlError) => {
       if (!this.senders.delete(sender)) return
       if (this.senders.size === 0) this.session.unref()
@@ -198,9 +198,9 @@ export class Http1Link implements Link {
     this.agent = new this.client.Agent({ keepAlive: true })
   }
 
-  request(path: string, headers: Record<string, string>, receiver: Receiver): Sender {
+  request(path: string, headers: Record<string, string>, receiver: Receiver, method = 'POST'): Sender {
     const { scheme, host } = this.node
-    const options = { method: 'POST', headers, agent: this.agent, ...(scheme === 'https' && this.tls()) }
+    const options = { method, headers, agent: this.agent, ...(scheme === 'https' && this.tls()) }
     const request = this.client.request(`${scheme}://${host}${path}`, options)
     let open = true
     let body: Readable | undefined

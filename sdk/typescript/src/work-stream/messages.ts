@@ -2,6 +2,7 @@
 import type {
   CallNote_Kind,
   ContinueFunction_Compensations,
+  InlineCaller,
   NewCall as WireCall,
   RecordedCall,
 } from '../gen/function_pb.js'
@@ -44,11 +45,21 @@ export interface FunctionRegistration {
   /** The entity type, if the function is a method. */
   entity?: string | undefined
   requests?: RequestRegistration[]
+  tool?: ToolRegistration | undefined
+}
+
+/** An MCP tool. Each schema is JSON text, or empty. */
+export interface ToolRegistration {
+  enabled: true
+  description: string
+  inputSchema: string
+  outputSchema: string
 }
 
 export interface RequestRegistration {
   name: string
   starts: boolean
+  tool?: ToolRegistration | undefined
   location: string
 }
 
@@ -118,7 +129,7 @@ export const handBack: Verdict = { case: 'progress', value: { callbackSeconds: 0
 
 export type Command =
   | { type: 'advance'; handle: number; advance: Advance }
-  | { type: 'read'; handle: number; from: number; aboveEntry: number }
+  | { type: 'read'; handle: number; from: number; aboveEntry: number; functionLease?: bigint | undefined }
   /** Ends the renewals of a lease. */
   | { type: 'release'; handle: number; verdict: Verdict | undefined }
   /** Checks at once whether a lease still exists. The response is a renewed or a lost event. */
@@ -142,6 +153,8 @@ export interface Page {
   entries: number
   calls: RecordedCall[]
   next: number
+  /** Set on the first page that an inline step reads. */
+  caller?: InlineCaller | undefined
 }
 
 /** An event for the run of one function. */
@@ -149,7 +162,7 @@ export type RunEvent = { handle: number } & (
   | { type: 'advanced'; entries: number; released: boolean; receipts: Receipt[] }
   | { type: 'page'; page: Page }
   | { type: 'push'; page: Page }
-  | { type: 'rejected'; stale: boolean; message: string }
+  | { type: 'rejected'; stale: boolean; code: string; message: string }
   | { type: 'lost' }
 )
 

@@ -7,6 +7,8 @@ import { type FunctionRegistration, protocol, type Registration, type StepRegist
 
 /** The cluster's limit for one request. */
 const maxSteps = 256
+/** Deletes the tool that earlier code has declared. */
+const noTool = { enabled: false }
 
 /** Registers everything, and returns the state of each step and trigger. Repeating it is safe. */
 export async function sendRegistration(
@@ -18,6 +20,9 @@ export async function sendRegistration(
   if (functions.some(({ triggers }) => triggers?.length)) await requireFeature(connection, 'triggers', options)
   if (functions.some(({ entity, requests }) => entity || requests?.length)) {
     await requireFeature(connection, 'interaction', options)
+  }
+  if (functions.some(({ tool, requests }) => tool || requests?.some((request) => request.tool))) {
+    await requireFeature(connection, 'tools', options)
   }
   const states: Declaration[] = []
   // Steps come first, because a trigger can start its function immediately.
@@ -40,8 +45,9 @@ async function registerSteps(connection: Connection, steps: StepRegistration[], 
 }
 
 async function registerFunction(connection: Connection, target: FunctionRegistration, options: CallOptions) {
-  const { name, version, triggers, entity, requests, location } = target
-  const request = { name, version, protocol, entity, requests, triggers: triggers && { triggers: [...triggers] } }
+  const { name, version, triggers, entity, tool = noTool, location } = target
+  const requests = target.requests?.map((request) => ({ ...request, tool: request.tool ?? noTool }))
+  const request = { name, version, protocol, entity, requests, tool, triggers: triggers && { triggers: [...triggers] } }
   try {
     const response = await connection.call(FunctionService.method.register, request, options)
     if (response.protocol >= protocol) return response.triggers

@@ -158,7 +158,8 @@ export class WorkStream {
     if (command.type === 'advance') {
       this.advance(lease, command.advance)
     } else if (command.type === 'read') {
-      this.report(lease, { case: 'read', value: { from: command.from, aboveEntry: command.aboveEntry, protocol } }, 0)
+      const { from, aboveEntry, functionLease } = command
+      this.report(lease, { case: 'read', value: { from, aboveEntry, functionLease, protocol } }, 0)
     } else if (command.type === 'renew') {
       lease.awaitedRenewal = this.renew(lease).call
     } else if (command.verdict) {
@@ -261,12 +262,12 @@ export class WorkStream {
     } else if (!request) {
       this.concluded(report, error, stale)
     } else if (error) {
-      this.events.push({ type: 'rejected', handle, stale, message: fromDetail(error).message })
+      this.events.push({ type: 'rejected', handle, stale, code: error.code, message: fromDetail(error).message })
     } else if (advance) {
       this.advanced(report, advance)
     } else {
-      const { entries = 0, calls = [], next = 0 } = journal ?? {}
-      this.events.push({ type: 'page', handle, page: { entries, calls, next } })
+      const { entries = 0, calls = [], next = 0, caller } = journal ?? {}
+      this.events.push({ type: 'page', handle, page: { entries, calls, next, caller } })
     }
   }
 

@@ -7,7 +7,7 @@ import {
   type Verdict,
 } from '../work-stream/messages.js'
 import { type Logger, warner } from '../log.js'
-import { scope } from '../replay/branch.js'
+import { type Closure, scope } from '../replay/branch.js'
 import type { Connection } from '../rpc/connection.js'
 import type { Catalog, Spec } from '../spec.js'
 import { FunctionRun, type Stall } from './function-run.js'
@@ -24,6 +24,8 @@ export interface TestHooks {
   eagerReplay?: boolean
   /** With eagerReplay, stall if a replay makes other calls than the previous run. */
   checkReplay?: boolean
+  /** Find the closure of each inline step by a separate replay, which exposes closures that change variables. */
+  replayClosures?: boolean
   /** How long a waiting function stays loaded. */
   keepMillis?: number
   /** Bodies that replace those of the declared steps, by name. */
@@ -109,6 +111,7 @@ export class Dispatcher {
       const { handle } = event
       const run = this.runs.get(handle)
       if (run) run.handle(event)
+      else if (event.type === 'page' || event.type === 'rejected') this.steps.get(handle)?.search?.receive?.(event)
       else if (event.type === 'advanced') this.returnLeases(event.receipts)
       else if (event.type === 'lost' && this.backlog.delete(handle))
         this.send({ type: 'release', handle, verdict: undefined })
@@ -173,10 +176,15 @@ export class Dispatcher {
   }
 
   /** Runs a step that was leased to a function, in one of that function's slots. */
-  startLocal(task: Task, caller: FunctionRun): StepRun {
-    const step = new StepRun(this, task, this.catalog.queues.get(task.type) as Spec, caller)
+  startLocal(task: Task, caller: FunctionRun, closure?: Closure): StepRun {
+    const step = new StepRun(this, task, this.catalog.queues.get(task.type) as Spec, caller, closure)
     this.startStep(step)
     return step
+  }
+
+  /** Returns the newest run of an execution's function, if this worker has one. */
+  loadedFunction(executionId: string): FunctionRun | undefined {
+    return [...this.runs.values()].findLast(({ task }) => task.executionId === executionId)
   }
 
   stepEnded(step: StepRun, verdict: Verdict): void {

@@ -6,7 +6,7 @@ import type { CallRecord } from '../replay/journal.js'
 import { difference } from '../replay/machine.js'
 import { entityRef } from '../replay/records.js'
 import { PawlError } from '../rpc/error.js'
-import { requireFeature } from '../rpc/features.js'
+import { type Feature, requireFeature } from '../rpc/features.js'
 import type { Spec } from '../spec.js'
 import type { Dispatcher } from './dispatcher.js'
 import type { StepRun } from './step-run.js'
@@ -83,6 +83,11 @@ export class FunctionRun {
     readonly task: Task,
     private readonly target: Spec,
   ) {}
+
+  /** The loaded code, unless it has stalled. */
+  get activation(): Activation | undefined {
+    return this.code?.fault === undefined ? this.code : undefined
+  }
 
   start(): void {
     const { replay, entityState } = this.task
@@ -254,15 +259,20 @@ export class FunctionRun {
   private send(code: Activation, suspend: boolean): void {
     const { journal, outbox } = code
     const { done, dispatcher } = this
-    if (outbox.needsInteraction && !dispatcher.connection.features.includes('interaction')) {
-      return void this.requireInteraction()
-    }
+    const feature = outbox.missingFeature(dispatcher.connection.features)
+    if (feature) return void this.awaitFeature(feature)
     // A result that has arrived since the last run is not known to the code.
     const advance = outbox.take(code.horizon, done && { handle: done.step.task.handle, output: done.output })
-    const servable = ({ kind, name, ref, interrupted, domain }: Advance['calls'][number]) =>
+    for (const { inline, name, domain } of advance.calls) {
+      if (!inline || domain || dispatcher.catalog.queues.has(name)) continue
+      const advice = 'declare it before the worker starts, and include it in the serve option'
+      dispatcher.warn(`${this.target.name} calls the inline step ${name}, which this worker does not serve; ${advice}`)
+    }
+    const servable = ({ kind, name, ref, interrupted, domain, inline }: Advance['calls'][number]) =>
       kind === CallKind.STEP &&
       !interrupted &&
       !domain &&
+      !(inline && dispatcher.options.hooks.replayClosures) &&
       dispatcher.catalog.queues.get(name)?.kind === 'step' &&
       journal.open.has(ref)
     const locals = outbox.ending || this.evicted ? [] : advance.calls.filter(servable)
@@ -284,10 +294,10 @@ export class FunctionRun {
   }
 
   /** Delays the next report until the cluster is known to support it. An older node would ignore its new fields. */
-  private async requireInteraction(): Promise<void> {
+  private async awaitFeature(feature: Feature): Promise<void> {
     this.running = true
     try {
-      await requireFeature(this.dispatcher.connection, 'interaction')
+      await requireFeature(this.dispatcher.connection, feature)
       this.running = false
       this.wake()
     } catch (error) {
@@ -322,7 +332,7 @@ export class FunctionRun {
         context,
       }
       this.slots--
-      this.steps.set(ref, this.dispatcher.startLocal(task, this))
+      this.steps.set(ref, this.dispatcher.startLocal(task, this, record?.slot?.options.closure))
     }
     if (!released) {
       for (const ref of drops) this.steps.get(ref)?.drop()

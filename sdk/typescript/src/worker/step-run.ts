@@ -13,14 +13,15 @@ import {
 } from '../errors.js'
 import { handBack, type Task, type Verdict } from '../work-stream/messages.js'
 import type { Logger } from '../log.js'
-import { decode, encode } from '../payload.js'
-import { scope } from '../replay/branch.js'
+import { decode, encode, PayloadTooLarge } from '../payload.js'
+import { type Closure, scope } from '../replay/branch.js'
 import { PawlError } from '../rpc/error.js'
 import type { Spec } from '../spec.js'
 import { StepScope } from '../step-scope.js'
 import { withTrace } from '../tracing.js'
 import { CallbackUrls } from './callback-urls.js'
 import { CheckpointSender } from './checkpoints.js'
+import { ClosureSearch, MissingClosure } from './closure-search.js'
 import type { Dispatcher } from './dispatcher.js'
 import { Emitter } from './emitter.js'
 import type { FunctionRun } from './function-run.js'
@@ -74,6 +75,8 @@ export class StepRun extends StepScope {
   lastCheckpoint: string
   /** The lease has ended, so there is nothing to report. */
   lost = false
+  /** Set for a queued attempt of an inline step. */
+  search: ClosureSearch | undefined
   private interrupted = false
   private dropped = false
   private cancellation: AbortController | undefined
@@ -92,6 +95,7 @@ export class StepRun extends StepScope {
     private readonly target: Spec,
     /** Set for a local step. */
     readonly caller?: FunctionRun,
+    private closure?: Closure,
   ) {
     super()
     this.lastCheckpoint = task.checkpoint ?? ''
@@ -195,6 +199,10 @@ export class StepRun extends StepScope {
       let input = decode(task.input, target.input)
       if (input instanceof Promise) input = await input
       stage = ''
+      if (target.inline && !this.closure) {
+        this.closure = await (this.search = new ClosureSearch(dispatcher, this)).find()
+        this.attempt.signal.throwIfAborted()
+      }
       const result = await this.runBody(input)
       this.urls?.checkResult(result)
       stage = 'output'
@@ -202,9 +210,7 @@ export class StepRun extends StepScope {
       if (target.output.schema) await decode(output, target.output)
       verdict = { case: 'complete', value: { output } }
     } catch (error) {
-      verdict = this.failed(stage ? new Terminal(`${stage}: ${messageOf(error)}`, { type: 'Error' }) : error)
-      // In a function, the cluster stalls the execution instead, so that a deployment can fix the step.
-      if ((stage || findCause(error, CodeMismatch)) && verdict.case === 'fail') verdict.value.codeMismatch = true
+      verdict = error instanceof MissingClosure ? this.missedClosure(error) : this.failedAt(stage, error)
     }
     this.ended = true
     this.closed ??= stepEnded
@@ -214,9 +220,29 @@ export class StepRun extends StepScope {
 
   private runBody(input: unknown): unknown {
     const { hooks, middleware } = this.dispatcher.options
-    const body = hooks.mocks?.get(this.target.name) ?? this.target.body
+    const { closure, target } = this
+    const body = hooks.mocks?.get(target.name) ?? (closure ? () => closure() : target.body)
     const run = () => (hooks.runStep ? hooks.runStep(this, () => body?.(input)) : body?.(input))
     return middleware.length > 0 ? runMiddleware(middleware, this.attempt, run) : run()
+  }
+
+  private missedClosure({ message, terminal }: MissingClosure): Verdict {
+    const { executionId, ref, type } = this.task
+    const reason = `cannot run the inline step ${terminal ? type : ref}: ${message}`
+    this.dispatcher.warn(`execution ${executionId}: ${reason}`)
+    if (!terminal) this.dispatcher.options.hooks.stalled?.(executionId, reason)
+    return { case: 'fail', value: { reason, terminal, codeMismatch: true, output: describeError(reason) } }
+  }
+
+  /** stage is "input" or "output" if that payload does not fit, and empty if the body has thrown. */
+  private failedAt(stage: string, error: unknown): Verdict {
+    if (stage && this.target.inline && error instanceof PayloadTooLarge) {
+      return this.failed(new Terminal(`result of ${this.target.name}: ${error.message}`, { type: 'TooLarge' }))
+    }
+    const verdict = this.failed(stage ? new Terminal(`${stage}: ${messageOf(error)}`, { type: 'Error' }) : error)
+    // In a function, the cluster stalls the execution instead, so that a deployment can fix the step.
+    if ((stage || findCause(error, CodeMismatch)) && verdict.case === 'fail') verdict.value.codeMismatch = true
+    return verdict
   }
 
   private failed(error: unknown): Verdict {

@@ -173,6 +173,10 @@ func (s scope) interact(op string, o operands) (any, error) {
 		return caught(s.eval(o[0]))
 	case "call", "method", "request", "send":
 		return s.callWithOptions(op, o)
+	case "record":
+		return nil, s.record(o.text(0), o.text(1))
+	case "replay":
+		return replay(s.ctx, o.text(0), convert[replayOptions](o[1])), nil
 	case "find":
 		return idOf(pawl.RemoteFunction[any, any](o.text(0)).Find(s.ctx, client(), o.text(1)))
 	case "entity_items":

@@ -67,6 +67,7 @@ func (s sample) summary() any { return []any{s.At.UTC().Year(), s.Pair[0] + s.Pa
 
 var (
 	steps       = map[string]*pawl.Step[stepInput, any]{}
+	inlineSteps = map[string]*pawl.InlineStep[any]{}
 	sampleSteps = map[string]*pawl.Step[stepInput, sample]{}
 )
 
@@ -149,6 +150,10 @@ func declare() {
 		}
 		if s.Compensation != "" {
 			opts = append(opts, pawl.CompensatedBy(steps[s.Compensation]))
+		}
+		if s.Kind == "inline" {
+			inlineSteps[s.Name] = pawl.NewInlineStep[any](s.Name, opts...)
+			continue
 		}
 		steps[s.Name] = pawl.NewStep(s.Name, func(ctx context.Context, in stepInput) (any, error) {
 			if s.Kind == "echo" {

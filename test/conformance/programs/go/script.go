@@ -89,6 +89,8 @@ func (s scope) eval(script any) (any, error) {
 		return nil, PaymentFailed{o.text(0), CardDeclined{o.text(1)}}
 	case "terminal":
 		return nil, pawl.Terminal(&pawl.Failure{Type: o.text(0), Message: o.text(1), Data: o[2]})
+	case "limit":
+		return nil, pawl.Terminal(&pawl.Failure{Type: "LimitExceeded", Message: o.text(0)})
 	case "retry_after":
 		return nil, pawl.RetryAfter(&pawl.Failure{Type: "RetryAfter", Message: o.text(1)}, o.duration(0))
 	case "panic":
@@ -155,6 +157,8 @@ func (s scope) use(op string, o operands, value any) (any, error) {
 // call runs an operation that makes a record.
 func (s scope) call(c *pawl.Context, op string, o operands) (any, error) {
 	switch op {
+	case "inline":
+		return s.inline(c, o)
 	case "task":
 		return pawl.TaskType[any, map[string]any]{Name: o.text(0)}.Call(c, o[1])
 	case "workflow":
@@ -193,6 +197,21 @@ func (s scope) call(c *pawl.Context, op string, o operands) (any, error) {
 		return nil, nil
 	}
 	return s.control(c, op, o)
+}
+
+func (s scope) inline(c *pawl.Context, o operands) (any, error) {
+	input, err := s.eval(o[1])
+	if err != nil {
+		return nil, err
+	}
+	captured, err := s.eval(o[2])
+	if err != nil {
+		return nil, err
+	}
+	if input != nil {
+		input = stepInput{s.test, input}
+	}
+	return inlineSteps[o.text(0)].Call(c, input, func(ctx context.Context) (any, error) { return drive(ctx, o.text(0), stepInput{s.test, captured}) })
 }
 
 // control runs an operation that makes no record itself.

@@ -44,6 +44,13 @@ class PaymentFailed(Exception):
     pass
 
 
+class LimitExceeded(Exception):
+    pass
+
+
+pawl.terminal_errors(LimitExceeded)
+
+
 @dataclass
 class Sample:
     at: datetime
@@ -90,7 +97,7 @@ class Scope:
     async def eval(self, script: Any) -> Any:
         if not isinstance(script, list):
             return script
-        interaction = self.send, self.receive, self.entity_state
+        interaction = self.send, self.receive, self.entity_state, self.inline_or_recording
         for group in (self.anywhere, self.in_step, self.call, self.control, self.parallel, *interaction):
             if (value := await group(script)) is not NotImplemented:
                 return value
@@ -308,6 +315,22 @@ class Scope:
                 return pawl.ref(ENTITIES[name], key).state().items
         return NotImplemented
 
+    async def inline_or_recording(self, script: list[Any]) -> Any:
+        match script:
+            case ["inline", name, stored, captured]:
+                arg, value = await self.eval(stored), await self.eval(captured)
+                input = None if arg is None else {"test": self.test, "arg": arg}
+                return await settled(STEPS[name](lambda: drive(name, self.test, value), input=input))
+            case ["limit", message]:
+                raise LimitExceeded(message)
+            case ["record", id, path]:
+                with pawl.Client() as client:
+                    client.execution(id).record(path)
+                return None
+            case ["replay", path, options]:
+                return replay(path, options)
+        return NotImplemented
+
     async def attempt(self, script: Any) -> Any:
         try:
             return await self.eval(script)
@@ -327,6 +350,18 @@ async def call_with(target: Any, options: dict[str, Any], undo: Any, *args: Any)
         case "detach":
             return target.start(*args).id if IS_CLIENT else await settled(target.detach(*args))
     return target.run(*args) if IS_CLIENT else await settled(target(*args))
+
+
+def replay(path: str, options: dict[str, Any]) -> dict[str, Any]:
+    try:
+        outcome, same = pawl.replay(path, **options), True
+    except ValueError as error:
+        return {"error": str(error)}
+    try:
+        outcome.assert_same()
+    except AssertionError:
+        same = False
+    return {"same": same, "result": outcome.result, "new": [call.name for call in outcome.new_calls]}
 
 
 def drive(name: str, test: str, arg: Any) -> Any:
@@ -360,8 +395,11 @@ def declare_step(
     def sample(test: str, arg: Any) -> Sample:
         return TypeAdapter(Sample).validate_python(drive(name, test, arg))
 
-    declare = pawl.step(name=name, was=was, compensation=STEPS.get(compensation), progress_timeout=progress, **options)
-    STEPS[name] = declare({"echo": echo, "driven": driven, "sample": sample}[kind])
+    options.update(was=was, compensation=STEPS.get(compensation), progress_timeout=progress)
+    if kind == "inline":
+        STEPS[name] = pawl.inline_step(name, **options)
+    else:
+        STEPS[name] = pawl.step(name=name, **options)({"echo": echo, "driven": driven, "sample": sample}[kind])
 
 
 def declare_function(

@@ -8,6 +8,9 @@ const config = JSON.parse(process.env.CONFORMANCE)
 
 class CardDeclined extends Error {}
 class PaymentFailed extends Error {}
+class LimitExceeded extends Error {}
+
+pawl.terminalErrors(LimitExceeded)
 
 const warehouse = pawl.resource('warehouse')
 
@@ -190,6 +193,25 @@ const operations = {
   entity_key: () => pawl.entityKey(),
   delete_entity: () => pawl.deleteEntity(),
   entity_items: async (s, type, key) => (await entities.get(type)(key).state()).items,
+
+  async inline(s, name, input, captured) {
+    const { test } = s
+    const [stored, arg] = await operations.list(s, input, captured)
+    return stepNamed(name)(() => drive(name, { test, arg }), stored === null ? undefined : { test, arg: stored })
+  },
+  limit: (s, message) => Promise.reject(new LimitExceeded(message)),
+  record: async (s, id, file) => void (await new pawl.Client().execution(id).record({ file })),
+  replay: (s, file, options) => pawl.replay(file, options).then(describeReplay, (error) => ({ error: error.message })),
+}
+
+function describeReplay(outcome) {
+  const value = { new: outcome.newCalls.map(({ name }) => name), result: outcome.result ?? null }
+  try {
+    outcome.assertSame()
+    return { ...value, same: true }
+  } catch {
+    return { ...value, same: false }
+  }
 }
 
 /** Calls a function, a method or a request, from a client or from a function. */
@@ -270,7 +292,7 @@ for (const { name, kind, was, strict, compensation, retries, timeout, progress }
   const output = kind === 'sample' ? sample : undefined
   const defaults = { retries, timeout: timeout && `${timeout}s`, progressTimeout: progress && `${progress}s` }
   const options = { ...defaults, was, output, strict, compensation: steps.get(compensation)?.step }
-  steps.set(name, { kind, step: pawl.step(name, options, body) })
+  steps.set(name, { kind, step: kind === 'inline' ? pawl.inlineStep(name, options) : pawl.step(name, options, body) })
 }
 
 if (config.run !== null)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -12,7 +13,7 @@ import (
 type node struct {
 	Op, ID, Kind, Step, Undo string
 	Form, N                  int
-	UUID                     bool
+	UUID, Inline             bool
 	Body                     []*node
 }
 
@@ -84,7 +85,7 @@ func (s scope) pay(n *node) (value, error) {
 	if n.Undo == "before" {
 		pawl.Compensate(s.c, refund, t)
 	}
-	v, err := steps[n.Step].Call(s.c, t)
+	v, err := s.callStep(n, t)
 	if err != nil {
 		return v, err
 	}
@@ -95,6 +96,13 @@ func (s scope) pay(n *node) (value, error) {
 		*s.refunds = append(*s.refunds, t)
 	}
 	return v, nil
+}
+
+func (s scope) callStep(n *node, t transfer) (value, error) {
+	if !n.Inline {
+		return steps[n.Step].Call(s.c, t)
+	}
+	return inlineSteps[n.Step].Call(s.c, t, func(ctx context.Context) (value, error) { return callBank(ctx, n.Step, t, "") })
 }
 
 // branches returns the iterations of a loop, or the blocks of another statement.

@@ -41,17 +41,23 @@ type output struct {
 
 var (
 	refund = bankStep("refund")
+	unbook = bankStep("unbook")
 	steps  = map[string]*pawl.Step[transfer, value]{
 		"pay":  bankStep("pay"),
 		"wire": bankStep("wire", pawl.Strict()),
-		"book": bankStep("book", pawl.CompensatedBy(bankStep("unbook"))),
+		"book": bankStep("book", pawl.CompensatedBy(unbook)),
+	}
+	inlineSteps = map[string]*pawl.InlineStep[value]{
+		"pay":  pawl.NewInlineStep[value]("pay_inline"),
+		"wire": pawl.NewInlineStep[value]("wire_inline", pawl.Strict()),
+		"book": pawl.NewInlineStep[value]("book_inline", pawl.CompensatedBy(unbook)),
 	}
 )
 
 func main() {
 	declare("plain")
 	declare("timed")
-	declare("dropped", pawl.Dropped("pay", "wire", "book"))
+	declare("dropped", pawl.Dropped("pay", "wire", "book", "pay_inline", "wire_inline", "book_inline"))
 	pawl.NewMethod(wallet, "spend", spend)
 	opts := []pawl.WorkerOption{pawl.WithConcurrency(1000), pawl.WithLeaseTime(6 * time.Second), pawl.WithKeepTime(100 * time.Millisecond)}
 	if os.Getenv("LEDGER_EAGER") == "true" {

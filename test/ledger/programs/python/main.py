@@ -63,6 +63,10 @@ STEPS = {
     "wire": bank_step("wire", strict=True),
     "book": bank_step("book", compensation=bank_step("unbook")),
 }
+STEPS |= {
+    f"{name}_inline": pawl.inline_step(f"{name}_inline", Json, strict=step.strict, compensation=step.compensation)
+    for name, step in STEPS.items()
+}
 
 
 def run_blocking(branch: Branch) -> Any:
@@ -214,7 +218,11 @@ class Scope:
         transfer = {"order": self.order, "item": node["id"] + self.suffix, "amount": node["n"], "nonce": nonce}
         if undo == "before":
             pawl.compensate(REFUND, **transfer)
-        value: Json = await resolve(STEPS[node["step"]](**transfer))
+        if node.get("inline"):
+            call = STEPS[f"{node['step']}_inline"](lambda: call_bank(node["step"], **transfer), input=transfer)
+        else:
+            call = STEPS[node["step"]](**transfer)
+        value: Json = await resolve(call)
         if undo == "after":
             pawl.compensate(REFUND, **transfer, **value)
         if undo:

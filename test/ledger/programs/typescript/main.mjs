@@ -7,29 +7,32 @@ import * as pawl from '../../../../sdk/typescript/dist/esm/index.js'
 
 /**
  * @typedef {{ op: string, id: string, form: number, body?: Statement[], kind?: string, n?: number, step?: string,
- *   undo?: string, uuid?: boolean }} Statement
+ *   undo?: string, uuid?: boolean, inline?: boolean }} Statement
  * @typedef {{ receipt?: number, branch?: number, abandoned?: boolean, parts?: Value[] }} Value
  * @typedef {{ order: string, suffix: string, refunds: object[], ask?: object }} Scope
  * @typedef {() => Promise<Value>} Branch
  */
 
+/** @type {(step: string, transfer: object) => Promise<Value>} */
+async function callBank(step, { handle, ...transfer }) {
+  const url = handle && (await pawl.callbackUrl(handle))
+  const { executionId: execution, ref, idempotencyKey: key, compensatedKey } = pawl.attempt()
+  const { tenant = '' } = pawl.context()
+  const checkpoint = pawl.lastCheckpoint() ?? ''
+  const response = await new Promise((resolve, reject) => {
+    request(`http://${process.env.LEDGER_BANK}`, { method: 'POST' }, resolve)
+      .on('error', reject)
+      .end(JSON.stringify({ ...transfer, step, key, compensatedKey, execution, ref, tenant, checkpoint, url }))
+  })
+  const { receipt, error } = await json(response)
+  if (error === 'temporary') pawl.checkpoint(key)
+  if (error) throw error === 'terminal' ? new pawl.Terminal('declined') : new Error('unavailable')
+  return { receipt }
+}
+
 /** @type {(step: string, options?: object) => (transfer: object) => Promise<Value>} */
 function bankStep(step, options = {}) {
-  return pawl.step(step, options, async ({ handle, ...transfer }) => {
-    const url = handle && (await pawl.callbackUrl(handle))
-    const { executionId: execution, ref, idempotencyKey: key, compensatedKey } = pawl.attempt()
-    const { tenant = '' } = pawl.context()
-    const checkpoint = pawl.lastCheckpoint() ?? ''
-    const response = await new Promise((resolve, reject) => {
-      request(`http://${process.env.LEDGER_BANK}`, { method: 'POST' }, resolve)
-        .on('error', reject)
-        .end(JSON.stringify({ ...transfer, step, key, compensatedKey, execution, ref, tenant, checkpoint, url }))
-    })
-    const { receipt, error } = await json(response)
-    if (error === 'temporary') pawl.checkpoint(key)
-    if (error) throw error === 'terminal' ? new pawl.Terminal('declined') : new Error('unavailable')
-    return { receipt }
-  })
+  return pawl.step(step, options, (transfer) => callBank(step, transfer))
 }
 
 /** A Standard Schema for the payload of a request or a callback. */
@@ -43,10 +46,12 @@ const ticket = {
 
 const link = bankStep('link')
 const refund = bankStep('refund')
-const steps = {
-  pay: bankStep('pay'),
-  wire: bankStep('wire', { strict: true }),
-  book: bankStep('book', { compensation: bankStep('unbook') }),
+const stepOptions = { pay: {}, wire: { strict: true }, book: { compensation: bankStep('unbook') } }
+const steps = {}
+for (const [name, options] of Object.entries(stepOptions)) {
+  const inline = pawl.inlineStep(`${name}_inline`, options)
+  steps[name] = bankStep(name, options)
+  steps[inline.name] = (transfer) => inline(() => callBank(name, transfer), transfer)
 }
 
 /** @type {(scope: Scope, node: Statement) => Promise<Value>} */
@@ -122,7 +127,7 @@ async function evaluate(scope, node) {
 async function pay({ order, suffix, refunds }, node) {
   const transfer = { order, item: node.id + suffix, amount: node.n, nonce: node.uuid ? pawl.uuid() : '' }
   if (node.undo === 'before') pawl.compensate(refund, transfer)
-  const value = await steps[node.step](transfer)
+  const value = await steps[node.inline ? `${node.step}_inline` : node.step](transfer)
   if (node.undo === 'after') pawl.compensate(refund, { ...transfer, ...value })
   if (node.undo) refunds.push({ ...transfer, ...value })
   return value

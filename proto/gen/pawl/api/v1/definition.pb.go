@@ -83,7 +83,11 @@ type Definition struct {
 	Created *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=created,proto3" json:"created,omitempty"`
 	Updated *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=updated,proto3" json:"updated,omitempty"`
 	// The JSON document as registered; empty in lists.
-	Source        string `protobuf:"bytes,5,opt,name=source,proto3" json:"source,omitempty"`
+	Source string `protobuf:"bytes,5,opt,name=source,proto3" json:"source,omitempty"`
+	// The name of the MCP tool that starts this version. Only the highest version can have one.
+	ToolName string `protobuf:"bytes,6,opt,name=tool_name,json=toolName,proto3" json:"tool_name,omitempty"`
+	// The reason why the tool cannot be called, or empty.
+	ToolProblem   string `protobuf:"bytes,7,opt,name=tool_problem,json=toolProblem,proto3" json:"tool_problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -149,6 +153,20 @@ func (x *Definition) GetUpdated() *timestamppb.Timestamp {
 func (x *Definition) GetSource() string {
 	if x != nil {
 		return x.Source
+	}
+	return ""
+}
+
+func (x *Definition) GetToolName() string {
+	if x != nil {
+		return x.ToolName
+	}
+	return ""
+}
+
+func (x *Definition) GetToolProblem() string {
+	if x != nil {
+		return x.ToolProblem
 	}
 	return ""
 }
@@ -1969,14 +1987,16 @@ var File_pawl_api_v1_definition_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_definition_proto_rawDesc = "" +
 	"\n" +
-	"\x1cpawl/api/v1/definition.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x1bpawl/api/v1/execution.proto\x1a\x18pawl/api/v1/policy.proto\x1a\x16pawl/api/v1/task.proto\"\xbe\x01\n" +
+	"\x1cpawl/api/v1/definition.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x1bpawl/api/v1/execution.proto\x1a\x18pawl/api/v1/policy.proto\x1a\x16pawl/api/v1/task.proto\"\xfe\x01\n" +
 	"\n" +
 	"Definition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x124\n" +
 	"\acreated\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\acreated\x124\n" +
 	"\aupdated\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\aupdated\x12\x16\n" +
-	"\x06source\x18\x05 \x01(\tR\x06source\"\xbe\x01\n" +
+	"\x06source\x18\x05 \x01(\tR\x06source\x12\x1b\n" +
+	"\ttool_name\x18\x06 \x01(\tR\btoolName\x12!\n" +
+	"\ftool_problem\x18\a \x01(\tR\vtoolProblem\"\xbe\x01\n" +
 	"\bTaskType\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x124\n" +
 	"\acreated\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\acreated\x124\n" +

@@ -3263,7 +3263,10 @@ type RerunExecutionRequest struct {
 	// Recorded in the execution's interventions.
 	Reason string `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Only report the outcome; change nothing.
-	DryRun        bool `protobuf:"varint,8,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	DryRun bool `protobuf:"varint,8,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// JSON object: the function's call in task_id completes with this output, and does not run. Check
+	// FunctionService.Features first, because an older node ignores it.
+	Result        string `protobuf:"bytes,9,opt,name=result,proto3" json:"result,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3352,6 +3355,13 @@ func (x *RerunExecutionRequest) GetDryRun() bool {
 		return x.DryRun
 	}
 	return false
+}
+
+func (x *RerunExecutionRequest) GetResult() string {
+	if x != nil {
+		return x.Result
+	}
+	return ""
 }
 
 type RerunExecutionResponse struct {
@@ -6177,7 +6187,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\"N\n" +
 	"\x16RetryExecutionResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\x12\x18\n" +
-	"\awarning\x18\x02 \x01(\tR\awarning\"\x8b\x02\n" +
+	"\awarning\x18\x02 \x01(\tR\awarning\"\xa3\x02\n" +
 	"\x15RerunExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x1d\n" +
@@ -6188,7 +6198,8 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x06 \x01(\tR\trequestId\x12\x16\n" +
 	"\x06reason\x18\a \x01(\tR\x06reason\x12\x17\n" +
-	"\adry_run\x18\b \x01(\bR\x06dryRun\"N\n" +
+	"\adry_run\x18\b \x01(\bR\x06dryRun\x12\x16\n" +
+	"\x06result\x18\t \x01(\tR\x06result\"N\n" +
 	"\x16RerunExecutionResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\x12\x18\n" +
 	"\awarning\x18\x02 \x01(\tR\awarning\"\xb0\x01\n" +

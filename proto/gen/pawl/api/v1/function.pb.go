@@ -188,7 +188,7 @@ func (x Declaration_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Declaration_State.Descriptor instead.
 func (Declaration_State) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{7, 0}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{8, 0}
 }
 
 type StepDefaults_Backoff int32
@@ -240,7 +240,7 @@ func (x StepDefaults_Backoff) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StepDefaults_Backoff.Descriptor instead.
 func (StepDefaults_Backoff) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{9, 0}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{10, 0}
 }
 
 type RecordedCall_Outcome int32
@@ -303,7 +303,7 @@ func (x RecordedCall_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RecordedCall_Outcome.Descriptor instead.
 func (RecordedCall_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{19, 0}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{20, 0}
 }
 
 type CallNote_Kind int32
@@ -368,7 +368,7 @@ func (x CallNote_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CallNote_Kind.Descriptor instead.
 func (CallNote_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{22, 0}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{24, 0}
 }
 
 // Compensations says what happens to the registered compensations.
@@ -421,7 +421,7 @@ func (x ContinueFunction_Compensations) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ContinueFunction_Compensations.Descriptor instead.
 func (ContinueFunction_Compensations) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{28, 0}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{30, 0}
 }
 
 type RegisterFunctionRequest struct {
@@ -437,7 +437,9 @@ type RegisterFunctionRequest struct {
 	// The requests that the function receives; at most 100. Each gets the definition FUNCTION.NAME.
 	Requests []*RequestDeclaration `protobuf:"bytes,5,rep,name=requests,proto3" json:"requests,omitempty"`
 	// The entity type, if the function is one of its methods. The name is then TYPE.METHOD.
-	Entity        string `protobuf:"bytes,6,opt,name=entity,proto3" json:"entity,omitempty"`
+	Entity string `protobuf:"bytes,6,opt,name=entity,proto3" json:"entity,omitempty"`
+	// Whether the function is an MCP tool. If it is unset, that does not change.
+	Tool          *ToolDeclaration `protobuf:"bytes,7,opt,name=tool,proto3" json:"tool,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -514,20 +516,102 @@ func (x *RegisterFunctionRequest) GetEntity() string {
 	return ""
 }
 
+func (x *RegisterFunctionRequest) GetTool() *ToolDeclaration {
+	if x != nil {
+		return x.Tool
+	}
+	return nil
+}
+
+// ToolDeclaration is the default description of an MCP tool. An operator's edit overrides it.
+type ToolDeclaration struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// If false, the declaration of earlier code is deleted.
+	Enabled     bool   `protobuf:"varint,1,opt,name=enabled,proto3" json:"enabled,omitempty"`
+	Description string `protobuf:"bytes,2,opt,name=description,proto3" json:"description,omitempty"`
+	// The JSON Schema of a function's or a method's arguments, which must be an object, or of a request's
+	// payload. The server adds the members that address the entity or the function.
+	InputSchema string `protobuf:"bytes,3,opt,name=input_schema,json=inputSchema,proto3" json:"input_schema,omitempty"`
+	// The JSON Schema of the result before it is wrapped; empty if it is unknown.
+	OutputSchema  string `protobuf:"bytes,4,opt,name=output_schema,json=outputSchema,proto3" json:"output_schema,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ToolDeclaration) Reset() {
+	*x = ToolDeclaration{}
+	mi := &file_pawl_api_v1_function_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ToolDeclaration) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ToolDeclaration) ProtoMessage() {}
+
+func (x *ToolDeclaration) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_function_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ToolDeclaration.ProtoReflect.Descriptor instead.
+func (*ToolDeclaration) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ToolDeclaration) GetEnabled() bool {
+	if x != nil {
+		return x.Enabled
+	}
+	return false
+}
+
+func (x *ToolDeclaration) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
+func (x *ToolDeclaration) GetInputSchema() string {
+	if x != nil {
+		return x.InputSchema
+	}
+	return ""
+}
+
+func (x *ToolDeclaration) GetOutputSchema() string {
+	if x != nil {
+		return x.OutputSchema
+	}
+	return ""
+}
+
 // RequestDeclaration declares a request that callers can send to a running function.
 type RequestDeclaration struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 1 to 64 letters, digits, underscores and hyphens.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The request may start the function if no execution with its key is open.
-	Starts        bool `protobuf:"varint,2,opt,name=starts,proto3" json:"starts,omitempty"`
+	Starts bool `protobuf:"varint,2,opt,name=starts,proto3" json:"starts,omitempty"`
+	// As in RegisterFunctionRequest.
+	Tool          *ToolDeclaration `protobuf:"bytes,3,opt,name=tool,proto3" json:"tool,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RequestDeclaration) Reset() {
 	*x = RequestDeclaration{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[1]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -539,7 +623,7 @@ func (x *RequestDeclaration) String() string {
 func (*RequestDeclaration) ProtoMessage() {}
 
 func (x *RequestDeclaration) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[1]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -552,7 +636,7 @@ func (x *RequestDeclaration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestDeclaration.ProtoReflect.Descriptor instead.
 func (*RequestDeclaration) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{1}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *RequestDeclaration) GetName() string {
@@ -567,6 +651,13 @@ func (x *RequestDeclaration) GetStarts() bool {
 		return x.Starts
 	}
 	return false
+}
+
+func (x *RequestDeclaration) GetTool() *ToolDeclaration {
+	if x != nil {
+		return x.Tool
+	}
+	return nil
 }
 
 type RegisterFunctionResponse struct {
@@ -584,7 +675,7 @@ type RegisterFunctionResponse struct {
 
 func (x *RegisterFunctionResponse) Reset() {
 	*x = RegisterFunctionResponse{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -596,7 +687,7 @@ func (x *RegisterFunctionResponse) String() string {
 func (*RegisterFunctionResponse) ProtoMessage() {}
 
 func (x *RegisterFunctionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -609,7 +700,7 @@ func (x *RegisterFunctionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterFunctionResponse.ProtoReflect.Descriptor instead.
 func (*RegisterFunctionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{2}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RegisterFunctionResponse) GetExisting() bool {
@@ -650,7 +741,7 @@ type TriggerList struct {
 
 func (x *TriggerList) Reset() {
 	*x = TriggerList{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -662,7 +753,7 @@ func (x *TriggerList) String() string {
 func (*TriggerList) ProtoMessage() {}
 
 func (x *TriggerList) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -675,7 +766,7 @@ func (x *TriggerList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TriggerList.ProtoReflect.Descriptor instead.
 func (*TriggerList) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{3}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *TriggerList) GetTriggers() []*Trigger {
@@ -701,7 +792,7 @@ type Trigger struct {
 
 func (x *Trigger) Reset() {
 	*x = Trigger{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -713,7 +804,7 @@ func (x *Trigger) String() string {
 func (*Trigger) ProtoMessage() {}
 
 func (x *Trigger) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -726,7 +817,7 @@ func (x *Trigger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trigger.ProtoReflect.Descriptor instead.
 func (*Trigger) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{4}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Trigger) GetName() string {
@@ -798,7 +889,7 @@ type CronTrigger struct {
 
 func (x *CronTrigger) Reset() {
 	*x = CronTrigger{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -810,7 +901,7 @@ func (x *CronTrigger) String() string {
 func (*CronTrigger) ProtoMessage() {}
 
 func (x *CronTrigger) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -823,7 +914,7 @@ func (x *CronTrigger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CronTrigger.ProtoReflect.Descriptor instead.
 func (*CronTrigger) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{5}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *CronTrigger) GetExpression() string {
@@ -883,7 +974,7 @@ type EventTrigger struct {
 
 func (x *EventTrigger) Reset() {
 	*x = EventTrigger{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -895,7 +986,7 @@ func (x *EventTrigger) String() string {
 func (*EventTrigger) ProtoMessage() {}
 
 func (x *EventTrigger) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -908,7 +999,7 @@ func (x *EventTrigger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventTrigger.ProtoReflect.Descriptor instead.
 func (*EventTrigger) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{6}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *EventTrigger) GetEvent() string {
@@ -946,7 +1037,7 @@ type Declaration struct {
 
 func (x *Declaration) Reset() {
 	*x = Declaration{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -958,7 +1049,7 @@ func (x *Declaration) String() string {
 func (*Declaration) ProtoMessage() {}
 
 func (x *Declaration) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -971,7 +1062,7 @@ func (x *Declaration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Declaration.ProtoReflect.Descriptor instead.
 func (*Declaration) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{7}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Declaration) GetName() string {
@@ -1005,7 +1096,7 @@ type RegisterStepsRequest struct {
 
 func (x *RegisterStepsRequest) Reset() {
 	*x = RegisterStepsRequest{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1017,7 +1108,7 @@ func (x *RegisterStepsRequest) String() string {
 func (*RegisterStepsRequest) ProtoMessage() {}
 
 func (x *RegisterStepsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1030,7 +1121,7 @@ func (x *RegisterStepsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterStepsRequest.ProtoReflect.Descriptor instead.
 func (*RegisterStepsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{8}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RegisterStepsRequest) GetSteps() []*StepDefaults {
@@ -1061,7 +1152,7 @@ type StepDefaults struct {
 
 func (x *StepDefaults) Reset() {
 	*x = StepDefaults{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1073,7 +1164,7 @@ func (x *StepDefaults) String() string {
 func (*StepDefaults) ProtoMessage() {}
 
 func (x *StepDefaults) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1086,7 +1177,7 @@ func (x *StepDefaults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepDefaults.ProtoReflect.Descriptor instead.
 func (*StepDefaults) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{9}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *StepDefaults) GetName() string {
@@ -1156,7 +1247,7 @@ type RegisterStepsResponse struct {
 
 func (x *RegisterStepsResponse) Reset() {
 	*x = RegisterStepsResponse{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1168,7 +1259,7 @@ func (x *RegisterStepsResponse) String() string {
 func (*RegisterStepsResponse) ProtoMessage() {}
 
 func (x *RegisterStepsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1181,7 +1272,7 @@ func (x *RegisterStepsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterStepsResponse.ProtoReflect.Descriptor instead.
 func (*RegisterStepsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{10}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RegisterStepsResponse) GetDeclarations() []*Declaration {
@@ -1209,7 +1300,7 @@ type ListTriggersRequest struct {
 
 func (x *ListTriggersRequest) Reset() {
 	*x = ListTriggersRequest{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1221,7 +1312,7 @@ func (x *ListTriggersRequest) String() string {
 func (*ListTriggersRequest) ProtoMessage() {}
 
 func (x *ListTriggersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1234,7 +1325,7 @@ func (x *ListTriggersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTriggersRequest.ProtoReflect.Descriptor instead.
 func (*ListTriggersRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{11}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListTriggersRequest) GetName() string {
@@ -1261,7 +1352,7 @@ type ListTriggersResponse struct {
 
 func (x *ListTriggersResponse) Reset() {
 	*x = ListTriggersResponse{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1273,7 +1364,7 @@ func (x *ListTriggersResponse) String() string {
 func (*ListTriggersResponse) ProtoMessage() {}
 
 func (x *ListTriggersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1286,7 +1377,7 @@ func (x *ListTriggersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTriggersResponse.ProtoReflect.Descriptor instead.
 func (*ListTriggersResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{12}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListTriggersResponse) GetTriggers() []*DeclaredTrigger {
@@ -1320,7 +1411,7 @@ type DeclaredTrigger struct {
 
 func (x *DeclaredTrigger) Reset() {
 	*x = DeclaredTrigger{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1332,7 +1423,7 @@ func (x *DeclaredTrigger) String() string {
 func (*DeclaredTrigger) ProtoMessage() {}
 
 func (x *DeclaredTrigger) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1345,7 +1436,7 @@ func (x *DeclaredTrigger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclaredTrigger.ProtoReflect.Descriptor instead.
 func (*DeclaredTrigger) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{13}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DeclaredTrigger) GetName() string {
@@ -1391,7 +1482,7 @@ type ListFeaturesRequest struct {
 
 func (x *ListFeaturesRequest) Reset() {
 	*x = ListFeaturesRequest{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1403,7 +1494,7 @@ func (x *ListFeaturesRequest) String() string {
 func (*ListFeaturesRequest) ProtoMessage() {}
 
 func (x *ListFeaturesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1416,13 +1507,13 @@ func (x *ListFeaturesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFeaturesRequest.ProtoReflect.Descriptor instead.
 func (*ListFeaturesRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{14}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{15}
 }
 
 type ListFeaturesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Any of checkpoints, interaction, request_context, skipped_time, step_defaults, task_logs and
-	// triggers.
+	// Any of checkpoints, inline_steps, interaction, request_context, rerun_result, skipped_time,
+	// step_defaults, task_logs, tools and triggers.
 	Features      []string `protobuf:"bytes,1,rep,name=features,proto3" json:"features,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1430,7 +1521,7 @@ type ListFeaturesResponse struct {
 
 func (x *ListFeaturesResponse) Reset() {
 	*x = ListFeaturesResponse{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1442,7 +1533,7 @@ func (x *ListFeaturesResponse) String() string {
 func (*ListFeaturesResponse) ProtoMessage() {}
 
 func (x *ListFeaturesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1455,7 +1546,7 @@ func (x *ListFeaturesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFeaturesResponse.ProtoReflect.Descriptor instead.
 func (*ListFeaturesResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{15}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListFeaturesResponse) GetFeatures() []string {
@@ -1477,7 +1568,7 @@ type ListCallsRequest struct {
 
 func (x *ListCallsRequest) Reset() {
 	*x = ListCallsRequest{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1489,7 +1580,7 @@ func (x *ListCallsRequest) String() string {
 func (*ListCallsRequest) ProtoMessage() {}
 
 func (x *ListCallsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1502,7 +1593,7 @@ func (x *ListCallsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCallsRequest.ProtoReflect.Descriptor instead.
 func (*ListCallsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{16}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListCallsRequest) GetExecutionId() string {
@@ -1536,7 +1627,7 @@ type ListCallsResponse struct {
 
 func (x *ListCallsResponse) Reset() {
 	*x = ListCallsResponse{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[17]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1548,7 +1639,7 @@ func (x *ListCallsResponse) String() string {
 func (*ListCallsResponse) ProtoMessage() {}
 
 func (x *ListCallsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[17]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1561,7 +1652,7 @@ func (x *ListCallsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCallsResponse.ProtoReflect.Descriptor instead.
 func (*ListCallsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{17}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListCallsResponse) GetJournal() *Journal {
@@ -1622,14 +1713,16 @@ type NewCall struct {
 	// COMPENSATION: the name is a definition, which runs as a child.
 	Child bool `protobuf:"varint,19,opt,name=child,proto3" json:"child,omitempty"`
 	// CALLBACK: the worker validates the body, so the POST waits for ACCEPTED or REJECTED_SIGNAL.
-	Validated     bool `protobuf:"varint,20,opt,name=validated,proto3" json:"validated,omitempty"`
+	Validated bool `protobuf:"varint,20,opt,name=validated,proto3" json:"validated,omitempty"`
+	// STEP: the body is a closure in the function's code. The step's lease may read the function's calls.
+	Inline        bool `protobuf:"varint,21,opt,name=inline,proto3" json:"inline,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NewCall) Reset() {
 	*x = NewCall{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[18]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1641,7 +1734,7 @@ func (x *NewCall) String() string {
 func (*NewCall) ProtoMessage() {}
 
 func (x *NewCall) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[18]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1654,7 +1747,7 @@ func (x *NewCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewCall.ProtoReflect.Descriptor instead.
 func (*NewCall) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{18}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *NewCall) GetRef() string {
@@ -1797,6 +1890,13 @@ func (x *NewCall) GetValidated() bool {
 	return false
 }
 
+func (x *NewCall) GetInline() bool {
+	if x != nil {
+		return x.Inline
+	}
+	return false
+}
+
 // RecordedCall is the current state of a call, without its arguments.
 type RecordedCall struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1824,14 +1924,16 @@ type RecordedCall struct {
 	Request string `protobuf:"bytes,14,opt,name=request,proto3" json:"request,omitempty"`
 	// REQUEST, CALLBACK: no worker has accepted the result yet. The worker must validate it, and send
 	// the note ACCEPTED or REJECTED_SIGNAL.
-	Unvalidated   bool `protobuf:"varint,15,opt,name=unvalidated,proto3" json:"unvalidated,omitempty"`
+	Unvalidated bool `protobuf:"varint,15,opt,name=unvalidated,proto3" json:"unvalidated,omitempty"`
+	// As in NewCall.
+	Inline        bool `protobuf:"varint,16,opt,name=inline,proto3" json:"inline,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RecordedCall) Reset() {
 	*x = RecordedCall{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[19]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1843,7 +1945,7 @@ func (x *RecordedCall) String() string {
 func (*RecordedCall) ProtoMessage() {}
 
 func (x *RecordedCall) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[19]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1856,7 +1958,7 @@ func (x *RecordedCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordedCall.ProtoReflect.Descriptor instead.
 func (*RecordedCall) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{19}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RecordedCall) GetId() uint32 {
@@ -1964,6 +2066,13 @@ func (x *RecordedCall) GetUnvalidated() bool {
 	return false
 }
 
+func (x *RecordedCall) GetInline() bool {
+	if x != nil {
+		return x.Inline
+	}
+	return false
+}
+
 // Journal holds recorded calls of one execution.
 type Journal struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1973,14 +2082,16 @@ type Journal struct {
 	Entries uint32          `protobuf:"varint,2,opt,name=entries,proto3" json:"entries,omitempty"`
 	Calls   []*RecordedCall `protobuf:"bytes,3,rep,name=calls,proto3" json:"calls,omitempty"`
 	// The value of from that reads the next page; 0 on the last page.
-	Next          uint32 `protobuf:"varint,4,opt,name=next,proto3" json:"next,omitempty"`
+	Next uint32 `protobuf:"varint,4,opt,name=next,proto3" json:"next,omitempty"`
+	// Set on the first page that the lease of an inline step reads.
+	Caller        *InlineCaller `protobuf:"bytes,5,opt,name=caller,proto3" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Journal) Reset() {
 	*x = Journal{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[20]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1992,7 +2103,7 @@ func (x *Journal) String() string {
 func (*Journal) ProtoMessage() {}
 
 func (x *Journal) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[20]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2005,7 +2116,7 @@ func (x *Journal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Journal.ProtoReflect.Descriptor instead.
 func (*Journal) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{20}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Journal) GetTaskId() string {
@@ -2034,6 +2145,93 @@ func (x *Journal) GetNext() uint32 {
 		return x.Next
 	}
 	return 0
+}
+
+func (x *Journal) GetCaller() *InlineCaller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
+// InlineCaller describes the function that has called an inline step.
+type InlineCaller struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Name    string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Version int32                  `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	// As in the LeasedTask of the function.
+	Input     string `protobuf:"bytes,3,opt,name=input,proto3" json:"input,omitempty"`
+	ValueSeed []byte `protobuf:"bytes,4,opt,name=value_seed,json=valueSeed,proto3" json:"value_seed,omitempty"`
+	// ReadReport.function_lease is still valid, so the worker may use the closure of its loaded function.
+	// The page then has no input and no calls.
+	Loaded        bool `protobuf:"varint,5,opt,name=loaded,proto3" json:"loaded,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InlineCaller) Reset() {
+	*x = InlineCaller{}
+	mi := &file_pawl_api_v1_function_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InlineCaller) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InlineCaller) ProtoMessage() {}
+
+func (x *InlineCaller) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_function_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InlineCaller.ProtoReflect.Descriptor instead.
+func (*InlineCaller) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *InlineCaller) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *InlineCaller) GetVersion() int32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *InlineCaller) GetInput() string {
+	if x != nil {
+		return x.Input
+	}
+	return ""
+}
+
+func (x *InlineCaller) GetValueSeed() []byte {
+	if x != nil {
+		return x.ValueSeed
+	}
+	return nil
+}
+
+func (x *InlineCaller) GetLoaded() bool {
+	if x != nil {
+		return x.Loaded
+	}
+	return false
 }
 
 // AdvanceReport records a function's progress in one commit. The server applies its fields in order,
@@ -2074,7 +2272,7 @@ type AdvanceReport struct {
 
 func (x *AdvanceReport) Reset() {
 	*x = AdvanceReport{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[21]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2086,7 +2284,7 @@ func (x *AdvanceReport) String() string {
 func (*AdvanceReport) ProtoMessage() {}
 
 func (x *AdvanceReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[21]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2099,7 +2297,7 @@ func (x *AdvanceReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceReport.ProtoReflect.Descriptor instead.
 func (*AdvanceReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{21}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AdvanceReport) GetKnown() uint32 {
@@ -2263,7 +2461,7 @@ type CallNote struct {
 
 func (x *CallNote) Reset() {
 	*x = CallNote{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[22]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2275,7 +2473,7 @@ func (x *CallNote) String() string {
 func (*CallNote) ProtoMessage() {}
 
 func (x *CallNote) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[22]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2288,7 +2486,7 @@ func (x *CallNote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallNote.ProtoReflect.Descriptor instead.
 func (*CallNote) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{22}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CallNote) GetRef() string {
@@ -2324,7 +2522,7 @@ type StepResult struct {
 
 func (x *StepResult) Reset() {
 	*x = StepResult{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[23]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2336,7 +2534,7 @@ func (x *StepResult) String() string {
 func (*StepResult) ProtoMessage() {}
 
 func (x *StepResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[23]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2349,7 +2547,7 @@ func (x *StepResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepResult.ProtoReflect.Descriptor instead.
 func (*StepResult) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{23}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *StepResult) GetTaskId() string {
@@ -2381,7 +2579,7 @@ type SuspendFunction struct {
 
 func (x *SuspendFunction) Reset() {
 	*x = SuspendFunction{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[24]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2393,7 +2591,7 @@ func (x *SuspendFunction) String() string {
 func (*SuspendFunction) ProtoMessage() {}
 
 func (x *SuspendFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[24]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2406,7 +2604,7 @@ func (x *SuspendFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspendFunction.ProtoReflect.Descriptor instead.
 func (*SuspendFunction) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{24}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{26}
 }
 
 type ReturnFunction struct {
@@ -2423,7 +2621,7 @@ type ReturnFunction struct {
 
 func (x *ReturnFunction) Reset() {
 	*x = ReturnFunction{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[25]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2435,7 +2633,7 @@ func (x *ReturnFunction) String() string {
 func (*ReturnFunction) ProtoMessage() {}
 
 func (x *ReturnFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[25]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2448,7 +2646,7 @@ func (x *ReturnFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnFunction.ProtoReflect.Descriptor instead.
 func (*ReturnFunction) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{25}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ReturnFunction) GetOutput() string {
@@ -2489,7 +2687,7 @@ type FailFunction struct {
 
 func (x *FailFunction) Reset() {
 	*x = FailFunction{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[26]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2501,7 +2699,7 @@ func (x *FailFunction) String() string {
 func (*FailFunction) ProtoMessage() {}
 
 func (x *FailFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[26]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2514,7 +2712,7 @@ func (x *FailFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailFunction.ProtoReflect.Descriptor instead.
 func (*FailFunction) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{26}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *FailFunction) GetReason() string {
@@ -2553,7 +2751,7 @@ type CancelFunction struct {
 
 func (x *CancelFunction) Reset() {
 	*x = CancelFunction{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[27]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2565,7 +2763,7 @@ func (x *CancelFunction) String() string {
 func (*CancelFunction) ProtoMessage() {}
 
 func (x *CancelFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[27]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2578,7 +2776,7 @@ func (x *CancelFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelFunction.ProtoReflect.Descriptor instead.
 func (*CancelFunction) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{27}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{29}
 }
 
 type ContinueFunction struct {
@@ -2592,7 +2790,7 @@ type ContinueFunction struct {
 
 func (x *ContinueFunction) Reset() {
 	*x = ContinueFunction{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[28]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2604,7 +2802,7 @@ func (x *ContinueFunction) String() string {
 func (*ContinueFunction) ProtoMessage() {}
 
 func (x *ContinueFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[28]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2617,7 +2815,7 @@ func (x *ContinueFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContinueFunction.ProtoReflect.Descriptor instead.
 func (*ContinueFunction) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{28}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ContinueFunction) GetInput() string {
@@ -2650,7 +2848,7 @@ type AdvanceResult struct {
 
 func (x *AdvanceResult) Reset() {
 	*x = AdvanceResult{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[29]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2662,7 +2860,7 @@ func (x *AdvanceResult) String() string {
 func (*AdvanceResult) ProtoMessage() {}
 
 func (x *AdvanceResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[29]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2675,7 +2873,7 @@ func (x *AdvanceResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceResult.ProtoReflect.Descriptor instead.
 func (*AdvanceResult) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{29}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AdvanceResult) GetEntries() uint32 {
@@ -2718,7 +2916,7 @@ type CallReceipt struct {
 
 func (x *CallReceipt) Reset() {
 	*x = CallReceipt{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[30]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2730,7 +2928,7 @@ func (x *CallReceipt) String() string {
 func (*CallReceipt) ProtoMessage() {}
 
 func (x *CallReceipt) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[30]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2743,7 +2941,7 @@ func (x *CallReceipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallReceipt.ProtoReflect.Descriptor instead.
 func (*CallReceipt) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{30}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CallReceipt) GetId() uint32 {
@@ -2797,14 +2995,16 @@ type ReadReport struct {
 	// If not 0, return only the calls with a higher entry.
 	AboveEntry uint32 `protobuf:"varint,2,opt,name=above_entry,json=aboveEntry,proto3" json:"above_entry,omitempty"`
 	// As in AdvanceReport.
-	Protocol      uint32 `protobuf:"varint,3,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	Protocol uint32 `protobuf:"varint,3,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	// For an inline step: the lease with which this worker has the function loaded, or 0.
+	FunctionLease uint64 `protobuf:"varint,4,opt,name=function_lease,json=functionLease,proto3" json:"function_lease,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReadReport) Reset() {
 	*x = ReadReport{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[31]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2816,7 +3016,7 @@ func (x *ReadReport) String() string {
 func (*ReadReport) ProtoMessage() {}
 
 func (x *ReadReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[31]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2829,7 +3029,7 @@ func (x *ReadReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadReport.ProtoReflect.Descriptor instead.
 func (*ReadReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{31}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReadReport) GetFrom() uint32 {
@@ -2853,21 +3053,35 @@ func (x *ReadReport) GetProtocol() uint32 {
 	return 0
 }
 
+func (x *ReadReport) GetFunctionLease() uint64 {
+	if x != nil {
+		return x.FunctionLease
+	}
+	return 0
+}
+
 var File_pawl_api_v1_function_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\n" +
-	"\x1apawl/api/v1/function.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"\xee\x01\n" +
+	"\x1apawl/api/v1/function.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"\xa0\x02\n" +
 	"\x17RegisterFunctionRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x12\x1a\n" +
 	"\bprotocol\x18\x03 \x01(\rR\bprotocol\x124\n" +
 	"\btriggers\x18\x04 \x01(\v2\x18.pawl.api.v1.TriggerListR\btriggers\x12;\n" +
 	"\brequests\x18\x05 \x03(\v2\x1f.pawl.api.v1.RequestDeclarationR\brequests\x12\x16\n" +
-	"\x06entity\x18\x06 \x01(\tR\x06entity\"@\n" +
+	"\x06entity\x18\x06 \x01(\tR\x06entity\x120\n" +
+	"\x04tool\x18\a \x01(\v2\x1c.pawl.api.v1.ToolDeclarationR\x04tool\"\x95\x01\n" +
+	"\x0fToolDeclaration\x12\x18\n" +
+	"\aenabled\x18\x01 \x01(\bR\aenabled\x12 \n" +
+	"\vdescription\x18\x02 \x01(\tR\vdescription\x12!\n" +
+	"\finput_schema\x18\x03 \x01(\tR\vinputSchema\x12#\n" +
+	"\routput_schema\x18\x04 \x01(\tR\foutputSchema\"r\n" +
 	"\x12RequestDeclaration\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
-	"\x06starts\x18\x02 \x01(\bR\x06starts\"\xa4\x01\n" +
+	"\x06starts\x18\x02 \x01(\bR\x06starts\x120\n" +
+	"\x04tool\x18\x03 \x01(\v2\x1c.pawl.api.v1.ToolDeclarationR\x04tool\"\xa4\x01\n" +
 	"\x18RegisterFunctionResponse\x12\x1a\n" +
 	"\bexisting\x18\x01 \x01(\bR\bexisting\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\tR\bposition\x12\x1a\n" +
@@ -2957,7 +3171,7 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x04read\x18\x03 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"_\n" +
 	"\x11ListCallsResponse\x12.\n" +
 	"\ajournal\x18\x01 \x01(\v2\x14.pawl.api.v1.JournalR\ajournal\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\tR\bposition\"\xb9\x04\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\"\xd1\x04\n" +
 	"\aNewCall\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.pawl.api.v1.CallKindR\x04kind\x12\x12\n" +
@@ -2979,7 +3193,8 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\arequest\x18\x11 \x01(\tR\arequest\x12\x18\n" +
 	"\arejects\x18\x12 \x01(\bR\arejects\x12\x14\n" +
 	"\x05child\x18\x13 \x01(\bR\x05child\x12\x1c\n" +
-	"\tvalidated\x18\x14 \x01(\bR\tvalidated\"\xb2\x04\n" +
+	"\tvalidated\x18\x14 \x01(\bR\tvalidated\x12\x16\n" +
+	"\x06inline\x18\x15 \x01(\bR\x06inline\"\xca\x04\n" +
 	"\fRecordedCall\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x10\n" +
 	"\x03ref\x18\x02 \x01(\tR\x03ref\x12)\n" +
@@ -2996,7 +3211,8 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x11changed_arguments\x18\f \x01(\bR\x10changedArguments\x12\x18\n" +
 	"\acleanup\x18\r \x01(\bR\acleanup\x12\x18\n" +
 	"\arequest\x18\x0e \x01(\tR\arequest\x12 \n" +
-	"\vunvalidated\x18\x0f \x01(\bR\vunvalidated\"X\n" +
+	"\vunvalidated\x18\x0f \x01(\bR\vunvalidated\x12\x16\n" +
+	"\x06inline\x18\x10 \x01(\bR\x06inline\"X\n" +
 	"\aOutcome\x12\b\n" +
 	"\x04OPEN\x10\x00\x12\r\n" +
 	"\tCOMPLETED\x10\x01\x12\n" +
@@ -3004,12 +3220,20 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x06FAILED\x10\x02\x12\r\n" +
 	"\tTIMED_OUT\x10\x03\x12\f\n" +
 	"\bCANCELED\x10\x04\x12\v\n" +
-	"\aDROPPED\x10\x05\"\x81\x01\n" +
+	"\aDROPPED\x10\x05\"\xb4\x01\n" +
 	"\aJournal\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x18\n" +
 	"\aentries\x18\x02 \x01(\rR\aentries\x12/\n" +
 	"\x05calls\x18\x03 \x03(\v2\x19.pawl.api.v1.RecordedCallR\x05calls\x12\x12\n" +
-	"\x04next\x18\x04 \x01(\rR\x04next\"\xb9\x04\n" +
+	"\x04next\x18\x04 \x01(\rR\x04next\x121\n" +
+	"\x06caller\x18\x05 \x01(\v2\x19.pawl.api.v1.InlineCallerR\x06caller\"\x89\x01\n" +
+	"\fInlineCaller\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x05R\aversion\x12\x14\n" +
+	"\x05input\x18\x03 \x01(\tR\x05input\x12\x1d\n" +
+	"\n" +
+	"value_seed\x18\x04 \x01(\fR\tvalueSeed\x12\x16\n" +
+	"\x06loaded\x18\x05 \x01(\bR\x06loaded\"\xb9\x04\n" +
 	"\rAdvanceReport\x12\x14\n" +
 	"\x05known\x18\x01 \x01(\rR\x05known\x12+\n" +
 	"\x04done\x18\x02 \x01(\v2\x17.pawl.api.v1.StepResultR\x04done\x12*\n" +
@@ -3073,13 +3297,14 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x05lease\x18\x03 \x01(\x04R\x05lease\x12'\n" +
 	"\x0fresponse_millis\x18\x04 \x01(\x03R\x0eresponseMillis\x12'\n" +
 	"\x0fidempotency_key\x18\x05 \x01(\tR\x0eidempotencyKey\x12 \n" +
-	"\vtraceparent\x18\x06 \x01(\tR\vtraceparent\"]\n" +
+	"\vtraceparent\x18\x06 \x01(\tR\vtraceparent\"\x84\x01\n" +
 	"\n" +
 	"ReadReport\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\rR\x04from\x12\x1f\n" +
 	"\vabove_entry\x18\x02 \x01(\rR\n" +
 	"aboveEntry\x12\x1a\n" +
-	"\bprotocol\x18\x03 \x01(\rR\bprotocol*\xdc\x02\n" +
+	"\bprotocol\x18\x03 \x01(\rR\bprotocol\x12%\n" +
+	"\x0efunction_lease\x18\x04 \x01(\x04R\rfunctionLease*\xdc\x02\n" +
 	"\bCallKind\x12\x19\n" +
 	"\x15CALL_KIND_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eCALL_KIND_STEP\x10\x01\x12\x12\n" +
@@ -3117,7 +3342,7 @@ func file_pawl_api_v1_function_proto_rawDescGZIP() []byte {
 }
 
 var file_pawl_api_v1_function_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_pawl_api_v1_function_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_pawl_api_v1_function_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_pawl_api_v1_function_proto_goTypes = []any{
 	(CallKind)(0),                       // 0: pawl.api.v1.CallKind
 	(Declaration_State)(0),              // 1: pawl.api.v1.Declaration.State
@@ -3126,87 +3351,92 @@ var file_pawl_api_v1_function_proto_goTypes = []any{
 	(CallNote_Kind)(0),                  // 4: pawl.api.v1.CallNote.Kind
 	(ContinueFunction_Compensations)(0), // 5: pawl.api.v1.ContinueFunction.Compensations
 	(*RegisterFunctionRequest)(nil),     // 6: pawl.api.v1.RegisterFunctionRequest
-	(*RequestDeclaration)(nil),          // 7: pawl.api.v1.RequestDeclaration
-	(*RegisterFunctionResponse)(nil),    // 8: pawl.api.v1.RegisterFunctionResponse
-	(*TriggerList)(nil),                 // 9: pawl.api.v1.TriggerList
-	(*Trigger)(nil),                     // 10: pawl.api.v1.Trigger
-	(*CronTrigger)(nil),                 // 11: pawl.api.v1.CronTrigger
-	(*EventTrigger)(nil),                // 12: pawl.api.v1.EventTrigger
-	(*Declaration)(nil),                 // 13: pawl.api.v1.Declaration
-	(*RegisterStepsRequest)(nil),        // 14: pawl.api.v1.RegisterStepsRequest
-	(*StepDefaults)(nil),                // 15: pawl.api.v1.StepDefaults
-	(*RegisterStepsResponse)(nil),       // 16: pawl.api.v1.RegisterStepsResponse
-	(*ListTriggersRequest)(nil),         // 17: pawl.api.v1.ListTriggersRequest
-	(*ListTriggersResponse)(nil),        // 18: pawl.api.v1.ListTriggersResponse
-	(*DeclaredTrigger)(nil),             // 19: pawl.api.v1.DeclaredTrigger
-	(*ListFeaturesRequest)(nil),         // 20: pawl.api.v1.ListFeaturesRequest
-	(*ListFeaturesResponse)(nil),        // 21: pawl.api.v1.ListFeaturesResponse
-	(*ListCallsRequest)(nil),            // 22: pawl.api.v1.ListCallsRequest
-	(*ListCallsResponse)(nil),           // 23: pawl.api.v1.ListCallsResponse
-	(*NewCall)(nil),                     // 24: pawl.api.v1.NewCall
-	(*RecordedCall)(nil),                // 25: pawl.api.v1.RecordedCall
-	(*Journal)(nil),                     // 26: pawl.api.v1.Journal
-	(*AdvanceReport)(nil),               // 27: pawl.api.v1.AdvanceReport
-	(*CallNote)(nil),                    // 28: pawl.api.v1.CallNote
-	(*StepResult)(nil),                  // 29: pawl.api.v1.StepResult
-	(*SuspendFunction)(nil),             // 30: pawl.api.v1.SuspendFunction
-	(*ReturnFunction)(nil),              // 31: pawl.api.v1.ReturnFunction
-	(*FailFunction)(nil),                // 32: pawl.api.v1.FailFunction
-	(*CancelFunction)(nil),              // 33: pawl.api.v1.CancelFunction
-	(*ContinueFunction)(nil),            // 34: pawl.api.v1.ContinueFunction
-	(*AdvanceResult)(nil),               // 35: pawl.api.v1.AdvanceResult
-	(*CallReceipt)(nil),                 // 36: pawl.api.v1.CallReceipt
-	(*ReadReport)(nil),                  // 37: pawl.api.v1.ReadReport
-	(*Read)(nil),                        // 38: pawl.api.v1.Read
-	(*timestamppb.Timestamp)(nil),       // 39: google.protobuf.Timestamp
+	(*ToolDeclaration)(nil),             // 7: pawl.api.v1.ToolDeclaration
+	(*RequestDeclaration)(nil),          // 8: pawl.api.v1.RequestDeclaration
+	(*RegisterFunctionResponse)(nil),    // 9: pawl.api.v1.RegisterFunctionResponse
+	(*TriggerList)(nil),                 // 10: pawl.api.v1.TriggerList
+	(*Trigger)(nil),                     // 11: pawl.api.v1.Trigger
+	(*CronTrigger)(nil),                 // 12: pawl.api.v1.CronTrigger
+	(*EventTrigger)(nil),                // 13: pawl.api.v1.EventTrigger
+	(*Declaration)(nil),                 // 14: pawl.api.v1.Declaration
+	(*RegisterStepsRequest)(nil),        // 15: pawl.api.v1.RegisterStepsRequest
+	(*StepDefaults)(nil),                // 16: pawl.api.v1.StepDefaults
+	(*RegisterStepsResponse)(nil),       // 17: pawl.api.v1.RegisterStepsResponse
+	(*ListTriggersRequest)(nil),         // 18: pawl.api.v1.ListTriggersRequest
+	(*ListTriggersResponse)(nil),        // 19: pawl.api.v1.ListTriggersResponse
+	(*DeclaredTrigger)(nil),             // 20: pawl.api.v1.DeclaredTrigger
+	(*ListFeaturesRequest)(nil),         // 21: pawl.api.v1.ListFeaturesRequest
+	(*ListFeaturesResponse)(nil),        // 22: pawl.api.v1.ListFeaturesResponse
+	(*ListCallsRequest)(nil),            // 23: pawl.api.v1.ListCallsRequest
+	(*ListCallsResponse)(nil),           // 24: pawl.api.v1.ListCallsResponse
+	(*NewCall)(nil),                     // 25: pawl.api.v1.NewCall
+	(*RecordedCall)(nil),                // 26: pawl.api.v1.RecordedCall
+	(*Journal)(nil),                     // 27: pawl.api.v1.Journal
+	(*InlineCaller)(nil),                // 28: pawl.api.v1.InlineCaller
+	(*AdvanceReport)(nil),               // 29: pawl.api.v1.AdvanceReport
+	(*CallNote)(nil),                    // 30: pawl.api.v1.CallNote
+	(*StepResult)(nil),                  // 31: pawl.api.v1.StepResult
+	(*SuspendFunction)(nil),             // 32: pawl.api.v1.SuspendFunction
+	(*ReturnFunction)(nil),              // 33: pawl.api.v1.ReturnFunction
+	(*FailFunction)(nil),                // 34: pawl.api.v1.FailFunction
+	(*CancelFunction)(nil),              // 35: pawl.api.v1.CancelFunction
+	(*ContinueFunction)(nil),            // 36: pawl.api.v1.ContinueFunction
+	(*AdvanceResult)(nil),               // 37: pawl.api.v1.AdvanceResult
+	(*CallReceipt)(nil),                 // 38: pawl.api.v1.CallReceipt
+	(*ReadReport)(nil),                  // 39: pawl.api.v1.ReadReport
+	(*Read)(nil),                        // 40: pawl.api.v1.Read
+	(*timestamppb.Timestamp)(nil),       // 41: google.protobuf.Timestamp
 }
 var file_pawl_api_v1_function_proto_depIdxs = []int32{
-	9,  // 0: pawl.api.v1.RegisterFunctionRequest.triggers:type_name -> pawl.api.v1.TriggerList
-	7,  // 1: pawl.api.v1.RegisterFunctionRequest.requests:type_name -> pawl.api.v1.RequestDeclaration
-	13, // 2: pawl.api.v1.RegisterFunctionResponse.triggers:type_name -> pawl.api.v1.Declaration
-	10, // 3: pawl.api.v1.TriggerList.triggers:type_name -> pawl.api.v1.Trigger
-	11, // 4: pawl.api.v1.Trigger.cron:type_name -> pawl.api.v1.CronTrigger
-	12, // 5: pawl.api.v1.Trigger.event:type_name -> pawl.api.v1.EventTrigger
-	1,  // 6: pawl.api.v1.Declaration.state:type_name -> pawl.api.v1.Declaration.State
-	15, // 7: pawl.api.v1.RegisterStepsRequest.steps:type_name -> pawl.api.v1.StepDefaults
-	2,  // 8: pawl.api.v1.StepDefaults.backoff:type_name -> pawl.api.v1.StepDefaults.Backoff
-	13, // 9: pawl.api.v1.RegisterStepsResponse.declarations:type_name -> pawl.api.v1.Declaration
-	38, // 10: pawl.api.v1.ListTriggersRequest.read:type_name -> pawl.api.v1.Read
-	19, // 11: pawl.api.v1.ListTriggersResponse.triggers:type_name -> pawl.api.v1.DeclaredTrigger
-	1,  // 12: pawl.api.v1.DeclaredTrigger.state:type_name -> pawl.api.v1.Declaration.State
-	38, // 13: pawl.api.v1.ListCallsRequest.read:type_name -> pawl.api.v1.Read
-	26, // 14: pawl.api.v1.ListCallsResponse.journal:type_name -> pawl.api.v1.Journal
-	0,  // 15: pawl.api.v1.NewCall.kind:type_name -> pawl.api.v1.CallKind
-	39, // 16: pawl.api.v1.NewCall.until:type_name -> google.protobuf.Timestamp
-	0,  // 17: pawl.api.v1.RecordedCall.kind:type_name -> pawl.api.v1.CallKind
-	3,  // 18: pawl.api.v1.RecordedCall.outcome:type_name -> pawl.api.v1.RecordedCall.Outcome
-	25, // 19: pawl.api.v1.Journal.calls:type_name -> pawl.api.v1.RecordedCall
-	29, // 20: pawl.api.v1.AdvanceReport.done:type_name -> pawl.api.v1.StepResult
-	24, // 21: pawl.api.v1.AdvanceReport.calls:type_name -> pawl.api.v1.NewCall
-	30, // 22: pawl.api.v1.AdvanceReport.suspend:type_name -> pawl.api.v1.SuspendFunction
-	31, // 23: pawl.api.v1.AdvanceReport.return:type_name -> pawl.api.v1.ReturnFunction
-	32, // 24: pawl.api.v1.AdvanceReport.fail:type_name -> pawl.api.v1.FailFunction
-	33, // 25: pawl.api.v1.AdvanceReport.canceled:type_name -> pawl.api.v1.CancelFunction
-	34, // 26: pawl.api.v1.AdvanceReport.continue:type_name -> pawl.api.v1.ContinueFunction
-	28, // 27: pawl.api.v1.AdvanceReport.notes:type_name -> pawl.api.v1.CallNote
-	4,  // 28: pawl.api.v1.CallNote.kind:type_name -> pawl.api.v1.CallNote.Kind
-	5,  // 29: pawl.api.v1.ContinueFunction.compensations:type_name -> pawl.api.v1.ContinueFunction.Compensations
-	36, // 30: pawl.api.v1.AdvanceResult.calls:type_name -> pawl.api.v1.CallReceipt
-	6,  // 31: pawl.api.v1.FunctionService.Register:input_type -> pawl.api.v1.RegisterFunctionRequest
-	14, // 32: pawl.api.v1.FunctionService.RegisterSteps:input_type -> pawl.api.v1.RegisterStepsRequest
-	17, // 33: pawl.api.v1.FunctionService.Triggers:input_type -> pawl.api.v1.ListTriggersRequest
-	20, // 34: pawl.api.v1.FunctionService.Features:input_type -> pawl.api.v1.ListFeaturesRequest
-	22, // 35: pawl.api.v1.FunctionService.Calls:input_type -> pawl.api.v1.ListCallsRequest
-	8,  // 36: pawl.api.v1.FunctionService.Register:output_type -> pawl.api.v1.RegisterFunctionResponse
-	16, // 37: pawl.api.v1.FunctionService.RegisterSteps:output_type -> pawl.api.v1.RegisterStepsResponse
-	18, // 38: pawl.api.v1.FunctionService.Triggers:output_type -> pawl.api.v1.ListTriggersResponse
-	21, // 39: pawl.api.v1.FunctionService.Features:output_type -> pawl.api.v1.ListFeaturesResponse
-	23, // 40: pawl.api.v1.FunctionService.Calls:output_type -> pawl.api.v1.ListCallsResponse
-	36, // [36:41] is the sub-list for method output_type
-	31, // [31:36] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	10, // 0: pawl.api.v1.RegisterFunctionRequest.triggers:type_name -> pawl.api.v1.TriggerList
+	8,  // 1: pawl.api.v1.RegisterFunctionRequest.requests:type_name -> pawl.api.v1.RequestDeclaration
+	7,  // 2: pawl.api.v1.RegisterFunctionRequest.tool:type_name -> pawl.api.v1.ToolDeclaration
+	7,  // 3: pawl.api.v1.RequestDeclaration.tool:type_name -> pawl.api.v1.ToolDeclaration
+	14, // 4: pawl.api.v1.RegisterFunctionResponse.triggers:type_name -> pawl.api.v1.Declaration
+	11, // 5: pawl.api.v1.TriggerList.triggers:type_name -> pawl.api.v1.Trigger
+	12, // 6: pawl.api.v1.Trigger.cron:type_name -> pawl.api.v1.CronTrigger
+	13, // 7: pawl.api.v1.Trigger.event:type_name -> pawl.api.v1.EventTrigger
+	1,  // 8: pawl.api.v1.Declaration.state:type_name -> pawl.api.v1.Declaration.State
+	16, // 9: pawl.api.v1.RegisterStepsRequest.steps:type_name -> pawl.api.v1.StepDefaults
+	2,  // 10: pawl.api.v1.StepDefaults.backoff:type_name -> pawl.api.v1.StepDefaults.Backoff
+	14, // 11: pawl.api.v1.RegisterStepsResponse.declarations:type_name -> pawl.api.v1.Declaration
+	40, // 12: pawl.api.v1.ListTriggersRequest.read:type_name -> pawl.api.v1.Read
+	20, // 13: pawl.api.v1.ListTriggersResponse.triggers:type_name -> pawl.api.v1.DeclaredTrigger
+	1,  // 14: pawl.api.v1.DeclaredTrigger.state:type_name -> pawl.api.v1.Declaration.State
+	40, // 15: pawl.api.v1.ListCallsRequest.read:type_name -> pawl.api.v1.Read
+	27, // 16: pawl.api.v1.ListCallsResponse.journal:type_name -> pawl.api.v1.Journal
+	0,  // 17: pawl.api.v1.NewCall.kind:type_name -> pawl.api.v1.CallKind
+	41, // 18: pawl.api.v1.NewCall.until:type_name -> google.protobuf.Timestamp
+	0,  // 19: pawl.api.v1.RecordedCall.kind:type_name -> pawl.api.v1.CallKind
+	3,  // 20: pawl.api.v1.RecordedCall.outcome:type_name -> pawl.api.v1.RecordedCall.Outcome
+	26, // 21: pawl.api.v1.Journal.calls:type_name -> pawl.api.v1.RecordedCall
+	28, // 22: pawl.api.v1.Journal.caller:type_name -> pawl.api.v1.InlineCaller
+	31, // 23: pawl.api.v1.AdvanceReport.done:type_name -> pawl.api.v1.StepResult
+	25, // 24: pawl.api.v1.AdvanceReport.calls:type_name -> pawl.api.v1.NewCall
+	32, // 25: pawl.api.v1.AdvanceReport.suspend:type_name -> pawl.api.v1.SuspendFunction
+	33, // 26: pawl.api.v1.AdvanceReport.return:type_name -> pawl.api.v1.ReturnFunction
+	34, // 27: pawl.api.v1.AdvanceReport.fail:type_name -> pawl.api.v1.FailFunction
+	35, // 28: pawl.api.v1.AdvanceReport.canceled:type_name -> pawl.api.v1.CancelFunction
+	36, // 29: pawl.api.v1.AdvanceReport.continue:type_name -> pawl.api.v1.ContinueFunction
+	30, // 30: pawl.api.v1.AdvanceReport.notes:type_name -> pawl.api.v1.CallNote
+	4,  // 31: pawl.api.v1.CallNote.kind:type_name -> pawl.api.v1.CallNote.Kind
+	5,  // 32: pawl.api.v1.ContinueFunction.compensations:type_name -> pawl.api.v1.ContinueFunction.Compensations
+	38, // 33: pawl.api.v1.AdvanceResult.calls:type_name -> pawl.api.v1.CallReceipt
+	6,  // 34: pawl.api.v1.FunctionService.Register:input_type -> pawl.api.v1.RegisterFunctionRequest
+	15, // 35: pawl.api.v1.FunctionService.RegisterSteps:input_type -> pawl.api.v1.RegisterStepsRequest
+	18, // 36: pawl.api.v1.FunctionService.Triggers:input_type -> pawl.api.v1.ListTriggersRequest
+	21, // 37: pawl.api.v1.FunctionService.Features:input_type -> pawl.api.v1.ListFeaturesRequest
+	23, // 38: pawl.api.v1.FunctionService.Calls:input_type -> pawl.api.v1.ListCallsRequest
+	9,  // 39: pawl.api.v1.FunctionService.Register:output_type -> pawl.api.v1.RegisterFunctionResponse
+	17, // 40: pawl.api.v1.FunctionService.RegisterSteps:output_type -> pawl.api.v1.RegisterStepsResponse
+	19, // 41: pawl.api.v1.FunctionService.Triggers:output_type -> pawl.api.v1.ListTriggersResponse
+	22, // 42: pawl.api.v1.FunctionService.Features:output_type -> pawl.api.v1.ListFeaturesResponse
+	24, // 43: pawl.api.v1.FunctionService.Calls:output_type -> pawl.api.v1.ListCallsResponse
+	39, // [39:44] is the sub-list for method output_type
+	34, // [34:39] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_function_proto_init() }
@@ -3215,12 +3445,12 @@ func file_pawl_api_v1_function_proto_init() {
 		return
 	}
 	file_pawl_api_v1_common_proto_init()
-	file_pawl_api_v1_function_proto_msgTypes[4].OneofWrappers = []any{
+	file_pawl_api_v1_function_proto_msgTypes[5].OneofWrappers = []any{
 		(*Trigger_Cron)(nil),
 		(*Trigger_Event)(nil),
 	}
-	file_pawl_api_v1_function_proto_msgTypes[9].OneofWrappers = []any{}
-	file_pawl_api_v1_function_proto_msgTypes[21].OneofWrappers = []any{
+	file_pawl_api_v1_function_proto_msgTypes[10].OneofWrappers = []any{}
+	file_pawl_api_v1_function_proto_msgTypes[23].OneofWrappers = []any{
 		(*AdvanceReport_Suspend)(nil),
 		(*AdvanceReport_Return)(nil),
 		(*AdvanceReport_Fail)(nil),
@@ -3233,7 +3463,7 @@ func file_pawl_api_v1_function_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_function_proto_rawDesc), len(file_pawl_api_v1_function_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   32,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

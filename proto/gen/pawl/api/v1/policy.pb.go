@@ -389,7 +389,11 @@ type PolicyKey struct {
 	Results          int32  `protobuf:"varint,13,opt,name=results,proto3" json:"results,omitempty"`
 	LastFailedWorker string `protobuf:"bytes,14,opt,name=last_failed_worker,json=lastFailedWorker,proto3" json:"last_failed_worker,omitempty"`
 	// The manual hold of this key, if there is one.
-	Hold          *PolicyHold `protobuf:"bytes,15,opt,name=hold,proto3" json:"hold,omitempty"`
+	Hold *PolicyHold `protobuf:"bytes,15,opt,name=hold,proto3" json:"hold,omitempty"`
+	// The units that each dispatch reserves. If it is above 0, rate counts units instead of tasks.
+	Reserve int32 `protobuf:"varint,16,opt,name=reserve,proto3" json:"reserve,omitempty"`
+	// The units in the current window, including reservations. It can exceed rate.
+	UnitsUsed     int64 `protobuf:"varint,17,opt,name=units_used,json=unitsUsed,proto3" json:"units_used,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -527,6 +531,20 @@ func (x *PolicyKey) GetHold() *PolicyHold {
 		return x.Hold
 	}
 	return nil
+}
+
+func (x *PolicyKey) GetReserve() int32 {
+	if x != nil {
+		return x.Reserve
+	}
+	return 0
+}
+
+func (x *PolicyKey) GetUnitsUsed() int64 {
+	if x != nil {
+		return x.UnitsUsed
+	}
+	return 0
 }
 
 // FieldChange is one difference between two versions of a document.
@@ -1450,7 +1468,7 @@ const file_pawl_api_v1_policy_proto_rawDesc = "" +
 	"PolicyHold\x120\n" +
 	"\x05until\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x0e\n" +
 	"\x02by\x18\x02 \x01(\tR\x02by\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"\xc7\x04\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"\x80\x05\n" +
 	"\tPolicyKey\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x18\n" +
 	"\arunning\x18\x02 \x01(\x05R\arunning\x12\x18\n" +
@@ -1467,7 +1485,10 @@ const file_pawl_api_v1_policy_proto_rawDesc = "" +
 	"\bfailures\x18\f \x01(\x05R\bfailures\x12\x18\n" +
 	"\aresults\x18\r \x01(\x05R\aresults\x12,\n" +
 	"\x12last_failed_worker\x18\x0e \x01(\tR\x10lastFailedWorker\x12+\n" +
-	"\x04hold\x18\x0f \x01(\v2\x17.pawl.api.v1.PolicyHoldR\x04hold\"8\n" +
+	"\x04hold\x18\x0f \x01(\v2\x17.pawl.api.v1.PolicyHoldR\x04hold\x12\x18\n" +
+	"\areserve\x18\x10 \x01(\x05R\areserve\x12\x1d\n" +
+	"\n" +
+	"units_used\x18\x11 \x01(\x03R\tunitsUsed\"8\n" +
 	"\aBreaker\x12\b\n" +
 	"\x04NONE\x10\x00\x12\n" +
 	"\n" +

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import os
 import time
 from collections.abc import AsyncGenerator, Iterator, Mapping
 from contextlib import aclosing
 from typing import Any, Generic, Literal, TypeVar, overload
+from urllib.parse import quote
 
 from google.protobuf.message import Message
 
@@ -137,6 +139,19 @@ class AsyncExecution(Generic[T]):
             request.first_serial = page.next_serial
         return tasks
 
+    async def record(self, path: str | os.PathLike[str] | None = None, *, children: bool = False) -> bytes:
+        """Returns the recording of an open or archived execution, for `pawl.replay`. It may have up to 1 GiB.
+
+        Args:
+            path: A file to write the recording to. Only its owner can read a new file, because it contains payloads.
+            children: Whether to include the descendants.
+        """
+        data = await self._link.download(f"/recordings/{quote(self.id, safe='')}{'?children=true' if children else ''}")
+        if path is not None:
+            with open(path, "wb", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
+                file.write(data)
+        return data
+
     async def why(self) -> list[WaitReason]:
         """Explains why the execution is waiting or has stalled."""
         response = await self._link.call(pb.ExplainExecutionRequest(id=self.id))
@@ -258,7 +273,9 @@ class AsyncExecution(Generic[T]):
             pb.RetryExecutionRequest(execution_id=self.id, reason=reason, resume_subworkflows=resume_children)
         )
 
-    async def rerun(self, reason: str = "", *, from_task: str = "", task_input: Any = None, input: Any = None) -> None:
+    async def rerun(
+        self, reason: str = "", *, from_task: str = "", task_input: Any = None, input: Any = None, result: Any = ...
+    ) -> None:
         """Runs a finished execution again from one of its tasks, and discards the later tasks.
 
         Args:
@@ -266,6 +283,7 @@ class AsyncExecution(Generic[T]):
             from_task: The id or reference name of the task. The default is the start of the execution.
             task_input: A new input for that task. None keeps the current one.
             input: A new input for the execution. None keeps the current one.
+            result: In a function, the call from_task completes with this value instead of running again.
 
         Raises:
             Conflict: The execution is running.
@@ -274,6 +292,9 @@ class AsyncExecution(Generic[T]):
             from_task = next((task.id for task in reversed(await self.tasks()) if task.ref == from_task), from_task)
         request = pb.RerunExecutionRequest(execution_id=self.id, reason=reason, task_id=from_task)
         request.task_input, request.workflow_input = optional(task_input), optional(input)
+        if result is not ...:
+            await self._link.require("rerun_result")
+            request.result = encode_signal(result)
         await self._write(request)
 
     async def skip(self, ref: str, *, input: Any = None, output: Any = None, reason: str = "") -> None:
@@ -528,6 +549,7 @@ class Execution(Generic[T]):
     info = blocking(AsyncExecution.info)
     state = blocking(AsyncExecution.state)
     tasks = blocking(AsyncExecution.tasks)
+    record = blocking(AsyncExecution.record)
     why = blocking(AsyncExecution.why)
     stream = iterating(AsyncExecution.stream)
     watch = iterating(AsyncExecution.watch)

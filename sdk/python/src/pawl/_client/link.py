@@ -102,6 +102,9 @@ class Link:
         trace = current_trace() if request.DESCRIPTOR.name in _TRACED else NO_TRACE
         return await self._on_io_thread(self._connect()[0].call(request, unknown=unknown, trace=trace), limit)
 
+    async def download(self, path: str) -> bytes:
+        return await self._on_io_thread(self._connect()[0].download(path))
+
     async def require(self, feature: str) -> None:
         """Raises a ClusterError unless the cluster supports the feature."""
         if feature not in (channel := self._connect()[0]).features:

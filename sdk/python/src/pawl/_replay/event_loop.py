@@ -7,16 +7,34 @@ import contextvars
 import functools
 import sys
 from collections.abc import Callable, Coroutine, Generator
+from concurrent.futures import Executor, Future
+from types import MethodType
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from pawl._payload import explain
-from pawl._replay.branches import Body, Branch, current_branch
+from pawl._replay.branches import Body, Branch, Runnable, current_branch
 from pawl._replay.records import CANCELED, Promise
 from pawl._replay.results import call_error, sleep_call
 from pawl._replay.settling import stop_loser, wind_down
 
 if TYPE_CHECKING:
     from pawl._replay.machine import Machine
+
+_ANYIO = "anyio._backends._asyncio"
+_ANYIO_POLL = "CancelScope._deliver_cancellation"
+_TASK_GROUP_MODULES = (asyncio.TaskGroup.__module__, _ANYIO)
+
+
+class DirectExecutor(Executor):
+    """Runs work on the calling thread. It is the only executor that a function's event loop accepts."""
+
+    def submit(self, work: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Future[Any]:
+        future: Future[Any] = Future()
+        try:
+            future.set_result(work(*args, **kwargs))
+        except Exception as error:
+            future.set_exception(error)
+        return future
 
 
 class TaskBranch(Branch):
@@ -85,12 +103,22 @@ class _Task(asyncio.Task[Any]):
 
     def exception(self) -> BaseException | None:
         error = super().exception()
-        if error is not None and sys._getframe(1).f_globals.get("__name__") == asyncio.TaskGroup.__module__:
+        if error is not None and sys._getframe(1).f_globals.get("__name__") in _TASK_GROUP_MODULES:
             _receive(error)
             self.branch._loop.group_is_failing = True
         return error
 
     def cancel(self, msg: Any = None) -> bool:
+        if sys._getframe(1).f_globals.get("__name__") != _ANYIO:
+            return self._cancel(msg)
+        # AnyIO cancels tasks in the order of a set, which differs between runs. They must wake in creation order.
+        runnable = self.branch.machine.runnable
+        queued, canceled = len(runnable), self._cancel(msg)
+        wakeups = [runnable.pop() for _ in range(len(runnable) - queued)]
+        self.branch._loop.wakeups += [(self.branch.promise.serial, item) for item in reversed(wakeups)]
+        return canceled
+
+    def _cancel(self, msg: Any) -> bool:
         """Lets a shielded block finish, and the tasks of a failing TaskGroup get the results of their effects."""
         branch = self.branch
         caller = current_branch.get() or branch
@@ -157,6 +185,21 @@ class _Callback(asyncio.Handle):
         finally:
             loop.group_is_failing = False
             asyncio._set_running_loop(None)
+            if loop.wakeups or loop.polls:
+                loop.queue_deferred(polls=not isinstance(self, _CancellationPoll))
+
+
+class _CancellationPoll(_Callback):
+    """The callback with which AnyIO repeats a cancellation until its tasks have ended.
+
+    It runs only after another callback. Otherwise the loop would never become idle while a task waits for its step.
+    """
+
+    group_is_failing = False
+
+    def resume(self) -> None:
+        self._loop.group_is_failing = self.group_is_failing and not self.cancelled()
+        super().resume()
 
 
 class _Timer:
@@ -184,8 +227,22 @@ class EventLoop(_Base):  # type: ignore[misc]
         _order_as_completed()
         self.machine = machine
         self.group_is_failing = False  # The running callback is that of a TaskGroup with a failed task.
+        self.wakeups: list[tuple[int, Runnable]] = []  # of the tasks that AnyIO has canceled, with their serials
+        self.polls: list[_CancellationPoll] = []
+
+    def queue_deferred(self, polls: bool) -> None:
+        """Queues the wakeups of canceled tasks, and optionally the cancellation polls."""
+        self.machine.runnable.extend(item for _, item in sorted(self.wakeups, key=lambda pair: pair[0]))
+        self.wakeups.clear()
+        if polls:
+            self.machine.runnable.extend(self.polls)
+            self.polls.clear()
 
     def call_soon(self, callback: Callable[..., object], *args: Any, context: Any = None) -> asyncio.Handle:
+        if type(callback) is MethodType and getattr(callback, "__qualname__", "") == _ANYIO_POLL:
+            self.polls.append(poll := _CancellationPoll(callback, args, self, context))
+            poll.group_is_failing = self.group_is_failing
+            return poll
         if self.machine.cancellations and args and isinstance(getattr(callback, "__self__", None), asyncio.Task):
             context.get(current_branch).receive(getattr(args[0], "_exception", None))  # A future wakes a task.
         handle = _Callback(callback, args, self, context)
@@ -215,7 +272,12 @@ class EventLoop(_Base):  # type: ignore[misc]
 
     def call_at(self, when: float, callback: Callable[..., object], *args: Any, context: Any = None) -> _Timer:
         delay = round(when - self.time(), 7) if self.time() else when  # A rounding error must not add a millisecond.
-        return self.call_later(delay, callback, *args, context=context)
+
+        def expire(*args: Any) -> None:
+            self.machine.clock = max(self.machine.clock, when)  # AnyIO sets another timer if the clock is earlier.
+            callback(*args)
+
+        return self.call_later(delay, expire, *args, context=context)
 
     def time(self) -> float:
         """Returns the time that the function has spent on timers. Unlike a real clock, it is the same in a replay."""
@@ -241,6 +303,19 @@ class EventLoop(_Base):  # type: ignore[misc]
         if "handle" in context:  # asyncio also reports results that nobody has read, which are not errors here.
             self.machine.stall(explain(context["exception"]), error=context["exception"])
 
+    def run_in_executor(self, executor: Executor | None, work: Callable[..., Any], *args: Any) -> asyncio.Future[Any]:
+        if not isinstance(executor, DirectExecutor):
+            self._refuse()
+        future = self.create_future()
+        try:
+            future.set_result(work(*args))
+        except Exception as error:
+            future.set_exception(error)
+        return future
+
+    def get_task_factory(self) -> None:
+        return None
+
     def get_debug(self) -> bool:
         return False
 
@@ -255,5 +330,5 @@ class EventLoop(_Base):  # type: ignore[misc]
         self.machine.stall(reason)
         raise RuntimeError(reason)
 
-    run_in_executor = getaddrinfo = create_connection = create_unix_connection = create_server = _refuse
+    getaddrinfo = create_connection = create_unix_connection = create_server = _refuse
     sock_connect = add_reader = add_writer = subprocess_exec = subprocess_shell = call_soon_threadsafe = _refuse

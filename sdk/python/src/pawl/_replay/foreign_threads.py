@@ -39,6 +39,10 @@ def watch_threads() -> None:
     @functools.wraps(start)
     def watched_start(self: threading.Thread) -> None:
         branch = current_branch.get()
+        if branch is not None and branch.asynchronous and type(self).__module__.startswith("anyio."):
+            reason = "a function cannot use anyio.to_thread; declare the callable with async def, or call it in a step"
+            branch.machine.stall(reason)
+            raise RuntimeError(reason)
         if branch is not None and sys._getframe(1).f_globals.get("__name__") != ThreadPoolExecutor.__module__:
             _starters[self] = branch  # The threads of an executor also work for other callers.
         start(self)

@@ -32,6 +32,7 @@ _MAX_CAUSES = 32
 _MAX_UNHANDLED = 1000  # the server's limit for FailFunction.unhandled
 
 current_invocation: contextvars.ContextVar["Invocation | None"] = contextvars.ContextVar("pawl.function", default=None)
+terminal_classes: set[type[Exception]] = set()  # from pawl.terminal_errors
 
 
 class Continue(BaseException):
@@ -62,15 +63,17 @@ class Invocation:
         input: str,
         calls: Sequence[RecordedCall],
         known: int,
-        declares: Declares,
+        matching: Declares | Matcher,
         trace: TraceContext = NO_TRACE,
         entity_state: str = "",
     ) -> None:
         self.code = code
         self.execution_id = execution_id
         self.guards: dict[str, bool] = {}
+        self.adapters: dict[object, Any] = {}  # the state of each agent adapter in this run
         self.unread: dict[Promise, None] = {}  # spawned branches whose exception nobody has received
         self.quiet = False  # Discard all log records.
+        self.logs_replay = False  # Keep the log records of code that has run before.
         self.context = NO_CONTEXT
         self.clock: Callable[[], float] = time.time
         self._trace = trace
@@ -80,10 +83,15 @@ class Invocation:
             self._stored_state = next((call.output for call in calls if call.ref == ENTITY_RECORD), entity_state)
             calls = [call for call in calls if call.ref != ENTITY_RECORD]
         self._fresh = not calls
-        self.machine = Machine(Matcher(declares, code.dropped), calls, known, code.asynchronous)
+        matcher = matching if isinstance(matching, Matcher) else Matcher(matching, code.dropped)
+        self.machine = Machine(matcher, calls, known, code.asynchronous)
         self.machine.input = input
         self.machine.size += code.entity is not None
         self.machine.spawn(None, self._main)
+
+    @property
+    def discards_logs(self) -> bool:
+        return self.quiet or (self.machine.stopping if self.logs_replay else self.machine.replaying)
 
     async def _main(self, branch: Branch) -> None:
         current_invocation.set(self)
@@ -200,7 +208,8 @@ def _terminal(error: BaseException, depth: int = 0) -> BaseException | None:
         return None if None in causes else next((c for c in causes if isinstance(c, Canceled)), causes[0])
     if isinstance(error, CallError | Terminal | Continue) or (isinstance(error, BadSignal) and error._ref):
         return error
-    return _terminal(error.__cause__, depth + 1) if error.__cause__ and depth < _MAX_CAUSES else None
+    cause = _terminal(error.__cause__, depth + 1) if error.__cause__ and depth < _MAX_CAUSES else None
+    return error if cause is None and isinstance(error, tuple(terminal_classes)) else cause
 
 
 def link_failures(errors: Sequence[BaseException]) -> None:
@@ -237,7 +246,7 @@ def silence_replays() -> None:
 
     def create_record(*args: Any, **kwargs: Any) -> logging.LogRecord:
         record, invocation = create(*args, **kwargs), current_invocation.get()
-        if invocation is not None and (invocation.quiet or invocation.machine.replaying):
+        if invocation is not None and invocation.discards_logs:
             record.levelno = logging.NOTSET - 1  # No handler accepts this level.
         return record
 

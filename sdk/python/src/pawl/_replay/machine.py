@@ -30,6 +30,7 @@ from pawl._replay.records import (
     SLEEP,
     VALUE,
     Call,
+    Closure,
     Promise,
     Record,
     Stall,
@@ -71,6 +72,7 @@ class Machine:
         "errors",
         "fault",
         "fault_error",
+        "features",
         "forced",
         "horizon",
         "input",
@@ -78,13 +80,13 @@ class Machine:
         "lost_waits",
         "matcher",
         "mismatch",
-        "needs_interaction",
         "on_idle",
         "outbox",
         "replay_again",
         "runnable",
         "size",
         "skipped_work",
+        "stop_at",
         "stopping",
         "thread",
         "trace",
@@ -107,7 +109,8 @@ class Machine:
         self.mismatch = False  # The fault is a difference between the code and the records, and not a bug.
         self.replay_again = False  # The fault is a rejected signal, so the function is handed back.
         self.stopping = False
-        self.needs_interaction = False  # A new call needs that feature of the server.
+        self.features: set[str] = set()  # the optional server features that new calls need
+        self.stop_at: Record | None = None  # No result is delivered after a call has used this record.
         self.input, self.value_seed = "", b""
         self.cancellations = 0  # the number that have been delivered
         self.forced = False  # The server stops the function, which may only register compensations.
@@ -194,6 +197,19 @@ class Machine:
         if changed := min((ref for ref in now if now[ref] != before[ref]), default=""):
             return f"the replay calls {changed} with other arguments than the previous run"
         return "the replay ends, but the previous run waited for a result" if self.ending else ""
+
+    def closure_of(self, record: Record) -> Closure:
+        """Returns the closure of an open inline step. Raises Stall if it must not run. The code must be idle."""
+        if self.fault:
+            raise Stall(self.fault)
+        if record.future is None or record.future.call is None or (closure := record.future.call.closure) is None:
+            raise Stall(f"the function does not make the call {record.ref}; restore the code that made it")
+        if record.guess is not None and (record.compensated_by or self.matcher.changed_registration):
+            raise Stall(
+                f"the input of {record.ref} has changed, but its compensation would get the recorded arguments; "
+                "restore the input, or guard the change with pawl.since"
+            )
+        return closure
 
     # Methods for branches.
 
@@ -432,7 +448,10 @@ class Machine:
         if self.size > _MAX_RECORDS:
             self.stall(f"the execution has reached the limit of {_MAX_RECORDS} calls; use pawl.continue_with in loops")
         call.queued = True
-        self.needs_interaction |= call.needs_interaction()
+        if call.needs_interaction():
+            self.features.add("interaction")
+        if call.closure is not None:
+            self.features.add("inline_steps")
         record = Record(call.ref, call.kind, call.name, compensated_by=call.compensated_by)
         if call.kind in INSTANT:
             record.outcome, record.output = COMPLETED, call.input
@@ -472,6 +491,9 @@ class Machine:
                 return self.runnable.popleft()
             if self.matcher.added and (reason := self.matcher.renamed()):
                 self.stall(reason, mismatch=True)
+            elif self.stop_at is not None and self.stop_at.future is not None:
+                if self._verify():
+                    return None
             elif not (self._deliver() or (self._orphans and self._reopen()) or self._cancel_main()) and self._verify():
                 self._replaying = False
                 if self.lost_waits:
@@ -483,7 +505,7 @@ class Machine:
 
     def _verify(self, returns: bool = False) -> bool:
         try:
-            for record in self.matcher.verify(returns):
+            for record in self.matcher.verify(returns, self.stop_at.id if self.stop_at else sys.maxsize):
                 if not record.changed_arguments:
                     self.outbox.append(CallNote(ref=record.ref, kind=CallNote.CHANGED_ARGUMENTS))
         except Stall as stall:

@@ -102,6 +102,7 @@ class Matcher:
         self.added = ""  # the first new effect since all branches last waited
         self.finding = ""  # describes the first new call before the end of the records
         self.on_change: Callable[[str], object] | None = None  # called for the first call with other arguments
+        self.changed_registration = False  # A registration was matched by place.
         self.replies = Replies(dropped)
         self._callback_ids: set[str] = set()  # of this run's handles
         self._declares = declares
@@ -240,22 +241,26 @@ class Matcher:
         self._order.use(record, by_place=False)
         return record
 
-    def verify(self, returns: bool = False) -> list[Record]:
-        """Raises Stall unless the run may send its calls. Returns the records with accepted changes."""
+    def verify(self, returns: bool = False, last_id: int = sys.maxsize) -> list[Record]:
+        """Raises Stall unless the run may send its calls. Returns the records with accepted changes.
+
+        If the run has stopped early, last_id is the id of the last record that it should have reached.
+        """
         if not self._groups:
             return []
         guesses = [(record, record.guess) for record in self._guesses if record.guess is not None]
         additions, self._guesses, self._additions = self._additions, [], {}
-        if (guard := _first_unused(self._guards)) is not None:
+        if (guard := _first_unused(self._guards)) is not None and guard.id <= last_id:
             raise Stall(
                 f'the execution has passed pawl.since("{guard.name.removeprefix("since.")}"), which this code does not '
                 f'reach; it needs the newer code, or dropped=["{guard.name}"] if you have removed the guard'
             )
-        if reason := self.replies.problem() or self._order.problem():
+        if reason := self.replies.problem(last_id) or self._order.problem():
             raise Stall(reason)
         for record, call in guesses:
             self._verify_guess(record, call)
-        if (returns or any(c.kind in EFFECTS for c in additions.values())) and (undo := _first_unused(self._cleanups)):
+        proceeds = returns or any(call.kind in EFFECTS for call in additions.values())
+        if proceeds and (undo := _first_unused(self._cleanups)) and undo.id <= last_id:
             raise Stall(
                 f"the recorded call {undo.ref} ran while a bug was unwinding the function, and may have undone earlier "
                 "work; end the execution with cancel --force, or rerun it from an earlier call"
@@ -284,6 +289,7 @@ class Matcher:
             raise Stall(reason)
         if record.kind == COMPENSATION:  # A later registration with the recorded arguments is for another effect.
             group.taken.pop(record.digest, None)
+            self.changed_registration = True
         if record.kind != SLEEP:
             self.finding = self.finding or f"the call {record.ref} has other arguments, and gets the recorded result"
             if (notify := self.on_change) is not None:

@@ -115,5 +115,7 @@ def _add(report: AdvanceReport, call: Call) -> None:
         message.key, message.domain, message.child = call.key, call.domain, call.child
     if call.request or call.validated:
         message.request, message.rejects, message.validated = call.request, call.rejects, call.validated
+    if call.closure is not None:
+        message.inline = True
     if call.until:
         message.until.FromMilliseconds(call.until)

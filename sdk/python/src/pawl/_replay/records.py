@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextvars import Context
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
@@ -38,6 +39,14 @@ class Stall(Exception):
     """The code does not match its records."""
 
 
+@dataclass(frozen=True, slots=True)
+class Closure:
+    """The body of an inline step, with the context variables of its caller."""
+
+    body: Callable[[], Any]
+    context: Context
+
+
 @dataclass(slots=True)
 class Call:
     """A call as the function makes it."""
@@ -68,6 +77,7 @@ class Call:
     validated: bool = False
     decoder: Decoder | None = None  # validates the result of a wait for a request or a callback
     replies_on_read: bool = False
+    closure: Closure | None = None
 
     def needs_interaction(self) -> bool:
         """Reports whether a server without the feature "interaction" would refuse the call or ignore an option."""

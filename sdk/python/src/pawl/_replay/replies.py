@@ -14,7 +14,7 @@ class Replies:
     def __init__(self, dropped: Collection[str]) -> None:
         self._dropped = dropped
         self._successes: set[str] = set()  # request ids
-        self._rejections: dict[str, str] = {}  # request names by request id
+        self._rejections: dict[str, Record] = {}  # by request id
         self._reversal = ""
 
     @property
@@ -22,10 +22,10 @@ class Replies:
         return bool(self._successes or self._rejections)
 
     def load(self, record: Record) -> None:
-        if (name := record.name.removeprefix("reply.")) in self._dropped:
+        if record.name.removeprefix("reply.") in self._dropped:
             return
         if record.digest == reply_digest(record.request, rejects=True):
-            self._rejections[record.request] = name
+            self._rejections[record.request] = record
         else:
             self._successes.add(record.request)
 
@@ -36,10 +36,10 @@ class Replies:
             request = f"{call.name.removeprefix('reply.')} ({call.request})"
             self._reversal = f"the function rejects the request {request}, which has a successful reply; {_ADVICE}"
 
-    def problem(self) -> str:
-        """Returns the reason for a stall, once the run has nothing left to deliver."""
-        if self._rejections:
-            id, name = next(iter(self._rejections.items()))
+    def problem(self, last_id: int) -> str:
+        """Returns the reason for a stall, once the run should have used all records up to last_id."""
+        if (record := next(iter(self._rejections.values()), None)) is not None and record.id <= last_id:
+            id, name = record.request, record.name.removeprefix("reply.")
             return f"the execution has rejected the request {name} ({id}), but this run does not; {_ADVICE}"
         return self._reversal
 

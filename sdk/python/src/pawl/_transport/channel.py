@@ -16,7 +16,7 @@ from google.protobuf.message_factory import GetMessageClass
 from pawl._errors import ClusterError, Misconfigured, Unauthenticated, Unavailable, cluster_error
 from pawl._threads import Engine, log
 from pawl._tracing import NO_TRACE, TraceContext
-from pawl._transport.http2 import NEEDS_HTTP2, Stream
+from pawl._transport.http2 import NEEDS_HTTP2, Download, Stream
 from pawl._transport.nodes import Backoff, Node, Nodes
 from pawl._transport.settings import Settings
 from pawl._version import __version__
@@ -43,11 +43,12 @@ _USER_AGENT = f"pawl-python/{__version__}".encode()
 @dataclass(frozen=True)
 class Method:
     path: bytes
-    response: type[Message]
+    parse: Callable[[bytes], Any]
     streams: bool
     reads: bool
     repeatable: bool
     id_field: str
+    kind: type[Stream] = Stream
 
 
 @functools.cache
@@ -62,7 +63,7 @@ def method_of(request: Descriptor) -> Method:
     id_field = id_field if id_field in request.fields_by_name else ""
     return Method(
         path=f"/{method.containing_service.full_name}/{method.name}".encode(),
-        response=GetMessageClass(method.output_type),
+        parse=GetMessageClass(method.output_type).FromString,
         streams=method.server_streaming,
         reads=level == _NO_SIDE_EFFECTS,
         repeatable=bool(level or id_field) or method.name == "IssueCallback",  # An unused URL is harmless.
@@ -108,13 +109,29 @@ class Channel:
             )
         else:
             data = request.SerializeToString()
+        return await self._retry(method, request, data, timeout, unknown, trace)
+
+    async def download(self, path: str) -> bytes:
+        """Returns a JSON file, with the retries of a call."""
+        method = Method(path.encode(), bytes, streams=False, reads=True, repeatable=True, id_field="", kind=Download)
+        return bytes(await self._retry(method, None, b"", None, False, NO_TRACE))
+
+    async def _retry(
+        self,
+        method: Method,
+        request: Message | None,
+        data: bytes,
+        timeout: float | None,
+        unknown: bool,
+        trace: TraceContext,
+    ) -> Any:
         began, backoff, tries = time.monotonic(), Backoff(0.005, 1), 0
         deadline = began + (self._timeout if timeout is None else timeout)
         while True:
             generation = self.settings.generation
             try:
                 node = await self._pick()
-                limit = _time_limit(request, len(data), tries, method.repeatable)
+                limit = MAX_TIMEOUT if request is None else _time_limit(request, len(data), tries, method.repeatable)
                 return await self._try(node, method, data, limit, trace)
             except ClusterError as error:
                 tries += 1
@@ -140,7 +157,7 @@ class Channel:
 
         def receive(data: bytes) -> None:
             nonlocal first
-            message: Any = method.response.FromString(data)
+            message: Any = method.parse(data)
             if first:
                 first = False
                 self.nodes.heard(node, stream.headers.get(b"pawl-leader", b"").decode())
@@ -287,7 +304,7 @@ class Channel:
             headers.append((b"traceparent", trace[0].encode()))
         if trace[1]:
             headers.append((b"tracestate", trace[1].encode()))
-        return connection.open(method.path, headers, on_message, method.streams)
+        return connection.open(method.path, headers, on_message, method.streams, method.kind)
 
     async def _try(self, node: Node, method: Method, data: bytes, limit: float, trace: TraceContext = NO_TRACE) -> Any:
         responses: list[bytes] = []
@@ -307,4 +324,4 @@ class Channel:
             self._development = bool(stream.development_cluster())
         if b"pawl-protocol" in stream.headers:
             node.streams = False
-        return method.response.FromString(responses[0])
+        return method.parse(responses[0])

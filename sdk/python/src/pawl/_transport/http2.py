@@ -34,11 +34,20 @@ _STREAM_WINDOW = 4 << 20
 _CONNECTION_WINDOW = 16 << 20
 _MAX_FRAME = 1 << 20
 _MAX_MESSAGE = 64 << 20
+_MAX_DOWNLOAD = 1 << 30
 _MAX_STREAMS = 100  # the usual limit of proxies
 # Silence is counted in ticks and not in seconds, so that a pause of this process does not count against the node.
 _TICK_SECONDS = 0.2
 _BYTES_PER_TICK = 12 << 10  # Over a slow link, a response arrives only after the data that was sent before.
 _END_OF_STREAM = 2
+_DOWNLOAD_ERRORS = {
+    400: "malformed",
+    401: "unauthenticated",
+    403: "permission_denied",
+    404: "not_found",
+    429: "overloaded",
+    503: "unavailable",
+}
 
 
 def _error_from_json(error: Any) -> ClusterError | None:
@@ -81,6 +90,9 @@ class _H2Connection(H2Connection):
 
 class Stream:
     """One call. `ended` gets None at its regular end, and otherwise the error."""
+
+    method = b"POST"
+    _max_bytes = _MAX_MESSAGE
 
     def __init__(self, connection: Connection, id: int, on_message: Callable[[bytes], object], framed: bool) -> None:
         self.id = id
@@ -158,8 +170,9 @@ class Stream:
                 self._connection.finish(self, _error_from_json(json.loads(message).get("error")))
             else:
                 self._on_message(message)
-        if len(buffer) > _MAX_MESSAGE:
-            self._connection.finish(self, cluster_error("too_large", "the response exceeds 64 MiB", False))
+        if len(buffer) > self._max_bytes:
+            problem = f"the response exceeds {self._max_bytes >> 20} MiB"
+            self._connection.finish(self, cluster_error("too_large", problem, False))
         elif not self.paused:
             self.resume()
 
@@ -172,6 +185,23 @@ class Stream:
         return None
 
 
+class Download(Stream):
+    """A GET request for a JSON file. The node reports its errors as plain text."""
+
+    method = b"GET"
+    _max_bytes = _MAX_DOWNLOAD
+
+    def receive_end(self, host: str) -> ClusterError | None:
+        status, kind = int(self.headers[b":status"]), self.headers.get(b"content-type", b"")
+        body = bytes(self._received)
+        if status == 200 and kind.startswith(b"application/json"):
+            self._on_message(body)
+            return None
+        if status in _DOWNLOAD_ERRORS and kind.startswith(b"text/plain") and not body.startswith(b"404 page"):
+            return cluster_error(_DOWNLOAD_ERRORS[status], body.decode(errors="replace").strip())
+        return _error_from_response(host, 404 if status == 200 else status, body)  # An older node lacks the route.
+
+
 class Connection(asyncio.Protocol):
     """A connection that fails if its node is silent for keepalive_timeout seconds. A timeout of 0 turns pings off."""
 
@@ -180,7 +210,7 @@ class Connection(asyncio.Protocol):
         self.silent = False  # It was closed because the node did not respond.
         self._engine = engine
         self.host = host
-        self._start = [(b":method", b"POST"), (b":scheme", b"https" if secure else b"http")]
+        self._scheme = (b":scheme", b"https" if secure else b"http")
         self._h2 = _H2Connection(
             H2Configuration(
                 validate_outbound_headers=False, normalize_outbound_headers=False, validate_inbound_headers=False
@@ -219,13 +249,18 @@ class Connection(asyncio.Protocol):
         return not self.closed and not self._retired and len(self._streams) < limit
 
     def open(
-        self, path: bytes, headers: list[tuple[bytes, bytes]], on_message: Callable[[bytes], object], framed: bool
+        self,
+        path: bytes,
+        headers: list[tuple[bytes, bytes]],
+        on_message: Callable[[bytes], object],
+        framed: bool,
+        kind: type[Stream] = Stream,
     ) -> Stream:
-        stream = Stream(self, self._h2.get_next_available_stream_id(), on_message, framed)
+        stream = kind(self, self._h2.get_next_available_stream_id(), on_message, framed)
         self._streams[stream.id] = stream
         content_type = b"application/connect+proto" if framed else b"application/proto"
         target = [(b":authority", self.host.encode()), (b":path", path), (b"content-type", content_type)]
-        self._h2.send_headers(stream.id, [*self._start, *target, *headers])
+        self._h2.send_headers(stream.id, [(b":method", stream.method), self._scheme, *target, *headers])
         self._retired = stream.id > 1 << 30
         if self._timer is None and self._dead_ticks:
             self._silent_ticks = 0

@@ -13,6 +13,7 @@ from typing import Any, TypeVar, overload
 from pawl._context import NO_CONTEXT
 from pawl._errors import ClusterError, PayloadError, Terminal, cluster_error
 from pawl._payload import decoder_of, encode, encode_signal, size_of, to_json
+from pawl._replay.records import Closure
 from pawl._threads import engine, log
 from pawl._transport.channel import Channel
 from pawl._worker.checkpoint_writer import CheckpointWriter
@@ -164,6 +165,7 @@ class Attempt:
     _log_writer: LogWriter | None = field(default=None, repr=False)
     _emitter: Emitter | None = field(default=None, repr=False)
     _on_lease_lost: Callable[[], None] | None = field(default=None, repr=False)
+    _closure: Closure | None = field(default=None, repr=False)
     _ended: bool = field(default=False, repr=False)
 
 

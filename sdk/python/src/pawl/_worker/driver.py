@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import time
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from pawl._error_report import error_output
@@ -12,7 +13,8 @@ from pawl._payload import shorten, size_of
 from pawl._replay import outbox
 from pawl._replay.invocation import BLOCK_SECONDS, BLOCKED, Code, Invocation
 from pawl._replay.machine import Machine
-from pawl._replay.records import CANCELLATION, PROTOCOL, SLEEP, STEP, Call
+from pawl._replay.records import CANCELLATION, PROTOCOL, SLEEP, STEP, Call, Closure
+from pawl._replay.records import Stall as Mismatch
 from pawl._threads import log
 from pawl._worker.attempt import Attempt
 from pawl._worker.job import Job, StepCode, Verdict
@@ -29,6 +31,7 @@ _MIN_KEEP_SECONDS = 1.0
 _MAX_KEEP_SECONDS = 60.0
 # A function waits this long for the push of a missing result, and then reads the result.
 _GAP_SECONDS = 0.02
+_FEATURE_USES = {"interaction": "a callback, Signal.to or an option of a call", "inline_steps": "an inline step"}
 
 
 class Driver:
@@ -62,6 +65,7 @@ class Driver:
         self._unchecked = False  # Code has run since the last eager replay.
         self._suspended = False  # It has tried to suspend since it was evicted.
         self._turns, self._blocked_seconds = 0, 0.0
+        self._pins = 0  # the number of running closures
 
     def start(self) -> None:
         if self.job.replay:
@@ -140,7 +144,31 @@ class Driver:
         for job, result in self._ended if self._done is None else [self._done, *self._ended]:
             self._work_stream.report(job, result)
         self._work_stream.close_function(self, verdict)
-        if self._machine is not None:
+        self._unload()
+
+    def closure(self, ref: str) -> Closure | None:
+        """Returns the closure of an open inline step, if the loaded run has made and verified the call."""
+        if self.over or self._running or (machine := self._machine) is None or machine.stopping:
+            return None
+        try:
+            return machine.closure_of(machine.journal.open[ref])
+        except (KeyError, Mismatch):
+            return None
+
+    def pin(self) -> Callable[[], None]:
+        """Delays the unload until the result is called, so that a closure can use the function's `with` blocks."""
+        self._pins += 1
+        return self._unpin
+
+    def _unpin(self) -> None:
+        self._pins -= 1
+        if self.over:
+            self._unload()
+        else:
+            self._deadline = 0  # The next tick starts the keep time.
+
+    def _unload(self) -> None:
+        if self._machine is not None and not self._pins:
             self._machine.stopping = True
             self._running = self._running or self._machine.unload()
 
@@ -181,7 +209,7 @@ class Driver:
         self._running, machine = False, self._machine
         assert machine is not None
         if self.over:
-            if not self._unloaded:  # The code may have become idle just before close stopped it.
+            if not self._unloaded and not self._pins:  # The code may have become idle just before close stopped it.
                 self._unloaded = True
                 self._running = machine.unload()
             return
@@ -200,9 +228,9 @@ class Driver:
                 replay = time.monotonic() - self._load_start
                 self._keep = min(max(_KEEP_FACTOR * replay, _MIN_KEEP_SECONDS), _MAX_KEEP_SECONDS)
             self._load_start = 0
-        if machine.needs_interaction and "interaction" not in self._work_stream.channel.features:
+        if machine.features and (missing := machine.features - self._work_stream.channel.features):
             self._checking_features = True
-            self._work_stream.engine.background(self._require_interaction())
+            self._work_stream.engine.background(self._require(min(missing)))
         elif machine.fault:
             self._conclude_fault(machine)
         elif machine.pending or self._done is not None:
@@ -212,15 +240,15 @@ class Driver:
         elif not after_run:
             self._wait(machine)
 
-    async def _require_interaction(self) -> None:
+    async def _require(self, feature: str) -> None:
         """Delays the next report until the cluster confirms the feature. An older server would ignore new fields."""
         try:
-            await self._work_stream.channel.require("interaction")
+            await self._work_stream.channel.require(feature)
         except ClusterError as error:
             if error.temporary:
                 self._hand_back()
             elif not self.over:
-                self._stall(f"the function uses a callback, Signal.to or an option of a call, but {error}")
+                self._stall(f"the function uses {_FEATURE_USES[feature]}, but {error}")
         self._checking_features = False
         self.pump()
 
@@ -239,7 +267,7 @@ class Driver:
         gap = self._reported > journal.known
         if not gap:
             self._gap_since = 0
-            if self.steps and not self.stale and not self.evicted:
+            if (self.steps or self._pins) and not self.stale and not self.evicted:
                 self._work_stream.rest(self)
                 return
         now = time.monotonic()
@@ -284,11 +312,12 @@ class Driver:
             outbox.note_unused(advance, machine.matcher.unused_effects())
         local = []
         if machine.ending is None and not self.evicted:
-            served = self._work_stream.steps
+            served, closures = self._work_stream.steps, self._work_stream.options.reuse_closures
             local = [
                 i
                 for i, c in enumerate(self._sent)
                 if c.kind == STEP and c.name in served and c.ref in journal.open and not (c.interrupted or c.domain)
+                if closures or c.closure is None
             ]
         delivered = self._reported <= journal.known == machine.horizon
         if delivered and not (suspend or local or self.steps or machine.pending or machine.fault or self._unchecked):
@@ -326,6 +355,8 @@ class Driver:
         attempt.context = self.job.attempt.context
         job = self.steps[call.ref] = Job(code, attempt, call.input, receipt.response_millis / 1000, caller=self)
         job.trace = receipt.traceparent or self.job.trace[0], self.job.trace[1]
+        if call.closure is not None:
+            attempt._closure, job.release = call.closure, self.pin()
         self.slots -= 1
         self._work_stream.start_local(job, since)
 

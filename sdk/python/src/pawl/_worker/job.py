@@ -7,14 +7,14 @@ import contextlib
 import contextvars
 import inspect
 import math
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from pawl._context import current_context
 from pawl._error_report import error_output, error_reason
 from pawl._errors import ClusterError, Failure, LeaseLost, PayloadError, RetryAfter, Snooze, Terminal, cluster_error
-from pawl._payload import Signature, encode, explain, message_of
+from pawl._payload import Signature, TooLarge, encode, explain, message_of
 from pawl._replay.invocation import Code
 from pawl._resources import current_resources
 from pawl._threads import run_in_thread
@@ -43,6 +43,7 @@ class StepCode:
     body: Callable[..., Any]
     signature: Signature
     asynchronous: bool
+    inline: bool = False  # The body calls the closure of the current attempt.
 
 
 @dataclass(slots=True, eq=False)
@@ -65,6 +66,7 @@ class Job:
     renewing: bool = False
     lost: bool = False  # Nobody accepts the result.
     task: asyncio.Task[None] | None = None  # of an async def step
+    release: Callable[[], object] | None = None  # lets the function unload after its closure has ended
 
     def report(self, verdict: Verdict) -> Report:
         report = Report(task_id=self.attempt.task_id, lease=self.attempt.lease)
@@ -94,7 +96,8 @@ class Job:
 def start_step(work_stream: WorkStream, job: Job, code: StepCode) -> None:
     """Runs the body of a step, and then calls work_stream.finish on the I/O thread."""
 
-    options = work_stream.options
+    options, closure = work_stream.options, job.attempt._closure
+    context = contextvars.Context() if closure is None else closure.context.copy()
     job.attempt.step_domain = options.step_domain
 
     def prepare() -> dict[str, Any]:
@@ -106,6 +109,8 @@ def start_step(work_stream: WorkStream, job: Job, code: StepCode) -> None:
 
     def call_body(arguments: dict[str, Any]) -> Any:
         value = code.body(**arguments)
+        if code.inline and inspect.isawaitable(value):
+            return _await_on(work_stream.step_loop().loop, job, value)
         if inspect.iscoroutine(value):  # A decorator hides an async def body.
             return asyncio.run_coroutine_threadsafe(value, work_stream.step_loop().loop).result()
         return value
@@ -133,14 +138,34 @@ def start_step(work_stream: WorkStream, job: Job, code: StepCode) -> None:
         job.task = None
         _conclude(work_stream, job, verdict)
 
-    if not code.asynchronous:
-        run_in_thread(lambda: contextvars.Context().run(run))
+    if not (inspect.iscoroutinefunction(closure.body) if closure and code.inline else code.asynchronous):
+        run_in_thread(lambda: context.run(run))
     elif (mailbox := work_stream.step_loop()).loop.is_closed():
         work_stream.engine.post(
             work_stream.finish, job, _failure(work_stream, job, RuntimeError("the worker's event loop is closed"))
         )
     else:
-        mailbox.post(mailbox.loop.create_task, run_async())
+        mailbox.post(context.run, mailbox.loop.create_task, run_async())
+
+
+def _await_on(loop: asyncio.AbstractEventLoop, job: Job, awaitable: Awaitable[Any]) -> Any:
+    """Blocks until the awaitable has ended on the loop. Stopping the job cancels it."""
+
+    async def run() -> tuple[Any, BaseException | None]:
+        job.task = asyncio.current_task()
+        if job.attempt.stopping and job.task is not None:
+            job.task.cancel()
+        try:
+            return await awaitable, None
+        except BaseException as error:  # A task that raises SystemExit would stop the loop.
+            return None, error
+        finally:
+            job.task = None
+
+    value, error = asyncio.run_coroutine_threadsafe(run(), loop).result()
+    if error is not None:
+        raise error
+    return value
 
 
 def _arguments(job: Job, code: StepCode) -> dict[str, Any]:
@@ -159,6 +184,8 @@ def _success(job: Job, code: StepCode, value: Any) -> Verdict:
     try:
         output = code.signature.result.encode(value) if job.wraps else encode(value, False)
     except Exception as error:  # A serializer or a computed field may raise anything.
+        if code.inline and isinstance(error, TooLarge):
+            raise Terminal(f"the result of {code.name} is too large: {error}", type="TooLarge") from None
         problem = str(error) if isinstance(error, PayloadError) else explain(error)
         raise _CodeMismatch(f"output: {problem}", type="Error") from None
     return CompleteReport(output=mask_callback_urls(job.attempt, output))

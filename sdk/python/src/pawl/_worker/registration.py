@@ -74,7 +74,7 @@ def collect(declarations: Iterable[Declaration]) -> tuple[dict[str, StepCode], d
             if isinstance(item, Function):
                 functions[queue] = item._code()
             else:
-                steps[queue] = StepCode(item.name, item._body, item._signature, item._asynchronous)
+                steps[queue] = StepCode(item.name, item._body, item._signature, item._asynchronous, item._inline)
     return steps, functions
 
 
@@ -105,6 +105,7 @@ class Registration:
                 continue
             request = pb.RegisterFunctionRequest(protocol=PROTOCOL, triggers=item._trigger_list())
             request.MergeFrom(item._registration())
+            item._add_tools(request)
             if not triggers:
                 request.ClearField("triggers")
             self._functions.append((item, request))
@@ -145,6 +146,8 @@ class Registration:
             await channel.require("triggers")
         if request.entity or request.requests:
             await channel.require("interaction")
+        if request.tool.enabled or any(item.tool.enabled for item in request.requests):
+            await channel.require("tools")
         deadline, backoff = 0.0, Backoff(0.02, 0.5)
         while True:
             try:

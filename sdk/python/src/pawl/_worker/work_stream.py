@@ -25,6 +25,7 @@ from pawl._transport.channel import Channel
 from pawl._transport.http2 import Stream
 from pawl._transport.nodes import Backoff
 from pawl._worker.attempt import Attempt
+from pawl._worker.closure_lookup import ClosureLookup
 from pawl._worker.driver import Driver
 from pawl._worker.job import Job, StepCode, Verdict, start_step
 from pawl._worker.middleware import Middleware
@@ -63,6 +64,7 @@ class Options:
     middleware: tuple[Middleware, ...] = ()
     on_stall: Callable[[Stall], None] = _ignore
     step_domain: str = ""
+    reuse_closures: bool = True  # If false, every attempt of an inline step replays its function.
     # Hooks of the test kit, which run on the I/O thread.
     check_replay: bool = False
     intercept: Callable[[StepCode], StepCode] = lambda code: code
@@ -82,7 +84,7 @@ class Pending:
 
     job: Job
     report: Report
-    driver: Driver | None = None  # waits for the response
+    driver: Driver | ClosureLookup | None = None  # waits for the response
     renews: bool = False
     queued: bool = False
     delayed: asyncio.TimerHandle | None = None
@@ -228,7 +230,7 @@ class WorkStream:
 
     # Reports.
 
-    def send(self, job: Job, report: Report, driver: Driver | None = None) -> Pending:
+    def send(self, job: Job, report: Report, driver: Driver | ClosureLookup | None = None) -> Pending:
         pending = self._number(Pending(job, report, driver))
         self._enqueue(pending)
         return pending
@@ -344,6 +346,9 @@ class WorkStream:
 
     def finish(self, job: Job, verdict: Verdict) -> None:
         """Reports the result of a step and frees its slot. A local step passes both to its function."""
+        if (release := job.release) is not None:
+            job.release = job.attempt._closure = None
+            release()
         if job not in self.jobs:
             return
         if self.options.crashes_after(job.attempt):
@@ -382,7 +387,10 @@ class WorkStream:
         if job.lost:
             self.engine.post(self.finish, job, ProgressReport())
         elif isinstance(job.code, StepCode):
-            start_step(self, job, self.options.intercept(job.code))
+            if (code := self.options.intercept(job.code)).inline and job.attempt._closure is None:
+                ClosureLookup(self, job, code).start()
+            else:
+                start_step(self, job, code)
         else:
             job.driver = self._drivers[job.attempt.task_id] = Driver(self, job, job.code)
             job.driver.start()
@@ -407,6 +415,10 @@ class WorkStream:
             self.engine.loop.call_later(_TICK_SECONDS, self._tick)
 
     # Functions.
+
+    def driver_of(self, execution_id: str) -> Driver | None:
+        """Returns the driver of an execution whose function is loaded."""
+        return next((d for d in self._drivers.values() if d.job.attempt.execution_id == execution_id), None)
 
     def reserve(self, driver: Driver, steps: int) -> int:
         """Takes slots for the local steps of a request, and returns their number. Tasks in the backlog come first."""

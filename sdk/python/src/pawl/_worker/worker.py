@@ -117,7 +117,7 @@ class Worker:
         self._name = name[:_MAX_NAME]
         self._drain = to_seconds(drain_timeout)
         self._options = Options(name, domain, concurrency, lease, eager_replay, keep, Resources(resources), middleware)
-        self._options.step_domain = step_domain
+        self._options.step_domain, self._options.reuse_closures = step_domain, not eager_replay
         if on_stall is not None:
             self._options.on_stall = in_background(on_stall)
         self._loop: asyncio.AbstractEventLoop | None = None

@@ -23,18 +23,22 @@ TASK_TYPE: DefinitionKind
 POLICY: DefinitionKind
 
 class Definition(_message.Message):
-    __slots__ = ("name", "version", "created", "updated", "source")
+    __slots__ = ("name", "version", "created", "updated", "source", "tool_name", "tool_problem")
     NAME_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     CREATED_FIELD_NUMBER: _ClassVar[int]
     UPDATED_FIELD_NUMBER: _ClassVar[int]
     SOURCE_FIELD_NUMBER: _ClassVar[int]
+    TOOL_NAME_FIELD_NUMBER: _ClassVar[int]
+    TOOL_PROBLEM_FIELD_NUMBER: _ClassVar[int]
     name: str
     version: int
     created: _timestamp_pb2.Timestamp
     updated: _timestamp_pb2.Timestamp
     source: str
-    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[str] = ...) -> None: ...
+    tool_name: str
+    tool_problem: str
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[str] = ..., tool_name: _Optional[str] = ..., tool_problem: _Optional[str] = ...) -> None: ...
 
 class TaskType(_message.Message):
     __slots__ = ("name", "created", "updated", "source", "revision")

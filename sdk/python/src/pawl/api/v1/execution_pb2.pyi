@@ -603,7 +603,7 @@ class RetryExecutionResponse(_message.Message):
     def __init__(self, position: _Optional[str] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class RerunExecutionRequest(_message.Message):
-    __slots__ = ("execution_id", "task_id", "task_input", "workflow_input", "correlation", "request_id", "reason", "dry_run")
+    __slots__ = ("execution_id", "task_id", "task_input", "workflow_input", "correlation", "request_id", "reason", "dry_run", "result")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     TASK_INPUT_FIELD_NUMBER: _ClassVar[int]
@@ -612,6 +612,7 @@ class RerunExecutionRequest(_message.Message):
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    RESULT_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     task_id: str
     task_input: str
@@ -620,7 +621,8 @@ class RerunExecutionRequest(_message.Message):
     request_id: str
     reason: str
     dry_run: bool
-    def __init__(self, execution_id: _Optional[str] = ..., task_id: _Optional[str] = ..., task_input: _Optional[str] = ..., workflow_input: _Optional[str] = ..., correlation: _Optional[str] = ..., request_id: _Optional[str] = ..., reason: _Optional[str] = ..., dry_run: bool = ...) -> None: ...
+    result: str
+    def __init__(self, execution_id: _Optional[str] = ..., task_id: _Optional[str] = ..., task_input: _Optional[str] = ..., workflow_input: _Optional[str] = ..., correlation: _Optional[str] = ..., request_id: _Optional[str] = ..., reason: _Optional[str] = ..., dry_run: bool = ..., result: _Optional[str] = ...) -> None: ...
 
 class RerunExecutionResponse(_message.Message):
     __slots__ = ("position", "warning")

@@ -42,28 +42,44 @@ CALL_KIND_CALLBACK: CallKind
 CALL_KIND_SEND: CallKind
 
 class RegisterFunctionRequest(_message.Message):
-    __slots__ = ("name", "version", "protocol", "triggers", "requests", "entity")
+    __slots__ = ("name", "version", "protocol", "triggers", "requests", "entity", "tool")
     NAME_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     PROTOCOL_FIELD_NUMBER: _ClassVar[int]
     TRIGGERS_FIELD_NUMBER: _ClassVar[int]
     REQUESTS_FIELD_NUMBER: _ClassVar[int]
     ENTITY_FIELD_NUMBER: _ClassVar[int]
+    TOOL_FIELD_NUMBER: _ClassVar[int]
     name: str
     version: int
     protocol: int
     triggers: TriggerList
     requests: _containers.RepeatedCompositeFieldContainer[RequestDeclaration]
     entity: str
-    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., protocol: _Optional[int] = ..., triggers: _Optional[_Union[TriggerList, _Mapping]] = ..., requests: _Optional[_Iterable[_Union[RequestDeclaration, _Mapping]]] = ..., entity: _Optional[str] = ...) -> None: ...
+    tool: ToolDeclaration
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., protocol: _Optional[int] = ..., triggers: _Optional[_Union[TriggerList, _Mapping]] = ..., requests: _Optional[_Iterable[_Union[RequestDeclaration, _Mapping]]] = ..., entity: _Optional[str] = ..., tool: _Optional[_Union[ToolDeclaration, _Mapping]] = ...) -> None: ...
+
+class ToolDeclaration(_message.Message):
+    __slots__ = ("enabled", "description", "input_schema", "output_schema")
+    ENABLED_FIELD_NUMBER: _ClassVar[int]
+    DESCRIPTION_FIELD_NUMBER: _ClassVar[int]
+    INPUT_SCHEMA_FIELD_NUMBER: _ClassVar[int]
+    OUTPUT_SCHEMA_FIELD_NUMBER: _ClassVar[int]
+    enabled: bool
+    description: str
+    input_schema: str
+    output_schema: str
+    def __init__(self, enabled: bool = ..., description: _Optional[str] = ..., input_schema: _Optional[str] = ..., output_schema: _Optional[str] = ...) -> None: ...
 
 class RequestDeclaration(_message.Message):
-    __slots__ = ("name", "starts")
+    __slots__ = ("name", "starts", "tool")
     NAME_FIELD_NUMBER: _ClassVar[int]
     STARTS_FIELD_NUMBER: _ClassVar[int]
+    TOOL_FIELD_NUMBER: _ClassVar[int]
     name: str
     starts: bool
-    def __init__(self, name: _Optional[str] = ..., starts: bool = ...) -> None: ...
+    tool: ToolDeclaration
+    def __init__(self, name: _Optional[str] = ..., starts: bool = ..., tool: _Optional[_Union[ToolDeclaration, _Mapping]] = ...) -> None: ...
 
 class RegisterFunctionResponse(_message.Message):
     __slots__ = ("existing", "position", "protocol", "triggers")
@@ -247,7 +263,7 @@ class ListCallsResponse(_message.Message):
     def __init__(self, journal: _Optional[_Union[Journal, _Mapping]] = ..., position: _Optional[str] = ...) -> None: ...
 
 class NewCall(_message.Message):
-    __slots__ = ("ref", "kind", "name", "digest", "input", "local", "compensation", "version", "millis", "until", "shielded", "compensated_by", "interrupted", "replaces", "key", "domain", "request", "rejects", "child", "validated")
+    __slots__ = ("ref", "kind", "name", "digest", "input", "local", "compensation", "version", "millis", "until", "shielded", "compensated_by", "interrupted", "replaces", "key", "domain", "request", "rejects", "child", "validated", "inline")
     REF_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
@@ -268,6 +284,7 @@ class NewCall(_message.Message):
     REJECTS_FIELD_NUMBER: _ClassVar[int]
     CHILD_FIELD_NUMBER: _ClassVar[int]
     VALIDATED_FIELD_NUMBER: _ClassVar[int]
+    INLINE_FIELD_NUMBER: _ClassVar[int]
     ref: str
     kind: CallKind
     name: str
@@ -288,10 +305,11 @@ class NewCall(_message.Message):
     rejects: bool
     child: bool
     validated: bool
-    def __init__(self, ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., input: _Optional[str] = ..., local: bool = ..., compensation: bool = ..., version: _Optional[int] = ..., millis: _Optional[int] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., shielded: bool = ..., compensated_by: _Optional[str] = ..., interrupted: bool = ..., replaces: _Optional[str] = ..., key: _Optional[str] = ..., domain: _Optional[str] = ..., request: _Optional[str] = ..., rejects: bool = ..., child: bool = ..., validated: bool = ...) -> None: ...
+    inline: bool
+    def __init__(self, ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., input: _Optional[str] = ..., local: bool = ..., compensation: bool = ..., version: _Optional[int] = ..., millis: _Optional[int] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., shielded: bool = ..., compensated_by: _Optional[str] = ..., interrupted: bool = ..., replaces: _Optional[str] = ..., key: _Optional[str] = ..., domain: _Optional[str] = ..., request: _Optional[str] = ..., rejects: bool = ..., child: bool = ..., validated: bool = ..., inline: bool = ...) -> None: ...
 
 class RecordedCall(_message.Message):
-    __slots__ = ("id", "ref", "kind", "name", "digest", "outcome", "entry", "output", "reason", "compensation", "compensated_by", "changed_arguments", "cleanup", "request", "unvalidated")
+    __slots__ = ("id", "ref", "kind", "name", "digest", "outcome", "entry", "output", "reason", "compensation", "compensated_by", "changed_arguments", "cleanup", "request", "unvalidated", "inline")
     class Outcome(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         OPEN: _ClassVar[RecordedCall.Outcome]
@@ -321,6 +339,7 @@ class RecordedCall(_message.Message):
     CLEANUP_FIELD_NUMBER: _ClassVar[int]
     REQUEST_FIELD_NUMBER: _ClassVar[int]
     UNVALIDATED_FIELD_NUMBER: _ClassVar[int]
+    INLINE_FIELD_NUMBER: _ClassVar[int]
     id: int
     ref: str
     kind: CallKind
@@ -336,19 +355,36 @@ class RecordedCall(_message.Message):
     cleanup: bool
     request: str
     unvalidated: bool
-    def __init__(self, id: _Optional[int] = ..., ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., outcome: _Optional[_Union[RecordedCall.Outcome, str]] = ..., entry: _Optional[int] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., compensation: bool = ..., compensated_by: _Optional[str] = ..., changed_arguments: bool = ..., cleanup: bool = ..., request: _Optional[str] = ..., unvalidated: bool = ...) -> None: ...
+    inline: bool
+    def __init__(self, id: _Optional[int] = ..., ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., outcome: _Optional[_Union[RecordedCall.Outcome, str]] = ..., entry: _Optional[int] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., compensation: bool = ..., compensated_by: _Optional[str] = ..., changed_arguments: bool = ..., cleanup: bool = ..., request: _Optional[str] = ..., unvalidated: bool = ..., inline: bool = ...) -> None: ...
 
 class Journal(_message.Message):
-    __slots__ = ("task_id", "entries", "calls", "next")
+    __slots__ = ("task_id", "entries", "calls", "next", "caller")
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_FIELD_NUMBER: _ClassVar[int]
     CALLS_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
+    CALLER_FIELD_NUMBER: _ClassVar[int]
     task_id: str
     entries: int
     calls: _containers.RepeatedCompositeFieldContainer[RecordedCall]
     next: int
-    def __init__(self, task_id: _Optional[str] = ..., entries: _Optional[int] = ..., calls: _Optional[_Iterable[_Union[RecordedCall, _Mapping]]] = ..., next: _Optional[int] = ...) -> None: ...
+    caller: InlineCaller
+    def __init__(self, task_id: _Optional[str] = ..., entries: _Optional[int] = ..., calls: _Optional[_Iterable[_Union[RecordedCall, _Mapping]]] = ..., next: _Optional[int] = ..., caller: _Optional[_Union[InlineCaller, _Mapping]] = ...) -> None: ...
+
+class InlineCaller(_message.Message):
+    __slots__ = ("name", "version", "input", "value_seed", "loaded")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    INPUT_FIELD_NUMBER: _ClassVar[int]
+    VALUE_SEED_FIELD_NUMBER: _ClassVar[int]
+    LOADED_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    version: int
+    input: str
+    value_seed: bytes
+    loaded: bool
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., input: _Optional[str] = ..., value_seed: _Optional[bytes] = ..., loaded: bool = ...) -> None: ...
 
 class AdvanceReport(_message.Message):
     __slots__ = ("known", "done", "calls", "drops", "suspend", "fail", "canceled", "protocol", "interrupts", "notes", "partial")
@@ -485,10 +521,12 @@ class CallReceipt(_message.Message):
     def __init__(self, id: _Optional[int] = ..., task_id: _Optional[str] = ..., lease: _Optional[int] = ..., response_millis: _Optional[int] = ..., idempotency_key: _Optional[str] = ..., traceparent: _Optional[str] = ...) -> None: ...
 
 class ReadReport(_message.Message):
-    __slots__ = ("above_entry", "protocol")
+    __slots__ = ("above_entry", "protocol", "function_lease")
     FROM_FIELD_NUMBER: _ClassVar[int]
     ABOVE_ENTRY_FIELD_NUMBER: _ClassVar[int]
     PROTOCOL_FIELD_NUMBER: _ClassVar[int]
+    FUNCTION_LEASE_FIELD_NUMBER: _ClassVar[int]
     above_entry: int
     protocol: int
-    def __init__(self, above_entry: _Optional[int] = ..., protocol: _Optional[int] = ..., **kwargs) -> None: ...
+    function_lease: int
+    def __init__(self, above_entry: _Optional[int] = ..., protocol: _Optional[int] = ..., function_lease: _Optional[int] = ..., **kwargs) -> None: ...

@@ -26,7 +26,7 @@ from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__
 from pawl.api.v1 import common_pb2 as pawl_dot_api_dot_v1_dot_common__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18pawl/api/v1/policy.proto\x12\x0bpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"\xce\x02\n\x06Policy\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x10\n\x08revision\x18\x02 \x01(\x05\x12+\n\x07\x63reated\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12+\n\x07updated\x18\x04 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0e\n\x06source\x18\x05 \x01(\t\x12\x12\n\ntask_types\x18\x06 \x03(\t\x12\x11\n\tworkflows\x18\x07 \x03(\t\x12\x0b\n\x03key\x18\x08 \x01(\t\x12\r\n\x05rules\x18\t \x03(\t\x12%\n\x04hold\x18\n \x01(\x0b\x32\x17.pawl.api.v1.PolicyHold\x12\x12\n\nrecounting\x18\x0b \x01(\x08\x12\'\n\x05usage\x18\x0c \x01(\x0b\x32\x18.pawl.api.v1.PolicyUsage\x12\x13\n\x0b\x64\x65scription\x18\r \x01(\t\"s\n\x0bPolicyUsage\x12\x0f\n\x07running\x18\x01 \x01(\x05\x12\x0f\n\x07waiting\x18\x02 \x01(\x05\x12\x0c\n\x04keys\x18\x03 \x01(\x05\x12\x15\n\ropen_breakers\x18\x04 \x01(\x05\x12\x1d\n\x15oldest_waiting_millis\x18\x05 \x01(\x03\"S\n\nPolicyHold\x12)\n\x05until\x18\x01 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\n\n\x02\x62y\x18\x02 \x01(\t\x12\x0e\n\x06reason\x18\x03 \x01(\t\"\xaf\x03\n\tPolicyKey\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\x0f\n\x07running\x18\x02 \x01(\x05\x12\x0f\n\x07waiting\x18\x03 \x01(\x05\x12\x1d\n\x15oldest_waiting_millis\x18\x04 \x01(\x03\x12\x13\n\x0b\x63oncurrency\x18\x05 \x01(\x05\x12\x0c\n\x04rate\x18\x06 \x01(\x05\x12\x14\n\x0crate_seconds\x18\x07 \x01(\x05\x12\x0e\n\x06weight\x18\x08 \x01(\x05\x12\x0f\n\x07\x62locked\x18\t \x01(\t\x12)\n\x05until\x18\n \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12/\n\x07\x62reaker\x18\x0b \x01(\x0e\x32\x1e.pawl.api.v1.PolicyKey.Breaker\x12\x10\n\x08\x66\x61ilures\x18\x0c \x01(\x05\x12\x0f\n\x07results\x18\r \x01(\x05\x12\x1a\n\x12last_failed_worker\x18\x0e \x01(\t\x12%\n\x04hold\x18\x0f \x01(\x0b\x32\x17.pawl.api.v1.PolicyHold\"8\n\x07\x42reaker\x12\x08\n\x04NONE\x10\x00\x12\n\n\x06\x43LOSED\x10\x01\x12\x08\n\x04OPEN\x10\x02\x12\r\n\tHALF_OPEN\x10\x03\"A\n\x0b\x46ieldChange\x12\x0c\n\x04path\x18\x01 \x01(\t\x12\x11\n\told_value\x18\x02 \x01(\t\x12\x11\n\tnew_value\x18\x03 \x01(\t\"\xdf\x01\n\rChangePreview\x12&\n\x04\x64iff\x18\x01 \x03(\x0b\x32\x18.pawl.api.v1.FieldChange\x12\x16\n\x0e\x64iff_truncated\x18\x02 \x01(\x08\x12\r\n\x05tasks\x18\x03 \x01(\x05\x12\x0c\n\x04held\x18\x04 \x01(\x05\x12\x10\n\x08released\x18\x05 \x01(\x05\x12\x11\n\ttimed_out\x18\x06 \x01(\x05\x12\x13\n\x0bmissing_key\x18\x07 \x01(\x05\x12\x11\n\ttruncated\x18\x08 \x01(\x08\x12$\n\x04keys\x18\t \x03(\x0b\x32\x16.pawl.api.v1.PolicyKey\"6\n\x13ListPoliciesRequest\x12\x1f\n\x04read\x18\x01 \x01(\x0b\x32\x11.pawl.api.v1.Read\"O\n\x14ListPoliciesResponse\x12%\n\x08policies\x18\x01 \x03(\x0b\x32\x13.pawl.api.v1.Policy\x12\x10\n\x08position\x18\x02 \x01(\t\"A\n\x10GetPolicyRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x1f\n\x04read\x18\x02 \x01(\x0b\x32\x11.pawl.api.v1.Read\"J\n\x11GetPolicyResponse\x12#\n\x06policy\x18\x01 \x01(\x0b\x32\x13.pawl.api.v1.Policy\x12\x10\n\x08position\x18\x02 \x01(\t\"m\n\x13\x44\x65letePolicyRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x12\n\nrequest_id\x18\x02 \x01(\t\x12\x13\n\x0bif_revision\x18\x03 \x01(\x05\x12\x0e\n\x06reason\x18\x04 \x01(\t\x12\x0f\n\x07\x64ry_run\x18\x05 \x01(\x08\"g\n\x14\x44\x65letePolicyResponse\x12\x10\n\x08position\x18\x01 \x01(\t\x12\x10\n\x08revision\x18\x02 \x01(\x05\x12+\n\x07preview\x18\x03 \x01(\x0b\x32\x1a.pawl.api.v1.ChangePreview\"o\n\x15ListPolicyKeysRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x10\n\x03key\x18\x02 \x01(\tH\x00\x88\x01\x01\x12\r\n\x05limit\x18\x03 \x01(\x05\x12\x1f\n\x04read\x18\x04 \x01(\x0b\x32\x11.pawl.api.v1.ReadB\x06\n\x04_key\"^\n\x16ListPolicyKeysResponse\x12$\n\x04keys\x18\x01 \x03(\x0b\x32\x16.pawl.api.v1.PolicyKey\x12\x0c\n\x04more\x18\x02 \x01(\x08\x12\x10\n\x08position\x18\x03 \x01(\t\"t\n\x11OpenPolicyRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x10\n\x03key\x18\x02 \x01(\tH\x00\x88\x01\x01\x12\x13\n\x0bhold_millis\x18\x03 \x01(\x03\x12\x0e\n\x06reason\x18\x04 \x01(\t\x12\x12\n\nrequest_id\x18\x05 \x01(\tB\x06\n\x04_key\"&\n\x12OpenPolicyResponse\x12\x10\n\x08position\x18\x01 \x01(\t\"`\n\x12\x43losePolicyRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x10\n\x03key\x18\x02 \x01(\tH\x00\x88\x01\x01\x12\x0e\n\x06reason\x18\x03 \x01(\t\x12\x12\n\nrequest_id\x18\x04 \x01(\tB\x06\n\x04_key\"\'\n\x13\x43losePolicyResponse\x12\x10\n\x08position\x18\x01 \x01(\t2\xea\x03\n\rPolicyService\x12P\n\x04List\x12 .pawl.api.v1.ListPoliciesRequest\x1a!.pawl.api.v1.ListPoliciesResponse\"\x03\x90\x02\x01\x12I\n\x03Get\x12\x1d.pawl.api.v1.GetPolicyRequest\x1a\x1e.pawl.api.v1.GetPolicyResponse\"\x03\x90\x02\x01\x12M\n\x06\x44\x65lete\x12 .pawl.api.v1.DeletePolicyRequest\x1a!.pawl.api.v1.DeletePolicyResponse\x12X\n\x08ListKeys\x12\".pawl.api.v1.ListPolicyKeysRequest\x1a#.pawl.api.v1.ListPolicyKeysResponse\"\x03\x90\x02\x01\x12G\n\x04Open\x12\x1e.pawl.api.v1.OpenPolicyRequest\x1a\x1f.pawl.api.v1.OpenPolicyResponse\x12J\n\x05\x43lose\x12\x1f.pawl.api.v1.ClosePolicyRequest\x1a .pawl.api.v1.ClosePolicyResponseB4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18pawl/api/v1/policy.proto\x12\x0bpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"\xce\x02\n\x06Policy\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x10\n\x08revision\x18\x02 \x01(\x05\x12+\n\x07\x63reated\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12+\n\x07updated\x18\x04 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0e\n\x06source\x18\x05 \x01(\t\x12\x12\n\ntask_types\x18\x06 \x03(\t\x12\x11\n\tworkflows\x18\x07 \x03(\t\x12\x0b\n\x03key\x18\x08 \x01(\t\x12\r\n\x05rules\x18\t \x03(\t\x12%\n\x04hold\x18\n \x01(\x0b\x32\x17.pawl.api.v1.PolicyHold\x12\x12\n\nrecounting\x18\x0b \x01(\x08\x12\'\n\x05usage\x18\x0c \x01(\x0b\x32\x18.pawl.api.v1.PolicyUsage\x12\x13\n\x0b\x64\x65scription\x18\r \x01(\t\"s\n\x0bPolicyUsage\x12\x0f\n\x07running\x18\x01 \x01(\x05\x12\x0f\n\x07waiting\x18\x02 \x01(\x05\x12\x0c\n\x04keys\x18\x03 \x01(\x05\x12\x15\n\ropen_breakers\x18\x04 \x01(\x05\x12\x1d\n\x15oldest_waiting_millis\x18\x05 \x01(\x03\"S\n\nPolicyHold\x12)\n\x05until\x18\x01 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\n\n\x02\x62y\x18\x02 \x01(\t\x12\x0e\n\x06reason\x18\x03 \x01(\t\"\xd4\x03\n\tPolicyKey\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\x0f\n\x07running\x18\x02 \x01(\x05\x12\x0f\n\x07waiting\x18\x03 \x01(\x05\x12\x1d\n\x15oldest_waiting_millis\x18\x04 \x01(\x03\x12\x13\n\x0b\x63oncurrency\x18\x05 \x01(\x05\x12\x0c\n\x04rate\x18\x06 \x01(\x05\x12\x14\n\x0crate_seconds\x18\x07 \x01(\x05\x12\x0e\n\x06weight\x18\x08 \x01(\x05\x12\x0f\n\x07\x62locked\x18\t \x01(\t\x12)\n\x05until\x18\n \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12/\n\x07\x62reaker\x18\x0b \x01(\x0e\x32\x1e.pawl.api.v1.PolicyKey.Breaker\x12\x10\n\x08\x66\x61ilures\x18\x0c \x01(\x05\x12\x0f\n\x07results\x18\r \x01(\x05\x12\x1a\n\x12last_failed_worker\x18\x0e \x01(\t\x12%\n\x04hold\x18\x0f \x01(\x0b\x32\x17.pawl.api.v1.PolicyHold\x12\x0f\n\x07reserve\x18\x10 \x01(\x05\x12\x12\n\nunits_used\x18\x11 \x01(\x03\"8\n\x07\x42reaker\x12\x08\n\x04NONE\x10\x00\x12\n\n\x06\x43LOSED\x10\x01\x12\x08\n\x04OPEN\x10\x02\x12\r\n\tHALF_OPEN\x10\x03\"A\n\x0b\x46ieldChange\x12\x0c\n\x04path\x18\x01 \x01(\t\x12\x11\n\told_value\x18\x02 \x01(\t\x12\x11\n\tnew_value\x18\x03 \x01(\t\"\xdf\x01\n\rChangePreview\x12&\n\x04\x64iff\x18\x01 \x03(\x0b\x32\x18.pawl.api.v1.FieldChange\x12\x16\n\x0e\x64iff_truncated\x18\x02 \x01(\x08\x12\r\n\x05tasks\x18\x03 \x01(\x05\x12\x0c\n\x04held\x18\x04 \x01(\x05\x12\x10\n\x08released\x18\x05 \x01(\x05\x12\x11\n\ttimed_out\x18\x06 \x01(\x05\x12\x13\n\x0bmissing_key\x18\x07 \x01(\x05\x12\x11\n\ttruncated\x18\x08 \x01(\x08\x12$\n\x04keys\x18\t \x03(\x0b\x32\x16.pawl.api.v1.PolicyKey\"6\n\x13ListPoliciesRequest\x12\x1f\n\x04read\x18\x01 \x01(\x0b\x32\x11.pawl.api.v1.Read\"O\n\x14ListPoliciesResponse\x12%\n\x08policies\x18\x01 \x03(\x0b\x32\x13.pawl.api.v1.Policy\x12\x10\n\x08position\x18\x02 \x01(\t\"A\n\x10GetPolicyRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x1f\n\x04read\x18\x02 \x01(\x0b\x32\x11.pawl.api.v1.Read\"J\n\x11GetPolicyResponse\x12#\n\x06policy\x18\x01 \x01(\x0b\x32\x13.pawl.api.v1.Policy\x12\x10\n\x08position\x18\x02 \x01(\t\"m\n\x13\x44\x65letePolicyRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x12\n\nrequest_id\x18\x02 \x01(\t\x12\x13\n\x0bif_revision\x18\x03 \x01(\x05\x12\x0e\n\x06reason\x18\x04 \x01(\t\x12\x0f\n\x07\x64ry_run\x18\x05 \x01(\x08\"g\n\x14\x44\x65letePolicyResponse\x12\x10\n\x08position\x18\x01 \x01(\t\x12\x10\n\x08revision\x18\x02 \x01(\x05\x12+\n\x07preview\x18\x03 \x01(\x0b\x32\x1a.pawl.api.v1.ChangePreview\"o\n\x15ListPolicyKeysRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x10\n\x03key\x18\x02 \x01(\tH\x00\x88\x01\x01\x12\r\n\x05limit\x18\x03 \x01(\x05\x12\x1f\n\x04read\x18\x04 \x01(\x0b\x32\x11.pawl.api.v1.ReadB\x06\n\x04_key\"^\n\x16ListPolicyKeysResponse\x12$\n\x04keys\x18\x01 \x03(\x0b\x32\x16.pawl.api.v1.PolicyKey\x12\x0c\n\x04more\x18\x02 \x01(\x08\x12\x10\n\x08position\x18\x03 \x01(\t\"t\n\x11OpenPolicyRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x10\n\x03key\x18\x02 \x01(\tH\x00\x88\x01\x01\x12\x13\n\x0bhold_millis\x18\x03 \x01(\x03\x12\x0e\n\x06reason\x18\x04 \x01(\t\x12\x12\n\nrequest_id\x18\x05 \x01(\tB\x06\n\x04_key\"&\n\x12OpenPolicyResponse\x12\x10\n\x08position\x18\x01 \x01(\t\"`\n\x12\x43losePolicyRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x10\n\x03key\x18\x02 \x01(\tH\x00\x88\x01\x01\x12\x0e\n\x06reason\x18\x03 \x01(\t\x12\x12\n\nrequest_id\x18\x04 \x01(\tB\x06\n\x04_key\"\'\n\x13\x43losePolicyResponse\x12\x10\n\x08position\x18\x01 \x01(\t2\xea\x03\n\rPolicyService\x12P\n\x04List\x12 .pawl.api.v1.ListPoliciesRequest\x1a!.pawl.api.v1.ListPoliciesResponse\"\x03\x90\x02\x01\x12I\n\x03Get\x12\x1d.pawl.api.v1.GetPolicyRequest\x1a\x1e.pawl.api.v1.GetPolicyResponse\"\x03\x90\x02\x01\x12M\n\x06\x44\x65lete\x12 .pawl.api.v1.DeletePolicyRequest\x1a!.pawl.api.v1.DeletePolicyResponse\x12X\n\x08ListKeys\x12\".pawl.api.v1.ListPolicyKeysRequest\x1a#.pawl.api.v1.ListPolicyKeysResponse\"\x03\x90\x02\x01\x12G\n\x04Open\x12\x1e.pawl.api.v1.OpenPolicyRequest\x1a\x1f.pawl.api.v1.OpenPolicyResponse\x12J\n\x05\x43lose\x12\x1f.pawl.api.v1.ClosePolicyRequest\x1a .pawl.api.v1.ClosePolicyResponseB4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -47,37 +47,37 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_POLICYHOLD']._serialized_start=554
   _globals['_POLICYHOLD']._serialized_end=637
   _globals['_POLICYKEY']._serialized_start=640
-  _globals['_POLICYKEY']._serialized_end=1071
-  _globals['_POLICYKEY_BREAKER']._serialized_start=1015
-  _globals['_POLICYKEY_BREAKER']._serialized_end=1071
-  _globals['_FIELDCHANGE']._serialized_start=1073
-  _globals['_FIELDCHANGE']._serialized_end=1138
-  _globals['_CHANGEPREVIEW']._serialized_start=1141
-  _globals['_CHANGEPREVIEW']._serialized_end=1364
-  _globals['_LISTPOLICIESREQUEST']._serialized_start=1366
-  _globals['_LISTPOLICIESREQUEST']._serialized_end=1420
-  _globals['_LISTPOLICIESRESPONSE']._serialized_start=1422
-  _globals['_LISTPOLICIESRESPONSE']._serialized_end=1501
-  _globals['_GETPOLICYREQUEST']._serialized_start=1503
-  _globals['_GETPOLICYREQUEST']._serialized_end=1568
-  _globals['_GETPOLICYRESPONSE']._serialized_start=1570
-  _globals['_GETPOLICYRESPONSE']._serialized_end=1644
-  _globals['_DELETEPOLICYREQUEST']._serialized_start=1646
-  _globals['_DELETEPOLICYREQUEST']._serialized_end=1755
-  _globals['_DELETEPOLICYRESPONSE']._serialized_start=1757
-  _globals['_DELETEPOLICYRESPONSE']._serialized_end=1860
-  _globals['_LISTPOLICYKEYSREQUEST']._serialized_start=1862
-  _globals['_LISTPOLICYKEYSREQUEST']._serialized_end=1973
-  _globals['_LISTPOLICYKEYSRESPONSE']._serialized_start=1975
-  _globals['_LISTPOLICYKEYSRESPONSE']._serialized_end=2069
-  _globals['_OPENPOLICYREQUEST']._serialized_start=2071
-  _globals['_OPENPOLICYREQUEST']._serialized_end=2187
-  _globals['_OPENPOLICYRESPONSE']._serialized_start=2189
-  _globals['_OPENPOLICYRESPONSE']._serialized_end=2227
-  _globals['_CLOSEPOLICYREQUEST']._serialized_start=2229
-  _globals['_CLOSEPOLICYREQUEST']._serialized_end=2325
-  _globals['_CLOSEPOLICYRESPONSE']._serialized_start=2327
-  _globals['_CLOSEPOLICYRESPONSE']._serialized_end=2366
-  _globals['_POLICYSERVICE']._serialized_start=2369
-  _globals['_POLICYSERVICE']._serialized_end=2859
+  _globals['_POLICYKEY']._serialized_end=1108
+  _globals['_POLICYKEY_BREAKER']._serialized_start=1052
+  _globals['_POLICYKEY_BREAKER']._serialized_end=1108
+  _globals['_FIELDCHANGE']._serialized_start=1110
+  _globals['_FIELDCHANGE']._serialized_end=1175
+  _globals['_CHANGEPREVIEW']._serialized_start=1178
+  _globals['_CHANGEPREVIEW']._serialized_end=1401
+  _globals['_LISTPOLICIESREQUEST']._serialized_start=1403
+  _globals['_LISTPOLICIESREQUEST']._serialized_end=1457
+  _globals['_LISTPOLICIESRESPONSE']._serialized_start=1459
+  _globals['_LISTPOLICIESRESPONSE']._serialized_end=1538
+  _globals['_GETPOLICYREQUEST']._serialized_start=1540
+  _globals['_GETPOLICYREQUEST']._serialized_end=1605
+  _globals['_GETPOLICYRESPONSE']._serialized_start=1607
+  _globals['_GETPOLICYRESPONSE']._serialized_end=1681
+  _globals['_DELETEPOLICYREQUEST']._serialized_start=1683
+  _globals['_DELETEPOLICYREQUEST']._serialized_end=1792
+  _globals['_DELETEPOLICYRESPONSE']._serialized_start=1794
+  _globals['_DELETEPOLICYRESPONSE']._serialized_end=1897
+  _globals['_LISTPOLICYKEYSREQUEST']._serialized_start=1899
+  _globals['_LISTPOLICYKEYSREQUEST']._serialized_end=2010
+  _globals['_LISTPOLICYKEYSRESPONSE']._serialized_start=2012
+  _globals['_LISTPOLICYKEYSRESPONSE']._serialized_end=2106
+  _globals['_OPENPOLICYREQUEST']._serialized_start=2108
+  _globals['_OPENPOLICYREQUEST']._serialized_end=2224
+  _globals['_OPENPOLICYRESPONSE']._serialized_start=2226
+  _globals['_OPENPOLICYRESPONSE']._serialized_end=2264
+  _globals['_CLOSEPOLICYREQUEST']._serialized_start=2266
+  _globals['_CLOSEPOLICYREQUEST']._serialized_end=2362
+  _globals['_CLOSEPOLICYRESPONSE']._serialized_start=2364
+  _globals['_CLOSEPOLICYRESPONSE']._serialized_end=2403
+  _globals['_POLICYSERVICE']._serialized_start=2406
+  _globals['_POLICYSERVICE']._serialized_end=2896
 # @@protoc_insertion_point(module_scope)

@@ -63,7 +63,7 @@ class PolicyHold(_message.Message):
     def __init__(self, until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., by: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class PolicyKey(_message.Message):
-    __slots__ = ("key", "running", "waiting", "oldest_waiting_millis", "concurrency", "rate", "rate_seconds", "weight", "blocked", "until", "breaker", "failures", "results", "last_failed_worker", "hold")
+    __slots__ = ("key", "running", "waiting", "oldest_waiting_millis", "concurrency", "rate", "rate_seconds", "weight", "blocked", "until", "breaker", "failures", "results", "last_failed_worker", "hold", "reserve", "units_used")
     class Breaker(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         NONE: _ClassVar[PolicyKey.Breaker]
@@ -89,6 +89,8 @@ class PolicyKey(_message.Message):
     RESULTS_FIELD_NUMBER: _ClassVar[int]
     LAST_FAILED_WORKER_FIELD_NUMBER: _ClassVar[int]
     HOLD_FIELD_NUMBER: _ClassVar[int]
+    RESERVE_FIELD_NUMBER: _ClassVar[int]
+    UNITS_USED_FIELD_NUMBER: _ClassVar[int]
     key: str
     running: int
     waiting: int
@@ -104,7 +106,9 @@ class PolicyKey(_message.Message):
     results: int
     last_failed_worker: str
     hold: PolicyHold
-    def __init__(self, key: _Optional[str] = ..., running: _Optional[int] = ..., waiting: _Optional[int] = ..., oldest_waiting_millis: _Optional[int] = ..., concurrency: _Optional[int] = ..., rate: _Optional[int] = ..., rate_seconds: _Optional[int] = ..., weight: _Optional[int] = ..., blocked: _Optional[str] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., breaker: _Optional[_Union[PolicyKey.Breaker, str]] = ..., failures: _Optional[int] = ..., results: _Optional[int] = ..., last_failed_worker: _Optional[str] = ..., hold: _Optional[_Union[PolicyHold, _Mapping]] = ...) -> None: ...
+    reserve: int
+    units_used: int
+    def __init__(self, key: _Optional[str] = ..., running: _Optional[int] = ..., waiting: _Optional[int] = ..., oldest_waiting_millis: _Optional[int] = ..., concurrency: _Optional[int] = ..., rate: _Optional[int] = ..., rate_seconds: _Optional[int] = ..., weight: _Optional[int] = ..., blocked: _Optional[str] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., breaker: _Optional[_Union[PolicyKey.Breaker, str]] = ..., failures: _Optional[int] = ..., results: _Optional[int] = ..., last_failed_worker: _Optional[str] = ..., hold: _Optional[_Union[PolicyHold, _Mapping]] = ..., reserve: _Optional[int] = ..., units_used: _Optional[int] = ...) -> None: ...
 
 class FieldChange(_message.Message):
     __slots__ = ("path", "old_value", "new_value")

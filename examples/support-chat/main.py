@@ -1,0 +1,22 @@
+"""Runs the worker and the chat page. Without MODEL_URL, it also runs the scripted model."""
+
+import os
+import threading
+from pathlib import Path
+
+from scripted_model import ScriptedModel, support_script
+
+import pawl
+
+if __name__ == "__main__":
+    if not os.environ.get("MODEL_URL"):
+        os.environ["MODEL_URL"] = ScriptedModel(support_script, token_seconds=0.05).url
+    from web import chat_server  # This creates the agent, which reads MODEL_URL.
+
+    pawl.register()
+    with pawl.Client() as client:
+        client.apply(Path(__file__).with_name("policies.yaml"))
+    server = chat_server(int(os.environ.get("CHAT_PORT", "8000")))
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    print(f"Open the chat at http://127.0.0.1:{server.server_port}", flush=True)
+    pawl.serve()

@@ -1,0 +1,137 @@
+package fsm
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/def"
+)
+
+func (f scriptedSaga) resultFor(ref string) *RerunExecution {
+	c := f.rerunFrom(ref)
+	c.TaskInput, c.AsResult = []byte(`{"given":1}`), true
+	return c
+}
+
+func TestSuppliedResultCompletesACallWithoutRunningIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		end   func(scriptedSaga, CallReceipt)
+		entry string
+	}{
+		"completed": {func(f scriptedSaga, r CallReceipt) {
+			f.finish(r, `{"old":1}`)
+			f.play("ship")
+			f.report(AdvanceFunction{Then: ThenReturn})
+		}, "4"},
+		"failed": {func(f scriptedSaga, r CallReceipt) {
+			f.failStep(r, true)
+			f.report(AdvanceFunction{Then: ThenFail, Cause: "score"})
+		}, "3"},
+		"terminated": {func(f scriptedSaga, _ CallReceipt) { f.must(&TerminateExecution{Exec: f.id}) }, "2"},
+		"canceled": {func(f scriptedSaga, r CallReceipt) {
+			f.failStep(r, false)
+			f.must(&CancelExecution{Exec: f.id})
+			f.report(AdvanceFunction{Then: ThenCanceled})
+		}, "4"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newScriptedSaga(t)
+			f.play("quote")
+			c.end(f, f.report(AdvanceFunction{Calls: []Call{localStep("score")}}).Receipts[0])
+			f.archiveAndLoad()
+			f.must(f.resultFor("score"))
+			f.wantCalls("quote completed 1", "score completed "+c.entry+` {"given":1}`)
+			f.wantEmptyQueue("score")
+			f.must(&TerminateExecution{Exec: f.id})
+			f.must(&RetryExecution{Exec: f.id})
+			f.wantEmptyQueue("score")
+			f.resume()
+			f.report(AdvanceFunction{Then: ThenReturn})
+			f.must(f.rerunFrom("score"))
+			f.wantCalls("quote completed 1")
+		})
+	}
+}
+
+func TestSuppliedResultCannotClaimUndoneWork(t *testing.T) {
+	for script, refused := range map[string]bool{"pay! ship": true, "pay +pay ship": true, "+pay pay": true, "book! pay": true, "pay ship!": false} {
+		t.Run(script, func(t *testing.T) {
+			f := newScriptedSaga(t)
+			f.play(script)
+			f.report(AdvanceFunction{Then: ThenFail})
+			f.complete(f.mustPoll("undo"), `{}`)
+			if refused {
+				wantRejected(t, f.do(f.resultFor("pay")), Conflict, `the compensation "undo"`)
+				return
+			}
+			f.must(f.resultFor("pay"))
+			f.wantCalls(`pay completed 3 {"given":1}`)
+		})
+	}
+}
+
+func TestCallWithASuppliedResultIsUndoneOnce(t *testing.T) {
+	for _, c := range []struct{ kept, repeated, undone string }{
+		{"pay!", "", "pay"}, {"pay", "+pay", "pay"}, {"+pay pay", "", "pay"}, {"pay!", "ship!", "ship ship pay"},
+	} {
+		t.Run(c.kept+" "+c.repeated, func(t *testing.T) {
+			f := newScriptedSaga(t)
+			f.play(c.kept + " " + c.repeated)
+			f.report(AdvanceFunction{Then: ThenReturn})
+			f.must(f.resultFor("pay"))
+			f.resume()
+			f.play(c.repeated)
+			f.report(AdvanceFunction{Then: ThenFail})
+			f.wantUndone(strings.Fields(c.undone)...)
+			f.saga.wantNotUndone(0)
+		})
+	}
+}
+
+func TestSuppliedResultRecordsTheCompensationOfAnUndispatchedStep(t *testing.T) {
+	f := newScriptedSaga(t)
+	f.report(AdvanceFunction{Calls: []Call{throughQueue(declaresUndo("pay"))}})
+	f.must(&TerminateExecution{Exec: f.id})
+	f.must(f.resultFor("pay"))
+	f.resume()
+	f.report(AdvanceFunction{Then: ThenFail})
+	f.wantUndone("pay")
+}
+
+func TestResultIsRefusedForCallsThatCannotUseIt(t *testing.T) {
+	f := newScriptedSaga(t)
+	f.play("sleep")
+	f.report(AdvanceFunction{Calls: []Call{localStep("lost"), callNamed(def.CallChild, "f"), signalWait("go")}, Drops: []string{"lost"}})
+	f.must(&TerminateExecution{Exec: f.id})
+	for ref, want := range map[string]string{def.FunctionRef: "of a function", "sleep": "only steps", "f": "only steps", "lost": "stopped waiting"} {
+		wantRejected(t, f.do(f.resultFor(ref)), Malformed, want)
+	}
+	f.must(f.resultFor("go"))
+	if task, _ := f.a.View().Task(f.rerunFrom("go").Task); string(task.Output) != `{"given":1}` {
+		t.Errorf("the wait has the output %s, want the result", task.Output)
+	}
+}
+
+func TestSuppliedResultMustMatchTheOutputSchema(t *testing.T) {
+	f := newScriptedSaga(t)
+	f.play("score")
+	f.report(AdvanceFunction{Then: ThenReturn})
+	f.taskType(`{"name":"score","enforceSchema":true,"outputSchema":{"name":"risk","version":1,"type":"JSON","data":{"required":["risk"]}}}`)
+	c := f.resultFor("score")
+	wantRejected(t, f.do(c), Unproven, "the result")
+	check, _ := f.a.View().SchemaCheckOf(c)
+	wantRejected(t, f.send(&Command{Body: c, Proof: check.proof([]Problem{{Path: "risk", Message: "is required"}})}), Malformed, "risk is required")
+	f.send(&Command{Body: c, Proof: check.proof(nil)})
+	f.wantCalls(`score completed 2 {"given":1}`)
+}
+
+func TestResultMustNotContainAMaskedPlaceholder(t *testing.T) {
+	w := newTwin(t)
+	w.define(`{"name":"f","maskedFields":["pin"],"tasks":[{"name":"f.v1","taskReferenceName":"$function","type":"$function"}]}`)
+	f := scriptedSaga{functionRun: w.startFunction("f")}
+	f.play("score")
+	f.report(AdvanceFunction{Then: ThenReturn})
+	c := f.resultFor("score")
+	c.TaskInput = []byte(`{"pin":"***"}`)
+	wantRejected(t, f.do(c), Malformed, "placeholder")
+}

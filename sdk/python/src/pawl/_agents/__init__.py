@@ -1,0 +1,1 @@
+"""The code that the agent adapters share. It imports no framework."""

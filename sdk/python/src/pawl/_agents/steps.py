@@ -1,0 +1,138 @@
+"""The inline steps of an agent, and the rules for calling them."""
+
+import contextlib
+import re
+from collections.abc import Awaitable, Callable, Iterator
+from typing import Any, TypedDict
+
+from pawl._duration import Duration
+from pawl._errors import Failure, PawlError, RetryAfter, StepFailed, Terminal
+from pawl._in_function import is_in_function, raise_if_canceled
+from pawl._inline import InlineStep, inline_step
+from pawl._payload import message_of
+from pawl._replay.branches import current_branch
+from pawl._replay.event_loop import TaskBranch
+from pawl._step_defaults import Retries
+from pawl._targets import Target
+from pawl._worker.attempt import attempt, emit_async
+
+Record = dict[str, Any]
+
+_DEFAULT_RETRY_AFTER_SECONDS = 1
+_MAX_DELTA_CHARACTERS = 32 << 10  # Even with JSON escapes, a chunk stays below its limit of 256 KiB.
+
+
+class StepOptions(TypedDict, total=False):
+    """The retries and timeouts of an agent's steps, as in `pawl.step`."""
+
+    retries: int | Retries | None
+    timeout: Duration | None
+    total_timeout: Duration | None
+
+
+class Unsupported(PawlError, TypeError):
+    """An agent uses a feature that cannot be durable."""
+
+    def __init__(self, feature: str, advice: str) -> None:
+        super().__init__(f"a durable agent does not support {feature}; {advice}")
+
+
+class AgentSteps:
+    """Declares NAME.model, NAME.io, NAME.tool, and one step for each tool that is known in advance."""
+
+    def __init__(self, name: str, model_step: StepOptions | None, tool_step: StepOptions | None) -> None:
+        if in_function_code():
+            raise Unsupported("a declaration inside a function", f"declare the agent {name} at module level")
+        allowed = StepOptions.__annotations__
+        for field, options in (("model_step", model_step), ("tool_step", tool_step)):
+            if unknown := sorted(set(options or ()) - set(allowed)):
+                raise TypeError(f"{field} has the option {unknown[0]}; the allowed options are {', '.join(allowed)}")
+        self.name, self._tool_options = _identifier(name), tool_step
+        self.declared: dict[str, InlineStep[Any]] = {}
+        self.model, self.io = self._declare("model", model_step), self._declare("io", tool_step)
+        self._shared_tool = self._declare("tool", tool_step)
+
+    def declare_tool(self, name: str) -> None:
+        self._declare(f"tool.{_identifier(name)}", self._tool_options)
+
+    def tool(self, name: str) -> InlineStep[Any]:
+        return self.declared.get(f"tool.{_identifier(name)}", self._shared_tool)
+
+    def _declare(self, suffix: str, options: StepOptions | None) -> InlineStep[Any]:
+        if suffix not in self.declared:
+            self.declared[suffix] = inline_step(f"{self.name}.{suffix}", **(options or {}))
+        return self.declared[suffix]
+
+
+def _identifier(name: str) -> str:
+    return re.sub(r"[^A-Za-z0-9_-]", "_", name)
+
+
+def in_function_code() -> bool:
+    return current_branch.get() is not None
+
+
+def require_async_function() -> None:
+    if not isinstance(current_branch.get(), TaskBranch):
+        raise Unsupported("a def function", "declare the function with async def, and await the agent")
+
+
+def runs_in_function(tool: Any) -> bool:
+    """Reports whether a tool makes its own durable calls, and therefore needs no inline step."""
+    return isinstance(tool, Target) or is_in_function(tool)
+
+
+async def call_step(step: InlineStep[Any], closure: Callable[[], Awaitable[Record]], input: Record) -> Record:
+    """Calls a step, unless the execution has been canceled."""
+    raise_if_canceled()
+    try:
+        record: Record = await step.call_async(closure, input=input)
+    except StepFailed:
+        raise_if_canceled()
+        raise
+    return record
+
+
+@contextlib.contextmanager
+def tool_scope() -> Iterator[None]:
+    """Lets a tool get the result of its running step when the framework cancels the tool's task.
+
+    A framework does that when a parallel tool fails. Without the result, the tool could not register a compensation.
+    """
+    raise_if_canceled()
+    branch = current_branch.get()
+    assert isinstance(branch, TaskBranch)
+    previous, branch.in_failing_group = branch.in_failing_group, True
+    try:
+        yield
+    finally:
+        branch.in_failing_group = previous
+    if branch.winding_down and branch.must_stop():
+        branch.quit()
+
+
+def stop_if_cancel_requested() -> None:
+    """Ends a step that would otherwise use more tokens for a canceled execution."""
+    if attempt().cancel_requested:
+        raise Terminal("the execution was canceled", type="Canceled")
+
+
+async def emit_delta(kind: str, delta: str) -> None:
+    stop_if_cancel_requested()
+    for start in range(0, len(delta), _MAX_DELTA_CHARACTERS):
+        await emit_async({"type": kind, "delta": delta[start : start + _MAX_DELTA_CHARACTERS]})
+
+
+def usage_record(input: int, output: int) -> Record:
+    """Returns no counts if the provider has reported none, so that a rate limit keeps its reservation."""
+    return {"input": input, "output": output, "total": input + output} if input or output else {}
+
+
+def step_failure(error: Exception, kind: str, data: Record, retry_after: float | None, terminal: bool) -> Failure:
+    """Converts the error of a framework or a provider. data["status"] is its HTTP status, if it has one."""
+    status, message = data.get("status") or 0, message_of(error)
+    if terminal or (400 <= status < 500 and status not in (408, 409, 429)):
+        return Terminal(message, type=kind, data=data)
+    if status == 429 or retry_after:
+        return RetryAfter(retry_after or _DEFAULT_RETRY_AFTER_SECONDS, message, type=kind, data=data)
+    return Failure(message, type=kind, data=data)

@@ -1,0 +1,202 @@
+"""Runs model calls as steps. Streamed and plain calls have the same record."""
+
+import contextlib
+import itertools
+import time
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping
+from dataclasses import replace
+from email.utils import parsedate_to_datetime
+from typing import Any
+
+import agents
+from agents import Model, ModelProvider, ModelResponse, ModelSettings, Usage
+from agents.items import TResponseStreamEvent
+from openai.types import responses
+from openai.types.responses import Response
+from pydantic import TypeAdapter
+
+from pawl._agents.steps import AgentSteps, Record, call_step, emit_delta, in_function_code, step_failure, usage_record
+from pawl._errors import Failure, StepFailed, Terminal
+from pawl._in_function import raise_if_canceled
+
+USAGE = TypeAdapter(Usage)
+_DELTAS = {
+    "response.output_text.delta": "text",
+    "response.refusal.delta": "text",
+    "response.reasoning_text.delta": "reasoning",
+    "response.reasoning_summary_text.delta": "reasoning",
+}
+_STREAM_FIELDS = {"id", "created_at", "model", "status", "output", "usage"}  # The other fields echo the request.
+_OPTIONAL_FIELDS = ("request_id", "raw_usage", "checkpoint_reason", "end_turn")
+
+
+class ModelCalls:
+    """Numbers and records the model calls of one function."""
+
+    def __init__(self, steps: AgentSteps, record_prompts: bool) -> None:
+        self._step, self._record_prompts, self._turns = steps.model, record_prompts, itertools.count(1)
+
+    def wrap(self, model: Model | str | None) -> Model | str | None:
+        """Wraps an instance. A name stays unchanged, because DurableProvider resolves it."""
+        if not isinstance(model, Model):
+            return model
+        name = getattr(model, "model", None)
+        return _DurableModel(self, name if isinstance(name, str) else type(model).__name__, lambda: model)
+
+    async def call(self, model: str, items: Any, request: Callable[[], Awaitable[Record]]) -> Record:
+        async def closure() -> Record:
+            with _convert_errors():
+                response = await request()
+            usage = response.get("usage") or {}
+            tokens = usage_record(usage.get("input_tokens") or 0, usage.get("output_tokens") or 0)
+            return {"response": response, "usage": tokens}
+
+        input: Record = {"model": model, "turn": next(self._turns)}
+        if self._record_prompts:
+            input["prompt"] = _new_prompts(items)
+        try:
+            response: Record = (await call_step(self._step, closure, input))["response"]
+        except StepFailed as failure:
+            for error in (agents.ModelBehaviorError, agents.ModelRefusalError):
+                if failure.type == error.__name__:
+                    raise error(failure.message) from failure
+            raise
+        raise_if_canceled()
+        return response
+
+
+class DurableProvider(ModelProvider):
+    """Resolves a model name inside the step, so that a replay needs no API key."""
+
+    def __init__(self, calls: ModelCalls, provider: ModelProvider) -> None:
+        self._calls, self._provider = calls, provider
+
+    def get_model(self, model_name: str | None) -> Model:
+        return _DurableModel(self._calls, model_name or "default", lambda: self._provider.get_model(model_name))
+
+
+class _DurableModel(Model):
+    def __init__(self, calls: ModelCalls, name: str, resolve: Callable[[], Model]) -> None:
+        self._calls, self._name, self._resolve = calls, name, resolve
+
+    def get_default_model_settings(self) -> ModelSettings | None:
+        return self._resolve().get_default_model_settings() if "/" in self._name else None
+
+    async def get_response(self, system_instructions: str | None, input: Any, *args: Any, **kw: Any) -> ModelResponse:
+        if not in_function_code():
+            return await self._resolve().get_response(system_instructions, input, *args, **kw)
+
+        async def request() -> Record:
+            response = await self._resolve().get_response(system_instructions, input, *args, **kw)
+            return {
+                "id": response.response_id,
+                "output": [_dump(item) for item in response.output],
+                "usage": USAGE.dump_python(response.usage, mode="json", exclude_none=True, exclude_defaults=True),
+                **{name: value for name in _OPTIONAL_FIELDS if (value := getattr(response, name)) is not None},
+            }
+
+        record = await self._calls.call(self._name, input, request)
+        usage = _load_usage(record)
+        response = ModelResponse([], usage, record.get("id"), **{name: record.get(name) for name in _OPTIONAL_FIELDS})
+        response.output = list(Response.model_construct(output=record["output"]).output)
+        return response
+
+    async def stream_response(
+        self, system_instructions: str | None, input: Any, model_settings: ModelSettings, *args: Any, **kw: Any
+    ) -> AsyncIterator[TResponseStreamEvent]:
+        if model_settings.include_usage is None:  # Otherwise a compatible endpoint reports no tokens for a stream.
+            model_settings = replace(model_settings, include_usage=True)
+
+        def stream() -> AsyncIterator[TResponseStreamEvent]:
+            return self._resolve().stream_response(system_instructions, input, model_settings, *args, **kw)
+
+        if not in_function_code():
+            async for event in stream():
+                yield event
+            return
+        record = await self._calls.call(self._name, input, lambda: _consume(stream()))
+        usage = USAGE.dump_python(_load_usage(record))
+        response = Response.model_construct(**{**record, "usage": usage})
+        for number, (event_class, kind, fields) in enumerate(_merged_events(response)):
+            yield event_class.model_construct(type=f"response.{kind}", sequence_number=number, **fields)
+
+
+def _load_usage(record: Record) -> Usage:
+    """Skips the validation of token details, because compatible providers omit required fields."""
+    usage = responses.ResponseUsage.model_construct(**(record.get("usage") or {}))
+    return USAGE.validate_python({"requests": 1, **{name: value for name, value in usage if value is not None}})
+
+
+def _dump(value: Any, include: set[str] | None = None) -> Record:
+    record: Record = value.model_dump(mode="json", by_alias=True, exclude_unset=True, include=include, warnings=False)
+    return record
+
+
+async def _consume(stream: Any) -> Record:
+    """Emits the deltas of a stream, and returns its final response."""
+    response, items, last = None, [], "its start"
+    try:
+        async for event in stream:
+            last = event.type
+            if event.type in _DELTAS:
+                await emit_delta(_DELTAS[event.type], event.delta)
+            elif event.type == "response.output_item.done":
+                items.append(_dump(event.item))
+            elif event.type == "response.completed":
+                response = _dump(event.response, _STREAM_FIELDS)
+    finally:
+        if hasattr(stream, "aclose"):
+            await stream.aclose()
+    if response is None:
+        raise Failure(f"the model's stream ended after {last}, without a response", type="ModelBehaviorError")
+    return {**response, "output": response.get("output") or items}
+
+
+def _merged_events(response: Response) -> Iterator[tuple[Any, str, Record]]:
+    """Yields the class, type and fields of each event. Every text has one delta."""
+    yield responses.ResponseCreatedEvent, "created", {"response": response.model_copy(update={"output": []})}
+    for index, item in enumerate(response.output):
+        yield responses.ResponseOutputItemAddedEvent, "output_item.added", {"item": item, "output_index": index}
+        for position, part in enumerate(item.content if item.type == "message" else ()):
+            if part.type == "output_text":
+                place: Record = {"item_id": item.id, "output_index": index, "content_index": position, "logprobs": []}
+                yield responses.ResponseTextDeltaEvent, "output_text.delta", {"delta": part.text, **place}
+        yield responses.ResponseOutputItemDoneEvent, "output_item.done", {"item": item, "output_index": index}
+    yield responses.ResponseCompletedEvent, "completed", {"response": response}
+
+
+@contextlib.contextmanager
+def _convert_errors() -> Iterator[None]:
+    try:
+        yield
+    except agents.ModelRefusalError as error:
+        raise Terminal(error.refusal, type="ModelRefusalError") from None
+    except agents.UserError as error:
+        raise Terminal(error.message, type="UserError") from None
+    except Exception as error:
+        if not isinstance(status := getattr(error, "status_code", None), int):
+            raise
+        delay = _retry_after(getattr(getattr(error, "response", None), "headers", {}))
+        raise step_failure(error, type(error).__name__, {"status": status}, delay, terminal=False) from None
+
+
+def _retry_after(headers: Mapping[str, str]) -> float | None:
+    with contextlib.suppress(KeyError, ValueError):
+        return float(headers["retry-after-ms"]) / 1000
+    with contextlib.suppress(KeyError, ValueError):
+        return float(headers["retry-after"])
+    with contextlib.suppress(KeyError, ValueError):
+        return max(parsedate_to_datetime(headers["retry-after"]).timestamp() - time.time(), 0)
+    return None
+
+
+def _new_prompts(items: Any) -> list[Record]:
+    """Returns the messages after the last response or tool result."""
+    prompts: list[Record] = []
+    for item in reversed([{"role": "user", "content": items}] if isinstance(items, str) else items):
+        if item.get("role") not in ("user", "system", "developer"):
+            break
+        parts = [{"text": item["content"]}] if isinstance(item["content"], str) else item["content"]
+        text = "\n".join(part.get("text", f"[{part.get('type')}]") for part in parts)
+        prompts.insert(0, {"role": item["role"], "text": text})
+    return prompts

@@ -1,0 +1,224 @@
+"""The runner, and the durable copies of the application's agents."""
+
+import contextlib
+import copy
+from collections.abc import AsyncIterator, Iterator
+from dataclasses import replace
+from typing import Any
+
+import agents
+from agents import Agent, FunctionTool, Handoff, RunConfig, Runner, RunResult, RunResultStreaming, RunState
+from agents.sandbox import SandboxAgent
+
+from pawl._agents.steps import AgentSteps, StepOptions, Unsupported, in_function_code, require_async_function
+from pawl._calls import invocation_of, replaying
+from pawl._errors import PawlError
+from pawl._in_function import terminal_errors
+from pawl._inline import InlineStep
+from pawl._replay.future import enter
+from pawl._targets import late_declarations
+from pawl.openai_agents._io import DurableServer, DurableSession
+from pawl.openai_agents._model import DurableProvider, ModelCalls
+from pawl.openai_agents._tools import check_tool, durable_tool, needs_step
+
+terminal_errors(
+    agents.MaxTurnsExceeded,
+    agents.ModelBehaviorError,
+    agents.ModelRefusalError,
+    agents.ModelTimeoutError,
+    agents.ToolTimeoutError,
+    agents.InputGuardrailTripwireTriggered,
+    agents.OutputGuardrailTripwireTriggered,
+    agents.ToolInputGuardrailTripwireTriggered,
+    agents.ToolOutputGuardrailTripwireTriggered,
+)
+
+Input = str | list[agents.TResponseInputItem] | RunState[Any]
+
+
+class DurableRunner:
+    """Runs an agent and its handoffs in an async def function, with each model call and tool call as a step.
+
+    Create it at module level. Outside a function, it behaves like `agents.Runner`. Instructions, hooks and guardrails
+    are function code. Hooks and results refer to copies of the agents, so compare agents by name.
+
+    Args:
+        agent: The starting agent. The runner does not change it.
+        name: The prefix of the step names. The default is the agent's name.
+        record_prompts: Whether the input of each model step contains the new messages of its turn.
+        model_step: The retries and timeouts of model calls.
+        tool_step: The retries and timeouts of tool calls, tool listings and session storage.
+
+    Raises:
+        TypeError: An agent uses a feature that cannot be durable. The message names the feature.
+    """
+
+    def __init__(
+        self,
+        agent: Agent[Any],
+        *,
+        name: str | None = None,
+        record_prompts: bool = False,
+        model_step: StepOptions | None = None,
+        tool_step: StepOptions | None = None,
+    ) -> None:
+        self._agent, self._record_prompts = agent, record_prompts
+        self._steps = AgentSteps(name or agent.name, model_step, tool_step)
+        self._default_provider = agents.MultiProvider()  # All runs share its connections.
+        self.steps()
+        late_declarations[self._steps.name] = self.steps
+
+    def steps(self) -> list[InlineStep[Any]]:
+        """Returns the runner's steps, for a worker or a sandbox that lists its declarations."""
+        for agent in _reachable(self._agent):
+            _check_agent(agent)
+            for tool in filter(needs_step, agent.tools):
+                self._steps.declare_tool(tool.name)
+        return list(self._steps.declared.values())
+
+    async def run(self, input: Input, *, starting_agent: Agent[Any] | None = None, **options: Any) -> RunResult:
+        """Runs the agent until it has a final output or needs an approval.
+
+        Args:
+            input: A message, a list of items, or the state of an interrupted run of the same execution.
+            starting_agent: Another agent to run with this runner's steps, such as `result.last_agent`.
+            **options: The keyword arguments of `agents.Runner.run`.
+
+        Raises:
+            pawl.StepFailed: A call has no attempt left. For an HTTP error of the model, `data["status"]` is set.
+            pawl.Canceled: The execution was canceled.
+        """
+        agent = starting_agent or self._agent
+        if not in_function_code():
+            return await Runner.run(agent, input, **options)
+        with _unwrap_pawl_errors():
+            return await Runner.run(input=input, **self._arguments(agent, options))
+
+    def run_streamed(
+        self, input: Input, *, starting_agent: Agent[Any] | None = None, **options: Any
+    ) -> RunResultStreaming:
+        """Like `run`, but also sends tokens to the execution's stream as they arrive.
+
+        The function must read `stream_events()` to its end. It gets the merged events after each model call.
+        """
+        agent = starting_agent or self._agent
+        if not in_function_code():
+            return Runner.run_streamed(agent, input, **options)
+        result = Runner.run_streamed(input=input, **self._arguments(agent, options))
+        events = result.stream_events
+
+        async def stream_events() -> AsyncIterator[agents.StreamEvent]:
+            with _unwrap_pawl_errors():
+                async for event in events():
+                    yield event
+
+        vars(result)["stream_events"] = stream_events
+        return result
+
+    def _arguments(self, agent: Agent[Any], options: dict[str, Any]) -> dict[str, Any]:
+        require_async_function()
+        invocation = invocation_of("DurableRunner")[1]
+        copies = invocation.adapters.setdefault(self, _AgentCopies(self._steps, self._record_prompts))
+        config = options.get("run_config") or {}
+        if isinstance(config, dict):
+            config = RunConfig(**{"model_provider": self._default_provider, **config})
+        if config.sandbox is not None or config.input_queue is not None:
+            feature = "RunConfig.input_queue" if config.sandbox is None else "RunConfig.sandbox"
+            raise Unsupported(feature, "call agents.Runner in a step instead")
+        no_retries = agents.ModelSettings(retry=agents.ModelRetrySettings(max_retries=0))
+        options["run_config"] = replace(
+            config,
+            model=copies.models.wrap(config.model),
+            model_provider=DurableProvider(copies.models, config.model_provider),
+            model_settings=(config.model_settings or agents.ModelSettings()).resolve(no_retries),
+            tracing_disabled=config.tracing_disabled or invocation.quiet or replaying(),
+        )
+        if options.get("session") is not None:
+            options["session"] = DurableSession(self._steps, options["session"])
+        return {"starting_agent": copies.of(agent), **options}
+
+
+class _AgentCopies:
+    """The durable agents of one function. Its runs share them, because an approval refers to an agent's identity."""
+
+    def __init__(self, steps: AgentSteps, record_prompts: bool) -> None:
+        self._steps, self.models = steps, ModelCalls(steps, record_prompts)
+        self._copies: dict[int, tuple[Agent[Any], Agent[Any]]] = {}  # Keeping the original keeps its id unique.
+
+    def of(self, agent: Agent[Any]) -> Agent[Any]:
+        if id(agent) in self._copies:
+            return self._copies[id(agent)][1]
+        _check_agent(agent)
+        durable = copy.copy(agent)
+        self._copies[id(agent)] = self._copies[id(durable)] = agent, durable
+        durable.model = self.models.wrap(agent.model)
+        durable.tools = [durable_tool(self._steps, tool) for tool in agent.tools]
+        durable.handoffs = [self._handoff(to) if isinstance(to, Handoff) else self.of(to) for to in agent.handoffs]
+        if agent.mcp_servers:
+            self._wrap_servers(durable)
+        return durable
+
+    def _handoff(self, original: Handoff[Any, Any]) -> Handoff[Any, Any]:
+        async def invoke(context: agents.RunContextWrapper[Any], arguments: str) -> Agent[Any]:
+            return self.of(await original.on_invoke_handoff(context, arguments))
+
+        return replace(original, on_invoke_handoff=invoke)
+
+    def _wrap_servers(self, agent: Any) -> None:
+        list_tools = agent.get_mcp_tools
+
+        async def get_mcp_tools(run_context: agents.RunContextWrapper[Any]) -> list[agents.Tool]:
+            return [durable_tool(self._steps, tool) for tool in await list_tools(run_context)]
+
+        agent.mcp_servers = [DurableServer(self._steps, server) for server in agent.mcp_servers]
+        agent.get_mcp_tools = get_mcp_tools
+
+
+@contextlib.contextmanager
+def _unwrap_pawl_errors() -> Iterator[None]:
+    """Raises Pawl's errors as they are. The framework wraps those of a tool in a UserError."""
+    try:
+        yield
+    except (agents.UserError, PawlError) as error:
+        cause = error if isinstance(error, PawlError) else error.__cause__
+        if not isinstance(cause, PawlError):
+            raise
+        enter("DurableRunner").receive(cause)
+        raise cause from cause.__cause__
+
+
+def _reachable(first: Agent[Any], through_tools: bool = False) -> list[Agent[Any]]:
+    """Returns the agents that are known before a run.
+
+    The framework has no public accessor for the targets of handoff() and as_tool(), so this reads their attributes.
+    """
+    found = [first]
+    for agent in found:
+        targets = [to._agent_ref and to._agent_ref() if isinstance(to, Handoff) else to for to in agent.handoffs]
+        for target in (*targets, *(_tool_agents(agent) if through_tools else ())):
+            if isinstance(target, Agent) and not any(target is known for known in found):
+                found.append(target)
+    return found
+
+
+def _tool_agents(agent: Agent[Any]) -> list[Agent[Any]]:
+    return [tool._agent_instance for tool in agent.tools if isinstance(tool, FunctionTool) and tool._agent_instance]
+
+
+def _check_agent(agent: Agent[Any]) -> None:
+    if isinstance(agent, SandboxAgent):
+        raise Unsupported(f"the SandboxAgent {agent.name}", "call agents.Runner in a step instead")
+    for tool in agent.tools:
+        check_tool(tool)
+    for server in agent.mcp_servers:
+        if server.custom_data_extractor is not None:
+            raise Unsupported(f"the custom_data_extractor of the MCP server {server.name}", "use the tool's output")
+    for nested in (nested for child in _tool_agents(agent) for nested in _reachable(child, through_tools=True)):
+        for tool in nested.tools:
+            if getattr(tool, "needs_approval", False) or not (needs_step(tool) or _is_built_in(tool)):
+                advice = "as_tool runs as one step; use a handoff, or call runner.run in a pawl.in_function tool"
+                raise Unsupported(f"the approval or durable tool {tool.name} inside Agent.as_tool", advice)
+
+
+def _is_built_in(tool: Any) -> bool:
+    return not isinstance(tool, FunctionTool) and not callable(tool)

@@ -1,0 +1,198 @@
+"""Runs the framework's durable operations as inline steps, and defines their records."""
+
+import asyncio
+import contextvars
+import copy
+import functools
+import itertools
+import sys
+from collections.abc import Callable, Coroutine
+from dataclasses import dataclass, replace
+from typing import Any, Literal
+
+from pydantic_ai import RunContext
+from pydantic_ai.durable_exec import (
+    JSON_CODEC,
+    DurableOperation,
+    DurableOperationBackend,
+    JournalOperationNamer,
+    ModelRequestId,
+    ModelRequestParams,
+    ParameterTransports,
+    ToolsetCallToolId,
+    durable_unit_scope,
+)
+from pydantic_ai.messages import ModelMessage, ModelRequest, SystemPromptPart, ToolCallPart, UserPromptPart
+from pydantic_ai.settings import ModelSettings
+from pydantic_ai.toolsets import FunctionToolset
+from pydantic_ai.usage import RunUsage
+
+from pawl._agents.context import ContextSnapshot
+from pawl._agents.steps import AgentSteps, Record, call_step, runs_in_function, usage_record
+from pawl._errors import StepFailed
+from pawl._in_function import raise_if_canceled
+from pawl._inline import InlineStep
+from pawl._worker.attempt import attempt
+from pawl.pydantic_ai._failures import from_failure, to_failure
+
+current_call: contextvars.ContextVar[ToolCallPart] = contextvars.ContextVar("pawl.tool_call")
+in_model_step = contextvars.ContextVar("pawl.in_model_step", default=False)
+
+Operation = DurableOperation[Any, Any, Any]
+_RECORD_KEYS = {"result": "output", "message": "modelError"}  # Pawl's names for the members of a tool's result
+_FRAMEWORK_KEYS = {ours: theirs for theirs, ours in _RECORD_KEYS.items()}
+
+
+class _Transports(ParameterTransports):
+    """Makes each step open its own dynamic toolset. With the default, the function would close it on the wrong loop."""
+
+    def dynamic_get_tools(self, toolset: Any) -> Any:
+        return self
+
+    def dump(self, params: Any) -> Any:
+        return params
+
+    def load(self, payload: Any, *, runtime: object) -> Any:
+        return payload
+
+
+@dataclass
+class _BoundOperation:
+    operation: Operation
+    dispatch: Callable[[Operation, Any], Coroutine[Any, Any, object]]
+
+    async def __call__(self, params: Any, *, config: object | None = None) -> Any:
+        return self.operation.result_codec.load(await self.dispatch(self.operation, params))
+
+
+class Backend(DurableOperationBackend[Record]):
+    parameter_transports = _Transports()
+
+    def __init__(self, steps: AgentSteps, record_prompts: bool) -> None:
+        self.steps, self._record_prompts = steps, record_prompts
+        self.toolsets: dict[str | None, FunctionToolset[Any]] = {}
+
+    def bind(self, operation: Operation) -> _BoundOperation:
+        if isinstance(operation.operation_id, ModelRequestId):
+            return _BoundOperation(operation, self._call_model)
+        is_tool = isinstance(operation.operation_id, ToolsetCallToolId)
+        return _BoundOperation(operation, self._call_tool if is_tool else self._call_io)
+
+    def config_for_tool(self, operation: Operation, *, tool: object | None, tool_name: str) -> Record | Literal[False]:
+        """Returns False for a tool that runs as function code."""
+        toolset = self.toolsets.get(getattr(operation.operation_id, "toolset_id", ""))
+        source = None if toolset is None else toolset.tools.get(getattr(tool, "original_name", None) or tool_name)
+        return False if source and (runs_in_function(source) or runs_in_function(source.function)) else {}
+
+    def registrations(self) -> tuple[()]:
+        return ()
+
+    def execution_attempt(self) -> int:
+        return attempt().number
+
+    async def _call_model(self, operation: Operation, params: ModelRequestParams) -> object:
+        assert isinstance(operation.operation_id, ModelRequestId)
+        input: Record = {"model": operation.operation_id.model_name, "turn": params.run_context.run_step}
+        if self._record_prompts:
+            input["prompt"] = _new_prompts(params.messages)
+        settings: ModelSettings = {**(params.model_settings or {}), "max_retries": 0}
+
+        async def body() -> Record:
+            in_model_step.set(True)
+            result = await operation.handler(replace(params, model_settings=settings))
+            payload: Any = operation.result_codec.dump(result)
+            record = payload if "response" in payload else {"response": payload}  # A stream adds its output mode.
+            usage = (result.response if "response" in payload else result).usage
+            return {**record, "usage": usage_record(usage.input_tokens, usage.output_tokens)}
+
+        record = await _call(self.steps.model, body, input)
+        raise_if_canceled()
+        return record if operation.operation_id.streaming and "output_mode" in record else record["response"]
+
+    async def _call_tool(self, operation: Operation, params: Any) -> object:
+        ctx: RunContext[Any] = params.ctx
+        snapshot, usage = ContextSnapshot(ctx.deps, params.name), copy.copy(ctx.usage)
+
+        async def body() -> Record:
+            own = replace(ctx, deps=snapshot.for_attempt(), usage=copy.copy(usage), messages=list(ctx.messages))
+            result = await operation.handler(replace(params, ctx=own, tool_args=copy.deepcopy(params.tool_args)))
+            payload: Any = operation.result_codec.dump(result)
+            record = {_RECORD_KEYS.get(key, key): value for key, value in payload.items()}
+            if changes := snapshot.changes(own.deps):
+                record["context"] = changes
+            if (used := own.usage - usage).has_values():
+                record["usage"] = usage_record(used.input_tokens, used.output_tokens)
+                record["runUsage"] = JSON_CODEC.dump(RunUsage, used)
+            return record
+
+        # The validated arguments may contain generated defaults, which would differ in a replay.
+        call = current_call.get(None)
+        arguments = params.tool_args if call is None else call.args_as_dict()
+        input = {"id": ctx.tool_call_id, "name": params.name, "arguments": arguments}
+        record = await _call(self.steps.tool(params.name), body, input)
+        snapshot.apply(record.pop("context", {}))
+        if "runUsage" in record:
+            ctx.usage.incr(JSON_CODEC.load(RunUsage, record.pop("runUsage")))
+        kind = "model_retry" if "modelError" in record else "tool_return"  # A mock or a changed result may omit it.
+        return {"kind": kind} | {_FRAMEWORK_KEYS.get(key, key): value for key, value in record.items()}
+
+    async def _call_io(self, operation: Operation, params: Any) -> object:
+        async def body() -> Record:
+            own = params
+            if (ctx := getattr(params, "run_context", None)) is not None:  # The framework records this usage itself.
+                own = replace(params, run_context=replace(ctx, usage=copy.copy(ctx.usage)))
+            return {"output": operation.result_codec.dump(await operation.handler(own))}
+
+        name = JournalOperationNamer("").operation_name(operation.operation_id).lstrip("_")
+        return (await _call(self.steps.io, body, {"operation": name}))["output"]
+
+
+async def _call(step: InlineStep[Any], body: Callable[[], Coroutine[Any, Any, Record]], input: Record) -> Record:
+    async def unit() -> Record:
+        try:
+            with durable_unit_scope():
+                return await body()
+        except Exception as error:
+            if (failure := to_failure(error)) is None:
+                raise
+            raise failure from error.__cause__
+
+    async def closure() -> Record:
+        return await asyncio.create_task(unit(), context=_step_context())
+
+    try:
+        return await call_step(step, closure, input)
+    except StepFailed as failure:
+        if (error := from_failure(failure, input.get("model"))) is None:
+            raise
+        raise error from failure
+
+
+def _step_context() -> contextvars.Context:
+    """Returns the current context without the framework's variables, as a step in another process would have it.
+
+    Those variables would let the step send events directly to the function's loop, and run def tools without a thread.
+    """
+    context, excluded = contextvars.Context(), _framework_variables()
+    for variable, value in contextvars.copy_context().items():
+        if variable not in excluded:
+            context.run(variable.set, value)
+    return context
+
+
+@functools.cache
+def _framework_variables() -> set[contextvars.ContextVar[Any]]:
+    modules = [module for name, module in sys.modules.copy().items() if name.startswith("pydantic_ai.")]
+    return {item for module in modules for item in list(vars(module).values()) if type(item) is contextvars.ContextVar}
+
+
+def _new_prompts(messages: list[ModelMessage]) -> list[Record]:
+    """Returns the text since the last response. It omits tool results, which have their own records."""
+    requests = list(itertools.takewhile(lambda message: isinstance(message, ModelRequest), reversed(messages)))
+    prompts = []
+    for part in (part for request in reversed(requests) for part in request.parts):
+        if isinstance(part, UserPromptPart | SystemPromptPart):
+            items = [part.content] if isinstance(part.content, str) else part.content
+            text = "\n".join(item if isinstance(item, str) else f"[{type(item).__name__}]" for item in items)
+            prompts.append({"role": "user" if isinstance(part, UserPromptPart) else "system", "text": text})
+    return prompts

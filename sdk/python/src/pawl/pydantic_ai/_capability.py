@@ -1,0 +1,187 @@
+"""The capability that connects an agent to Pawl."""
+
+from collections.abc import Callable, Mapping
+from datetime import UTC, datetime
+from typing import Any
+
+from pydantic_ai import Agent, AgentRunResult, RunContext
+from pydantic_ai.agent import AbstractAgent, EventStreamHandler
+from pydantic_ai.capabilities import AbstractCapability, WrapRunHandler
+from pydantic_ai.durable_exec import (
+    JSON_CODEC,
+    BaseDurabilityCapability,
+    DurabilityEngineSpec,
+    conversation_id_from_run_id,
+    replay_scope,
+)
+from pydantic_ai.exceptions import AgentRunError
+from pydantic_ai.messages import ToolCallPart
+from pydantic_ai.models import Model
+from pydantic_ai.toolsets import AbstractToolset, DynamicToolset, ExternalToolset, FunctionToolset, WrapperToolset
+
+from pawl._agents.steps import (
+    AgentSteps,
+    StepOptions,
+    Unsupported,
+    in_function_code,
+    require_async_function,
+    runs_in_function,
+    tool_scope,
+)
+from pawl._calls import now, replaying, uuid
+from pawl._errors import Canceled, Terminal
+from pawl._in_function import terminal_errors
+from pawl._inline import InlineStep
+from pawl._replay.event_loop import DirectExecutor
+from pawl._replay.future import enter
+from pawl._targets import late_declarations
+from pawl.pydantic_ai._backend import Backend, current_call, in_model_step
+from pawl.pydantic_ai._models import SharedModel, StepModel
+
+terminal_errors(AgentRunError)
+
+
+class PawlDurability(BaseDurabilityCapability[Any]):
+    """Runs an agent's model calls and tool calls as steps when an async def function runs the agent.
+
+    Create the agent at module level, as in `Agent(model, name="support", capabilities=[PawlDurability()])`.
+    Outside a function, the agent runs as usual. Instructions, hooks and output functions are function code.
+
+    Args:
+        name: The prefix of the step names. The default is the agent's name.
+        stream: Whether `agent.run` also streams tokens to the execution's stream. A streamed run always does.
+        record_prompts: Whether the input of each model step contains the new messages of its turn.
+        model_step: The retries and timeouts of model calls.
+        tool_step: The retries and timeouts of tool calls and tool listings.
+        models: Further models by key. Select one with its key, as in `run(model="large")` or `ModelFallback("large")`.
+        event_stream_handler: Receives the agent's events inside steps, so it may perform I/O.
+
+    Raises:
+        TypeError: The agent has a custom toolset class or max_concurrency, or is created in a function.
+    """
+
+    engine_spec = DurabilityEngineSpec(
+        engine_name="Pawl",
+        durable_unit_noun="step",
+        durable_container_noun="function",
+        codec=JSON_CODEC,
+        serialization_failure=lambda error: Terminal(f"the result is not JSON: {error}", type="PayloadError"),
+        toolset_lifecycles={"function": "enter-always", "mcp": "enter-outside-durable", "dynamic": "enter-never"},
+        unsupported_runtime_toolset_kinds=frozenset({"function", "mcp", "dynamic"}),
+        cancellation_error_types=(Canceled,),
+        thread_wakeable_loop=False,
+    )
+
+    def __init__(
+        self,
+        *,
+        name: str | None = None,
+        stream: bool = False,
+        record_prompts: bool = False,
+        model_step: StepOptions | None = None,
+        tool_step: StepOptions | None = None,
+        models: Mapping[str, Model] | None = None,
+        event_stream_handler: EventStreamHandler[Any] | None = None,
+    ) -> None:
+        shared = {key: SharedModel(model) for key, model in (models or {}).items()}
+        super().__init__(name=name, models=shared, event_stream_handler=event_stream_handler)
+        self._stream, self._record_prompts, self._step_options = stream, record_prompts, (model_step, tool_step)
+        self._backend: Backend | None = None
+
+    @property
+    def in_durable_context(self) -> bool:
+        """Whether the caller is the code of a function."""
+        return in_function_code()
+
+    @property
+    def has_wrap_run_event_stream(self) -> bool:
+        """Whether `agent.run` makes streamed requests."""
+        return (self._stream and in_function_code()) or super().has_wrap_run_event_stream
+
+    def for_agent(self, agent: AbstractAgent[Any, Any]) -> AbstractCapability[Any]:
+        """Returns a copy for the agent, and declares its steps."""
+        if getattr(agent, "_concurrency_limiter", None) is not None:  # The option has no public accessor.
+            raise Unsupported("max_concurrency", "limit the model step with a policy")
+        return super().for_agent(agent)
+
+    def get_durable_operation_backend(self) -> Backend:
+        """Returns the object that runs the framework's operations as inline steps."""
+        if self._backend is None:
+            self._backend = Backend(AgentSteps(self.name, *self._step_options), self._record_prompts)
+            self._declare_tools()
+            late_declarations[self.name] = self._declare_tools  # @agent.tool adds tools after this point.
+        return self._backend
+
+    def get_default_run_id(self) -> str | None:
+        """Returns an id that is the same in every replay."""
+        return str(uuid()) if in_function_code() else None
+
+    def get_default_conversation_id(self, run_id: str) -> str | None:
+        """Returns an id that is the same in every replay."""
+        return conversation_id_from_run_id(run_id) if in_function_code() else None
+
+    def get_run_clock(self) -> Callable[[], datetime] | None:
+        """Returns the recorded clock for the deadline of a run."""
+        return (lambda: now() if in_function_code() else datetime.now(UTC)) if in_function_code() else None
+
+    def get_wrapper_model(self, model: Model) -> Model | None:
+        """Connects the model to the execution's stream while a model step runs."""
+        return StepModel(model) if in_model_step.get() else None
+
+    async def wrap_run(self, ctx: RunContext[Any], *, handler: WrapRunHandler) -> AgentRunResult[Any]:
+        """Runs synchronous callbacks without threads, and discards the spans of replayed work."""
+        if not in_function_code():
+            return await handler()
+        require_async_function()
+        caller = enter("an agent").promise.owner
+        try:
+            with Agent.using_thread_executor(DirectExecutor()), replay_scope(is_replaying=replaying):
+                return await super().wrap_run(ctx, handler=handler)
+        except Canceled as error:
+            if caller is not None:  # The framework passes errors between tasks as values, which the loop cannot see.
+                caller.receive(error)
+            raise
+
+    async def wrap_tool_execute(self, ctx: RunContext[Any], *, call: ToolCallPart, **arguments: Any) -> Any:
+        """Prevents a tool call after a cancellation."""
+        if not in_function_code():
+            return await super().wrap_tool_execute(ctx, call=call, **arguments)
+        token = current_call.set(call)
+        try:
+            with tool_scope():
+                return await super().wrap_tool_execute(ctx, call=call, **arguments)
+        finally:
+            current_call.reset(token)
+
+    def _declare_tools(self) -> None:
+        assert self.agent is not None
+        for toolset in self.agent.toolsets:
+            toolset.apply(self._declare_toolset)
+
+    def _declare_toolset(self, toolset: AbstractToolset[Any]) -> None:
+        backend = self.get_durable_operation_backend()
+        if isinstance(toolset, FunctionToolset):
+            backend.toolsets[toolset.id] = toolset
+            for name, tool in toolset.tools.items():
+                if not (runs_in_function(tool) or runs_in_function(tool.function)):
+                    backend.steps.declare_tool(name)
+        elif not (isinstance(toolset, DynamicToolset | ExternalToolset | WrapperToolset) or _is_mcp(toolset)):
+            advice = "return it from a DynamicToolset with an id, so that its calls run in steps"
+            raise Unsupported(f"the toolset class {type(toolset).__name__}", advice)
+
+
+def _is_mcp(toolset: AbstractToolset[Any]) -> bool:
+    """Compares class names, because the MCP client is an optional dependency."""
+    return any(base.__name__ == "MCPToolset" for base in type(toolset).__mro__)
+
+
+def steps(agent: AbstractAgent[Any, Any]) -> list[InlineStep[Any]]:
+    """Returns the agent's steps, for a worker or a sandbox that lists its declarations.
+
+    Raises:
+        TypeError: The agent does not have the capability `PawlDurability`.
+    """
+    if (durability := PawlDurability.from_agent(agent)) is None:
+        raise TypeError(f"the agent {agent.name} is not durable; add capabilities=[PawlDurability()]")
+    durability._declare_tools()
+    return list(durability.get_durable_operation_backend().steps.declared.values())

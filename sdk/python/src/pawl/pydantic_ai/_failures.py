@@ -1,0 +1,56 @@
+"""Carries the framework's errors from a step to the function, where fallbacks and handlers expect them."""
+
+from typing import Any
+
+from pydantic_ai import exceptions
+from pydantic_ai.durable_exec import is_non_retryable
+from pydantic_ai.exceptions import ModelAPIError, ModelHTTPError
+from pydantic_core import to_jsonable_python
+
+from pawl._agents.steps import step_failure
+from pawl._errors import Failure, StepFailed
+
+# In both lists, a subclass precedes its base class.
+_MODEL_ERRORS: tuple[Any, ...] = (
+    exceptions.ModelRateLimitError,
+    exceptions.ModelQuotaExceededError,
+    exceptions.ModelOverloadedError,
+    exceptions.ModelUnavailableError,
+    exceptions.ModelServerError,
+    exceptions.ModelTimeoutError,
+    exceptions.ModelConnectionError,
+    exceptions.ModelContextWindowExceededError,
+    exceptions.ModelAuthenticationError,
+    exceptions.ModelNotFoundError,
+    exceptions.ModelRequestRejectedError,
+)
+_RUN_ERRORS = (
+    exceptions.UsageLimitExceeded,
+    exceptions.ContentFilterError,
+    exceptions.UnexpectedModelBehavior,
+    exceptions.UserError,
+)
+
+
+def to_failure(error: Exception) -> Failure | None:
+    """Returns the failure that a step reports, or None for an error that needs no conversion."""
+    if not isinstance(error, ModelAPIError) and not is_non_retryable(error):
+        return None
+    kind = next((cls for cls in (*_MODEL_ERRORS, *_RUN_ERRORS) if isinstance(error, cls)), type(error)).__name__
+    if not isinstance(error, ModelAPIError):
+        return step_failure(error, kind, {}, None, terminal=True)
+    data = {"status": getattr(error, "status_code", None), "body": to_jsonable_python(error.body, fallback=str)}
+    return step_failure(error, kind, data, error.retry_after, is_non_retryable(error))
+
+
+def from_failure(failure: StepFailed, model: str | None) -> Exception | None:
+    """Returns the framework's error for a failed step, or None. Every failure of a model call has one."""
+    if run_error := next((cls for cls in _RUN_ERRORS if cls.__name__ == failure.type), None):
+        return run_error(failure.message)
+    if model is None:
+        return None
+    category = next((cls for cls in _MODEL_ERRORS if cls.__name__ == failure.type), None)
+    data = failure.data if isinstance(failure.data, dict) else {}
+    if status := data.get("status"):
+        return ModelHTTPError.for_category(category, status_code=status, model_name=model, body=data.get("body"))
+    return (category or ModelAPIError)(model, failure.message)

@@ -1,0 +1,58 @@
+"""Wrappers of the application's models."""
+
+from collections.abc import AsyncGenerator, AsyncIterator
+from contextlib import asynccontextmanager
+from typing import Any, Self, cast
+
+from pydantic_ai.messages import (
+    ModelResponseStreamEvent,
+    PartDeltaEvent,
+    PartStartEvent,
+    TextPart,
+    TextPartDelta,
+    ThinkingPart,
+    ThinkingPartDelta,
+)
+from pydantic_ai.models import StreamedResponse
+from pydantic_ai.models.wrapper import WrapperModel
+
+from pawl._agents.steps import emit_delta
+
+
+class SharedModel(WrapperModel):
+    """A model that a run neither opens nor closes, because its connections belong to the worker's event loop."""
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        return None
+
+
+class StepModel(WrapperModel):
+    """Copies the deltas of a streamed response to the execution's stream."""
+
+    @asynccontextmanager
+    async def request_stream(self, *args: Any, **kwargs: Any) -> AsyncGenerator[StreamedResponse]:
+        async with self.wrapped.request_stream(*args, **kwargs) as response:
+            yield cast(StreamedResponse, _EmittingResponse(response))
+
+
+class _EmittingResponse:
+    def __init__(self, response: StreamedResponse) -> None:
+        vars(self)["_response"] = response
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._response, name)
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        setattr(self._response, name, value)
+
+    async def __aiter__(self) -> AsyncIterator[ModelResponseStreamEvent]:
+        async for event in self._response:
+            if isinstance(event, PartStartEvent) and isinstance(part := event.part, TextPart | ThinkingPart):
+                await emit_delta("text" if isinstance(part, TextPart) else "reasoning", part.content)
+            elif isinstance(event, PartDeltaEvent) and isinstance(event.delta, TextPartDelta | ThinkingPartDelta):
+                kind = "text" if isinstance(event.delta, TextPartDelta) else "reasoning"
+                await emit_delta(kind, event.delta.content_delta or "")
+            yield event

@@ -1,0 +1,68 @@
+// The declared steps of an agent, and the adapter's state in one run of a function.
+import { Activation } from '../activation.js'
+import type { InlineStep } from '../inline-step.js'
+import { currentBranch, type Path } from '../replay/branch.js'
+
+export interface AgentSteps {
+  name: string
+  recordPrompts: boolean
+  model: InlineStep<unknown>
+  io: InlineStep<unknown>
+  tools: Map<string, InlineStep<unknown>>
+  /** Runs the tools that have no step of their own. */
+  sharedTool: InlineStep<unknown>
+}
+
+export type DownloadedFile = { data: Uint8Array; mediaType: string | undefined } | null
+
+/** The models and tools that durable has wrapped outside of functions, such as "tool refund". */
+const wrappedGlobally = new Set<string>()
+const runs = new WeakMap<Activation, AgentRun>()
+
+/** Holds the state that all agents share in one run of a function. A replay rebuilds it. */
+export class AgentRun {
+  /** The number of model calls of each agent. */
+  readonly turns = new Map<AgentSteps, number>()
+  readonly downloads = new Map<string, DownloadedFile>()
+  /** The ids of the tool calls whose results the framework has not converted to messages yet. */
+  readonly unconverted = new Set<string>()
+  // streamText swallows errors that precede a model call, so that call throws them instead.
+  readonly failedApprovedTools = new Map<string, unknown>()
+  failedDownload: { path: Path; error: unknown } | undefined
+  readonly wrapped = new Set<string>()
+
+  constructor(readonly activation: Activation) {}
+
+  /** Throws an error that the framework has delayed. The code that catches it can then make clean-up calls. */
+  rethrow(error: unknown): never {
+    this.activation.cancellation.acknowledge(error)
+    throw error
+  }
+
+  /** Stalls the function. The promise never settles, because the framework would catch an error. */
+  refuse(reason: string): Promise<never> {
+    this.activation.stall(reason)
+    return new Promise(() => {})
+  }
+
+  /** Stalls unless a model or a tool was wrapped. */
+  requireWrapped({ name }: AgentSteps, subject: string): Promise<never> | undefined {
+    if (this.wrapped.has(subject) || wrappedGlobally.has(subject)) return undefined
+    return this.refuse(
+      `the ${subject} is not durable, so every replay would call it again; pass it to durable('${name}', …)`,
+    )
+  }
+}
+
+/** Returns the state of the running function, or undefined in a step or in ordinary code. */
+export function currentRun(): AgentRun | undefined {
+  const machine = currentBranch()?.machine
+  if (!(machine instanceof Activation)) return undefined
+  if (!runs.has(machine)) runs.set(machine, new AgentRun(machine))
+  return runs.get(machine)
+}
+
+export function noteWrapped(subject: string): void {
+  const subjects = currentRun()?.wrapped ?? wrappedGlobally
+  subjects.add(subject)
+}

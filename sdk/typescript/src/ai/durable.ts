@@ -1,0 +1,147 @@
+import * as ai from 'ai'
+import { replaying } from '../calls.js'
+import type { StepOptions } from '../declarations.js'
+import { type InlineStep, inlineStep } from '../inline-step.js'
+import { isObject } from '../payload.js'
+import { terminalErrors } from '../terminal-errors.js'
+import { checkKeys, checkShortName, validated } from '../validation.js'
+import { type AgentSteps, currentRun } from './agent.js'
+import { timeoutAdvice, wrapDownload, wrapModel } from './model.js'
+import { needsStep, wrapTool } from './tools.js'
+
+/** The settings of the AI SDK that {@link durable} replaces. Pass all other settings directly to the agent. */
+export interface Settings<Tools extends ai.ToolSet> {
+  /** Each call becomes the step `NAME.model`. */
+  model: ai.LanguageModel
+  /** Each call becomes the step `NAME.tool.TOOL`, unless `execute` is a Pawl step or function. See also {@link inFunction}. */
+  tools?: Tools
+  /** Each download of a file in the prompt becomes the step `NAME.io`. */
+  experimental_download?: ai.Experimental_DownloadFunction
+  /** The integrations get no events from a call of the agent that starts during a replay. */
+  telemetry?: ai.TelemetryOptions<Record<string, unknown>, NoInfer<Tools>>
+  /** Called after the adapter has checked that the model is durable. */
+  onLanguageModelCallStart?: ai.OnLanguageModelCallStartCallback
+}
+
+/** The settings to spread into `ToolLoopAgent`, `generateText` or `streamText`. */
+export type DurableSettings<Tools extends ai.ToolSet> = Required<Settings<Tools>>
+
+/** Options of {@link durable}. */
+export interface DurableOptions<Tools extends ai.ToolSet = ai.ToolSet> {
+  /** The retries and timeouts of the model step. */
+  model?: StepOptions
+  /** The step options of each tool. A compensation gets `{ id, name, arguments }`. */
+  tools?: { [Name in keyof Tools]?: StepOptions }
+  /** Also stores the instructions and the user's new messages, for the console. The default is false. */
+  recordPrompts?: boolean
+}
+
+const settingNames = ['model', 'tools', 'experimental_download', 'telemetry', 'onLanguageModelCallStart']
+const unsupported: Record<string, string> = {
+  timeout: timeoutAdvice,
+  abortSignal: timeoutAdvice,
+  experimental_steering: 'read requests or signals in prepareStep',
+  experimental_toolCallers: 'call other steps from a tool that is wrapped with inFunction',
+  experimental_toolApprovalSecret: 'keep the messages in the function, where a client cannot change them',
+}
+const agents = new Map<string, AgentSteps>()
+
+/**
+ * Makes the model calls and tool calls of an agent durable. Outside a function, the agent works as before.
+ *
+ * The first call with a name declares the steps, and must precede the start of the worker. A later call, which may be
+ * in a function, wraps another model or tools that were found at run time. New tools then share the step `NAME.tool`.
+ *
+ * @remarks The AI SDK generates a new `approvalId` in each replay. Outside the agent's messages, identify an approval
+ * by its `toolCallId`.
+ * @param name - The prefix of the step names: 1 to 64 letters, digits, underscores and hyphens.
+ * @throws `TypeError` for an invalid option or an unsupported feature.
+ * @example
+ * ```ts
+ * const agent = new ToolLoopAgent({ ...durable('support', { model, tools }), instructions })
+ * const support = pawl.fn('support', async (prompt: string) => (await agent.generate({ prompt })).text)
+ * ```
+ */
+export function durable<Tools extends ai.ToolSet = Record<never, never>>(
+  name: string,
+  settings: Settings<Tools>,
+  options?: DurableOptions<NoInfer<Tools>>,
+): DurableSettings<Tools> {
+  return validated(durable, `agent ${name}`, () => {
+    checkShortName('agent', name)
+    checkSettings(settings)
+    if (options && agents.has(name))
+      throw new TypeError('it is already declared, and only the first call can set options')
+    const { model, telemetry, experimental_download, onLanguageModelCallStart } = settings
+    const tools = Object.entries(settings.tools ?? {}) as [string, ai.Tool][]
+    const agent = agents.get(name) ?? declare(name, tools, options ?? {})
+    agents.set(name, agent)
+    return {
+      model: wrapModel(agent, model),
+      tools: Object.fromEntries(tools.map(([name, tool]) => [name, wrapTool(agent, name, tool)])) as Tools,
+      experimental_download: wrapDownload(agent, experimental_download),
+      telemetry: {
+        ...telemetry,
+        get integrations() {
+          return replaying() ? [] : telemetry?.integrations
+        },
+      },
+      // prepareStep and prepareCall can select another model.
+      onLanguageModelCallStart: (event) =>
+        currentRun()?.requireWrapped(agent, `model ${event.modelId}`) ?? onLanguageModelCallStart?.(event),
+    }
+  })
+}
+
+/**
+ * Returns the steps of an agent, for an explicit `serve` option or for mocks. The first one is the model step.
+ *
+ * @throws `TypeError` if {@link durable} has not declared the agent.
+ */
+export function stepsOf(name: string): InlineStep<unknown>[] {
+  const agent = agents.get(name)
+  if (!agent)
+    throw new TypeError(`the agent ${name} is not declared; the agents are: ${[...agents.keys()].join(', ') || 'none'}`)
+  return [agent.model, ...agent.tools.values(), agent.sharedTool, agent.io]
+}
+
+function checkSettings(settings: Pick<Settings<ai.ToolSet>, 'model' | 'tools'>): void {
+  if (!ai.registerTelemetry || !ai.ToolChoiceViolationError)
+    throw new TypeError('the package "ai" must have version 7.1 or later')
+  const model = settings?.model
+  if (typeof model !== 'string' && typeof model?.doGenerate !== 'function')
+    throw new TypeError('model must be a language model or its id')
+  for (const [key, value] of Object.entries(settings)) {
+    if (value === undefined || settingNames.includes(key)) continue
+    if (unsupported[key]) throw new TypeError(`${key} is not supported; ${unsupported[key]}`)
+    throw new TypeError(`pass ${key} directly to the agent; durable takes only ${settingNames.join(', ')}`)
+  }
+  if (!isObject(settings.tools ?? {})) throw new TypeError('tools must be an object whose keys are the tool names')
+  for (const [name, tool] of Object.entries<unknown>(settings.tools ?? {})) {
+    if (!isObject(tool)) throw new TypeError(`tools.${name} must be a tool, as in tool({ inputSchema, execute })`)
+    if ('experimental_toolCaller' in tool) {
+      throw new TypeError(
+        `tools.${name}: experimental_toolCaller is not supported; ${unsupported.experimental_toolCallers}`,
+      )
+    }
+  }
+}
+
+function declare(name: string, tools: [string, ai.Tool][], options: DurableOptions): AgentSteps {
+  if (currentRun())
+    throw new TypeError(`call durable('${name}', …) once outside the function, before the worker starts`)
+  checkKeys(options, ['model', 'tools', 'recordPrompts'])
+  const names = tools.filter(([, tool]) => needsStep(tool)).map(([name]) => name)
+  checkKeys(options.tools ?? {}, names)
+  terminalErrors(ai.NoObjectGeneratedError, ai.NoOutputGeneratedError, ai.ToolChoiceViolationError, ai.DownloadError)
+  // Dynamic tools, such as those of an MCP server, can differ between workers, so they get no step by default.
+  const own = tools.filter(([key, tool]) => needsStep(tool) && (tool.type !== 'dynamic' || options.tools?.[key]))
+  return {
+    name,
+    recordPrompts: options.recordPrompts ?? false,
+    model: inlineStep(`${name}.model`, options.model),
+    tools: new Map(own.map(([key]) => [key, inlineStep(`${name}.tool.${key}`, options.tools?.[key])])),
+    sharedTool: inlineStep(`${name}.tool`),
+    io: inlineStep(`${name}.io`),
+  }
+}

@@ -1,0 +1,144 @@
+// Converts between the stream of a model and its complete response, so that both kinds of call have the same record.
+import type { wrapLanguageModel } from 'ai'
+import { emit } from '../attempt.js'
+import { Failure, Terminal } from '../errors.js'
+import { maxPayload } from '../payload.js'
+
+export type Model = ReturnType<typeof wrapLanguageModel>
+export type ModelResponse = Awaited<ReturnType<Model['doGenerate']>>
+type ModelStream = Awaited<ReturnType<Model['doStream']>>['stream']
+type StreamPart = ModelStream extends ReadableStream<infer Part> ? Part : never
+type BlockPart = Extract<StreamPart, { type: `${'text' | 'reasoning'}-${'start' | 'delta' | 'end'}` }>
+type Block = Extract<ModelResponse['content'][number], { type: 'text' | 'reasoning' }>
+
+/** The values that a streaming model step emits. */
+export type ModelChunk =
+  { type: 'start' } | { type: 'text' | 'reasoning'; delta: string } | { type: 'finish'; reason: string }
+
+/** Splits a delta so that each chunk fits into 256 KiB, even if JSON escapes every character. */
+const deltaSlices = /.{1,32768}/gsu
+
+/** Emits the deltas of a stream, and returns the merged response. It throws if the stream is incomplete. */
+export async function mergeStream(stream: ModelStream): Promise<ModelResponse> {
+  const merger = new Merger()
+  await emit({ type: 'start' } satisfies ModelChunk) // It replaces the text of an earlier attempt, even if this one has none.
+  for await (const part of stream) await merger.add(part)
+  const { finishReason, usage } = merger.merged
+  // A provider also adds a finish part if the connection closes early, but then it has no reason from the model.
+  if (!usage || !finishReason || (/^(other|error)$/.test(finishReason.unified) && !finishReason.raw)) {
+    throw new Failure("the model's stream ended without a finish reason", { type: 'IncompleteStream' })
+  }
+  const callsTools = merger.merged.content.some((part) => part.type === 'tool-call' && !part.providerExecuted)
+  await emit({ type: 'finish', reason: callsTools ? 'tool-calls' : finishReason.unified } satisfies ModelChunk)
+  return { ...merger.merged, finishReason, usage }
+}
+
+class Merger {
+  readonly merged: Partial<ModelResponse> & Pick<ModelResponse, 'content' | 'warnings'> = { content: [], warnings: [] }
+  private readonly blocks = new Map<string, Block>()
+  private length = 0
+
+  async add(part: StreamPart): Promise<void> {
+    const { merged } = this
+    if ('delta' in part && (this.length += part.delta.length) > maxPayload) {
+      throw new Terminal(`the model's response has more than ${maxPayload} bytes`, { type: 'TooLarge' })
+    }
+    if (isBlockPart(part)) return this.addToBlock(part)
+    switch (part.type) {
+      case 'error':
+        throw part.error
+      case 'stream-start':
+        merged.warnings = part.warnings
+        break
+      case 'response-metadata': {
+        const {
+          id = merged.response?.id,
+          modelId = merged.response?.modelId,
+          timestamp = merged.response?.timestamp,
+        } = part
+        merged.response = { id, modelId, timestamp }
+        break
+      }
+      case 'finish':
+        Object.assign(merged, {
+          finishReason: part.finishReason,
+          usage: part.usage,
+          providerMetadata: part.providerMetadata,
+        })
+        break
+      case 'tool-input-start': // The tool call that follows has the complete input.
+      case 'tool-input-delta':
+      case 'tool-input-end':
+      case 'ping':
+      case 'raw':
+        break
+      default:
+        merged.content.push(part)
+    }
+  }
+
+  private async addToBlock(part: BlockPart): Promise<void> {
+    const type = part.type.startsWith('text') ? 'text' : 'reasoning'
+    const key = `${type} ${part.id}`
+    let block = this.blocks.get(key)
+    if (!block || part.type.endsWith('-start')) {
+      block = { type, text: '' } as Block
+      this.blocks.set(key, block)
+      this.merged.content.push(block)
+    }
+    block.providerMetadata = part.providerMetadata ?? block.providerMetadata
+    if (part.type === 'text-end') Object.assign(block, { citations: part.citations })
+    if (!('delta' in part)) return
+    block.text += part.delta
+    for (const delta of part.delta.match(deltaSlices) ?? []) await emit({ type, delta } satisfies ModelChunk)
+  }
+}
+
+function isBlockPart(part: StreamPart): part is BlockPart {
+  return /^(text|reasoning)-(start|delta|end)$/.test(part.type)
+}
+
+/** Returns a stream that has one delta for each block of a response. */
+export function toStream(response: ModelResponse): ModelStream {
+  return new ReadableStream({
+    start(controller) {
+      for (const part of partsOf(response)) controller.enqueue(part)
+      controller.close()
+    },
+  })
+}
+
+/** Returns a stream that rejects its readers. streamText would only log an error that doStream throws. */
+export function failedStream(error: unknown): ModelStream {
+  return new ReadableStream({ start: (controller) => controller.error(error) })
+}
+
+function* partsOf({
+  warnings,
+  response,
+  content,
+  finishReason,
+  usage,
+  providerMetadata,
+}: ModelResponse): Generator<StreamPart> {
+  yield { type: 'stream-start', warnings }
+  yield { type: 'response-metadata', ...response }
+  for (const [index, part] of content.entries()) {
+    if (part.type === 'text' || part.type === 'reasoning') {
+      const { type, text, ...details } = part
+      const id = `${response?.id}-${index}`
+      yield { type: `${type}-start`, id, providerMetadata: details.providerMetadata }
+      yield { type: `${type}-delta`, id, delta: text }
+      yield { type: `${type}-end`, id, ...details }
+      continue
+    }
+    if (part.type === 'tool-call') {
+      const { toolCallId: id, input: delta, ...details } = part
+      yield { ...details, type: 'tool-input-start', id }
+      yield { type: 'tool-input-delta', id, delta }
+      yield { type: 'tool-input-end', id }
+    }
+    yield part
+  }
+  yield { type: 'finish', finishReason, usage, providerMetadata }
+}

@@ -1,0 +1,109 @@
+// Finds the closure for a queued attempt of an inline step. docs/protocol.md specifies the rules.
+import { Activation } from '../activation.js'
+import { CallKind, type InlineCaller } from '../gen/function_pb.js'
+import { silent } from '../log.js'
+import { type Closure, scope } from '../replay/branch.js'
+import type { CallRecord } from '../replay/journal.js'
+import { isLoaded } from '../replay/records.js'
+import { queueOf } from '../spec.js'
+import type { Page, RunEvent } from '../work-stream/messages.js'
+import type { Dispatcher } from './dispatcher.js'
+import type { StepRun } from './step-run.js'
+
+export type ReadResponse = Extract<RunEvent, { type: 'page' | 'rejected' }>
+
+/** This worker cannot run the closure. If terminal is set, the task is not an inline call, so no worker can. */
+export class MissingClosure extends Error {
+  constructor(
+    message: string,
+    readonly terminal = false,
+  ) {
+    super(message)
+  }
+}
+
+/** Reads the records of a function under the lease of its inline step, and replays it up to that step. */
+export class ClosureSearch {
+  /** Receives the response to the current read. */
+  receive: ((response: ReadResponse) => void) | undefined
+
+  constructor(
+    private readonly dispatcher: Dispatcher,
+    private readonly step: StepRun,
+  ) {}
+
+  /** Returns the closure, or throws MissingClosure. */
+  async find(): Promise<Closure> {
+    const { dispatcher, step } = this
+    const run = dispatcher.options.hooks.replayClosures ? undefined : dispatcher.loadedFunction(step.task.executionId)
+    let page = await this.read(0, run?.task.lease)
+    if (page.caller?.loaded) {
+      const code = run?.activation
+      const record = code?.journal.open.get(step.task.ref)
+      if (code && record?.slot && (isLoaded(record) ? record.slot.verified : !record.unsent)) {
+        if (code.cancellation.interrupts(record.slot)) step.requestCancel()
+        return closureOf(code, record)
+      }
+      page = await this.read(0)
+    }
+    if (!page.caller) throw new MissingClosure('the node does not support inline steps; upgrade the servers')
+    return this.replay(page.caller, page)
+  }
+
+  private async replay(caller: InlineCaller, page: Page): Promise<Closure> {
+    const { catalog, now } = this.dispatcher
+    const { task } = this.step
+    const target = catalog.queues.get(queueOf(caller))
+    if (!target)
+      throw new MissingClosure(`the worker does not serve version ${caller.version} of the function ${caller.name}`)
+    const known = page.entries
+    const calls: CallRecord[] = page.calls
+    while (page.next > 0) {
+      page = await this.read(page.next)
+      for (const call of page.calls) calls.push(call)
+    }
+    const stopAt = calls.find(({ ref }) => ref === task.ref)
+    if (!stopAt) throw new MissingClosure('the node has no record of the call')
+    const { executionId, context } = task
+    const valueSeed = Buffer.from(caller.valueSeed).toString('hex')
+    const history = { executionId, context, input: caller.input, calls, known, valueSeed, traceContext: task }
+    const code = new Activation(target, history, { declares: catalog.declares, now, stopAt }, silent)
+    await new Promise((idle) => scope.run(undefined, () => code.run(idle, known)))
+    code.unload() // This runs no finally block, so the function's resources stay open for the closure.
+    if (code.fault !== undefined) throw new MissingClosure(code.fault)
+    const canceled = calls.some(({ kind, id }) => kind === CallKind.CANCELLATION && id > stopAt.id)
+    if (canceled && stopAt.slot && !stopAt.slot.call.shielded) this.step.requestCancel()
+    return closureOf(code, stopAt)
+  }
+
+  private async read(from: number, functionLease?: bigint): Promise<Page> {
+    const { step } = this
+    this.dispatcher.send({ type: 'read', handle: step.task.handle, from, aboveEntry: 0, functionLease })
+    const response = await new Promise<ReadResponse>((resolve) => (this.receive = resolve))
+    this.receive = undefined
+    if (response.type === 'rejected' && response.stale) step.lose()
+    step.attempt.signal.throwIfAborted()
+    if (response.type === 'page') return response.page
+    if (response.code !== 'conflict') throw new MissingClosure(response.message)
+    throw new MissingClosure(
+      'it was started as a job, a JSON task, a compensation or an ordinary step; declare it with pawl.step',
+      true,
+    )
+  }
+}
+
+function closureOf({ records, target }: Activation, { slot, compensatedBy }: CallRecord): Closure {
+  if (!slot?.options.closure) {
+    throw new MissingClosure(
+      `the replay of ${target.name} does not make this call; restore the earlier code, or guard the change with pawl.since`,
+    )
+  }
+  const isChangedRegistration = ({ kind, slot }: CallRecord) => kind === CallKind.COMPENSATION && slot?.byPlace
+  if (slot.byPlace && (compensatedBy || records.loaded.some(isChangedRegistration))) {
+    throw new MissingClosure(
+      'its input has changed, but its compensation would get the recorded arguments; ' +
+        'restore the input, or guard the change with pawl.since',
+    )
+  }
+  return slot.options.closure
+}

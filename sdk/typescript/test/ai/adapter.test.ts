@@ -1,0 +1,437 @@
+// The adapter for the Vercel AI SDK. The kit replays each function after every result and before every attempt.
+import assert from 'node:assert/strict'
+import { after, test, type TestContext } from 'node:test'
+import * as ai from 'ai'
+import { MockLanguageModelV4 } from 'ai/test'
+import { z } from 'zod'
+import { durable, inFunction, stepsOf, toUIMessageStream } from '../../dist/esm/ai.js'
+import * as pawl from '../../dist/esm/index.js'
+import { testKit } from '../../dist/esm/testing.js'
+import { collect, productionHooks, until, work } from '../support.js'
+import { type Reply, scriptedModel } from './model-server.js'
+
+const kit = await testKit(undefined, { serve: [] })
+after(() => kit.close())
+const prompt = 'Where is my order?'
+const inputSchema = z.object({ order: z.string() })
+const order = { order: 'o-7' }
+const toolOf = (execute: (input: typeof order) => unknown) => ai.tool({ inputSchema, execute })
+const attemptsOf = async (run: pawl.Execution<unknown>, step: string) =>
+  (await collect(run.tasks())).filter(({ name }) => name === step)
+
+let served = 0
+
+/** Declares a function, and serves everything that was declared since the previous call. */
+function serve(t: TestContext, body: () => unknown, hooks?: pawl.WorkerOptions['hooks']) {
+  const fn = pawl.fn(`function_${served}`, body)
+  const worker = work(t, { serve: pawl.declared().slice(served), hooks })
+  served = pawl.declared().length
+  return { fn, worker, start: () => kit.start(fn, undefined), run: () => kit.run(fn, undefined) }
+}
+
+type Mode = 'generate' | 'stream'
+let agents = 0
+
+/** Runs a test with and without streaming. Each run gets a new agent name. */
+function testModes(title: string, body: (t: TestContext, mode: Mode, name: string) => Promise<void>): void {
+  for (const mode of ['generate', 'stream'] as const)
+    test(`${title} (${mode})`, (t) => body(t, mode, `agent${++agents}`))
+}
+
+async function lastMessage(stream: ReadableStream<ai.UIMessageChunk>) {
+  const message = (await collect(ai.readUIMessageStream({ stream, terminateOnError: true }))).at(-1)
+  return {
+    texts: message?.parts.flatMap((part) => ('text' in part ? part.text : [])),
+    cursor: Object(message?.metadata).cursor,
+  }
+}
+
+testModes('only failed requests repeat after 429, 500, broken responses and a crash', async (t, mode, name) => {
+  const broken = (['cut', 'close', 'error'] as const).map((fault) => ({
+    fault,
+    text: 'wrong words',
+    calls: { refund: order },
+  }))
+  const { model, requests, toolResults } = await scriptedModel(t, [
+    { status: 429, headers: { 'retry-after': '600' } },
+    { status: 500 },
+    { reasoning: 'I need data.', text: 'One moment.', calls: { lookup: order, refund: order } },
+    ...broken,
+    { text: 'It was refunded.', headers: { 'x-private': 'header' } },
+  ])
+  const keys: string[] = []
+  const tools = {
+    lookup: toolOf(() => ({ at: new Date(0) })),
+    refund: toolOf(() => void keys.push(pawl.attempt().idempotencyKey)),
+  }
+  const agent = new ai.ToolLoopAgent({
+    ...durable(name, { model, tools }, { recordPrompts: true }),
+    instructions: 'Help.',
+  })
+  await kit.client.apply({ policy: name, taskTypes: [`${name}.model`], retryAfter: { maxSeconds: 3600 } })
+  kit.crashAfter(stepsOf(name)[2]!)
+  const run = await serve(t, async () => {
+    const began = pawl.now().getTime()
+    const result = await agent[mode]({ prompt })
+    return [await result.text, (await result.usage).totalTokens, pawl.now().getTime() - began >= 600_000]
+  }).start()
+  assert.deepEqual(await run.result(), ['It was refunded.', 30, true])
+  assert.deepEqual([requests.length, keys.length, keys[0]], [7, 2, keys[1]])
+  assert.deepEqual(toolResults(), ['{"at":"1970-01-01T00:00:00.000Z"}', 'null'])
+  const turns = (await attemptsOf(run, `${name}.model`)).filter(({ status }) => status === 'COMPLETED')
+  const messages = [
+    { role: 'system', text: 'Help.' },
+    { role: 'user', text: prompt },
+  ]
+  assert.deepEqual(
+    turns.map(({ input }) => input),
+    [
+      { model: 'small', turn: 1, prompt: messages },
+      { model: 'small', turn: 2, prompt: [] },
+    ],
+  )
+  assert.deepEqual(turns[1]?.output.usage, { input: 10, output: 5, total: 15 })
+  assert.doesNotMatch(JSON.stringify(turns[1]?.output), /x-private|Where is|One moment/)
+  assert.deepEqual((await pawl.replay(await run.record())).differences, [])
+  if (mode === 'generate') return
+  assert.match(JSON.stringify(await collect(run.stream())), /wrong/)
+  assert.deepEqual((await lastMessage(toUIMessageStream(run))).texts, [
+    'I need data.',
+    'One moment.',
+    'It was refunded.',
+  ])
+})
+
+testModes('a 400 in a later turn fails the execution, and a retry continues there', async (t, mode, name) => {
+  const { model, requests } = await scriptedModel(t, [
+    { status: 408 },
+    { calls: { lookup: order } },
+    { status: 400 },
+    { text: 'ok' },
+  ])
+  const agent = new ai.ToolLoopAgent(durable(name, { model, tools: { lookup: toolOf(() => 1) } }))
+  const run = await serve(t, async () => (await agent[mode]({ prompt })).text).start()
+  await assert.rejects(run.result(), { status: 'FAILED', reason: /HTTP 400/, data: { statusCode: 400 } })
+  await run.retry()
+  assert.deepEqual([await run.result(), requests.length], ['ok', 4])
+})
+
+testModes(
+  'the model sees the same tool results as without Pawl, and only a Failure is retried',
+  async (t, mode, name) => {
+    const script: Reply[] = [
+      { calls: { throws: order, flaky: order, yields: order, step: order, typed: { order: 1 } } },
+      { text: 'ok' },
+    ]
+    const { model, requests } = await scriptedModel(t, [...script, ...script, ...script])
+    const tools = {
+      throws: toolOf(() => Promise.reject(new RangeError('no such order'))),
+      flaky: toolOf(() => (pawl.attempt().number === 1 ? Promise.reject(new pawl.Failure('down')) : [1e20, NaN])),
+      yields: toolOf(async function* () {
+        yield* ['working', 'done']
+      }),
+      step: toolOf(pawl.step(`${name}_step`, (input: typeof order) => input)),
+      typed: toolOf(() => 1),
+    }
+    const agent = new ai.ToolLoopAgent(durable(name, { model, tools }))
+    const run = await serve(t, async () => (await agent[mode]({ prompt })).text).start()
+    await run.result()
+    for (const outside of [agent, new ai.ToolLoopAgent({ model, tools })]) await (await outside[mode]({ prompt })).text
+    const sent = (i: number) => JSON.stringify(requests[i]).replace(/call_\d/g, '')
+    assert.deepEqual([sent(1), sent(3)], [sent(5), sent(5)])
+    for (const [step, count] of Object.entries({ '.tool.throws': 1, '.tool.flaky': 2, '.tool.typed': 0, _step: 1 })) {
+      assert.equal((await attemptsOf(run, name + step)).length, count, step)
+    }
+  },
+)
+
+testModes(
+  'no model call starts after a cancellation, even if the tool catches it in the last turn',
+  async (t, mode, name) => {
+    const { model, requests } = await scriptedModel(t, Array(9).fill({ calls: { wait: order } }))
+    const undone: string[] = []
+    const undo = pawl.step(`${name}_undo`, (id: string) => undone.push(id))
+    let [catches, turns] = [false, 0]
+    const wait = toolOf(({ order }) => {
+      pawl.compensate(undo, order)
+      return pawl.waitFor('approved').catch((error) => catches || Promise.reject(error))
+    })
+    const settings = durable(name, { model, tools: { wait: inFunction(wait) } })
+    const agent = new ai.ToolLoopAgent({ ...settings, stopWhen: ({ steps }) => steps.length === turns })
+    const { start } = serve(t, async () => (await agent[mode]({ prompt })).text)
+    for ([catches, turns] of [
+      [false, 9],
+      [false, 1],
+      [true, 9],
+      [true, 1],
+    ] as const) {
+      const run = await start()
+      await kit.advance(0)
+      await run.cancel()
+      await assert.rejects(run.result(), { status: 'TERMINATED' })
+    }
+    assert.deepEqual([requests.length, undone.length], [4, 4])
+  },
+)
+
+testModes(
+  'a cancellation aborts the running request, and only shielded code can send another',
+  async (t, mode, name) => {
+    const { model, requests } = await scriptedModel(t, [{ text: 'Well', fault: 'hang' }, { text: 'Goodbye' }])
+    const agent = new ai.ToolLoopAgent(durable(name, { model }))
+    const ask = async (prompt: string) => (await agent[mode]({ prompt })).text
+    const body = () =>
+      ask('first')
+        .catch(() => ask('again'))
+        .finally(() => pawl.shield(() => ask('shielded')))
+    const run = await serve(t, body, productionHooks).fn.start()
+    await until(() => requests.length > 0)
+    await run.cancel()
+    await assert.rejects(run.result(), { status: 'TERMINATED' })
+    assert.deepEqual(
+      requests.map(({ messages }) => messages[0]?.content),
+      ['first', 'shielded'],
+    )
+  },
+)
+
+testModes('a tool runs only after its approval, and its failure ends the agent', async (t, mode, name) => {
+  const request = { calls: { refund: order } }
+  const { model, requests } = await scriptedModel(t, [request, { text: 'denied' }, request, { text: 'paid' }, request])
+  let refunds = 0
+  const refund = toolOf(() => (++refunds > 1 ? Promise.reject(new pawl.Terminal('already refunded')) : 'ok'))
+  const agent = new ai.ToolLoopAgent({
+    ...durable(name, { model, tools: { refund } }),
+    toolApproval: { refund: 'user-approval' },
+  })
+  const { start } = serve(t, async () => {
+    const first = await agent[mode]({ prompt })
+    const { approvalId } = (await first.content).find((part) => part.type === 'tool-approval-request')!
+    const messages: ai.ModelMessage[] = [{ role: 'user', content: prompt }, ...(await first.responseMessages)]
+    const approved = await pawl.waitFor<boolean>('decision')
+    messages.push({ role: 'tool', content: [{ type: 'tool-approval-response', approvalId, approved }] })
+    return (await agent[mode]({ messages })).text
+  })
+  const decide = async (approved: boolean) => {
+    const run = await start()
+    await run.signal('decision', approved)
+    return run.result()
+  }
+  assert.deepEqual([await decide(false), refunds, await decide(true), refunds], ['denied', 0, 'paid', 1])
+  await assert.rejects(decide(true), { status: 'FAILED', reason: /already refunded/ })
+  assert.equal(requests.length, 5)
+})
+
+testModes(
+  'an agent delegates to another, and invalid structured output fails with compensation',
+  async (t, mode, name) => {
+    const script: Reply[] = [{ calls: { delegate: order } }, { calls: { book: order } }, { text: 'booked' }]
+    const { model, toolResults } = await scriptedModel(t, [
+      ...script,
+      { text: JSON.stringify(order) },
+      ...script,
+      { text: '{}' },
+    ])
+    const undone: unknown[] = []
+    const compensation = pawl.step(`${name}_undo`, (call: { arguments: object }) => undone.push(call.arguments))
+    const inner = new ai.ToolLoopAgent(
+      durable(`${name}_inner`, { model, tools: { book: toolOf(() => 1) } }, { tools: { book: { compensation } } }),
+    )
+    const delegate = inFunction(toolOf(async () => (await (await inner[mode]({ prompt })).usage).totalTokens))
+    const agent = new ai.ToolLoopAgent({
+      ...durable(name, { model, tools: { delegate } }),
+      output: ai.Output.object({ schema: inputSchema }),
+    })
+    const { run } = serve(t, async () => (await agent[mode]({ prompt })).output)
+    assert.deepEqual([await run(), toolResults()], [order, ['30']])
+    await assert.rejects(run(), { status: 'FAILED', type: 'AI_NoObjectGeneratedError' })
+    assert.deepEqual(undone, [order])
+  },
+)
+
+testModes('an oversized result fails once and names the tool', async (t, mode, name) => {
+  const { model, requests } = await scriptedModel(t, [{ calls: { dump: order } }])
+  const agent = new ai.ToolLoopAgent(durable(name, { model, tools: { dump: toolOf(() => 'x'.repeat(11 << 20)) } }))
+  const run = await serve(t, async () => (await agent[mode]({ prompt })).text).start()
+  await assert.rejects(run.result(), { type: 'TooLarge', reason: /tool\.dump/ })
+  assert.deepEqual([(await attemptsOf(run, `${name}.tool.dump`)).length, requests.length], [1, 1])
+})
+
+testModes('a file is downloaded once, and a failed download ends the agent', async (t, mode, name) => {
+  const { model, requests } = await scriptedModel(t, [{ calls: { lookup: order } }, { text: 'a cat' }])
+  let downloads = 0
+  const experimental_download = async () => {
+    if (++downloads > 1) throw new pawl.Terminal('expired link')
+    return [{ data: Buffer.from('pixels'), mediaType: 'image/png' }]
+  }
+  const agent = new ai.ToolLoopAgent(
+    durable(name, { model, tools: { lookup: toolOf(() => 1) }, experimental_download }),
+  )
+  const file = { type: 'file', mediaType: 'image/png', data: new URL('http://127.0.0.1/cat.png') } as const
+  const { run } = serve(t, async () => (await agent[mode]({ messages: [{ role: 'user', content: [file] }] })).text)
+  assert.equal(await run(), 'a cat')
+  await assert.rejects(run(), /expired link/)
+  assert.deepEqual(
+    requests.map((request) => JSON.stringify(request).includes(btoa('pixels'))),
+    [true, true],
+  )
+})
+
+const usage = {
+  inputTokens: { total: 1, noCache: 1, cacheRead: 0, cacheWrite: 0 },
+  outputTokens: { total: 1, text: 1, reasoning: 0 },
+}
+
+testModes('provider metadata and bytes reach the next request after a crash', async (t, mode, name) => {
+  const providerMetadata = { provider: { signature: 'signed' } }
+  const end = { usage, finishReason: { unified: 'tool-calls', raw: 'tools' } } as const
+  const parts = [
+    { type: 'file', mediaType: 'image/png', data: { type: 'data', data: new Uint8Array([1, 2, 3]) } },
+    { type: 'tool-call', toolCallId: 'c', toolName: 'lookup', input: JSON.stringify(order), providerMetadata },
+  ] as const
+  const model = new MockLanguageModelV4({
+    doGenerate: async () => ({
+      ...end,
+      warnings: [],
+      content: [{ type: 'reasoning', text: 'Hm', providerMetadata }, ...parts],
+    }),
+    doStream: async () => ({
+      stream: ai.simulateReadableStream({
+        chunks: [
+          { type: 'reasoning-start', id: '0' },
+          { type: 'reasoning-delta', id: '0', delta: 'Hm' },
+          { type: 'reasoning-delta', id: '0', delta: '', providerMetadata },
+          { type: 'reasoning-end', id: '0' },
+          ...parts,
+          { type: 'finish', ...end },
+        ],
+      }),
+    }),
+  })
+  const agent = new ai.ToolLoopAgent({
+    ...durable(name, { model, tools: { lookup: toolOf(() => 1) } }),
+    stopWhen: ai.isStepCount(2),
+  })
+  const ask = async () => (await (await agent[mode]({ prompt })).finalStep).response.timestamp instanceof Date
+  kit.crashAfter(stepsOf(name)[1]!)
+  assert.equal(await serve(t, ask).run(), true)
+  await ask()
+  const [, durably, , plainly] = [...model.doGenerateCalls, ...model.doStreamCalls]
+  assert.deepEqual(durably?.prompt, plainly?.prompt)
+  assert.match(JSON.stringify(durably?.prompt), /signed.*AQID.*signed/)
+})
+
+test('tools from run time share a step, changes to a context are recorded, and replays send no telemetry', async (t) => {
+  const { model } = await scriptedModel(t, [{ calls: { found: order } }, { calls: { found: order } }, { text: 'ok' }])
+  let starts = 0
+  const telemetry = { integrations: { onStart: () => void starts++ } }
+  durable('dynamic', { model })
+  const run = await serve(t, async () => {
+    const context = { seen: [] as string[] }
+    const contextSchema = z.custom<typeof context>()
+    const found = ai.tool({ inputSchema, contextSchema, execute: ({ order }, { context }) => context.seen.push(order) })
+    const settings = durable('dynamic', { model, tools: { found }, telemetry })
+    await ai.generateText({ ...settings, toolsContext: { found: context }, stopWhen: ai.isStepCount(3), prompt })
+    return context.seen
+  }).start()
+  assert.deepEqual([await run.result(), starts], [['o-7', 'o-7'], 1])
+  assert.deepEqual((await attemptsOf(run, 'dynamic.tool'))[0]?.input, {
+    id: 'call_1_0',
+    name: 'found',
+    arguments: order,
+  })
+})
+
+test('a chat client reads one answer at a time from an open execution', async (t) => {
+  const { model } = await scriptedModel(t, [{ text: 'first answer' }, { text: 'second answer' }])
+  const settings = durable('chat', { model })
+  const run = await serve(t, async () => {
+    for (;;) await collect(ai.streamText({ ...settings, prompt: await pawl.waitFor<string>('say') }).textStream)
+  }).start()
+  let cursor = 0
+  for (const text of ['first answer', 'second answer']) {
+    await run.signal('say', prompt)
+    const message = await lastMessage(toUIMessageStream(run, cursor, { oneAnswer: true }))
+    assert.deepEqual(message.texts, [text])
+    cursor = message.cursor
+  }
+  await toUIMessageStream(run, cursor).cancel()
+  await run.cancel()
+  assert.deepEqual(await collect(toUIMessageStream(run, cursor)), [{ type: 'start' }, { type: 'abort' }])
+})
+
+test('parallel streams keep their own text when one of them is retried', async (t) => {
+  const { model, requests } = await scriptedModel(t, [
+    { text: 'wrong', fault: 'close' },
+    { text: 'one' },
+    { text: 'two' },
+  ])
+  const settings = durable('parallel', { model })
+  const run = await serve(t, () =>
+    Promise.all(['a', 'b'].map((prompt) => ai.streamText({ ...settings, prompt }).text)),
+  ).start()
+  assert.deepEqual(await run.result(), requests[0]?.messages[0]?.content === 'a' ? ['two', 'one'] : ['one', 'two'])
+  assert.deepEqual((await lastMessage(toUIMessageStream(run))).texts?.sort(), ['one', 'two'])
+})
+
+test('a replay runs a live model against the recorded tools', async (t) => {
+  const call = { calls: { lookup: order } }
+  const { model } = await scriptedModel(t, [
+    call,
+    { text: 'old' },
+    call,
+    { text: 'new' },
+    { calls: { lookup: { order: 'other' } } },
+  ])
+  let lookups = 0
+  const agent = new ai.ToolLoopAgent(durable('live', { model, tools: { lookup: toolOf(() => ++lookups) } }))
+  const run = await serve(t, async () => (await agent.stream({ prompt })).text).start()
+  await run.result()
+  const replay = async () => pawl.replay(await run.record(), { live: ['live.model'] })
+  assert.equal((await replay()).result, 'new')
+  assert.deepEqual([(await replay()).newCalls.map(({ name }) => name), lookups], [['live.tool.lookup'], 1])
+})
+
+test('unsupported features are refused by name, before any request', async (t) => {
+  const { model, provider, requests } = await scriptedModel(t, [{ calls: { nap: order } }])
+  const tools = { nap: toolOf(() => pawl.sleep(1)) }
+  const caller = ai.experimental_toolCaller(tools.nap, { type: 'local', bind: () => tools.nap })
+  assert.throws(() => durable('a', { model, ...{ timeout: 1 } }), /adapter.test.js.*timeout is not supported/)
+  assert.throws(() => durable('a', { model, tools: { caller } }), /tools.caller: experimental_toolCaller is not/)
+  assert.throws(() => durable('a', { model, tools }, { tools: { np: {} } as never }), /np is not .* are nap/)
+  assert.throws(() => durable('a', {} as never), /model must be a language model/)
+  const settings = durable('strict', { model, tools })
+  assert.throws(() => durable('strict', { model }, {}), /only the first call can set options/)
+  let extra = {}
+  const { run, fn } = serve(t, async () => (await ai.generateText({ ...settings, prompt, ...extra })).text)
+  for (const [message, overrides] of [
+    [/timeout, abortSignal .* not supported/, { timeout: 60_000 }],
+    [/the tool raw is not durable/, { tools: { raw: tools.nap } }],
+    [/the model large is not durable/, { prepareStep: () => ({ model: provider('large') }) }],
+  ] as const) {
+    extra = overrides
+    await assert.rejects(run(), message)
+  }
+  assert.equal(requests.length, 0)
+  extra = {}
+  const stalled = await fn.start()
+  await until(async () => /wrap this tool with inFunction/.test(JSON.stringify(await stalled.why())))
+  await stalled.terminate()
+})
+
+test('over 500 turns, the stored bytes are at most 3 times the conversation', async (t) => {
+  const replies = Array<Reply>(499).fill({ text: 'word '.repeat(20), calls: { lookup: order } })
+  const { model, requests } = await scriptedModel(t, [...replies, { text: 'done' }])
+  const settings = durable(
+    'long',
+    { model, tools: { lookup: toolOf(() => 'data '.repeat(40)) } },
+    { recordPrompts: true },
+  )
+  const body = async () => (await ai.generateText({ ...settings, prompt, stopWhen: ai.isStepCount(500) })).text
+  const run = await serve(t, body, productionHooks).fn.start()
+  assert.deepEqual([await run.result(), requests.length], ['done', 500])
+  const conversation = JSON.stringify(requests.at(-1)?.messages).length
+  const stored = JSON.stringify((await collect(run.tasks())).map(({ input, output }) => [input, output])).length
+  t.diagnostic(`${stored} stored bytes for a conversation of ${conversation} bytes`)
+  assert.ok(stored <= 3 * conversation)
+})

@@ -1,0 +1,40 @@
+# The Python adapters for agent frameworks, and the support chat example.
+AGENTS = test/agents
+AGENTS_PYTHON = $(CURDIR)/$(AGENTS)/.venv/bin/python
+AGENTS_ENV = PYTHONPATH='$(CURDIR)/$(PY_SDK)/src' PAWL_BINARY='$(CURDIR)/bin/pawl'
+PY_CODE += $(AGENTS) examples/support-chat
+# Runs a command in a network namespace that has only loopback.
+LOOPBACK_ONLY = unshare --net $(if $(filter 0,$(shell id -u)),,--map-root-user) sh -c 'ip link set lo up && exec "$$@"' sh
+LLAMA ?= $(CURDIR)/bin/llama
+TEST_MODEL ?= $(CURDIR)/bin/SmolLM2-135M-Instruct.gguf
+
+.PHONY: agents agents-packages agents-lint agents-test support-chat test-model test-model-packages
+agents: agents-lint program ## the adapters for Pydantic AI and OpenAI Agents on a scripted model; needs Python 3.11 with venv
+	$(MAKE) --no-print-directory agents-test
+
+# The tests name only loopback addresses, so they also run on a system without network namespaces.
+agents-test:
+	$(AGENTS_ENV) $(if $(shell $(LOOPBACK_ONLY) echo available 2>/dev/null),$(LOOPBACK_ONLY)) $(AGENTS_PYTHON) -m pytest $(AGENTS)
+
+agents-lint: agents-packages python-sdk-packages
+	MYPYPATH=$(PY_SDK)/src $(PY_BIN)/mypy --config-file $(PY_SDK)/pyproject.toml --cache-dir $(AGENTS)/.mypy_cache \
+	  --python-executable $(AGENTS_PYTHON) $(PY_ADAPTERS) examples/support-chat
+
+agents-packages: $(AGENTS)/.venv/ready
+
+support-chat: agents-packages program ## the support chat example on 127.0.0.1:8000; MODEL_URL and MODEL_NAME select a real model
+	cd examples/support-chat && $(AGENTS_ENV) '$(CURDIR)/bin/pawl' dev -- $(AGENTS_PYTHON) main.py
+
+test-model: test-model-packages program ## kill agents in mid-stream on a real small model; needs Linux, iproute2, Python 3.11 and micromamba
+	$(AGENTS_ENV) LLAMA_SERVER='$(LLAMA)/bin/llama-server' LLAMA_MODEL='$(TEST_MODEL)' \
+	  $(LOOPBACK_ONLY) $(AGENTS_PYTHON) -m pytest $(AGENTS)/real_model.py
+
+test-model-packages: agents-packages $(LLAMA)/bin/llama-server $(TEST_MODEL)
+
+$(CURDIR)/bin/llama/bin/llama-server:
+	micromamba create -y -q -p $(CURDIR)/bin/llama -c conda-forge 'llama.cpp=*=cpu*'
+
+$(CURDIR)/bin/SmolLM2-135M-Instruct.gguf: $(AGENTS)/model/convert.py $(AGENTS)/model/.venv/ready
+	mkdir -p $(@D)
+	HF_HUB_DISABLE_TELEMETRY=1 $(AGENTS)/model/.venv/bin/python $< '$@.tmp'
+	mv '$@.tmp' '$@'
