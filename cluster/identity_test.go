@@ -197,12 +197,12 @@ func TestLeaseReachesTheNodeOfItsWorkerWhole(t *testing.T) {
 	l.Schema.Source = nil
 	l.Key.First.Exec = l.Task.Exec
 	w := &wire.Writer{}
-	writeWithEntity(w, &l)
+	writeWithInline(w, &l)
 	r := &wire.Reader{Rest: w.Buf}
-	if got := readWithEntity(r); r.Err != nil || len(r.Rest) != 0 || !cmp.Equal(got, l) {
+	if got := readWithInline(r); r.Err != nil || len(r.Rest) != 0 || !cmp.Equal(got, l) {
 		t.Errorf("%s (%v)", cmp.Diff(l, got), r.Err)
 	}
-	l.Checkpoint, l.RequestContext, l.EntityState = nil, "", nil
+	l.Checkpoint, l.RequestContext, l.EntityState, l.Inline = nil, "", nil, false
 	w = &wire.Writer{}
 	writeIdentified(w, &l)
 	r = &wire.Reader{Rest: w.Buf}

@@ -138,7 +138,9 @@ func (s *Slots) send() {
 // unknown version gets the newest one. If it cannot read that, it takes the leases from its own log.
 func (s *Slots) leaseFormat(node fsm.NodeID, guarded bool) (peer.Kind, func(*wire.Writer, *fsm.Leased)) {
 	switch h, known := s.links.Remote(node); {
-	case !known || h.MaxVersion >= uint16(fsm.Interaction):
+	case !known || h.MaxVersion >= uint16(fsm.InlineSteps):
+		return peer.InlineLeases, writeWithInline
+	case h.MaxVersion >= uint16(fsm.Interaction):
 		return peer.EntityLeases, writeWithEntity
 	case h.MaxVersion >= uint16(fsm.Checkpoints):
 		return peer.ResumableLeases, writeResumable
@@ -360,5 +362,17 @@ func writeWithEntity(w *wire.Writer, l *fsm.Leased) {
 func readWithEntity(r *wire.Reader) fsm.Leased {
 	l := readResumable(r)
 	l.EntityState = append([]byte(nil), r.Bytes()...)
+	return l
+}
+
+// writeWithInline adds the field of State version 17 to writeWithEntity.
+func writeWithInline(w *wire.Writer, l *fsm.Leased) {
+	writeWithEntity(w, l)
+	w.Bool(l.Inline)
+}
+
+func readWithInline(r *wire.Reader) fsm.Leased {
+	l := readWithEntity(r)
+	l.Inline = r.Byte() != 0
 	return l
 }

@@ -85,6 +85,8 @@ type Leased struct {
 	RequestContext RequestContext
 	// EntityState is the state of a method's entity, unless Replay is set. It is read only.
 	EntityState []byte
+	// Inline is set for an inline step.
+	Inline bool
 }
 
 // PayloadBytes returns the total size of the lease's payloads.

@@ -406,8 +406,8 @@ func (s *State) grant(e *execution, t *task, o Offer) {
 		Worker: o.Worker, Input: s.fullInput(e.id, inputOfTask(e, t, n)).bytes(), Scheduled: t.scheduled,
 		ResponseMillis: silence, Hints: hints, Index: s.index, Wants: tt.RuntimeMetadata,
 		Schema: s.enforced(tt.InputSchema), Replay: e.isFunctionTask(t) && s.needsReplay(e),
-		CompensatedKey: s.compensatedKey(e, t),
-		Step:           n.Type == def.StepType, Key: s.idempotencyKey(t), Context: s.leaseContext(e, t),
+		CompensatedKey: s.compensatedKey(e, t), Inline: s.isInlineStep(e, t),
+		Step: n.Type == def.StepType, Key: s.idempotencyKey(t), Context: s.leaseContext(e, t),
 		ValueSeed: s.valueSeed(e, t), Checkpoint: t.progress().checkpoint.given(), RequestContext: e.requestContext(),
 	})
 	if e.method != nil && e.isFunctionTask(t) {

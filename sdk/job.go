@@ -102,6 +102,9 @@ func (j *job) guarded(ctx context.Context) (output string, err error) {
 	switch h := j.worker.mocked(j.handler); {
 	case h.inline:
 		return j.lane.runInline(ctx, j)
+	case j.task.Inline && (h.step == nil || !h.step.inline): // A mock has the options of its inline step.
+		return "", &mismatchError{fmt.Errorf("%s was called as an inline step, so its arguments are not stored; "+
+			"declare it with NewInlineStep again, and give the ordinary step another name", j.task.Type)}
 	case h.step != nil:
 		return j.worker.runStep(ctx, j.task, h.run)
 	}

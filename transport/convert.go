@@ -235,7 +235,7 @@ func leased(m *apiv1.LeasedTask, l *fsm.Leased) {
 	m.Correlation = l.Correlation
 	m.Input = text(l.Input)
 	m.ResponseMillis = int64(l.ResponseMillis)
-	m.Replay, m.Step, m.EntityState = l.Replay, l.Step, text(l.EntityState)
+	m.Replay, m.Step, m.Inline, m.EntityState = l.Replay, l.Step, l.Inline, text(l.EntityState)
 	m.Traceparent, m.Tracestate = l.Context.Traceparent(), l.Context.State
 	m.IdempotencyKey, m.CompensatedKey, m.ValueSeed = l.Key.String(), l.CompensatedKey, l.ValueSeed.Bytes()
 	m.Checkpoint, m.Context = text(l.Checkpoint), l.RequestContext.Map()

@@ -72,6 +72,9 @@ const ResumableLeases Kind = 61
 // EntityLeases replaces ResumableLeases for a node that supports State version 16. The lease of a method also has its entity's state.
 const EntityLeases Kind = 60
 
+// InlineLeases replaces EntityLeases for a node that supports State version 17. Each lease also says whether its step is inline.
+const InlineLeases Kind = 61
+
 // What nodes say before they are members of one cluster.
 const (
 	Promise Kind = 64 + iota // asks for, or withdraws, the promise to one initiator

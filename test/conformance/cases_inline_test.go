@@ -84,6 +84,31 @@ func caseInlineDeployment(r *run) {
 	}
 }
 
+// An ordinary step must not take the input of an inline call as its arguments.
+func caseInlineBecomesOrdinary(r *run) {
+	r.isolate()
+	r.skipPoints()
+	r.spareWorkers()
+	r.lease, r.repeats = shortLease, true
+	original := code{Functions: []function{{Name: "main"}}, Steps: inlineSteps[:1]}
+	w := r.deploy(original)
+	r.hold("think")
+	x := r.start(`["inline","think",1,2]`)
+	x.stalls = true
+	r.awaitStart("think")
+	w.kill()
+	w = r.deploy(code{Functions: []function{{Name: "other"}}, Steps: driven("think")})
+	r.until("the step to stall", func() bool {
+		e, _ := x.read()
+		return e.Stalled || len(r.started("think 1")) > 0
+	})
+	x.expectReason("inline")
+	w.kill()
+	r.release("think")
+	r.deploy(original)
+	x.expectResult(2)
+}
+
 // A cancellation waits for a running closure, and compensates it. The next closure does not run.
 func caseInlineCancellation(r *run) {
 	r.hold("spend")

@@ -133,7 +133,7 @@ var cases = []func(*run){
 
 	caseInlineRecords,
 	caseInlineRetries,
-	caseInlineDeployment,
+	caseInlineDeployment, caseInlineBecomesOrdinary,
 	caseInlineCancellation,
 	caseInlineMisuse,
 	caseRerunWithResult,

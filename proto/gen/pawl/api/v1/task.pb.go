@@ -525,7 +525,9 @@ type LeasedTask struct {
 	Context map[string]string `protobuf:"bytes,24,rep,name=context,proto3" json:"context,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// For a method of an entity, if replay is not set: the output of its record "$entity", which is the
 	// entity's state as a JSON object.
-	EntityState   string `protobuf:"bytes,25,opt,name=entity_state,json=entityState,proto3" json:"entity_state,omitempty"`
+	EntityState string `protobuf:"bytes,25,opt,name=entity_state,json=entityState,proto3" json:"entity_state,omitempty"`
+	// Set for an inline step. Its input does not have the arguments, so only its closure may run it.
+	Inline        bool `protobuf:"varint,26,opt,name=inline,proto3" json:"inline,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -733,6 +735,13 @@ func (x *LeasedTask) GetEntityState() string {
 		return x.EntityState
 	}
 	return ""
+}
+
+func (x *LeasedTask) GetInline() bool {
+	if x != nil {
+		return x.Inline
+	}
+	return false
 }
 
 type IssueCallbackRequest struct {
@@ -2414,7 +2423,7 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\x06FAILED\x10\x06\x12\x1e\n" +
 	"\x1aFAILED_WITH_TERMINAL_ERROR\x10\a\x12\r\n" +
 	"\tTIMED_OUT\x10\b\x12\f\n" +
-	"\bCANCELED\x10\t\"\xe0\a\n" +
+	"\bCANCELED\x10\t\"\xf8\a\n" +
 	"\n" +
 	"LeasedTask\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12!\n" +
@@ -2449,7 +2458,8 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"checkpoint\x18\x17 \x01(\tR\n" +
 	"checkpoint\x12>\n" +
 	"\acontext\x18\x18 \x03(\v2$.pawl.api.v1.LeasedTask.ContextEntryR\acontext\x12!\n" +
-	"\fentity_state\x18\x19 \x01(\tR\ventityState\x1aB\n" +
+	"\fentity_state\x18\x19 \x01(\tR\ventityState\x12\x16\n" +
+	"\x06inline\x18\x1a \x01(\bR\x06inline\x1aB\n" +
 	"\x14RuntimeMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
