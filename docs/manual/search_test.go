@@ -88,7 +88,7 @@ func TestSearchAnswersApplicationDevelopers(t *testing.T) {
 		"inline step":          "steps#inline-steps",
 		"debugger":             "recordings",
 		"LangGraph":            "recipes#other-agent-frameworks",
-		"Next.js Vercel":       "frameworks#nextjs",
+		"Vercel":               "frameworks#nextjs",
 		"Vercel AI SDK":        "agents",
 		"Celery":               "from-temporal#coming-from-celery-or-inngest",
 		"Inngest":              "from-temporal#coming-from-celery-or-inngest",
