@@ -73,7 +73,7 @@ const ResumableLeases Kind = 61
 const EntityLeases Kind = 60
 
 // InlineLeases replaces EntityLeases for a node that supports State version 17. Each lease also says whether its step is inline.
-const InlineLeases Kind = 61
+const InlineLeases Kind = 59
 
 // What nodes say before they are members of one cluster.
 const (

@@ -133,7 +133,8 @@ var cases = []func(*run){
 
 	caseInlineRecords,
 	caseInlineRetries,
-	caseInlineDeployment, caseInlineBecomesOrdinary,
+	caseInlineDeployment,
+	caseInlineBecomesOrdinary,
 	caseInlineCancellation,
 	caseInlineMisuse,
 	caseRerunWithResult,
