@@ -7,7 +7,7 @@ import * as pawl from '../dist/esm/index.js'
 import { spec } from '../dist/esm/spec.js'
 import { testKit } from '../dist/esm/testing.js'
 import { startProxy } from './proxy.js'
-import { collect, gate, productionHooks, recorder, work } from './support.js'
+import { collect, gate, productionHooks, recorder, until, work } from './support.js'
 
 const kit = await testKit(undefined, { serve: [] })
 after(() => kit.close())
@@ -67,6 +67,64 @@ test('a worker without the function stalls the step, and one without the step wa
   await worker.stop()
   assert.match(logger.lines.join(), /inline step think, which this worker does not serve/)
 })
+
+for (const [attempt, hooks] of Object.entries({ local: productionHooks, queued: {} })) {
+  test(`a stall and an unload run no cleanup code during a ${attempt} attempt`, async (t) => {
+    const [started, stalled, finish] = [gate(), gate(), gate()]
+    const hold = pawl.inlineStep<boolean>(`hold_${attempt}`)
+    let broken = true
+    const holder = pawl.fn(`holder_${attempt}`, async () => {
+      let open = true
+      try {
+        const held = hold(() => {
+          started.open()
+          return finish.opened.then(() => open)
+        })
+        await pawl.waitFor('proceed')
+        if (broken) pawl.setState(1 as never)
+        return await held
+      } finally {
+        open = false
+      }
+    })
+    work(t, { serve: [holder, hold], hooks: { ...hooks, stalled: stalled.open } })
+    const run = await holder.start()
+    await started.opened
+    await run.signal('proceed', null)
+    await stalled.opened
+    broken = false
+    await until(async () => (await collect(run.tasks())).some(({ reason }) => reason))
+    finish.open()
+    await kit.advance('1m')
+    assert.equal(await run.result(), true)
+  })
+}
+
+for (const [before, edited, reason] of [
+  ['inline', 'ordinary', /this worker declares pay_inline without pawl.inlineStep/],
+  ['ordinary', 'inline', /an ordinary step; declare it with pawl.step/],
+] as const) {
+  test(`a queued ${before} step waits while its worker declares it as ${edited}`, async (t) => {
+    const ran: string[] = []
+    const steps = {
+      inline: pawl.inlineStep(`pay_${before}`),
+      ordinary: pawl.step(`pay_${before}`, () => ran.push('ordinary')),
+    }
+    const payer = pawl.fn(`payer_${before}`, () =>
+      before === 'inline' ? steps.inline(() => ran.push('inline')) : steps.ordinary(),
+    )
+    const hooks = { stalled() {} }
+    await work(t, { serve: [payer], hooks }).ready
+    const worker = work(t, { serve: [steps[edited]], hooks })
+    const run = await payer.start()
+    await until(async () => ran.length > 0 || reason.test(JSON.stringify(await run.why())))
+    assert.equal(ran.length, 0)
+    await worker.stop()
+    await work(t, { serve: [payer, steps[before]], hooks }).ready
+    await kit.advance('1m')
+    assert.deepEqual([await run.result(), ran], [1, [before]])
+  })
+}
 
 test('schemas, mocks and declared compensations apply, and a registered error fails the function', async (t) => {
   class LimitExceeded extends Error {}

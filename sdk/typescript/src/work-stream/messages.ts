@@ -76,6 +76,8 @@ export interface Task extends TraceContext {
   idempotencyKey: string
   replay: boolean
   step: boolean
+  /** Set for a queued attempt of an inline step. Its input does not contain the arguments. */
+  inline?: boolean | undefined
   /** In hex. */
   valueSeed?: string | undefined
   compensatedKey?: string | undefined

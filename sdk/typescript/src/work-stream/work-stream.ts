@@ -192,10 +192,10 @@ export class WorkStream {
     const secrets = Object.keys(task.runtimeMetadata).length > 0 ? task.runtimeMetadata : undefined
     const trace = task.traceparent ? { traceparent: task.traceparent, tracestate: task.tracestate } : undefined
     const keys = { valueSeed: Buffer.from(task.valueSeed).toString('hex'), compensatedKey: task.compensatedKey }
-    const { context, checkpoint, entityState } = task
+    const { context, checkpoint, entityState, inline } = task
     this.events.push({
       type: 'task',
-      task: { handle: held.handle, secrets, context, checkpoint, entityState, ...keys, ...fields, ...trace },
+      task: { handle: held.handle, secrets, context, checkpoint, entityState, inline, ...keys, ...fields, ...trace },
     })
   }
 

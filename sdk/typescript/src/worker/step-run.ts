@@ -196,6 +196,11 @@ export class StepRun extends StepScope {
     let stage = 'input'
     try {
       if (task.ref === '$function') throw new TypeError(`${task.type} is a durable function; declare it with pawl.fn`)
+      if (task.inline && !target.inline) {
+        throw new MissingClosure(
+          `this worker declares ${target.name} without pawl.inlineStep; restore the inline step, and give the ordinary step another name`,
+        )
+      }
       let input = decode(task.input, target.input)
       if (input instanceof Promise) input = await input
       stage = ''
