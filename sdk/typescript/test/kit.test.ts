@@ -41,7 +41,7 @@ test('the kit reports unrecorded values, endless waits and crashes that never ha
   try {
     await assert.rejects(
       kit.run(unstable, undefined),
-      /not deterministic: the replay calls charge with other arguments/,
+      /not deterministic: the replay calls charge with other arguments.*: input.result has .+, but the previous run has/,
     )
     await assert.rejects(kit.run(forever, undefined), /never/)
     kit.crashAfter(charge)

@@ -1,10 +1,11 @@
 // Reads the recording of an execution. docs/protocol.md specifies the format.
 import { readFile } from 'node:fs/promises'
 import type { RequestContext } from '../context.js'
+import { abbreviate, firstDifference } from '../difference.js'
 import { messageOf } from '../errors.js'
 import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import { parse, stringify } from '../json.js'
-import { digest, isObject } from '../payload.js'
+import { digest } from '../payload.js'
 import type { CallRecord } from '../replay/journal.js'
 
 const formatVersion = 1
@@ -120,7 +121,7 @@ export class Recording {
   /** Describes the first difference between a payload and its recorded value. It ignores masked paths. */
   compare(ref: string, side: 'input' | 'output', payload: unknown): string | undefined {
     const recorded = (ref ? this.calls.get(ref) : this.execution)?.[side] ?? {}
-    return firstDifference(payload, recorded, side, this.masked.get(ref))
+    return firstDifference(payload, recorded, side, 'the recording', this.masked.get(ref))
   }
 
   /** Throws unless the recording has a call with this reference name. */
@@ -142,22 +143,4 @@ function checkCall(call: FileCall | null, index: number): void {
   for (const [field, ok] of Object.entries(valid ?? { ref: false })) {
     if (!ok) throw new TypeError(`calls[${index}].${field} is missing or has an unknown value`)
   }
-}
-
-function firstDifference(actual: unknown, recorded: unknown, path: string, masked?: Set<string>): string | undefined {
-  if (actual === recorded || masked?.has(path)) return undefined
-  if (!(isObject(actual) && isObject(recorded)) && !(Array.isArray(actual) && Array.isArray(recorded))) {
-    const show = (value: unknown) => (value === undefined ? 'no value' : abbreviate(stringify(value), 200))
-    return `${path} has ${show(actual)}, but the recording has ${show(recorded)}`
-  }
-  const [now, before] = [new Map(Object.entries(actual as object)), new Map(Object.entries(recorded as object))]
-  for (const key of new Set([...now.keys(), ...before.keys()])) {
-    const difference = key !== 'pawl.types' && firstDifference(now.get(key), before.get(key), `${path}.${key}`, masked)
-    if (difference) return difference
-  }
-  return undefined
-}
-
-function abbreviate(text: string, limit: number): string {
-  return text.length > limit ? `${text.slice(0, limit)}…` : text
 }

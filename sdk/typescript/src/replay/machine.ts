@@ -1,6 +1,8 @@
 // Runs the code of a durable function against its recorded calls, without I/O. docs/protocol.md specifies the rules.
+import { firstDifference } from '../difference.js'
 import { BadSignal, Canceled, Dropped, findCause, messageOf } from '../errors.js'
 import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
+import { parse } from '../json.js'
 import type { Ending, NewCall } from '../work-stream/messages.js'
 import { bindTrace } from '../tracing.js'
 import { Acceptance } from './acceptance.js'
@@ -83,8 +85,8 @@ export class Machine {
   readonly open = new Set<Call>()
   /** Calls whose record was dropped, although the code may still wait for them. */
   readonly orphans = new Set<Call>()
-  /** The digest of each call, by reference name. */
-  readonly trace: Map<string, bigint> | undefined
+  /** The calls of this run with their inputs, by reference name. */
+  readonly trace: Map<string, NewCall> | undefined
   /** The reason why the function has stalled. */
   fault: string | undefined
   faultKind: FaultKind | undefined
@@ -350,7 +352,7 @@ export class Machine {
     slot.record = record
     record.slot = slot
     if (!isInstant(record.kind)) this.open.add(slot)
-    if (record.kind !== CallKind.VALUE || record.name !== defaultsName) this.trace?.set(record.ref, slot.call.digest)
+    if (record.kind !== CallKind.VALUE || record.name !== defaultsName) this.trace?.set(record.ref, { ...slot.call })
   }
 
   /** Creates the record of a new call, and queues the call. */
@@ -609,14 +611,18 @@ export class Mismatch extends Error {
 
 /** Describes a difference between the calls of a replay and those of the run that it has repeated. */
 export function difference(replay: Machine, earlier: Machine): string | undefined {
-  const now = replay.trace ?? new Map<string, bigint>()
+  const now = replay.trace ?? new Map<string, NewCall>()
   const before = earlier.trace ?? now
   const extra = [...now.keys()].find((ref) => !before.has(ref))
   const missing = [...before.keys()].find((ref) => !now.has(ref))
   if (extra && missing) return `the replay calls ${extra}, but the previous run called ${missing}`
   if (extra) return `the replay calls ${extra}, which the previous run did not call`
   if (missing) return `the replay does not call ${missing}, which the previous run called`
-  const changed = [...now.keys()].find((ref) => now.get(ref) !== before.get(ref))
-  if (changed) return `the replay calls ${changed} with other arguments than the previous run`
+  for (const [ref, { digest, input }] of now) {
+    const previous = before.get(ref)
+    if (digest === previous?.digest) continue
+    const field = firstDifference(parse(input || '{}'), parse(previous?.input || '{}'), 'input', 'the previous run')
+    return `the replay calls ${ref} with other arguments than the previous run${field ? `: ${field}` : ''}`
+  }
   return replay.outbox.ending && 'the replay ends, but the previous run waited for a result'
 }
