@@ -25,11 +25,11 @@ agents-packages: $(AGENTS)/.venv/ready
 support-chat: agents-packages program ## the support chat example on 127.0.0.1:8000; MODEL_URL and MODEL_NAME select a real model
 	cd examples/support-chat && $(AGENTS_ENV) '$(CURDIR)/bin/pawl' dev -- $(AGENTS_PYTHON) main.py
 
-test-model: test-model-packages program ## kill agents in mid-stream on a real small model; needs Linux, iproute2, Python 3.11 and micromamba
-	$(AGENTS_ENV) LLAMA_SERVER='$(LLAMA)/bin/llama-server' LLAMA_MODEL='$(TEST_MODEL)' \
+test-model: test-model-packages typescript-sdk-test-build program ## kill agents in mid-stream on a real small model; needs Linux, iproute2, Python 3.11, Node 20 with npm, and micromamba
+	$(AGENTS_ENV) NODE22='$(NODE22)' LLAMA_SERVER='$(LLAMA)/bin/llama-server' LLAMA_MODEL='$(TEST_MODEL)' \
 	  $(LOOPBACK_ONLY) $(AGENTS_PYTHON) -m pytest $(AGENTS)/real_model.py
 
-test-model-packages: agents-packages $(LLAMA)/bin/llama-server $(TEST_MODEL)
+test-model-packages: agents-packages typescript-ai-packages $(LLAMA)/bin/llama-server $(TEST_MODEL)
 
 $(CURDIR)/bin/llama/bin/llama-server:
 	micromamba create -y -q -p $(CURDIR)/bin/llama -c conda-forge 'llama.cpp=*=cpu*'

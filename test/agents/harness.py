@@ -117,7 +117,7 @@ def streamed_texts(execution):
     for chunk in execution.stream():
         if chunk.first:
             texts.append("")
-        texts[-1] += chunk.data["delta"]
+        texts[-1] += chunk.data.get("delta", "")
     return texts
 
 

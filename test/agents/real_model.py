@@ -17,6 +17,7 @@ from pawl.api.v1 import policy_pb2
 
 EVENTS_BEFORE_KILL = 4
 RESERVE = 1000
+VERCEL_WORKER = Path(__file__).parents[2] / "sdk/typescript/build/ai/worker.js"
 
 
 @contextlib.contextmanager
@@ -72,12 +73,14 @@ class Proxy:
 @contextlib.contextmanager
 def worker(framework, address):
     command = sys.executable, Path(__file__).with_name("worker.py"), framework, model.url
+    if framework == "vercel":
+        command = os.environ["NODE22"], VERCEL_WORKER, model.url
     with running(*command, env={**os.environ, "PAWL_ADDR": address}, stdout=subprocess.PIPE) as process:
         assert process.stdout.readline() == b"ready\n"
         yield
 
 
-@pytest.mark.parametrize("framework", ["pydantic", "openai"])
+@pytest.mark.parametrize("framework", ["pydantic", "openai", "vercel"])
 def test_only_the_interrupted_request_is_repeated(llama, address, client, framework):
     name, proxy = f"killed_{framework}", Proxy(llama)
     rate = {"limit": 100000, "seconds": 86400, "cost": "${output.usage.total}", "reserve": RESERVE}
@@ -85,7 +88,7 @@ def test_only_the_interrupted_request_is_repeated(llama, address, client, framew
     model.play(proxy)
     with worker(framework, address):
         run = client.start(name)
-        assert any(chunk.ref == f"{name}.model__2" for chunk in run.stream()), run.tasks()
+        assert any(chunk.ref == f"{name}.model__2" and chunk.data.get("delta") for chunk in run.stream()), run.tasks()
     proxy.killed.set()
     with worker(framework, address):
         run.result(timeout=DEADLINE)
