@@ -2,6 +2,7 @@
 import { Activation } from '../activation.js'
 import type { InlineStep } from '../inline-step.js'
 import { currentBranch, type Path } from '../replay/branch.js'
+import { ReplayIds } from './ids.js'
 
 export interface AgentSteps {
   name: string
@@ -15,8 +16,6 @@ export interface AgentSteps {
 
 export type DownloadedFile = { data: Uint8Array; mediaType: string | undefined } | null
 
-/** The models and tools that durable has wrapped outside of functions, such as "tool refund". */
-const wrappedGlobally = new Set<string>()
 const runs = new WeakMap<Activation, AgentRun>()
 
 /** Holds the state that all agents share in one run of a function. A replay rebuilds it. */
@@ -29,9 +28,11 @@ export class AgentRun {
   // streamText swallows errors that precede a model call, so that call throws them instead.
   readonly failedApprovedTools = new Map<string, unknown>()
   failedDownload: { path: Path; error: unknown } | undefined
-  readonly wrapped = new Set<string>()
+  readonly ids: ReplayIds
 
-  constructor(readonly activation: Activation) {}
+  constructor(readonly activation: Activation) {
+    this.ids = new ReplayIds(activation)
+  }
 
   /** Throws an error that the framework has delayed. The code that catches it can then make clean-up calls. */
   rethrow(error: unknown): never {
@@ -45,11 +46,10 @@ export class AgentRun {
     return new Promise(() => {})
   }
 
-  /** Stalls unless a model or a tool was wrapped. */
-  requireWrapped({ name }: AgentSteps, subject: string): Promise<never> | undefined {
-    if (this.wrapped.has(subject) || wrappedGlobally.has(subject)) return undefined
+  /** Stalls because durable has not wrapped a model or a tool, such as "tool refund". */
+  refuseUnwrapped({ name }: AgentSteps, subject: string): Promise<never> {
     return this.refuse(
-      `the ${subject} is not durable, so every replay would call it again; pass it to durable('${name}', …)`,
+      `the ${subject} is not durable, so every replay would call it again; pass it to durable('${name}', …) and use the result`,
     )
   }
 }
@@ -62,7 +62,8 @@ export function currentRun(): AgentRun | undefined {
   return runs.get(machine)
 }
 
-export function noteWrapped(subject: string): void {
-  const subjects = currentRun()?.wrapped ?? wrappedGlobally
-  subjects.add(subject)
+/** Like currentRun, but also returns undefined if the function has not called an agent yet. */
+export function existingRun(): AgentRun | undefined {
+  const machine = currentBranch()?.machine
+  return machine instanceof Activation ? runs.get(machine) : undefined
 }

@@ -6,8 +6,9 @@ import { isObject } from '../payload.js'
 import { terminalErrors } from '../terminal-errors.js'
 import { checkKeys, checkShortName, validated } from '../validation.js'
 import { type AgentSteps, currentRun } from './agent.js'
-import { timeoutAdvice, wrapDownload, wrapModel } from './model.js'
+import { providerSuffix, wrapDownload, wrapModel } from './model.js'
 import { needsStep, wrapTool } from './tools.js'
+import { detectAsyncWork, findUnsupported, notSupported } from './unsupported.js'
 
 /** The settings of the AI SDK that {@link durable} replaces. Pass all other settings directly to the agent. */
 export interface Settings<Tools extends ai.ToolSet> {
@@ -24,7 +25,12 @@ export interface Settings<Tools extends ai.ToolSet> {
 }
 
 /** The settings to spread into `ToolLoopAgent`, `generateText` or `streamText`. */
-export type DurableSettings<Tools extends ai.ToolSet> = Required<Settings<Tools>>
+export interface DurableSettings<Tools extends ai.ToolSet> extends Required<Settings<Tools>> {
+  /** Checks the other settings of a `ToolLoopAgent`. Your own `prepareCall` can replace it, or call it. */
+  prepareCall: <Call extends object>(call: Call) => Promise<Call>
+  /** Generates the same `approvalId` and `callId` in every replay. */
+  _internal: { generateId: ai.IdGenerator; generateCallId: ai.IdGenerator }
+}
 
 /** Options of {@link durable}. */
 export interface DurableOptions<Tools extends ai.ToolSet = ai.ToolSet> {
@@ -37,13 +43,6 @@ export interface DurableOptions<Tools extends ai.ToolSet = ai.ToolSet> {
 }
 
 const settingNames = ['model', 'tools', 'experimental_download', 'telemetry', 'onLanguageModelCallStart']
-const unsupported: Record<string, string> = {
-  timeout: timeoutAdvice,
-  abortSignal: timeoutAdvice,
-  experimental_steering: 'read requests or signals in prepareStep',
-  experimental_toolCallers: 'call other steps from a tool that is wrapped with inFunction',
-  experimental_toolApprovalSecret: 'keep the messages in the function, where a client cannot change them',
-}
 const agents = new Map<string, AgentSteps>()
 
 /**
@@ -52,8 +51,6 @@ const agents = new Map<string, AgentSteps>()
  * The first call with a name declares the steps, and must precede the start of the worker. A later call, which may be
  * in a function, wraps another model or tools that were found at run time. New tools then share the step `NAME.tool`.
  *
- * @remarks The AI SDK generates a new `approvalId` in each replay. Outside the agent's messages, identify an approval
- * by its `toolCallId`.
  * @param name - The prefix of the step names: 1 to 64 letters, digits, underscores and hyphens.
  * @throws `TypeError` for an invalid option or an unsupported feature.
  * @example
@@ -76,7 +73,8 @@ export function durable<Tools extends ai.ToolSet = Record<never, never>>(
     const tools = Object.entries(settings.tools ?? {}) as [string, ai.Tool][]
     const agent = agents.get(name) ?? declare(name, tools, options ?? {})
     agents.set(name, agent)
-    return {
+    detectAsyncWork()
+    const wrapped: DurableSettings<Tools> = {
       model: wrapModel(agent, model),
       tools: Object.fromEntries(tools.map(([name, tool]) => [name, wrapTool(agent, name, tool)])) as Tools,
       experimental_download: wrapDownload(agent, experimental_download),
@@ -87,9 +85,16 @@ export function durable<Tools extends ai.ToolSet = Record<never, never>>(
         },
       },
       // prepareStep and prepareCall can select another model.
-      onLanguageModelCallStart: (event) =>
-        currentRun()?.requireWrapped(agent, `model ${event.modelId}`) ?? onLanguageModelCallStart?.(event),
+      onLanguageModelCallStart(event) {
+        const run = currentRun()
+        if (run && !event.provider.endsWith(providerSuffix)) return run.refuseUnwrapped(agent, `model ${event.modelId}`)
+        return onLanguageModelCallStart?.(event)
+      },
+      prepareCall: async (call) => checkCall(agent, call, wrapped) ?? call,
+      // The AI SDK has no other option for its ids. Each model call with tools checks that this one is in effect.
+      _internal: { generateId: idGenerator('aitxt'), generateCallId: idGenerator('call') },
     }
+    return wrapped
   })
 }
 
@@ -111,20 +116,33 @@ function checkSettings(settings: Pick<Settings<ai.ToolSet>, 'model' | 'tools'>):
   const model = settings?.model
   if (typeof model !== 'string' && typeof model?.doGenerate !== 'function')
     throw new TypeError('model must be a language model or its id')
+  const unsupported = findUnsupported(settings)
+  if (unsupported) throw new TypeError(unsupported)
   for (const [key, value] of Object.entries(settings)) {
     if (value === undefined || settingNames.includes(key)) continue
-    if (unsupported[key]) throw new TypeError(`${key} is not supported; ${unsupported[key]}`)
     throw new TypeError(`pass ${key} directly to the agent; durable takes only ${settingNames.join(', ')}`)
   }
   if (!isObject(settings.tools ?? {})) throw new TypeError('tools must be an object whose keys are the tool names')
   for (const [name, tool] of Object.entries<unknown>(settings.tools ?? {})) {
     if (!isObject(tool)) throw new TypeError(`tools.${name} must be a tool, as in tool({ inputSchema, execute })`)
     if ('experimental_toolCaller' in tool) {
-      throw new TypeError(
-        `tools.${name}: experimental_toolCaller is not supported; ${unsupported.experimental_toolCallers}`,
-      )
+      throw new TypeError(`tools.${name}: ${notSupported('experimental_toolCaller')}`)
     }
   }
+}
+
+/** Checks the settings of a ToolLoopAgent at the start of a call, because its constructor has no hook. */
+function checkCall(agent: AgentSteps, call: object, wrapped: object): Promise<never> | undefined {
+  const replaced = ['experimental_download', 'telemetry', 'onLanguageModelCallStart'].find(
+    (key) => Reflect.get(call, key) !== Reflect.get(wrapped, key),
+  )
+  const problem = findUnsupported(call) ?? (replaced && `pass ${replaced} to durable instead of the agent`)
+  return problem ? currentRun()?.refuse(`agent ${agent.name}: ${problem}`) : undefined
+}
+
+function idGenerator(prefix: string): ai.IdGenerator {
+  const random = ai.createIdGenerator({ prefix, size: 24 })
+  return () => currentRun()?.ids.next(prefix) ?? random()
 }
 
 function declare(name: string, tools: [string, ai.Tool][], options: DurableOptions): AgentSteps {

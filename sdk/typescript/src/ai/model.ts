@@ -2,8 +2,10 @@
 import * as ai from 'ai'
 import { attempt } from '../attempt.js'
 import { Failure, findCause, messageOf, RetryAfter, Terminal } from '../errors.js'
-import { type AgentRun, type AgentSteps, currentRun, type DownloadedFile, noteWrapped } from './agent.js'
+import { type AgentRun, type AgentSteps, currentRun, type DownloadedFile } from './agent.js'
 import { failedStream, mergeStream, type Model, type ModelResponse, toStream } from './model-stream.js'
+import { isWrappedTool } from './tools.js'
+import { checkAbortSignal, notSupported } from './unsupported.js'
 import { marshal, unmarshal } from './values.js'
 
 type Params = Parameters<Model['doGenerate']>[0]
@@ -13,13 +15,15 @@ type Send = (params: Params) => PromiseLike<ModelResponse>
 const defaultRetryMillis = 1000
 const maxRetryMillis = 86_400_000
 
-/** Explains the alternative to timeouts and abort signals, whose timing a replay cannot repeat. */
-export const timeoutAdvice = 'use the timeout option of the steps, pawl.race, or a cancellation of the execution'
+/** Marks the provider name of a wrapped model. Callbacks get that name, but not the model itself. */
+export const providerSuffix = '.durable'
 
 export function wrapModel(agent: AgentSteps, original: ai.LanguageModel): Model {
   const provider = globalThis.AI_SDK_DEFAULT_PROVIDER ?? ai.gateway
-  const wrapped = ai.wrapLanguageModel({
-    model: typeof original === 'string' ? provider.languageModel(original) : original,
+  const resolved = typeof original === 'string' ? provider.languageModel(original) : original
+  return ai.wrapLanguageModel({
+    model: resolved,
+    providerId: resolved.provider + providerSuffix,
     middleware: {
       async wrapGenerate({ doGenerate, model, params }) {
         const run = currentRun()
@@ -34,8 +38,6 @@ export function wrapModel(agent: AgentSteps, original: ai.LanguageModel): Model 
       },
     },
   })
-  noteWrapped(`model ${wrapped.modelId}`)
-  return wrapped
 }
 
 async function callModel(
@@ -55,6 +57,7 @@ async function callModel(
   const input = { model: modelId, turn, prompt: agent.recordPrompts ? newMessages(params) : undefined }
   const { response } = unmarshal<{ response?: ModelResponse }>(await agent.model(() => request(params, send), input))
   cancellation.throwIfRequested()
+  run.ids.enterResponse(response?.response?.id)
   if (Array.isArray(response?.content) && response.usage && response.finishReason) return response
   return run.refuse(
     `the result of ${agent.model.name} in turn ${turn} needs response.content, response.usage and response.finishReason`,
@@ -75,14 +78,16 @@ function throwDelayedError(run: AgentRun, { prompt }: Params): void {
 
 /** Checks the settings that durable has not seen, because they were added to the agent or to one call. */
 function refuseUnsupported(run: AgentRun, agent: AgentSteps, { abortSignal, includeRawChunks, tools = [] }: Params) {
-  if (abortSignal && abortSignal !== run.activation.cancellation.signal) {
+  if (includeRawChunks) return run.refuse(`agent ${agent.name}: ${notSupported('include.rawChunks')}`)
+  const unwrapped = tools.find((tool) => !isWrappedTool(tool))
+  if (unwrapped) return run.refuseUnwrapped(agent, `tool ${unwrapped.name}`)
+  if (tools.length > 0 && !run.ids.inUse) {
     return run.refuse(
-      `agent ${agent.name}: timeout, abortSignal and experimental_steering are not supported in a function; ${timeoutAdvice}`,
+      `agent ${agent.name}: the AI SDK does not use the id generators of durable, so approval ids would change in each replay; ` +
+        'pass all settings that durable returns, including in prepareCall',
     )
   }
-  if (includeRawChunks)
-    return run.refuse(`agent ${agent.name}: include.rawChunks is not supported in a function; remove it`)
-  return tools.map(({ name }) => run.requireWrapped(agent, `tool ${name}`)).find(Boolean)
+  return checkAbortSignal(run, agent, abortSignal)
 }
 
 /** Returns the instructions and the user's messages since the last response. Tool results have their own records. */

@@ -1,5 +1,4 @@
 // Runs the tools of an agent as inline steps, or as function code.
-import { isDeepStrictEqual } from 'node:util'
 import type { Tool, ToolExecutionOptions } from 'ai'
 import { Continuation } from '../activation.js'
 import { attempt } from '../attempt.js'
@@ -7,7 +6,9 @@ import { OutsideFunction } from '../calls.js'
 import { BadSignal, CallError, Dropped, Failure, findCause, Snooze, Terminal } from '../errors.js'
 import { spec } from '../spec.js'
 import { CodeMismatch } from '../worker/step-run.js'
-import { type AgentRun, type AgentSteps, currentRun, noteWrapped } from './agent.js'
+import { type AgentRun, type AgentSteps, currentRun } from './agent.js'
+import { applyChanges, changesOf, type ContextChanges, copyData } from './tool-context.js'
+import { checkAbortSignal } from './unsupported.js'
 import { isPlainObject, marshal, unmarshal } from './values.js'
 
 type Options = ToolExecutionOptions<unknown>
@@ -16,11 +17,12 @@ type Execute = (input: unknown, options: Options) => unknown
 interface ToolRecord {
   output?: unknown
   modelError?: string
-  /** The fields of the tool's context that it has set or deleted. */
-  context?: { set: object; deleted: string[] } | undefined
+  context?: ContextChanges | undefined
 }
 
 const marker = Symbol('inFunction')
+/** Marks the options of a wrapped tool. The framework passes them to the model, and JSON omits a symbol. */
+const wrappedMarker = Symbol('durable')
 /** These errors end the agent's loop, and are not shown to the model. */
 const loopErrors = [CallError, Terminal, Dropped, Continuation, BadSignal]
 
@@ -46,21 +48,54 @@ export function needsStep(tool: Tool): boolean {
   return typeof tool.execute === 'function' && !(marker in tool) && !(spec in tool.execute)
 }
 
+/** Reports whether a tool definition in a model request comes from wrapTool. The original tool has the same name. */
+export function isWrappedTool({
+  args,
+  providerOptions,
+}: {
+  name: string
+  args?: object
+  providerOptions?: object
+}): boolean {
+  return wrappedMarker in (args ?? providerOptions ?? {})
+}
+
+/** Returns a copy of a tool that is durable in a function. */
 export function wrapTool(agent: AgentSteps, name: string, tool: Tool): Tool {
-  noteWrapped(`tool ${name}`)
+  const optionsKey = tool.type === 'provider' ? 'args' : 'providerOptions'
+  return {
+    ...wrapExecute(agent, name, tool),
+    [optionsKey]: { ...Object(tool)[optionsKey], [wrappedMarker]: true },
+    // streamText can generate the approval id before it calls onInputAvailable, and generateText has no deltas.
+    onInputDelta(event) {
+      currentRun()?.ids.enterToolCall(event.toolCallId)
+      return tool.onInputDelta?.(event)
+    },
+    onInputAvailable(event) {
+      currentRun()?.ids.enterToolCall(event.toolCallId)
+      return tool.onInputAvailable?.(event)
+    },
+  }
+}
+
+function wrapExecute(agent: AgentSteps, name: string, tool: Tool): Tool {
   if (!tool.execute) return tool
   const original = tool.execute.bind(tool) as Execute
   const step = needsStep(tool) && (agent.tools.get(name) ?? agent.sharedTool)
   const call: Execute = async (input, options) => {
     if (!step) return finalOutput(original(input, options))
     const identity = { ...marshal({ id: options.toolCallId, name, arguments: input }), types: undefined }
-    const record = unmarshal<ToolRecord>(await step(() => runTool(original, input, options), identity))
-    if ('output' in record || 'modelError' in record) return applyRecord(record, options.context)
+    const base = copyData(options.context)
+    const record = unmarshal<ToolRecord>(
+      await step(() => runTool(original, input, { ...options, context: base }), identity),
+    )
+    if ('output' in record || 'modelError' in record) return applyRecord(record, options.context, base)
     return currentRun()?.refuse(`the result of ${step.name} must be { output } or { modelError }`)
   }
   const execute: Execute = (input, options) => {
     const run = currentRun()
-    return run ? callTool(run, call, input, options) : original(input, options)
+    if (!run) return original(input, options)
+    return checkAbortSignal(run, agent, options.abortSignal) ?? callTool(run, call, input, options)
   }
   const toModelOutput: Tool['toModelOutput'] = (result) => {
     const { output = null, toolCallId } = result
@@ -104,8 +139,7 @@ function followsApproval({ messages, toolCallId }: Options): boolean {
 async function runTool(execute: Execute, input: unknown, options: Options): Promise<object> {
   const { signal, cancelSignal } = attempt()
   cancelSignal.throwIfAborted()
-  const before = copyData(options.context)
-  const context = copyData(before)
+  const context = copyData(options.context)
   const record: ToolRecord = {}
   try {
     record.output = (await finalOutput(execute(copyData(input), { ...options, context, abortSignal: signal }))) ?? null
@@ -114,14 +148,11 @@ async function runTool(execute: Execute, input: unknown, options: Options): Prom
     if (signal.aborted || cancelSignal.aborted || findCause(error, Failure) || findCause(error, Snooze)) throw error
     record.modelError = isPlainObject(error) ? JSON.stringify(error) : String(error)
   }
-  return marshal({ ...record, context: changesOf(before, context) })
+  return marshal({ ...record, context: changesOf(options.context, context) })
 }
 
-function applyRecord({ output, modelError, context: changes }: ToolRecord, context: unknown): unknown {
-  if (changes && isPlainObject(context)) {
-    Object.assign(context, changes.set)
-    for (const key of changes.deleted) delete context[key]
-  }
+function applyRecord({ output, modelError, context: changes }: ToolRecord, context: unknown, base: unknown): unknown {
+  applyChanges(context, base, changes)
   // The text already starts with the name of the original error.
   if (modelError !== undefined) throw Object.assign(new Error(modelError), { name: '' })
   return output
@@ -133,27 +164,4 @@ async function finalOutput(result: unknown): Promise<unknown> {
   let last
   for await (const output of result as AsyncIterable<unknown>) last = output
   return last
-}
-
-/** Copies a plain object and its JSON fields. Other fields, such as a database client, are shared. */
-function copyData(value: unknown): unknown {
-  if (!isPlainObject(value)) return value
-  return Object.fromEntries(
-    Object.entries(value).map(([key, field]) => [key, isData(field) ? structuredClone(field) : field]),
-  )
-}
-
-function isData(value: unknown, parents: unknown[] = []): boolean {
-  if (!Array.isArray(value) && !isPlainObject(value))
-    return value instanceof Date || (Object(value) !== value && typeof value !== 'symbol')
-  return !parents.includes(value) && Object.values(value).every((member) => isData(member, [...parents, value]))
-}
-
-function changesOf(before: unknown, after: unknown): ToolRecord['context'] {
-  if (!isPlainObject(before) || !isPlainObject(after)) return undefined
-  const changed = Object.entries(after).filter(
-    ([key, value]) => isData(value) && !isDeepStrictEqual(value, before[key]),
-  )
-  const deleted = Object.keys(before).filter((key) => before[key] !== undefined && after[key] === undefined)
-  return changed.length + deleted.length > 0 ? { set: Object.fromEntries(changed), deleted } : undefined
 }

@@ -46,6 +46,8 @@ export interface Path {
   lateResults: number
   /** The native races in which the path may be a contender. */
   races: readonly NativeRace[]
+  /** The model response and tool call from which the agent adapter derives its next id. */
+  idScope?: { responseId: string | undefined; toolCallId?: string }
 }
 
 /** The body of one call of an inline step. */

@@ -321,6 +321,113 @@ testModes('provider metadata and bytes reach the next request after a crash', as
   assert.match(JSON.stringify(durably?.prompt), /signed.*AQID.*signed/)
 })
 
+testModes('an approval keeps its id after a crash and a change of the approval rules', async (t, mode, name) => {
+  const request = { calls: { lookup: order, refund: order, close: order } }
+  const { model } = await scriptedModel(t, [request, { text: 'paid' }])
+  const called: string[] = []
+  const logged = (name: string) => toolOf(() => called.push(name))
+  let exempt = ''
+  const agent = new ai.ToolLoopAgent({
+    ...durable(name, { model, tools: { lookup: logged('lookup'), refund: logged('refund'), close: logged('close') } }),
+    async toolApproval({ toolCall }) {
+      await pawl.sleep(1) // The framework can read ahead in the stream during this wait.
+      return toolCall.toolName === exempt ? 'not-applicable' : 'user-approval'
+    },
+  })
+  const generated = new Set<string>()
+  const ids: Record<string, string> = {}
+  const { fn, worker, start } = serve(t, async () => {
+    const first = await agent[mode]({ prompt })
+    const { callId, response, content } = await first.finalStep
+    generated.add(JSON.stringify([callId, response.id, response.timestamp]))
+    const pending = content.filter((part) => part.type === 'tool-approval-request')
+    for (const { toolCall, approvalId } of pending) ids[toolCall.toolName] ??= approvalId
+    const approvedId = await pawl.waitFor<string>('approve')
+    const answers = pending.map(({ approvalId }) => ({
+      type: 'tool-approval-response' as const,
+      approvalId,
+      approved: approvalId === approvedId,
+    }))
+    return (await agent[mode]({ messages: [...(await first.responseMessages), { role: 'tool', content: answers }] }))
+      .text
+  })
+  const run = await start()
+  await kit.advance('1s')
+  await worker.kill()
+  exempt = 'lookup'
+  work(t, { serve: [fn, ...stepsOf(name)] })
+  await run.signal('approve', ids.refund)
+  assert.deepEqual([await run.result(), called, generated.size], ['paid', ['lookup', 'refund'], 1])
+})
+
+testModes('parallel tools merge their changes to a context, or fail with a conflict', async (t, mode, name) => {
+  const request = { calls: { a: order, b: order } }
+  const { model } = await scriptedModel(t, [request, request])
+  const initial = { seen: [] as string[], byTool: {} as Record<string, boolean>, spent: 0 }
+  let cost = 0
+  const spend = (key: string) =>
+    ai.tool({
+      inputSchema,
+      contextSchema: z.custom<typeof initial>(),
+      execute(_, { context }) {
+        context.seen.push(key)
+        context.byTool[key] = true
+        context.spent += cost
+      },
+    })
+  const settings = durable(name, { model, tools: { a: spend('a'), b: spend('b') } })
+  const { run } = serve(t, async () => {
+    const context = structuredClone(initial)
+    await (
+      await ai[`${mode}Text`]({ ...settings, toolsContext: { a: context, b: context }, prompt })
+    ).text
+    return [context.seen.sort(), context.byTool]
+  })
+  assert.deepEqual(await run(), [['a', 'b'], { a: true, b: true }])
+  cost = 5
+  await assert.rejects(run(), { type: 'ContextConflict', reason: /context\.spent/ })
+})
+
+testModes('the settings of an agent are refused by name before any request', async (t, mode, name) => {
+  const { model, requests } = await scriptedModel(t, [])
+  const tools = { refund: toolOf(() => 1) }
+  const settings = durable(name, { model, tools })
+  let extra = {}
+  const { run } = serve(t, async () => (await new ai.ToolLoopAgent({ ...settings, ...extra })[mode]({ prompt })).text)
+  for (const [message, overrides] of [
+    [/the tool refund is not durable/, { tools }],
+    [/the model small is not durable/, { model }],
+    [/: timeout is not supported/, { timeout: { toolMs: 60_000 } }],
+    [/experimental_toolApprovalSecret is not supported/, { experimental_toolApprovalSecret: 'secret' }],
+    [/experimental_telemetry is not supported/, { experimental_telemetry: { isEnabled: false } }],
+    [/include.rawChunks is not supported/, { include: { rawChunks: true } }],
+    [/pass experimental_download to durable/, { experimental_download: async () => [] }],
+    [/approval ids would change/, { prepareCall: () => ({ model: settings.model, tools: settings.tools, prompt }) }],
+  ] as const) {
+    extra = overrides
+    await assert.rejects(run(), message)
+  }
+  assert.equal(requests.length, 0)
+})
+
+testModes('the settings of a single call are refused by name when they take effect', async (t, mode, name) => {
+  const { model } = await scriptedModel(t, Array(4).fill({ text: 'One moment.', calls: { refund: order } }))
+  let refunds = 0
+  const settings = durable(name, { model, tools: { refund: toolOf(() => ++refunds) } })
+  let extra: object = { experimental_toolApprovalSecret: 'secret', toolApproval: { refund: 'approved' } }
+  const { run } = serve(
+    t,
+    async () => (await ai[`${mode}Text`]({ ...settings, prompt, abortSignal: pawl.cancelSignal(), ...extra })).text,
+  )
+  await assert.rejects(run(), /experimental_toolApprovalSecret is not supported/)
+  extra = { timeout: { toolMs: 60_000 } }
+  await assert.rejects(run(), /timeout.* not supported/)
+  extra = {}
+  assert.deepEqual([await run(), refunds], ['One moment.', 1])
+  extra = { experimental_transform: ai.smoothStream() }
+  if (mode === 'stream') await assert.rejects(run(), /smoothStream is not supported/)
+})
+
 test('tools from run time share a step, changes to a context are recorded, and replays send no telemetry', async (t) => {
   const { model } = await scriptedModel(t, [{ calls: { found: order } }, { calls: { found: order } }, { text: 'ok' }])
   let starts = 0
