@@ -25,16 +25,14 @@ func (f *workspace) plantInChaos(ctx context.Context, b *bug) error {
 		return err
 	}
 	binary := filepath.Join(f.temp, "pawl-faults")
-	build := exec.CommandContext(ctx, "go", "build", "-tags", "faults", "-overlay", overlay, "-o", binary, "./cmd/pawl")
-	build.Dir = f.root
-	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("build the server: %w\n%s", err, out)
+	if err := f.compile(ctx, "build", "-tags", "faults", "-overlay", overlay, "-o", binary, "./cmd/pawl"); err != nil {
+		return fmt.Errorf("build the server: %w", err)
 	}
 	ctx, stop := context.WithTimeout(ctx, chaosTime)
 	defer stop()
 	c := exec.CommandContext(ctx, "make", "--old-file=chaos-build", "chaos",
 		"CHAOS_RUNS="+b.chaos.name, "CHAOS_BINARY="+binary, "CHAOS_REPORTS="+filepath.Join(f.temp, "reports"))
-	c.Dir, c.WaitDelay = f.root, time.Second
+	c.Dir, c.Env, c.WaitDelay = f.root, environmentWith(b.name), time.Second
 	switch out, err := c.CombinedOutput(); {
 	case err == nil:
 		return errNotFound

@@ -23,7 +23,7 @@ func (f *workspace) plantInLedger(ctx context.Context, b *bug) (finding, error) 
 		c := exec.CommandContext(ctx, "go", args...)
 		c.Dir, c.WaitDelay = f.root, time.Second
 		// The test builds the interpreter itself, so the overlay must be in the environment.
-		c.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" '-overlay="+overlay+"'", fmt.Sprint("PAWL_RUNS=", ledgerSeeds))
+		c.Env = append(environmentWith(b.name), "GOFLAGS="+os.Getenv("GOFLAGS")+" '-overlay="+overlay+"'", fmt.Sprint("PAWL_RUNS=", ledgerSeeds))
 		return c.CombinedOutput()
 	}
 	binary := filepath.Join(f.temp, "pawl")

@@ -5,7 +5,8 @@
 //	go run ./test/planted skip-the-fence
 //
 // Each bug is a file in the directory bugs, with a description, the lines to change, and the tests to run. The
-// compiler receives the changed source as an overlay, so the checkout is not modified.
+// compiler receives the changed source as an overlay, so the checkout is not modified. Most bugs share one overlay,
+// and an environment variable selects one of them at run time.
 package main
 
 import (
@@ -49,10 +50,13 @@ func run(ctx context.Context, out io.Writer, names []string) error {
 		return err
 	}
 	defer f.clear()
+	if err := f.prepare(ctx, bugs); err != nil {
+		return err
+	}
 	const row = "%-30s  %-70s  %s\n"
 	fmt.Fprintf(out, row, "BUG", "FOUND BY", "AFTER")
 	found := 0
-	for _, b := range bugs {
+	for _, b := range chaosLast(bugs) {
 		by, err := f.plant(ctx, b)
 		if b.ledgerRule != "" && (err == nil || len(b.layers) == 0) {
 			by, err = f.plantInLedger(ctx, b)
@@ -78,4 +82,17 @@ func run(ctx context.Context, out io.Writer, names []string) error {
 		return fmt.Errorf("%d of %d planted bugs were not found", len(bugs)-found, len(bugs))
 	}
 	return nil
+}
+
+// chaosLast moves the bugs with a chaos run to the end, because each run takes minutes.
+func chaosLast(bugs []*bug) []*bug {
+	var fast, slow []*bug
+	for _, b := range bugs {
+		if b.chaos == nil {
+			fast = append(fast, b)
+		} else {
+			slow = append(slow, b)
+		}
+	}
+	return append(fast, slow...)
 }

@@ -101,6 +101,9 @@ func TestOnlyATestThatFailsFindsABug(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.clear()
+	if err := f.prepare(t.Context(), nil); err != nil {
+		t.Fatal(err)
+	}
 	const old = "-const keepUndo = 1 << 14\n"
 	for name, test := range map[string]struct{ place, layer, want string }{
 		"harmless":       {old + "+const keepUndo = 1 << 13\n", "./fsm/store", errNotFound.Error()},

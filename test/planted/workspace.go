@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -20,13 +21,19 @@ const layerTime = 5 * time.Minute
 // subtestsTold is the time that a failed test gets to print its failed subtests.
 const subtestsTold = 100 * time.Millisecond
 
+// noBug is the bug name that selects the original code.
+const noBug = ""
+
 // errNotFound reports that all layers passed.
 var errNotFound = errors.New("no test fails")
 
 // workspace is a checkout in which bugs are planted, with a temporary directory for the build outputs.
 type workspace struct {
 	root, temp string
-	sound      map[string]string // test binaries without a bug, by package
+	combined   string          // the overlay file of the schemata
+	included   map[string]bool // the names of the bugs in that overlay
+	built      map[string]bool // the paths of the test binaries that exist
+	passed     map[layer]bool  // the tests that passed without a bug
 }
 
 // finding is the first test that failed.
@@ -42,10 +49,35 @@ func newWorkspace(ctx context.Context) (*workspace, error) {
 		return nil, fmt.Errorf("find the module: %w", err)
 	}
 	temp, err := os.MkdirTemp("", "planted")
-	return &workspace{root: strings.TrimSpace(string(root)), temp: temp, sound: map[string]string{}}, err
+	return workspaceAt(strings.TrimSpace(string(root)), temp), err
+}
+
+func workspaceAt(root, temp string) *workspace {
+	return &workspace{root: root, temp: temp, built: map[string]bool{}, passed: map[layer]bool{}}
 }
 
 func (f *workspace) clear() { _ = os.RemoveAll(f.temp) } // the system deletes any leftovers
+
+// prepare writes the combined overlay of the bugs, and must be called before they are planted. It also compiles the changed
+// packages, because one compiler error in that overlay would affect all bugs.
+func (f *workspace) prepare(ctx context.Context, bugs []*bug) error {
+	s, err := combine(f.root, bugs)
+	if err != nil {
+		return err
+	}
+	f.included = s.bugs
+	if f.combined, err = f.writeOverlay(s.sources()); err != nil || len(s.bugs) == 0 {
+		return err
+	}
+	args := []string{"build", "-overlay", f.combined, "-o", os.DevNull}
+	for file := range s.files {
+		args = append(args, "./"+path.Dir(file))
+	}
+	if err := f.compile(ctx, args...); err != nil {
+		return fmt.Errorf("compile the bugs: %w", err)
+	}
+	return nil
+}
 
 // plant runs the layers of a bug in order until a test fails. It returns errNotFound if all pass. Any other error
 // means that it is unknown whether the tests detect the bug.
@@ -54,17 +86,13 @@ func (f *workspace) plant(ctx context.Context, b *bug) (finding, error) {
 	if err != nil {
 		return finding{}, err
 	}
-	program := filepath.Join(f.temp, "planted.test")
-	built := ""
 	var ran time.Duration
 	for _, l := range b.layers {
-		if l.pkg != built {
-			if err := f.build(ctx, l.pkg, program, "-overlay", overlay); err != nil {
-				return finding{}, err
-			}
-			built = l.pkg
+		program, err := f.testBinary(ctx, overlay, l.pkg)
+		if err != nil {
+			return finding{}, err
 		}
-		test, took, err := f.try(ctx, program, l.pkg, l.tests)
+		test, took, err := f.try(ctx, program, b.name, l.pkg, l.tests)
 		ran += took
 		if err != nil {
 			return finding{}, err
@@ -76,15 +104,27 @@ func (f *workspace) plant(ctx context.Context, b *bug) (finding, error) {
 	return finding{after: ran}, errNotFound
 }
 
-// overlay writes the changed files and a compiler overlay file for them, and returns the path of the overlay file.
+// overlay returns the path of an overlay file that contains the bug. It prefers the combined overlay.
 func (f *workspace) overlay(b *bug) (string, error) {
+	if f.included[b.name] {
+		return f.combined, nil
+	}
 	changed, err := b.change(f.root)
+	if err != nil {
+		return "", err
+	}
+	return f.writeOverlay(changed)
+}
+
+// writeOverlay writes the changed files and a compiler overlay file to a new directory. It returns the overlay file's path.
+func (f *workspace) writeOverlay(changed map[string]string) (string, error) {
+	dir, err := os.MkdirTemp(f.temp, "overlay")
 	if err != nil {
 		return "", err
 	}
 	replace := map[string]string{}
 	for file, source := range changed {
-		copied := filepath.Join(f.temp, strings.ReplaceAll(file, "/", "-"))
+		copied := filepath.Join(dir, strings.ReplaceAll(file, "/", "-"))
 		if err := os.WriteFile(copied, []byte(source), 0o600); err != nil {
 			return "", err
 		}
@@ -94,44 +134,63 @@ func (f *workspace) overlay(b *bug) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	name := filepath.Join(f.temp, "overlay.json")
+	name := filepath.Join(dir, "overlay.json")
 	return name, os.WriteFile(name, list, 0o600)
 }
 
-// build builds the test binary of a package.
-func (f *workspace) build(ctx context.Context, pkg, program string, flags ...string) error {
-	c := exec.CommandContext(ctx, "go", append(append([]string{"test", "-c", "-vet=off", "-o", program}, flags...), pkg)...)
+// testBinary returns the path of the test binary of a package. It builds the binary once for each overlay.
+func (f *workspace) testBinary(ctx context.Context, overlay, pkg string) (string, error) {
+	program := filepath.Join(filepath.Dir(overlay), strings.ReplaceAll(pkg[2:], "/", "-")+".test")
+	if !f.built[program] {
+		if err := f.compile(ctx, "test", "-c", "-vet=off", "-overlay", overlay, "-o", program, pkg); err != nil {
+			return "", fmt.Errorf("build the tests of %s: %w", pkg, err)
+		}
+		f.built[program] = true
+	}
+	return program, nil
+}
+
+// compile runs the go command in the checkout. An error includes the command's output.
+func (f *workspace) compile(ctx context.Context, args ...string) error {
+	c := exec.CommandContext(ctx, "go", args...)
 	c.Dir = f.root
 	if out, err := c.CombinedOutput(); err != nil {
-		return fmt.Errorf("build the tests of %s: %w\n%s", pkg, err, out)
+		return fmt.Errorf("%w\n%s", err, out)
 	}
 	return nil
 }
 
-// passes checks that a test passes without the bug, which shows that the bug caused its failure.
+// passes checks that a test passes in the combined binary with no bug selected, which shows that the bug caused its failure.
 func (f *workspace) passes(ctx context.Context, pkg, test string) error {
-	program, ok := f.sound[pkg]
-	if !ok {
-		program = filepath.Join(f.temp, strings.ReplaceAll(pkg[2:], "/", "-")+".test")
-		if err := f.build(ctx, pkg, program); err != nil {
-			return err
-		}
-		f.sound[pkg] = program
+	top, _, _ := strings.Cut(test, "/")
+	control := layer{pkg, "^" + top + "$"}
+	if f.passed[control] {
+		return nil
 	}
-	whole, _, _ := strings.Cut(test, "/")
-	again, _, err := f.try(ctx, program, pkg, "^"+whole+"$")
-	if err == nil && again != "" {
-		err = fmt.Errorf("%s fails without the bug too", again)
+	program, err := f.testBinary(ctx, f.combined, pkg)
+	if err != nil {
+		return err
 	}
+	failed, _, err := f.try(ctx, program, noBug, pkg, control.tests)
+	if err == nil && failed != "" {
+		err = fmt.Errorf("%s fails without the bug too", failed)
+	}
+	f.passed[control] = err == nil
 	return err
 }
 
+// environmentWith returns an environment that selects the named bug in a process and its children.
+func environmentWith(bugName string) []string {
+	return append(os.Environ(), bugVariable+"="+bugName)
+}
+
 // try runs tests until the first failure and returns the name of that test, or an empty name if all pass.
-func (f *workspace) try(ctx context.Context, program, pkg, tests string) (test string, took time.Duration, err error) {
+func (f *workspace) try(ctx context.Context, program, bugName, pkg, tests string) (test string, took time.Duration, err error) {
 	ctx, stop := context.WithTimeout(ctx, layerTime)
 	defer stop()
 	c := exec.CommandContext(ctx, program, "-test.v", "-test.failfast", "-test.paniconexit0", "-test.run="+tests)
 	c.Dir = filepath.Join(f.root, filepath.FromSlash(pkg))
+	c.Env = environmentWith(bugName)
 	c.WaitDelay = time.Second // lets child processes notice that the test binary has exited
 	said := &testOutput{begun: time.Now(), stop: stop}
 	c.Stdout, c.Stderr = said, said
