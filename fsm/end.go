@@ -66,7 +66,7 @@ type ending struct {
 // end ends the execution at once for every reader. Records that are still open are
 // swept behind it.
 func (s *State) end(r *run, status Status, reason string, how ending) {
-	if s.replaceRerunTarget(r) {
+	if s.replaceRerunTarget(r, how) {
 		return
 	}
 	if r.p.RequestTo != "" {

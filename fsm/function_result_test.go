@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -134,4 +135,39 @@ func TestResultMustNotContainAMaskedPlaceholder(t *testing.T) {
 	c := f.resultFor("score")
 	c.TaskInput = []byte(`{"pin":"***"}`)
 	wantRejected(t, f.do(c), Malformed, "placeholder")
+}
+
+func TestTerminationOfAQueuedRerunKeepsItsResultOrInput(t *testing.T) {
+	for name, failed := range map[string]bool{"completed": false, "failed": true} {
+		for _, asResult := range []bool{true, false} {
+			t.Run(fmt.Sprint(name, " ", asResult), func(t *testing.T) {
+				w := newTwin(t)
+				w.define(functionWith("f", 1, oneAtATime))
+				f := scriptedSaga{functionRun: w.startFunction("f")}
+				if r := f.report(AdvanceFunction{Calls: []Call{localStep("score")}}).Receipts[0]; failed {
+					f.failStep(r, true)
+					f.report(AdvanceFunction{Then: ThenFail, Cause: "score"})
+				} else {
+					f.finish(r, `{"old":1}`)
+					f.report(AdvanceFunction{Then: ThenReturn})
+				}
+				holder, rerun := w.start("f", `{}`), f.resultFor("score")
+				rerun.AsResult = asResult
+				for _, c := range []Body{rerun, &TerminateExecution{Exec: f.id}, &TerminateExecution{Exec: holder}, &RetryExecution{Exec: f.id}} {
+					w.must(c)
+					w.settle()
+				}
+				if !asResult {
+					if l := f.mustPoll("score"); string(l.Input) != `{"given":1}` {
+						t.Errorf("got the input %s, want that of the rerun", l.Input)
+					}
+					return
+				}
+				f.wantEmptyQueue("score")
+				if page, _ := f.a.View().Calls(CallQuery{Exec: f.id}); string(page.Calls[0].Output) != `{"given":1}` {
+					t.Errorf("got the result %s, want that of the rerun", page.Calls[0].Output)
+				}
+			})
+		}
+	}
 }

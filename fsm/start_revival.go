@@ -74,13 +74,22 @@ func (s *State) endPendingRevival(e *execution, stops bool) {
 
 // replaceRerunTarget creates the new attempt of a rerun that ends while it is queued. The end cancels that attempt,
 // so a later retry runs it instead of using the old result. It reports whether an invalid step has ended the execution.
-func (s *State) replaceRerunTarget(r *run) (ended bool) {
+func (s *State) replaceRerunTarget(r *run, how ending) (ended bool) {
 	e, v := r.e, r.e.revival
-	if !e.revivalPending() || v.mode != reviveRerun || v.phase != phaseOpen || e.function != nil || e.compensating() {
+	if !e.revivalPending() || v.mode != reviveRerun || v.phase != phaseOpen || e.compensating() {
+		return false
+	}
+	var target *task
+	switch {
+	case e.function == nil:
+		target = s.taskAt(e, v.target)
+	case how.immediate && v.call != nil && s.since(RerunResults): // any other end lets the revival finish first
+		target, _ = s.functionTask(e)
+	default:
 		return false
 	}
 	v.phase = phaseFill
-	s.reopen(r, s.taskAt(e, v.target))
+	s.reopen(r, target)
 	return e.status.Terminal()
 }
 
