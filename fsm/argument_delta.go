@@ -55,7 +55,7 @@ func (v View) EncodeDeltas(c *AdvanceFunction, cached func(name string) Argument
 	encoded = c.clone()
 	for i := range encoded.Calls {
 		call := &encoded.Calls[i]
-		if !call.hasLargeArguments() {
+		if !call.hasLargeArguments() || call.isAgentTool() { // agentToolIdentity needs the whole input
 			continue
 		}
 		at := slices.IndexFunc(last, func(a Arguments) bool { return a.Name == call.Name })

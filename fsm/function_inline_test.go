@@ -68,3 +68,25 @@ func TestOnlyAnOrdinaryStepCanBeInline(t *testing.T) {
 		wantRejected(t, Result{Rejection: c.validate()}, Malformed, "only for a STEP")
 	}
 }
+
+// Two runs with the same execution id stand for a cluster and its restore.
+func TestKeyOfAnAgentToolIgnoresTheCallID(t *testing.T) {
+	keys := func(name, id, arguments string) (keys [2]string) {
+		f := newProtocol2Run(t)
+		for i, ref := range []string{"first", "second"} {
+			input := `{"id":"` + id + ref + `","name":"pay","arguments":` + arguments + `}`
+			f.record(Call{Kind: def.CallStep, Ref: ref, Name: name, Inline: true, Input: []byte(input)})
+			keys[i] = f.mustPoll(Queue(name)).Key.String()
+		}
+		return keys
+	}
+	for name, isTool := range map[string]bool{"shop.tool.pay": true, "shop.tool": true, "shop.toolbox": false} {
+		original := keys(name, "a", `{"to":1,"sum":2}`)
+		if original[0] == original[1] || original == keys(name, "a", `{"to":1,"sum":3}`) {
+			t.Errorf("%s: different actions share a key", name)
+		}
+		if kept := original == keys(name, "b", `{"sum":2,"to":1}`); kept != isTool {
+			t.Errorf("%s: the keys are equal after a restore: got %t, want %t", name, kept, isTool)
+		}
+	}
+}

@@ -106,6 +106,9 @@ func (s *State) optionsOfCall(c *Call) *callOptions {
 
 // identity returns the hash that distinguishes the work of a call from other calls with its name.
 func (c *Call) identity() uint64 {
+	if c.isAgentTool() {
+		return c.agentToolIdentity()
+	}
 	if c.Key == "" {
 		return c.inputHash()
 	}
