@@ -127,7 +127,7 @@ func (s *State) checkTool(key definitionKey) *Rejection {
 		return nil
 	}
 	if t := s.toolOf(d); t.Problem != "" {
-		return Invalid([]def.Problem{{Path: "tool", Message: join(quote(key.name), " cannot be a tool: ", t.Problem)}})
+		return Invalid(toolProblems(key.name, t.Problem))
 	}
 	return nil
 }

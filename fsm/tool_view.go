@@ -46,6 +46,21 @@ func (v View) Tool(name string) (Tool, bool) {
 	return Tool{}, false
 }
 
+// ToolProblems returns the problems for which registration would refuse p as a tool.
+func (v View) ToolProblems(p *def.Plan) []def.Problem {
+	if !p.Tool.Enabled {
+		return nil
+	}
+	return toolProblems(p.Name, cmp.Or(v.s().toolNameProblem(p.Name), v.s().mergeSignature(p, nil).Problem))
+}
+
+func toolProblems(definition, problem string) []def.Problem {
+	if problem == "" {
+		return nil
+	}
+	return []def.Problem{{Path: "tool", Message: join(quote(definition), " cannot be a tool: ", problem)}}
+}
+
 // firstDefinitionFrom returns the lowest registered name that is not below name, or "".
 func (s *State) firstDefinitionFrom(name string) string {
 	for k := range s.definitions.From(definitionKey{name: name, version: math.MinInt32}) {
@@ -86,19 +101,23 @@ func (s *State) toolOf(d *definition) Tool {
 	return t
 }
 
-// signatureOf merges the description and the schemas of a definition with the declared ones.
 func (s *State) signatureOf(d *definition) Tool {
 	p, _ := s.plans.Get(d.plan)
-	declared := cmp.Or(d.tool, &ToolDeclaration{})
-	description, input, output := p.compiled.Signature()
-	t := Tool{Plan: p.compiled, Description: cmp.Or(description, declared.Description)}
+	return s.mergeSignature(p.compiled, d.tool)
+}
+
+// mergeSignature merges the description and the schemas of a definition with the declared ones.
+func (s *State) mergeSignature(p *def.Plan, declared *ToolDeclaration) Tool {
+	declared = cmp.Or(declared, &ToolDeclaration{})
+	description, input, output := p.Signature()
+	t := Tool{Plan: p, Description: cmp.Or(description, declared.Description)}
 	if output == nil && t.Plan.Output == nil {
-		output = def.InlineSchema(d.name, []byte(declared.OutputSchema))
+		output = def.InlineSchema(p.Name, []byte(declared.OutputSchema))
 	}
 	if output, _ = s.toolSchema(output); output != nil && !s.masksOutput(t.Plan, output) {
 		t.Output = output
 	}
-	own := def.InlineSchema(d.name, []byte(declared.InputSchema))
+	own := def.InlineSchema(p.Name, []byte(declared.InputSchema))
 	if input == nil && t.Plan.RequestTo != "" {
 		t.Payload, t.Problem = s.toolSchema(own)
 		return t

@@ -116,7 +116,7 @@ func (d *definitions) judge(ctx context.Context, source []byte, o *outline) (ver
 	plan, problems := v.Compile(source, false)
 	version = o.version()
 	if plan != nil {
-		version = plan.Version
+		version, problems = plan.Version, append(problems, v.ToolProblems(plan)...)
 	}
 	found, err := d.s.unusable(ctx, v, source)
 	return version, append(problems, found...), err

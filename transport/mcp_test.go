@@ -18,6 +18,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/internal/testwait"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
@@ -364,6 +365,17 @@ func TestMCPSchemasAreSelfContained(t *testing.T) {
 		problems, err := engine{}.Check(t.Context(), &def.Schema{Data: schema}, []byte(call[1]))
 		if err != nil || (len(problems) == 0) != valid || strings.Contains(string(schema), "true") {
 			t.Errorf("%s: got %v and %v, want valid=%t and no boolean property in %s", call, problems, err, valid, schema)
+		}
+	}
+}
+
+func TestValidationReportsAnUnusableTool(t *testing.T) {
+	f := startSecretFunction(t, fsm.Newest)
+	for name, want := range map[string]int{"refund": 0, "pawl_result": 1} {
+		source := `{"name":"` + name + `","pawl":{"tool":true},"tasks":[{"name":"a","taskReferenceName":"a"}]}`
+		res, err := f.c.definitions.Validate(t.Context(), &apiv1.ValidateDefinitionRequest{Source: source})
+		if err != nil || len(res.Problems) != want {
+			t.Errorf("%s: got %v and %v, want %d problems", name, res, err, want)
 		}
 	}
 }

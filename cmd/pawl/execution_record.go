@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"strings"
 	"time"
 
@@ -57,9 +58,11 @@ func printRecording(g *globals, cmd *cobra.Command, path string) error {
 		if node = strings.TrimRight(strings.TrimSpace(node), "/"); !strings.Contains(node, "://") {
 			node = "http://" + node // the client upgrades the scheme if the address needs TLS
 		}
-		written, err := downloadRecording(cmd.Context(), client, node+path, g.timeout, cmd.OutOrStdout())
+		var end recordingEnd
+		written, err := downloadRecording(cmd.Context(), client, node+path, g.timeout, io.MultiWriter(cmd.OutOrStdout(), &end))
 		switch {
 		case err == nil:
+			fmt.Fprint(cmd.ErrOrStderr(), end.warning())
 			return nil
 		case written > 0:
 			return &codedError{exitFailed, fmt.Errorf("the recording is incomplete; run the command again: %w", err)}
@@ -105,4 +108,24 @@ func (r idleReader) Read(p []byte) (int, error) {
 	r.timer.Reset(r.timeout)
 	defer r.timer.Stop()
 	return r.from.Read(p)
+}
+
+// recordingEnd keeps the last bytes of a recording, where the server counts the children that it has omitted.
+type recordingEnd []byte
+
+var omittedChildren = regexp.MustCompile(`"omittedChildren":(\d+)\s*}\s*$`)
+
+// Write implements io.Writer.
+func (e *recordingEnd) Write(p []byte) (int, error) {
+	const kept = 64
+	*e = append((*e)[max(0, len(*e)-kept):], p[max(0, len(p)-kept):]...)
+	return len(p), nil
+}
+
+func (e recordingEnd) warning() string {
+	m := omittedChildren.FindSubmatch(e)
+	if m == nil {
+		return ""
+	}
+	return fmt.Sprintf("warning: the recording omits %s of the children, because they were deleted or exceed the limit\n", m[1])
 }

@@ -92,3 +92,15 @@ func TestDownloadOfARecordingFailsVisibly(t *testing.T) {
 		}
 	}
 }
+
+func TestRecordWarnsOfOmittedChildren(t *testing.T) {
+	for last, warns := range map[string]bool{"\n}\n": true, "}}]\n}\n": false} {
+		var end recordingEnd
+		for _, part := range []string{strings.Repeat(" ", 100) + `,"omitted`, `Children":12`, last} {
+			_, _ = end.Write([]byte(part))
+		}
+		if got := end.warning(); strings.Contains(got, "omits 12 ") != warns {
+			t.Errorf("ending in %q: got the warning %q", last, got)
+		}
+	}
+}
