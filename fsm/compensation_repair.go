@@ -31,6 +31,10 @@ func (c *CompensateExecution) do(s *State) (Result, *Rejection) {
 	s.adoptFailures(e)
 	s.countUnresolved(e)
 	n := e.failedCompensations()
+	if x := e.function; n == 0 && x != nil && !x.protocol2 && x.entries > 0 && e.status == Terminated && s.since(RerunResults) {
+		return Result{}, reject(Conflict, "cannot compensate execution ", e.id.String(), ": it has no failed or remaining compensation on record. ",
+			"Its SDK kept compensations in the worker, so a termination may have skipped some; see docs/upgrades.md")
+	}
 	if n == 0 {
 		return Result{}, reject(Conflict, "cannot compensate execution ", e.id.String(), ": it is ", e.status.String(),
 			" and has no failed or remaining compensation")

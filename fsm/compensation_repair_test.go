@@ -185,3 +185,11 @@ func TestOptionalChildOfACompensatedParentCannotRunAgain(t *testing.T) {
 	g.wantUndone("null")
 	wantRejected(t, g.do(&RetryExecution{Exec: g.child("c").id}), Conflict, "have undone its steps")
 }
+
+func TestRefusalWarnsOfCompensationsThatAnOlderSDKKept(t *testing.T) {
+	f := newFunctionRun(t)
+	f.call(throughQueue(localStep("pay")))
+	f.complete(f.mustPoll("pay"), `{}`)
+	f.must(&TerminateExecution{Exec: f.id})
+	wantRejected(t, f.do(&CompensateExecution{Exec: f.id}), Conflict, "may have skipped some")
+}

@@ -9,7 +9,11 @@ func (s *State) again(id ExecID, verb string) (*execution, *Rejection) {
 		return nil, rej
 	}
 	if !e.status.Terminal() {
-		return nil, reject(Conflict, "cannot ", verb, " execution ", e.id.String(), ": it is still ", e.status.String()).
+		advice := ""
+		if verb == "rerun" && e.function != nil && s.since(RerunResults) {
+			advice = "; `pawl execution terminate` ends it without running its compensations"
+		}
+		return nil, reject(Conflict, "cannot ", verb, " execution ", e.id.String(), ": it is still ", e.status.String(), advice).
 			inConductor("Workflow: ", s.named(e), ".", e.status.String(), " is not in terminal state, unable to ", verb, ".")
 	}
 	if rej := refuseReadRequest(e, verb); rej != nil {
