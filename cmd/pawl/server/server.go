@@ -175,6 +175,9 @@ func Open(ctx context.Context, cfg Config, opts Options) (*Node, error) {
 	if n.clusterKeys, err = cfg.ClusterKeys(); err != nil {
 		return nil, err
 	}
+	if n.backupRecipients, err = cfg.BackupRecipients(n.clusterKeys); err != nil {
+		return nil, err
+	}
 	if n.tls, err = cfg.loadTLS(n.clusterKeys, opts.Log); err != nil {
 		return nil, err
 	}
