@@ -58,6 +58,24 @@ test('the replay for a closure stops before later results and guards', async (t)
   assert.equal(await kit.run(overtaken, undefined), 1)
 })
 
+test('a closure is found if its record follows a guard that the code reaches later', async (t) => {
+  let deployed = false
+  const guarded = pawl.fn('guarded', async () => {
+    const answer = deployed && think(() => 7)
+    await pawl.waitFor('first')
+    pawl.since('change')
+    await pawl.waitFor('second')
+    return answer
+  })
+  work(t, { serve: [guarded, think] })
+  const run = await kit.start(guarded, undefined)
+  await run.signal('first', null)
+  await kit.advance(0)
+  deployed = true
+  await run.signal('second', null)
+  assert.equal(await run.result(), 7)
+})
+
 test('a worker without the function stalls the step, and one without the step warns', async (t) => {
   const logger = recorder()
   const split = pawl.fn('split', () => think(() => 1))

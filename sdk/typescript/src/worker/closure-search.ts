@@ -62,18 +62,27 @@ export class ClosureSearch {
       page = await this.read(page.next)
       for (const call of page.calls) calls.push(call)
     }
-    const stopAt = calls.find(({ ref }) => ref === task.ref)
-    if (!stopAt) throw new MissingClosure('the node has no record of the call')
+    const index = calls.findIndex(({ ref }) => ref === task.ref)
+    if (index < 0) throw new MissingClosure('the node has no record of the call')
     const { executionId, context } = task
     const valueSeed = Buffer.from(caller.valueSeed).toString('hex')
-    const history = { executionId, context, input: caller.input, calls, known, valueSeed, traceContext: task }
-    const code = new Activation(target, history, { declares: catalog.declares, now, stopAt }, silent)
-    await new Promise((idle) => scope.run(undefined, () => code.run(idle, known)))
-    code.unload() // This runs no finally block, so the function's resources stay open for the closure.
+    const run = async (stopsAtCall: boolean) => {
+      const copies = calls.map((call) => ({ ...call })) // A run modifies its records.
+      const record = copies[index] as CallRecord
+      const history = { executionId, context, input: caller.input, calls: copies, known, valueSeed, traceContext: task }
+      const config = { declares: catalog.declares, now, stopAt: stopsAtCall ? record : undefined }
+      const code = new Activation(target, history, config, silent)
+      await new Promise((idle) => scope.run(undefined, () => code.run(idle, known)))
+      code.unload() // This runs no finally block, so the function's resources stay open for the closure.
+      return { code, record }
+    }
+    const partial = await run(true)
+    // After a rerun or a deployment, the verification can depend on calls that follow later results.
+    const { code, record } = partial.code.faultKind === 'mismatch' ? await run(false) : partial
     if (code.fault !== undefined) throw new MissingClosure(code.fault)
-    const canceled = calls.some(({ kind, id }) => kind === CallKind.CANCELLATION && id > stopAt.id)
-    if (canceled && stopAt.slot && !stopAt.slot.call.shielded) this.step.requestCancel()
-    return closureOf(code, stopAt)
+    const canceled = calls.some(({ kind, id }) => kind === CallKind.CANCELLATION && id > record.id)
+    if (canceled && record.slot && !record.slot.call.shielded) this.step.requestCancel()
+    return closureOf(code, record)
   }
 
   private async read(from: number, functionLease?: bigint): Promise<Page> {
