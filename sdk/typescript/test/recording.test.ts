@@ -19,6 +19,10 @@ const order = pawl.fn('order', async function placeOrder(n: number) {
   return note(() => 2n ** 63n + BigInt(cents))
 })
 const parent = pawl.fn('parent', () => order(1))
+const saga = pawl.fn('saga', () => {
+  pawl.compensate(charge, { cents: -1 })
+  return score(-1)
+})
 const hedged = pawl.fn('hedged', () => Promise.all([score(-1), pawl.sleep('1h')]))
 
 const Card = z.object({ pin: z.number(), id: z.string().default(() => String(Math.random())) })
@@ -125,6 +129,15 @@ test('requests and methods replay, as do open, canceled and terminated execution
   const method = await record(counter('a').add, 2)
   assert.deepEqual((await replay(method)).differences, [])
   assert.equal((await replay(method, { input: 5, results: { $entity: { count: 10 } } })).result, 15)
+})
+
+test('a compensation that ran under protocol 1 needs no recorded registration', async () => {
+  const content = contentOf(await record(saga, undefined))
+  content.calls = content.calls.filter(({ kind }: { kind: string }) => kind !== 'COMPENSATION')
+  const differences = async () => (await replay(Buffer.from(JSON.stringify(content)))).differences
+  assert.deepEqual(await differences(), [])
+  content.calls.at(-1).input.cents = 7
+  assert.deepEqual(await differences(), ['the function makes the new call compensate.charge'])
 })
 
 test('masked values are not compared, and an error names those that the code needs', async () => {

@@ -5,7 +5,7 @@ import { parse } from '../json.js'
 import { decode } from '../payload.js'
 import { isInstant } from '../replay/journal.js'
 import { causesWork, isLoaded } from '../replay/records.js'
-import type { Recording } from './file.js'
+import type { FileCall, Recording } from './file.js'
 import type { OfflineRun } from './offline-run.js'
 
 /** The number of masked paths that a reason lists. */
@@ -83,12 +83,18 @@ function isPartial({ execution: { status }, hasCancellation }: Recording): boole
 
 function* changedCalls(run: OfflineRun): Generator<string> {
   const partial = isPartial(run.options.recording)
+  const unregistered = unregisteredCompensations(run.options.recording)
   for (const { slot, input, afterEnd } of run.made) {
     const { call, record } = slot
     const { kind, ref } = record
     const observable = causesWork(kind) || kind === CallKind.REPLY
     if (!isLoaded(record)) {
-      if ((observable || !isInstant(kind)) && !(partial && afterEnd)) yield `the function makes the new call ${ref}`
+      const ran =
+        kind === CallKind.COMPENSATION &&
+        [...unregistered].find(({ name, ref }) => name === call.name && !run.compareInput(call, parse(input), ref))
+      if (ran) unregistered.delete(ran)
+      else if ((observable || !isInstant(kind)) && !(partial && afterEnd))
+        yield `the function makes the new call ${ref}`
     } else if (kind === CallKind.SLEEP) {
       if (slot.byPlace) yield `the call ${ref} has another duration or deadline`
     } else if (kind === CallKind.REPLY || (kind !== CallKind.VALUE && call.digest !== record.digest && input)) {
@@ -96,6 +102,15 @@ function* changedCalls(run: OfflineRun): Generator<string> {
       if (difference) yield `the call ${ref} has other arguments: ${difference}`
     }
   }
+}
+
+/** Returns the compensations that ran under protocol 1, which did not record their registration. */
+function unregisteredCompensations(recording: Recording): Set<FileCall> {
+  const calls = [...recording.calls.values()]
+  const registered = new Set(
+    calls.map(({ kind, name, compensatedBy }) => (kind === 'COMPENSATION' ? name : compensatedBy)),
+  )
+  return new Set(calls.filter(({ compensation, name }) => compensation && !registered.has(name)))
 }
 
 function* unusedCalls({ records }: OfflineRun): Generator<string> {
