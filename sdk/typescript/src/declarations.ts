@@ -9,6 +9,7 @@ import type { CallOptions } from './rpc/connection.js'
 import { type Declaration, register, type Spec, spec } from './spec.js'
 import { callerOf } from './stack.js'
 import { encodeDefaults, type StepDefaults } from './step-defaults.js'
+import { checkNestedCall } from './step-scope.js'
 import { functionTool, type ToolOptions } from './tool.js'
 import { checkTriggers, type Trigger } from './triggers.js'
 import type { Frozen, InputOf, JsonObject, MustBeJson, OutputOf, Result } from './types.js'
@@ -353,6 +354,7 @@ export function create(target: Spec): Declaration {
 
 /** Calls a step outside a function. Its schemas still apply, because they may convert the values. */
 export async function callBody({ name, body, input, output }: Spec, value: unknown): Promise<unknown> {
+  checkNestedCall(`the step ${name}`)
   if (!body) throw new TypeError(`the remote step ${name} can only be called by a function, or started as a job`)
   const result = await body(input.schema ? await decode(encode(value), input) : value)
   return output.schema ? decode(encode(result), output) : (result ?? null)

@@ -9,6 +9,8 @@ export abstract class StepScope {
   inTransaction = false
   /** The body and its middleware have returned. A pooled connection can still run callbacks in this scope. */
   ended = false
+  /** Called before the body calls another step or a durable agent. It throws to forbid the call. */
+  onNestedCall: ((callee: string) => void) | undefined
   abstract readonly attempt: Required<Attempt>
   abstract readonly logger: Logger
   abstract readonly resources: ReadonlyMap<object, unknown>
@@ -26,6 +28,12 @@ export function currentStep(callee: string): StepScope | undefined {
   const current = scope.getStore()
   if (!current || current instanceof StepScope) return current
   throw new TypeError(`${callee} can only be called inside a step`)
+}
+
+/** Throws if the running step forbids nested calls, which would share its idempotency key. */
+export function checkNestedCall(callee: string): void {
+  const current = scope.getStore()
+  if (current instanceof StepScope) current.onNestedCall?.(callee)
 }
 
 /** Like currentStep, but also throws in ordinary code. */

@@ -2,7 +2,10 @@
 import { Activation } from '../activation.js'
 import type { InlineStep } from '../inline-step.js'
 import { currentBranch, type Path } from '../replay/branch.js'
+import type { FaultKind } from '../replay/machine.js'
 import { ReplayIds } from './ids.js'
+import { PromptHashes } from './prompt-hashes.js'
+import { ContextLock } from './tool-context.js'
 
 export interface AgentSteps {
   name: string
@@ -28,10 +31,13 @@ export class AgentRun {
   // streamText swallows errors that precede a model call, so that call throws them instead.
   readonly failedApprovedTools = new Map<string, unknown>()
   failedDownload: { path: Path; error: unknown } | undefined
+  readonly contextLock = new ContextLock()
   readonly ids: ReplayIds
+  readonly prompts: PromptHashes
 
   constructor(readonly activation: Activation) {
     this.ids = new ReplayIds(activation)
+    this.prompts = new PromptHashes(activation)
   }
 
   /** Throws an error that the framework has delayed. The code that catches it can then make clean-up calls. */
@@ -41,8 +47,8 @@ export class AgentRun {
   }
 
   /** Stalls the function. The promise never settles, because the framework would catch an error. */
-  refuse(reason: string): Promise<never> {
-    this.activation.stall(reason)
+  refuse(reason: string, kind?: FaultKind): Promise<never> {
+    this.activation.stall(reason, kind)
     return new Promise(() => {})
   }
 

@@ -5,6 +5,7 @@ import { Failure, Terminal } from '../errors.js'
 import { maxPayload } from '../payload.js'
 
 export type Model = ReturnType<typeof wrapLanguageModel>
+export type ModelParams = Parameters<Model['doGenerate']>[0]
 export type ModelResponse = Awaited<ReturnType<Model['doGenerate']>>
 type ModelStream = Awaited<ReturnType<Model['doStream']>>['stream']
 type StreamPart = ModelStream extends ReadableStream<infer Part> ? Part : never

@@ -2,14 +2,22 @@
 import * as ai from 'ai'
 import { attempt } from '../attempt.js'
 import { Failure, findCause, messageOf, RetryAfter, Terminal } from '../errors.js'
+import { checkNestedCall } from '../step-scope.js'
 import { type AgentRun, type AgentSteps, currentRun, type DownloadedFile } from './agent.js'
-import { failedStream, mergeStream, type Model, type ModelResponse, toStream } from './model-stream.js'
-import { isWrappedTool } from './tools.js'
+import { findChangedTool, loadPart, storePart } from './model-content.js'
+import {
+  failedStream,
+  mergeStream,
+  type Model,
+  type ModelParams,
+  type ModelResponse,
+  toStream,
+} from './model-stream.js'
+import { originalTool } from './tools.js'
 import { checkAbortSignal, notSupported } from './unsupported.js'
 import { marshal, unmarshal } from './values.js'
 
-type Params = Parameters<Model['doGenerate']>[0]
-type Send = (params: Params) => PromiseLike<ModelResponse>
+type Send = (params: ModelParams) => PromiseLike<ModelResponse>
 
 /** The delay for a 429 response without a valid Retry-After header, and the limit for any delay. */
 const defaultRetryMillis = 1000
@@ -25,6 +33,10 @@ export function wrapModel(agent: AgentSteps, original: ai.LanguageModel): Model 
     model: resolved,
     providerId: resolved.provider + providerSuffix,
     middleware: {
+      async transformParams({ params }) {
+        checkNestedCall(`the durable agent ${agent.name}`)
+        return params
+      },
       async wrapGenerate({ doGenerate, model, params }) {
         const run = currentRun()
         return run ? callModel(run, agent, model, params, (params) => model.doGenerate(params)) : doGenerate()
@@ -44,7 +56,7 @@ async function callModel(
   run: AgentRun,
   agent: AgentSteps,
   { modelId }: Model,
-  params: Params,
+  params: ModelParams,
   send: Send,
 ): Promise<ModelResponse> {
   const { cancellation } = run.activation
@@ -55,16 +67,24 @@ async function callModel(
   const turn = (run.turns.get(agent) ?? 0) + 1
   run.turns.set(agent, turn)
   const input = { model: modelId, turn, prompt: agent.recordPrompts ? newMessages(params) : undefined }
-  const { response } = unmarshal<{ response?: ModelResponse }>(await agent.model(() => request(params, send), input))
+  const step = agent.model.name
+  const promptHashes = run.prompts.add(step, params)
+  const stored = await agent.model(async () => ({ ...(await request(params, send)), promptHashes }), input)
+  const { response, promptHashes: recorded } = unmarshal<{ response?: ModelResponse; promptHashes?: string[] }>(stored)
   cancellation.throwIfRequested()
-  run.ids.enterResponse(response?.response?.id)
-  if (Array.isArray(response?.content) && response.usage && response.finishReason) return response
-  return run.refuse(
-    `the result of ${agent.model.name} in turn ${turn} needs response.content, response.usage and response.finishReason`,
-  )
+  if (!Array.isArray(response?.content) || !response.usage || !response.finishReason) {
+    return run.refuse(
+      `the result of ${step} in turn ${turn} needs response.content, response.usage and response.finishReason`,
+    )
+  }
+  run.prompts.verify(step, promptHashes, recorded)
+  const changedTool = await findChangedTool(response.content, params)
+  if (changedTool) return run.refuse(`agent ${agent.name}: ${changedTool}`, 'mismatch')
+  run.ids.enterResponse(response.response?.id)
+  return { ...response, content: response.content.map(loadPart) }
 }
 
-function throwDelayedError(run: AgentRun, { prompt }: Params): void {
+function throwDelayedError(run: AgentRun, { prompt }: ModelParams): void {
   const { failedDownload, failedApprovedTools } = run
   run.failedDownload = undefined
   if (failedDownload?.path === run.activation.path) run.rethrow(failedDownload.error)
@@ -77,9 +97,13 @@ function throwDelayedError(run: AgentRun, { prompt }: Params): void {
 }
 
 /** Checks the settings that durable has not seen, because they were added to the agent or to one call. */
-function refuseUnsupported(run: AgentRun, agent: AgentSteps, { abortSignal, includeRawChunks, tools = [] }: Params) {
+function refuseUnsupported(
+  run: AgentRun,
+  agent: AgentSteps,
+  { abortSignal, includeRawChunks, tools = [] }: ModelParams,
+) {
   if (includeRawChunks) return run.refuse(`agent ${agent.name}: ${notSupported('include.rawChunks')}`)
-  const unwrapped = tools.find((tool) => !isWrappedTool(tool))
+  const unwrapped = tools.find((tool) => !originalTool(tool))
   if (unwrapped) return run.refuseUnwrapped(agent, `tool ${unwrapped.name}`)
   if (tools.length > 0 && !run.ids.inUse) {
     return run.refuse(
@@ -91,7 +115,7 @@ function refuseUnsupported(run: AgentRun, agent: AgentSteps, { abortSignal, incl
 }
 
 /** Returns the instructions and the user's messages since the last response. Tool results have their own records. */
-function newMessages({ prompt }: Params): { role: string; text: string }[] {
+function newMessages({ prompt }: ModelParams): { role: string; text: string }[] {
   return prompt.slice(prompt.findLastIndex(({ role }) => role === 'assistant') + 1).flatMap(({ role, content }) => {
     if (role === 'tool') return []
     const text =
@@ -103,7 +127,7 @@ function newMessages({ prompt }: Params): { role: string; text: string }[] {
 }
 
 /** Runs one attempt. Its record omits the echoed request, the headers and the raw body. */
-async function request(params: Params, send: Send): Promise<object> {
+async function request(params: ModelParams, send: Send): Promise<object> {
   const result = await callProvider((abortSignal) => send({ ...params, abortSignal }))
   // The framework would generate a missing id or time again in each replay.
   const { id = ai.generateId(), timestamp = new Date(), modelId } = result.response ?? {}
@@ -111,7 +135,8 @@ async function request(params: Params, send: Send): Promise<object> {
   const output = result.usage.outputTokens.total
   // An unknown total stays absent, so that a rate limit by cost keeps its reservation.
   const total = input === undefined && output === undefined ? undefined : (input ?? 0) + (output ?? 0)
-  const response = { ...result, request: undefined, response: { id, timestamp, modelId } }
+  const content = await Promise.all(result.content.map((part) => storePart(part, params)))
+  const response = { ...result, content, request: undefined, response: { id, timestamp, modelId } }
   return marshal({ response, usage: { input, output, total } })
 }
 

@@ -1,30 +1,44 @@
 // Runs the tools of an agent as inline steps, or as function code.
 import type { Tool, ToolExecutionOptions } from 'ai'
-import { Continuation } from '../activation.js'
 import { attempt } from '../attempt.js'
-import { OutsideFunction } from '../calls.js'
-import { BadSignal, CallError, Dropped, Failure, findCause, Snooze, Terminal } from '../errors.js'
-import { spec } from '../spec.js'
-import { CodeMismatch } from '../worker/step-run.js'
+import { invoke, OutsideFunction } from '../calls.js'
+import { Failure, findCause, messageOf, Snooze } from '../errors.js'
+import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
+import type { InlineStep } from '../inline-step.js'
+import { digest, encode } from '../payload.js'
+import { type Spec, spec } from '../spec.js'
+import { checkNestedCall, requireStep } from '../step-scope.js'
 import { type AgentRun, type AgentSteps, currentRun } from './agent.js'
-import { applyChanges, changesOf, type ContextChanges, copyData } from './tool-context.js'
+import { type ContextChanges, ContextSnapshot } from './tool-context.js'
 import { checkAbortSignal } from './unsupported.js'
 import { isPlainObject, marshal, unmarshal } from './values.js'
 
 type Options = ToolExecutionOptions<unknown>
 type Execute = (input: unknown, options: Options) => unknown
 
+interface ToolCall {
+  name: string
+  execute: Execute
+  input: unknown
+  options: Options
+}
+
 interface ToolRecord {
   output?: unknown
   modelError?: string
+  /** The reason why the tool must run as function code. It is a result, because no worker serves the step after that fix. */
+  needsFunction?: string
   context?: ContextChanges | undefined
 }
 
 const marker = Symbol('inFunction')
 /** Marks the options of a wrapped tool. The framework passes them to the model, and JSON omits a symbol. */
 const wrappedMarker = Symbol('durable')
-/** These errors end the agent's loop, and are not shown to the model. */
-const loopErrors = [CallError, Terminal, Dropped, Continuation, BadSignal]
+
+/** A recorded error of a tool, which the model receives. Any other error ends the agent's loop. */
+class ErrorForModel extends Error {
+  override name = '' // The message already starts with the name of the original error.
+}
 
 /** The framework catches all errors of execute, but not those of toModelOutput. This result passes one between them. */
 class DelayedError {
@@ -34,6 +48,7 @@ class DelayedError {
 /**
  * Makes a tool run as function code instead of as a step. It can then sleep, wait for a signal, register a
  * compensation or run another durable agent. Every replay runs it again, so its I/O belongs in steps.
+ * An error that it throws ends the agent's run. To report a problem to the model, return it as the result.
  *
  * @returns A marked copy of the tool.
  * @throws `TypeError` if the tool has no `execute` function.
@@ -48,16 +63,9 @@ export function needsStep(tool: Tool): boolean {
   return typeof tool.execute === 'function' && !(marker in tool) && !(spec in tool.execute)
 }
 
-/** Reports whether a tool definition in a model request comes from wrapTool. The original tool has the same name. */
-export function isWrappedTool({
-  args,
-  providerOptions,
-}: {
-  name: string
-  args?: object
-  providerOptions?: object
-}): boolean {
-  return wrappedMarker in (args ?? providerOptions ?? {})
+/** Returns the tool for a definition in a model request, or undefined if wrapTool has not wrapped it. */
+export function originalTool(definition: { name: string; args?: object; providerOptions?: object }): Tool | undefined {
+  return Reflect.get(definition.args ?? definition.providerOptions ?? {}, wrappedMarker)
 }
 
 /** Returns a copy of a tool that is durable in a function. */
@@ -65,7 +73,7 @@ export function wrapTool(agent: AgentSteps, name: string, tool: Tool): Tool {
   const optionsKey = tool.type === 'provider' ? 'args' : 'providerOptions'
   return {
     ...wrapExecute(agent, name, tool),
-    [optionsKey]: { ...Object(tool)[optionsKey], [wrappedMarker]: true },
+    [optionsKey]: { ...Object(tool)[optionsKey], [wrappedMarker]: tool },
     // streamText can generate the approval id before it calls onInputAvailable, and generateText has no deltas.
     onInputDelta(event) {
       currentRun()?.ids.enterToolCall(event.toolCallId)
@@ -82,20 +90,15 @@ function wrapExecute(agent: AgentSteps, name: string, tool: Tool): Tool {
   if (!tool.execute) return tool
   const original = tool.execute.bind(tool) as Execute
   const step = needsStep(tool) && (agent.tools.get(name) ?? agent.sharedTool)
-  const call: Execute = async (input, options) => {
-    if (!step) return finalOutput(original(input, options))
-    const identity = { ...marshal({ id: options.toolCallId, name, arguments: input }), types: undefined }
-    const base = copyData(options.context)
-    const record = unmarshal<ToolRecord>(
-      await step(() => runTool(original, input, { ...options, context: base }), identity),
-    )
-    if ('output' in record || 'modelError' in record) return applyRecord(record, options.context, base)
-    return currentRun()?.refuse(`the result of ${step.name} must be { output } or { modelError }`)
-  }
   const execute: Execute = (input, options) => {
     const run = currentRun()
-    if (!run) return original(input, options)
-    return checkAbortSignal(run, agent, options.abortSignal) ?? callTool(run, call, input, options)
+    if (!run) {
+      checkNestedCall(`the durable agent ${agent.name}`)
+      return original(input, options)
+    }
+    const call = { name, execute: original, input, options }
+    const body = () => (step ? callAsStep(run, step, call) : callInFunction(run, agent, call))
+    return checkAbortSignal(run, agent, options.abortSignal) ?? callTool(run, body, options)
   }
   const toModelOutput: Tool['toModelOutput'] = (result) => {
     const { output = null, toolCallId } = result
@@ -110,16 +113,16 @@ function wrapExecute(agent: AgentSteps, name: string, tool: Tool): Tool {
   return { ...tool, execute, toModelOutput } as Tool
 }
 
-async function callTool(run: AgentRun, call: Execute, input: unknown, options: Options): Promise<unknown> {
+async function callTool(run: AgentRun, call: () => unknown, options: Options): Promise<unknown> {
   const { cancellation } = run.activation
   const approved = followsApproval(options)
   try {
     cancellation.throwIfRequested()
-    const output = await call(input, options)
+    const output = await call()
     if (!approved) run.unconverted.add(options.toolCallId)
     return output
   } catch (error) {
-    if (!loopErrors.some((type) => findCause<Error>(error, type))) throw error
+    if (error instanceof ErrorForModel) throw error
     if (!approved) return new DelayedError(error)
     run.failedApprovedTools.set(options.toolCallId, error)
     throw error
@@ -135,27 +138,75 @@ function followsApproval({ messages, toolCallId }: Options): boolean {
   )
 }
 
+async function callAsStep(run: AgentRun, step: InlineStep<unknown>, call: ToolCall): Promise<unknown> {
+  const { output, needsFunction } = await callStep(run, step[spec], call)
+  return needsFunction
+    ? run.refuse(`${step.name}: wrap this tool with inFunction: ${needsFunction}`, 'mismatch')
+    : output
+}
+
+/** Runs a tool as function code, unless an earlier deployment has already completed this call as a step. */
+async function callInFunction(run: AgentRun, { sharedTool }: AgentSteps, call: ToolCall): Promise<unknown> {
+  for (const name of [`${sharedTool.name}.${call.name}`, sharedTool.name]) {
+    const record = run.activation.records.group(CallKind.STEP, name)?.withDigest(digest(encode(stepInput(call))))
+    if (record?.outcome !== Outcome.COMPLETED) continue
+    const { output, needsFunction } = await callStep(run, { ...sharedTool[spec], name }, call)
+    if (!needsFunction) return output
+  }
+  return finalOutput(call.execute(call.input, call.options))
+}
+
+function callStep(run: AgentRun, step: Spec, call: ToolCall): Promise<ToolRecord> {
+  return run.contextLock.run(call.options.context, async (snapshot) => {
+    run.activation.cancellation.throwIfRequested()
+    const record = unmarshal<ToolRecord>(
+      await invoke(step, CallKind.STEP, stepInput(call), () => runTool(call, snapshot)),
+    )
+    if (isPlainObject(record.context)) snapshot.apply(record.context) // A recording may have masked it.
+    if (record.modelError !== undefined) throw new ErrorForModel(record.modelError)
+    if ('output' in record || record.needsFunction) return record
+    return run.refuse(`the result of ${step.name} must be { output } or { modelError }`)
+  })
+}
+
+function stepInput({ name, input, options }: ToolCall): object {
+  return { ...marshal({ id: options.toolCallId, name, arguments: input }), types: undefined }
+}
+
 /** Runs one attempt. An ordinary error is a result, because the framework shows it to the model. */
-async function runTool(execute: Execute, input: unknown, options: Options): Promise<object> {
+async function runTool({ execute, input, options }: ToolCall, snapshot: ContextSnapshot): Promise<object> {
   const { signal, cancelSignal } = attempt()
   cancelSignal.throwIfAborted()
-  const context = copyData(options.context)
+  const context = snapshot.copy()
+  const inputCopy = new ContextSnapshot(input).copy().value
   const record: ToolRecord = {}
   try {
-    record.output = (await finalOutput(execute(copyData(input), { ...options, context, abortSignal: signal }))) ?? null
+    const body = () => execute(inputCopy, { ...options, context: context.value, abortSignal: signal })
+    record.output = (await withoutNestedCalls(body)) ?? null
   } catch (error) {
-    if (findCause(error, OutsideFunction)) throw new CodeMismatch('wrap this tool with inFunction', { cause: error })
+    if (findCause(error, OutsideFunction)) return { needsFunction: messageOf(error) }
     if (signal.aborted || cancelSignal.aborted || findCause(error, Failure) || findCause(error, Snooze)) throw error
     record.modelError = isPlainObject(error) ? JSON.stringify(error) : String(error)
   }
-  return marshal({ ...record, context: changesOf(options.context, context) })
+  return marshal({ ...record, context: context.changes() })
 }
 
-function applyRecord({ output, modelError, context: changes }: ToolRecord, context: unknown, base: unknown): unknown {
-  applyChanges(context, base, changes)
-  // The text already starts with the name of the original error.
-  if (modelError !== undefined) throw Object.assign(new Error(modelError), { name: '' })
-  return output
+/** Runs a tool, and throws if it calls a step or a durable agent, even if the tool catches that error. */
+function withoutNestedCalls(body: () => unknown): Promise<unknown> {
+  const step = requireStep('a tool')
+  let refusal: Error | undefined
+  step.onNestedCall = (callee) => {
+    throw (refusal ??= new OutsideFunction(
+      `${callee} would share the tool's idempotency key and lose its compensations`,
+    ))
+  }
+  return Promise.resolve()
+    .then(body)
+    .then(finalOutput)
+    .finally(() => {
+      step.onNestedCall = undefined
+      if (refusal) throw refusal
+    })
 }
 
 /** Returns the result of a tool, or the last value of a tool that yields preliminary results. */

@@ -360,32 +360,160 @@ testModes('an approval keeps its id after a crash and a change of the approval r
   assert.deepEqual([await run.result(), called, generated.size], ['paid', ['lookup', 'refund'], 1])
 })
 
-testModes('parallel tools merge their changes to a context, or fail with a conflict', async (t, mode, name) => {
-  const request = { calls: { a: order, b: order } }
-  const { model } = await scriptedModel(t, [request, request])
-  const initial = { seen: [] as string[], byTool: {} as Record<string, boolean>, spent: 0 }
-  let cost = 0
-  const spend = (key: string) =>
-    ai.tool({
-      inputSchema,
-      contextSchema: z.custom<typeof initial>(),
-      execute(_, { context }) {
-        context.seen.push(key)
-        context.byTool[key] = true
-        context.spent += cost
-      },
-    })
-  const settings = durable(name, { model, tools: { a: spend('a'), b: spend('b') } })
-  const { run } = serve(t, async () => {
-    const context = structuredClone(initial)
-    await (
-      await ai[`${mode}Text`]({ ...settings, toolsContext: { a: context, b: context }, prompt })
-    ).text
-    return [context.seen.sort(), context.byTool]
+testModes('tools change a shared context as they do without Pawl', async (t, mode, name) => {
+  const script: Reply[] = [{ calls: { a: order, b: order } }, { calls: { a: order } }, { text: 'ok' }]
+  const { model } = await scriptedModel(t, [...script, ...script])
+  type Account = { balance: number; due?: Date }
+  type State = { accounts: Account[]; used: Account[]; current?: Account; refunded?: boolean; logs?: number[][] }
+  let refunds = 0
+  const spend = ai.tool({
+    inputSchema,
+    contextSchema: z.object({ state: z.custom<State>() }),
+    execute(_, { context: { state } }) {
+      if (!state.refunded) refunds++
+      state.refunded = true
+      if (state.current) state.current.balance -= 30
+      state.used.push((state.current = state.accounts.shift()!))
+      delete state.current.due
+      state.logs ??= Array(2).fill([])
+      state.logs[0]?.push(state.current.balance)
+    },
   })
-  assert.deepEqual(await run(), [['a', 'b'], { a: true, b: true }])
-  cost = 5
+  const settings = { ...durable(name, { model, tools: { a: spend, b: spend } }), stopWhen: ai.isStepCount(3) }
+  const body = async () => {
+    const accounts = [100, 200, 300, 400].map((balance) => ({ balance, due: new Date(0) }))
+    const state = { accounts: [...accounts], used: [] }
+    await (
+      await ai[`${mode}Text`]({ ...settings, toolsContext: { a: { state }, b: { state } }, prompt })
+    ).text
+    return JSON.stringify([state, accounts])
+  }
+  assert.deepEqual([await serve(t, body).run(), refunds], [await body(), 1])
+})
+
+test('a context change that cannot be replayed fails the execution', async (t) => {
+  const { model } = await scriptedModel(t, [
+    { calls: { spend: order, inline: order } },
+    { calls: { mark: order } },
+    { calls: { spend: order } },
+  ])
+  type State = { spent: number; seen: Set<number> }
+  const contextSchema = z.custom<State>()
+  const spend = ai.tool({ inputSchema, contextSchema, execute: (_, { context }) => context.spent++ })
+  const mark = ai.tool({ inputSchema, contextSchema, execute: (_, { context }) => context.seen.add(1).size })
+  const settings = durable('conflict', { model, tools: { spend, inline: inFunction(spend), mark } })
+  class Wallet {
+    spent = 0
+    seen = new Set<number>()
+  }
+  let isInstance = false
+  const { run } = serve(t, async () => {
+    const state: State = isInstance ? new Wallet() : { ...new Wallet() }
+    await ai.generateText({ ...settings, toolsContext: { spend: state, inline: state, mark: state }, prompt })
+  })
   await assert.rejects(run(), { type: 'ContextConflict', reason: /context\.spent/ })
+  await assert.rejects(run(), { type: 'UnsupportedContext', reason: /context\.seen/ })
+  isInstance = true
+  await assert.rejects(run(), { type: 'UnsupportedContext', reason: /Wallet/ })
+})
+
+testModes('a bug in an inFunction tool stalls, and the model does not see it', async (t, mode, name) => {
+  const { model, requests } = await scriptedModel(t, [{ calls: { refund: order } }, { text: 'ok' }])
+  const refund = inFunction(toolOf(() => Promise.reject(new TypeError('a typo'))))
+  const agent = new ai.ToolLoopAgent(durable(name, { model, tools: { refund } }))
+  await assert.rejects(serve(t, async () => (await agent[mode]({ prompt })).text).run(), /stall.*a typo/s)
+  assert.equal(requests.length, 1)
+})
+
+for (const callee of ['step', 'generate', 'stream'] as const) {
+  test(`a nested call stalls until its tool is wrapped with inFunction (${callee})`, async (t) => {
+    const { model, requests } = await scriptedModel(t, [{ calls: { pay: order } }, { text: 'ok' }, { text: 'ok' }])
+    const name = `nested_${callee}`
+    let payments = 0
+    const wire = pawl.step(`${name}_wire`, () => ++payments)
+    const inner = new ai.ToolLoopAgent(durable(`${name}_inner`, { model }))
+    const nested = async () => (callee === 'step' ? wire() : (await inner[callee]({ prompt })).text)
+    const pay = toolOf(() => nested().catch(() => 'failed'))
+    let agent = new ai.ToolLoopAgent(durable(name, { model, tools: { pay } }))
+    const { fn, worker } = serve(t, async () => (await agent.generate({ prompt })).text, { stalled() {} })
+    const run = await fn.start()
+    await until(async () => requests.length > 1 || /with inFunction/.test(JSON.stringify(await run.why())))
+    assert.deepEqual([payments, requests.length], [0, 1])
+    await worker.stop()
+    agent = new ai.ToolLoopAgent(durable(name, { model, tools: { pay: inFunction(pay) } }))
+    await work(t, { serve: [fn, wire, stepsOf(name)[0]!, ...stepsOf(`${name}_inner`)] }).ready
+    await kit.advance('1m')
+    assert.deepEqual([await run.result(), payments + requests.length], ['ok', 3])
+  })
+}
+
+test('a replay stalls if a tool no longer accepts a recorded call, and generated defaults stay the same', async (t) => {
+  const { model } = await scriptedModel(t, [{ calls: { pay: { cents: 500 } } }])
+  const refs = new Set<string>()
+  const payUpTo = (limit: number) =>
+    ai.tool({
+      inputSchema: z.object({ cents: z.number().max(limit), ref: z.string().default(() => crypto.randomUUID()) }),
+      execute: ({ ref }) => void refs.add(ref),
+    })
+  let tools: ai.ToolSet = { pay: payUpTo(1000) }
+  durable('edited', { model, tools })
+  kit.crashAfter(stepsOf('edited')[1]!)
+  const { fn, start } = serve(t, async () => {
+    await ai.generateText({ ...durable('edited', { model, tools }), prompt })
+    await pawl.waitFor('never')
+  })
+  const run = await start()
+  await kit.advance('10m')
+  const check = () => pawl.check({ serve: [fn, ...stepsOf('edited')] })
+  assert.deepEqual([await check(), refs.size], [[], 1])
+  for (tools of [{ pay: payUpTo(100) }, {}] as ai.ToolSet[]) {
+    assert.match(JSON.stringify(await check()), /"stalls":true.*call_1_0 of the tool pay was valid/)
+  }
+  await run.terminate()
+})
+
+test('reordered runs stall instead of swapping their responses, but a prompt can change', async (t) => {
+  const { model } = await scriptedModel(t, Array(9).fill({ text: 'ok' }))
+  const settings = durable('reordered', { model })
+  let prompts: string[] = []
+  const { start } = serve(t, async () => {
+    await Promise.all(prompts.map((prompt) => ai.generateText({ ...settings, prompt })))
+    return pawl.waitFor('pay')
+  })
+  const deploy = async (edited: string[]) => {
+    prompts = ['alice', 'bob']
+    const run = await start()
+    await kit.advance(0)
+    prompts = edited
+    await run.signal('pay', 'paid')
+    return run.result()
+  }
+  assert.equal(await deploy(['Dear alice', 'Dear bob']), 'paid')
+  for (const edited of [['bob', 'alice'], ['bob'], ['alice', 'carol', 'bob']]) {
+    await assert.rejects(deploy(edited), /belongs to another prompt/)
+  }
+})
+
+testModes('masks cover tool arguments, results and contexts, and the recording replays', async (t, mode, name) => {
+  const { model } = await scriptedModel(t, [{ calls: { lookup: order } }, { text: 'ok' }])
+  const lookup = ai.tool({
+    inputSchema,
+    contextSchema: z.custom<{ order: { id?: string } }>(),
+    execute: ({ order }, { context }) => ({ order: (context.order.id = order), at: new Date(0) }),
+  })
+  const settings = { ...durable(name, { model, tools: { lookup } }), stopWhen: ai.isStepCount(2), prompt }
+  const { fn, worker, start } = serve(
+    t,
+    async () => (await ai[`${mode}Text`]({ ...settings, toolsContext: { lookup: { order: {} } } })).text,
+  )
+  await worker.ready
+  const { definition } = await kit.client.api.definitions.get({ name: fn.name })
+  await kit.client.apply({ ...JSON.parse(definition?.source ?? ''), maskedFields: ['order'] }, { overwrite: true })
+  const run = await start()
+  await run.result()
+  const recording = await run.record()
+  assert.doesNotMatch(Buffer.from(recording) + JSON.stringify(await collect(run.stream())), /o-7/)
+  assert.deepEqual((await pawl.replay(recording)).differences, [])
 })
 
 testModes('the settings of an agent are refused by name before any request', async (t, mode, name) => {
