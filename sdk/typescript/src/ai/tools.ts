@@ -165,7 +165,9 @@ function callStep(run: AgentRun, step: Spec, call: ToolCall): Promise<ToolRecord
     if (isPlainObject(record.context)) snapshot.apply(record.context) // A recording may have masked it.
     if (record.modelError !== undefined) throw new ErrorForModel(record.modelError)
     if ('output' in record || record.needsFunction) return record
-    return run.refuse(`the result of ${step.name} must be { output } or { modelError }`)
+    return run.refuse(
+      `the result of ${step.name} must be { output } or { modelError }; terminate the execution, and rerun it with --result '{"output": VALUE}'`,
+    )
   })
 }
 

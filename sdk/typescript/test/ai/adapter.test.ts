@@ -242,8 +242,10 @@ testModes(
       ...durable(name, { model, tools: { delegate } }),
       output: ai.Output.object({ schema: inputSchema }),
     })
-    const { run } = serve(t, async () => (await agent[mode]({ prompt })).output)
-    assert.deepEqual([await run(), toolResults()], [order, ['30']])
+    const { run, start } = serve(t, async () => (await agent[mode]({ prompt })).output)
+    const first = await start()
+    assert.deepEqual([await first.result(), toolResults()], [order, ['30']])
+    assert.match(JSON.stringify((await attemptsOf(first, `${name}.model`)).at(-1)?.output), /"text":\{"order"/)
     await assert.rejects(run(), { status: 'FAILED', type: 'AI_NoObjectGeneratedError' })
     assert.deepEqual(undone, [order])
   },
@@ -448,7 +450,7 @@ for (const callee of ['step', 'generate', 'stream'] as const) {
 }
 
 test('a replay stalls if a tool no longer accepts a recorded call, and generated defaults stay the same', async (t) => {
-  const { model } = await scriptedModel(t, [{ calls: { pay: { cents: 500 } } }])
+  const { model } = await scriptedModel(t, [{ calls: { pay: { cents: 500 }, added: order } }])
   const refs = new Set<string>()
   const payUpTo = (limit: number) =>
     ai.tool({
@@ -469,6 +471,8 @@ test('a replay stalls if a tool no longer accepts a recorded call, and generated
   for (tools of [{ pay: payUpTo(100) }, {}] as ai.ToolSet[]) {
     assert.match(JSON.stringify(await check()), /"stalls":true.*call_1_0 of the tool pay was valid/)
   }
+  tools = { pay: payUpTo(1000), added: toolOf(() => 1) }
+  assert.match(JSON.stringify(await check()), /"stalls":true.*the tool added was invalid/)
   await run.terminate()
 })
 
@@ -638,7 +642,7 @@ test('unsupported features are refused by name, before any request', async (t) =
   const settings = durable('strict', { model, tools })
   assert.throws(() => durable('strict', { model }, {}), /only the first call can set options/)
   let extra = {}
-  const { run, fn } = serve(t, async () => (await ai.generateText({ ...settings, prompt, ...extra })).text)
+  const { run } = serve(t, async () => (await ai.generateText({ ...settings, prompt, ...extra })).text)
   for (const [message, overrides] of [
     [/timeout, abortSignal .* not supported/, { timeout: 60_000 }],
     [/the tool raw is not durable/, { tools: { raw: tools.nap } }],
@@ -649,9 +653,7 @@ test('unsupported features are refused by name, before any request', async (t) =
   }
   assert.equal(requests.length, 0)
   extra = {}
-  const stalled = await fn.start()
-  await until(async () => /wrap this tool with inFunction/.test(JSON.stringify(await stalled.why())))
-  await stalled.terminate()
+  await assert.rejects(run(), /strict.tool.nap: wrap this tool with inFunction/)
 })
 
 test('over 500 turns, the stored bytes are at most 3 times the conversation', async (t) => {
