@@ -29,7 +29,7 @@ export function notSupported(feature: Feature): string {
 /** Returns the error message for the first unsupported setting, if there is one. */
 export function findUnsupported(settings: object): string | undefined {
   const values = { ...Object(settings), 'include.rawChunks': Object(settings).include?.rawChunks || undefined }
-  const feature = (Object.keys(alternatives) as Feature[]).find((key) => values[key] != null)
+  const feature = (Object.keys(alternatives) as Feature[]).find((key) => values[key] !== undefined)
   return feature && notSupported(feature)
 }
 
