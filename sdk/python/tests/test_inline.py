@@ -12,6 +12,7 @@ from support import DEADLINE, eventually, failure_of
 
 import pawl
 from pawl._in_function import is_in_function, raise_if_canceled
+from pawl._inline import InlineStep
 
 pytestmark = pytest.mark.usefixtures("shared_sandbox")
 events: list[object] = []
@@ -223,6 +224,68 @@ def test_changed_code_does_not_run_another_closure(client, seat, reason):
     with pawl.Worker(deploy(1), book, client=client):
         execution.result()
     assert events == [1]
+
+
+@pytest.mark.parametrize(("inline", "reason"), [(True, "no stored arguments"), (False, "called as an ordinary step")])
+def test_an_open_call_stalls_if_its_step_is_converted(client, inline, reason):
+    name = f"converted_{inline}"
+    closure_step = InlineStep(name, None, inspect.currentframe(), {})
+    step = pawl.Step(lambda cents=0: events.append(cents), name)
+    with_closure = pawl.Function(lambda: closure_step(lambda: events.append(5)), f"{name}_caller"), closure_step
+    ordinary = pawl.Function(lambda: step(5), f"{name}_caller"), step
+    old, new = (with_closure, ordinary) if inline else (ordinary, with_closure)
+    with pawl.Worker(old[0], client=client):
+        execution = client.start(old[0])
+        eventually(lambda: any(task.ref == name for task in execution.tasks()))
+    with pawl.Worker(*new, client=client):
+        eventually(lambda: events or reason in str(execution.why()))
+    assert events == []
+    with pawl.Worker(*old, client=client):
+        execution.result()
+    assert events == [5]
+
+
+@pytest.mark.parametrize("asynchronous", [False, True])
+def test_a_stall_delays_the_cleanup_of_a_branch_until_its_closure_ends(client, asynchronous):
+    stalled, runs = threading.Event(), []  # Each replay has its own log.
+
+    def new_log() -> list[str]:
+        runs.append(log := [])
+        return log
+
+    def query(log: list[str]) -> None:
+        log.append("started")
+        assert stalled.wait(DEADLINE)
+        log.append("finished")
+
+    def use_connection(log: list[str]) -> None:
+        try:
+            work(lambda: query(log))
+        finally:
+            log.append("closed")
+
+    async def use_connection_async(log: list[str]) -> None:
+        try:
+            await work.call_async(lambda: query(log))
+        finally:
+            log.append("closed")
+
+    def buggy() -> None:
+        pawl.spawn(use_connection, new_log())
+        raise KeyError(pawl.wait_for("bug"))
+
+    async def buggy_async() -> None:
+        pawl.spawn(use_connection_async, new_log())
+        raise KeyError(await pawl.aio.wait_for("bug"))
+
+    function = pawl.Function(buggy_async if asynchronous else buggy)
+    with pawl.Worker(function, work, client=client, keep_time=60, on_stall=lambda _: stalled.set()):
+        execution = client.start(function)
+        eventually(lambda: runs and runs[0])
+        execution.signal("bug")
+        eventually(lambda: len(runs[0]) == 3)
+        execution.terminate()
+    assert runs[0] == ["started", "finished", "closed"]
 
 
 def test_a_call_that_a_deployment_adds_before_a_recorded_guard_runs(client):

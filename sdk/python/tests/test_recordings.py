@@ -211,3 +211,44 @@ def test_invalid_files_and_options_are_refused(recording, shared_sandbox):
     (deleted := desk.start()).delete(force=True)
     with pytest.raises(pawl.NotFound):
         deleted.record()
+
+
+@pawl.Step
+async def loop_id() -> str:
+    return str(id(asyncio.get_running_loop()))
+
+
+@pawl.Function
+def on_loop() -> str:
+    return loop_id()
+
+
+def test_a_live_step_uses_the_event_loop_of_the_worker():
+    pawl.replay(record(on_loop), on_loop, live=[loop_id]).assert_same()
+
+
+def test_a_live_step_uses_the_event_loop_of_the_application():
+    async def application():
+        execution = await on_loop.start_async()
+        await execution.result()
+        recorded = await execution.record()
+        (await asyncio.to_thread(pawl.replay, recorded, on_loop, live=[loop_id])).assert_same()
+        with pytest.raises(RuntimeError, match="to_thread"):
+            pawl.replay(recorded, on_loop, live=[loop_id])
+
+    asyncio.run(application())
+
+
+@pawl.Function
+def old_saga(amount: int) -> None:
+    pawl.compensate(charge, -amount)
+    raise pawl.Terminal("no stock")
+
+
+def test_a_compensation_of_protocol_1_needs_no_recorded_registration():
+    execution = old_saga.start(5)
+    failure_of(execution.result)
+    file = json.loads(execution.record())
+    file["calls"] = [call for call in file["calls"] if call["kind"] != "COMPENSATION"]
+    pawl.replay(json.dumps(file).encode(), old_saga, charge).assert_same()
+    assert pawl.replay(json.dumps(file).encode(), old_saga, charge, input={"amount": 6}).differences

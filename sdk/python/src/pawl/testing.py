@@ -339,7 +339,7 @@ class Sandbox:
         )
         signature = known[0]._signature if known else Signature(_any_arguments, name)
         with self._lock:
-            self._mocks[name] = StepCode(name, mock._run, signature, asynchronous=False)
+            self._mocks[name] = StepCode(name, mock._run, signature, asynchronous=False, mocked=True)
             if self._services():
                 self._serve()
         return mock

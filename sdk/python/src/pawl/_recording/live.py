@@ -2,9 +2,7 @@
 
 import asyncio
 import contextvars
-import functools
 import inspect
-import os
 import uuid
 from collections.abc import Awaitable
 from typing import Any
@@ -14,10 +12,14 @@ from pawl._error_report import error_output, error_reason
 from pawl._recording.file import Recording
 from pawl._replay.records import Call
 from pawl._resources import Resources, current_resources
-from pawl._threads import log, start_loop
+from pawl._threads import engine, log
 from pawl._worker.attempt import Attempt, Recorder, current_attempt
 from pawl._worker.job import StepCode
 from pawl.api.v1.function_pb2 import RecordedCall
+
+
+class _BlockedLoop(RuntimeError):
+    """The caller of the replay blocks the event loop that a live step needs."""
 
 
 def run_live(step: StepCode, call: Call, ref: str, recording: Recording, resources: Resources) -> RecordedCall:
@@ -31,12 +33,14 @@ def run_live(step: StepCode, call: Call, ref: str, recording: Recording, resourc
         current_resources.set(resources)
         value = step.body(**step.signature.arguments(call.input))
         if inspect.isawaitable(value):
-            value = asyncio.run_coroutine_threadsafe(_result_of(value), _loop(os.getpid())).result()
+            value = _await_on_step_loop(value)
         return step.signature.result.encode(value)
 
     context = contextvars.Context() if call.closure is None else call.closure.context.copy()
     try:
         return RecordedCall(ref=ref, outcome=RecordedCall.COMPLETED, output=context.run(run))
+    except _BlockedLoop:
+        raise
     except Exception as error:
         log.warning("the live step %s failed", ref, exc_info=error)
         output, reason = error_output(error, stack=True), error_reason(error, causes=True)
@@ -47,7 +51,12 @@ async def _result_of(awaitable: Awaitable[Any]) -> Any:
     return await awaitable
 
 
-@functools.cache
-def _loop(pid: int) -> asyncio.AbstractEventLoop:
-    """Returns one loop for all replays of a process, because an HTTP client binds its connections to a loop."""
-    return start_loop("pawl-live-steps")
+def _await_on_step_loop(awaitable: Awaitable[Any]) -> Any:
+    """Uses the same event loop as the workers of this process, so that they can share a connection pool."""
+    shared = engine().application_loop
+    loop = (shared if shared is not None and shared.loop.is_running() else engine().step_loop()).loop
+    if loop is asyncio._get_running_loop():
+        if inspect.iscoroutine(awaitable):
+            awaitable.close()
+        raise _BlockedLoop("pawl.replay would block the event loop of its live steps; call it with asyncio.to_thread")
+    return asyncio.run_coroutine_threadsafe(_result_of(awaitable), loop).result()

@@ -43,6 +43,9 @@ class RecordingMatcher(Matcher):
         self.pause: Callable[[], None] = lambda: None  # stops the delivery of results
         self._recording, self._overrides, self._break_at = recording, overrides, break_at
         self._changed_records: list[Record] = []
+        calls = recording.calls.values()
+        has_registrations = any(call.kind == COMPENSATION or call.compensated_by for call in calls)
+        self._legacy_compensations = [] if has_registrations else [(c.name, c.digest) for c in calls if c.compensation]
 
     def match(self, call: Call) -> Record | None:
         record = self._match(call)
@@ -59,6 +62,8 @@ class RecordingMatcher(Matcher):
         super().name_new_call(call)
         if call.kind in INSTANT and call.kind not in COMPARED:
             return
+        if call.kind == COMPENSATION and self._claim_legacy_compensation(call):
+            return
         if self.past() or not self.truncated or self._overrides.active:
             self.differences.append(f"the function makes the new call {call.ref}")
         if not self._is_live(call):
@@ -72,6 +77,12 @@ class RecordingMatcher(Matcher):
 
     def renamed(self) -> str:
         return "" if self._overrides.active else super().renamed()
+
+    def _claim_legacy_compensation(self, call: Call) -> bool:
+        """Reports whether the compensation ran under protocol 1, which recorded its run but not its registration."""
+        if found := (call.name, call.digest) in self._legacy_compensations:
+            self._legacy_compensations.remove((call.name, call.digest))
+        return found
 
     def _fits_by_place(self, call: Call, record: Record) -> bool:
         return not (self._overrides.active and call.kind in COMPARED) and super()._fits_by_place(call, record)
@@ -117,6 +128,8 @@ class RecordingMatcher(Matcher):
         if call.kind in (CHILD, START) and call.key != recording.keys[ref]:
             return f"the key is {call.key!r}, but was {recording.keys[ref]!r}"
         ignored = ["input.id"] if self._is_tool_of_live_model(call) else []
+        if call.closure and call.name.endswith(".model"):  # The prompt may contain masked values.
+            ignored.append("input.promptHash")
         return recording.difference(ref, "input", call.input, recording.inputs[ref], ignored)
 
     def _may_be_stale(self, call: Call) -> bool:

@@ -77,6 +77,7 @@ def replay(
     Raises:
         OSError: The file cannot be read.
         ValueError: The file is invalid, its function is not declared, or an option has an unknown name.
+        RuntimeError: The caller blocks the event loop that a live step needs. Use `asyncio.to_thread`.
     """
     recorded, items = read_recording(recording, execution), expand(declarations)
     live = [live] if isinstance(live, str) else list(live)

@@ -20,10 +20,6 @@ from pawl._replay.settling import stop_loser, wind_down
 if TYPE_CHECKING:
     from pawl._replay.machine import Machine
 
-_ANYIO = "anyio._backends._asyncio"
-_ANYIO_POLL = "CancelScope._deliver_cancellation"
-_TASK_GROUP_MODULES = (asyncio.TaskGroup.__module__, _ANYIO)
-
 
 class DirectExecutor(Executor):
     """Runs work on the calling thread. It is the only executor that a function's event loop accepts."""
@@ -103,13 +99,13 @@ class _Task(asyncio.Task[Any]):
 
     def exception(self) -> BaseException | None:
         error = super().exception()
-        if error is not None and sys._getframe(1).f_globals.get("__name__") in _TASK_GROUP_MODULES:
+        if error is not None and _called_from(asyncio.TaskGroup.__module__, "anyio."):
             _receive(error)
             self.branch._loop.group_is_failing = True
         return error
 
     def cancel(self, msg: Any = None) -> bool:
-        if sys._getframe(1).f_globals.get("__name__") != _ANYIO:
+        if not _called_from("anyio."):
             return self._cancel(msg)
         # AnyIO cancels tasks in the order of a set, which differs between runs. They must wake in creation order.
         runnable = self.branch.machine.runnable
@@ -143,6 +139,16 @@ class _Task(asyncio.Task[Any]):
 def _receive(error: BaseException | None) -> None:
     if (branch := current_branch.get()) is not None:
         branch.receive(error)
+
+
+def _called_from(*prefixes: str) -> bool:
+    """Reports whether the current method was called by a module whose name has one of the prefixes."""
+    return str(sys._getframe(2).f_globals.get("__name__")).startswith(prefixes)
+
+
+def _is_cancel_scope(value: object) -> bool:
+    """Reports whether the value is an anyio.CancelScope, without importing that optional package."""
+    return isinstance(value, getattr(sys.modules.get("anyio"), "CancelScope", ()))
 
 
 def _called_by_shield() -> bool:
@@ -239,7 +245,7 @@ class EventLoop(_Base):  # type: ignore[misc]
             self.polls.clear()
 
     def call_soon(self, callback: Callable[..., object], *args: Any, context: Any = None) -> asyncio.Handle:
-        if type(callback) is MethodType and getattr(callback, "__qualname__", "") == _ANYIO_POLL:
+        if type(callback) is MethodType and _is_cancel_scope(callback.__self__):
             self.polls.append(poll := _CancellationPoll(callback, args, self, context))
             poll.group_is_failing = self.group_is_failing
             return poll

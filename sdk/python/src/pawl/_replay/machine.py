@@ -82,6 +82,7 @@ class Machine:
         "mismatch",
         "on_idle",
         "outbox",
+        "pinned",
         "replay_again",
         "runnable",
         "size",
@@ -109,6 +110,7 @@ class Machine:
         self.mismatch = False  # The fault is a difference between the code and the records, and not a bug.
         self.replay_again = False  # The fault is a rejected signal, so the function is handed back.
         self.stopping = False
+        self.pinned = False  # A closure is running, so a stall must not unload the waiting branches yet.
         self.features: set[str] = set()  # the optional server features that new calls need
         self.stop_at: Record | None = None  # No result is delivered after a call has used this record.
         self.input, self.value_seed = "", b""
@@ -501,7 +503,7 @@ class Machine:
                 if self.journal.open or self.journal.results:
                     return None
                 self.stall("deadlock: all branches wait for each other, and no call is open")
-        return self._next_to_unload()
+        return None if self.fault and self.pinned else self._next_to_unload()
 
     def _verify(self, returns: bool = False) -> bool:
         try:

@@ -34,7 +34,7 @@ class ClosureLookup:
         self._known = 0
 
     def start(self) -> None:
-        self._read(0, 0 if self._driver is None else self._driver.job.attempt.lease)
+        self._read(0, 0 if self._driver is None or not self._step.inline else self._driver.job.attempt.lease)
 
     def answered(self, request: Pending, result: ReportResult) -> None:
         job, error = self._job, from_detail(result.error) if result.HasField("error") else None
@@ -43,7 +43,10 @@ class ClosureLookup:
         if job.attempt.stopping:
             self._work_stream.finish(job, ProgressReport())
         elif isinstance(error, Conflict):
-            problem = "the task has no closure; a job, a compensation, a JSON workflow or older code needs a @pawl.step"
+            problem = (
+                "it was called as an ordinary step, so it has no closure; "
+                "declare it with @pawl.step, and give the inline step another name"
+            )
             self._fail(problem, terminal=True)
         elif error is not None:
             self._fail(f"the worker cannot read the function's calls: {error}")
@@ -65,7 +68,12 @@ class ClosureLookup:
             self._caller, self._known = page.caller, page.entries
         self._records.extend(page.calls)
         name, version = self._caller.name, self._caller.version
-        if (code := self._work_stream.functions.get(f"{name}.v{version}")) is None:
+        if not self._step.inline:
+            self._fail(
+                "this worker declares an ordinary step with that name, but the call has no stored arguments; "
+                "declare it with pawl.inline_step again, and give the ordinary step another name"
+            )
+        elif (code := self._work_stream.functions.get(f"{name}.v{version}")) is None:
             self._fail(f"this worker does not serve version {version} of the function {name}, which has the closure")
         elif page.next:
             self._read(page.next)

@@ -157,11 +157,14 @@ class Driver:
 
     def pin(self) -> Callable[[], None]:
         """Delays the unload until the result is called, so that a closure can use the function's `with` blocks."""
-        self._pins += 1
+        assert self._machine is not None
+        self._pins, self._machine.pinned = self._pins + 1, True
         return self._unpin
 
     def _unpin(self) -> None:
         self._pins -= 1
+        if self._machine is not None:
+            self._machine.pinned = self._pins > 0
         if self.over:
             self._unload()
         else:

@@ -44,6 +44,7 @@ class StepCode:
     signature: Signature
     asynchronous: bool
     inline: bool = False  # The body calls the closure of the current attempt.
+    mocked: bool = False
 
 
 @dataclass(slots=True, eq=False)
@@ -56,6 +57,7 @@ class Job:
     lease_seconds: float  # 0 if the lease never expires
     wraps: bool = True  # The caller knows how the SDKs wrap payloads.
     replay: bool = False
+    inline: bool = False  # The task is a queued call of an inline step.
     value_seed: bytes = b""
     entity_state: str = ""
     trace: TraceContext = NO_TRACE

@@ -330,7 +330,7 @@ class WorkStream:
         job.queued_call = task.step and not task.definition == task.ref == task.type  # A job has the name of its step.
         job.value_seed, attempt.compensated_key = task.value_seed, task.compensated_key
         attempt.context, attempt._checkpoint = freeze_context(task.context), task.checkpoint
-        job.trace, job.entity_state = (task.traceparent, task.tracestate), task.entity_state
+        job.trace, job.entity_state, job.inline = (task.traceparent, task.tracestate), task.entity_state, task.inline
         if self.leaving:
             self._return(job)
             return
@@ -387,7 +387,8 @@ class WorkStream:
         if job.lost:
             self.engine.post(self.finish, job, ProgressReport())
         elif isinstance(job.code, StepCode):
-            if (code := self.options.intercept(job.code)).inline and job.attempt._closure is None:
+            code = self.options.intercept(job.code)
+            if (code.inline or job.inline) and not code.mocked and job.attempt._closure is None:
                 ClosureLookup(self, job, code).start()
             else:
                 start_step(self, job, code)

@@ -24,7 +24,7 @@ from pawl._origin import Origin
 from pawl._replay.foreign_threads import watch_threads
 from pawl._replay.invocation import Code, silence_replays
 from pawl._resources import ResourceOption, Resources
-from pawl._threads import Mailbox, engine, log, start_loop
+from pawl._threads import Mailbox, engine, log
 from pawl._transport.channel import Channel
 from pawl._transport.nodes import Backoff
 from pawl._worker.attempt import TaskLogHandler
@@ -237,9 +237,7 @@ class Service:
     ) -> None:
         self.program = program
         self.shared_loop = None if loop is None else Mailbox(loop)  # the application's loop, if steps run on it
-        self._own_loop: Mailbox | None = None
         self._connect(channel)
-        self._loop_lock = threading.Lock()
         self._drain = drain
         self._serving: asyncio.Task[None]
         self._stopping = asyncio.Event()
@@ -276,10 +274,9 @@ class Service:
 
     def _step_loop(self) -> Mailbox:
         if (shared := self.shared_loop) is not None:
+            self._channel.engine.application_loop = shared
             return shared
-        with self._loop_lock:
-            self._own_loop = self._own_loop or Mailbox(start_loop("pawl-steps"))
-            return self._own_loop
+        return self._channel.engine.step_loop()
 
     async def _run(self) -> None:
         self._serving, stopping = asyncio.ensure_future(self._serve()), asyncio.ensure_future(self._stopping.wait())
@@ -295,8 +292,6 @@ class Service:
             self.work_stream.kill()
             self.work_stream.step_log.flush()
             self._channel.close()
-            if (mailbox := self._own_loop) is not None:
-                mailbox.post(mailbox.loop.call_later, _STOP_SECONDS, mailbox.loop.stop)
 
     async def _shut_down(self) -> None:
         work_stream = self.work_stream
