@@ -31,11 +31,15 @@ class Answer:
     decision: Literal["approve", "reject"]
 
 
+def usd(cents: int) -> str:
+    return f"${cents / 100:.2f}"
+
+
 @agent.tool
 def look_up_order(ctx: RunContext[str], order: str) -> str:
     """Returns the status and the price of an order."""
     cents = PRICES.get((ctx.deps, order))
-    return f"There is no order {order}." if cents is None else f"Order {order} was delivered. It cost {cents} cents."
+    return f"There is no order {order}." if cents is None else f"Order {order} was delivered. It cost {usd(cents)}."
 
 
 @agent.tool
@@ -52,7 +56,7 @@ async def refund_order(ctx: RunContext[str], order: str) -> str:
     except pawl.TimedOut:
         return "No manager has answered in three days."
     await pay_refund(ctx.deps, order, cents)
-    return f"The refund of {cents} cents for order {order} is paid."
+    return f"The refund of {usd(cents)} for order {order} is paid."
 
 
 # These three steps are placeholders for a database, an email service and a payment provider.
@@ -64,7 +68,7 @@ async def price_of(tenant: str, order: str) -> int | None:
 @pawl.step
 async def ask_manager(tenant: str, order: str, cents: int, answer: pawl.Callback) -> None:
     url = await answer.url_async()
-    print(f"To the manager of {tenant}: refund {cents} cents for {order}?")
+    print(f"To the manager of {tenant}: refund {usd(cents)} for {order}?")
     print(f"Yes: {url}?decision=approve\nNo: {url}?decision=reject", flush=True)
     await pawl.aio.emit({"type": "text", "delta": "I have asked a manager to approve the refund."})
 
@@ -72,7 +76,7 @@ async def ask_manager(tenant: str, order: str, cents: int, answer: pawl.Callback
 @pawl.step
 async def pay_refund(tenant: str, order: str, cents: int) -> None:
     # A model can ask twice, so the provider's idempotency key identifies the order instead of the call.
-    print(f"Refunded {cents} cents with the key refund/{tenant}/{order}", flush=True)
+    print(f"Refunded {usd(cents)} with the key refund/{tenant}/{order}", flush=True)
 
 
 @pawl.function

@@ -1,5 +1,6 @@
 """Runs the worker and the chat page. Without MODEL_URL, it also runs the scripted model."""
 
+import logging
 import os
 import threading
 from pathlib import Path
@@ -19,4 +20,5 @@ if __name__ == "__main__":
     server = chat_server(int(os.environ.get("CHAT_PORT", "8000")))
     threading.Thread(target=server.serve_forever, daemon=True).start()
     print(f"Open the chat at http://127.0.0.1:{server.server_port}", flush=True)
+    logging.basicConfig(level=logging.WARNING)  # Request logs would bury the approval links.
     pawl.serve()

@@ -44,9 +44,9 @@ def test_the_page_gets_tokens_and_the_history_survives_a_continuation(chats, mon
         answer = post(url, "a", "Where is A-1?")
         deltas = (json.loads(line[5:])["delta"] for line in events if line.startswith(b"data:"))
         assert "".join(next(deltas) for _ in answer.split()) == answer
-    assert "4200 cents" in answer
+    assert "$42.00" in answer
     assert (post(url, "a", "Where is A-1?"), len(model.requests)) == (answer, 2)
-    assert "990 cents" in post(url, "b", "And A-2?")
+    assert "$9.90" in post(url, "b", "And A-2?")
     assert len(model.tool_results()) == 2
 
 
@@ -59,7 +59,7 @@ def test_a_refund_waits_for_the_link(sandbox, chats, capsys, decision, answer, p
     assert "Refunded" not in email
     assert sandbox.post_callback(re.search(r"Yes: (\S+)", email)[1], {"decision": decision}) == 204
     assert answer in request.result()
-    assert capsys.readouterr().out.count("Refunded 4200 cents") == payments
+    assert capsys.readouterr().out.count("Refunded $42.00") == payments
 
 
 def test_a_tenant_over_its_budget_waits_without_delaying_another(sandbox, chats):
