@@ -8,10 +8,12 @@ TS_CODE += $(GUIDE)/typescript
 
 api-reference: api-reference-python api-reference-typescript api-reference-go ## the API reference of each SDK in bin/api-reference; needs Python 3.11 and Node 20
 
-api-reference-python: python-sdk-build
+# pdoc imports the adapters, so it needs the packages of their frameworks.
+api-reference-python: python-sdk-build agents-packages
 	rm -rf $(API_REFERENCE)/python
-	$(PY_BIN)/pdoc --docformat google --no-show-source --output-directory $(API_REFERENCE)/python \
-	  pawl pawl.testing pawl.sql
+	PYTHONPATH="$$($(AGENTS_PYTHON) -c 'import site; print(site.getsitepackages()[0])')" \
+	  $(PY_BIN)/pdoc --docformat google --no-show-source --output-directory $(API_REFERENCE)/python \
+	  pawl pawl.testing pawl.sql pawl.pydantic_ai pawl.openai_agents
 
 api-reference-typescript: typescript-sdk-packages
 	$(TS_BIN)/typedoc --options $(TS_SDK)/typedoc.config.js --out $(API_REFERENCE)/typescript

@@ -66,7 +66,7 @@ var suites = []suite{
 		otherTests: []string{"sdk/typescript/test", "sdk/typescript/test/ai", "sdk/typescript/test/consumers", "examples/functions/*/typescript"}},
 	{target: "snippets", group: ci, timeout: 10 * minutes, download: "python-sdk-packages typescript-sdk-packages",
 		otherTests: []string{"examples/guide/python", "examples/guide/typescript"}},
-	{target: "api-reference", group: ci, timeout: 10 * minutes, download: "python-sdk-packages typescript-sdk-packages pawlotel-packages"},
+	{target: "api-reference", group: ci, timeout: 10 * minutes, download: "agents-packages python-sdk-packages typescript-sdk-packages pawlotel-packages"},
 	{target: "pawlotel", group: ci, timeout: 10 * minutes, download: "pawlotel-packages", goTests: []string{"sdk/pawlotel"}},
 	{target: "apps", group: ci, timeout: 15 * minutes, download: "apps-packages python-sdk-packages typescript-sdk-packages", build: "program",
 		goTests: []string{"test/apps"}, otherTests: []string{"test/apps/programs/python", "examples/frameworks/fastapi"}},
