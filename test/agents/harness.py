@@ -57,10 +57,6 @@ class FaultyHandler(Handler):
         else:
             super().answer(request, reply.text if self.breaks else reply)
 
-    def send_head(self, status, headers):
-        # A pooled connection belongs to one event loop, but the tests use a client in several workers and replays.
-        super().send_head(status, {**headers, "Connection": "close"})
-
     def send_events(self, events):
         def broken():
             yield from itertools.islice(events, 2)
@@ -125,6 +121,13 @@ def failure_of(execution):
     with pytest.raises(pawl.ExecutionFailed) as failure:
         execution.result()
     return failure.value
+
+
+def stall_of(execution):
+    """Returns the reason for the execution's stall."""
+    with pytest.raises(pawl.testing.SandboxError) as stall:
+        execution.result()
+    return str(stall.value)
 
 
 def eventually(condition):

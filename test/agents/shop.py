@@ -86,7 +86,16 @@ async def wait() -> str:
     return await pawl.aio.wait_for("answer", str)
 
 
-TOOLS = [lookup, meet, flaky, huge, note, book, wait]
+def nested() -> str:
+    return note("nested")
+
+
+@pawl.in_function
+async def buggy() -> str:
+    return {}["missing"]
+
+
+TOOLS = [nested, buggy, lookup, meet, flaky, huge, note, book, wait]
 OPTIONS = {"record_prompts": True, "model_step": {"retries": 3}, "tool_step": {"retries": 1}}
 
 pydantic_agent = pydantic_ai.Agent(

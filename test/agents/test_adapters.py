@@ -1,10 +1,25 @@
 """The behaviour that both adapters share. The sandbox replays after every result and before every attempt."""
 
+import asyncio
+import contextlib
 import json
 
 import pytest
 import shop as application
-from harness import Broken, Status, attempts, call, effects, eventually, failure_of, model, statuses, streamed_texts
+from harness import (
+    Broken,
+    Events,
+    Status,
+    attempts,
+    call,
+    effects,
+    eventually,
+    failure_of,
+    model,
+    stall_of,
+    statuses,
+    streamed_texts,
+)
 from shop import ASK, MAX_TURNS, hold_seat, shop
 
 import pawl
@@ -23,6 +38,7 @@ def test_a_crash_repeats_only_the_interrupted_tool(sandbox, framework, stream):
     assert effects == [effects[0]] * 2
 
     first, second, _ = attempts(run, ".model")
+    assert first.input.pop("promptHash") == second.input.pop("promptHash")
     assert first.input == {"model": "small", "turn": 1, "prompt": [{"role": "user", "text": "Help me"}]}
     assert second.input == {"model": "small", "turn": 2, "prompt": []}
     read = len(json.dumps(model.requests[0]["messages"])) // 4
@@ -47,6 +63,13 @@ def test_a_failed_model_call_fails_the_execution_and_can_be_retried(sandbox, fra
     model.play("done")
     run.retry()
     assert (run.result(), len(model.requests), len(effects)) == ("done", 1, 1)
+
+
+def test_a_stream_that_ends_cleanly_but_early_is_retried(sandbox, framework):
+    chunk = {"id": "c", "object": "chat.completion.chunk", "created": 1, "model": "small"}
+    chunk["choices"] = [{"index": 0, "delta": {"content": "The refund is 10"}}]
+    model.play(Events([json.dumps(chunk)]), "The refund is 1000")
+    assert shop.run(framework, stream=True) == "The refund is 1000"
 
 
 def test_errors_for_the_model_use_no_retry(sandbox, framework):
@@ -109,6 +132,23 @@ def test_a_cancellation_during_a_model_call_ends_the_run(sandbox, framework, rep
     assert (failure_of(runs[0]).status, len(model.requests), effects) == ("TERMINATED", 1, ["cleaned up"])
 
 
+@pawl.function
+async def impatient(framework: str, race: bool) -> None:
+    if race:
+        await pawl.aio.race(lambda: ASK[framework](None, False), lambda: pawl.aio.sleep(600))
+    else:
+        with contextlib.suppress(TimeoutError):
+            await asyncio.wait_for(ASK[framework](None, False), 600)
+    await pawl.aio.sleep(600)
+
+
+@pytest.mark.parametrize("race", [False, True])
+def test_no_model_call_starts_after_the_function_abandons_a_run(sandbox, framework, race):
+    model.play(call("wait"), "never")
+    impatient.run(framework, race)
+    assert len(model.requests) == 1
+
+
 def test_the_turn_limit_fails_the_execution_with_compensation(sandbox, framework):
     model.play(call("book"), call("flaky", failures=0))
     assert failure_of(shop.start(framework)).type in ("UsageLimitExceeded", "MaxTurnsExceeded")
@@ -123,9 +163,22 @@ def test_context_changes_are_applied_once(sandbox, framework):
     assert (sorted(run.state()["items"]), run.state()["total"]) == (["a", "b", "flaky"], "Decimal('3.10')")
 
 
-def test_parallel_changes_of_one_number_fail_visibly(sandbox, framework):
+def test_a_tool_sees_the_context_changes_of_a_parallel_call(sandbox, framework):
     model.play(call("add", item="a", price="1") + call("add", item="b", price="1"), "done")
-    assert "context field total" in failure_of(shop.start(framework)).message
+    run = shop.start(framework)
+    assert (run.result(), run.state()) == ("done", {"items": ["a", "b"], "total": "Decimal('2')"})
+
+
+def test_a_tool_step_cannot_call_another_step(sandbox, framework):
+    model.play(call("nested"), "done")
+    assert "add @pawl.in_function" in stall_of(shop.start(framework))
+    assert effects == []
+
+
+def test_a_bug_in_function_code_stalls_instead_of_reaching_the_model(sandbox, framework):
+    model.play(call("buggy"), "done")
+    assert "missing" in stall_of(shop.start(framework))
+    assert len(model.requests) == 1
 
 
 def test_a_deployment_may_change_the_model(sandbox, framework, monkeypatch):

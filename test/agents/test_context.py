@@ -1,3 +1,4 @@
+import copy
 import json
 from dataclasses import dataclass
 from datetime import date
@@ -7,7 +8,7 @@ import pytest
 from pydantic import BaseModel
 
 import pawl
-from pawl._agents.context import ContextSnapshot
+from pawl._agents.context import ContextSnapshot, is_mutable
 
 
 @dataclass(frozen=True)
@@ -43,7 +44,6 @@ def run_in_parallel(context, *tools):
         ({"old": 1}, [lambda c: c.pop("old"), lambda c: c.update(new=2)], {"new": 2}),
         ({"a": {"x": 1}}, [lambda c: c["a"].update(y=2), lambda c: c["a"].pop("x")], {"a": {"y": 2}}),
         ({"seen": {1}}, [lambda c: c["seen"].add(2), lambda c: c["seen"].add(3)], {"seen": {1, 2, 3}}),
-        ({"last": None}, [lambda c: c.update(last="a"), lambda c: c.update(last="b")], {"last": "b"}),
         (SimpleNamespace(), [lambda c: setattr(c, "n", 1)], SimpleNamespace(n=1)),
     ],
 )
@@ -55,3 +55,59 @@ def test_changes_survive_json_and_merge(context, tools, expected):
 def test_a_value_that_a_replay_cannot_restore_is_refused(value):
     with pytest.raises(pawl.Terminal, match="context field when"):
         run_in_parallel({}, lambda c: c.update(when=value))
+
+
+@pytest.mark.parametrize("value", [True, "a", 1])
+def test_concurrent_writes_of_one_field_fail_visibly(value):
+    with pytest.raises(pawl.Terminal, match="both changed the context field refunded"):
+        run_in_parallel({"refunded": None}, *[lambda c: c.update(refunded=value)] * 2)
+
+
+@dataclass
+class Account:
+    balance: int = 100
+
+
+@dataclass
+class Bank:
+    accounts: list
+    current: object = None
+
+
+@dataclass
+class TypedBank:
+    accounts: dict[int, Account]
+    current: Account | None = None
+
+
+@pytest.mark.parametrize("typed", [False, True])
+def test_two_references_to_one_object_stay_shared(typed):
+    def withdraw(bank):
+        (vars(bank.current) if typed else bank.current)["balance"] -= 30
+
+    def select(number):
+        return lambda bank: setattr(bank, "current", bank.accounts[number])
+
+    def detach(bank):
+        bank.current = copy.copy(bank.current)
+
+    durable = TypedBank({0: Account(), 1: Account()}) if typed else Bank([{"balance": 100}, {"balance": 100}])
+    plain = copy.deepcopy(durable)
+    for tool in (select(0), select(1), withdraw, withdraw, select(0), withdraw, detach, withdraw):
+        tool(plain)
+        assert run_in_parallel(durable, tool) == plain
+
+
+def test_only_a_context_with_changeable_data_is_mutable():
+    assert all(map(is_mutable, [{}, Account(), Frozen([]), Profile()]))
+    assert not any(map(is_mutable, [None, "tenant", Frozen((DAY,)), Account(object())]))
+
+
+def test_a_change_of_a_plain_object_fails_visibly():
+    class Wallet:
+        def __init__(self):
+            self.left = 100
+
+    assert run_in_parallel({"wallet": Wallet()}, lambda c: c.update(seen=c["wallet"].left))["seen"] == 100
+    with pytest.raises(pawl.Terminal, match="context field wallet"):
+        run_in_parallel({"wallet": Wallet()}, lambda c: setattr(c["wallet"], "left", 40))

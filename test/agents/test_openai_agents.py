@@ -10,6 +10,7 @@ from harness import (
     DONE,
     LOOKUP,
     REASONING,
+    Status,
     attempts,
     call,
     effects,
@@ -17,6 +18,7 @@ from harness import (
     model,
     openai_model,
     responses_reply,
+    stall_of,
     statuses,
 )
 from mcp.types import CallToolResult, TextContent, Tool
@@ -52,6 +54,24 @@ async def on_topic(context, agent, input):
     return agents.GuardrailFunctionOutput(None, verdict.final_output == "off topic")
 
 
+@function_tool
+@pawl.in_function
+async def consult(context: agents.RunContextWrapper, input: str) -> str:
+    result = await RUNNERS["expert"].run(input)
+    context.usage.add(result.context_wrapper.usage)
+    return result.final_output
+
+
+@function_tool
+async def consult_in_step() -> str:
+    return (await RUNNERS["expert"].run("Explain")).final_output
+
+
+class Divider:
+    async def __call__(self, by: int) -> float:
+        return 6 / by
+
+
 async def is_large(context, arguments, call_id):
     return isinstance(arguments["cents"], int) and arguments["cents"] > 100
 
@@ -66,6 +86,8 @@ class Server(MCPServer):
 
     async def call_tool(self, tool_name, arguments, meta=None):
         effects.append(pawl.attempt().step)
+        if arguments:
+            raise OSError("no such file")
         return CallToolResult(content=[TextContent(type="text", text="contents")])
 
 
@@ -78,12 +100,14 @@ class FailsAfterItsFirstWrite(agents.SQLiteSession):
 
 
 small, session = openai_model(), FailsAfterItsFirstWrite("chat")
-expert = Agent("Expert", model=small)
+expert = Agent("Expert", model=small, tools=[function_tool(lookup)])
+divide = function_tool(Divider(), name_override="divide")
 billing = Agent("Billing", model=small, tools=[function_tool(refund, needs_approval=is_large)])
 triage = Agent("Front desk", model=small, handoffs=[agents.handoff(billing)], output_type=Delivery)
 RUNNERS = {
-    "triage": DurableRunner(triage),
-    "tools": DurableRunner(Agent("tools", model=small, tools=[schedule, hang, expert.as_tool("consult", "")])),
+    "triage": DurableRunner(triage, handoff_targets=[billing]),
+    "expert": DurableRunner(expert),
+    "tools": DurableRunner(Agent("tools", model=small, tools=[schedule, hang, divide, consult, consult_in_step])),
     "responses": DurableRunner(Agent("responses", model="gpt-5", tools=[function_tool(lookup), photo])),
     "guarded": DurableRunner(Agent("guarded", model=small, input_guardrails=[on_topic])),
     "mcp": DurableRunner(Agent("mcp", model=small, mcp_servers=[Server()])),
@@ -124,21 +148,29 @@ def test_handoffs_with_a_conditional_approval_and_structured_output(sandbox, cen
 
 
 def test_the_model_gets_the_same_tool_results_as_without_pawl(sandbox):
-    model.play(call("schedule") + call("hang"), "done")
+    calls = call("schedule") + call("hang") + [("divide", {"by": by}) for by in (2, 0, "invalid")]
+    model.play(calls, "done")
     run_runner.run("tools")
     durable = model.tool_results()
-    model.play(call("schedule") + call("hang"), "done")
+    model.play(calls, "done")
     asyncio.run(RUNNERS["tools"].run("Help me", run_config={"model": openai_model()}))
     assert durable == model.tool_results()
     assert durable[0] == "Delivery(day=datetime.date(2030, 1, 2))"
 
 
-def test_the_usage_of_an_agent_as_a_tool_survives_a_replay(sandbox):
-    model.play(call("consult", input="Explain"), "an explanation", "done")
+def test_a_durable_agent_is_refused_inside_a_tool_step(sandbox):
+    model.play(call("consult_in_step"), "done")
+    assert "add @pawl.in_function" in stall_of(run_runner.start("tools"))
+    assert len(model.requests) == 1
+
+
+def test_a_nested_agent_retries_its_model_without_repeating_its_tools(sandbox):
+    model.play(call("consult", input="Explain"), call("lookup", order="A"), Status(500), "an explanation", "done")
     run = run_runner.start("tools")
     assert (run.result(), model.tool_results()) == ("done", ["an explanation"])
     recorded = sum(task.output["usage"]["total"] for task in run.tasks() if "usage" in task.output)
-    assert run.state() == {"requests": 3, "tokens": recorded}
+    assert run.state() == {"requests": 4, "tokens": recorded}
+    assert (statuses(run, "Expert.model"), len(effects)) == (["COMPLETED", "FAILED", "COMPLETED"], 1)
 
 
 @pytest.mark.parametrize("stream", [False, True])
@@ -166,6 +198,31 @@ def test_an_mcp_server_is_used_only_in_steps_and_its_listing_is_stored_once(sand
     assert attempts(run, "mcp.io")[1].output == {"output": None}
 
 
+def test_an_error_of_an_mcp_tool_is_recorded_as_a_model_error(sandbox):
+    model.play(call("read", path="missing"), "done")
+    run = run_runner.start("mcp")
+    assert (run.result(), list(attempts(run, "mcp.tool")[0].output)) == ("done", ["modelError"])
+
+
+histories = {limit: agents.SQLiteSession("long", session_settings=agents.SessionSettings(limit)) for limit in (None, 4)}
+
+
+@pawl.function
+async def long_session(limit: int | None) -> None:
+    for number in range(4):
+        await RUNNERS["expert"].run(f"question {number}", session=histories[limit])
+
+
+@pytest.mark.parametrize(("limit", "first"), [(None, 0), (4, 1)])
+def test_each_item_of_a_session_is_recorded_once(sandbox, limit, first):
+    model.play("answer")
+    run = long_session.start(limit)
+    run.result()
+    questions = [message["content"] for message in model.requests[-1]["messages"][::2]]
+    assert questions == [f"question {number}" for number in range(first, 4)]
+    assert str([task.output for task in run.tasks()]).count("question 1") == 1
+
+
 def test_a_retried_write_does_not_duplicate_the_items_of_a_session(sandbox):
     model.play("one", "two")
     chat_in_session.run()
@@ -176,6 +233,12 @@ def test_a_retried_write_does_not_duplicate_the_items_of_a_session(sandbox):
 def test_unsupported_features_are_refused_by_name():
     shell = Agent("shell", tools=[agents.LocalShellTool(lambda request: "")])
     with pytest.raises(TypeError, match="LocalShellTool"):
-        DurableRunner(Agent("refused", handoffs=[agents.handoff(shell)]))
-    with pytest.raises(TypeError, match=r"refund inside Agent\.as_tool"):
-        DurableRunner(Agent("refused", tools=[triage.as_tool("ask", "")]))
+        DurableRunner(Agent("refused", handoffs=[agents.handoff(shell)]), handoff_targets=[shell])
+    with pytest.raises(TypeError, match=r"list Expert in DurableRunner\(handoff_targets"):
+        DurableRunner(Agent("refused", handoffs=[agents.handoff(expert)]))
+
+
+@pytest.mark.parametrize("parameters", [None, Delivery])
+def test_as_tool_is_refused_with_its_alternative(parameters):
+    with pytest.raises(TypeError, match=r"ask, which comes from Agent\.as_tool.*pawl\.in_function"):
+        DurableRunner(Agent("refused", tools=[expert.as_tool("ask", "", parameters=parameters)]))

@@ -13,11 +13,13 @@ from harness import (
     model,
     pydantic_model,
     responses_reply,
+    stall_of,
     statuses,
     streamed_texts,
 )
 from pydantic import BaseModel
 from pydantic_ai import Agent, ApprovalRequired, BinaryContent, DeferredToolRequests, RunContext, capabilities
+from pydantic_ai.messages import ModelMessagesTypeAdapter
 from pydantic_ai.toolsets import AbstractToolset, DynamicToolset, FunctionToolset
 from shop import lookup
 
@@ -34,12 +36,16 @@ def durable(name, model=None, extra=(), durability=None, **options):
 
 
 async def delegate(ctx: RunContext) -> str:
-    return (await expert.run("Explain", usage=ctx.usage)).output
+    return (await plain.run("Explain", usage=ctx.usage)).output
 
 
 @pawl.in_function
 async def hand_off(ctx: RunContext) -> str:
-    return await delegate(ctx)
+    return await consult(ctx)
+
+
+async def consult(ctx: RunContext) -> str:
+    return (await expert.run("Explain", usage=ctx.usage)).output
 
 
 def photo() -> BinaryContent:
@@ -54,11 +60,13 @@ async def handle_events(ctx, events):
     effects.extend([type(event).__name__ async for event in events])
 
 
-expert = durable("expert")
+expert, plain = durable("expert"), Agent(pydantic_model())
 dynamic = DynamicToolset(lambda ctx: FunctionToolset([lookup]), id="found", per_run_step=False)
 with_backup = PawlDurability(models={"backup": pydantic_model("backup")})
 AGENTS = {
-    "lead": durable("lead", tools=[delegate, hand_off, photo, sensitive], output_type=[str, DeferredToolRequests]),
+    "lead": durable(
+        "lead", tools=[delegate, hand_off, consult, photo, sensitive], output_type=[str, DeferredToolRequests]
+    ),
     "typed": durable("typed", output_type=Delivery, durability=PawlDurability(stream=True)),
     "reasoning": durable("reasoning", "openai-responses:gpt-5", tools=[lookup]),
     "dynamic": durable("dynamic", toolsets=[dynamic]),
@@ -88,6 +96,47 @@ def test_the_usage_of_a_delegate_survives_a_replay(sandbox, tool, expert_steps):
     assert (run.result(), len(model.requests), len(attempts(run, "expert.model"))) == ("done", 3, expert_steps)
     recorded = sum(task.output["usage"]["total"] for task in run.tasks() if "usage" in task.output)
     assert (run.state()["requests"], run.state()["tokens"]) == (3, recorded)
+
+
+def test_a_durable_agent_is_refused_inside_a_tool_step(sandbox):
+    model.play(call("consult"), "done")
+    assert "add @pawl.in_function" in stall_of(run_agent.start("lead"))
+    assert len(model.requests) == 1
+
+
+snapshots = {}
+
+
+def snapshot(messages, place="processor"):
+    snapshots.setdefault((place, len(messages)), set()).add(ModelMessagesTypeAdapter.dump_json(messages))
+    return messages
+
+
+processor = capabilities.ProcessHistory(lambda messages: snapshot(messages))
+historian = durable("historian", extra=[processor], tools=[lookup], output_type=Delivery, system_prompt="Be brief.")
+
+
+@pawl.function
+async def keep_history(stream: bool) -> int:
+    history = []
+    for text in ("first", "second"):
+        if stream:
+            async with historian.run_stream(text, message_history=history, output_type=str) as result:
+                await result.get_output()
+                snapshot(result.all_messages(), "stream")
+        else:
+            result = await historian.run(text, message_history=history)
+        history = snapshot(result.all_messages(), "result")
+    await pawl.aio.sleep(1)
+    return len(result.new_messages())
+
+
+@pytest.mark.parametrize("stream", [False, True])
+def test_the_message_history_is_the_same_in_every_replay(sandbox, stream):
+    snapshots.clear()
+    model.play(call("lookup", order="A") + call("lookup"), "done" if stream else call("final_result", day="2030-01-02"))
+    assert keep_history.run(stream) == (2 if stream else 3)
+    assert [place for place, versions in snapshots.items() if len(versions) > 1] == []
 
 
 def test_structured_output_is_validated_again_after_an_invalid_answer(sandbox):

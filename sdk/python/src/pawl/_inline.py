@@ -15,7 +15,6 @@ from pawl._errors import PayloadError
 from pawl._origin import Origin
 from pawl._payload import encode
 from pawl._replay.branches import Branch, current_branch
-from pawl._replay.foreign_threads import refuse_foreign_thread
 from pawl._replay.invocation import current_invocation
 from pawl._replay.records import Call, Closure
 from pawl._step_defaults import Retries
@@ -69,7 +68,7 @@ class InlineStep(Step[..., Any, T]):
         """
         if current_branch.get() is not None:
             return self._call((closure,), {"input": input})
-        refuse_foreign_thread(self.name)
+        self._check_direct_call()
         return closure() if Step._direct_call is None else Step._direct_call(self.name, closure)
 
     def _locate(self, body: Callable[..., Any]) -> Origin:

@@ -12,9 +12,9 @@ from typing import Any, ClassVar, Concatenate, Generic, Literal, ParamSpec, Self
 from pawl._client.client import AsyncClient, Client, default_async_client, default_client
 from pawl._client.execution import AsyncExecution, Execution
 from pawl._client.startable import Startable
-from pawl._context import freeze_context
+from pawl._context import NEEDS_IN_FUNCTION, current_tool, freeze_context
 from pawl._duration import Duration, to_millis
-from pawl._errors import PayloadError
+from pawl._errors import PayloadError, Terminal
 from pawl._origin import Origin, is_defined_in_class, mark_coroutine_function, receiver_of
 from pawl._payload import Decoder, LossyValue, Signature, decoder_of, digest, digest_value
 from pawl._replay.branches import Branch, current_branch
@@ -440,9 +440,18 @@ class Step(_Declaration[P, T], Generic[P, R, T]):
         """In a function, makes a recorded call. Anywhere else, also in another step, only calls the body."""
         if current_branch.get() is not None:
             return cast(R, self._call(args, kwargs))
-        refuse_foreign_thread(self.name)
+        self._check_direct_call()
         body: Callable[[], R] = functools.partial(self._body, *args, **kwargs)
         return body() if Step._direct_call is None else cast(R, Step._direct_call(self.name, body))
+
+    def _check_direct_call(self) -> None:
+        refuse_foreign_thread(self.name)
+        if tool := current_tool.get():
+            raise Terminal(
+                f"the tool {tool} is a step, so {self.name} would run without its own idempotency key, policies and "
+                "compensation; add @pawl.in_function to the tool",
+                type=NEEDS_IN_FUNCTION,
+            )
 
 
 class _Method:

@@ -22,6 +22,8 @@ _SCALARS = (str, int, float, type(None), Decimal, UUID, date, time, timedelta, E
 _MAX_DEPTH = 32  # A value that is nested deeper, such as a cycle, is shared like a client.
 _ABSENT = object()
 
+Path = tuple[str, ...]
+
 
 class ContextSnapshot:
     """The data fields of a context at the time of a tool call. Other fields, such as clients, are shared."""
@@ -31,13 +33,14 @@ class ContextSnapshot:
         fields = _fields(context)
         self._data = copy.deepcopy({name: value for name, value in fields.items() if _is_data(value)})
         self._shared = fields.keys() - self._data.keys()
+        self._plain = {name: state for name in self._shared if (state := _plain_state(fields[name])) is not _ABSENT}
 
     def for_attempt(self) -> Any:
         """Returns a context that one attempt may change."""
         if not self._data and not isinstance(self._context, dict | SimpleNamespace):
             return self._context
         context = copy.copy(self._context)
-        for name in _fields(context).keys() - self._shared - self._data.keys():  # A parallel tool has added it.
+        for name in _fields(context).keys() - self._shared - self._data.keys():  # Function code has added it.
             _assign(context, name, _ABSENT)
         for name, value in copy.deepcopy(self._data).items():
             _assign(context, name, value)
@@ -45,24 +48,54 @@ class ContextSnapshot:
 
     def changes(self, context: Any) -> dict[str, Any]:
         """Returns the changes of an attempt as JSON. For a list that has grown, it contains only the new items."""
+        fields = _fields(context)
+        if lost := sorted(name for name, state in self._plain.items() if _plain_state(fields.get(name)) != state):
+            raise Terminal(
+                f"the tool {self._tool} has changed an object in the context field {lost[0]}, which a replay could not "
+                "restore; make its class a dataclass, or give it a close method if it is a client",
+                type="PayloadError",
+            )
         if context is self._context:
             return {}
-        fields = _fields(context)
-        changes: dict[str, Any] = {name: {"delete": True} for name in self._data if name not in fields}
+        deleted = {name: None for name in self._data if name not in fields}
+        changes: dict[str, Any] = {"delete": deleted} if deleted else {}
         for name, value in fields.items():
             if name not in self._shared and value != (old := self._data.get(name, _ABSENT)):
                 operation, operand = ("append", value[len(old) :]) if _extends(value, old) else ("set", value)
-                changes[name] = {operation: self._encode(name, operand)}
+                changes.setdefault(operation, {})[name] = self._encode(name, operand)
+        before, after = _aliases(self._data), _aliases({n: v for n, v in fields.items() if n not in self._shared})
+        if before != after:
+            changes["aliases"] = {"added": sorted(after - before), "removed": sorted(before - after)}
         return changes
 
     def apply(self, changes: dict[str, Any]) -> None:
-        """Applies recorded changes to the function's context, and merges them with those of parallel tools."""
-        for name, change in changes.items():
-            ((operation, payload),) = change.items()
+        """Applies recorded changes to the function's context, and merges them with concurrent changes."""
+        if not changes:
+            return
+        for operation in ("delete", "set", "append"):
+            if operation in changes:
+                self._apply_values(operation, changes[operation])
+        added, removed = (
+            {(tuple(alias), tuple(target)) for alias, target in changes.get("aliases", {}).get(key, ())}
+            for key in ("added", "removed")
+        )
+        for alias, _ in sorted(removed):
+            if (value := _follow(self._context, alias)) is not _ABSENT:
+                _replace(self._context, alias, copy.deepcopy(value))
+        for alias, target in sorted(_aliases(self._data) - removed | added):
+            if (value := _follow(self._context, target)) is _ABSENT or value != _follow(self._context, alias):
+                raise self._conflict(alias[0])
+            _replace(self._context, alias, value)
+
+    def _apply_values(self, operation: str, payloads: dict[str, Any]) -> None:
+        aliased = {path[0] for pair in _aliases(self._data) for path in pair if len(path) == 1}
+        for name, payload in payloads.items():
             old, current = self._data.get(name, _ABSENT), _fields(self._context).get(name, _ABSENT)
             value = _ABSENT if operation == "delete" else self._decoder(name).decode(json.dumps(payload))
             merged = self._merge(name, old, old + value if operation == "append" else value, current)
-            if isinstance(current, list) and isinstance(merged, list):  # The function may have another reference.
+            if name in aliased:  # An update in place would also change the other field.
+                _assign(self._context, name, merged)
+            elif isinstance(current, list) and isinstance(merged, list):  # The function may have another reference.
                 current[:] = merged
             elif isinstance(current, dict | set) and isinstance(merged, dict | set):
                 current.clear()
@@ -85,10 +118,11 @@ class ContextSnapshot:
                 for key in current | new
             }
             return {key: value for key, value in merged.items() if value is not _ABSENT}
-        if isinstance(new, bool | Enum | None) or (isinstance(new, str) and not new.startswith(str(old))):
-            return new  # The tool has replaced the value, so the last result wins.
-        raise Terminal(
-            f"the tool {self._tool} and a parallel call have both changed the context field {path}; "
+        raise self._conflict(path)
+
+    def _conflict(self, path: str) -> Terminal:
+        return Terminal(
+            f"the tool {self._tool} and concurrent function code have both changed the context field {path}; "
             "append to a list, run the tools sequentially, or mark them with pawl.in_function",
             type="ContextConflict",
         )
@@ -109,6 +143,65 @@ class ContextSnapshot:
             return decoder_of(typing.get_type_hints(type(self._context))[name])
         old = self._data.get(name)
         return decoder_of(Any if isinstance(old, str | int | float | list | dict | None) else type(old))
+
+
+def is_mutable(context: Any) -> bool:
+    """Reports whether a tool could change the data of a context."""
+    if isinstance(context, _SCALARS):
+        return False
+    if isinstance(context, dict | list | set | SimpleNamespace):
+        return True
+    values = context if isinstance(context, tuple | frozenset) else _fields(context).values()
+    data = list(filter(_is_data, values))
+    return any(map(is_mutable, data)) if _is_frozen(context) else bool(data)
+
+
+def _is_frozen(value: Any) -> bool:
+    if isinstance(value, BaseModel):
+        return bool(value.model_config.get("frozen"))
+    parameters = getattr(value, "__dataclass_params__", None)
+    return isinstance(value, tuple | frozenset) or bool(parameters and parameters.frozen)
+
+
+def _aliases(fields: dict[str, Any]) -> set[tuple[Path, Path]]:
+    """Pairs each further path to a mutable object with its first path. JSON would store two separate objects."""
+    first: dict[int, Path] = {}
+    aliases: set[tuple[Path, Path]] = set()
+    queue: list[tuple[Path, Any]] = [((name,), fields[name]) for name in sorted(fields)]
+    for path, value in queue:
+        if not is_mutable(value):
+            continue
+        if (target := first.setdefault(id(value), path)) != path:
+            aliases.add((path, target))
+        else:
+            queue += [((*path, key), child) for key, child in sorted(_children(value).items())]
+    return aliases
+
+
+def _children(value: Any) -> dict[str, Any]:
+    if isinstance(value, dict | list | tuple):
+        return {str(key): child for key, child in (value.items() if isinstance(value, dict) else enumerate(value))}
+    return _fields(value)
+
+
+def _follow(context: Any, path: Path) -> Any:
+    value = _fields(context).get(path[0], _ABSENT)
+    for key in path[1:]:
+        value = _children(value).get(key, _ABSENT)
+    return value
+
+
+def _replace(context: Any, path: Path, value: Any) -> None:
+    parent, key = _follow(context, path[:-1]) if path[1:] else context, path[-1]
+    if isinstance(parent, tuple):
+        items = [value if str(index) == key else item for index, item in enumerate(parent)]
+        _replace(context, path[:-1], tuple.__new__(type(parent), items))
+    elif isinstance(parent, list):
+        parent[int(key)] = value
+    elif isinstance(parent, dict):
+        parent[next(original for original in parent if str(original) == key)] = value
+    else:
+        _assign(parent, key, value)
 
 
 def _fields(context: Any) -> dict[str, Any]:
@@ -147,6 +240,22 @@ def _is_data(value: Any, depth: int = 0) -> bool:
         value = list(_fields(value).values())
     is_collection = isinstance(value, list | tuple | set | frozenset)
     return is_collection and depth < _MAX_DEPTH and all(_is_data(item, depth + 1) for item in value)
+
+
+def _plain_state(value: Any, depth: int = 0) -> Any:
+    """Returns a comparable copy of an object that contains only data. Returns _ABSENT for a client or a cycle."""
+    if _is_data(value):
+        return copy.deepcopy(value)
+    children = _children(value)
+    has_hidden_state = not children or len(getattr(value, "__dict__", ())) > len(children)
+    if has_hidden_state or depth >= _MAX_DEPTH:
+        return _ABSENT
+    state = {}
+    for key, child in children.items():
+        state[key] = _plain_state(child, depth + 1)
+        if state[key] is _ABSENT:
+            return _ABSENT
+    return state
 
 
 def _extends(new: Any, old: Any) -> bool:

@@ -1,10 +1,14 @@
 """The inline steps of an agent, and the rules for calling them."""
 
+import asyncio
 import contextlib
 import re
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Any, TypedDict
 
+from pawl._agents.context import is_mutable
+from pawl._calls import invocation_of
+from pawl._context import NEEDS_IN_FUNCTION, current_tool
 from pawl._duration import Duration
 from pawl._errors import Failure, PawlError, RetryAfter, StepFailed, Terminal
 from pawl._in_function import is_in_function, raise_if_canceled
@@ -77,6 +81,13 @@ def require_async_function() -> None:
         raise Unsupported("a def function", "declare the function with async def, and await the agent")
 
 
+def refuse_inside_tool_step(agent: str) -> None:
+    """Stops a tool step that runs a durable agent. Its calls would bypass their policies, and repeat in a retry."""
+    if tool := current_tool.get():
+        message = f"the tool {tool} is a step, so it cannot run the durable agent {agent}; add @pawl.in_function to it"
+        raise Terminal(message, type=NEEDS_IN_FUNCTION)
+
+
 def runs_in_function(tool: Any) -> bool:
     """Reports whether a tool makes its own durable calls, and therefore needs no inline step."""
     return isinstance(tool, Target) or is_in_function(tool)
@@ -87,8 +98,11 @@ async def call_step(step: InlineStep[Any], closure: Callable[[], Awaitable[Recor
     raise_if_canceled()
     try:
         record: Record = await step.call_async(closure, input=input)
-    except StepFailed:
+    except StepFailed as failure:
         raise_if_canceled()
+        if failure.type == NEEDS_IN_FUNCTION:
+            branch = invocation_of("an agent")[0]
+            branch.machine.abort(branch, failure.message, mismatch=True)
         raise
     return record
 
@@ -109,6 +123,17 @@ def tool_scope() -> Iterator[None]:
         branch.in_failing_group = previous
     if branch.winding_down and branch.must_stop():
         branch.quit()
+
+
+def context_lock(context: Any) -> contextlib.AbstractAsyncContextManager[None]:
+    """Returns a lock that runs the tool steps of a mutable context one at a time.
+
+    Each step gets a copy of the context, so parallel steps could both pass a check such as "not refunded yet".
+    """
+    if not is_mutable(context):
+        return contextlib.nullcontext()
+    locks: dict[int, tuple[Any, asyncio.Lock]] = invocation_of("an agent")[1].adapters.setdefault(context_lock, {})
+    return locks.setdefault(id(context), (context, asyncio.Lock()))[1]  # Keeping the context keeps its id unique.
 
 
 def stop_if_cancel_requested() -> None:

@@ -1,5 +1,6 @@
 """Runs session storage and the tool listing of MCP servers as steps."""
 
+import copy
 import inspect
 from collections.abc import Awaitable, Callable
 from typing import Any
@@ -8,6 +9,9 @@ import agents
 
 from pawl._agents.steps import AgentSteps, Record, Unsupported, call_step
 from pawl._worker.attempt import checkpoint, flush_async, last_checkpoint
+from pawl.openai_agents._invocation import observe_body
+
+SessionReads = dict[tuple[str, int | None], list[Any]]  # the last result of get_items, by session id and limit
 
 
 async def _call(steps: AgentSteps, work: Callable[[], Awaitable[Any]], **input: Any) -> Any:
@@ -27,6 +31,10 @@ class DurableServer:
     def __getattr__(self, name: str) -> Any:
         return getattr(self._server, name)
 
+    async def call_tool(self, *args: Any, **kwargs: Any) -> Any:
+        with observe_body(suppress=False):
+            return await self._server.call_tool(*args, **kwargs)
+
     async def list_tools(self, run_context: Any = None, agent: Any = None) -> list[Any]:
         from mcp.types import Tool  # The import is slow, and most agents do not need it.
 
@@ -45,15 +53,26 @@ class DurableServer:
 class DurableSession:
     """Implements agents.Session with one step for each read and write."""
 
-    def __init__(self, steps: AgentSteps, session: agents.Session) -> None:
+    def __init__(self, steps: AgentSteps, session: agents.Session, reads: SessionReads) -> None:
         if isinstance(session, agents.OpenAIConversationsSession) or hasattr(session, "run_compaction"):
             advice = "use conversation_id, result.to_input_list(), or a session in your own database"
             raise Unsupported(f"the session class {type(session).__name__}", advice)
         self._steps, self._session, self.session_id = steps, session, session.session_id
+        self._reads = reads
         self.session_settings = getattr(session, "session_settings", None)
 
     async def get_items(self, limit: int | None = None, *, wrapper: Any = None) -> Any:
-        return await self._step("get_items", lambda: self._invoke("get_items", wrapper, limit))
+        """Records only the items that the function's previous read did not return."""
+        previous = self._reads.get((self.session_id, limit), [])
+
+        async def read() -> Record:
+            items = await self._invoke("get_items", wrapper, limit)
+            kept = _overlap(previous, items)
+            return {"kept": kept, "items": items[kept:]}
+
+        change = await _call(self._steps, read, operation="get_items", session=self.session_id, limit=limit)
+        items = self._reads[self.session_id, limit] = previous[len(previous) - change["kept"] :] + change["items"]
+        return copy.deepcopy(items)  # An input filter may change them.
 
     async def add_items(self, items: list[Any], *, wrapper: Any = None) -> None:
         async def add() -> None:
@@ -80,3 +99,9 @@ class DurableSession:
         return await method(
             *args, **({"wrapper": wrapper} if "wrapper" in inspect.signature(method).parameters else {})
         )
+
+
+def _overlap(old: list[Any], new: list[Any]) -> int:
+    """Returns the length of the longest suffix of old that is a prefix of new."""
+    sizes = range(min(len(old), len(new)), 0, -1)
+    return next((size for size in sizes if old[-size] == new[0] and old[-size:] == new[:size]), 0)

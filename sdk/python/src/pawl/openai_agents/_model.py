@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 import time
+from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping
 from dataclasses import replace
 from email.utils import parsedate_to_datetime
@@ -15,7 +16,9 @@ from openai.types import responses
 from openai.types.responses import Response
 from pydantic import TypeAdapter
 
+from pawl._agents.records import check_skipped_tools, format_object, parse_object, prompt_hash
 from pawl._agents.steps import AgentSteps, Record, call_step, emit_delta, in_function_code, step_failure, usage_record
+from pawl._agents.tool_calls import tool_calls
 from pawl._errors import Failure, StepFailed, Terminal
 from pawl._in_function import raise_if_canceled
 
@@ -34,7 +37,8 @@ class ModelCalls:
     """Numbers and records the model calls of one function."""
 
     def __init__(self, steps: AgentSteps, record_prompts: bool) -> None:
-        self._step, self._record_prompts, self._turns = steps.model, record_prompts, itertools.count(1)
+        self._steps, self._record_prompts = steps, record_prompts
+        self._turns: Counter[str] = Counter()  # by prompt hash
 
     def wrap(self, model: Model | str | None) -> Model | str | None:
         """Wraps an instance. A name stays unchanged, because DurableProvider resolves it."""
@@ -43,25 +47,38 @@ class ModelCalls:
         name = getattr(model, "model", None)
         return _DurableModel(self, name if isinstance(name, str) else type(model).__name__, lambda: model)
 
-    async def call(self, model: str, items: Any, request: Callable[[], Awaitable[Record]]) -> Record:
+    async def call(self, model: str, items: Any, options: Record, request: Callable[[], Awaitable[Record]]) -> Record:
+        """Runs the request as a step. The options are further arguments of Model.get_response."""
+
         async def closure() -> Record:
             with _convert_errors():
                 response = await request()
+            _convert_json(response, parse_object, text=options["output_schema"] is not None)
             usage = response.get("usage") or {}
             tokens = usage_record(usage.get("input_tokens") or 0, usage.get("output_tokens") or 0)
-            return {"response": response, "usage": tokens}
+            return {"response": response, "usage": tokens, **skipped}
 
-        input: Record = {"model": model, "turn": next(self._turns)}
+        items = [{"role": "user", "content": items}] if isinstance(items, str) else items
+        results = itertools.takewhile(lambda item: item.get("type") != "function_call", reversed(items))
+        skipped = tool_calls().skipped(item["call_id"] for item in results if "call_id" in item)
+        key = prompt_hash(_text(item) for item in items if item.get("role") == "user")
+        self._turns[key] += 1
+        input: Record = {"model": model, "turn": self._turns[key], "promptHash": key}
         if self._record_prompts:
             input["prompt"] = _new_prompts(items)
         try:
-            response: Record = (await call_step(self._step, closure, input))["response"]
+            record = await call_step(self._steps.model, closure, input)
         except StepFailed as failure:
             for error in (agents.ModelBehaviorError, agents.ModelRefusalError):
                 if failure.type == error.__name__:
                     raise error(failure.message) from failure
             raise
         raise_if_canceled()
+        response: Record = record["response"]
+        ids = (item["call_id"] for item in response["output"] if item.get("type") == "function_call")
+        tool_calls().receive_response(record, skipped, ids)
+        check_skipped_tools(self._steps, _unknown_tool_calls(response, options["tools"]))
+        _convert_json(response, format_object, text=True)
         return response
 
 
@@ -95,7 +112,7 @@ class _DurableModel(Model):
                 **{name: value for name in _OPTIONAL_FIELDS if (value := getattr(response, name)) is not None},
             }
 
-        record = await self._calls.call(self._name, input, request)
+        record = await self._calls.call(self._name, input, _options(*args, **kw), request)
         usage = _load_usage(record)
         response = ModelResponse([], usage, record.get("id"), **{name: record.get(name) for name in _OPTIONAL_FIELDS})
         response.output = list(Response.model_construct(output=record["output"]).output)
@@ -114,11 +131,42 @@ class _DurableModel(Model):
             async for event in stream():
                 yield event
             return
-        record = await self._calls.call(self._name, input, lambda: _consume(stream()))
+
+        async def request() -> Record:
+            record = await _consume(stream())
+            # The framework does not report a missing finish reason, but the usage is also at the end of the stream.
+            lacks_usage = model_settings.include_usage and not (record.get("usage") or {}).get("total_tokens")
+            if lacks_usage and isinstance(self._resolve(), agents.OpenAIChatCompletionsModel):
+                advice = "if the endpoint never reports usage, set ModelSettings(include_usage=False)"
+                raise Failure(f"the model's stream ended before its token usage; {advice}", type="ModelBehaviorError")
+            return record
+
+        record = await self._calls.call(self._name, input, _options(model_settings, *args, **kw), request)
         usage = USAGE.dump_python(_load_usage(record))
         response = Response.model_construct(**{**record, "usage": usage})
         for number, (event_class, kind, fields) in enumerate(_merged_events(response)):
             yield event_class.model_construct(type=f"response.{kind}", sequence_number=number, **fields)
+
+
+def _options(model_settings: Any, tools: Any, output_schema: Any, *_: Any, **__: Any) -> Record:
+    return {"tools": tools, "output_schema": output_schema}
+
+
+def _unknown_tool_calls(response: Record, tools: list[agents.Tool]) -> Iterator[Record]:
+    """Yields the step input for each call of a tool that the agent does not have."""
+    for item in response["output"]:
+        if item.get("type") == "function_call" and all(tool.name != item["name"] for tool in tools):
+            yield {"id": item["call_id"], "name": item["name"], "arguments": item["arguments"] or {}}
+
+
+def _convert_json(response: Record, convert: Callable[[Any], Any], text: bool) -> None:
+    """Converts the arguments of the response's tool calls, and optionally its text."""
+    for item in response["output"]:
+        if item.get("type") in ("function_call", "mcp_call", "mcp_approval_request"):
+            item["arguments"] = convert(item.get("arguments"))
+        for part in item["content"] if text and item.get("type") == "message" else ():
+            if "text" in part:
+                part["text"] = convert(part["text"])
 
 
 def _load_usage(record: Record) -> Usage:
@@ -193,10 +241,13 @@ def _retry_after(headers: Mapping[str, str]) -> float | None:
 def _new_prompts(items: Any) -> list[Record]:
     """Returns the messages after the last response or tool result."""
     prompts: list[Record] = []
-    for item in reversed([{"role": "user", "content": items}] if isinstance(items, str) else items):
+    for item in reversed(items):
         if item.get("role") not in ("user", "system", "developer"):
             break
-        parts = [{"text": item["content"]}] if isinstance(item["content"], str) else item["content"]
-        text = "\n".join(part.get("text", f"[{part.get('type')}]") for part in parts)
-        prompts.insert(0, {"role": item["role"], "text": text})
+        prompts.insert(0, {"role": item["role"], "text": _text(item)})
     return prompts
+
+
+def _text(message: Record) -> str:
+    parts = [{"text": message["content"]}] if isinstance(message["content"], str) else message["content"]
+    return "\n".join(part.get("text", f"[{part.get('type')}]") for part in parts)

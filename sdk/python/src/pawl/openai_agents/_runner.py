@@ -2,22 +2,30 @@
 
 import contextlib
 import copy
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Iterable, Iterator
 from dataclasses import replace
 from typing import Any
 
 import agents
-from agents import Agent, FunctionTool, Handoff, RunConfig, Runner, RunResult, RunResultStreaming, RunState
+from agents import Agent, Handoff, RunConfig, Runner, RunResult, RunResultStreaming, RunState
 from agents.sandbox import SandboxAgent
 
-from pawl._agents.steps import AgentSteps, StepOptions, Unsupported, in_function_code, require_async_function
+from pawl._agents.steps import (
+    AgentSteps,
+    StepOptions,
+    Unsupported,
+    in_function_code,
+    refuse_inside_tool_step,
+    require_async_function,
+)
 from pawl._calls import invocation_of, replaying
 from pawl._errors import PawlError
 from pawl._in_function import terminal_errors
 from pawl._inline import InlineStep
 from pawl._replay.future import enter
+from pawl._replay.invocation import terminal_classes
 from pawl._targets import late_declarations
-from pawl.openai_agents._io import DurableServer, DurableSession
+from pawl.openai_agents._io import DurableServer, DurableSession, SessionReads
 from pawl.openai_agents._model import DurableProvider, ModelCalls
 from pawl.openai_agents._tools import check_tool, durable_tool, needs_step
 
@@ -45,12 +53,13 @@ class DurableRunner:
     Args:
         agent: The starting agent. The runner does not change it.
         name: The prefix of the step names. The default is the agent's name.
+        handoff_targets: The agents that are passed to `agents.handoff`, which does not expose its target.
         record_prompts: Whether the input of each model step contains the new messages of its turn.
         model_step: The retries and timeouts of model calls.
         tool_step: The retries and timeouts of tool calls, tool listings and session storage.
 
     Raises:
-        TypeError: An agent uses a feature that cannot be durable. The message names the feature.
+        TypeError: An agent uses a feature that cannot be durable, or `handoff_targets` lacks an agent.
     """
 
     def __init__(
@@ -58,11 +67,13 @@ class DurableRunner:
         agent: Agent[Any],
         *,
         name: str | None = None,
+        handoff_targets: Iterable[Agent[Any]] = (),
         record_prompts: bool = False,
         model_step: StepOptions | None = None,
         tool_step: StepOptions | None = None,
     ) -> None:
         self._agent, self._record_prompts = agent, record_prompts
+        self._handoff_targets = list(handoff_targets)
         self._steps = AgentSteps(name or agent.name, model_step, tool_step)
         self._default_provider = agents.MultiProvider()  # All runs share its connections.
         self.steps()
@@ -70,7 +81,7 @@ class DurableRunner:
 
     def steps(self) -> list[InlineStep[Any]]:
         """Returns the runner's steps, for a worker or a sandbox that lists its declarations."""
-        for agent in _reachable(self._agent):
+        for agent in _reachable([self._agent, *self._handoff_targets]):
             _check_agent(agent)
             for tool in filter(needs_step, agent.tools):
                 self._steps.declare_tool(tool.name)
@@ -90,6 +101,7 @@ class DurableRunner:
         """
         agent = starting_agent or self._agent
         if not in_function_code():
+            refuse_inside_tool_step(agent.name)
             return await Runner.run(agent, input, **options)
         with _unwrap_pawl_errors():
             return await Runner.run(input=input, **self._arguments(agent, options))
@@ -103,6 +115,7 @@ class DurableRunner:
         """
         agent = starting_agent or self._agent
         if not in_function_code():
+            refuse_inside_tool_step(agent.name)
             return Runner.run_streamed(agent, input, **options)
         result = Runner.run_streamed(input=input, **self._arguments(agent, options))
         events = result.stream_events
@@ -134,7 +147,7 @@ class DurableRunner:
             tracing_disabled=config.tracing_disabled or invocation.quiet or replaying(),
         )
         if options.get("session") is not None:
-            options["session"] = DurableSession(self._steps, options["session"])
+            options["session"] = DurableSession(self._steps, options["session"], copies.session_reads)
         return {"starting_agent": copies.of(agent), **options}
 
 
@@ -143,6 +156,7 @@ class _AgentCopies:
 
     def __init__(self, steps: AgentSteps, record_prompts: bool) -> None:
         self._steps, self.models = steps, ModelCalls(steps, record_prompts)
+        self.session_reads: SessionReads = {}
         self._copies: dict[int, tuple[Agent[Any], Agent[Any]]] = {}  # Keeping the original keeps its id unique.
 
     def of(self, agent: Agent[Any]) -> Agent[Any]:
@@ -176,33 +190,26 @@ class _AgentCopies:
 
 @contextlib.contextmanager
 def _unwrap_pawl_errors() -> Iterator[None]:
-    """Raises Pawl's errors as they are. The framework wraps those of a tool in a UserError."""
+    """Raises Pawl's errors and terminal errors as they are. The framework wraps those of a tool in a UserError."""
     try:
         yield
     except (agents.UserError, PawlError) as error:
         cause = error if isinstance(error, PawlError) else error.__cause__
-        if not isinstance(cause, PawlError):
+        if cause is None or not isinstance(cause, (PawlError, *terminal_classes)):
             raise
         enter("DurableRunner").receive(cause)
         raise cause from cause.__cause__
 
 
-def _reachable(first: Agent[Any], through_tools: bool = False) -> list[Agent[Any]]:
-    """Returns the agents that are known before a run.
-
-    The framework has no public accessor for the targets of handoff() and as_tool(), so this reads their attributes.
-    """
-    found = [first]
+def _reachable(roots: list[Agent[Any]]) -> list[Agent[Any]]:
+    """Returns the agents and all their handoff targets. Raises TypeError if a target is unknown."""
+    found = list(roots)
     for agent in found:
-        targets = [to._agent_ref and to._agent_ref() if isinstance(to, Handoff) else to for to in agent.handoffs]
-        for target in (*targets, *(_tool_agents(agent) if through_tools else ())):
-            if isinstance(target, Agent) and not any(target is known for known in found):
-                found.append(target)
+        found += [to for to in agent.handoffs if isinstance(to, Agent) and not any(to is known for known in found)]
+    targets = {to.agent_name for agent in found for to in agent.handoffs if isinstance(to, Handoff)}
+    if unknown := ", ".join(sorted(targets - {agent.name for agent in found})):
+        raise TypeError(f"handoff() does not expose its target; list {unknown} in DurableRunner(handoff_targets=[...])")
     return found
-
-
-def _tool_agents(agent: Agent[Any]) -> list[Agent[Any]]:
-    return [tool._agent_instance for tool in agent.tools if isinstance(tool, FunctionTool) and tool._agent_instance]
 
 
 def _check_agent(agent: Agent[Any]) -> None:
@@ -213,12 +220,3 @@ def _check_agent(agent: Agent[Any]) -> None:
     for server in agent.mcp_servers:
         if server.custom_data_extractor is not None:
             raise Unsupported(f"the custom_data_extractor of the MCP server {server.name}", "use the tool's output")
-    for nested in (nested for child in _tool_agents(agent) for nested in _reachable(child, through_tools=True)):
-        for tool in nested.tools:
-            if getattr(tool, "needs_approval", False) or not (needs_step(tool) or _is_built_in(tool)):
-                advice = "as_tool runs as one step; use a handoff, or call runner.run in a pawl.in_function tool"
-                raise Unsupported(f"the approval or durable tool {tool.name} inside Agent.as_tool", advice)
-
-
-def _is_built_in(tool: Any) -> bool:
-    return not isinstance(tool, FunctionTool) and not callable(tool)

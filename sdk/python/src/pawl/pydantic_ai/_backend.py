@@ -10,7 +10,7 @@ from collections.abc import Callable, Coroutine
 from dataclasses import dataclass, replace
 from typing import Any, Literal
 
-from pydantic_ai import RunContext
+from pydantic_ai import RunContext, Tool
 from pydantic_ai.durable_exec import (
     JSON_CODEC,
     DurableOperation,
@@ -22,13 +22,30 @@ from pydantic_ai.durable_exec import (
     ToolsetCallToolId,
     durable_unit_scope,
 )
-from pydantic_ai.messages import ModelMessage, ModelRequest, SystemPromptPart, ToolCallPart, UserPromptPart
+from pydantic_ai.messages import (
+    ModelMessage,
+    ModelRequest,
+    ModelResponse,
+    SystemPromptPart,
+    ToolCallPart,
+    UserPromptPart,
+)
 from pydantic_ai.settings import ModelSettings
 from pydantic_ai.toolsets import FunctionToolset
 from pydantic_ai.usage import RunUsage
 
 from pawl._agents.context import ContextSnapshot
-from pawl._agents.steps import AgentSteps, Record, call_step, runs_in_function, usage_record
+from pawl._agents.records import (
+    check_skipped_tools,
+    check_tool_result,
+    consume_refused_step,
+    format_object,
+    parse_object,
+    prompt_hash,
+)
+from pawl._agents.steps import AgentSteps, Record, call_step, context_lock, runs_in_function, usage_record
+from pawl._agents.tool_calls import tool_calls
+from pawl._context import current_tool
 from pawl._errors import StepFailed
 from pawl._in_function import raise_if_canceled
 from pawl._inline import InlineStep
@@ -80,8 +97,7 @@ class Backend(DurableOperationBackend[Record]):
 
     def config_for_tool(self, operation: Operation, *, tool: object | None, tool_name: str) -> Record | Literal[False]:
         """Returns False for a tool that runs as function code."""
-        toolset = self.toolsets.get(getattr(operation.operation_id, "toolset_id", ""))
-        source = None if toolset is None else toolset.tools.get(getattr(tool, "original_name", None) or tool_name)
+        source = self._source(operation, tool, tool_name)
         return False if source and (runs_in_function(source) or runs_in_function(source.function)) else {}
 
     def registrations(self) -> tuple[()]:
@@ -90,9 +106,28 @@ class Backend(DurableOperationBackend[Record]):
     def execution_attempt(self) -> int:
         return attempt().number
 
+    def check_history(self, messages: list[ModelMessage]) -> None:
+        """Stalls the function if the framework has rejected a recorded tool call of the last response."""
+        check_skipped_tools(self.steps, map(_tool_input, _last_calls(messages)))
+
+    async def start_tool(self, call: ToolCallPart) -> None:
+        """Checks a tool call against the records before the tool runs."""
+        tool_calls().start(call.tool_call_id, call.tool_name)
+        sources = [item.tools[call.tool_name] for item in self.toolsets.values() if call.tool_name in item.tools]
+        if sources and all(runs_in_function(tool) or runs_in_function(tool.function) for tool in sources):
+            await consume_refused_step(self.steps, _tool_input(call))
+
+    def _source(self, operation: Operation, tool: object | None, name: str) -> Tool[Any] | None:
+        """Returns the declaration of a tool, or None if the tool was found at run time."""
+        toolset = self.toolsets.get(getattr(operation.operation_id, "toolset_id", ""))
+        return None if toolset is None else toolset.tools.get(getattr(tool, "original_name", None) or name)
+
     async def _call_model(self, operation: Operation, params: ModelRequestParams) -> object:
         assert isinstance(operation.operation_id, ModelRequestId)
         input: Record = {"model": operation.operation_id.model_name, "turn": params.run_context.run_step}
+        input["promptHash"] = prompt_hash(item["text"] for item in _prompts(params.messages) if item["role"] == "user")
+        self.check_history(params.messages)
+        skipped = tool_calls().skipped(call.tool_call_id for call in _last_calls(params.messages))
         if self._record_prompts:
             input["prompt"] = _new_prompts(params.messages)
         settings: ModelSettings = {**(params.model_settings or {}), "max_retries": 0}
@@ -103,17 +138,30 @@ class Backend(DurableOperationBackend[Record]):
             payload: Any = operation.result_codec.dump(result)
             record = payload if "response" in payload else {"response": payload}  # A stream adds its output mode.
             usage = (result.response if "response" in payload else result).usage
-            return {**record, "usage": usage_record(usage.input_tokens, usage.output_tokens)}
+            structured = params.model_request_parameters.output_object is not None
+            _convert_json(record["response"], parse_object, text=structured)
+            return {**record, **skipped, "usage": usage_record(usage.input_tokens, usage.output_tokens)}
 
         record = await _call(self.steps.model, body, input)
         raise_if_canceled()
+        _convert_json(record["response"], format_object, text=True)
+        calls = (part for part in record["response"].get("parts", ()) if part.get("part_kind") == "tool-call")
+        tool_calls().receive_response(record, skipped, (call.get("tool_call_id") for call in calls))
         return record if operation.operation_id.streaming and "output_mode" in record else record["response"]
 
     async def _call_tool(self, operation: Operation, params: Any) -> object:
+        assert isinstance(operation.operation_id, ToolsetCallToolId)
+        source = self._source(operation, getattr(params, "tool", None), params.name)
+        takes_context = source.takes_ctx if source else operation.operation_id.toolset_kind != "mcp"
+        async with context_lock(params.ctx.deps if takes_context else None):
+            return await self._call_tool_step(operation, params)
+
+    async def _call_tool_step(self, operation: Operation, params: Any) -> object:
         ctx: RunContext[Any] = params.ctx
         snapshot, usage = ContextSnapshot(ctx.deps, params.name), copy.copy(ctx.usage)
 
         async def body() -> Record:
+            current_tool.set(params.name)
             own = replace(ctx, deps=snapshot.for_attempt(), usage=copy.copy(usage), messages=list(ctx.messages))
             result = await operation.handler(replace(params, ctx=own, tool_args=copy.deepcopy(params.tool_args)))
             payload: Any = operation.result_codec.dump(result)
@@ -127,9 +175,10 @@ class Backend(DurableOperationBackend[Record]):
 
         # The validated arguments may contain generated defaults, which would differ in a replay.
         call = current_call.get(None)
-        arguments = params.tool_args if call is None else call.args_as_dict()
+        arguments = params.tool_args if call is None else _arguments(call)
         input = {"id": ctx.tool_call_id, "name": params.name, "arguments": arguments}
         record = await _call(self.steps.tool(params.name), body, input)
+        check_tool_result(params.name, record)
         snapshot.apply(record.pop("context", {}))
         if "runUsage" in record:
             ctx.usage.incr(JSON_CODEC.load(RunUsage, record.pop("runUsage")))
@@ -186,11 +235,36 @@ def _framework_variables() -> set[contextvars.ContextVar[Any]]:
     return {item for module in modules for item in list(vars(module).values()) if type(item) is contextvars.ContextVar}
 
 
+def _last_calls(messages: list[ModelMessage]) -> list[ToolCallPart]:
+    return next((item.tool_calls for item in reversed(messages) if isinstance(item, ModelResponse)), [])
+
+
+def _tool_input(call: ToolCallPart) -> Record:
+    return {"id": call.tool_call_id, "name": call.tool_name, "arguments": _arguments(call)}
+
+
+def _arguments(call: ToolCallPart) -> Any:
+    return parse_object(call.args or {})
+
+
+def _convert_json(response: Record, convert: Callable[[Any], Any], text: bool) -> None:
+    """Converts the arguments of the response's tool calls, and optionally its text."""
+    for part in response.get("parts", ()):
+        if part.get("part_kind") == "tool-call":
+            part["args"] = convert(part.get("args"))
+        elif text and part.get("part_kind") == "text":
+            part["content"] = convert(part.get("content"))
+
+
 def _new_prompts(messages: list[ModelMessage]) -> list[Record]:
     """Returns the text since the last response. It omits tool results, which have their own records."""
     requests = list(itertools.takewhile(lambda message: isinstance(message, ModelRequest), reversed(messages)))
+    return _prompts(requests[::-1])
+
+
+def _prompts(messages: list[ModelMessage]) -> list[Record]:
     prompts = []
-    for part in (part for request in reversed(requests) for part in request.parts):
+    for part in (part for message in messages for part in message.parts):
         if isinstance(part, UserPromptPart | SystemPromptPart):
             items = [part.content] if isinstance(part.content, str) else part.content
             text = "\n".join(item if isinstance(item, str) else f"[{type(item).__name__}]" for item in items)

@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
 from typing import Any
 
-from pydantic_ai import Agent, AgentRunResult, RunContext
+from pydantic_ai import AbstractConcurrencyLimiter, Agent, AgentRunResult, RunContext, ToolDefinition
 from pydantic_ai.agent import AbstractAgent, EventStreamHandler
 from pydantic_ai.capabilities import AbstractCapability, WrapRunHandler
 from pydantic_ai.durable_exec import (
@@ -14,7 +14,7 @@ from pydantic_ai.durable_exec import (
     conversation_id_from_run_id,
     replay_scope,
 )
-from pydantic_ai.exceptions import AgentRunError
+from pydantic_ai.exceptions import AgentRunError, UnexpectedModelBehavior
 from pydantic_ai.messages import ToolCallPart
 from pydantic_ai.models import Model
 from pydantic_ai.toolsets import AbstractToolset, DynamicToolset, ExternalToolset, FunctionToolset, WrapperToolset
@@ -24,11 +24,12 @@ from pawl._agents.steps import (
     StepOptions,
     Unsupported,
     in_function_code,
+    refuse_inside_tool_step,
     require_async_function,
     runs_in_function,
     tool_scope,
 )
-from pawl._calls import now, replaying, uuid
+from pawl._calls import invocation_of, now, replaying, uuid
 from pawl._errors import Canceled, Terminal
 from pawl._in_function import terminal_errors
 from pawl._inline import InlineStep
@@ -37,6 +38,7 @@ from pawl._replay.future import enter
 from pawl._targets import late_declarations
 from pawl.pydantic_ai._backend import Backend, current_call, in_model_step
 from pawl.pydantic_ai._models import SharedModel, StepModel
+from pawl.pydantic_ai._timestamps import stamp_requests
 
 terminal_errors(AgentRunError)
 
@@ -100,8 +102,9 @@ class PawlDurability(BaseDurabilityCapability[Any]):
 
     def for_agent(self, agent: AbstractAgent[Any, Any]) -> AbstractCapability[Any]:
         """Returns a copy for the agent, and declares its steps."""
-        if getattr(agent, "_concurrency_limiter", None) is not None:  # The option has no public accessor.
-            raise Unsupported("max_concurrency", "limit the model step with a policy")
+        # A limiter would connect the event loops of different executions. These options have no accessor.
+        if any(isinstance(value, AbstractConcurrencyLimiter) for value in vars(agent).values()):
+            raise Unsupported("max_concurrency or a shared ConcurrencyLimiter", "limit its steps with a policy")
         return super().for_agent(agent)
 
     def get_durable_operation_backend(self) -> Backend:
@@ -131,16 +134,35 @@ class PawlDurability(BaseDurabilityCapability[Any]):
     async def wrap_run(self, ctx: RunContext[Any], *, handler: WrapRunHandler) -> AgentRunResult[Any]:
         """Runs synchronous callbacks without threads, and discards the spans of replayed work."""
         if not in_function_code():
+            refuse_inside_tool_step(self.name)
             return await handler()
         require_async_function()
         caller = enter("an agent").promise.owner
+        start = _run_starts()[ctx.run_id] = now()
         try:
             with Agent.using_thread_executor(DirectExecutor()), replay_scope(is_replaying=replaying):
-                return await super().wrap_run(ctx, handler=handler)
+                result = await super().wrap_run(ctx, handler=handler)
+            stamp_requests(result.all_messages(), ctx.run_id, start)
+            return result
+        except UnexpectedModelBehavior:
+            self.get_durable_operation_backend().check_history(ctx.messages)
+            raise
         except Canceled as error:
             if caller is not None:  # The framework passes errors between tasks as values, which the loop cannot see.
                 caller.receive(error)
             raise
+        finally:
+            stamp_requests(ctx.messages, ctx.run_id, start)
+
+    async def prepare_tools(self, ctx: RunContext[Any], tool_defs: list[ToolDefinition]) -> list[ToolDefinition]:
+        """Sets deterministic timestamps on a new request before history processors read it."""
+        _stamp(ctx)
+        return await super().prepare_tools(ctx, tool_defs)
+
+    async def after_node_run(self, ctx: RunContext[Any], **arguments: Any) -> Any:
+        """Sets deterministic timestamps on the requests that the node has added."""
+        _stamp(ctx)
+        return await super().after_node_run(ctx, **arguments)
 
     async def wrap_tool_execute(self, ctx: RunContext[Any], *, call: ToolCallPart, **arguments: Any) -> Any:
         """Prevents a tool call after a cancellation."""
@@ -149,6 +171,7 @@ class PawlDurability(BaseDurabilityCapability[Any]):
         token = current_call.set(call)
         try:
             with tool_scope():
+                await self.get_durable_operation_backend().start_tool(call)
                 return await super().wrap_tool_execute(ctx, call=call, **arguments)
         finally:
             current_call.reset(token)
@@ -168,6 +191,17 @@ class PawlDurability(BaseDurabilityCapability[Any]):
         elif not (isinstance(toolset, DynamicToolset | ExternalToolset | WrapperToolset) or _is_mcp(toolset)):
             advice = "return it from a DynamicToolset with an id, so that its calls run in steps"
             raise Unsupported(f"the toolset class {type(toolset).__name__}", advice)
+
+
+def _run_starts() -> dict[str | None, datetime]:
+    """Returns the recorded start times of the function's agent runs, by run id."""
+    starts: dict[str | None, datetime] = invocation_of("an agent")[1].adapters.setdefault(PawlDurability, {})
+    return starts
+
+
+def _stamp(ctx: RunContext[Any]) -> None:
+    if in_function_code() and (start := _run_starts().get(ctx.run_id)) is not None:
+        stamp_requests(ctx.messages, ctx.run_id, start)
 
 
 def _is_mcp(toolset: AbstractToolset[Any]) -> bool:

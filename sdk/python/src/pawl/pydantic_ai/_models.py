@@ -4,6 +4,7 @@ from collections.abc import AsyncGenerator, AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any, Self, cast
 
+from pydantic_ai.exceptions import ModelConnectionError
 from pydantic_ai.messages import (
     ModelResponseStreamEvent,
     PartDeltaEvent,
@@ -56,3 +57,13 @@ class _EmittingResponse:
                 kind = "text" if isinstance(event.delta, TextPartDelta) else "reasoning"
                 await emit_delta(kind, event.delta.content_delta or "")
             yield event
+        if self._is_truncated():
+            raise ModelConnectionError(self._response.model_name, "the stream ended without a finish reason or usage")
+
+    def _is_truncated(self) -> bool:
+        """Detects a Chat Completions stream that a proxy has closed early. The framework would accept it."""
+        if not any(base.__name__ == "OpenAIStreamedResponse" for base in type(self._response).__mro__):
+            return False  # The class is not imported, because the OpenAI client is an optional dependency.
+        response = self._response.get()
+        has_ending = {"finish_reason", "refusal"} & (response.provider_details or {}).keys()
+        return not (has_ending or response.usage.total_tokens or self._response.cancelled)

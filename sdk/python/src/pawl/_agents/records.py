@@ -1,0 +1,77 @@
+"""Builds and checks the records of model calls and tool calls."""
+
+import hashlib
+import json
+from collections.abc import Iterable
+from decimal import Decimal
+from typing import Any
+
+from pawl._agents.steps import AgentSteps, Record
+from pawl._calls import invocation_of
+from pawl._context import NEEDS_IN_FUNCTION
+from pawl._payload import digest_value, encode, to_json
+from pawl._replay.future import enter
+from pawl._replay.records import COMPLETED, STEP, Call
+
+
+def prompt_hash(user_messages: Iterable[str]) -> str:
+    """Distinguishes the model calls of parallel runs. The hash is short, because a prompt may contain a secret."""
+    salt = invocation_of("an agent")[1].execution_id
+    return hashlib.sha256(json.dumps([salt, *user_messages]).encode()).hexdigest()[:5]
+
+
+def parse_object(text: Any) -> Any:
+    """Converts JSON text to an object, so that maskedFields applies to it. Returns any other value unchanged."""
+    try:
+        to_json(value := json.loads(text, parse_float=_exact_float)).encode()
+    except (TypeError, ValueError, ArithmeticError, RecursionError):
+        return text
+    return value if isinstance(value, dict) else text
+
+
+def _exact_float(digits: str) -> float:
+    if Decimal(repr(value := float(digits))) != Decimal(digits):
+        raise ValueError("a float would lose digits")
+    return value
+
+
+def format_object(value: Any) -> Any:
+    """Reverses parse_object."""
+    return json.dumps(value, ensure_ascii=False, separators=(",", ":")) if isinstance(value, dict) else value
+
+
+def check_tool_result(tool: str, record: Any) -> None:
+    """Stalls the function if a mock or a rerun has supplied a result in the wrong format."""
+    if not isinstance(record, dict) or record.keys().isdisjoint(("output", "modelError", "kind")):
+        branch = enter("an agent")
+        reason = f'the result of the tool {tool} must have the form {{"output": VALUE}}'
+        branch.machine.abort(branch, f"{reason}; fix the mock, or terminate the execution and rerun it")
+
+
+def check_skipped_tools(steps: AgentSteps, inputs: Iterable[Record]) -> None:
+    """Stalls the function if it skips a recorded tool call. Otherwise the model would get an error for finished work.
+
+    The inputs are those of tool calls that the framework will not make later.
+    """
+    branch = enter("an agent")
+    if not (unused := branch.machine.matcher.unused_effects()):
+        return
+    names = {digest_value(input, encode(input)): input["name"] for input in inputs}
+    for record in unused:
+        if record.name == steps.model.name:  # A provider may reuse the call id in a later turn.
+            return
+        if record.digest in names:
+            reason = f"the agent no longer accepts the recorded call {record.ref}"
+            advice = f"restore the tool {names[record.digest]} and its parameters until this execution has finished"
+            branch.machine.abort(branch, f"{reason}; {advice}", mismatch=True)
+
+
+async def consume_refused_step(steps: AgentSteps, input: Record) -> None:
+    """Resumes a function that stalled because this tool lacked pawl.in_function, by using its failed step's record."""
+    branch, text = enter("an agent"), encode(input)
+    machine, digest = branch.machine, digest_value(input, text)
+    record = next((record for record in machine.matcher.unused_effects() if record.digest == digest), None)
+    if record is not None and record.outcome != COMPLETED and NEEDS_IN_FUNCTION in record.output:
+        await machine.wait(branch, machine.call(branch, Call(STEP, record.name, text, digest)))
+    else:
+        check_skipped_tools(steps, [input])

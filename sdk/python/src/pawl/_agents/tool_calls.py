@@ -1,0 +1,57 @@
+"""Stalls a function if a deployment changes whether one of its earlier tool calls runs."""
+
+import json
+from collections import Counter
+from collections.abc import Iterable
+from typing import NoReturn
+
+from pawl._agents.steps import Record
+from pawl._calls import invocation_of
+from pawl._replay.future import enter
+
+_SKIPPED = "skippedCalls"
+
+
+class ToolCalls:
+    """The tool calls of one function. Each model step records which calls of the previous response did not run."""
+
+    def __init__(self) -> None:
+        self._requests: Counter[str] = Counter()  # Some providers reuse their call ids.
+        self._started: set[str] = set()
+        records = (record for record in enter("an agent").machine.matcher.loaded if record.name.endswith(".model"))
+        outputs = (json.loads(record.output) for record in records if _SKIPPED in record.output)
+        self._recorded_skips = {key for output in outputs for key in output.get(_SKIPPED, ())}
+
+    def skipped(self, ids: Iterable[str]) -> Record:
+        """Returns the members for the record of a model step that receives the results of these calls."""
+        keys = [self._key(id) for id in ids if id in self._requests]
+        return {_SKIPPED: [key for key in keys if key not in self._started]} if keys else {}
+
+    def receive_response(self, record: Record, skipped: Record, ids: Iterable[str]) -> None:
+        """Compares the skipped calls with a model step's record, and notes the calls that its response requests."""
+        for key in skipped.get(_SKIPPED, ()):
+            if _SKIPPED in record and key not in record[_SKIPPED]:
+                _stall(f"the agent now rejects the tool call {key}, which has already run")
+        self._requests.update(ids)
+
+    def start(self, id: str, tool: str) -> None:
+        """Notes that a tool is about to run."""
+        if (key := self._key(id)) in self._recorded_skips:
+            _stall(f"the agent now accepts the call {key} of the tool {tool}, but the model has received its rejection")
+        self._started.add(key)
+
+    def _key(self, id: str) -> str:
+        return id if self._requests[id] == 1 else f"{id}#{self._requests[id]}"
+
+
+def tool_calls() -> ToolCalls:
+    """Returns the tool calls of the calling function."""
+    adapters = invocation_of("an agent")[1].adapters
+    calls: ToolCalls = adapters.get(ToolCalls) or adapters.setdefault(ToolCalls, ToolCalls())
+    return calls
+
+
+def _stall(reason: str) -> NoReturn:
+    branch = enter("an agent")
+    advice = "restore the earlier tools and their parameters until this execution has finished"
+    branch.machine.abort(branch, f"{reason}; {advice}", mismatch=True)

@@ -1,0 +1,126 @@
+"""Invokes a function tool so that its error handler never shows a Pawl error to the model."""
+
+import asyncio
+import contextlib
+import contextvars
+import functools
+import inspect
+import json
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
+from typing import Any
+
+import agents
+from agents import FunctionTool
+from agents.function_schema import function_schema
+from agents.tool_context import ToolContext
+
+from pawl._agents.steps import in_function_code
+from pawl._agents.tool_calls import tool_calls
+from pawl._errors import PawlError
+
+
+@dataclass
+class Outcome:
+    """The result of one tool call."""
+
+    failed: bool  # The output is an error message for the model.
+    call_id: str = ""
+    output: Any = None
+    error: Exception | None = None  # an error that the model must not receive
+
+
+_outcome: contextvars.ContextVar[Outcome] = contextvars.ContextVar("pawl.tool_outcome")
+
+
+class Invoker:
+    """Runs a tool with the framework's argument validation, and with the tool's error handler and timeout."""
+
+    def __init__(self, tool: FunctionTool, in_function: bool) -> None:
+        self._tool, self._in_function = tool, in_function
+
+    async def invoke(self, context: ToolContext[Any], arguments: str) -> Outcome:
+        tool = self._tool
+        outcome = Outcome(body_of(tool) is not None, context.tool_call_id)  # Invalid arguments never reach the body.
+        _outcome.set(outcome)  # Each call has its own task.
+        try:
+            async with asyncio.timeout(tool.timeout_seconds) as timeout:
+                outcome.output = await self._observed_tool.on_invoke_tool(context, arguments)
+        except TimeoutError:
+            if not timeout.expired():
+                raise
+            return Outcome(failed=True, output=await self._timeout_message(context))
+        except Exception:
+            if outcome.error is None:
+                raise
+        if outcome.error is not None:
+            raise outcome.error
+        return outcome
+
+    @functools.cached_property
+    def _observed_tool(self) -> FunctionTool:
+        if (body := body_of(self._tool)) is None:
+            return self._tool
+
+        async def call_async(*args: Any, **kwargs: Any) -> Any:
+            if self._in_function:
+                tool_calls().start(_outcome.get().call_id, self._tool.name)
+            with observe_body(suppress=True):
+                return await resolve(body(*args, **kwargs))
+
+        def call_on_thread(*args: Any, **kwargs: Any) -> Any:
+            with observe_body(suppress=True):
+                return body(*args, **kwargs)
+
+        call = call_async if self._in_function or inspect.iscoroutinefunction(body) else call_on_thread
+        wrapper: Callable[..., Any] = functools.wraps(body, updated=())(call)
+        strict = self._tool.strict_json_schema
+        observed = agents.function_tool(wrapper, strict_mode=strict, use_docstring_info=False)
+        return replace(self._tool, on_invoke_tool=observed.on_invoke_tool)  # The copy keeps the error handler.
+
+    async def _timeout_message(self, context: ToolContext[Any]) -> Any:
+        error = agents.ToolTimeoutError(self._tool.name, self._tool.timeout_seconds or 0)
+        if self._tool.timeout_behavior == "raise_exception":
+            raise error
+        formatter = self._tool.timeout_error_function
+        return str(error) if formatter is None else await resolve(formatter(context, error))
+
+
+@contextlib.contextmanager
+def observe_body(suppress: bool) -> Iterator[None]:
+    """Notes whether a tool's body fails. The model must not receive Pawl's errors or the errors of function code.
+
+    With suppress, such an error also bypasses the tool's error handler.
+    """
+    outcome = _outcome.get(Outcome(failed=False))
+    outcome.failed = False
+    try:
+        yield
+    except Exception as error:
+        outcome.failed = True
+        if in_function_code() or isinstance(error, PawlError) or isinstance(error.__cause__, PawlError):
+            outcome.error = error
+        if not suppress or outcome.error is None:
+            raise
+
+
+def body_of(tool: FunctionTool) -> Any:
+    """Returns the function that was passed to function_tool, or None for any other tool."""
+    body: Any = getattr(tool, "__wrapped__", None)
+    return body if body is None or hasattr(body, "__name__") else body.__call__
+
+
+def validation_changes(tool: FunctionTool, arguments: dict[str, Any]) -> bool:
+    """Reports whether the tool's body would get values that differ from the model's JSON arguments."""
+    if (body := body_of(tool)) is None:
+        return False
+    schema = function_schema(body, use_docstring_info=False, strict_json_schema=False)
+    text = json.dumps(arguments, sort_keys=True)
+    try:
+        return json.dumps(dict(schema.params_pydantic_model(**json.loads(text))), sort_keys=True) != text
+    except (TypeError, ValueError):
+        return True
+
+
+async def resolve(value: Any) -> Any:
+    return await value if inspect.isawaitable(value) else value

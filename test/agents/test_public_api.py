@@ -1,0 +1,78 @@
+"""The SDK may use only the public names of the agent frameworks."""
+
+import ast
+import importlib
+import re
+from pathlib import Path
+
+import pytest
+
+import pawl
+
+PACKAGE = Path(pawl.__file__).parent
+FRAMEWORKS = ("agents", "anyio", "pydantic_ai")
+# The frameworks document these names, but their modules have no __all__.
+DOCUMENTED = {
+    "agents.function_schema.function_schema",
+    "agents.items.TResponseStreamEvent",
+    "agents.tool_context.ToolContext",
+    "pydantic_ai.exceptions",
+    "pydantic_ai.models.Model",
+    "pydantic_ai.models.StreamedResponse",
+    "pydantic_ai.models.wrapper.WrapperModel",
+}
+PRIVATE = re.compile(r"(\w+\.)*_[a-zA-Z][\w.]*")
+
+
+def is_exported(module, name):
+    owners = map(importlib.import_module, (module, module.partition(".")[0]))
+    exported = any(name in getattr(owner, "__all__", ()) for owner in owners) or f"{module}.{name}" in DOCUMENTED
+    return exported and not PRIVATE.fullmatch(module)
+
+
+def violations(source):
+    nodes = list(ast.walk(ast.parse(source)))
+    own = {node.name for node in nodes if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)}
+    stored = (node for node in nodes if isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Store))
+    own |= {node.attr for node in stored if ast.unparse(node.value) == "self"}
+    own |= set(re.findall(r'vars\(self\)\["(\w+)"\] =', source))
+    for node in nodes:
+        match node:
+            case ast.ImportFrom(module=module) if module.partition(".")[0] in FRAMEWORKS:
+                yield from (f"{module}.{item.name}" for item in node.names if not is_exported(module, item.name))
+            case ast.alias(name=name) if "." in name and name.partition(".")[0] in FRAMEWORKS:
+                yield name
+            case ast.Attribute(value=ast.Name(id=module), attr=name) if module in FRAMEWORKS:
+                if name != "__name__" and not is_exported(module, name):
+                    yield f"{module}.{name}"
+            case ast.Attribute(attr=name) | ast.Constant(value=str(name)) | ast.keyword(arg=str(name)):
+                if PRIVATE.fullmatch(name) and name not in own:
+                    yield name
+
+
+@pytest.mark.parametrize("adapter", ["_agents", "openai_agents", "pydantic_ai"])
+def test_an_adapter_uses_only_public_names(adapter):
+    files = list((PACKAGE / adapter).glob("*.py"))
+    assert files
+    assert [f"{file.name}: {name}" for file in files for name in violations(file.read_text("utf-8"))] == []
+
+
+def test_the_sdk_names_no_internals_of_anyio():
+    private = re.compile(r"\b(?:anyio|CancelScope)\._\w+")
+    assert [name for file in PACKAGE.rglob("*.py") for name in private.findall(file.read_text("utf-8"))] == []
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "handoff._agent_ref",
+        "getattr(agent, '_concurrency_limiter')",
+        "replace(tool, _is_agent_tool=False)",
+        "from agents.tool import invoke_function_tool",
+        "from pydantic_ai._run_context import RunContext",
+        "agents.tool.invoke_function_tool",
+        "import anyio._backends",
+    ],
+)
+def test_a_private_name_is_reported(source):
+    assert list(violations(source))
