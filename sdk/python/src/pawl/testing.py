@@ -179,6 +179,7 @@ class Sandbox:
         self._mocks: dict[str, StepCode] = {}
         self._crashes: list[str] = []  # the steps after which the worker must still crash
         self._stalls: list[str] = []  # not reported yet
+        self._seen_stalls: set[tuple[str, str]] = set()  # execution ids and reasons
         self._worker = _TestWorker(name="test-worker", middleware=middleware, step_domain=step_domain)
         self._worker._options.resources = self._direct_calls._resources
         self._own: Service | None = None  # the current run of the sandbox's worker
@@ -465,7 +466,9 @@ class Sandbox:
     def _on_stall(self, execution_id: str, reason: str) -> None:
         if "not deterministic" in reason:
             reason += self._set_order.advice(execution_id)
-        self._stalls.append(f"execution {execution_id} has stalled: {reason}")
+        if (execution_id, reason) not in self._seen_stalls:  # It can stall again before it is terminated.
+            self._seen_stalls.add((execution_id, reason))
+            self._stalls.append(f"execution {execution_id} has stalled: {reason}")
         self._in_background(lambda: self._terminate(execution_id, reason[:1000]))
 
     def _terminate(self, execution_id: str, reason: str) -> None:
