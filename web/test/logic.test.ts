@@ -193,3 +193,27 @@ test('a conversation shows a request once, and an approval after the step that a
   const shown = entriesOf(tasks).map((entry) => (entry.type === 'message' ? entry.text : entry.task?.name))
   expect(shown).toEqual(['Refund it', 'support.model', 'ask', 'yes', 'pay'])
 })
+
+test('a conversation shows the structured output and tool arguments that each adapter stores as JSON', () => {
+  const value = { card: '***', cents: 5 }
+  const responses = {
+    parts: [
+      { part_kind: 'text', content: value },
+      { part_kind: 'tool-call', args: value },
+    ],
+    output: [
+      { type: 'message', content: [{ type: 'output_text', text: value }] },
+      { type: 'function_call', arguments: value },
+    ],
+    content: [
+      { type: 'text', text: value },
+      { type: 'tool-call', input: value },
+    ],
+  }
+  const text = JSON.stringify(value)
+  for (const [field, items] of Object.entries(responses)) {
+    const output = JSON.stringify({ response: { [field]: items } })
+    const entries = entriesOf([{ kind: '$step', name: 'support.model', status: 'COMPLETED', output }])
+    expect(entries, field).toMatchObject([{ parts: [{ text }, { arguments: text }] }])
+  }
+})

@@ -153,7 +153,9 @@ function partOf(value: unknown): Part | Part[] {
 
 function textPart(type: TextPart['type'], { text, content, summary }: Fields): TextPart[] {
   const blocks = [...asList(summary), ...asList(content)].map(asObject).map((block) => block.text ?? block.refusal)
-  const joined = [text, content, ...blocks].map(asText).filter(Boolean).join('\n')
+  // Structured output is stored as an object, so that its fields can be masked.
+  const texts = [text, content, ...blocks].map((value) => (Array.isArray(value) ? '' : display(value ?? '')))
+  const joined = texts.filter(Boolean).join('\n')
   return joined ? [{ type, text: joined }] : []
 }
 
