@@ -10,6 +10,9 @@ const maxReason = 2000
 /** The number of causes that are reported. A chain of causes may be circular. */
 const maxCauses = 4
 
+/** Replacement messages, by error name, for library errors that quote a payload. Their causes are not reported. */
+export const redactedMessages = new Map<string, string>()
+
 /** The details of a {@link Failure}. */
 export interface FailureOptions {
   /** The type that the caller finds in StepFailed. The default is the name of the error's class. */
@@ -157,7 +160,7 @@ export function findCause<T>(error: unknown, type: abstract new (...args: never[
 export function messageOf(error: unknown): string {
   if (error instanceof CallError)
     return shorten(`${error.ref} ${error.outcome}${error.message && ': '}${error.message}`)
-  if (isError(error)) return shorten(error.message || error.name)
+  if (isError(error)) return redactedMessages.get(error.name) ?? shorten(error.message || error.name)
   return shorten(typeof error === 'string' ? error : inspect(error))
 }
 
@@ -199,7 +202,7 @@ function stackOf(error: unknown): string | undefined {
 
 function causesOf(error: unknown): unknown[] {
   const causes = []
-  while (error instanceof Error && causes.length < maxCauses) {
+  while (error instanceof Error && !redactedMessages.has(error.name) && causes.length < maxCauses) {
     error = causeOf(error)
     if (error !== undefined && error !== null) causes.push(error)
   }

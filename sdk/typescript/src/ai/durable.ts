@@ -1,6 +1,7 @@
 import * as ai from 'ai'
 import { replaying } from '../calls.js'
 import type { StepOptions } from '../declarations.js'
+import { redactedMessages } from '../errors.js'
 import { type InlineStep, inlineStep } from '../inline-step.js'
 import { isObject } from '../payload.js'
 import { terminalErrors } from '../terminal-errors.js'
@@ -152,6 +153,11 @@ function declare(name: string, tools: [string, ai.Tool][], options: DurableOptio
   const names = tools.filter(([, tool]) => needsStep(tool)).map(([name]) => name)
   checkKeys(options.tools ?? {}, names)
   terminalErrors(ai.NoObjectGeneratedError, ai.NoOutputGeneratedError, ai.ToolChoiceViolationError, ai.DownloadError)
+  redactedMessages
+    .set('AI_TypeValidationError', 'the value does not match its schema')
+    .set('AI_JSONParseError', 'the text is not valid JSON')
+    .set('AI_InvalidToolInputError', "the arguments do not match the tool's schema")
+    .set('AI_InvalidResponseDataError', "the provider's response is invalid")
   // Dynamic tools, such as those of an MCP server, can differ between workers, so they get no step by default.
   const own = tools.filter(([key, tool]) => needsStep(tool) && (tool.type !== 'dynamic' || options.tools?.[key]))
   return {

@@ -6,16 +6,23 @@ import type { ModelParams, ModelResponse } from './model-stream.js'
 import { originalTool } from './tools.js'
 import { isPlainObject } from './values.js'
 
-/** For a stored tool call, valid reports whether the tool existed and accepted the arguments. */
-type Part = ModelResponse['content'][number] & { valid?: boolean }
+type Part = ModelResponse['content'][number] & {
+  /** Reports whether the tool existed and accepted the arguments. */
+  valid?: boolean
+  /** Invalid JSON is stored as { invalidJson: TEXT }, so that maskedFields can hide the whole text. */
+  unparsed?: boolean
+}
 
 /** Returns the stored form of a part. Tool arguments and structured output become objects, so that maskedFields applies. */
 export async function storePart(part: Part, params: ModelParams): Promise<object> {
-  if (part.type === 'text' && params.responseFormat?.type === 'json')
-    return { ...part, text: parseObject(part.text) ?? part.text }
+  if (part.type === 'text' && params.responseFormat?.type === 'json' && part.text.includes('{')) {
+    const text = parseObject(part.text)
+    return text ? { ...part, text } : { ...part, text: { invalidJson: part.text }, unparsed: true }
+  }
   if (part.type !== 'tool-call') return part
   const input = parseObject(part.input.trim() || '{}')
-  if (!input) return part // The framework repairs invalid JSON, or reports it to the model.
+  // The framework repairs invalid JSON, or reports it to the model.
+  if (!input) return { ...part, input: { invalidJson: part.input }, unparsed: true }
   const result = await validate(part.toolName, input, params)
   if (!result?.success) return { ...part, input, valid: result?.success }
   // A default such as a UUID would differ in each replay. It is stored unless the schema would transform it again.
@@ -27,10 +34,11 @@ export async function storePart(part: Part, params: ModelParams): Promise<object
 
 /** Reverses storePart. */
 export function loadPart(stored: Part): Part {
-  const part = { ...stored }
+  const { unparsed, ...part } = stored
+  const toText = (value: Record<string, unknown>) => (unparsed ? String(value.invalidJson) : stringify(value))
   delete part.valid
-  if (part.type === 'text' && isPlainObject(part.text)) part.text = stringify(part.text)
-  if (part.type === 'tool-call' && isPlainObject(part.input)) part.input = stringify(part.input)
+  if (part.type === 'text' && isPlainObject(part.text)) part.text = toText(part.text)
+  if (part.type === 'tool-call' && isPlainObject(part.input)) part.input = toText(part.input)
   return part
 }
 

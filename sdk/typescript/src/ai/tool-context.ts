@@ -1,8 +1,7 @@
 // Records the changes that a tool makes to its context, so that a replay can apply them without running the tool.
-import { EventEmitter } from 'node:events'
-import { inspect, isDeepStrictEqual } from 'node:util'
-import { Terminal } from '../errors.js'
-import { isPlainObject } from './values.js'
+import { isDeepStrictEqual, types } from 'node:util'
+import { Failure, Terminal } from '../errors.js'
+import { isPlainObject, isTypedValue } from './values.js'
 
 /** A plain object or an array. */
 type Container = Record<string, unknown>
@@ -23,18 +22,38 @@ export interface ContextChanges {
   references: Record<string, Reference>
 }
 
+const lostChangeErrors = ['UnsupportedContext', 'ContextConflict', 'UnsupportedResult', 'TooLarge']
 const rootPath = 'context'
 const unchanged = Symbol('unchanged')
+const untrackedValues = new WeakSet<object>()
 
-/** The state of a context at the start of a tool call. Objects with methods, such as a database client, are not copied. */
+/**
+ * Allows a client, a function or a read-only class instance in a tool's context. The tool receives the original value.
+ * Pawl does not record changes to it, so keep state such as a budget in plain objects instead.
+ *
+ * @returns The same value.
+ * @throws `TypeError` if the value is not an object or a function.
+ * @example
+ * ```ts
+ * const toolsContext = { pay: { db: untracked(pool), budget: { cents: 500 } } }
+ * ```
+ */
+export function untracked<T extends object>(value: T): T {
+  if (Object(value) !== value) throw new TypeError('untracked needs an object or a function')
+  untrackedValues.add(value)
+  return value
+}
+
+/** The state of a context at the start of a tool call. */
 export class ContextSnapshot {
   private readonly objects = new Map<unknown, { path: string; fields: Container }>()
-  /** The paths of class instances that hold only data. They cannot be copied, so a tool must not change them. */
-  private readonly instances = new Map<object, string>()
+  /** The paths of the values that are neither plain data nor untracked. Pawl cannot record changes to them. */
+  readonly unsupportedPaths: string[] = []
 
   constructor(private readonly root: unknown) {
-    if (isPlainObject(root) || isContainer(root)) this.add(root, rootPath)
-    else if (isDataInstance(root)) this.instances.set(root, rootPath)
+    if (isTypedValue(root) && !isUntracked(root))
+      this.unsupportedPaths.push(rootPath) // Only fields can be replaced.
+    else this.add(root, rootPath)
   }
 
   /** Reports whether two contexts share an object that a tool can change. */
@@ -51,12 +70,7 @@ export class ContextSnapshot {
       if (Object.isFrozen(object)) Object.freeze(copy)
     }
     const value = copies.get(this.root) ?? this.root
-    const instances = [...this.instances].map(([instance, path]) => ({ instance, path, state: stateOf(instance) }))
-    const changes = () => {
-      const changed = instances.find(({ instance, state }) => stateOf(instance) !== state)
-      if (changed) throw unsupported(changed.instance, changed.path)
-      return this.diff(value, new Map([...copies].map(([object, copy]) => [copy, object])))
-    }
+    const changes = () => this.diff(value, new Map([...copies].map(([object, copy]) => [copy, object])))
     return { value, changes }
   }
 
@@ -88,13 +102,14 @@ export class ContextSnapshot {
     }
   }
 
-  private add(object: Container, path: string): void {
+  private add(object: unknown, path: string): void {
+    if (isLeaf(object) || isUntracked(object) || this.objects.has(object)) return
+    if (!isContainer(object)) return void this.unsupportedPaths.push(path)
     const fields: Container = Object.create(null)
     this.objects.set(object, { path, fields })
     for (const [key, field] of Object.entries(object)) {
       fields[key] = copyLeaf(field)
-      if (isContainer(field) && !this.objects.has(field)) this.add(field, join(path, key))
-      else if (isDataInstance(field)) this.instances.set(field, join(path, key))
+      this.add(field, join(path, key))
     }
     if (Array.isArray(object)) fields.length = object.length
   }
@@ -141,7 +156,10 @@ export class ContextLock {
     const snapshot = new ContextSnapshot(context)
     for (const [other, finished] of this.holders) {
       if (!snapshot.overlaps(other)) continue
-      await finished.catch(() => {}) // The caller of that tool receives the error.
+      await finished.catch((error: unknown) => {
+        // The context lacks that tool's changes, so this call must not run. Other errors affect only their own call.
+        if (error instanceof Failure && lostChangeErrors.includes(error.type)) throw error
+      })
       return this.run(context, body)
     }
     const result = body(snapshot).finally(() => this.holders.delete(snapshot))
@@ -150,26 +168,22 @@ export class ContextLock {
   }
 }
 
+function isUntracked(value: unknown): boolean {
+  return untrackedValues.has(value as object)
+}
+
+function isLeaf(value: unknown): boolean {
+  return Object(value) !== value || isTypedValue(value)
+}
+
+/** Reports whether a value is an array, or a plain object without accessors, hidden properties or symbol keys. */
 function isContainer(value: unknown): value is Container {
-  return (
-    Array.isArray(value) || (isPlainObject(value) && Object.values(value).every((field) => typeof field !== 'function'))
-  )
-}
-
-function isDataInstance(value: unknown): value is object {
-  return !isPlainObject(value) && Object.prototype.toString.call(value) === '[object Object]' && holdsOnlyData(value)
-}
-
-/** Distinguishes data from a client, which holds callbacks, promises or event emitters and changes during normal use. */
-function holdsOnlyData(value: unknown, visited = new Set<unknown>()): boolean {
-  if (Object(value) !== value || visited.has(value)) return true
-  if (typeof value === 'function' || value instanceof Promise || value instanceof EventEmitter) return false
-  visited.add(value)
-  return Object.values(value as object).every((field) => holdsOnlyData(field, visited))
-}
-
-function stateOf(instance: object): string {
-  return inspect(instance, { depth: null, maxArrayLength: null, maxStringLength: null, customInspect: false })
+  if (isUntracked(value) || types.isProxy(value)) return false
+  if (!isPlainObject(value)) return Array.isArray(value)
+  return Reflect.ownKeys(value).every((key) => {
+    const property = Object.getOwnPropertyDescriptor(value, key)
+    return typeof key === 'string' && property?.enumerable && 'value' in property
+  })
 }
 
 function emptyLike(value: unknown): Container {
@@ -187,23 +201,23 @@ function write(target: Container, key: string, value: unknown): void {
 }
 
 function copyLeaf(value: unknown): unknown {
-  if (value?.constructor === Date) return new Date(value as Date)
+  if (isUntracked(value)) return value
+  if (value instanceof Date) return new Date(value)
+  if (value instanceof URL) return new URL(value.href)
+  if (value instanceof Uint8Array) return Uint8Array.prototype.slice.call(value)
   if (value?.constructor === Set) return new Set(value as Set<unknown>)
   return value?.constructor === Map ? new Map(value as Map<unknown, unknown>) : value
 }
 
 function isSame(a: unknown, b: unknown): boolean {
-  return Object.is(a, b) || ([Date, Set, Map].some((type) => a instanceof type) && isDeepStrictEqual(a, b))
+  if (a instanceof URL && b instanceof URL) return a.href === b.href
+  return Object.is(a, b) || (isTypedValue(a) && isDeepStrictEqual(a, b))
 }
 
 function checkLeaf(value: unknown, path: string): unknown {
-  if (Object(value) !== value || [Date, URL, Uint8Array].some((type) => value instanceof type)) return value
-  throw unsupported(value, path)
-}
-
-function unsupported(value: unknown, path: string): Error {
-  const problem = `the tool has changed ${path}, but a replay cannot restore a value of type ${value?.constructor?.name}`
-  return new Terminal(`${problem}; use a plain object or an array, or move it out of the context`, {
+  if (isLeaf(value)) return value
+  const problem = `the tool has already run, but Pawl cannot record the value that it assigned to ${path}`
+  throw new Terminal(`${problem}; use a plain object or an array, or move it out of the context`, {
     type: 'UnsupportedContext',
   })
 }

@@ -2,30 +2,35 @@
 import type { Tool, ToolExecutionOptions } from 'ai'
 import { attempt } from '../attempt.js'
 import { invoke, OutsideFunction } from '../calls.js'
-import { Failure, findCause, messageOf, Snooze } from '../errors.js'
+import { Failure, findCause, messageOf, Snooze, Terminal } from '../errors.js'
 import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import type { InlineStep } from '../inline-step.js'
+import { stringify } from '../json.js'
 import { digest, encode } from '../payload.js'
 import { type Spec, spec } from '../spec.js'
 import { checkNestedCall, requireStep } from '../step-scope.js'
 import { type AgentRun, type AgentSteps, currentRun } from './agent.js'
 import { type ContextChanges, ContextSnapshot } from './tool-context.js'
+import { ErrorForModel, type StoredError, storeError, toData } from './tool-results.js'
 import { checkAbortSignal } from './unsupported.js'
 import { isPlainObject, marshal, unmarshal } from './values.js'
 
 type Options = ToolExecutionOptions<unknown>
 type Execute = (input: unknown, options: Options) => unknown
+type ModelOutput = Awaited<ReturnType<NonNullable<Tool['toModelOutput']>>>
 
 interface ToolCall {
   name: string
+  tool: Tool
   execute: Execute
   input: unknown
   options: Options
 }
 
-interface ToolRecord {
+interface ToolRecord extends StoredError {
   output?: unknown
-  modelError?: string
+  /** The result of toModelOutput. It is stored only if output has lost a class or a function. */
+  modelOutput?: unknown
   /** The reason why the tool must run as function code. It is a result, because no worker serves the step after that fix. */
   needsFunction?: string
   context?: ContextChanges | undefined
@@ -35,10 +40,9 @@ const marker = Symbol('inFunction')
 /** Marks the options of a wrapped tool. The framework passes them to the model, and JSON omits a symbol. */
 const wrappedMarker = Symbol('durable')
 
-/** A recorded error of a tool, which the model receives. Any other error ends the agent's loop. */
-class ErrorForModel extends Error {
-  override name = '' // The message already starts with the name of the original error.
-}
+/** The recorded results of toModelOutput. Tool call ids cannot be the keys, because some providers reuse them. */
+const modelOutputs = new WeakMap<object, ModelOutput>()
+const modelOutputKey = (input: unknown, output: unknown): object => Object(Object(output) === output ? output : input)
 
 /** The framework catches all errors of execute, but not those of toModelOutput. This result passes one between them. */
 class DelayedError {
@@ -96,7 +100,7 @@ function wrapExecute(agent: AgentSteps, name: string, tool: Tool): Tool {
       checkNestedCall(`the durable agent ${agent.name}`)
       return original(input, options)
     }
-    const call = { name, execute: original, input, options }
+    const call = { name, tool, execute: original, input, options }
     const body = () => (step ? callAsStep(run, step, call) : callInFunction(run, agent, call))
     return checkAbortSignal(run, agent, options.abortSignal) ?? callTool(run, body, options)
   }
@@ -106,7 +110,7 @@ function wrapExecute(agent: AgentSteps, name: string, tool: Tool): Tool {
     const isNew = run?.unconverted.delete(toolCallId)
     if (output instanceof DelayedError) run?.rethrow(output.error)
     if (isNew) run?.activation.cancellation.throwIfRequested()
-    if (tool.toModelOutput) return tool.toModelOutput(result)
+    if (tool.toModelOutput) return modelOutputs.get(modelOutputKey(result.input, output)) ?? tool.toModelOutput(result)
     if (typeof output === 'string') return { type: 'text', value: output }
     return { type: 'json', value: JSON.parse(JSON.stringify(output) ?? 'null') }
   }
@@ -159,11 +163,20 @@ async function callInFunction(run: AgentRun, { sharedTool }: AgentSteps, call: T
 function callStep(run: AgentRun, step: Spec, call: ToolCall): Promise<ToolRecord> {
   return run.contextLock.run(call.options.context, async (snapshot) => {
     run.activation.cancellation.throwIfRequested()
+    const [path] = snapshot.unsupportedPaths
+    if (path) {
+      return run.refuse(
+        `${step.name}: Pawl cannot record changes to ${path}; keep state in plain objects and arrays, ` +
+          'and wrap clients, functions and read-only values with untracked()',
+      )
+    }
     const record = unmarshal<ToolRecord>(
       await invoke(step, CallKind.STEP, stepInput(call), () => runTool(call, snapshot)),
     )
     if (isPlainObject(record.context)) snapshot.apply(record.context) // A recording may have masked it.
-    if (record.modelError !== undefined) throw new ErrorForModel(record.modelError)
+    if (record.modelError !== undefined) throw new ErrorForModel(record)
+    if (record.modelOutput)
+      modelOutputs.set(modelOutputKey(call.input, record.output), record.modelOutput as ModelOutput)
     if ('output' in record || record.needsFunction) return record
     return run.refuse(
       `the result of ${step.name} must be { output } or { modelError }; terminate the execution, and rerun it with --result '{"output": VALUE}'`,
@@ -176,21 +189,46 @@ function stepInput({ name, input, options }: ToolCall): object {
 }
 
 /** Runs one attempt. An ordinary error is a result, because the framework shows it to the model. */
-async function runTool({ execute, input, options }: ToolCall, snapshot: ContextSnapshot): Promise<object> {
+async function runTool(call: ToolCall, snapshot: ContextSnapshot): Promise<object> {
+  const { name, execute, input, options } = call
   const { signal, cancelSignal } = attempt()
   cancelSignal.throwIfAborted()
   const context = snapshot.copy()
   const inputCopy = new ContextSnapshot(input).copy().value
-  const record: ToolRecord = {}
+  let result: { output: unknown } | { error: unknown }
   try {
     const body = () => execute(inputCopy, { ...options, context: context.value, abortSignal: signal })
-    record.output = (await withoutNestedCalls(body)) ?? null
+    result = { output: await withoutNestedCalls(body) }
   } catch (error) {
     if (findCause(error, OutsideFunction)) return { needsFunction: messageOf(error) }
     if (signal.aborted || cancelSignal.aborted || findCause(error, Failure) || findCause(error, Snooze)) throw error
-    record.modelError = isPlainObject(error) ? JSON.stringify(error) : String(error)
+    result = { error }
   }
-  return marshal({ ...record, context: context.changes() })
+  try {
+    const record = 'error' in result ? storeError(result.error) : await storeOutput(call, result.output)
+    const stored = marshal({ ...record, context: context.changes() })
+    stringify(stored) // If the worker found an encoding error later, it would run the tool again.
+    return stored
+  } catch (error) {
+    if (error instanceof Terminal) throw error
+    // The cause is omitted, because it may quote the result.
+    throw new Terminal(
+      `the tool ${name} has already run, but its result cannot be converted to JSON; check it for circular references`,
+      { type: 'UnsupportedResult' },
+    )
+  }
+}
+
+async function storeOutput({ tool, input, options: { toolCallId } }: ToolCall, output: unknown): Promise<ToolRecord> {
+  const { data = null, lossy } = toData(output)
+  if (!lossy || !tool.toModelOutput) return { output: data }
+  try {
+    const converted = await withoutNestedCalls(() => tool.toModelOutput?.({ toolCallId, input, output }))
+    return { output: data, modelOutput: toData(converted).data }
+  } catch {
+    // The function calls toModelOutput again. A bug then stalls the function without repeating the tool.
+    return { output: data }
+  }
 }
 
 /** Runs a tool, and throws if it calls a step or a durable agent, even if the tool catches that error. */

@@ -1,7 +1,7 @@
 // Stores dates, bytes and similar values as strings. The member "types" lists their paths, so the JSON stays readable.
 
 /** Deeper values are left to the payload encoder, which rejects them. */
-const maxDepth = 128
+export const maxDepth = 128
 
 const parsers = {
   date: (text: string) => new Date(text),
@@ -17,6 +17,11 @@ type Hint = [type: Type, ...path: string[]]
 
 export function isPlainObject(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && [Object.prototype, null].includes(Object.getPrototypeOf(value))
+}
+
+/** Reports whether a value is an object whose type marshal preserves. */
+export function isTypedValue(value: unknown): boolean {
+  return [Date, URL, Uint8Array].some((type) => value instanceof type)
 }
 
 /** Returns a copy of a record that JSON preserves. */

@@ -1,42 +1,14 @@
 // The adapter for the Vercel AI SDK. The kit replays each function after every result and before every attempt.
 import assert from 'node:assert/strict'
-import { after, test, type TestContext } from 'node:test'
+import { test } from 'node:test'
 import * as ai from 'ai'
 import { MockLanguageModelV4 } from 'ai/test'
 import { z } from 'zod'
 import { durable, inFunction, stepsOf, toUIMessageStream } from '../../dist/esm/ai.js'
 import * as pawl from '../../dist/esm/index.js'
-import { testKit } from '../../dist/esm/testing.js'
 import { collect, productionHooks, until, work } from '../support.js'
+import { attemptsOf, inputSchema, kit, order, prompt, serve, testModes, toolOf } from './fixtures.js'
 import { type Reply, scriptedModel } from './model-server.js'
-
-const kit = await testKit(undefined, { serve: [] })
-after(() => kit.close())
-const prompt = 'Where is my order?'
-const inputSchema = z.object({ order: z.string() })
-const order = { order: 'o-7' }
-const toolOf = (execute: (input: typeof order) => unknown) => ai.tool({ inputSchema, execute })
-const attemptsOf = async (run: pawl.Execution<unknown>, step: string) =>
-  (await collect(run.tasks())).filter(({ name }) => name === step)
-
-let served = 0
-
-/** Declares a function, and serves everything that was declared since the previous call. */
-function serve(t: TestContext, body: () => unknown, hooks?: pawl.WorkerOptions['hooks']) {
-  const fn = pawl.fn(`function_${served}`, body)
-  const worker = work(t, { serve: pawl.declared().slice(served), hooks })
-  served = pawl.declared().length
-  return { fn, worker, start: () => kit.start(fn, undefined), run: () => kit.run(fn, undefined) }
-}
-
-type Mode = 'generate' | 'stream'
-let agents = 0
-
-/** Runs a test with and without streaming. Each run gets a new agent name. */
-function testModes(title: string, body: (t: TestContext, mode: Mode, name: string) => Promise<void>): void {
-  for (const mode of ['generate', 'stream'] as const)
-    test(`${title} (${mode})`, (t) => body(t, mode, `agent${++agents}`))
-}
 
 async function lastMessage(stream: ReadableStream<ai.UIMessageChunk>) {
   const message = (await collect(ai.readUIMessageStream({ stream, terminateOnError: true }))).at(-1)
@@ -391,32 +363,6 @@ testModes('tools change a shared context as they do without Pawl', async (t, mod
     return JSON.stringify([state, accounts])
   }
   assert.deepEqual([await serve(t, body).run(), refunds], [await body(), 1])
-})
-
-test('a context change that cannot be replayed fails the execution', async (t) => {
-  const { model } = await scriptedModel(t, [
-    { calls: { spend: order, inline: order } },
-    { calls: { mark: order } },
-    { calls: { spend: order } },
-  ])
-  type State = { spent: number; seen: Set<number> }
-  const contextSchema = z.custom<State>()
-  const spend = ai.tool({ inputSchema, contextSchema, execute: (_, { context }) => context.spent++ })
-  const mark = ai.tool({ inputSchema, contextSchema, execute: (_, { context }) => context.seen.add(1).size })
-  const settings = durable('conflict', { model, tools: { spend, inline: inFunction(spend), mark } })
-  class Wallet {
-    spent = 0
-    seen = new Set<number>()
-  }
-  let isInstance = false
-  const { run } = serve(t, async () => {
-    const state: State = isInstance ? new Wallet() : { ...new Wallet() }
-    await ai.generateText({ ...settings, toolsContext: { spend: state, inline: state, mark: state }, prompt })
-  })
-  await assert.rejects(run(), { type: 'ContextConflict', reason: /context\.spent/ })
-  await assert.rejects(run(), { type: 'UnsupportedContext', reason: /context\.seen/ })
-  isInstance = true
-  await assert.rejects(run(), { type: 'UnsupportedContext', reason: /Wallet/ })
 })
 
 testModes('a bug in an inFunction tool stalls, and the model does not see it', async (t, mode, name) => {

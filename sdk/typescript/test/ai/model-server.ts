@@ -8,8 +8,8 @@ import { createOpenAICompatible } from '@ai-sdk/openai-compatible'
 export interface Reply {
   text?: string
   reasoning?: string
-  /** The arguments of tool calls, by tool name. */
-  calls?: Record<string, object>
+  /** The arguments of tool calls, by tool name. A string is sent unchanged. */
+  calls?: Record<string, object | string>
   status?: number
   headers?: Record<string, string>
   /** Replaces the end of the response: the server cuts the connection, closes the body, sends an error, or hangs. */
@@ -50,7 +50,7 @@ function respond(response: ServerResponse, reply: Reply, number: number, stream 
     index,
     id: `call_${number}_${index}`,
     type: 'function',
-    function: { name, arguments: JSON.stringify(input) },
+    function: { name, arguments: typeof input === 'string' ? input : JSON.stringify(input) },
   }))
   const finish_reason = tool_calls.length > 0 ? 'tool_calls' : 'stop'
   const completion = (choice: object) => ({ id: `reply_${number}`, created: 1e9, model: 'small', choices: [choice] })
