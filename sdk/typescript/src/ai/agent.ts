@@ -3,6 +3,7 @@ import { Activation } from '../activation.js'
 import type { InlineStep } from '../inline-step.js'
 import { currentBranch, type Path } from '../replay/branch.js'
 import type { FaultKind } from '../replay/machine.js'
+import { Approvals } from './approvals.js'
 import { ReplayIds } from './ids.js'
 import { PromptHashes } from './prompt-hashes.js'
 import { ContextLock } from './tool-context.js'
@@ -32,10 +33,12 @@ export class AgentRun {
   readonly failedApprovedTools = new Map<string, unknown>()
   failedDownload: { path: Path; error: unknown } | undefined
   readonly contextLock = new ContextLock()
+  readonly approvals: Approvals
   readonly ids: ReplayIds
   readonly prompts: PromptHashes
 
   constructor(readonly activation: Activation) {
+    this.approvals = new Approvals(activation)
     this.ids = new ReplayIds(activation)
     this.prompts = new PromptHashes(activation)
   }

@@ -141,9 +141,13 @@ function checkCall(agent: AgentSteps, call: object, wrapped: object): Promise<ne
   return problem ? currentRun()?.refuse(`agent ${agent.name}: ${problem}`) : undefined
 }
 
-function idGenerator(prefix: string): ai.IdGenerator {
+function idGenerator(prefix: 'aitxt' | 'call'): ai.IdGenerator {
   const random = ai.createIdGenerator({ prefix, size: 24 })
-  return () => currentRun()?.ids.next(prefix) ?? random()
+  return () => {
+    const run = currentRun()
+    if (prefix === 'aitxt') run?.approvals.request()
+    return run?.ids.next(prefix) ?? random()
+  }
 }
 
 function declare(name: string, tools: [string, ai.Tool][], options: DurableOptions): AgentSteps {

@@ -80,6 +80,7 @@ async function callModel(
   run.prompts.verify(step, promptHashes, recorded)
   const changedTool = await findChangedTool(response.content, params)
   if (changedTool) return run.refuse(`agent ${agent.name}: ${changedTool}`, 'mismatch')
+  for (const part of response.content) if (part.type === 'tool-call') run.approvals.add(part.toolCallId, part.toolName)
   run.ids.enterResponse(response.response?.id)
   return { ...response, content: response.content.map(loadPart) }
 }

@@ -120,6 +120,7 @@ function wrapExecute(agent: AgentSteps, name: string, tool: Tool): Tool {
 async function callTool(run: AgentRun, call: () => unknown, options: Options): Promise<unknown> {
   const { cancellation } = run.activation
   const approved = followsApproval(options)
+  if (!approved && !run.approvals.start(options.toolCallId)) return new Promise(() => {}) // The function has stalled.
   try {
     cancellation.throwIfRequested()
     const output = await call()
@@ -134,12 +135,14 @@ async function callTool(run: AgentRun, call: () => unknown, options: Options): P
 }
 
 /** Reports whether a tool call resumes after an approval. The framework runs such calls before its first model call. */
-function followsApproval({ messages, toolCallId }: Options): boolean {
-  const content = messages?.findLast(({ role }) => role === 'assistant')?.content
-  return (
-    Array.isArray(content) &&
-    content.some((part) => part.type === 'tool-approval-request' && part.toolCallId === toolCallId)
-  )
+function followsApproval({ messages = [], toolCallId }: Options): boolean {
+  const lastTurn = messages.slice(messages.findLastIndex(({ role }) => role === 'assistant'))
+  const has = (type: 'tool-approval-request' | 'tool-result') =>
+    lastTurn.some(
+      ({ content }) =>
+        Array.isArray(content) && content.some((part) => part.type === type && part.toolCallId === toolCallId),
+    )
+  return has('tool-approval-request') && !has('tool-result') // With a result, the provider has reused the id.
 }
 
 async function callAsStep(run: AgentRun, step: InlineStep<unknown>, call: ToolCall): Promise<unknown> {

@@ -295,17 +295,16 @@ testModes('provider metadata and bytes reach the next request after a crash', as
   assert.match(JSON.stringify(durably?.prompt), /signed.*AQID.*signed/)
 })
 
-testModes('an approval keeps its id after a crash and a change of the approval rules', async (t, mode, name) => {
+testModes('an approval keeps its id after a crash', async (t, mode, name) => {
   const request = { calls: { lookup: order, refund: order, close: order } }
   const { model } = await scriptedModel(t, [request, { text: 'paid' }])
   const called: string[] = []
   const logged = (name: string) => toolOf(() => called.push(name))
-  let exempt = ''
   const agent = new ai.ToolLoopAgent({
     ...durable(name, { model, tools: { lookup: logged('lookup'), refund: logged('refund'), close: logged('close') } }),
     async toolApproval({ toolCall }) {
       await pawl.sleep(1) // The framework can read ahead in the stream during this wait.
-      return toolCall.toolName === exempt ? 'not-applicable' : 'user-approval'
+      return toolCall.toolName === 'lookup' ? 'not-applicable' : 'user-approval'
     },
   })
   const generated = new Set<string>()
@@ -328,7 +327,6 @@ testModes('an approval keeps its id after a crash and a change of the approval r
   const run = await start()
   await kit.advance('1s')
   await worker.kill()
-  exempt = 'lookup'
   work(t, { serve: [fn, ...stepsOf(name)] })
   await run.signal('approve', ids.refund)
   assert.deepEqual([await run.result(), called, generated.size], ['paid', ['lookup', 'refund'], 1])

@@ -10,6 +10,8 @@ export interface Reply {
   reasoning?: string
   /** The arguments of tool calls, by tool name. A string is sent unchanged. */
   calls?: Record<string, object | string>
+  /** Replaces the generated id of a tool call. */
+  callId?: string
   status?: number
   headers?: Record<string, string>
   /** Replaces the end of the response: the server cuts the connection, closes the body, sends an error, or hangs. */
@@ -48,7 +50,7 @@ function respond(response: ServerResponse, reply: Reply, number: number, stream 
   const { text = '', reasoning: reasoning_content, calls = {}, status = 200, headers, fault } = reply
   const tool_calls = Object.entries(calls).map(([name, input], index) => ({
     index,
-    id: `call_${number}_${index}`,
+    id: reply.callId ?? `call_${number}_${index}`,
     type: 'function',
     function: { name, arguments: typeof input === 'string' ? input : JSON.stringify(input) },
   }))

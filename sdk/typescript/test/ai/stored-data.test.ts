@@ -113,13 +113,13 @@ testModes('invalid model output and prompt hashes do not reveal a masked value',
   )
   const load = pawl.step(`${name}_load`, () => ({ card: 'SECRET' }))
   const agent = new ai.ToolLoopAgent({
-    ...durable(name, { model, tools: { pay: toolOf(() => 1) } }),
+    ...durable(name, { model, tools: { pay: toolOf(() => 1) } }, { recordPrompts: true }),
     output: ai.Output.object({ schema: inputSchema }),
   })
   const { fn, worker, start } = serve(t, async () => (await agent[mode]({ prompt: (await load()).card })).output)
   await worker.ready
   const { definition } = await kit.client.api.definitions.get({ name: fn.name })
-  const maskedFields = ['card', 'invalidJson']
+  const maskedFields = ['card', 'invalidJson', 'prompt']
   await kit.client.apply({ ...JSON.parse(definition?.source ?? ''), maskedFields }, { overwrite: true })
   const hashes = []
   for (const reason of [/match schema/, /could not parse/]) {
