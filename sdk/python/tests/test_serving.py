@@ -126,3 +126,13 @@ def test_the_warnings_of_a_failing_step_are_limited_and_do_not_hide_others(clien
                 client.run(step)
     lines = [line.partition(" failed")[0] for line in caplog.messages if "noisy" in line or "rare" in line]
     assert lines == ["step noisy"] * 10 + ["step rare", "suppressed 15 further warnings about noisy"]
+
+
+def test_workers_without_inline_steps_have_separate_event_loops(client):
+    async def loop_id() -> str:
+        return str(id(asyncio.get_running_loop()))
+
+    first, second = pawl.Step(loop_id, "first_loop"), pawl.Step(loop_id, "second_loop")
+    caller = pawl.Function(lambda: first() != second(), "compare_loops")
+    with pawl.Worker(first, caller, client=client), pawl.Worker(second, client=client):
+        assert client.run(caller) is True

@@ -78,15 +78,15 @@ class Engine(Mailbox):
     def __init__(self) -> None:
         super().__init__(start_loop("pawl-io"))
         self.sockets: set[int] = set()
-        self.application_loop: Mailbox | None = None  # the application's loop that has most recently run a step
+        self.last_step_loop: Mailbox | None = None  # the loop that has most recently run a step
         self._step_loop_lock = threading.Lock()
         self._step_loop: Mailbox | None = None
         self._tasks: set[asyncio.Task[Any]] = set()
 
     def step_loop(self) -> Mailbox:
-        """Returns the default event loop for async def steps. Any thread may call it.
+        """Returns the event loop for live replays and for workers that serve inline steps. Any thread may call it.
 
-        All workers and replays share it, because an HTTP client binds its pooled connections to one loop.
+        They share it, because an agent's HTTP client binds its pooled connections to one loop.
         """
         with self._step_loop_lock:
             if self._step_loop is None or self._step_loop.loop.is_closed():

@@ -53,7 +53,7 @@ async def _result_of(awaitable: Awaitable[Any]) -> Any:
 
 def _await_on_step_loop(awaitable: Awaitable[Any]) -> Any:
     """Uses the same event loop as the workers of this process, so that they can share a connection pool."""
-    shared = engine().application_loop
+    shared = engine().last_step_loop
     loop = (shared if shared is not None and shared.loop.is_running() else engine().step_loop()).loop
     if loop is asyncio._get_running_loop():
         if inspect.iscoroutine(awaitable):

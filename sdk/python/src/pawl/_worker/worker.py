@@ -24,7 +24,7 @@ from pawl._origin import Origin
 from pawl._replay.foreign_threads import watch_threads
 from pawl._replay.invocation import Code, silence_replays
 from pawl._resources import ResourceOption, Resources
-from pawl._threads import Mailbox, engine, log
+from pawl._threads import Mailbox, engine, log, start_loop
 from pawl._transport.channel import Channel
 from pawl._transport.nodes import Backoff
 from pawl._worker.attempt import TaskLogHandler
@@ -237,6 +237,9 @@ class Service:
     ) -> None:
         self.program = program
         self.shared_loop = None if loop is None else Mailbox(loop)  # the application's loop, if steps run on it
+        self._own_loop: Mailbox | None = None
+        self._loop_lock = threading.Lock()
+        self._serves_inline_steps = any(step.inline for step in program.steps.values())
         self._connect(channel)
         self._drain = drain
         self._serving: asyncio.Task[None]
@@ -273,10 +276,13 @@ class Service:
         self.ended.add_done_callback(report)
 
     def _step_loop(self) -> Mailbox:
-        if (shared := self.shared_loop) is not None:
-            self._channel.engine.application_loop = shared
-            return shared
-        return self._channel.engine.step_loop()
+        if (mailbox := self.shared_loop) is None and self._serves_inline_steps:
+            mailbox = self._channel.engine.step_loop()
+        if mailbox is None:
+            with self._loop_lock:
+                mailbox = self._own_loop = self._own_loop or Mailbox(start_loop("pawl-steps"))
+        self._channel.engine.last_step_loop = mailbox
+        return mailbox
 
     async def _run(self) -> None:
         self._serving, stopping = asyncio.ensure_future(self._serve()), asyncio.ensure_future(self._stopping.wait())
@@ -292,6 +298,10 @@ class Service:
             self.work_stream.kill()
             self.work_stream.step_log.flush()
             self._channel.close()
+            if (mailbox := self._own_loop) is not None:
+                if self._channel.engine.last_step_loop is mailbox:
+                    self._channel.engine.last_step_loop = None
+                mailbox.post(mailbox.loop.call_later, _STOP_SECONDS, mailbox.loop.stop)
 
     async def _shut_down(self) -> None:
         work_stream = self.work_stream
