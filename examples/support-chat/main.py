@@ -15,6 +15,8 @@ if __name__ == "__main__":
     from web import chat_server  # This creates the agent, which reads MODEL_URL.
 
     pawl.register()
+    # A new cluster warns about a policy for a step that has not run yet. That is expected here.
+    logging.getLogger("pawl").addFilter(lambda record: '"support.model", and no function' not in record.getMessage())
     with pawl.Client() as client:
         client.apply(Path(__file__).with_name("policies.yaml"))
     server = chat_server(int(os.environ.get("CHAT_PORT", "8000")))
