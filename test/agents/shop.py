@@ -44,6 +44,25 @@ def huge() -> str:
     return "x" * (11 << 20)
 
 
+class Unprintable:
+    def __str__(self):
+        raise ValueError("SECRET")
+
+
+ODD_RESULTS = {
+    "error": {"error": ValueError("SECRET")},
+    "bytes": b"SECRET\xff",
+    "nan": {"ratio": float("nan")},
+    "surrogate": "SECRET\udcff",
+    "unprintable": Unprintable(),
+}
+
+
+def odd(kind: str):
+    effects.append(kind)
+    return ODD_RESULTS[kind]
+
+
 def refund(cents: int) -> str:
     effects.append(("refund", cents))
     return "refunded"
@@ -95,7 +114,7 @@ async def buggy() -> str:
     return {}["missing"]
 
 
-TOOLS = [nested, buggy, lookup, meet, flaky, huge, note, book, wait]
+TOOLS = [nested, buggy, lookup, meet, flaky, huge, odd, note, book, wait]
 OPTIONS = {"record_prompts": True, "model_step": {"retries": 3}, "tool_step": {"retries": 1}}
 
 pydantic_agent = pydantic_ai.Agent(

@@ -20,7 +20,7 @@ from harness import (
     statuses,
     streamed_texts,
 )
-from shop import ASK, MAX_TURNS, hold_seat, shop
+from shop import ASK, MAX_TURNS, ODD_RESULTS, hold_seat, shop
 
 import pawl
 
@@ -38,7 +38,7 @@ def test_a_crash_repeats_only_the_interrupted_tool(sandbox, framework, stream):
     assert effects == [effects[0]] * 2
 
     first, second, _ = attempts(run, ".model")
-    assert first.input.pop("promptHash") == second.input.pop("promptHash")
+    assert first.input.pop("_masked") == second.input.pop("_masked") == "***"
     assert first.input == {"model": "small", "turn": 1, "prompt": [{"role": "user", "text": "Help me"}]}
     assert second.input == {"model": "small", "turn": 2, "prompt": []}
     read = len(json.dumps(model.requests[0]["messages"])) // 4
@@ -93,6 +93,19 @@ def test_an_oversized_result_fails_once_and_names_the_tool(sandbox, framework):
     run = shop.start(framework)
     assert f"{framework}.tool.huge is too large" in failure_of(run).message
     assert len(attempts(run, ".huge")) == 1
+
+
+@pytest.mark.filterwarnings("ignore:Pydantic serializer warnings")  # for bytes
+@pytest.mark.parametrize("kind", ODD_RESULTS)
+def test_a_result_that_is_not_json_never_repeats_the_tool(sandbox, framework, kind):
+    model.play(call("odd", kind=kind), "done")
+    run = shop.start(framework)
+    if kind in ("nan", "bytes") or (framework, kind) == ("openai", "error"):
+        assert run.result() == "done"
+    else:
+        assert "the tool odd has run, but its result cannot be stored" in failure_of(run).message
+        assert b"SECRET" not in run.record()
+    assert effects == [kind]
 
 
 def test_steps_and_functions_are_called_as_such(sandbox, framework):

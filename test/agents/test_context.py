@@ -1,5 +1,9 @@
 import copy
+import io
 import json
+import logging
+import queue
+from collections import deque
 from dataclasses import dataclass
 from datetime import date
 from types import SimpleNamespace
@@ -111,3 +115,56 @@ def test_a_change_of_a_plain_object_fails_visibly():
     assert run_in_parallel({"wallet": Wallet()}, lambda c: c.update(seen=c["wallet"].left))["seen"] == 100
     with pytest.raises(pawl.Terminal, match="context field wallet"):
         run_in_parallel({"wallet": Wallet()}, lambda c: setattr(c["wallet"], "left", 40))
+
+
+class Session:
+    def __init__(self):
+        self.left, self._spent, self.db, self.pool = 4, 0, io.StringIO(), None
+
+
+class Client(Session):
+    def close(self):
+        pass
+
+
+class Slots:
+    __slots__ = ("left",)
+
+
+@pytest.mark.parametrize(
+    ("context", "tool"),
+    [
+        (Bank(Session()), lambda c: setattr(c.accounts, "left", 1)),
+        (Bank(Session()), lambda c: setattr(c.accounts, "_spent", 3)),
+        (Bank(Client()), lambda c: setattr(c.accounts, "left", 1)),
+        (Bank({"left": 4, "log": print}), lambda c: c.accounts.update(left=1)),
+        (Bank(Bank([], io.StringIO())), lambda c: c.accounts.accounts.append(1)),
+        (Bank(deque()), lambda c: c.accounts.append(1)),
+        (Bank(b"old"), lambda c: setattr(c, "accounts", b"new")),
+        (Session(), lambda c: setattr(c, "_spent", 3)),
+        (Client(), lambda c: setattr(c, "left", 1)),
+        (Slots(), lambda c: setattr(c, "left", 1)),
+        ({7: 4}, lambda c: c.update({7: 1})),
+        (set(), lambda c: c.add(1)),
+    ],
+)
+def test_a_change_that_cannot_be_recorded_fails_visibly(context, tool):
+    with pytest.raises(pawl.Terminal, match="has run, but a replay could not restore its change"):
+        run_in_parallel(context, tool)
+
+
+def test_clients_may_connect_lazily_and_change_their_internal_state():
+    class Proxy:
+        def __getattr__(self, name):
+            return self
+
+    def tool(context):
+        context.pool = context.nested.pool = io.StringIO()
+        context.client._spent = context.left = 1
+        context.jobs.put(context.proxy.payment.create)
+        context.log.debug("paid")
+
+    context = Session()
+    vars(context).update(nested=Session(), client=Client(), proxy=Proxy(), jobs=queue.Queue(), log=logging.getLogger())
+    run_in_parallel(context, tool)
+    assert (context.left, context.pool) == (1, context.nested.pool)

@@ -18,10 +18,20 @@ from harness import (
     streamed_texts,
 )
 from pydantic import BaseModel
-from pydantic_ai import Agent, ApprovalRequired, BinaryContent, DeferredToolRequests, RunContext, capabilities
+from pydantic_ai import (
+    Agent,
+    ApprovalRequired,
+    BinaryContent,
+    DeferredToolRequests,
+    PromptedOutput,
+    RunContext,
+    TextOutput,
+    ToolOutput,
+    capabilities,
+)
 from pydantic_ai.messages import ModelMessagesTypeAdapter
 from pydantic_ai.toolsets import AbstractToolset, DynamicToolset, FunctionToolset
-from shop import lookup
+from shop import lookup, note
 
 import pawl
 from pawl.pydantic_ai import PawlDurability
@@ -203,3 +213,41 @@ def test_unsupported_features_are_refused_by_name():
         durable("refused", max_concurrency=1)
     with pytest.raises(TypeError, match="model_step has the option retry; the allowed options are retries"):
         durable("refused", durability=PawlDurability(model_step={"retry": 1}))
+
+
+@pawl.in_function
+async def settle(order: str) -> str:
+    return await note(order)
+
+
+def unmarked(order: str) -> None:
+    effects.append(order)
+
+
+def parse_day() -> Delivery:
+    return Delivery(day="SECRET")
+
+
+AGENTS["settler"] = durable("settler", output_type=settle, tools=[parse_day])
+
+
+@pawl.function
+async def override_output() -> None:
+    await AGENTS["settler"].run("Help me", output_type=unmarked)
+
+
+def test_an_output_function_must_be_marked_as_function_code(sandbox):
+    for output in (unmarked, [str, ToolOutput(unmarked)], TextOutput(unmarked), PromptedOutput([Delivery, unmarked])):
+        with pytest.raises(TypeError, match=r"output function unmarked.*pawl\.in_function"):
+            durable("refused", output_type=output)
+    model.play(call("final_result", order="A"))
+    assert run_agent.run("settler") == "noted"
+    assert "output function unmarked" in stall_of(override_output.start())
+    assert effects == ["A"]
+
+
+def test_a_validation_error_in_a_tool_masks_the_rejected_value(sandbox):
+    model.play(call("parse_day"), call("final_result", order="A"))
+    (run := run_agent.start("settler")).result()
+    assert "SECRET" in model.tool_results()[0]
+    assert b"SECRET" not in run.record()

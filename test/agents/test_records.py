@@ -23,6 +23,7 @@ deployment = {}
 @dataclass
 class Customer:
     card: str = ""
+    age: int = 0
 
 
 def pydantic_pay(ctx: pydantic_ai.RunContext, card: str):
@@ -79,7 +80,7 @@ async def bank(framework: str) -> dict[str, Customer]:
     async def ask(name):
         if framework == "pydantic":
             return name, (await agent.run(name, deps=Customer())).output
-        return name, (await runner.run(name, context=Customer())).final_output
+        return name, (await runner.run(name, context=Customer(), session=deployment["session"])).final_output
 
     answers = dict(await asyncio.gather(*map(ask, deployment["names"])))
     await pawl.aio.sleep(3600)
@@ -88,7 +89,7 @@ async def bank(framework: str) -> dict[str, Customer]:
 
 @pytest.fixture(autouse=True)
 def first_deployment():
-    deployment.update(pay=True, limit=100, names=["alice"])
+    deployment.update(pay=True, limit=100, names=["alice"], session=None)
 
 
 def test_reordered_runs_keep_their_own_responses(sandbox, framework):
@@ -153,13 +154,49 @@ def test_a_supplied_result_in_the_wrong_format_stalls(sandbox, framework, result
     assert replay.status == "stalled" and '{"output": VALUE}' in replay.reason
 
 
-def test_masking_covers_arguments_results_context_and_structured_output(sandbox, framework):
+def mask_cards(sandbox):
     pawl.register()
     definition = json.loads(sandbox.client.call(GetDefinitionRequest(name="bank")).definition.source)
     sandbox.client.apply({**definition, "maskedFields": ["card"]}, overwrite=True)
+
+
+def test_masking_covers_arguments_results_context_and_structured_output(sandbox, framework):
+    mask_cards(sandbox)
     model.play(call("pay", card="SECRET"), answer(framework, "SECRET"))
     run = bank.start(framework)
     run.result()
     assert "SECRET" in model.tool_results()[0]
+    assert b"SECRET" not in run.record()
+    pawl.replay(run.record()).assert_same()
+
+
+def truncated_call():
+    function = {"name": "pay", "arguments": '{"card":"SECRET",'}
+    message = {"role": "assistant", "tool_calls": [{"id": "call_1", "type": "function", "function": function}]}
+    choice = {"index": 0, "finish_reason": "tool_calls", "message": message}
+    return {"id": "1", "object": "chat.completion", "created": 1, "model": "small", "choices": [choice]}
+
+
+@pytest.mark.parametrize(
+    "output", ['{"card":["SECRET"],"age":"x"}', '{"card":"SECRET",', '```json\n{"card":["SECRET"],"age":"x"}\n```']
+)
+def test_masking_covers_invalid_arguments_and_invalid_output(sandbox, framework, output):
+    mask_cards(sandbox)
+    model.play(truncated_call(), output)
+    run = bank.start(framework)
+    assert "SECRET" not in str(failure_of(run))
+    assert b"SECRET" not in run.record()
+    pawl.replay(run.record()).assert_same()
+
+
+def test_masked_parallel_runs_with_a_session_replay_from_a_recording(sandbox, framework):
+    mask_cards(sandbox)
+    deployment["session"] = agents.SQLiteSession("bank")
+    model.play(call("pay", card="SECRET"), answer(framework, "SECRET"))
+    bank.run(framework)
+    history = model.requests[-1]["messages"]
+    deployment["names"] = ["alice", "bob"]
+    (run := bank.start(framework)).result()
+    assert framework == "pydantic" or model.requests[-1]["messages"][: len(history)] == history
     assert b"SECRET" not in run.record()
     pawl.replay(run.record()).assert_same()

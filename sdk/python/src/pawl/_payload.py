@@ -29,7 +29,9 @@ from pawl._values.shape import is_record, shape_of
 from pawl._values.tags import TAGS_KEY, Number, locate, restore
 
 MAX_PAYLOAD = 10 << 20
+MASKED_KEY = "_masked"  # The server masks a member with this name for everyone except workers.
 _MAX_MESSAGE = 4096
+_VALIDATED_INPUT = re.compile(r"(\[type=\w+), input_value=.*")  # in the text of a pydantic validation error
 _RESULT_KEY = re.compile(r'\s*\{\s*"result"\s*:')
 _LONG_NUMBER = re.compile(r"[:,\[]\s*-?[\d.]{17}|\d[eE][-+]?\d{3}\s*[,}\]]")  # A float may not hold it.
 # These validation errors do not depend on the process, the time or the file system.
@@ -427,9 +429,16 @@ def shorten(text: str) -> str:
     return (text if len(text) <= _MAX_MESSAGE else text[:_MAX_MESSAGE] + "…").encode(errors="replace").decode()
 
 
+@functools.singledispatch
+def error_text(error: BaseException) -> str:
+    """Returns str(error). An adapter registers another implementation for an error that quotes a payload."""
+    return str(error)
+
+
 def message_of(error: BaseException) -> str:
+    """Returns the message to store. It omits the values in validation errors, which maskedFields could not mask."""
     try:
-        return shorten(str(error))
+        return shorten(_VALIDATED_INPUT.sub(r"\1]", error_text(error)))
     except Exception:
         return type(error).__name__
 

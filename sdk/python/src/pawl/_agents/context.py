@@ -5,20 +5,16 @@ import copy
 import dataclasses
 import json
 import typing
-from datetime import date, time, timedelta
-from decimal import Decimal
-from enum import Enum
 from types import SimpleNamespace
 from typing import Any
-from uuid import UUID
 
 from pydantic import BaseModel, PydanticUserError
 
+from pawl._agents.shared_data import CLOSE_METHODS, SCALARS, attributes, is_client, members, shared_data
 from pawl._errors import PayloadError, Terminal
 from pawl._payload import Decoder, decoder_of
 from pawl._values.shape import is_record
 
-_SCALARS = (str, int, float, type(None), Decimal, UUID, date, time, timedelta, Enum)
 _MAX_DEPTH = 32  # A value that is nested deeper, such as a cycle, is shared like a client.
 _ABSENT = object()
 
@@ -28,15 +24,17 @@ Path = tuple[str, ...]
 class ContextSnapshot:
     """The data fields of a context at the time of a tool call. Other fields, such as clients, are shared."""
 
-    def __init__(self, context: Any, tool: str) -> None:
-        self._context, self._tool = context, tool
+    def __init__(self, context: Any, tool: str, package: str = "") -> None:
+        self._context, self._tool, self._package = context, tool, package
         fields = _fields(context)
         self._data = copy.deepcopy({name: value for name, value in fields.items() if _is_data(value)})
         self._shared = fields.keys() - self._data.keys()
-        self._plain = {name: state for name in self._shared if (state := _plain_state(fields[name])) is not _ABSENT}
+        self._shared_before: set[tuple[Any, ...]] | None = None  # A replay does not need it.
 
     def for_attempt(self) -> Any:
         """Returns a context that one attempt may change."""
+        if self._shared_before is None:
+            self._shared_before = self._shared_data(self._context)
         if not self._data and not isinstance(self._context, dict | SimpleNamespace):
             return self._context
         context = copy.copy(self._context)
@@ -49,14 +47,19 @@ class ContextSnapshot:
     def changes(self, context: Any) -> dict[str, Any]:
         """Returns the changes of an attempt as JSON. For a list that has grown, it contains only the new items."""
         fields = _fields(context)
-        if lost := sorted(name for name, state in self._plain.items() if _plain_state(fields.get(name)) != state):
+        if lost := self._shared_data(context).symmetric_difference(self._shared_before or ()):
+            names = sorted(path[0] for path in lost if path[0] in fields or path[0] in attributes(context))
+            place = f"the context field {names[0]}" if names else "the context"
             raise Terminal(
-                f"the tool {self._tool} has changed an object in the context field {lost[0]}, which a replay could not "
-                "restore; make its class a dataclass, or give it a close method if it is a client",
-                type="PayloadError",
+                f"the tool {self._tool} has run, but a replay could not restore its change to {place}; keep data in "
+                "public fields of the context, in dataclasses or collections that hold no client; if the data is a "
+                "client's cache, use a private attribute and give the client a close method",
+                type="InvalidContext",
             )
         if context is self._context:
             return {}
+        for name in self._share_new_clients(context):
+            fields.pop(name, None)
         deleted = {name: None for name in self._data if name not in fields}
         changes: dict[str, Any] = {"delete": deleted} if deleted else {}
         for name, value in fields.items():
@@ -67,6 +70,24 @@ class ContextSnapshot:
         if before != after:
             changes["aliases"] = {"added": sorted(after - before), "removed": sorted(before - after)}
         return changes
+
+    def _shared_data(self, context: Any) -> set[tuple[Any, ...]]:
+        recorded = _fields(context).keys() - self._shared
+        if recorded and isinstance(context, list):
+            return set()
+        others = {name: value for name, value in members(context, self._package).items() if name not in recorded}
+        return shared_data(others, (context, self._context), self._package)
+
+    def _share_new_clients(self, context: Any) -> list[str]:
+        """Passes lazily created clients to later tools, and returns their fields. A replay creates them again."""
+        current, own = (attributes(item) | _fields(item) for item in (self._context, context))
+        names = [name for name, value in own.items() if is_client(value) and current.get(name) is None]
+        names = [name for name in names if not shared_data({name: own[name]}, (), self._package)]
+        for name in names:
+            _assign(self._context, name, own[name])
+            self._data.pop(name, None)
+            self._shared.add(name)
+        return names
 
     def apply(self, changes: dict[str, Any]) -> None:
         """Applies recorded changes to the function's context, and merges them with concurrent changes."""
@@ -133,8 +154,8 @@ class ContextSnapshot:
             if decoder.decode(text := decoder.encode(value)) == value:
                 return json.loads(text)
         raise Terminal(
-            f"the tool {self._tool} has put a {type(value).__name__} into the context field {name}, which a replay "
-            "could not restore; use JSON data, or annotate the field with its type",
+            f"the tool {self._tool} has run, but a replay could not restore the {type(value).__name__} "
+            f"in the context field {name}; use JSON data, or annotate the field with its type",
             type="InvalidContext",
         )
 
@@ -147,7 +168,7 @@ class ContextSnapshot:
 
 def is_mutable(context: Any) -> bool:
     """Reports whether a tool could change the data of a context."""
-    if isinstance(context, _SCALARS):
+    if isinstance(context, SCALARS):
         return False
     if isinstance(context, dict | list | set | SimpleNamespace):
         return True
@@ -213,7 +234,7 @@ def _fields(context: Any) -> dict[str, Any]:
         return dict(context)
     if dataclasses.is_dataclass(context):
         return {field.name: getattr(context, field.name, None) for field in dataclasses.fields(context)}
-    if any(hasattr(context, method) for method in ("close", "aclose", "dispose", "__enter__", "__aenter__")):
+    if any(hasattr(context, method) for method in CLOSE_METHODS):
         return {}  # The context is itself a client or a connection pool.
     return {name: value for name, value in getattr(context, "__dict__", {}).items() if not name.startswith("_")}
 
@@ -232,7 +253,7 @@ def _assign(context: Any, name: str, value: Any) -> None:
 
 
 def _is_data(value: Any, depth: int = 0) -> bool:
-    if isinstance(value, _SCALARS):
+    if isinstance(value, SCALARS):
         return True
     if isinstance(value, dict):
         value = [*value, *value.values()]
@@ -240,22 +261,6 @@ def _is_data(value: Any, depth: int = 0) -> bool:
         value = list(_fields(value).values())
     is_collection = isinstance(value, list | tuple | set | frozenset)
     return is_collection and depth < _MAX_DEPTH and all(_is_data(item, depth + 1) for item in value)
-
-
-def _plain_state(value: Any, depth: int = 0) -> Any:
-    """Returns a comparable copy of an object that contains only data. Returns _ABSENT for a client or a cycle."""
-    if _is_data(value):
-        return copy.deepcopy(value)
-    children = _children(value)
-    has_hidden_state = not children or len(getattr(value, "__dict__", ())) > len(children)
-    if has_hidden_state or depth >= _MAX_DEPTH:
-        return _ABSENT
-    state = {}
-    for key, child in children.items():
-        state[key] = _plain_state(child, depth + 1)
-        if state[key] is _ABSENT:
-            return _ABSENT
-    return state
 
 
 def _extends(new: Any, old: Any) -> bool:

@@ -2,31 +2,46 @@
 
 import hashlib
 import json
-from collections.abc import Iterable
+import re
+from collections.abc import Callable, Iterable
 from decimal import Decimal
 from typing import Any
 
 from pawl._agents.steps import AgentSteps, Record
 from pawl._calls import invocation_of
 from pawl._context import NEEDS_IN_FUNCTION
-from pawl._payload import digest_value, encode, to_json
+from pawl._errors import Terminal
+from pawl._payload import MASKED_KEY, digest_value, encode, to_json
 from pawl._replay.future import enter
 from pawl._replay.records import COMPLETED, STEP, Call
 
+_CODE_BLOCK = re.compile(r"(.*?```\w*\s*)(\{.*\})(\s*```.*)", re.DOTALL)
+_MARKDOWN = "$markdown"  # the text before a JSON object, the object, and the text after it
+
 
 def prompt_hash(user_messages: Iterable[str]) -> str:
-    """Distinguishes the model calls of parallel runs. The hash is short, because a prompt may contain a secret."""
+    """Distinguishes the model calls of parallel runs. Store it under MASKED_KEY, because it reveals short secrets."""
     salt = invocation_of("an agent")[1].execution_id
     return hashlib.sha256(json.dumps([salt, *user_messages]).encode()).hexdigest()[:5]
 
 
 def parse_object(text: Any) -> Any:
-    """Converts JSON text to an object, so that maskedFields applies to it. Returns any other value unchanged."""
+    """Converts JSON text to an object, so that maskedFields applies to it. Any other text is masked completely."""
+    if not isinstance(text, str) or not text.strip():
+        return text
     try:
         to_json(value := json.loads(text, parse_float=_exact_float)).encode()
     except (TypeError, ValueError, ArithmeticError, RecursionError):
-        return text
-    return value if isinstance(value, dict) else text
+        return {MASKED_KEY: text}
+    return value if isinstance(value, dict) and value.keys().isdisjoint((MASKED_KEY, _MARKDOWN)) else {MASKED_KEY: text}
+
+
+def parse_output(text: str) -> Any:
+    """Applies parse_object to structured output, which may be in a Markdown code block. Prose stays unchanged."""
+    if text.lstrip().startswith("{"):
+        return parse_object(text)
+    match = _CODE_BLOCK.fullmatch(text)
+    return {_MARKDOWN: [match[1], parse_object(match[2]), match[3]]} if match else text
 
 
 def _exact_float(digits: str) -> float:
@@ -36,8 +51,28 @@ def _exact_float(digits: str) -> float:
 
 
 def format_object(value: Any) -> Any:
-    """Reverses parse_object."""
-    return json.dumps(value, ensure_ascii=False, separators=(",", ":")) if isinstance(value, dict) else value
+    """Reverses parse_object and parse_output."""
+    if not isinstance(value, dict):
+        return value
+    if value.keys() == {MASKED_KEY}:
+        return value[MASKED_KEY]
+    if value.keys() == {_MARKDOWN}:
+        return "".join(map(format_object, value[_MARKDOWN]))
+    return json.dumps(value, ensure_ascii=False, separators=(",", ":"))
+
+
+def tool_record(tool: str, build: Callable[[], Record]) -> Record:
+    """Returns the record of a finished tool as plain JSON. Errors are terminal, because a retry repeats the effect."""
+    try:
+        record: Record = json.loads(to_json(build()).encode())
+    except Exception as error:  # A serializer may raise anything, and its message may quote the result.
+        if isinstance(error, Terminal) and error.type == "InvalidContext":
+            raise
+        problem = (
+            f"the tool {tool} has run, but its result cannot be stored ({type(error.__cause__ or error).__name__})"
+        )
+        raise Terminal(f"{problem}; return JSON data, a dataclass or a Pydantic model", type="PayloadError") from None
+    return record
 
 
 def check_tool_result(tool: str, record: Any) -> None:

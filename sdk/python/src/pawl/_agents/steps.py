@@ -6,7 +6,7 @@ import re
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Any, TypedDict
 
-from pawl._agents.context import is_mutable
+from pawl._agents.context import ContextSnapshot, is_mutable
 from pawl._calls import invocation_of
 from pawl._context import NEEDS_IN_FUNCTION, current_tool
 from pawl._duration import Duration
@@ -134,6 +134,11 @@ def context_lock(context: Any) -> contextlib.AbstractAsyncContextManager[None]:
         return contextlib.nullcontext()
     locks: dict[int, tuple[Any, asyncio.Lock]] = invocation_of("an agent")[1].adapters.setdefault(context_lock, {})
     return locks.setdefault(id(context), (context, asyncio.Lock()))[1]  # Keeping the context keeps its id unique.
+
+
+def snapshot_context(context: Any, tool: str) -> ContextSnapshot:
+    module = invocation_of("an agent")[1].code.body.__module__
+    return ContextSnapshot(context, tool, package=module.partition(".")[0])
 
 
 def stop_if_cancel_requested() -> None:

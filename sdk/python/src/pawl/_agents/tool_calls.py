@@ -6,10 +6,12 @@ from collections.abc import Iterable
 from typing import NoReturn
 
 from pawl._agents.steps import Record
-from pawl._calls import invocation_of
+from pawl._calls import _recorded, invocation_of
+from pawl._payload import digest, digest_value, encode
 from pawl._replay.future import enter
+from pawl._replay.records import APPROVAL_PREFIX
 
-_SKIPPED = "skippedCalls"
+_SKIPPED, _STARTED = "skippedCalls", "startedCalls"
 
 
 class ToolCalls:
@@ -18,14 +20,18 @@ class ToolCalls:
     def __init__(self) -> None:
         self._requests: Counter[str] = Counter()  # Some providers reuse their call ids.
         self._started: set[str] = set()
-        records = (record for record in enter("an agent").machine.matcher.loaded if record.name.endswith(".model"))
-        outputs = (json.loads(record.output) for record in records if _SKIPPED in record.output)
+        self._approvals: set[str] = set()
+        records = enter("an agent").machine.matcher.loaded
+        outputs = [json.loads(r.output) for r in records if r.name.endswith(".model") and _SKIPPED in r.output]
         self._recorded_skips = {key for output in outputs for key in output.get(_SKIPPED, ())}
+        self._recorded_starts = {key for output in outputs for key in output.get(_STARTED, ())}
+        self._recorded_approvals = {record.name for record in records if record.name.startswith(APPROVAL_PREFIX)}
 
     def skipped(self, ids: Iterable[str]) -> Record:
         """Returns the members for the record of a model step that receives the results of these calls."""
         keys = [self._key(id) for id in ids if id in self._requests]
-        return {_SKIPPED: [key for key in keys if key not in self._started]} if keys else {}
+        started = [key for key in keys if key in self._started]
+        return {_SKIPPED: [key for key in keys if key not in started], _STARTED: started} if keys else {}
 
     def receive_response(self, record: Record, skipped: Record, ids: Iterable[str]) -> None:
         """Compares the skipped calls with a model step's record, and notes the calls that its response requests."""
@@ -40,6 +46,17 @@ class ToolCalls:
             _stall(f"the agent now accepts the call {key} of the tool {tool}, but the model has received its rejection")
         self._started.add(key)
 
+    def require_approval(self, input: Record) -> None:
+        """Records that a call waits for a decision. The matcher stalls any replay that does not reach this record."""
+        if (key := self._key(input["id"])) in self._approvals:
+            return
+        self._approvals.add(key)
+        if (name := f"{APPROVAL_PREFIX}{digest(key):x}") not in self._recorded_approvals:
+            unused = {record.digest for record in enter("an agent").machine.matcher.unused_effects()}
+            if key in self._recorded_starts or digest_value(input, encode(input)) in unused:
+                _stall(f"the call {key} of the tool {input['name']} now needs approval, but it has already run")
+        _recorded(name, True)
+
     def _key(self, id: str) -> str:
         return id if self._requests[id] == 1 else f"{id}#{self._requests[id]}"
 
@@ -53,5 +70,5 @@ def tool_calls() -> ToolCalls:
 
 def _stall(reason: str) -> NoReturn:
     branch = enter("an agent")
-    advice = "restore the earlier tools and their parameters until this execution has finished"
+    advice = "restore the earlier tools, parameters and approval rules until this execution has finished"
     branch.machine.abort(branch, f"{reason}; {advice}", mismatch=True)

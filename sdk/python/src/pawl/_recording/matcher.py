@@ -5,6 +5,7 @@ import sys
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, field
 
+from pawl._payload import MASKED_KEY
 from pawl._recording.file import Recording
 from pawl._replay.matcher import Declares, Matcher
 from pawl._replay.records import CHILD, COMPENSATION, EFFECTS, INSTANT, REPLY, SLEEP, START, STEP, VALUE, Call, Record
@@ -128,8 +129,8 @@ class RecordingMatcher(Matcher):
         if call.kind in (CHILD, START) and call.key != recording.keys[ref]:
             return f"the key is {call.key!r}, but was {recording.keys[ref]!r}"
         ignored = ["input.id"] if self._is_tool_of_live_model(call) else []
-        if call.closure and call.name.endswith(".model"):  # The prompt may contain masked values.
-            ignored.append("input.promptHash")
+        if call.closure and call.name.endswith(".model"):  # This member is the hash of the prompt.
+            ignored.append(f"input.{MASKED_KEY}")
         return recording.difference(ref, "input", call.input, recording.inputs[ref], ignored)
 
     def _may_be_stale(self, call: Call) -> bool:

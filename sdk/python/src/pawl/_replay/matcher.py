@@ -9,6 +9,7 @@ from pawl._replay.journal import Journal
 from pawl._replay.order import Order
 from pawl._replay.records import (
     AGAIN,
+    APPROVAL_PREFIX,
     CALLBACK,
     CANCELLATION,
     CHILD,
@@ -169,7 +170,8 @@ class Matcher:
         self._order.load(record)
         if record.kind == REPLY:
             self.replies.load(record)
-        if record.kind == VALUE and name.startswith("since.") and "true" in record.output and name not in self._dropped:
+        is_guard = record.kind == VALUE and name.startswith(("since.", APPROVAL_PREFIX))
+        if is_guard and "true" in record.output and name not in self._dropped:
             self._guards.append(record)
         prefix = _prefix(record)
         self._counts[prefix] = max(self._counts.get(prefix, 0), _number_of(record.ref, prefix))
@@ -251,6 +253,11 @@ class Matcher:
         guesses = [(record, record.guess) for record in self._guesses if record.guess is not None]
         additions, self._guesses, self._additions = self._additions, [], {}
         if (guard := _first_unused(self._guards)) is not None and guard.id <= last_id:
+            if guard.name.startswith(APPROVAL_PREFIX):
+                raise Stall(
+                    f"an agent has requested approval for a tool call ({guard.ref}), but this code does not; restore "
+                    "the earlier approval rule until this execution has finished"
+                )
             raise Stall(
                 f'the execution has passed pawl.since("{guard.name.removeprefix("since.")}"), which this code does not '
                 f'reach; it needs the newer code, or dropped=["{guard.name}"] if you have removed the guard'

@@ -24,6 +24,7 @@ COMPENSATION, CANCELLATION = pb.CALL_KIND_COMPENSATION, pb.CALL_KIND_CANCELLATIO
 INSTANT = frozenset((VALUE, STATE, COMPENSATION, REPLY))
 
 # The name of the recorded value that identifies a callback.
+APPROVAL_PREFIX = "approval."  # A value with this prefix records that a tool call of an agent needed approval.
 CALLBACK_ID = "callback.id"
 
 PROTOCOL = 2

@@ -7,9 +7,12 @@ from typing import Any
 
 import agents
 
+from pawl._agents.records import format_object, parse_object, parse_output
 from pawl._agents.steps import AgentSteps, Record, Unsupported, call_step
+from pawl._payload import MASKED_KEY
 from pawl._worker.attempt import checkpoint, flush_async, last_checkpoint
 from pawl.openai_agents._invocation import observe_body
+from pawl.openai_agents._model import convert_json
 
 SessionReads = dict[tuple[str, int | None], list[Any]]  # the last result of get_items, by session id and limit
 
@@ -68,10 +71,11 @@ class DurableSession:
         async def read() -> Record:
             items = await self._invoke("get_items", wrapper, limit)
             kept = _overlap(previous, items)
-            return {"kept": kept, "items": items[kept:]}
+            return {"kept": kept, "items": _encode_items(items[kept:])}
 
         change = await _call(self._steps, read, operation="get_items", session=self.session_id, limit=limit)
-        items = self._reads[self.session_id, limit] = previous[len(previous) - change["kept"] :] + change["items"]
+        items = previous[len(previous) - change["kept"] :] + _decode_items(change["items"])
+        self._reads[self.session_id, limit] = items
         return copy.deepcopy(items)  # An input filter may change them.
 
     async def add_items(self, items: list[Any], *, wrapper: Any = None) -> None:
@@ -86,7 +90,11 @@ class DurableSession:
             await self._step("add_items", add)
 
     async def pop_item(self, *, wrapper: Any = None) -> Any:
-        return await self._step("pop_item", lambda: self._invoke("pop_item", wrapper))
+        async def pop() -> list[Record]:
+            item = await self._invoke("pop_item", wrapper)
+            return _encode_items([] if item is None else [item])
+
+        return next(iter(_decode_items(await self._step("pop_item", pop))), None)
 
     async def clear_session(self, *, wrapper: Any = None) -> None:
         await self._step("clear_session", lambda: self._invoke("clear_session", wrapper))
@@ -99,6 +107,28 @@ class DurableSession:
         return await method(
             *args, **({"wrapper": wrapper} if "wrapper" in inspect.signature(method).parameters else {})
         )
+
+
+def _encode_items(items: list[Record]) -> list[Record]:
+    """Returns session items in a form that the server can mask. _decode_items restores them exactly."""
+
+    def lossless(parse: Callable[[Any], Any]) -> Callable[[Any], Any]:
+        return lambda text: value if format_object(value := parse(text)) == text else {MASKED_KEY: text}
+
+    items = [copy.deepcopy(item) for item in items]
+    convert_json(items, lossless(parse_object), lossless(parse_output))
+    for item in items:
+        if item.get("type") == "function_call_output":  # The framework has converted the result to text.
+            item["output"] = {MASKED_KEY: item["output"]}
+    return items
+
+
+def _decode_items(items: list[Record]) -> list[Record]:
+    convert_json(items, format_object, format_object)
+    for item in items:
+        if item.get("type") == "function_call_output":
+            item["output"] = format_object(item["output"])
+    return items
 
 
 def _overlap(old: list[Any], new: list[Any]) -> int:

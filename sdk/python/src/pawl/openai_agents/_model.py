@@ -16,11 +16,12 @@ from openai.types import responses
 from openai.types.responses import Response
 from pydantic import TypeAdapter
 
-from pawl._agents.records import check_skipped_tools, format_object, parse_object, prompt_hash
+from pawl._agents.records import check_skipped_tools, format_object, parse_object, parse_output, prompt_hash
 from pawl._agents.steps import AgentSteps, Record, call_step, emit_delta, in_function_code, step_failure, usage_record
 from pawl._agents.tool_calls import tool_calls
 from pawl._errors import Failure, StepFailed, Terminal
 from pawl._in_function import raise_if_canceled
+from pawl._payload import MASKED_KEY
 
 USAGE = TypeAdapter(Usage)
 _DELTAS = {
@@ -53,7 +54,7 @@ class ModelCalls:
         async def closure() -> Record:
             with _convert_errors():
                 response = await request()
-            _convert_json(response, parse_object, text=options["output_schema"] is not None)
+            convert_json(response["output"], parse_object, None if options["output_schema"] is None else parse_output)
             usage = response.get("usage") or {}
             tokens = usage_record(usage.get("input_tokens") or 0, usage.get("output_tokens") or 0)
             return {"response": response, "usage": tokens, **skipped}
@@ -63,7 +64,7 @@ class ModelCalls:
         skipped = tool_calls().skipped(item["call_id"] for item in results if "call_id" in item)
         key = prompt_hash(_text(item) for item in items if item.get("role") == "user")
         self._turns[key] += 1
-        input: Record = {"model": model, "turn": self._turns[key], "promptHash": key}
+        input: Record = {"model": model, "turn": self._turns[key], MASKED_KEY: key}
         if self._record_prompts:
             input["prompt"] = _new_prompts(items)
         try:
@@ -78,7 +79,7 @@ class ModelCalls:
         ids = (item["call_id"] for item in response["output"] if item.get("type") == "function_call")
         tool_calls().receive_response(record, skipped, ids)
         check_skipped_tools(self._steps, _unknown_tool_calls(response, options["tools"]))
-        _convert_json(response, format_object, text=True)
+        convert_json(response["output"], format_object, format_object)
         return response
 
 
@@ -159,14 +160,15 @@ def _unknown_tool_calls(response: Record, tools: list[agents.Tool]) -> Iterator[
             yield {"id": item["call_id"], "name": item["name"], "arguments": item["arguments"] or {}}
 
 
-def _convert_json(response: Record, convert: Callable[[Any], Any], text: bool) -> None:
-    """Converts the arguments of the response's tool calls, and optionally its text."""
-    for item in response["output"]:
+def convert_json(items: list[Record], arguments: Callable[[Any], Any], text: Callable[[Any], Any] | None) -> None:
+    """Converts the arguments of tool calls in place, and optionally the text of messages."""
+    for item in items:
         if item.get("type") in ("function_call", "mcp_call", "mcp_approval_request"):
-            item["arguments"] = convert(item.get("arguments"))
-        for part in item["content"] if text and item.get("type") == "message" else ():
-            if "text" in part:
-                part["text"] = convert(part["text"])
+            item["arguments"] = arguments(item.get("arguments"))
+        elif text and item.get("type") == "message" and isinstance(item.get("content"), list):
+            for part in item["content"]:
+                if part.get("text") is not None:
+                    part["text"] = text(part["text"])
 
 
 def _load_usage(record: Record) -> Usage:

@@ -10,6 +10,7 @@ import agents
 from agents import Agent, Handoff, RunConfig, Runner, RunResult, RunResultStreaming, RunState
 from agents.sandbox import SandboxAgent
 
+from pawl._agents.records import parse_object
 from pawl._agents.steps import (
     AgentSteps,
     StepOptions,
@@ -18,6 +19,7 @@ from pawl._agents.steps import (
     refuse_inside_tool_step,
     require_async_function,
 )
+from pawl._agents.tool_calls import tool_calls
 from pawl._calls import invocation_of, replaying
 from pawl._errors import PawlError
 from pawl._in_function import terminal_errors
@@ -104,7 +106,9 @@ class DurableRunner:
             refuse_inside_tool_step(agent.name)
             return await Runner.run(agent, input, **options)
         with _unwrap_pawl_errors():
-            return await Runner.run(input=input, **self._arguments(agent, options))
+            result = await Runner.run(input=input, **self._arguments(agent, options))
+        _record_approvals(result)
+        return result
 
     def run_streamed(
         self, input: Input, *, starting_agent: Agent[Any] | None = None, **options: Any
@@ -124,6 +128,7 @@ class DurableRunner:
             with _unwrap_pawl_errors():
                 async for event in events():
                     yield event
+            _record_approvals(result)
 
         vars(result)["stream_events"] = stream_events
         return result
@@ -186,6 +191,12 @@ class _AgentCopies:
 
         agent.mcp_servers = [DurableServer(self._steps, server) for server in agent.mcp_servers]
         agent.get_mcp_tools = get_mcp_tools
+
+
+def _record_approvals(result: RunResult | RunResultStreaming) -> None:
+    for item in result.interruptions:
+        arguments = parse_object(item.arguments or "{}")
+        tool_calls().require_approval({"id": item.call_id, "name": item.name, "arguments": arguments})
 
 
 @contextlib.contextmanager

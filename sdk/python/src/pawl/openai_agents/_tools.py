@@ -16,7 +16,7 @@ from agents.tool_context import ToolContext
 from pydantic import BaseModel, PydanticUserError
 
 from pawl._agents.context import ContextSnapshot
-from pawl._agents.records import check_tool_result, consume_refused_step, parse_object
+from pawl._agents.records import check_tool_result, consume_refused_step, parse_object, tool_record
 from pawl._agents.steps import (
     AgentSteps,
     Record,
@@ -24,16 +24,16 @@ from pawl._agents.steps import (
     call_step,
     context_lock,
     runs_in_function,
+    snapshot_context,
     stop_if_cancel_requested,
     tool_scope,
     usage_record,
 )
 from pawl._agents.tool_calls import tool_calls
 from pawl._context import current_tool
-from pawl._errors import PayloadError
 from pawl._payload import Decoder, decoder_of, to_json
 from pawl._targets import Target
-from pawl.openai_agents._invocation import Invoker, body_of, resolve, validation_changes
+from pawl.openai_agents._invocation import Invoker, Outcome, body_of, resolve, validation_changes
 from pawl.openai_agents._model import USAGE
 
 # The provider runs these tools during a model call.
@@ -111,7 +111,7 @@ class _DurableTool:
                 await consume_refused_step(self._steps, input)
                 return (await self._invoker.invoke(context, arguments)).output
             async with context_lock(context.context if self._takes_context else None):
-                snapshot = ContextSnapshot(context.context, name)
+                snapshot = snapshot_context(context.context, name)
                 closure = functools.partial(self._attempt, context, arguments, snapshot)
                 record = await call_step(self._steps.tool(name), closure, input)
                 check_tool_result(name, record)
@@ -128,6 +128,9 @@ class _DurableTool:
         own.run_config = context.run_config and _nested_config(context.run_config)
         current_tool.set(self._original.name)
         outcome = await self._invoker.invoke(own, arguments)
+        return tool_record(self._original.name, lambda: self._record(outcome, own, snapshot))
+
+    def _record(self, outcome: Outcome, own: ToolContext[Any], snapshot: ContextSnapshot) -> Record:
         record = {"modelError": outcome.output} if outcome.failed else self._encode(outcome.output)
         if changes := snapshot.changes(own.context):
             record["context"] = changes
@@ -142,7 +145,7 @@ class _DurableTool:
             return {"output": output}
         if isinstance(output, list | tuple) and any(isinstance(item, _CONTENT) for item in output):
             return {"output": output}
-        with contextlib.suppress(PayloadError):
+        with contextlib.suppress(Exception):  # A serializer, a validator or a comparison may raise anything.
             if (plain := json.loads(text := to_json(output))) == output:
                 return {"output": plain}
             if self._result_decoder().exact(text) == output and not isinstance(output, set | frozenset):

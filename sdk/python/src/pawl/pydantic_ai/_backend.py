@@ -34,21 +34,31 @@ from pydantic_ai.settings import ModelSettings
 from pydantic_ai.toolsets import FunctionToolset
 from pydantic_ai.usage import RunUsage
 
-from pawl._agents.context import ContextSnapshot
 from pawl._agents.records import (
     check_skipped_tools,
     check_tool_result,
     consume_refused_step,
     format_object,
     parse_object,
+    parse_output,
     prompt_hash,
+    tool_record,
 )
-from pawl._agents.steps import AgentSteps, Record, call_step, context_lock, runs_in_function, usage_record
+from pawl._agents.steps import (
+    AgentSteps,
+    Record,
+    call_step,
+    context_lock,
+    runs_in_function,
+    snapshot_context,
+    usage_record,
+)
 from pawl._agents.tool_calls import tool_calls
 from pawl._context import current_tool
 from pawl._errors import StepFailed
 from pawl._in_function import raise_if_canceled
 from pawl._inline import InlineStep
+from pawl._payload import MASKED_KEY
 from pawl._worker.attempt import attempt
 from pawl.pydantic_ai._failures import from_failure, to_failure
 
@@ -79,7 +89,8 @@ class _BoundOperation:
     dispatch: Callable[[Operation, Any], Coroutine[Any, Any, object]]
 
     async def __call__(self, params: Any, *, config: object | None = None) -> Any:
-        return self.operation.result_codec.load(await self.dispatch(self.operation, params))
+        payload = await self.dispatch(self.operation, params)
+        return self.operation.result_codec.load(_rename_error_inputs(payload, MASKED_KEY, "input"))
 
 
 class Backend(DurableOperationBackend[Record]):
@@ -108,14 +119,14 @@ class Backend(DurableOperationBackend[Record]):
 
     def check_history(self, messages: list[ModelMessage]) -> None:
         """Stalls the function if the framework has rejected a recorded tool call of the last response."""
-        check_skipped_tools(self.steps, map(_tool_input, _last_calls(messages)))
+        check_skipped_tools(self.steps, map(tool_input, _last_calls(messages)))
 
     async def start_tool(self, call: ToolCallPart) -> None:
         """Checks a tool call against the records before the tool runs."""
         tool_calls().start(call.tool_call_id, call.tool_name)
         sources = [item.tools[call.tool_name] for item in self.toolsets.values() if call.tool_name in item.tools]
         if sources and all(runs_in_function(tool) or runs_in_function(tool.function) for tool in sources):
-            await consume_refused_step(self.steps, _tool_input(call))
+            await consume_refused_step(self.steps, tool_input(call))
 
     def _source(self, operation: Operation, tool: object | None, name: str) -> Tool[Any] | None:
         """Returns the declaration of a tool, or None if the tool was found at run time."""
@@ -125,7 +136,7 @@ class Backend(DurableOperationBackend[Record]):
     async def _call_model(self, operation: Operation, params: ModelRequestParams) -> object:
         assert isinstance(operation.operation_id, ModelRequestId)
         input: Record = {"model": operation.operation_id.model_name, "turn": params.run_context.run_step}
-        input["promptHash"] = prompt_hash(item["text"] for item in _prompts(params.messages) if item["role"] == "user")
+        input[MASKED_KEY] = prompt_hash(item["text"] for item in _prompts(params.messages) if item["role"] == "user")
         self.check_history(params.messages)
         skipped = tool_calls().skipped(call.tool_call_id for call in _last_calls(params.messages))
         if self._record_prompts:
@@ -139,12 +150,12 @@ class Backend(DurableOperationBackend[Record]):
             record = payload if "response" in payload else {"response": payload}  # A stream adds its output mode.
             usage = (result.response if "response" in payload else result).usage
             structured = params.model_request_parameters.output_object is not None
-            _convert_json(record["response"], parse_object, text=structured)
+            _convert_json(record["response"], parse_object, parse_output if structured else None)
             return {**record, **skipped, "usage": usage_record(usage.input_tokens, usage.output_tokens)}
 
         record = await _call(self.steps.model, body, input)
         raise_if_canceled()
-        _convert_json(record["response"], format_object, text=True)
+        _convert_json(record["response"], format_object, format_object)
         calls = (part for part in record["response"].get("parts", ()) if part.get("part_kind") == "tool-call")
         tool_calls().receive_response(record, skipped, (call.get("tool_call_id") for call in calls))
         return record if operation.operation_id.streaming and "output_mode" in record else record["response"]
@@ -158,13 +169,16 @@ class Backend(DurableOperationBackend[Record]):
 
     async def _call_tool_step(self, operation: Operation, params: Any) -> object:
         ctx: RunContext[Any] = params.ctx
-        snapshot, usage = ContextSnapshot(ctx.deps, params.name), copy.copy(ctx.usage)
+        snapshot, usage = snapshot_context(ctx.deps, params.name), copy.copy(ctx.usage)
 
         async def body() -> Record:
             current_tool.set(params.name)
             own = replace(ctx, deps=snapshot.for_attempt(), usage=copy.copy(usage), messages=list(ctx.messages))
             result = await operation.handler(replace(params, ctx=own, tool_args=copy.deepcopy(params.tool_args)))
-            payload: Any = operation.result_codec.dump(result)
+            return tool_record(params.name, lambda: encode(result, own))
+
+        def encode(result: Any, own: RunContext[Any]) -> Record:
+            payload = _rename_error_inputs(operation.result_codec.dump(result), "input", MASKED_KEY)
             record = {_RECORD_KEYS.get(key, key): value for key, value in payload.items()}
             if changes := snapshot.changes(own.deps):
                 record["context"] = changes
@@ -190,7 +204,8 @@ class Backend(DurableOperationBackend[Record]):
             own = params
             if (ctx := getattr(params, "run_context", None)) is not None:  # The framework records this usage itself.
                 own = replace(params, run_context=replace(ctx, usage=copy.copy(ctx.usage)))
-            return {"output": operation.result_codec.dump(await operation.handler(own))}
+            payload = operation.result_codec.dump(await operation.handler(own))
+            return {"output": _rename_error_inputs(payload, "input", MASKED_KEY)}
 
         name = JournalOperationNamer("").operation_name(operation.operation_id).lstrip("_")
         return (await _call(self.steps.io, body, {"operation": name}))["output"]
@@ -235,11 +250,20 @@ def _framework_variables() -> set[contextvars.ContextVar[Any]]:
     return {item for module in modules for item in list(vars(module).values()) if type(item) is contextvars.ContextVar}
 
 
+def _rename_error_inputs(payload: Any, old: str, new: str) -> Any:
+    """Renames the member that holds the rejected value in a validation error, because maskedFields would miss it."""
+    if isinstance(payload, dict) and payload.get("kind") == "validation_error":
+        for error in payload.get("errors", ()):
+            if old in error:
+                error[new] = error.pop(old)
+    return payload
+
+
 def _last_calls(messages: list[ModelMessage]) -> list[ToolCallPart]:
     return next((item.tool_calls for item in reversed(messages) if isinstance(item, ModelResponse)), [])
 
 
-def _tool_input(call: ToolCallPart) -> Record:
+def tool_input(call: ToolCallPart) -> Record:
     return {"id": call.tool_call_id, "name": call.tool_name, "arguments": _arguments(call)}
 
 
@@ -247,13 +271,13 @@ def _arguments(call: ToolCallPart) -> Any:
     return parse_object(call.args or {})
 
 
-def _convert_json(response: Record, convert: Callable[[Any], Any], text: bool) -> None:
+def _convert_json(response: Record, arguments: Callable[[Any], Any], text: Callable[[Any], Any] | None) -> None:
     """Converts the arguments of the response's tool calls, and optionally its text."""
     for part in response.get("parts", ()):
         if part.get("part_kind") == "tool-call":
-            part["args"] = convert(part.get("args"))
+            part["args"] = arguments(part.get("args"))
         elif text and part.get("part_kind") == "text":
-            part["content"] = convert(part.get("content"))
+            part["content"] = text(part.get("content"))
 
 
 def _new_prompts(messages: list[ModelMessage]) -> list[Record]:

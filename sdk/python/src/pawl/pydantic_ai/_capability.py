@@ -6,7 +6,7 @@ from typing import Any
 
 from pydantic_ai import AbstractConcurrencyLimiter, Agent, AgentRunResult, RunContext, ToolDefinition
 from pydantic_ai.agent import AbstractAgent, EventStreamHandler
-from pydantic_ai.capabilities import AbstractCapability, WrapRunHandler
+from pydantic_ai.capabilities import AbstractCapability, CombinedCapability, WrapRunHandler
 from pydantic_ai.durable_exec import (
     JSON_CODEC,
     BaseDurabilityCapability,
@@ -36,8 +36,10 @@ from pawl._inline import InlineStep
 from pawl._replay.event_loop import DirectExecutor
 from pawl._replay.future import enter
 from pawl._targets import late_declarations
+from pawl.pydantic_ai._approvals import ApprovalRecorder
 from pawl.pydantic_ai._backend import Backend, current_call, in_model_step
 from pawl.pydantic_ai._models import SharedModel, StepModel
+from pawl.pydantic_ai._outputs import check_declared, check_output_type
 from pawl.pydantic_ai._timestamps import stamp_requests
 
 terminal_errors(AgentRunError)
@@ -47,7 +49,7 @@ class PawlDurability(BaseDurabilityCapability[Any]):
     """Runs an agent's model calls and tool calls as steps when an async def function runs the agent.
 
     Create the agent at module level, as in `Agent(model, name="support", capabilities=[PawlDurability()])`.
-    Outside a function, the agent runs as usual. Instructions, hooks and output functions are function code.
+    Outside a function, the agent runs as usual. Instructions, hooks and output validators are function code.
 
     Args:
         name: The prefix of the step names. The default is the agent's name.
@@ -59,7 +61,8 @@ class PawlDurability(BaseDurabilityCapability[Any]):
         event_stream_handler: Receives the agent's events inside steps, so it may perform I/O.
 
     Raises:
-        TypeError: The agent has a custom toolset class or max_concurrency, or is created in a function.
+        TypeError: The agent has a custom toolset class, max_concurrency, or an output function without
+            `pawl.in_function`, or is created in a function.
     """
 
     engine_spec = DurabilityEngineSpec(
@@ -105,7 +108,8 @@ class PawlDurability(BaseDurabilityCapability[Any]):
         # A limiter would connect the event loops of different executions. These options have no accessor.
         if any(isinstance(value, AbstractConcurrencyLimiter) for value in vars(agent).values()):
             raise Unsupported("max_concurrency or a shared ConcurrencyLimiter", "limit its steps with a policy")
-        return super().for_agent(agent)
+        check_output_type(agent.output_type)
+        return CombinedCapability([ApprovalRecorder(), super().for_agent(agent)])
 
     def get_durable_operation_backend(self) -> Backend:
         """Returns the object that runs the framework's operations as inline steps."""
@@ -175,6 +179,13 @@ class PawlDurability(BaseDurabilityCapability[Any]):
                 return await super().wrap_tool_execute(ctx, call=call, **arguments)
         finally:
             current_call.reset(token)
+
+    async def wrap_output_process(self, ctx: RunContext[Any], **arguments: Any) -> Any:
+        """Refuses an output function that the agent's declaration does not contain."""
+        if in_function_code() and (output := arguments["output_context"]).has_function:
+            assert self.agent is not None
+            check_declared(self.agent.output_type, output.function_name)
+        return await super().wrap_output_process(ctx, **arguments)
 
     def _declare_tools(self) -> None:
         assert self.agent is not None

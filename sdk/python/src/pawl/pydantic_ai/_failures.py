@@ -9,6 +9,7 @@ from pydantic_core import to_jsonable_python
 
 from pawl._agents.steps import step_failure
 from pawl._errors import Failure, StepFailed
+from pawl._payload import error_text
 
 # In both lists, a subclass precedes its base class.
 _MODEL_ERRORS: tuple[Any, ...] = (
@@ -30,6 +31,11 @@ _RUN_ERRORS = (
     exceptions.UnexpectedModelBehavior,
     exceptions.UserError,
 )
+
+
+@error_text.register
+def _without_response_body(error: exceptions.UnexpectedModelBehavior) -> str:
+    return error.message
 
 
 def to_failure(error: Exception) -> Failure | None:
