@@ -4,6 +4,7 @@ import contextlib
 import itertools
 import json
 import os
+import tempfile
 import threading
 import time
 from dataclasses import dataclass, field
@@ -18,6 +19,7 @@ from scripted_model import Handler, ScriptedModel
 import pawl
 
 DEADLINE = 60
+_directory = tempfile.TemporaryDirectory()
 effects = []  # Tools append their calls.
 
 
@@ -93,6 +95,10 @@ def pydantic_model(name="small"):
 
 def openai_model(name="small"):
     return agents.OpenAIChatCompletionsModel(name, openai.AsyncOpenAI(base_url=model.url, api_key="unused"))
+
+
+def session_file():
+    return os.path.join(tempfile.mkdtemp(dir=_directory.name), "session.db")
 
 
 def call(tool, **arguments):

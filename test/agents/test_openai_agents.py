@@ -18,6 +18,7 @@ from harness import (
     model,
     openai_model,
     responses_reply,
+    session_file,
     stall_of,
     statuses,
 )
@@ -99,7 +100,7 @@ class FailsAfterItsFirstWrite(agents.SQLiteSession):
             raise ConnectionError
 
 
-small, session = openai_model(), FailsAfterItsFirstWrite("chat")
+small, session = openai_model(), FailsAfterItsFirstWrite("chat", session_file())
 expert = Agent("Expert", model=small, tools=[function_tool(lookup)])
 divide = function_tool(Divider(), name_override="divide")
 billing = Agent("Billing", model=small, tools=[function_tool(refund, needs_approval=is_large)])
@@ -204,7 +205,10 @@ def test_an_error_of_an_mcp_tool_is_recorded_as_a_model_error(sandbox):
     assert (run.result(), list(attempts(run, "mcp.tool")[0].output)) == ("done", ["modelError"])
 
 
-histories = {limit: agents.SQLiteSession("long", session_settings=agents.SessionSettings(limit)) for limit in (None, 4)}
+histories = {
+    limit: agents.SQLiteSession("long", session_file(), session_settings=agents.SessionSettings(limit))
+    for limit in (None, 4)
+}
 
 
 @pawl.function
@@ -228,6 +232,26 @@ def test_a_retried_write_does_not_duplicate_the_items_of_a_session(sandbox):
     chat_in_session.run()
     assert [message["content"] for message in model.requests[1]["messages"]] == ["first", "one", "second"]
     assert (len(asyncio.run(session.get_items())), effects) == (4, ["failed"])
+
+
+@pawl.function
+async def misuse(kind: str) -> None:
+    runner = RUNNERS["triage"]
+    if kind == "thread":
+        await asyncio.to_thread(print)
+    result = await runner.run("Help me", session=agents.SQLiteSession("chat") if kind == "session" else None)
+    state = await agents.RunState.from_string(triage, result.to_state().to_string())
+    state.approve(state.get_interruptions()[0])
+    await runner.run(state)
+
+
+@pytest.mark.parametrize(
+    ("kind", "reason"), [("session", "in-memory SQLiteSession"), ("state", "deserialized"), ("thread", "in misuse)")]
+)
+def test_a_run_that_cannot_be_durable_stalls_before_its_effects(sandbox, kind, reason):
+    model.play(call("transfer_to_billing"), call("refund", cents=500), "never")
+    assert reason in stall_of(misuse.start(kind))
+    assert effects == []
 
 
 def test_unsupported_features_are_refused_by_name():

@@ -8,7 +8,7 @@ from typing import Annotated
 import agents
 import pydantic_ai
 import pytest
-from harness import call, effects, eventually, failure_of, model, openai_model, pydantic_model
+from harness import call, effects, eventually, failure_of, model, openai_model, pydantic_model, session_file
 from pydantic import AfterValidator
 
 import pawl
@@ -191,7 +191,7 @@ def test_masking_covers_invalid_arguments_and_invalid_output(sandbox, framework,
 
 def test_masked_parallel_runs_with_a_session_replay_from_a_recording(sandbox, framework):
     mask_cards(sandbox)
-    deployment["session"] = agents.SQLiteSession("bank")
+    deployment["session"] = agents.SQLiteSession("bank", session_file())
     model.play(call("pay", card="SECRET"), answer(framework, "SECRET"))
     bank.run(framework)
     history = model.requests[-1]["messages"]

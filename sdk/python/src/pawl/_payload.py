@@ -445,9 +445,13 @@ def message_of(error: BaseException) -> str:
 
 def explain(error: BaseException) -> str:
     """Returns an exception's type, its message, its causes, and its place in the application."""
-    own = [frame for frame in frames_of(error) if not is_library(frame)]
-    place = f" (at {Path(own[-1].filename).name}:{own[-1].lineno} in {own[-1].name})" if own else ""
-    return shorten(f"{type(error).__name__}: {message_of(error)}{describe_causes(error)}{place}")
+    return shorten(f"{type(error).__name__}: {message_of(error)}{describe_causes(error)}{location(frames_of(error))}")
+
+
+def location(frames: list[traceback.FrameSummary]) -> str:
+    """Returns a suffix for a message that names the application's innermost frame, if there is one."""
+    own = [frame for frame in frames if not is_library(frame) and not frame.filename.startswith(_PACKAGE)]
+    return f" (at {Path(own[-1].filename).name}:{own[-1].lineno} in {own[-1].name})" if own else ""
 
 
 def frames_of(error: BaseException) -> list[traceback.FrameSummary]:

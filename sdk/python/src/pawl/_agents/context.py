@@ -155,7 +155,8 @@ class ContextSnapshot:
                 return json.loads(text)
         raise Terminal(
             f"the tool {self._tool} has run, but a replay could not restore the {type(value).__name__} "
-            f"in the context field {name}; use JSON data, or annotate the field with its type",
+            f"in the context field {name}; use JSON data, or "
+            "annotate the field with its full type, such as list[Receipt]",
             type="InvalidContext",
         )
 

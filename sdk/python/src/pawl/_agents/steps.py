@@ -46,7 +46,8 @@ class AgentSteps:
 
     def __init__(self, name: str, model_step: StepOptions | None, tool_step: StepOptions | None) -> None:
         if in_function_code():
-            raise Unsupported("a declaration inside a function", f"declare the agent {name} at module level")
+            advice = f"make {name} durable at module level; a DurableRunner can run another agent with starting_agent"
+            raise Unsupported("a declaration inside a function", advice)
         allowed = StepOptions.__annotations__
         for field, options in (("model_step", model_step), ("tool_step", tool_step)):
             if unknown := sorted(set(options or ()) - set(allowed)):

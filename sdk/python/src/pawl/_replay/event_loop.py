@@ -6,12 +6,13 @@ import asyncio
 import contextvars
 import functools
 import sys
+import traceback
 from collections.abc import Callable, Coroutine, Generator
 from concurrent.futures import Executor, Future
 from types import MethodType
 from typing import TYPE_CHECKING, Any, NoReturn
 
-from pawl._payload import explain
+from pawl._payload import explain, location
 from pawl._replay.branches import Body, Branch, Runnable, current_branch
 from pawl._replay.records import CANCELED, Promise
 from pawl._replay.results import call_error, sleep_call
@@ -333,7 +334,7 @@ class EventLoop(_Base):  # type: ignore[misc]
 
     def _refuse(self, *args: Any, **kwargs: Any) -> NoReturn:
         reason = "a function cannot use the network, processes or threads; move this code into a step"
-        self.machine.stall(reason)
+        self.machine.stall(reason + location(traceback.extract_stack()))
         raise RuntimeError(reason)
 
     getaddrinfo = create_connection = create_unix_connection = create_server = _refuse

@@ -60,6 +60,9 @@ class DurableSession:
         if isinstance(session, agents.OpenAIConversationsSession) or hasattr(session, "run_compaction"):
             advice = "use conversation_id, result.to_input_list(), or a session in your own database"
             raise Unsupported(f"the session class {type(session).__name__}", advice)
+        if str(getattr(session, "db_path", None)) in (":memory:", ""):
+            advice = "a restart would lose it, so use result.to_input_list() or a database that all workers share"
+            raise Unsupported(f"an in-memory {type(session).__name__}", advice)
         self._steps, self._session, self.session_id = steps, session, session.session_id
         self._reads = reads
         self.session_settings = getattr(session, "session_settings", None)

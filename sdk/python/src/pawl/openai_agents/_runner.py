@@ -106,7 +106,7 @@ class DurableRunner:
             refuse_inside_tool_step(agent.name)
             return await Runner.run(agent, input, **options)
         with _unwrap_pawl_errors():
-            result = await Runner.run(input=input, **self._arguments(agent, options))
+            result = await Runner.run(**self._arguments(agent, input, options))
         _record_approvals(result)
         return result
 
@@ -121,7 +121,7 @@ class DurableRunner:
         if not in_function_code():
             refuse_inside_tool_step(agent.name)
             return Runner.run_streamed(agent, input, **options)
-        result = Runner.run_streamed(input=input, **self._arguments(agent, options))
+        result = Runner.run_streamed(**self._arguments(agent, input, options))
         events = result.stream_events
 
         async def stream_events() -> AsyncIterator[agents.StreamEvent]:
@@ -133,10 +133,13 @@ class DurableRunner:
         vars(result)["stream_events"] = stream_events
         return result
 
-    def _arguments(self, agent: Agent[Any], options: dict[str, Any]) -> dict[str, Any]:
+    def _arguments(self, agent: Agent[Any], input: Input, options: dict[str, Any]) -> dict[str, Any]:
         require_async_function()
         invocation = invocation_of("DurableRunner")[1]
         copies = invocation.adapters.setdefault(self, _AgentCopies(self._steps, self._record_prompts))
+        if isinstance(input, RunState) and any(copies.of(i.agent) is not i.agent for i in input.get_interruptions()):
+            advice = "keep result.to_state() in a variable while the function waits, and pass it to the same runner"
+            raise Unsupported("a RunState that was deserialized or comes from another runner", advice)
         config = options.get("run_config") or {}
         if isinstance(config, dict):
             config = RunConfig(**{"model_provider": self._default_provider, **config})
@@ -153,7 +156,7 @@ class DurableRunner:
         )
         if options.get("session") is not None:
             options["session"] = DurableSession(self._steps, options["session"], copies.session_reads)
-        return {"starting_agent": copies.of(agent), **options}
+        return {"starting_agent": copies.of(agent), "input": input, **options}
 
 
 class _AgentCopies:
