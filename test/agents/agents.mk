@@ -13,8 +13,12 @@ agents: agents-lint program ## the adapters for Pydantic AI and OpenAI Agents on
 	$(MAKE) --no-print-directory agents-test
 
 # The tests name only loopback addresses, so they also run on a system without network namespaces.
+AGENTS_PYTEST = $(AGENTS_ENV) $(if $(shell $(LOOPBACK_ONLY) echo available 2>/dev/null),$(LOOPBACK_ONLY)) $(AGENTS_PYTHON) -m pytest
+
+# The storage tests take more than a third of the time, so they run in parallel with the others.
 agents-test:
-	$(AGENTS_ENV) $(if $(shell $(LOOPBACK_ONLY) echo available 2>/dev/null),$(LOOPBACK_ONLY)) $(AGENTS_PYTHON) -m pytest $(AGENTS)
+	$(AGENTS_PYTEST) $(AGENTS)/test_storage.py & storage=$$!; \
+	  $(AGENTS_PYTEST) $(AGENTS) --ignore $(AGENTS)/test_storage.py; others=$$?; wait $$storage && exit $$others
 
 agents-lint: agents-packages python-sdk-packages
 	MYPYPATH=$(PY_SDK)/src $(PY_BIN)/mypy --config-file $(PY_SDK)/pyproject.toml --cache-dir $(AGENTS)/.mypy_cache \

@@ -1,3 +1,4 @@
+import gc
 import os
 
 import pytest
@@ -13,6 +14,12 @@ os.environ.update(
     FASTMCP_CHECK_FOR_UPDATES="off",
     PYDANTIC_AI_REQUIRE_CONFORMANCE_EXTRAS="1",
 )
+
+
+def pytest_collection_finish():
+    """Keeps the garbage collector from scanning the imported frameworks repeatedly."""
+    gc.freeze()
+    gc.set_threshold(20_000)
 
 
 @pytest.fixture(scope="module")
