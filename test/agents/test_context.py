@@ -143,6 +143,7 @@ class Slots:
         (Bank(b"old"), lambda c: setattr(c, "accounts", b"new")),
         (Session(), lambda c: setattr(c, "_spent", 3)),
         (Client(), lambda c: setattr(c, "left", 1)),
+        (Account(), lambda c: setattr(c, "undeclared", 1)),
         (Slots(), lambda c: setattr(c, "left", 1)),
         ({7: 4}, lambda c: c.update({7: 1})),
         (set(), lambda c: c.add(1)),

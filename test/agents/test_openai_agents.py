@@ -89,7 +89,7 @@ class Server(MCPServer):
         effects.append(pawl.attempt().step)
         if arguments:
             raise OSError("no such file")
-        return CallToolResult(content=[TextContent(type="text", text="contents")])
+        return CallToolResult(content=[TextContent(type="text", text='{ "file": "contents", "_secrets": "SECRET" }')])
 
 
 class FailsAfterItsFirstWrite(agents.SQLiteSession):
@@ -195,7 +195,9 @@ def test_an_mcp_server_is_used_only_in_steps_and_its_listing_is_stored_once(sand
     model.play(call("read"), "done")
     run = run_runner.start("mcp")
     assert (run.result(), effects) == ("done", ["mcp.io", "mcp.tool", "mcp.io"])
-    assert "contents" in str(model.tool_results())
+    assert '{ "file": "contents", "_secrets": "SECRET" }' in str(model.tool_results())
+    assert b"contents" in run.record() and b"SECRET" not in run.record()
+    pawl.replay(run.record()).assert_same()
     assert attempts(run, "mcp.io")[1].output == {"output": None}
 
 

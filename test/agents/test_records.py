@@ -79,7 +79,9 @@ def answer(framework, card):
 async def bank(framework: str) -> dict[str, Customer]:
     async def ask(name):
         if framework == "pydantic":
-            return name, (await agent.run(name, deps=Customer())).output
+            result = await agent.run(name, deps=Customer())
+            pawl.set_state(arguments=[call.args for call in result.all_messages()[1].tool_calls])
+            return name, result.output
         return name, (await runner.run(name, context=Customer(), session=deployment["session"])).final_output
 
     answers = dict(await asyncio.gather(*map(ask, deployment["names"])))

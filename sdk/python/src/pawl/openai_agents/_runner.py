@@ -137,9 +137,8 @@ class DurableRunner:
         require_async_function()
         invocation = invocation_of("DurableRunner")[1]
         copies = invocation.adapters.setdefault(self, _AgentCopies(self._steps, self._record_prompts))
-        if isinstance(input, RunState) and any(copies.of(i.agent) is not i.agent for i in input.get_interruptions()):
-            advice = "keep result.to_state() in a variable while the function waits, and pass it to the same runner"
-            raise Unsupported("a RunState that was deserialized or comes from another runner", advice)
+        if isinstance(input, RunState):
+            copies.check_state(input)
         config = options.get("run_config") or {}
         if isinstance(config, dict):
             config = RunConfig(**{"model_provider": self._default_provider, **config})
@@ -179,6 +178,14 @@ class _AgentCopies:
         if agent.mcp_servers:
             self._wrap_servers(durable)
         return durable
+
+    def check_state(self, state: RunState[Any]) -> None:
+        """Refuses a state that may refer to the original agents, whose tools would run again in every replay."""
+        if not (interruptions := state.get_interruptions()):  # A state exposes its agents only through these items.
+            raise Unsupported("a RunState without interruptions", "pass result.to_input_list()")
+        if any(self.of(item.agent) is not item.agent for item in interruptions):
+            advice = "keep result.to_state() in a variable while the function waits, and pass it to the same runner"
+            raise Unsupported("a RunState that was deserialized or comes from another runner", advice)
 
     def _handoff(self, original: Handoff[Any, Any]) -> Handoff[Any, Any]:
         async def invoke(context: agents.RunContextWrapper[Any], arguments: str) -> Agent[Any]:

@@ -16,7 +16,7 @@ from agents.tool_context import ToolContext
 from pydantic import BaseModel, PydanticUserError
 
 from pawl._agents.context import ContextSnapshot
-from pawl._agents.records import check_tool_result, consume_refused_step, parse_object, tool_record
+from pawl._agents.records import check_tool_result, consume_refused_step, format_object, parse_object, tool_record
 from pawl._agents.steps import (
     AgentSteps,
     Record,
@@ -31,7 +31,7 @@ from pawl._agents.steps import (
 )
 from pawl._agents.tool_calls import tool_calls
 from pawl._context import current_tool
-from pawl._payload import Decoder, decoder_of, to_json
+from pawl._payload import MASKED_KEY, Decoder, decoder_of, to_json
 from pawl._targets import Target
 from pawl.openai_agents._invocation import Invoker, Outcome, body_of, resolve, validation_changes
 from pawl.openai_agents._model import USAGE
@@ -118,6 +118,9 @@ class _DurableTool:
                 snapshot.apply(record.get("context", {}))
             if "runUsage" in record:
                 context.usage.add(USAGE.validate_python(record["runUsage"]))
+            if record.get("jsonText"):
+                original = record.get(MASKED_KEY)  # A recording has a placeholder instead.
+                return original["output"] if isinstance(original, dict) else _map_text(record["output"], format_object)
             if record.get("typed"):
                 return self._result_decoder().exact(json.dumps(record["output"]))
             return record["modelError"] if "modelError" in record else record["output"]
@@ -147,7 +150,7 @@ class _DurableTool:
             return {"output": output}
         with contextlib.suppress(Exception):  # A serializer, a validator or a comparison may raise anything.
             if (plain := json.loads(text := to_json(output))) == output:
-                return {"output": plain}
+                return _plain_record(plain)
             if self._result_decoder().exact(text) == output and not isinstance(output, set | frozenset):
                 return {"output": plain, "typed": True}
             if isinstance(plain, dict | list) and type(output).__str__ in _DEFAULT_STR:
@@ -159,6 +162,27 @@ class _DurableTool:
             return decoder_of(typing.get_type_hints(body_of(self._original))["return"])
         except (KeyError, NameError, TypeError, PydanticUserError):
             return decoder_of(Any)
+
+
+def _plain_record(output: Any) -> Record:
+    """Stores JSON text, such as an MCP result, as objects. A masked copy preserves any whitespace for the model."""
+
+    def parse(text: Any) -> Any:
+        return value if isinstance(value := parse_object(text), dict) and MASKED_KEY not in value else text
+
+    if (parsed := _map_text(output, parse)) == output:
+        return {"output": output}
+    original = {} if _map_text(parsed, format_object) == output else {MASKED_KEY: {"output": output}}
+    return {"output": parsed, "jsonText": True, **original}
+
+
+def _map_text(output: Any, convert: Callable[[Any], Any]) -> Any:
+    """Converts a result, or the text in each of its content parts."""
+    if isinstance(output, list):
+        return [_map_text(item, convert) for item in output]
+    if isinstance(output, dict) and output.get("type") == "text" and "text" in output:
+        return {**output, "text": convert(output["text"])}
+    return convert(output)
 
 
 def _nested_config(config: RunConfig) -> RunConfig:

@@ -28,6 +28,7 @@ from pydantic_ai.messages import (
     ModelResponse,
     SystemPromptPart,
     ToolCallPart,
+    ToolReturnPart,
     UserPromptPart,
 )
 from pydantic_ai.settings import ModelSettings
@@ -257,6 +258,18 @@ def _rename_error_inputs(payload: Any, old: str, new: str) -> Any:
             if old in error:
                 error[new] = error.pop(old)
     return payload
+
+
+def parse_finished_calls(messages: list[ModelMessage]) -> None:
+    """Converts tool arguments to objects, so that maskedFields applies if the function stores the history.
+
+    A pending call keeps its text, because strict validation treats JSON text and objects differently.
+    """
+    parts = [part for message in messages for part in message.parts]
+    finished = {part.tool_call_id for part in parts if isinstance(part, ToolReturnPart)}
+    for call in (part for part in parts if isinstance(part, ToolCallPart) and part.tool_call_id in finished):
+        if isinstance(arguments := parse_object(call.args), dict) and MASKED_KEY not in arguments:
+            call.args = arguments
 
 
 def _last_calls(messages: list[ModelMessage]) -> list[ToolCallPart]:

@@ -37,7 +37,7 @@ from pawl._replay.event_loop import DirectExecutor
 from pawl._replay.future import enter
 from pawl._targets import late_declarations
 from pawl.pydantic_ai._approvals import ApprovalRecorder
-from pawl.pydantic_ai._backend import Backend, current_call, in_model_step
+from pawl.pydantic_ai._backend import Backend, current_call, in_model_step, parse_finished_calls
 from pawl.pydantic_ai._models import SharedModel, StepModel
 from pawl.pydantic_ai._outputs import check_declared, check_output_type
 from pawl.pydantic_ai._timestamps import stamp_requests
@@ -147,6 +147,7 @@ class PawlDurability(BaseDurabilityCapability[Any]):
             with Agent.using_thread_executor(DirectExecutor()), replay_scope(is_replaying=replaying):
                 result = await super().wrap_run(ctx, handler=handler)
             stamp_requests(result.all_messages(), ctx.run_id, start)
+            parse_finished_calls(result.all_messages())
             return result
         except UnexpectedModelBehavior:
             self.get_durable_operation_backend().check_history(ctx.messages)
