@@ -136,6 +136,17 @@ func (n *node) readArchive(v fsm.View) ([]*fsm.Kept, bool) {
 	return nil, false
 }
 
+// withArchive adds the archived executions to a View. A busy cluster archives finished executions early.
+func (n *node) withArchive(v fsm.View) fsm.View {
+	shelf := v.Shelf()
+	for _, k := range n.archive.visibleAt(v) {
+		if err := shelf.Lay(k); err != nil {
+			n.w.fail("node %d cannot read the copy of %v: %v", n.at, k.Exec, err)
+		}
+	}
+	return shelf.View()
+}
+
 // holderIn returns the newest of the copies that has a key, or zero.
 func holderIn(copies []*fsm.Kept, key fsm.StartKey) (newest fsm.ExecID) {
 	for _, k := range copies {

@@ -172,9 +172,7 @@ func (n *node) apply() {
 		a := n.state.Apply(uint64(n.applied), decoded)
 		b := fsm.Batch{Index: uint64(n.applied), Term: e.term, Time: n.state.Now(), Applied: a}
 		n.w.ledger.applied(n, decoded, b)
-		if n.w.sc.archives() {
-			n.archive.put(n.applied, a)
-		}
+		n.archive.put(n.applied, a)
 		n.journal = append(n.journal, b)
 		n.clock.applied(b.Time)
 		n.proposer.applied(e, b)

@@ -277,7 +277,7 @@ func (w *world) rest() {
 	if w.sc.archives() {
 		w.history.settled()
 	} else {
-		w.ledger.settled(v)
+		w.ledger.settled(w.nodes[0].withArchive(v))
 	}
 }
 
