@@ -513,6 +513,9 @@ To complete a callback without its URL, pass its reference name to --ref.`,
 					return err
 				}
 				res, err := c.Executions().Signal(withTraceHeader(ctx), req)
+				if refusal, ok := errors.AsType[*pawl.Error](err); ok && refusal.Field == "output" && !strings.HasPrefix(strings.TrimSpace(text), "{") {
+					refusal.Message += `; pass any other value as --payload '{"result": VALUE}'`
+				}
 				if err != nil {
 					return err
 				}
