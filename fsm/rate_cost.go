@@ -49,16 +49,27 @@ func (s *State) parsePolicy(source []byte) (*def.Policy, []def.Problem) {
 }
 
 func (t *task) reservations() []reservation {
-	if t.rare == nil {
+	if t.rare == nil || t.rare.reservations == nil {
 		return nil
 	}
-	return t.rare.reservations
+	return *t.rare.reservations
+}
+
+func (r *rareState) reservationFields(f *store.Codec) {
+	if r.reservations == nil && f.Has(99) {
+		r.reservations = new([]reservation)
+	}
+	if r.reservations != nil {
+		store.List(f, 99, r.reservations, (*reservation).fields)
+	}
 }
 
 // setReservations replaces the reservations of a task that the caller may change.
 func (t *task) setReservations(list []reservation) {
-	if len(list)+len(t.reservations()) > 0 {
-		t.changeRare(func(r *rareState) { r.reservations = list })
+	if len(list) > 0 {
+		t.changeRare(func(r *rareState) { r.reservations = new(list) })
+	} else if len(t.reservations()) > 0 {
+		t.changeRare(func(r *rareState) { r.reservations = nil })
 	}
 }
 

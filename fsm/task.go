@@ -184,7 +184,7 @@ func (t *task) Fields(f *store.Codec) {
 	if t.rare != nil {
 		store.Num(f, 96, &t.rare.compensation)
 		store.Signed(f, 98, &t.rare.unblockedAt)
-		store.List(f, 99, &t.rare.reservations, (*reservation).fields)
+		t.rare.reservationFields(f)
 		store.Num(f, 100, &t.rare.stalls)
 		f.Flag(101, &t.rare.exactTimeout)
 	}
@@ -259,17 +259,18 @@ func (t *task) structure(f *store.Codec) {
 // rareState holds the fields that few tasks have, so that a task stays within its allocation size class.
 // It is never changed in place.
 type rareState struct {
-	assigned   *assignment // HUMAN: as the last verb left it, nil before one
-	superseded []string    // workers that had the task before a rerun and never reported on it
-	key        keyOrigin
-	items      *loopItems // DO_WHILE: nil unless it iterates over a list
+	assigned    *assignment // HUMAN: as the last verb left it, nil before one
+	superseded  []string    // workers that had the task before a rerun and never reported on it
+	key         keyOrigin
+	items       *loopItems // DO_WHILE: nil unless it iterates over a list
+	limits      taskLimits // set only while the task is ready, leased or awaited
+	unblockedAt Millis     // lastBlocked at the last change of the limits
+	// reservations is never changed in place. It is a pointer so that this struct fits in 128 bytes.
+	reservations *[]reservation
 	// compensation is the number of the compensation that this attempt or an earlier one has recorded.
 	compensation uint32
-	limits       taskLimits // set only while the task is ready, leased or awaited
-	unblockedAt  Millis     // lastBlocked at the last change of the limits
+	stalls       uint32 // see task.stalls
 	spared       sparing
-	reservations []reservation // never changed in place
-	stalls       uint32        // see task.stalls
 	// exactTimeout means that the attempt's delay does not extend its timeout.
 	exactTimeout bool
 	lost         bool // the attempt timed out because its short lease expired
@@ -278,7 +279,7 @@ type rareState struct {
 
 func (r *rareState) empty() bool {
 	return !r.lost && r.assigned == nil && r.superseded == nil && r.key == keyOrigin{} && r.items == nil && r.limits == "" && r.spared == sparing{} &&
-		r.compensation == 0 && r.stalls == 0 && !r.exactTimeout && r.unblockedAt == 0 && r.progress == nil && len(r.reservations) == 0
+		r.compensation == 0 && r.stalls == 0 && !r.exactTimeout && r.unblockedAt == 0 && r.progress == nil && r.reservations == nil
 }
 
 // policyFields continues the fields of a task with its limits and its spared attempts.
