@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"iter"
 	"math/rand/v2"
@@ -350,8 +351,7 @@ func TestRandomDepartures(t *testing.T) {
 			}
 			before = c.a.View()
 			c.tick(300)
-			checkSignatures(t, c.b)
-			if err := o.checkAgainst(c.a); err != nil {
+			if err := errors.Join(checkSignatures(c.b), o.checkAgainst(c.a)); err != nil {
 				t.Fatalf("PAWL_SEED=%d index %d: %v", first+i, c.index, err)
 			}
 		}
@@ -380,13 +380,14 @@ func termsIn(v View, id ExecID) []uint64 {
 
 func setOf(terms []uint64) []uint64 { return slices.Compact(slices.Sorted(slices.Values(terms))) }
 
-func checkSignatures(t *testing.T, s *State) {
-	t.Helper()
+// checkSignatures checks the executions that a search can return. An accepted loss hides others without changing their records.
+func checkSignatures(s *State) error {
 	for id, e := range s.executions.All() {
-		if got := s.executions.Note(id); got != "" && got != s.signature(e) {
-			t.Fatalf("index %d: the signature of %s is out of date", s.index, id)
+		if got := s.executions.Note(id); got != "" && !s.hidden(e) && got != s.signature(e) {
+			return fmt.Errorf("the signature of %s is out of date", id)
 		}
 	}
+	return nil
 }
 
 // searchPast compares searches of State and the archive with searches of a State that has all executions.
