@@ -64,6 +64,10 @@ var changes = []change{
 		script: `["variant", ["since","new",["step","b",2]], ["step","a",1], ["since","new",["step","b",2]]]`, finding: "stalls", stall: []string{"since"},
 		want: "value since.new COMPLETED {\"result\":true}\n" + echoes("b", 2, 3) + resumed + `COMPLETED {"result":[2,0]}`,
 	},
+	{ // The new code skips an approval that has timed out.
+		script: `["do", ["variant", ["try",["callback",1,0]], ["step","a",1], ["try",["callback",1,0]]], 1]`, finding: "stalls", stall: []string{"may forbid"},
+		want: "callback callback *\n" + resumed + `COMPLETED {"result":[1,0]}`,
+	},
 	{ // The result type of a step changes, and the fix restores it.
 		script: `["do", ["step","shape",{"at":"2026-01-02T03:04:05Z","names":{},"pair":"no"}], 1]`, finding: "stalls", stall: []string{"pair"},
 		want: "step shape * COMPLETED *\n" + resumed + `COMPLETED {"result":[1,0]}`,

@@ -9,7 +9,7 @@ import (
 // the call's closure sees the variables as they were at the call. ref must be open, and the machine must not have run.
 func (m *Machine) Seek(ref string) {
 	m.target = m.open[ref]
-	for _, list := range [...]*recordList{&m.guards, &m.cleanups, &m.rejections} { // The run stops before the later ones.
+	for _, list := range [...]*recordList{&m.guards, &m.cleanups, &m.callbacks, &m.rejections} { // The run stops before the later ones.
 		*list = slices.DeleteFunc(*list, func(r *record) bool { return r.Id > m.target.Id })
 	}
 	m.repeating.Store(true)

@@ -163,6 +163,7 @@ type index struct {
 	guards        recordList             // change guards that are true
 	effects       recordList             // steps, tasks and children
 	cleanups      recordList             // records with the note CLEANUP
+	callbacks     recordList             // callbacks that are not dropped
 	rejections    recordList             // replies that reject a request
 	registrations map[*record]recordList // by the ordered record before them
 }
@@ -247,6 +248,9 @@ func (m *Machine) addToGroup(r *record) {
 		if g.live = append(g.live, r); g.stray {
 			m.strays[classOf(r.Kind)] = append(m.strays[classOf(r.Kind)], r)
 		}
+	}
+	if r.Kind == kindCallback && r.Outcome != apiv1.RecordedCall_DROPPED {
+		m.callbacks = append(m.callbacks, r)
 	}
 	if r.Cleanup {
 		m.cleanups = append(m.cleanups, r)

@@ -153,3 +153,16 @@ func TestReorderedCallbacksStallInsteadOfSwappingTheirAnswers(t *testing.T) {
 		e.want(e.start(ask("old", "legal", "boss")), "stall: another recipient")
 	})
 }
+
+func TestNewEffectStallsIfItSkipsARecordedCallback(t *testing.T) {
+	bubble(t, func(t *testing.T, e *execution) {
+		e.start(func() {
+			e.Call(&apiv1.NewCall{Kind: kindCallback, Name: "callback", Key: "00000000-0000-4000-8000-000000000000"}, nil)
+			e.script("b")()
+		})
+		e.want(e.start(e.script("b")), "")
+		e.want(e.start(e.script("&a b")), "stall: may forbid it")
+		e.dropped = []string{"callback"}
+		e.want(e.start(e.script("&a b")), "a")
+	})
+}

@@ -164,6 +164,10 @@ func (m *Machine) verifyNew(site callSite) string {
 	if r := m.cleanups.firstUnused(); r != nil && isEffect(call.Kind) {
 		return skippedCleanup("makes the new call "+call.Ref, r)
 	}
+	if r := m.callbacks.firstUnused(); r != nil && isEffect(call.Kind) {
+		return fmt.Sprintf("the function makes the new call %s without the recorded callback %s, whose answer may forbid it; "+
+			"guard the change with Since, or add Dropped(%q) to the function if it is safe to continue", call.Ref, r.Ref, r.Name)
+	}
 	if r := m.unusedNamesake(f); r != nil {
 		return fmt.Sprintf("the function makes the new call %s, but has not used the recorded call %s, which may be the same call; "+
 			"guard the change with Since, or add Dropped(%q) to the function if the recorded call was removed", call.Ref, r.Ref, r.Name)
