@@ -172,11 +172,11 @@ func shedderOf[V any](p store.Packing, shed func(*V, shedding)) *store.Shedder[V
 const maxSignedFailures = 64
 
 // signature returns a filter that lets a search skip an execution without reading it. The filter is valid until the
-// execution changes, which includes every failure of one of its tasks. An execution that is hidden or faulted, or whose text
+// execution changes, which includes every failure of one of its tasks. An execution that is faulted, or whose text
 // is expensive to build, gets a filter that matches every search.
 func (s *State) signature(e *execution) string {
 	failures := s.bad.Rank(TaskID{Exec: e.id, Serial: 1<<32 - 1}) - s.bad.Rank(TaskID{Exec: e.id})
-	if s.hidden(e) || e.sweep != sweepNone || e.faulted || e.output.kind > dataRaw || e.input.size()+e.output.size() > largePayload || failures > maxSignedFailures {
+	if e.sweep != sweepNone || e.faulted || e.output.kind > dataRaw || e.input.size()+e.output.size() > largePayload || failures > maxSignedFailures {
 		return string(search.Anything)
 	}
 	if s.terms == nil {
