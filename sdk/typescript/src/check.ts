@@ -4,6 +4,7 @@ import type { ExecutionInfo } from './client/info.js'
 import { withTraceOf } from './errors.js'
 import type { RecordedCall } from './gen/function_pb.js'
 import { silent } from './log.js'
+import { hasMask, uncheckable } from './masks.js'
 import { entityRef } from './replay/records.js'
 import type { CallOptions } from './rpc/connection.js'
 import { PawlError } from './rpc/error.js'
@@ -16,7 +17,10 @@ export interface Finding {
   executionId: string
   /** The name of its function. */
   function: string
-  /** If false, the execution would make a new call, change arguments or fail at a point that it has passed. */
+  /**
+   * If false, the execution would make a new call, change arguments or fail at a point that it has passed.
+   * It is also false if a masked tool argument prevents the check.
+   */
   stalls: boolean
   /** Describes the difference between the code and the recorded calls. */
   reason: string
@@ -74,9 +78,12 @@ async function replay(
   await new Promise((idle) => code.run(idle))
   code.unload()
   const { fault, matcher, outbox } = code
-  if (fault) return [code.faultKind !== 'rejected signal', withTraceOf(fault, code.faultError)]
-  if (matcher.change || outbox.ending?.case !== 'fail') return [false, matcher.change]
-  return [false, matcher.past || calls.length === 0 ? `the function fails: ${outbox.ending.value.reason}` : '']
+  if (fault?.endsWith(uncheckable)) return [false, fault]
+  const masked = hasMask(past.input) || calls.some(({ output }) => hasMask(output))
+  const hint = masked ? ' (check cannot read the masked values of this execution, which may cause this finding)' : ''
+  if (fault) return [code.faultKind !== 'rejected signal', withTraceOf(fault + hint, code.faultError)]
+  if (matcher.change || outbox.ending?.case !== 'fail') return [false, matcher.change && matcher.change + hint]
+  return [false, matcher.past || calls.length === 0 ? `the function fails: ${outbox.ending.value.reason}${hint}` : '']
 }
 
 async function history({ api }: Client, executionId: string, options: CallOptions): Promise<History> {

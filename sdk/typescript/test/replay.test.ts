@@ -185,3 +185,11 @@ test('a replay of 10,000 steps', async (t) => {
   t.diagnostic(`${process.cpuUsage(before).user / 1000} ms of CPU time`)
   assert.equal(report, '{"result":1}')
 })
+
+test('a new effect stalls if it skips a recorded callback, but ordinary code may skip a signal', async () => {
+  const story = new Story(() => Promise.all([pawl.callback(), pawl.waitFor('approve')]))
+  await story.replay()
+  assert.match(await story.replay(() => a(0)), /stall: .*without the recorded callback callback/)
+  story.options = { dropped: ['callback'] }
+  assert.equal(await story.replay(), 'a')
+})

@@ -6,6 +6,7 @@ import type { FaultKind } from '../replay/machine.js'
 import { Approvals } from './approvals.js'
 import { ReplayIds } from './ids.js'
 import { PromptHashes } from './prompt-hashes.js'
+import { ToolBatch } from './tool-batch.js'
 import { ContextLock } from './tool-context.js'
 
 export interface AgentSteps {
@@ -36,6 +37,9 @@ export class AgentRun {
   readonly approvals: Approvals
   readonly ids: ReplayIds
   readonly prompts: PromptHashes
+  private readonly batches = new WeakMap<object, ToolBatch>()
+  /** The keys of the batches whose error the function has not received yet. */
+  private readonly failedBatches = new Set<object>()
 
   constructor(readonly activation: Activation) {
     this.approvals = new Approvals(activation)
@@ -43,8 +47,20 @@ export class AgentRun {
     this.prompts = new PromptHashes(activation)
   }
 
+  /** Returns the batch of a tool call. The framework passes the same array of messages to all tools of a turn. */
+  batchOf({ messages = [] }: { messages?: object }): ToolBatch {
+    const batch = this.batches.get(messages) ?? new ToolBatch(this.activation, () => this.failedBatches.add(messages))
+    this.batches.set(messages, batch)
+    return batch
+  }
+
   /** Throws an error that the framework has delayed. The code that catches it can then make clean-up calls. */
   rethrow(error: unknown): never {
+    for (const messages of this.failedBatches) {
+      if (this.batches.get(messages)?.errors[0] !== error) continue
+      this.batches.delete(messages) // The function may call the agent again with the same array.
+      this.failedBatches.delete(messages)
+    }
     this.activation.cancellation.acknowledge(error)
     throw error
   }

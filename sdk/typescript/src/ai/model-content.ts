@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { asSchema } from 'ai'
 import { parse, stringify } from '../json.js'
+import { hasMask, uncheckable } from '../masks.js'
 import type { ModelParams, ModelResponse } from './model-stream.js'
 import { originalTool } from './tools.js'
 import { isPlainObject } from './values.js'
@@ -50,6 +51,9 @@ export async function findChangedTool(stored: Part[], params: ModelParams): Prom
   for (const part of stored) {
     if (part.type !== 'tool-call' || part.providerExecuted || typeof part.valid !== 'boolean') continue
     if (Boolean((await validate(part.toolName, part.input, params))?.success) === part.valid) continue
+    if (hasMask(stringify(part.input)) && params.tools?.some(({ name }) => name === part.toolName)) {
+      return `the tool ${part.toolName} cannot validate the masked arguments of the recorded call ${part.toolCallId}, ${uncheckable}`
+    }
     const change = part.valid
       ? 'valid, but the tool is now missing or rejects it'
       : 'invalid, but the tool now accepts it'

@@ -25,13 +25,17 @@ export async function mergeStream(stream: ModelStream): Promise<ModelResponse> {
   await emit({ type: 'start' } satisfies ModelChunk) // It replaces the text of an earlier attempt, even if this one has none.
   for await (const part of stream) await merger.add(part)
   const { finishReason, usage } = merger.merged
-  // A provider also adds a finish part if the connection closes early, but then it has no reason from the model.
-  if (!usage || !finishReason || (/^(other|error)$/.test(finishReason.unified) && !finishReason.raw)) {
+  if (!usage || !finishReason || isIncomplete(finishReason)) {
     throw new Failure("the model's stream ended without a finish reason", { type: 'IncompleteStream' })
   }
   const callsTools = merger.merged.content.some((part) => part.type === 'tool-call' && !part.providerExecuted)
   await emit({ type: 'finish', reason: callsTools ? 'tool-calls' : finishReason.unified } satisfies ModelChunk)
   return { ...merger.merged, finishReason, usage }
+}
+
+/** Reports whether the provider has added the finish part because the connection closed early. */
+function isIncomplete({ unified, raw }: ModelResponse['finishReason']): boolean {
+  return unified === 'interrupted' || (!raw && !['stop', 'length', 'content-filter', 'tool-calls'].includes(unified))
 }
 
 class Merger {

@@ -90,11 +90,13 @@ function throwDelayedError(run: AgentRun, { prompt }: ModelParams): void {
   run.failedDownload = undefined
   if (failedDownload?.path === run.activation.path) run.rethrow(failedDownload.error)
   if (failedApprovedTools.size === 0) return
+  const errors: unknown[] = []
   for (const part of prompt.flatMap(({ role, content }) => (role === 'tool' ? content : []))) {
     const id = part.type === 'tool-result' ? part.toolCallId : ''
     const error = failedApprovedTools.get(id)
-    if (failedApprovedTools.delete(id)) run.rethrow(error)
+    if (failedApprovedTools.delete(id)) errors.push(error)
   }
+  if (errors.length > 0) run.rethrow(errors[0])
 }
 
 /** Checks the settings that durable has not seen, because they were added to the agent or to one call. */

@@ -6,7 +6,9 @@ import { Failure, findCause, messageOf, Snooze, Terminal } from '../errors.js'
 import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import type { InlineStep } from '../inline-step.js'
 import { stringify } from '../json.js'
+import { hasMask } from '../masks.js'
 import { digest, encode } from '../payload.js'
+import { Call } from '../replay/branch.js'
 import { type Spec, spec } from '../spec.js'
 import { checkNestedCall, requireStep } from '../step-scope.js'
 import { type AgentRun, type AgentSteps, currentRun } from './agent.js'
@@ -101,7 +103,8 @@ function wrapExecute(agent: AgentSteps, name: string, tool: Tool): Tool {
       return original(input, options)
     }
     const call = { name, tool, execute: original, input, options }
-    const body = () => (step ? callAsStep(run, step, call) : callInFunction(run, agent, call))
+    const body = () =>
+      step ? callAsStep(run, step, call) : run.batchOf(options).spawn(() => callInFunction(run, agent, call))
     return checkAbortSignal(run, agent, options.abortSignal) ?? callTool(run, body, options)
   }
   const toModelOutput: Tool['toModelOutput'] = (result) => {
@@ -123,7 +126,7 @@ async function callTool(run: AgentRun, call: () => unknown, options: Options): P
   if (!approved && !run.approvals.start(options.toolCallId)) return new Promise(() => {}) // The function has stalled.
   try {
     cancellation.throwIfRequested()
-    const output = await call()
+    const output = await run.batchOf(options).run(call)
     if (!approved) run.unconverted.add(options.toolCallId)
     return output
   } catch (error) {
@@ -164,7 +167,8 @@ async function callInFunction(run: AgentRun, { sharedTool }: AgentSteps, call: T
 }
 
 function callStep(run: AgentRun, step: Spec, call: ToolCall): Promise<ToolRecord> {
-  return run.contextLock.run(call.options.context, async (snapshot) => {
+  const batch = run.batchOf(call.options)
+  const body = async (snapshot: ContextSnapshot) => {
     run.activation.cancellation.throwIfRequested()
     const [path] = snapshot.unsupportedPaths
     if (path) {
@@ -173,9 +177,9 @@ function callStep(run: AgentRun, step: Spec, call: ToolCall): Promise<ToolRecord
           'and wrap clients, functions and read-only values with untracked()',
       )
     }
-    const record = unmarshal<ToolRecord>(
-      await invoke(step, CallKind.STEP, stepInput(call), () => runTool(call, snapshot)),
-    )
+    const slot = invoke(step, CallKind.STEP, stepInput(call), () => runTool(call, snapshot))
+    if (slot instanceof Call && slot.byPlace) slot.masked = hasMask(slot.call.input)
+    const record = unmarshal<ToolRecord>(await slot)
     if (isPlainObject(record.context)) snapshot.apply(record.context) // A recording may have masked it.
     if (record.modelError !== undefined) throw new ErrorForModel(record)
     if (record.modelOutput)
@@ -184,7 +188,9 @@ function callStep(run: AgentRun, step: Spec, call: ToolCall): Promise<ToolRecord
     return run.refuse(
       `the result of ${step.name} must be { output } or { modelError }; terminate the execution, and rerun it with --result '{"output": VALUE}'`,
     )
-  })
+  }
+  // The batch must see a failure before the next tool gets the lock.
+  return run.contextLock.run(call.options.context, (snapshot) => batch.run(() => body(snapshot)))
 }
 
 function stepInput({ name, input, options }: ToolCall): object {

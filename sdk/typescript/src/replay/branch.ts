@@ -118,10 +118,13 @@ export class Slot<T = unknown> implements Future<T> {
   races: readonly NativeRace[]
   readonly awareOf: number
   readonly shield = currentShield()
+  /** The slot belongs to an agent's tool that runs as function code. */
+  inTool: boolean
 
   constructor(readonly machine: Machine) {
     this.races = machine.path.races
     this.awareOf = machine.path.awareOf
+    this.inTool = currentBranch()?.inTool ?? false
   }
 
   get [Symbol.toStringTag](): string {
@@ -155,6 +158,8 @@ export class Call<T = unknown> extends Slot<T> {
   byPlace = false
   /** The call was matched by place, and its input contains the handle of a callback. */
   passesHandle = false
+  /** The arguments come from a masked model response, so they cannot be compared with the record. */
+  masked = false
   verified = false
   /** A registration has replaced the declared compensation of this step. */
   paired = false

@@ -189,6 +189,8 @@ export class Machine {
     if (!survivesDrop && this.inDroppedBranch()) return this.refuse(new Slot<T>(this))
     if (!instant && currentShield()) call.shielded = true
     if (!instant && this.settlement.stops(call)) return this.settlement.refuse()
+    const placeholder = !instant && this.settlement.block<T>()
+    if (placeholder) return placeholder
     const slot = new Call<T>(this, call, options)
     this.adopt(slot)
     if (!this.match(slot)) return new Slot(this)
@@ -199,8 +201,8 @@ export class Machine {
     return slot
   }
 
-  /** Creates a branch. It starts after the branches that can already run. */
-  spawn<T>(body: () => T | PromiseLike<T>): Branch<T> {
+  /** Creates a branch. It starts after the branches that can already run, but an agent's tool starts immediately. */
+  spawn<T>(body: () => T | PromiseLike<T>, { tool = false } = {}): Branch<T> {
     const branch = new Branch<T>(this)
     if (this.stopped) return branch
     if (this.inDroppedBranch()) return this.refuse(branch)
@@ -214,7 +216,9 @@ export class Machine {
       }
     })
     const context = branch.shield ? new Shield(branch, branch.shield) : branch
-    this.enqueue(() => branch.canceled || scope.run(context, start))
+    branch.inTool ||= tool
+    if (tool) void scope.run(context, start)
+    else this.enqueue(() => branch.canceled || scope.run(context, start))
     return branch
   }
 

@@ -88,6 +88,9 @@ export class Records {
   readonly guards = new RecordList()
   /** Records with the note CLEANUP. */
   readonly cleanups = new RecordList()
+  /** Callbacks and signal waits that no earlier run has dropped. */
+  readonly callbacks = new RecordList()
+  readonly signals = new RecordList()
   /** Rejections of requests. */
   readonly rejections = new RecordList()
   /** Registrations, by the ordered record before them. */
@@ -210,6 +213,8 @@ export class Records {
     if (kind === CallKind.REPLY && record.digest === replyDigest(record.request ?? '', true)) {
       this.rejections.records.push(record)
     }
+    if (kind === CallKind.CALLBACK && record.outcome !== Outcome.DROPPED) this.callbacks.records.push(record)
+    if (kind === CallKind.SIGNAL && record.outcome !== Outcome.DROPPED) this.signals.records.push(record)
     if (record.cleanup) this.cleanups.records.push(record)
     if (!isInstant(kind)) this.lastAwaited = record
     else if (kind === CallKind.COMPENSATION) addTo(this.registrations, record.previous, record)

@@ -1,7 +1,7 @@
 import { Dropped } from '../errors.js'
 import { RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import type { NewCall } from '../work-stream/messages.js'
-import { Branch, Call, currentShield, Slot } from './branch.js'
+import { Branch, Call, currentBranch, currentShield, Slot } from './branch.js'
 import { type CallRecord, isDetached, isEffect, isWait } from './journal.js'
 import type { Machine } from './machine.js'
 import { hasLost, mayHaveLost } from './races.js'
@@ -26,6 +26,8 @@ export class Settlement {
   private readonly withheld: CallRecord[] = []
   /** Branches that are canceled as soon as none of their open calls meets a condition. */
   private readonly abandoned = new Map<Branch, (slot: Call) => boolean>()
+  /** Branches that cancelAfterEffects will cancel, with the placeholders of their blocked calls. */
+  private readonly blocked = new Map<Branch, Slot[]>()
   private barrier: { reached: () => boolean; resolve: () => void } | undefined
 
   constructor(private readonly machine: Machine) {}
@@ -112,6 +114,25 @@ export class Settlement {
     return postpones
   }
 
+  /** Blocks the new calls of a branch, and cancels it when its running effects and shielded blocks have finished. */
+  cancelAfterEffects(branch: Branch): void {
+    this.blocked.set(branch, [])
+    this.abandoned.set(branch, (slot) => (slot.shield === branch.shield ? isRunningEffect(slot) : mustFinish(slot)))
+  }
+
+  /** Returns a placeholder if the current branch must not make a call. It throws Dropped when the branch is canceled. */
+  block<T>(): Slot<T> | undefined {
+    if (this.blocked.size === 0) return undefined
+    for (let branch = currentBranch(); branch && !branch.canceled; branch = branch.owner ?? branch.heir) {
+      const placeholders = this.blocked.get(branch)
+      if (!placeholders || currentShield() !== branch.shield) continue
+      const slot = new Slot<T>(this.machine)
+      placeholders.push(slot)
+      return slot
+    }
+    return undefined
+  }
+
   /** Reports whether a call belongs to code that only finishes its running effects. */
   isEnding(slot: Call): boolean {
     for (let { owner } = slot; owner; owner = owner.owner) if (this.abandoned.has(owner)) return true
@@ -146,6 +167,8 @@ export class Settlement {
       if (ownsOpenCall(branch, delays)) continue
       this.abandoned.delete(branch)
       this.machine.cancelNow(branch)
+      for (const slot of this.blocked.get(branch) ?? []) this.machine.finish(slot, true, new Dropped())
+      this.blocked.delete(branch)
       return true
     }
     if (!this.barrier?.reached()) return false

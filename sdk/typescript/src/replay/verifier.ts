@@ -74,6 +74,7 @@ export class Verifier {
     if (rejection) return changedAnswer('no longer rejects', rejection, 'a rejection')
     for (const { slot } of this.sites.splice(0)) {
       slot.verified = true
+      if (slot.masked) continue
       if (slot.byPlace && !slot.options.implicit && slot.call.kind !== CallKind.SLEEP) this.noteChanged(slot.record)
     }
     return undefined
@@ -170,6 +171,8 @@ export class Verifier {
     if (!causesWork(kind)) return undefined
     const cleanup = isEffect(kind) && this.skipped(records.cleanups)
     if (cleanup) return skippedCleanup(`makes the new call ${ref}`, cleanup)
+    const wait = isEffect(kind) && (this.skipped(records.callbacks) ?? (slot.inTool && this.skipped(records.signals)))
+    if (wait) return skippedWait(ref, wait)
     const namesake = this.unusedNamesake(slot)
     if (namesake) {
       return (
@@ -228,6 +231,14 @@ function renamed(ref: string, stray: CallRecord): string {
   return stray.kind === CallKind.STEP || stray.kind === CallKind.COMPENSATION
     ? `${problem}, whose step this worker does not declare; add { was: ['${stray.name}'] } to the renamed step, or ${addDropped(stray)}`
     : `${problem}, whose name this worker does not declare; guard the change with pawl.since, or ${addDropped(stray)} if both calls should run`
+}
+
+function skippedWait(ref: string, wait: CallRecord): string {
+  const kind = wait.kind === CallKind.SIGNAL ? 'signal' : 'callback'
+  return (
+    `the function makes the new call ${ref} without the recorded ${kind} ${wait.ref}, whose answer may forbid it; ` +
+    `guard the change with pawl.since, or ${addDropped(wait)} if it is safe to continue`
+  )
 }
 
 function skippedCleanup(action: string, record: CallRecord): string {
