@@ -1,5 +1,7 @@
 """A deployment must neither reverse the answer to a request nor swap the recipients of callbacks."""
 
+import asyncio
+
 import pytest
 from recorded import Execution, a, b
 
@@ -56,3 +58,37 @@ def test_reordered_callbacks_stall_but_other_arguments_may_change():
     run = Execution(approvals(["boss", "legal"]))
     assert "another recipient" in run.run(approvals(["legal", "boss"])).fault
     assert run.run(approvals(["boss", "legal"], note="new")).fault == ""
+
+
+def test_a_new_effect_cannot_bypass_a_callback():
+    run = Execution(lambda: pawl.callback().result()).run(lambda: a())
+    assert "may forbid it" in run.fault and not run.reports
+    assert run.run(dropped=["callback"]).fault == ""
+    assert Execution(lambda: pawl.wait_for("go")).run(lambda: a()).fault == ""
+
+
+@pytest.mark.parametrize("shielded", [False, True])
+def test_a_timeout_drops_a_callback_unless_it_is_shielded(shielded):
+    async def body():
+        answer = pawl.callback()
+        try:
+            async with asyncio.timeout(1):
+                await (asyncio.shield(answer) if shielded else answer)
+        except TimeoutError:
+            await a()
+
+    run = Execution(body).end("sleep").run().run()
+    assert (run.fault, run.refs()) == ("", ["callback", "a"] if shielded else ["a"])
+
+
+def test_a_canceled_task_drops_a_callback_that_it_has_not_awaited_yet():
+    async def ask():
+        await a(pawl.callback().handle)
+
+    async def body():
+        task = asyncio.create_task(ask())
+        await b()
+        task.cancel()
+        await b()
+
+    assert Execution(body).end("b").run().refs() == ["b__2"]

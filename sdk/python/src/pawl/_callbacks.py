@@ -64,6 +64,18 @@ class CallbackFuture(Future[T]):
     handle: Callback
     """Pass it to the step that sends the URL."""
 
+    async def _get(self) -> T:
+        """Drops the callback if asyncio cancels the wait, so that its URL stops accepting answers."""
+        branch, promise = self._enter(), self._promise
+        try:
+            if branch.asynchronous and branch.winding_down and branch.must_stop() and not promise.ended:
+                branch.quit()
+            return await super()._get()
+        except asyncio.CancelledError:
+            if not branch.canceled:  # A branch that loses a race drops only its own calls.
+                self._machine.abandon_callback(branch, promise)
+            raise
+
 
 @overload
 def callback(

@@ -30,6 +30,7 @@ from pawl._values.tags import TAGS_KEY, Number, locate, restore
 
 MAX_PAYLOAD = 10 << 20
 MASKED_KEY = "_masked"  # The server masks a member with this name for everyone except workers.
+MASKED_VALUE = '"***"'  # the JSON that replaces a masked value
 _MAX_MESSAGE = 4096
 _VALIDATED_INPUT = re.compile(r"(\[type=\w+), input_value=.*")  # in the text of a pydantic validation error
 _RESULT_KEY = re.compile(r'\s*\{\s*"result"\s*:')

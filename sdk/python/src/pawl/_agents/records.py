@@ -9,7 +9,7 @@ from typing import Any
 
 from pawl._agents.steps import AgentSteps, Record
 from pawl._calls import invocation_of
-from pawl._context import NEEDS_IN_FUNCTION
+from pawl._context import NEEDS_IN_FUNCTION, inside_function_tool
 from pawl._errors import Terminal
 from pawl._payload import MASKED_KEY, digest_value, encode, to_json
 from pawl._replay.future import enter
@@ -101,7 +101,13 @@ def check_skipped_tools(steps: AgentSteps, inputs: Iterable[Record]) -> None:
             branch.machine.abort(branch, f"{reason}; {advice}", mismatch=True)
 
 
-async def consume_refused_step(steps: AgentSteps, input: Record) -> None:
+async def start_function_tool(steps: AgentSteps, input: Record) -> None:
+    """Prepares the call of an in_function tool. The caller must be inside tool_scope."""
+    await _consume_refused_step(steps, input)
+    inside_function_tool.set(True)
+
+
+async def _consume_refused_step(steps: AgentSteps, input: Record) -> None:
     """Resumes a function that stalled because this tool lacked pawl.in_function, by using its failed step's record."""
     branch, text = enter("an agent"), encode(input)
     machine, digest = branch.machine, digest_value(input, text)

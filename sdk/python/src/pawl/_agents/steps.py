@@ -8,7 +8,7 @@ from typing import Any, TypedDict
 
 from pawl._agents.context import ContextSnapshot, is_mutable
 from pawl._calls import invocation_of
-from pawl._context import NEEDS_IN_FUNCTION, current_tool
+from pawl._context import NEEDS_IN_FUNCTION, current_tool, inside_function_tool
 from pawl._duration import Duration
 from pawl._errors import Failure, PawlError, RetryAfter, StepFailed, Terminal
 from pawl._in_function import is_in_function, raise_if_canceled
@@ -118,10 +118,12 @@ def tool_scope() -> Iterator[None]:
     branch = current_branch.get()
     assert isinstance(branch, TaskBranch)
     previous, branch.in_failing_group = branch.in_failing_group, True
+    nested = inside_function_tool.get()
     try:
         yield
     finally:
         branch.in_failing_group = previous
+        inside_function_tool.set(nested)
     if branch.winding_down and branch.must_stop():
         branch.quit()
 

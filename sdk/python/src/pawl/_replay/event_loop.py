@@ -130,6 +130,9 @@ class _Task(asyncio.Task[Any]):
 
     def end_branch(self) -> None:
         self.branch.promise.error = None if self.cancelled() else super().exception()
+        if self.cancelled():
+            for promise in list(self.branch.owned):
+                self.branch.machine.abandon_callback(self.branch, promise)
         self.branch.machine.exit(self.branch)
 
     def remove_done_callback(self, callback: Any, /) -> int:

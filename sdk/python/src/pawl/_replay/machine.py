@@ -366,6 +366,12 @@ class Machine:
             if branch is not current:
                 branch.interrupt()
 
+    def abandon_callback(self, branch: Branch, promise: Promise) -> None:
+        """Drops a callback of a canceled asyncio task, unless another task awaits it. Other promises stay open."""
+        is_callback = promise.record is not None and promise.record.kind == CALLBACK
+        if is_callback and not (promise.waiters or self.stopping or branch.doomed):
+            self.cancel(branch, promise)
+
     async def run_others(self, current: Branch) -> None:
         """Continues when all other branches wait."""
         while self.runnable:

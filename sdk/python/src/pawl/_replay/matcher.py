@@ -5,6 +5,8 @@ import sys
 from collections import deque
 from collections.abc import Callable, Collection, Iterable
 
+from pawl._context import inside_function_tool
+from pawl._payload import MASKED_VALUE
 from pawl._replay.journal import Journal
 from pawl._replay.order import Order
 from pawl._replay.records import (
@@ -20,6 +22,7 @@ from pawl._replay.records import (
     INSTANT,
     OPEN,
     REPLY,
+    SIGNAL,
     SLEEP,
     START,
     STATE,
@@ -38,6 +41,7 @@ from pawl.api.v1.function_pb2 import RecordedCall
 Declares = Callable[[int, str], bool]
 
 _UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+_TOOL_STEP = re.compile(r"[\w-]+\.tool(\.[\w-]+)?")
 
 
 def _class_of(kind: int) -> int:
@@ -116,7 +120,9 @@ class Matcher:
         self._unused = 0  # loaded records of any kind
         self._guards: deque[Record] = deque()  # those that are true
         self._cleanups: deque[Record] = deque()  # calls that ran because of a bug
+        self._waits: dict[int, deque[Record]] = {CALLBACK: deque(), SIGNAL: deque()}  # possible approvals
         # These are cleared by each verification.
+        self._first_effects: dict[int, str] = {}  # for each kind of wait, the first new effect that it could forbid
         self._guesses: list[Record] = []
         self._additions: dict[tuple[str, int, int], Call] = {}  # new effects and registrations, with their places
 
@@ -168,6 +174,8 @@ class Matcher:
             if record.kind in EFFECTS and record.kind not in DETACHED:
                 self._uncalled.append(record)
         self._order.load(record)
+        if record.kind in self._waits and name not in self._dropped:
+            self._waits[record.kind].append(record)
         if record.kind == REPLY:
             self.replies.load(record)
         is_guard = record.kind == VALUE and name.startswith(("since.", APPROVAL_PREFIX))
@@ -272,10 +280,26 @@ class Matcher:
                 f"the recorded call {undo.ref} ran while a bug was unwinding the function, and may have undone earlier "
                 "work; end the execution with cancel --force, or rerun it from an earlier call"
             )
+        self._verify_waits(last_id)
         if self._unused:
             for (_, _, place), call in additions.items():
                 self._verify_addition(call, place)
         return [record for record, _ in guesses if record.kind != SLEEP]
+
+    def _verify_waits(self, last_id: int) -> None:
+        """Raises Stall if a new effect bypasses a recorded wait, which may be a declined approval."""
+        effects, self._first_effects = self._first_effects, {}
+        for kind, ref in effects.items():
+            waits = self._waits[kind]
+            while (wait := _first_unused(waits)) is not None and wait.outcome == DROPPED:
+                waits.popleft()
+            if wait is not None and wait.id <= last_id:
+                noun = "callback" if kind == CALLBACK else "signal wait"
+                raise Stall(
+                    f"the function makes the new call {ref} without the recorded {noun} {wait.ref}, whose answer may "
+                    f'forbid it; guard the change with pawl.since, or add dropped=["{wait.name}"] to the function if '
+                    "it is safe to continue"
+                )
 
     def _verify_guess(self, record: Record, call: Call) -> None:
         if self._callback_ids and not self._callback_ids.isdisjoint(_UUID.findall(call.input)):
@@ -298,7 +322,9 @@ class Matcher:
             group.taken.pop(record.digest, None)
             self.changed_registration = True
         if record.kind != SLEEP:
-            self.finding = self.finding or f"the call {record.ref} has other arguments, and gets the recorded result"
+            # A tool's arguments come from a recorded model response, which pawl.check reads with masked values.
+            if not self.finding and not (MASKED_VALUE in call.input and _TOOL_STEP.fullmatch(call.name)):
+                self.finding = f"the call {record.ref} has other arguments, and gets the recorded result"
             if (notify := self.on_change) is not None:
                 self.on_change = None
                 notify(record.ref)
@@ -349,6 +375,10 @@ class Matcher:
             next(reversed(group.taken.values())).misplaced = f"the function also makes the new call {call.ref}"
         if call.kind in EFFECTS or call.kind == COMPENSATION:
             self._additions.setdefault((call.name, call.kind, self._order.next_place), call)
+        if call.kind in EFFECTS:
+            self._first_effects.setdefault(CALLBACK, call.ref)
+            if inside_function_tool.get():
+                self._first_effects.setdefault(SIGNAL, call.ref)
         if not self.added and call.kind in EFFECTS:
             self.added = call.ref
         if not self.finding and call.kind not in INSTANT and self.past():

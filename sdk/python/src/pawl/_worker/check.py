@@ -1,13 +1,14 @@
 """Replays open executions against new code."""
 
 import contextlib
+import re
 import threading
 from dataclasses import dataclass
 
 from pawl._client.client import Client, default_client
 from pawl._context import freeze_context
 from pawl._errors import NotFound
-from pawl._payload import message_of, to_json
+from pawl._payload import MASKED_VALUE, message_of, to_json
 from pawl._replay.entity_state import ENTITY_RECORD, split_key
 from pawl._replay.foreign_threads import watch_threads
 from pawl._replay.invocation import BLOCK_SECONDS, BLOCKED, Code, Invocation, silence_replays
@@ -18,6 +19,8 @@ from pawl._worker.registration import Declaration, collect, expand
 from pawl.api.v1.execution_pb2 import GetExecutionRequest
 from pawl.api.v1.function_pb2 import ListCallsRequest
 
+_REJECTED_TOOL_CALL = re.compile(r"the agent now rejects the tool call ([^#,]+)")
+
 
 @dataclass(frozen=True)
 class Finding:
@@ -26,7 +29,10 @@ class Finding:
     execution_id: str
     function: str
     stalls: bool
-    """If false, a call has changed arguments, or the execution would make a new call or fail at a past point."""
+    """If false, a call has changed arguments, or the execution would make a new call or fail at a past point.
+
+    It is also false if a masked tool argument prevents the check.
+    """
     reason: str
 
     def __str__(self) -> str:
@@ -92,7 +98,15 @@ def _replay(client: Client, code: Code, id: str, known_names: Declares) -> tuple
     if not reason and ending is not None and ending.kind == "fail" and (machine.matcher.past() or not records):
         reason = f"the function fails: {ending.reason}"
     machine.unload()
-    return bool(fault) and not machine.replay_again, fault or reason
+    masked = [text for text in (execution.input, *(record.output for record in records)) if MASKED_VALUE in text]
+    if (rejected := _REJECTED_TOOL_CALL.match(fault)) and any(to_json(rejected[1]) in text for text in masked):
+        return False, (
+            f"the execution cannot be checked, because the agent rejects the tool call {rejected[1]} from a model "
+            "response with masked values; it stalls only if the agent also rejects the real arguments"
+        )
+    if (reason := fault or reason) and masked:
+        reason += " (check cannot read the masked values of this execution, which may cause this finding)"
+    return bool(fault) and not machine.replay_again, reason
 
 
 def _input_problem(method: Code, input: str) -> str:

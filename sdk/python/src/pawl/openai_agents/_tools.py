@@ -16,7 +16,7 @@ from agents.tool_context import ToolContext
 from pydantic import BaseModel, PydanticUserError
 
 from pawl._agents.context import ContextSnapshot
-from pawl._agents.records import check_tool_result, consume_refused_step, format_object, parse_object, tool_record
+from pawl._agents.records import check_tool_result, format_object, parse_object, start_function_tool, tool_record
 from pawl._agents.steps import (
     AgentSteps,
     Record,
@@ -31,6 +31,7 @@ from pawl._agents.steps import (
 )
 from pawl._agents.tool_calls import tool_calls
 from pawl._context import current_tool
+from pawl._errors import PayloadError
 from pawl._payload import MASKED_KEY, Decoder, decoder_of, to_json
 from pawl._targets import Target
 from pawl.openai_agents._invocation import Invoker, Outcome, body_of, resolve, validation_changes
@@ -108,7 +109,7 @@ class _DurableTool:
             if not self._in_function or body_of(self._original) is None:  # Otherwise validation comes first.
                 tool_calls().start(context.tool_call_id, name)
             if self._in_function:
-                await consume_refused_step(self._steps, input)
+                await start_function_tool(self._steps, input)
                 return (await self._invoker.invoke(context, arguments)).output
             async with context_lock(context.context if self._takes_context else None):
                 snapshot = snapshot_context(context.context, name)
@@ -155,6 +156,9 @@ class _DurableTool:
                 return {"output": plain, "typed": True}
             if isinstance(plain, dict | list) and type(output).__str__ in _DEFAULT_STR:
                 return {"output": plain}
+        with contextlib.suppress(Exception):
+            if _has_rows(output):
+                return {"output": _plain_rows(output)}
         return {"output": str(output)}
 
     def _result_decoder(self) -> Decoder:
@@ -162,6 +166,27 @@ class _DurableTool:
             return decoder_of(typing.get_type_hints(body_of(self._original))["return"])
         except (KeyError, NameError, TypeError, PydanticUserError):
             return decoder_of(Any)
+
+
+def _has_rows(value: Any) -> bool:
+    """Reports whether a value contains objects with named columns, such as the rows of a database driver."""
+    if isinstance(value, dict | list | tuple):
+        return any(map(_has_rows, value.values() if isinstance(value, dict) else value))
+    return hasattr(value, "keys") or hasattr(value, "_asdict")
+
+
+def _plain_rows(value: Any) -> Any:
+    """Converts rows to JSON objects. A column value that is not JSON becomes text."""
+    if hasattr(value, "_asdict"):
+        value = value._asdict()
+    if hasattr(value, "keys"):
+        return {str(key): _plain_rows(item) for key, item in dict(value).items()}
+    if isinstance(value, list | tuple):
+        return [_plain_rows(item) for item in value]
+    try:
+        return json.loads(to_json(value))
+    except PayloadError:
+        return str(value)
 
 
 def _plain_record(output: Any) -> Record:

@@ -38,11 +38,11 @@ from pydantic_ai.usage import RunUsage
 from pawl._agents.records import (
     check_skipped_tools,
     check_tool_result,
-    consume_refused_step,
     format_object,
     parse_object,
     parse_output,
     prompt_hash,
+    start_function_tool,
     tool_record,
 )
 from pawl._agents.steps import (
@@ -127,7 +127,7 @@ class Backend(DurableOperationBackend[Record]):
         tool_calls().start(call.tool_call_id, call.tool_name)
         sources = [item.tools[call.tool_name] for item in self.toolsets.values() if call.tool_name in item.tools]
         if sources and all(runs_in_function(tool) or runs_in_function(tool.function) for tool in sources):
-            await consume_refused_step(self.steps, tool_input(call))
+            await start_function_tool(self.steps, tool_input(call))
 
     def _source(self, operation: Operation, tool: object | None, name: str) -> Tool[Any] | None:
         """Returns the declaration of a tool, or None if the tool was found at run time."""
