@@ -36,6 +36,7 @@ def violations(source):
     stored = (node for node in nodes if isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Store))
     own |= {node.attr for node in stored if ast.unparse(node.value) == "self"}
     own |= set(re.findall(r'vars\(self\)\["(\w+)"\] =', source))
+    own.add("_asdict")  # a public method of the named tuples that a tool can return
     for node in nodes:
         match node:
             case ast.ImportFrom(module=module) if module.partition(".")[0] in FRAMEWORKS:

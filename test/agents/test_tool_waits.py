@@ -21,7 +21,7 @@ desk = {}
 
 
 @pawl.step
-def ask_manager(id: str) -> None:
+def ask_supervisor(id: str) -> None:
     desk["ids"].append(id)
 
 
@@ -34,7 +34,7 @@ def pay_out() -> None:
 async def repay(wait: str) -> str:
     if desk["needs_approval"]:
         answer = pawl.callback(bool) if wait == "callback" else pawl.receive(id := f"ok-{pawl.uuid()}", bool)
-        await ask_manager(answer.handle.id if wait == "callback" else id)
+        await ask_supervisor(answer.handle.id if wait == "callback" else id)
         if not await answer:
             return "declined"
     await pay_out()
