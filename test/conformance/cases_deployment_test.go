@@ -66,7 +66,7 @@ var changes = []change{
 	},
 	{ // The new code skips an approval that has timed out.
 		script: `["do", ["variant", ["try",["callback",1,0]], ["step","a",1], ["try",["callback",1,0]]], 1]`, finding: "stalls", stall: []string{"may forbid"},
-		want: "callback callback *\n" + resumed + `COMPLETED {"result":[1,0]}`,
+		want: "value callback.id COMPLETED *\ncallback callback TIMED_OUT\n" + resumed + `COMPLETED {"result":[1,0]}`,
 	},
 	{ // The result type of a step changes, and the fix restores it.
 		script: `["do", ["step","shape",{"at":"2026-01-02T03:04:05Z","names":{},"pair":"no"}], 1]`, finding: "stalls", stall: []string{"pair"},

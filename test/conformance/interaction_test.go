@@ -134,7 +134,9 @@ func (r *run) fetch(method, url, key, body string) (res httpResponse) {
 		defer got.Body.Close()
 		text, err := io.ReadAll(got.Body)
 		res = httpResponse{got.StatusCode, got.Header, strings.TrimSpace(string(text))}
-		return err == nil && res.status != http.StatusServiceUnavailable && res.status != http.StatusGatewayTimeout
+		// A node that cannot propose in time refuses the request, and asks the client to repeat it.
+		overloaded := res.status == http.StatusTooManyRequests && got.Header.Get("Retry-After") != ""
+		return err == nil && !overloaded && res.status != http.StatusServiceUnavailable && res.status != http.StatusGatewayTimeout
 	})
 	return res
 }
