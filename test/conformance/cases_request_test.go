@@ -157,7 +157,7 @@ func caseRequestFullInbox(r *run) {
 	}
 	input := fmt.Sprintf(`{"id":%q,"payload":%q}`, x.ID, strings.Repeat("x", 50_000))
 	refused := r.callOverHTTP("main.ask?wait=0s", "", input)
-	if r.expectResponse(refused, http.StatusTooManyRequests, "*"); refused.header.Get("Retry-After") == "" {
+	if r.expectResponse(refused, http.StatusTooManyRequests, "*unread messages*"); refused.header.Get("Retry-After") == "" {
 		r.Error("the refusal has no Retry-After header")
 	}
 	r.start(fmt.Sprintf(`["list", ["try",["request","main","ask",{"id":%q},["big",50000]]],

@@ -117,7 +117,7 @@ type httpResponse struct {
 	body   string
 }
 
-// fetch sends an idempotent HTTP request. It repeats the request while the node is unavailable.
+// fetch sends an idempotent HTTP request. It repeats the request while the node is unavailable or overloaded.
 func (r *run) fetch(method, url, key, body string) (res httpResponse) {
 	r.Helper()
 	r.until("a response from "+url, func() bool {
@@ -134,8 +134,8 @@ func (r *run) fetch(method, url, key, body string) (res httpResponse) {
 		defer got.Body.Close()
 		text, err := io.ReadAll(got.Body)
 		res = httpResponse{got.StatusCode, got.Header, strings.TrimSpace(string(text))}
-		// A node that cannot propose in time refuses the request, and asks the client to repeat it.
-		overloaded := res.status == http.StatusTooManyRequests && got.Header.Get("Retry-After") != ""
+		// A full inbox also has the status 429, and the case must see that response.
+		overloaded := res.status == http.StatusTooManyRequests && strings.Contains(res.body, "overloaded: ")
 		return err == nil && !overloaded && res.status != http.StatusServiceUnavailable && res.status != http.StatusGatewayTimeout
 	})
 	return res
