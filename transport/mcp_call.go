@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -112,10 +113,28 @@ func startOfTool(tool *fsm.Tool, arguments []byte) (*fsm.StartExecution, error) 
 	if given && !isText && expr.KindOf(raw) != expr.Null || len(key) > fsm.MaxName {
 		return nil, badField(def.ToolKeyArgument, fmt.Sprintf("must be a string of at most %d bytes", fsm.MaxName))
 	}
+	if name := misspelledKey(tool, arguments); name != "" && key == "" {
+		return nil, badField(name, "is not an argument of this tool; use "+def.ToolKeyArgument)
+	}
 	if _, hints := expr.Get(arguments, "pawl.types"); hints { // it would change the types of checked arguments
 		return nil, badField("pawl.types", "is reserved for the SDKs")
 	}
 	return &fsm.StartExecution{Name: tool.Plan.Name, Version: tool.Plan.Version, Input: withoutMembers(arguments, def.ToolKeyArgument), Key: key, Strategy: fsm.ReturnExisting}, nil
+}
+
+// misspelledKey returns another spelling of idempotencyKey that the arguments use and the tool's schema lacks, or "".
+// If the tool ignored that argument, a repeated call would run twice.
+func misspelledKey(tool *fsm.Tool, arguments []byte) string {
+	if tool.Input == nil {
+		return ""
+	}
+	separators := strings.NewReplacer("_", "", "-", "")
+	for name := range expr.Members(arguments) {
+		if name != def.ToolKeyArgument && strings.EqualFold(separators.Replace(name), def.ToolKeyArgument) && !bytes.Contains(tool.Input.Data, []byte(name)) {
+			return name
+		}
+	}
+	return ""
 }
 
 // checkArguments validates an input against the schemas of its tool. The state machine checks the members that

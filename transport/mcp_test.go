@@ -138,6 +138,7 @@ func TestMCPStartsNothingForInvalidArguments(t *testing.T) {
 	for _, x := range [][3]string{
 		{"pay", `{"cents":"5"}`, "arguments.cents: is string, allowed is integer"}, {"pay", `{}`, "lacks cents"}, {"pay", `[]`, "must be a JSON object"},
 		{"pay", `{"cents":5,"cents":"5"}`, "is string"}, {"pay", `{"cents":5,"idempotencyKey":1}`, "must be a string"},
+		{"pay", `{"cents":5,"idempotency_key":"k"}`, "use idempotencyKey"},
 		{"echo", `{"pawl.types":{}}`, "reserved"}, {"pay_tip", `{"key":"k"}`, "payload: is null"},
 		{"pay_tip", `{"key":"k","payload":{"cents":1},"start":{}}`, "start: lacks cents"}, {"pawl_result", `{}`, "is invalid"},
 	} {
