@@ -1,12 +1,6 @@
 package fsm
 
-import (
-	"strings"
-
-	"github.com/pawlhq/pawl/fsm/def"
-	"github.com/pawlhq/pawl/fsm/expr"
-	"github.com/pawlhq/pawl/fsm/store"
-)
+import "github.com/pawlhq/pawl/fsm/def"
 
 // The body of an inline step is a closure in its function's code. A worker that receives a queued attempt replays the
 // function to find that closure, so the step's lease may read the function's input and calls.
@@ -27,26 +21,6 @@ func (c *Call) validateInline() *Rejection {
 		return badField("calls.inline", "is allowed only for a STEP that is not a compensation")
 	}
 	return nil
-}
-
-// isAgentTool reports whether c has the name and the input that an agent adapter gives to the call of a tool.
-func (c *Call) isAgentTool() bool {
-	has := func(member string) bool {
-		_, ok := expr.Get(c.Input, member)
-		return ok
-	}
-	return c.Inline && len(c.Input) > 0 && (strings.HasSuffix(c.Name, ".tool") || strings.Contains(c.Name, ".tool.")) &&
-		has("id") && has("name") && has("arguments")
-}
-
-// agentToolIdentity hashes the input without the call id and the order of its members. A model that is asked again
-// after a restore may change both, but the same action must keep its idempotency key.
-func (c *Call) agentToolIdentity() uint64 {
-	input := expr.SetKey(c.Input, "id", []byte("null"))
-	if expr.HasEncrypted(input) { // the ciphertext of a secret also differs
-		input = expr.HideEncrypted(input)
-	}
-	return store.HashPayload(expr.AppendAlike(nil, input))
 }
 
 // isInlineStep reports whether t is an attempt of an inline step.

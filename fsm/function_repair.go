@@ -58,6 +58,8 @@ type callRerun struct {
 	completes bool
 	// entry is the call's journal number. The calls that were made after that entry are deleted too.
 	entry uint32
+	// response is the journal number of the first model response that the rerun replaces, or 0.
+	response uint32
 	// again makes the call again with the revival's input. Without it, the function's code makes the call.
 	again *Call
 	// signal is the inbox number of the signal that again replaces, or 0.
@@ -78,6 +80,7 @@ func (x *callRerun) fields(f *store.Codec) {
 	f.Flag(21, &x.keepsUnregistered)
 	store.Num(f, 22, &x.firstEffect)
 	f.Flag(80, &x.completes)
+	store.Num(f, 81, &x.response)
 }
 
 // refuseFunctionRerun rejects a task that a function cannot be rerun from.
@@ -130,6 +133,7 @@ func (s *State) rerunFunctionAt(e *execution, t *task, rerun *RerunExecution) *e
 		x.signal = c.signal
 	}
 	e = s.revive(e, reviveRerun, phaseDelete)
+	s.traceDiscardedApprovals(e, x)
 	e.revival.call, e.revival.input = x, raw(input)
 	e.hideFrom, e.hideTo = f.id.Serial, e.nextSerial
 	return e
@@ -146,6 +150,7 @@ func (s *State) newCallRerun(e *execution, t *task, withResult bool) *callRerun 
 	if f.call.kind == def.CallCallback { // its URLs are deleted, so the steps that have sent them must run again
 		x.entry = f.call.after
 	}
+	x.response = s.firstResponse(e, x)
 	return x
 }
 
@@ -157,10 +162,10 @@ func (s *State) rerunDeletes(e *execution, t *task) bool {
 }
 
 // undoCall prepares the deletion of a task by a rerun: the signal that it has received returns to the inbox, unless
-// the rerun replaces that signal.
+// the rerun replaces or discards that signal.
 func (s *State) undoCall(e *execution, t *task) {
 	s.orphanRegistration(e, t)
-	if x := e.revival.call; x.again == nil || t.node.fragment != x.id {
+	if x := e.revival.call; (x.again == nil || t.node.fragment != x.id) && !x.discardsSignalOf(s.callOf(t)) {
 		s.returnSignal(e, t)
 	}
 }

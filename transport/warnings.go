@@ -45,6 +45,12 @@ func (s *Server) compensationWarnings(ctx context.Context, by caller, body fsm.B
 	if c, ok := body.(*fsm.Bulk); ok && c.Verb == fsm.BulkCancel {
 		ids, find = c.IDs, fsm.CancelWarnings
 	}
+	if c, ok := body.(*fsm.RerunExecution); ok {
+		find = func(v fsm.View, past fsm.Past, _ []fsm.ExecID) ([]string, error) {
+			text, err := fsm.RerunWarning(v, past, c)
+			return []string{text}, err
+		}
+	}
 	if len(ids) == 0 || len(ids) > fsm.MaxBulk { // validation refuses the latter
 		return nil, nil
 	}

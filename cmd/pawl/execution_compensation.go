@@ -21,8 +21,8 @@ func (v verb) runsAgain() bool {
 	return v.kind == apiv1.BulkExecutionsRequest_RETRY || v.kind == apiv1.BulkExecutionsRequest_RESTART || v.kind == apiv1.BulkExecutionsRequest_RERUN
 }
 
-// confirmCompensated asks a user at a terminal before executions run again whose failure workflow has
-// already been started. Scripts are not asked; they get the warning with the result.
+// confirmCompensated asks a user at a terminal before executions run again despite a warning, for example that a
+// failure workflow has already been started. Scripts are not asked; they get the warning with the result.
 func (v verb) confirmCompensated(g *globals, cmd *cobra.Command, ids []string, s *steering) error {
 	if !v.runsAgain() || s.DryRun || s.yes || g.json() || !inputIsTerminal(cmd) || !onTerminal(cmd.ErrOrStderr()) {
 		return nil
@@ -31,6 +31,10 @@ func (v verb) confirmCompensated(g *globals, cmd *cobra.Command, ids []string, s
 	err := g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
 		st, err := c.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{})
 		if err != nil || !st.Restricted && st.StateVersion < uint32(fsm.InterventionsRecorded) { // an older node would ignore dry_run
+			return err
+		}
+		if s.task != "" {
+			results, err = v.previewFromTask(ctx, c, ids[0], s)
 			return err
 		}
 		if s.query != "" {
@@ -56,6 +60,17 @@ func (v verb) confirmCompensated(g *globals, cmd *cobra.Command, ids []string, s
 		err = &codedError{exitFailed, fmt.Errorf("nothing was changed; pass --yes to %s without confirmation", v.name)}
 	}
 	return err
+}
+
+// previewFromTask returns the warning of a rerun from a task, which a bulk call cannot express.
+func (v verb) previewFromTask(ctx context.Context, c *pawl.Client, id string, s *steering) ([]*apiv1.BulkResult, error) {
+	s.DryRun = true
+	defer func() { s.DryRun = false }()
+	res, err := v.one(ctx, c.Executions(), id, s)
+	if err != nil {
+		return nil, err
+	}
+	return []*apiv1.BulkResult{{ExecutionId: id, Warning: res.(*apiv1.RerunExecutionResponse).Warning}}, nil
 }
 
 // warnOfCompensation prints the warnings of a bulk call and returns their number.

@@ -119,7 +119,7 @@ func (v verb) command(g *globals) *cobra.Command {
 	}
 	c.Flags().StringVar(&s.query, "query", "", "select the executions with a search query, instead of ids")
 	if v.runsAgain() {
-		c.Flags().BoolVarP(&s.yes, "yes", "y", false, "do not ask for confirmation when a failure workflow has already run")
+		c.Flags().BoolVarP(&s.yes, "yes", "y", false, "do not ask for confirmation after a warning")
 	}
 	if !v.traceless {
 		c.Flags().StringVar(&s.Reason, "reason", "", reasonUsage)

@@ -33,7 +33,8 @@ def pay_out() -> None:
 @pawl.in_function
 async def repay(wait: str) -> str:
     if desk["needs_approval"]:
-        answer = pawl.callback(bool) if wait == "callback" else pawl.receive(id := f"ok-{pawl.uuid()}", bool)
+        id = f"ok-{pawl.uuid()}" if wait == "signal" else wait
+        answer = pawl.callback(bool) if wait == "callback" else pawl.receive(id, bool)
         await ask_supervisor(answer.handle.id if wait == "callback" else id)
         if not await answer:
             return "declined"
@@ -129,6 +130,22 @@ def test_a_rerun_needs_a_new_approval(sandbox, start, framework, wait):
     run.rerun(from_task=f"{framework}_desk.model")
     sandbox.advance()
     assert (len(set(desk["ids"])), effects) == (2, [])
+
+
+@both_frameworks
+def test_a_rerun_discards_an_approval_with_a_fixed_name(sandbox, start, framework):
+    model.play(call("repay", wait="approval"), "done")
+    run = start(framework)
+    run.signal("approval", True)
+    sandbox.advance()
+    run.terminate()
+    model.play(call("repay", wait="approval"), "done")
+    run.rerun(from_task=f"{framework}_desk.model")
+    sandbox.advance()
+    assert effects == ["paid"]
+    run.signal("approval", True)
+    sandbox.advance()
+    assert effects == ["paid", "paid"]
 
 
 @both_frameworks
