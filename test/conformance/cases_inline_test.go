@@ -84,6 +84,37 @@ func caseInlineDeployment(r *run) {
 	}
 }
 
+// A retry never runs a closure with another input under the recorded idempotency key. Only a model call may change.
+func caseInlineChangedInput(r *run) {
+	r.isolate()
+	r.skipPoints()
+	r.spareWorkers()
+	r.lease, r.repeats = shortLease, true
+	deploy := func(variant int) *worker {
+		return r.deploy(code{Functions: []function{{Name: "main", Variant: variant}}, Steps: []step{inlineSteps[0], {Name: "chat.model", Kind: "inline"}}})
+	}
+	w := deploy(0)
+	r.hold("think", "chat.model")
+	x := r.start(`["inline","think",["variant",1,2],["variant",1,2]]`)
+	model := r.start(`["inline","chat.model",["variant",1,2],["variant",1,2]]`)
+	x.stalls = true
+	r.awaitStart("think")
+	r.awaitStart("chat.model")
+	w.kill()
+	r.release("think")
+	r.release("chat.model")
+	w = deploy(1)
+	model.expectResult(2)
+	r.until("the step to stall", func() bool {
+		e, _ := x.read()
+		return e.Stalled || len(r.started("think 2")) > 0
+	})
+	x.expectReason("idempotency key")
+	w.kill()
+	deploy(0)
+	x.expectResult(1)
+}
+
 // An ordinary step must not take the input of an inline call as its arguments.
 func caseInlineBecomesOrdinary(r *run) {
 	r.isolate()

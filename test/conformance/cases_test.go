@@ -135,6 +135,7 @@ var cases = []func(*run){
 	caseInlineRetries,
 	caseInlineDeployment,
 	caseInlineBecomesOrdinary,
+	caseInlineChangedInput,
 	caseInlineCancellation,
 	caseInlineMisuse,
 	caseRerunWithResult,

@@ -26,7 +26,7 @@ func (e *evidence) mayStall() bool {
 		case edit.Kind == "amount" && e.registersEarlyAfter(edit):
 			return true // No replay can tell whether that registration belongs to the edited payment.
 		case edit.Kind == "amount":
-			return len(edit.find(func(n *node) bool { return n.Step == "wire" || n.Undo != "" || n.UUID })) > 0 ||
+			return len(edit.find(func(n *node) bool { return n.Step == "wire" || n.Undo != "" || n.UUID || n.Inline })) > 0 ||
 				len(e.program.find(concurrent)) > 0
 		}
 	}

@@ -3,6 +3,7 @@ package replay
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // Seek replays until the code has made the recorded call ref, and all branches wait. It delivers no later result, so
@@ -28,6 +29,9 @@ func (m *Machine) Closure(ref string) (closure any, reason string) {
 	case r.future.byPlace && (r.CompensatedBy != "" || m.registeredByPlace):
 		return nil, fmt.Sprintf("the function calls the inline step %s with another input than the recorded call %s, so a recorded "+
 			"compensation would not match its effect; restore the input, or guard the change with Since", r.Name, ref)
+	case r.future.byPlace && !strings.HasSuffix(r.Name, ".model"): // A deployment may change an agent's model or prompt.
+		return nil, "the input of the inline step " + ref + " has changed, so other work would use its idempotency key; " +
+			"restore the input, or guard the change with Since"
 	}
 	return r.future.Closure, ""
 }

@@ -43,12 +43,13 @@ func TestSeekStopsAtTheCallAndIgnoresLaterRecords(t *testing.T) {
 	})
 }
 
-func TestChangedClosureRunsOnlyIfItsCallIsCertainAndHasNoCompensation(t *testing.T) {
+func TestChangedClosureRunsOnlyForAModelCall(t *testing.T) {
 	for _, c := range []struct {
-		before, after, compensation, want string
-		strict                            bool
+		suffix, before, after, compensation, want string
+		strict                                    bool
 	}{
-		{want: "closure"},
+		{suffix: ".model", want: "closure"},
+		{want: "stall: would use its idempotency key"},
 		{strict: true, want: "stall: strict step"},
 		{compensation: "undo", want: "stall: would not match its effect"},
 		{before: "undo:1", after: "undo:2", want: "stall: would not match its effect"},
@@ -59,13 +60,13 @@ func TestChangedClosureRunsOnlyIfItsCallIsCertainAndHasNoCompensation(t *testing
 			code := func(script string, digest uint64) func() {
 				return func() {
 					e.script(script)()
-					f := e.Call(&apiv1.NewCall{Kind: kindStep, Name: "a", Digest: digest, CompensatedBy: c.compensation}, &Options{Strict: c.strict})
+					f := e.Call(&apiv1.NewCall{Kind: kindStep, Name: "a" + c.suffix, Digest: digest, CompensatedBy: c.compensation}, &Options{Strict: c.strict})
 					f.Closure = "closure"
 					e.Wait(f)
 				}
 			}
 			e.start(code(c.before, 1))
-			e.want(e.seek("a", code(c.after, 2)), c.want)
+			e.want(e.seek("a"+c.suffix, code(c.after, 2)), c.want)
 		})
 	}
 }

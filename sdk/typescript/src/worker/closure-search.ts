@@ -101,7 +101,7 @@ export class ClosureSearch {
   }
 }
 
-function closureOf({ records, target }: Activation, { slot, compensatedBy }: CallRecord): Closure {
+function closureOf({ records, target }: Activation, { name, slot, compensatedBy }: CallRecord): Closure {
   if (!slot?.options.closure) {
     throw new MissingClosure(
       `the replay of ${target.name} does not make this call; restore the earlier code, or guard the change with pawl.since`,
@@ -111,6 +111,13 @@ function closureOf({ records, target }: Activation, { slot, compensatedBy }: Cal
   if (slot.byPlace && (compensatedBy || records.loaded.some(isChangedRegistration))) {
     throw new MissingClosure(
       'its input has changed, but its compensation would get the recorded arguments; ' +
+        'restore the input, or guard the change with pawl.since',
+    )
+  }
+  // A deployment may change an agent's model or prompt.
+  if (slot.byPlace && !name.endsWith('.model')) {
+    throw new MissingClosure(
+      'its input has changed, so other work would use its idempotency key; ' +
         'restore the input, or guard the change with pawl.since',
     )
   }

@@ -211,6 +211,11 @@ class Machine:
                 f"the input of {record.ref} has changed, but its compensation would get the recorded arguments; "
                 "restore the input, or guard the change with pawl.since"
             )
+        if record.guess is not None and not record.name.endswith(".model"):  # An agent's model or prompt may change.
+            raise Stall(
+                f"the input of {record.ref} has changed, so other work would use its idempotency key; "
+                "restore the input, or guard the change with pawl.since"
+            )
         return closure
 
     # Methods for branches.
