@@ -104,6 +104,9 @@ func (s *State) waitAtBarrier(e *execution) bool {
 	if !s.atBarrier(e) {
 		return false
 	}
+	if e.liveChildren > 0 && s.since(deadlocksIncludeBarriers) {
+		s.suspectDeadlockAbove(e.id)
+	}
 	if at := s.lastRevoked(e).expires; at > s.now {
 		e.due = s.nextDue(at)
 		s.due.Put(e.due, owner{kind: ownerExecution, task: TaskID{Exec: e.id}})

@@ -15,6 +15,10 @@ const (
 	deadlockRetry Millis = 60_000
 )
 
+// deadlocksIncludeBarriers is the State version from which the search covers the waits of compensation_barrier.go,
+// and permits that a borrower has inherited.
+const deadlocksIncludeBarriers = Version17
+
 // itemDeadlock searches for a deadlock at the limit in the item's cursor.
 const itemDeadlock itemKind = 90
 
@@ -185,13 +189,18 @@ func (g *waitGraph) addHolders(n *waitNode) {
 // addWaits adds the edges of an execution. A queued one needs any one permit, and a running one needs all its children.
 func (g *waitGraph) addWaits(n *waitNode) {
 	switch e, ok := g.s.find(n.exec); {
-	case !ok || e.status.Terminal():
+	case !ok:
+	case e.status.Terminal():
+		g.addLiveChildren(n, e)
 	case e.waitsForEntity():
 		if holder, ok := g.s.lockHolder(e.method.entity); ok {
 			g.addEdge(n, waitID{exec: holder.id})
 			n.needs = 1
 		}
 	case e.quotaState != quotaWaits:
+		if e.compensating() && e.openAll == 0 && g.s.atBarrier(e) {
+			g.addLiveChildren(n, e)
+		}
 		for id := range g.s.waits.From(TaskID{Exec: e.id}) {
 			if id.Exec != e.id || g.left <= 0 {
 				return
@@ -208,6 +217,23 @@ func (g *waitGraph) addWaits(n *waitNode) {
 		}
 		g.addEdge(n, waitID{limit: e.quota})
 		n.needs, n.turn = 1, e.quotaTurn
+	}
+}
+
+// addLiveChildren adds the children that a barrier waits for, although their tasks have ended or were deleted.
+func (g *waitGraph) addLiveChildren(n *waitNode, e *execution) {
+	if e.liveChildren == 0 || !g.s.since(deadlocksIncludeBarriers) {
+		return
+	}
+	for k := range g.s.byParent.From(parentKey{parent: e.id}) {
+		if k.parent != e.id || g.left <= 0 {
+			return
+		}
+		g.left--
+		if child, ok := g.s.find(k.exec); ok && child.live {
+			g.addEdge(n, waitID{exec: child.id})
+			n.needs++
+		}
 	}
 }
 

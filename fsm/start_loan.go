@@ -101,6 +101,9 @@ func (s *State) endLoan(lender ExecID, inherited permitLinks) {
 	case e == nil:
 	case e.quotaState == quotaHolds:
 		s.setPermit(s.executions.Mut(e), quotaHolds, inherited)
+		if s.since(deadlocksIncludeBarriers) { // the queue now waits for the borrower, which may have a child in it
+			s.suspectDeadlock(e.quota)
+		}
 	default:
 		s.setPermit(s.executions.Mut(e), quotaWaits, permitLinks{lender: lender})
 	}
