@@ -100,6 +100,24 @@ func TestCompensateJoinsARefundThatAnOperatorHasRestarted(t *testing.T) {
 	f.wantRefund()
 }
 
+func TestInterruptedRefundCanBeRestartedDuringARepair(t *testing.T) {
+	f := newCallerRun(t)
+	f.must(&SetStay{For: MaxStay})
+	undo := func(account string) Call {
+		return Call{Kind: def.CallCompensation, Ref: account, Name: "Account.deposit", Child: true, Input: []byte(accountInput(account, 1))}
+	}
+	f.then(ThenFail, undo("a"), undo("b"))
+	f.leased("Account.deposit").raises("Frozen")
+	interrupted := f.leased("Account.deposit")
+	f.must(&TerminateExecution{Exec: f.id})
+	f.tick(stopGrace)
+	f.must(&CompensateExecution{Exec: f.id})
+	repeated := f.leased("Account.deposit")
+	f.must(&RestartExecution{Exec: interrupted.id})
+	repeated.returns(`{}`)
+	f.wantRefund()
+}
+
 func TestRequestCanCompensateButCannotDeclareACompensation(t *testing.T) {
 	f := newCallerRun(t)
 	wantRejected(t, f.tryReport(AdvanceFunction{Calls: []Call{{Kind: def.CallChild, Ref: "a", Name: "cart.add", CompensatedBy: "f"}}}), Malformed, "request")

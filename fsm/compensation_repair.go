@@ -2,6 +2,10 @@ package fsm
 
 import "github.com/pawlhq/pawl/fsm/store"
 
+// interruptedCompensationsStayClosed is the State version from which a child that runs again does not reopen a
+// compensation that a termination has interrupted. A repair may be running another one; see resolveByChild.
+const interruptedCompensationsStayClosed = Version17
+
 // CompensateExecution runs the compensations of a finished execution that have failed or did not run. A failed one
 // keeps its idempotency key. The execution then ends with its earlier status, and starts no failure workflow.
 // Result.Version is the number of these compensations.

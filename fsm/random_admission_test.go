@@ -14,9 +14,17 @@ import (
 // Afterwards, every execution must finish while the policy stays in force.
 func TestRandomAdmissionsAlwaysFinish(t *testing.T) {
 	first := seed.Of(t)
+	seeds := []uint64{
+		14387858584491228198, 14387858584491228777, // a deadlock through the barrier of a compensating execution
+		13201080811639981362, // a deadlock after a borrower has inherited its permit
+		14387858584491228623, // an interrupted compensation runs again during a repair
+	}
 	for i := range seed.Runs(t, 10) {
-		t.Run(fmt.Sprint("PAWL_SEED=", first+i), func(t *testing.T) {
-			w, r := newPolicyRig(t), rand.New(rand.NewPCG(first+i, 0))
+		seeds = append(seeds, first+i)
+	}
+	for _, n := range seeds {
+		t.Run(fmt.Sprint("PAWL_SEED=", n), func(t *testing.T) {
+			w, r := newPolicyRig(t), rand.New(rand.NewPCG(n, 0))
 			w.restoreEvery = 50
 			const call = `"type":"SUB_WORKFLOW","subWorkflowParam":{"name":%q},"inputParameters":{"n":"${workflow.input.m}","m":"${workflow.input.n}"}`
 			w.must(&RegisterFunction{Name: "f", Version: 1})

@@ -516,6 +516,8 @@ func (s *State) reviveAbove(e *execution, completedToo bool) *Rejection {
 		switch {
 		case p.isCompensation(t) && (t.passedOn || p.status.Terminal()):
 			return nil
+		case p.isCompensation(t) && t.rareState().compensation > runningRow && s.since(interruptedCompensationsStayClosed):
+			return nil
 		case !p.isCompensation(t) && (p.compensating() || p.compensated()):
 			return refusedByCompensation(p, "continue a child")
 		case p.revivalQueued():
