@@ -121,7 +121,7 @@ func (s *State) adoptProtocol(r *run, c *AdvanceFunction) {
 	if c.Protocol < FunctionProtocol {
 		// The worker may have compensations in memory until it reports that it has run them.
 		if x.protocol2, x.acted = false, 0; x.stop != nil && (c.Then == ThenFail || c.Then == ThenCanceled) {
-			x.acted = c.delivered()
+			x.acted = min(c.delivered(), x.entries)
 		}
 		return
 	}

@@ -13,9 +13,16 @@ import (
 // has ended and all policies are deleted, no row of a policy may remain.
 func TestRandomPolicyHistories(t *testing.T) {
 	first, runs := seed.Of(t), seed.Runs(t, 30)
+	seeds := []uint64{
+		11196432118034450753, // a protocol 1 report claims results that do not exist
+		11196432118034451208, // an outage extends the lease of a script
+	}
 	for i := range runs {
-		t.Run(fmt.Sprint("PAWL_SEED=", first+i), func(t *testing.T) {
-			c := newChaos(t, first+i, &coverage{done: map[string]int{}, refused: map[Code]int{}})
+		seeds = append(seeds, first+i)
+	}
+	for _, n := range seeds {
+		t.Run(fmt.Sprint("PAWL_SEED=", n), func(t *testing.T) {
+			c := newChaos(t, n, &coverage{done: map[string]int{}, refused: map[Code]int{}})
 			if c.a.Version() < Newest {
 				c.must(&RaiseVersion{To: Newest})
 			}
