@@ -199,7 +199,7 @@ func (p *prober) checkQueue(r Reason) {
 		q = p.queueOf(r.Task)
 	}
 	if row, _ := p.a.findQueue(q); r.Kind == WhyBehind || r.Kind == WhyNoWorker {
-		if p.a.openSweep != nil || slices.ContainsFunc(row.lanes, func(l lane) bool { return len(p.a.taskScope(l.limit).policies) > 0 }) {
+		if p.a.openSweep != nil || slices.ContainsFunc(row.lanes, func(l lane) bool { return len(p.a.taskScope(l.limit).policies) > 0 || p.a.isFair(l.limit) }) {
 			return // under policies a position is an estimate; the model checks their order
 		}
 	}

@@ -17,7 +17,7 @@ func TestRandomEntityCallsAreExclusiveOrderedAndFinish(t *testing.T) {
 	for i := range runs {
 		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
 			m := &entityModel{entityRig: newEntityRig(newTwin(t)), r: rand.New(rand.NewPCG(first+i, 0)), seen: seen,
-				keys: map[ExecID]string{}, queues: map[string][]ExecID{}, states: map[string]string{}, returned: map[ExecID]string{}}
+				keys: map[ExecID]string{}, queues: map[string][]ExecID{}, states: map[string]string{}, returned: map[ExecID]string{}, committed: map[ExecID]bool{}}
 			m.must(&SetStay{For: MaxStay}) // The model has no archive in which to look up keys.
 			m.restoreEvery, m.told = 97, m.observe
 			for range 200 {
@@ -45,6 +45,8 @@ type entityModel struct {
 	states   map[string]string
 	returned map[ExecID]string
 	leases   []modelLease
+	// committed holds the completed calls. Such a call completes again after a repair, but does not change the state.
+	committed map[ExecID]bool
 }
 
 type modelLease struct {
@@ -76,14 +78,17 @@ func (m *entityModel) observe(out *Applied) {
 			key, _ = entityKeyOf(m.execution(e.Exec).Input)
 			m.all, m.keys[e.Exec], m.queues[key] = append(m.all, e.Exec), key, append(m.queues[key], e.Exec)
 		case ExecutionRestarted, ExecutionCompensating:
+			if e.Kind == ExecutionRestarted {
+				delete(m.committed, e.Exec)
+			}
 			if !slices.Contains(m.queues[key], e.Exec) {
 				m.queues[key] = append(m.queues[key], e.Exec)
 				m.seen["rejoin"]++
 			}
 		case ExecutionCompleted, ExecutionFailed, ExecutionTerminated, ExecutionTimedOut:
 			m.queues[key] = slices.DeleteFunc(m.queues[key], func(id ExecID) bool { return id == e.Exec })
-			if e.Kind == ExecutionCompleted {
-				m.states[key] = m.returned[e.Exec]
+			if e.Kind == ExecutionCompleted && !m.committed[e.Exec] {
+				m.states[key], m.committed[e.Exec] = m.returned[e.Exec], true
 				m.seen["commit"]++
 			} else if strings.HasPrefix(e.Reason, "Deadlock") {
 				m.seen["deadlock"]++

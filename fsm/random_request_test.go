@@ -204,11 +204,18 @@ func (w *requestWorld) endTargets() {
 		}
 	}
 	w.settle()
-	for _, id := range w.targets {
-		w.do(&TerminateExecution{Exec: id})
+	for id := range w.a.View().s().executions.All() { // w.targets lacks those that have started in settle
+		if x, ok := w.a.View().Execution(id); ok && x.RequestFunction == "" && !x.Status.Terminal() {
+			w.do(&TerminateExecution{Exec: id})
+		}
 	}
 	w.settle()
 	if n, err := w.a.View().Count(Running, "cart.add"), w.a.Verify(Full); n != 0 || err != nil {
+		for id, e := range w.a.executions.All() {
+			if why, _ := w.a.View().ExplainExecution(id); !e.status.Terminal() {
+				w.t.Logf("index %d: execution %s is open: %+v", w.index, id, why.Reasons)
+			}
+		}
 		w.t.Fatalf("got %d open requests without a function, and the error %v", n, err)
 	}
 }
