@@ -39,6 +39,7 @@ func TestRegressionSeedsAgreeWithModel(t *testing.T) {
 		"callback reset for a task that is ready":    randomSaga(52000156),
 		"rerun with a cached result":                 randomSaga(31000243),
 		"terminate during a compensation":            randomSaga(5091),
+		"resume with two failed children":            randomCase(14067233240672036600),
 	} {
 		t.Run(name, func(t *testing.T) {
 			counts := map[string]int{}

@@ -53,7 +53,7 @@ func (e *Exec) end(status, reason string, because *Task) {
 // output is made after that: it is that of a TERMINATE record, or the definition's,
 // or that of the record that is to blame, or that of the last one.
 func (e *Exec) stop(status, reason string, because *Task) {
-	e.Status, e.Reason, e.Output = status, reason, map[string]any{}
+	e.Status, e.Reason, e.Output, e.blamed = status, reason, map[string]any{}, because
 	e.finishRunning()
 	notUndone := e.notUndone() // the parent gets the list before the canceled attempts are added
 	for _, t := range e.tasks {

@@ -40,6 +40,7 @@ type Exec struct {
 	def       *definition
 	parent    *Task
 	by        *Task // the START_WORKFLOW that started it, which does not wait for it
+	blamed    *Task // the task that ended it, or nil
 	input     map[string]any
 	tasks     []*Task
 	seq       int // the last one given out

@@ -108,7 +108,11 @@ func (w *World) Retry(e *Exec, resume bool) error {
 	}
 	for deeper := resume; deeper; {
 		deeper = false
-		for _, t := range e.failed() {
+		failed := e.failed()
+		if slices.Contains(failed, e.blamed) { // The child that ended the execution comes before tolerated failures.
+			failed = slices.Insert(failed, 0, e.blamed)
+		}
+		for _, t := range failed {
 			if t.failedChild() && !t.Child.halted() && (len(t.Child.failed()) > 0 || t.Child.Status == "TIMED_OUT") {
 				e, deeper = t.Child, true
 				break
