@@ -126,11 +126,16 @@ func (g *lockSearch) awaitedBy(e *execution) (ids []ExecID) {
 	if int(e.liveChildren) <= len(ids) {
 		return ids
 	}
-	for k := range g.s.byParent.From(parentKey{parent: e.id}) { // compensations also wait for children without an open task
-		if g.left--; k.parent != e.id || g.left <= 0 {
+	return g.s.appendLiveChildren(ids, e, &g.left) // compensations also wait for children without an open task
+}
+
+// appendLiveChildren appends the live children of e. It counts the rows that it reads against left, and stops at 0.
+func (s *State) appendLiveChildren(ids []ExecID, e *execution, left *int) []ExecID {
+	for k := range s.byParent.From(parentKey{parent: e.id}) {
+		if *left--; k.parent != e.id || *left <= 0 {
 			break
 		}
-		if c, ok := g.s.find(k.exec); ok && c.live {
+		if c, ok := s.find(k.exec); ok && c.live {
 			ids = append(ids, c.id)
 		}
 	}

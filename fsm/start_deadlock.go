@@ -225,15 +225,9 @@ func (g *waitGraph) addLiveChildren(n *waitNode, e *execution) {
 	if e.liveChildren == 0 || !g.s.since(deadlocksIncludeBarriers) {
 		return
 	}
-	for k := range g.s.byParent.From(parentKey{parent: e.id}) {
-		if k.parent != e.id || g.left <= 0 {
-			return
-		}
-		g.left--
-		if child, ok := g.s.find(k.exec); ok && child.live {
-			g.addEdge(n, waitID{exec: child.id})
-			n.needs++
-		}
+	for _, id := range g.s.appendLiveChildren(nil, e, &g.left) {
+		g.addEdge(n, waitID{exec: id})
+		n.needs++
 	}
 }
 
