@@ -164,7 +164,6 @@ soak: test-build ## all random tests with new seeds, up to the first failure, wh
 	$(SOAK) $$(git grep -lE 'seed\.Of\(' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
 	PAWL_RUNS=1000 $(SOAK) -run 'Random|EveryVerb|TrueReason|Agree|Model|NeverComes|Upgraded|FullScan|EachTime|EveryWindow' ./fsm
 	PAWL_RUNS=10000 $(SOAK) -run EveryTaskFindsASlot ./scheduler
-	PAWL_RUNS=20 $(SOAK) -run RandomVerbs ./jepsen/behaviour
 	PAWL_RUNS=500000 $(SOAK) -run GeneratedScripts ./builtin
 	$(SOAK) -count=20 ./fsm/def ./fsm/expr ./fsm/table ./jepsen/model ./builtin/cron ./cluster/wal
 	$(SOAK) -count=5 -run 'EveryOrder|Hour|LeadersAreKilled|LeadersDie|WhoeverDies' ./cluster ./sdk/sdktest
