@@ -274,6 +274,7 @@ func (s *State) hear(t *task, c *execution) {
 	r := s.enter(e)
 	t = s.tasks.Mut(t)
 	s.noteChildEnd(r.e, t, c)
+	s.inheritModelUse(r.e, t, c)
 	status, reason := TaskStatusCompleted, ""
 	if tooLarge := s.takeOutput(t, c); tooLarge != "" {
 		status, reason = TaskStatusFailedTerminal, tooLarge

@@ -32,10 +32,33 @@ func (c *Call) agentToolIdentity() uint64 {
 	return store.HashPayload(expr.AppendAlike(nil, input))
 }
 
-// firstResponse returns the journal number of the first model response that a rerun replaces, or 0.
+// isModelCall reports whether c is an agent's call of a model.
+func (c *callInfo) isModelCall() bool { return c.inline && strings.HasSuffix(c.name, ".model") }
+
+// noteModelUse records that the result of e may depend on a model. The caller may change e.
+func (s *State) noteModelUse(e *execution) {
+	if !e.usedModel() {
+		s.link(e, func(l *links) { l.usedModel = true })
+	}
+}
+
+func (e *execution) usedModel() bool { return e.links != nil && e.links.usedModel }
+
+// inheritModelUse copies usedModel from a finished child, which may be archived or deleted before a rerun of e.
+func (s *State) inheritModelUse(e *execution, t *task, child *execution) {
+	if !child.usedModel() {
+		return
+	}
+	if s.noteModelUse(e); e.isCall(t) {
+		s.fragments.Mut(s.callOf(t)).call.childUsedModel = true
+	}
+}
+
+// firstResponse returns the journal number of the first model response that a rerun replaces, or 0. The result of a
+// child that used a model counts as a response.
 func (s *State) firstResponse(e *execution, x *callRerun) (entry uint32) {
 	for f := range s.replacedCalls(e, x) {
-		if !f.call.inline || !strings.HasSuffix(f.call.name, ".model") {
+		if !f.call.isModelCall() && !f.call.childUsedModel {
 			continue
 		}
 		if n := s.newestAttempt(e, f).entry; n != 0 && (entry == 0 || n < entry) {
@@ -60,28 +83,35 @@ func (s *State) replacedCalls(e *execution, x *callRerun) iter.Seq[*fragment] {
 	}
 }
 
-// discardsSignalOf reports whether a deleted call has received a signal that may approve a replaced model response.
-// If the signal were delivered again, it would approve whatever the model requests next.
-func (x *callRerun) discardsSignalOf(f *fragment) bool {
-	return x.response != 0 && f.call.kind == def.CallSignal && f.call.signal != 0 && f.call.after >= x.response
+// discardsMessageOf reports whether a deleted call has received a signal or a request that may approve a replaced model
+// response. If it were delivered again, it would approve whatever the model asks for next.
+func (x *callRerun) discardsMessageOf(f *fragment) bool {
+	return x.response != 0 && f.call.kind.ReadsInbox() && f.call.signal != 0 && f.call.after >= x.response
 }
 
-// discardedApprovals describes the signals that a rerun discards, or returns "". It omits their names, which may
+// discardedApprovals describes the messages that a rerun discards, or returns "". It omits their names, which may
 // contain data that the caller cannot read.
 func (s *State) discardedApprovals(e *execution, x *callRerun) string {
-	n := 0
+	counts := map[def.CallKind]int{}
 	for f := range s.replacedCalls(e, x) {
-		if x.discardsSignalOf(f) {
-			n++
+		if x.discardsMessageOf(f) {
+			counts[f.call.kind]++
 		}
 	}
-	if n == 0 {
+	var parts []string
+	if n := counts[def.CallSignal]; n > 0 {
+		parts = append(parts, plural(n, "signal", "signals"))
+	}
+	if n := counts[def.CallRequest]; n > 0 {
+		parts = append(parts, plural(n, "request", "requests"))
+	}
+	if parts == nil {
 		return ""
 	}
-	return join(plural(n, "signal", "signals"), " that followed an earlier model response")
+	return join(strings.Join(parts, " and "), " that followed an earlier model response")
 }
 
-// traceDiscardedApprovals records an intervention if a rerun discards signals.
+// traceDiscardedApprovals records an intervention if a rerun discards messages.
 func (s *State) traceDiscardedApprovals(e *execution, x *callRerun) {
 	if text := s.discardedApprovals(e, x); text != "" {
 		s.intervened(e.id, Intervention{Verb: "discard", At: s.now, By: s.scratch.principal, Reason: text})
@@ -105,8 +135,8 @@ func RerunWarning(v View, past Past, c *RerunExecution) (string, error) {
 		return warning, nil
 	}
 	if text := s.discardedApprovals(s.execOf(t), s.newCallRerun(s.execOf(t), t, c.AsResult)); text != "" {
-		warning = join("the rerun discards ", text, ", so that an old approval cannot apply to a new request; ",
-			"send a signal again if it still applies; ", warning)
+		warning = join("the rerun discards ", text, ", so that an old approval cannot apply to a new action; ",
+			"send again whatever still applies; ", warning)
 	}
 	return strings.TrimSuffix(warning, "; "), nil
 }

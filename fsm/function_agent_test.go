@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pawlhq/pawl/fsm/def"
 )
 
 func TestRerunDiscardsTheSignalsThatFollowAModelResponse(t *testing.T) {
@@ -55,4 +57,61 @@ func TestRerunDiscardsTheSignalsThatFollowAModelResponse(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRerunDiscardsTheSignalsThatFollowAChildAgent(t *testing.T) {
+	for name, c := range map[string]struct {
+		depth int
+		agent bool
+	}{"child": {1, true}, "grandchild": {2, true}, "child without a model": {1, false}} {
+		t.Run(name, func(t *testing.T) {
+			f := newScriptedSaga(t)
+			chain := []scriptedSaga{f}
+			for i := range c.depth {
+				chain[i].report(AdvanceFunction{Calls: []Call{callNamed(def.CallChild, "f")}})
+				chain = append(chain, scriptedSaga{functionRun: protocol2Run{f.functionRun}.leaseChild().functionRun})
+			}
+			last, model := chain[c.depth], localStep("shop.model")
+			model.Inline = c.agent
+			last.finish(last.report(AdvanceFunction{Calls: []Call{model}}).Receipts[0], `{}`)
+			for _, child := range slices.Backward(chain[1:]) {
+				child.report(AdvanceFunction{Then: ThenReturn})
+			}
+			f.signal("approval", `{}`)
+			f.report(AdvanceFunction{Calls: []Call{signalWait("approval")}})
+			f.report(AdvanceFunction{Then: ThenReturn})
+			f.archiveAndLoad() // The children stay in the archive.
+
+			f.must(f.rerunFrom("f"))
+			f.resume()
+			f.report(AdvanceFunction{Calls: []Call{signalWait("approval")}})
+			if task, _ := f.a.View().Task(f.rerunFrom("approval").Task); (task.Status == TaskStatusCompleted) == c.agent {
+				t.Errorf("the new wait is %s", task.Status)
+			}
+		})
+	}
+}
+
+func TestRerunDiscardsTheRequestsThatFollowAModelResponse(t *testing.T) {
+	c, model := startCart(newTwin(t)), localStep("shop.model")
+	model.Inline = true
+	question := c.send(1)
+	c.receive("add")
+	c.finish(c.report(AdvanceFunction{Calls: []Call{model}}).Receipts[0], `{}`)
+	approval := c.send(2)
+	c.receive("add__2")
+	c.report(AdvanceFunction{Calls: append(replyTo(question, `{}`), replyTo(approval, `{"first":1}`)...), Then: ThenReturn})
+
+	rerun := scriptedSaga{functionRun: c.functionRun}.rerunFrom("add")
+	if warning, err := RerunWarning(c.a.View(), nil, rerun); err != nil || !strings.Contains(warning, "discards 1 request ") {
+		t.Errorf("got the warning %q and the error %v", warning, err)
+	}
+	c.must(rerun)
+	c.resume()
+	c.receive("add", "add__2")
+	decision := c.send(3)
+	if calls := c.journal().Calls; calls[0].Request.Exec != question || calls[1].Request.Exec != decision {
+		t.Errorf("got %+v, want the old question and the new decision", calls)
+	}
+	c.wantOutcome(approval, Completed, "first")
 }

@@ -135,6 +135,8 @@ type callInfo struct {
 	discarded bool
 	// childLeftEffects means that the last child may have an effect that no compensation has undone.
 	childLeftEffects bool
+	// childUsedModel means that the result of a child may depend on a model.
+	childUsedModel bool
 	// childIntact and childGeneration decide the identity of the next child; see calledChildWork.
 	childIntact     bool
 	childGeneration uint32
@@ -195,6 +197,7 @@ func (c *callInfo) fields(f *store.Codec) {
 	store.Optional(f, 70, &c.optional, (*callOptions).fields)
 	store.Optional(f, 50, &c.reception, (*reception).fields)
 	f.Flag(80, &c.inline)
+	f.Flag(81, &c.childUsedModel)
 }
 
 // callOf returns the fragment of the call that t is an attempt of.
@@ -330,6 +333,9 @@ func (s *State) newCall(r *run, c callInfo, ref string, identity uint64, drops [
 	f := &fragment{call: c}
 	f.id, f.compiled = TaskID{Exec: r.e.id, Serial: r.e.nextSerial}, s.callPlan(&f.call)
 	s.identifyCall(r.e, f, identity, drops)
+	if c.isModelCall() {
+		s.noteModelUse(r.e)
+	}
 	s.fragments.Insert(f)
 	n := &f.compiled.Nodes[0]
 	t := s.newTask(r, nodeRef{fragment: f.id.Serial}, n, 0, 0)

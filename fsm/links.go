@@ -25,6 +25,8 @@ type links struct {
 	repeatedBelow uint32 // the next serial at the time of the last restart or rerun
 	// These flags mean that a continuation has kept or held the compensations of an earlier round.
 	keptEarlier, heldEarlier bool
+	// usedModel means that this execution, or a descendant whose result it has received, has called a model.
+	usedModel bool
 
 	request *requestLinks
 	lineage
@@ -48,6 +50,7 @@ func (l *links) fields(f *store.Codec) {
 	f.Flag(61, &l.keptEarlier)
 	f.Flag(62, &l.heldEarlier)
 	store.Optional(f, 70, &l.options, (*startOptions).fields)
+	f.Flag(80, &l.usedModel)
 	store.Optional(f, 90, &l.toolCall, (*ToolCall).fields)
 }
 
