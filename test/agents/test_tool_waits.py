@@ -148,6 +148,35 @@ def test_a_rerun_discards_an_approval_with_a_fixed_name(sandbox, start, framewor
     assert effects == ["paid", "paid"]
 
 
+approve_offer = pawl.request("settle_claim", "approve", bool)
+
+
+@pawl.function
+async def draft_offer(framework: str) -> None:
+    await AGENTS[framework].run("Make an offer")
+
+
+@pawl.function
+async def settle_claim(framework: str) -> None:
+    await draft_offer(framework)
+    if (await approve_offer.wait_async()).value:
+        await pay_out()
+
+
+@both_frameworks
+def test_a_rerun_of_an_archived_child_agent_discards_the_approval_request(sandbox, framework):
+    model.play("20 euros", "90 euros")
+    run = settle_claim.start(framework)
+    approve_offer.to(id=run.id).run(True)
+    sandbox.advance(3600)
+    run.rerun(from_task="draft_offer")
+    sandbox.advance()
+    assert effects == ["paid"]
+    approve_offer.to(id=run.id).run(True)
+    run.result()
+    assert effects == ["paid", "paid"]
+
+
 @both_frameworks
 def test_a_failed_tool_drops_the_callback_of_a_parallel_tool(sandbox, start, framework):
     model.play(call("repay", wait="callback") + call("audit"), "done")
