@@ -99,20 +99,20 @@ func leavers(t *testing.T) (*twin, *outside) {
 	return w, o
 }
 
-// recall loads an archived execution into State.
+// recall loads an archived execution into State. Like a node, it sends only the parts that are missing.
 func (w *twin) recall(k *Kept) {
 	w.t.Helper()
-	list, err := w.a.View().Recall(k)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	for _, c := range list {
+	v := w.a.View()
+	for c, err := range v.RecallFrom(k, v.Recalled(k.Exec)) {
+		if err != nil {
+			w.t.Fatal(err)
+		}
 		r := w.apply(&Entry{Work: MaxWork, Commands: []*Command{c}}).Results[0]
-		for r.Rejection != nil && r.Rejection.Code == Busy { // its records are still being purged
+		for n := 0; n < 1000 && r.Rejection != nil && r.Rejection.Code == Busy; n++ { // its records are still being purged
 			r = w.apply(&Entry{Work: MaxWork, Commands: []*Command{c}}).Results[0]
 		}
 		if r.Rejection != nil {
-			w.t.Fatal(r.Rejection)
+			w.t.Fatalf("index %d: %v", w.index, r.Rejection)
 		}
 	}
 }
