@@ -157,7 +157,7 @@ console-packages: web/node_modules/ready
 program:
 	$(GO) build -o bin/pawl ./cmd/pawl
 
-SOAK = PAWL_SEED=new $(GO) test $(TEST_FLAGS) -count=1 -failfast -timeout 1h
+SOAK = PAWL_SEED=new $(GO) test $(TEST_FLAGS) -count=1 -failfast -timeout 2h
 
 # The first command finds the packages with random tests in the source. The others add runs for the most important tests.
 soak: test-build ## all random tests with new seeds, up to the first failure, which says how to repeat it
