@@ -72,6 +72,20 @@ def test_a_removed_timer_does_not_end_a_later_one():
     assert until_signal(lambda: [pawl.sleep(1), go()]).run(lambda: [go(), pawl.sleep(9)]).refs() == ["sleep__2"]
 
 
+def test_an_added_sleep_does_not_keep_the_timer_of_a_parallel_sleep():
+    async def naps(*seconds):
+        await asyncio.gather(*map(asyncio.sleep, seconds))
+
+    async def old():
+        await naps(3600)
+
+    async def new():
+        await naps(1, 3600)
+
+    (added,) = Execution(old).run(new).reports[0].calls
+    assert added.millis == 1000
+
+
 def test_changed_arguments_keep_the_result_and_the_registration():
     run = until_signal(lambda: [a(100), pawl.compensate(undo, 100), go()])
     assert run.run(lambda: [a(120), pawl.compensate(undo, 120), go()]).returned(["a", None, "go"])

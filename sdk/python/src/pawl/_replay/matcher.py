@@ -216,6 +216,8 @@ class Matcher:
                     group.records.popleft()
             same, oldest = _older(same, group.with_digest(call.digest)), _older(oldest, _first_unused(group.records))
             taken = taken or group.taken.get(call.digest)
+        if taken is not None and call.kind == SLEEP and (taken.delivered or taken.dropped):
+            taken = None  # A later sleep may have the duration that an edited sleep had before.
         if same is None and taken is not None:
             return self._revoke(call, taken)
         if (record := same or oldest) is None or (same is None and not self._fits_by_place(call, record)):
@@ -226,8 +228,7 @@ class Matcher:
         if same is None and call.kind != STATE:
             record.guess = call
             self._guesses.append(record)
-            if call.kind != SLEEP:
-                group.taken[record.digest] = record
+            group.taken[record.digest] = record
         self._order.use(record, by_place=same is None)
         return record
 
@@ -318,8 +319,9 @@ class Matcher:
             record.misplaced = record.misplaced or f"the recorded call {unused.ref} is unused"
         if reason := self._order.misplacement(record):
             raise Stall(reason)
-        if record.kind == COMPENSATION:  # A later registration with the recorded arguments is for another effect.
+        if record.kind in (COMPENSATION, SLEEP):  # A later call with the recorded arguments is a separate call.
             group.taken.pop(record.digest, None)
+        if record.kind == COMPENSATION:
             self.changed_registration = True
         if record.kind != SLEEP:
             # A tool's arguments come from a recorded model response, which pawl.check reads with masked values.
