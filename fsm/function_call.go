@@ -150,6 +150,7 @@ type callInfo struct {
 	shielded     bool
 	inline       bool
 	// interrupted means that the call gets no further attempt, and unstarted that it was canceled when it was made.
+	// For a value, see markUnusedValues.
 	interrupted, unstarted bool
 	// dropped means that the function dropped the call while it was running, and the attempt stayed open.
 	dropped                   bool

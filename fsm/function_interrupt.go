@@ -220,6 +220,7 @@ func (s *State) reopenInterrupted(r *run, t *task) bool {
 		}
 		return false
 	case c.kind == def.CallCancellation, c.unstarted:
+		s.markUnusedValues(r.e, f)
 		s.removeTask(r.e, t)
 	case c.interrupted:
 		if s.fragments.Mut(f).call.interrupted = false; t.status != TaskStatusCanceled || t.entry == 0 {
@@ -230,6 +231,40 @@ func (s *State) reopenInterrupted(r *run, t *task) bool {
 		return false
 	}
 	return true
+}
+
+// retriesDeleteUnusedValues is the State version from which markUnusedValues applies.
+const retriesDeleteUnusedValues = Version17
+
+// markUnusedValues marks the values after a deleted call as unstarted, so that the revival deletes them too. Only its
+// position identifies a value, and the repeated call would be recorded after it. A value stays if a later call may
+// have used it, or if more than a quantum of tasks follow it.
+func (s *State) markUnusedValues(e *execution, deleted *fragment) {
+	if !s.since(retriesDeleteUnusedValues) || e.revival.end-deleted.id.Serial > quantum {
+		return
+	}
+	if next, ok := s.fragments.Get(TaskID{Exec: e.id, Serial: deleted.id.Serial + 1}); ok && next.call.unstarted {
+		return // Its deletion marks the same values.
+	}
+	var unused []*fragment
+	for id, f := range s.fragments.Before(TaskID{Exec: e.id, Serial: e.revival.end}) {
+		c := &f.call
+		if id.Exec != e.id || id.Serial <= deleted.id.Serial || !c.unstarted && c.kind != def.CallValue && c.kind != def.CallCancellation {
+			break
+		}
+		if !c.unstarted && c.isPositionalValue() {
+			unused = append(unused, f)
+		}
+	}
+	s.spend(len(unused))
+	for _, f := range unused {
+		s.fragments.Mut(f).call.unstarted = true
+	}
+}
+
+// isPositionalValue reports whether a replay finds this value by its position, unlike a guard or a decoded default.
+func (c *callInfo) isPositionalValue() bool {
+	return c.kind == def.CallValue && slices.Contains([]string{"now", "uuid", "random", "callback.id"}, c.name)
 }
 
 // entriesKeptByRerun returns the journal number up to which a rerun from the call keeps interruptions.

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm/def"
@@ -122,6 +123,35 @@ func TestTimedOutFunctionWithoutCompensationsCanBeRetried(t *testing.T) {
 	f.resume()
 	f.record(localStep("ship"))
 	f.wantCalls("go open", "ship open")
+}
+
+func TestRetryDeletesTheUnusedValuesThatFollowAnUnstartedCall(t *testing.T) {
+	for name, used := range map[string]bool{"unused": false, "used by a state change": true} {
+		t.Run(name, func(t *testing.T) {
+			f := newLimitedRun(t)
+			value := func(ref string) Call { return callNamed(def.CallValue, ref) }
+			pay := f.record(value("now"), localStep("pay"))[1]
+			f.tick(4000)
+			f.finish(pay, `{}`)
+			calls := []Call{throughQueue(localStep("ship")), value("uuid"), value("since.a"), throughQueue(localStep("mail"))}
+			want := []string{"now", "pay", "since.a"}
+			if used {
+				calls = append(calls, Call{Kind: def.CallState, Ref: "state", Name: "state", Input: []byte(`{"id":1}`)})
+				want = []string{"now", "pay", "uuid", "since.a", "state"}
+			}
+			f.then(ThenCanceled, calls...)
+			f.wantEnd(TimedOut, "")
+			f.must(&RetryExecution{Exec: f.id})
+			var got []string
+			page, _ := f.a.View().Calls(CallQuery{Exec: f.id})
+			for _, c := range page.Calls {
+				got = append(got, c.Ref)
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("got the calls %v, want %v", got, want)
+			}
+		})
+	}
 }
 
 func TestStopOfAWideFunctionSpansSeveralEntries(t *testing.T) {
