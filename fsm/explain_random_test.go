@@ -124,7 +124,7 @@ func (p *prober) check(r Reason) {
 	}
 	switch r.Kind {
 	case WhyNoWorker, WhyBehind, WhyRate, WhyLimit, WhyQueuePaused, WhyBreaker, WhyRetryAfter, WhyHold, WhyDebounce:
-		if t, _ := p.a.tasks.Get(r.Task); t.place != placeParked {
+		if t, _ := p.a.tasks.Get(r.Task); r.Task.Serial != 0 && t.place != placeParked {
 			p.checkQueue(r)
 		} else if e, _ := p.v.Execution(r.Task.Exec); !e.Parked || e.Policy != r.Policy || e.Quota != r.Key {
 			p.wrong(r, "does not wait for that key")
