@@ -476,6 +476,7 @@ func (c *testCluster) frozen(n *node) time.Duration {
 	c.t.Helper()
 	begun := time.Now()
 	n.fs.Add(disk.Rule{Ops: disk.OpSync | disk.OpWrite, Do: disk.Hang})
+	defer n.kill(disk.KeepNone) // After a test failure, a graceful stop would wait for the disk forever.
 	var wg sync.WaitGroup
 	wg.Go(func() { _, _ = propose(n, "frozen", 5*time.Second) })
 	c.until(30*time.Second, "a kill", func() bool {
@@ -558,6 +559,9 @@ func TestFreezeFollowerDisk(t *testing.T) {
 		defer c.stopAll()
 		l := c.leader()
 		n := c.others(l)[0]
+		// The follower must be replicating, because a write during its first handshake has the longer background limit.
+		c.mustPropose(n, "before")
+		c.agree()
 		term, _ := l.p.Leadership.Current()
 		took := c.frozen(n)
 		if took < 10*time.Second {
