@@ -6,6 +6,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/store"
+	"github.com/pawlhq/pawl/fsm/table"
 )
 
 // Bounds of the notices that wait for their delivery. A receiver that is away holds up
@@ -273,7 +274,7 @@ func (v View) Sinks() iter.Seq[string] {
 // Backlog says how many changes a sink was not told yet, and which is the newest.
 func (v View) Backlog(sink string) (waiting int, newest NoticeID) {
 	if waiting = v.s().waiting(sink); waiting > 0 {
-		k, _ := v.s().outbox.At(v.s().outbox.Rank(lastNotice(sink)) - 1)
+		k, _ := table.At(&v.s().outbox.Tree, v.s().outbox.Rank(lastNotice(sink)) - 1)
 		newest = k.id
 	}
 	return waiting, newest

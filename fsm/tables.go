@@ -204,7 +204,7 @@ type tables struct {
 
 func newTables(log *store.Log) tables {
 	t := tables{Set: store.NewSet(log), opened: table.New[openKey, none](compareOpen)}
-	t.openTasks = &t.opened.Tree
+	t.openTasks = table.Read(t.opened)
 	t.enter(t.Set)
 	t.setDetach()
 	return t
@@ -212,8 +212,9 @@ func newTables(log *store.Log) tables {
 
 // fork is tables of their own that begin as these, a view.
 func (t *tables) fork(log *store.Log) tables {
-	f := tables{Set: t.Set.Fork(log), opened: table.Fork(t.openTasks)}
-	f.openTasks = &f.opened.Tree
+	f := tables{Set: t.Set.Fork(log), opened: table.New[openKey, none](compareOpen)}
+	table.Fork(f.opened, t.openTasks)
+	f.openTasks = table.Read(f.opened)
 	f.enter(f.Set)
 	f.setDetach()
 	return f

@@ -71,10 +71,10 @@ func (t *records[K, R, P]) startLap(step Step) (due bool) {
 		rest, rows = min(rest, urgentRest), min(rows, urgentRows)
 		due, l.changes = l.changes != t.log.changes, t.log.changes
 	}
-	if step.Now < l.short.start+rest && t.tree.Len() <= l.rows+rows {
+	if step.Now < l.short.start+rest && t.shown.rows.Len() <= l.rows+rows {
 		return due
 	}
-	l.rows = t.tree.Len()
+	l.rows = t.shown.rows.Len()
 	l.short.advance(step.Now, t.tree.Gen())
 	if step.Now >= l.long.start+p.SpillRest {
 		l.long.advance(step.Now, t.tree.Gen())
@@ -89,10 +89,10 @@ func (t *records[K, R, P]) startLap(step Step) (due bool) {
 func (t *records[K, R, P]) visit(at *cursor[K], step *Step, convert func(cell[P], *Step, *pageWriter) cell[P]) (more bool) {
 	l, pages := &t.lap, pageWriter{spill: step.Spill, size: t.shown.Packer.Page}
 	if !at.running {
-		at.next, _, _ = t.tree.Min()
+		at.next, _, _ = t.shown.rows.Min()
 	}
 	at.running = false
-	for k, c := range t.tree.From(at.next) {
+	for k, c := range t.shown.rows.From(at.next) {
 		if step.Most--; step.Most < 0 {
 			at.next, at.running = k, true
 			break
@@ -153,7 +153,7 @@ func (t *records[K, R, P]) packLive(c cell[P], step *Step) cell[P] {
 		return c
 	}
 	cold := p.Cold != nil && p.Cold(x)
-	if p.pins(x) || !cold && !spills && (t.tree.Len() < p.Rows || largest > maxPacked) {
+	if p.pins(x) || !cold && !spills && (t.shown.rows.Len() < p.Rows || largest > maxPacked) {
 		return c
 	}
 	f.b = shrink(f.b)

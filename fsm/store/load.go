@@ -21,7 +21,16 @@ type loader struct {
 	begin func(rows int) // starts a batch
 	// reader returns a function that decodes the rows of one part, and hashes each with the log of that part.
 	reader func(log *Log) func(i int, row []byte) (Digest, error)
-	end    func() (more bool)
+	add    func(i int) error // passes a decoded row to the tree
+}
+
+// zeroed returns n zero values, in the array of s if it is large enough.
+func zeroed[E any](s []E, n int) []E {
+	if n > cap(s) {
+		return make([]E, n)
+	}
+	clear(s[:n])
+	return s[:n]
 }
 
 // run passes all rows to a loader, and adds their hashes to the digest.
@@ -31,8 +40,11 @@ func (l Loading) run(log *Log, rows iter.Seq[[]byte], to loader) (err error) {
 	flush := func() bool {
 		to.begin(len(bounds) - 1)
 		err = l.read(log, bytes, bounds, to)
+		for i := 0; err == nil && i < len(bounds)-1; i++ {
+			err = to.add(i)
+		}
 		bytes, bounds = bytes[:0], bounds[:1]
-		return err == nil && to.end()
+		return err == nil
 	}
 	for row := range rows {
 		bytes = append(bytes, row...)

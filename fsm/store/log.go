@@ -34,6 +34,8 @@ type Log struct {
 type undoer interface{ undo() }
 
 // note adds a change of a table.
+//
+//go:noinline
 func (l *Log) note(id TableID, t undoer) {
 	l.ops = append(l.ops, t)
 	l.changes++

@@ -166,7 +166,7 @@ func Peek[K comparable, R any, P Record[K, R]](r *Records[K, R, P], some func(P,
 
 func (t *records[K, R, P]) Derive(some func(P, *Codec), f func(P)) {
 	var s skimmer[R]
-	for _, c := range t.tree.All() {
+	for _, c := range t.shown.rows.All() {
 		p := c.live
 		if p == nil && c.rest.out != nil && t.shown.Packer.Head != nil {
 			head, ok := c.rest.note.([]byte)

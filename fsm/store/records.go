@@ -1,7 +1,6 @@
 package store
 
 import (
-	"cmp"
 	"iter"
 
 	"github.com/pawlhq/pawl/fsm/table"
@@ -122,7 +121,6 @@ type records[K comparable, R any, P Record[K, R]] struct {
 	tree     *table.Owned[K, cell[P]] // nil in a view
 	id       TableID
 	log      *Log
-	compare  func(a, b K) int
 	old      []oldRecord[P]
 	was      []R // of those among them that were changed in place
 	dirty    []P
@@ -245,7 +243,7 @@ func (t *records[K, R, P]) undo() {
 // settle brings the digest up to date with the records that the entry changed.
 func (t *records[K, R, P]) settle() {
 	for _, p := range t.dirty {
-		if now, ok := t.tree.Get(p.Key()); !ok || now.live != p {
+		if now, ok := t.shown.rows.Get(p.Key()); !ok || now.live != p {
 			continue
 		}
 		m := p.header()
@@ -270,19 +268,15 @@ func (t *records[K, R, P]) commit() {
 	t.old, t.was = shrink(t.old), shrink(t.was)
 }
 
-func (t *records[K, R, P]) encoded(form Form) iter.Seq[[]byte] {
-	return func(yield func([]byte) bool) {
-		f := Codec{form: form}
-		for _, c := range t.shown.rows.All() {
-			f.b = append(f.b[:0], byte(t.id))
-			if c.live == nil && form == Stored {
-				f.b = append(f.b, c.rest.read().row()...)
-			} else {
-				t.shown.of(c).Fields(&f)
-			}
-			if !yield(f.b) {
-				return
-			}
+func (t *records[K, R, P]) encode(f *Codec, yield func([]byte) bool) {
+	for _, c := range t.shown.rows.All() {
+		if f.b = f.b[:1]; c.live == nil && f.form == Stored {
+			f.b = append(f.b, c.rest.read().row()...)
+		} else {
+			t.shown.of(c).Fields(f)
+		}
+		if !yield(f.b) {
+			return
 		}
 	}
 }
@@ -295,34 +289,29 @@ func (t *records[K, R, P]) load(rows iter.Seq[[]byte], with Loading) (err error)
 	if packer != nil {
 		cold.size = packer.Page
 	}
-	to := loader{begin: func(n int) { batch = append(batch[:0], make([]row[K, cell[P]], n)...) }}
+	to := loader{begin: func(n int) { batch = zeroed(batch, n) }}
 	to.reader = func(log *Log) func(int, []byte) (Digest, error) {
 		var room skimmer[R]
 		return func(i int, b []byte) (Digest, error) { return t.read(b, &batch[i], &room, log, with.Spill != nil) }
 	}
-	tree, unsorted := table.Load(t.compare, func(yield func(K, cell[P]) bool) {
-		to.end = func() (more bool) {
-			for _, x := range batch {
-				switch c := &x.val; {
-				case packer == nil || with.Spill == nil:
-				case c.live != nil:
-					if packer.Largest(c.live) > packer.Inline {
-						c.live = packer.Shed(c.live, packer.Small, with.Spill)
-					}
-				case c.rest.packed.cold():
-					cold.add(c.rest)
-				}
-				if !yield(x.key, x.val) {
-					return false
-				}
+	tree := table.Loader[K, cell[P]]{Into: t.tree}
+	to.add = func(i int) error {
+		c := batch[i].val
+		switch {
+		case packer == nil || with.Spill == nil:
+		case c.live != nil:
+			if packer.Largest(c.live) > packer.Inline {
+				c.live = packer.Shed(c.live, packer.Small, with.Spill)
 			}
-			return true
+		case c.rest.packed.cold():
+			cold.add(c.rest)
 		}
-		err = with.run(t.log, rows, to)
-		cold.flush()
-	})
-	if err = cmp.Or(err, unsorted); err == nil {
-		*t.tree, t.shown.recent, t.viewed = *tree, nil, nil
+		return table.Load(&tree, batch[i].key, c)
+	}
+	err = with.run(t.log, rows, to)
+	if cold.flush(); err == nil {
+		table.Finish(&tree)
+		t.shown.recent, t.viewed = nil, nil
 	}
 	return err
 }

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"cmp"
 	"iter"
 
 	"github.com/pawlhq/pawl/fsm/table"
@@ -12,31 +11,33 @@ import (
 // What changes a table stands behind an interface, here and in Records: every package that meets
 // the machine's State would compile it again for each table.
 type Rows[K comparable, V any] struct {
-	*table.Tree[K, V]
-	RowChanges[K, V]             // nil in a view
-	Shedder          *Shedder[V] // nil keeps all payloads in memory
+	table.Tree[K, V]
+	Shedder *Shedder[V]      // nil keeps all payloads in memory
+	changes rowChanges[K, V] // nil in a view
 }
 
-// RowChanges is what changes Rows.
-type RowChanges[K comparable, V any] interface {
-	// Put sets the value of a key.
-	Put(k K, v V)
-	// Drop deletes a row and reports whether there was one.
-	Drop(k K) bool
+type rowChanges[K comparable, V any] interface {
+	put(k K, v V)
+	drop(k K) bool
 }
+
+// Put sets the value of a key.
+func (r *Rows[K, V]) Put(k K, v V) { r.changes.put(k, v) }
+
+// Drop deletes a row and reports whether there was one.
+func (r *Rows[K, V]) Drop(k K) bool { return r.changes.drop(k) }
 
 // rows is what stands behind Rows.
 type rows[K comparable, V any] struct {
-	shown   Rows[K, V]
-	tree    *table.Owned[K, V] // nil in a view
-	id      TableID
-	log     *Log
-	compare func(a, b K) int
-	fields  func(f *Codec, k *K, v *V)
-	row     row[K, V] // scratch: the one that is hashed
-	old     []oldRow[K, V]
-	pass    shedPass[K]
-	viewed  *rows[K, V] // serves all views until the next change
+	shown  Rows[K, V]
+	tree   *table.Owned[K, V] // nil in a view
+	id     TableID
+	log    *Log
+	fields func(f *Codec, k *K, v *V)
+	row    row[K, V] // scratch: the one that is hashed
+	old    []oldRow[K, V]
+	pass   shedPass[K]
+	viewed *rows[K, V] // serves all views until the next change
 }
 
 type row[K, V any] struct {
@@ -49,43 +50,37 @@ type oldRow[K comparable, V any] struct {
 	had bool
 }
 
-func (t *rows[K, V]) view() *rows[K, V] {
-	if t.viewed == nil {
-		t.viewed = &rows[K, V]{id: t.id, fields: t.fields, shown: Rows[K, V]{Tree: t.tree.View()}}
-	}
-	return t.viewed
-}
+// The helpers of rows are functions, because the compiler generates each method twice for every table.
 
-func (t *rows[K, V]) hash(k K, v V) Digest {
-	t.row.key, t.row.val = k, v
+func hashRow[K comparable, V any](t *rows[K, V], k K, v *V) Digest {
+	t.row.key, t.row.val = k, *v
 	t.fields(t.log.begin(t.id), &t.row.key, &t.row.val)
 	return t.log.end()
 }
 
-func (t *rows[K, V]) Put(k K, v V) {
+func (t *rows[K, V]) put(k K, v V) {
 	old, had := t.tree.Set(k, v)
-	if had {
-		t.log.digest = t.log.digest.Sub(t.hash(k, old))
-	}
-	t.log.digest = t.log.digest.Add(t.hash(k, v))
+	retireRow(t, k, &old, had)
+	t.log.digest = t.log.digest.Add(hashRow(t, k, &v))
 	t.pass.stale = true
-	t.saved(k, old, had)
 }
 
-func (t *rows[K, V]) Drop(k K) bool {
+func (t *rows[K, V]) drop(k K) bool {
 	old, had := t.tree.Delete(k)
-	if !had {
-		return false
+	if had {
+		retireRow(t, k, &old, true)
 	}
-	t.log.digest = t.log.digest.Sub(t.hash(k, old))
-	t.saved(k, old, true)
-	return true
+	return had
 }
 
-func (t *rows[K, V]) saved(k K, old V, had bool) {
-	t.old = append(t.old, oldRow[K, V]{row[K, V]{k, old}, had})
+// retireRow saves the previous state of a row in the undo log, and removes it from the digest.
+func retireRow[K comparable, V any](t *rows[K, V], k K, old *V, had bool) {
+	t.old = append(t.old, oldRow[K, V]{row[K, V]{k, *old}, had})
 	t.viewed = nil
 	t.log.note(t.id, t)
+	if had {
+		t.log.digest = t.log.digest.Sub(hashRow(t, k, old))
+	}
 }
 
 // undo leaves the digest alone: a savepoint restores it as a whole.
@@ -104,52 +99,50 @@ func (t *rows[K, V]) commit() {
 
 func (t *rows[K, V]) settle() {}
 
-func (t *rows[K, V]) encoded(form Form) iter.Seq[[]byte] {
-	return func(yield func([]byte) bool) {
-		f := Codec{form: form}
-		var r row[K, V]
-		for r.key, r.val = range t.shown.All() {
-			f.b = append(f.b[:0], byte(t.id))
-			t.fields(&f, &r.key, &r.val)
-			if !yield(f.b) {
-				return
-			}
-		}
-	}
+func (t *rows[K, V]) encode(f *Codec, yield func([]byte) bool) {
+	var r row[K, V]
+	t.shown.All()(func(k K, v V) bool {
+		r.key, r.val, f.b = k, v, f.b[:1]
+		t.fields(f, &r.key, &r.val)
+		return yield(f.b)
+	})
 }
 
-func (t *rows[K, V]) load(rows iter.Seq[[]byte], with Loading) (err error) {
+func (t *rows[K, V]) load(rows iter.Seq[[]byte], with Loading) error {
 	var batch []row[K, V]
-	to := loader{begin: func(n int) { batch = append(batch[:0], make([]row[K, V], n)...) }}
-	to.reader = func(log *Log) func(int, []byte) (Digest, error) {
+	tree := table.Loader[K, V]{Into: t.tree}
+	err := with.run(t.log, rows, loader{
+		begin:  func(n int) { batch = zeroed(batch, n) },
+		reader: rowReader(t.id, func(i int, f *Codec) { t.fields(f, &batch[i].key, &batch[i].val) }),
+		add: func(i int) error {
+			x := &batch[i]
+			if s := t.shown.Shedder; s != nil && with.Spill != nil {
+				x.val = s.Shed(x.val, s.Small, with.Spill)
+			}
+			return table.Load(&tree, x.key, x.val)
+		},
+	})
+	if err == nil {
+		table.Finish(&tree)
+		t.viewed, t.pass.stale = nil, with.Spill == nil
+	}
+	return err
+}
+
+// rowReader returns the loader.reader of a Rows table. The function fields visits row i of the batch.
+//
+//go:noinline
+func rowReader(id TableID, fields func(i int, f *Codec)) func(*Log) func(int, []byte) (Digest, error) {
+	return func(log *Log) func(int, []byte) (Digest, error) {
 		var f Codec
 		return func(i int, b []byte) (Digest, error) {
-			x := &batch[i]
-			if err := f.row(t.id, b, func(f *Codec) { t.fields(f, &x.key, &x.val) }); err != nil {
+			if err := f.row(id, b, func(f *Codec) { fields(i, f) }); err != nil {
 				return Digest{}, err
 			}
-			t.fields(log.begin(t.id), &x.key, &x.val)
+			fields(i, log.begin(id))
 			return log.end(), nil
 		}
 	}
-	tree, unsorted := table.Load(t.compare, func(yield func(K, V) bool) {
-		to.end = func() (more bool) {
-			for i := range batch {
-				if s := t.shown.Shedder; s != nil && with.Spill != nil {
-					batch[i].val = s.Shed(batch[i].val, s.Small, with.Spill)
-				}
-				if !yield(batch[i].key, batch[i].val) {
-					return false
-				}
-			}
-			return true
-		}
-		err = with.run(t.log, rows, to)
-	})
-	if err = cmp.Or(err, unsorted); err == nil {
-		*t.tree, t.viewed, t.pass.stale = *tree, nil, with.Spill == nil
-	}
-	return err
 }
 
 func (t *rows[K, V]) Blank() (any, func(f *Codec)) {

@@ -26,7 +26,8 @@ type stored interface {
 	settle()
 	pack(Step) (more bool)
 	scrub(step Step, restart bool) (more bool)
-	encoded(form Form) iter.Seq[[]byte]
+	// encode yields each row. The buffer of f holds the number of the table, which is the first byte of every row.
+	encode(f *Codec, yield func([]byte) bool)
 	load(rows iter.Seq[[]byte], with Loading) error
 	// Blank gives a row without content, and its fields, for tests to fill.
 	Blank() (any, func(f *Codec))
@@ -49,15 +50,18 @@ func (s *Set) Fork(log *Log) *Set {
 func AddRows[K comparable, V any](s *Set, id TableID, at **Rows[K, V], compare func(a, b K) int, fields func(f *Codec, k *K, v *V)) {
 	var t *rows[K, V]
 	if s.log == nil {
-		t = s.of.all[id].(*rows[K, V]).view()
-	} else {
-		t = &rows[K, V]{id: id, log: s.log, compare: compare, fields: fields}
-		if s.of == nil {
-			t.tree = table.New[K, V](compare)
-		} else {
-			t.tree = table.Fork(s.of.all[id].(*rows[K, V]).shown.Tree)
+		of := s.of.all[id].(*rows[K, V])
+		if of.viewed == nil {
+			of.viewed = &rows[K, V]{id: id, fields: fields}
+			of.viewed.shown.Tree = *of.tree.View()
 		}
-		t.shown = Rows[K, V]{Tree: &t.tree.Tree, RowChanges: t}
+		t = of.viewed
+	} else {
+		t = &rows[K, V]{id: id, log: s.log, fields: fields}
+		t.tree, t.shown.changes = table.Init(&t.shown.Tree, compare), t
+		if s.of != nil {
+			table.Fork(t.tree, &s.of.all[id].(*rows[K, V]).shown.Tree)
+		}
 	}
 	s.all[id], *at = t, &t.shown
 }
@@ -68,15 +72,12 @@ func AddRecords[K comparable, R any, P Record[K, R]](s *Set, id TableID, at **Re
 	if s.log == nil {
 		t = s.of.all[id].(*records[K, R, P]).view()
 	} else {
-		t = &records[K, R, P]{id: id, log: s.log, compare: compare}
-		if s.of == nil {
-			t.tree = table.New[K, cell[P]](compare)
-		} else {
-			t.tree = table.Fork(s.of.all[id].(*records[K, R, P]).shown.rows)
-		}
-		t.shown = Records[K, R, P]{rows: &t.tree.Tree, RecordChanges: t, remembers: s.of == nil}
+		t = &records[K, R, P]{id: id, log: s.log, tree: table.New[K, cell[P]](compare)}
+		t.shown = Records[K, R, P]{rows: table.Read(t.tree), RecordChanges: t, remembers: s.of == nil}
 		if s.of != nil {
-			t.shown.SetLocal = s.of.all[id].(*records[K, R, P]).shown.SetLocal
+			of := &s.of.all[id].(*records[K, R, P]).shown
+			table.Fork(t.tree, of.rows)
+			t.shown.SetLocal = of.SetLocal
 		}
 	}
 	s.all[id], *at = t, &t.shown
@@ -108,7 +109,8 @@ func (s *Set) Begin() { s.log.mark++ }
 func (s *Set) Rows(form Form) iter.Seq2[TableID, iter.Seq[[]byte]] {
 	return func(yield func(TableID, iter.Seq[[]byte]) bool) {
 		for id, t := range s.all {
-			if t != nil && !yield(TableID(id), t.encoded(form)) {
+			rows := func(yield func([]byte) bool) { t.encode(&Codec{form: form, b: []byte{byte(id)}}, yield) }
+			if t != nil && !yield(TableID(id), rows) {
 				return
 			}
 		}

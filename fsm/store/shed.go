@@ -24,13 +24,13 @@ func (t *rows[K, V]) pack(step Step) (more bool) {
 		if !at.stale || !step.Urgent && step.Now < at.start+s.SpillRest {
 			return false
 		}
-		at.next, _, _ = t.tree.Min()
+		at.next, _, _ = t.shown.Min()
 		at.start, at.stale = step.Now, false
 	}
 	at.running = false
 	var found []row[K, V]
 	spill := step.charged()
-	for k, v := range t.tree.From(at.next) {
+	for k, v := range t.shown.From(at.next) {
 		if step.Most--; step.Most < 0 {
 			at.next, at.running = k, true
 			break

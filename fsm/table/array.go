@@ -1,6 +1,7 @@
 package table
 
-import "slices"
+// The functions in this file change the arrays of a node. They are not inlined, so that the tables with the same key
+// or value type share their code. Inlined, they would be a sixth of the state machine's code.
 
 // room is the capacity given to a part of a node that holds n entries: small
 // tables stay small, and a part is allocated at most three times.
@@ -13,60 +14,66 @@ func room(n int) int {
 	return fanout
 }
 
-// clone leaves room for one entry more: most copies are made for one change.
-func clone[E any](s []E) []E { return append(make([]E, 0, min(len(s)+1, fanout)), s...) }
+// clone returns a copy of s with the given capacity, which must be at least len(s).
+//
+//go:noinline
+func clone[E any](s []E, capacity int) []E {
+	c := make([]E, len(s), capacity)
+	copy(c, s)
+	return c
+}
 
 // insertAt puts e into s, which holds less than fanout entries.
-func insertAt[E any](s []E, i int, e E) []E {
-	if len(s) == cap(s) {
-		s = append(make([]E, 0, room(len(s))), s...)
+//
+//go:noinline
+func insertAt[E any](s *[]E, i int, e E) {
+	n := len(*s)
+	if n == cap(*s) {
+		*s = clone(*s, room(n))
 	}
-	s = s[:len(s)+1]
-	copy(s[i+1:], s[i:])
-	s[i] = e
-	return s
+	if *s = (*s)[:n+1]; i < n {
+		copy((*s)[i+1:], (*s)[i:])
+	}
+	(*s)[i] = e
 }
 
 // deleteAt also clears the slot it frees, so that nothing is kept alive by it. A full part of a queue
 // loses its first without moving the others.
-func deleteAt[E any](s []E, i int) []E {
-	if i == 0 && len(s) > minFill {
-		clear(s[:1])
-		return s[1:]
+//
+//go:noinline
+func deleteAt[E any](s *[]E, i int) {
+	var zero E
+	a, last := *s, len(*s)-1
+	if i == 0 && len(a) > minFill {
+		a[0], *s = zero, a[1:]
+		return
 	}
-	return slices.Delete(s, i, i+1)
+	if i < last {
+		copy(a[i:], a[i+1:])
+	}
+	a[last] = zero
+	*s = (*s)[:last]
 }
 
-// cutAt returns the entries from i on, and the others. The part that grows keeps the array, and the
-// other gets no room to spare: keys that ascend or descend never come back to it.
-func cutAt[E any](s []E, i int, tailGrows bool) (tail, head []E) {
-	switch {
-	case i == len(s):
-		return make([]E, 0, fanout), s
-	case tailGrows:
-		head = slices.Clone(s[:i])
-		return slices.Delete(s, 0, i), head
-	}
-	tail = slices.Clone(s[i:])
-	return tail, slices.Delete(s, i, len(s))
+// transfer describes the move of count entries from the index from of one node to the index to of another.
+type transfer struct {
+	from, to, count int
+	// capacity is that of the destination's new array, if the old one is too small or there is none.
+	capacity int
 }
 
-// moveFront moves the first count entries of b behind those of a.
-func moveFront[E any](a, b []E, count int) (grownA, shrunkB []E) {
-	if len(a)+count > cap(a) {
-		a = append(make([]E, 0, fanout), a...)
+// moveEntries applies a transfer to one array of each node, and clears the slots that it frees.
+//
+//go:noinline
+func moveEntries[E any](destination, source *[]E, t *transfer) {
+	to, from := *destination, *source
+	if to == nil || len(to)+t.count > cap(to) {
+		to = clone(to, t.capacity)
 	}
-	return append(a, b[:count]...), slices.Delete(b, 0, count)
-}
-
-// moveBack moves the last count entries of b before those of a.
-func moveBack[E any](a, b []E, count int) (grownA, shrunkB []E) {
-	if len(a)+count > cap(a) {
-		a = append(make([]E, 0, fanout), a...)
-	}
-	from := len(b) - count
-	a = a[:len(a)+count]
-	copy(a[count:], a)
-	copy(a, b[from:])
-	return a, slices.Delete(b, from, len(b))
+	to = to[:len(to)+t.count]
+	copy(to[t.to+t.count:], to[t.to:])
+	copy(to[t.to:], from[t.from:][:t.count])
+	kept := t.from + copy(from[t.from:], from[t.from+t.count:])
+	clear(from[kept:])
+	*destination, *source = to, from[:kept]
 }

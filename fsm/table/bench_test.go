@@ -1,7 +1,6 @@
 package table
 
 import (
-	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -10,7 +9,7 @@ import (
 var sizes = []int{1_000, 1_000_000}
 
 func filled(size int) *Owned[int, int] {
-	t, err := Load(cmp.Compare[int], func(yield func(int, int) bool) {
+	t, err := load(func(yield func(int, int) bool) {
 		for k := range size {
 			if !yield(k, k) {
 				return
@@ -28,7 +27,7 @@ func BenchmarkGet(b *testing.B) {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			t, r := filled(size), rand.New(rand.NewPCG(1, 2))
 			for b.Loop() {
-				t.Get(r.IntN(size))
+				Read(t).Get(r.IntN(size))
 			}
 		})
 	}

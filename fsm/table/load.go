@@ -1,7 +1,5 @@
 package table
 
-import "iter"
-
 // OrderError says that rows given to [Load] were not strictly ascending.
 type OrderError struct {
 	Row int // number of the first row, from 0, that is not after the one before it
@@ -10,61 +8,45 @@ type OrderError struct {
 // Error implements error.
 func (e *OrderError) Error() string { return "table: rows are not in strictly ascending order" }
 
-// Load returns a tree of the given rows, built from the leaves up in linear
-// time. Rows must come in strictly ascending order; else Load stops at the first
-// that does not and returns an [*OrderError].
-func Load[K, V any](compare func(a, b K) int, rows iter.Seq2[K, V]) (*Owned[K, V], error) {
-	t := New[K, V](compare)
-	var (
-		level []*node[K, V]
-		leaf  *node[K, V]
-		prev  K
-		fault *OrderError
-	)
-	for k, v := range rows {
-		if t.rows > 0 && compare(prev, k) >= 0 {
-			fault = &OrderError{Row: t.rows}
-			break
-		}
-		if leaf == nil || len(leaf.keys) == fanout {
-			leaf = &node[K, V]{gen: t.gen, keys: make([]K, 0, fanout), vals: make([]V, 0, fanout)}
-			level = append(level, leaf)
-		}
-		leaf.keys = append(leaf.keys, k)
-		leaf.vals = append(leaf.vals, v)
-		prev = k
-		t.rows++
-	}
-	if fault != nil {
-		return nil, fault
-	}
-	for len(level) > 1 {
-		level = t.parents(level)
-	}
-	if len(level) == 1 {
-		t.root = level[0]
-	}
-	return t, nil
+// Loader builds a tree from the leaves up, in linear time. Pass each row to [Load], and then call [Finish].
+type Loader[K, V any] struct {
+	// Into is the tree that receives the rows. It is unchanged until Finish.
+	Into   *Owned[K, V]
+	leaves []*node[K, V]
+	last   K
+	rows   int
 }
 
-// parents returns the nodes above those of a level.
-func (t *Owned[K, V]) parents(level []*node[K, V]) []*node[K, V] {
-	above := make([]*node[K, V], 0, len(level)/fanout+1)
-	for len(level) > 0 {
-		kids := level[:min(len(level), fanout)]
-		level = level[len(kids):]
-		n := &node[K, V]{
-			gen:    t.gen,
-			keys:   make([]K, 0, fanout),
-			kids:   make([]*node[K, V], 0, fanout),
-			counts: make([]int, 0, fanout),
-		}
-		for _, kid := range kids {
-			n.keys = append(n.keys, kid.keys[0])
-			n.kids = append(n.kids, kid)
-			n.counts = append(n.counts, total(kid))
-		}
-		above = append(above, n)
+// Load adds a row. It returns an [*OrderError] unless the key is after that of the previous row.
+func Load[K, V any](l *Loader[K, V], k K, v V) error {
+	if l.rows > 0 && l.Into.compare(l.last, k) >= 0 {
+		return &OrderError{Row: l.rows}
 	}
-	return above
+	at := l.rows % fanout
+	if at == 0 {
+		l.leaves = append(l.leaves, &node[K, V]{gen: l.Into.gen, keys: make([]K, 0, fanout), vals: make([]V, 0, fanout)})
+	}
+	leaf := l.leaves[len(l.leaves)-1]
+	insertAt(&leaf.keys, at, k)
+	insertAt(&leaf.vals, at, v)
+	l.last = k
+	l.rows++
+	return nil
+}
+
+// Finish replaces the rows of l.Into with the loaded ones. The loader must not be used again.
+func Finish[K, V any](l *Loader[K, V]) {
+	level := l.leaves
+	for len(level) > 1 {
+		for i, kid := range level { // each parent takes a slot that has already been read
+			if i%fanout == 0 {
+				level[i/fanout] = &node[K, V]{gen: kid.gen}
+			}
+			insertKid(level[i/fanout], i%fanout, kid)
+		}
+		level = level[:(len(level)+fanout-1)/fanout]
+	}
+	if l.Into.root, l.Into.rows = nil, l.rows; len(level) == 1 {
+		l.Into.root = level[0]
+	}
 }

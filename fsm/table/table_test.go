@@ -127,7 +127,7 @@ func same(t *testing.T, tree *Tree[int, int], want []row, probe int) {
 		t.Fatalf("Min %d, Max %d, want %d, %d", minKey, maxKey, want[0].k, back[0].k)
 	}
 	i := (probe%len(want) + len(want)) % len(want)
-	if k, v := tree.At(i); k != want[i].k || v != want[i].v {
+	if k, v := At(tree, i); k != want[i].k || v != want[i].v {
 		t.Fatalf("At(%d) %d=%d, want %v", i, k, v, want[i])
 	}
 }
@@ -165,7 +165,7 @@ func TestRandomOperationsAgainstSortedSlice(t *testing.T) {
 				}
 			}
 			if r.IntN(20) == 0 {
-				same(t, &tree.Tree, rows, r.IntN(span+2)-1)
+				same(t, Read(tree), rows, r.IntN(span+2)-1)
 			}
 			if r.IntN(50) == 0 {
 				tree.View()
@@ -203,7 +203,7 @@ func TestViewsDoNotChange(t *testing.T) {
 			}
 		}
 	}
-	same(t, &tree.Tree, rows, 7)
+	same(t, Read(tree), rows, 7)
 	for _, v := range views {
 		same(t, v.view, v.rows, r.IntN(3000))
 	}
@@ -292,16 +292,16 @@ func TestDeleteEverything(t *testing.T) {
 					t.Fatalf("Delete(%d) %d %v", k, old, had)
 				}
 				if i%37 == 0 || i > size-70 {
-					if err := check(&tree.Tree); err != nil {
+					if err := check(Read(tree)); err != nil {
 						t.Fatalf("after %d deletes: %v", i+1, err)
 					}
 				}
 			}
-			if tree.Len() != 0 || tree.root != nil {
-				t.Errorf("%d rows left, root %v", tree.Len(), tree.root)
+			if Read(tree).Len() != 0 || tree.root != nil {
+				t.Errorf("%d rows left, root %v", Read(tree).Len(), tree.root)
 			}
 			tree.Set(1, 1)
-			same(t, &tree.Tree, []row{{1, 1}}, 1)
+			same(t, Read(tree), []row{{1, 1}}, 1)
 		})
 	}
 }
@@ -314,7 +314,7 @@ func TestStopWriteAndResume(t *testing.T) {
 	next, seen := 0, 0
 	for {
 		found := -1
-		for k := range tree.From(next) {
+		for k := range Read(tree).From(next) {
 			found = k
 			break
 		}
@@ -326,9 +326,20 @@ func TestStopWriteAndResume(t *testing.T) {
 		next = found + 1
 		seen++
 	}
-	if seen != 1000 || tree.Len() != 1000 {
-		t.Errorf("saw %d rows, %d left, want 1000 and 1000", seen, tree.Len())
+	if seen != 1000 || Read(tree).Len() != 1000 {
+		t.Errorf("saw %d rows, %d left, want 1000 and 1000", seen, Read(tree).Len())
 	}
+}
+
+func load(rows iter.Seq2[int, int]) (*Owned[int, int], error) {
+	l := Loader[int, int]{Into: New[int, int](cmp.Compare[int])}
+	for k, v := range rows {
+		if err := Load(&l, k, v); err != nil {
+			return nil, err
+		}
+	}
+	Finish(&l)
+	return l.Into, nil
 }
 
 func TestLoad(t *testing.T) {
@@ -338,7 +349,7 @@ func TestLoad(t *testing.T) {
 		for i := range rows {
 			rows[i] = row{3 * i, i}
 		}
-		tree, err := Load(cmp.Compare[int], func(yield func(int, int) bool) {
+		tree, err := load(func(yield func(int, int) bool) {
 			for _, r := range rows {
 				if !yield(r.k, r.v) {
 					return
@@ -348,7 +359,7 @@ func TestLoad(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%d rows: %v", size, err)
 		}
-		same(t, &tree.Tree, rows, 3*size/2)
+		same(t, Read(tree), rows, 3*size/2)
 		for step := range 2000 {
 			k := r.IntN(3*size + 10)
 			if at, found := find(rows, k); found {
@@ -359,13 +370,13 @@ func TestLoad(t *testing.T) {
 				rows = slices.Insert(rows, at, row{k, step})
 			}
 		}
-		same(t, &tree.Tree, rows, size)
+		same(t, Read(tree), rows, size)
 	}
 }
 
 func TestLoadRefusesUnsortedRows(t *testing.T) {
 	for _, keys := range [][]int{{1, 1}, {1, 2, 0}} {
-		_, err := Load(cmp.Compare[int], func(yield func(int, int) bool) {
+		_, err := load(func(yield func(int, int) bool) {
 			for _, k := range keys {
 				if !yield(k, 0) {
 					return
@@ -389,7 +400,7 @@ func TestAtPanicsOutOfRange(t *testing.T) {
 					t.Errorf("At(%d) did not panic", i)
 				}
 			}()
-			tree.At(i)
+			At(Read(tree), i)
 		}()
 	}
 }

@@ -92,7 +92,7 @@ func (t *Tree[K, V]) Rank(k K) int {
 
 // At returns the row that has i rows before it, in logarithmic time. It panics
 // unless 0 ≤ i < Len.
-func (t *Tree[K, V]) At(i int) (K, V) {
+func At[K, V any](t *Tree[K, V], i int) (K, V) {
 	if i < 0 || i >= t.rows {
 		panic("table: row number out of range")
 	}
@@ -108,6 +108,7 @@ func (t *Tree[K, V]) At(i int) (K, V) {
 	return n.keys[i], n.vals[i]
 }
 
+//go:noinline
 func ascend[K, V any](n *node[K, V], yield func(K, V) bool) bool {
 	for _, kid := range n.kids {
 		if !ascend(kid, yield) {
@@ -122,6 +123,7 @@ func ascend[K, V any](n *node[K, V], yield func(K, V) bool) bool {
 	return true
 }
 
+//go:noinline
 func descend[K, V any](n *node[K, V], yield func(K, V) bool) bool {
 	for i := len(n.kids) - 1; i >= 0; i-- {
 		if !descend(n.kids[i], yield) {

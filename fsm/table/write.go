@@ -1,26 +1,33 @@
 package table
 
-// Owned is a writable [Tree], for use by one goroutine. Create one with [New] or [Load].
-type Owned[K, V any] struct{ Tree[K, V] }
+// Owned is the writable form of a [Tree], for use by one goroutine. Create one with [New] or [Init].
+//
+// The compiler generates every method, promoted ones included, twice for each table. Owned therefore does not embed
+// Tree, and its helpers are functions.
+type Owned[K, V any] Tree[K, V]
 
 // New returns an empty tree ordered by compare, which must be a strict total
 // order, negative for a before b, and must depend on nothing but its arguments.
-func New[K, V any](compare func(a, b K) int) *Owned[K, V] {
-	return &Owned[K, V]{Tree[K, V]{compare: compare, gen: 1}}
+func New[K, V any](compare func(a, b K) int) *Owned[K, V] { return Init(new(Tree[K, V]), compare) }
+
+// Init is like New for a tree that is a field of another struct. The field shows every change of the result.
+func Init[K, V any](t *Tree[K, V], compare func(a, b K) int) *Owned[K, V] {
+	*t = Tree[K, V]{compare: compare, gen: 1}
+	return (*Owned[K, V])(t)
 }
 
-// Fork returns an independent tree that starts with the rows of a view and never changes that view. It is not a
-// method, because every user of Tree would then also instantiate Owned.
-func Fork[K, V any](t *Tree[K, V]) *Owned[K, V] {
-	fork := &Owned[K, V]{*t}
-	fork.gen++
-	return fork
+// Fork replaces the rows of t with those of a view. Later writes never change that view.
+func Fork[K, V any](t *Owned[K, V], view *Tree[K, V]) {
+	t.root, t.rows, t.gen = view.root, view.rows, view.gen+1
 }
+
+// Read returns the readable form of t, which shows every later change.
+func Read[K, V any](t *Owned[K, V]) *Tree[K, V] { return (*Tree[K, V])(t) }
 
 // View returns an immutable snapshot of the tree in constant time. Afterwards the owner copies each node once
 // before changing it.
 func (t *Owned[K, V]) View() *Tree[K, V] {
-	view := t.Tree
+	view := Tree[K, V](*t)
 	t.gen++
 	return &view
 }
@@ -35,31 +42,23 @@ func (t *Owned[K, V]) Set(k K, v V) (old V, had bool) {
 	if t.root == nil {
 		t.root = &node[K, V]{gen: t.gen}
 	}
-	t.root = t.own(t.root)
-	old, had, right := t.insert(t.root, k, v, true)
-	if right != nil {
-		left := t.root
-		t.root = &node[K, V]{
-			gen:    t.gen,
-			keys:   append(make([]K, 0, minFill), left.keys[0], right.keys[0]),
-			kids:   append(make([]*node[K, V], 0, minFill), left, right),
-			counts: append(make([]int, 0, minFill), total(left), total(right)),
-		}
+	had, right := insert(Read(t), own(&t.root, t.gen), k, &v, true)
+	if had {
+		return v, true
 	}
-	if !had {
-		t.rows++
+	if t.rows++; right != nil {
+		root := &node[K, V]{gen: t.gen}
+		insertKid(root, 0, t.root)
+		insertKid(root, 1, right)
+		t.root = root
 	}
-	return old, had
+	return old, false
 }
 
 // Delete removes the row under k. It returns the value it had and whether there
 // was one.
 func (t *Owned[K, V]) Delete(k K) (old V, had bool) {
-	if t.root == nil {
-		return old, false
-	}
-	t.root = t.own(t.root)
-	if old, had = t.remove(t.root, k); !had {
+	if t.root == nil || !remove(Read(t), own(&t.root, t.gen), k, &old) {
 		return old, false
 	}
 	for len(t.root.kids) == 1 {
@@ -72,166 +71,152 @@ func (t *Owned[K, V]) Delete(k K) (old V, had bool) {
 	return old, true
 }
 
-// insert puts a row below n, which the tree owns. If n was full it returns the
-// new right half, whose keys[0] divides the two. last says that n is the
-// rightmost node of its level.
-func (t *Owned[K, V]) insert(n *node[K, V], k K, v V, last bool) (old V, had bool, right *node[K, V]) {
+// insert puts a row below n, which the tree owns. If the key exists, it swaps *v with the stored value. If n was full,
+// it returns the new right half, whose keys[0] divides the two. last says that n is the rightmost node of its level.
+func insert[K, V any](t *Tree[K, V], n *node[K, V], k K, v *V, last bool) (had bool, right *node[K, V]) {
+	var i int
+	var fresh *node[K, V]
 	if n.kids == nil {
-		i, found := search(&t.Tree, n, 0, k)
+		i, had = search(t, n, 0, k)
+		if n.near = uint8(i); had {
+			*v, n.vals[i] = n.vals[i], *v
+			return true, nil
+		}
+	} else {
+		i = child(t, n, k)
 		n.near = uint8(i)
-		if found {
-			old, n.vals[i] = n.vals[i], v
-			return old, true, nil
+		if had, fresh = insert(t, own(&n.kids[i], t.gen), k, v, last && i == len(n.kids)-1); had {
+			return true, nil
 		}
-		to := n
-		if len(n.keys) == fanout {
-			right, to, i = t.split(n, i, last)
+		if n.counts[i]++; fresh == nil {
+			return false, nil
 		}
-		to.keys = insertAt(to.keys, i, k)
-		to.vals = insertAt(to.vals, i, v)
-		return old, false, right
+		n.counts[i] -= total(fresh)
+		i++
 	}
-	i := child(&t.Tree, n, k)
-	kid := t.ownKid(n, i)
-	old, had, fresh := t.insert(kid, k, v, last && i == len(n.kids)-1)
-	if had {
-		return old, true, nil
+	if len(n.keys) == fanout {
+		right, n, i = split(n, i, last)
 	}
-	if fresh == nil {
-		n.counts[i]++
-		return old, false, nil
+	if fresh != nil {
+		insertKid(n, i, fresh)
+	} else {
+		insertAt(&n.keys, i, k)
+		insertAt(&n.vals, i, *v)
 	}
-	n.counts[i] = total(kid)
-	to, at := n, i+1
-	if len(n.kids) == fanout {
-		right, to, at = t.split(n, at, last)
-	}
-	to.keys = insertAt(to.keys, at, fresh.keys[0])
-	to.kids = insertAt(to.kids, at, fresh)
-	to.counts = insertAt(to.counts, at, total(fresh))
-	return old, false, right
+	return false, right
+}
+
+// insertKid makes kid the child i of n, which is not full.
+func insertKid[K, V any](n *node[K, V], i int, kid *node[K, V]) {
+	insertAt(&n.keys, i, kid.keys[0])
+	insertAt(&n.kids, i, kid)
+	insertAt(&n.counts, i, total(kid))
 }
 
 // split divides the full node n before an insertion at i, and returns the half and the position for that insertion.
 // At the right end of the tree the left half stays full, so that ascending keys leave no half-empty nodes.
 // Elsewhere that would strand one row per node when keys descend towards a gap.
-func (t *Owned[K, V]) split(n *node[K, V], i int, last bool) (right, to *node[K, V], at int) {
-	cut := fanout / 2
-	if last && i == fanout {
-		cut = fanout
+//
+// The half that grows keeps the arrays. The other gets little spare capacity, because ascending or descending keys
+// never return to it.
+func split[K, V any](n *node[K, V], i int, last bool) (right, to *node[K, V], at int) {
+	const half = fanout / 2
+	right = &node[K, V]{gen: n.gen}
+	switch {
+	case last && i == fanout:
+		move(right, n, transfer{from: fanout, capacity: fanout})
+		return right, right, 0
+	case i > half:
+		*right, *n = *n, *right
+		move(n, right, transfer{count: half, capacity: fanout - half})
+		return right, right, i - half
 	}
-	right = &node[K, V]{gen: t.gen}
-	right.keys, n.keys = cutAt(n.keys, cut, i > cut)
-	if n.kids == nil {
-		right.vals, n.vals = cutAt(n.vals, cut, i > cut)
-	} else {
-		right.kids, n.kids = cutAt(n.kids, cut, i > cut)
-		right.counts, n.counts = cutAt(n.counts, cut, i > cut)
-	}
-	if i > cut || cut == fanout {
-		return right, right, i - cut
-	}
+	move(right, n, transfer{from: half, count: fanout - half, capacity: fanout - half})
 	return right, n, i
 }
 
-// remove deletes the row of k, if there is one, from below n, which the tree owns.
-func (t *Owned[K, V]) remove(n *node[K, V], k K) (old V, had bool) {
+// remove deletes the row of k, if there is one, from below n, which the tree owns. It stores the row's value in old.
+func remove[K, V any](t *Tree[K, V], n *node[K, V], k K, old *V) (had bool) {
 	if n.kids == nil {
-		i, found := search(&t.Tree, n, 0, k)
-		n.near = uint8(i)
-		if !found {
-			return old, false
+		i, found := search(t, n, 0, k)
+		if n.near = uint8(i); found {
+			*old = n.vals[i]
+			deleteAt(&n.keys, i)
+			deleteAt(&n.vals, i)
 		}
-		old = n.vals[i]
-		n.keys = deleteAt(n.keys, i)
-		n.vals = deleteAt(n.vals, i)
-		return old, true
+		return found
 	}
-	i := child(&t.Tree, n, k)
-	kid := t.ownKid(n, i)
-	if old, had = t.remove(kid, k); !had {
-		return old, false
+	i := child(t, n, k)
+	n.near = uint8(i)
+	kid := own(&n.kids[i], t.gen)
+	if !remove(t, kid, k, old) {
+		return false
 	}
 	n.counts[i]--
-	switch outer := i == 0 || i == len(n.kids)-1; {
-	case len(kid.keys) == 0:
-		n.keys, n.kids, n.counts = deleteAt(n.keys, i), deleteAt(n.kids, i), deleteAt(n.counts, i)
-	case len(kid.keys) < minFill && !outer: // rows moved to the end of a queue would be deleted next
-		t.refill(n, i)
+	// The outer children are not refilled, because rows that move to the end of a queue would be deleted next.
+	if fill := len(kid.keys); 0 < fill && fill < minFill && 0 < i && i < len(n.kids)-1 {
+		refill(n, i)
 	}
-	return old, true
+	if len(kid.keys) == 0 {
+		deleteAt(&n.keys, i)
+		deleteAt(&n.kids, i)
+		deleteAt(&n.counts, i)
+	}
+	return true
 }
 
-// refill rebalances the underfull child r of n with its left sibling, or merges the two. The tree must own n.
-func (t *Owned[K, V]) refill(n *node[K, V], r int) {
-	left, right := t.ownKid(n, r-1), n.kids[r]
+// refill rebalances the underfull child r of n with its left sibling, or moves all its entries to that sibling.
+// The tree must own n and the child.
+func refill[K, V any](n *node[K, V], r int) {
+	left, right := own(&n.kids[r-1], n.gen), n.kids[r]
 	if right.kids != nil {
 		right.keys[0] = n.keys[r] // this key is about to be used, as it may no longer be first
 	}
-	have, others := len(left.keys), len(right.keys)
-	if have+others <= mergeFill {
-		takeFront(left, right, others)
-		n.counts[r-1] += n.counts[r]
-		n.keys = deleteAt(n.keys, r)
-		n.kids = deleteAt(n.kids, r)
-		n.counts = deleteAt(n.counts, r)
-		return
-	}
-	if have < others {
-		takeFront(left, right, (others-have)/2)
+	if have, others := len(left.keys), len(right.keys); have+others <= mergeFill {
+		move(left, right, transfer{to: have, count: others, capacity: fanout})
 	} else {
-		takeBack(right, left, (have-others)/2)
+		count := (have - others) / 2 // positive, because mergeFill is more than twice minFill
+		move(right, left, transfer{from: have - count, count: count, capacity: fanout})
+		n.keys[r] = right.keys[0]
 	}
-	n.keys[r] = right.keys[0]
 	n.counts[r-1], n.counts[r] = total(left), total(right)
 }
 
-// takeFront moves the first count entries of right to the end of n.
-func takeFront[K, V any](n, right *node[K, V], count int) {
-	n.keys, right.keys = moveFront(n.keys, right.keys, count)
-	if right.kids == nil && n.kids == nil {
-		n.vals, right.vals = moveFront(n.vals, right.vals, count)
+// move applies a transfer to two nodes of one level.
+func move[K, V any](to, from *node[K, V], t transfer) {
+	moveEntries(&to.keys, &from.keys, &t)
+	if from.kids == nil {
+		moveEntries(&to.vals, &from.vals, &t)
 		return
 	}
-	n.kids, right.kids = moveFront(n.kids, right.kids, count)
-	n.counts, right.counts = moveFront(n.counts, right.counts, count)
+	moveEntries(&to.kids, &from.kids, &t)
+	moveEntries(&to.counts, &from.counts, &t)
 }
 
-// takeBack moves the last count entries of left to the front of n.
-func takeBack[K, V any](n, left *node[K, V], count int) {
-	n.keys, left.keys = moveBack(n.keys, left.keys, count)
-	if left.kids == nil && n.kids == nil {
-		n.vals, left.vals = moveBack(n.vals, left.vals, count)
-		return
+// own returns the node *at, after replacing it with a private copy if a view can see it.
+func own[K, V any](at **node[K, V], gen uint64) *node[K, V] {
+	if (*at).gen != gen {
+		unshare(at, gen)
 	}
-	n.kids, left.kids = moveBack(n.kids, left.kids, count)
-	n.counts, left.counts = moveBack(n.counts, left.counts, count)
+	return *at
 }
 
-// ownKid applies own to the child of n that a write descends into.
-func (t *Owned[K, V]) ownKid(n *node[K, V], i int) *node[K, V] {
-	n.near = uint8(i)
-	if n.kids[i].gen != t.gen {
-		n.kids[i] = t.own(n.kids[i])
-	}
-	return n.kids[i]
-}
-
-// own returns n if no view can see it, and otherwise a private copy.
-func (t *Owned[K, V]) own(n *node[K, V]) *node[K, V] {
-	if n.gen == t.gen {
-		return n
-	}
-	c := &node[K, V]{gen: t.gen, near: n.near, keys: clone(n.keys)}
+// unshare replaces the node *at with a copy that has capacity for one more entry. Most copies are made for one change.
+func unshare[K, V any](at **node[K, V], gen uint64) {
+	n := *at
+	capacity := min(len(n.keys)+1, fanout)
+	c := &node[K, V]{gen: gen, near: n.near, keys: clone(n.keys, capacity)}
 	if n.kids == nil {
-		c.vals = clone(n.vals)
+		c.vals = clone(n.vals, capacity)
 	} else {
-		c.kids, c.counts = clone(n.kids), clone(n.counts)
+		c.kids, c.counts = clone(n.kids, capacity), clone(n.counts, capacity)
 	}
-	return c
+	*at = c
 }
 
 // total returns the number of rows at and below n.
+//
+//go:noinline
 func total[K, V any](n *node[K, V]) int {
 	if n.kids == nil {
 		return len(n.keys)
