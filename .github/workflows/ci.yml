@@ -38,6 +38,14 @@ jobs:
       # A test of the watchdog runs as PID 1 in a user namespace.
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: logs
+          path: |
+            bin/logs
+            bin/chaos
+            web/test-results
 
   ship-test:
     if: github.ref_type != 'tag' # For a release, make release-check includes it.
@@ -50,6 +58,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
+          fetch-depth: 0 # The Helm test upgrades from the chart of the last release.
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
