@@ -14,17 +14,22 @@ TEST_FLAGS = -vet=off
 help: ## list the targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-24s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-demo: ## three servers and a worker run 400 orders, while two leaders and two workers are killed
+# With fewer garbage collections, the compiler and the linker need a quarter less CPU time.
+BUILD_ENV = GOGC=400 GOMEMLIMIT=1536MiB
+
+demo: demo-notice program ## three servers and a worker run 400 orders, while two leaders and two workers are killed
+	bin/pawl demo
+
+.PHONY: demo-notice
+demo-notice:
 	@echo "Building Pawl. The first time this takes some minutes; each package is named as it is compiled."
 	@echo "Then three servers run 400 orders, two leaders and two workers are killed, and every order is checked."
-	$(GO) build -v -ldflags='$(STAMP)' -o bin/pawl ./cmd/pawl
-	bin/pawl demo
 
 dev: ## a cluster in one process on 127.0.0.1:8080
 	$(GO) run ./cmd/pawl dev
 
 build: ## bin/pawl, a static binary
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags='-s -w $(STAMP)' -o bin/pawl ./cmd/pawl
+	CGO_ENABLED=0 $(BUILD_ENV) $(GO) build -trimpath -ldflags='-s -w $(STAMP)' -o bin/pawl ./cmd/pawl
 
 VERSION ?= $(shell git describe --tags --exact-match --dirty --match='v*' 2>/dev/null)
 
@@ -38,30 +43,33 @@ LOCAL_PACKAGES ?= $(CURDIR)/bin/packages
 local-packages: $(if $(PAWL_BINARY),,program) ## wheels and npm packages of the SDKs and of bin/pawl or PAWL_BINARY, for this machine, in bin/packages
 	$(GO) run ./cmd/dist -local -program '$(or $(PAWL_BINARY),bin/pawl)' -version 0.0.0 -only sdks,servers -out '$(LOCAL_PACKAGES)'
 
-.PHONY: quick test-all test-long test-fsm test-compiling test-race test-build test-all-build go-packages release-check corpus
+.PHONY: quick test-all test-long test-fsm test-compiling test-pages test-race test-race-short test-build test-race-build test-tools go-packages release-check corpus
 quick: ## lint and short tests for the uncommitted change; SINCE=main adds commits, DEEP=1 tests all dependents
 	@. .ci/env && $(GO) run ./cmd/quick -go '$(GO)' -since '$(SINCE)' $(if $(DEEP),-deep)
 
 test: test-build ## the short Go tests, which include a failover on three nodes
 	$(GO) test $(TEST_FLAGS) -short ./...
 
-test-all: test-long test-compiling test-race ## the Go tests at full size, then with the race detector; needs git, curl and a C compiler
+test-all: test-long test-fsm test-compiling test-pages test-race ## the Go tests at full size, then with the race detector; needs git, curl and a C compiler
 
 # These packages, and these tests of cmd/pawl, call the compiler. They run apart from the tests that use real time.
 COMPILING = ./cmd/dist ./cmd/quick ./internal/platform ./proto ./test/planted ./test/suites
 COMPILING_PAGES = ^Test(QuickStarts|Examples)Run$$
 
 # ship-alerts runs the test of the scrape configuration, which needs promtool.
-# CI sets LONG_TESTS in the environment, to the tests that "make test" skipped or reduced.
-test-long: test-all-build
-	$(GO) test $(TEST_FLAGS) -timeout 20m -run "^($${LONG_TESTS:-.*})$$" -skip '$(COMPILING_PAGES)|ScrapeConfiguration' $$($(GO) list ./... | grep -vxF "$$($(GO) list $(COMPILING))")
+# CI sets LONG_TESTS and LONG_PACKAGES in the environment, to the tests that "make test" skipped or reduced.
+test-long: test-build test-tools
+	$(GO) test $(TEST_FLAGS) -timeout 20m -run "^($${LONG_TESTS:-.*})$$" -skip '$(COMPILING_PAGES)|ScrapeConfiguration' \
+	  $${LONG_PACKAGES:-$$($(GO) list ./... | grep -vxF "$$($(GO) list ./fsm $(COMPILING))")}
 
-# CI runs these tests of test-long beside another suite, because they do not depend on real time.
+# CI runs the next two targets at the lowest priority, so their timeouts are long.
 test-fsm: ## the tests of the state machine at full size
-	$(GO) test $(TEST_FLAGS) -timeout 20m -run "^($${LONG_TESTS:-.*})$$" ./fsm
+	GOGC=400 $(GO) test $(TEST_FLAGS) -timeout 40m -run "^($${LONG_TESTS:-.*})$$" ./fsm
 
-test-compiling: test-all-build
-	$(GO) test $(TEST_FLAGS) $(COMPILING)
+test-compiling: test-build
+	$(GO) test $(TEST_FLAGS) -timeout 40m $(COMPILING)
+
+test-pages: test-build test-tools
 	$(GO) test $(TEST_FLAGS) -parallel 1 -run '$(COMPILING_PAGES)' ./cmd/pawl
 
 # The packages whose goroutines share data. The tests of transport and cmd/pawl/server also cover transport/conductor and sdk/sdktest.
@@ -70,19 +78,21 @@ CONCURRENT = ./meter ./backup/... ./cluster/... ./scheduler ./builtin/... ./inte
 # TLS handshakes dominate the cluster tests if the race detector instruments their arithmetic, which shares no data.
 RACE = -race $(foreach package,ecdh $(addprefix internal/fips140/,edwards25519/... mlkem nistec/... sha3),-gcflags=crypto/$(package)=-race=false)
 
-# The race detector is slow, so -short reduces the number of seeds. PAWL_LONG keeps the long tests,
-# except in CI, which has a time limit and has just run them without the detector. "make release-check" runs them with it.
+# The race detector is slow, so -short reduces the number of seeds. PAWL_LONG keeps the long tests.
+# CI has a time limit, so it runs test-race-short, and "make release-check" runs test-race.
 # The detector itself crashes if two threads fire timers of one synctest bubble (golang/go#78156), so each test binary
 # runs on one processor. It still finds races, because it checks the happens-before order and not the timing.
-test-race: test-all-build
-	PAWL_LONG=$(if $(LONG_TESTS),,1) GORACE=atexit_sleep_ms=0 $(GO) test $(TEST_FLAGS) -timeout 20m $(RACE) -cpu 1 -short $(CONCURRENT)
+test-race test-race-short: test-race-build
+	PAWL_LONG=$(if $(filter test-race,$@),1) GORACE=atexit_sleep_ms=0 $(GO) test $(TEST_FLAGS) -timeout 20m $(RACE) -cpu 1 -short $(CONCURRENT)
 
 test-build:
 	@echo "Compiling the tests. The first time, this takes several minutes."
-	@$(GO) list -test -export ./... >/dev/null
+	@$(BUILD_ENV) $(GO) list -test -export ./... >/dev/null
 
-test-all-build: test-build
-	@$(GO) list $(RACE) -test -export $(CONCURRENT) >/dev/null
+test-race-build: test-tools
+	@$(BUILD_ENV) $(GO) list $(RACE) -test -export $(CONCURRENT) >/dev/null
+
+test-tools:
 	@for tool in gofakes3 nats-server oidcprovider validate; do $(GO) -C tools tool -n $$tool >/dev/null || exit 1; done
 
 go-packages:
@@ -136,8 +146,11 @@ console: console-packages ## check the console's sources, and build web/dist fro
 	npm --prefix web run check
 	npm --prefix web run build
 
-console-check: console ## also fail if web/dist differs from the commit
-	@test -z "$$(git status --porcelain web/dist)" || { echo "web/dist is outdated; run make console and commit the result" >&2; exit 1; }
+# This target leaves web/dist alone, because other suites compile it into the binary at the same time.
+console-check: console-packages ## check the console's sources, and fail if web/dist was not built from them
+	npm --prefix web run check
+	npm --prefix web run build -- --outDir '$(CURDIR)/bin/console' --emptyOutDir
+	@diff -rq web/dist bin/console || { echo "web/dist is outdated; run make console and commit the result" >&2; exit 1; }
 
 APT_INSTALL = apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends
 
@@ -155,7 +168,7 @@ console-packages: web/node_modules/ready
 
 # bin/pawl from the packages that tests have compiled already.
 program:
-	$(GO) build -o bin/pawl ./cmd/pawl
+	$(BUILD_ENV) $(GO) build -v -ldflags='-s -w $(STAMP)' -o bin/pawl ./cmd/pawl
 
 SOAK = PAWL_SEED=new $(GO) test $(TEST_FLAGS) -count=1 -failfast -timeout 2h
 

@@ -136,7 +136,7 @@ func sourceFiles(t *testing.T, visit func(path string, file *ast.File, set *toke
 		if err != nil {
 			return err
 		}
-		if d.IsDir() && (strings.HasPrefix(d.Name(), ".") && path != "." || d.Name() == "testdata" || d.Name() == "node_modules") {
+		if d.IsDir() && (strings.HasPrefix(d.Name(), ".") && path != "." || d.Name() == "testdata" || d.Name() == "node_modules" || path == "bin") {
 			return filepath.SkipDir
 		}
 		if !strings.HasSuffix(path, ".go") {

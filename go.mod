@@ -95,3 +95,12 @@ require (
 	golang.org/x/tools v0.51.0 // indirect
 	gopkg.in/ini.v1 v1.67.3 // indirect
 )
+
+// Package patterns skip these directories, which are large and change while other suites run.
+ignore (
+	./bin
+	./sdk/python
+	./sdk/typescript
+	./web/test-results
+	node_modules
+)

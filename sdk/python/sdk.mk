@@ -39,6 +39,7 @@ python-sdk-build: $(PY_SDK)/.venv/installed
 $(PY_SDK)/.venv/installed: $(PY_SDK)/.venv/ready $(PY_SDK)/pyproject.toml
 	$(@D)/bin/pip uninstall -qq --yes pawl # the name of the distribution up to 0.3.0
 	$(@D)/bin/pip install --quiet --disable-pip-version-check --no-build-isolation --no-deps --editable $(PY_SDK)
+	$(@D)/bin/python -m compileall -q $(PY_SDK)/src # workers start faster, also with PYTHONDONTWRITEBYTECODE
 	touch $@
 
 python-sdk-packages: $(PY_SDK)/.venv/ready

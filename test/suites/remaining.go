@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Most Go tests are the same with and without -short. If shortSuite has passed such a test in this run, defaultSuite
-// repeats it only with the race detector.
+// Most Go tests are the same with and without -short. If shortSuite has passed such a test in this run, only
+// the race tests repeat it.
 
 // reducedLine is what seed.Short logs.
 const reducedLine = "reduced by -short"
@@ -25,11 +25,13 @@ func (o *output) remaining(required []testID) []testID {
 	})
 }
 
-// selectTests returns the environment variable that limits test-long and test-fsm to these tests.
-func selectTests(tests []testID) string {
-	names := make([]string, len(tests))
-	for i, id := range tests {
-		names[i] = id.name
+// selectTests returns the environment variables that limit a suite to these tests, so that it links only their packages.
+func selectTests(tests []testID) []string {
+	var names, packages []string
+	for _, id := range tests {
+		if names = append(names, id.name); !slices.Contains(packages, "./"+id.dir) {
+			packages = append(packages, "./"+id.dir)
+		}
 	}
-	return "LONG_TESTS=" + strings.Join(names, "|")
+	return []string{"LONG_TESTS=" + strings.Join(names, "|"), "LONG_PACKAGES=" + strings.Join(packages, " ")}
 }

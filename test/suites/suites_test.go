@@ -42,10 +42,8 @@ func TestEverySuiteRunsCommands(t *testing.T) {
 	seed.SkipIfShort(t)
 	for _, s := range suites {
 		for target := range strings.FieldsSeq(s.target + " " + s.download + " " + s.build) {
-			c := exec.CommandContext(t.Context(), "make", "--dry-run", "--always-make", "--silent", "MAKE=echo", "JAVA_21=jdk", "COMMIT=none", target)
-			c.Dir, c.Env = "../..", append(os.Environ(), "MAKEFLAGS=")
-			if out, err := c.CombinedOutput(); err != nil || len(out) == 0 {
-				t.Errorf("make --dry-run %s printed %q (%v), want its commands", target, out, err)
+			if dryRun(t, target) == "" {
+				t.Errorf("make --dry-run %s printed nothing, want its commands", target)
 			}
 		}
 	}
@@ -123,7 +121,7 @@ downloaded offline unbuilt: ; @true
 	var table []suite
 	for _, c := range cases {
 		if c.goTests = []string{c.target}; c.timeout == 0 {
-			c.timeout = 5 * time.Minute
+			c.timeout = setupTimeout
 		}
 		table = append(table, c.suite)
 	}
@@ -138,7 +136,7 @@ downloaded offline unbuilt: ; @true
 	}
 	t.Log(&out)
 	for _, c := range cases {
-		if !regexp.MustCompile(`(?m)^` + c.target + ` +\d+ s +\d+ s  ` + c.want).MatchString(out.String()) {
+		if !regexp.MustCompile(`(?m)^` + c.target + ` +exclusive( +\d+ s){4}  ` + c.want).MatchString(out.String()) {
 			t.Errorf("the summary does not report %s as %q", c.target, c.want)
 		}
 	}
@@ -162,7 +160,7 @@ func TestOnlySkippedAndReducedTestsRunAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	inRepository(t, map[string]string{
-		"Makefile":  "test: ; @go test $(TEST_FLAGS) -short ./p\ntest-all: ; @echo \"again: $$LONG_TESTS.\"\n",
+		"Makefile":  "test: ; @go test $(TEST_FLAGS) -short ./p\ntest-long: ; @echo \"again: $$LONG_TESTS in $$LONG_PACKAGES.\"\n",
 		"p/seed.go": string(source),
 		"p/p_test.go": `package seed
 import "testing"
@@ -171,14 +169,14 @@ func TestLong(t *testing.T) { SkipIfShort(t) }
 func TestLongPart(t *testing.T) { t.Run("part", func(t *testing.T) { SkipIfShort(t) }) }
 func TestRandom(t *testing.T) { t.Run("part", func(t *testing.T) { Runs(t, 10) }) }
 `})
-	table := []suite{{target: shortSuite, timeout: 5 * time.Minute}, {target: defaultSuite, afterShort: true, timeout: 5 * time.Minute}}
+	table := []suite{{target: shortSuite, timeout: setupTimeout}, {target: defaultSuite, afterShort: true, timeout: setupTimeout}}
 	required, _, err := assignTests(table)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var out strings.Builder
 	err = runner{out: &out, required: required}.runAll(t.Context(), table)
-	for _, want := range []string{"again: TestLong|TestLongPart|TestRandom.", "tests skipped or not run: 3"} {
+	for _, want := range []string{"again: TestLong|TestLongPart|TestRandom in ./p.", "tests skipped or not run: 3"} {
 		if err == nil || !strings.Contains(out.String(), want) {
 			t.Errorf("got %v, want a failure and %q in:\n%s", err, want, &out)
 		}
@@ -194,23 +192,42 @@ func TestOnlyPackageSeedReadsTheShortFlag(t *testing.T) {
 	}
 }
 
-func TestPairedSuitesRunAtTheSameTime(t *testing.T) {
+func TestWaitingSuitesRunAtTheSameTime(t *testing.T) {
 	inRepository(t, map[string]string{"Makefile": "pipe: ; @mkfifo pipe\nwrite: ; @echo hello >pipe\nread: ; @cat pipe; false\n"})
-	table := []suite{{target: "write", timeout: time.Minute}, {target: "read", build: "pipe", beside: "write", timeout: time.Minute}}
+	table := []suite{{target: "write", build: "pipe", class: waits, timeout: setupTimeout}, {target: "read", class: waits, timeout: setupTimeout}}
 	var out strings.Builder
 	err := runner{out: &out}.runAll(t.Context(), table)
-	if err == nil || err.Error() != "1 of 2 suites failed: read" || !strings.Contains(out.String(), "passed\n\n==> make read\nhello\n") {
+	if err == nil || err.Error() != "1 of 2 suites failed: read" || !strings.Contains(out.String(), "==> make read\nhello\n") {
 		t.Errorf("got %v, want separate outputs and the failure of read:\n%s", err, &out)
 	}
 }
 
-func TestBackgroundSuiteHasTheLowestPriority(t *testing.T) {
+func TestComputeSuiteHasTheLowestPriority(t *testing.T) {
 	seed.SkipIfShort(t) // needs GNU nice
 	inRepository(t, map[string]string{"Makefile": "show: ; @echo priority $$(nice)\n"})
 	var out strings.Builder
-	err := runner{out: &out}.runAll(t.Context(), []suite{{target: "show", background: true, timeout: time.Minute}})
+	err := runner{out: &out}.runAll(t.Context(), []suite{{target: "show", class: compute, timeout: setupTimeout}})
 	if err != nil || !strings.Contains(out.String(), "priority 19\n") {
 		t.Errorf("got %v, want priority 19:\n%s", err, &out)
+	}
+}
+
+func TestSharedTargetIsMadeOnce(t *testing.T) {
+	inRepository(t, map[string]string{"Makefile": ".PHONY: shared\nshared: ; @echo building\na b: shared ; @echo running\n"})
+	var out strings.Builder
+	table := []suite{{target: "a", build: "shared", timeout: setupTimeout}, {target: "b", build: "shared", timeout: setupTimeout}}
+	if err := (runner{out: &out}).runAll(t.Context(), table); err != nil || strings.Count(out.String(), "building") != 1 || strings.Count(out.String(), "running") != 2 {
+		t.Errorf("got %v, want one build and two runs:\n%s", err, &out)
+	}
+}
+
+func TestOnlyAFailedSuiteKeepsItsLogs(t *testing.T) {
+	inRepository(t, map[string]string{"Makefile": "good bad: ; @touch \"$$PAWL_TEST_LOGS/node\"; test $@ = good\n"})
+	var out strings.Builder
+	err := runner{out: &out}.runAll(t.Context(), []suite{{target: "good", timeout: setupTimeout}, {target: "bad", timeout: setupTimeout}})
+	kept, _ := filepath.Glob(logDirectory + "/*/node")
+	if err == nil || !slices.Equal(kept, []string{logDirectory + "/bad/node"}) || !strings.Contains(out.String(), logDirectory+"/bad.\n") {
+		t.Errorf("got %v and the logs %v, want the output to name only those of bad:\n%s", err, kept, &out)
 	}
 }
 
