@@ -90,6 +90,7 @@ func (f protocol2Run) commitState(state string) {
 // livedEntities returns a State with rows in all tables of entities.
 func livedEntities(t *testing.T) *State {
 	w := newEntityRig(newTwin(t))
+	w.a.version, w.b.version = Version17, Version17
 	w.must(setEntity("b", `{"n":1}`))
 	f := w.hold("a")
 	f.record(localStep("pay"))

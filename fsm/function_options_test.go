@@ -107,6 +107,7 @@ func sendToCart(n int) Call {
 // livedCallOptions returns a State with call options, a signal key, a child compensation and rows in callOrder.
 func livedCallOptions(t *testing.T) *State {
 	f := newCallerRun(t)
+	f.a.version, f.b.version = Version17, Version17
 	f.requireSchemaCheck("Account.withdraw")
 	c := compensatedWithdrawal("a", 1)
 	c.Key, c.CompensatedBy = "k", ""

@@ -31,9 +31,10 @@ const (
 	Version15 // checkpoints, request context, and triggers that are declared in code
 	Version16 // requests, entities, callback URLs, delayed starts and options for calls
 	Version17 // inline steps, rate limits by cost, MCP tools, and reruns with a given result
+	Version18 // the same rules for every repair: placeholders, input defaults and unknown effects
 
 	// Newest is the version that this program raises a cluster to.
-	Newest = Version17
+	Newest = Version18
 )
 
 // since reports whether State is at v or above, so that what came with v holds.
