@@ -52,7 +52,7 @@ var floors = map[string][]string{
 	"builtin/web":      {"internal/charset"},
 	"builtin/broker":   {"fsm/def", "builtin/web"},
 	"builtin":          {"internal/pipeline", "internal/keyring", "fsm/access", "internal/redact", "fsm", "fsm/def", "fsm/expr", "meter", "builtin/cron", "builtin/web", "builtin/broker"},
-	"transport":        {"internal/recording", "internal/pipeline", "internal/keyring", "fsm/access", "internal/redact", "internal/charset", "meter", "transport/document", "transport/conductor", "transport/trial", "transport/oidc", "fsm", "fsm/def", "fsm/expr", "proto/gen"},
+	"transport":        {"transport/callresult", "transport/mcpserver", "transport/rawjson", "transport/recordingenc", "internal/recording", "internal/pipeline", "internal/keyring", "fsm/access", "internal/redact", "internal/charset", "meter", "transport/document", "transport/conductor", "transport/trial", "transport/oidc", "fsm", "fsm/def", "fsm/expr", "proto/gen"},
 
 	"internal/pipeline":   {"fsm"},
 	"internal/recording":  nil,
@@ -66,6 +66,11 @@ var floors = map[string][]string{
 	"transport/conductor": {"fsm/access", "internal/charset", "meter", "transport/document", "transport/trial", "fsm", "fsm/def", "fsm/expr"},
 	"transport/trial":     {"fsm", "fsm/def"},
 	"transport/oidc":      {"internal/keyring", "fsm/access"},
+
+	"transport/rawjson":      {"fsm/expr"},
+	"transport/callresult":   {"transport/rawjson", "fsm", "fsm/expr"},
+	"transport/mcpserver":    {"transport/callresult", "transport/rawjson", "fsm", "fsm/access", "fsm/def", "fsm/expr", "proto/gen"},
+	"transport/recordingenc": {"transport/rawjson", "internal/recording", "fsm", "fsm/def", "proto/gen"},
 
 	"jepsen/behaviour": {"fsm", "fsm/def", "fsm/expr", "builtin", "builtin/broker"},
 

@@ -18,6 +18,8 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/expr"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/callresult"
+	"github.com/pawlhq/pawl/transport/rawjson"
 )
 
 // These routes are StartAndWait and Wait for plain HTTP clients. The bodies are the input and the result themselves.
@@ -179,60 +181,14 @@ func writeCallResult(w http.ResponseWriter, name string, x *apiv1.Execution) {
 	var body []byte
 	switch status := fsm.Status(x.Status); {
 	case status == fsm.Completed:
-		body = unwrapResult([]byte(x.Output))
+		body = callresult.Unwrap([]byte(x.Output))
 	case status.Terminal():
 		w.WriteHeader(http.StatusUnprocessableEntity)
-		body = expr.SetKey(withTexts([]byte("{}"), "status", status.String()), "error", errorOfCall(x))
+		body = callresult.Failure(status, x.Reason, []byte(x.Output))
 	default:
 		h.Set("Location", "/call/"+url.PathEscape(name)+"/"+x.Id)
 		w.WriteHeader(http.StatusAccepted)
-		body = withTexts([]byte("{}"), "status", status.String(), "executionId", x.Id)
+		body = rawjson.WithStrings([]byte("{}"), "status", status.String(), "executionId", x.Id)
 	}
 	_, _ = w.Write(append(body, '\n')) // the client may have disconnected
-}
-
-// unwrapResult decodes an output like the SDKs; see "Payloads" in docs/protocol.md.
-func unwrapResult(output []byte) []byte {
-	object := []byte{'{'}
-	for key, value := range expr.Members(output) {
-		if key == "pawl.types" {
-			continue
-		}
-		if len(object) > 1 {
-			object = append(object, ',')
-		}
-		object = append(append(expr.AppendString(object, key), ':'), value...)
-	}
-	object = append(object, '}')
-	if inner, wrapped := onlyResult(object); wrapped {
-		if _, twice := onlyResult(inner); twice || expr.KindOf(inner) != expr.Map {
-			return inner
-		}
-	}
-	return object
-}
-
-// onlyResult returns the member "result" of a value, and whether that is its only member.
-func onlyResult(value []byte) ([]byte, bool) {
-	inner, ok := expr.Get(value, "result")
-	return inner, ok && expr.Count(value) == 1
-}
-
-// errorOfCall returns the type, message and data of a failure. It omits the stack trace.
-func errorOfCall(x *apiv1.Execution) []byte {
-	status, errorType := fsm.Status(x.Status), "Error"
-	switch status {
-	case fsm.TimedOut:
-		errorType = "TimedOut"
-	case fsm.Terminated:
-		errorType = "Canceled"
-	}
-	object := withTexts([]byte("{}"), "type", errorType, "message", cmp.Or(x.Reason, "the execution is "+status.String()))
-	reported, _ := expr.Get([]byte(x.Output), "error")
-	for key, value := range expr.Members(reported) {
-		if key == "data" || (key == "type" || key == "message") && expr.KindOf(value) == expr.String {
-			object = expr.SetKey(object, key, value)
-		}
-	}
-	return object
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/rawjson"
 )
 
 // Triggers returns the declared triggers of a function.
@@ -86,10 +87,10 @@ func invalidTrigger(index int, problems []def.Problem) error {
 // triggerOf builds the document of a trigger. Its bytes must not change between releases, or unchanged code would need
 // the permission to change its triggers.
 func triggerOf(function string, t *apiv1.Trigger) fsm.Trigger {
-	doc := withTexts([]byte("{}"), "name", function+"."+t.Name, "createdBy", "function:"+function)
-	start := withTexts([]byte("{}"), "name", function)
+	doc := rawjson.WithStrings([]byte("{}"), "name", function+"."+t.Name, "createdBy", "function:"+function)
+	start := rawjson.WithStrings([]byte("{}"), "name", function)
 	if c := t.GetCron(); c != nil {
-		doc = withTexts(doc, "cronExpression", c.Expression, "zoneId", c.Zone, "overlapPolicy", c.Overlap, "catchupPolicy", c.Catchup)
+		doc = rawjson.WithStrings(doc, "cronExpression", c.Expression, "zoneId", c.Zone, "overlapPolicy", c.Overlap, "catchupPolicy", c.Catchup)
 		if c.JitterSeconds != 0 {
 			doc = expr.SetKey(doc, "jitterSeconds", fmt.Append(nil, c.JitterSeconds))
 		}
@@ -99,24 +100,14 @@ func triggerOf(function string, t *apiv1.Trigger) fsm.Trigger {
 		return fsm.Trigger{Name: t.Name, Kind: fsm.CronTrigger, Source: expr.SetKey(doc, "startWorkflowRequest", start)}
 	}
 	if e := t.GetEvent(); e != nil {
-		doc = expr.SetKey(withTexts(doc, "event", e.Event, "condition", e.Condition), "active", []byte("true"))
+		doc = expr.SetKey(rawjson.WithStrings(doc, "event", e.Event, "condition", e.Condition), "active", []byte("true"))
 		if e.Key != "" {
-			start = withTexts(start, "idempotencyKey", e.Key, "idempotencyStrategy", "RETURN_EXISTING")
+			start = rawjson.WithStrings(start, "idempotencyKey", e.Key, "idempotencyStrategy", "RETURN_EXISTING")
 		}
 		actions := fmt.Appendf(nil, `[{"action":"start_workflow","start_workflow":%s}]`, start)
 		return fsm.Trigger{Name: t.Name, Kind: fsm.EventTrigger, Source: expr.SetKey(doc, "actions", actions)}
 	}
 	return fsm.Trigger{Name: t.Name}
-}
-
-// withTexts adds pairs of keys and values to a JSON object, except those with an empty value.
-func withTexts(object []byte, pairs ...string) []byte {
-	for pair := range slices.Chunk(pairs, 2) {
-		if pair[1] != "" {
-			object = expr.SetKey(object, pair[0], expr.AppendString(nil, pair[1]))
-		}
-	}
-	return object
 }
 
 // setTriggers applies the triggers of a function that is registered as of res.Position, and adds their states to res.

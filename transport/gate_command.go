@@ -294,7 +294,7 @@ func commandRequirement(body fsm.Body) (q *requirement, name string) {
 		*fsm.CompensateExecution, *fsm.HoldKey, *fsm.SetEntity:
 		return &operateExecution, ""
 	case *fsm.CancelExecution:
-		if c.Tool != "" { // mcpServer.findCall has checked that the caller started the execution
+		if c.Tool != "" { // package mcpserver has checked that the caller started the execution
 			return &startExecution, c.Tool
 		}
 		return &operateExecution, ""

@@ -20,6 +20,8 @@ import (
 	"github.com/pawlhq/pawl/internal/testwait"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/transport/mcpserver"
+	"github.com/pawlhq/pawl/transport/rawjson"
 )
 
 const centsSchema = `{"type":"object","properties":{"cents":{"type":"integer"}},"required":["cents"],"additionalProperties":false}`
@@ -58,7 +60,7 @@ type toolClient struct {
 func (s *secureSite) toolClient(t *testing.T, token, query string) toolClient {
 	t.Helper()
 	session, err := mcp.NewClient(&mcp.Implementation{Name: "test", Version: "1"}, nil).Connect(t.Context(),
-		&mcp.StreamableClientTransport{Endpoint: s.url + mcpPath + query, HTTPClient: &http.Client{Transport: bearerTransport{token, s.h1.Transport}}}, nil)
+		&mcp.StreamableClientTransport{Endpoint: s.url + mcpserver.Path + query, HTTPClient: &http.Client{Transport: bearerTransport{token, s.h1.Transport}}}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,9 +106,9 @@ func (c toolClient) names() (names []string) {
 // withTasks sends a request that declares the tasks extension, which the official Go client does not implement.
 func (s *secureSite) withTasks(t *testing.T, token, method, params string, want ...string) string {
 	t.Helper()
-	meta := fmt.Sprintf(`{%q:"2026-07-28",%q:{"extensions":{%q:{}}}}`, mcp.MetaKeyProtocolVersion, mcp.MetaKeyClientCapabilities, tasksExtension)
+	meta := fmt.Sprintf(`{%q:"2026-07-28",%q:{"extensions":{%q:{}}}}`, mcp.MetaKeyProtocolVersion, mcp.MetaKeyClientCapabilities, "io.modelcontextprotocol/tasks")
 	_, got := s.visit(t, "POST", "/mcp?wait=0", fmt.Sprintf(`{"jsonrpc":"2.0","id":1,"method":%q,"params":%s}`, method, expr.SetKey([]byte(params), "_meta", []byte(meta))),
-		append(mcpHeaders(token), "Mcp-Protocol-Version", "2026-07-28", "Mcp-Method", method, "Mcp-Name", textMember([]byte(params), "name"))...)
+		append(mcpHeaders(token), "Mcp-Protocol-Version", "2026-07-28", "Mcp-Method", method, "Mcp-Name", rawjson.String([]byte(params), "name"))...)
 	if !containsAll(got, want) {
 		t.Errorf("%s %s: got %s, want %q", method, params, got, want)
 	}
@@ -302,14 +304,14 @@ func TestMCPNamesOnlyTheProvidersOfItsAudience(t *testing.T) {
 	}
 	s.commit(provider("cluster", "pawl-api"))
 	s.expect(t, "", resourceMetadataRoute, "", 404)
-	s.commit(provider("sso", s.url+mcpPath))
+	s.commit(provider("sso", s.url+mcpserver.Path))
 	s.expect(t, "", resourceMetadataRoute, "", 200, `"authorization_servers":["`+s.url+`/sso"]`, `"resource":"`+s.url+`/mcp"`)
-	res, err := s.h1.Post(s.url+mcpPath, "application/json", nil)
+	res, err := s.h1.Post(s.url+mcpserver.Path, "application/json", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer res.Body.Close()
-	if got := res.Header.Get("WWW-Authenticate"); res.StatusCode != 401 || !strings.HasSuffix(got, `resource_metadata="`+s.url+resourceMetadataPath+`"`) {
+	if got := res.Header.Get("WWW-Authenticate"); res.StatusCode != 401 || !strings.HasSuffix(got, `resource_metadata="`+s.url+mcpserver.MetadataPath+`"`) {
 		t.Errorf("got %s with the challenge %s, want 401 with the URL of the metadata", res.Status, got)
 	}
 }
@@ -323,8 +325,8 @@ func TestMCPRegistrationChecksSchemasAndAuditsChanges(t *testing.T) {
 	}
 	register(`{"type":"broken"}`, 400, "tool.inputSchema")
 	register(`{`, 400, "tool.input_schema")
-	register(anyObjectSchema, 200, `"existing":`)
-	register(anyObjectSchema, 200, `"existing":`)
+	register(`{"type":"object"}`, 200, `"existing":`)
+	register(`{"type":"object"}`, 200, `"existing":`)
 	if got := s.auditRecords(access.ChainWork); len(got) != 1 || got[0].Action != "definition.put" {
 		t.Errorf("got the audit records %+v, want one for the change", got)
 	}
@@ -336,7 +338,7 @@ func TestMCPListsAllPagesAndOmitsAnUnusableTool(t *testing.T) {
 		asTool(echoWorkflow("a", "COMPLETED"), `,"inputSchema":{"name":"s"}`), &fsm.DeleteSchema{Name: "s"})
 	want := []string{def.ResultTool, def.CancelTool, "b", "c", "d", "e"}
 	for _, name := range want[2:] {
-		s.commit(asTool(echoWorkflow(name, "COMPLETED"), fmt.Sprintf(`,"description":%q`, strings.Repeat("x", maxToolPageBytes/3))))
+		s.commit(asTool(echoWorkflow(name, "COMPLETED"), fmt.Sprintf(`,"description":%q`, strings.Repeat("x", mcpserver.MaxToolPageBytes/3))))
 	}
 	c := s.toolClient(t, s.rootToken(), "")
 	if got := c.names(); !slices.Equal(got, want) {
@@ -355,14 +357,20 @@ func TestMCPSchemasAreSelfContained(t *testing.T) {
 	s.commit(&fsm.PutSchema{Source: []byte(`{"name":"money","type":"JSON","data":{"$ref":"#/definitions/Leaf","definitions":{"Leaf":` + centsSchema + `}}}`)},
 		&fsm.RegisterFunction{Name: "f", Version: 1, Tool: tree("string"), Requests: []fsm.RequestDeclaration{{Name: "r", Starts: true, Tool: tree("integer")}}},
 		&fsm.RegisterFunction{Name: "E.m", Entity: "E", Version: 1, Tool: tree("string")})
+	schemas := map[string][]byte{}
+	for tool, err := range s.toolClient(t, s.rootToken(), "").Tools(t.Context(), nil) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		schemas[tool.Name], _ = json.Marshal(tool.InputSchema)
+	}
 	for call, valid := range map[[2]string]bool{
 		{"E_m", `{"entityKey":"k","idempotencyKey":"k","next":{"default":"x"},"price":{"cents":1}}`}: true,
 		{"E_m", `{}`}: false, {"f", `{"next":{"idempotencyKey":"k"}}`}: false, {"f", `{"price":{}}`}: false,
 		{"f_r", `{"key":"k","payload":{"next":{"default":1}},"start":{"next":{"default":"x"}}}`}: true,
 		{"f_r", `{"key":"k","payload":{"next":{"default":"x"}}}`}:                                false,
 	} {
-		tool, _ := s.latest().Tool(call[0])
-		schema := toolInputSchema(s.latest(), &tool)
+		schema := schemas[call[0]]
 		problems, err := engine{}.Check(t.Context(), &def.Schema{Data: schema}, []byte(call[1]))
 		if err != nil || (len(problems) == 0) != valid || strings.Contains(string(schema), "true") {
 			t.Errorf("%s: got %v and %v, want valid=%t and no boolean property in %s", call, problems, err, valid, schema)

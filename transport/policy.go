@@ -8,8 +8,8 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
-	"github.com/pawlhq/pawl/fsm/expr"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/rawjson"
 )
 
 const defaultPolicyKeys = 100
@@ -114,7 +114,7 @@ func (d *definitions) applyPolicy(ctx context.Context, req *apiv1.ApplyDefinitio
 
 // validatePolicy returns the problems and the warnings that Apply would return.
 func (d *definitions) validatePolicy(ctx context.Context, source []byte) (*apiv1.ValidateDefinitionResponse, error) {
-	resp := &apiv1.ValidateDefinitionResponse{Kind: apiv1.DefinitionKind_POLICY, Name: textMember(source, "policy")}
+	resp := &apiv1.ValidateDefinitionResponse{Kind: apiv1.DefinitionKind_POLICY, Name: rawjson.String(source, "policy")}
 	p, problems := def.ParsePolicy(source)
 	if p != nil {
 		v, err := d.s.view(ctx, nil)
@@ -131,18 +131,11 @@ func (d *definitions) validatePolicy(ctx context.Context, source []byte) (*apiv1
 	return resp, nil
 }
 
-// textMember returns a string member of a JSON object, or "".
-func textMember(object []byte, name string) string {
-	raw, _ := expr.Get(object, name)
-	value, _ := expr.Unquote(raw)
-	return validText(value)
-}
-
 func policyMessage(v fsm.View, info *fsm.PolicyInfo) *apiv1.Policy {
 	p, usage := info.Policy, v.PolicyUsage(info.Name)
 	return &apiv1.Policy{
 		Name: info.Name, Revision: int32(info.Revision), Created: instant(info.Created), Updated: instant(info.Updated),
-		TaskTypes: p.TaskTypes, Workflows: p.Workflows, Key: textMember(p.Source, "key"), Description: textMember(p.Source, "description"),
+		TaskTypes: p.TaskTypes, Workflows: p.Workflows, Key: rawjson.String(p.Source, "key"), Description: rawjson.String(p.Source, "description"),
 		Rules: policyRules(p), Hold: policyHold(info.Hold), Recounting: info.Recounting,
 		Usage: &apiv1.PolicyUsage{
 			Running: int32(usage.Running), Waiting: int32(usage.Waiting), Keys: int32(usage.Keys),

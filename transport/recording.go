@@ -1,25 +1,15 @@
 package transport
 
 import (
-	"bufio"
 	"context"
 	"net/http"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/transport/recordingenc"
 )
 
-const (
-	// recordingRoute serves an execution as one JSON file, which docs/protocol.md specifies.
-	recordingRoute  = "GET /recordings/{executionId}"
-	recordingBuffer = 64 << 10
-)
-
-// recordedExecution is an execution with the masked fields of its ancestors. Without them, a child's input could reveal
-// a value that the same file masks.
-type recordedExecution struct {
-	id    fsm.ExecID
-	masks []string
-}
+// recordingRoute serves an execution as one JSON file, which docs/protocol.md specifies.
+const recordingRoute = "GET /recordings/{executionId}"
 
 // serveRecording streams the recording of an execution. All executions in it are read from one View.
 func (s *Server) serveRecording(w http.ResponseWriter, r *http.Request) {
@@ -35,7 +25,7 @@ func (s *Server) serveRecording(w http.ResponseWriter, r *http.Request) {
 	var root *fsm.Recording
 	if err == nil {
 		v = s.present(v)
-		root, err = s.loadRecording(ctx, v, recordedExecution{id: id})
+		root, err = s.loadRecording(ctx, v, id, nil)
 	}
 	if err != nil {
 		s.refuse(w, r, s.noted(err))
@@ -46,11 +36,11 @@ func (s *Server) serveRecording(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Disposition", `attachment; filename="`+id.String()+`.json"`)
 	h.Set("Cache-Control", "no-store")
 	h.Set("X-Content-Type-Options", "nosniff")
-	out := &recordingEncoder{w: bufio.NewWriterSize(w, recordingBuffer), canceled: ctx.Err, now: v.Time()}
+	var load recordingenc.Loader
 	if withChildren {
-		out.seen = map[fsm.ExecID]bool{id: true}
+		load = func(id fsm.ExecID, masks []string) (*fsm.Recording, error) { return s.loadRecording(ctx, v, id, masks) }
 	}
-	if err := out.file(root, func(child recordedExecution) (*fsm.Recording, error) { return s.loadRecording(ctx, v, child) }); err != nil {
+	if err := recordingenc.Write(ctx, w, root, v.Time(), load); err != nil {
 		if ctx.Err() == nil {
 			s.deps.Log.Warn("failed to send a recording", "execution", id.String(), "err", err)
 		}
@@ -68,16 +58,16 @@ func recordingRequest(r *http.Request) (id fsm.ExecID, withChildren bool, err er
 }
 
 // loadRecording finds an open or archived execution, and reserves the memory for encoding it.
-func (s *Server) loadRecording(ctx context.Context, v fsm.View, x recordedExecution) (_ *fsm.Recording, err error) {
+func (s *Server) loadRecording(ctx context.Context, v fsm.View, id fsm.ExecID, masks []string) (_ *fsm.Recording, err error) {
 	defer fsm.CatchLost(&err)
-	if v, err = v.With(x.id, s.meteredPast(ctx, v)); err != nil {
+	if v, err = v.With(id, s.meteredPast(ctx, v)); err != nil {
 		return nil, err
 	}
-	size := v.ExecutionSize(x.id, false)
+	size := v.ExecutionSize(id, false)
 	if err := reserve(ctx, size); err != nil {
 		return nil, err
 	}
-	r, rej := v.Recording(x.id, x.masks...)
+	r, rej := v.Recording(id, masks...)
 	if rej != nil {
 		return nil, rej
 	}

@@ -1,27 +1,20 @@
-package transport
+package mcpserver
 
 import (
 	"encoding/json"
 	"net/http"
 	"slices"
-	"strconv"
 
 	"github.com/pawlhq/pawl/fsm/access"
 )
 
-// The OAuth protected resource metadata (RFC 9728) lets an MCP client find the identity provider that issues its token.
-const (
-	resourceMetadataPath  = "/.well-known/oauth-protected-resource" + mcpPath
-	resourceMetadataRoute = "GET " + resourceMetadataPath
-)
+// MetadataPath is the URL path of the OAuth protected resource metadata (RFC 9728). An MCP client reads it to find the
+// identity provider that issues its token.
+const MetadataPath = "/.well-known/oauth-protected-resource" + Path
 
-func (s *Server) serveResourceMetadata(w http.ResponseWriter, r *http.Request) {
-	rs, err := s.gate.rules(r.Context())
-	if err != nil {
-		s.refuse(w, r, err)
-		return
-	}
-	resource := requestOrigin(r) + mcpPath
+// ServeMetadata responds with the metadata, or with 404 if no identity provider has the endpoint as an audience.
+func ServeMetadata(w http.ResponseWriter, r *http.Request, rs *access.Rules) {
+	resource := requestOrigin(r) + Path
 	issuers := issuersFor(rs, resource)
 	if len(issuers) == 0 {
 		http.Error(w, "no identity provider has the audience "+resource, http.StatusNotFound)
@@ -34,13 +27,12 @@ func (s *Server) serveResourceMetadata(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// challenge returns the WWW-Authenticate header for a request without a valid credential.
-func (s *Server) challenge(r *http.Request) string {
-	const bearer = `Bearer realm="pawl"`
-	if r.URL.Path != mcpPath || len(issuersFor(s.gate.current().rules, requestOrigin(r)+mcpPath)) == 0 {
-		return bearer
+// MetadataURL returns the URL of the metadata, or "" if no identity provider has the endpoint as an audience.
+func MetadataURL(r *http.Request, rs *access.Rules) string {
+	if len(issuersFor(rs, requestOrigin(r)+Path)) == 0 {
+		return ""
 	}
-	return bearer + ", resource_metadata=" + strconv.Quote(requestOrigin(r)+resourceMetadataPath)
+	return requestOrigin(r) + MetadataPath
 }
 
 // issuersFor returns the providers that accept a resource as an audience. An MCP client requests its token for that

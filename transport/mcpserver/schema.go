@@ -1,14 +1,14 @@
-package transport
+package mcpserver
 
 import (
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/transport/rawjson"
 )
 
 // The schemas in this file are only for clients. The server validates arguments against the original schemas.
@@ -38,7 +38,7 @@ func toolInputSchema(v fsm.View, t *fsm.Tool) []byte {
 			schema = withRequired(schema, "payload")
 		}
 		if t.Plan.RequestStarts {
-			schema = withProperty(schema, "start", withTexts(b.embed(v.Whole(t.Start), "start.", anyObjectSchema), "description", startDescription))
+			schema = withProperty(schema, "start", rawjson.WithStrings(b.embed(v.Whole(t.Start), "start.", anyObjectSchema), "description", startDescription))
 		}
 	default:
 		schema = expr.SetKey(schema, "properties", declaredParameters(t.Plan))
@@ -48,14 +48,14 @@ func toolInputSchema(v fsm.View, t *fsm.Tool) []byte {
 
 // declaredParameters returns an untyped property for each of a workflow's inputParameters.
 func declaredParameters(p *def.Plan) []byte {
-	var properties objectBuilder
+	var properties rawjson.Builder
 	names, _ := expr.Get(p.Source, "inputParameters")
 	for raw := range expr.Elements(names) {
 		if name, ok := expr.Unquote(raw); ok {
-			properties.add(name, []byte("{}"))
+			properties.Add(name, []byte("{}"))
 		}
 	}
-	return expr.Keep(properties.bytes())
+	return expr.Keep(properties.Bytes())
 }
 
 // toolOutputSchema returns the schema of a tool's structured content. It returns nil unless the result has a single
@@ -78,7 +78,7 @@ func withProperty(schema []byte, name string, property []byte) []byte {
 		return schema
 	}
 	properties, _ := expr.Get(schema, "properties")
-	return expr.SetKey(schema, "properties", expr.SetKey(withoutMembers(properties), name, property))
+	return expr.SetKey(schema, "properties", expr.SetKey(rawjson.Without(properties), name, property))
 }
 
 func withRequired(schema []byte, name string) []byte {
@@ -95,7 +95,7 @@ func withRequired(schema []byte, name string) []byte {
 // schemaBundle combines schemas, and the registered schemas that they refer to, into one document. It moves all
 // definitions to the top level, because many clients resolve only references of the form #/$defs/NAME.
 type schemaBundle struct {
-	definitions objectBuilder
+	definitions rawjson.Builder
 	dialect     []byte
 }
 
@@ -123,23 +123,23 @@ func (b *schemaBundle) embed(x *def.Schema, prefix, absent string) []byte {
 }
 
 func (b *schemaBundle) add(source []byte, r *refRewriter) []byte {
-	r.id = textMember(source, "$id")
+	r.id = rawjson.String(source, "$id")
 	schema := r.schema(source)
 	for _, keyword := range definitionKeywords {
 		definitions, _ := expr.Get(schema, keyword)
 		for name, definition := range expr.Members(definitions) {
-			b.definitions.add(r.prefix+name, definition)
+			b.definitions.Add(r.prefix+name, definition)
 		}
 	}
-	if schema = withoutMembers(schema, "$defs", "definitions", "$schema", "$id"); r.rootUsed {
-		b.definitions.add(r.prefix+rootDefinition, schema)
+	if schema = rawjson.Without(schema, "$defs", "definitions", "$schema", "$id"); r.rootUsed {
+		b.definitions.Add(r.prefix+rootDefinition, schema)
 	}
 	return schema
 }
 
 func (b *schemaBundle) finish(schema []byte) []byte {
 	if len(b.definitions) > 0 {
-		schema = expr.SetKey(schema, "$defs", b.definitions.bytes())
+		schema = expr.SetKey(schema, "$defs", b.definitions.Bytes())
 	}
 	if b.dialect != nil {
 		schema = expr.SetKey(schema, "$schema", b.dialect)
@@ -170,7 +170,7 @@ func (r *refRewriter) schema(raw []byte) []byte {
 	if expr.KindOf(raw) != expr.Map {
 		return raw
 	}
-	var out objectBuilder
+	var out rawjson.Builder
 	for keyword, value := range expr.Members(raw) {
 		switch keyword {
 		case "const", "enum", "default", "examples":
@@ -182,14 +182,14 @@ func (r *refRewriter) schema(raw []byte) []byte {
 		default:
 			value = r.schema(value)
 		}
-		out.add(keyword, value)
+		out.Add(keyword, value)
 	}
-	return out.bytes()
+	return out.Bytes()
 }
 
 // namedSchemas also replaces boolean schemas with objects. Some clients reject the whole list of tools for one of them.
 func (r *refRewriter) namedSchemas(raw []byte) []byte {
-	var out objectBuilder
+	var out rawjson.Builder
 	for name, schema := range expr.Members(raw) {
 		switch string(schema) {
 		case "true":
@@ -197,9 +197,9 @@ func (r *refRewriter) namedSchemas(raw []byte) []byte {
 		case "false":
 			schema = []byte(`{"not":{}}`)
 		}
-		out.add(name, r.schema(schema))
+		out.Add(name, r.schema(schema))
 	}
-	return out.bytes()
+	return out.Bytes()
 }
 
 func (r *refRewriter) reference(ref string) string {
@@ -222,27 +222,4 @@ func (r *refRewriter) reference(ref string) string {
 	}
 	r.rootUsed = r.rootUsed || prefix == r.prefix
 	return "#/$defs/" + prefix + rootDefinition + pointer
-}
-
-// objectBuilder collects the members of a JSON object in order.
-type objectBuilder []byte
-
-func (o *objectBuilder) add(name string, value []byte) {
-	if len(*o) > 0 {
-		*o = append(*o, ',')
-	}
-	*o = append(append(expr.AppendString(*o, name), ':'), value...)
-}
-
-func (o *objectBuilder) bytes() []byte { return slices.Concat([]byte("{"), []byte(*o), []byte("}")) }
-
-// withoutMembers returns a copy of an object without the named members. Any other value results in an empty object.
-func withoutMembers(object []byte, names ...string) []byte {
-	var out objectBuilder
-	for name, value := range expr.Members(object) {
-		if !slices.Contains(names, name) {
-			out.add(name, value)
-		}
-	}
-	return out.bytes()
 }

@@ -1,4 +1,4 @@
-package transport
+package mcpserver
 
 import (
 	"cmp"
@@ -12,7 +12,6 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/fsm/access"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -30,12 +29,12 @@ var (
 	errNoToolCall = &fsm.Rejection{Code: fsm.NotFound, Message: "the handle or task id is invalid, has expired, or belongs to another caller"}
 )
 
-// toolCall is the execution of a tool, as of one read.
-type toolCall struct {
-	id       fsm.ExecID
-	identity fsm.ToolCall
-	wrapped  bool // an SDK has encoded the output
-	x        *apiv1.Execution
+// Call is the execution of a tool, as of one read.
+type Call struct {
+	ID        fsm.ExecID
+	Identity  fsm.ToolCall
+	Wrapped   bool // an SDK has encoded the output
+	Execution *apiv1.Execution
 }
 
 // taskParams holds the parameters of all task methods.
@@ -73,9 +72,9 @@ type taskOutcome struct {
 
 // addTaskMethods registers the methods of the extension. tasks/update changes nothing, because Pawl never asks a
 // client for input. An agent therefore cannot approve its own call.
-func (m *mcpServer) addTaskMethods(server *mcp.Server) {
-	for method, find := range map[string]func(context.Context, string) (*toolCall, error){
-		"tasks/get": m.findCall, "tasks/update": m.findCall, "tasks/cancel": m.cancelCall,
+func (s *Server) addTaskMethods(server *mcp.Server) {
+	for method, find := range map[string]func(context.Context, string) (*Call, error){
+		"tasks/get": s.findCall, "tasks/update": s.findCall, "tasks/cancel": s.cancelCall,
 	} {
 		err := mcp.AddReceivingCustomMethod(server, method, func(ctx context.Context, _ *mcp.ServerSession, p *taskParams) (mcp.Result, error) {
 			call, err := find(ctx, cmp.Or(p, &taskParams{}).TaskID)
@@ -91,75 +90,59 @@ func (m *mcpServer) addTaskMethods(server *mcp.Server) {
 }
 
 // findCall returns the call that a handle names. The caller must have started it, and must still be allowed to.
-func (m *mcpServer) findCall(ctx context.Context, handle string) (*toolCall, error) {
+func (s *Server) findCall(ctx context.Context, handle string) (*Call, error) {
 	execution, token, _ := strings.Cut(handle, ".")
-	id, err := execID("handle", execution)
+	id, err := fsm.ParseExecID(execution)
 	if err != nil {
 		return nil, errNoToolCall
 	}
-	call, err := m.readCall(ctx, id)
+	call, err := s.readCall(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	if call == nil || subtle.ConstantTimeCompare([]byte(token), []byte(call.identity.Token)) != 1 {
+	if call == nil || subtle.ConstantTimeCompare([]byte(token), []byte(call.Identity.Token)) != 1 {
 		return nil, errNoToolCall
 	}
-	return call, m.s.gate.require(ctx, access.ExecutionStart, call.x.Definition)
+	return call, s.deps.Gate.RequireStart(ctx, call.Execution.Definition)
 }
 
 // readCall reads an execution from State or from the archive. It returns nil unless it is a tool call of the caller.
-func (m *mcpServer) readCall(ctx context.Context, id fsm.ExecID) (_ *toolCall, err error) {
-	defer fsm.CatchLost(&err)
-	v, err := m.view(ctx)
-	if err == nil {
-		v, err = v.With(id, m.s.meteredPast(ctx, v))
-	}
-	if err != nil {
-		return nil, err
-	}
-	identity, ok := v.ToolCall(id)
-	if !ok || identity.Caller != identifyCall(ctx, identity.Token, nil).Caller {
-		return nil, nil
-	}
-	if err := reserve(ctx, v.ExecutionSize(id, false)); err != nil {
-		return nil, err
-	}
-	info, _ := v.Execution(id)
-	return &toolCall{id: id, identity: identity, wrapped: info.Function || info.RequestFunction != "", x: execution(&info)}, info.OutputError()
+func (s *Server) readCall(ctx context.Context, id fsm.ExecID) (*Call, error) {
+	return s.deps.Engine.Read(ctx, id, func(identity fsm.ToolCall) bool {
+		return identity.Caller == s.identifyCall(ctx, identity.Token, nil).Caller
+	})
 }
 
 // cancelCall cancels the call that a handle names, unless it has ended, and returns its new state.
-func (m *mcpServer) cancelCall(ctx context.Context, handle string) (*toolCall, error) {
-	call, err := m.findCall(ctx, handle)
+func (s *Server) cancelCall(ctx context.Context, handle string) (*Call, error) {
+	call, err := s.findCall(ctx, handle)
 	if err != nil || call.status().Terminal() {
 		return call, err
 	}
-	proposing, cancel := context.WithTimeout(ctx, defaultDeadline)
-	defer cancel()
-	body := &fsm.CancelExecution{Exec: call.id, Tool: call.x.Definition, Reason: "the MCP client canceled the call"}
-	if _, err := m.s.propose(proposing, byREST, proposal{body: body}); err != nil {
+	body := &fsm.CancelExecution{Exec: call.ID, Tool: call.Execution.Definition, Reason: "the MCP client canceled the call"}
+	if err := s.deps.Engine.Cancel(ctx, body); err != nil {
 		return nil, err
 	}
-	return m.findCall(ctx, handle)
+	return s.findCall(ctx, handle)
 }
 
-func (c *toolCall) status() fsm.Status { return fsm.Status(c.x.Status) }
+func (c *Call) status() fsm.Status { return fsm.Status(c.Execution.Status) }
 
 // handle returns the task id. It includes the token, because execution ids can be guessed.
-func (c *toolCall) handle() string { return c.id.String() + "." + c.identity.Token }
+func (c *Call) handle() string { return c.ID.String() + "." + c.Identity.Token }
 
 // task describes the call as a task. A failed execution is a completed task, because MCP reserves the status
 // "failed" for protocol errors.
-func (c *toolCall) task(resultType string) *taskResult {
-	t := &taskResult{TaskID: c.handle(), Status: "working", CreatedAt: c.x.Created.AsTime(), LastUpdatedAt: c.x.Updated.AsTime(), PollIntervalMs: taskPollMillis}
-	t.ResultType, t.Meta = resultType, mcp.Meta{executionMetaKey: c.id.String()}
+func (c *Call) task(resultType string) *taskResult {
+	t := &taskResult{TaskID: c.handle(), Status: "working", CreatedAt: c.Execution.Created.AsTime(), LastUpdatedAt: c.Execution.Updated.AsTime(), PollIntervalMs: taskPollMillis}
+	t.ResultType, t.Meta = resultType, mcp.Meta{executionMetaKey: c.ID.String()}
 	switch {
 	case c.status() == fsm.Terminated:
-		t.Status, t.StatusMessage = "cancelled", c.x.Reason
+		t.Status, t.StatusMessage = "cancelled", c.Execution.Reason
 	case c.status().Terminal():
 		res := c.result()
 		t.Status, t.Result = "completed", &taskOutcome{taskAck{mcp.ResultBase{Meta: res.Meta}, "complete"}, res.Content, res.StructuredContent, res.IsError}
-	case c.x.Stalled, c.status() == fsm.Paused:
+	case c.Execution.Stalled, c.status() == fsm.Paused:
 		t.StatusMessage = "the execution is paused or stalled, and needs an operator"
 	}
 	return t

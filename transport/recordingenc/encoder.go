@@ -1,10 +1,14 @@
-package transport
+// Package recordingenc streams the recording of an execution as JSON, in the format of package recording. Its caller,
+// package transport, checks permissions and loads the executions.
+package recordingenc
 
 import (
 	"bufio"
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"strconv"
 	"strings"
 	"time"
@@ -13,11 +17,35 @@ import (
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/internal/recording"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/rawjson"
 )
 
-// recordingEncoder writes a recording with one line for each call and attempt. It holds one line in memory at a time,
+// bufferBytes combines many short lines into one write.
+const bufferBytes = 64 << 10
+
+// Loader returns the recording of a descendant, or a rejection with the code fsm.NotFound. It must also apply masks,
+// the masked fields of the ancestors. Otherwise a child's input could reveal a value that the same file masks.
+type Loader func(id fsm.ExecID, masks []string) (*fsm.Recording, error)
+
+// Write writes the recording of root, with now as its timestamp. It includes the descendants unless load is nil.
+// After an error, the output is incomplete.
+func Write(ctx context.Context, w io.Writer, root *fsm.Recording, now fsm.Millis, load Loader) error {
+	e := &encoder{w: bufio.NewWriterSize(w, bufferBytes), canceled: ctx.Err, now: now}
+	if load != nil {
+		e.seen = map[fsm.ExecID]bool{root.Execution.ID: true}
+	}
+	return e.file(root, load)
+}
+
+// descendant holds the arguments for a Loader.
+type descendant struct {
+	id    fsm.ExecID
+	masks []string
+}
+
+// encoder writes a recording with one line for each call and attempt. It holds one line in memory at a time,
 // and stops at the first error.
-type recordingEncoder struct {
+type encoder struct {
 	w        *bufio.Writer
 	canceled func() error
 	now      fsm.Millis
@@ -28,17 +56,17 @@ type recordingEncoder struct {
 	masks     []string // the masked fields of the current execution
 
 	seen     map[fsm.ExecID]bool // nil unless descendants are included
-	children []recordedExecution
+	children []descendant
 	omitted  int
 }
 
-// file writes the whole recording. load returns a descendant.
-func (e *recordingEncoder) file(root *fsm.Recording, load func(recordedExecution) (*fsm.Recording, error)) (err error) {
+// file writes the whole recording.
+func (e *encoder) file(root *fsm.Recording, load Loader) (err error) {
 	defer fsm.CatchLost(&err)
 	e.execution(root)
 	e.array("children", func() {
 		for i := 0; i < len(e.children) && e.err == nil; i++ { // each execution appends its own children
-			child, err := load(e.children[i])
+			child, err := load(e.children[i].id, e.children[i].masks)
 			if rej, ok := errors.AsType[*fsm.Rejection](err); ok && rej.Code == fsm.NotFound {
 				e.omitted++
 			} else if e.err = err; err == nil {
@@ -60,7 +88,7 @@ func (e *recordingEncoder) file(root *fsm.Recording, load func(recordedExecution
 }
 
 // execution writes the object of one execution, without its closing brace.
-func (e *recordingEncoder) execution(r *fsm.Recording) {
+func (e *encoder) execution(r *fsm.Recording) {
 	x := &r.Execution
 	e.hasMasked, e.masks = false, r.MaskedFields
 	e.write(`{"format":"` + recording.Format + `","formatVersion":` + strconv.Itoa(recording.Version))
@@ -69,7 +97,7 @@ func (e *recordingEncoder) execution(r *fsm.Recording) {
 		ID: x.ID.String(), Name: x.Definition, Version: x.Version, Function: x.Function, Status: x.Status.String(), Reason: x.Reason, Key: x.Key,
 		Input: e.payload(r.Input), Context: e.payload(r.Context), Output: e.payload(r.Output), Variables: e.payload(r.Variables),
 	})
-	e.member("definition", json.RawMessage(text(x.Source)))
+	e.member("definition", json.RawMessage(rawjson.ValidUTF8(x.Source)))
 	e.member("entries", r.Entries)
 	e.array("calls", func() { r.Calls()(e.call) })
 	e.array("attempts", func() { r.Attempts()(e.attempt) })
@@ -86,13 +114,13 @@ func (e *recordingEncoder) execution(r *fsm.Recording) {
 	e.array("masked", func() { e.masked(r) })
 }
 
-func (e *recordingEncoder) call(x fsm.RecordingCall) bool {
+func (e *encoder) call(x fsm.RecordingCall) bool {
 	c := &x.Call
 	m := recording.Call{
 		ID: c.ID, Ref: c.Ref, Kind: strings.TrimPrefix(apiv1.CallKind(c.Kind).String(), "CALL_KIND_"), Name: c.Name,
 		Outcome: apiv1.RecordedCall_Outcome(c.Outcome).String(), Entry: c.Entry, Reason: c.Reason, Key: x.Key,
 		Inline: c.Inline, Compensation: c.Compensation, CompensatedBy: c.CompensatedBy, ChangedArguments: c.ChangedArguments,
-		Cleanup: c.Cleanup, Unvalidated: c.Unvalidated, Request: taskIDText(c.Request),
+		Cleanup: c.Cleanup, Unvalidated: c.Unvalidated, Request: idText(c.Request),
 		Input: e.payload(x.Input), Output: e.payload(x.Output),
 	}
 	// A digest would let a reader test guesses of a masked value. The digest of a reply identifies only its request, and
@@ -104,14 +132,14 @@ func (e *recordingEncoder) call(x fsm.RecordingCall) bool {
 	return e.element(m)
 }
 
-func (e *recordingEncoder) attempt(a fsm.RecordingAttempt) bool {
+func (e *encoder) attempt(a fsm.RecordingAttempt) bool {
 	t := &a.Task
 	switch {
 	case e.seen == nil || t.Child.IsZero() || e.seen[t.Child]:
 	case len(e.children) == recording.MaxChildren:
 		e.omitted++
 	default:
-		e.seen[t.Child], e.children = true, append(e.children, recordedExecution{t.Child, e.masks})
+		e.seen[t.Child], e.children = true, append(e.children, descendant{t.Child, e.masks})
 	}
 	return e.element(recording.Attempt{
 		Serial: t.ID.Serial, Ref: t.Ref, Step: t.Step, Name: t.Name, Type: t.Kind, Status: t.Status.String(), Retry: t.Retry, Iteration: t.Iteration,
@@ -121,7 +149,7 @@ func (e *recordingEncoder) attempt(a fsm.RecordingAttempt) bool {
 }
 
 // masked lists the paths of the masked values. It reads the payloads again, because the list may not fit in memory.
-func (e *recordingEncoder) masked(r *fsm.Recording) {
+func (e *encoder) masked(r *fsm.Recording) {
 	if !e.hasMasked {
 		return
 	}
@@ -146,17 +174,17 @@ func (e *recordingEncoder) masked(r *fsm.Recording) {
 	}
 }
 
-func (e *recordingEncoder) payload(p fsm.RecordedPayload) json.RawMessage {
+func (e *encoder) payload(p fsm.RecordedPayload) json.RawMessage {
 	e.hasMasked = e.hasMasked || p.IsMasked()
-	return json.RawMessage(text(p.JSON()))
+	return rawjson.ValidUTF8(p.JSON())
 }
 
-func (e *recordingEncoder) member(name string, value any) {
+func (e *encoder) member(name string, value any) {
 	e.write(`,"` + name + `":`)
 	e.encode(value)
 }
 
-func (e *recordingEncoder) array(name string, writeElements func()) {
+func (e *encoder) array(name string, writeElements func()) {
 	e.write(`,"` + name + `":[`)
 	e.separator = "\n "
 	writeElements()
@@ -164,22 +192,22 @@ func (e *recordingEncoder) array(name string, writeElements func()) {
 }
 
 // element writes one element of the current array, and reports whether the encoder can continue.
-func (e *recordingEncoder) element(value any) bool {
+func (e *encoder) element(value any) bool {
 	e.write(e.separator)
 	e.separator = ","
 	e.encode(value)
 	return e.err == nil
 }
 
-func (e *recordingEncoder) encode(value any) {
+func (e *encoder) encode(value any) {
 	if e.err = cmp.Or(e.err, e.canceled()); e.err == nil {
-		encoder := json.NewEncoder(e.w)
-		encoder.SetEscapeHTML(false)
-		e.err = encoder.Encode(value)
+		out := json.NewEncoder(e.w)
+		out.SetEscapeHTML(false)
+		e.err = out.Encode(value)
 	}
 }
 
-func (e *recordingEncoder) write(s string) {
+func (e *encoder) write(s string) {
 	if e.err == nil {
 		_, e.err = e.w.WriteString(s)
 	}
@@ -190,4 +218,17 @@ func recordedTime(m fsm.Millis) time.Time {
 		return time.Time{}
 	}
 	return time.UnixMilli(int64(m)).UTC()
+}
+
+// identifier is the id of an execution or a task.
+type identifier interface {
+	IsZero() bool
+	String() string
+}
+
+func idText(id identifier) string {
+	if id.IsZero() {
+		return ""
+	}
+	return id.String()
 }
