@@ -1,9 +1,9 @@
 // Package mcp lists and calls the tools of a server that speaks the Model Context
 // Protocol over streamable HTTP.
 //
-// It begins with the handshake of the revisions up to 2025-11-25. A server that has only
-// the later ones, which know no handshake, is asked without one. The older transport of
-// two addresses, one of them for events, is not spoken.
+// The official SDK runs the session: it builds the requests and their protocol headers, performs the handshake, and
+// closes the session. This package sends those requests within the task's limits, and reads the responses.
+// The older HTTP+SSE transport is not supported.
 package mcp
 
 import (
@@ -12,6 +12,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+
+	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"github.com/pawlhq/pawl/builtin/web"
 )
@@ -52,12 +54,12 @@ func (c *Client) Tools(ctx context.Context) ([]json.RawMessage, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer s.close(ctx)
+	defer s.close()
 	return s.tools(ctx)
 }
 
 func (s *session) tools(ctx context.Context) ([]json.RawMessage, error) {
-	c := s.client
+	c := s.transport.client
 	var all []json.RawMessage
 	var page struct {
 		Tools      []json.RawMessage `json:"tools"`
@@ -65,11 +67,7 @@ func (s *session) tools(ctx context.Context) ([]json.RawMessage, error) {
 	}
 	size := 0
 	for range maxPages {
-		params := map[string]any{}
-		if page.NextCursor != "" {
-			params["cursor"] = page.NextCursor
-		}
-		result, err := s.ask(ctx, "tools/list", params)
+		result, err := s.listPage(ctx, page.NextCursor)
 		if err != nil {
 			return nil, err
 		}
@@ -95,14 +93,14 @@ func (c *Client) Call(ctx context.Context, tool string, arguments json.RawMessag
 	if err != nil {
 		return nil, err
 	}
-	defer s.close(ctx)
-	call := map[string]any{"name": tool, "arguments": arguments}
-	result, err := s.ask(ctx, "tools/call", call)
-	if refused := (*Error)(nil); errors.As(err, &refused) && refused.Code == codeHeaders {
-		if s.mirrored, err = s.mirror(ctx, tool, arguments); err != nil {
+	defer s.close()
+	result, err := s.call(ctx, tool, arguments)
+	if refused := (*Error)(nil); errors.As(err, &refused) && refused.Code == sdk.CodeHeaderMismatch {
+		// The server checks the headers before it runs the tool, so a second request is safe.
+		if s.transport.mirrored, err = s.mirror(ctx, tool, arguments); err != nil {
 			return nil, err
 		}
-		result, err = s.ask(ctx, "tools/call", call)
+		result, err = s.call(ctx, tool, arguments)
 	}
 	if err != nil {
 		return nil, err

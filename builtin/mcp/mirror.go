@@ -2,6 +2,7 @@ package mcp
 
 import (
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -16,6 +17,7 @@ type property struct {
 
 // mirror gives the headers in which a tool wants some of its arguments repeated, so that
 // whoever passes the call on need not read its body.
+// The SDK's own mirroring omits fractions, integers above 2^53 and nullable parameters.
 func (s *session) mirror(ctx context.Context, tool string, arguments json.RawMessage) (http.Header, error) {
 	all, err := s.tools(ctx)
 	if err != nil {
@@ -52,4 +54,16 @@ func (p property) mirror(h http.Header, value json.RawMessage) {
 	for name, inner := range p.Properties {
 		inner.mirror(h, members[name])
 	}
+}
+
+// headerValue encodes a value with Base64 if a header cannot contain it.
+func headerValue(text string) string {
+	plain := text == strings.Trim(text, " \t") && !strings.HasPrefix(text, "=?base64?")
+	for _, c := range []byte(text) {
+		plain = plain && (c >= ' ' && c < 0x7f || c == '\t')
+	}
+	if plain {
+		return text
+	}
+	return "=?base64?" + base64.StdEncoding.EncodeToString([]byte(text)) + "?="
 }
