@@ -29,7 +29,7 @@ var floors = map[string][]string{
 	"fsm/query":        nil,
 	"fsm/store":        {"fsm/table"},
 	"fsm/search":       {"fsm/def", "fsm/expr", "fsm/query", "fsm/store"},
-	"fsm":              {"fsm/access", "fsm/def", "fsm/expr", "fsm/query", "fsm/search", "fsm/store", "fsm/table", "fsm/types"},
+	"fsm":              {"fsm/access", "fsm/def", "fsm/expr", "fsm/internal/effects", "fsm/query", "fsm/search", "fsm/store", "fsm/table", "fsm/types"},
 	"cluster/disk":     nil,
 	"meter":            nil,
 	"internal/charset": nil,
@@ -53,6 +53,8 @@ var floors = map[string][]string{
 	"builtin/broker":   {"fsm/def", "builtin/web"},
 	"builtin":          {"internal/pipeline", "internal/keyring", "fsm/access", "internal/redact", "fsm", "fsm/def", "fsm/expr", "meter", "builtin/cron", "builtin/web", "builtin/broker"},
 	"transport":        {"transport/callresult", "transport/mcpserver", "transport/rawjson", "transport/recordingenc", "internal/recording", "internal/pipeline", "internal/keyring", "fsm/access", "internal/redact", "internal/charset", "meter", "transport/document", "transport/conductor", "transport/trial", "transport/oidc", "fsm", "fsm/def", "fsm/expr", "proto/gen"},
+
+	"fsm/internal/effects": {"fsm/def", "fsm/types"},
 
 	"internal/pipeline":   {"fsm"},
 	"internal/recording":  nil,

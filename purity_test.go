@@ -40,7 +40,7 @@ var machine = sync.OnceValues(func() (map[string]*checked, error) {
 	set := token.NewFileSet()
 	from := importer.ForCompiler(set, "source", nil)
 	all := map[string]*checked{}
-	for _, dir := range []string{"fsm/access", "fsm/table", "fsm/store", "fsm/expr", "fsm/def", "fsm/search", "fsm"} {
+	for _, dir := range []string{"fsm/access", "fsm/table", "fsm/store", "fsm/expr", "fsm/def", "fsm/search", "fsm/internal/effects", "fsm"} {
 		names, err := filepath.Glob(filepath.Join(dir, "*.go"))
 		if err != nil {
 			return nil, err
@@ -98,6 +98,9 @@ func TestMachineHasNoOrderButThatOfItsTables(t *testing.T) {
 // writes are the methods of package store that change a table.
 var writes = map[string]bool{"Put": true, "Drop": true, "Insert": true, "Remove": true, "Mut": true}
 
+// readers lists the types whose methods must not write. A View reaches effectHistory through an interface.
+var readers = []string{module + "fsm.View", "*" + module + "fsm.effectHistory"}
+
 // fork is a method that writes, but to tables which only its caller has.
 const fork = "Lay"
 
@@ -122,7 +125,7 @@ func TestViewsReachNothingThatWrites(t *testing.T) {
 			}
 			o := c.info.Defs[f.Name]
 			bodies[o] = f
-			if r := o.Type().(*types.Signature).Recv(); r != nil && r.Type().String() == module+"fsm.View" {
+			if r := o.Type().(*types.Signature).Recv(); r != nil && slices.Contains(readers, r.Type().String()) {
 				reached = append(reached, o)
 				via[o] = o
 			}

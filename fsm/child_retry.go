@@ -2,9 +2,9 @@ package fsm
 
 import (
 	"bytes"
-	"math"
 
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/internal/effects"
 )
 
 // If a parent or its child is a function, a new attempt of the parent's task resumes the existing child. A call
@@ -25,7 +25,7 @@ func (s *State) resumableChild(e *execution, t *task) (*execution, bool) {
 
 // mayHaveUndone reports whether a child that has ended without success may have undone some of its work.
 func (s *State) mayHaveUndone(c *execution) bool {
-	return c.compensated() || c.failing || !c.linked().failureWorkflow.IsZero() || s.refuseUndoneFunction(c, true) != nil
+	return c.undoStarted() || s.refuseUndoneFunction(c, true) != nil
 }
 
 // replaceable reports whether a child cannot be resumed, and has left no effect that a new child would repeat.
@@ -193,34 +193,6 @@ func (s *State) adoptChild(e *execution, t *task, c *execution) {
 	}
 }
 
-// childLeftEffects reports whether the child of a call may have an effect that is not undone. It prefers the child's
-// current state to that at its last report, because an operator may have retried it since.
-func (s *State) childLeftEffects(e *execution, f *fragment) bool {
-	c, ok := s.resumableChild(e, s.newestAttempt(e, f))
-	if !ok {
-		return f.call.childLeftEffects
-	}
-	if s.spend(1); s.scratch.steps < -maxRetryScan { // bounds the recursion
-		return true
-	}
-	return !c.status.Terminal() || c.function == nil && !s.mayHaveUndone(c) || s.leftEffects(c)
-}
-
-// actedOnCancellation reports whether a canceled function may have reacted with an effect, such as a refund.
-func (s *State) actedOnCancellation(e *execution) bool {
-	effect, scanned := false, 0
-	for id, f := range s.fragments.Before(TaskID{Exec: e.id, Serial: math.MaxUint32}) {
-		if scanned++; id.Exec != e.id {
-			break
-		}
-		if scanned > maxRetryScan || effect && f.call.kind == def.CallCancellation {
-			return true
-		}
-		effect = effect || f.call.kind.HasEffect() && !f.call.unstarted
-	}
-	return !e.function.protocol2 // only protocol 2 records cancellations
-}
-
 // refuseBulkRetry skips a child whose failure was handled, because a search for failed executions finds it too.
 func (s *State) refuseBulkRetry(id ExecID) *Rejection {
 	if e, rej := s.idle(id); rej == nil && e.status.Terminal() && e.status != Completed {
@@ -249,16 +221,7 @@ func (s *State) unusedResult(e *execution) string {
 
 // calledAfter reports whether a function may have started an effect or a wait after it received the result of t.
 func (s *State) calledAfter(e *execution, t *task) bool {
-	scanned := 0
-	for id, f := range s.fragments.Before(TaskID{Exec: e.id, Serial: math.MaxUint32}) {
-		if scanned++; id.Exec != e.id || f.call.after < t.entry {
-			break
-		}
-		if c := &f.call; scanned > maxRepeatScan || !c.unstarted && (c.kind.HasEffect() || c.kind == def.CallSleep || c.kind == def.CallReply || c.kind.Receives()) {
-			return true
-		}
-	}
-	return false
+	return effects.CalledAfter(s.historyOf(e), t.entry, maxRepeatScan).Possible()
 }
 
 // noteRepeat is called before a restart or a rerun of e deletes tasks. The caller must be allowed to change e.

@@ -1,6 +1,9 @@
 package fsm
 
-import "github.com/pawlhq/pawl/fsm/def"
+import (
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/internal/effects"
+)
 
 // A rerun of a function deletes some calls and keeps others. A step that declares its compensation says which effect
 // that compensation undoes. A registration does not, so the rules in this file assume that it may undo any effect.
@@ -24,44 +27,13 @@ const (
 
 // deletes reports whether the rerun deletes a call because it may depend on the call that runs again.
 func (x *callRerun) deletes(f *fragment) bool {
-	return f.id.Serial == x.id && !x.completes || f.id.Serial > x.id && f.call.after >= x.entry
+	return x.facts().Deletes(f.facts())
 }
 
-// rerunEffects summarizes the dispatched effects of a function for a rerun.
-type rerunEffects struct {
-	firstKept    *task
-	firstDeleted uint32 // the id of a call, or 0
-	// keepsUnregistered means that a kept effect has ended after the last registration that is kept.
-	keepsUnregistered bool
-	incomplete        bool // the function has too many calls to read them all
-}
-
-func (s *State) effectsOfRerun(e *execution, x *callRerun) (found rerunEffects) {
-	scanned, lastEntry, lastRegistered := 0, uint32(0), uint32(0)
-	for id, f := range s.fragments.Before(TaskID{Exec: e.id, Serial: e.nextSerial}) {
-		if id.Exec != e.id {
-			break
-		}
-		if scanned++; scanned > maxRetryScan {
-			found.incomplete = true
-			break
-		}
-		switch c := &f.call; {
-		case c.kind == def.CallCompensation && !x.deletes(f):
-			lastRegistered = max(lastRegistered, c.after)
-		case !c.kind.HasEffect() || c.compensation:
-		case !s.taskAt(e, id.Serial).retried && !s.mayHaveEffect(e, s.taskAt(e, id.Serial)):
-		case x.deletes(f):
-			found.firstDeleted = id.Serial
-		default:
-			if found.firstKept = s.newestAttempt(e, f); c.compensatedBy == "" || c.replaced {
-				lastEntry = max(lastEntry, found.firstKept.entry)
-			}
-		}
-	}
-	s.spend(scanned / tasksReadPerUnit)
-	found.keepsUnregistered = lastEntry > lastRegistered || found.incomplete
-	return found
+func (s *State) effectsOfRerun(e *execution, x *callRerun) effects.Partition {
+	p := x.facts().Partition(s.historyOf(e), maxRetryScan)
+	s.spend(p.Rows / effects.RowsPerUnit)
+	return p
 }
 
 // prepareFunctionRerun rejects a rerun from t that would keep undone work, and records the compensations that an
@@ -87,31 +59,38 @@ func (s *State) prepareFunctionRerun(e *execution, t *task, withResult bool) *Re
 // undoneWorkKept names a call that the rerun would keep although a compensation may have undone it, or returns "".
 func (s *State) undoneWorkKept(e *execution, x *callRerun, compensations []*task) string {
 	const advice = "restart it to run it again from the beginning"
-	effects := s.effectsOfRerun(e, x)
-	if effects.incomplete {
+	p := s.effectsOfRerun(e, x)
+	if p.KeepsUnregistered == effects.Unknown {
 		return join("the compensations of the execution have undone its steps; ", advice)
 	}
 	for _, t := range compensations {
 		if t.node.fragment < x.id {
 			return join("it follows the compensation ", quote(t.ref), "; rerun the execution from an earlier call, or ", advice)
 		}
-		c, kept := s.callOf(t).call, effects.firstKept
-		source, exists := s.fragments.Get(TaskID{Exec: e.id, Serial: c.undoes})
-		if exists && source.call.kind.HasEffect() {
-			if source = s.callsSharingKey(source)[0]; x.deletes(source) {
-				continue
-			}
-			kept = s.newestAttempt(e, source)
-		}
-		switch {
-		case kept != nil:
-			return join("the compensation ", quote(t.ref), " may have undone ", quote(kept.ref), ", which the rerun would not repeat; ",
+		undoes := s.callOf(t).call.undoes
+		source := s.compensationSource(e, undoes)
+		switch keeps, effect := x.facts().KeepsUndone(p, source); {
+		case effect != 0:
+			return join("the compensation ", quote(t.ref), " may have undone ", quote(s.newestAttemptOf(e, effect).ref), ", which the rerun would not repeat; ",
 				"rerun the execution from a call that precedes all undone work, or ", advice)
-		case exists && !x.deletes(source), !exists && c.undoes != 0 && s.inEarlierRound(e, c.undoes):
+		case keeps.Possible(), source.ID == 0 && undoes != 0 && s.inEarlierRound(e, undoes):
 			return join("the compensation ", quote(t.ref), " has run, and the rerun would not register it again; ", advice)
 		}
 	}
 	return ""
+}
+
+// compensationSource returns the call that declared or registered a compensation, or the zero value if it was deleted.
+// Of several calls with one idempotency key, it returns the oldest.
+func (s *State) compensationSource(e *execution, call uint32) effects.Call {
+	f, ok := s.fragments.Get(TaskID{Exec: e.id, Serial: call})
+	if !ok {
+		return effects.Call{}
+	}
+	if f.call.kind.HasEffect() {
+		f = s.callsSharingKey(f)[0]
+	}
+	return f.facts()
 }
 
 // inEarlierRound reports whether a call was made before the last continue or restart.

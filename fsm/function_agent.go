@@ -1,10 +1,8 @@
 package fsm
 
 import (
-	"iter"
 	"strings"
 
-	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/store"
 )
@@ -57,53 +55,26 @@ func (s *State) inheritModelUse(e *execution, t *task, child *execution) {
 // firstResponse returns the journal number of the first model response that a rerun replaces, or 0. The result of a
 // child that used a model counts as a response.
 func (s *State) firstResponse(e *execution, x *callRerun) (entry uint32) {
-	for f := range s.replacedCalls(e, x) {
-		if !f.call.isModelCall() && !f.call.childUsedModel {
-			continue
-		}
-		if n := s.newestAttempt(e, f).entry; n != 0 && (entry == 0 || n < entry) {
-			entry = n
-		}
-	}
+	_, entry = x.facts().ReplacesResponse(s.historyOf(e), maxRetryScan)
 	return entry
-}
-
-// replacedCalls yields the call of a rerun and the calls that the rerun deletes, among the next maxRetryScan calls.
-func (s *State) replacedCalls(e *execution, x *callRerun) iter.Seq[*fragment] {
-	return func(yield func(*fragment) bool) {
-		scanned := 0
-		for id, f := range s.fragments.From(TaskID{Exec: e.id, Serial: x.id}) {
-			if scanned++; id.Exec != e.id || scanned > maxRetryScan {
-				return
-			}
-			if (id.Serial == x.id || x.deletes(f)) && !yield(f) {
-				return
-			}
-		}
-	}
 }
 
 // discardsMessageOf reports whether a deleted call has received a signal or a request that may approve a replaced model
 // response. If it were delivered again, it would approve whatever the model asks for next.
 func (x *callRerun) discardsMessageOf(f *fragment) bool {
-	return x.response != 0 && f.call.kind.ReadsInbox() && f.call.signal != 0 && f.call.after >= x.response
+	return f.facts().MayApprove(x.response)
 }
 
 // discardedApprovals describes the messages that a rerun discards, or returns "". It omits their names, which may
 // contain data that the caller cannot read.
 func (s *State) discardedApprovals(e *execution, x *callRerun) string {
-	counts := map[def.CallKind]int{}
-	for f := range s.replacedCalls(e, x) {
-		if x.discardsMessageOf(f) {
-			counts[f.call.kind]++
-		}
-	}
+	_, signals, requests := x.facts().DiscardsMessages(s.historyOf(e), x.response, maxRetryScan)
 	var parts []string
-	if n := counts[def.CallSignal]; n > 0 {
-		parts = append(parts, plural(n, "signal", "signals"))
+	if signals > 0 {
+		parts = append(parts, plural(signals, "signal", "signals"))
 	}
-	if n := counts[def.CallRequest]; n > 0 {
-		parts = append(parts, plural(n, "request", "requests"))
+	if requests > 0 {
+		parts = append(parts, plural(requests, "request", "requests"))
 	}
 	if parts == nil {
 		return ""

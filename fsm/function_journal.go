@@ -133,7 +133,11 @@ func outcomeOf(e *execution, c *callInfo, t *task) CallOutcome {
 
 // newestAttempt returns the newest attempt of a call.
 func (s *State) newestAttempt(e *execution, f *fragment) *task {
-	t := s.taskAt(e, f.id.Serial)
+	return s.newestAttemptOf(e, f.id.Serial)
+}
+
+func (s *State) newestAttemptOf(e *execution, call uint32) *task {
+	t := s.taskAt(e, call)
 	if t.retried {
 		t, _ = s.latestOf(e, t.ref)
 	}

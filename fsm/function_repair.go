@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/internal/effects"
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
@@ -28,25 +29,23 @@ func (s *State) refuseUndoneFunction(e *execution, byParent bool) *Rejection {
 		return reject(Conflict, "cannot retry execution ", e.id.String(), ": ", join(why...),
 			", so earlier steps may have been undone; rerun it from the first call that must run again, or restart it", warning)
 	}
-	if e.function.interrupted && (!byParent || s.actedOnCancellation(e)) {
+	if e.function.interrupted && (!byParent || effects.ActedOnCancellation(s.historyOf(e), maxRetryScan).Possible()) {
 		return refuse("it was canceled")
 	}
+	failure := uint32(effects.NoFailure)
 	cause, caused := s.tasks.Get(TaskID{Exec: e.id, Serial: e.function.cause})
-	scanned := 0
-	for id, f := range s.fragments.Before(TaskID{Exec: e.id, Serial: 1<<32 - 1}) {
-		if scanned++; id.Exec != e.id || scanned > maxRetryScan {
-			break
-		}
-		if rej := s.refuseChildRetry(e, f); rej != nil {
-			return rej
-		}
-		switch {
-		case f.call.compensation:
-			return refuse("it called the compensation ", quote(f.call.name))
-		case f.call.unstarted:
-		case caused && (f.call.kind.HasEffect() || f.call.kind == def.CallReply) && f.call.after >= cause.entry:
-			return refuse("it called ", quote(f.call.name), " after ", quote(cause.ref), " had failed")
-		}
+	if caused {
+		failure = cause.entry
+	}
+	undone := effects.Undone(s.historyOf(e), failure, maxRetryScan)
+	if rej := s.refuseChildRetries(e, min(undone.Rows, maxRetryScan)); rej != nil {
+		return rej
+	}
+	switch {
+	case undone.Call.Compensation:
+		return refuse("it called the compensation ", quote(undone.Call.Name))
+	case undone.Answer == effects.Yes:
+		return refuse("it called ", quote(undone.Call.Name), " after ", quote(cause.ref), " had failed")
 	}
 	return nil
 }
@@ -66,7 +65,7 @@ type callRerun struct {
 	signal uint32
 	// keptEntries is the journal number up to which interruptions stay in effect.
 	keptEntries uint32
-	// keepsUnregistered and firstEffect are from rerunEffects.
+	// keepsUnregistered and firstEffect are from effects.Partition.
 	keepsUnregistered bool
 	firstEffect       uint32
 }
@@ -123,8 +122,8 @@ func (s *State) rerunFunctionAt(e *execution, t *task, rerun *RerunExecution) *e
 	}
 	f, x, input := s.callOf(t), s.newCallRerun(e, t, rerun.AsResult), rerun.TaskInput
 	if s.pendingCompensations(e) > 0 {
-		effects := s.effectsOfRerun(e, x)
-		x.keepsUnregistered, x.firstEffect = effects.keepsUnregistered, effects.firstDeleted
+		p := s.effectsOfRerun(e, x)
+		x.keepsUnregistered, x.firstEffect = p.KeepsUnregistered.Possible(), p.FirstDeleted
 	}
 	if c := f.call; len(input) > 0 && !x.completes {
 		x.again = &Call{Ref: t.ref, Kind: c.kind, Name: c.name, Digest: c.digest, Compensation: c.compensation, Version: c.version}

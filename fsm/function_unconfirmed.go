@@ -1,11 +1,11 @@
 package fsm
 
 import (
-	"math"
 	"slices"
 
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/fsm/internal/effects"
 )
 
 // A call is unconfirmed if it may have had an effect, but the function never acted on its outcome. The function then
@@ -68,40 +68,20 @@ func (x *functionState) clearUnconfirmed(id uint32) {
 
 // mayLeaveEffect reports whether t or an earlier attempt was dispatched, and no declared compensation covers it.
 func (s *State) mayLeaveEffect(e *execution, t *task) bool {
-	c := &s.callOf(t).call
-	if c.kind == def.CallChild { // a child that does not complete runs its own compensations
-		return c.compensatedBy == "" && !c.isCompensatingChild() && (t.status == TaskStatusCompleted || t.open() && !t.child.IsZero() || s.sentReadRequest(t))
-	}
-	// A termination lists the compensations before the attempts that it cancels have recorded theirs.
-	covered := c.compensatedBy != "" && (c.row != 0 || !e.status.Terminal())
-	if !c.kind.HasEffect() || c.detached() || c.compensation || covered || evaluates(s.nodeOf(e, t.node).Kind) {
-		return false
-	}
-	for ok := true; ok; t, ok = s.tasks.Get(TaskID{Exec: e.id, Serial: t.retriedOf}) {
-		if s.mayHaveEffect(e, t) {
-			return true
-		}
-	}
-	return false
+	c := s.callOf(t).facts()
+	return c.Kind.HasEffect() && c.MayLeaveEffect(t.facts(), s.dispatchFacts(e, t), e.status.Terminal())
 }
 
 // unconfirmedCalls returns the ids of the unconfirmed calls of a function that has ended, in ascending order.
 func (s *State) unconfirmedCalls(e *execution) []uint32 {
 	x := e.function
+	q := effects.UnconfirmedQuery{Acted: x.acted, Known: x.unconfirmed, Most: maxListedCalls}
+	r, found := effects.Unconfirmed(s.historyOf(e), q, maxRetryScan)
+	s.spend(r.Rows / effects.RowsPerUnit)
 	ids := slices.Clone(x.unconfirmed)
-	scanned := 0
-	for id, f := range s.fragments.Before(TaskID{Exec: e.id, Serial: math.MaxUint32}) {
-		if scanned++; id.Exec != e.id || scanned > maxRetryScan || len(ids) == len(x.unconfirmed)+maxListedCalls {
-			break
-		}
-		if t := s.newestAttempt(e, f); (t.entry == 0 || t.entry > x.acted) && s.mayLeaveEffect(e, t) {
-			ids = addSorted(ids, id.Serial)
-		}
-	}
-	for _, id := range x.skipped {
+	for _, id := range append(found, x.skipped...) {
 		ids = addSorted(ids, id)
 	}
-	s.spend(scanned / tasksReadPerUnit)
 	return ids[max(0, len(ids)-maxListedCalls):]
 }
 

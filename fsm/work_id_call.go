@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/internal/effects"
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
@@ -63,16 +64,7 @@ func (s *State) repeatsDroppedCall(e *execution, previous *fragment, drops []str
 	if !dropped || c.compensation || c.kind != def.CallStep && c.kind != def.CallTask {
 		return false
 	}
-	scanned := 0
-	for id, f := range s.fragments.From(previous.id) {
-		if id.Exec != e.id {
-			break
-		}
-		if scanned++; scanned > maxRepeatScan || f.call.kind.HasEffect() && f.call.name != c.name && f.call.after > c.after {
-			return false
-		}
-	}
-	return true
+	return !effects.OtherEffectSince(s.historyOf(e), previous.facts(), maxRepeatScan).Possible()
 }
 
 func (s *State) indexCall(f *fragment) {

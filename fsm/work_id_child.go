@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/internal/effects"
 )
 
 // Before retriesResumeChildren, the retry of a function starts its failed children again from the beginning. If all
@@ -41,91 +42,51 @@ func (s *State) noteChildEnd(e *execution, t *task, child *execution) {
 // effectsStand reports whether e has ended, and nothing can have undone an effect of e or its descendants. It is
 // also false if a repeat would have other arguments, because they may contain the time or the execution's id.
 func (s *State) effectsStand(e *execution) bool {
-	switch {
-	case s.since(retriesResumeChildren): // the result is not used
-		return false
-	case e.function == nil, !e.status.Terminal(), e.sweep == sweepReviving, e.lineage().round > 0, e.compensated(), e.failedCompensations() > 0:
-		return false
-	case e.failing, !e.linked().failureWorkflow.IsZero():
+	if s.since(retriesResumeChildren) || e.lineage().round > 0 { // later versions do not use the result
 		return false
 	}
-	firstFailure, scanned := uint32(math.MaxUint32), 0
-	defer func() { s.spend(scanned / tasksReadPerUnit) }()
-	for id := range s.bad.From(TaskID{Exec: e.id}) {
-		if scanned++; id.Exec != e.id || scanned > maxRetryScan {
-			break
-		}
-		if t := s.taskAt(e, id.Serial); t.entry != 0 && !t.retried {
-			firstFailure = min(firstFailure, t.entry)
-		}
-	}
-	for id, f := range s.fragments.From(TaskID{Exec: e.id}) {
-		if scanned++; id.Exec != e.id || scanned > maxRetryScan {
-			break
-		}
-		c := &f.call
-		if c.kind == def.CallValue && c.name == "now" || e.status != Completed && s.passesOwnID(e, f) {
-			return false
-		}
-		cleansUp := c.compensation || c.shielded || c.after >= firstFailure
-		if c.kind.HasEffect() && !c.unstarted && (cleansUp || c.kind == def.CallStart || c.kind == def.CallChild && (!c.childIntact || c.childGeneration > 0)) {
-			return false
-		}
-	}
-	// A function that has raised its own error may have undone its work before that.
-	return scanned <= maxRetryScan && (e.status != Failed || e.function.cause != 0)
+	h := &effectHistory{s, e}
+	r := effects.Intact(h, h.failures, h.passesOwnID, maxRetryScan)
+	s.spend(r.Rows / effects.RowsPerUnit)
+	return r.Answer == effects.Yes
 }
 
 // passesOwnID reports whether the arguments of a call may contain the id of its execution.
-func (s *State) passesOwnID(e *execution, f *fragment) bool {
-	input := s.taskAt(e, f.id.Serial).input
-	return f.call.kind.HasEffect() && (input.fullSize() > largePayload || bytes.Contains(s.fullInput(e.id, input).given(), []byte(e.id.String())))
+func (h *effectHistory) passesOwnID(call uint32) bool {
+	input := h.s.taskAt(h.e, call).input
+	return input.fullSize() > largePayload || bytes.Contains(h.s.fullInput(h.e.id, input).given(), []byte(h.e.id.String()))
 }
 
-// leftEffects reports whether a function has completed an effect that no compensation has undone. A registered
-// compensation does not name its effect, so one that has run counts for all effects.
-func (s *State) leftEffects(e *execution) (left bool) {
-	if e.failedCompensations() > 0 || e.requestLinks().read {
-		return true
+// leftEffects reports whether a function may have had an effect that no compensation has undone.
+func (s *State) leftEffects(e *execution) bool {
+	if a, decided := s.executionFacts(e).Left(); decided {
+		return a.Possible()
 	}
-	if e.function == nil || e.sweep == sweepReviving {
-		return false
+	r, cost := effects.Left(s.historyOf(e), maxRetryScan, s.scratch.steps+maxRetryScan)
+	s.spend(cost)
+	return r.Possible()
+}
+
+// refuseChildRetries applies refuseChildRetry to the newest n calls of a function.
+func (s *State) refuseChildRetries(e *execution, n int) *Rejection {
+	if !s.since(KeysSurviveRestores) || s.since(retriesResumeChildren) {
+		return nil
 	}
-	if e.status == Completed || e.lineage().round > 0 && s.since(retriesResumeChildren) { // the calls of earlier rounds are deleted
-		return true
-	}
-	scanned := 0
-	defer func() { s.spend(scanned / tasksReadPerUnit) }()
 	for id, f := range s.fragments.Before(TaskID{Exec: e.id, Serial: math.MaxUint32}) {
-		if scanned++; id.Exec != e.id || scanned > maxRetryScan {
+		if n--; id.Exec != e.id || n < 0 {
 			break
 		}
-		switch c := &f.call; {
-		case c.compensation && c.compensatedKey == "":
-			return false
-		case c.kind == def.CallChild && c.compensatedBy != "" && s.newestAttempt(e, f).status != TaskStatusCompleted:
-			left = left || s.childLeftEffects(e, f)
-		case c.kind.HasEffect() && !c.compensation && c.compensatedBy == "":
-			left = left || s.childLeftEffects(e, f) || s.newestAttempt(e, f).status == TaskStatusCompleted || s.uncertainInMethod(e, f)
+		if rej := s.refuseChildRetry(e, f); rej != nil {
+			return rej
 		}
 	}
-	return left || scanned > maxRetryScan
-}
-
-// uncertainInMethod reports whether an unsuccessful step of a method, or of its descendant, may have had its effect. A
-// method cannot be resumed, so a new call would repeat that step with a new idempotency key.
-func (s *State) uncertainInMethod(e *execution, f *fragment) bool {
-	for range s.methodsAbove(e) {
-		t := s.newestAttempt(e, f)
-		return f.call.kind <= def.CallTask && (t.retry > 0 || t.polls > 0 && t.status != TaskStatusFailedTerminal)
-	}
-	return false
+	return nil
 }
 
 // refuseChildRetry rejects the retry of a function if a new child would repeat an effect under a new key.
 func (s *State) refuseChildRetry(e *execution, f *fragment) *Rejection {
 	c := f.call
-	if c.kind != def.CallChild || !s.since(KeysSurviveRestores) || s.since(retriesResumeChildren) {
+	if c.kind != def.CallChild {
 		return nil
 	}
 	t := s.newestAttempt(e, f)

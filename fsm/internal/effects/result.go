@@ -1,0 +1,56 @@
+package effects
+
+// Answer is the outcome of an analysis. The zero value is Unknown.
+type Answer uint8
+
+// The answers of an analysis.
+const (
+	Unknown Answer = iota // the rows that were read do not decide the question
+	No
+	Yes
+)
+
+// Possible reports whether the answer is Yes or Unknown.
+func (a Answer) Possible() bool { return a != No }
+
+func answerOf(yes bool) Answer {
+	if yes {
+		return Yes
+	}
+	return No
+}
+
+// RowsPerUnit is the number of rows that one unit of the state machine's work budget reads.
+const RowsPerUnit = 16
+
+// Result is an answer with its evidence.
+type Result struct {
+	Answer
+	// Call is the call that decided the answer, or the zero value if no single call did.
+	Call Call
+	// Rows is the number of rows that the analysis read from iterators, including those of children.
+	Rows int
+}
+
+// scan counts the rows of one analysis and enforces its limit.
+type scan struct {
+	limit, rows int
+	truncated   bool // the execution has rows beyond the limit
+}
+
+// next counts a row, and reports whether the analysis may examine it.
+func (s *scan) next(id uint32) bool {
+	s.rows++
+	s.truncated = id != 0 && s.rows > s.limit
+	return id != 0 && !s.truncated
+}
+
+func (s *scan) decided(a Answer, by Call) Result { return Result{Answer: a, Call: by, Rows: s.rows} }
+
+// finished returns a if the scan was complete, and otherwise Unknown.
+func (s *scan) finished(a Answer) Result {
+	if s.truncated {
+		a = Unknown
+	}
+	return Result{Answer: a, Rows: s.rows}
+}
