@@ -52,12 +52,7 @@ func (s *State) startChild(r *run, t *task, n *def.Node) {
 	s.markCompensable(r.e, t, x)
 	s.identify(x, s.childWork(r.e, t))
 	t.input = raw(args.shown)
-	c := s.addExecution(p, x, r.e.origin(t.id.Serial))
-	s.askInput(c)
-	s.indexKey(c)
-	s.countChild(c)
-	s.copySignalsDown(r.e, t, c)
-	s.awaitChild(r.e, t, c)
+	c := s.addChild(p, x, t, r.e.origin(t.id.Serial))
 	if s.releaseCallWhenBegun(t, c.id); !c.delayed() {
 		s.scratch.soon = append(s.scratch.soon, item{kind: itemBegin, exec: c.id})
 	}

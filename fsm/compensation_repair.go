@@ -27,24 +27,23 @@ func (c *CompensateExecution) do(s *State) (Result, *Rejection) {
 	if !s.since(failedCompensationsAreKept) {
 		return Result{}, featureCompensate.Unavailable()
 	}
-	e, rej := s.again(c.Exec, "compensate")
-	if rej != nil {
-		return Result{}, rej
-	}
-	e = s.executions.Mut(e)
-	s.adoptFailures(e)
-	s.countUnresolved(e)
-	n := e.failedCompensations()
+	return s.applyCommand(c)
+}
+
+func (c *CompensateExecution) change() change { return change{op: opCompensate, body: c, id: c.Exec} }
+
+func checkCompensationsLeft(s *State, c *change) *Rejection {
+	e, n := c.e, c.e.failedCompensations()
 	if x := e.function; n == 0 && x != nil && !x.protocol2 && x.entries > 0 && e.status == Terminated && s.since(RerunResults) {
-		return Result{}, reject(Conflict, "cannot compensate execution ", e.id.String(), ": it has no failed or remaining compensation on record. ",
+		return reject(Conflict, "cannot compensate execution ", e.id.String(), ": it has no failed or remaining compensation on record. ",
 			"Its SDK kept compensations in the worker, so a termination may have skipped some; see docs/upgrades.md")
 	}
 	if n == 0 {
-		return Result{}, reject(Conflict, "cannot compensate execution ", e.id.String(), ": it is ", e.status.String(),
+		return reject(Conflict, "cannot compensate execution ", e.id.String(), ": it is ", e.status.String(),
 			" and has no failed or remaining compensation")
 	}
-	s.beginRepair(e)
-	return Result{Exec: e.id, Version: int32(n)}, nil
+	c.result.Version = int32(n)
+	return nil
 }
 
 // beginRepair returns a finished execution to its sequence of compensations.
@@ -61,16 +60,16 @@ func (s *State) beginRepair(e *execution) {
 
 // rerunCompensation turns a rerun from a failed compensation into a CompensateExecution, so that the compensations
 // that have succeeded do not run twice. With other input, the compensation is new work and gets a new key.
-func (s *State) rerunCompensation(c *RerunExecution, t *task) (Result, *Rejection) {
+func (s *State) rerunCompensation(c *RerunExecution, t *task) *Rejection {
 	if len(c.WorkflowInput) > 0 || c.Correlation != "" {
-		return Result{}, badField("task", "is a compensation, so the rerun can change only task_input")
+		return badField("task", "is a compensation, so the rerun can change only task_input")
 	}
 	e := s.executions.Mut(s.execOf(t))
 	s.adoptFailures(e)
 	t, _ = s.latestOf(e, t.ref)
 	number, failed := s.failedRowOf(e, t)
 	if !failed {
-		return Result{}, reject(Conflict, "cannot rerun from task ", c.Task.String(), ": this compensation has succeeded, or a later task has repeated it")
+		return reject(Conflict, "cannot rerun from task ", c.Task.String(), ": this compensation has succeeded, or a later task has repeated it")
 	}
 	if len(c.TaskInput) > 0 {
 		row, _ := s.takeRow(e, oneRow(number))
@@ -83,7 +82,7 @@ func (s *State) rerunCompensation(c *RerunExecution, t *task) (Result, *Rejectio
 		s.putRow(e, number, row)
 	}
 	s.beginRepair(e)
-	return Result{Exec: c.Exec}, nil
+	return nil
 }
 
 // failedRowOf returns the number of the failed compensation whose last attempt is t, if it has not run again.

@@ -66,23 +66,41 @@ type ending struct {
 // end ends the execution at once for every reader. Records that are still open are
 // swept behind it.
 func (s *State) end(r *run, status Status, reason string, how ending) {
-	if s.replaceRerunTarget(r, how) {
-		return
+	s.mustApplyChange(change{op: opEnd, e: r.e, run: r, end: endChange{status: status, reason: reason, how: how}})
+}
+
+// endChange holds the fields of a change that only opEnd uses.
+type endChange struct {
+	status  Status
+	reason  string
+	how     ending
+	faulted bool // the execution had an internal error before it ended
+}
+
+func finishQueuedRerun(s *State, c *change) { c.done = s.replaceRerunTarget(c.run, c.end.how) }
+
+func withdrawEndingRequest(s *State, c *change) {
+	if x := &c.end; c.run.p.RequestTo != "" {
+		x.reason, x.how = s.interruptRequest(c.e, x.status, x.reason, x.how)
 	}
-	if r.p.RequestTo != "" {
-		reason, how = s.interruptRequest(r.e, status, reason, how)
+}
+
+// stopBeforeEnd postpones the end if a function must stop or compensations must run. They apply opEnd again afterwards.
+func stopBeforeEnd(s *State, c *change) {
+	if x := &c.end; s.deferFunctionEnd(c.run, x.status, x.reason, x.how) || s.deferEnd(c.run, x.status, x.reason, x.how) {
+		s.admitStopping(c.e)
+		c.done = true
 	}
-	s.unparkToCompensate(r.e)
-	if s.deferFunctionEnd(r, status, reason, how) || s.deferEnd(r, status, reason, how) {
-		s.admitStopping(r.e)
-		return
-	}
-	e := r.e
+}
+
+// storeOutcome sets the terminal status and the output, releases the permit and stops the timer.
+func storeOutcome(s *State, c *change) {
+	e, status, reason, how := c.e, c.end.status, c.end.reason, c.end.how
 	e.terminatesChildren = how.immediate && e.openAll > 0 && s.since(StepOptions)
 	if e.status == Paused && s.since(Version2) { // version 1 told nobody
 		e.before = Paused
 	}
-	atFault := e.faulted
+	c.end.faulted = e.faulted
 	s.takeFaults(e)
 	s.questions.Drop(TaskID{Exec: e.id})
 	s.moveStatus(e, status)
@@ -91,36 +109,41 @@ func (s *State) end(r *run, status Status, reason string, how ending) {
 	s.disarmExecution(e)
 	output, failure := s.outputOf(e, how)
 	if failure != "" && status == Completed {
-		status = Failed
-		s.moveStatus(e, status)
+		s.moveStatus(e, Failed)
 		e.reason = cut(failure)
 	}
 	e.output = output
-	s.endMethod(e)
-	s.settleUndoRow(e)
-	s.releaseCaller(e)
-	s.listUnconfirmed(e)
-	s.closeSaga(e)
+}
+
+func stopRun(_ *State, c *change) {
+	r := c.run
 	r.stop = true
 	r.batch, r.fin, r.joins, r.loops = r.batch[:0], r.fin[:0], r.joins[:0], r.loops[:0]
-	s.emitEnd(e)
-	s.addExecutionSpan(e)
-	if !e.parent.IsZero() {
-		s.scratch.soon = append(s.scratch.soon, item{kind: itemReport, exec: e.id})
+}
+
+func notifyParent(s *State, c *change) {
+	if !c.e.parent.IsZero() {
+		s.scratch.soon = append(s.scratch.soon, item{kind: itemReport, exec: c.e.id})
 	}
-	s.tellAwaiting(e.id)
-	s.tellJoiners(e)
-	if status != Completed && !how.asked {
-		s.announceFailure(r)
+}
+
+func notifySchedules(s *State, c *change) { s.tellAwaiting(c.e.id) }
+
+func scheduleFailureWorkflow(s *State, c *change) {
+	if c.e.status != Completed && !c.end.how.asked {
+		s.announceFailure(c.run)
 	}
-	if s.uncounted(e.id) {
-		s.cutRevival(e)
-		if atFault { // which took its item away
-			s.scratch.soon = append(s.scratch.soon, item{kind: itemRevive, exec: e.id})
-		}
+}
+
+func beginCleanup(s *State, c *change) {
+	if !s.uncounted(c.e.id) {
+		s.closeAfter(c.e)
 		return
 	}
-	s.closeAfter(e)
+	s.cutRevival(c.e)
+	if c.end.faulted { // the internal error removed the agenda item
+		s.scratch.soon = append(s.scratch.soon, item{kind: itemRevive, exec: c.e.id})
+	}
 }
 
 // closeAfter sweeps what an execution that has ended left open.

@@ -68,9 +68,8 @@ func (s *State) startFailure(e *execution) {
 		return
 	}
 	s.identify(x, e.failureWork(name))
-	c := s.addExecution(p, x, e.origin(0))
+	c := s.addChild(p, x, nil, e.origin(0))
 	s.link(e, func(l *links) { l.failureWorkflow, l.failureName, l.failureError = c.id, name, "" })
-	s.askInput(c)
 	s.noteFailureWorkflow(e, c.id.String())
 	s.scratch.soon = append(s.scratch.soon, item{kind: itemBegin, exec: c.id})
 }

@@ -20,28 +20,41 @@ const (
 // continueWith deletes all tasks of a function and starts it again. Its variables, unread signals and a
 // cancellation that it has not received remain. Only dropped calls may be open.
 func (s *State) continueWith(e *execution, fn *task, c *AdvanceFunction) {
-	if n := e.function.dropped; n > 0 && c.OnContinue == KeepCompensations || n > MaxAdvanceCalls {
-		s.suspend(fn) // a kept compensation must not overtake them, so the function is replayed when they have ended
-		return
+	s.mustApplyChange(change{op: opContinue, body: c, e: e, from: fn, input: c.Payload})
+}
+
+// awaitDroppedCalls suspends the function until its dropped calls have ended, because a kept compensation must not
+// overtake them. The replay then continues again.
+func awaitDroppedCalls(s *State, c *change) {
+	if n := c.e.function.dropped; n > 0 && c.body.(*AdvanceFunction).OnContinue == KeepCompensations || n > MaxAdvanceCalls {
+		s.suspend(c.from)
+		c.done = true
 	}
-	r := s.enter(e)
+}
+
+func closeRound(s *State, c *change) {
+	r := s.enter(c.e)
 	s.closeDropped(r)
-	fn = s.tasks.Mut(fn)
+	fn := s.tasks.Mut(c.from)
 	fn.doneLease, fn.doneIndex = fn.lease, s.index
 	s.closeCall(r, fn, TaskStatusCompleted, "")
 	s.leave(r)
+}
+
+func openRound(s *State, c *change) {
+	e, advance := c.e, c.body.(*AdvanceFunction)
 	before, lastRetried := *e.function, e.lastRetried
 	pending := s.pendingCompensations(e) > 0
-	if e = s.beginNextRound(e, c.OnContinue); s.since(undoneRoundsAreGuarded) && (pending || c.OnContinue == DiscardCompensations) {
+	if e = s.beginNextRound(e, advance.OnContinue); s.since(undoneRoundsAreGuarded) && (pending || advance.OnContinue == DiscardCompensations) {
 		s.link(e, func(l *links) {
-			l.keptEarlier, l.heldEarlier = c.OnContinue == KeepCompensations, c.OnContinue == HoldCompensations
+			l.keptEarlier, l.heldEarlier = advance.OnContinue == KeepCompensations, advance.OnContinue == HoldCompensations
 		})
 	}
-	e.input, e.lastRetried = raw(c.Payload), lastRetried
+	c.e, e.lastRetried = e, lastRetried
 	s.armExecution(e)
 	x := e.function
 	x.protocol2, x.pinned = before.protocol2, s.pendingCompensations(e) > 0
-	if !before.interrupted || c.delivered() < before.cancelEntry {
+	if !before.interrupted || advance.delivered() < before.cancelEntry {
 		x.cancelBelow, x.cancelReason = before.cancelBelow, before.cancelReason
 	}
 	s.emit(Event{Kind: ExecutionRestarted, Exec: e.id, Status: Running, Ref: def.FunctionRef})

@@ -250,29 +250,3 @@ func (s *State) refuseFunctionUpgrade(e *execution, d *definition) *Rejection {
 	return reject(Conflict, "cannot upgrade execution ", e.id.String(), " to version ", itoa(int64(d.version)),
 		": one version is a function and the other is a JSON workflow; restart it with the latest definition instead")
 }
-
-// upgradeFunction moves a function to the queue of another version, where a worker replays it.
-func (s *State) upgradeFunction(e *execution, d *definition, input []byte) Result {
-	r := s.enter(e)
-	e = r.e
-	fn, begun := s.functionTask(e)
-	replace := begun && fn.open()
-	if replace {
-		fn = s.closeCall(r, fn, TaskStatusCanceled, join("the execution was upgraded to version ", itoa(int64(d.version))))
-	}
-	if p, _ := s.plans.Get(d.plan); p.id != e.plan {
-		s.plans.Mut(p).refs++
-		s.release(e.plan)
-		e.plan, r.p = p.id, p.compiled
-	}
-	if len(input) > 0 {
-		e.input = raw(input)
-	}
-	s.armExecution(e)
-	if replace {
-		s.attemptAgain(r, fn)
-	}
-	s.emit(Event{Kind: ExecutionUpgraded, Exec: e.id, Ref: d.name, Status: e.status})
-	s.leave(r)
-	return Result{Exec: e.id, Version: d.version}
-}

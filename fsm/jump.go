@@ -31,42 +31,46 @@ func (c *JumpTo) validate() *Rejection {
 // do lets an execution go on at a step of its main line that it has not come to.
 // What is open is CANCELED for every reader at once; the sweep stores that, skips the
 // steps between, and makes the step.
-func (c *JumpTo) do(s *State) (Result, *Rejection) {
-	e, rej := s.idle(c.Exec)
-	if rej == nil {
-		rej = first(refusedForFunction(e, "jump to a step"), s.refusedForRequest(e, "jump to a step"), refusedByCompensation(e, "jump to a step"), refusedWhileQueued(e, "jump to a step"))
-	}
-	if rej != nil {
-		return Result{}, rej
-	}
+func (c *JumpTo) do(s *State) (Result, *Rejection) { return s.applyCommand(c) }
+
+func (c *JumpTo) change() change {
+	return change{op: opJump, body: c, id: c.Exec, taskInput: c.Input}
+}
+
+func checkJumpTarget(s *State, c *change) *Rejection {
+	e, ref := c.e, c.body.(*JumpTo).Ref
 	if e.status != Running {
-		return Result{}, reject(Conflict, "execution ", e.id.String(), " is ", e.status.String(), "; only a running execution can jump to a step").
-			inConductor("The workflow ", e.id.String(), " is not running so it cannot jump to ", c.Ref)
+		return reject(Conflict, "execution ", e.id.String(), " is ", e.status.String(), "; only a running execution can jump to a step").
+			inConductor("The workflow ", e.id.String(), " is not running so it cannot jump to ", ref)
 	}
 	p := s.planOf(e)
-	number, ok := p.ByRef[c.Ref]
+	number, ok := p.ByRef[ref]
 	if !ok {
-		return Result{}, reject(Conflict, "workflow ", quote(p.Name), " has no step ", quote(c.Ref)).
-			inConductor("The task referenced by ", c.Ref, " does not exist in the WorkflowDefinition ", p.Name)
+		return reject(Conflict, "workflow ", quote(p.Name), " has no step ", quote(ref)).
+			inConductor("The task referenced by ", ref, " does not exist in the WorkflowDefinition ", p.Name)
 	}
 	if e.parkedTask != 0 || e.delayed() {
-		return Result{}, reject(Conflict, "execution ", e.id.String(), " has not started yet, so it cannot jump to step ", quote(c.Ref)).
-			inVersion7("The workflow ", e.id.String(), " has not begun so it cannot jump to ", c.Ref)
+		return reject(Conflict, "execution ", e.id.String(), " has not started yet, so it cannot jump to step ", quote(ref)).
+			inVersion7("The workflow ", e.id.String(), " has not begun so it cannot jump to ", ref)
 	}
 	if !onMainLine(p, number) {
-		return Result{}, reject(Conflict, "cannot jump to step ", quote(c.Ref), ": it is inside a fork or loop").
-			inVersion7("The task referenced by ", c.Ref, " is no step to jump to: it is reached through a fork or loop")
+		return reject(Conflict, "cannot jump to step ", quote(ref), ": it is inside a fork or loop").
+			inVersion7("The task referenced by ", ref, " is no step to jump to: it is reached through a fork or loop")
 	}
 	if s.passed(e, p, number) {
-		return Result{}, reject(Conflict, "cannot jump to step ", quote(c.Ref), ": the execution has already reached it").
-			inConductor("The task referenced ", c.Ref, " has already been processed, cannot be jumped to")
+		return reject(Conflict, "cannot jump to step ", quote(ref), ": the execution has already reached it").
+			inConductor("The task referenced ", ref, " has already been processed, cannot be jumped to")
 	}
-	e = s.executions.Mut(e)
+	return nil
+}
+
+func beginJump(s *State, c *change) {
+	e, ref := s.executions.Mut(c.e), c.body.(*JumpTo).Ref
+	number := s.planOf(e).ByRef[ref]
 	e.updated = s.now
 	e.cutTo, e.jumped = e.nextSerial, e.nextSerial
-	s.sweep(e, &revival{mode: reviveJump, phase: phaseCancel, target: uint32(number), given: len(c.Input) > 0, input: raw(c.Input)})
-	s.emit(Event{Kind: ExecutionJumped, Exec: e.id, Ref: c.Ref, Status: Running})
-	return Result{Exec: e.id}, nil
+	s.sweep(e, &revival{mode: reviveJump, phase: phaseCancel, target: uint32(number), given: len(c.taskInput) > 0, input: raw(c.taskInput)})
+	s.emit(Event{Kind: ExecutionJumped, Exec: e.id, Ref: ref, Status: Running})
 }
 
 // onMainLine says whether the flow goes from a step to the end of the root list without

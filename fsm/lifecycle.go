@@ -65,3 +65,53 @@ func (f lifecycleFeature) String() string {
 		"idempotency keys", "limits", "start delays", "failure workflows", "schedules", "streams", "tracing",
 	}[bits.TrailingZeros32(uint32(f))]
 }
+
+// core marks a rule that is the operation's own work, and belongs to no feature.
+const core lifecycleFeature = 0
+
+// lifecycleRule is one line of lifecycleTable.
+type lifecycleRule struct {
+	features lifecycleFeature
+	action   ruleAction
+}
+
+// ruleAction has exactly one field set. The functions below construct it.
+type ruleAction struct {
+	apply    func(*State, *change) *Rejection
+	delegate any
+	reason   string
+}
+
+// check is a rule that can reject the change.
+func check(f func(*State, *change) *Rejection) ruleAction { return ruleAction{apply: f} }
+
+// update is a rule that cannot reject the change.
+func update(f func(*State, *change)) ruleAction {
+	return check(func(s *State, c *change) *Rejection {
+		f(s, c)
+		return nil
+	})
+}
+
+// updateExecution is an update that needs only the execution.
+func updateExecution(f func(*State, *execution)) ruleAction {
+	return check(func(s *State, c *change) *Rejection {
+		f(s, c.e)
+		return nil
+	})
+}
+
+// delegated names the function that handles a feature outside the row: in the background work that follows the
+// operation, or in the caller. applyChange does not call it.
+func delegated(function any) ruleAction { return ruleAction{delegate: function} }
+
+// unaffected states why an operation needs no rule for a feature.
+func unaffected(reason string) ruleAction { return ruleAction{reason: reason} }
+
+// rulesOf returns the row of an operation. Some rules apply further changes, so a direct reference to the table would be
+// an initialization cycle. The compiler does not follow a call through an interface.
+func rulesOf(op lifecycleOp) []lifecycleRule {
+	return interface{ row() []lifecycleRule }(op).row()
+}
+
+func (op lifecycleOp) row() []lifecycleRule { return lifecycleTable[op] }

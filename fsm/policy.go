@@ -200,7 +200,7 @@ type PutPolicy struct {
 
 func (c *PutPolicy) fields(f *store.Codec) {
 	f.Bytes(1, &c.Source)
-	change(f, 2, &c.Change)
+	changeField(f, 2, &c.Change)
 }
 
 func (c *PutPolicy) validate() *Rejection {
@@ -329,7 +329,7 @@ type DeletePolicy struct {
 
 func (c *DeletePolicy) fields(f *store.Codec) {
 	store.Str(f, 1, &c.Name)
-	change(f, 2, &c.Change)
+	changeField(f, 2, &c.Change)
 }
 
 func (c *DeletePolicy) validate() *Rejection {

@@ -20,32 +20,49 @@ func (c *DeleteExecution) validate() *Rejection { return checkExec("execution", 
 // do takes an execution away: from every reader now, from the tables in
 // the sweep behind it. One that runs is terminated first, so that its parent hears and
 // its children end.
-func (c *DeleteExecution) do(s *State) (Result, *Rejection) {
-	e, ok := s.find(c.Exec)
-	if !ok {
-		if x, hidden := s.executions.Get(c.Exec); hidden && x.faulted { // nobody can resume it
-			s.redo(s.executions.Mut(x))
-			return Result{Exec: x.id}, nil
-		} else if left := s.scratch.outside.Left; !hidden && left != 0 && s.since(historyManifest) {
-			return s.deleteArchived(c.Exec)
-		} else if !hidden && left != 0 && s.since(Version3) {
-			return s.forgetOutside(c.Exec, left), nil
-		}
-		return Result{}, noExecution(c.Exec)
+func (c *DeleteExecution) do(s *State) (Result, *Rejection) { return s.applyCommand(c) }
+
+func (c *DeleteExecution) change() change {
+	return change{op: opDelete, body: c, id: c.Exec}
+}
+
+// findOrDeleteArchived finds the execution in State. If it is archived or already being deleted, the change finishes here.
+func findOrDeleteArchived(s *State, c *change) (rej *Rejection) {
+	if e, ok := s.find(c.id); ok {
+		c.e = s.changing(e)
+		return nil
 	}
-	e = s.settleFailure(s.changing(e))
+	c.done = true
+	x, hidden := s.executions.Get(c.id)
+	switch left := s.scratch.outside.Left; {
+	case hidden && x.faulted: // nobody can resume it
+		s.redo(s.executions.Mut(x))
+	case !hidden && left != 0 && s.since(historyManifest):
+		c.result, rej = s.deleteArchived(c.id)
+	case !hidden && left != 0 && s.since(Version3):
+		c.result = s.forgetOutside(c.id, left)
+	default:
+		rej = noExecution(c.id)
+	}
+	return rej
+}
+
+func startPendingFailureWorkflow(s *State, c *change) { c.e = s.settleFailure(c.e) }
+
+func terminateBeforeDelete(s *State, c *change) *Rejection {
+	e := c.e
 	if !e.status.Terminal() {
-		if !c.Force {
-			return Result{}, reject(Conflict, "execution ", e.id.String(), " is ", e.status.String(), "; terminate it first, or force the deletion").
+		if !c.body.(*DeleteExecution).Force {
+			return reject(Conflict, "execution ", e.id.String(), " is ", e.status.String(), "; terminate it first, or force the deletion").
 				inConductor("Cannot archive workflow: ", e.id.String(), " with status: ", e.status.String())
 		}
 		r := s.enter(e)
 		s.end(r, Terminated, "", ending{asked: true, immediate: true})
 		s.leave(r)
 	}
-	e, _ = s.executions.Get(c.Exec)
-	s.forget(s.executions.Mut(e))
-	return Result{Exec: c.Exec}, nil
+	e, _ = s.executions.Get(c.id)
+	c.e = s.executions.Mut(e)
+	return nil
 }
 
 // deleteArchived deletes an execution that is only in the archive.

@@ -63,77 +63,99 @@ func (c *RerunExecution) validate() *Rejection {
 }
 
 // do runs an execution again from a record of it, or of one below it.
-func (c *RerunExecution) do(s *State) (Result, *Rejection) {
-	e, rej := s.again(c.Exec, "rerun")
-	if rej != nil {
-		return Result{}, rej
-	}
-	var t *task
-	if !c.Task.IsZero() {
-		if t, rej = s.taskBelow(c, e); rej != nil {
-			return Result{}, rej
-		}
-		if _, rej = s.again(c.Task.Exec, "rerun"); rej != nil {
-			return Result{}, rej
-		}
-		if rej = s.refuseResult(c, t); rej != nil {
-			return Result{}, rej
-		}
-		if s.since(failedCompensationsAreKept) && s.isUndoTask(s.execOf(t), t) {
-			return s.rerunCompensation(c, t)
-		}
-	}
-	if rej := s.checkNewInput(c); rej != nil {
-		return Result{}, rej
-	}
-	e = s.executions.Mut(e)
-	if rej := s.prepareRerun(c, e, t); rej != nil {
-		return Result{}, rej
-	}
-	at := e
-	if t != nil {
-		at = s.execOf(t)
-	}
-	if len(c.WorkflowInput) > 0 {
-		e.input = raw(c.WorkflowInput)
-	}
-	if c.Correlation != "" && c.Correlation != e.corr {
-		s.unindexExecution(e)
-		e.corr = c.Correlation
-		s.indexExecution(e)
-	}
-	if t == nil {
-		at = s.repeatFromStart(e)
-		at.lastRetried = s.now
-		s.armExecution(at)
-	} else {
-		at = s.beginAt(at, t, c)
-	}
-	s.noteRepeat(s.executions.Mut(at))
-	s.emit(Event{Kind: ExecutionReran, Exec: at.id, Status: Running})
-	return Result{Exec: c.Exec}, s.reviveAbove(at, true)
+func (c *RerunExecution) do(s *State) (Result, *Rejection) { return s.applyCommand(c) }
+
+func (c *RerunExecution) change() change {
+	return change{op: opRerun, body: c, id: c.Exec, input: c.WorkflowInput, taskInput: c.TaskInput, ancestor: ancestorChange{completedToo: true}}
 }
 
-// prepareRerun applies the rules for compensations and kept signals. t is nil for a rerun from the beginning.
-func (s *State) prepareRerun(c *RerunExecution, e *execution, t *task) *Rejection {
-	s.discardSignals(e, "", e.input.bytes(), c.WorkflowInput)
-	if t == nil {
-		return first(s.refuseMethodRepair(e, "rerun"), s.prepareRestart(e, c.WorkflowInput))
+func (c *change) rerun() *RerunExecution { return c.body.(*RerunExecution) }
+
+// findRerunTask sets c.from, which may belong to a descendant of c.e. It stays nil for a rerun from the beginning.
+func findRerunTask(s *State, c *change) (rej *Rejection) {
+	if c.rerun().Task.IsZero() {
+		return nil
 	}
-	at := s.execOf(t)
-	if at.function != nil {
-		if rej := first(s.refuseMethodRepair(at, "rerun"), s.refuseFunctionRerun(t, c)); rej != nil {
-			return rej
-		}
-		if rej := s.refuseByKeptChildren(at, t); rej != nil {
-			return rej
-		}
-		return s.prepareFunctionRerun(at, t, c.AsResult)
+	if c.from, rej = s.taskBelow(c.rerun(), c.e); rej != nil {
+		return rej
 	}
-	if !t.child.IsZero() {
-		s.discardSignals(at, s.signalPrefix(t), childInput(t.input).bytes(), c.TaskInput)
+	_, rej = s.again(c.from.id.Exec, c.phrase())
+	return rej
+}
+
+func checkRerunResult(s *State, c *change) *Rejection { return s.refuseResult(c.rerun(), c.from) }
+
+func rerunFailedCompensation(s *State, c *change) *Rejection {
+	if c.from == nil || !s.since(failedCompensationsAreKept) || !s.isUndoTask(s.execOf(c.from), c.from) {
+		return nil
 	}
-	return refusedByCompensation(at, "rerun from a task")
+	c.done = true
+	return s.rerunCompensation(c.rerun(), c.from)
+}
+
+// prepareRerunFromStart always makes both calls, because the second one spends work budget even if the first one rejects.
+func prepareRerunFromStart(s *State, c *change) *Rejection {
+	if c.from != nil {
+		return nil
+	}
+	return first(s.refuseMethodRepair(c.e, c.phrase()), s.prepareRestart(c.e, c.input))
+}
+
+// fromFunction reports whether a rerun starts from a task of a function.
+func (c *change) fromFunction(s *State) bool {
+	return c.from != nil && s.execOf(c.from).function != nil
+}
+
+func checkRerunCall(s *State, c *change) *Rejection {
+	if !c.fromFunction(s) {
+		return nil
+	}
+	return first(s.refuseMethodRepair(s.execOf(c.from), c.phrase()), s.refuseFunctionRerun(c.from, c.rerun()))
+}
+
+func checkKeptChildren(s *State, c *change) *Rejection {
+	if !c.fromFunction(s) {
+		return nil
+	}
+	return s.refuseByKeptChildren(s.execOf(c.from), c.from)
+}
+
+// discardChildSignals deletes the signals that were kept for a sub-workflow if the rerun changes its input.
+func discardChildSignals(s *State, c *change) {
+	if t := c.from; t != nil && !t.child.IsZero() && !c.fromFunction(s) {
+		s.discardSignals(s.execOf(t), s.signalPrefix(t), childInput(t.input).bytes(), c.taskInput)
+	}
+}
+
+func prepareRerunFromTask(s *State, c *change) *Rejection {
+	switch {
+	case c.from == nil:
+		return nil
+	case c.fromFunction(s):
+		return s.prepareFunctionRerun(s.execOf(c.from), c.from, c.rerun().AsResult)
+	}
+	return refusedByCompensation(s.execOf(c.from), "rerun from a task")
+}
+
+func replaceCorrelation(s *State, c *change) {
+	if corr := c.rerun().Correlation; corr != "" && corr != c.e.corr {
+		s.unindexExecution(c.e)
+		c.e.corr = corr
+		s.indexExecution(c.e)
+	}
+}
+
+// beginRerun reopens the execution that has the task. The remaining rules act on that execution.
+func beginRerun(s *State, c *change) {
+	if c.from == nil {
+		c.e = s.repeatFromStart(c.e)
+		c.e.lastRetried = s.now
+		s.armExecution(c.e)
+	} else {
+		c.e = s.beginAt(s.execOf(c.from), c.from, c.rerun())
+	}
+	s.noteRepeat(s.executions.Mut(c.e))
+	s.emit(Event{Kind: ExecutionReran, Exec: c.e.id, Status: Running})
 }
 
 // taskBelow finds a record in an execution or in one that it reports to.

@@ -44,47 +44,45 @@ func (c *RestartExecution) validate() *Rejection { return checkExec("execution",
 
 // do runs an execution from its first step as if it were new, under its
 // id and with its input. Serials go on, so that no id is given twice.
-func (c *RestartExecution) do(s *State) (Result, *Rejection) {
-	e, rej := s.again(c.Exec, "restart")
-	if rej != nil {
-		return Result{}, rej
-	}
+func (c *RestartExecution) do(s *State) (Result, *Rejection) { return s.applyCommand(c) }
+
+func (c *RestartExecution) change() change {
+	return change{op: opRestart, body: c, id: c.Exec, ancestor: ancestorChange{completedToo: true}}
+}
+
+func checkRestartable(s *State, c *change) *Rejection {
+	e := c.e
 	if p := s.planOf(e); e.status == Completed && !p.Restartable {
-		return Result{}, reject(NotRestartable, "cannot restart execution ", e.id.String(), ": it is COMPLETED, and its definition sets restartable to false").
+		return reject(NotRestartable, "cannot restart execution ", e.id.String(), ": it is COMPLETED, and its definition sets restartable to false").
 			inConductor("Workflow: ", s.named(e), ".", e.status.String(), " is non-restartable")
 	}
-	e = s.executions.Mut(e)
-	if rej := s.prepareRestart(e, nil); rej != nil {
-		return Result{}, rej
+	return nil
+}
+
+func keepFailedCompensations(s *State, c *change) *Rejection { return s.prepareRestart(c.e, nil) }
+
+func findLatestPlan(s *State, c *change) *Rejection {
+	if !c.body.(*RestartExecution).Latest {
+		return nil
 	}
-	if c.Latest {
-		if rej := s.takeLatest(e); rej != nil {
-			return Result{}, rej
-		}
+	name := s.planOf(c.e).Name
+	d, ok := s.lookup(name, 0)
+	if !ok {
+		return s.noDefinition(name, 0)
 	}
+	c.plan = d.plan
+	return nil
+}
+
+func beginRestart(s *State, c *change) {
+	e := c.e
 	s.unindexExecution(e)
 	e.created = s.now
 	s.indexExecution(e)
 	e.variables = raw(s.literal(e, s.planOf(e).Variables))
 	s.noteRepeat(e)
-	e = s.repeatFromStart(e)
+	c.e = s.repeatFromStart(e)
 	s.emit(Event{Kind: ExecutionRestarted, Exec: e.id, Status: Running})
-	return Result{Exec: e.id}, s.reviveAbove(e, true)
-}
-
-// takeLatest gives an execution the newest version of its definition.
-func (s *State) takeLatest(e *execution) *Rejection {
-	name := s.planOf(e).Name
-	d, ok := s.lookup(name, 0)
-	if !ok {
-		return s.noDefinition(name, 0)
-	}
-	if p, _ := s.plans.Get(d.plan); p.id != e.plan {
-		s.plans.Mut(p).refs++
-		s.release(e.plan)
-		e.plan = p.id
-	}
-	return nil
 }
 
 // repeatFromStart is beginAgain for a restart or a rerun. The new run does not receive the signals that were read, so

@@ -28,39 +28,47 @@ func (c *RetryExecution) fields(f *store.Codec) {
 func (c *RetryExecution) validate() *Rejection { return checkExec("execution", c.Exec) }
 
 // do gives what did not succeed a further attempt.
-func (c *RetryExecution) do(s *State) (Result, *Rejection) {
-	e, rej := s.idle(c.Exec)
-	if rej != nil {
-		return Result{}, rej
-	}
+func (c *RetryExecution) do(s *State) (Result, *Rejection) { return s.applyCommand(c) }
+
+func (c *RetryExecution) change() change {
+	return change{op: opRetry, body: c, id: c.Exec}
+}
+
+func checkRetriable(s *State, c *change) *Rejection {
+	e := c.e
 	switch {
-	case e.compensating(), e.compensated():
-		return Result{}, refusedByCompensation(e, "retry")
 	case !e.status.Terminal():
-		return Result{}, reject(Conflict, "cannot retry execution ", e.id.String(), ": it is still ", e.status.String(),
+		return reject(Conflict, "cannot retry execution ", e.id.String(), ": it is still ", e.status.String(),
 			"; to end the delay of a waiting retry, use `pawl execution retry-now`").
 			inConductor("Workflow is still running.  status=", e.status.String())
 	case s.empty(e):
-		return Result{}, reject(Conflict, "cannot retry execution ", e.id.String(), ": it ended before its first task; restart it instead").
+		return reject(Conflict, "cannot retry execution ", e.id.String(), ": it ended before its first task; restart it instead").
 			inConductor("Workflow has not started yet")
 	}
 	left := maxRetryScan
 	if !s.retriable(e, &left) {
-		return Result{}, reject(NothingToRetry, "execution ", e.id.String(), " has no failed or canceled task to retry; restart it to run it again from the beginning").
+		return reject(NothingToRetry, "execution ", e.id.String(), " has no failed or canceled task to retry; restart it to run it again from the beginning").
 			inConductor("There are no retryable tasks! Use restart if you want to attempt entire workflow execution again.")
 	}
-	if c.ResumeSubworkflows {
-		if e, rej = s.deepestFailed(e); rej != nil {
-			return Result{}, rej
-		}
+	return nil
+}
+
+func selectFailedChild(s *State, c *change) (rej *Rejection) {
+	if c.body.(*RetryExecution).ResumeSubworkflows {
+		c.e, rej = s.deepestFailed(c.e)
 	}
-	left = maxRetryScan
-	if rej := first(s.refuseUndoneFunction(e, false), s.refuseByChildren(e, &left, anyFailed)); rej != nil {
-		return Result{}, rej
-	}
-	e = s.revive(e, reviveRetry, phaseMark)
-	s.emit(Event{Kind: ExecutionRetried, Exec: e.id, Status: Running})
-	return Result{Exec: c.Exec}, s.reviveAbove(e, false)
+	return rej
+}
+
+// refuseUnsafeRetry always runs both checks, because the second one spends work budget even if the first one rejects.
+func refuseUnsafeRetry(s *State, c *change) *Rejection {
+	left := maxRetryScan
+	return first(s.refuseUndoneFunction(c.e, false), s.refuseByChildren(c.e, &left, anyFailed))
+}
+
+func beginRetry(s *State, c *change) {
+	c.e = s.revive(c.e, reviveRetry, phaseMark)
+	s.emit(Event{Kind: ExecutionRetried, Exec: c.e.id, Status: Running})
 }
 
 func anyFailed(*task) bool { return true }

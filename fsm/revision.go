@@ -49,8 +49,8 @@ type Change struct {
 	Reason  string
 }
 
-// change lists the fields of a Change in a command, from a tag on.
-func change(f *store.Codec, tag int, c *Change) {
+// changeField lists the fields of a Change in a command, from a tag on.
+func changeField(f *store.Codec, tag int, c *Change) {
 	store.Num(f, tag, &c.IfRevision)
 	f.Flag(tag+1, &c.IfAbsent)
 	f.Flag(tag+2, &c.Default)

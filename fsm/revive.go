@@ -468,72 +468,37 @@ func (s *State) retryChild(e *execution, i item) (again bool) {
 	case e.sweep != sweepNone:
 		s.push(i)
 		return true
-	case !s.mayResumeWithParent(e, t): // its parent sees it fail again
-		s.push(item{kind: itemReport, exec: e.id})
 	default:
-		s.emit(Event{Kind: ExecutionRetried, Exec: e.id, Status: Running})
-		mode := reviveBelow
-		if e.function != nil && s.since(retriesResumeChildren) { // it keeps its round, from which its keys and values derive
-			mode = reviveRetry
+		if _, rej := s.applyChange(change{op: opReviveChild, e: e, from: t}); rej != nil { // its parent sees it fail again
+			s.push(item{kind: itemReport, exec: e.id})
 		}
-		s.revive(e, mode, phaseMark)
 	}
 	return false
+}
+
+func checkChildResumable(s *State, c *change) *Rejection {
+	if s.mayResumeWithParent(c.e, c.from) {
+		return nil
+	}
+	return reject(Conflict, "child ", c.e.id.String(), " cannot resume with its parent")
+}
+
+func beginChildRevival(s *State, c *change) {
+	s.emit(Event{Kind: ExecutionRetried, Exec: c.e.id, Status: Running})
+	mode := reviveBelow
+	if c.e.function != nil && s.since(retriesResumeChildren) { // it keeps its round, from which its keys and values derive
+		mode = reviveRetry
+	}
+	c.e = s.revive(c.e, mode, phaseMark)
 }
 
 // mayResumeWithParent reports whether the finished child e of the open task t can run again.
 func (s *State) mayResumeWithParent(e *execution, t *task) bool {
 	p := s.execOf(t)
-	if s.keyConflict(e) != nil {
-		return false
-	}
 	if _, resumable := s.resumableChild(p, t); resumable {
 		return !s.mayHaveUndone(e) && !p.compensating() && !s.interruptible(p, t)
 	}
 	return s.refuseUndoneFunction(e, false) == nil && !e.compensated()
-}
-
-// reviveAbove lets the ancestors of an execution go on that does, all in this step: were
-// one revived later, the execution below it could end first, and the parent would wait
-// for ever. What else there is to do on each level follows in its sweep.
-// It refuses if the idempotency key of any of them is in use; the caller must roll back then.
-func (s *State) reviveAbove(e *execution, completedToo bool) *Rejection {
-	if rej := s.refusedByAncestor(e); rej != nil {
-		return rej
-	}
-	for range MaxDepth {
-		if rej := first(s.keyConflict(e), s.refuseCompensableChild(e)); rej != nil {
-			return rej
-		}
-		t, ok := s.findTask(e.parent)
-		if !ok || t.child != e.id || t.retried || t.open() {
-			return nil
-		}
-		p := s.execOf(t)
-		if s.nodeOf(p, t.node).Optional || !s.current(p, t) || t.id.Serial < p.jumped {
-			return nil // the parent does not wait for it
-		}
-		switch {
-		case p.isCompensation(t) && (t.passedOn || p.status.Terminal()):
-			return nil
-		case p.isCompensation(t) && t.rareState().compensation > runningRow && s.since(interruptedCompensationsStayClosed):
-			return nil
-		case !p.isCompensation(t) && (p.compensating() || p.compensated()):
-			return refusedByCompensation(p, "continue a child")
-		case p.revivalQueued():
-			return refusedWhileQueued(p, "continue a child")
-		case !p.status.Terminal() && !t.passedOn: // its failure has not been judged
-			s.reopenUnjudged(p, t)
-			return nil
-		case !p.status.Terminal() || p.status == Completed && !completedToo, p.function != nil:
-			return nil
-		}
-		p = s.revive(p, reviveBelow, phaseMark)
-		s.emit(Event{Kind: ExecutionRevived, Exec: p.id, Serial: t.id.Serial, Ref: t.ref, Status: Running})
-		s.openAgain(p, t, t.retry)
-		e = p
-	}
-	return nil
 }
 
 // reopenUnjudged opens the record of a child again in a parent whose flow has not come to the

@@ -33,43 +33,43 @@ func (c *SkipTask) validate() *Rejection {
 
 // do makes the record of a step before the flow comes to it; the flow then
 // passes over it.
-func (c *SkipTask) do(s *State) (Result, *Rejection) {
-	e, rej := s.idle(c.Exec)
-	if rej == nil {
-		rej = first(refusedForFunction(e, "skip a step"), s.refusedForRequest(e, "skip a step"), refusedByCompensation(e, "skip a step"),
-			refusedWhileQueued(e, "skip a step"), refusedWhileDelayed(e, "skip a step"))
-	}
-	if rej != nil {
-		return Result{}, rej
-	}
+func (c *SkipTask) do(s *State) (Result, *Rejection) { return s.applyCommand(c) }
+
+func (c *SkipTask) change() change {
+	return change{op: opSkip, body: c, id: c.Exec, taskInput: c.Input, taskOutput: c.Output}
+}
+
+func skipStep(s *State, c *change) *Rejection {
+	e, ref := c.e, c.body.(*SkipTask).Ref
 	if e.status != Running {
-		return Result{}, reject(Conflict, "cannot skip step ", quote(c.Ref), ": execution ", e.id.String(), " is ", e.status.String()).
-			inConductor("The workflow ", e.id.String(), " is not running so the task referenced by ", c.Ref, " cannot be skipped")
+		return reject(Conflict, "cannot skip step ", quote(ref), ": execution ", e.id.String(), " is ", e.status.String()).
+			inConductor("The workflow ", e.id.String(), " is not running so the task referenced by ", ref, " cannot be skipped")
 	}
 	p := s.planOf(e)
-	number, ok := p.ByRef[c.Ref]
+	number, ok := p.ByRef[ref]
 	if !ok {
-		return Result{}, reject(Conflict, "workflow ", quote(p.Name), " has no step ", quote(c.Ref)).
-			inConductor("The task referenced by ", c.Ref, " does not exist in the WorkflowDefinition ", p.Name)
+		return reject(Conflict, "workflow ", quote(p.Name), " has no step ", quote(ref)).
+			inConductor("The task referenced by ", ref, " does not exist in the WorkflowDefinition ", p.Name)
 	}
 	loop, iteration, rej := s.scopeOf(e, p, number)
 	if rej != nil {
-		return Result{}, rej
+		return rej
 	}
-	if _, made := s.recordOf(e, c.Ref, loop, iteration); made {
-		return Result{}, reject(Conflict, "cannot skip step ", quote(c.Ref), ": the execution has already reached it").
-			inConductor("The task referenced ", c.Ref, " has already been processed, cannot be skipped")
+	if _, made := s.recordOf(e, ref, loop, iteration); made {
+		return reject(Conflict, "cannot skip step ", quote(ref), ": the execution has already reached it").
+			inConductor("The task referenced ", ref, " has already been processed, cannot be skipped")
 	}
 	r := s.enter(e)
 	t := s.skip(r, number, loop, iteration)
-	t.input, t.output = raw(c.Input), raw(c.Output)
+	t.input, t.output = raw(c.taskInput), raw(c.taskOutput)
 	if on := r.p.Nodes[number].JoinOf; on != def.None { // whose members will never be there
 		if _, made := s.recordOf(r.e, r.p.Nodes[on].Ref, loop, iteration); !made {
 			s.skip(r, on, loop, iteration)
 		}
 	}
 	s.leave(r)
-	return Result{Exec: c.Exec, Task: t.id}, nil
+	c.result.Task = t.id
+	return nil
 }
 
 // passOver goes on behind a record that was skipped, once the flow comes to it.

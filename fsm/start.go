@@ -145,50 +145,7 @@ func (s *State) startAsked(c *StartExecution, origin traceOrigin) (Result, *Reje
 }
 
 func (s *State) start(c *StartExecution, proven bool, startedBy string, origin traceOrigin, work WorkID, undoes bool) (Result, *Rejection) {
-	compiled, rej := s.planToStart(c)
-	if rej != nil {
-		return Result{}, rej
-	}
-	if c.Key != "" {
-		old, rej := s.holderForStart(s.startKeyFor(compiled, c.Key, c.Input), c.Strategy, proven)
-		if rej != nil {
-			return Result{}, rej
-		}
-		if !old.IsZero() {
-			if res, rej, anew := s.existing(c, compiled, old); !anew {
-				return res, rej
-			}
-		}
-	}
-	if rej := s.refuseMethodStart(compiled, c.Input); rej != nil && proven && !c.toleratesFullQueue(rej) {
-		return Result{}, rej
-	}
-	if rej := s.refuseRequestStart(compiled, c, proven, origin.source == byExecution); rej != nil && !c.toleratesFullQueue(rej) {
-		return Result{}, rej
-	}
-	p, x := s.intern(compiled), &execution{
-		input: raw(c.Input), corr: c.Correlation, createdBy: c.CreatedBy, event: c.Event,
-		idempotencyKey: c.Key, priority: int8(c.Priority), domains: slices.Clone(c.Domains), startedBy: startedBy, undoes: undoes,
-	}
-	s.setStartOptions(x, p, c.Delay)
-	if why := s.refusedByQuota(p, x); why != "" {
-		return Result{}, reject(Exhausted, why)
-	}
-	if check, needed := s.inputCheck(compiled, c.Input); needed && proven {
-		if rej := s.unproven(&check); rej != nil {
-			return Result{}, rej
-		}
-	}
-	s.identify(x, work)
-	s.setRequestContext(x, c.Context)
-	s.setToolCall(x, c.Tool)
-	e := s.addExecution(p, x, origin)
-	if !proven {
-		s.askInput(e)
-	}
-	s.indexKey(e)
-	s.beginExecution(e)
-	return Result{Exec: e.id}, nil
+	return s.applyChange(change{op: opStart, start: startChange{request: c, proven: proven, startedBy: startedBy, origin: origin, work: work, undoes: undoes}})
 }
 
 // holderForStart is holderOf, except in entries from before oneKeyRule. Those looked in the archive only
@@ -283,22 +240,11 @@ func withInputTemplate(defaults []byte, input Data) Data {
 	return raw(expr.Merge(defaults, input.bytes()))
 }
 
-// addExecution makes an execution of a plan and its index rows.
-func (s *State) addExecution(p *plan, e *execution, origin traceOrigin) *execution {
-	s.spend(1)
-	e.id = s.nextID()
-	e.plan, e.status, e.function = p.id, Running, newFunctionState(p.compiled)
-	e.input = withInputTemplate(s.literal(e, p.compiled.InputDefaults), e.input)
-	e.nextSerial, e.nextSeq = 1, 1
-	e.created, e.updated = s.now, s.now
-	e.variables = raw(s.literal(e, p.compiled.Variables))
-	s.plans.Mut(p).refs++
-	s.sample(e, origin)
-	e = s.executions.Insert(e)
-	s.indexExecution(e)
-	_ = s.joinEntityQueue(e) // beginMethod reports an invalid key
-	s.armExecution(e)
-	s.emit(Event{Kind: ExecutionStarted, Exec: e.id, Ref: p.compiled.Name, Status: Running})
+// addChild creates a sub-workflow, the child of a function or a failure workflow from its draft. The caller begins it.
+// parent is nil for a failure workflow.
+func (s *State) addChild(p *plan, draft *execution, parent *task, origin traceOrigin) *execution {
+	res := s.mustApplyChange(change{op: opStartChild, e: draft, from: parent, plan: p.id, start: startChange{compiled: p.compiled, origin: origin}})
+	e, _ := s.executions.Get(res.Exec)
 	return e
 }
 

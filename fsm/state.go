@@ -100,6 +100,7 @@ type scratch struct {
 	ends       []End
 	spans      []Span
 	run        run
+	changes    []*change // the free list of applyChange
 	eval       []byte
 	dryRun     bool  // the command runs on a copy, and has no proof
 	proof      Proof // this and the next are of the command at hand

@@ -26,7 +26,7 @@ func (c *PutTaskType) document() []byte { return c.Source }
 
 func (c *PutTaskType) fields(f *store.Codec) {
 	f.Bytes(1, &c.Source)
-	change(f, 2, &c.Change)
+	changeField(f, 2, &c.Change)
 }
 
 func (c *PutTaskType) validate() *Rejection { return first(checkSource(c.Source), c.Change.validate()) }
@@ -81,7 +81,7 @@ func (c *DeleteTaskType) feature() *Feature { return featurePolicies.when(c.Chan
 
 func (c *DeleteTaskType) fields(f *store.Codec) {
 	store.Str(f, 1, &c.Name)
-	change(f, 2, &c.Change)
+	changeField(f, 2, &c.Change)
 }
 
 func (c *DeleteTaskType) validate() *Rejection {

@@ -55,73 +55,137 @@ func (c *UpgradeExecution) validate() *Rejection {
 	return nil
 }
 
-func (c *UpgradeExecution) do(s *State) (Result, *Rejection) {
-	e, d, rej := s.upgradable(c)
-	if rej != nil {
-		return Result{}, rej
-	}
-	if rej := s.checkNewInput(c); rej != nil {
-		return Result{}, rej
-	}
-	limit := s.limitBeforeUpgrade(e)
-	if e.function != nil {
-		return s.upgradeFunction(e, d, c.Input), s.admitUpgraded(e.id, limit)
-	}
-	m := s.migrate(e, s.successor(e, d))
-	s.spend(len(m.p.Nodes) / 16)
-	if rej := m.judge(c.Output); rej != nil {
-		return Result{}, rej
-	}
-	e = s.executions.Mut(e)
-	if p := s.internSuccessor(e.plan, m.p); p.id != e.plan {
-		s.plans.Mut(p).refs++
-		s.release(e.plan)
-		e.plan = p.id
-	}
-	s.discardSignals(e, "", e.input.bytes(), c.Input)
-	if len(c.Input) > 0 {
-		e.input = raw(c.Input)
-	}
-	e.input = withInputTemplate(s.literal(e, m.p.InputDefaults), e.input)
-	if m.p.Variables != nil {
-		e.variables = raw(expr.Merge(s.literal(e, m.p.Variables), e.variables.bytes()))
-	}
-	e.updated = s.now
-	s.armExecution(e)
-	s.sweep(e, &revival{mode: reviveUpgrade, phase: phaseOvertake, input: raw(c.Output)})
-	s.emit(Event{Kind: ExecutionUpgraded, Exec: e.id, Ref: m.p.Name, Status: e.status})
-	return Result{Exec: e.id, Version: m.p.Version}, s.admitUpgraded(e.id, limit)
+func (c *UpgradeExecution) do(s *State) (Result, *Rejection) { return s.applyCommand(c) }
+
+func (c *UpgradeExecution) change() change {
+	return change{op: opUpgrade, body: c, id: c.Exec, input: c.Input, taskOutput: c.Output}
 }
 
-// upgradable finds an execution that may go over, and the version that is asked for.
-func (s *State) upgradable(c *UpgradeExecution) (*execution, *definition, *Rejection) {
-	e, rej := s.idle(c.Exec)
-	if rej != nil {
-		return nil, nil, rej
-	}
-	name := s.planOf(e).Name
-	d, ok := s.lookup(name, c.Version)
-	switch {
+// upgradeChange holds the fields of a change that only an upgrade uses.
+type upgradeChange struct {
+	to        *definition
+	migration *migration // nil for a function
+	limit     limitKey   // the key before the upgrade
+	preview   *Upgrade   // receives the result of a dry run; otherwise nil
+}
+
+func checkUpgradable(s *State, c *change) *Rejection {
+	switch e := c.e; {
 	case e.status.Terminal():
-		rej = reject(Conflict, "execution ", e.id.String(), " has ended and cannot be upgraded; restart it with the latest definition instead").
+		return reject(Conflict, "execution ", e.id.String(), " has ended and cannot be upgraded; restart it with the latest definition instead").
 			inVersion7("The workflow ", s.named(e), " has ended: restart it with the latest definition instead")
 	case e.compensating():
-		rej = refusedByCompensation(e, "upgrade")
+		return refusedByCompensation(e, "upgrade")
 	case e.delayed() && e.function == nil:
-		rej = refusedWhileDelayed(e, "upgrade")
+		return refusedWhileDelayed(e, "upgrade")
 	case e.parkedTask != 0, e.revivalQueued():
-		rej = reject(Conflict, "execution ", e.id.String(), " is queued by a concurrency limit and cannot be upgraded until it starts").
+		return reject(Conflict, "execution ", e.id.String(), " is queued by a concurrency limit and cannot be upgraded until it starts").
 			inVersion7("The workflow ", s.named(e), " has not begun: it waits for its quota")
-	case !ok:
-		rej = s.noDefinition(name, c.Version)
-	case s.upgrades(e.plan) >= MaxUpgrades:
-		rej = reject(Exhausted, "execution ", e.id.String(), " has reached the limit of ", itoa(MaxUpgrades), " upgrades").
-			inVersion7("The workflow ", s.named(e), " has gone over to another version ", itoa(MaxUpgrades), " times, and may not again")
-	default:
-		rej = first(s.refuseFunctionUpgrade(e, d), s.refusedForRequest(e, "upgrade"), s.refuseUpgradeToRequest(d), s.refuseMethodUpgrade(e, d, c.Input))
 	}
-	return e, d, rej
+	return nil
 }
+
+func findUpgradeVersion(s *State, c *change) *Rejection {
+	e, name, version := c.e, s.planOf(c.e).Name, c.body.(*UpgradeExecution).Version
+	d, ok := s.lookup(name, version)
+	switch {
+	case !ok:
+		return s.noDefinition(name, version)
+	case s.upgrades(e.plan) >= MaxUpgrades:
+		return reject(Exhausted, "execution ", e.id.String(), " has reached the limit of ", itoa(MaxUpgrades), " upgrades").
+			inVersion7("The workflow ", s.named(e), " has gone over to another version ", itoa(MaxUpgrades), " times, and may not again")
+	}
+	c.upgrade.to, c.plan, c.result.Version = d, d.plan, d.version
+	return nil
+}
+
+func checkUpgradeKind(s *State, c *change) *Rejection {
+	return s.refuseFunctionUpgrade(c.e, c.upgrade.to)
+}
+
+func refuseRequestVersion(s *State, c *change) *Rejection {
+	return s.refuseUpgradeToRequest(c.upgrade.to)
+}
+
+func checkUpgradeEntity(s *State, c *change) *Rejection {
+	return s.refuseMethodUpgrade(c.e, c.upgrade.to, c.input)
+}
+
+func saveLimitKey(s *State, c *change) { c.upgrade.limit = s.limitBeforeUpgrade(c.e) }
+
+// checkMigration rejects a version of a JSON workflow that is incompatible with the steps that have run.
+func checkMigration(s *State, c *change) *Rejection {
+	if c.e.function != nil {
+		return nil
+	}
+	m := s.migrate(c.e, s.successor(c.e, c.upgrade.to))
+	s.spend(len(m.p.Nodes) / 16)
+	c.upgrade.migration, c.result.Version = m, m.p.Version
+	return m.judge(c.taskOutput)
+}
+
+func finishUpgradePreview(_ *State, c *change) {
+	u := c.upgrade.preview
+	if u == nil {
+		return
+	}
+	u.Version, c.done = c.result.Version, true
+	if m := c.upgrade.migration; m != nil {
+		for _, at := range m.skips {
+			u.Skipped = append(u.Skipped, m.p.Nodes[at.node].Ref)
+		}
+	}
+}
+
+// prepareUpgrade stores the extended plan of a JSON workflow, or cancels the open attempt of a function.
+func prepareUpgrade(s *State, c *change) {
+	if c.e.function == nil {
+		c.e = s.executions.Mut(c.e)
+		c.plan = s.internSuccessor(c.e.plan, c.upgrade.migration.p).id
+		return
+	}
+	c.run = s.enter(c.e)
+	c.e = c.run.e
+	if fn, begun := s.functionTask(c.e); begun && fn.open() {
+		c.from = s.closeCall(c.run, fn, TaskStatusCanceled, join("the execution was upgraded to version ", itoa(int64(c.upgrade.to.version))))
+	}
+}
+
+// discardUpgradeSignals applies only to JSON workflows. A function keeps its inbox.
+func discardUpgradeSignals(s *State, c *change) {
+	if c.e.function == nil {
+		discardOutdatedSignals(s, c)
+	}
+}
+
+func fillUpgradeDefaults(s *State, c *change) {
+	if c.e.function == nil {
+		fillDefaults(s, c)
+	}
+}
+
+// resumeUpgraded continues the execution with its new plan. A function moves to the queue of the new version, where a
+// worker replays it.
+func resumeUpgraded(s *State, c *change) {
+	e, p := c.e, s.planOf(c.e)
+	s.armExecution(e)
+	if e.function != nil {
+		if c.from != nil {
+			s.attemptAgain(c.run, c.from)
+		}
+		s.emit(Event{Kind: ExecutionUpgraded, Exec: e.id, Ref: p.Name, Status: e.status})
+		s.leave(c.run)
+		return
+	}
+	if p.Variables != nil {
+		e.variables = raw(expr.Merge(s.literal(e, p.Variables), e.variables.bytes()))
+	}
+	e.updated = s.now
+	s.sweep(e, &revival{mode: reviveUpgrade, phase: phaseOvertake, input: raw(c.taskOutput)})
+	s.emit(Event{Kind: ExecutionUpgraded, Exec: e.id, Ref: p.Name, Status: e.status})
+}
+
+func moveToNewLimit(s *State, c *change) *Rejection { return s.admitUpgraded(c.id, c.upgrade.limit) }
 
 // upgrades counts the plans that a plan succeeds, one after the other.
 func (s *State) upgrades(id planID) (n int) {
@@ -231,17 +295,9 @@ func (v View) JudgeUpgrade(c *UpgradeExecution) (Upgrade, *Rejection) {
 	if rej := c.validate(); rej != nil {
 		return Upgrade{}, rej
 	}
-	e, d, rej := v.s().upgradable(c)
-	if rej != nil {
-		return Upgrade{}, rej
-	}
-	if e.function != nil {
-		return Upgrade{Version: d.version}, nil
-	}
-	m := v.s().migrate(e, v.s().successor(e, d))
-	u := Upgrade{Version: m.p.Version}
-	for _, at := range m.skips {
-		u.Skipped = append(u.Skipped, m.p.Nodes[at.node].Ref)
-	}
-	return u, m.judge(c.Output)
+	var u Upgrade
+	s, request := v.fork(), c.change()
+	s.scratch.dryRun, request.upgrade.preview = true, &u
+	_, rej := s.applyChange(request)
+	return u, rej
 }

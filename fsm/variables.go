@@ -34,27 +34,30 @@ func (c *SetVariables) validate() *Rejection {
 
 // do writes over an execution's variables. Nothing ever waits on one, so the
 // flow does not move.
-func (c *SetVariables) do(s *State) (Result, *Rejection) {
-	e, rej := s.idle(c.Exec)
-	if rej != nil {
-		return Result{}, rej
-	}
+func (c *SetVariables) do(s *State) (Result, *Rejection) { return s.applyCommand(c) }
+
+func (c *SetVariables) change() change {
+	return change{op: opSetVariables, body: c, id: c.Exec, variables: c.Variables}
+}
+
+func mergeVariables(s *State, c *change) *Rejection {
+	e := c.e
 	if e.status.Terminal() {
-		return Result{}, reject(Conflict, "execution ", e.id.String(), " has ended, so its variables cannot be changed").
+		return reject(Conflict, "execution ", e.id.String(), " has ended, so its variables cannot be changed").
 			inConductor("Workflow ", s.named(e), " has ended, its variables cannot be updated.")
 	}
-	vars := c.Variables
-	if c.Append {
+	vars := c.variables
+	if c.body.(*SetVariables).Append {
 		vars = appended(e.variables.bytes(), vars)
 	}
 	vars = expr.Merge(e.variables.bytes(), vars)
 	if len(vars) > MaxVariables {
-		return Result{}, tooManyVariables(e, len(vars))
+		return tooManyVariables(e, len(vars))
 	}
 	e = s.executions.Mut(e)
 	e.variables, e.updated = raw(vars), s.now
 	s.emit(Event{Kind: VariablesSet, Exec: e.id})
-	return Result{Exec: e.id}, nil
+	return nil
 }
 
 func tooManyVariables(e *execution, size int) *Rejection {

@@ -1,0 +1,160 @@
+package fsm
+
+import (
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/expr"
+)
+
+// change is one lifecycle operation on one execution. Its creator sets the fields that it knows, and the rules of the
+// operation fill in the others.
+type change struct {
+	op   lifecycleOp
+	body Body       // the command, for the options of a single operation; nil if the server causes the change
+	id   ExecID     // the execution that the command names
+	e    *execution // the execution that the next rule acts on
+	from *task      // the task that runs again, or the parent's task of a child
+
+	// The new data. A zero value keeps the current data.
+	plan                                    planID
+	input, taskInput, taskOutput, variables []byte
+
+	start    startChange
+	end      endChange
+	upgrade  upgradeChange
+	ancestor ancestorChange
+
+	run    *run
+	result Result
+	done   bool // the change has succeeded, and the remaining rules are skipped
+}
+
+// changer is a command that performs a lifecycle operation. Its do method passes the change to applyChange.
+type changer interface{ change() change }
+
+func (s *State) applyCommand(b changer) (Result, *Rejection) { return s.applyChange(b.change()) }
+
+// applyChange runs the rules of an operation in the order of lifecycleTable, until one rejects or finishes the change.
+// A rule may reject after an earlier one has changed State, so the caller must then roll back. Rules may call it recursively.
+func (s *State) applyChange(request change) (res Result, rej *Rejection) {
+	c := s.spareChange()
+	*c = request
+	c.result.Exec = c.id
+	rules := rulesOf(c.op)
+	for i := 0; i < len(rules) && rej == nil && !c.done; i++ {
+		if apply := rules[i].action.apply; apply != nil {
+			rej = apply(s, c)
+		}
+	}
+	if rej == nil {
+		res = c.result
+	}
+	*c = change{}
+	s.scratch.changes = append(s.scratch.changes, c)
+	return res, rej
+}
+
+// mustApplyChange is applyChange for an operation that has no check.
+func (s *State) mustApplyChange(request change) Result {
+	res, rej := s.applyChange(request)
+	if rej != nil {
+		panic(join("fsm: a rule rejected the operation ", request.op.String()))
+	}
+	return res
+}
+
+// spareChange returns a change from a free list. The argument of an indirect call escapes to the heap, so each start and
+// end would otherwise allocate.
+func (s *State) spareChange() *change {
+	last := len(s.scratch.changes) - 1
+	if last < 0 {
+		return new(change)
+	}
+	c := s.scratch.changes[last]
+	s.scratch.changes = s.scratch.changes[:last]
+	return c
+}
+
+// phrase names the operation in a rejection, after the word "cannot".
+func (c *change) phrase() string {
+	switch c.op {
+	case opSkip:
+		return "skip a step"
+	case opJump:
+		return "jump to a step"
+	case opReviveParent:
+		return "continue a child"
+	}
+	return c.op.String()
+}
+
+// newPlan returns the plan that the execution has after the change.
+func (c *change) newPlan(s *State) *def.Plan {
+	if c.plan == 0 {
+		return s.planOf(c.e)
+	}
+	p, _ := s.plans.Get(c.plan)
+	return p.compiled
+}
+
+// Several operations share the rules below. The other rules are in the file of their operation.
+
+func findIdle(s *State, c *change) (rej *Rejection) {
+	c.e, rej = s.idle(c.id)
+	return rej
+}
+
+// findFinished also refuses a request that was read, and starts a pending failure workflow.
+func findFinished(s *State, c *change) (rej *Rejection) {
+	c.e, rej = s.again(c.id, c.phrase())
+	return rej
+}
+
+func makeMutable(s *State, c *change) { c.e = s.executions.Mut(c.e) }
+
+func refuseFunction(_ *State, c *change) *Rejection    { return refusedForFunction(c.e, c.phrase()) }
+func refuseRequest(s *State, c *change) *Rejection     { return s.refusedForRequest(c.e, c.phrase()) }
+func refuseCompensated(_ *State, c *change) *Rejection { return refusedByCompensation(c.e, c.phrase()) }
+func refuseQueued(_ *State, c *change) *Rejection      { return refusedWhileQueued(c.e, c.phrase()) }
+func refuseDelayed(_ *State, c *change) *Rejection     { return refusedWhileDelayed(c.e, c.phrase()) }
+func refuseKeyConflict(s *State, c *change) *Rejection { return s.keyConflict(c.e) }
+func checkSchema(s *State, c *change) *Rejection       { return s.checkNewInput(c.body) }
+
+func discardOutdatedSignals(s *State, c *change) {
+	s.discardSignals(c.e, "", c.e.input.bytes(), c.input)
+}
+
+// fillDefaults adds the plan's defaults to the new input, or to the current one if the change has none. As in
+// withInputTemplate, an empty object stays empty.
+func fillDefaults(s *State, c *change) {
+	defaults, input := c.newPlan(s).InputDefaults, c.input
+	if defaults == nil {
+		return
+	}
+	if len(input) == 0 {
+		input = c.e.input.bytes()
+	}
+	if expr.Count(input) > 0 {
+		c.input = expr.Merge(s.literal(c.e, defaults), input)
+	}
+}
+
+// replaceInput is the only function that replaces the input of an execution.
+func replaceInput(_ *State, c *change) {
+	if len(c.input) > 0 || c.op == opContinue { // a function may continue without an input
+		c.e.input = raw(c.input)
+	}
+}
+
+// replacePlan is the only function that replaces the plan of an execution.
+func replacePlan(s *State, c *change) {
+	if c.plan == 0 || c.plan == c.e.plan {
+		return
+	}
+	p, _ := s.plans.Get(c.plan)
+	s.plans.Mut(p).refs++
+	s.release(c.e.plan)
+	c.e.plan = p.id
+	if c.run != nil {
+		c.run.p = p.compiled
+	}
+}
