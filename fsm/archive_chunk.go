@@ -26,6 +26,8 @@ const (
 	maxRowPayload = 128
 	// rowOverhead estimates the encoded size of a row without its payloads and texts.
 	rowOverhead = 128
+	// fullGroup is the size at which a group ends. With small rows, its payloads then fit into one chunk.
+	fullGroup = types.ChunkBytes * 3 / 4
 )
 
 // chunkIndex is the Body of a chunked execution. It is a stored format. Its tags follow those of remains, so an
@@ -78,13 +80,13 @@ func rowGroupFields(f *store.Codec, r *remains, refs *[]payloadRef) {
 // is part of the stored format.
 func (r *remains) payloads(before *remains) (list []*Data) {
 	if r.exec != nil && before.exec == nil {
-		list = append(list, &r.exec.input, &r.exec.output)
+		list = r.exec.payloads(forReading).appendTo(list, inChunk)
 	}
-	for _, t := range r.tasks[len(before.tasks):] {
-		list = append(list, &t.input, &t.output)
-	}
-	for _, p := range r.pages[len(before.pages):] {
-		list = append(list, &p.batches)
+	for _, table := range archivedTables {
+		rows := table.rows(r)
+		for i := table.rows(before).len(); i < rows.len(); i++ {
+			list = rows.at(i).payloads(forReading).appendTo(list, inChunk)
+		}
 	}
 	return list
 }
@@ -120,6 +122,29 @@ func (l *Left) privateState() (*State, *execution) {
 	e := s.putExecution(l.exec, s.adopt(l.plans))
 	s.putRecords(e, &l.remains)
 	return s, e
+}
+
+// rowCursor copies one group of an execution's rows into r, and returns the cursor of the next group, or nil. Each
+// call returns the same rows. The caller may replace the payloads that remains.payloads lists.
+type rowCursor func(r *remains) (next rowCursor)
+
+// rowCursors returns the first cursor of the execution record and of each archived table.
+func (s *State) rowCursors(e *execution) []rowCursor {
+	cursors := []rowCursor{func(r *remains) rowCursor { r.setExecution(e); return nil }}
+	for _, table := range archivedTables {
+		cursors = append(cursors, table.cursor(s, e, rowPosition{}))
+	}
+	return cursors
+}
+
+func (a *archiving) cursor(s *State, e *execution, from rowPosition) rowCursor {
+	return func(r *remains) rowCursor {
+		next := a.read(s, e, r, from, fullGroup-1)
+		if a.rows(r).unshare(); next == (rowPosition{}) {
+			return nil
+		}
+		return a.cursor(s, e, next)
+	}
 }
 
 // chunkEncoder encodes any chunk of an execution on demand. It is immutable, so it is safe for concurrent use.

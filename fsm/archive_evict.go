@@ -113,7 +113,7 @@ func (s *State) rests(e *execution, since Millis) {
 // archivesEarly reports whether an execution is archived soon after longStay even if few executions have finished.
 // Otherwise every snapshot would contain its large payloads.
 func (s *State) archivesEarly(e *execution) bool {
-	return s.since(largeAreArchived) && (e.bulky || largest(e.payloads()) > largePayload || s.streamSize(e.id) > largePayload)
+	return s.since(largeAreArchived) && (e.bulky || max(e.input.size(), e.output.size()) > largePayload || s.streamSize(e.id) > largePayload)
 }
 
 // restartStay restarts the stay of an execution, so that it lasts for longStay even if many have finished.
@@ -206,12 +206,12 @@ func (s *State) archiveExecution(e *execution) {
 	if s.since(archivesInChunks) {
 		limit = maxUnchunked
 	}
-	r := s.remainsOf(e, limit)
-	if r.bytes > limit {
+	l := new(Left)
+	if l.collect(s, e, limit); l.bytes > limit {
 		s.archiveUnread(e, maxArchivedBytes)
 		return
 	}
-	all, large := r.sizes()
+	all, large := l.sizes()
 	if large > maxLeaving || large > 0 && !s.since(largeAreArchived) { // stays in State until it expires
 		if !s.expired(e) {
 			s.rests(e, s.now)
@@ -223,7 +223,8 @@ func (s *State) archiveExecution(e *execution) {
 	if s.since(largeAreArchived) {
 		s.spend(all / leavingUnit)
 	}
-	s.markArchived(e, &Left{Size: r.bytes, remains: r})
+	l.Size = l.bytes
+	s.markArchived(e, l)
 	s.beginPurge(e)
 }
 
@@ -282,18 +283,12 @@ func (r *remains) sizes() (all, large int) {
 			large += n
 		}
 	}
-	add(r.exec.input.size() + r.exec.output.size() + r.exec.variables.size() + len(r.exec.trace.bytes()))
-	for _, t := range r.tasks {
-		add(t.input.size() + t.output.size())
-	}
-	for _, m := range r.messages {
-		add(m.body.size())
-	}
-	for _, p := range r.pages {
-		add(p.batches.size())
-	}
-	for _, c := range r.compensations {
-		add(int(c.size()))
+	add(r.exec.payloads(forReading).size(inWork))
+	for _, table := range archivedTables {
+		rows := table.rows(r)
+		for i := range rows.len() {
+			add(rows.at(i).payloads(forReading).size(inWork))
+		}
 	}
 	return all, large
 }

@@ -444,7 +444,8 @@ func BenchmarkKeep(b *testing.B) {
 		w.complete(w.mustPoll("a"), `{"p":"`+strings.Repeat("some words ", 22)+`"}`)
 	}
 	e, _ := w.a.executions.Get(id)
-	l := &Left{Exec: id, index: w.index, plans: w.a.plansOf(e), remains: w.a.remainsOf(e, maxUnchunked), chunkAbove: maxUnchunked}
+	l := &Left{Exec: id, index: w.index, plans: w.a.plansOf(e), chunkAbove: maxUnchunked}
+	l.collect(w.a, e, maxUnchunked)
 	b.ReportAllocs()
 	var k Keeper
 	for b.Loop() {

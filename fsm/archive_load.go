@@ -108,37 +108,38 @@ func (v View) Recalled(id ExecID) int {
 // split divides the records of an execution into parts that fit the limits of a command and an entry.
 func (r *remains) split() []*remains {
 	part := &remains{exec: r.exec, queues: r.queues}
-	all, size, rows := []*remains{part}, 0, 0
-	takes := func(bytes int) *remains {
-		if size += bytes; size > partBytes && rows > 0 || rows == quantum {
+	all, size, count := []*remains{part}, 0, 0
+	r.eachRow(anyPart, func(table *archiving, row archivedRow) {
+		_, bytes := row.overhead()
+		bytes += row.payloads(forReading).size(inPart)
+		if size += bytes; size > partBytes && count > 0 || count == quantum {
 			part = &remains{queues: r.queues}
-			all, size, rows = append(all, part), bytes, 0
+			all, size, count = append(all, part), bytes, 0
 		}
-		rows++
-		return part
-	}
-	for _, t := range r.tasks {
-		p := takes(256 + t.input.size() + t.output.size() + len(t.reason))
-		p.tasks = append(p.tasks, t)
-	}
-	for _, l := range r.logs {
-		p := takes(32 + l.text.size())
-		p.logs = append(p.logs, l)
-	}
-	for _, m := range r.messages {
-		p := takes(64 + m.body.size() + len(m.reason))
-		p.messages = append(p.messages, m)
-	}
-	for _, x := range r.pages {
-		p := takes(64 + x.batches.size())
-		p.pages = append(p.pages, x)
-	}
-	for _, c := range r.compensations {
-		p := takes(64 + len(c.ref) + len(c.failure) + int(c.size()))
-		p.compensations = append(p.compensations, c)
-	}
-	part.fragments, part.latest = r.fragments, r.latest
+		count++
+		table.rows(part).add(row)
+	})
+	r.eachRow(lastPart, func(table *archiving, row archivedRow) { table.rows(part).add(row) })
 	return all
+}
+
+// eachRow visits the rows of the tables that have a placement.
+func (r *remains) eachRow(placement partPlacement, visit func(*archiving, archivedRow)) {
+	for _, table := range archivedTables {
+		if table.placement != placement {
+			continue
+		}
+		rows := table.rows(r)
+		for i := range rows.len() {
+			visit(table, rows.at(i))
+		}
+	}
+}
+
+// loadWork returns the units of work that loading a part costs.
+func (r *remains) loadWork() (units int) {
+	r.eachRow(anyPart, func(*archiving, archivedRow) { units++ })
+	return units
 }
 
 func (c *RecallExecution) do(s *State) (Result, *Rejection) {
@@ -170,7 +171,7 @@ func (c *RecallExecution) do(s *State) (Result, *Rejection) {
 			return Result{}, badField("shared", err.Error())
 		}
 	}
-	s.spend(len(r.tasks) + len(r.logs) + len(r.messages) + len(r.pages) + len(r.compensations))
+	s.spend(r.loadWork())
 	e = s.executions.Mut(e)
 	e.parts++
 	if !e.loaded() {

@@ -121,48 +121,8 @@ func (s *State) putExecution(kept *execution, plan planID) *execution {
 // putRecords inserts the tasks of an execution and their dependent rows into State. The caller must derive the
 // steps of fragments and index the execution.
 func (s *State) putRecords(e *execution, r *remains) {
-	queues := make(map[queueID]queueID, len(r.queues))
-	for _, q := range r.queues {
-		if same, ok := s.queues.Get(q.id); ok && same.name == q.name {
-			queues[q.id] = q.id
-		} else {
-			queues[q.id] = s.internQueue(q.name, q.limit).id
-		}
-	}
-	for _, t := range r.tasks {
-		own := *t
-		own.Meta, own.opened, own.queue = store.Meta{}, nil, queues[t.queue]
-		s.tasks.Insert(&own)
-		if t.loop != 0 {
-			s.iterations.Put(iterationKey{exec: e.id, loop: t.loop, iteration: t.iteration, serial: t.id.Serial}, none{})
-		}
-		if t.status.Terminal() && !t.status.Successful() {
-			s.bad.Put(t.id, none{})
-		}
-	}
-	for _, x := range r.fragments {
-		own := *x
-		own.Meta = store.Meta{}
-		s.indexCall(s.fragments.Insert(&own))
-	}
-	for _, l := range r.logs {
-		s.logs.Put(l.logKey, l.logged)
-	}
-	for _, m := range r.messages {
-		s.inbox.Put(m.inboxKey, m.message)
-	}
-	for _, c := range r.compensations {
-		s.compensations.Put(c.key, c.recordedCompensation)
-	}
-	for _, p := range r.pages {
-		own := *p
-		own.Meta = store.Meta{}
-		s.pages.Insert(&own)
-	}
-	for _, serial := range r.latest {
-		if t, ok := s.tasks.Get(TaskID{Exec: e.id, Serial: serial}); ok {
-			s.latest.Put(latestKey{exec: e.id, ref: t.ref}, serial)
-		}
+	for _, table := range archivedTables {
+		table.put(s, e, r)
 	}
 }
 

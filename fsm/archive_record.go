@@ -27,7 +27,7 @@ func (l *Left) whole() *Left {
 		return l
 	}
 	own := *l
-	own.remains = l.from.s().remainsOf(l.exec, l.chunkAbove)
+	own.collect(l.from.s(), l.exec, l.chunkAbove)
 	return &own
 }
 
@@ -36,7 +36,7 @@ type remains struct {
 	exec      *execution
 	tasks     []*task
 	fragments []*fragment
-	latest    []uint32 // serial of the newest task of each step
+	latest    []latestRow
 	logs      []loggedLine
 	queues    []namedQueue // queues that the tasks have been in
 	messages  []inboxRow   // unread messages
@@ -66,16 +66,16 @@ func (q *namedQueue) fields(f *store.Codec) {
 	store.Str(f, 3, &q.limit)
 }
 
+// queuesTag is the field number of remains.queues. It lies between those of two tables, and field numbers must ascend.
+const queuesTag = 6
+
 func (r *remains) fields(f *store.Codec) {
 	store.Optional(f, 1, &r.exec, (*execution).Fields)
-	recordFields(f, 2, &r.tasks, (*task).Fields)
-	recordFields(f, 3, &r.fragments, (*fragment).Fields)
-	store.Each(f, 4, &r.latest, store.Num)
-	store.List(f, 5, &r.logs, (*loggedLine).fields)
-	store.List(f, 6, &r.queues, (*namedQueue).fields)
-	store.List(f, 7, &r.messages, (*inboxRow).fields)
-	recordFields(f, 8, &r.pages, (*streamPage).Fields)
-	store.List(f, 9, &r.compensations, (*compensationRow).fields)
+	for _, table := range archivedTables {
+		if table.fields(r, f, table.tag); table.tag == queuesTag-1 {
+			store.List(f, queuesTag, &r.queues, (*namedQueue).fields)
+		}
+	}
 }
 
 // recordFields encodes or decodes a repeated field with one element per record.
@@ -88,51 +88,23 @@ func recordFields[R any](f *store.Codec, tag int, list *[]*R, fields func(*R, *s
 	})
 }
 
-// remainsOf collects the data of an execution. It shares the records with State, which is safe because they do not
-// change after archiving. If remains.bytes exceeds limit, the result is incomplete. A new table also needs an entry
-// in rowCursors.
-func (s *State) remainsOf(e *execution, limit int) remains {
+// collect replaces r with the data of an execution. It shares the records with State, which is safe because they do
+// not change after archiving. If r.bytes exceeds limit, r is incomplete.
+func (r *remains) collect(s *State, e *execution, limit int) {
 	few := min(e.nextSerial, 64) // a guess: a loop may have dropped most of its tasks
-	r := remains{tasks: make([]*task, 0, few), latest: make([]uint32, 0, few), queues: make([]namedQueue, 0, min(few, 4))}
+	*r = remains{tasks: make([]*task, 0, few), latest: make([]latestRow, 0, few), queues: make([]namedQueue, 0, min(few, 4))}
 	r.setExecution(e)
-	for id, t := range s.tasks.From(TaskID{Exec: e.id}) {
-		if id.Exec != e.id || r.bytes > limit {
-			break
-		}
-		r.addTask(t)
-		s.nameQueue(&r, t.queue)
+	for _, table := range archivedTables {
+		table.read(s, e, r, rowPosition{}, limit)
 	}
-	for id, x := range s.fragments.From(TaskID{Exec: e.id}) {
-		if id.Exec != e.id || r.bytes > limit {
-			break
-		}
-		r.addFragment(x)
+	for _, t := range r.tasks {
+		s.nameQueue(r, t.queue)
 	}
-	for k, serial := range s.latest.From(latestKey{exec: e.id}) {
-		if k.exec != e.id || r.bytes > limit {
-			break
-		}
-		r.addLatest(serial)
-	}
-	for k, l := range s.logs.From(logKey{task: TaskID{Exec: e.id}}) {
-		if k.task.Exec != e.id || r.bytes > limit {
-			break
-		}
-		r.addLog(k, l)
-	}
-	for _, m := range s.messagesOf(e) {
-		r.addMessage(m)
-	}
-	for _, c := range s.compensationRows(e) {
-		r.addCompensation(c)
-	}
-	for p := range s.pagesFrom(e.id, 0) {
-		if r.bytes > limit {
-			break
-		}
-		r.addPage(p)
-	}
-	return r
+}
+
+func (r *remains) setExecution(e *execution) {
+	r.exec = e.asKept()
+	r.bytes += rowOverhead + e.payloads(forReading).size(inEstimate)
 }
 
 // asKept returns a copy of e in its archived form.

@@ -65,7 +65,7 @@ func (t *entityTables) enterEntities(set *store.Set) {
 
 // entityPacker spills a state as soon as it is idle, because states are never archived.
 func entityPacker(p store.Packing) *store.Packer[*entity] {
-	packer := packerOf(p, func(x *entity) int { return x.state.size() }, func(x *entity, to shedding) { to.shed(&x.state) })
+	packer := packerOf(p, (*entity).payloads)
 	packer.Cold = func(x *entity) bool { return x.state.size() > p.Small/2 }
 	return packer
 }

@@ -30,29 +30,29 @@ var packing = store.Packing{Rest: 15_000, Rows: 1 << 16, Inline: largePayload, P
 
 // packBy configures all tables that hold the payloads of executions.
 func (s *State) packBy(p store.Packing) {
-	s.executions.Packer = packerOf(p, (*execution).largestPayload, (*execution).shed)
+	s.executions.Packer = packerOf(p, (*execution).payloads)
 	s.executions.Packer.Index = s.signature
-	s.pages.Packer = pagePacker(p)
+	for _, table := range &ownedTables {
+		table.spill(s, p)
+	}
 	s.entities.Packer = entityPacker(p)
-	s.packTasks(p)
-	s.packCalls(p)
-	s.inbox.Shedder = shedderOf(p, func(m *message, to shedding) { to.shed(&m.body) })
-	s.questions.Shedder = shedderOf(p, func(q *question, to shedding) { to.shed(&q.payload) })
-	s.cache.Shedder = shedderOf(p, func(c *cached, to shedding) { to.shed(&c.output) })
-	s.published.Shedder = shedderOf(p, func(m *published, to shedding) { to.shed(&m.payload) })
-	s.outbox.Shedder = shedderOf(p, func(n *notice, to shedding) { to.shed(&n.body) })
-	s.logs.Shedder = shedderOf(p, func(l *logged, to shedding) { to.shed(&l.text) })
-	s.compensations.Shedder = shedderOf(p, func(c *recordedCompensation, to shedding) { to.shed(&c.input) })
-	s.uploads.Shedder = shedderOf(p, func(u *upload, to shedding) {
-		u.pieces = slices.Clone(u.pieces)
-		for i := range u.pieces {
-			to.shed(&u.pieces[i])
-		}
-	})
+	s.questions.Shedder = shedderOf(p, (*question).payloads)
+	s.cache.Shedder = shedderOf(p, (*cached).payloads)
+	s.published.Shedder = shedderOf(p, (*published).payloads)
+	s.outbox.Shedder = shedderOf(p, (*notice).payloads)
+	s.uploads.Shedder = &store.Shedder[upload]{Packing: p, Shed: spillUpload}
+}
+
+func spillUpload(u upload, above int, to Spill) upload {
+	u.pieces = slices.Clone(u.pieces)
+	for i, d := range u.pieces {
+		u.pieces[i] = d.spilled(above, to)
+	}
+	return u
 }
 
 func (s *State) packTasks(p store.Packing) {
-	packer := packerOf(p, (*task).largestPayload, (*task).shed)
+	packer := packerOf(p, (*task).payloads)
 	packer.Cold = func(t *task) bool { return t.loop != 0 && !t.open() || t.entry != 0 }
 	packer.Local = func(t *task) any { return t.opened }
 	packer.Head = func(t *task) []byte {
@@ -79,51 +79,9 @@ func (s *State) packCalls(p store.Packing) {
 	s.fragments.SetLocal = func(f *fragment, v any) { f.compiled, _ = v.(*def.Plan) }
 }
 
-func (e *execution) payloads() (input, output *Data) { return &e.input, &e.output }
-
-func largest(input, output *Data) int { return max(input.size(), output.size()) }
-
-func (e *execution) largestPayload() int {
-	n := max(e.input.size(), e.output.size(), e.variables.size())
-	if e.saga != nil {
-		n = max(n, e.saga.output.size())
-	}
-	if e.function != nil && e.function.stop != nil {
-		n = max(n, e.function.stop.output.size())
-	}
-	return n
-}
-
-func (e *execution) shed(to shedding) {
-	to.shed(&e.input, &e.output, &e.variables)
-	if e.detach(); e.saga != nil {
-		to.shed(&e.saga.output)
-	}
-	if e.function != nil && e.function.stop != nil {
-		to.shed(&unshare(&e.function.stop).output)
-	}
-}
-
-func (t *task) largestPayload() int {
-	n := largest(&t.input, &t.output)
-	if t.rare != nil && t.rare.items != nil {
-		n = max(n, t.rare.items.list.size())
-	}
-	if t.hasProgress() {
-		n = max(n, largest(&t.rare.progress.checkpoint, &t.rare.progress.stallError))
-	}
-	return n
-}
-
-func (t *task) shed(to shedding) {
-	to.shed(&t.input, &t.output)
-	if t.rare != nil && t.rare.items != nil {
-		to.shed(&unshare(&unshare(&t.rare).items).list)
-	}
-	if t.hasProgress() {
-		p := unshare(&unshare(&t.rare).progress)
-		to.shed(&p.checkpoint, &p.stallError)
-	}
+func copyRow[R any](row *R) *R {
+	own := *row
+	return &own
 }
 
 // unshare replaces a struct that a View may see with a copy, and returns the copy.
@@ -133,36 +91,25 @@ func unshare[T any](p **T) *T {
 	return &own
 }
 
-// shedding spills the payloads above a size.
-type shedding struct {
-	above int
-	spill Spill
-}
-
-func (s shedding) shed(payloads ...*Data) {
-	for _, d := range payloads {
-		*d = d.spilled(s.above, s.spill)
-	}
-}
-
-// packerOf returns a Packer for records with payloads. The function shed receives a shallow copy of a record.
-func packerOf[R any](p store.Packing, largest func(*R) int, shed func(*R, shedding)) *store.Packer[*R] {
+// packerOf returns a Packer for records with payloads.
+func packerOf[R any](p store.Packing, payloads func(*R, payloadAccess) payloadList) *store.Packer[*R] {
+	largest := func(r *R) int { return payloads(r, forReading).largest(canSpill) }
 	return &store.Packer[*R]{Packing: p, Largest: largest, Shed: func(r *R, above int, to Spill) *R {
 		own := *r
-		shed(&own, shedding{above, func(b []byte) store.Spilled {
+		payloads(&own, forWriting).spill(above, func(b []byte) store.Spilled {
 			r = &own
 			return to(b)
-		}})
+		})
 		return r
 	}}
 }
 
-// shedderOf returns a Shedder for rows with payloads. The function shed receives a shallow copy of a row.
-func shedderOf[V any](p store.Packing, shed func(*V, shedding)) *store.Shedder[V] {
+// shedderOf returns a Shedder for rows with payloads.
+func shedderOf[V any](p store.Packing, payloads func(*V, payloadAccess) payloadList) *store.Shedder[V] {
 	var scratch V // saves an allocation for each visited row
 	return &store.Shedder[V]{Packing: p, Shed: func(v V, above int, to Spill) V {
 		scratch = v
-		shed(&scratch, shedding{above, to})
+		payloads(&scratch, forWriting).spill(above, to)
 		v, scratch = scratch, *new(V)
 		return v
 	}}

@@ -125,8 +125,7 @@ func (s *State) purge(e *execution, i item) (again bool) {
 	if e.sweep != sweepPurging {
 		return false
 	}
-	s.dropHeld(e)
-	if s.removeLast(e, 0) || s.heldAny(e) || s.purgeStream(e.id) || s.deleteCompensations(e) {
+	if s.purgeTables(e, inBatches) {
 		s.push(i)
 		return true
 	}
@@ -134,13 +133,28 @@ func (s *State) purge(e *execution, i item) (again bool) {
 		return true
 	}
 	e = s.executions.Mut(e)
-	s.dropMessages(e)
-	s.takeFaults(e)
+	s.purgeTables(e, withExecution)
 	s.disarmExecution(e)
 	s.release(e.plan)
 	e, _ = s.executions.Get(i.exec)
 	s.executions.Remove(e)
 	return false
+}
+
+// purgeTables deletes the execution's rows from the tables of one phase. It stops at the first table that has rows left.
+func (s *State) purgeTables(e *execution, phase purgePhase) (more bool) {
+	for _, table := range &ownedTables {
+		if table.purge.phase == phase && table.purge.delete(s, e) {
+			return true
+		}
+	}
+	return false
+}
+
+// purgeTasks deletes a batch of tasks, and a batch of the held rows that refer to tasks.
+func (s *State) purgeTasks(e *execution) (more bool) {
+	s.dropHeld(e)
+	return s.removeLast(e, 0) || s.heldAny(e)
 }
 
 // lastRecords lists up to a quantum of the records from one serial on and below another,

@@ -129,11 +129,18 @@ func New(incarnation uint8) *State {
 
 // Blank makes the State that the first entry of every log is applied to.
 func Blank(incarnation uint8) *State {
+	s := emptyState(incarnation, Version1)
+	s.packBy(packing)
+	return s
+}
+
+// emptyState returns a State that does not pack its records. The zero View uses it directly, because packBy would
+// cause an initialization cycle.
+func emptyState(incarnation uint8, version Version) *State {
 	s := &State{log: &store.Log{}, queueIDs: map[Queue]queueID{}, planIDs: map[Digest]planID{}, publishedIDs: map[Digest]uint64{}}
 	s.tables, s.callPlans = newTables(s.log), map[callPlanKey]*def.Plan{}
 	s.tasks.Settled, s.executions.Settled = s.noteOpen, s.noteEnd
-	s.packBy(packing)
-	s.incarnation, s.version = incarnation, Version1
+	s.incarnation, s.version = incarnation, version
 	s.keyLookups = &expr.MemberCache{}
 	return s
 }

@@ -162,7 +162,7 @@ func (p *streamPage) decode() (list []chunkBatch, err error) {
 
 // pagePacker spills every idle page, so that the memory of a node does not grow with the size of its streams.
 func pagePacker(p store.Packing) *store.Packer[*streamPage] {
-	packer := packerOf(p, func(x *streamPage) int { return x.batches.size() }, func(x *streamPage, to shedding) { to.shed(&x.batches) })
+	packer := packerOf(p, (*streamPage).payloads)
 	packer.Cold = func(*streamPage) bool { return true }
 	return packer
 }

@@ -98,6 +98,7 @@ func (w *twin) apply(e *Entry) *Applied {
 	if w.seen != nil {
 		w.seen(bytes)
 	}
+	executions := w.a.executions.Len()
 	out := w.a.Apply(w.index, w.decode(bytes))
 	other := w.b.Apply(w.index, w.decode(bytes))
 	if w.index%5 == 0 { // Alternate between spilling single payloads and whole records.
@@ -114,6 +115,9 @@ func (w *twin) apply(e *Entry) *Applied {
 		return out
 	}
 	w.checkKeys(out)
+	if w.a.executions.Len() < executions && w.a.tasks.Len() < quantum { // The check is too slow for a large State.
+		checkNoOrphans(w.t, w.a)
+	}
 	if w.ledger != nil {
 		w.ledger.check(w.t, w.a, out, other)
 	}

@@ -71,7 +71,12 @@ func (s *State) verifyAll() error {
 			return err
 		}
 	}
-	return cmp.Or(s.verifyFragments(), s.verifyCompensations(), s.verifyQueues(), s.verifyRows(), s.verifyIndexes(), s.verifyPlans(), s.verifyDigest(), s.verifyBounds(), s.verifyUploads(),
+	for _, table := range &ownedTables {
+		if err := table.verify(s); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(s.verifyQueues(), s.verifyRows(), s.verifyIndexes(), s.verifyPlans(), s.verifyDigest(), s.verifyBounds(), s.verifyUploads(),
 		s.verifySeeds(), s.verifyManifest(), s.verifySharedKeys(), s.verifyAccess(), s.verifyRevisions(), s.verifyPolicies(), s.verifyTracing(), s.verifyTools(), s.verifyReservations(),
 		s.verifyEqualCalls(), s.verifyCallOrder(), s.verifyStalls(), s.verifyTriggers(), s.verifyEntities(), s.verifyPendingRequests())
 }
@@ -363,8 +368,8 @@ func (s *State) verifyQueues() error {
 			return broken("limit ", name.String(), ": inflight is ", itoa(int64(l.inflight)), ", recounted ", itoa(int64(n)))
 		}
 	}
-	return cmp.Or(s.verifyLanes(), s.verifyRates(), s.verifyParked(), s.verifyCache(), s.verifyInbox(),
-		s.verifyDormant(), s.verifyRetention(), s.verifySchedules(), s.verifyReceivers(), s.verifyPublished(), s.verifyLogs(), s.verifyStreams())
+	return cmp.Or(s.verifyLanes(), s.verifyRates(), s.verifyParked(), s.verifyCache(),
+		s.verifyDormant(), s.verifyRetention(), s.verifySchedules(), s.verifyReceivers(), s.verifyPublished())
 }
 
 // verifyRows checks that each row points to a record that agrees.
@@ -422,6 +427,10 @@ func (s *State) verifyRows() error {
 			return broken("row of hooks of ", k.task.String(), " has no waiting record")
 		}
 	}
+	return nil
+}
+
+func (s *State) verifyLatest() error {
 	for k, serial := range s.latest.All() {
 		if t, ok := s.tasks.Get(TaskID{Exec: k.exec, Serial: serial}); !ok || t.ref != k.ref {
 			return broken("latest of ", k.ref, " is no record of it")

@@ -11,7 +11,7 @@ import (
 type View struct{ of *State }
 
 // nothing is what the zero View shows. It is never changed.
-var nothing = New(0)
+var nothing = emptyState(0, Newest)
 
 func (v View) s() *State {
 	if v.of == nil {
