@@ -79,7 +79,7 @@ func (k *Keeper) addLaidOut(l *Left) {
 	k.s.putRecords(e, &l.remains)
 	v := View{k.s}
 	k.terms.Add(executionSubject{v: v, e: e}, search.Executions)
-	shared := l.sharedTerms()
+	shared := l.sharedTerms(k.s, e)
 	for t := range v.recordsOf(e, 0) {
 		k.terms.Add(taskSubject{v: v, e: e, t: shared.add(&k.terms, t)}, ownFields)
 	}
@@ -109,7 +109,7 @@ func (k *Keeper) addPlain(l *Left) {
 	k.e.plan = k.plan
 	k.terms.Add(executionSubject{v: v, e: &k.e}, search.Executions)
 	x, last := &taskSubject{v: v, e: &k.e, t: &k.t}, k.e.input.sum
-	shared := l.sharedTerms()
+	shared := l.sharedTerms(k.s, &k.e)
 	for _, t := range l.tasks {
 		k.t, x.n = *shared.add(&k.terms, t), l.stepOfCall(t)
 		for _, d := range [...]*Data{&k.t.input, &k.t.output} {

@@ -21,7 +21,7 @@ func (l *Left) chunkedTerms(v View, e *execution) (list []uint64, tooMany bool) 
 	if e.idempotencyKey != "" {
 		terms.AddValue(search.StartKey, startKeyText(l.plans[0].Name, e.indexedKey()))
 	}
-	shared := sharedTerms{pages: &argumentReader{exec: e.id, load: v.s().pages.Get}, masked: v.s().planOf(e).Masked}
+	shared := sharedTerms{pages: &argumentReader{exec: e.id, load: v.s().pages.Get}, masked: v.s().maskedFields(e)}
 	for t := range v.recordsOf(e, 0) {
 		if terms.Overflowed() {
 			break

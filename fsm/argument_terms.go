@@ -46,12 +46,12 @@ func (x *sharedTerms) add(terms *search.Terms, t *task) *task {
 	return &own
 }
 
-// sharedTerms returns the indexer for the tasks of l, which must have all its records.
-func (l *Left) sharedTerms() sharedTerms {
+// sharedTerms returns the indexer for the tasks of l, which must have all its records. e is its record in s.
+func (l *Left) sharedTerms(s *State, e *execution) sharedTerms {
 	if len(l.pages) == 0 {
 		return sharedTerms{}
 	}
-	return sharedTerms{pages: &argumentReader{exec: l.Exec, load: l.page}, masked: l.plans[len(l.plans)-1].Masked}
+	return sharedTerms{pages: &argumentReader{exec: l.Exec, load: l.page}, masked: s.maskedFields(e)}
 }
 
 func (r *remains) page(k pageKey) (*streamPage, bool) {

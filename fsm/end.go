@@ -167,7 +167,7 @@ type End struct {
 }
 
 // Output is that of the execution as readers see it. It is read only.
-func (e *End) Output() []byte { return maskedBy(e.output.bytes(), e.masked) }
+func (e *End) Output() MaskedJSON { return maskedBy(e.output.bytes(), e.masked) }
 
 // Size is the number of bytes of payload that it holds.
 func (e *End) Size() int { return e.output.size() }

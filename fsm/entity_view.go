@@ -21,7 +21,7 @@ type EntityTypeInfo struct {
 // EntityInfo describes an entity and its open calls.
 type EntityInfo struct {
 	Type, Key    string
-	State        []byte // masked and read only; nil if no state is stored
+	State        MaskedJSON // masked and read only; nil if no state is stored
 	Revision     uint64
 	Updated      Millis
 	Running      *EntityCallInfo
@@ -102,18 +102,6 @@ func (v View) entityCall(e *execution) *EntityCallInfo {
 	p := v.s().planOf(e)
 	method, _ := def.MethodName(p.Entity, p.Name)
 	return &EntityCallInfo{Exec: e.id, Method: method, Created: e.created}
-}
-
-// maskedFields returns the masked fields of an execution. For a method, it includes those of the whole entity type.
-func (s *State) maskedFields(e *execution) []string {
-	p := s.planOf(e)
-	switch {
-	case e.method != nil:
-		return slices.Concat(p.Masked, e.method.masked, s.entityMasks(p.Entity))
-	case p.Entity != "": // the call is delayed
-		return slices.Concat(p.Masked, s.entityMasks(p.Entity))
-	}
-	return p.Masked
 }
 
 // exportedOutput returns the output of a task for another execution, such as a failure workflow.

@@ -342,7 +342,7 @@ func (x *explainer) webhook(e *execution, t *task) {
 		x.say(WhyUpdate, "The task is waiting for an external update. No webhook can complete it, because its input has no \"matches\".")
 		return
 	}
-	matches, _ := expr.Get(expr.Mask(t.input.bytes(), x.s.planOf(e).Masked), "matches")
+	matches, _ := expr.Get(View{x.s}.masked(e, t.input.bytes()), "matches")
 	x.say(WhyWebhook, "The task is waiting for a webhook that matches ", string(matches), ", or for an external update.")
 }
 

@@ -187,7 +187,7 @@ func (s *State) reply(e *execution, c *Call) *Rejection {
 	s.changeReception(s.taskAt(e, p.wait), func(x *reception) { x.accepted, x.replied = true, true })
 	failure := ""
 	if c.Rejects {
-		object, _ := expr.Get(expr.Mask(expr.HideEncrypted(raw(c.Input).bytes()), s.planOf(request).Masked), "error")
+		object, _ := expr.Get(expr.Mask(expr.HideEncrypted(raw(c.Input).bytes()), s.maskedFields(request)), "error")
 		failure = join(cmp.Or(errorMember(object, "type"), "Rejected"), ": ", errorMember(object, "message"))
 	}
 	s.finishRequest(p.task, raw(c.Input), failure, true)

@@ -30,9 +30,9 @@ const messagesOutliveEnd = Version8
 type UnreadMessage struct {
 	ID       TaskID
 	Received Millis
-	Name     string // of a function's signal, or of the WAIT step that a signal is kept for
-	Body     []byte // read only, with the definition's maskedFields hidden
-	Request  ExecID // zero unless the message is a request
+	Name     string     // of a function's signal, or of the WAIT step that a signal is kept for
+	Body     MaskedJSON // read only, with the definition's maskedFields hidden
+	Request  ExecID     // zero unless the message is a request
 }
 
 // UnreadMessages returns the unread messages of an execution, oldest first.

@@ -11,9 +11,9 @@ type ExecutionInfo struct {
 	Created    Millis
 	Updated    Millis
 	Ended      Millis // 0 while it runs
-	Input      []byte
-	Output     []byte
-	Variables  []byte
+	Input      MaskedJSON
+	Output     MaskedJSON
+	Variables  MaskedJSON
 	// Correlation, Priority, CreatedBy and Key are as given at start.
 	Correlation string
 	Priority    int32
@@ -56,7 +56,7 @@ type ExecutionInfo struct {
 	// Entity and EntityKey are set for a call of a method. The key may be masked. Lists omit both.
 	Entity, EntityKey string
 	// StallError is the error object that the worker reported, or nil. Lists omit it and Context.
-	StallError []byte
+	StallError MaskedJSON
 	Context    RequestContext
 	// Source is the definition that it runs, as it was given.
 	Source []byte
@@ -99,8 +99,8 @@ type TaskInfo struct {
 	Started         Millis
 	Ended           Millis
 	Updated         Millis
-	Input           []byte
-	Output          []byte
+	Input           MaskedJSON
+	Output          MaskedJSON
 	Reason          string
 	Worker          string
 	Lease           Lease // 0 unless leased now
@@ -119,7 +119,7 @@ type TaskInfo struct {
 	ChangedArguments bool
 	Suspended        bool // a function that waits for its calls without a worker
 	// Checkpoint is nil if the attempt has none. Progressed is the time of the newest CheckpointTask.
-	Checkpoint []byte
+	Checkpoint MaskedJSON
 	Progressed Millis
 }
 

@@ -34,7 +34,7 @@ func (v View) PolicyWarnings(p *def.Policy) (warnings []def.Problem) {
 			warn(targetPath(p, "taskTypes", target), "no registered workflow uses the task type ", quote(target), ", and no function has called it", hint)
 		}
 		for _, plan := range users[target] {
-			if field := maskedInKey(p, plan); field != "" {
+			if field := maskedInKey(p, s.maskedFieldsOfPlan(plan)); field != "" {
 				warn("key", "workflow ", quote(plan.Name), " masks the field ", quote(field), ", but keys are shown unmasked to everyone who can read executions")
 				break
 			}
@@ -128,14 +128,14 @@ func mayHaveInput(plan *def.Plan, field string) bool {
 	return hasDefault || expr.Count(declared) == 0 || strings.Contains(string(declared), string(expr.AppendString(nil, field)))
 }
 
-// maskedInKey returns a field that a definition masks and that the key of a policy reads, or "".
-func maskedInKey(p *def.Policy, plan *def.Plan) string {
+// maskedInKey returns a masked field that the key of a policy reads, or "".
+func maskedInKey(p *def.Policy, masks []string) string {
 	if p.Key == nil {
 		return ""
 	}
 	for _, ref := range p.Key.Refs() {
 		for _, member := range strings.FieldsFunc(ref.Text, func(c rune) bool { return strings.ContainsRune(`.[]'" `, c) }) {
-			if slices.Contains(plan.Masked, member) {
+			if slices.Contains(masks, member) {
 				return member
 			}
 		}

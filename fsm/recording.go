@@ -154,7 +154,7 @@ func (r *Recording) redacted(raw []byte) RecordedPayload {
 }
 
 // JSON returns the masked payload, which is read only. It is empty for an absent payload.
-func (p RecordedPayload) JSON() []byte { return maskedBy(p.raw, p.names) }
+func (p RecordedPayload) JSON() MaskedJSON { return maskedBy(p.raw, p.names) }
 
 // IsMasked reports whether the payload has a masked value.
 func (p RecordedPayload) IsMasked() bool { return p.hasMaskedValue(p.raw) }

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"bytes"
+
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
 )
@@ -18,8 +20,21 @@ type StepInfo struct {
 	Isolation, Namespace string
 }
 
-// Step gives what is defined of a task's step.
+// Step returns the definition of a task's step. The inputParameters of a dynamic fork's member come from a payload, so
+// they are masked.
 func (v View) Step(id TaskID) (StepInfo, bool) {
+	i, _ := v.unmaskedStep(id)
+	t, ok := v.s().findTask(id)
+	if ok && t.member != 0 {
+		input, _ := expr.Get(i.Source, "inputParameters")
+		if shown := v.masked(v.s().execOf(t), input); !bytes.Equal(shown, input) {
+			i.Source = expr.SetKey(i.Source, "inputParameters", shown)
+		}
+	}
+	return i, ok
+}
+
+func (v View) unmaskedStep(id TaskID) (StepInfo, bool) {
 	t, ok := v.s().findTask(id)
 	if !ok {
 		return StepInfo{}, false

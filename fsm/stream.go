@@ -265,7 +265,7 @@ type Chunk struct {
 	Retry  uint32
 	First  bool // the first chunk of a lease
 	At     Millis
-	Data   []byte // read only, with the definition's maskedFields hidden
+	Data   MaskedJSON // read only, with the definition's maskedFields hidden
 }
 
 // StatusOf returns the status of an execution without reading its payloads.

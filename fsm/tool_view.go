@@ -137,7 +137,7 @@ func (s *State) mergeSignature(p *def.Plan, declared *ToolDeclaration) Tool {
 // masksOutput reports whether a result may contain a masked value, which would not fit its schema. Every definition
 // masks _secrets and _masked, so those count only if the schema names them.
 func (s *State) masksOutput(p *def.Plan, output *def.Schema) bool {
-	return slices.ContainsFunc(slices.Concat(p.Masked, s.entityMasks(p.Entity)), func(field string) bool {
+	return slices.ContainsFunc(s.maskedFieldsOfPlan(p), func(field string) bool {
 		return field != "_secrets" && field != "_masked" || bytes.Contains(s.whole(output).Data, []byte(quote(field)))
 	})
 }

@@ -1,10 +1,6 @@
 package fsm
 
-import (
-	"iter"
-
-	"github.com/pawlhq/pawl/fsm/expr"
-)
+import "iter"
 
 // View is State as of one index. It is a small value, and any goroutine may read it
 // without a lock. A View that is kept holds on to the records changed since.
@@ -96,16 +92,6 @@ func (v View) Execution(id ExecID) (ExecutionInfo, bool) {
 		i.StallError = v.masked(e, object)
 	}
 	return i, true
-}
-
-// masked is a payload as readers see it: in one spelling, also what version 1 has kept in
-// another, and without the values that the definition hides.
-func (v View) masked(e *execution, payload []byte) []byte {
-	return maskedBy(payload, v.s().maskedFields(e))
-}
-
-func maskedBy(payload []byte, names []string) []byte {
-	return expr.Mask(expr.Normal(expr.HideEncrypted(payload)), names)
 }
 
 // summary is an execution without its payloads.

@@ -12,8 +12,8 @@ const memberSteps = MaxAssembledOutput / 256
 // StreamTasks is like Tasks, but does not assemble the output of a loop or a join, which may be as large as the
 // execution. For such a task, Output is nil, and the second value yields each member of the output as a JSON object.
 // For other tasks, the second value is nil.
-func (v View) StreamTasks(id ExecID) iter.Seq2[TaskInfo, iter.Seq[[]byte]] {
-	return func(yield func(TaskInfo, iter.Seq[[]byte]) bool) {
+func (v View) StreamTasks(id ExecID) iter.Seq2[TaskInfo, iter.Seq[MaskedJSON]] {
+	return func(yield func(TaskInfo, iter.Seq[MaskedJSON]) bool) {
 		e, ok := v.s().find(id)
 		if !ok {
 			return
@@ -34,7 +34,7 @@ func (v View) StreamTasks(id ExecID) iter.Seq2[TaskInfo, iter.Seq[[]byte]] {
 	}
 }
 
-func (v View) outputMembers(e *execution, d Data) iter.Seq[[]byte] {
+func (v View) outputMembers(e *execution, d Data) iter.Seq[MaskedJSON] {
 	var members iter.Seq2[string, expr.Value]
 	switch s := v.s(); d.kind {
 	case dataJoin:
@@ -44,7 +44,7 @@ func (v View) outputMembers(e *execution, d Data) iter.Seq[[]byte] {
 	default:
 		return nil
 	}
-	return func(yield func([]byte) bool) {
+	return func(yield func(MaskedJSON) bool) {
 		for key, value := range members {
 			name := append(expr.AppendString([]byte{'{'}, key), ':')
 			b, err := value.AppendWithin(name, &expr.Budget{Steps: memberSteps})

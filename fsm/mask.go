@@ -1,0 +1,42 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/expr"
+)
+
+// MaskedJSON is a payload in which masked fields and encrypted secrets are hidden. It is read only.
+//
+// Only maskedBy may create one, and a View must use this type for the payloads that it returns. The tests in the root
+// package's masking_test.go enforce both rules. It is an alias so that callers can use it wherever they use a []byte.
+type MaskedJSON = []byte
+
+// maskedBy hides secrets and the values of the named fields. It also normalises the JSON that State version 1 stored.
+func maskedBy(payload []byte, names []string) MaskedJSON {
+	return expr.Mask(expr.Normal(expr.HideEncrypted(payload)), names)
+}
+
+// masked returns a payload of an execution as readers see it.
+func (v View) masked(e *execution, payload []byte) MaskedJSON {
+	return maskedBy(payload, v.s().maskedFields(e))
+}
+
+// maskedFields returns the masked fields of an execution. For a method, it includes those of the whole entity type,
+// both now and at the time of the call.
+func (s *State) maskedFields(e *execution) []string {
+	names := s.maskedFieldsOfPlan(s.planOf(e))
+	if e.method != nil && len(e.method.masked) > 0 {
+		return slices.Concat(names, e.method.masked)
+	}
+	return names
+}
+
+// maskedFieldsOfPlan returns the fields that a new execution of a plan would mask.
+func (s *State) maskedFieldsOfPlan(p *def.Plan) []string {
+	if p.Entity == "" {
+		return p.Masked
+	}
+	return slices.Concat(p.Masked, s.entityMasks(p.Entity))
+}

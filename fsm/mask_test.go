@@ -1,0 +1,41 @@
+package fsm
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestStepOfADynamicForkMemberIsMasked(t *testing.T) {
+	w := newTwin(t)
+	w.define(workflowWith("fork", `"maskedFields":["pin","name"],`,
+		`{"name":"f","taskReferenceName":"f","type":"FORK_JOIN_DYNAMIC","inputParameters":{"forkTaskName":"a","forkTaskInputs":"${workflow.input.cards}"}}`,
+		`{"name":"j","taskReferenceName":"j","type":"JOIN"}`))
+	w.start("fork", `{"cards":[{"pin":"hidden"}]}`)
+	l := w.mustPoll("a")
+	if !strings.Contains(string(l.Input), "hidden") {
+		t.Errorf("the worker got %s, want the real pin", l.Input)
+	}
+	step, _ := w.a.View().Step(l.Task)
+	if got := string(step.Source); strings.Contains(got, "hidden") || !strings.Contains(got, `"pin":"***"`) || !strings.Contains(got, `"name":"a"`) {
+		t.Errorf("got the step %s, want its name and a masked pin", got)
+	}
+}
+
+func TestArchiveDoesNotIndexSharedArgumentsThatAnEntityMasks(t *testing.T) {
+	base, _ := leavers(t)
+	w := newEntityRig(base)
+	w.must(editedMethod("n", "maskedFields", `["pin"]`))
+	f := w.hold("a")
+	f.converse(4)
+	f.advance(AdvanceFunction{Protocol: FunctionProtocol, Known: 4, Then: ThenReturn})
+	l := w.tick(2 * MinStay).Left[0]
+	whole := new(Keeper).Keep(l)
+	l.chunkAbove = 0
+	want := termsIn(laidOut(t, whole), f.id)
+	for _, k := range []*Kept{whole, new(Keeper).Keep(l)} {
+		if got := setOf(k.Terms); !slices.Equal(got, want) {
+			t.Errorf("%d chunks: got %d search terms, want the %d of the masked payloads", k.Chunks, len(got), len(want))
+		}
+	}
+}
