@@ -193,11 +193,6 @@ func (e *execution) Fields(f *store.Codec) {
 	f.Flag(62, &e.keyShared)
 	store.Optional(f, 63, &e.links, (*links).fields)
 	store.Str(f, 64, &e.startedBy)
-	e.sagaFields(f)
-}
-
-// sagaFields continues the fields of an execution with those of functions, compensations and tracing.
-func (e *execution) sagaFields(f *store.Codec) {
 	store.Optional(f, 65, &e.function, (*functionState).fields)
 	store.Optional(f, 66, &e.saga, (*saga).fields)
 	f.Flag(67, &e.terminatesChildren)

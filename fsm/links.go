@@ -5,31 +5,44 @@ import "github.com/pawlhq/pawl/fsm/store"
 // executionsAreLinked is the version from which executions have links.
 const executionsAreLinked = Version8
 
-// links connects an execution with its failure workflow and its schedule.
+// links holds the fields that few executions have, so that an execution stays within its allocation size class.
 type links struct {
+	startLinks
+	failureLinks
+	roundLinks
+
+	// usedModel means that this execution, or a descendant whose result it has received, has called a model.
+	usedModel bool
+
+	request *requestLinks
+	lineage
+}
+
+// startLinks describes how an execution was started and admitted.
+type startLinks struct {
+	schedule     string // the schedule that started this execution
+	toolCall     *ToolCall
+	context      RequestContext
+	options      *startOptions
+	permit       permitLinks
+	supersededBy ExecID // the newer execution that replaced it before its first step
+}
+
+// failureLinks connects a failed execution and its failure workflow.
+type failureLinks struct {
 	failureWorkflow ExecID // the most recent one that was started for this execution
 	failureName     string // the name of its definition
 	failureError    string // why none could be started for the current failure
 
 	failed    ExecID // of a failure workflow: the execution that it was started for
 	truncated bool   // of a failure workflow: its input lacks large values of that execution
+}
 
-	schedule string // the schedule that started this execution
-
-	supersededBy ExecID // the newer execution that replaced it before its first step
-	permit       permitLinks
-	options      *startOptions
-	toolCall     *ToolCall
-
-	context       RequestContext
+// roundLinks describes the rounds before the last restart, rerun or continuation.
+type roundLinks struct {
 	repeatedBelow uint32 // the next serial at the time of the last restart or rerun
 	// These flags mean that a continuation has kept or held the compensations of an earlier round.
 	keptEarlier, heldEarlier bool
-	// usedModel means that this execution, or a descendant whose result it has received, has called a model.
-	usedModel bool
-
-	request *requestLinks
-	lineage
 }
 
 func (l *links) fields(f *store.Codec) {

@@ -296,22 +296,6 @@ func (t *tables) enter(set *store.Set) {
 	store.AddRows(set, 63, &t.audit, compareAudit, auditRowFields)
 	store.AddRecords(set, 64, &t.pages, comparePage)
 	store.AddRows(set, 65, &t.chunkCounts, TaskID.Compare, chunkCountFields)
-	t.enterFlowControl(set)
-	store.AddRows(set, 100, &t.referenceKeys, cmp.Compare, settingRowFields)
-	store.AddRows(set, 101, &t.oldSecrets, cmp.Compare, oldSecretFields)
-	store.AddRows(set, 110, &t.triggers, compareTrigger, triggerFields)
-	t.enterInteraction(set)
-}
-
-// enterInteraction makes the tables of requests, entities and ordered calls.
-func (t *tables) enterInteraction(set *store.Set) {
-	store.AddRows(set, 111, &t.pendingRequests, compareInbox, pendingRequestFields)
-	t.enterEntities(set)
-	store.AddRows(set, 120, &t.callOrder, compareCallOrder, callOrderFields)
-}
-
-// enterFlowControl makes the tables of policies and compensations.
-func (t *tables) enterFlowControl(set *store.Set) {
 	store.AddRows(set, 66, &t.revisions, compareRevision, revisionFields)
 	store.AddRecords(set, 67, &t.policies, cmp.Compare)
 	store.AddRows(set, 68, &t.scopes, compareScope, scopeFields)
@@ -323,6 +307,12 @@ func (t *tables) enterFlowControl(set *store.Set) {
 	store.AddRows(set, 76, &t.compensations, TaskID.Compare, compensationFields)
 	store.AddRows(set, 85, &t.stalled, TaskID.Compare, stalledFields)
 	store.AddRows(set, 90, &t.equalCalls, compareEqualCalls, equalCallFields)
+	store.AddRows(set, 100, &t.referenceKeys, cmp.Compare, settingRowFields)
+	store.AddRows(set, 101, &t.oldSecrets, cmp.Compare, oldSecretFields)
+	store.AddRows(set, 110, &t.triggers, compareTrigger, triggerFields)
+	store.AddRows(set, 111, &t.pendingRequests, compareInbox, pendingRequestFields)
+	t.enterEntities(set)
+	store.AddRows(set, 120, &t.callOrder, compareCallOrder, callOrderFields)
 }
 
 // plan is the compiled form of a definition's bytes, shared by every registered
