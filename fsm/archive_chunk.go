@@ -139,6 +139,7 @@ func (s *State) rowCursors(e *execution) []rowCursor {
 
 func (a *archiving) cursor(s *State, e *execution, from rowPosition) rowCursor {
 	return func(r *remains) rowCursor {
+		r.countsProgress = s.since(progressIsSized)
 		next := a.read(s, e, r, from, fullGroup-1)
 		if a.rows(r).unshare(); next == (rowPosition{}) {
 			return nil

@@ -75,7 +75,13 @@ func (v View) RecallFrom(k *Kept, skip int) iter.Seq2[*Command, error] {
 			yield(nil, err)
 			return
 		}
-		parts := r.split()
+		parts := r.split(inPart)
+		if v.s().since(progressIsSized) {
+			if parts, err = splitOversized(parts, k.Shared); err != nil {
+				yield(nil, err)
+				return
+			}
+		}
 		for i := min(skip, len(parts)-1); i < len(parts) && err == nil; i++ {
 			c := &RecallExecution{Exec: k.Exec, Left: k.Left, Part: uint32(i + 1), Parts: uint32(len(parts))}
 			if c.Body, err = parts[i].encode(); i == 0 {
@@ -106,12 +112,12 @@ func (v View) Recalled(id ExecID) int {
 }
 
 // split divides the records of an execution into parts that fit the limits of a command and an entry.
-func (r *remains) split() []*remains {
+func (r *remains) split(counted payloadUse) []*remains {
 	part := &remains{exec: r.exec, queues: r.queues}
 	all, size, count := []*remains{part}, 0, 0
 	r.eachRow(anyPart, func(table *archiving, row archivedRow) {
 		_, bytes := row.overhead()
-		bytes += row.payloads(forReading).size(inPart)
+		bytes += row.payloads(forReading).size(counted)
 		if size += bytes; size > partBytes && count > 0 || count == quantum {
 			part = &remains{queues: r.queues}
 			all, size, count = append(all, part), bytes, 0
@@ -121,6 +127,27 @@ func (r *remains) split() []*remains {
 	})
 	r.eachRow(lastPart, func(table *archiving, row archivedRow) { table.rows(part).add(row) })
 	return all
+}
+
+// splitOversized divides each part that exceeds the size limit of a command because of its checkpoints or stall errors.
+// All other parts keep their boundaries, because a load that began before progressIsSized resumes by part number.
+func splitOversized(parts []*remains, shared [][]byte) (result []*remains, err error) {
+	defer CatchLost(&err)
+	for i, part := range parts {
+		limit, progress := new(RecallExecution).maxBytes(), 0
+		if i == 0 {
+			limit -= store.Measure((&RecallExecution{Shared: shared}).fields)
+		}
+		for _, t := range part.tasks {
+			progress += t.payloads(forReading).size(inProgressSize)
+		}
+		if progress > partBytes && store.Measure(part.fields) > limit {
+			result = append(result, part.split(inPart|inProgressSize)...)
+		} else {
+			result = append(result, part)
+		}
+	}
+	return result, nil
 }
 
 // eachRow visits the rows of the tables that have a placement.

@@ -44,7 +44,8 @@ type remains struct {
 
 	compensations []compensationRow // those that have not succeeded
 
-	bytes int // estimated size of the rows that were collected from State; not stored
+	bytes          int  // estimated size of the rows that were collected from State; not stored
+	countsProgress bool // see progressIsSized; not stored
 }
 
 type loggedLine struct {
@@ -93,6 +94,7 @@ func recordFields[R any](f *store.Codec, tag int, list *[]*R, fields func(*R, *s
 func (r *remains) collect(s *State, e *execution, limit int) {
 	few := min(e.nextSerial, 64) // a guess: a loop may have dropped most of its tasks
 	*r = remains{tasks: make([]*task, 0, few), latest: make([]latestRow, 0, few), queues: make([]namedQueue, 0, min(few, 4))}
+	r.countsProgress = s.since(progressIsSized)
 	r.setExecution(e)
 	for _, table := range archivedTables {
 		table.read(s, e, r, rowPosition{}, limit)

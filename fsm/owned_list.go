@@ -68,5 +68,9 @@ func collectValue[R any, P rowPointer[R]](r *remains, list *[]R, row R, limit in
 
 func (r *remains) countRow(row archivedRow) {
 	overhead, _ := row.overhead()
-	r.bytes += overhead + row.payloads(forReading).size(inEstimate)
+	uses := inEstimate
+	if r.countsProgress {
+		uses |= inProgressSize
+	}
+	r.bytes += overhead + row.payloads(forReading).size(uses)
 }

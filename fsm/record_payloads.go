@@ -8,15 +8,20 @@ package fsm
 type payloadUse uint8
 
 const (
-	canSpill   payloadUse = 1 << iota // it moves to disk when it is idle
-	inChunk                           // a chunked archive stores it outside its row; it must not be in a nested struct
-	inEstimate                        // it counts in remains.bytes, which decides how an execution is archived
-	inWork                            // it counts in the work that archiving costs
-	inPart                            // it counts in the size of a part of RecallExecution
+	canSpill       payloadUse = 1 << iota // it moves to disk when it is idle
+	inChunk                               // a chunked archive stores it outside its row; it must not be in a nested struct
+	inEstimate                            // it counts in remains.bytes, which decides how an execution is archived
+	inWork                                // it counts in the work that archiving costs
+	inPart                                // it counts in the size of a part of RecallExecution
+	inProgressSize                        // it counts in the sizes that progressIsSized describes
 
 	inAllSizes = inEstimate | inWork | inPart
 	allUses    = canSpill | inChunk | inAllSizes
 )
+
+// progressIsSized is the State version from which checkpoints and stall errors count in remains.bytes, and in the size
+// of a part that would otherwise be too large to load.
+const progressIsSized = Version18
 
 // payloadField points to one payload of a record.
 type payloadField struct {
@@ -115,7 +120,8 @@ func (t *task) payloads(access payloadAccess) payloadList {
 	}
 	if t.hasProgress() {
 		p := nested(access, &nested(access, &t.rare).progress)
-		list[3], list[4] = payloadField{&p.checkpoint, canSpill}, payloadField{&p.stallError, canSpill}
+		list[3] = payloadField{&p.checkpoint, canSpill | inProgressSize}
+		list[4] = payloadField{&p.stallError, canSpill | inProgressSize}
 	}
 	return list
 }
