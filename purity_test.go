@@ -125,7 +125,8 @@ func TestViewsReachNothingThatWrites(t *testing.T) {
 			}
 			o := c.info.Defs[f.Name]
 			bodies[o] = f
-			if r := o.Type().(*types.Signature).Recv(); r != nil && slices.Contains(readers, r.Type().String()) {
+			verifies := strings.HasPrefix(o.Name(), "verify") // View.Verify calls some of these through ownedTables.
+			if r := o.Type().(*types.Signature).Recv(); verifies || r != nil && slices.Contains(readers, r.Type().String()) {
 				reached = append(reached, o)
 				via[o] = o
 			}
