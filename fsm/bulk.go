@@ -137,7 +137,7 @@ func (c *Bulk) do(s *State) (Result, *Rejection) {
 		if fault {
 			refused = internalError()
 		}
-		res.Items = append(res.Items, BulkItem{Exec: id, Rejection: bulkRejection(refused)})
+		res.Items = append(res.Items, BulkItem{Exec: id, Rejection: s.bulkRejection(refused)})
 	}
 	return res, nil
 }

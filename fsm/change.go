@@ -138,6 +138,16 @@ func fillDefaults(s *State, c *change) {
 	}
 }
 
+// repairsFillDefaults is the State version from which a rerun, a restart and the upgrade of a function add input defaults.
+const repairsFillDefaults = Version18
+
+// fillRepairDefaults adds the defaults if the change has a new input or selects a version.
+func fillRepairDefaults(s *State, c *change) {
+	if s.since(repairsFillDefaults) && (len(c.input) > 0 || c.plan != 0) {
+		fillDefaults(s, c)
+	}
+}
+
 // replaceInput is the only function that replaces the input of an execution.
 func replaceInput(_ *State, c *change) {
 	if len(c.input) > 0 || c.op == opContinue { // a function may continue without an input

@@ -73,7 +73,7 @@ func (p *pair) verbOn(e *model.Exec, verb string) (string, error) {
 	case "rerun":
 		var input []byte
 		if p.r.IntN(3) == 0 {
-			input = []byte(`{"n":2,"s":"b","list":[]}`)
+			input = []byte(`{"n":2,"list":[]}`)
 		}
 		return what, p.both(w.Rerun(e, "", input), &fsm.RerunExecution{Exec: id, WorkflowInput: input})
 	case "rerun-from":

@@ -15,6 +15,9 @@ func (s *State) newInputCheck(b Body) (SchemaCheck, bool) {
 			return s.resultCheck(c)
 		}
 		if e, ok := s.find(c.Exec); ok && len(c.WorkflowInput) > 0 {
+			if s.since(repairsFillDefaults) {
+				return s.inputCheck(s.planOf(e), c.WorkflowInput)
+			}
 			return s.schemaCheck(s.planOf(e).InputSchema, "input", raw(c.WorkflowInput))
 		}
 	case *UpgradeExecution:
@@ -52,9 +55,12 @@ func (s *State) checkNewInput(b Body) *Rejection {
 }
 
 // bulkRejection returns the rejection of one execution of a Bulk. Repeating the Bulk cannot supply a second proof.
-func bulkRejection(rej *Rejection) *Rejection {
-	if rej != nil && rej.Code == Unproven {
-		return reject(Conflict, "the input schema of this execution differs from that of an earlier one in the request; send a separate request for it")
+func (s *State) bulkRejection(rej *Rejection) *Rejection {
+	switch {
+	case rej == nil || rej.Code != Unproven:
+		return rej
+	case s.since(repairsFillDefaults):
+		return reject(Conflict, "the input schema or the input defaults of this execution differ from those of an earlier one in the request; send a separate request for it")
 	}
-	return rej
+	return reject(Conflict, "the input schema of this execution differs from that of an earlier one in the request; send a separate request for it")
 }

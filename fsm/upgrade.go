@@ -158,8 +158,10 @@ func discardUpgradeSignals(s *State, c *change) {
 	}
 }
 
+// fillUpgradeDefaults leaves the current input of a function unchanged. Its recorded calls depend on that input, so a
+// replay with more fields could stall or repeat an effect.
 func fillUpgradeDefaults(s *State, c *change) {
-	if c.e.function == nil {
+	if c.e.function == nil || len(c.input) > 0 && s.since(repairsFillDefaults) {
 		fillDefaults(s, c)
 	}
 }

@@ -3,6 +3,7 @@ package model
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -125,16 +126,22 @@ func (w *World) Start(source, input []byte) (*Exec, error) {
 	return e, nil
 }
 
-func (w *World) create(d *definition, input map[string]any, parent *Task) *Exec {
+// withDefaults returns a copy of the input with the defaults of the definition. An empty input stays empty.
+func (d *definition) withDefaults(input map[string]any) map[string]any {
+	input = maps.Clone(input)
 	for k, v := range d.InputTemplate {
 		if _, given := input[k]; !given && len(input) > 0 {
 			input[k] = v
 		}
 	}
+	return input
+}
+
+func (w *World) create(d *definition, input map[string]any, parent *Task) *Exec {
 	w.made++
 	w.starts++
 	e := &Exec{
-		Status: "RUNNING", world: w, def: d, parent: parent, input: input, Output: map[string]any{},
+		Status: "RUNNING", world: w, def: d, parent: parent, input: d.withDefaults(input), Output: map[string]any{},
 		variables: object(nil), created: w.Now, order: w.made, number: w.starts,
 	}
 	e.resetVariables()

@@ -44,6 +44,9 @@ func Random(r *rand.Rand, o Options) []byte {
 	if g.has("failure") && g.one(3) {
 		d["failureWorkflow"] = g.pick("rescue", "rescue", "none")
 	}
+	if g.has("restart") {
+		d["inputTemplate"] = map[string]any{"s": "b", fmt.Sprint("since", d["version"]): true}
+	}
 	if g.has("restart") && g.one(6) {
 		d["restartable"] = false
 	}

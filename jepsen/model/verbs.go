@@ -39,6 +39,9 @@ func (w *World) Restart(e *Exec, latest bool) error {
 	}
 	e.clear(nil)
 	e.live()
+	if latest {
+		e.input = e.def.withDefaults(e.input)
+	}
 	e.created, e.retried = w.Now, 0
 	e.resetVariables()
 	w.revive(e, true)
@@ -285,7 +288,7 @@ func (w *World) Rerun(e *Exec, key string, input []byte) error {
 		e.clear(nil)
 		e.live()
 		if len(input) > 0 {
-			e.input = object(input)
+			e.input = e.def.withDefaults(object(input))
 		}
 		w.revive(e, true)
 		w.pending = append([]func(){e.begin}, w.pending...)
