@@ -134,7 +134,7 @@ func TestResultMustNotContainAMaskedPlaceholder(t *testing.T) {
 	f.report(AdvanceFunction{Then: ThenReturn})
 	c := f.resultFor("score")
 	c.TaskInput = []byte(`{"pin":"***"}`)
-	wantRejected(t, f.do(c), Malformed, "placeholder")
+	wantRejected(t, f.do(c), Malformed, `result: the masked field "pin" has the placeholder`)
 }
 
 func TestTerminationOfAQueuedRerunKeepsItsResultOrInput(t *testing.T) {

@@ -298,7 +298,7 @@ func (v View) JudgeUpgrade(c *UpgradeExecution) (Upgrade, *Rejection) {
 		return Upgrade{}, rej
 	}
 	var u Upgrade
-	s, request := v.fork(), c.change()
+	s, request := v.fork(), v.s().taken(c).(changer).change()
 	s.scratch.dryRun, request.upgrade.preview = true, &u
 	_, rej := s.applyChange(request)
 	return u, rej

@@ -1,4 +1,4 @@
-import { act, badge, button, card, copiedCommand, expect, flow, link, row, step, test } from './rig'
+import { act, badge, button, card, copiedCommand, expect, fill, flow, link, row, step, test } from './rig'
 
 test('a failure is understood and repaired', async ({ page, pawl }) => {
   await pawl.apply(
@@ -27,6 +27,29 @@ test('a failure is understood and repaired', async ({ page, pawl }) => {
   await expect(page.locator('.history > li')).toHaveText([/charge3 attempts/, /Retry.*new card/])
   await page.locator('summary').click()
   await expect(page.locator('details')).toContainText('charge-worker')
+})
+
+test('a rerun refuses a masked placeholder, and a blank input keeps the real value', async ({
+  page,
+  pawl,
+  expected,
+}) => {
+  const login = step('login', { inputParameters: { password: '${workflow.input.password}', tries: 1 } })
+  await pawl.apply(flow('masked', [login], { maskedFields: ['password'] }))
+  const id = await pawl.start('masked', { password: 'opensesame' })
+  await pawl.work('login')
+  await page.goto(`/executions/${id}`)
+  await row(page, 'login').click()
+  await button(page, 'Rerun from here').click()
+  const dialog = page.getByRole('dialog')
+  expected.push(/status of 400/)
+  await fill(dialog, { Input: '{"password": "***", "tries": 2}' })
+  await expect(dialog).toContainText(/the masked field "password".*omit the whole input/)
+  await expect(button(dialog, 'Rerun from here')).toBeDisabled()
+  await fill(dialog, { Input: '' })
+  await button(dialog, 'Rerun from here').click()
+  const { tasks } = await pawl.call('Task.Poll', { worker: 'w', types: ['login'], timeoutMillis: 20_000 })
+  expect(tasks![0].input).toContain('opensesame')
 })
 
 test('every verb does what it says, and leaves its reason', async ({ page, pawl, expected }) => {

@@ -1,0 +1,26 @@
+package conductor_test
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+)
+
+func TestRepairsRefuseAMaskedPlaceholder(t *testing.T) {
+	_, c := serve(t, 1, `{"name":"pay","version":1,"maskedFields":["card"],"tasks":[{"name":"a","taskReferenceName":"a"},{"name":"b","taskReferenceName":"b"}]}`)
+	path := "/api/workflow/" + c.must("POST", "/api/workflow/pay", `{"card":"4242"}`)
+	wantRefused := func(method, operation, body string) {
+		t.Helper()
+		status, answer := c.send(method, path+operation, strings.NewReader(body))
+		if status != http.StatusBadRequest || !strings.Contains(answer, "card") || !strings.Contains(answer, "placeholder") {
+			t.Errorf("%s: got %d %s, want 400 with the name of the masked field", operation, status, answer)
+		}
+	}
+	wantRefused("PUT", "/skiptask/b", `{"taskOutput":{"card":"***"}}`)
+	wantRefused("POST", "/jump/b", `{"card":"***"}`)
+	wantRefused("POST", "/upgrade", `{"name":"pay","workflowInput":{"card":"***"}}`)
+	wantRefused("POST", "/variables", `{"card":"***"}`)
+	c.must("DELETE", path, "")
+	wantRefused("POST", "/rerun", `{"workflowInput":{"card":"***"}}`)
+	c.must("POST", path+"/rerun", `{}`)
+}
