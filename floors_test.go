@@ -83,6 +83,7 @@ var floors = map[string][]string{
 	"cmd/dist":          nil,
 	"internal/platform": nil,
 	"internal/syncx":    nil,
+	"internal/testlog":  nil,
 	"internal/testwait": nil,
 
 	"builtin/servertest": {"jepsen/seed"},
@@ -101,7 +102,7 @@ var floors = map[string][]string{
 	"test/planted":    nil,
 	"jepsen/seed":     nil,
 	"jepsen/sim":      nil,
-	"jepsen/fleet":    {"internal/keyring", "jepsen/nemesis", "cluster/guard", "cmd/pawl/ports", "sdk", "proto/gen"},
+	"jepsen/fleet":    {"internal/testlog", "internal/keyring", "jepsen/nemesis", "cluster/guard", "cmd/pawl/ports", "sdk", "proto/gen"},
 	"jepsen/judge":    {"proto/gen"},
 	"jepsen/orders":   {"jepsen/fleet", "jepsen/judge", "examples/order", "sdk", "proto/gen"},
 	"test/upgrade":    {"jepsen/fleet", "jepsen/judge", "examples/order", "sdk", "proto/gen", "cluster/guard", "fsm"},
@@ -120,7 +121,7 @@ var floors = map[string][]string{
 	"tools":        nil,
 	"cmd/zonegen":  nil,
 
-	"cmd/pawl/testcluster": {"builtin", "cmd/pawl/ports", "cmd/pawl/server", "fsm", "sdk"},
+	"cmd/pawl/testcluster": {"internal/testlog", "builtin", "cmd/pawl/ports", "cmd/pawl/server", "fsm", "sdk"},
 
 	"cmd/pawl/scaffold":        nil,
 	"cmd/pawl/scaffold/golang": {"sdk"},
@@ -135,7 +136,7 @@ var floors = map[string][]string{
 }
 
 // testOnly lists what test files may import besides.
-var testOnly = []string{"builtin/servertest", "internal/corpus", "internal/pipeline", "cmd/pawl/testcluster", "internal/tracing", "cmd/pawl/server", "internal/keyring", "fsm/access", "test/upgrade", "jepsen/model", "jepsen/nemesis", "jepsen/seed", "fsm", "fsm/query", "fsm/types", "fsm/search", "fsm/def", "fsm/expr", "cluster/disk", "cluster/guard", "scheduler", "builtin", "builtin/web", "sdk/sdktest", "sdk", "proto/gen", "transport", "cmd/pawl/ports", "meter"}
+var testOnly = []string{"internal/testlog", "builtin/servertest", "internal/corpus", "internal/pipeline", "cmd/pawl/testcluster", "internal/tracing", "cmd/pawl/server", "internal/keyring", "fsm/access", "test/upgrade", "jepsen/model", "jepsen/nemesis", "jepsen/seed", "fsm", "fsm/query", "fsm/types", "fsm/search", "fsm/def", "fsm/expr", "cluster/disk", "cluster/guard", "scheduler", "builtin", "builtin/web", "sdk/sdktest", "sdk", "proto/gen", "transport", "cmd/pawl/ports", "meter"}
 
 // sourceFiles walks the Go files of the module that people write.
 func sourceFiles(t *testing.T, visit func(path string, file *ast.File, set *token.FileSet)) {

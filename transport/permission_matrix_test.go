@@ -20,6 +20,7 @@ import (
 	"github.com/pawlhq/pawl/cmd/pawl/testcluster"
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/transport"
 	"github.com/pawlhq/pawl/transport/conductor"
@@ -215,7 +216,7 @@ func startKeyedNode(t *testing.T) *keyedNode {
 		}
 	}
 	c, err := testcluster.Start(testcluster.Config{
-		Nodes: 1,
+		Nodes: 1, Log: testlog.File(t, "node"),
 		Configure: func(_ int, n *testcluster.Node) {
 			n.Config.MetricsListen, n.Config.ClusterKey, n.Config.SecretKey, n.Options.Site = addrs[0], ring.Encode(), "", site
 		},

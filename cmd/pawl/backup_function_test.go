@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	pawl "github.com/pawlhq/pawl/sdk"
@@ -47,7 +48,7 @@ func TestSuspendedFunctionContinuesAfterARestore(t *testing.T) {
 	_, err := sdktest.Wait(old, before)
 	check(err)
 
-	f, err := fleet.New(t.TempDir(), 1, "lan")
+	f, err := fleet.New(testlog.Dir(t), 1, "lan")
 	check(err)
 	defer f.Stop()
 	shell{t, nil}.want(0, "backup", "restore", file, "--data", f.Nodes[0].Dir)

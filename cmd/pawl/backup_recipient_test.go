@@ -9,6 +9,7 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 )
@@ -19,7 +20,7 @@ func TestBackupRecipientRestoresWithoutTheClusterKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, err := fleet.New(t.TempDir(), 1, "fast")
+	f, err := fleet.New(testlog.Dir(t), 1, "fast")
 	if err == nil {
 		err = errors.Join(f.Secure(), f.EnableBackup())
 	}

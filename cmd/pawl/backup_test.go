@@ -11,6 +11,7 @@ import (
 
 	"github.com/pawlhq/pawl/builtin/servertest"
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
@@ -47,7 +48,7 @@ func TestANewClusterGoesOnWithABackup(t *testing.T) {
 		t.Errorf("got %s, want one execution running", told)
 	}
 
-	f, err := fleet.New(t.TempDir(), 3, "lan")
+	f, err := fleet.New(testlog.Dir(t), 3, "lan")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,7 +111,7 @@ func TestRestoreDrillWithSeaweedFS(t *testing.T) {
 func restoreDrill(t *testing.T) {
 	const place = "s3://backups/pawl"
 	start := func(prepare func(dir string)) (shell, *fleet.Fleet) {
-		f, err := fleet.New(t.TempDir(), 3, "lan")
+		f, err := fleet.New(testlog.Dir(t), 3, "lan")
 		if err != nil {
 			t.Fatal(err)
 		}

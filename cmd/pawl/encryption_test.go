@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
@@ -54,7 +55,7 @@ func (r *markedRun) untilFilesIn(dir string) {
 func runWithMarks(t *testing.T, secure bool) *markedRun {
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	t.Cleanup(cancel)
-	f, err := fleet.New(t.TempDir(), 3, "lan")
+	f, err := fleet.New(testlog.Dir(t), 3, "lan")
 	if err != nil {
 		t.Fatal(err)
 	}

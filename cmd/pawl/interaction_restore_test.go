@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
@@ -60,7 +61,7 @@ func TestRequestsEntitiesAndCallbacksSurviveARestoreUntilTheyAreErased(t *testin
 	}
 
 	const publicURL = "http://127.0.0.1:1"
-	f, err := fleet.New(t.TempDir(), 1, "lan")
+	f, err := fleet.New(testlog.Dir(t), 1, "lan")
 	check(err)
 	t.Cleanup(f.Stop)
 	check(f.EnableBackup())

@@ -26,6 +26,7 @@ import (
 
 	"github.com/pawlhq/pawl/builtin/servertest"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -389,7 +390,7 @@ func TestLoginWithATokenLeavesItValidAtLogout(t *testing.T) {
 func TestClientCertificateLosesItsStreamWithItsBinding(t *testing.T) {
 	seed.SkipIfShort(t)
 	certFile, keyFile := writeClientCertificate(t, "spiffe://example.org/mailer")
-	f, err := fleet.New(t.TempDir(), 1, "lan")
+	f, err := fleet.New(testlog.Dir(t), 1, "lan")
 	if err == nil {
 		err = f.Secure()
 	}

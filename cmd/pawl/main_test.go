@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/builtin"
+	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 )
 
@@ -28,7 +29,7 @@ func TestMain(m *testing.M) {
 		os.Exit(0)
 	}
 	for _, pair := range os.Environ() {
-		if name, _, _ := strings.Cut(pair, "="); strings.HasPrefix(name, "PAWL_") {
+		if name, _, _ := strings.Cut(pair, "="); strings.HasPrefix(name, "PAWL_") && name != testlog.Variable {
 			os.Unsetenv(name)
 		}
 	}

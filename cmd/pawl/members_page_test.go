@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
@@ -26,7 +27,7 @@ func TestPageOfMembersRuns(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	defer cancel()
-	f, err := fleet.New(t.TempDir(), 4, "lan")
+	f, err := fleet.New(testlog.Dir(t), 4, "lan")
 	if err != nil {
 		t.Fatal(err)
 	}

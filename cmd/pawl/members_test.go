@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
@@ -15,7 +16,7 @@ func TestClusterGrowsAndALostMachineIsReplacedUnderLoad(t *testing.T) {
 	seed.SkipIfShort(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	defer cancel()
-	f, err := fleet.New(t.TempDir(), 3, "lan")
+	f, err := fleet.New(testlog.Dir(t), 3, "lan")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	"github.com/pawlhq/pawl/meter"
@@ -244,7 +245,7 @@ func TestPoliciesSurviveABackupAndRestore(t *testing.T) {
 	seed.SkipIfShort(t)
 	d := newDesk(t)
 	d.changeAndHold()
-	f, err := fleet.New(t.TempDir(), 1, "lan")
+	f, err := fleet.New(testlog.Dir(t), 1, "lan")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/judge"
 	"github.com/pawlhq/pawl/jepsen/seed"
@@ -37,7 +38,7 @@ func startFleet(t *testing.T, n int) (*fleet.Fleet, context.Context) {
 	seed.SkipIfShort(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	t.Cleanup(cancel)
-	f, err := fleet.New(t.TempDir(), n, "lan")
+	f, err := fleet.New(testlog.Dir(t), n, "lan")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -332,7 +333,7 @@ func TestNodesThatKnowOneOtherEachFindAllByGossip(t *testing.T) {
 	seed.SkipIfShort(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	defer cancel()
-	f, err := fleet.New(t.TempDir(), 3, "lan")
+	f, err := fleet.New(testlog.Dir(t), 3, "lan")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -354,7 +355,7 @@ func TestNodesThatKnowOneOtherEachFindAllByGossip(t *testing.T) {
 func TestServerTakesSettingsFromFileEnvironmentAndFlags(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	defer cancel()
-	f, err := fleet.New(t.TempDir(), 1, "lan")
+	f, err := fleet.New(testlog.Dir(t), 1, "lan")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -382,7 +383,7 @@ func TestServerTakesSettingsFromFileEnvironmentAndFlags(t *testing.T) {
 func TestServerThatWaitsForOthersEndsWhenAskedTo(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	defer cancel()
-	f, err := fleet.New(t.TempDir(), 3, "lan")
+	f, err := fleet.New(testlog.Dir(t), 3, "lan")
 	if err != nil {
 		t.Fatal(err)
 	}

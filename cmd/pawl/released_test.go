@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm/search"
+	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
@@ -37,7 +38,7 @@ func unpackReleased(t *testing.T, name string) (*releasedNode, context.Context) 
 	seed.SkipIfShort(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	t.Cleanup(cancel)
-	f, err := fleet.New(t.TempDir(), 1, "lan")
+	f, err := fleet.New(testlog.Dir(t), 1, "lan")
 	if err != nil {
 		t.Fatal(err)
 	}

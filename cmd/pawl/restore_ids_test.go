@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	"github.com/pawlhq/pawl/sdk/sdktest"
@@ -21,7 +22,7 @@ func TestTwoRestoresOfABackupIssueDifferentIDs(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "backup.pawl")
 	old.want(0, "backup", "create", file)
 	for range 2 {
-		f, err := fleet.New(t.TempDir(), 1, "lan")
+		f, err := fleet.New(testlog.Dir(t), 1, "lan")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
@@ -22,7 +23,7 @@ func TestSecureClusterLeaksNoPayloadSecretOrToken(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	defer cancel()
 	t.Setenv("PAWL_CONTEXT_FILE", filepath.Join(t.TempDir(), "contexts.yaml"))
-	f, err := fleet.New(t.TempDir(), 3, "lan")
+	f, err := fleet.New(testlog.Dir(t), 3, "lan")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 )
@@ -23,7 +24,7 @@ func TestNodeHoldsMoreOpenDataThanItsHeapLimit(t *testing.T) {
 	}
 	const executions, payload, heap = 50_000, 3900, 512 << 20
 	t.Setenv("GOMEMLIMIT", fmt.Sprint(heap))
-	f, err := fleet.New(t.TempDir(), 1, "lan")
+	f, err := fleet.New(testlog.Dir(t), 1, "lan")
 	if err != nil {
 		t.Fatal(err)
 	}

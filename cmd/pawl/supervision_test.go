@@ -16,6 +16,7 @@ import (
 
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
 	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
@@ -28,7 +29,7 @@ func supervisedFleet(t *testing.T, n int, flags ...string) (*fleet.Fleet, contex
 	seed.SkipIfShort(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	t.Cleanup(cancel)
-	f, err := fleet.New(t.TempDir(), n, "lan")
+	f, err := fleet.New(testlog.Dir(t), n, "lan")
 	if err == nil {
 		t.Cleanup(f.Stop)
 		err = f.Secure()

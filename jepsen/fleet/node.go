@@ -7,12 +7,12 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/pawlhq/pawl/internal/platform"
+	"github.com/pawlhq/pawl/internal/testlog"
 )
 
 // Node is one server of a fleet.
@@ -39,7 +39,7 @@ const StopWithin = 10 * time.Second
 
 // Start starts the node's process, which does not run, and does not wait for it to serve.
 func (p *Node) Start() error {
-	log, err := os.OpenFile(p.Dir+".log", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	log, err := testlog.Open(p.Dir + ".log")
 	if err != nil {
 		return err
 	}
@@ -179,17 +179,5 @@ func Responds(ctx context.Context, url string) bool {
 	return res.StatusCode == http.StatusOK
 }
 
-// maxLogTail bounds what is shown of a log.
-const maxLogTail = 2000
-
 // LastLog is the end of what the node's processes have logged.
-func (p *Node) LastLog() string {
-	b, err := os.ReadFile(p.Dir + ".log")
-	if err != nil {
-		return err.Error()
-	}
-	if len(b) > maxLogTail {
-		b = b[len(b)-maxLogTail:]
-	}
-	return strings.TrimSpace(string(b))
-}
+func (p *Node) LastLog() string { return testlog.Tail(p.Dir + ".log") }

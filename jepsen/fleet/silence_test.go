@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/nemesis"
 	"github.com/pawlhq/pawl/jepsen/seed"
@@ -44,7 +45,7 @@ func startRing(t *testing.T) (*ring, context.Context) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	t.Cleanup(cancel)
-	f, err := fleet.New(t.TempDir(), 3, "lan")
+	f, err := fleet.New(testlog.Dir(t), 3, "lan")
 	if err != nil {
 		t.Fatal(err)
 	}

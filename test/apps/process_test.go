@@ -5,11 +5,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/internal/testwait"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
@@ -23,8 +23,8 @@ type process struct {
 }
 
 func start(t *testing.T, c *exec.Cmd, environment ...string) *process {
-	var output strings.Builder
-	c.Env, c.Stdout, c.Stderr = append(c.Environ(), environment...), &output, &output
+	output := testlog.File(t, filepath.Base(c.Path))
+	c.Env, c.Stdout, c.Stderr = append(c.Environ(), environment...), output, output
 	if c.SysProcAttr == nil {
 		c.SysProcAttr = &syscall.SysProcAttr{}
 	}
@@ -37,12 +37,7 @@ func start(t *testing.T, c *exec.Cmd, environment ...string) *process {
 		defer stopWatchdog()
 		_ = c.Wait() // ProcessState has the result.
 	}()
-	t.Cleanup(func() {
-		p.stop(syscall.SIGKILL)
-		if text := output.String(); t.Failed() {
-			t.Logf("last output of %s:\n%s", c, text[max(0, len(text)-4000):])
-		}
-	})
+	t.Cleanup(func() { p.stop(syscall.SIGKILL) })
 	return p
 }
 

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
@@ -21,7 +22,7 @@ type cluster struct {
 }
 
 func startProcesses(t *testing.T) cluster {
-	f, err := fleet.New(t.TempDir(), 3, "lan")
+	f, err := fleet.New(testlog.Dir(t), 3, "lan")
 	check(t, err)
 	binary, err := filepath.Abs(*serverBinary)
 	check(t, err)

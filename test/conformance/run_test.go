@@ -84,11 +84,6 @@ func (r *run) describe() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	reader := &run{T: r.T, suite: r.suite, ctx: ctx, name: r.name, prefix: r.prefix} // The case's context may have ended.
-	for _, w := range r.workers {
-		if w != r.shared && w != r.stable {
-			r.Logf("log of worker %d:\n%s", w.id, w.log.tail())
-		}
-	}
 	for _, x := range r.executions[:min(len(r.executions), 12)] {
 		x := &execution{Execution: x.Execution, r: reader, stalls: true}
 		lines := x.records()

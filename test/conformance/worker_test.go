@@ -13,8 +13,8 @@ import (
 	"strings"
 	"sync"
 	"syscall"
-	"time"
 
+	"github.com/pawlhq/pawl/internal/testlog"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -128,6 +128,7 @@ func (r *run) register(c code) {
 func (r *run) launch(c code) *worker {
 	r.Helper()
 	w := &worker{id: int(r.workerIDs.Add(1)), command: r.tested, stopped: c.Run != nil}
+	w.log = processLog{testlog.File(r, fmt.Sprint(r.prefix, "worker", w.id))}
 	if c.reference {
 		w.command = r.reference
 	}
@@ -230,7 +231,7 @@ func (r *run) awaitExit(w *worker) {
 // start requires w.mu if w is shared.
 func (w *worker) start() error {
 	cmd, exited := exec.Command(w.command), make(chan struct{})
-	cmd.Env, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = w.env, &w.log, &w.log, time.Second
+	cmd.Env, cmd.Stdout, cmd.Stderr = w.env, w.log.File, w.log.File
 	if err := cmd.Start(); err != nil {
 		return err
 	}
@@ -284,24 +285,14 @@ func isClosed(c <-chan struct{}) bool {
 }
 
 // processLog collects the output of all processes of a worker.
-type processLog struct {
-	mu  sync.Mutex
-	all strings.Builder
+type processLog struct{ *os.File }
+
+func (l processLog) text() string {
+	text, err := os.ReadFile(l.Name())
+	if err != nil {
+		return err.Error()
+	}
+	return string(text)
 }
 
-func (l *processLog) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.all.Write(p)
-}
-
-func (l *processLog) text() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.all.String()
-}
-
-func (l *processLog) tail() string {
-	text := l.text()
-	return text[max(len(text)-2000, 0):]
-}
+func (l processLog) tail() string { return testlog.Tail(l.Name()) }

@@ -55,7 +55,7 @@ func TestLedger(t *testing.T) {
 			for _, s := range seeds {
 				scenarios = append(scenarios, generate(s, language == "json"))
 			}
-			runs := runAll(t, target, scenarios)
+			runs := runAll(t, target, scenarios, true)
 			checkCoverage(t, language, runs)
 			var failures []*run
 			for _, r := range runs {
@@ -66,7 +66,7 @@ func TestLedger(t *testing.T) {
 					failures = append(failures, r)
 				}
 			}
-			for _, r := range shrink(failures, func(s []scenario) []*run { return runAll(t, target, s) }) {
+			for _, r := range shrink(failures, func(s []scenario) []*run { return runAll(t, target, s, false) }) {
 				t.Logf("shrunk %s", r.report())
 			}
 		})
@@ -109,7 +109,8 @@ func prepare(t *testing.T, language string) target {
 }
 
 // runAll groups the scenarios into rounds, and returns their runs in the order of the seeds.
-func runAll(t *testing.T, target target, scenarios []scenario) (runs []*run) {
+// With printLogs, a failed scenario also fails its round, which then prints the logs of its nodes and workers.
+func runAll(t *testing.T, target target, scenarios []scenario, printLogs bool) (runs []*run) {
 	byFault := map[string][]scenario{}
 	for _, s := range scenarios {
 		fault := cmp.Or(s.fault, "no-fault")
@@ -125,6 +126,9 @@ func runAll(t *testing.T, target target, scenarios []scenario) (runs []*run) {
 				defer func() { <-slots }()
 				t.Run(fault, func(t *testing.T) {
 					finished := runRound(t, target, batch)
+					if printLogs && slices.ContainsFunc(finished, func(r *run) bool { return r.err != nil }) {
+						t.Fail()
+					}
 					mu.Lock()
 					defer mu.Unlock()
 					runs = append(runs, finished...)

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/internal/syncx"
+	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -123,7 +124,7 @@ func (r *round) startCluster(ctx context.Context, fault string) {
 	if fault == "kill-leader" {
 		nodes = 3
 	}
-	f, err := fleet.New(r.t.TempDir(), nodes, "lan")
+	f, err := fleet.New(testlog.Dir(r.t), nodes, "lan")
 	check(r.t, err)
 	r.fleet = f
 	f.Program, err = filepath.Abs(*serverBinary)
@@ -178,7 +179,7 @@ func (r *round) codeDir(worker int) string {
 func (r *round) startWorkers(ctx context.Context) {
 	for i := range workers {
 		check(r.t, os.MkdirAll(r.codeDir(i), 0o700))
-		cmd, log := exec.Command(r.command[0], r.command[1:]...), &strings.Builder{}
+		cmd, log := exec.Command(r.command[0], r.command[1:]...), testlog.File(r.t, fmt.Sprint("worker", i))
 		cmd.Env = append(r.fleet.Environment(), "PAWL_ADDR="+strings.Join(r.fleet.Addresses(), ","),
 			"LEDGER_BANK="+r.bank.Listener.Addr().String(), "LEDGER_CODE="+r.codeDir(i), fmt.Sprint("LEDGER_EAGER=", i == 0))
 		cmd.Stdout, cmd.Stderr = log, log
@@ -202,7 +203,7 @@ func (r *round) killWorkers() {
 	for _, cmd := range r.workers {
 		_ = cmd.Process.Kill() // An error means that the worker has exited, which is reported below.
 		if err := cmd.Wait(); cmd.ProcessState.Exited() {
-			r.t.Errorf("a worker has exited: %v\n%s", err, cmd.Stdout)
+			r.t.Errorf("a worker has exited: %v", err)
 		}
 	}
 	r.workers = nil

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -85,7 +86,7 @@ func TestSDKsAndEventSourceBehindNginx(t *testing.T) {
 }
 
 func deploy(t *testing.T) *deployment {
-	f, err := fleet.New(t.TempDir(), 1, "lan")
+	f, err := fleet.New(testlog.Dir(t), 1, "lan")
 	check(t, err)
 	f.Program, f.Nodes[0].Program = *pawlBinary, *pawlBinary
 	check(t, f.Secure())

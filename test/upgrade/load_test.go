@@ -1,7 +1,6 @@
 package upgrade
 
 import (
-	"bytes"
 	"context"
 	"os/exec"
 	"path/filepath"
@@ -11,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/judge"
@@ -29,23 +29,20 @@ func must(t *testing.T, err error) {
 type process struct {
 	name string
 	cmd  *exec.Cmd
-	says bytes.Buffer
 }
 
 // start starts a program that runs until end is called.
 func start(t *testing.T, name string, environment []string, program string, args ...string) *process {
 	t.Helper()
 	b := &process{name: name, cmd: exec.Command(program, args...)}
-	b.cmd.Env, b.cmd.Stdout, b.cmd.Stderr = environment, &b.says, &b.says
+	log := testlog.File(t, name)
+	b.cmd.Env, b.cmd.Stdout, b.cmd.Stderr = environment, log, log
 	if err := b.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		_ = b.cmd.Process.Kill() // Both calls fail if end has stopped the process.
 		_ = b.cmd.Wait()
-		if t.Failed() {
-			t.Logf("the output of the %s:\n%.4000s", name, &b.says)
-		}
 	})
 	return b
 }

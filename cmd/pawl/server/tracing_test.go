@@ -19,6 +19,7 @@ import (
 	"github.com/pawlhq/pawl/backup"
 	"github.com/pawlhq/pawl/cmd/pawl/server"
 	"github.com/pawlhq/pawl/cmd/pawl/testcluster"
+	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/internal/tracing"
 	"github.com/pawlhq/pawl/internal/tracing/receivertest"
@@ -55,7 +56,7 @@ func newTracedCluster(t *testing.T, nodes int) *tracedCluster {
 	c.variables = map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": c.receiver.URL}
 	var err error
 	c.Cluster, err = testcluster.Start(testcluster.Config{
-		Nodes: nodes,
+		Nodes: nodes, Log: testlog.File(t, "nodes"),
 		Configure: func(_ int, n *testcluster.Node) {
 			c.configure(&n.Config)
 			if nodes > 1 { // on a busy machine, short timeouts cause elections, and call then repeats a start

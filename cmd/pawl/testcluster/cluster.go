@@ -3,9 +3,11 @@
 package testcluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"strings"
 	"sync"
@@ -18,6 +20,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/internal/platform"
 	"github.com/pawlhq/pawl/internal/syncx"
+	"github.com/pawlhq/pawl/internal/testlog"
 )
 
 const (
@@ -42,8 +45,11 @@ type Config struct {
 	// Label is the value of the pprof label "testcluster" on all goroutines of the nodes.
 	Label string
 	// Configure changes the settings of a node before its first start. It may be nil.
-	// By default, nodes use the timing profile lan and discard their logs.
+	// By default, nodes use the timing profile lan.
 	Configure func(index int, n *Node)
+	// Log receives the logs of all nodes, in addition to any logger that Configure sets. It must be safe for concurrent use.
+	// If it is nil and PAWL_TEST_LOGS is set, the cluster creates a log in that directory.
+	Log io.Writer
 	// Failed is called when a node stops by itself.
 	Failed func(node int, reason string)
 }
@@ -61,6 +67,14 @@ type Cluster struct {
 
 // Start starts a new cluster, and returns when all nodes are open. The caller must call Stop.
 func Start(config Config) (*Cluster, error) {
+	if config.Log == nil && testlog.Enabled() {
+		// The garbage collector closes the file, because the nodes can start again after Stop.
+		log, err := testlog.Create(cmp.Or(config.Label, config.Version) + "-nodes")
+		if err != nil {
+			return nil, err
+		}
+		config.Log = log
+	}
 	c := &Cluster{config: config}
 	var err error
 	for range portTries {
@@ -104,6 +118,10 @@ func (c *Cluster) plan() error {
 		}}
 		if c.config.Configure != nil {
 			c.config.Configure(i, n)
+		}
+		if c.config.Log != nil {
+			text := slog.NewTextHandler(c.config.Log, nil).WithAttrs([]slog.Attr{slog.Int("node_index", i)})
+			n.Options.Log = slog.New(slog.NewMultiHandler(n.Options.Log.Handler(), text))
 		}
 		if err := n.Config.Check(); err != nil {
 			return err

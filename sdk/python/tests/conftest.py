@@ -25,7 +25,7 @@ def client(cluster: Cluster) -> Iterator[pawl.Client]:
 @pytest.fixture(autouse=True)
 def isolated_environment(monkeypatch: pytest.MonkeyPatch) -> None:
     for name in [name for name in os.environ if name.startswith("PAWL_")]:
-        if name not in ("PAWL_BINARY", "PAWL_LEAK_EXECUTIONS"):
+        if name not in ("PAWL_BINARY", "PAWL_LEAK_EXECUTIONS", "PAWL_TEST_LOGS"):
             monkeypatch.delenv(name)
 
 

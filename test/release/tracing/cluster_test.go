@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	pawl "github.com/pawlhq/pawl/sdk"
@@ -62,7 +63,7 @@ func newCluster(t *testing.T, nodes int) *cluster {
 	t.Cleanup(cancel)
 	c := &cluster{t: t, ctx: ctx, receiver: startReceiver(t)}
 	var err error
-	c.Fleet, err = fleet.New(t.TempDir(), nodes, "lan")
+	c.Fleet, err = fleet.New(testlog.Dir(t), nodes, "lan")
 	must(t, err)
 	c.Program = filepath.Join(*bin, "pawl-static")
 	for _, n := range c.Nodes {
