@@ -251,7 +251,8 @@ $(CURDIR)/bin/traefik/bin/traefik:
 # These targets download Conductor's published SDKs. PAWL_OUTAGE_SECONDS=60 makes their workers survive an outage of a minute.
 CLIENTS = transport/conductor/clients
 # The SDKs use TLS and access keys while the cluster rotates its keys, unless SECURE=0.
-SANDBOX = bin/pawl sandbox $(if $(filter 0,$(SECURE)),,--secure --rotate) --
+# The profile wan prevents leader elections while other suites load the machine.
+SANDBOX = bin/pawl sandbox --profile wan $(if $(filter 0,$(SECURE)),,--secure --rotate) --
 
 conductor-go: conductor-go-packages program ## Conductor's Go SDK against three nodes that are killed on the way; needs Go
 	$(SANDBOX) $(GO) -C $(CLIENTS)/go test $(TEST_FLAGS) -count=1 -timeout 5m ./...

@@ -141,8 +141,8 @@ func (f *chaosFlags) check(cmd *cobra.Command) (*workload.Own, error) {
 	if f.allWithin != 0 && (f.allWithin < f.duration || f.allWithin > 24*time.Hour) {
 		return nil, usagef("all-faults-within: %s is not between --duration (%s) and a day", f.allWithin, f.duration)
 	}
-	if !slices.Contains([]string{"lan", "fast", "wan"}, f.profile) {
-		return nil, usagef("profile: %q is not %s", f.profile, server.Values("profile"))
+	if err := checkProfile(f.profile); err != nil {
+		return nil, err
 	}
 	if f.pace < 0 {
 		return nil, usagef("pace: %s is negative", f.pace)
@@ -195,6 +195,14 @@ func (f *chaosFlags) check(cmd *cobra.Command) (*workload.Own, error) {
 		return nil, usagef("workload: name at least one of %s, or a --definition", strings.Join(workloads(), ", "))
 	}
 	return own, nil
+}
+
+// checkProfile validates the value of a --profile flag.
+func checkProfile(profile string) error {
+	if !slices.Contains([]string{"lan", "fast", "wan"}, profile) {
+		return usagef("profile: %q is not %s", profile, server.Values("profile"))
+	}
+	return nil
 }
 
 // ownClients is the number of clients that run the user's workflow.

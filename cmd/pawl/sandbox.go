@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pawlhq/pawl/cmd/pawl/server"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 )
 
@@ -55,7 +56,7 @@ COMMAND is then optional. Without it, the sandbox prints its addresses as one
 line of JSON, and runs until its standard input closes.`
 
 func newSandbox() *cobra.Command {
-	nodes, secure, rotate, skipTime := 3, false, false, false
+	nodes, profile, secure, rotate, skipTime := 3, "fast", false, false, false
 	c := &cobra.Command{
 		Use: "sandbox [--nodes N] [--secure [--rotate] | --skip-time] -- COMMAND [ARGUMENT…]", Short: "Run a command against a temporary cluster with fault injection",
 		Long:    sandboxHelp,
@@ -67,6 +68,9 @@ func newSandbox() *cobra.Command {
 			}
 			if nodes != 1 && nodes != 3 && nodes != 5 {
 				return usagef("nodes: %d is not 1, 3 or 5", nodes)
+			}
+			if err := checkProfile(profile); err != nil {
+				return err
 			}
 			if rotate && !secure {
 				return usagef("rotate: needs --secure")
@@ -80,13 +84,14 @@ func newSandbox() *cobra.Command {
 				}
 			}
 			if skipTime {
-				return runSkippingSandbox(cmd, nodes, args)
+				return runSkippingSandbox(cmd, nodes, profile, args)
 			}
-			return runSandbox(cmd, nodes, secure, rotate, args)
+			return runSandbox(cmd, nodes, profile, secure, rotate, args)
 		},
 	}
 	c.Flags().SetInterspersed(false) // what follows the command is the command's
 	c.Flags().IntVar(&nodes, "nodes", nodes, "number of nodes: 1, 3 or 5")
+	c.Flags().StringVar(&profile, "profile", profile, "Raft timing profile of the nodes: "+server.Values("profile")+"; wan tolerates a busy machine")
 	c.Flags().BoolVar(&secure, "secure", false, "enable TLS, access control and encryption at rest")
 	c.Flags().BoolVar(&rotate, "rotate", false, "rotate the cluster key and the CA while the command runs")
 	c.Flags().BoolVar(&skipTime, "skip-time", false, "run the nodes in memory, with a clock that tests can skip")
@@ -96,12 +101,12 @@ func newSandbox() *cobra.Command {
 // sandboxStart bounds the time until all nodes of a sandbox serve.
 const sandboxStart = time.Minute
 
-func runSandbox(cmd *cobra.Command, nodes int, secure, rotate bool, args []string) error {
+func runSandbox(cmd *cobra.Command, nodes int, profile string, secure, rotate bool, args []string) error {
 	dir, err := os.MkdirTemp("", "pawl-sandbox-")
 	if err != nil {
 		return err
 	}
-	f, err := fleet.New(dir, nodes, "fast")
+	f, err := fleet.New(dir, nodes, profile)
 	if err == nil && secure {
 		err = f.Secure()
 	}

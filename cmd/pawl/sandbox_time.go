@@ -19,13 +19,13 @@ import (
 )
 
 // runSkippingSandbox runs "pawl sandbox --skip-time".
-func runSkippingSandbox(cmd *cobra.Command, nodes int, args []string) (err error) {
+func runSkippingSandbox(cmd *cobra.Command, nodes int, profile string, args []string) (err error) {
 	ctx, fail := context.WithCancelCause(cmd.Context())
 	defer fail(nil)
 	failed := errors.New("a node stopped unexpectedly")
 	c, err := testcluster.Start(testcluster.Config{
 		Nodes: nodes, Version: "sandbox",
-		Configure: func(_ int, n *testcluster.Node) { n.Config.Profile = "fast" },
+		Configure: func(_ int, n *testcluster.Node) { n.Config.Profile = profile },
 		Failed:    func(node int, reason string) { fail(fmt.Errorf("%w: n%d %s", failed, node+1, reason)) },
 	})
 	if err != nil {
