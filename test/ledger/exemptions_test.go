@@ -8,7 +8,7 @@ import (
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
-// This file defines the only cases in which the oracle accepts a stall, an unconfirmed payment or a mismatched result.
+// This file defines the only cases in which the oracle accepts a stall, a refused signal, an unconfirmed payment or a mismatched result.
 
 // mayStall reports whether the deployments so far justify a stall.
 func (e *evidence) mayStall() bool {
@@ -80,4 +80,11 @@ func (e *evidence) ambiguousEdit() bool {
 	later := block[slices.Index(block, edits[0])+1:]
 	separated := len(later) > 0 && is("wait", "sleep")(later[0]) && !slices.ContainsFunc(path, concurrent)
 	return !separated || e.switches > 1 || edits[0].Kind == "swap"
+}
+
+// waitWasInterrupted reports whether a wait may refuse its signal, although the driver has just seen it open.
+// Its execution must have stopped since then. Only a time limit or a concurrent branch can cause that.
+func (s scenario) waitWasInterrupted(id string, x *apiv1.Execution) bool {
+	stopped := x.GetCompensating() || x.GetEnded() != nil
+	return stopped && (s.has("timeout") || s.program.inside(id, concurrent))
 }

@@ -172,7 +172,17 @@ func (r *run) signal(ctx context.Context, wait *apiv1.Task) {
 	if slices.ContainsFunc(actions, func(a string) bool { return a == "cancel" || a == "force" || a == "timeout" }) {
 		return
 	}
-	r.accepted("signal "+wait.Name, r.execution(wait.ExecutionId).Signal(ctx, wait.Name, object{}))
+	err := r.execution(wait.ExecutionId).Signal(ctx, wait.Name, object{})
+	if refusal, ok := errors.AsType[*pawl.Error](err); ok && refusal.Code == "nothing_waits" {
+		x, err := r.round.client.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: wait.ExecutionId})
+		r.fail(err)
+		r.logf("signal %s found no wait", wait.Name)
+		if !r.waitWasInterrupted(nodeID(wait.Ref), x.GetExecution()) {
+			r.fail(violated("refused signal", "%v", refusal))
+		}
+		return
+	}
+	r.accepted("signal "+wait.Name, err)
 }
 
 func (r *run) execution(id string) *pawl.Execution[any] {
@@ -187,7 +197,7 @@ func (r *run) accepted(operation string, err error) bool {
 	}
 	r.logf("%s was refused: %v", operation, err)
 	refusal, ok := errors.AsType[*pawl.Error](err)
-	if !ok || !slices.Contains([]string{"conflict", "not_found", "nothing_to_retry", "nothing_waits"}, refusal.Code) {
+	if !ok || !slices.Contains([]string{"conflict", "not_found", "nothing_to_retry"}, refusal.Code) {
 		r.fail(err)
 	}
 	return false

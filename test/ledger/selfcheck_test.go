@@ -120,3 +120,22 @@ func TestOracleReportsViolationsOfRequestsCallbacksAndEntities(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAnInterruptedWaitMayRefuseItsSignal(t *testing.T) {
+	wait, timeout := &node{Op: "wait", ID: "w1"}, []disturbance{{action: "timeout", at: "p2"}}
+	fork := &node{Op: "all", Body: []*node{seq(wait), seq()}}
+	for _, c := range []struct {
+		scenario
+		compensating, want bool
+	}{
+		{scenario{program: seq(wait)}, true, false},
+		{scenario{program: seq(wait), disturbances: timeout}, false, false},
+		{scenario{program: seq(wait), disturbances: timeout}, true, true},
+		{scenario{program: fork}, false, false},
+		{scenario{program: fork}, true, true},
+	} {
+		if got := c.waitWasInterrupted(wait.ID, &apiv1.Execution{Compensating: c.compensating}); got != c.want {
+			t.Errorf("got %t, want %t for compensating=%t and %s", got, c.want, c.compensating, c.scenario)
+		}
+	}
+}
