@@ -122,12 +122,9 @@ func flipBits(path string) error {
 // awaitHistory waits until every node has its complete history, so that the next fault cannot destroy
 // the last copy. It returns false if ctx ends first.
 func (r *Run) awaitHistory(ctx context.Context) bool {
-	for slices.ContainsFunc(r.Fleet.Nodes, func(p *fleet.Node) bool { return !p.HasHistory(ctx) }) {
-		if workload.Pause(ctx, historyPoll) != nil {
-			return false
-		}
-	}
-	return true
+	return await(ctx, func() bool {
+		return !slices.ContainsFunc(r.Fleet.Nodes, func(p *fleet.Node) bool { return !p.HasHistory(ctx) })
+	})
 }
 
 // listRestored restores a cluster from the continuous backup, and lists its history.

@@ -27,7 +27,7 @@ const (
 	// shortest and longest bound the duration of a fault. A fault outlasts an election, so that the other nodes
 	// continue without the affected node.
 	shortest, longest = 2 * time.Second, 5 * time.Second
-	// outageTime is the duration of a fault of all nodes. It exceeds the default lease of the SDKs.
+	// outageTime is the duration of kill-all and pause-all. It exceeds the default lease of the SDKs.
 	outageTime = 16 * time.Second
 	// calm is the pause between two faults, so that the effects of one are not attributed to the next.
 	calm = 2 * time.Second
@@ -40,8 +40,8 @@ type Run struct {
 	Fleet    *fleet.Fleet // not started yet; the run leaves it running
 	Net      *nemesis.Network
 	Duration time.Duration
-	// AllFaultsWithin, if not 0, extends the run beyond Duration until every fault has occurred. It limits the total
-	// duration of the load.
+	// AllFaultsWithin, if not 0, extends the run beyond Duration until every fault has occurred and the keys have
+	// rotated. It limits the total duration of the load.
 	AllFaultsWithin time.Duration
 	// LeaderOnly injects one fault at a time, and always into the leader.
 	LeaderOnly bool
@@ -61,8 +61,9 @@ type Run struct {
 	// diskImage is held while a copy of a data directory waits to be put back.
 	diskImage sync.Mutex
 
-	answers atomic.Int64 // responses to all storms
-	memory  int64        // see recordMemory
+	answers   atomic.Int64 // responses to all storms
+	rotations atomic.Int64 // the completed key rotations
+	memory    int64        // see recordMemory
 
 	mu      sync.Mutex
 	struck  []Struck
@@ -156,11 +157,8 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 		defer r.now.Store("collecting the results")
 		return r.strike(ctx, load)
 	})
-	if e.Secure = r.Fleet.Keys != ""; e.Secure && !r.capsMemory() { // Each rotation would rewrite all data of the flood.
-		part(func() (err error) {
-			e.Rotations, err = r.rotateKeys(load)
-			return err
-		})
+	if r.rotatesKeys() {
+		part(func() error { return r.rotateKeys(load) })
 	}
 	if r.Orders != nil {
 		part(func() error { return r.runOrders(ctx, load, e) })
@@ -184,6 +182,7 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 	err := r.inspectNodes(ctx, e)
 	unseen()
 	watching.Wait()
+	e.Secure, e.Rotations = r.Fleet.Keys != "", int(r.rotations.Load())
 	e.Leaders, e.Faults, e.Seconds = r.leaders, r.struck, time.Since(e.Began).Seconds()
 	return e, err
 }
@@ -276,6 +275,7 @@ func (r *Run) strike(ctx, load context.Context) error {
 	began := time.Now()
 	for {
 		if workload.Pause(load, calm) != nil || time.Since(began) >= r.Duration && len(missingFaults(r.Faults, r.struck)) == 0 {
+			await(load, func() bool { return !r.rotatesKeys() || r.rotations.Load() > 0 })
 			return ctx.Err()
 		}
 		leader, err := r.Fleet.Leader(ctx)
@@ -287,7 +287,7 @@ func (r *Run) strike(ctx, load context.Context) error {
 		if b[0].loss && !r.awaitHistory(load) {
 			return ctx.Err()
 		}
-		if b[0].applies != nil && !b[0].applies(b[0].nodes[0]) {
+		if !r.awaitApplicable(load, b[0]) {
 			continue // the next shuffled list has this fault again
 		}
 		var both sync.WaitGroup
@@ -303,6 +303,26 @@ func (r *Run) strike(ctx, load context.Context) error {
 			}
 		}
 	}
+}
+
+// awaitApplicable reports whether the node has the data that a fault destroys. If every fault is required and the
+// workload produces that data, it waits for the data, so that the order of the faults does not matter.
+func (r *Run) awaitApplicable(load context.Context, b plannedFault) bool {
+	applies := func() bool { return b.applies == nil || b.applies(b.nodes[0]) }
+	if r.AllFaultsWithin > 0 && r.checksHistory() {
+		return await(load, applies)
+	}
+	return applies()
+}
+
+// await polls a condition until it holds. It returns false if ctx ends first.
+func await(ctx context.Context, holds func() bool) bool {
+	for !holds() {
+		if workload.Pause(ctx, historyPoll) != nil {
+			return false
+		}
+	}
+	return true
 }
 
 // recordMemory records the highest peak memory of any node.

@@ -1,7 +1,9 @@
 # The runs of "make chaos". CHAOS_RUNS=disks selects one. TestMakeChaosRequiresEveryFaultAndWorkload checks their coverage.
-CHAOS_RUNS = outage leases history volumes processes network disks pressure
-# With this seed, all nodes are killed together once, and all nodes lose power together once.
-CHAOS_SEED = 343
+# Runs that are joined with + mostly wait, so they run at the same time.
+CHAOS_SAFETY_RUNS = leases+history+volumes processes network disks pressure
+CHAOS_RUNS = outage $(CHAOS_SAFETY_RUNS)
+# The seed chooses the order, the targets and the overlaps of the faults. Every seed injects every fault, and 0 is a random seed.
+CHAOS_SEED = $(patsubst new,0,$(or $(PAWL_SEED),1))
 CHAOS_BINARY = bin/pawl-faults
 CHAOS_REPORTS = bin/chaos
 
@@ -13,9 +15,9 @@ CHAOS_leases = --patience 15s --nemesis kill-all,pause-all --workload leases
 CHAOS_history = --patience 15s --nemesis snapshot,turnover,corrupt,unlink --workload history
 # Auto-join needs a cluster key, so this run ignores SECURE=0.
 CHAOS_volumes = --secure --patience 15s --nemesis volumes --workload history
-CHAOS_processes = $(CHAOS_LOAD) --nemesis kill,restart,pause,zombie,storm,lost,gutted,old-disk,dismissed
+CHAOS_processes = $(CHAOS_LOAD) --nemesis kill,crash-all,restart,pause,zombie,storm,lost,gutted,old-disk,dismissed
 CHAOS_network = $(CHAOS_LOAD) --nemesis cut,deaf,mute,away,link,flap,reset,slow,jitter,narrow
-CHAOS_disks = $(CHAOS_LOAD),history --nemesis disk-slow,disk-hang,disk-fail,disk-full,disk-torn,power,clock-ahead,clock-behind,clock-drift
+CHAOS_disks = $(CHAOS_LOAD),history --nemesis disk-slow,disk-hang,disk-fail,disk-full,disk-torn,power,power-all,clock-ahead,clock-behind,clock-drift
 # This run sends a fixed amount of data, so it can outlast its faults. It creates accounts, so it ignores SECURE=0.
 CHAOS_pressure = --secure --patience 1m --leader-only --nemesis kill --workload pressure
 # Without --pace, a faster machine writes a longer log, so rebuilds take no less time and nodes use more memory.
@@ -25,10 +27,18 @@ CHAOS_LOAD = --pace 200ms --patience 15s --workload orders,signals,registers,fam
 CHAOS_SECURE = $(if $(filter 0,$(SECURE)),,--secure)
 CHAOS_FLAGS = $(CHAOS_SECURE) --seed $(CHAOS_SEED) --duration 20s --all-faults-within 3m --memory 1s --footprint 1024
 
-.PHONY: chaos chaos-build
+.PHONY: chaos chaos-outage chaos-safety chaos-build
 chaos-build:
 	$(GO) build -tags faults -ldflags='$(STAMP)' -o $(CHAOS_BINARY) ./cmd/pawl
 
+CHAOS_SUITE = @$(foreach run,$(subst +, ,$1),FLAGS_$(run)='$(CHAOS_FLAGS) $(or $(CHAOS_$(run)),$(error there is no chaos run "$(run)"))') \
+  sh jepsen/chaos/suite.sh $(CHAOS_BINARY) $(CHAOS_REPORTS) $1
+
 chaos: chaos-build ## inject every fault into real servers, and require a valid verdict; reports are in bin/chaos
-	@sh jepsen/chaos/suite.sh $(CHAOS_BINARY) $(CHAOS_REPORTS) \
-	  $(foreach run,$(CHAOS_RUNS),$(run) '$(CHAOS_FLAGS) $(or $(CHAOS_$(run)),$(error there is no chaos run "$(run)"))')
+	$(call CHAOS_SUITE,$(CHAOS_RUNS))
+
+chaos-outage: chaos-build ## only the chaos run that checks the outage bound; needs an idle machine
+	$(call CHAOS_SUITE,outage)
+
+chaos-safety: chaos-build ## all other chaos runs
+	$(call CHAOS_SUITE,$(CHAOS_SAFETY_RUNS))

@@ -230,7 +230,8 @@ func (r *Report) conclude() {
 			!slices.Contains(f.Nodes, workersName) && !r.lackedQuorum(f.Began-f.Silence, f.Back+f.Silence) {
 			r.Why = append(r.Why, fmt.Sprintf("no client got a response for %s while %s was %s, which exceeds --patience: a busy workload, such as keys, can check this", gap, f.Who(), f.What))
 		}
-		unseat = unseat || f.Leader && slices.Contains([]string{"kill", "pause", "cut"}, f.Kind)
+		// Without a quorum, no other node can take over, and the old leader may win the next election.
+		unseat = unseat || f.Leader && slices.Contains([]string{"kill", "pause", "cut"}, f.Kind) && !r.lackedQuorum(f.Began, f.Ended)
 	}
 	for _, p := range r.Promises {
 		switch {

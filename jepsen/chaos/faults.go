@@ -23,8 +23,10 @@ type kind struct {
 	many  bool   // the fault may affect several nodes at a time
 	// loss is set if the node loses its data. No other fault may start until the node is replaced.
 	loss bool
-	// everyNode is set if the fault stops all nodes for outageTime. Such a fault is injected only on request.
+	// everyNode is set if the fault always stops all nodes. Such a fault is injected only on request.
 	everyNode bool
+	// duration is the fixed duration of a fault with everyNode.
+	duration time.Duration
 	// worker is set if the fault affects the workers instead of a node.
 	worker bool
 	// order is the order for package inject. It needs a server that was built with the tag "faults".
@@ -51,8 +53,9 @@ var processes = []kind{
 		return p.Start, nil
 	}},
 	{name: "pause", what: "frozen", many: true, do: freezeNode},
-	{name: "kill-all", what: "killed for longer than a lease lasts", everyNode: true, do: killNode},
-	{name: "pause-all", what: "frozen for longer than a lease lasts", everyNode: true, do: freezeNode},
+	{name: "crash-all", what: "killed together for a short time", everyNode: true, duration: shortest, do: killNode},
+	{name: "kill-all", what: "killed for longer than a lease lasts", everyNode: true, duration: outageTime, do: killNode},
+	{name: "pause-all", what: "frozen for longer than a lease lasts", everyNode: true, duration: outageTime, do: freezeNode},
 	{name: "zombie", alias: "pause-workers", what: "frozen and then resumed", worker: true, do: func(r *Run, _ *fleet.Node) (func() error, error) {
 		r.signalWorkers(platform.Freeze)
 		return func() error { r.signalWorkers(platform.Thaw); return nil }, nil
@@ -78,6 +81,7 @@ var inProcessFaults = []kind{
 	{name: "disk-full", what: "out of disk space", order: "full"},
 	{name: "disk-torn", what: "hit by a torn write", order: "torn"},
 	{name: "power", what: "powered off, losing unsynced writes", many: true, order: "power"},
+	{name: "power-all", what: "powered off together, losing unsynced writes", everyNode: true, duration: shortest, order: "power"},
 	{name: "clock-ahead", what: "running with its clock one hour ahead", order: "ahead"},
 	{name: "clock-drift", what: "running with its clock 10% fast", order: "drift"},
 	{name: "clock-behind", what: "running with its clock one hour behind", order: "behind"},

@@ -29,7 +29,12 @@ func (r *Run) probe(ctx context.Context, b plannedFault) (seen func() bool) {
 		return func() bool { return stand }
 	case b.name == "storm":
 		before := r.answers.Load()
-		return func() bool { return r.answers.Load() >= before+stormFelt }
+		return func() bool {
+			// An overlapping fault can delay every response until after the planned end of the storm.
+			ctx, cancel := context.WithTimeout(ctx, longest+feltWithin)
+			defer cancel()
+			return await(ctx, func() bool { return r.answers.Load() >= before+stormFelt })
+		}
 	}
 	spared := func(p *fleet.Node) bool { return answers(ctx, p.Client) }
 	if b.order != "" {

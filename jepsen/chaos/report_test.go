@@ -37,6 +37,7 @@ func TestOutcomeIsValidOnlyWhenAllWasPutToTheTest(t *testing.T) {
 		"a required fault is missing":  {func(e *Evidence) { e.Nemesis, e.AllFaults = []string{"kill", "cut"}, true }, NotProven},
 		"nothing was broken":           {func(e *Evidence) { e.Faults = nil }, NotProven},
 		"the leader stayed":            {func(e *Evidence) { e.Leaders = e.Leaders[:1] }, NotProven},
+		"no quorum could replace it":   {func(e *Evidence) { e.Leaders, e.Faults[0].Nodes = e.Leaders[:1], []string{"n1", "n2"} }, Valid},
 		"a slow leader may stay":       {func(e *Evidence) { e.Leaders, e.Faults[0].Kind = e.Leaders[:1], "slow" }, Valid},
 		"no client did anything":       {func(e *Evidence) { e.History, e.Workloads = &workload.History{}, []string{"timers"} }, NotProven},
 	} {

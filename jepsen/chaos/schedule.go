@@ -30,7 +30,7 @@ type plannedFault struct {
 func (s *schedule) draw(all []*fleet.Node, leader *fleet.Node) []plannedFault {
 	faults := s.drawTargets(all, leader)
 	if faults[0].everyNode {
-		faults[0].nodes, faults[0].leads, faults[0].long = all, true, outageTime
+		faults[0].nodes, faults[0].leads, faults[0].long = all, true, faults[0].duration
 	}
 	return faults
 }

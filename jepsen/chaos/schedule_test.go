@@ -20,7 +20,7 @@ func TestScheduleDrawsEveryFaultBeforeItRepeatsOne(t *testing.T) {
 				if len(faults) > 1 && (f.loss || f.everyNode || s.leaderOnly) {
 					t.Errorf("seed %d: %s overlaps with another fault", seed, f.name)
 				}
-				if f.everyNode && (len(f.nodes) != len(nodes) || f.long != outageTime) {
+				if f.everyNode && (len(f.nodes) != len(nodes) || f.long != f.duration || f.long < shortest) {
 					t.Errorf("seed %d: %s affects %d nodes for %s", seed, f.name, len(f.nodes), f.long)
 				}
 				if s.leaderOnly && !f.worker && !f.everyNode && !slices.Equal(f.nodes, nodes[1:2]) {

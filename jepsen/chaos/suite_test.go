@@ -4,13 +4,16 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	"github.com/pawlhq/pawl/jepsen/workload"
 )
@@ -80,6 +83,48 @@ func TestMakeChaosRequiresEveryFaultAndWorkload(t *testing.T) {
 	}
 }
 
+func TestEverySeedPlansTheRequiredFaults(t *testing.T) {
+	calls, out, err := makeChaos(t, []fakeRun{validRun})
+	if err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	for n := range uint64(2000) {
+		var underLoad []plannedFault
+		for _, call := range calls {
+			if plan := planRun(t, strings.Fields(call), n); strings.Contains(call, "orders") {
+				underLoad = append(underLoad, plan...)
+			}
+		}
+		for _, effect := range []string{"killed", "powered off"} {
+			if !slices.ContainsFunc(underLoad, func(f plannedFault) bool { return strings.HasPrefix(f.what, effect) && len(f.nodes) == 3 }) {
+				t.Fatalf("seed %d: the nodes are never %s together under load", n, effect)
+			}
+		}
+	}
+}
+
+// planRun draws the faults of a run until each has occurred. They must leave half of the time limit for recoveries.
+func planRun(t *testing.T, args []string, seed uint64) (plan []plannedFault) {
+	value := func(flag string) string { return args[slices.Index(args, flag)+1] }
+	limit, err := time.ParseDuration(value("--all-faults-within"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := schedule{random: rand.New(rand.NewPCG(seed, 0)), faults: strings.Split(value("--nemesis"), ","), leaderOnly: slices.Contains(args, "--leader-only")}
+	nodes, missing := []*fleet.Node{{}, {}, {}}, slices.Clone(s.faults)
+	for elapsed := time.Duration(0); len(missing) > 0; {
+		began := elapsed + calm
+		for _, f := range s.draw(nodes, nodes[len(plan)%len(nodes)]) {
+			plan, elapsed = append(plan, f), max(elapsed, began+f.after+f.long)
+			missing = slices.DeleteFunc(missing, func(name string) bool { return name == f.name })
+		}
+		if elapsed > limit/2 {
+			t.Fatalf("seed %d: the faults %v take %s, want at most %s", seed, s.faults, elapsed, limit/2)
+		}
+	}
+	return plan
+}
+
 func TestMakeChaosPassesOnlyWithAValidVerdict(t *testing.T) {
 	inconclusive := fakeRun{9, reportOn(workload.Finding{})}
 	for name, x := range map[string]struct {
@@ -106,5 +151,12 @@ func TestMakeChaosPassesOnlyWithAValidVerdict(t *testing.T) {
 func TestMakeChaosContinuesAfterAFailedRunAndFails(t *testing.T) {
 	if calls, out, err := makeChaos(t, []fakeRun{{1, nil}, validRun}, "CHAOS_RUNS=outage disks"); len(calls) != 2 || err == nil {
 		t.Errorf("got %d calls and error %v, want 2 calls and an error\n%s", len(calls), err, out)
+	}
+}
+
+func TestMakeChaosReportsEachConcurrentRun(t *testing.T) {
+	calls, out, err := makeChaos(t, []fakeRun{{1, nil}}, "CHAOS_RUNS=leases+history+volumes")
+	if len(calls) != 3 || strings.Count(out, "FAILED (exit code 1)") != 3 || err == nil {
+		t.Errorf("got %d calls and error %v, want 3 failed runs\n%s", len(calls), err, out)
 	}
 }

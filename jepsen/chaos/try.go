@@ -43,7 +43,7 @@ func (r *Run) Try(ctx context.Context, inside bool) (tried []Tried, err error) {
 	out := []Tried{}
 	for i := range kinds {
 		k := &kinds[i]
-		if k.worker || k.name == volumesFault || k.everyNode { // kill and pause use the same signals as the faults of all nodes
+		if k.worker || k.name == volumesFault || k.everyNode { // kill, pause and power use the same mechanisms as the faults of all nodes
 			continue
 		}
 		if k.needsBuild() && !inside {
