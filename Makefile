@@ -8,7 +8,7 @@ COMMA = ,
 # Every go test command gets TEST_FLAGS. Lint runs vet, and CI adds -json to see the result of each test.
 TEST_FLAGS = -vet=off
 
-.PHONY: help demo dev build test race lint generate check-generate zones soak sim spill-test planted upgrade bench fuzz chaos conductor-go conductor-python conductor-js conductor-java \
+.PHONY: help demo dev build test race lint generate check-generate zones sim spill-test planted upgrade bench fuzz chaos conductor-go conductor-python conductor-js conductor-java \
   conductor-go-packages conductor-python-packages conductor-js-packages conductor-java-packages conductor-go-build conductor-java-build
 
 help: ## list the targets
@@ -43,7 +43,7 @@ LOCAL_PACKAGES ?= $(CURDIR)/bin/packages
 local-packages: $(if $(PAWL_BINARY),,program) ## wheels and npm packages of the SDKs and of bin/pawl or PAWL_BINARY, for this machine, in bin/packages
 	$(GO) run ./cmd/dist -local -program '$(or $(PAWL_BINARY),bin/pawl)' -version 0.0.0 -only sdks,servers -out '$(LOCAL_PACKAGES)'
 
-.PHONY: quick test-all test-long test-fsm test-compiling test-pages test-race test-race-short test-build test-race-build test-tools go-packages release-check corpus
+.PHONY: quick test-all test-long test-fsm test-compiling test-pages test-race test-race-short test-build test-race-build test-tools go-packages corpus
 quick: ## lint and short tests for the uncommitted change; SINCE=main adds commits, DEEP=1 tests all dependents
 	@. .ci/env && $(GO) run ./cmd/quick -go '$(GO)' -since '$(SINCE)' $(if $(DEEP),-deep)
 
@@ -53,7 +53,7 @@ test: test-build ## the short Go tests, which include a failover on three nodes
 test-all: test-long test-fsm test-compiling test-pages test-race ## the Go tests at full size, then with the race detector; needs git, curl and a C compiler
 
 # These packages, and these tests of cmd/pawl, call the compiler. They run apart from the tests that use real time.
-COMPILING = ./cmd/dist ./cmd/quick ./internal/platform ./proto ./test/planted ./test/suites
+COMPILING = ./cmd/dist ./cmd/quick ./internal/platform ./proto ./test/planted ./test/seeds ./test/suites
 COMPILING_PAGES = ^Test(QuickStarts|Examples)Run$$
 
 # ship-alerts runs the test of the scrape configuration, which needs promtool.
@@ -98,9 +98,6 @@ test-tools:
 go-packages:
 	$(GO) mod download
 	$(GO) -C tools mod download
-
-release-check: ## ship-test, all planted bugs, and the random tests with new seeds; takes hours, and needs Debian, root and micromamba
-	.ci/run release
 
 corpus: ## test a collection of Conductor definitions in CORPUS=DIRECTORY
 	@test -d '$(CORPUS)' || { echo "CORPUS must name a directory; see docs/contributing.md" >&2; exit 1; }
@@ -170,18 +167,6 @@ console-packages: web/node_modules/ready
 program:
 	$(BUILD_ENV) $(GO) build -v -ldflags='-s -w $(STAMP)' -o bin/pawl ./cmd/pawl
 
-SOAK = PAWL_SEED=new $(GO) test $(TEST_FLAGS) -count=1 -failfast -timeout 2h
-
-# The first command finds the packages with random tests in the source. The others add runs for the most important tests.
-soak: test-build ## all random tests with new seeds, up to the first failure, which says how to repeat it
-	$(SOAK) $$(git grep -lE 'seed\.Of\(' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
-	PAWL_RUNS=1000 $(SOAK) -run 'Random|EveryVerb|TrueReason|Agree|Model|NeverComes|Upgraded|FullScan|EachTime|EveryWindow' ./fsm
-	PAWL_RUNS=10000 $(SOAK) -run EveryTaskFindsASlot ./scheduler
-	PAWL_RUNS=500000 $(SOAK) -run GeneratedScripts ./builtin
-	$(SOAK) -count=20 ./fsm/def ./fsm/expr ./fsm/table ./jepsen/model ./builtin/cron ./cluster/wal
-	$(SOAK) -count=5 -run 'EveryOrder|Hour|LeadersAreKilled|LeadersDie|WhoeverDies' ./cluster ./sdk/sdktest
-	$(GO) test $(TEST_FLAGS) -run BadDay ./examples/order -seed $$(date +%s)
-
 .PHONY: s3 s3-packages
 SEAWEEDFS ?= $(CURDIR)/bin/seaweedfs
 
@@ -199,13 +184,10 @@ conformance: program ## durable functions in every SDK, on real nodes; LANGUAGES
 
 conformance-packages: python-sdk-packages typescript-sdk-packages
 
-.PHONY: ledger ledger-soak
+.PHONY: ledger
 ledger: program ## random programs and faults in every SDK, checked against a bank's ledger; LANGUAGES and SEEDS select less
 	$(GO) test $(TEST_FLAGS) -v -count=1 -timeout 1h -run '^TestLedger$$' ./test/ledger -args -pawl '$(CURDIR)/bin/pawl' \
 	  -languages '$(LANGUAGES)' -seeds '$(SEEDS)'
-
-ledger-soak: ## the ledger test with 2,000 new seeds in each language
-	PAWL_SEED=new PAWL_RUNS=2000 $(MAKE) --no-print-directory ledger
 
 spill-test: ## a node with a heap limit of 512 MiB holds 50,000 executions of 27 KB through a kill and a restore; needs 10 GB of disk
 	SPILL_TEST=1 $(GO) test $(TEST_FLAGS) -count=1 -v -timeout 20m -run MoreOpenDataThanItsHeapLimit ./cmd/pawl
@@ -355,5 +337,6 @@ include docs/docs.mk
 include test/mcp/mcp.mk
 include test/peers/peers.mk
 include test/release/release.mk
+include test/seeds/seeds.mk
 include jepsen/chaos/chaos.mk
 include test/upgrade/upgrade.mk

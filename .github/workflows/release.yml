@@ -17,7 +17,11 @@ jobs:
 
   release-check:
     runs-on: ubuntu-24.04
-    timeout-minutes: 360
+    timeout-minutes: 75
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [ship, race, storage, models-1, models-2, models-3, models-4, clusters-1, clusters-2, planted-1, planted-2, planted-3, planted-4]
     # The tests use Debian's packages, and create network and mount namespaces.
     container:
       image: golang:1.26-bookworm
@@ -33,7 +37,35 @@ jobs:
       - run: apt-get update -qq && apt-get install -qq -y --no-install-recommends bzip2 python3-venv
       - uses: mamba-org/setup-micromamba@v2
       - run: git config --global --add safe.directory "$PWD"
-      - run: make release-check
+      - run: make release-check PART=${{ matrix.part }}
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: logs-${{ matrix.part }}
+          path: bin/logs
+
+  search:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 110 # The builds precede the search, and its last batch may end after the deadline.
+    env:
+      PAWL_TEST_LOGS: ${{ github.workspace }}/bin/logs
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          check-latest: true
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 22
+      - run: mkdir -p "$PAWL_TEST_LOGS" && make sim search MINUTES=60
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: logs-search
+          path: bin/logs
 
   build:
     runs-on: ubuntu-24.04
@@ -60,7 +92,7 @@ jobs:
 
   # Only this job has credentials, and it runs no code from the repository or its dependencies.
   publish:
-    needs: [ci, release-check, build]
+    needs: [ci, release-check, search, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     permissions:

@@ -12,6 +12,7 @@ package main
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -19,11 +20,16 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"github.com/pawlhq/pawl/test/shard"
 )
 
 func main() {
+	var part shard.Shard
+	flag.Var(&part, "shard", "plant only a part of the bugs, such as 1/3")
+	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, os.Stdout, os.Args[1:])
+	err := run(ctx, os.Stdout, flag.Args(), part)
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "planted:", err)
@@ -31,8 +37,8 @@ func main() {
 	}
 }
 
-// run plants the bugs of these names, or all, and prints a line for each.
-func run(ctx context.Context, out io.Writer, names []string) error {
+// run plants the bugs of these names, or all, and prints a line for each. It skips the bugs of other shards.
+func run(ctx context.Context, out io.Writer, names []string, part shard.Shard) error {
 	bugs, err := readBugs()
 	if err != nil {
 		return err
@@ -45,6 +51,10 @@ func run(ctx context.Context, out io.Writer, names []string) error {
 		}
 		bugs = slices.DeleteFunc(bugs, func(b *bug) bool { return !slices.Contains(names, b.name) })
 	}
+	slices.SortStableFunc(bugs, func(a, b *bug) int { return a.costRank() - b.costRank() })
+	if bugs = shard.Select(part, bugs); len(bugs) == 0 {
+		return fmt.Errorf("shard %s has no bugs", &part)
+	}
 	f, err := newWorkspace(ctx)
 	if err != nil {
 		return err
@@ -56,7 +66,7 @@ func run(ctx context.Context, out io.Writer, names []string) error {
 	const row = "%-30s  %-70s  %s\n"
 	fmt.Fprintf(out, row, "BUG", "FOUND BY", "AFTER")
 	found := 0
-	for _, b := range chaosLast(bugs) {
+	for _, b := range bugs {
 		by, err := f.plant(ctx, b)
 		if b.ledgerRule != "" && (err == nil || len(b.layers) == 0) {
 			by, err = f.plantInLedger(ctx, b)
@@ -84,15 +94,15 @@ func run(ctx context.Context, out io.Writer, names []string) error {
 	return nil
 }
 
-// chaosLast moves the bugs with a chaos run to the end, because each run takes minutes.
-func chaosLast(bugs []*bug) []*bug {
-	var fast, slow []*bug
-	for _, b := range bugs {
-		if b.chaos == nil {
-			fast = append(fast, b)
-		} else {
-			slow = append(slow, b)
-		}
+// costRank orders bugs by the duration of their tests. Slow bugs therefore run last, and spread evenly over the shards.
+func (b *bug) costRank() int {
+	switch {
+	case b.chaos != nil:
+		return 3
+	case b.ledgerRule != "":
+		return 2
+	case b.layers[0].tests == "": // all tests of a package
+		return 1
 	}
-	return append(fast, slow...)
+	return 0
 }

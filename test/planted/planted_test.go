@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"github.com/pawlhq/pawl/jepsen/seed"
+	"github.com/pawlhq/pawl/test/shard"
 	"go/parser"
 	"go/token"
 	"os"
@@ -87,7 +88,7 @@ func TestPlantedBugsAreFound(t *testing.T) {
 		t.Skip("rebuilds several packages")
 	}
 	var out strings.Builder
-	if err := run(t.Context(), &out, quick); err != nil {
+	if err := run(t.Context(), &out, quick, shard.Shard{}); err != nil {
 		t.Errorf("%v:\n%s", err, &out)
 	}
 }

@@ -1,6 +1,9 @@
 package main
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // suite is a make target that checks Pawl.
 type suite struct {
@@ -24,9 +27,9 @@ type suite struct {
 }
 
 const (
-	ci      = "ci"      // .ci/run
-	release = "release" // make release-check
-	manual  = "manual"  // needs data that is not in the repository, or writes files to it
+	ci      = "ci"       // .ci/run
+	release = "release-" // followed by a part of make release-check
+	manual  = "manual"   // draws new seeds, needs data that is not in the repository, or writes files to it
 
 	// defaultSuite must pass every Go test of the main module that no selector matches.
 	defaultSuite = "test-long"
@@ -45,7 +48,17 @@ const (
 )
 
 // groupTimeouts bounds the sum of the suites, so that a run reports its results before the CI service stops it.
-var groupTimeouts = map[string]time.Duration{ci: 88 * minutes, release: 345 * minutes}
+var groupTimeouts = withReleaseParts(map[string]time.Duration{ci: 88 * minutes})
+
+// withReleaseParts adds a limit of one hour for each part of make release-check, including its downloads and builds.
+func withReleaseParts(timeouts map[string]time.Duration) map[string]time.Duration {
+	for _, s := range suites {
+		if strings.HasPrefix(s.group, release) {
+			timeouts[s.group] = time.Hour
+		}
+	}
+	return timeouts
+}
 
 // suites lists all suites in the order in which they are built. Suites that mostly wait come early, so that they leave
 // CPU time for the later builds. Directories are patterns for path.Match.
@@ -80,7 +93,7 @@ var suites = []suite{
 	{target: "test-long", group: ci, class: busy, timeout: 25 * minutes, download: "go-packages", build: "test-build test-tools", afterShort: true},
 	{target: "test-fsm", group: ci, class: compute, timeout: computeTimeout, download: "go-packages", afterShort: true, goTests: []string{"fsm"}},
 	{target: "test-compiling", group: ci, class: compute, timeout: computeTimeout, download: "go-packages", build: "test-build",
-		goTests: []string{"cmd/dist", "cmd/quick", "internal/platform", "proto", "test/planted", "test/suites"}},
+		goTests: []string{"cmd/dist", "cmd/quick", "internal/platform", "proto", "test/planted", "test/seeds", "test/suites"}},
 	{target: "agents-test", group: ci, class: busy, timeout: 10 * minutes, download: "agents-packages", build: "program", otherTests: []string{"test/agents"}},
 	{target: "console-test", group: ci, class: busy, timeout: 15 * minutes, download: "go-packages console-packages chromium-packages", build: "program test-tools",
 		otherTests: []string{"web/test"}},
@@ -110,16 +123,23 @@ var suites = []suite{
 		goTests: []string{"test/upgrade Upgraded"}},
 	{target: "test-race-short", group: ci, class: busy, timeout: 20 * minutes, download: "go-packages", build: "test-race-build"},
 
-	{target: "ship-test", group: release, timeout: 60 * minutes, download: "go-packages ship-tools ship-lint-packages",
+	{target: "ship-test", group: release + "ship", timeout: 60 * minutes, download: "go-packages ship-tools ship-lint-packages",
 		goTests: []string{"test/release/packages", "test/release/kubernetes", "test/release/compose", "test/release/tracing", "test/release/monitoring RealCluster"}},
-	{target: "install-git-test", group: release, timeout: 10 * minutes, download: "typescript-sdk-packages", goTests: []string{"test/install GitURL"}},
-	{target: "test-race", group: release, timeout: 40 * minutes, download: "go-packages", build: "test-race-build"},
-	{target: "sim", group: release, timeout: 15 * minutes, download: "go-packages", goTests: []string{"jepsen/sim NewSeeds"}},
-	{target: "spill-test", group: release, timeout: 25 * minutes, download: "go-packages", goTests: []string{"cmd/pawl MoreOpenDataThanItsHeapLimit"}},
-	{target: "ledger-soak", group: release, timeout: 45 * minutes, download: "conformance-packages", build: "program python-sdk-build typescript-sdk-build"},
-	{target: "soak", group: release, timeout: 120 * minutes, download: "go-packages", build: "test-build"},
-	{target: "planted", group: release, timeout: 240 * minutes, download: "go-packages"},
+	{target: "install-git-test", group: release + "race", timeout: 10 * minutes, download: "typescript-sdk-packages", goTests: []string{"test/install GitURL"}},
+	{target: "test-race", group: release + "race", timeout: 40 * minutes, download: "go-packages", build: "test-race-build"},
+	{target: "spill-test", group: release + "storage", timeout: 25 * minutes, download: "go-packages", goTests: []string{"cmd/pawl MoreOpenDataThanItsHeapLimit"}},
+	{target: "models-1-of-4", group: release + "models-1", timeout: 55 * minutes, download: "go-packages"},
+	{target: "models-2-of-4", group: release + "models-2", timeout: 55 * minutes, download: "go-packages"},
+	{target: "models-3-of-4", group: release + "models-3", timeout: 55 * minutes, download: "go-packages"},
+	{target: "models-4-of-4", group: release + "models-4", timeout: 55 * minutes, download: "go-packages"},
+	{target: "clusters-1-of-2", group: release + "clusters-1", timeout: 50 * minutes, download: sdkPackages + " go-packages", build: sdkBuilds + " test-tools"},
+	{target: "clusters-2-of-2", group: release + "clusters-2", timeout: 50 * minutes, download: sdkPackages + " go-packages", build: sdkBuilds + " test-tools"},
+	{target: "planted-1-of-4", group: release + "planted-1", timeout: 55 * minutes, download: "go-packages"},
+	{target: "planted-2-of-4", group: release + "planted-2", timeout: 55 * minutes, download: "go-packages"},
+	{target: "planted-3-of-4", group: release + "planted-3", timeout: 55 * minutes, download: "go-packages"},
+	{target: "planted-4-of-4", group: release + "planted-4", timeout: 55 * minutes, download: "go-packages"},
 
+	{target: "sim", group: manual, timeout: 15 * minutes, download: "go-packages", goTests: []string{"jepsen/sim NewSeeds"}},
 	{target: "corpus", group: manual, timeout: 15 * minutes, download: "go-packages",
 		goTests: []string{"builtin Corpus", "fsm/def Corpus", "fsm/expr Corpus", "jepsen/behaviour Corpus"}},
 	{target: "test-model", group: manual, timeout: 20 * minutes, download: "test-model-packages", build: "program"},
