@@ -122,8 +122,10 @@ func caseContinuingChild(r *run) {
 func caseBuiltInTask(r *run) {
 	r.skipPoints()
 	r.apply(`{"name":"HTTP","responseTimeoutSeconds":10,"retryCount":50,"retryDelaySeconds":0}`)
-	x := r.start(`["do", ["task","HTTP",{"uri":"` + r.driver + `/greeting","method":"GET"}], 1]`)
+	x := r.start(`["do", ["wait","go",0], ["task","HTTP",{"uri":"` + r.driver + `/greeting","method":"GET"}], 1]`)
+	x.signal("go", "0")
 	x.expect(`
+		signal go COMPLETED {"result":0}
 		task HTTP {"method":"GET","uri":"*/greeting"} COMPLETED {"response":{"body":{"hello":"world"},*"statusCode":200}}
 		COMPLETED {"result":1}`)
 }
@@ -134,6 +136,7 @@ func casePolledTask(r *run) {
 	r.lease *= 3 // Nothing renews the lease.
 	r.apply(r.taskType("polled", `"retryCount":50,"retryDelaySeconds":0,"timeoutPolicy":"RETRY"`))
 	x := r.start(`["task","$PREFIXpolled",{"text":"${workflow.input.test}"}]`)
+	r.point()
 	requests := 0
 	r.until("the task to complete", func() bool {
 		requests++

@@ -114,8 +114,8 @@ func caseCallOverHTTP(r *run) {
 // The SDK's client sends requests, method calls, keyed signals and delayed starts, and finds executions by key.
 func caseClientCalls(r *run) {
 	r.useStable()
-	r.awaitRounds()
 	x := r.begin("main", scriptInput(`["list",["wait","s",0],["wait","s",0]]`), pawl.WithKey(r.name))
+	r.awaitRounds()
 	const receiver = `["do",` + answer + `,["receive","ask",0,["reject","Declined","no funds",{"code":51}]]]`
 	got := r.evaluate(commonCode, `["do", ["send","main","s",{"id":"`+x.ID+`","key":"k"},1], ["send","main","s",{"id":"`+x.ID+`","key":"k"},2],
 		["call","main",{"key":"$TEST-late","delay":3600000,"mode":"detach"},0], ["list", ["find","main","$TEST"],

@@ -110,6 +110,8 @@ func caseF04SleepAgainstSignals(r *run) {
 func caseF05SleepAgainstStep(r *run) {
 	r.hold("a")
 	x := r.start(`["race", ["step","a",1], ["do",["sleep",1000],"sleep"]]`)
+	x.awaitEnd()
+	r.point() // On a busy machine, the sleep can end before the step starts.
 	x.expect(`
 		step a {"arg":1} DROPPED
 		sleep sleep COMPLETED
@@ -229,7 +231,10 @@ func caseParallelWaits(r *run) {
 // Timers that are already due end, and so does an each without items.
 func caseEmptyWaits(r *run) {
 	r.skipPoints()
-	r.start(`["do", ["sleep",0], ["sleep_until",-60000], ["sleep_until",50], ["each",0,0,["step","a",1]]]`).expect(`
+	x := r.start(`["do", ["wait","go",0], ["sleep",0], ["sleep_until",-60000], ["sleep_until",50], ["each",0,0,["step","a",1]]]`)
+	x.signal("go", "0")
+	x.expect(`
+		signal go COMPLETED {"result":0}
 		sleep sleep COMPLETED
 		value now COMPLETED {"result":*}
 		sleep sleep COMPLETED

@@ -99,6 +99,7 @@ func caseF15UnloadCatchAll(r *run) {
 	r.deploy(code{Functions: basicCode.Functions, Steps: basicCode.Steps, Concurrency: 32})
 	r.skipPoints()
 	r.startMany(count, `["do", ["finally", ["ignore",["wait","go",0]], ["ignore",["step","a",1]]], ["step","b",2]]`)
+	r.point()
 	inParallel(count, func(i int) {
 		if ref := r.executions[i].awaitSuspended(); ref != "go" {
 			r.Errorf("the last call is %s, want the wait", ref)
@@ -178,6 +179,7 @@ func caseF22LongFunction(r *run) {
 	sequential, parallel := r.size(300, 20, 100), r.size(9700, 100, 900)
 	x := r.start(fmt.Sprintf(`["do", ["print","$TEST load"], ["each",%d,200,["step","echo",1]], ["repeat",%d,["step","echo",1]],
 		["step","a",1], ["repeat",%d,["wait","s",0]]]`, parallel, sequential, signals))
+	r.point()
 	x.awaitTasks(parallel + sequential)
 	r.awaitStart("a")
 	if loads := r.printed(r.name + " load"); r.mode == plain && loads > 1+x.pauses(keepTime) {

@@ -148,8 +148,8 @@ func caseRequestBadPayload(r *run) {
 // A full inbox refuses a request with a retryable error, and the request's key stays unused.
 func caseRequestFullInbox(r *run) {
 	r.useStable()
-	r.awaitRounds() // Large log entries would delay the failovers of the other cases.
 	x := r.start(`["do",["wait","go",0],["receive","ask",0,["reply",1]]]`)
+	r.awaitRounds() // Large log entries would delay the failovers of the other cases.
 	large := `"` + strings.Repeat("x", 1_040_000) + `"`
 	blocker := x.request("notify", large)
 	for range 3 {

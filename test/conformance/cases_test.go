@@ -2,6 +2,13 @@
 
 package conformance_test
 
+// heavyCases have hundreds of calls or megabytes of payloads. In the mode faults, they run after the other cases and get
+// their own rounds, because their load would make the short leases of the other cases expire repeatedly.
+var heavyCases = []func(*run){
+	caseF15UnloadCatchAll, caseF20ManyCalls, caseF22LongFunction, caseF24BadResult,
+	caseBadArgument, caseBadFunctionResult, caseLargePayloads, caseRequestFullInbox,
+}
+
 // cases lists all cases. The numbered ones reproduce bugs that were reported for other engines.
 var cases = []func(*run){
 	caseF01ParallelResults,

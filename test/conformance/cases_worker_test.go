@@ -240,7 +240,10 @@ func caseRetryAfterAndBreaker(r *run) {
 func caseStepTimeout(r *run) {
 	r.apply(`{"name":"$PREFIXtimed","retryCount":0,"timeoutSeconds":1,"responseTimeoutSeconds":1}`)
 	r.hold("timed")
-	r.start(`["try",["step","timed",1]]`).expect(`
+	x := r.start(`["try",["step","timed",1]]`)
+	x.awaitEnd()
+	r.point() // On a busy machine, the step can time out before it starts.
+	x.expect(`
 		step timed {"arg":1} TIMED_OUT
 		COMPLETED {"caught":"StepFailed",*}`)
 }
@@ -324,7 +327,7 @@ func caseF31Stream(r *run) {
 // its own cluster, because the skip would affect the other cases.
 func caseF32SkippedTime(outer *run) {
 	const day = 24 * time.Hour
-	outer.skipPoints()
+	outer.leaveRounds()
 	newSuite(outer.T, outer.mode, outer.programs, startInProcess(outer.T)).runInParallel([]func(*run){func(r *run) {
 		r.spareWorkers()
 		r.repeats = true

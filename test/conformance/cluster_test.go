@@ -4,6 +4,7 @@ package conformance_test
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"path/filepath"
 	"testing"
@@ -61,7 +62,9 @@ func (c cluster) killLeader(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	leader.Kill()
+	if !leader.Kill() {
+		return fmt.Errorf("%s exited before it was killed: %s", leader.Name, leader.LastLog())
+	}
 	return c.processes.Start(ctx, leader)
 }
 

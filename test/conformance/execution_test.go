@@ -220,6 +220,7 @@ func (x *execution) awaitEnd() {
 	if _, failed := errors.AsType[*pawl.ExecutionError](err); !failed {
 		check(x.r, err)
 	}
+	x.r.awaitKill() // A timeout or a cancellation can end the execution while its step is held. Its records must survive the kill.
 }
 
 // expect waits for the end of the execution, and compares its records with the lines of want.

@@ -34,13 +34,17 @@ type run struct {
 	// sharesKey maps the reference name of a call to that of the earlier call whose work it repeats.
 	sharesKey map[string]string
 
-	chosen []int // the point for each round
+	rounds []*round // empty without faults
+	chosen []int    // the point for each round
 
 	mu         sync.Mutex
 	executions []*execution
 	workers    []*worker
-	points     int // that the case has passed
-	joined     int // the rounds that the case has joined
+	points     int    // that the case has passed
+	joined     int    // the rounds that the case has joined
+	heldBy     *round // the last round for which the case has stopped at a point
+	onePoint   bool   // see skipPoints
+	missed     error  // see failIfLate
 	starts     []start
 	urls       []string // the callback URLs that steps have published
 	gates      map[string]chan struct{}
@@ -77,6 +81,7 @@ func (r *run) execute(t *testing.T, c func(*run)) {
 	}()
 	c(r)
 	r.checkStarts()
+	check(r, r.missedFault())
 }
 
 // describe logs the state of a case that has failed.
@@ -142,7 +147,7 @@ func (r *run) control(s start) string {
 	r.starts = append(r.starts, s)
 	gate := lookup(r.gates, s)
 	r.mu.Unlock()
-	r.point()
+	r.stepPoint()
 	if gate != nil {
 		select {
 		case <-gate:

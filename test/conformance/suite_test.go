@@ -27,6 +27,9 @@ const (
 
 	// Many cases start their own workers. Too many starts at once delay the cases that check timers and shutdowns.
 	maxParallelCases = 12
+
+	// slotsWithFaults lets a shared worker run the held steps of all cases, and the steps that a round still waits for.
+	slotsWithFaults = 1000
 )
 
 // suite runs the cases of one language and mode on one cluster.
@@ -43,7 +46,6 @@ type suite struct {
 	// kills shared. It does not kill stable, whose cases depend on the number of attempts.
 	shared, stable *worker
 
-	rounds    []*round // empty without faults
 	workerIDs atomic.Int32
 	runs      sync.Map // *run by name
 }
@@ -78,11 +80,24 @@ func (s *suite) runCases(cases []func(*run)) {
 		// Executions are archived after a second, so the cases also read and change archived executions.
 		_, err := s.client.Retention().SetMemory(r.ctx, &apiv1.SetMemoryRequest{Seconds: 1})
 		check(r, err)
-		s.shared = r.deploy(commonCode)
+		c := commonCode
+		if s.mode == faults {
+			c.Concurrency = slotsWithFaults
+		}
+		s.shared = r.deploy(c)
 		r.prefix, r.lease = "stable_", longLease
-		s.stable = r.deploy(commonCode)
+		s.stable = r.deploy(c)
 	})
-	s.runInParallel(cases)
+	var first, second []func(*run)
+	for _, c := range cases {
+		if s.mode == faults && slices.ContainsFunc(heavyCases, func(heavy func(*run)) bool { return caseName(heavy) == caseName(c) }) {
+			second = append(second, c)
+		} else {
+			first = append(first, c)
+		}
+	}
+	s.runInParallel(first)
+	s.runInParallel(second)
 	for _, w := range []*worker{s.shared, s.stable} {
 		if !w.running() {
 			s.t.Errorf("a shared worker has exited:\n%s", w.log.tail())
@@ -91,20 +106,23 @@ func (s *suite) runCases(cases []func(*run)) {
 }
 
 func (s *suite) runInParallel(cases []func(*run)) {
+	var runs []*run
+	for _, c := range cases {
+		runs = append(runs, s.newRun(caseName(c)))
+	}
 	var all sync.WaitGroup
 	slots := make(chan struct{}, maxParallelCases)
-	if s.mode == faults {
+	if s.mode == faults && len(cases) > 0 {
 		slots = make(chan struct{}, len(cases)) // Each round of kills waits for every case.
-		s.rounds = newRounds(len(cases))
-		all.Go(s.injectFaults)
+		rounds := s.planRounds(runs)
+		all.Go(func() { s.injectFaults(rounds, runs) })
 	}
-	for _, c := range cases {
+	for i, r := range runs {
 		slots <- struct{}{}
 		all.Go(func() {
 			defer func() { <-slots }()
-			r := s.newRun(caseName(c))
-			defer r.skipPoints() // also if the flag -run excludes the case
-			s.t.Run(r.name, func(t *testing.T) { r.execute(t, c) })
+			defer r.joinAll() // also if the flag -run excludes the case
+			s.t.Run(r.name, func(t *testing.T) { r.execute(t, cases[i]) })
 		})
 	}
 	all.Wait()
@@ -112,7 +130,7 @@ func (s *suite) runInParallel(cases []func(*run)) {
 
 func (s *suite) newRun(name string) *run {
 	r := &run{
-		suite: s, name: name, prefix: "shared_", lease: longLease, chosen: s.choosePoints(name),
+		suite: s, name: name, prefix: "shared_", lease: longLease,
 		gates: map[string]chan struct{}{}, replies: map[string]func(start) string{},
 	}
 	if s.shared != nil {
