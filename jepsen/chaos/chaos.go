@@ -272,6 +272,9 @@ func (r *Run) omitWorkers() error {
 // strike injects faults repeatedly until the load ends, or until Duration has passed and every fault has occurred.
 func (r *Run) strike(ctx, load context.Context) error {
 	plan := schedule{random: rand.New(rand.NewPCG(r.Seed, 0)), faults: r.Faults, leaderOnly: r.LeaderOnly}
+	if r.AllFaultsWithin > 0 && r.Clients != nil { // A fault during the setup of the clients would count without testing them.
+		await(load, func() bool { return r.Clients.Count() > 0 })
+	}
 	began := time.Now()
 	for {
 		if workload.Pause(load, calm) != nil || time.Since(began) >= r.Duration && len(missingFaults(r.Faults, r.struck)) == 0 {
