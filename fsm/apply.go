@@ -62,7 +62,7 @@ func (s *State) begin(index uint64, e *Entry) {
 	s.out = &Applied{Results: make([]Result, 0, len(e.Commands)), Events: s.scratch.events, Ends: s.scratch.ends, Spans: s.scratch.spans}
 	s.scratch.executions, s.scratch.leases, s.scratch.skips, s.scratch.jobBytes = 0, 0, 0, 0
 	s.scratch.work = int(min(e.Work, MaxWork))
-	s.scratch.left, s.scratch.produced = MaxEntrySteps, 0
+	s.scratch.left, s.scratch.produced, s.scratch.extraRows = MaxEntrySteps, 0, 0
 	s.scratch.answers.at, s.scratch.answers.index = s.now, index
 	s.Begin()
 	for _, q := range e.Seen {

@@ -91,6 +91,8 @@ func (s *State) refuseByChildren(e *execution, left *int, selected func(*task) b
 			}
 		case c.failedCompensations() > 0:
 			return refuse("has compensations that failed or did not run; first run `pawl execution compensate ", c.id.String(), "`")
+		case s.scanLimitReached(c):
+			return scanLimitRejection(c)
 		case s.leftEffects(c):
 			advice := join("first run `pawl execution restart ", c.id.String(), "`")
 			if c.lineage().round > 0 || c.options().compensable { // a restart is refused, or would repeat only the work since its last continuation

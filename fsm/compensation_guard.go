@@ -71,7 +71,11 @@ func (s *State) refusedByAncestor(e *execution) *Rejection {
 			return nil
 		case p.compensating() || p.compensated():
 			return refusedByCompensation(p, operation)
-		case len(s.undoTasks(p)) > 0:
+		}
+		switch undone, rej := s.findUndoTasks(p); {
+		case rej != nil:
+			return rej
+		case len(undone) > 0:
 			return undoneRejection(p, operation)
 		}
 	}

@@ -45,7 +45,11 @@ func (s *State) prepareFunctionRerun(e *execution, t *task, withResult bool) *Re
 	if e = s.executions.Mut(e); e.isFunctionTask(t) {
 		return s.prepareRestart(e, nil)
 	}
-	if undone := s.undoTasks(e); len(undone) > 0 {
+	undone, rej := s.findUndoTasks(e)
+	if rej != nil {
+		return rej
+	}
+	if len(undone) > 0 {
 		if why := s.undoneWorkKept(e, s.newCallRerun(e, t, withResult), undone); why != "" {
 			return reject(Conflict, "cannot rerun from task ", t.id.String(), ": ", why)
 		}

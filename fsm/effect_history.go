@@ -83,6 +83,7 @@ func (s *State) executionFacts(e *execution) effects.Execution {
 	}
 	if f := e.function; f != nil {
 		x.Function, x.Protocol2, x.FailedByCall = true, f.protocol2, f.cause != 0
+		x.CompensationsFrom, x.IgnoreReviving = e.compensationsFrom(), !s.since(unknownIsNotSafe)
 	}
 	return x
 }

@@ -1,9 +1,11 @@
 package fsm
 
 import (
+	"math"
 	"strings"
 
 	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/fsm/internal/effects"
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
@@ -55,7 +57,14 @@ func (s *State) inheritModelUse(e *execution, t *task, child *execution) {
 // firstResponse returns the journal number of the first model response that a rerun replaces, or 0. The result of a
 // child that used a model counts as a response.
 func (s *State) firstResponse(e *execution, x *callRerun) (entry uint32) {
-	_, entry = x.facts().ReplacesResponse(s.historyOf(e), maxRetryScan)
+	if !e.usedModel() {
+		return 0
+	}
+	limit := maxRetryScan
+	if s.since(unknownIsNotSafe) { // MaxFunctionTasks bounds the scan, and it ends at the first response
+		limit = math.MaxInt
+	}
+	_, entry = x.facts().ReplacesResponse(s.historyOf(e), limit)
 	return entry
 }
 
@@ -68,7 +77,10 @@ func (x *callRerun) discardsMessageOf(f *fragment) bool {
 // discardedApprovals describes the messages that a rerun discards, or returns "". It omits their names, which may
 // contain data that the caller cannot read.
 func (s *State) discardedApprovals(e *execution, x *callRerun) string {
-	_, signals, requests := x.facts().DiscardsMessages(s.historyOf(e), x.response, maxRetryScan)
+	r, signals, requests := x.facts().DiscardsMessages(s.historyOf(e), x.response, maxRetryScan)
+	if r.Answer == effects.Unknown && s.since(unknownIsNotSafe) {
+		return "all signals and requests that followed an earlier model response"
+	}
 	var parts []string
 	if signals > 0 {
 		parts = append(parts, plural(signals, "signal", "signals"))
@@ -105,7 +117,10 @@ func RerunWarning(v View, past Past, c *RerunExecution) (string, error) {
 	if rej != nil || !s.execOf(t).status.Terminal() || !s.execOf(t).isCall(t) {
 		return warning, nil
 	}
-	if text := s.discardedApprovals(s.execOf(t), s.newCallRerun(s.execOf(t), t, c.AsResult)); text != "" {
+	at := s.execOf(t)
+	x := s.newCallRerun(at, t, c.AsResult)
+	x.response = s.firstResponse(at, x)
+	if text := s.discardedApprovals(at, x); text != "" {
 		warning = join("the rerun discards ", text, ", so that an old approval cannot apply to a new action; ",
 			"send again whatever still applies; ", warning)
 	}

@@ -37,11 +37,14 @@ func (s *State) refuseUndoneFunction(e *execution, byParent bool) *Rejection {
 	if caused {
 		failure = cause.entry
 	}
-	undone := effects.Undone(s.historyOf(e), failure, maxRetryScan)
+	undone := effects.Undone(s.historyOf(e), failure, s.scanLimit())
+	s.countExtraRows(undone)
 	if rej := s.refuseChildRetries(e, min(undone.Rows, maxRetryScan)); rej != nil {
 		return rej
 	}
 	switch {
+	case undone.Answer == effects.Unknown && s.since(unknownIsNotSafe):
+		return scanLimitRejection(e)
 	case undone.Call.Compensation:
 		return refuse("it called the compensation ", quote(undone.Call.Name))
 	case undone.Answer == effects.Yes:
@@ -121,6 +124,7 @@ func (s *State) rerunFunctionAt(e *execution, t *task, rerun *RerunExecution) *e
 		return s.repeatFromStart(e)
 	}
 	f, x, input := s.callOf(t), s.newCallRerun(e, t, rerun.AsResult), rerun.TaskInput
+	x.response = s.firstResponse(e, x)
 	if s.pendingCompensations(e) > 0 {
 		p := s.effectsOfRerun(e, x)
 		x.keepsUnregistered, x.firstEffect = p.KeepsUnregistered.Possible(), p.FirstDeleted
@@ -149,7 +153,6 @@ func (s *State) newCallRerun(e *execution, t *task, withResult bool) *callRerun 
 	if f.call.kind == def.CallCallback { // its URLs are deleted, so the steps that have sent them must run again
 		x.entry = f.call.after
 	}
-	x.response = s.firstResponse(e, x)
 	return x
 }
 

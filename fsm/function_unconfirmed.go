@@ -75,9 +75,9 @@ func (s *State) mayLeaveEffect(e *execution, t *task) bool {
 // unconfirmedCalls returns the ids of the unconfirmed calls of a function that has ended, in ascending order.
 func (s *State) unconfirmedCalls(e *execution) []uint32 {
 	x := e.function
-	q := effects.UnconfirmedQuery{Acted: x.acted, Known: x.unconfirmed, Most: maxListedCalls}
-	r, found := effects.Unconfirmed(s.historyOf(e), q, maxRetryScan)
-	s.spend(r.Rows / effects.RowsPerUnit)
+	q := effects.UnconfirmedQuery{Acted: x.acted, Known: x.unconfirmed, Most: maxListedCalls, Outstanding: s.outstandingCalls(e)}
+	r, found := effects.Unconfirmed(s.historyOf(e), q, s.scanLimit())
+	s.spend(s.countExtraRows(r) / effects.RowsPerUnit)
 	ids := slices.Clone(x.unconfirmed)
 	for _, id := range append(found, x.skipped...) {
 		ids = addSorted(ids, id)

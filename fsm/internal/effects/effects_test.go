@@ -19,6 +19,8 @@ func TestLeftFindsEffectsThatNoCompensationUndid(t *testing.T) {
 		"failed compensation":      {&memory{execution: Execution{FailedCompensations: true}}, Yes, 0, 0},
 		"read request":             {&memory{execution: Execution{RequestRead: true}}, Yes, 0, 0},
 		"completed function":       {&memory{execution: Execution{Function: true, Status: types.Completed}}, Yes, 0, 0},
+		"reviving":                 {&memory{execution: Execution{Function: true, Reviving: true}}, Unknown, 0, 0},
+		"reviving in version 17":   {&memory{execution: Execution{Function: true, Reviving: true, IgnoreReviving: true}}, No, 0, 0},
 		"earlier round":            {&memory{execution: Execution{Function: true, EarlierRounds: true}}, Unknown, 0, 0},
 		"effect of a grandchild":   {failedFunction(failedChild(failedFunction(failedChild(failedFunction(step(0)))))), Yes, 1, 3},
 		"running child":            {failedFunction(failedChild(&memory{execution: Execution{Function: true, Status: types.Running}})), Unknown, 1, 1},
@@ -70,7 +72,7 @@ func TestUndoneFindsCompensationsAndErrorHandlers(t *testing.T) {
 		"compensation":     {failedFunction(step(0, compensation), step(0, failed)), Yes, 1, 2},
 		"at the limit":     {padded().with(func(m *memory) { m.neighbour = true }), No, 0, limit + 1},
 		"beyond the limit": {padded(step(0, failed), step(1)), Unknown, 0, limit + 1},
-	}.run(t, func(m *memory) Result { return Undone(m, 1, limit) })
+	}.run(t, func(m *memory) Result { return Undone(m, 1, Limit{Rows: limit}) })
 }
 
 func TestOnlyAnEffectActsOnACancellation(t *testing.T) {
@@ -161,8 +163,35 @@ func TestUnconfirmedListsUncoveredCallsWithoutAReaction(t *testing.T) {
 	h := failedFunction(step(0), step(1), step(1, running), step(1, declares), step(1, unstarted), call(def.CallChild, 1, failed),
 		call(def.CallChild, 1, running), call(def.CallSend, 1), step(1, compensation), step(1, running))
 	for most, want := range map[int][]uint32{2: {7, 3}, 9: {7, 3, 2}} {
-		if r, got := Unconfirmed(h, UnconfirmedQuery{Acted: 1, Known: []uint32{10}, Most: most}, len(h.rows)); r.Answer != Yes || !slices.Equal(got, want) {
+		if r, got := Unconfirmed(h, UnconfirmedQuery{Acted: 1, Known: []uint32{10}, Most: most}, Limit{Rows: len(h.rows)}); r.Answer != Yes || !slices.Equal(got, want) {
 			t.Errorf("got %+v and the calls %v, want %v", r, got, want)
 		}
 	}
+}
+
+func TestScanContinuesUntilRecordedFactsDecide(t *testing.T) {
+	extended := Limit{Rows: limit, Extra: 2}
+	from := func(id uint32) func(*memory) { return func(m *memory) { m.execution.CompensationsFrom = id } }
+	compensations := cases{
+		"no older compensation": {padded(step(0), step(0), step(0)).with(from(4)), No, 0, limit + 1},
+		"no bound":              {padded(step(0), step(0)), No, 0, limit + 2},
+		"beyond the extra rows": {padded(step(0), step(0), step(0)), Unknown, 0, limit + 3},
+	}
+	undone := func(m *memory) Result { return Undone(m, 1, extended) }
+	compensations.run(t, undone)
+	compensations.run(t, func(m *memory) Result {
+		r, _ := Compensations(m, extended)
+		return r
+	})
+	cases{
+		"old error handler": {padded(step(0, failed), step(1)).with(from(9)), Yes, 2, limit + 1},
+		"old compensation":  {padded(step(0, compensation), step(0)).with(from(1)), Yes, 1, limit + 2},
+	}.run(t, undone)
+	cases{
+		"old open step":         {padded(step(0), step(0), step(0), step(0, running)), Yes, 0, limit + 2},
+		"beyond the extra rows": {padded(step(0, running), step(0), step(0)), Unknown, 0, limit + 3},
+	}.run(t, func(m *memory) Result {
+		r, _ := Unconfirmed(m, UnconfirmedQuery{Acted: 1, Most: 9, Outstanding: 1}, extended)
+		return r
+	})
 }

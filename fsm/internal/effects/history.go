@@ -34,6 +34,8 @@ type Execution struct {
 	Protocol2 bool // the function's latest report used protocol 2
 	// Reviving means that a repair is still rewriting the calls.
 	Reviving bool
+	// IgnoreReviving selects the rule of State versions before 18, by which a reviving function has left no effect.
+	IgnoreReviving bool
 	// EarlierRounds means that a restart, a rerun or a continuation has deleted calls.
 	EarlierRounds bool
 	// UndoStarted means that the server has started a compensation or a failure workflow.
@@ -44,6 +46,8 @@ type Execution struct {
 	RequestRead bool
 	// FailedByCall means that the function failed because it did not handle the error of a call.
 	FailedByCall bool
+	// CompensationsFrom is the lowest id that a compensation can have. It is 0 if no record provides a bound.
+	CompensationsFrom uint32
 }
 
 // Call holds the facts that all attempts of a call share.

@@ -10,12 +10,12 @@ func (x Execution) Left() (a Answer, decided bool) {
 	switch {
 	case x.FailedCompensations, x.RequestRead:
 		return Yes, true
-	case !x.Function, x.Reviving:
+	case !x.Function, x.Reviving && x.IgnoreReviving:
 		return No, true
 	case x.Status == types.Completed:
 		return Yes, true
 	}
-	return Unknown, x.EarlierRounds
+	return Unknown, x.EarlierRounds || x.Reviving
 }
 
 // Left reports whether a function or a descendant has had an effect that no compensation has undone. A registered

@@ -14,10 +14,10 @@ const NoFailure = math.MaxUint32
 
 // Undone reports whether a function has called a compensation, or has reacted to a failure with an effect or a reply.
 // failure is the journal number of that failure. The result has the newest such call.
-func Undone(h History, failure uint32, limit int) Result {
-	s := scan{limit: limit}
+func Undone(h History, failure uint32, limit Limit) Result {
+	s, from := scan{}, h.Execution().CompensationsFrom
 	for c := range h.Descend() {
-		if !s.next(c.ID) {
+		if !s.nextWithin(limit, c.ID, c.After >= failure || c.ID >= from) {
 			break
 		}
 		reacts := c.After >= failure && !c.Unstarted && (c.Kind.HasEffect() || c.Kind == def.CallReply)
@@ -26,6 +26,20 @@ func Undone(h History, failure uint32, limit int) Result {
 		}
 	}
 	return s.finished(No)
+}
+
+// Compensations reports whether a function has called a compensation. It returns at most limit.Rows ids, newest first.
+func Compensations(h History, limit Limit) (r Result, ids []uint32) {
+	s, from := scan{}, h.Execution().CompensationsFrom
+	for c := range h.Descend() {
+		if len(ids) == limit.Rows || !s.nextWithin(limit, c.ID, c.ID >= from) {
+			break
+		}
+		if c.Compensation {
+			ids = append(ids, c.ID)
+		}
+	}
+	return s.finished(answerOf(len(ids) > 0)), ids
 }
 
 // ActedOnCancellation reports whether a canceled function has started an effect after a cancellation.

@@ -73,7 +73,7 @@ func (x Rerun) KeepsUndone(p Partition, source Call) (a Answer, effect uint32) {
 func (x Rerun) ReplacesResponse(h History, limit int) (r Result, entry uint32) {
 	s := scan{limit: limit}
 	for c := range h.Ascend(x.Call) {
-		if !s.next(c.ID) {
+		if entry != 0 && c.After >= entry || !s.next(c.ID) { // The result of a call always follows its After.
 			break
 		}
 		if !c.UsesModel || !x.replaces(c) {

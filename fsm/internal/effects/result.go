@@ -32,6 +32,12 @@ type Result struct {
 	Rows int
 }
 
+// Limit bounds an analysis that can continue when the newest calls do not decide its question.
+type Limit struct {
+	Rows  int // the analysis may always read this many rows
+	Extra int // it reads up to this many more, until the recorded facts rule out the remaining calls
+}
+
 // scan counts the rows of one analysis and enforces its limit.
 type scan struct {
 	limit, rows int
@@ -43,6 +49,15 @@ func (s *scan) next(id uint32) bool {
 	s.rows++
 	s.truncated = id != 0 && s.rows > s.limit
 	return id != 0 && !s.truncated
+}
+
+// nextWithin is next for a Limit. needed means that this row or a later one can still affect the answer.
+func (s *scan) nextWithin(l Limit, id uint32, needed bool) bool {
+	if s.limit = l.Rows + l.Extra; s.rows >= l.Rows && !needed {
+		s.rows++
+		return false
+	}
+	return s.next(id)
 }
 
 func (s *scan) decided(a Answer, by Call) Result { return Result{Answer: a, Call: by, Rows: s.rows} }

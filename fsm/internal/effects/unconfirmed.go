@@ -26,17 +26,22 @@ type UnconfirmedQuery struct {
 	Acted uint32   // the code has acted on the results up to this journal number
 	Known []uint32 // ascending ids of the calls to omit
 	Most  int      // the maximum number of ids to return
+	// Outstanding is an upper bound for the number of open effects and of results after Acted.
+	Outstanding int
 }
 
 // Unconfirmed finds the calls that may have left an effect, and on whose outcome the function has not acted. It returns
 // their ids, newest first. If the answer is Unknown, older calls may be missing.
-func Unconfirmed(h History, q UnconfirmedQuery, limit int) (r Result, ids []uint32) {
-	s, ended := scan{limit: limit}, h.Execution().Status.Terminal()
+func Unconfirmed(h History, q UnconfirmedQuery, limit Limit) (r Result, ids []uint32) {
+	s, ended := scan{}, h.Execution().Status.Terminal()
 	for c := range h.Descend() {
-		if !s.next(c.ID) || len(ids) == q.Most {
+		if !s.nextWithin(limit, c.ID, q.Outstanding > 0) || len(ids) == q.Most {
 			break
 		}
 		t := h.Attempt(c.ID)
+		if t.Entry > q.Acted || c.Kind.HasEffect() && !t.Status.Terminal() {
+			q.Outstanding--
+		}
 		if t.Entry != 0 && t.Entry <= q.Acted || !c.Kind.HasEffect() {
 			continue
 		}
