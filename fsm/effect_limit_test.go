@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"fmt"
-	"math"
 	"strings"
 	"testing"
 
@@ -18,7 +17,7 @@ type largeRun struct {
 
 func newLargeRun(t *testing.T, protocol uint32) largeRun {
 	f := newProtocol2Run(t)
-	f.blind, f.restoreEvery = true, math.MaxUint64 // Verify would read every call after each entry.
+	f.b = nil // The checks after each entry would read every call.
 	return largeRun{f, protocol}
 }
 
@@ -32,10 +31,12 @@ func (f largeRun) submit(c AdvanceFunction) []CallReceipt {
 func (f largeRun) begin(c Call) CallReceipt { return f.submit(AdvanceFunction{Calls: []Call{c}})[0] }
 
 // pad records enough values to move all earlier calls beyond the ordinary scan.
-func (f largeRun) pad() {
+func (f largeRun) pad() { f.recordValues(maxRetryScan) }
+
+func (f largeRun) recordValues(n int) {
 	e, _ := f.a.find(f.id)
 	first := e.nextSerial
-	for batch := range maxRetryScan / MaxAdvanceCalls {
+	for batch := range n / MaxAdvanceCalls {
 		calls := make([]Call, MaxAdvanceCalls)
 		for i := range calls {
 			calls[i] = callNamed(def.CallValue, fmt.Sprintf("value__%d.%d.%d", first, batch, i))
@@ -160,7 +161,7 @@ func TestChildThatEndedDuringItsRetryIsNotReplaced(t *testing.T) {
 	parent.define(shipDefinition)
 	parent.must(&PutDefinition{Source: expr.SetKey(def.FunctionDefinition("f", 1), "failureWorkflow", []byte(`"ship"`)), Overwrite: true})
 	child := largeRun{parent.callPayingChild(), 2}
-	child.pad()
+	child.recordValues(MaxSteps) // One command cannot revive this many.
 	child.failAtStep(parent.protocol2Run)
 	child.apply(&Entry{Commands: []*Command{{Body: &RetryExecution{Exec: child.id}}, {Body: &TerminateExecution{Exec: child.id}}}})
 	if e, _ := child.a.find(child.id); !e.status.Terminal() || e.sweep != sweepReviving {

@@ -100,6 +100,12 @@ func (w *twin) apply(e *Entry) *Applied {
 	}
 	executions := w.a.executions.Len()
 	out := w.a.Apply(w.index, w.decode(bytes))
+	if w.b == nil { // The test uses a single State, without the checks below.
+		if w.told != nil {
+			w.told(out)
+		}
+		return out
+	}
 	other := w.b.Apply(w.index, w.decode(bytes))
 	if w.index%5 == 0 { // Alternate between spilling single payloads and whole records.
 		w.b.packBy(store.Packing{Inline: [...]int{16, largePayload}[w.index%2]})
