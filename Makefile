@@ -110,7 +110,7 @@ race: ## all tests under the race detector
 LINT_TAGS = -tags corpus,record
 STATICCHECK = GOGC=200 $$($(GO) -C $(CURDIR)/tools tool -n staticcheck) $(LINT_TAGS) ./...
 
-lint: ## formatting, vet and staticcheck
+lint: api-check ## formatting, vet, staticcheck and API compatibility; needs the git history, Python 3.11 and Node 20
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -l $$(git ls-files '*.go'); exit 1; }
 	$(GO) vet $(LINT_TAGS) ./...
 	$(STATICCHECK)
@@ -340,3 +340,4 @@ include test/release/release.mk
 include test/seeds/seeds.mk
 include jepsen/chaos/chaos.mk
 include test/upgrade/upgrade.mk
+include test/released/released.mk

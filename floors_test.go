@@ -88,6 +88,7 @@ var floors = map[string][]string{
 
 	"builtin/servertest": {"jepsen/seed"},
 	"test/suites":        nil,
+	"test/released":      nil,
 	"deploy/monitoring":  nil,
 
 	"docs":     nil,

@@ -1,10 +1,11 @@
 # The upgrade test. To add a release, list it here and in the table "releases" of upgrade_test.go.
 RELEASES = 0.1.0 0.2.0 $(SDK_RELEASES)
 # These releases include the Python and TypeScript SDKs.
-SDK_RELEASES = 0.3.0
+SDK_RELEASES = 0.3.0 0.4.0
 COMMIT_0.1.0 = 897863e
 COMMIT_0.2.0 = 6a53815
 COMMIT_0.3.0 = 3dfeea19
+COMMIT_0.4.0 = 7cd84706
 
 # Each version has a directory in UPGRADE. The source tree of a release is in a hidden subdirectory, which code checks ignore.
 UPGRADE = $(CURDIR)/bin/upgrade

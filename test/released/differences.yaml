@@ -1,0 +1,165 @@
+# Every expected failure of a released program. README.md explains the suite.
+#
+# kind      break: a working program behaves differently, which is a known bug.
+#           accepted: the release gave a wrong result, which "corrects" describes.
+#           race: the released test has a race condition, so it may also pass.
+# change    The current behaviour.
+# failures  programs and test: the names that the suite prints.
+#           output: text that the failure must contain.
+#           hangs: the Go test never ends, so it runs separately with a short timeout.
+
+# Known breaks
+
+- kind: break
+  change: >-
+    If the SDK rejects the result of a step, the step runs again without limit, even without retries.
+    0.3.0 stored the result, or failed the step after one attempt.
+  failures:
+    - programs: &python [0.3.0 manual/python/test_manual.py]
+      test: test_a_step_that_returns_a_model_runs_once[serializer]
+      output: "AssertionError: the step was repeated"
+    - programs: *python
+      test: test_a_step_that_returns_a_model_runs_once[excluded]
+      output: "AssertionError: the step was repeated"
+    - programs: &typescript [0.3.0 manual/typescript/manual.test.ts]
+      test: a step without retries runs once if its result is circular
+      output: the step was repeated
+    - programs: &go [0.3.0 manual/go/functions]
+      test: TestStepWithoutRetriesRunsOnceIfItsResultIsNotJSON
+      output: the step was repeated
+    - {programs: [0.3.0 sdk/e2e], test: TestLargeAndBadPayloads, output: context deadline exceeded; want grow failed}
+    - programs: &conformance
+        - 0.3.0 jepsen/conformance/programs/go
+        - 0.3.0 jepsen/conformance/programs/python
+        - 0.3.0 jepsen/conformance/programs/typescript
+      test: F24BadResult
+      output: "cases_payload_test.go:30: wait for execution"
+
+- kind: break
+  change: A function that returns waits for its open children, so they have their effects. 0.3.0 canceled them.
+  failures:
+    - {programs: *python, test: test_a_return_cancels_an_open_child, output: "AssertionError: the paid order was voided"}
+    - {programs: *typescript, test: a return cancels an open child, output: the paid order was voided}
+    - {programs: *go, test: TestReturnCancelsAnOpenChild, output: the paid order was voided}
+
+- kind: break
+  change: A Python result with a named time zone has the additional key pawl.types.
+  failures:
+    - {programs: *python, test: test_a_result_with_a_time_zone_has_only_its_own_fields, output: pawl.types}
+
+- kind: break
+  change: An async Python test with async steps must call advance_async instead of advance.
+  failures:
+    - {programs: *python, test: test_an_async_test_can_skip_time, output: await advance_async}
+
+- kind: break
+  change: 'An untyped parameter receives VALUE instead of {"result": VALUE} from a trigger.'
+  failures:
+    - programs: *typescript
+      test: a scheduled function receives an input with the key result as an object
+      output: the input was unwrapped
+
+- kind: break
+  change: TypeScript rejects unknown options of a declaration.
+  failures:
+    - {programs: *typescript, test: a step ignores unknown options, output: team is not a valid option}
+
+- kind: break
+  change: Go's RemoteStep is variadic, so it has a different function type.
+  failures:
+    - {programs: [0.3.0 manual/go/remotestep], test: compile, output: cannot use pawl.RemoteStep}
+
+- kind: break
+  change: Go's ExecutionError has more fields, so an unkeyed literal does not compile.
+  failures:
+    - {programs: [0.3.0 manual/go/executionerror], test: compile, output: too few values in struct literal}
+
+- kind: break
+  change: A failure reason includes the type of the error.
+  failures:
+    - {programs: [0.3.0 sdk/e2e], test: TestFailureAndCancellationCompensate/plain, output: "FAILED: charge failed: Declined: no funds; want"}
+    - {programs: [0.3.0 sdk/e2e], test: TestFailureAndCancellationCompensate/replayed, output: "FAILED: charge failed: Declined: no funds; want"}
+    - {programs: [0.3.0 sdk/typescript/test/client.test.ts], test: operations on a function, output: "flaky failed: Terminal: broken"}
+
+- kind: break
+  change: The abort signal of a TypeScript step that loses a race has a different message.
+  failures:
+    - programs: [0.3.0 sdk/typescript/test/worker.test.ts]
+      test: a step gets an abort signal when it loses a race, and at the drain timeout
+      output: the function no longer waits for the step
+
+- kind: break
+  change: A second cancellation interrupts a function that has caught the first one. In 0.3.0, its clean-up continued.
+  failures:
+    - {programs: *conformance, test: CaughtCancellation, output: signal go CANCELED}
+
+- kind: break
+  change: >-
+    A stalled function that uses up its retryCount is compensated, so a retry is refused.
+    In 0.3.0, it failed without compensation, and a retry continued it.
+  failures:
+    - {programs: *conformance, test: RetryAfterStall, output: have undone its steps}
+
+- kind: break
+  change: The replay check also reports a call whose arguments have changed. 0.3.0 reported only stalls and new calls.
+  failures:
+    - {programs: *conformance, test: F18Deployments, output: "cases_deployment_test.go:89: the check has found"}
+
+- kind: break
+  change: The output of a failed Python or TypeScript step has the additional field error.stack. Only an exact comparison breaks.
+  failures:
+    - programs: &withStacks [0.3.0 jepsen/conformance/programs/python, 0.3.0 jepsen/conformance/programs/typescript]
+      test: EachAfterError
+      output: &stack '"message":"no funds","stack":'
+    - {programs: *withStacks, test: F11ErrorClass, output: *stack}
+    - {programs: *withStacks, test: F13UnobservedFailure, output: *stack}
+    - {programs: *withStacks, test: OtherLanguage, output: *stack}
+    - {programs: *withStacks, test: ParallelSaga, output: *stack}
+    - {programs: *withStacks, test: RetryArchived, output: *stack}
+    - {programs: *withStacks, test: RetryWithOpenBranch, output: *stack}
+
+# Accepted differences
+
+- kind: accepted
+  change: The server records each registered compensation and each cancellation, so an execution has additional tasks.
+  corrects: >-
+    Only the worker knew the compensations, so a time limit skipped them and left the effects in place.
+    A background call could absorb a cancellation.
+  failures:
+    - {programs: *conformance, test: BadArgument, output: &registration "got: compensation undo"}
+    - {programs: *conformance, test: BugInFunction, output: *registration}
+    - {programs: *conformance, test: CancelBranches, output: *registration}
+    - {programs: *conformance, test: F29CancelWithChild, output: *registration}
+    - {programs: *conformance, test: LosingChild, output: *registration}
+    - {programs: [0.3.0 jepsen/conformance/programs/go], test: ParallelSaga, output: *registration}
+    - {programs: *conformance, test: Saga, output: *registration}
+    - {programs: *conformance, test: Terminate, output: *registration}
+    - {programs: *conformance, test: CancelWhileStalled, output: "got: cancellation cancel"}
+    - {programs: *conformance, test: F29CancelBeforeChild, output: "got: cancellation cancel"}
+
+- kind: accepted
+  change: A function stalls if its own result is too large or not JSON.
+  corrects: The execution failed without compensation, although all its steps had taken effect.
+  failures:
+    - {programs: *conformance, test: BadFunctionResult, output: "cases_payload_test.go:53: wait for execution"}
+
+- kind: accepted
+  change: A function that fails waits until its canceled children have ended.
+  corrects: The parent's compensations or its retry could overtake a child that was still running.
+  failures:
+    - programs: [0.3.0 sdk/sdktest]
+      test: TestAbandonedFunctionCompensatesAfterItsParentWasArchivedAndRetried
+      output: test timed out
+      hangs: true
+
+# Races in released tests
+
+- kind: race
+  change: The test reads next_run immediately after it resumes a schedule, but the server computes that time asynchronously.
+  failures:
+    - {programs: [0.3.0 sdk/python/tests/test_client.py], test: test_schedules, output: "'NoneType' object has no attribute 'hour'"}
+
+- kind: race
+  change: The server records the late result of a dropped step. The test sees it only if it arrives before the function ends.
+  failures:
+    - {programs: *conformance, test: LateLoser, output: 'got: step a {"arg":1} DROPPED {"result":1}'}

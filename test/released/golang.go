@@ -1,0 +1,151 @@
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+)
+
+var (
+	// inSDKPackage matches a test that is part of an SDK package, and can therefore use its unexported names.
+	inSDKPackage = regexp.MustCompile(`(?m)^package (pawl[a-z]*|sdktest)$`)
+	// serverImport matches an import of the server's implementation.
+	serverImport = regexp.MustCompile(`"github\.com/pawlhq/pawl/(fsm|cluster|transport)["/]`)
+	goTest       = regexp.MustCompile(`(?m)^func Test|^\s*// Output:`)
+
+	// slowGoPackage matches the packages that CI has no time for.
+	slowGoPackage = regexp.MustCompile(`^sdk/(sdktest|e2e)$|^examples/quickstart/`)
+)
+
+// writeOverlay writes the file for "go build -overlay" that replaces the current tests and examples with the released
+// ones. Import paths stay the same, so no file is edited and the server's packages come from the build cache.
+func (r *release) writeOverlay(sourceFiles []string) error {
+	replace := map[string]string{} // An empty value hides the file.
+	for _, dir := range []string{"sdk", "examples", "test/conformance"} {
+		current, err := listFiles(dir)
+		if err != nil {
+			return err
+		}
+		for _, name := range current {
+			// export_test.go depends on the implementation, so the current one stays.
+			if staged.MatchString(dir+"/"+name) && path.Base(name) != "export_test.go" {
+				replace[dir+"/"+name] = ""
+			}
+		}
+	}
+	// Released tests may import helper packages that have moved since.
+	for _, name := range sourceFiles {
+		if _, err := os.Stat(path.Dir(name)); os.IsNotExist(err) && path.Ext(name) == ".go" {
+			replace[name] = filepath.Join(r.source, name)
+		}
+	}
+	for _, name := range r.find(`\.go$|^examples/`) {
+		if !inSDKPackage.MatchString(r.files[name]) {
+			replace[name] = filepath.Join(r.dir, name)
+		}
+	}
+	text, err := json.Marshal(map[string]any{"Replace": replace})
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(r.dir+"/overlay.json", text, 0o644)
+}
+
+// goPrograms returns a program for each Go package. A package without public tests is only compiled.
+func (r *release) goPrograms() (programs []*program) {
+	var dirs []string
+	for _, name := range r.find(`^(sdk|examples|manual)/.*\.go$`) {
+		if dir := path.Dir(name); !slices.Contains(dirs, dir) {
+			dirs = append(dirs, dir)
+		}
+	}
+	for _, dir := range dirs {
+		tests := r.find("^" + regexp.QuoteMeta(dir) + `/\w+_test\.go$`)
+		tests = slices.DeleteFunc(tests, func(name string) bool { return inSDKPackage.MatchString(r.files[name]) })
+		p := &program{release: r, name: dir, files: tests, slow: slowGoPackage.MatchString(dir)}
+		if !strings.HasPrefix(dir, "sdk") {
+			p.files = r.find("^" + regexp.QuoteMeta(dir) + `/(.*\.go|[^/]*\.json)$`)
+		}
+		p.private = len(p.files) == 0
+		p.run = func(p *program) []result { return []result{p.build()} }
+		switch {
+		case r.anyContains(tests, serverImport) && strings.HasPrefix(dir, "examples/"):
+			p.build = r.goBuild(dir, "list", "-export")
+		case !r.anyContains(tests, goTest):
+			p.build = r.goBuild(dir, "list", "-export", "-test")
+		default:
+			p.build = r.goTestBuild(dir)
+			p.run = func(p *program) []result { return runGoTests(p, dir, "-test.parallel=3") }
+		}
+		programs = append(programs, p)
+	}
+	return programs
+}
+
+// conformancePrograms returns a program for each conformance worker. It runs under the driver of its own release,
+// because the cases hold the released expectations.
+func (r *release) conformancePrograms() (programs []*program) {
+	for _, driver := range r.find(`/conformance/conformance_test\.go$`) {
+		dir := path.Dir(driver)
+		build := r.goTestBuild(dir)
+		for _, language := range []string{"go", "python", "typescript"} {
+			worker := dir + "/programs/" + language
+			programs = append(programs, &program{
+				release: r, name: worker, slow: true, build: build,
+				run: func(p *program) []result {
+					results := runGoTests(p, dir, "-test.run=^TestConformance$", "-pawl", r.root+"/bin/pawl",
+						"-languages", language, "-modes=plain", "-deadline=4m")
+					for i := range results {
+						results[i].test = strings.TrimPrefix(results[i].test, "TestConformance/"+language+"/plain/")
+					}
+					return results
+				},
+			})
+		}
+	}
+	return programs
+}
+
+func (r *release) goTestBuild(dir string) func() result {
+	return r.goBuild(dir, "test", "-c", "-vet=off", "-ldflags=-s -w", "-o", r.testBinary(dir))
+}
+
+// goBuild returns a function that runs a go command for a released package once.
+func (r *release) goBuild(dir string, args ...string) func() result {
+	command := slices.Concat([]string{"go"}, args, []string{"-overlay", r.dir + "/overlay.json", "./" + dir})
+	return sync.OnceValue(func() result { return r.execute(compileCheck, r.root, command...) })
+}
+
+// testBinary returns a path outside the staged tree, so that a later run does not link an unchanged binary again.
+func (r *release) testBinary(dir string) string {
+	return filepath.Join(filepath.Dir(r.dir), strings.ReplaceAll(dir, "/", "-")+".test")
+}
+
+// runGoTests runs the test binary of dir. A timeout ends the whole process, so each test that hangs runs separately.
+func runGoTests(p *program, dir string, flags ...string) []result {
+	results := []result{p.build()}
+	if results[0].failed {
+		return results
+	}
+	run := func(selection ...string) []result {
+		command := slices.Concat([]string{"go", "tool", "test2json", p.release.testBinary(dir), "-test.v=test2json"}, flags, selection)
+		return goResults(p.release.execute(processCheck, filepath.Join(p.release.dir, dir), command...))
+	}
+	var hanging []string
+	for _, d := range p.differences {
+		if d.Hangs {
+			hanging = append(hanging, "^"+d.Test+"$")
+			for _, r := range run("-test.timeout=20s", "-test.run=^"+d.Test+"$") {
+				if r.test == d.Test {
+					results = append(results, r)
+				}
+			}
+		}
+	}
+	return append(results, run("-test.timeout=15m", "-test.skip="+strings.Join(hanging, "|"))...)
+}
