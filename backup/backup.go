@@ -29,7 +29,7 @@ type Backup struct {
 	// Paused makes Restore pause all queues, so that an operator can reconcile before any task is dispatched.
 	Paused bool
 
-	state          *fsm.State
+	state          fsm.Machine
 	spill          *cluster.TemporarySpill
 	history        *history.Store // nil if only State is wanted
 	minIncarnation uint8          // of a cluster that is restored from it
@@ -40,7 +40,7 @@ type Backup struct {
 const returnsPerEntry = 256
 
 // newBackup returns a backup whose history is still empty. It takes ownership of spill, also if it fails.
-func newBackup(info Info, state *fsm.State, spill *cluster.TemporarySpill) (*Backup, error) {
+func newBackup(info Info, state fsm.Machine, spill *cluster.TemporarySpill) (*Backup, error) {
 	h, err := history.Open(history.Options{Keys: datakey.Ephemeral()})
 	if err != nil {
 		return nil, errors.Join(err, spill.Close())

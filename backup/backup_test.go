@@ -12,7 +12,7 @@ import (
 // The backup is taken after an execution has finished and before its tasks have. Their leases can no
 // longer be returned.
 func TestRestoreWhileAnExecutionIsBeingTerminated(t *testing.T) {
-	s := fsm.New(0)
+	s := fsm.NewMachine(0)
 	apply := func(e *fsm.Entry) *fsm.Applied {
 		t.Helper()
 		e.Time = fsm.Millis(1000 + s.Index())
@@ -57,7 +57,7 @@ func TestRestoreWhileAnExecutionIsBeingTerminated(t *testing.T) {
 }
 
 func TestPausedRestorePausesTheQueuesOfAnyStateVersion(t *testing.T) {
-	for _, s := range []*fsm.State{fsm.Blank(0), fsm.New(0)} {
+	for _, s := range []fsm.Machine{fsm.Blank(0), fsm.NewMachine(0)} {
 		start := &fsm.StartExecution{Definition: []byte(`{"name":"w","schemaVersion":2,"tasks":[{"name":"pay","taskReferenceName":"pay"}]}`)}
 		e, err := fsm.Decode((&fsm.Entry{Time: 1000, Work: fsm.MaxWork, Commands: []*fsm.Command{{Body: start}}}).AppendTo(nil))
 		if err != nil {

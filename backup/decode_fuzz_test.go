@@ -18,7 +18,7 @@ func gzipSeed(plain []byte) *bytes.Buffer {
 
 // FuzzBackupFile checks that an unencrypted backup is rejected, or loads with the State that was saved.
 func FuzzBackupFile(f *testing.F) {
-	s := fsm.New(0)
+	s := fsm.NewMachine(0)
 	s.Apply(1, &fsm.Entry{Time: 1, Commands: []*fsm.Command{{Body: &fsm.PutTaskType{Source: []byte(`{"name":"a"}`)}}}})
 	var file bytes.Buffer
 	if err := write(&file, firstLine{Info: Info{Cluster: "c"}}, s.View(), nil); err != nil {

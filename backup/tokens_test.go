@@ -10,7 +10,7 @@ import (
 
 func TestRestoreDeletesLoginsAndOptionallyAllTokens(t *testing.T) {
 	for revoke, want := range map[bool][]access.Subject{false: {"account:a"}, true: nil} {
-		s := fsm.New(0)
+		s := fsm.NewMachine(0)
 		var commands []*fsm.Command
 		for _, body := range []fsm.Body{
 			&fsm.RequireKey{Enforce: true}, &fsm.PutAccount{Account: access.Account{Name: "a"}, Roles: []string{"admin"}},

@@ -21,12 +21,12 @@ import (
 // ledger is a machine that leases steps to tests and takes their answers.
 type ledger struct {
 	t     testing.TB
-	s     *fsm.State
+	s     fsm.Machine
 	index uint64
 	slots uint64
 }
 
-func newLedger(t testing.TB) *ledger { return &ledger{t: t, s: fsm.New(1)} }
+func newLedger(t testing.TB) *ledger { return &ledger{t: t, s: fsm.NewMachine(1)} }
 
 func (l *ledger) apply(body fsm.Body, offers ...fsm.Offer) *fsm.Applied {
 	l.t.Helper()

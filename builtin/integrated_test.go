@@ -24,7 +24,7 @@ func (c cabinet) Stale() (fsm.View, time.Duration) { return c.view, 0 }
 // furnish makes a cabinet by commands that all have to succeed.
 func furnish(t *testing.T, bodies ...fsm.Body) cabinet {
 	t.Helper()
-	s := fsm.New(0)
+	s := fsm.NewMachine(0)
 	for i, b := range bodies {
 		r := s.Apply(uint64(i)+1, &fsm.Entry{Commands: []*fsm.Command{{Body: b}}})
 		if rej := r.Results[0].Rejection; rej != nil {

@@ -20,12 +20,12 @@ import (
 type office struct {
 	t     *testing.T
 	mu    sync.Mutex
-	state *fsm.State
+	state fsm.Machine
 	feed  chan fsm.Batch
 }
 
 func newOffice(t *testing.T, commands ...fsm.Body) *office {
-	o := &office{t: t, state: fsm.New(0), feed: make(chan fsm.Batch, 1024)}
+	o := &office{t: t, state: fsm.NewMachine(0), feed: make(chan fsm.Batch, 1024)}
 	for _, b := range commands {
 		o.must(b)
 	}

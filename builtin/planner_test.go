@@ -15,7 +15,7 @@ import (
 // direct is a machine without a log, for one cluster of one.
 type direct struct {
 	mu sync.Mutex
-	s  *fsm.State
+	s  fsm.Machine
 }
 
 func (d *direct) Propose(_ context.Context, c *fsm.Command) (fsm.Outcome, error) {
@@ -69,7 +69,7 @@ func TestUpcomingTimesOfSeveralExpressions(t *testing.T) {
 }
 
 func TestPlannerAnswersEachScheduleThatAsks(t *testing.T) {
-	d := &direct{s: fsm.New(1)}
+	d := &direct{s: fsm.NewMachine(1)}
 	put := func(source string) {
 		if _, err := d.Propose(t.Context(), &fsm.Command{Body: &fsm.PutSchedule{Source: []byte(source)}}); err != nil {
 			t.Fatal(err)
@@ -101,7 +101,7 @@ func TestPlannerAnswersEachScheduleThatAsks(t *testing.T) {
 // A leader with older zone data than the one before goes on by the newer, and what was planned
 // by an older reading of an expression, or older rules, is corrected.
 func TestLeadersPlanByTheNewestRules(t *testing.T) {
-	d := &direct{s: fsm.New(1)}
+	d := &direct{s: fsm.NewMachine(1)}
 	send := func(body fsm.Body) {
 		t.Helper()
 		if _, err := d.Propose(t.Context(), &fsm.Command{Body: body}); err != nil {
@@ -155,7 +155,7 @@ func TestLeadersPlanByTheNewestRules(t *testing.T) {
 
 func TestTimesOfALongOutageAreCountedAsMissed(t *testing.T) {
 	const hour = 3_600_000
-	d := &direct{s: fsm.New(1)}
+	d := &direct{s: fsm.NewMachine(1)}
 	if _, err := d.Propose(t.Context(), &fsm.Command{Body: &fsm.PutSchedule{Source: []byte(`{"name":"s","cronExpression":"@hourly","startWorkflowRequest":{"name":"w"}}`)}}); err != nil {
 		t.Fatal(err)
 	}

@@ -79,7 +79,7 @@ func (d *desk) Propose(_ context.Context, c *fsm.Command) (out fsm.Outcome, err 
 const deskSecret = "s3cr+t"
 
 func (d *desk) AtLeast(_ context.Context, p fsm.Position) (fsm.View, error) {
-	s := fsm.New(0)
+	s := fsm.NewMachine(0)
 	s.Apply(p.Index, &fsm.Entry{Commands: []*fsm.Command{{Body: &fsm.PutSecret{Name: "key", Value: deskSecret}}}})
 	return s.View(), nil
 }

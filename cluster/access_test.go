@@ -59,7 +59,7 @@ func TestLeaseDoesNotOvertakeAnAccessChange(t *testing.T) {
 
 // The readers of the journal run while the rest of a batch is applied.
 func TestAccessChangeIsPublishedBeforeLaterResultsReachTheJournal(t *testing.T) {
-	r := newReplica(fsm.New(0), 0, journal.New(0, 0), nil, slog.New(slog.DiscardHandler), nil)
+	r := newReplica(fsm.NewMachine(0), 0, journal.New(0, 0), nil, slog.New(slog.DiscardHandler), nil)
 	finishes := `{"name":"d","tasks":[{"name":"v","taskReferenceName":"v","type":"SET_VARIABLE","inputParameters":{"k":1}}]}`
 	var last landed
 	for i, body := range []fsm.Body{&fsm.RequireKey{Enforce: true}, &fsm.StartExecution{Definition: []byte(finishes)}} {

@@ -8,7 +8,7 @@ import (
 
 // ApplyEntry applies a log entry to State, for replicas and for backups. Only tests replace it, to inject a
 // panic. They must do so before any node starts.
-var ApplyEntry = (*fsm.State).Apply
+var ApplyEntry = fsm.Machine.Apply
 
 // invariantError is a panic that the state machine could not roll back.
 type invariantError struct {

@@ -23,7 +23,7 @@ type caughtPanics struct {
 }
 
 // watch subscribes to the panics of a State.
-func (c *caughtPanics) watch(s *fsm.State) {
+func (c *caughtPanics) watch(s fsm.Machine) {
 	s.OnFault(func(v any) {
 		c.index = s.Index()
 		if total := c.count.Add(1); time.Since(c.loggedAt) >= stackInterval {

@@ -11,7 +11,7 @@ import (
 func TestCaughtPanicsAreCountedAndLoggedWithOneStack(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		var log strings.Builder
-		s := fsm.New(0)
+		s := fsm.NewMachine(0)
 		r := newReplica(s, 0, nil, nil, slog.New(slog.NewTextHandler(&log, nil)), nil)
 		broken := &fsm.Command{Body: (*fsm.PutTaskType)(nil)}
 		s.Apply(7, &fsm.Entry{Commands: []*fsm.Command{broken, broken}})

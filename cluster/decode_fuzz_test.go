@@ -86,12 +86,12 @@ func FuzzMessagePackMessages(f *testing.F) {
 
 // FuzzSnapshotStream checks that a snapshot is rejected, or loads as a State that can be saved and loaded again.
 func FuzzSnapshotStream(f *testing.F) {
-	s := fsm.New(0)
+	s := fsm.NewMachine(0)
 	s.Apply(1, &fsm.Entry{Time: 1, Work: fsm.MaxWork, Commands: []*fsm.Command{
 		{Body: &fsm.PutDefinition{Source: []byte(`{"name":"w","version":1,"tasks":[{"name":"a","taskReferenceName":"a"}]}`)}},
 		{Body: &fsm.StartExecution{Name: "w"}},
 	}})
-	for _, v := range []fsm.View{fsm.New(0).View(), s.View()} {
+	for _, v := range []fsm.View{fsm.NewMachine(0).View(), s.View()} {
 		var b bytes.Buffer
 		if err := WriteState(&b, v); err != nil {
 			f.Fatal(err)

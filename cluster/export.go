@@ -19,7 +19,7 @@ const StateBuffer = streamBuffer
 func WriteState(w io.Writer, v fsm.View) error { return writeState(w, v, v.Index()) }
 
 // ReadState reads the output of WriteState and checks its digest.
-func ReadState(r *bufio.Reader, to fsm.Spill) (*fsm.State, error) {
+func ReadState(r *bufio.Reader, to fsm.Spill) (fsm.Machine, error) {
 	s, _, err := readState(r, to)
 	return s, err
 }

@@ -58,7 +58,7 @@ type Parts struct {
 	deps       Deps
 	former     former // of a node that was made new
 	seed       seedID
-	planted    *fsm.State // of the seed, until it is a snapshot
+	planted    fsm.Machine // of the seed, until it is a snapshot
 	stores     stores
 	opened     atomic.Pointer[stores] // the same, for peers that ask how far they are
 	members    []Member               // as stored

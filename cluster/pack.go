@@ -83,11 +83,11 @@ func (r *Replica) packOnce(urgent, idle bool) (more bool) {
 	if !r.spill.Failing() {
 		step.Spill, step.Urgent = r.spill.Later, urgent
 	}
-	return r.repack(func(s *fsm.State) bool { return s.Pack(step) })
+	return r.repack(func(s fsm.Machine) bool { return s.Pack(step) })
 }
 
 // repack runs one step between entries, and then writes its spilled data without blocking entries.
-func (r *Replica) repack(step func(*fsm.State) bool) (more bool) {
+func (r *Replica) repack(step func(fsm.Machine) bool) (more bool) {
 	defer r.spill.Flush()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -122,7 +122,7 @@ func (r *Replica) scrubPages(ctx context.Context) error {
 		return r.spill.Later(b)
 	}}
 	defer r.renewView(ctx)
-	for first := true; r.repack(func(s *fsm.State) bool { return s.Scrub(step, first) }); first = false {
+	for first := true; r.repack(func(s fsm.Machine) bool { return s.Scrub(step, first) }); first = false {
 		if !r.spill.Failing() {
 			unwritten = 0
 		} else if unwritten > maxUnwritten || r.packer.memoryIsLow() && unwritten > 0 {

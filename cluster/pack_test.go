@@ -25,7 +25,7 @@ func TestApplySpillsWithoutTheBackgroundJobWhileMemoryIsLow(t *testing.T) {
 	const entries, size = 100, 30_000
 	for _, low := range []bool{false, true} {
 		log := testLog(t)
-		r := newReplica(fsm.New(0), 0, journal.New(0, 0), clock.New(time.Now, time.Now, 0, log), log, func(int, string) { t.Error("exit") })
+		r := newReplica(fsm.NewMachine(0), 0, journal.New(0, 0), clock.New(time.Now, time.Now, 0, log), log, func(int, string) { t.Error("exit") })
 		files, err := spill.Open(disk.Mem(), false, nil, log)
 		if err != nil {
 			t.Fatal(err)

@@ -72,7 +72,7 @@ type Replica struct {
 
 	// mu is held while State is changed or viewed, never while anything waits.
 	mu    sync.Mutex
-	state *fsm.State
+	state fsm.Machine
 	mark  uint64 // as many were passed
 	// accessChanged is set while the published rules are older than State.
 	accessChanged bool
@@ -106,7 +106,7 @@ type landed struct {
 
 var _ raft.BatchingFSM = (*Replica)(nil)
 
-func newReplica(s *fsm.State, index uint64, j *journal.Journal, c *clock.Clock, log *slog.Logger, exit func(int, string)) *Replica {
+func newReplica(s fsm.Machine, index uint64, j *journal.Journal, c *clock.Clock, log *slog.Logger, exit func(int, string)) *Replica {
 	r := &Replica{
 		journal: j, clock: c, log: log, exit: exit, state: s, turn: make(chan struct{}, 1),
 		onApplied: func([]landed) {}, onCommit: func(uint64, uint64) {}, onRestored: func(uint64) {}, onConfig: func(uint64, raft.Configuration) {},

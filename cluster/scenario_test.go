@@ -382,7 +382,7 @@ func TestPoisonCommand(t *testing.T) {
 	for _, tc := range cases {
 		t.Run(tc.name, func(t *testing.T) {
 			code, reason := 0, ""
-			r := newReplica(fsm.New(0), 0, journal.New(0, 0), clock.New(time.Now, time.Now, 0, log), log, func(c int, s string) { code, reason = c, s })
+			r := newReplica(fsm.NewMachine(0), 0, journal.New(0, 0), clock.New(time.Now, time.Now, 0, log), log, func(c int, s string) { code, reason = c, s })
 			r.ApplyBatch([]*raft.Log{{Index: 5, Term: 1, Type: raft.LogCommand, Data: entry()}})
 			if code != 0 || r.Applied() != 5 {
 				t.Fatalf("a good entry: code %d, applied %d", code, r.Applied())
@@ -403,7 +403,7 @@ func TestPoisonCommand(t *testing.T) {
 // callers were told so.
 func TestEntryOfALeadershipThatWasOver(t *testing.T) {
 	log := testLog(t)
-	r := newReplica(fsm.New(0), 0, journal.New(0, 0), clock.New(time.Now, time.Now, 0, log), log, func(int, string) { t.Error("exit") })
+	r := newReplica(fsm.NewMachine(0), 0, journal.New(0, 0), clock.New(time.Now, time.Now, 0, log), log, func(int, string) { t.Error("exit") })
 	var seen []landed
 	r.onApplied = func(done []landed) { seen = append(seen, done...) }
 	data := (&fsm.Entry{Time: 1}).AppendTo(appendHead(nil, Nonce{Node: me, Boot: 1, Seq: 1}, 4, []origin{{me, 1, 9}}))

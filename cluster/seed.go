@@ -109,7 +109,7 @@ type seedID struct {
 }
 
 // readSeed reads the seed of a data directory, if it has one. The State is readable until openStores deletes the spill files.
-func readSeed(cfg Config, g *guard.Guard, log *slog.Logger) (seedID, *fsm.State, error) {
+func readSeed(cfg Config, g *guard.Guard, log *slog.Logger) (seedID, fsm.Machine, error) {
 	f, err := cfg.FS.Open(seedFile, os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return seedID{}, nil, nil
@@ -143,7 +143,7 @@ const seedTerm = 1
 
 // snapshotSeed writes the seed as the first snapshot of a new cluster. Repeating it after a crash has the same
 // result.
-func snapshotSeed(cfg Config, s *fsm.State, id Identity, members []Member, g *guard.Guard, deps Deps) error {
+func snapshotSeed(cfg Config, s fsm.Machine, id Identity, members []Member, g *guard.Guard, deps Deps) error {
 	snaps, err := openSnaps(Config{FS: cfg.FS, dataKeys: cfg.dataKeys}, id, g, deps.Log)
 	if err == nil {
 		err = snaps.Tidy() // creates the snapshot directory

@@ -25,7 +25,7 @@ type Stopped struct {
 	Members int
 	// State is that of the newest readable snapshot, and belongs to the caller. Index and Term identify
 	// the last entry in that snapshot.
-	State       *fsm.State
+	State       fsm.Machine
 	Index, Term uint64
 	// DataKeys decrypt the node's history. They may be nil.
 	DataKeys *datakey.Keys

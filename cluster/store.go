@@ -25,7 +25,7 @@ type stores struct {
 	snaps  *snap.Store
 	spill  *spill.Store
 
-	state *fsm.State        // of the newest snapshot
+	state fsm.Machine       // of the newest snapshot
 	at    raft.SnapshotMeta // of it; zero without one
 }
 
@@ -92,7 +92,7 @@ func openSnaps(cfg Config, id Identity, g *guard.Guard, log *slog.Logger) (*snap
 }
 
 // loadNewest loads the newest snapshot, an older one if that is damaged.
-func loadNewest(snaps *snap.Store, to fsm.Spill, incarnation uint8, log *slog.Logger) (*fsm.State, raft.SnapshotMeta, error) {
+func loadNewest(snaps *snap.Store, to fsm.Spill, incarnation uint8, log *slog.Logger) (fsm.Machine, raft.SnapshotMeta, error) {
 	for {
 		list, err := snaps.List()
 		if err != nil {

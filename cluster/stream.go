@@ -73,7 +73,7 @@ func writeState(w io.Writer, v fsm.View, index uint64) error {
 }
 
 // readSnapshot is readState of a stream that has nothing behind it.
-func readSnapshot(r io.Reader, to fsm.Spill) (*fsm.State, uint64, error) {
+func readSnapshot(r io.Reader, to fsm.Spill) (fsm.Machine, uint64, error) {
 	a := readAhead(r)
 	defer a.stop()
 	return readState(a, to)
@@ -81,7 +81,7 @@ func readSnapshot(r io.Reader, to fsm.Spill) (*fsm.State, uint64, error) {
 
 // readState reads what writeState wrote. The error wraps fsm.ErrVersion or
 // fsm.ErrCorrupt when the stream itself is at fault.
-func readState(r io.Reader, to fsm.Spill) (*fsm.State, uint64, error) {
+func readState(r io.Reader, to fsm.Spill) (fsm.Machine, uint64, error) {
 	b := bufio.NewReaderSize(r, streamBuffer)
 	head := make([]byte, len(streamMagic)+1+8+8+1+16)
 	if _, err := io.ReadFull(b, head); err != nil {

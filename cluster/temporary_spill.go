@@ -49,7 +49,7 @@ func (t *TemporarySpill) open() {
 }
 
 // Applied spills in proportion to the size of an applied entry while memory is low, as Replica.assistSpill does.
-func (t *TemporarySpill) Applied(s *fsm.State, entryBytes int) {
+func (t *TemporarySpill) Applied(s fsm.Machine, entryBytes int) {
 	t.debt += entryBytes
 	steps := t.debt / assistBytes
 	if t.debt %= assistBytes; steps == 0 || !heapExceedsSpillShare() {

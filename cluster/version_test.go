@@ -18,7 +18,7 @@ import (
 )
 
 // folderWith returns a directory with one snapshot. change may modify the snapshot's stream.
-func folderWith(t *testing.T, s *fsm.State, o snap.Options, change func([]byte)) disk.FS {
+func folderWith(t *testing.T, s fsm.Machine, o snap.Options, change func([]byte)) disk.FS {
 	t.Helper()
 	fs := disk.Mem()
 	snaps, err := snap.Open(fs, o, guard.New(guard.Options{}))
@@ -50,9 +50,9 @@ func folderWith(t *testing.T, s *fsm.State, o snap.Options, change func([]byte))
 func TestFirstProgramReadsSnapshotsUntilTheVersionIsRaised(t *testing.T) {
 	now := snap.Options{Newest: uint16(fsm.Newest), Version: versionOf}
 	for _, c := range []struct {
-		state *fsm.State
+		state fsm.Machine
 		code  int
-	}{{fsm.Blank(0), guard.ExitOK}, {fsm.New(0), guard.ExitVersion}} {
+	}{{fsm.Blank(0), guard.ExitOK}, {fsm.NewMachine(0), guard.ExitVersion}} {
 		fs := folderWith(t, c.state, now, func([]byte) {})
 		if _, err := snap.Open(fs, now, guard.New(guard.Options{})); err != nil {
 			t.Errorf("State of version %d: %v", c.state.Version(), err)
@@ -65,7 +65,7 @@ func TestFirstProgramReadsSnapshotsUntilTheVersionIsRaised(t *testing.T) {
 }
 
 func TestSnapshotOfANewerProgramIsNotCalledDamaged(t *testing.T) {
-	fs := folderWith(t, fsm.New(0), snap.Options{}, func(b []byte) { b[len(streamMagic)] = byte(fsm.Newest) + 1 })
+	fs := folderWith(t, fsm.NewMachine(0), snap.Options{}, func(b []byte) { b[len(streamMagic)] = byte(fsm.Newest) + 1 })
 	snaps, err := snap.Open(fs, snap.Options{}, guard.New(guard.Options{}))
 	if err != nil {
 		t.Fatal(err)

@@ -127,7 +127,8 @@ func checkDescription(text string) *Rejection {
 
 func noAccount(name string) *Rejection { return notFound("account ", quote(name), " not found") }
 
-func (c *PutAccount) do(s *State) (Result, *Rejection) {
+func (c *PutAccount) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if rej := s.needsKey(); rej != nil {
 		return Result{}, rej
 	}
@@ -156,7 +157,8 @@ func (c *PutAccount) do(s *State) (Result, *Rejection) {
 	return s.rulesChanged()
 }
 
-func (c *DeleteAccount) do(s *State) (Result, *Rejection) {
+func (c *DeleteAccount) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if !s.accounts.Drop(c.Name) {
 		return Result{}, noAccount(c.Name)
 	}

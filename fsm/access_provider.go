@@ -108,7 +108,8 @@ func noProvider(name string) *Rejection {
 	return notFound("identity provider ", quote(name), " not found")
 }
 
-func (c *PutProvider) do(s *State) (Result, *Rejection) {
+func (c *PutProvider) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if rej := s.needsKey(); rej != nil {
 		return Result{}, rej
 	}
@@ -137,7 +138,8 @@ func belongsTo(x access.Subject, provider string) bool {
 	return ok && name == provider
 }
 
-func (c *DeleteProvider) do(s *State) (Result, *Rejection) {
+func (c *DeleteProvider) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if !s.providers.Drop(c.Name) {
 		return Result{}, noProvider(c.Name)
 	}
@@ -145,7 +147,8 @@ func (c *DeleteProvider) do(s *State) (Result, *Rejection) {
 	return s.rulesChanged()
 }
 
-func (c *ReencryptSecret) do(s *State) (Result, *Rejection) {
+func (c *ReencryptSecret) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if !s.since(AccessControl) {
 		return Result{}, reject(Conflict, "secrets cannot be encrypted again until all nodes are upgraded")
 	}

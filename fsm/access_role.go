@@ -147,7 +147,8 @@ func checkPatterns(patterns []string) *Rejection {
 	return nil
 }
 
-func (c *PutRole) do(s *State) (Result, *Rejection) {
+func (c *PutRole) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if rej := s.needsKey(); rej != nil {
 		return Result{}, rej
 	}
@@ -178,7 +179,8 @@ func sortedSet[T cmp.Ordered](list []T) []T {
 	return slices.Compact(list)
 }
 
-func (c *DeleteRole) do(s *State) (Result, *Rejection) {
+func (c *DeleteRole) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if !s.roles.Drop(c.Name) {
 		return Result{}, s.noRole(c.Name)
 	}
@@ -201,7 +203,8 @@ func (s *State) noRole(name string) *Rejection {
 	return notFound("role ", quote(name), " not found; the roles are ", cut(strings.Join(names, ", ")))
 }
 
-func (c *PutBinding) do(s *State) (Result, *Rejection) {
+func (c *PutBinding) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if rej := s.needsKey(); rej != nil {
 		return Result{}, rej
 	}
@@ -245,7 +248,8 @@ func (s *State) bind(b access.Binding) *Rejection {
 	return nil
 }
 
-func (c *DeleteBinding) do(s *State) (Result, *Rejection) {
+func (c *DeleteBinding) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	key, removed := keyOfBinding(&c.Binding), c.Binding.Patterns
 	b, ok := s.bindings.Get(key)
 	switch {

@@ -76,7 +76,8 @@ func (c *RequireKey) auditTarget() string { return modeName(c.Enforce) }
 func (c *RequireKey) fields(f *store.Codec) { f.Flag(1, &c.Enforce) }
 func (c *RequireKey) validate() *Rejection  { return nil }
 
-func (c *RequireKey) do(s *State) (Result, *Rejection) {
+func (c *RequireKey) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	switch {
 	case !s.since(AccessControl):
 		return Result{}, featureAccess.Unavailable()
@@ -95,7 +96,8 @@ func (c *SetAccessMode) auditTarget() string { return modeName(c.Enforced) }
 func (c *SetAccessMode) fields(f *store.Codec) { f.Flag(1, &c.Enforced) }
 func (c *SetAccessMode) validate() *Rejection  { return nil }
 
-func (c *SetAccessMode) do(s *State) (Result, *Rejection) {
+func (c *SetAccessMode) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if rej := s.needsKey(); rej != nil {
 		return Result{}, rej
 	}
@@ -107,15 +109,17 @@ func (c *SetAccessMode) do(s *State) (Result, *Rejection) {
 }
 
 // AccessSettings returns the cluster-wide switches of access control.
+//
+//go:noinline
 func (v View) AccessSettings() access.Settings {
-	a := v.s().settingsOfAccess()
-	return access.Settings{KeyRequired: v.s().access != nil, Enforced: a.enforced, Revision: a.revision()}
+	a := stateOf(v).settingsOfAccess()
+	return access.Settings{KeyRequired: stateOf(v).access != nil, Enforced: a.enforced, Revision: a.revision()}
 }
 
 // AccessRules copies and indexes all access tables. A node calls it only after an entry with
 // Applied.AccessChanged, and shares the result.
 func (v View) AccessRules() *access.Rules {
-	s := v.s()
+	s := stateOf(v)
 	return access.NewRules(access.Contents{
 		Settings: v.AccessSettings(), Accounts: values(s.accounts.All()), Tokens: values(s.apiTokens.All()),
 		Roles: values(s.roles.All()), Bindings: values(s.bindings.All()), Providers: values(s.providers.All()),

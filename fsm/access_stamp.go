@@ -139,6 +139,6 @@ func waitsForCaller(n *def.Node) bool {
 
 // TaskAllowed reports whether a task exists and matches the patterns, by the rule for Stamp.Queues.
 func (v View) TaskAllowed(id TaskID, patterns []string) bool {
-	t, ok := v.s().findTask(id)
-	return ok && v.s().taskAllowed(t, patterns)
+	t, ok := stateOf(v).findTask(id)
+	return ok && stateOf(v).taskAllowed(t, patterns)
 }

@@ -155,7 +155,8 @@ func (c *RevokeTokens) validate() *Rejection {
 
 func noToken(id access.TokenID) *Rejection { return notFound("token ", id.String(), " not found") }
 
-func (c *IssueToken) do(s *State) (Result, *Rejection) {
+func (c *IssueToken) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	t := c.Token
 	if rej := first(s.needsKey(), s.checkSubjectExists(t.Subject)); rej != nil {
 		return Result{}, rej
@@ -212,7 +213,8 @@ func (s *State) reserveToken(t *access.Token) *Rejection {
 	return nil
 }
 
-func (c *RevokeTokens) do(s *State) (Result, *Rejection) {
+func (c *RevokeTokens) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	dropped := dropWhere(s, s.apiTokens, func(t *access.Token) bool {
 		return c.All || c.Logins && t.IsLogin() || t.ID == c.ID || t.Subject == c.Subject
 	})
@@ -227,7 +229,8 @@ func (c *RevokeTokens) do(s *State) (Result, *Rejection) {
 	return Result{Repeated: true}, nil
 }
 
-func (c *SetTokenStatus) do(s *State) (Result, *Rejection) {
+func (c *SetTokenStatus) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	t, ok := s.apiTokens.Get(c.ID)
 	switch {
 	case !ok:

@@ -54,7 +54,7 @@ func (s *State) keyPreventsStart(c *StartExecution, archive Outside) bool {
 
 // Awaits reports whether an open task is waiting for a signal, a message or a task update.
 func (v View) Awaits(b Body) bool {
-	s := v.s()
+	s := stateOf(v)
 	switch c := b.(type) {
 	case *Signal:
 		if e, ok := s.find(c.Exec); ok && e.function != nil {
@@ -77,10 +77,10 @@ func (v View) Awaits(b Body) bool {
 func (v View) IsFromWorker(b Body) bool {
 	switch c := b.(type) {
 	case *UpdateTask:
-		t, rej := v.s().taskToUpdate(c)
+		t, rej := stateOf(v).taskToUpdate(c)
 		return rej == nil && t.polls > 0
 	case *AppendLogs:
-		t, ok := v.s().findTask(c.Task)
+		t, ok := stateOf(v).findTask(c.Task)
 		return ok && t.polls > 0 && t.open()
 	case *CheckpointTask: // It replaces the previous checkpoint, and a delay could time out the attempt.
 		return true

@@ -37,7 +37,8 @@ func (c *AnswerCondition) validate() *Rejection {
 	return first(checkName("handler", c.Handler, true), checkText("message", c.Message))
 }
 
-func (c *AnswerCondition) do(s *State) (Result, *Rejection) {
+func (c *AnswerCondition) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	key := handledKey{list: handledAsked, message: c.Number, handler: c.Handler}
 	row, ok := s.handled.Get(key)
 	if !ok || row.revision != c.Revision {

@@ -104,7 +104,7 @@ func (r *remains) detachPayloads() (refs []payloadRef, payloads []Data) {
 
 // encodeChunked sets the body, the chunks and the terms of a large execution.
 func (l *Left) encodeChunked(kept *Kept) {
-	s, e := l.privateState()
+	s, e := privateState(l)
 	c, f := newChunkEncoder(s, e), store.Write(nil)
 	c.fields(&f)
 	kept.Body, kept.Chunks, kept.ReadChunk = f.Written(), c.chunks, c.readChunk
@@ -112,9 +112,9 @@ func (l *Left) encodeChunked(kept *Kept) {
 }
 
 // privateState returns a State in which the execution is visible.
-func (l *Left) privateState() (*State, *execution) {
+func privateState(l *Left) (*State, *execution) {
 	if l.unread {
-		s := l.from.fork()
+		s := forkState(l.from)
 		return s, s.executions.Insert(copyRow(l.exec))
 	}
 	s := New(0)

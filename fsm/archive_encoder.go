@@ -13,10 +13,10 @@ import (
 // Keeper encodes executions for the archive, one at a time. It reads them in a private State, which it reuses
 // because one State per execution would be slower. The zero Keeper is ready to use, on one goroutine at a time.
 type Keeper struct {
-	s     *State
+	view  View // of the private State
 	terms search.Terms
 	body  []byte      // the last encoded body; the buffer is reused
-	plans []*def.Plan // plans of the last execution; plan is their id in s
+	plans []*def.Plan // plans of the last execution; plan is their id in view
 	plan  planID
 	e     execution // scratch space for the current records
 	t     task
@@ -30,9 +30,9 @@ const (
 
 // Keep returns the archived form of an execution. If it has chunks, it retains the execution's records, or a View.
 func (k *Keeper) Keep(l *Left) *Kept {
-	if k.s == nil || k.s.plans.Len() > maxKeeperPlans || cap(k.body) > maxKeeperBody {
-		*k = Keeper{s: New(0)}
-		k.s.out = &Applied{}
+	if k.view.of == nil || stateOf(k.view).plans.Len() > maxKeeperPlans || cap(k.body) > maxKeeperBody {
+		*k = Keeper{view: View{New(0)}}
+		stateOf(k.view).out = &Applied{}
 	}
 	l = l.whole()
 	kept := &Kept{Exec: l.Exec, Left: l.index, Definition: l.plans[0].Name, Status: l.exec.status, Created: l.exec.created, LeftAt: l.at}
@@ -56,7 +56,7 @@ func (k *Keeper) Keep(l *Left) *Kept {
 // termsOf returns the search terms of an execution and its tasks.
 func (k *Keeper) termsOf(l *Left) []uint64 {
 	if !slices.Equal(k.plans, l.plans) {
-		k.plans, k.plan = l.plans, k.s.adopt(l.plans)
+		k.plans, k.plan = l.plans, stateOf(k.view).adopt(l.plans)
 	}
 	k.terms.Reset()
 	if l.plain() {
@@ -73,13 +73,14 @@ func (k *Keeper) termsOf(l *Left) []uint64 {
 // addLaidOut adds the terms of an execution after inserting it into tables, so that references between its records
 // can be resolved.
 func (k *Keeper) addLaidOut(l *Left) {
-	defer k.s.Settle()
-	defer k.s.rollback(k.s.save())
-	e := k.s.putExecution(l.exec, k.plan)
-	k.s.putRecords(e, &l.remains)
-	v := View{k.s}
+	s := stateOf(k.view)
+	defer s.Settle()
+	defer s.rollback(s.save())
+	e := s.putExecution(l.exec, k.plan)
+	s.putRecords(e, &l.remains)
+	v := k.view
 	k.terms.Add(executionSubject{v: v, e: e}, search.Executions)
-	shared := l.sharedTerms(k.s, e)
+	shared := l.sharedTerms(s, e)
 	for t := range v.recordsOf(e, 0) {
 		k.terms.Add(taskSubject{v: v, e: e, t: shared.add(&k.terms, t)}, ownFields)
 	}
@@ -104,12 +105,12 @@ func (r *remains) stepOfCall(t *task) *def.Node {
 // addPlain adds the terms of a plain execution directly from its records. A payload that passes from one task to
 // the next is read once.
 func (k *Keeper) addPlain(l *Left) {
-	v := View{k.s}
+	v := k.view
 	k.e = *l.exec
 	k.e.plan = k.plan
 	k.terms.Add(executionSubject{v: v, e: &k.e}, search.Executions)
 	x, last := &taskSubject{v: v, e: &k.e, t: &k.t}, k.e.input.sum
-	shared := l.sharedTerms(k.s, &k.e)
+	shared := l.sharedTerms(stateOf(v), &k.e)
 	for _, t := range l.tasks {
 		k.t, x.n = *shared.add(&k.terms, t), l.stepOfCall(t)
 		for _, d := range [...]*Data{&k.t.input, &k.t.output} {

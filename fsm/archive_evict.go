@@ -86,17 +86,22 @@ func (c *SetStay) validate() *Rejection {
 	return nil
 }
 
-func (c *SetStay) do(s *State) (Result, *Rejection) {
+func (c *SetStay) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	s.stay = c.For
 	return Result{}, nil
 }
 
 // Stay returns how long finished executions stay in State.
-func (v View) Stay() Millis { return v.s().stayTime() }
+//
+//go:noinline
+func (v View) Stay() Millis { return stateOf(v).stayTime() }
 
 // LastLeft returns the index of the last entry that archived or restored an execution, or 0 if there was none. The
 // View and an archive that is complete up to this index together contain every execution.
-func (v View) LastLeft() uint64 { return v.s().lastLeft }
+//
+//go:noinline
+func (v View) LastLeft() uint64 { return stateOf(v).lastLeft }
 
 func (s *State) stayTime() Millis { return cmp.Or(s.stay, usualStay) }
 
@@ -207,7 +212,7 @@ func (s *State) archiveExecution(e *execution) {
 		limit = maxUnchunked
 	}
 	l := new(Left)
-	if l.collect(s, e, limit); l.bytes > limit {
+	if s.collectRows(&l.remains, e, limit); l.bytes > limit {
 		s.archiveUnread(e, maxArchivedBytes)
 		return
 	}

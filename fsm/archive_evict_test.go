@@ -367,13 +367,13 @@ func TestRandomDepartures(t *testing.T) {
 // termsIn returns the terms of all fields of an execution and of its tasks.
 func termsIn(v View, id ExecID) []uint64 {
 	var all search.Terms
-	e, _ := v.s().find(id)
+	e, _ := stateOf(v).find(id)
 	all.Add(executionSubject{v: v, e: e}, search.Executions)
 	for t := range v.recordsOf(e, 0) {
 		all.Add(taskSubject{v: v, e: e, t: t}, search.Tasks)
 	}
 	if e.idempotencyKey != "" {
-		all.AddValue(search.StartKey, startKeyText(v.s().planOf(e).Name, e.idempotencyKey))
+		all.AddValue(search.StartKey, startKeyText(stateOf(v).planOf(e).Name, e.idempotencyKey))
 	}
 	return setOf(all.List())
 }
@@ -401,7 +401,7 @@ func searchPast(t *testing.T, c *chaos, o *outside) {
 	}
 	all := whole.View()
 	var subjects []search.Subject
-	for _, e := range all.s().executions.All() {
+	for _, e := range stateOf(all).executions.All() {
 		subjects = append(subjects, executionSubject{v: all, e: e})
 	}
 	ask := askFor(rand.New(rand.NewPCG(c.index, 2)), search.Executions, subjects)
@@ -445,7 +445,7 @@ func BenchmarkKeep(b *testing.B) {
 	}
 	e, _ := w.a.executions.Get(id)
 	l := &Left{Exec: id, index: w.index, plans: w.a.plansOf(e), chunkAbove: maxUnchunked}
-	l.collect(w.a, e, maxUnchunked)
+	w.a.collectRows(&l.remains, e, maxUnchunked)
 	b.ReportAllocs()
 	var k Keeper
 	for b.Loop() {

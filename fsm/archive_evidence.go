@@ -35,7 +35,7 @@ type Outside struct {
 // key. A zero holder means that no archived execution has the key.
 func (v View) KeyEvidence(key StartKey, holder ExecID) Outside {
 	o := Outside{At: v.Index(), Holder: holder}
-	if v.s().since(historyManifest) {
+	if stateOf(v).since(historyManifest) {
 		o.Key = key.Term()
 	}
 	return o
@@ -43,7 +43,7 @@ func (v View) KeyEvidence(key StartKey, holder ExecID) Outside {
 
 // CopyEvidence returns the evidence that the archive has a copy of an execution as of the View.
 func (v View) CopyEvidence(k *Kept) (Outside, error) {
-	if !v.s().since(historyManifest) {
+	if !stateOf(v).since(historyManifest) {
 		return Outside{Left: k.Left}, nil
 	}
 	index, err := indexOfKept(k)

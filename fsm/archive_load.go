@@ -66,7 +66,7 @@ func (v View) Recall(k *Kept) (list []*Command, err error) {
 // command at a time. It omits the first skip commands, but never the last one. An error ends the sequence.
 func (v View) RecallFrom(k *Kept, skip int) iter.Seq2[*Command, error] {
 	var evidence Outside
-	if v.s().since(loadsAreInvisible) {
+	if stateOf(v).since(loadsAreInvisible) {
 		evidence = Outside{At: v.Index(), Left: k.Left, LeftAt: k.LeftAt, Status: k.Status}
 	}
 	return func(yield func(*Command, error) bool) {
@@ -76,7 +76,7 @@ func (v View) RecallFrom(k *Kept, skip int) iter.Seq2[*Command, error] {
 			return
 		}
 		parts := r.split(inPart)
-		if v.s().since(progressIsSized) {
+		if stateOf(v).since(progressIsSized) {
 			if parts, err = splitOversized(parts, k.Shared); err != nil {
 				yield(nil, err)
 				return
@@ -105,7 +105,7 @@ func (r *remains) encode() (_ []byte, err error) {
 // Recalled returns the number of parts that State has of a partly loaded execution, or 0 if no part is missing. The
 // next caller that needs the execution loads the remaining parts.
 func (v View) Recalled(id ExecID) int {
-	if e, ok := v.s().executions.Get(id); ok {
+	if e, ok := stateOf(v).executions.Get(id); ok {
 		return int(e.parts)
 	}
 	return 0
@@ -115,7 +115,7 @@ func (v View) Recalled(id ExecID) int {
 func (r *remains) split(counted payloadUse) []*remains {
 	part := &remains{exec: r.exec, queues: r.queues}
 	all, size, count := []*remains{part}, 0, 0
-	r.eachRow(anyPart, func(table *archiving, row archivedRow) {
+	eachRow(r, anyPart, func(table *archiving, row archivedRow) {
 		_, bytes := row.overhead()
 		bytes += row.payloads(forReading).size(counted)
 		if size += bytes; size > partBytes && count > 0 || count == quantum {
@@ -125,7 +125,7 @@ func (r *remains) split(counted payloadUse) []*remains {
 		count++
 		table.rows(part).add(row)
 	})
-	r.eachRow(lastPart, func(table *archiving, row archivedRow) { table.rows(part).add(row) })
+	eachRow(r, lastPart, func(table *archiving, row archivedRow) { table.rows(part).add(row) })
 	return all
 }
 
@@ -151,7 +151,7 @@ func splitOversized(parts []*remains, shared [][]byte) (result []*remains, err e
 }
 
 // eachRow visits the rows of the tables that have a placement.
-func (r *remains) eachRow(placement partPlacement, visit func(*archiving, archivedRow)) {
+func eachRow(r *remains, placement partPlacement, visit func(*archiving, archivedRow)) {
 	for _, table := range archivedTables {
 		if table.placement != placement {
 			continue
@@ -165,11 +165,12 @@ func (r *remains) eachRow(placement partPlacement, visit func(*archiving, archiv
 
 // loadWork returns the units of work that loading a part costs.
 func (r *remains) loadWork() (units int) {
-	r.eachRow(anyPart, func(*archiving, archivedRow) { units++ })
+	eachRow(r, anyPart, func(*archiving, archivedRow) { units++ })
 	return units
 }
 
-func (c *RecallExecution) do(s *State) (Result, *Rejection) {
+func (c *RecallExecution) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	e, here := s.executions.Get(c.Exec)
 	switch {
 	case !s.since(finishedAreArchived):

@@ -157,7 +157,7 @@ func (v View) groupExpiry() func(types.Group) types.Group {
 	for status := Completed; status <= Terminated; status++ {
 		note(retentionKey{status: status})
 	}
-	for k := range v.s().retention.All() {
+	for k := range stateOf(v).retention.All() {
 		if k.status != 0 {
 			note(k)
 		}
@@ -191,7 +191,7 @@ func (s *State) beginManifest() {
 
 // Manifest lists the history that must exist as of the View and its time. The caller owns the result.
 func (v View) Manifest() types.Manifest {
-	s, expiry := v.s(), v.groupExpiry()
+	s, expiry := stateOf(v), v.groupExpiry()
 	m := types.Manifest{Index: s.index, Expired: v.Expiry().Expired}
 	add := func(x types.Segment) {
 		x.Groups = slices.Clone(x.Groups)
@@ -229,7 +229,8 @@ func (c *AcceptLoss) validate() *Rejection {
 	return nil
 }
 
-func (c *AcceptLoss) do(s *State) (Result, *Rejection) {
+func (c *AcceptLoss) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	switch {
 	case !s.since(historyManifest):
 		return Result{}, featureManifest.Unavailable()
@@ -278,11 +279,13 @@ func (s *State) verifyManifest() error {
 
 // ManifestEpoch changes whenever an operator accepts a loss or the retention rules change. Otherwise the
 // manifest changes only together with the history of every node that applies the log.
-func (v View) ManifestEpoch() uint64 { return v.s().evidenceFrom }
+//
+//go:noinline
+func (v View) ManifestEpoch() uint64 { return stateOf(v).evidenceFrom }
 
 // InManifest reports whether executions that the entry at an index archived may exist. It is false if
 // they have all expired, if their loss was accepted, or if the entry archived none.
 func (v View) InManifest(index uint64) bool {
-	x, ok := v.s().segmentAt(index)
-	return ok && !x.Lost || !v.s().since(historyManifest)
+	x, ok := stateOf(v).segmentAt(index)
+	return ok && !x.Lost || !stateOf(v).since(historyManifest)
 }

@@ -10,23 +10,26 @@ import (
 
 // Shelf overlays archived executions on a View, so that they can be read like all other executions. It is not safe
 // for concurrent use.
-type Shelf struct{ s *State }
+type Shelf struct{ view View }
 
 // Shelf returns an empty overlay on the View. The call is cheap, and the View does not change.
-func (v View) Shelf() *Shelf { return &Shelf{v.fork()} }
+//
+//go:noinline
+func (v View) Shelf() *Shelf { return &Shelf{View{forkState(v)}} }
 
 // View returns a View of the overlay, which also shows executions that are added later.
-func (x *Shelf) View() View { return View{x.s} }
+func (x *Shelf) View() View { return x.view }
 
 // Lay adds an archived execution, unless it is present. It returns an error if the record cannot be decoded.
 // The payloads of a chunked execution are read on demand; see CatchLost.
 func (x *Shelf) Lay(k *Kept) (err error) {
 	defer CatchLost(&err)
-	if e, ok := x.s.find(k.Exec); ok { // State still has the execution, or has loaded it again
+	s := stateOf(x.view)
+	if e, ok := s.find(k.Exec); ok { // State still has the execution, or has loaded it again
 		if e.loaded() {
-			e = x.s.executions.Mut(e)
+			e = s.executions.Mut(e)
 			e.copyIndex = 0
-			x.s.indexExecution(e)
+			s.indexExecution(e)
 		}
 		return nil
 	}
@@ -37,24 +40,24 @@ func (x *Shelf) Lay(k *Kept) (err error) {
 	if err != nil {
 		return err
 	}
-	plan, err := x.s.planOfKept(k.Shared)
+	plan, err := s.planOfKept(k.Shared)
 	if err != nil {
 		return err
 	}
-	e := x.s.putExecution(r.exec, plan)
-	x.s.indexExecution(e)
-	x.s.putRecords(e, r)
+	e := s.putExecution(r.exec, plan)
+	s.indexExecution(e)
+	s.putRecords(e, r)
 	for _, f := range r.fragments {
-		if err := x.s.deriveFragment(x.s.fragmentOf(f)); err != nil {
+		if err := s.deriveFragment(s.fragmentOf(f)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// fork returns an independent State that starts with the contents of the View.
-func (v View) fork() *State {
-	of := v.s()
+// forkState returns an independent State that starts with the contents of the View.
+func forkState(v View) *State {
+	of := stateOf(v)
 	s := &State{
 		scalars: of.scalars, log: of.log.View(), out: &Applied{},
 		planIDs: map[Digest]planID{}, publishedIDs: map[Digest]uint64{}, callPlans: map[callPlanKey]*def.Plan{},

@@ -20,7 +20,7 @@ type Past interface {
 
 // With returns a View that also shows an archived execution, if past has it.
 func (v View) With(id ExecID, past Past) (View, error) {
-	if _, ok := v.s().find(id); ok || past == nil {
+	if _, ok := stateOf(v).find(id); ok || past == nil {
 		return v, nil
 	}
 	k, err := past.Kept(id)
@@ -34,7 +34,7 @@ func (v View) With(id ExecID, past Past) (View, error) {
 // Relatives returns the executions that may continue together with an execution in the overlay: its parent and its
 // unsuccessful children.
 func (x *Shelf) Relatives(id ExecID) []ExecID {
-	e, ok := x.s.find(id)
+	e, ok := stateOf(x.view).find(id)
 	if !ok {
 		return nil
 	}
@@ -43,7 +43,7 @@ func (x *Shelf) Relatives(id ExecID) []ExecID {
 		all = append(all, e.parent.Exec)
 	}
 	for t := range x.View().recordsOf(e, 0) {
-		if !t.child.IsZero() && !t.status.Successful() && (!t.retried || x.s.hasUnstartedRetry(e, t)) {
+		if !t.child.IsZero() && !t.status.Successful() && (!t.retried || stateOf(x.view).hasUnstartedRetry(e, t)) {
 			all = append(all, t.child)
 		}
 	}
@@ -220,15 +220,15 @@ func (l *timeline) take() (timeKey, *execution, bool) {
 				if l.failed == nil {
 					l.fetch()
 				}
-				e, ok := l.view().s().executions.Get(id)
+				e, ok := stateOf(l.view()).executions.Get(id)
 				return out, e, ok
 			}
 		}
 		l.next, l.more = l.inside.next()
-		if len(l.needs) > 0 && !search.Signature(l.v.s().executions.Note(k.exec)).Meets(l.needs) {
+		if len(l.needs) > 0 && !search.Signature(stateOf(l.v).executions.Note(k.exec)).Meets(l.needs) {
 			continue
 		}
-		if e, found := l.v.s().find(k.exec); found && !e.loaded() { // the scan returns loaded executions
+		if e, found := stateOf(l.v).find(k.exec); found && !e.loaded() { // the scan returns loaded executions
 			return k, e, true
 		}
 	}
@@ -248,7 +248,7 @@ func (l *timeline) lay(k *Kept) error {
 
 // find returns an execution from State or from the archive.
 func (l *timeline) find(id ExecID) (*execution, bool) {
-	e, ok := l.view().s().find(id)
+	e, ok := stateOf(l.view()).find(id)
 	if ok || l.past == nil || l.failed != nil {
 		return e, ok
 	}
@@ -260,7 +260,7 @@ func (l *timeline) find(id ExecID) (*execution, bool) {
 	if l.failed = l.lay(k); l.failed != nil {
 		return nil, false
 	}
-	return l.view().s().find(id)
+	return stateOf(l.view()).find(id)
 }
 
 // add adds an execution that was found to a page, unless it has expired since.

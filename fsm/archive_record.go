@@ -27,7 +27,7 @@ func (l *Left) whole() *Left {
 		return l
 	}
 	own := *l
-	own.collect(l.from.s(), l.exec, l.chunkAbove)
+	stateOf(l.from).collectRows(&own.remains, l.exec, l.chunkAbove)
 	return &own
 }
 
@@ -89,9 +89,9 @@ func recordFields[R any](f *store.Codec, tag int, list *[]*R, fields func(*R, *s
 	})
 }
 
-// collect replaces r with the data of an execution. It shares the records with State, which is safe because they do
+// collectRows replaces r with the data of an execution. It shares the records with State, which is safe because they do
 // not change after archiving. If r.bytes exceeds limit, r is incomplete.
-func (r *remains) collect(s *State, e *execution, limit int) {
+func (s *State) collectRows(r *remains, e *execution, limit int) {
 	few := min(e.nextSerial, 64) // a guess: a loop may have dropped most of its tasks
 	*r = remains{tasks: make([]*task, 0, few), latest: make([]latestRow, 0, few), queues: make([]namedQueue, 0, min(few, 4))}
 	r.countsProgress = s.since(progressIsSized)

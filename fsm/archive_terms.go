@@ -21,7 +21,7 @@ func (l *Left) chunkedTerms(v View, e *execution) (list []uint64, tooMany bool) 
 	if e.idempotencyKey != "" {
 		terms.AddValue(search.StartKey, startKeyText(l.plans[0].Name, e.indexedKey()))
 	}
-	shared := sharedTerms{pages: &argumentReader{exec: e.id, load: v.s().pages.Get}, masked: v.s().maskedFields(e)}
+	shared := sharedTerms{pages: &argumentReader{exec: e.id, load: stateOf(v).pages.Get}, masked: stateOf(v).maskedFields(e)}
 	for t := range v.recordsOf(e, 0) {
 		if terms.Overflowed() {
 			break
@@ -42,7 +42,7 @@ func (v View) addOutputKeys(terms *search.Terms, e *execution, t *task) {
 	if t.output.kind != dataLoop {
 		return
 	}
-	for key, value := range (&loopOutput{s: v.s(), e: e, t: t}).Range {
+	for key, value := range (&loopOutput{s: stateOf(v), e: e, t: t}).Range {
 		terms.AddWords(search.Text(key))
 		if _, isIteration := atoi([]byte(key)); !isIteration {
 			terms.AddWords(search.Value{Text: string(v.masked(e, value.AppendJSON(nil))), JSON: true})

@@ -49,7 +49,7 @@ func (c *AdvanceFunction) HasLargeArguments() bool {
 // It also returns the last large input of each name, which is the best base for later reports once c is applied.
 // cached returns such a base; the View is the fallback. An outdated base is safe; see RejectsDelta.
 func (v View) EncodeDeltas(c *AdvanceFunction, cached func(name string) Arguments) (encoded *AdvanceFunction, last []Arguments) {
-	if v.Index() == 0 || !v.s().since(sharedArguments) {
+	if v.Index() == 0 || !stateOf(v).since(sharedArguments) {
 		return c, nil
 	}
 	encoded = c.clone()
@@ -84,7 +84,7 @@ func RejectsDelta(r *Rejection) bool { return r != nil && r.Field == deltaField 
 
 // lastArguments returns the newest large input among the recent calls with a name.
 func (v View) lastArguments(id ExecID, name string) Arguments {
-	s, scanned := v.s(), 0
+	s, scanned := stateOf(v), 0
 	for k, f := range s.fragments.Before(TaskID{Exec: id, Serial: math.MaxUint32}) {
 		if scanned++; k.Exec != id || scanned > maxBaseScan {
 			break

@@ -54,7 +54,7 @@ func newSharingPair(t *testing.T, seed uint64, counts map[string]int) *sharingPa
 	c.must(&SetStay{For: MinStay})
 	c.functionShare, c.restoreEvery = 80, 1000
 	clone := func() *State {
-		s, err := Load(copyTables(c.a.View()), c.a.Digest(), Loading{})
+		s, err := loadState(copyTables(c.a.View()), c.a.Digest(), Loading{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -155,7 +155,7 @@ func (p *sharingPair) applyBoth(full, shared []*Command) *Rejection {
 			p.t.Fatalf("index %d: the archived copies of %s differ in their content or search terms", p.index, k.Exec)
 		}
 		p.archived[k.Exec] = k
-		p.count("archive", a.s().argumentBytes(k.Exec) > 0)
+		p.count("archive", stateOf(a).argumentBytes(k.Exec) > 0)
 	}
 	return rej
 }

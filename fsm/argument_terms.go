@@ -47,7 +47,8 @@ func (x *sharedTerms) add(terms *search.Terms, t *task) *task {
 }
 
 // sharedTerms returns the indexer for the tasks of l, which must have all its records. e is its record in s.
-func (l *Left) sharedTerms(s *State, e *execution) sharedTerms {
+func (l *Left) sharedTerms(machine Machine, e *execution) sharedTerms {
+	s := machine.(*State)
 	if len(l.pages) == 0 {
 		return sharedTerms{}
 	}

@@ -92,7 +92,7 @@ func (c *RecordOperation) validate() *Rejection {
 	return first(checkName("action", c.Action, true), checkText("target", c.Target))
 }
 
-func (c *RecordOperation) do(*State) (Result, *Rejection) { return Result{}, nil }
+func (c *RecordOperation) do(Machine) (Result, *Rejection) { return Result{}, nil }
 
 // RecordDenials writes a node's summary of the calls that it has refused.
 type RecordDenials struct{ Denials []Denial }
@@ -126,7 +126,8 @@ func (c *RecordDenials) validate() (rej *Rejection) {
 	return rej
 }
 
-func (c *RecordDenials) do(s *State) (Result, *Rejection) {
+func (c *RecordDenials) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if rej := s.needsKey(); rej != nil {
 		return Result{}, rej
 	}
@@ -158,7 +159,8 @@ func (c *SetAuditSink) validate() *Rejection {
 	return nil
 }
 
-func (c *SetAuditSink) do(s *State) (Result, *Rejection) {
+func (c *SetAuditSink) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if rej := s.needsKey(); rej != nil {
 		return Result{}, rej
 	}
@@ -195,7 +197,8 @@ func (c *AcknowledgeAudit) validate() *Rejection {
 	return checkName("sink", c.Sink, true)
 }
 
-func (c *AcknowledgeAudit) do(s *State) (Result, *Rejection) {
+func (c *AcknowledgeAudit) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	a := s.settingsOfAccess()
 	if at := a.chains[c.Chain-1]; a.auditSink != c.Sink || c.Number <= at.delivered || c.Number > at.last {
 		return Result{Ignored: true}, nil
@@ -220,8 +223,8 @@ func (v View) AuditChain(chain access.Chain) AuditChain {
 	if chain.String() == "" {
 		return AuditChain{}
 	}
-	at := v.s().settingsOfAccess().chains[chain-1]
-	head, ok := v.s().audit.Get(auditKey{chain, at.last})
+	at := stateOf(v).settingsOfAccess().chains[chain-1]
+	head, ok := stateOf(v).audit.Get(auditKey{chain, at.last})
 	if !ok {
 		return AuditChain{}
 	}
@@ -229,10 +232,14 @@ func (v View) AuditChain(chain access.Chain) AuditChain {
 }
 
 // AuditSink returns the sink of the audit log, or an empty string.
-func (v View) AuditSink() string { return v.s().settingsOfAccess().auditSink }
+//
+//go:noinline
+func (v View) AuditSink() string { return stateOf(v).settingsOfAccess().auditSink }
 
 // AuditRecords returns the stored records of a chain, starting at a number. With descending set, it goes
 // towards older records, and 0 starts at the newest.
+//
+//go:noinline
 func (v View) AuditRecords(chain access.Chain, from uint64, descending bool) iter.Seq[access.Record] {
 	return func(yield func(access.Record) bool) {
 		c := v.AuditChain(chain)
@@ -241,7 +248,7 @@ func (v View) AuditRecords(chain access.Chain, from uint64, descending bool) ite
 			n = min(cmp.Or(from, c.Last), c.Last)
 		}
 		for {
-			r, ok := v.s().audit.Get(auditKey{chain, n})
+			r, ok := stateOf(v).audit.Get(auditKey{chain, n})
 			if !ok || !yield(r) {
 				return
 			}

@@ -201,7 +201,7 @@ func TestABulkThatIsAskedForAgainGivesTheFirstAnswer(t *testing.T) {
 		return w.apply(&Entry{Commands: []*Command{{RequestID: RequestID{7}, Body: &Bulk{Verb: BulkTerminate, IDs: []ExecID{id, other}}}}}).Results[0]
 	}
 	first := ask()
-	restored, err := Load(copyTables(w.a.View()), w.a.Digest(), Loading{})
+	restored, err := loadState(copyTables(w.a.View()), w.a.Digest(), Loading{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -121,7 +121,8 @@ func (c *Bulk) validate() *Rejection {
 
 // do applies the verb to each execution for itself: one that is refused, or whose
 // verb faults, leaves no trace and does not keep the others from it.
-func (c *Bulk) do(s *State) (Result, *Rejection) {
+func (c *Bulk) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if c.Verb == BulkCancel && !s.since(DurableFunctions) { // as a whole, because older nodes reject it too
 		return Result{}, featureFunctions.Unavailable()
 	}

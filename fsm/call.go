@@ -72,22 +72,22 @@ func (s *State) said(e *execution, input []byte) []byte {
 
 // Said is what an EVENT task with an input publishes, wherever it goes.
 func (v View) Said(id TaskID, input []byte) []byte {
-	e, ok := v.s().executions.Get(id.Exec)
+	e, ok := stateOf(v).executions.Get(id.Exec)
 	if !ok {
 		return input
 	}
-	return v.s().said(e, input)
+	return stateOf(v).said(e, input)
 }
 
 // MessageID names what a task publishes. All attempts at its step have the same; it is
 // another one when a verb has the step run again.
 func (v View) MessageID(id TaskID) string {
-	t, ok := v.s().tasks.Get(id)
+	t, ok := stateOf(v).tasks.Get(id)
 	if !ok {
 		return id.String()
 	}
 	since := t.firstScheduled
-	for first := t; ok; first, ok = v.s().tasks.Get(TaskID{Exec: id.Exec, Serial: first.retriedOf}) {
+	for first := t; ok; first, ok = stateOf(v).tasks.Get(TaskID{Exec: id.Exec, Serial: first.retriedOf}) {
 		id = first.id
 	}
 	return join(id.String(), "-", itoa(int64(since)))

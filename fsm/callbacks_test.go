@@ -64,6 +64,6 @@ func TestRetryNowNeedsAnUpgradedCluster(t *testing.T) {
 		if got := RequiredFeature(b).Since; got != RetryNow {
 			t.Errorf("%T: got the version %d, want %d", b, got, RetryNow)
 		}
-		wantRejected(t, Blank(1).Apply(1, &Entry{Commands: []*Command{{Body: b}}}).Results[0], Conflict, "until all nodes are upgraded")
+		wantRejected(t, blankState(1).Apply(1, &Entry{Commands: []*Command{{Body: b}}}).Results[0], Conflict, "until all nodes are upgraded")
 	}
 }

@@ -28,10 +28,33 @@ type change struct {
 	done   bool // the change has succeeded, and the remaining rules are skipped
 }
 
-// changer is a command that performs a lifecycle operation. Its do method passes the change to applyChange.
-type changer interface{ change() change }
+// commandChange returns the lifecycle operation that a command performs. For other commands, the operation is opCount, which
+// applyChange does not accept.
+func commandChange(b Body) change {
+	switch c := b.(type) {
+	case *RetryExecution:
+		return change{op: opRetry, body: c, id: c.Exec}
+	case *RerunExecution:
+		return change{op: opRerun, body: c, id: c.Exec, input: c.WorkflowInput, taskInput: c.TaskInput, ancestor: ancestorChange{completedToo: true}}
+	case *RestartExecution:
+		return change{op: opRestart, body: c, id: c.Exec, ancestor: ancestorChange{completedToo: true}}
+	case *UpgradeExecution:
+		return change{op: opUpgrade, body: c, id: c.Exec, input: c.Input, taskOutput: c.Output}
+	case *SkipTask:
+		return change{op: opSkip, body: c, id: c.Exec, taskInput: c.Input, taskOutput: c.Output}
+	case *JumpTo:
+		return change{op: opJump, body: c, id: c.Exec, taskInput: c.Input}
+	case *SetVariables:
+		return change{op: opSetVariables, body: c, id: c.Exec, variables: c.Variables}
+	case *CompensateExecution:
+		return change{op: opCompensate, body: c, id: c.Exec}
+	case *DeleteExecution:
+		return change{op: opDelete, body: c, id: c.Exec}
+	}
+	return change{op: opCount}
+}
 
-func (s *State) applyCommand(b changer) (Result, *Rejection) { return s.applyChange(b.change()) }
+func (s *State) applyCommand(b Body) (Result, *Rejection) { return s.applyChange(commandChange(b)) }
 
 // applyChange runs the rules of an operation in the order of lifecycleTable, until one rejects or finishes the change.
 // A rule may reject after an earlier one has changed State, so the caller must then roll back. Rules may call it recursively.

@@ -45,7 +45,8 @@ func (c *CheckpointTask) validate() *Rejection {
 	return first(checkTask("task", c.Task), checkLease(c.Lease), checkObject("value", c.Value))
 }
 
-func (c *CheckpointTask) do(s *State) (Result, *Rejection) {
+func (c *CheckpointTask) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if !s.since(Checkpoints) {
 		return Result{}, featureCheckpoints.Unavailable()
 	}

@@ -18,7 +18,8 @@ func (c *SetClusterSize) validate() *Rejection {
 	return nil
 }
 
-func (c *SetClusterSize) do(s *State) (Result, *Rejection) {
+func (c *SetClusterSize) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if !s.since(ClusterSizeIsStored) {
 		return Result{}, featureResize.Unavailable()
 	}
@@ -31,4 +32,6 @@ func (c *SetClusterSize) do(s *State) (Result, *Rejection) {
 }
 
 // ClusterSize returns the desired number of voters, or 0 if it has not been set since the cluster was created or restored.
-func (v View) ClusterSize() int { return int(v.s().clusterSize) }
+//
+//go:noinline
+func (v View) ClusterSize() int { return int(stateOf(v).clusterSize) }

@@ -254,7 +254,7 @@ func lived(t *testing.T) *twin {
 	}
 	w.apply(&Entry{Commands: []*Command{{Body: &StartExecution{Definition: []byte(workflow("saga",
 		stepWithUndo("n", `"type":"NOOP"`, ""), `{"name":"w","taskReferenceName":"w","type":"WAIT"}`))}}}})
-	for k, lease := range w.a.View().s().leases.All() {
+	for k, lease := range stateOf(w.a.View()).leases.All() {
 		w.apply(&Entry{Commands: []*Command{{Body: &AppendChunks{Task: k.task, Lease: lease, Number: 1, Chunks: chunksOf(`"a"`, `{}`)}}}})
 	}
 	livePolicies(w)
@@ -308,7 +308,7 @@ func TestBytesOfRecordsAreForEver(t *testing.T) {
 func TestLoadRefusesWhatIsNotWhatWasWritten(t *testing.T) {
 	seed.SkipIfShort(t)
 	v := lived(t).a.View()
-	if _, err := Load(copyTables(v), Digest{Lo: 1}, Loading{}); !errors.Is(err, ErrCorrupt) {
+	if _, err := loadState(copyTables(v), Digest{Lo: 1}, Loading{}); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("another digest: %v", err)
 	}
 	for id := range numbered(v) {
@@ -347,7 +347,7 @@ func loadAll(tables iter.Seq2[TableID, iter.Seq[[]byte]], want Digest) (s *State
 			err = fmt.Errorf("panic: %v", v)
 		}
 	}()
-	return Load(tables, want, Loading{})
+	return loadState(tables, want, Loading{})
 }
 
 // Commands are written while others read them.
@@ -486,7 +486,7 @@ func replay(t *testing.T, path string) {
 		t.Fatal(err)
 	}
 	defer file.Close()
-	s, n := Blank(1), uint64(0)
+	s, n := blankState(1), uint64(0)
 	lines := bufio.NewScanner(file)
 	lines.Buffer(nil, 4<<20)
 	for lines.Scan() {
@@ -524,7 +524,7 @@ func recordLog(t *testing.T, path string) {
 		b.Reset()
 		c := newChaos(t, seed, met)
 		c.seen = func(entry []byte) { fmt.Fprintf(&b, "%x\n", entry) }
-		c.begin(Blank(1), Blank(1))
+		c.begin(blankState(1), blankState(1))
 		c.must(&RaiseVersion{To: Newest, Seed: 0x5eed_1234_5678_9abc, ValueSecret: []byte("secret")})
 		c.setUp()
 		for i := range 190 {

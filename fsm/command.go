@@ -53,7 +53,7 @@ type Body interface {
 	fields(f *store.Codec)
 	validate() *Rejection
 	// do is what it does to State, or why that cannot be done.
-	do(s *State) (Result, *Rejection)
+	do(machine Machine) (Result, *Rejection)
 }
 
 // kind numbers commands in entries.

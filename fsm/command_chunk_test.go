@@ -113,7 +113,7 @@ func TestSizeIsThatOfTheEncoding(t *testing.T) {
 // Version 4 kept large executions in State, and its log entries must keep that effect.
 func TestLargeExecutionOfVersion4LeavesAfterTheUpgrade(t *testing.T) {
 	w := newTwin(t)
-	w.begin(Blank(1), Blank(1))
+	w.begin(blankState(1), blankState(1))
 	w.must(&RaiseVersion{To: Version4})
 	w.define(twoSteps)
 	w.must(&TerminateExecution{Exec: w.start("two", string(ofBytes(maxRecalled)))})
@@ -147,7 +147,7 @@ func TestResultsOfScriptsComeInPiecesFromVersion6(t *testing.T) {
 		{Version6, choice, "$script", 2, Failed},
 	} {
 		w := newTwin(t)
-		w.begin(Blank(1), Blank(1))
+		w.begin(blankState(1), blankState(1))
 		w.must(&RaiseVersion{To: c.version})
 		w.define(`{"name":"w","version":1,"schemaVersion":2,"tasks":[` + c.step + `]}`)
 		id := w.start("w", `{}`)

@@ -27,7 +27,7 @@ type (
 	documentCarrier interface{ document() []byte }
 	traceCarrier    interface{ acceptsTrace() }
 	sizeLimiter     interface{ maxBytes() int }
-	intervener      interface{ describe(*State) operation }
+	intervener      interface{ describe(Machine) operation }
 	reopener        interface{ reopens() (ids, load []ExecID) }
 	// routineTraffic is audited only if it causes an intervention. isRoutine reports that its fields rule one out.
 	routineTraffic interface{ isRoutine() bool }

@@ -11,7 +11,7 @@ const interruptedCompensationsStayClosed = Version17
 // Result.Version is the number of these compensations.
 type CompensateExecution struct{ Exec ExecID }
 
-func (c *CompensateExecution) describe(*State) operation {
+func (c *CompensateExecution) describe(Machine) operation {
 	return operation{verb: "compensate", exec: c.Exec}
 }
 
@@ -23,14 +23,13 @@ func (c *CompensateExecution) fields(f *store.Codec) { execID(f, 1, &c.Exec) }
 
 func (c *CompensateExecution) validate() *Rejection { return checkExec("execution", c.Exec) }
 
-func (c *CompensateExecution) do(s *State) (Result, *Rejection) {
+func (c *CompensateExecution) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if !s.since(failedCompensationsAreKept) {
 		return Result{}, featureCompensate.Unavailable()
 	}
 	return s.applyCommand(c)
 }
-
-func (c *CompensateExecution) change() change { return change{op: opCompensate, body: c, id: c.Exec} }
 
 func checkCompensationsLeft(s *State, c *change) *Rejection {
 	e, n := c.e, c.e.failedCompensations()

@@ -109,11 +109,11 @@ func (s *State) compileAsked(source []byte, compile func([]byte) (*def.Plan, []d
 // Compile compiles a definition as PutDefinition would as of the View, or as
 // StartExecution with mayBeEmpty. It gives the plan or everything that is wrong.
 func (v View) Compile(source []byte, mayBeEmpty bool) (*def.Plan, []def.Problem) {
-	compile := v.s().definitionCompiler()
+	compile := stateOf(v).definitionCompiler()
 	if mayBeEmpty {
 		compile = def.CompileInline
 	}
-	return v.s().compileAsked(source, compile)
+	return stateOf(v).compileAsked(source, compile)
 }
 
 // DefinitionName reads the name of a definition, empty when there is none.
@@ -143,7 +143,8 @@ func (c *PutDefinition) fields(f *store.Codec) {
 
 func (c *PutDefinition) validate() *Rejection { return checkSource(c.Source) }
 
-func (c *PutDefinition) do(s *State) (Result, *Rejection) {
+func (c *PutDefinition) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	compiled, problems := s.compileAsked(c.Source, s.definitionCompiler())
 	if compiled == nil {
 		return Result{}, Invalid(problems)
@@ -234,7 +235,8 @@ func (c *DeleteDefinition) validate() *Rejection {
 	return checkName("name", c.Name, true)
 }
 
-func (c *DeleteDefinition) do(s *State) (Result, *Rejection) {
+func (c *DeleteDefinition) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	key := definitionKey{name: c.Name, version: c.Version}
 	d, ok := s.definitions.Get(key)
 	if !ok {

@@ -31,7 +31,7 @@ func (x *Shelf) layFamilies(past Past, ids []ExecID) error {
 	ids = ids[:len(ids):len(ids)]
 	seen := map[ExecID]bool{{}: true}
 	for n := 0; past != nil && n < min(len(ids), MaxBulk+maxDryRelatives); n++ {
-		e, here := x.s.find(ids[n])
+		e, here := stateOf(x.view).find(ids[n])
 		if seen[ids[n]] || here && !e.status.Terminal() {
 			continue
 		}
@@ -52,9 +52,10 @@ func (x *Shelf) layFamilies(past Past, ids []ExecID) error {
 
 // try applies a command as the next entry would, without timers and leases.
 func (x *Shelf) try(b Body) Result {
-	x.s.begin(x.s.index+1, &Entry{Work: MaxWork})
-	x.s.scratch.steps, x.s.scratch.dryRun = MaxSteps, true
-	return x.s.step(&Command{Body: b})
+	s := stateOf(x.view)
+	s.begin(s.index+1, &Entry{Work: MaxWork})
+	s.scratch.steps, s.scratch.dryRun = MaxSteps, true
+	return s.step(&Command{Body: b})
 }
 
 func (x *Shelf) tryBulk(c Bulk) Result {
@@ -70,8 +71,8 @@ func (x *Shelf) tryBulk(c Bulk) Result {
 		if busy == nil {
 			break
 		}
-		x.s.runSoon()
-		x.s.runAgenda()
+		stateOf(x.view).runSoon()
+		stateOf(x.view).runAgenda()
 		for i, item := range x.try(&c).Items {
 			res.Items[busy[i]] = item
 		}

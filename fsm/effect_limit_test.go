@@ -51,7 +51,7 @@ func (f largeRun) rerunFrom(ref string) *RerunExecution {
 
 // tryOnCopy runs a command on a copy of State with another version, in an entry that has already read some extra rows.
 func (f largeRun) tryOnCopy(b Body, v Version, extraRows int) (Result, *State) {
-	s := f.a.View().fork()
+	s := forkState(f.a.View())
 	f.watch(s)
 	s.version = v
 	s.begin(f.index+1, &Entry{})

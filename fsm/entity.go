@@ -112,7 +112,8 @@ func (c *EntityTarget) validate() *Rejection {
 }
 
 // check rejects a change that a running call would overwrite, or that is based on an outdated read.
-func (c *EntityTarget) check(s *State) *Rejection {
+func (c *EntityTarget) check(machine Machine) *Rejection {
+	s := machine.(*State)
 	switch {
 	case !s.since(Interaction):
 		return featureInteraction.Unavailable()
@@ -156,7 +157,8 @@ func (c *SetEntity) validate() *Rejection {
 	return first(c.EntityTarget.validate(), checkObject("state", c.State))
 }
 
-func (c *SetEntity) do(s *State) (Result, *Rejection) {
+func (c *SetEntity) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if rej := first(c.check(s), c.refusePlaceholders(s)); rej != nil {
 		return Result{}, rej
 	}
@@ -165,7 +167,8 @@ func (c *SetEntity) do(s *State) (Result, *Rejection) {
 }
 
 // refusePlaceholders rejects a state that was copied from a read, and would replace hidden values with ***.
-func (c *SetEntity) refusePlaceholders(s *State) *Rejection {
+func (c *SetEntity) refusePlaceholders(machine Machine) *Rejection {
+	s := machine.(*State)
 	if !bytes.Contains(c.State, []byte("***")) {
 		return nil
 	}
@@ -193,7 +196,8 @@ func CheckPlaceholders(state []byte, masked []string) *Rejection {
 // there was no state.
 type DeleteEntity struct{ EntityTarget }
 
-func (c *DeleteEntity) do(s *State) (Result, *Rejection) {
+func (c *DeleteEntity) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if rej := c.check(s); rej != nil {
 		return Result{}, rej
 	}

@@ -37,9 +37,11 @@ type EntityCallInfo struct {
 }
 
 // EntityTypes returns the types that have methods or states, ordered by name.
+//
+//go:noinline
 func (v View) EntityTypes() iter.Seq[EntityTypeInfo] {
 	return func(yield func(EntityTypeInfo) bool) {
-		s := v.s()
+		s := stateOf(v)
 		for name, x := range s.entityTypes.All() {
 			count := s.entities.Rank(newEntityID(name, "\xff")) - s.entities.Rank(newEntityID(name, "")) // UTF-8 has no byte 0xff
 			if count+len(x.methods) > 0 && !yield(EntityTypeInfo{Name: name, Methods: x.methods, Count: count}) {
@@ -51,7 +53,7 @@ func (v View) EntityTypes() iter.Seq[EntityTypeInfo] {
 
 // Entity returns an entity, even if it has no state. It rejects an unknown type and an invalid key.
 func (v View) Entity(entityType, key string) (EntityInfo, *Rejection) {
-	s, id := v.s(), newEntityID(entityType, key)
+	s, id := stateOf(v), newEntityID(entityType, key)
 	if rej := first(v.checkEntityType(entityType), checkName("key", key, true)); rej != nil {
 		return EntityInfo{}, rej
 	}
@@ -67,10 +69,12 @@ func (v View) Entity(entityType, key string) (EntityInfo, *Rejection) {
 
 // Entities returns the stored entities of a type whose keys have a prefix, in order, starting at the key from.
 // It rejects an unknown type.
+//
+//go:noinline
 func (v View) Entities(entityType, prefix, from string) (iter.Seq[EntityInfo], *Rejection) {
 	return func(yield func(EntityInfo) bool) {
 		idPrefix := string(newEntityID(entityType, prefix))
-		for id, x := range v.s().entities.From(newEntityID(entityType, max(prefix, from))) {
+		for id, x := range stateOf(v).entities.From(newEntityID(entityType, max(prefix, from))) {
 			if !strings.HasPrefix(string(id), idPrefix) || !yield(v.entityInfo(id, x)) {
 				return
 			}
@@ -79,7 +83,7 @@ func (v View) Entities(entityType, prefix, from string) (iter.Seq[EntityInfo], *
 }
 
 func (v View) checkEntityType(name string) *Rejection {
-	if v.s().entityTypes.Has(name) {
+	if stateOf(v).entityTypes.Has(name) {
 		return nil
 	}
 	return first(checkName("type", name, true), noEntityType(name))
@@ -87,11 +91,11 @@ func (v View) checkEntityType(name string) *Rejection {
 
 // entityInfo describes an entity. x is nil if it has no state.
 func (v View) entityInfo(id entityID, x *entity) EntityInfo {
-	info := EntityInfo{WaitingCount: v.s().entityQueueLength(id)}
+	info := EntityInfo{WaitingCount: stateOf(v).entityQueueLength(id)}
 	if info.Type, info.Key = id.split(); x != nil {
-		info.State, info.Revision, info.Updated = maskedBy(x.state.bytes(), v.s().entityMasks(info.Type)), x.revision, x.updated
+		info.State, info.Revision, info.Updated = maskedBy(x.state.bytes(), stateOf(v).entityMasks(info.Type)), x.revision, x.updated
 	}
-	if holder, ok := v.s().lockHolder(id); ok {
+	if holder, ok := stateOf(v).lockHolder(id); ok {
 		info.Running = v.entityCall(holder)
 		info.WaitingCount--
 	}
@@ -99,7 +103,7 @@ func (v View) entityInfo(id entityID, x *entity) EntityInfo {
 }
 
 func (v View) entityCall(e *execution) *EntityCallInfo {
-	p := v.s().planOf(e)
+	p := stateOf(v).planOf(e)
 	method, _ := def.MethodName(p.Entity, p.Name)
 	return &EntityCallInfo{Exec: e.id, Method: method, Created: e.created}
 }

@@ -9,12 +9,12 @@ import (
 // task itself, then what the execution below it waits for. An open task has at least one
 // reason. It gives none for a task that is not known.
 func (v View) Explain(id TaskID) []Reason {
-	t, ok := v.s().findTask(id)
+	t, ok := stateOf(v).findTask(id)
 	if !ok {
 		return nil
 	}
-	x := explainer{s: v.s(), left: maxExplainSteps}
-	e := v.s().execOf(t)
+	x := explainer{s: stateOf(v), left: maxExplainSteps}
+	e := stateOf(v).execOf(t)
 	if !effective(e, t).Terminal() {
 		x.execution(e)
 	}

@@ -5,11 +5,11 @@ import "strings"
 // ExplainExecution says what an execution waits for, and whether it is known. An
 // execution that has not ended has at least one reason, unless it is too large to tell.
 func (v View) ExplainExecution(id ExecID) (Explanation, bool) {
-	e, ok := v.s().find(id)
+	e, ok := stateOf(v).find(id)
 	if !ok {
 		return Explanation{}, false
 	}
-	x := explainer{s: v.s(), left: maxExplainSteps}
+	x := explainer{s: stateOf(v), left: maxExplainSteps}
 	more := x.whole(e, maxReasons)
 	x.notes(e)
 	return Explanation{Status: e.status, Reasons: x.out, More: more}, true
@@ -57,14 +57,14 @@ func period(sentence string) string {
 // NewestTask is the task that a reference name stands for in an execution: the newest
 // open one, else the newest. The suffix of an iteration may be given.
 func (v View) NewestTask(id ExecID, ref string) (TaskID, bool) {
-	e, ok := v.s().find(id)
+	e, ok := stateOf(v).find(id)
 	if !ok {
 		return TaskID{}, false
 	}
-	if t, open := v.s().openByRef(e, ref); open {
+	if t, open := stateOf(v).openByRef(e, ref); open {
 		return t.id, true
 	}
-	t, made := v.s().byRef(e, ref, func(*task) bool { return true })
+	t, made := stateOf(v).byRef(e, ref, func(*task) bool { return true })
 	if !made {
 		return TaskID{}, false
 	}

@@ -156,7 +156,7 @@ func (p *prober) check(r Reason) {
 
 // copy is a machine of its own in the same State.
 func (p *prober) copy() *State {
-	s, err := Load(copyTables(p.v), p.v.Digest(), Loading{})
+	s, err := loadState(copyTables(p.v), p.v.Digest(), Loading{})
 	if err != nil {
 		p.t.Fatal(err)
 	}

@@ -12,9 +12,9 @@ func CompensationWarnings(v View, past Past, ids []ExecID) ([]string, error) {
 	}
 	warnings := make([]string, len(ids))
 	for i, id := range ids {
-		if e, ok := x.s.find(id); ok {
+		if e, ok := stateOf(x.view).find(id); ok {
 			left := maxExplainSteps / len(ids)
-			warnings[i] = x.s.compensationWarning(e, &left)
+			warnings[i] = stateOf(x.view).compensationWarning(e, &left)
 		}
 	}
 	return warnings, nil
@@ -29,7 +29,7 @@ func CancelWarnings(v View, past Past, ids []ExecID) ([]string, error) {
 	}
 	warnings := make([]string, len(ids))
 	for i, id := range ids {
-		if e, ok := x.s.find(id); ok && e.status == Terminated && e.failedCompensations() > 0 {
+		if e, ok := stateOf(x.view).find(id); ok && e.status == Terminated && e.failedCompensations() > 0 {
 			warnings[i] = join("execution ", id.String(), " is already terminated, so cancel does not run its ",
 				plural(e.failedCompensations(), "remaining compensation", "remaining compensations"), "; use `pawl execution compensate`")
 		}

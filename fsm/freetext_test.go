@@ -5,7 +5,7 @@ import "testing"
 // What somebody sent is found and shown the same in all spellings, also what version 1 kept as
 // it was spelled.
 func TestTextIsFoundHoweverItWasSpelled(t *testing.T) {
-	for _, s := range []*State{New(1), Blank(1)} {
+	for _, s := range []*State{New(1), blankState(1)} {
 		g := &ground{t: t, s: s}
 		g.apply(&PutDefinition{Source: []byte(`{"name":"w","schemaVersion":2,"tasks":[{"name":"h","taskReferenceName":"h","type":"HUMAN"}]}`)})
 		input := `{"name":"\u0141ukasz \u00d6deg\u00e5rd","firm":"R\u0026D <\/b>","note":"first\nsecond \"third\"","n":1.10,"id":1234567890123456789}`

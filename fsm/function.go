@@ -211,7 +211,8 @@ func (c *RegisterFunction) validate() *Rejection {
 	return first(checkName("name", c.Name, true), checkProtocol(c.Protocol), c.validateEntity(), c.validateRequests(), c.validateTools())
 }
 
-func (c *RegisterFunction) do(s *State) (Result, *Rejection) {
+func (c *RegisterFunction) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	res, rej := c.define(s)
 	if rej != nil {
 		return Result{}, rej
@@ -222,7 +223,8 @@ func (c *RegisterFunction) do(s *State) (Result, *Rejection) {
 	return res, s.registerTools(c)
 }
 
-func (c *RegisterFunction) define(s *State) (Result, *Rejection) {
+func (c *RegisterFunction) define(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if !s.since(c.feature().Since) {
 		return Result{}, c.feature().Unavailable()
 	}

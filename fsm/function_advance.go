@@ -189,7 +189,8 @@ func (c *AdvanceFunction) clone() *AdvanceFunction {
 	return &d
 }
 
-func (c *AdvanceFunction) do(s *State) (Result, *Rejection) {
+func (c *AdvanceFunction) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if f := c.feature(); f != featureFunctions && !s.since(f.Since) {
 		return Result{}, f.Unavailable()
 	}

@@ -107,7 +107,7 @@ func RerunWarning(v View, past Past, c *RerunExecution) (string, error) {
 	if err := shelf.layFamilies(past, []ExecID{c.Exec, c.Task.Exec}); err != nil {
 		return "", err
 	}
-	s, left := shelf.s, maxExplainSteps
+	s, left := stateOf(shelf.view), maxExplainSteps
 	e, ok := s.find(c.Exec)
 	if !ok {
 		return "", nil

@@ -53,7 +53,8 @@ func (c *IssueCallback) validate() *Rejection {
 		checkName("token", c.TokenHash, true))
 }
 
-func (c *IssueCallback) do(s *State) (Result, *Rejection) {
+func (c *IssueCallback) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if !s.since(Interaction) {
 		return Result{}, featureInteraction.Unavailable()
 	}
@@ -119,7 +120,8 @@ func (c *CompleteCallback) validate() *Rejection {
 	return first(checkTask("task", c.Task), checkName("token", c.TokenHash, true), checkObject("body", c.Body))
 }
 
-func (c *CompleteCallback) do(s *State) (Result, *Rejection) {
+func (c *CompleteCallback) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if !s.since(Interaction) {
 		return Result{}, featureInteraction.Unavailable()
 	}
@@ -193,7 +195,7 @@ type CallbackInfo struct {
 
 // Callback returns the state of the callback that c would complete.
 func (v View) Callback(c *CompleteCallback) CallbackInfo {
-	s := v.s()
+	s := stateOf(v)
 	t, ok := s.callbackWithToken(c)
 	if !ok {
 		return CallbackInfo{}

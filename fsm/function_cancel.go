@@ -32,7 +32,7 @@ type CancelExecution struct {
 	Tool string
 }
 
-func (c *CancelExecution) describe(*State) operation {
+func (c *CancelExecution) describe(Machine) operation {
 	return operation{verb: "cancel", exec: c.Exec, reason: &c.Reason}
 }
 
@@ -47,7 +47,8 @@ func (c *CancelExecution) validate() *Rejection {
 	return first(checkExec("execution", c.Exec), checkText("reason", c.Reason), checkName("tool", c.Tool, false))
 }
 
-func (c *CancelExecution) do(s *State) (Result, *Rejection) {
+func (c *CancelExecution) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	e, ok := s.find(c.Exec)
 	switch {
 	case !s.since(c.feature().Since):

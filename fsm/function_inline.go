@@ -53,7 +53,7 @@ type InlineCaller struct {
 
 // InlineCaller returns the function of an inline step, or nil for any other task. It does not check a lease.
 func (v View) InlineCaller(step TaskID) *InlineCaller {
-	s := v.s()
+	s := stateOf(v)
 	t, ok := s.findTask(step)
 	if !ok || !s.isInlineStep(s.execOf(t), t) {
 		return nil

@@ -157,7 +157,7 @@ func (t *task) result(f *store.Codec) {
 
 // Calls returns a page of the calls of a function's execution.
 func (v View) Calls(q CallQuery) (CallPage, *Rejection) {
-	s := v.s()
+	s := stateOf(v)
 	e, ok := s.find(q.Exec)
 	switch {
 	case !ok:
@@ -200,14 +200,16 @@ func (v View) Calls(q CallQuery) (CallPage, *Rejection) {
 }
 
 // HasSeen reports whether the View includes the entry that may have granted a lease.
-func (v View) HasSeen(lease Lease) bool { return leaseIndex(lease) <= v.s().index }
+//
+//go:noinline
+func (v View) HasSeen(lease Lease) bool { return leaseIndex(lease) <= stateOf(v).index }
 
 // leaseIndex returns the index of the entry that granted a lease.
 func leaseIndex(lease Lease) uint64 { return uint64(lease) >> 14 & maxLeaseIndex }
 
 // CheckFunctionLease rejects a lease that is not the current lease of a function or an inline step in one of the queues.
 func (v View) CheckFunctionLease(id TaskID, lease Lease, queues []Queue) *Rejection {
-	s := v.s()
+	s := stateOf(v)
 	t, ok := s.findTask(id)
 	if !ok {
 		return noTask(id)

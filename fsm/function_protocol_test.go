@@ -128,7 +128,7 @@ func TestProtocol2WaitsForTheUpgrade(t *testing.T) {
 
 func startFunctionInVersion12(t *testing.T) protocol2Run {
 	w := newTwin(t)
-	w.begin(Blank(1), Blank(1))
+	w.begin(blankState(1), blankState(1))
 	w.must(&RaiseVersion{To: Version12})
 	w.must(&RegisterFunction{Name: "f", Version: 1})
 	return protocol2Run{w.startFunction("f")}

@@ -76,8 +76,8 @@ func (v View) KeptSettings(source []byte) (names []string) {
 	if !def.IsFunction(source) {
 		return nil
 	}
-	if p, _ := def.Compile(source); p != nil && v.s().sharesSettings(p) {
-		_, names = def.KeepSettings(p.Source, v.s().currentSettings(p.Name, p.Version))
+	if p, _ := def.Compile(source); p != nil && stateOf(v).sharesSettings(p) {
+		_, names = def.KeepSettings(p.Source, stateOf(v).currentSettings(p.Name, p.Version))
 	}
 	return names
 }

@@ -75,7 +75,7 @@ func TestEditOfOneFunctionVersionReachesAll(t *testing.T) {
 
 func TestUpgradeSharesOnlyTheMasksOfFunctions(t *testing.T) {
 	w := newTwin(t)
-	w.begin(Blank(1), Blank(1))
+	w.begin(blankState(1), blankState(1))
 	w.must(&RaiseVersion{To: Version13})
 	names := strings.Split("abcdefghij", "") // more than one quantum of work
 	for _, name := range names {

@@ -522,7 +522,7 @@ func TestFunctionTypesAreRefusedWhereTheyCannotWork(t *testing.T) {
 		c := &AdvanceFunction{Task: TaskID{Exec: newestExec, Serial: 1}, Lease: 1, Calls: []Call{callNamed(def.CallTask, name)}}
 		wantRejected(t, Result{Rejection: c.validate()}, Malformed, "allowed are")
 	}
-	w.begin(Blank(1), Blank(1))
+	w.begin(blankState(1), blankState(1))
 	w.must(&RaiseVersion{To: Version9})
 	wantRejected(t, w.do(&RegisterFunction{Name: "f", Version: 1}), Conflict, "upgraded")
 	wantRejected(t, w.do(&PutDefinition{Source: def.FunctionDefinition("f", 1)}), InvalidDefinition, "upgraded")

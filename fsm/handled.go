@@ -138,9 +138,11 @@ func (x *HandledInfo) ID() string { return join(x.MessageID, "_", itoa(int64(x.I
 
 // Handled gives what handlers did: first those whose conditions are being judged, then
 // the others, newest first.
+//
+//go:noinline
 func (v View) Handled() iter.Seq[HandledInfo] {
 	return func(yield func(HandledInfo) bool) {
-		for k, x := range v.s().handled.Backward() {
+		for k, x := range stateOf(v).handled.Backward() {
 			if !yield(HandledInfo{Number: k.message, MessageID: x.id, Handler: k.handler, Event: x.event, Index: int(k.action),
 				Action: x.action, Created: x.at, Status: x.status, Output: x.output}) {
 				return
@@ -162,17 +164,19 @@ type Question struct {
 }
 
 // Questions gives the conditions that wait to be judged, oldest first.
+//
+//go:noinline
 func (v View) Questions() iter.Seq[Question] {
 	return func(yield func(Question) bool) {
-		for k, row := range v.s().handled.From(handledKey{list: handledAsked}) {
+		for k, row := range stateOf(v).handled.From(handledKey{list: handledAsked}) {
 			if k.list != handledAsked {
 				return
 			}
 			q := Question{Number: k.message, Handler: k.handler, Revision: row.revision, Now: row.at}
-			x, known := v.s().receivers.Get(receiverKey{list: receiveHandler, name: k.handler})
-			m, kept := v.s().published.Get(k.message)
+			x, known := stateOf(v).receivers.Get(receiverKey{list: receiveHandler, name: k.handler})
+			m, kept := stateOf(v).published.Get(k.message)
 			if known && kept && x.revision == row.revision {
-				q.Language, q.Source, q.Input = language(x.handler.Evaluator), x.handler.Condition, v.s().unfolded(m.payload.given())
+				q.Language, q.Source, q.Input = language(x.handler.Evaluator), x.handler.Condition, stateOf(v).unfolded(m.payload.given())
 			}
 			if !yield(q) {
 				return

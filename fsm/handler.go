@@ -50,7 +50,8 @@ func (c *PutHandler) validate() *Rejection {
 
 func (c *DeleteHandler) validate() *Rejection { return checkName("name", c.Name, true) }
 
-func (c *PutHandler) do(s *State) (Result, *Rejection) {
+func (c *PutHandler) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	h, problems := def.ParseEventHandler(c.Source)
 	if h != nil && !s.since(Version2) && len(h.Newer) > 0 {
 		h, problems = nil, h.Newer
@@ -88,7 +89,8 @@ func noHandler(name string) *Rejection {
 		inConductor("EventHandler with name ", name, " not found!")
 }
 
-func (c *DeleteHandler) do(s *State) (Result, *Rejection) {
+func (c *DeleteHandler) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	key := receiverKey{list: receiveHandler, name: c.Name}
 	old, known := s.receivers.Get(key)
 	if !known {
@@ -115,7 +117,7 @@ func (x *receiver) handlerInfo() HandlerInfo {
 
 // Handler gives an event handler.
 func (v View) Handler(name string) (HandlerInfo, bool) {
-	x, ok := v.s().receivers.Get(receiverKey{list: receiveHandler, name: name})
+	x, ok := stateOf(v).receivers.Get(receiverKey{list: receiveHandler, name: name})
 	if !ok {
 		return HandlerInfo{}, false
 	}
@@ -123,13 +125,15 @@ func (v View) Handler(name string) (HandlerInfo, bool) {
 }
 
 // Handlers gives the handlers of an event, or all when event is empty, by name.
+//
+//go:noinline
 func (v View) Handlers(event string) iter.Seq[HandlerInfo] {
 	list := receiveHandler
 	if event != "" {
 		list = receiveEvent
 	}
 	return func(yield func(HandlerInfo) bool) {
-		for k := range v.s().receivers.From(receiverKey{list: list, event: event}) {
+		for k := range stateOf(v).receivers.From(receiverKey{list: list, event: event}) {
 			if k.list != list || k.event != event {
 				return
 			}

@@ -28,7 +28,8 @@ func (c *HoldSchedules) fields(f *store.Codec) {
 }
 func (*HoldSchedules) validate() *Rejection { return nil }
 
-func (c *HoldSchedules) do(s *State) (Result, *Rejection) {
+func (c *HoldSchedules) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	by := &s.schedulesHeld
 	if c.Full {
 		by = &s.schedulesFull
@@ -67,7 +68,11 @@ func (s *State) letGo(i item) (again bool) {
 }
 
 // SchedulesFull reports whether all schedules wait for room.
-func (v View) SchedulesFull() bool { return v.s().schedulesFull }
+//
+//go:noinline
+func (v View) SchedulesFull() bool { return stateOf(v).schedulesFull }
 
 // SchedulesHeld reports whether somebody keeps all schedules from starting anything.
-func (v View) SchedulesHeld() bool { return v.s().schedulesHeld }
+//
+//go:noinline
+func (v View) SchedulesHeld() bool { return stateOf(v).schedulesHeld }

@@ -40,7 +40,7 @@ type HumanQuery struct {
 func (v View) HumanTasks(q HumanQuery) (page []HumanTask, next TaskID) {
 	const taskType = "HUMAN"
 	looked, bytes := 0, 0
-	for k := range v.s().openTasks.From(openKey{taskType: taskType, task: q.From}) {
+	for k := range stateOf(v).openTasks.From(openKey{taskType: taskType, task: q.From}) {
 		if k.taskType != taskType {
 			break
 		}
@@ -58,15 +58,15 @@ func (v View) HumanTasks(q HumanQuery) (page []HumanTask, next TaskID) {
 
 // HumanTask returns a task as of a time, if it is a waiting HUMAN task.
 func (v View) HumanTask(id TaskID, now Millis) (HumanTask, bool) {
-	t, ok := v.s().findTask(id)
+	t, ok := stateOf(v).findTask(id)
 	if !ok {
 		return HumanTask{}, false
 	}
-	e := v.s().execOf(t)
-	if !v.s().awaitsPerson(e, t) {
+	e := stateOf(v).execOf(t)
+	if !stateOf(v).awaitsPerson(e, t) {
 		return HumanTask{}, false
 	}
-	x := HumanTask{Task: v.info(e, t), Definition: v.s().planOf(e).Name}
+	x := HumanTask{Task: v.info(e, t), Definition: stateOf(v).planOf(e).Name}
 	h := def.ReadHumanTask(x.Task.Input) // reads the masked input, so masked values stay hidden
 	a := t.assignmentAt(&h, now)
 	x.Title, x.Assignee, x.Due, x.Problems = cmp.Or(h.Title, x.Task.Name), a.assignee(&h), a.end(&h), h.Problems
@@ -77,8 +77,8 @@ func (v View) HumanTask(id TaskID, now Millis) (HumanTask, bool) {
 	if x.Schema = v.schemaData(h.Form, 0); x.Schema == nil && h.Form != nil {
 		x.Problems = append(x.Problems, def.Problem{Path: def.HumanKey + ".userFormTemplate", Message: "must name a registered JSON Schema"})
 	}
-	n := v.s().nodeOf(e, t.node)
-	for _, source := range [...][]byte{n.Written, v.s().typeOf(n).Source} {
+	n := stateOf(v).nodeOf(e, t.node)
+	for _, source := range [...][]byte{n.Written, stateOf(v).typeOf(n).Source} {
 		if x.Schema == nil { // read from the source, because a form also uses a schema that is not enforced
 			ref, _ := expr.Get(source, "outputSchema")
 			x.Schema = v.schemaData(ref, 1)
@@ -100,9 +100,9 @@ func (v View) schemaData(ref []byte, version int32) []byte {
 	if n, err := strconv.ParseInt(cmp.Or(text, string(number)), 10, 32); err == nil {
 		version = int32(n)
 	}
-	x, ok := v.s().schemas.Get(definitionKey{name: name, version: version})
+	x, ok := stateOf(v).schemas.Get(definitionKey{name: name, version: version})
 	if version == 0 {
-		_, x, ok = v.s().newestSchema(name)
+		_, x, ok = stateOf(v).newestSchema(name)
 	}
 	if !ok || x.parsed.Type != def.SchemaJSON {
 		return nil

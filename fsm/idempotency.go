@@ -148,7 +148,7 @@ func (s *State) keyConflict(e *execution) *Rejection {
 // KeyToLookUp returns the idempotency key that a command needs evidence for as of the View; see
 // KeyEvidence. It returns false if the outcome of the command does not depend on the archive.
 func (v View) KeyToLookUp(b Body) (StartKey, bool) {
-	s := v.s()
+	s := stateOf(v)
 	start, _ := b.(*StartExecution)
 	if run, ok := b.(*RunSchedule); ok && s.since(oneKeyRule) {
 		if x, found := s.schedules.Get(run.Name); found {

@@ -48,7 +48,8 @@ func (c *ResolveKeys) validate() *Rejection {
 	return nil
 }
 
-func (c *ResolveKeys) do(s *State) (Result, *Rejection) {
+func (c *ResolveKeys) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	s.scratch.holders, s.scratch.holdersAt = c.Holders, c.At
 	answered := func(key StartKey) bool {
 		term := key.Term()
@@ -88,14 +89,16 @@ func (c *ResolveKeys) do(s *State) (Result, *Rejection) {
 
 // PendingKeys returns the keys that schedules and handlers wait for, in the order in which ResolveKeys
 // serves them. A key may occur several times.
+//
+//go:noinline
 func (v View) PendingKeys() iter.Seq[StartKey] {
 	return func(yield func(StartKey) bool) {
-		for _, d := range v.s().deferredRuns.All() {
+		for _, d := range stateOf(v).deferredRuns.All() {
 			if !yield(d.key) {
 				return
 			}
 		}
-		for _, row := range v.s().handled.From(handledKey{list: handledLookup}) {
+		for _, row := range stateOf(v).handled.From(handledKey{list: handledLookup}) {
 			for _, key := range row.keys {
 				if !yield(key) {
 					return

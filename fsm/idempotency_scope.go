@@ -67,7 +67,7 @@ func (s *State) planNamed(name string, version int32) *def.Plan {
 // FindByKey returns the open execution with an idempotency key, or else the newest one in State or in past, which may
 // be nil. The error is a Rejection if there is none, or if an argument is invalid.
 func (v View) FindByKey(definition, key, scope string, past Past) (ExecID, error) {
-	s := v.s()
+	s := stateOf(v)
 	if rej := first(checkName("definition", definition, true), checkName("key", key, true), checkName("scope", scope, false)); rej != nil {
 		return ExecID{}, rej
 	}

@@ -36,13 +36,15 @@ type UnreadMessage struct {
 }
 
 // UnreadMessages returns the unread messages of an execution, oldest first.
+//
+//go:noinline
 func (v View) UnreadMessages(id ExecID) iter.Seq[UnreadMessage] {
 	return func(yield func(UnreadMessage) bool) {
-		e, ok := v.s().find(id)
-		if !ok || v.s().unread(e) == 0 {
+		e, ok := stateOf(v).find(id)
+		if !ok || stateOf(v).unread(e) == 0 {
 			return
 		}
-		for _, m := range v.s().messagesOf(e) {
+		for _, m := range stateOf(v).messagesOf(e) {
 			if !yield(UnreadMessage{ID: messageID(id, m.n), Received: m.at, Name: m.name, Request: m.request.execution(), Body: v.masked(e, m.body.given())}) {
 				return
 			}
@@ -209,7 +211,8 @@ func (c *PushMessage) validate() *Rejection {
 }
 
 // do keeps a message for an execution, or gives it to a record that waits.
-func (c *PushMessage) do(s *State) (Result, *Rejection) {
+func (c *PushMessage) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	e, rej := s.idle(c.Exec)
 	if rej != nil {
 		return Result{}, rej

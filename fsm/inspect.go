@@ -41,11 +41,11 @@ type Fold struct {
 
 // Inspect returns an execution with wide forks, long loops and repeated calls folded, and reports whether it exists.
 func (v View) Inspect(id ExecID) (Inspection, bool) {
-	e, ok := v.s().find(id)
+	e, ok := stateOf(v).find(id)
 	if !ok {
 		return Inspection{}, false
 	}
-	f := taskFolder{s: v.s(), e: e, groups: map[uint32]*group{}}
+	f := taskFolder{s: stateOf(v), e: e, groups: map[uint32]*group{}}
 	if e.function != nil {
 		f.walkFunction(maxCounted)
 	} else {

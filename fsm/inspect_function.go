@@ -109,19 +109,19 @@ func (f *taskFolder) showAttempts(t *task) (n int32) {
 // SignalTarget returns the receiver of a signal without a name, as Conductor's API sends it to a function: the
 // first open wait for a signal in the execution or its children. name is empty if that wait is a JSON step.
 func (v View) SignalTarget(id ExecID) (exec ExecID, name string, ok bool) {
-	e, ok := v.s().find(id)
+	e, ok := stateOf(v).find(id)
 	if !ok || e.status.Terminal() {
 		return ExecID{}, "", false
 	}
 	left, below := maxSignalWalk, []ExecID(nil)
-	t, ok := v.s().findWait(e, func(e *execution, t *task) bool {
-		n := v.s().nodeOf(e, t.node)
+	t, ok := stateOf(v).findWait(e, func(e *execution, t *task) bool {
+		n := stateOf(v).nodeOf(e, t.node)
 		return (n.Kind == def.Wait || n.Kind == def.Yield) && (n.Called == 0 || n.Called == def.CallSignal) && !e.over(t)
 	}, &left, &below)
 	if !ok {
 		return ExecID{}, "", false
 	}
-	if n := v.s().nodeOf(v.s().execOf(t), t.node); n.Called == def.CallSignal {
+	if n := stateOf(v).nodeOf(stateOf(v).execOf(t), t.node); n.Called == def.CallSignal {
 		name = n.Name
 	}
 	return t.id.Exec, name, true

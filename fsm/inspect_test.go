@@ -16,7 +16,7 @@ func checkInspection(t testing.TB, v View, id ExecID) Inspection {
 	in, _ := v.Inspect(id)
 	n := len(in.Tasks)
 	for _, f := range in.Folds {
-		if x, _ := v.s().findTask(TaskID{Exec: id, Serial: f.Serial}); x.loop == 0 && x.node.fragment == 0 {
+		if x, _ := stateOf(v).findTask(TaskID{Exec: id, Serial: f.Serial}); x.loop == 0 && x.node.fragment == 0 {
 			n += int(f.Hidden)
 		}
 	}
@@ -123,7 +123,7 @@ func TestInspectionIsBounded(t *testing.T) {
 func BenchmarkInspect(b *testing.B) {
 	s, index, now := New(1), uint64(1), Millis(1000)
 	id, _ := wideFork(s, &index, &now, 100_000, 0)
-	packed, err := Load(copyTables(s.View()), s.Digest(), Loading{})
+	packed, err := loadState(copyTables(s.View()), s.Digest(), Loading{})
 	if err != nil {
 		b.Fatal(err)
 	}

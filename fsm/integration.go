@@ -61,7 +61,8 @@ func integrationFields(f *store.Codec, name *string, i *integration) {
 	}
 }
 
-func (c *PutIntegration) do(s *State) (Result, *Rejection) {
+func (c *PutIntegration) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	parsed, problems := def.ParseIntegration(c.Source)
 	if parsed == nil {
 		rej := Invalid(problems)
@@ -82,7 +83,8 @@ func (c *PutIntegration) do(s *State) (Result, *Rejection) {
 	return Result{}, nil
 }
 
-func (c *DeleteIntegration) do(s *State) (Result, *Rejection) {
+func (c *DeleteIntegration) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if !s.integrations.Drop(c.Name) {
 		return Result{}, notFound("integration ", quote(c.Name), " not found")
 	}
@@ -107,7 +109,7 @@ func (i integration) info() IntegrationInfo {
 
 // Integration gives an integration as readers see it.
 func (v View) Integration(name string) (IntegrationInfo, bool) {
-	i, ok := v.s().integrations.Get(name)
+	i, ok := stateOf(v).integrations.Get(name)
 	if !ok {
 		return IntegrationInfo{}, false
 	}
@@ -115,21 +117,23 @@ func (v View) Integration(name string) (IntegrationInfo, bool) {
 }
 
 // Integrations gives all integrations by name, ascending.
+//
+//go:noinline
 func (v View) Integrations() iter.Seq[IntegrationInfo] {
-	return infos(v.s().integrations.All(), integration.info)
+	return infos(stateOf(v).integrations.All(), integration.info)
 }
 
 // Connect gives an integration with its passwords and secrets filled in, for whoever
 // opens the connection; what it returns must be stored and logged nowhere. open gives the
 // value of a secret from what is stored of it; its first error is Connect's.
 func (v View) Connect(name string, open func(name, sealed string) (string, error)) (i def.Integration, ok bool, err error) {
-	x, ok := v.s().integrations.Get(name)
+	x, ok := stateOf(v).integrations.Get(name)
 	if !ok {
 		return i, false, nil
 	}
 	i = *x.parsed
 	i.Configuration = expr.FillSecrets(i.Configuration, func(name string) (string, bool) {
-		secret, ok := v.s().secrets.Get(name)
+		secret, ok := stateOf(v).secrets.Get(name)
 		if !ok || err != nil {
 			return "", false
 		}
@@ -144,7 +148,9 @@ func (v View) Connect(name string, open func(name, sealed string) (string, error
 
 // Integrates reports whether an integration of a type is enabled: then the server works
 // on the steps of def.Integrated itself.
-func (v View) Integrates(typ string) bool { return v.s().integrates(typ) }
+//
+//go:noinline
+func (v View) Integrates(typ string) bool { return stateOf(v).integrates(typ) }
 
 func (s *State) integrates(typ string) bool {
 	for _, i := range s.integrations.All() {

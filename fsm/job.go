@@ -248,7 +248,8 @@ func (c *FinishJob) validate() *Rejection {
 	return first(checkTask("task", c.Task), checkLease(c.Lease))
 }
 
-func (c *FinishJob) do(s *State) (Result, *Rejection) {
+func (c *FinishJob) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	t, done, rej := s.fenced(c.Task, c.Lease)
 	if rej != nil {
 		return Result{}, rej

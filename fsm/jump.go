@@ -15,8 +15,10 @@ type JumpTo struct {
 	Input []byte // JSON object: the step's input; empty evaluates the definition's
 }
 
-func (c *JumpTo) payloads() payloadRefs     { return payloadRefs{first: &c.Input} }
-func (c *JumpTo) describe(*State) operation { return operation{verb: "jump", exec: c.Exec, ref: c.Ref} }
+func (c *JumpTo) payloads() payloadRefs { return payloadRefs{first: &c.Input} }
+func (c *JumpTo) describe(Machine) operation {
+	return operation{verb: "jump", exec: c.Exec, ref: c.Ref}
+}
 
 func (c *JumpTo) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
@@ -31,10 +33,8 @@ func (c *JumpTo) validate() *Rejection {
 // do lets an execution go on at a step of its main line that it has not come to.
 // What is open is CANCELED for every reader at once; the sweep stores that, skips the
 // steps between, and makes the step.
-func (c *JumpTo) do(s *State) (Result, *Rejection) { return s.applyCommand(c) }
-
-func (c *JumpTo) change() change {
-	return change{op: opJump, body: c, id: c.Exec, taskInput: c.Input}
+func (c *JumpTo) do(machine Machine) (Result, *Rejection) {
+	return machine.(*State).applyCommand(c)
 }
 
 func checkJumpTarget(s *State, c *change) *Rejection {

@@ -41,7 +41,8 @@ func (c *ExtendLeases) validate() *Rejection {
 	return nil
 }
 
-func (c *ExtendLeases) do(s *State) (Result, *Rejection) {
+func (c *ExtendLeases) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	var res Result
 	var refused *Rejection
 	itemized, renewed := len(c.Items) > 1 && s.since(ShortLeases), false
@@ -104,7 +105,8 @@ func (c *ReturnLease) validate() *Rejection {
 }
 
 // do gives back a lease that never reached its worker.
-func (c *ReturnLease) do(s *State) (Result, *Rejection) {
+func (c *ReturnLease) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	t, done, rej := s.fenced(c.Task, c.Lease)
 	if rej != nil {
 		return Result{}, rej

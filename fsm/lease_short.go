@@ -91,11 +91,13 @@ func lostWorkerReason(t *task, lease Millis) string {
 
 // ShortLeases returns the short leases that were last renewed before a time. Only the fields Worker, Task and
 // Lease are set.
+//
+//go:noinline
 func (v View) ShortLeases(renewedBefore Millis) iter.Seq[Leased] {
 	return func(yield func(Leased) bool) {
-		for k, lease := range v.s().leases.All() {
-			t, _ := v.s().tasks.Get(k.task)
-			if t.shortLease == 0 || max(t.updated, t.granted) >= renewedBefore || v.s().execOf(t).over(t) {
+		for k, lease := range stateOf(v).leases.All() {
+			t, _ := stateOf(v).tasks.Get(k.task)
+			if t.shortLease == 0 || max(t.updated, t.granted) >= renewedBefore || stateOf(v).execOf(t).over(t) {
 				continue
 			}
 			if !yield(Leased{Worker: t.worker, Task: t.id, Lease: lease}) {

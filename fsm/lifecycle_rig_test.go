@@ -97,7 +97,7 @@ func (w *lifecycleRig) operate(b Body) bool {
 	for i := 0; i < len(family); i++ {
 		if !slices.Contains(family[:i], family[i]) {
 			w.load(family[i])
-			family = append(family, (&Shelf{w.a}).Relatives(family[i])...)
+			family = append(family, (&Shelf{View{w.a}}).Relatives(family[i])...)
 		}
 	}
 	return w.submit(b).Rejection == nil
@@ -235,7 +235,7 @@ func (w *lifecycleRig) store() {
 		w.spill()
 	case formRestored:
 		v := w.a.View()
-		restored, err := Load(copyTables(v), v.Digest(), Loading{})
+		restored, err := loadState(copyTables(v), v.Digest(), Loading{})
 		if err != nil {
 			w.t.Fatal(err)
 		}
@@ -270,7 +270,7 @@ func (w *lifecycleRig) inspect() {
 		if err != nil {
 			w.t.Fatal(err)
 		}
-		e, ok := v.s().find(id)
+		e, ok := stateOf(v).find(id)
 		if !ok {
 			w.note("deleted", id)
 			continue

@@ -38,7 +38,7 @@ func TestEveryOperationDecidesEveryFeature(t *testing.T) {
 	}
 }
 
-// commandsWithoutChange lists the commands that act on an execution, but do not implement changer.
+// commandsWithoutChange lists the commands that act on an execution, but are not in commandChange.
 var commandsWithoutChange = map[string]string{
 	"StartExecution":     "applies opStart through State.start, which triggers and steps also call",
 	"RunSchedule":        "applies opStart through State.start",
@@ -62,12 +62,12 @@ func TestEveryLifecycleCommandHasAnOperation(t *testing.T) {
 		}
 		b := d.empty()
 		name := reflect.TypeOf(b).Elem().Name()
-		_, changes := b.(changer)
+		changes := commandChange(b).op != opCount
 		_, reopens := b.(reopener)
 		switch {
 		case changes, !reopens && d.growth != StartsWork && d.growth != ReopensWork && d.audit.scope != ofExecution:
 		case commandsWithoutChange[name] == "":
-			t.Errorf("%s has no lifecycle operation; implement changer, or list it in commandsWithoutChange", name)
+			t.Errorf("%s has no lifecycle operation; add it to commandChange, or list it in commandsWithoutChange", name)
 		default:
 			exempted++
 		}

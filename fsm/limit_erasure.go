@@ -33,7 +33,8 @@ func (*HashIdleKeys) fields(*store.Codec) {}
 
 func (*HashIdleKeys) validate() *Rejection { return nil }
 
-func (*HashIdleKeys) do(s *State) (Result, *Rejection) {
+func (*HashIdleKeys) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if !s.since(idleKeysAreHashed) {
 		return Result{}, featureKeyErasure.Unavailable()
 	}
@@ -43,9 +44,9 @@ func (*HashIdleKeys) do(s *State) (Result, *Rejection) {
 
 // HasIdleKeys reports whether HashIdleKeys is available and would hash a key.
 func (v View) HasIdleKeys() bool {
-	for _, l := range v.s().limits.From(firstPolicyLimit) {
-		if v.s().isIdleKey(l) {
-			return v.s().since(idleKeysAreHashed)
+	for _, l := range stateOf(v).limits.From(firstPolicyLimit) {
+		if stateOf(v).isIdleKey(l) {
+			return stateOf(v).since(idleKeysAreHashed)
 		}
 	}
 	return false

@@ -53,10 +53,12 @@ func (s *State) hasPolicyBacklog(q *queue) bool {
 }
 
 // PolicyBacklogs returns the queues that have QueueReady.PolicyBacklog set, even if no task can be leased.
+//
+//go:noinline
 func (v View) PolicyBacklogs() iter.Seq[QueueReady] {
 	return func(yield func(QueueReady) bool) {
-		for _, q := range v.s().queues.All() {
-			if v.s().hasPolicyBacklog(q) && !yield(v.s().readyToTell(q)) {
+		for _, q := range stateOf(v).queues.All() {
+			if stateOf(v).hasPolicyBacklog(q) && !yield(stateOf(v).readyToTell(q)) {
 				return
 			}
 		}

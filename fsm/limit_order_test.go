@@ -11,7 +11,7 @@ import (
 // newVersion13Rig returns a policyRig whose test calls upgrade after it has built its State.
 func newVersion13Rig(t *testing.T, policies ...string) policyRig {
 	w := policyRig{newTwin(t)}
-	w.begin(Blank(1), Blank(1))
+	w.begin(blankState(1), blankState(1))
 	w.must(&RaiseVersion{To: Version13})
 	return w.setUp(policies)
 }

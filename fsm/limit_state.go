@@ -223,7 +223,8 @@ func (c *HoldKey) validate() *Rejection {
 	return first(checkName("policy", c.Policy, true), checkText("key", c.Key), checkText("reason", c.Reason))
 }
 
-func (c *HoldKey) do(s *State) (Result, *Rejection) {
+func (c *HoldKey) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	p, rej := s.findPolicy(c.Policy)
 	if rej != nil {
 		return Result{}, rej

@@ -54,7 +54,8 @@ func (l *listener) Fields(f *store.Codec) {
 	store.Parsed(f, 3, &l.parsed, func(x *def.Listener) []byte { return x.Source }, def.ParseListener)
 }
 
-func (c *PutListener) do(s *State) (Result, *Rejection) {
+func (c *PutListener) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	parsed, problems := def.ParseListener(c.Source)
 	if parsed == nil {
 		return Result{}, Invalid(problems)
@@ -78,7 +79,8 @@ func (c *PutListener) do(s *State) (Result, *Rejection) {
 	return Result{}, nil
 }
 
-func (c *DeleteListener) do(s *State) (Result, *Rejection) {
+func (c *DeleteListener) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	l, ok := s.listeners.Get(c.Name)
 	if !ok {
 		return Result{}, notFound("listener ", quote(c.Name), " not found")
@@ -105,8 +107,8 @@ type ListenerInfo struct {
 
 func (v View) listener(l *listener) ListenerInfo {
 	i := ListenerInfo{Name: l.parsed.Name, Sink: l.parsed.Sink, Active: l.parsed.Active, Created: l.created, Updated: l.updated,
-		Source: l.parsed.Source, Waiting: v.s().waiting(l.parsed.Sink)}
-	if _, n, ok := v.s().firstNotice(l.parsed.Sink); ok {
+		Source: l.parsed.Source, Waiting: stateOf(v).waiting(l.parsed.Sink)}
+	if _, n, ok := stateOf(v).firstNotice(l.parsed.Sink); ok {
 		i.Oldest, i.Lost = n.at, int(n.lost)
 	}
 	return i
@@ -114,7 +116,7 @@ func (v View) listener(l *listener) ListenerInfo {
 
 // Listener gives a registered listener.
 func (v View) Listener(name string) (ListenerInfo, bool) {
-	l, ok := v.s().listeners.Get(name)
+	l, ok := stateOf(v).listeners.Get(name)
 	if !ok {
 		return ListenerInfo{}, false
 	}
@@ -122,6 +124,8 @@ func (v View) Listener(name string) (ListenerInfo, bool) {
 }
 
 // Listeners gives all registered listeners by name.
+//
+//go:noinline
 func (v View) Listeners() iter.Seq[ListenerInfo] {
-	return infos(v.s().listeners.All(), v.listener)
+	return infos(stateOf(v).listeners.All(), v.listener)
 }

@@ -57,7 +57,8 @@ func (c *AppendLogs) validate() *Rejection {
 	return checkTask("task", c.Task)
 }
 
-func (c *AppendLogs) do(s *State) (Result, *Rejection) {
+func (c *AppendLogs) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	t, ok := s.findTask(c.Task)
 	if !ok {
 		return Result{}, noTask(c.Task)
@@ -135,12 +136,14 @@ func (s *State) dropLogs(id TaskID) {
 }
 
 // Logs gives the lines that are kept for a task, oldest first.
+//
+//go:noinline
 func (v View) Logs(id TaskID) iter.Seq[LogLine] {
 	return func(yield func(LogLine) bool) {
-		if _, ok := v.s().findTask(id); !ok {
+		if _, ok := stateOf(v).findTask(id); !ok {
 			return
 		}
-		for k, l := range v.s().logs.From(logKey{task: id}) {
+		for k, l := range stateOf(v).logs.From(logKey{task: id}) {
 			if k.task != id || !yield(LogLine{At: l.at, Text: string(l.text.given()), N: k.n}) {
 				return
 			}

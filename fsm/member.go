@@ -154,7 +154,8 @@ func checkRole(id NodeID, r Role, replaces NodeID, takeOver Millis) *Rejection {
 	return nil
 }
 
-func (c *PutToken) do(s *State) (Result, *Rejection) {
+func (c *PutToken) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	var old []tokenHash
 	for hash, t := range s.tokens.All() {
 		if t.expires <= s.now {
@@ -171,7 +172,8 @@ func (c *PutToken) do(s *State) (Result, *Rejection) {
 	return Result{}, nil
 }
 
-func (c *AdmitMember) do(s *State) (Result, *Rejection) {
+func (c *AdmitMember) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	m := c.Member
 	old, known := s.members.Get(m.ID)
 	if known && old.Role == Removed {
@@ -241,7 +243,8 @@ func (s *State) replaced(id NodeID) bool {
 	return false
 }
 
-func (c *ChangeMember) do(s *State) (Result, *Rejection) {
+func (c *ChangeMember) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	m, ok := s.members.Get(c.ID)
 	switch {
 	case !ok:
@@ -308,9 +311,11 @@ func (s *State) disband() {
 
 // Members returns the desired members and the most recently removed nodes, in id order. It is empty until the first
 // leader at Version2 has recorded the members.
+//
+//go:noinline
 func (v View) Members() iter.Seq[Member] {
 	return func(yield func(Member) bool) {
-		for _, m := range v.s().members.All() {
+		for _, m := range stateOf(v).members.All() {
 			if !yield(m) {
 				return
 			}
@@ -319,4 +324,6 @@ func (v View) Members() iter.Seq[Member] {
 }
 
 // Member returns the member with an id.
-func (v View) Member(id NodeID) (Member, bool) { return v.s().members.Get(id) }
+//
+//go:noinline
+func (v View) Member(id NodeID) (Member, bool) { return stateOf(v).members.Get(id) }

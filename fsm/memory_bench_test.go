@@ -127,7 +127,7 @@ func BenchmarkLoad(b *testing.B) {
 	v := waitingState(`{"name":"w","taskReferenceName":"w","type":"WAIT"}`, many).View()
 	rows := copyTables(v)
 	for b.Loop() {
-		if _, err := Load(rows, v.Digest(), Loading{}); err != nil {
+		if _, err := loadState(rows, v.Digest(), Loading{}); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -24,8 +24,8 @@ type pair struct {
 	frugal  bool
 	fault   error // what the machine caught
 	refused bool  // the last command
-	state   *fsm.State
-	twin    *fsm.State // nil, or a second machine that is restored now and then
+	state   fsm.Machine
+	twin    fsm.Machine // nil, or a second machine that is restored now and then
 	index   uint64
 	slots   uint64
 	world   *model.World
@@ -180,7 +180,7 @@ func (p *pair) watchFaults() {
 	p.state.OnFault(func(v any) { p.fault = fmt.Errorf("the machine caught a fault of its own: %v\n%s", v, debug.Stack()) })
 }
 
-func reload(s *fsm.State) (*fsm.State, error) {
+func reload(s fsm.Machine) (fsm.Machine, error) {
 	v := s.View()
 	return fsm.Load(func(yield func(fsm.TableID, iter.Seq[[]byte]) bool) {
 		for t := range v.Tables() {

@@ -220,7 +220,7 @@ var modelTaskTypes = map[string]string{
 func newPair(c modelCase) *pair {
 	r := rand.New(rand.NewPCG(c.events, 2))
 	p := &pair{
-		r: r, state: fsm.New(0), unlucky: []int{4, 20, 60}[r.IntN(3)], frugal: r.IntN(3) == 0,
+		r: r, state: fsm.NewMachine(0), unlucky: []int{4, 20, 60}[r.IntN(3)], frugal: r.IntN(3) == 0,
 		execs: map[string]fsm.ExecID{}, tasks: map[string]fsm.TaskID{}, leases: map[fsm.TaskID]fsm.Lease{}, names: map[string]string{},
 		kept: map[fsm.ExecID]*fsm.Kept{},
 	}
@@ -229,7 +229,7 @@ func newPair(c modelCase) *pair {
 	}
 	p.watchFaults()
 	if r.IntN(4) == 0 {
-		p.twin = fsm.New(0)
+		p.twin = fsm.NewMachine(0)
 	}
 	for _, d := range c.definitions {
 		if strings.Contains(string(d), "SUB_WORKFLOW") {

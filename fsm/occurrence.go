@@ -52,11 +52,13 @@ type Unplanned struct {
 }
 
 // Unplanned gives the schedules that ask for their next times.
+//
+//go:noinline
 func (v View) Unplanned() iter.Seq[Unplanned] {
 	return func(yield func(Unplanned) bool) {
-		for k := range v.s().awaits.All() {
-			x, ok := v.s().schedules.Get(k.name)
-			if !k.exec.IsZero() || !ok || !yield(x.unplanned(v.s().now)) {
+		for k := range stateOf(v).awaits.All() {
+			x, ok := stateOf(v).schedules.Get(k.name)
+			if !k.exec.IsZero() || !ok || !yield(x.unplanned(stateOf(v).now)) {
 				return
 			}
 		}
@@ -82,9 +84,11 @@ type Planned struct {
 
 // Planned gives the schedules that were told what comes after an instant, for whoever looks
 // whether that still holds.
+//
+//go:noinline
 func (v View) Planned(after Millis) iter.Seq[Planned] {
 	return func(yield func(Planned) bool) {
-		for _, x := range v.s().schedules.All() {
+		for _, x := range stateOf(v).schedules.All() {
 			n := x.until(after)
 			if x.paused || !x.over && x.planned <= after || n == MaxPlanned {
 				continue
@@ -96,7 +100,8 @@ func (v View) Planned(after Millis) iter.Seq[Planned] {
 	}
 }
 
-func (c *PlanSchedule) do(s *State) (Result, *Rejection) {
+func (c *PlanSchedule) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	x, ok := s.schedules.Get(c.Name)
 	if !ok {
 		return Result{}, noSchedule(c.Name)
@@ -345,7 +350,8 @@ func (x *schedule) startRequest() (c *StartExecution, failure string) {
 	return c, q.start(c)
 }
 
-func (c *RunSchedule) do(s *State) (Result, *Rejection) {
+func (c *RunSchedule) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	x, ok := s.schedules.Get(c.Name)
 	if !ok {
 		return Result{}, noSchedule(c.Name)

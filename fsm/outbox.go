@@ -148,7 +148,8 @@ func (s *State) firstNotice(sink string) (k noticeKey, n notice, ok bool) {
 	return k, n, false
 }
 
-func (c *ForgetNotices) do(s *State) (Result, *Rejection) {
+func (c *ForgetNotices) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	for range MaxForget {
 		k, _, ok := s.firstNotice(c.Sink)
 		if !ok || compareNotice(k, noticeKey{sink: c.Sink, id: c.To}) > 0 {
@@ -221,10 +222,12 @@ type Notice struct {
 }
 
 // Notices gives what a sink is to be told, oldest first.
+//
+//go:noinline
 func (v View) Notices(sink string) iter.Seq[Notice] {
 	return func(yield func(Notice) bool) {
-		wanted := v.s().wanted(sink)
-		for k, n := range v.s().outbox.From(noticeKey{sink: sink}) {
+		wanted := stateOf(v).wanted(sink)
+		for k, n := range stateOf(v).outbox.From(noticeKey{sink: sink}) {
 			if k.sink != sink || !yield(shownNotice(k, n, wanted)) {
 				return
 			}
@@ -257,13 +260,15 @@ func (s *State) wanted(sink string) bool {
 }
 
 // Sinks gives the sinks that have something to be told.
+//
+//go:noinline
 func (v View) Sinks() iter.Seq[string] {
 	return func(yield func(string) bool) {
-		k, _, ok := v.s().outbox.Min()
+		k, _, ok := stateOf(v).outbox.Min()
 		for ok && yield(k.sink) {
 			after := lastNotice(k.sink)
 			ok = false
-			for k = range v.s().outbox.From(after) {
+			for k = range stateOf(v).outbox.From(after) {
 				ok = true
 				break
 			}
@@ -273,8 +278,8 @@ func (v View) Sinks() iter.Seq[string] {
 
 // Backlog says how many changes a sink was not told yet, and which is the newest.
 func (v View) Backlog(sink string) (waiting int, newest NoticeID) {
-	if waiting = v.s().waiting(sink); waiting > 0 {
-		k, _ := table.At(&v.s().outbox.Tree, v.s().outbox.Rank(lastNotice(sink)) - 1)
+	if waiting = stateOf(v).waiting(sink); waiting > 0 {
+		k, _ := table.At(&stateOf(v).outbox.Tree, stateOf(v).outbox.Rank(lastNotice(sink))-1)
 		newest = k.id
 	}
 	return waiting, newest
@@ -282,10 +287,12 @@ func (v View) Backlog(sink string) (waiting int, newest NoticeID) {
 
 // Unheard gives the sinks without a listener that were not told everything yet, as if
 // they had one without a name.
+//
+//go:noinline
 func (v View) Unheard() iter.Seq[ListenerInfo] {
 	return func(yield func(ListenerInfo) bool) {
 		for sink := range v.Sinks() {
-			if !v.s().wanted(sink) && !yield(v.listener(&listener{parsed: &def.Listener{Sink: sink, Active: true}})) {
+			if !stateOf(v).wanted(sink) && !yield(v.listener(&listener{parsed: &def.Listener{Sink: sink, Active: true}})) {
 				return
 			}
 		}

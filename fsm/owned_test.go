@@ -261,7 +261,7 @@ func withAllOwnedRows(w *twin) ExecID {
 func TestEveryArchivedTableIsPurgedAndLoadedAgain(t *testing.T) {
 	w, archive := leavers(t)
 	id := withAllOwnedRows(w)
-	before := w.a.View().s()
+	before := stateOf(w.a.View())
 	w.archiveAll()
 	if n := w.a.executions.Len(); n != 0 {
 		t.Fatalf("got %d executions after archiving, want none", n)

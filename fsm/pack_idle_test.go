@@ -51,7 +51,7 @@ func TestIdleExecutionsFitTheirMemoryBudget(t *testing.T) {
 		before, disk := heapMiB(), newSpillRecorder()
 		s := shape.build(many)
 		s.packUntil(2*packing.SpillRest, disk.spill)
-		loaded, err := Load(copyTables(s.View()), s.Digest(), Loading{Spill: disk.spill})
+		loaded, err := loadState(copyTables(s.View()), s.Digest(), Loading{Spill: disk.spill})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -141,7 +141,7 @@ func TestPayloadsOfRowsAreSpilledAtOnceAndDuringLoad(t *testing.T) {
 	 "tasks":[{"name":"w","taskReferenceName":"w","type":"WAIT"}]}`)
 	f.start("v", `{}`)
 	disk := newSpillRecorder()
-	loaded, err := Load(copyTables(f.a.View()), f.a.Digest(), Loading{Spill: disk.spill})
+	loaded, err := loadState(copyTables(f.a.View()), f.a.Digest(), Loading{Spill: disk.spill})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -32,7 +32,7 @@ func TestOldIterationsAndLargePayloadsAreSpilled(t *testing.T) {
 		spilled += len(b)
 		return func() []byte { reads++; return b }
 	}
-	loaded, err := Load(copyTables(w.a.View()), w.a.Digest(), Loading{Spill: to})
+	loaded, err := loadState(copyTables(w.a.View()), w.a.Digest(), Loading{Spill: to})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +95,7 @@ func TestKeeperHoldsNothingOfWhatItHasKept(t *testing.T) {
 	w.must(&TerminateExecution{Exec: w.start("two", `{}`)})
 	var k Keeper
 	k.Keep(w.tick(2 * usualStay).Left[0])
-	if n := len(k.s.tasks.Dirty()) + len(k.s.executions.Dirty()); n != 0 {
+	if n := len(stateOf(k.view).tasks.Dirty()) + len(stateOf(k.view).executions.Dirty()); n != 0 {
 		t.Errorf("got %d records, want none", n)
 	}
 }

@@ -250,7 +250,9 @@ func (c *PauseQueue) fields(f *store.Codec) { store.Str(f, 1, &c.Queue) }
 
 func (c *PauseQueue) validate() *Rejection { return checkName("queue", string(c.Queue), true) }
 
-func (c *PauseQueue) do(s *State) (Result, *Rejection) { return s.setQueuePaused(c.Queue, true) }
+func (c *PauseQueue) do(machine Machine) (Result, *Rejection) {
+	return machine.(*State).setQueuePaused(c.Queue, true)
+}
 
 // ResumeQueue undoes PauseQueue.
 type ResumeQueue struct{ Queue Queue }
@@ -261,7 +263,9 @@ func (c *ResumeQueue) fields(f *store.Codec) { store.Str(f, 1, &c.Queue) }
 
 func (c *ResumeQueue) validate() *Rejection { return checkName("queue", string(c.Queue), true) }
 
-func (c *ResumeQueue) do(s *State) (Result, *Rejection) { return s.setQueuePaused(c.Queue, false) }
+func (c *ResumeQueue) do(machine Machine) (Result, *Rejection) {
+	return machine.(*State).setQueuePaused(c.Queue, false)
+}
 
 func (s *State) setQueuePaused(name Queue, paused bool) (Result, *Rejection) {
 	q, ok := s.findQueue(name)

@@ -210,7 +210,8 @@ func (c *PutPolicy) validate() *Rejection {
 	return first(checkSource(c.Source), c.Change.validate())
 }
 
-func (c *PutPolicy) do(s *State) (Result, *Rejection) {
+func (c *PutPolicy) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if !s.since(Policies) {
 		return Result{}, PoliciesUnavailable()
 	}
@@ -336,7 +337,8 @@ func (c *DeletePolicy) validate() *Rejection {
 	return first(checkName("name", c.Name, true), c.Change.validate())
 }
 
-func (c *DeletePolicy) do(s *State) (Result, *Rejection) {
+func (c *DeletePolicy) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	p, rej := s.findPolicy(c.Name)
 	if rej == nil {
 		_, rej = s.checkChange(DocumentPolicy, c.Name, &c.Change)

@@ -120,7 +120,7 @@ func (w policyRig) restart() {
 	w.t.Helper()
 	load := func() *State {
 		v := w.a.View()
-		s, err := Load(copyTables(v), v.Digest(), Loading{Spill: aside})
+		s, err := loadState(copyTables(v), v.Digest(), Loading{Spill: aside})
 		if err != nil {
 			w.t.Fatal(err)
 		}
@@ -448,7 +448,7 @@ func TestPoliciesApplyToBuiltInTasksAndTypesTakeTurns(t *testing.T) {
 
 func TestIdleQuotaRowsAreRemovedByTheUpgrade(t *testing.T) {
 	w := policyRig{newTwin(t)}
-	w.begin(Blank(1), Blank(1))
+	w.begin(blankState(1), blankState(1))
 	w.must(&RaiseVersion{To: Version10})
 	w.define(`{"name":"q","schemaVersion":2,"rateLimitConfig":{"rateLimitKey":"${workflow.input.k}","concurrentExecLimit":1},"tasks":[{"name":"n","taskReferenceName":"n","type":"NOOP"}]}`)
 	w.startMany("q", "k%d", 50, 0)

@@ -68,7 +68,7 @@ type KeyInfo struct {
 
 // PolicyByName returns a registered policy.
 func (v View) PolicyByName(name string) (PolicyInfo, bool) {
-	p, ok := v.s().policies.Get(name)
+	p, ok := stateOf(v).policies.Get(name)
 	if !ok {
 		return PolicyInfo{}, false
 	}
@@ -76,10 +76,12 @@ func (v View) PolicyByName(name string) (PolicyInfo, bool) {
 }
 
 // Policies returns all policies, ordered by name.
-func (v View) Policies() iter.Seq[PolicyInfo] { return infos(v.s().policies.All(), v.policy) }
+//
+//go:noinline
+func (v View) Policies() iter.Seq[PolicyInfo] { return infos(stateOf(v).policies.All(), v.policy) }
 
 func (v View) policy(p *policy) PolicyInfo {
-	revision, _ := v.s().newestRevision(DocumentPolicy, p.name)
+	revision, _ := stateOf(v).newestRevision(DocumentPolicy, p.name)
 	return PolicyInfo{Name: p.name, Revision: revision, Created: p.created, Updated: p.updated, Policy: p.parsed, Hold: p.hold, Recounting: p.recounting}
 }
 
@@ -97,7 +99,7 @@ func (s *State) limitsOfPolicy(p *policy) iter.Seq[*limit] {
 
 // PolicyUsage returns the totals of a policy. It reads each of its keys.
 func (v View) PolicyUsage(name string) (u PolicyUsage) {
-	s := v.s()
+	s := stateOf(v)
 	p, ok := s.policies.Get(name)
 	if !ok {
 		return u
@@ -171,7 +173,7 @@ func (s *State) lanesOf(taskType string) iter.Seq2[*queue, lane] {
 // PolicyKeys returns up to most keys of a policy. Keys with a hold, a tripped breaker or a pause come first, and
 // then those with the most open work.
 func (v View) PolicyKeys(name string, most int) []KeyInfo {
-	s := v.s()
+	s := stateOf(v)
 	p, ok := s.policies.Get(name)
 	if most = min(most, MaxPolicyKeys); !ok || most <= 0 {
 		return nil
@@ -210,12 +212,12 @@ func (v View) PolicyKeys(name string, most int) []KeyInfo {
 
 // PolicyKey returns one key of a policy, which need not be active. It reports whether the policy exists.
 func (v View) PolicyKey(name, key string) (KeyInfo, bool) {
-	p, ok := v.s().policies.Get(name)
+	p, ok := stateOf(v).policies.Get(name)
 	if !ok {
 		return KeyInfo{}, false
 	}
-	k, _ := v.s().namedLimit(p, key)
-	return v.s().keyInfo(v.s().limitOrUnused(k)), true
+	k, _ := stateOf(v).namedLimit(p, key)
+	return stateOf(v).keyInfo(stateOf(v).limitOrUnused(k)), true
 }
 
 // keyInfo describes the limit of a policy that exists.
@@ -252,4 +254,6 @@ func (b *breaker) state(now Millis) BreakerState {
 }
 
 // PolicyConflicts returns the reasons why PutPolicy would refuse a valid document.
-func (v View) PolicyConflicts(p *def.Policy) []def.Problem { return v.s().policyConflicts(p) }
+//
+//go:noinline
+func (v View) PolicyConflicts(p *def.Policy) []def.Problem { return stateOf(v).policyConflicts(p) }

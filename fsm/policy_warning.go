@@ -14,7 +14,7 @@ const maxWarningScan = 200_000
 // PolicyWarnings returns the probable mistakes of a valid policy: a target that nothing uses, a key that reveals a
 // masked field or reads an undeclared one, a rule without a value, and the absence of any rule.
 func (v View) PolicyWarnings(p *def.Policy) (warnings []def.Problem) {
-	s := v.s()
+	s := stateOf(v)
 	warn := func(path string, parts ...string) {
 		warnings = append(warnings, def.Problem{Path: path, Message: join(parts...)})
 	}

@@ -45,8 +45,8 @@ func PreviewChange(v View, b Body) (Preview, *Rejection) {
 	if res := after.try(b); res.Rejection != nil {
 		return Preview{}, res.Rejection
 	}
-	before.s.begin(after.s.index, &Entry{})
-	p := previewer{before: before.s, after: after.s}
+	p := previewer{before: stateOf(before.view), after: stateOf(after.view)}
+	p.before.begin(p.after.index, &Entry{})
 	switch c := b.(type) {
 	case *PutTaskType:
 		p.taskTypes = []string{DefinitionName(c.Source)}
@@ -60,8 +60,8 @@ func PreviewChange(v View, b Body) (Preview, *Rejection) {
 	default:
 		panic("fsm: a command that has no preview")
 	}
-	p.compareTasks(p.openTasks(v.s()))
-	p.compareExecutions(p.openExecutions(v.s()))
+	p.compareTasks(p.openTasks(stateOf(v)))
+	p.compareExecutions(p.openExecutions(stateOf(v)))
 	if p.policy != nil {
 		p.Keys = after.View().PolicyKeys(p.policy.Name, previewKeys)
 	}

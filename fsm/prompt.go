@@ -24,6 +24,6 @@ const promptVariables = "promptVariables"
 // Prompted reports whether the texts of steps that ask a model have their variables already.
 // In executions of version 1 who asks the model puts them in.
 func (v View) Prompted(id ExecID) bool {
-	e, ok := v.s().executions.Get(id)
-	return ok && v.s().names(e)
+	e, ok := stateOf(v).executions.Get(id)
+	return ok && stateOf(v).names(e)
 }

@@ -20,10 +20,8 @@ func (c *DeleteExecution) validate() *Rejection { return checkExec("execution", 
 // do takes an execution away: from every reader now, from the tables in
 // the sweep behind it. One that runs is terminated first, so that its parent hears and
 // its children end.
-func (c *DeleteExecution) do(s *State) (Result, *Rejection) { return s.applyCommand(c) }
-
-func (c *DeleteExecution) change() change {
-	return change{op: opDelete, body: c, id: c.Exec}
+func (c *DeleteExecution) do(machine Machine) (Result, *Rejection) {
+	return machine.(*State).applyCommand(c)
 }
 
 // findOrDeleteArchived finds the execution in State. If it is archived or already being deleted, the change finishes here.

@@ -204,7 +204,7 @@ func (w *requestWorld) endTargets() {
 		}
 	}
 	w.settle()
-	for id := range w.a.View().s().executions.All() { // w.targets lacks those that have started in settle
+	for id := range stateOf(w.a.View()).executions.All() { // w.targets lacks those that have started in settle
 		if x, ok := w.a.View().Execution(id); ok && x.RequestFunction == "" && !x.Status.Terminal() {
 			w.do(&TerminateExecution{Exec: id})
 		}

@@ -90,7 +90,7 @@ func newChaos(t testing.TB, seed uint64, met *coverage) *chaos {
 	c.tracer, c.ledger = rand.New(rand.NewPCG(seed, 2)), &spanLedger{}
 	c.restoreEvery = uint64(5 + c.r.IntN(40))
 	if seed%4 == 0 { // a cluster that is upgraded on the way
-		c.begin(Blank(1), Blank(1))
+		c.begin(blankState(1), blankState(1))
 	}
 	return c
 }

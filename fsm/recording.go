@@ -51,7 +51,7 @@ type RecordingAttempt struct {
 
 // Recording returns the recording of an execution. It masks the fields in inherited as well as those of the definition.
 func (v View) Recording(id ExecID, inherited ...string) (*Recording, *Rejection) {
-	e, ok := v.s().find(id)
+	e, ok := stateOf(v).find(id)
 	switch {
 	case !ok:
 		return nil, noExecution(id)
@@ -59,9 +59,9 @@ func (v View) Recording(id ExecID, inherited ...string) (*Recording, *Rejection)
 		return nil, busy(e)
 	}
 	r := &Recording{Execution: v.summary(e), Interventions: e.trace.list(), v: v, e: e}
-	r.MaskedFields = slices.Compact(slices.Sorted(slices.Values(slices.Concat(inherited, v.s().maskedFields(e)))))
+	r.MaskedFields = slices.Compact(slices.Sorted(slices.Values(slices.Concat(inherited, stateOf(v).maskedFields(e)))))
 	r.Input, r.Context = r.payload(e.input.bytes()), r.payload(raw([]byte(e.requestContext())).bytes())
-	r.Output, r.Variables = r.redacted(v.s().render(e, e.output)), r.redacted(e.variables.bytes())
+	r.Output, r.Variables = r.redacted(stateOf(v).render(e, e.output)), r.redacted(e.variables.bytes())
 	if e.function != nil {
 		r.Entries = e.function.entries
 	}
@@ -77,13 +77,15 @@ func (r *Recording) LargestTask() (size int) {
 }
 
 // Calls yields the calls of a function by id, and nothing for a JSON workflow.
+//
+//go:noinline
 func (r *Recording) Calls() iter.Seq[RecordingCall] {
 	return func(yield func(RecordingCall) bool) {
-		for id, f := range r.v.s().fragments.From(TaskID{Exec: r.e.id}) {
+		for id, f := range stateOf(r.v).fragments.From(TaskID{Exec: r.e.id}) {
 			if id.Exec != r.e.id || r.e.function == nil {
 				return
 			}
-			if !r.v.s().hides(r.e, id.Serial) && !yield(r.call(f)) {
+			if !stateOf(r.v).hides(r.e, id.Serial) && !yield(r.call(f)) {
 				return
 			}
 		}
@@ -91,9 +93,11 @@ func (r *Recording) Calls() iter.Seq[RecordingCall] {
 }
 
 // Attempts yields all tasks by serial.
+//
+//go:noinline
 func (r *Recording) Attempts() iter.Seq[RecordingAttempt] {
 	return func(yield func(RecordingAttempt) bool) {
-		s, e := r.v.s(), r.e
+		s, e := stateOf(r.v), r.e
 		for t := range r.v.recordsOf(e, 1) {
 			a := RecordingAttempt{Task: r.v.brief(e, t)}
 			switch {
@@ -112,12 +116,14 @@ func (r *Recording) Attempts() iter.Seq[RecordingAttempt] {
 }
 
 // Unread yields the name and the body of each message in the inbox.
+//
+//go:noinline
 func (r *Recording) Unread() iter.Seq2[string, RecordedPayload] {
 	return func(yield func(string, RecordedPayload) bool) {
-		if r.v.s().unread(r.e) == 0 {
+		if stateOf(r.v).unread(r.e) == 0 {
 			return
 		}
-		for _, m := range r.v.s().messagesOf(r.e) {
+		for _, m := range stateOf(r.v).messagesOf(r.e) {
 			if !yield(m.name, r.payload(m.body.bytes())) {
 				return
 			}
@@ -126,7 +132,7 @@ func (r *Recording) Unread() iter.Seq2[string, RecordedPayload] {
 }
 
 func (r *Recording) call(f *fragment) RecordingCall {
-	s, e := r.v.s(), r.e
+	s, e := stateOf(r.v), r.e
 	t := s.newestAttempt(e, f)
 	c := RecordingCall{Call: s.recordedCall(e, f, t), Key: f.call.options().key}
 	c.Output, c.Call.Output = r.payload(c.Call.Output), nil

@@ -89,7 +89,8 @@ func (c *CompleteTask) validate() *Rejection {
 	return first(checkTask("task", c.Task), checkLease(c.Lease), checkObject("output", c.Output), checkName("worker", c.Worker, false))
 }
 
-func (c *CompleteTask) do(s *State) (Result, *Rejection) {
+func (c *CompleteTask) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	t, done, rej := s.workerFenced(c.Task, c.Lease)
 	if rej != nil {
 		return s.lateReport(c.Task, c.Lease, rej)
@@ -157,7 +158,8 @@ func (c *FailTask) validate() *Rejection {
 		checkText("reason", c.Reason), checkName("worker", c.Worker, false))
 }
 
-func (c *FailTask) do(s *State) (Result, *Rejection) {
+func (c *FailTask) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	t, done, rej := s.workerFenced(c.Task, c.Lease)
 	if rej != nil {
 		return s.lateReport(c.Task, c.Lease, rej)
@@ -274,7 +276,8 @@ func (c *ProgressTask) validate() *Rejection {
 
 // do takes a lease back together with some output; the same attempt is
 // ready again after the callback time.
-func (c *ProgressTask) do(s *State) (Result, *Rejection) {
+func (c *ProgressTask) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	t, done, rej := s.workerFenced(c.Task, c.Lease)
 	if rej != nil {
 		return Result{}, rej

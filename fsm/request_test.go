@@ -13,7 +13,7 @@ func (w *twin) startAs(id byte) Result {
 
 func TestAnswersOutliveTheUpgradeToVersion6AndExpireInTheirOrder(t *testing.T) {
 	w := newTwin(t)
-	w.begin(Blank(1), Blank(1))
+	w.begin(blankState(1), blankState(1))
 	w.must(&RaiseVersion{To: Version5})
 	w.define(twoSteps)
 	before := w.startAs(1)

@@ -20,7 +20,7 @@ type RerunExecution struct {
 
 func (c *RerunExecution) tasks() taskRefs { return taskRefs{id: c.Task} }
 
-func (c *RerunExecution) describe(*State) operation {
+func (c *RerunExecution) describe(Machine) operation {
 	if c.AsResult {
 		return operation{verb: "rerun-with-result", exec: c.Exec}
 	}
@@ -63,10 +63,8 @@ func (c *RerunExecution) validate() *Rejection {
 }
 
 // do runs an execution again from a record of it, or of one below it.
-func (c *RerunExecution) do(s *State) (Result, *Rejection) { return s.applyCommand(c) }
-
-func (c *RerunExecution) change() change {
-	return change{op: opRerun, body: c, id: c.Exec, input: c.WorkflowInput, taskInput: c.TaskInput, ancestor: ancestorChange{completedToo: true}}
+func (c *RerunExecution) do(machine Machine) (Result, *Rejection) {
+	return machine.(*State).applyCommand(c)
 }
 
 func (c *change) rerun() *RerunExecution { return c.body.(*RerunExecution) }

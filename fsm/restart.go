@@ -30,7 +30,7 @@ type RestartExecution struct {
 	Latest bool
 }
 
-func (c *RestartExecution) describe(*State) operation {
+func (c *RestartExecution) describe(Machine) operation {
 	return operation{verb: "restart", exec: c.Exec}
 }
 func (c *RestartExecution) reopens() (ids, load []ExecID) { return []ExecID{c.Exec}, []ExecID{c.Exec} }
@@ -44,10 +44,8 @@ func (c *RestartExecution) validate() *Rejection { return checkExec("execution",
 
 // do runs an execution from its first step as if it were new, under its
 // id and with its input. Serials go on, so that no id is given twice.
-func (c *RestartExecution) do(s *State) (Result, *Rejection) { return s.applyCommand(c) }
-
-func (c *RestartExecution) change() change {
-	return change{op: opRestart, body: c, id: c.Exec, ancestor: ancestorChange{completedToo: true}}
+func (c *RestartExecution) do(machine Machine) (Result, *Rejection) {
+	return machine.(*State).applyCommand(c)
 }
 
 func checkRestartable(s *State, c *change) *Rejection {

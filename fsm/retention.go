@@ -87,7 +87,8 @@ func (c *SetRetention) validate() *Rejection {
 	return checkName("definition", c.Definition, false)
 }
 
-func (c *SetRetention) do(s *State) (Result, *Rejection) {
+func (c *SetRetention) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	k := retentionKey{definition: c.Definition, status: c.Status}
 	old, _ := s.retention.Get(k)
 	if c.Remove && !old.rule {
@@ -166,7 +167,8 @@ func (c *CutRetention) fields(f *store.Codec) {
 
 func (c *CutRetention) validate() *Rejection { return checkName("definition", c.Definition, false) }
 
-func (c *CutRetention) do(s *State) (Result, *Rejection) {
+func (c *CutRetention) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	k := retentionKey{definition: c.Definition, status: c.Status}
 	if r, _ := s.retention.Get(k); r.Number == 0 && r.Bytes == 0 {
 		return Result{Repeated: true}, nil // the rule has changed meanwhile
@@ -203,9 +205,11 @@ type RetentionRule struct {
 
 // Retention returns the rules, ordered by definition and status. Executions without a rule are retained for 30
 // days.
+//
+//go:noinline
 func (v View) Retention() iter.Seq[RetentionRule] {
 	return func(yield func(RetentionRule) bool) {
-		for k, r := range v.s().retention.All() {
+		for k, r := range stateOf(v).retention.All() {
 			if r.rule && !yield(RetentionRule{Definition: k.definition, Status: k.status, Retain: r.Retain}) {
 				return
 			}
@@ -216,7 +220,7 @@ func (v View) Retention() iter.Seq[RetentionRule] {
 // RetentionOf returns the most specific rule for executions of a definition that finished with a status.
 func (v View) RetentionOf(definition string, status Status) RetentionRule {
 	k := v.ruleOf(definition, status)
-	if r, _ := v.s().retention.Get(k); r.rule {
+	if r, _ := stateOf(v).retention.Get(k); r.rule {
 		return RetentionRule{Definition: k.definition, Status: k.status, Retain: r.Retain}
 	}
 	return RetentionRule{Retain: Retain{Age: usualRetention}}
@@ -226,7 +230,7 @@ func (v View) RetentionOf(definition string, status Status) RetentionRule {
 // rule.
 func (v View) ruleOf(definition string, status Status) retentionKey {
 	for _, k := range [...]retentionKey{{definition, status}, {definition, 0}, {"", status}} {
-		if r, _ := v.s().retention.Get(k); r.rule {
+		if r, _ := stateOf(v).retention.Get(k); r.rule {
 			return k
 		}
 	}
@@ -235,9 +239,9 @@ func (v View) ruleOf(definition string, status Status) retentionKey {
 
 // goneUntil returns the expiry cutoff: archived executions with a Kept.LeftAt up to this time have expired.
 func (v View) goneUntil(definition string, status Status) Micros {
-	r, own := v.s().retention.Get(retentionKey{definition, status})
+	r, own := stateOf(v).retention.Get(retentionKey{definition, status})
 	if !own {
-		r, _ = v.s().retention.Get(retentionKey{"", status})
+		r, _ = stateOf(v).retention.Get(retentionKey{"", status})
 	}
 	if age := v.RetentionOf(definition, status).Age; age != 0 {
 		return max(r.gone, (v.Time() - age).Micros())
@@ -250,8 +254,8 @@ func (x *Shelf) Retain(c *SetRetention, cut Micros) *Rejection {
 	if rej := c.validate(); rej != nil {
 		return rej
 	}
-	_, rej := c.do(x.s)
-	x.s.cutRetention(retentionKey{c.Definition, c.Status}, cut)
+	_, rej := c.do(stateOf(x.view))
+	stateOf(x.view).cutRetention(retentionKey{c.Definition, c.Status}, cut)
 	return rej
 }
 
@@ -265,7 +269,7 @@ func (v View) Expiry() Expiry {
 	for st := Completed; st <= Terminated; st++ {
 		x[retentionKey{"", st}] = v.goneUntil("", st)
 	}
-	for k := range v.s().retention.All() {
+	for k := range stateOf(v).retention.All() {
 		if k.status != 0 {
 			x[k] = v.goneUntil(k.definition, k.status)
 		}

@@ -17,7 +17,7 @@ type RetryExecution struct {
 	ResumeSubworkflows bool
 }
 
-func (c *RetryExecution) describe(*State) operation     { return operation{verb: "retry", exec: c.Exec} }
+func (c *RetryExecution) describe(Machine) operation    { return operation{verb: "retry", exec: c.Exec} }
 func (c *RetryExecution) reopens() (ids, load []ExecID) { return []ExecID{c.Exec}, []ExecID{c.Exec} }
 
 func (c *RetryExecution) fields(f *store.Codec) {
@@ -28,10 +28,8 @@ func (c *RetryExecution) fields(f *store.Codec) {
 func (c *RetryExecution) validate() *Rejection { return checkExec("execution", c.Exec) }
 
 // do gives what did not succeed a further attempt.
-func (c *RetryExecution) do(s *State) (Result, *Rejection) { return s.applyCommand(c) }
-
-func (c *RetryExecution) change() change {
-	return change{op: opRetry, body: c, id: c.Exec}
+func (c *RetryExecution) do(machine Machine) (Result, *Rejection) {
+	return machine.(*State).applyCommand(c)
 }
 
 func checkRetriable(s *State, c *change) *Rejection {

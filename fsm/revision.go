@@ -196,10 +196,12 @@ func (s *State) dropOldestDeletion() {
 }
 
 // Revisions returns the revisions of a policy or a task type, newest first. A deleted document has revisions too.
+//
+//go:noinline
 func (v View) Revisions(kind DocumentKind, name string) iter.Seq[Revision] {
 	return func(yield func(Revision) bool) {
-		n, r := v.s().currentRevision(kind, name)
-		for ok := n > 0; ok; r, ok = v.s().revisions.Get(revisionKey{kind, name, uint64(n)}) {
+		n, r := stateOf(v).currentRevision(kind, name)
+		for ok := n > 0; ok; r, ok = stateOf(v).revisions.Get(revisionKey{kind, name, uint64(n)}) {
 			if !yield(Revision{Number: n, At: r.at, By: r.by, Reason: r.reason, Default: r.isDefault, Source: r.source.given()}) {
 				return
 			}

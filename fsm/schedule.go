@@ -188,7 +188,8 @@ func noSchedule(name string) *Rejection {
 		inConductor("Schedule '", name, "' not found")
 }
 
-func (c *PutSchedule) do(s *State) (Result, *Rejection) {
+func (c *PutSchedule) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	parsed, problems := def.ParseSchedule(c.Source)
 	if parsed == nil {
 		return Result{}, Invalid(problems)
@@ -235,11 +236,12 @@ func (s *State) resumes(x *schedule, next *def.Schedule) bool {
 
 // StaysPaused reports whether a schedule remains paused after a document that does not pause it is registered.
 func (v View) StaysPaused(next *def.Schedule) bool {
-	x, ok := v.s().schedules.Get(next.Name)
-	return ok && x.paused && !next.Paused && !v.s().resumes(x, next)
+	x, ok := stateOf(v).schedules.Get(next.Name)
+	return ok && x.paused && !next.Paused && !stateOf(v).resumes(x, next)
 }
 
-func (c *DeleteSchedule) do(s *State) (Result, *Rejection) {
+func (c *DeleteSchedule) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	x, ok := s.schedules.Get(c.Name)
 	if !ok {
 		return Result{}, noSchedule(c.Name)
@@ -252,7 +254,8 @@ func (c *DeleteSchedule) do(s *State) (Result, *Rejection) {
 	return Result{}, nil
 }
 
-func (c *PauseSchedule) do(s *State) (Result, *Rejection) {
+func (c *PauseSchedule) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	x, ok := s.schedules.Get(c.Name)
 	if !ok {
 		return Result{}, noSchedule(c.Name)
@@ -264,7 +267,8 @@ func (c *PauseSchedule) do(s *State) (Result, *Rejection) {
 	return Result{}, nil
 }
 
-func (c *ResumeSchedule) do(s *State) (Result, *Rejection) {
+func (c *ResumeSchedule) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	x, ok := s.schedules.Get(c.Name)
 	switch {
 	case !ok:
@@ -306,7 +310,7 @@ func (x *schedule) info() ScheduleInfo {
 
 // Schedule gives one schedule.
 func (v View) Schedule(name string) (ScheduleInfo, bool) {
-	x, ok := v.s().schedules.Get(name)
+	x, ok := stateOf(v).schedules.Get(name)
 	if !ok {
 		return ScheduleInfo{}, false
 	}
@@ -314,9 +318,11 @@ func (v View) Schedule(name string) (ScheduleInfo, bool) {
 }
 
 // Schedules gives the schedules after a name, ascending.
+//
+//go:noinline
 func (v View) Schedules(after string) iter.Seq[ScheduleInfo] {
 	return func(yield func(ScheduleInfo) bool) {
-		for name, x := range v.s().schedules.From(after) {
+		for name, x := range stateOf(v).schedules.From(after) {
 			if name != after && !yield(x.info()) {
 				return
 			}

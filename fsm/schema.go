@@ -77,7 +77,8 @@ func schemaFields(f *store.Codec, k *definitionKey, x *schema) {
 	}
 }
 
-func (c *PutSchema) do(s *State) (Result, *Rejection) {
+func (c *PutSchema) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	parsed, problems := def.ParseSchema(c.Source)
 	if parsed == nil {
 		return Result{}, Invalid(problems)
@@ -111,7 +112,8 @@ func (c *PutSchema) do(s *State) (Result, *Rejection) {
 	return Result{Version: k.version}, nil
 }
 
-func (c *DeleteSchema) do(s *State) (Result, *Rejection) {
+func (c *DeleteSchema) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	gone := 0
 	for {
 		k, known := definitionKey{name: c.Name, version: c.Version}, true
@@ -158,14 +160,16 @@ func (x schema) info() SchemaInfo {
 
 // Schema gives a registered version; 0 means the highest.
 func (v View) Schema(name string, version int32) (SchemaInfo, bool) {
-	x, ok := v.s().schemas.Get(definitionKey{name: name, version: version})
+	x, ok := stateOf(v).schemas.Get(definitionKey{name: name, version: version})
 	if version == 0 {
-		_, x, ok = v.s().newestSchema(name)
+		_, x, ok = stateOf(v).newestSchema(name)
 	}
 	return x.info(), ok
 }
 
 // Schemas gives all registered versions by name and version.
+//
+//go:noinline
 func (v View) Schemas() iter.Seq[SchemaInfo] {
-	return infos(v.s().schemas.All(), schema.info)
+	return infos(stateOf(v).schemas.All(), schema.info)
 }

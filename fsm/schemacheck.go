@@ -74,7 +74,7 @@ func (v View) Prove(c *Command, checker Checker) (*Command, error) {
 	}
 	proven := *c
 	proven.Proof = check.proof(list)
-	if len(list) > 0 && v.s().senderCanCorrect(c.Body) {
+	if len(list) > 0 && stateOf(v).senderCanCorrect(c.Body) {
 		rej := badField(check.What, proven.Proof.Fault)
 		for _, p := range list {
 			rej.Problems = append(rej.Problems, Problem{Path: fieldPath(check.What, p.Path), Message: p.Message})
@@ -245,7 +245,8 @@ func (s *State) askOutput(t *task, p *report, replace bool) (asked bool) {
 }
 
 // answerOutput ends a task as the machine was told, now that its output is checked.
-func (c *AnswerSchemaCheck) answerOutput(s *State) (Result, *Rejection) {
+func (c *AnswerSchemaCheck) answerOutput(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	id := TaskID{Exec: c.Exec, Serial: c.Serial}
 	q, asked := s.questions.Get(id)
 	t, ok := s.findTask(id)
@@ -322,7 +323,8 @@ func (s *State) mayEnd(e *execution) bool {
 	return s.mayComplete(e, raw(text))
 }
 
-func (c *AnswerSchemaCheck) do(s *State) (Result, *Rejection) {
+func (c *AnswerSchemaCheck) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if c.Serial != 0 {
 		return c.answerOutput(s)
 	}
@@ -372,17 +374,19 @@ func (s *State) checkAgain() {
 }
 
 // SchemaChecks gives what executions wait for to be checked.
+//
+//go:noinline
 func (v View) SchemaChecks() iter.Seq[SchemaCheck] {
 	return func(yield func(SchemaCheck) bool) {
-		for id, q := range v.s().questions.All() {
-			e, ok := v.s().find(id.Exec)
+		for id, q := range stateOf(v).questions.All() {
+			e, ok := stateOf(v).find(id.Exec)
 			switch {
 			case !ok || q.passed:
 			case id.Serial != 0:
-				if t, found := v.s().findTask(id); found && !e.over(t) && !yield(v.s().checkOfEnd(t, q)) {
+				if t, found := stateOf(v).findTask(id); found && !e.over(t) && !yield(stateOf(v).checkOfEnd(t, q)) {
 					return
 				}
-			case e.status == Running && !yield(v.s().checkOf(e, q)):
+			case e.status == Running && !yield(stateOf(v).checkOf(e, q)):
 				return
 			}
 		}
@@ -397,24 +401,24 @@ func (s *State) checkOfEnd(t *task, q question) SchemaCheck {
 
 // SchemaCheckOf gives what has to be checked before the machine takes a command.
 func (v View) SchemaCheckOf(b Body) (SchemaCheck, bool) {
-	switch c := v.s().taken(b).(type) {
+	switch c := stateOf(v).taken(b).(type) {
 	case *StartExecution:
-		if p, rej := v.s().planToStart(c); rej == nil {
-			return v.s().inputCheck(p, c.Input)
+		if p, rej := stateOf(v).planToStart(c); rej == nil {
+			return stateOf(v).inputCheck(p, c.Input)
 		}
 	case *RerunExecution, *UpgradeExecution, *Bulk:
-		return v.s().newInputCheck(c)
+		return stateOf(v).newInputCheck(c)
 	case *CompleteTask:
-		if t, ok := v.s().findTask(c.Task); ok && t.open() {
-			return v.s().outputCheck(t, c.Output)
+		if t, ok := stateOf(v).findTask(c.Task); ok && t.open() {
+			return stateOf(v).outputCheck(t, c.Output)
 		}
 	case *UpdateTask:
-		if t, rej := v.s().taskToUpdate(c); rej == nil && t.open() && c.Status == TaskStatusCompleted {
-			return v.s().outputCheck(t.bare(c.Replace), c.Output)
+		if t, rej := stateOf(v).taskToUpdate(c); rej == nil && t.open() && c.Status == TaskStatusCompleted {
+			return stateOf(v).outputCheck(t.bare(c.Replace), c.Output)
 		}
 	case *Signal:
-		if t, rej := v.s().signaled(c); rej == nil && c.ends() == TaskStatusCompleted {
-			return v.s().outputCheck(t, c.Output)
+		if t, rej := stateOf(v).signaled(c); rej == nil && c.ends() == TaskStatusCompleted {
+			return stateOf(v).outputCheck(t, c.Output)
 		}
 	}
 	return SchemaCheck{}, false

@@ -105,6 +105,8 @@ func (s *State) whole(x *def.Schema) *def.Schema {
 }
 
 // Whole gives a schema as it is checked: with those that it refers to, if there are any.
+//
+//go:noinline
 func (v View) Whole(x *def.Schema) *def.Schema {
-	return v.s().whole(x)
+	return stateOf(v).whole(x)
 }

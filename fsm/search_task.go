@@ -46,10 +46,10 @@ func (v View) SearchTasks(q Query) (TaskPage, error) {
 			continue
 		}
 		v, page.View = l.view(), l.view()
-		t := v.s().taskAt(e, at.Serial)
-		found := TaskHit{TaskInfo: v.brief(e, t), Definition: v.s().planOf(e).Name, Correlation: e.corr, Priority: int32(e.priority)}
+		t := stateOf(v).taskAt(e, at.Serial)
+		found := TaskHit{TaskInfo: v.brief(e, t), Definition: stateOf(v).planOf(e).Name, Correlation: e.corr, Priority: int32(e.priority)}
 		if q.Payloads {
-			found.Input, found.Output = v.masked(e, v.s().shownJSON(e, t)), v.masked(e, v.s().render(e, t.output))
+			found.Input, found.Output = v.masked(e, stateOf(v).shownJSON(e, t)), v.masked(e, stateOf(v).render(e, t.output))
 		}
 		page.Items = append(page.Items, found)
 	}
@@ -143,7 +143,7 @@ func (s *taskSearch) recordsOf(v View, e *execution, from uint32, yield yieldSub
 }
 
 func (s *taskSearch) yieldTask(at search.Position, yield yieldSubject) bool {
-	e, ok := s.v.s().executions.Get(keyAt(at).exec)
+	e, ok := stateOf(s.v).executions.Get(keyAt(at).exec)
 	if !ok {
 		return true
 	}
@@ -157,7 +157,7 @@ func (s *taskSearch) open(behind search.Position) ([]search.Position, bool) {
 	if !wantsOpen(s.Condition()) {
 		return nil, false
 	}
-	tree := s.v.s().openTasks
+	tree := stateOf(s.v).openTasks
 	types, named := wantedTypes(s.Condition())
 	if !named {
 		types = s.v.openTypes()
@@ -175,7 +175,7 @@ func (s *taskSearch) open(behind search.Position) ([]search.Position, bool) {
 			if k.taskType != name {
 				break
 			}
-			if e, ok := s.v.s().find(k.task.Exec); ok {
+			if e, ok := stateOf(s.v).find(k.task.Exec); ok {
 				list = append(list, timeKey{created: e.created, exec: e.id}.at(k.task.Serial))
 			}
 		}
@@ -196,7 +196,7 @@ func (v View) openTypes() []string {
 	var out []string
 	for next := ""; len(out) <= maxSpans; {
 		found := false
-		for k := range v.s().openTasks.From(openKey{taskType: next}) {
+		for k := range stateOf(v).openTasks.From(openKey{taskType: next}) {
 			out, next, found = append(out, k.taskType), join(k.taskType, "\x00"), true
 			break
 		}
@@ -284,11 +284,11 @@ func laterIf(ok bool, a, b Millis) Millis {
 // they were made. It is the one way by which readers see records.
 func (v View) recordsOf(e *execution, from uint32) iter.Seq[*task] {
 	return func(yield func(*task) bool) {
-		for k, t := range v.s().tasks.From(TaskID{Exec: e.id, Serial: from}) {
+		for k, t := range stateOf(v).tasks.From(TaskID{Exec: e.id, Serial: from}) {
 			if k.Exec != e.id {
 				return
 			}
-			if !v.s().hides(e, k.Serial) && !yield(t) {
+			if !stateOf(v).hides(e, k.Serial) && !yield(t) {
 				return
 			}
 		}
@@ -297,5 +297,5 @@ func (v View) recordsOf(e *execution, from uint32) iter.Seq[*task] {
 
 // record gives one record as readers see it.
 func (v View) record(e *execution, serial uint32) (*task, bool) {
-	return v.s().findTask(TaskID{Exec: e.id, Serial: serial})
+	return stateOf(v).findTask(TaskID{Exec: e.id, Serial: serial})
 }

@@ -181,12 +181,12 @@ func TestSearchFindsWhatAFullScanFinds(t *testing.T) {
 		c := searched(t, first+i)
 		v := c.a.View()
 		var executions, tasks []search.Subject
-		for _, e := range v.s().executions.All() {
+		for _, e := range stateOf(v).executions.All() {
 			if e.loaded() { // a search finds it in the archive
 				continue
 			}
 			executions = append(executions, executionSubject{v: v, e: e})
-			for _, k := range v.s().tasks.From(TaskID{Exec: e.id}) {
+			for _, k := range stateOf(v).tasks.From(TaskID{Exec: e.id}) {
 				if k.id.Exec != e.id {
 					break
 				}
@@ -219,7 +219,7 @@ func TestSearchFindsWhatAFullScanFinds(t *testing.T) {
 				p, err := v.SearchTasks(q)
 				var out []search.Position
 				for _, x := range p.Items {
-					e, _ := v.s().executions.Get(x.ID.Exec)
+					e, _ := stateOf(v).executions.Get(x.ID.Exec)
 					out = append(out, timeKey{created: e.created, exec: e.id}.at(x.ID.Serial))
 				}
 				return out, p.Next, p.Total, err
@@ -233,7 +233,7 @@ func TestSearchFindsWhatAFullScanFinds(t *testing.T) {
 
 func positionsOf(v View, items []ExecutionInfo) (out []search.Position) {
 	for _, x := range items {
-		e, _ := v.s().executions.Get(x.ID)
+		e, _ := stateOf(v).executions.Get(x.ID)
 		out = append(out, timeKey{created: e.created, exec: e.id}.at(0))
 	}
 	return out

@@ -77,8 +77,8 @@ func (v View) complete(l Leased, lookup func(name string) (string, bool, error))
 		return value, ok
 	}
 	input := l.Input
-	if e, ok := v.s().executions.Get(l.Task.Exec); ok && !v.s().names(e) {
-		input = v.s().fillSaid(e, &l, named)
+	if e, ok := stateOf(v).executions.Get(l.Task.Exec); ok && !stateOf(v).names(e) {
+		input = stateOf(v).fillSaid(e, &l, named)
 	} else {
 		input = expr.Fill(input, named)
 	}
@@ -86,7 +86,7 @@ func (v View) complete(l Leased, lookup func(name string) (string, bool, error))
 		value, ok := secret(name)
 		if !ok {
 			var x setting
-			x, ok = v.s().environment.Get(name)
+			x, ok = stateOf(v).environment.Get(name)
 			value = x.value
 		}
 		if ok {
@@ -104,10 +104,10 @@ func (v View) complete(l Leased, lookup func(name string) (string, bool, error))
 // stored; its error is Secret's.
 func (v View) Secret(name string, open func(name, sealed string) (string, error)) (value string, ok bool, err error) {
 	if key, _, encrypted := expr.SplitEncryptedName(name); encrypted {
-		value, err = v.s().decryptReference(name, key, open)
+		value, err = stateOf(v).decryptReference(name, key, open)
 		return value, err == nil, err
 	}
-	x, ok := v.s().secrets.Get(name)
+	x, ok := stateOf(v).secrets.Get(name)
 	if !ok {
 		return "", false, nil
 	}

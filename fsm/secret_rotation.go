@@ -71,7 +71,7 @@ func (s *State) oldValues(name string, t *task) (values []string) {
 // leasedSecret returns the value of a secret for a lease. That is the value which its function has pinned, or else the value
 // at the time of the grant. The dispatching node and the masking node therefore agree, even if their Views differ.
 func (v View) leasedSecret(l *Leased, name string, open func(name, sealed string) (string, error)) (string, bool, error) {
-	s := v.s()
+	s := stateOf(v)
 	if t, ok := s.tasks.Get(l.Task); ok && s.execOf(t).isFunctionTask(t) {
 		if reference, pinned := s.execOf(t).function.pinnedSecret(name); pinned {
 			return v.Secret(reference, open)
@@ -95,14 +95,16 @@ func (v View) leasedSecret(l *Leased, name string, open func(name, sealed string
 
 // InternalSecrets returns the names and encrypted values of the reference keys and of the old values of secrets. A key
 // rotation must re-encrypt them. They do not affect readiness, because an operator cannot set them again.
+//
+//go:noinline
 func (v View) InternalSecrets() iter.Seq2[string, string] {
 	return func(yield func(name, encrypted string) bool) {
-		for name, x := range v.s().referenceKeys.All() {
+		for name, x := range stateOf(v).referenceKeys.All() {
 			if !yield(name, x.value) {
 				return
 			}
 		}
-		for _, x := range v.s().oldSecrets.All() {
+		for _, x := range stateOf(v).oldSecrets.All() {
 			if !yield(x.name, x.value) {
 				return
 			}

@@ -8,14 +8,16 @@ import (
 )
 
 // HasSecrets reports whether any worker may hold the value of a secret.
+//
+//go:noinline
 func (v View) HasSecrets() bool {
-	s := v.s()
+	s := stateOf(v)
 	return s.secrets.Len()+s.oldSecrets.Len()+s.referenceKeys.Len() > 0
 }
 
 // OpenTaskID returns the id of the task that an UpdateTask with this reference name would update.
 func (v View) OpenTaskID(exec ExecID, ref string) (TaskID, bool) {
-	t, rej := v.s().taskToUpdate(&UpdateTask{Exec: exec, Ref: ref})
+	t, rej := stateOf(v).taskToUpdate(&UpdateTask{Exec: exec, Ref: ref})
 	if rej != nil {
 		return TaskID{}, false
 	}
@@ -41,7 +43,7 @@ type TaskSecrets struct {
 // TaskSecrets returns the secrets for a report on a task. lease is 0 if the report has none. open decrypts a secret, as for
 // Complete. After an error, the result still has all values that could be decrypted.
 func (v View) TaskSecrets(id TaskID, lease Lease, open func(name, sealed string) (string, error)) (x TaskSecrets, found bool, err error) {
-	s := v.s()
+	s := stateOf(v)
 	t, ok := s.findTask(id)
 	if !ok || t.place == placeParked && s.execOf(t).method != nil { // the entity's state, and its secrets, are not recorded yet
 		return x, false, nil
@@ -85,7 +87,7 @@ func (v View) TaskSecrets(id TaskID, lease Lease, open func(name, sealed string)
 // secretNames returns the distinct names of the secrets in a task's input and runtime metadata. A function also has
 // its pinned secrets, because its recorded results may contain them after a rerun or an upgrade has replaced its input.
 func (v View) secretNames(e *execution, t *task) (names []string) {
-	s := v.s()
+	s := stateOf(v)
 	n := s.nodeOf(e, t.node)
 	l := Leased{Task: t.id, Input: s.fullInput(e.id, inputOfTask(e, t, n)).bytes(), Wants: s.typeOf(n).RuntimeMetadata}
 	seen := map[string]bool{}

@@ -47,7 +47,7 @@ func (g *ground) told(exec ExecID, serial uint32) string {
 // What version 1 has kept tells names from text no more, so it is held against the
 // definition: a worker that waits while nodes are upgraded gets what that names.
 func TestInputsOfVersion1GetTheSecretsOfTheirDefinition(t *testing.T) {
-	g := &ground{t: t, s: Blank(1)}
+	g := &ground{t: t, s: blankState(1)}
 	g.apply(&PutSecret{Name: "KEY", Value: "hunter2"}, &PutSecret{Name: "OTHER", Value: "leaked"},
 		&PutTaskType{Source: []byte(`{"name":"b","inputTemplate":{"late":"${workflow.secrets.KEY}"}}`)},
 		&PutDefinition{Source: []byte(`{"name":"w","schemaVersion":2,"tasks":[
@@ -89,7 +89,7 @@ func TestInputsOfVersion1GetTheSecretsOfTheirDefinition(t *testing.T) {
 
 // A request whose answer was lost may come again in another spelling.
 func TestARepeatedRequestIsKnownInAnotherSpelling(t *testing.T) {
-	for _, s := range []*State{New(1), Blank(1)} {
+	for _, s := range []*State{New(1), blankState(1)} {
 		index := uint64(0)
 		ask := func(input string) Result {
 			index++

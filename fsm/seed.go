@@ -60,7 +60,9 @@ func (s *State) nextID() ExecID {
 
 // CreatedAt returns the index of the log entry that created an id, for every id that the cluster had
 // issued as of the View. For any other id the result is arbitrary, and usually above Index.
-func (v View) CreatedAt(id ExecID) uint64 { return v.s().createdAt(id) }
+//
+//go:noinline
+func (v View) CreatedAt(id ExecID) uint64 { return stateOf(v).createdAt(id) }
 
 func (s *State) createdAt(id ExecID) uint64 {
 	counter := idCounter(id)

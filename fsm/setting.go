@@ -104,21 +104,25 @@ func (s *State) deleteSetting(t *settings, kind EventKind, what, name string) (R
 	return Result{}, nil
 }
 
-func (c *PutSecret) do(s *State) (Result, *Rejection) {
+func (c *PutSecret) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	s.keepOldSecret(c.Name, c.Value)
 	return s.putSetting(s.secrets, SecretPut, c.Name, c.Value)
 }
 
-func (c *DeleteSecret) do(s *State) (Result, *Rejection) {
+func (c *DeleteSecret) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	s.keepOldSecret(c.Name, "")
 	return s.deleteSetting(s.secrets, SecretDeleted, "secret", c.Name)
 }
 
-func (c *PutVariable) do(s *State) (Result, *Rejection) {
+func (c *PutVariable) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	return s.putSetting(s.environment, VariablePut, c.Name, c.Value)
 }
 
-func (c *DeleteVariable) do(s *State) (Result, *Rejection) {
+func (c *DeleteVariable) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	return s.deleteSetting(s.environment, VariableDeleted, "variable", c.Name)
 }
 
@@ -131,9 +135,11 @@ type SettingInfo struct {
 }
 
 // Secrets gives the names of all secrets, ascending. Their values are not shown.
+//
+//go:noinline
 func (v View) Secrets() iter.Seq[SettingInfo] {
 	return func(yield func(SettingInfo) bool) {
-		for name, x := range v.s().secrets.All() {
+		for name, x := range stateOf(v).secrets.All() {
 			if !yield(SettingInfo{Name: name, Created: x.created, Updated: x.updated}) {
 				return
 			}
@@ -142,14 +148,16 @@ func (v View) Secrets() iter.Seq[SettingInfo] {
 }
 
 // Sealed returns the names and encrypted values of all secrets, including the client secrets of identity providers.
+//
+//go:noinline
 func (v View) Sealed() iter.Seq2[string, string] {
 	return func(yield func(name, sealed string) bool) {
-		for name, x := range v.s().secrets.All() {
+		for name, x := range stateOf(v).secrets.All() {
 			if !yield(name, x.value) {
 				return
 			}
 		}
-		for _, p := range v.s().providers.All() {
+		for _, p := range stateOf(v).providers.All() {
 			if p.ClientSecret != "" && !yield(p.SecretName(), p.ClientSecret) {
 				return
 			}
@@ -158,9 +166,11 @@ func (v View) Sealed() iter.Seq2[string, string] {
 }
 
 // Environment gives the variables of the environment by name, ascending.
+//
+//go:noinline
 func (v View) Environment() iter.Seq[SettingInfo] {
 	return func(yield func(SettingInfo) bool) {
-		for name, x := range v.s().environment.All() {
+		for name, x := range stateOf(v).environment.All() {
 			if !yield(SettingInfo{Name: name, Value: x.value, Created: x.created, Updated: x.updated}) {
 				return
 			}
@@ -170,7 +180,7 @@ func (v View) Environment() iter.Seq[SettingInfo] {
 
 // Variable gives a variable of the environment.
 func (v View) Variable(name string) (SettingInfo, bool) {
-	x, ok := v.s().environment.Get(name)
+	x, ok := stateOf(v).environment.Get(name)
 	return SettingInfo{Name: name, Value: x.value, Created: x.created, Updated: x.updated}, ok
 }
 

@@ -6,11 +6,11 @@ const recordBytes = 1 << 10
 // ExecutionSize estimates the bytes that a reader loads for an execution, optionally with its tasks.
 // It reads no payload, so callers can reserve memory first. It returns 0 for an unknown execution.
 func (v View) ExecutionSize(id ExecID, withTasks bool) int {
-	e, ok := v.s().find(id)
+	e, ok := stateOf(v).find(id)
 	if !ok {
 		return 0
 	}
-	n := recordBytes + len(v.s().planOf(e).Source) + e.input.size() + e.variables.size() + v.outputSize(e, e.output)
+	n := recordBytes + len(stateOf(v).planOf(e).Source) + e.input.size() + e.variables.size() + v.outputSize(e, e.output)
 	if withTasks {
 		for t := range v.recordsOf(e, 0) {
 			n += recordBytes + t.input.fullSize() + t.output.size()
@@ -21,16 +21,16 @@ func (v View) ExecutionSize(id ExecID, withTasks bool) int {
 
 // TaskSize is ExecutionSize for one task.
 func (v View) TaskSize(id TaskID) int {
-	t, ok := v.s().findTask(id)
+	t, ok := stateOf(v).findTask(id)
 	if !ok {
 		return 0
 	}
-	return recordBytes + t.input.fullSize() + v.outputSize(v.s().execOf(t), t.output)
+	return recordBytes + t.input.fullSize() + v.outputSize(stateOf(v).execOf(t), t.output)
 }
 
 // outputSize estimates an output, which may be assembled from the outputs of tasks when it is read.
 func (v View) outputSize(e *execution, d Data) int {
-	if size := v.s().assembledSize(e, d, MaxAssembledOutput, 0); size <= MaxAssembledOutput {
+	if size := stateOf(v).assembledSize(e, d, MaxAssembledOutput, 0); size <= MaxAssembledOutput {
 		return size
 	}
 	return len(omittedOutput)

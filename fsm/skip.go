@@ -15,7 +15,7 @@ type SkipTask struct {
 
 func (c *SkipTask) payloads() payloadRefs { return payloadRefs{first: &c.Input, second: &c.Output} }
 
-func (c *SkipTask) describe(*State) operation {
+func (c *SkipTask) describe(Machine) operation {
 	return operation{verb: "skip", exec: c.Exec, ref: c.Ref}
 }
 
@@ -33,10 +33,8 @@ func (c *SkipTask) validate() *Rejection {
 
 // do makes the record of a step before the flow comes to it; the flow then
 // passes over it.
-func (c *SkipTask) do(s *State) (Result, *Rejection) { return s.applyCommand(c) }
-
-func (c *SkipTask) change() change {
-	return change{op: opSkip, body: c, id: c.Exec, taskInput: c.Input, taskOutput: c.Output}
+func (c *SkipTask) do(machine Machine) (Result, *Rejection) {
+	return machine.(*State).applyCommand(c)
 }
 
 func skipStep(s *State, c *change) *Rejection {

@@ -16,6 +16,8 @@ type Table struct {
 
 // Tables gives the View's rows, tables in the order of their numbers. Load makes an
 // equal State of them.
+//
+//go:noinline
 func (v View) Tables() iter.Seq[Table] { return v.tables(store.Stored) }
 
 func (v View) tables(form store.Form) iter.Seq[Table] {
@@ -23,7 +25,7 @@ func (v View) tables(form store.Form) iter.Seq[Table] {
 		if v.of == nil || !yield(Table{tableMeta, v.metaRow()}) {
 			return
 		}
-		for id, rows := range v.s().Rows(form) {
+		for id, rows := range stateOf(v).Rows(form) {
 			if id >= tableZones && bare(rows) {
 				continue
 			}
@@ -45,7 +47,7 @@ func bare(rows iter.Seq[[]byte]) bool {
 func (v View) metaRow() iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		f := store.Write([]byte{byte(tableMeta)})
-		v.s().scalars.fields(&f)
+		stateOf(v).scalars.fields(&f)
 		yield(f.Written())
 	}
 }
@@ -56,8 +58,18 @@ type Loading = store.Loading
 // Load makes a State of the rows that Tables gave. Rows of a table must come in key
 // order and tables in the order of their numbers. It refuses rows that do not decode,
 // and a State whose digest is not want.
-func Load(tables iter.Seq2[TableID, iter.Seq[[]byte]], want Digest, with Loading) (*State, error) {
-	s := Blank(0)
+//
+//go:noinline
+func Load(tables iter.Seq2[TableID, iter.Seq[[]byte]], want Digest, with Loading) (Machine, error) {
+	s, err := loadState(tables, want, with)
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+func loadState(tables iter.Seq2[TableID, iter.Seq[[]byte]], want Digest, with Loading) (*State, error) {
+	s := blankState(0)
 	for id, rows := range tables {
 		if err := s.load(id, rows, with); err != nil {
 			return nil, err

@@ -320,7 +320,7 @@ func (p *planner) names(c *search.Condition) ([]string, bool) {
 
 // firstType is the first definition name of an execution at or after a text.
 func (v View) firstType(name string) (string, bool) {
-	for k := range v.s().byType.From(typeKey{name: name, created: lastTime, exec: newestExec}) {
+	for k := range stateOf(v).byType.From(typeKey{name: name, created: lastTime, exec: newestExec}) {
 		return k.name, true
 	}
 	return "", false
@@ -341,7 +341,7 @@ func (v View) statusNames(status Status) []string {
 }
 
 func (v View) firstOfStatus(status Status, name string) (string, bool) {
-	for k := range v.s().byStatus.From(statusKey{status: status, name: name, created: lastTime, exec: newestExec}) {
+	for k := range stateOf(v).byStatus.From(statusKey{status: status, name: name, created: lastTime, exec: newestExec}) {
 		return k.name, k.status == status
 	}
 	return "", false
@@ -354,22 +354,22 @@ func (v View) spanRows(s *span) (rows int, exact bool) {
 	}
 	switch s.kind {
 	case spanTime:
-		t := v.s().byTime
+		t := stateOf(v).byTime
 		return t.Rank(timeKey{created: s.lo}) - t.Rank(timeKey{created: s.hi, exec: newestExec}), true
 	case spanType:
-		t := v.s().byType
+		t := stateOf(v).byType
 		return t.Rank(typeKey{name: s.text, created: s.lo}) - t.Rank(typeKey{name: s.text, created: s.hi, exec: newestExec}), true
 	case spanStatus:
-		t := v.s().byStatus
+		t := stateOf(v).byStatus
 		return t.Rank(statusKey{status: s.status, name: s.text, created: s.lo}) -
 			t.Rank(statusKey{status: s.status, name: s.text, created: s.hi, exec: newestExec}), true
 	case spanCorrelation:
-		t := v.s().byCorrelation
+		t := stateOf(v).byCorrelation
 		return t.Rank(correlationKey{corr: s.text}) - t.Rank(correlationKey{corr: s.text, exec: newestExec}), false
 	case spanStalled:
-		return v.s().stalled.Len(), false
+		return stateOf(v).stalled.Len(), false
 	case spanChildren:
-		t := v.s().byParent
+		t := stateOf(v).byParent
 		return t.Rank(parentKey{parent: s.exec, exec: newestExec}) - t.Rank(parentKey{parent: s.exec}), false
 	}
 	return 1, false

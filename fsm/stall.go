@@ -239,10 +239,12 @@ func (s *State) stallError(e *execution) []byte {
 
 // Stalled yields each stalled execution with the name of its definition. It includes an execution that has just
 // ended until the server has canceled its tasks.
+//
+//go:noinline
 func (v View) Stalled() iter.Seq2[ExecID, string] {
 	return func(yield func(ExecID, string) bool) {
 		var last ExecID
-		for id, definition := range v.s().stalled.All() {
+		for id, definition := range stateOf(v).stalled.All() {
 			if id.Exec != last && !yield(id.Exec, definition) {
 				return
 			}

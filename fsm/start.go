@@ -117,7 +117,8 @@ func (c *StartExecution) validate() *Rejection {
 	return nil
 }
 
-func (c *StartExecution) do(s *State) (Result, *Rejection) {
+func (c *StartExecution) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if c.Context != "" && !s.since(RequestContexts) {
 		return Result{}, featureRequestContext.Unavailable()
 	}

@@ -121,15 +121,15 @@ type scratch struct {
 	caller *SpanContext
 }
 
-// New makes an empty State of the newest version.
+// New makes an empty State of the newest version. Other packages compile faster with NewMachine.
 func New(incarnation uint8) *State {
-	s := Blank(incarnation)
+	s := blankState(incarnation)
 	s.version = Newest
 	return s
 }
 
-// Blank makes the State that the first entry of every log is applied to.
-func Blank(incarnation uint8) *State {
+// blankState makes the State that the first entry of every log is applied to.
+func blankState(incarnation uint8) *State {
 	s := emptyState(incarnation, Version1)
 	s.packBy(packing)
 	return s

@@ -24,10 +24,10 @@ type StepInfo struct {
 // they are masked.
 func (v View) Step(id TaskID) (StepInfo, bool) {
 	i, _ := v.unmaskedStep(id)
-	t, ok := v.s().findTask(id)
+	t, ok := stateOf(v).findTask(id)
 	if ok && t.member != 0 {
 		input, _ := expr.Get(i.Source, "inputParameters")
-		if shown := v.masked(v.s().execOf(t), input); !bytes.Equal(shown, input) {
+		if shown := v.masked(stateOf(v).execOf(t), input); !bytes.Equal(shown, input) {
 			i.Source = expr.SetKey(i.Source, "inputParameters", shown)
 		}
 	}
@@ -35,15 +35,15 @@ func (v View) Step(id TaskID) (StepInfo, bool) {
 }
 
 func (v View) unmaskedStep(id TaskID) (StepInfo, bool) {
-	t, ok := v.s().findTask(id)
+	t, ok := stateOf(v).findTask(id)
 	if !ok {
 		return StepInfo{}, false
 	}
-	e := v.s().execOf(t)
-	n := v.s().nodeOf(e, t.node)
-	tt := v.s().typeOf(n)
+	e := stateOf(v).execOf(t)
+	n := stateOf(v).nodeOf(e, t.node)
+	tt := stateOf(v).typeOf(n)
 	i := StepInfo{
-		Source: v.s().written(e, t, n), Type: tt.Source, Rate: tt.RateLimit, Isolation: tt.Isolation, Namespace: tt.Namespace,
+		Source: stateOf(v).written(e, t, n), Type: tt.Source, Rate: tt.RateLimit, Isolation: tt.Isolation, Namespace: tt.Namespace,
 	}
 	if n.InCode() {
 		i.Type = tt.SourceInCode(n.Name)

@@ -42,7 +42,8 @@ func (c *SetStepDefaults) validate() *Rejection {
 	return nil
 }
 
-func (c *SetStepDefaults) do(s *State) (Result, *Rejection) {
+func (c *SetStepDefaults) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if !s.since(StepDefaults) {
 		return Result{}, featureStepDefaults.Unavailable()
 	}
@@ -66,7 +67,7 @@ func (c *SetStepDefaults) do(s *State) (Result, *Rejection) {
 // PlanStepDefaults reports whether a valid command would change the task type. If a document takes precedence,
 // it also returns the declared fields that the document omits or sets to another value.
 func (v View) PlanStepDefaults(c *SetStepDefaults) (changes bool, overridden []string) {
-	_, r := v.s().currentRevision(DocumentTaskType, c.Name)
+	_, r := stateOf(v).currentRevision(DocumentTaskType, c.Name)
 	current := r.source.given()
 	if r.inCode || len(current) == 0 {
 		return !bytes.Equal(current, c.Source), nil

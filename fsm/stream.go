@@ -69,7 +69,8 @@ func (c *AppendChunks) validate() *Rejection {
 	return first(checkTask("task", c.Task), checkLease(c.Lease))
 }
 
-func (c *AppendChunks) do(s *State) (Result, *Rejection) {
+func (c *AppendChunks) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if !s.since(Streams) {
 		return Result{}, featureStreams.Unavailable()
 	}
@@ -270,7 +271,7 @@ type Chunk struct {
 
 // StatusOf returns the status of an execution without reading its payloads.
 func (v View) StatusOf(id ExecID) (Status, bool) {
-	if e, ok := v.s().find(id); ok {
+	if e, ok := stateOf(v).find(id); ok {
 		return e.status, true
 	}
 	return 0, false
@@ -278,8 +279,8 @@ func (v View) StatusOf(id ExecID) (Status, bool) {
 
 // LastCursor returns the cursor of the newest chunk of an execution, or 0 if there is none.
 func (v View) LastCursor(id ExecID) uint64 {
-	if _, ok := v.s().find(id); ok {
-		if p := v.s().pageBefore(id, math.MaxUint64); p != nil {
+	if _, ok := stateOf(v).find(id); ok {
+		if p := stateOf(v).pageBefore(id, math.MaxUint64); p != nil {
 			return p.next() - 1
 		}
 	}
@@ -287,9 +288,11 @@ func (v View) LastCursor(id ExecID) uint64 {
 }
 
 // Chunks returns the stored chunks of an execution whose cursor is above after, in order.
+//
+//go:noinline
 func (v View) Chunks(id ExecID, after uint64) iter.Seq[Chunk] {
 	return func(yield func(Chunk) bool) {
-		s := v.s()
+		s := stateOf(v)
 		e, ok := s.find(id)
 		if !ok {
 			return

@@ -20,9 +20,9 @@ func (x executionSubject) Value(f search.Field) search.Value {
 	case search.WorkflowID:
 		return search.Text(e.id.String())
 	case search.WorkflowType:
-		return search.Text(x.v.s().planOf(e).Name)
+		return search.Text(stateOf(x.v).planOf(e).Name)
 	case search.Version:
-		return search.Value{Num: int64(x.v.s().planOf(e).Version)}
+		return search.Value{Num: int64(stateOf(x.v).planOf(e).Version)}
 	case search.Correlation:
 		return search.Text(e.corr)
 	case search.Status:
@@ -40,7 +40,7 @@ func (x executionSubject) Value(f search.Field) search.Value {
 	case search.FailedCompensations:
 		return search.Value{Num: int64(e.failedCompensations())}
 	case search.Stalled:
-		_, stalled := x.v.s().stalledTask(e)
+		_, stalled := stateOf(x.v).stalledTask(e)
 		return search.Bool(stalled)
 	}
 	return x.fact(f)
@@ -52,7 +52,7 @@ func (x executionSubject) fact(f search.Field) search.Value {
 	case search.Input:
 		return search.Value{Text: string(x.v.masked(e, e.input.bytes())), JSON: true}
 	case search.Output:
-		return search.Value{Text: string(x.v.masked(e, x.v.s().render(e, e.output))), JSON: true}
+		return search.Value{Text: string(x.v.masked(e, stateOf(x.v).render(e, e.output))), JSON: true}
 	case search.Variables:
 		return search.Value{Text: string(x.v.masked(e, e.variables.bytes())), JSON: true}
 	case search.Reason:
@@ -85,7 +85,7 @@ func (x executionSubject) Size() int {
 // classifier returns the classifier in the definition's metadata. The default is "agent" for a definition from an
 // agent SDK, and otherwise "workflow".
 func (x executionSubject) classifier() string {
-	metadata := x.v.s().planOf(x.e).Metadata
+	metadata := stateOf(x.v).planOf(x.e).Metadata
 	if metadata == nil {
 		return "workflow"
 	}
@@ -114,7 +114,7 @@ func (x taskSubject) step() *def.Node {
 	if x.n != nil {
 		return x.n
 	}
-	return x.v.s().nodeOf(x.e, x.t.node)
+	return stateOf(x.v).nodeOf(x.e, x.t.node)
 }
 
 func (x taskSubject) Value(f search.Field) search.Value {
@@ -127,7 +127,7 @@ func (x taskSubject) Value(f search.Field) search.Value {
 	case search.TaskName:
 		return search.Text(shownName(x.step()))
 	case search.TaskRef:
-		return search.Text(visibleRef(x.v.s(), t))
+		return search.Text(visibleRef(stateOf(x.v), t))
 	case search.Status:
 		return search.Text(effective(x.e, t).String())
 	case search.Scheduled:
@@ -152,11 +152,11 @@ func (x taskSubject) fact(f search.Field) search.Value {
 	case search.Reason:
 		return search.Text(t.reason)
 	case search.Input:
-		return search.Value{Text: string(x.v.masked(x.e, x.v.s().fullInput(x.e.id, t.input).bytes())), JSON: true}
+		return search.Value{Text: string(x.v.masked(x.e, stateOf(x.v).fullInput(x.e.id, t.input).bytes())), JSON: true}
 	case search.Output:
-		return search.Value{Text: string(x.v.masked(x.e, x.v.s().render(x.e, t.output))), JSON: true}
+		return search.Value{Text: string(x.v.masked(x.e, stateOf(x.v).render(x.e, t.output))), JSON: true}
 	case search.Domain:
-		if q, ok := x.v.s().queues.Get(t.queue); ok {
+		if q, ok := stateOf(x.v).queues.Get(t.queue); ok {
 			if domain, _, has := strings.Cut(string(q.name), ":"); has {
 				return search.Text(domain)
 			}
@@ -188,22 +188,22 @@ func (x taskSubject) end() Millis {
 func (v View) failed(e *execution) (refs, names []string) {
 	var seenRefs, seenNames map[string]bool
 	left := maxFailedCalls
-	for id := range v.s().bad.From(TaskID{Exec: e.id}) {
+	for id := range stateOf(v).bad.From(TaskID{Exec: e.id}) {
 		if left--; id.Exec != e.id || left < 0 && e.function != nil {
 			break
 		}
-		t, ok := v.s().findTask(id)
+		t, ok := stateOf(v).findTask(id)
 		if !ok || t.status != TaskStatusFailed && t.status != TaskStatusFailedTerminal {
 			continue
 		}
 		if seenRefs == nil {
 			seenRefs, seenNames = map[string]bool{}, map[string]bool{}
 		}
-		if ref := visibleRef(v.s(), t); !seenRefs[ref] {
+		if ref := visibleRef(stateOf(v), t); !seenRefs[ref] {
 			seenRefs[ref] = true
 			refs = append(refs, ref)
 		}
-		if name := shownName(v.s().nodeOf(e, t.node)); !seenNames[name] {
+		if name := shownName(stateOf(v).nodeOf(e, t.node)); !seenNames[name] {
 			seenNames[name] = true
 			names = append(names, name)
 		}

@@ -95,7 +95,7 @@ func (v View) TallyDefinitions(q Query) (all []DefinitionTally, partial bool, er
 	}
 	places := map[string]int{}
 	partial, err = v.eachSelected(s, v.plan(s.Condition(), false).spans, q.Past, func(x executionSubject) {
-		name := x.v.s().planOf(x.e).Name
+		name := stateOf(x.v).planOf(x.e).Name
 		if _, ok := places[name]; !ok {
 			places[name] = len(all)
 			all = append(all, DefinitionTally{Name: name})

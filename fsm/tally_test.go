@@ -10,7 +10,7 @@ import (
 func TestTallyTakesCountersWhereItCanAndElseHasABudget(t *testing.T) {
 	seed.SkipIfShort(t)
 	const all, each = 50_100, 100
-	m := fsm.New(1)
+	m := fsm.NewMachine(1)
 	source := []byte(`{"name":"f","version":1,"tasks":[{"name":"a","taskReferenceName":"a","type":"SIMPLE"}]}`)
 	m.Apply(1, &fsm.Entry{Time: 1, Commands: []*fsm.Command{{Body: &fsm.PutDefinition{Source: source}}}})
 	for i := range uint64(all / each) {

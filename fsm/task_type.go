@@ -31,7 +31,8 @@ func (c *PutTaskType) fields(f *store.Codec) {
 
 func (c *PutTaskType) validate() *Rejection { return first(checkSource(c.Source), c.Change.validate()) }
 
-func (c *PutTaskType) do(s *State) (Result, *Rejection) {
+func (c *PutTaskType) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	parsed, problems := def.ParseTaskType(c.Source)
 	if parsed != nil && !s.since(defaultsDependOnTheTask) && len(parsed.DefaultConflicts) > 0 {
 		parsed, problems = nil, parsed.DefaultConflicts
@@ -88,7 +89,8 @@ func (c *DeleteTaskType) validate() *Rejection {
 	return first(checkName("name", c.Name, true), c.Change.validate())
 }
 
-func (c *DeleteTaskType) do(s *State) (Result, *Rejection) {
+func (c *DeleteTaskType) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	t, ok := s.taskTypes.Get(c.Name)
 	if !ok {
 		return Result{}, notFound("task type ", quote(c.Name), " not found").

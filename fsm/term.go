@@ -26,7 +26,8 @@ func (c *BeginTerm) validate() *Rejection {
 	return nil
 }
 
-func (c *BeginTerm) do(s *State) (Result, *Rejection) {
+func (c *BeginTerm) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	s.beginGrace(Outage{End: s.now, Length: c.Gap})
 	s.out.Begun = &TermBegun{Node: c.Node, Boot: c.Boot, SinceLastEntry: s.scratch.elapsed}
 	s.emit(Event{Kind: TermBegan})
@@ -46,7 +47,8 @@ func (c *RaiseIncarnation) validate() *Rejection {
 	return nil
 }
 
-func (c *RaiseIncarnation) do(s *State) (Result, *Rejection) {
+func (c *RaiseIncarnation) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if c.To <= s.incarnation {
 		return Result{}, reject(Conflict, "incarnation: must be above the current one")
 	}

@@ -25,7 +25,7 @@ func (c *ToolCall) validate() *Rejection {
 
 // ToolCall returns the call that has started an execution, and false if the execution is not that of a tool call.
 func (v View) ToolCall(id ExecID) (ToolCall, bool) {
-	if e, ok := v.s().find(id); ok && e.links != nil && e.links.toolCall != nil {
+	if e, ok := stateOf(v).find(id); ok && e.links != nil && e.links.toolCall != nil {
 		return *e.links.toolCall, true
 	}
 	return ToolCall{}, false

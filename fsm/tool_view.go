@@ -25,9 +25,11 @@ type Tool struct {
 }
 
 // Tools returns the tools whose definitions' names are above after, in the order of those names.
+//
+//go:noinline
 func (v View) Tools(after string) iter.Seq[Tool] {
 	return func(yield func(Tool) bool) {
-		s := v.s()
+		s := stateOf(v)
 		for name := s.firstDefinitionFrom(join(after, "\x00")); name != ""; name = s.firstDefinitionFrom(join(name, "\x00")) {
 			if d, ok := s.lookup(name, 0); ok && s.isTool(d) && !yield(s.toolOf(d)) {
 				return
@@ -39,8 +41,8 @@ func (v View) Tools(after string) iter.Seq[Tool] {
 // Tool returns the tool with a name, and false if there is none.
 func (v View) Tool(name string) (Tool, bool) {
 	if same, ok := def.ToolName(name); ok && same == name {
-		if found := v.s().toolsNamed("", name); len(found) > 0 {
-			return v.s().toolOf(found[0]), true
+		if found := stateOf(v).toolsNamed("", name); len(found) > 0 {
+			return stateOf(v).toolOf(found[0]), true
 		}
 	}
 	return Tool{}, false
@@ -51,7 +53,7 @@ func (v View) ToolProblems(p *def.Plan) []def.Problem {
 	if !p.Tool.Enabled {
 		return nil
 	}
-	return toolProblems(p.Name, cmp.Or(v.s().toolNameProblem(p.Name), v.s().mergeSignature(p, nil).Problem))
+	return toolProblems(p.Name, cmp.Or(stateOf(v).toolNameProblem(p.Name), stateOf(v).mergeSignature(p, nil).Problem))
 }
 
 func toolProblems(definition, problem string) []def.Problem {

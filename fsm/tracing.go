@@ -52,7 +52,9 @@ func (s *State) TracingStatus() TracingStatus {
 }
 
 // TracingStatus returns the status as of the View.
-func (v View) TracingStatus() TracingStatus { return v.s().TracingStatus() }
+//
+//go:noinline
+func (v View) TracingStatus() TracingStatus { return stateOf(v).TracingStatus() }
 
 func (s *State) tracingIsOn() bool { return s.tracing != nil && s.tracing.On }
 
@@ -76,7 +78,8 @@ func (c *SetTracing) validate() *Rejection {
 	return nil
 }
 
-func (c *SetTracing) do(s *State) (Result, *Rejection) {
+func (c *SetTracing) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if !s.since(Tracing) {
 		return Result{}, featureTracing.Unavailable()
 	}
@@ -96,7 +99,8 @@ func (c *MarkSpansSent) fields(f *store.Codec) { store.Num(f, 1, &c.Number) }
 
 func (c *MarkSpansSent) validate() *Rejection { return nil }
 
-func (c *MarkSpansSent) do(s *State) (Result, *Rejection) {
+func (c *MarkSpansSent) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	switch {
 	case !s.since(Tracing):
 		return Result{}, featureTracing.Unavailable()

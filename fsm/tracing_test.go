@@ -387,7 +387,7 @@ func TestUnsampledExecutionsAddNoByteAndNoAllocation(t *testing.T) {
 func TestTracingCommandsNeedTheirVersion(t *testing.T) {
 	w := newTwin(t)
 	wantRejected(t, w.do(&MarkSpansSent{Number: 1}), Conflict, "newest span")
-	w.begin(Blank(1), Blank(1))
+	w.begin(blankState(1), blankState(1))
 	w.must(&RaiseVersion{To: Version11})
 	wantRejected(t, w.do(&SetTracing{TracingSettings: sampleAll}), Conflict, "upgraded")
 	wantRejected(t, w.do(&MarkSpansSent{}), Conflict, "upgraded")

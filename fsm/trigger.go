@@ -92,7 +92,8 @@ func (c *SetTriggers) validate() *Rejection {
 	return checkName("name", c.Function, true)
 }
 
-func (c *SetTriggers) do(s *State) (Result, *Rejection) {
+func (c *SetTriggers) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if !s.since(Triggers) {
 		return Result{}, featureTriggers.Unavailable()
 	}
@@ -167,7 +168,7 @@ type triggerChange struct {
 
 // PlanTriggers returns the effect of a valid command, regardless of its MayChange.
 func (v View) PlanTriggers(c *SetTriggers) (plan TriggerPlan) {
-	s := v.s()
+	s := stateOf(v)
 	highest, ok := s.lookup(c.Function, 0)
 	plan.Outdated = !ok || highest.version != c.Version
 	plan.changes = s.triggerRemovals(c.Function, c.Triggers, maxRemovedTriggers)

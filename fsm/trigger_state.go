@@ -27,11 +27,11 @@ type TriggerInfo struct {
 
 // Triggers returns the triggers of a function, ordered by name.
 func (v View) Triggers(function string) (list []TriggerInfo) {
-	for k, t := range v.s().triggers.From(triggerKey{function: function}) {
+	for k, t := range stateOf(v).triggers.From(triggerKey{function: function}) {
 		if k.function != function {
 			break
 		}
-		list = append(list, TriggerInfo{Trigger{k.name, k.kind, t.source.raw}, v.s().triggerState(k, t), t.removed})
+		list = append(list, TriggerInfo{Trigger{k.name, k.kind, t.source.raw}, stateOf(v).triggerState(k, t), t.removed})
 	}
 	return list
 }

@@ -148,7 +148,7 @@ func (w *twin) apply(e *Entry) *Applied {
 	}
 	if w.index%w.restoreEvery == 0 {
 		v := w.b.View()
-		restored, err := Load(copyTables(v), v.Digest(), Loading{Spill: aside})
+		restored, err := loadState(copyTables(v), v.Digest(), Loading{Spill: aside})
 		if err != nil {
 			w.t.Fatalf("index %d: restore: %v", w.index, err)
 		}

@@ -25,7 +25,7 @@ type UpgradeExecution struct {
 	Input  []byte // JSON object: the execution's input; empty keeps what it has
 }
 
-func (c *UpgradeExecution) describe(*State) operation {
+func (c *UpgradeExecution) describe(Machine) operation {
 	return operation{verb: "upgrade", exec: c.Exec}
 }
 
@@ -55,10 +55,8 @@ func (c *UpgradeExecution) validate() *Rejection {
 	return nil
 }
 
-func (c *UpgradeExecution) do(s *State) (Result, *Rejection) { return s.applyCommand(c) }
-
-func (c *UpgradeExecution) change() change {
-	return change{op: opUpgrade, body: c, id: c.Exec, input: c.Input, taskOutput: c.Output}
+func (c *UpgradeExecution) do(machine Machine) (Result, *Rejection) {
+	return machine.(*State).applyCommand(c)
 }
 
 // upgradeChange holds the fields of a change that only an upgrade uses.
@@ -298,7 +296,7 @@ func (v View) JudgeUpgrade(c *UpgradeExecution) (Upgrade, *Rejection) {
 		return Upgrade{}, rej
 	}
 	var u Upgrade
-	s, request := v.fork(), v.s().taken(c).(changer).change()
+	s, request := forkState(v), commandChange(stateOf(v).taken(c))
 	s.scratch.dryRun, request.upgrade.preview = true, &u
 	_, rej := s.applyChange(request)
 	return u, rej

@@ -15,7 +15,7 @@ type SetVariables struct {
 
 func (c *SetVariables) payloads() payloadRefs { return payloadRefs{first: &c.Variables} }
 
-func (c *SetVariables) describe(*State) operation {
+func (c *SetVariables) describe(Machine) operation {
 	return operation{verb: "set_variables", exec: c.Exec}
 }
 
@@ -34,10 +34,8 @@ func (c *SetVariables) validate() *Rejection {
 
 // do writes over an execution's variables. Nothing ever waits on one, so the
 // flow does not move.
-func (c *SetVariables) do(s *State) (Result, *Rejection) { return s.applyCommand(c) }
-
-func (c *SetVariables) change() change {
-	return change{op: opSetVariables, body: c, id: c.Exec, variables: c.Variables}
+func (c *SetVariables) do(machine Machine) (Result, *Rejection) {
+	return machine.(*State).applyCommand(c)
 }
 
 func mergeVariables(s *State, c *change) *Rejection {

@@ -40,13 +40,14 @@ func busy(e *execution) *Rejection {
 // PauseExecution stops an execution from making further tasks.
 type PauseExecution struct{ Exec ExecID }
 
-func (c *PauseExecution) describe(*State) operation { return operation{verb: "pause", exec: c.Exec} }
+func (c *PauseExecution) describe(Machine) operation { return operation{verb: "pause", exec: c.Exec} }
 
 func (c *PauseExecution) fields(f *store.Codec) { execID(f, 1, &c.Exec) }
 
 func (c *PauseExecution) validate() *Rejection { return checkExec("execution", c.Exec) }
 
-func (c *PauseExecution) do(s *State) (Result, *Rejection) {
+func (c *PauseExecution) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	e, rej := s.idle(c.Exec)
 	if rej != nil {
 		return Result{}, rej
@@ -68,13 +69,14 @@ func (c *PauseExecution) do(s *State) (Result, *Rejection) {
 // ResumeExecution lets a paused execution go on.
 type ResumeExecution struct{ Exec ExecID }
 
-func (c *ResumeExecution) describe(*State) operation { return operation{verb: "resume", exec: c.Exec} }
+func (c *ResumeExecution) describe(Machine) operation { return operation{verb: "resume", exec: c.Exec} }
 
 func (c *ResumeExecution) fields(f *store.Codec) { execID(f, 1, &c.Exec) }
 
 func (c *ResumeExecution) validate() *Rejection { return checkExec("execution", c.Exec) }
 
-func (c *ResumeExecution) do(s *State) (Result, *Rejection) {
+func (c *ResumeExecution) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	e, rej := s.idle(c.Exec)
 	if x, ok := s.find(c.Exec); ok && x.faulted {
 		e, rej = x, nil // the sweep at fault goes on with the resume
@@ -137,7 +139,7 @@ type TerminateExecution struct {
 	TriggerFailureWorkflow bool
 }
 
-func (c *TerminateExecution) describe(*State) operation {
+func (c *TerminateExecution) describe(Machine) operation {
 	return operation{verb: "terminate", exec: c.Exec, reason: &c.Reason}
 }
 
@@ -151,7 +153,8 @@ func (c *TerminateExecution) validate() *Rejection {
 	return first(checkExec("execution", c.Exec), checkText("reason", c.Reason))
 }
 
-func (c *TerminateExecution) do(s *State) (Result, *Rejection) {
+func (c *TerminateExecution) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	e, ok := s.find(c.Exec)
 	switch {
 	case !ok:
@@ -194,7 +197,8 @@ func (c *Signal) isRoutine() bool       { return c.Reason == "" }
 func (c *Signal) payloads() payloadRefs { return payloadRefs{first: &c.Output} }
 func (*Signal) acceptsTrace()           {}
 
-func (c *Signal) describe(s *State) operation {
+func (c *Signal) describe(machine Machine) operation {
+	s := machine.(*State)
 	if c.isRoutine() {
 		return operation{}
 	}
@@ -221,7 +225,8 @@ func (c *Signal) validate() *Rejection {
 		checkObject("output", c.Output), checkText("reason", c.Reason))
 }
 
-func (c *Signal) do(s *State) (Result, *Rejection) {
+func (c *Signal) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	switch {
 	case c.Key != "" && !s.since(Interaction):
 		return Result{}, featureInteraction.Unavailable()

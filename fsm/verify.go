@@ -59,8 +59,10 @@ func (s *State) Verify(l Level) error {
 }
 
 // Verify checks the View as State.Verify does with Full.
+//
+//go:noinline
 func (v View) Verify() error {
-	return v.s().verifyAll()
+	return stateOf(v).verifyAll()
 }
 
 func broken(parts ...string) error { return errors.New(join(parts...)) }

@@ -44,7 +44,9 @@ func (s *State) since(v Version) bool { return s.version >= v }
 func (s *State) Version() Version { return s.version }
 
 // Version is what entries mean as of the View.
-func (v View) Version() Version { return v.s().version }
+//
+//go:noinline
+func (v View) Version() Version { return stateOf(v).version }
 
 // RaiseVersion lets what came with a version hold from here on. Programs that do not know
 // the version stop at the entry.
@@ -68,7 +70,8 @@ func (c *RaiseVersion) validate() *Rejection {
 	return nil
 }
 
-func (c *RaiseVersion) do(s *State) (Result, *Rejection) {
+func (c *RaiseVersion) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if c.To <= s.version {
 		return Result{}, reject(Conflict, "version: must be above the current one")
 	}

@@ -4,43 +4,53 @@ import "iter"
 
 // View is State as of one index. It is a small value, and any goroutine may read it
 // without a lock. A View that is kept holds on to the records changed since.
-type View struct{ of *State }
+type View struct{ of Machine }
 
 // nothing is what the zero View shows. It is never changed.
 var nothing = emptyState(0, Newest)
 
-func (v View) s() *State {
-	if v.of == nil {
-		return nothing
+// stateOf returns the State of a View. It is not a method; see Machine.
+func stateOf(v View) *State {
+	if s, ok := v.of.(*State); ok {
+		return s
 	}
-	return v.of
+	return nothing
 }
 
 // Index is the index of the last entry in the View; 0 for the zero View.
+//
+//go:noinline
 func (v View) Index() uint64 {
-	return v.s().index
+	return stateOf(v).index
 }
 
 // Time is cluster time as of the View.
+//
+//go:noinline
 func (v View) Time() Millis {
-	return v.s().now
+	return stateOf(v).now
 }
 
 // At returns the View with its clock advanced to now. An idle cluster appends no entries, so reads and
 // dry runs that depend on the time need it. No timer fires. The digest covers the time, so the result
 // must not be used for snapshots, backups or digest checks.
+//
+//go:noinline
 func (v View) At(now Millis) View {
-	if v.of == nil || now <= v.of.now {
+	of := stateOf(v)
+	if v.of == nil || now <= of.now {
 		return v
 	}
-	s := &State{tables: v.of.tables, scalars: v.of.scalars, log: v.of.log}
+	s := &State{tables: of.tables, scalars: of.scalars, log: of.log}
 	s.now = now
 	return View{s}
 }
 
 // Incarnation is the cluster's as of the View.
+//
+//go:noinline
 func (v View) Incarnation() uint8 {
-	return v.s().incarnation
+	return stateOf(v).incarnation
 }
 
 // Digest sums up the View's rows.
@@ -48,7 +58,7 @@ func (v View) Digest() Digest {
 	if v.of == nil {
 		return Digest{}
 	}
-	return v.s().Digest()
+	return stateOf(v).Digest()
 }
 
 // newestExec comes before every execution in the descending indexes.
@@ -59,36 +69,36 @@ func (v View) Count(status Status, definition string) int {
 	const oldest, newest = -1 << 63, 1<<63 - 1
 	switch {
 	case status != 0 && definition != "":
-		t := v.s().byStatus
+		t := stateOf(v).byStatus
 		return t.Rank(statusKey{status: status, name: definition, created: oldest}) -
 			t.Rank(statusKey{status: status, name: definition, created: newest, exec: newestExec})
 	case status != 0:
-		t := v.s().byStatus
+		t := stateOf(v).byStatus
 		return t.Rank(statusKey{status: status + 1, created: newest, exec: newestExec}) -
 			t.Rank(statusKey{status: status, created: newest, exec: newestExec})
 	case definition != "":
-		t := v.s().byType
+		t := stateOf(v).byType
 		return t.Rank(typeKey{name: definition, created: oldest}) - t.Rank(typeKey{name: definition, created: newest, exec: newestExec})
 	}
-	return v.s().byTime.Len()
+	return stateOf(v).byTime.Len()
 }
 
 // Execution gives one execution.
 func (v View) Execution(id ExecID) (ExecutionInfo, bool) {
-	e, ok := v.s().find(id)
+	e, ok := stateOf(v).find(id)
 	if !ok {
 		return ExecutionInfo{}, false
 	}
 	i := v.summary(e)
 	i.Input, i.Variables = v.masked(e, e.input.bytes()), v.masked(e, e.variables.bytes())
-	i.Output = v.masked(e, v.s().render(e, e.output))
+	i.Output = v.masked(e, stateOf(v).render(e, e.output))
 	i.FailedRefs, i.FailedNames = v.failed(e)
-	i.RequestFunction, i.RequestTarget = v.s().planOf(e).RequestTo, e.requestLinks().target
-	i.Entity, i.EntityKey = v.s().calledEntity(e)
+	i.RequestFunction, i.RequestTarget = stateOf(v).planOf(e).RequestTo, e.requestLinks().target
+	i.Entity, i.EntityKey = stateOf(v).calledEntity(e)
 	if c := e.requestContext(); c != "" {
 		i.Context = RequestContext(v.masked(e, []byte(c)))
 	}
-	if object := v.s().stallError(e); object != nil {
+	if object := stateOf(v).stallError(e); object != nil {
 		i.StallError = v.masked(e, object)
 	}
 	return i, true
@@ -96,7 +106,7 @@ func (v View) Execution(id ExecID) (ExecutionInfo, bool) {
 
 // summary is an execution without its payloads.
 func (v View) summary(e *execution) ExecutionInfo {
-	p := v.s().planOf(e)
+	p := stateOf(v).planOf(e)
 	i := ExecutionInfo{
 		ID: e.id, Definition: p.Name, Version: p.Version, Status: e.status, Reason: e.reason,
 		Created: e.created, Updated: e.updated, Ended: e.endTime, Correlation: e.corr, Priority: int32(e.priority),
@@ -106,7 +116,7 @@ func (v View) summary(e *execution) ExecutionInfo {
 		FailedCompensations: e.failedCompensations(),
 	}
 	if e.quota != "" {
-		i.Quota, i.Parked = v.s().quotaKey(e), e.quotaState == quotaWaits
+		i.Quota, i.Parked = stateOf(v).quotaKey(e), e.quotaState == quotaWaits
 	}
 	if e.quota.ofPolicy() {
 		i.Policy, _ = e.quota.split()
@@ -114,14 +124,14 @@ func (v View) summary(e *execution) ExecutionInfo {
 	if e.function != nil {
 		i.ChangedArguments = e.function.changedArguments
 	}
-	i.Messages = v.s().unread(e)
+	i.Messages = stateOf(v).unread(e)
 	l := e.linked()
 	i.FailureWorkflow, i.FailureWorkflowError, i.FailedExecution = l.failureWorkflow, l.failureError, l.failed
 	i.SupersededBy = l.supersededBy
 	if e.delayed() {
 		i.DelayedUntil = e.options().beginAt
 	}
-	if t, ok := v.s().stalledTask(e); ok {
+	if t, ok := stateOf(v).stalledTask(e); ok {
 		i.Stalled, i.StallReason = true, t.reason
 	}
 	if e.sampled != nil {
@@ -141,16 +151,18 @@ func (v View) records(e *execution) int {
 		}
 		return n
 	}
-	t := v.s().tasks
+	t := stateOf(v).tasks
 	hidden := t.Rank(TaskID{Exec: e.id, Serial: e.hideTo}) - t.Rank(TaskID{Exec: e.id, Serial: e.hideFrom})
 	return t.Rank(TaskID{Exec: e.id, Serial: 1<<32 - 1}) - t.Rank(TaskID{Exec: e.id}) - hidden
 }
 
 // Tasks gives the records of an execution from a serial on, in the order in which they
 // were made.
+//
+//go:noinline
 func (v View) Tasks(id ExecID, from uint32) iter.Seq[TaskInfo] {
 	return func(yield func(TaskInfo) bool) {
-		e, ok := v.s().find(id)
+		e, ok := stateOf(v).find(id)
 		if !ok {
 			return
 		}
@@ -164,17 +176,17 @@ func (v View) Tasks(id ExecID, from uint32) iter.Seq[TaskInfo] {
 
 // Task gives one record.
 func (v View) Task(id TaskID) (TaskInfo, bool) {
-	t, ok := v.s().findTask(id)
+	t, ok := stateOf(v).findTask(id)
 	if !ok {
 		return TaskInfo{}, false
 	}
-	return v.info(v.s().execOf(t), t), true
+	return v.info(stateOf(v).execOf(t), t), true
 }
 
 // Behind gives the queue of a task and the number of tasks that are ready in it, 0 without one.
 func (v View) Behind(id TaskID) (Queue, int) {
-	if t, ok := v.s().findTask(id); ok && t.job == jobNone {
-		if q, ok := v.s().queues.Get(t.queue); ok {
+	if t, ok := stateOf(v).findTask(id); ok && t.job == jobNone {
+		if q, ok := stateOf(v).queues.Get(t.queue); ok {
 			return q.name, int(q.ready)
 		}
 	}
@@ -187,19 +199,21 @@ func (v View) Runs(id TaskID, lease Lease) bool {
 	if v.of == nil || !v.HasSeen(lease) {
 		return true
 	}
-	t, ok := v.s().findTask(id)
-	return ok && t.lease == lease && !v.s().execOf(t).over(t)
+	t, ok := stateOf(v).findTask(id)
+	return ok && t.lease == lease && !stateOf(v).execOf(t).over(t)
 }
 
 // HeldAt gives the leases that were granted to slots of one start of a node: the slot, the task and the
 // lease of each.
+//
+//go:noinline
 func (v View) HeldAt(node NodeID, boot uint32) iter.Seq[Leased] {
 	return func(yield func(Leased) bool) {
-		for k, lease := range v.s().leases.From(leaseKey{node: node, boot: boot}) {
+		for k, lease := range stateOf(v).leases.From(leaseKey{node: node, boot: boot}) {
 			if k.node != node || k.boot != boot {
 				return
 			}
-			if t, ok := v.s().tasks.Get(k.task); ok && !yield(Leased{Slot: t.holder, Task: k.task, Lease: lease}) {
+			if t, ok := stateOf(v).tasks.Get(k.task); ok && !yield(Leased{Slot: t.holder, Task: k.task, Lease: lease}) {
 				return
 			}
 		}
@@ -209,13 +223,15 @@ func (v View) HeldAt(node NodeID, boot uint32) iter.Seq[Leased] {
 // HeldElsewhere gives the leases that workers have by other nodes than one, or by earlier
 // starts of it: the worker, the task and the lease of each. It leaves out local steps, whose holder is
 // the slot of their function and says nothing about the worker's current node.
+//
+//go:noinline
 func (v View) HeldElsewhere(node NodeID, boot uint32) iter.Seq[Leased] {
 	return func(yield func(Leased) bool) {
-		for k, lease := range v.s().leases.All() {
+		for k, lease := range stateOf(v).leases.All() {
 			if k.node == node && k.boot == boot {
 				continue
 			}
-			if t, ok := v.s().tasks.Get(k.task); ok && !t.local && !yield(Leased{Worker: t.worker, Task: k.task, Lease: lease}) {
+			if t, ok := stateOf(v).tasks.Get(k.task); ok && !t.local && !yield(Leased{Worker: t.worker, Task: k.task, Lease: lease}) {
 				return
 			}
 		}
@@ -224,7 +240,7 @@ func (v View) HeldElsewhere(node NodeID, boot uint32) iter.Seq[Leased] {
 
 func (v View) info(e *execution, t *task) TaskInfo {
 	i := v.brief(e, t)
-	i.Input, i.Output = v.masked(e, v.s().shownJSON(e, t)), v.masked(e, v.s().render(e, t.output))
+	i.Input, i.Output = v.masked(e, stateOf(v).shownJSON(e, t)), v.masked(e, stateOf(v).render(e, t.output))
 	if checkpoint := t.progress().checkpoint.given(); checkpoint != nil {
 		i.Checkpoint = v.masked(e, checkpoint)
 	}
@@ -233,17 +249,17 @@ func (v View) info(e *execution, t *task) TaskInfo {
 
 // brief is a record without its payloads.
 func (v View) brief(e *execution, t *task) TaskInfo {
-	n := v.s().nodeOf(e, t.node)
+	n := stateOf(v).nodeOf(e, t.node)
 	i := TaskInfo{
-		ID: t.id, Ref: visibleRef(v.s(), t), Name: shownName(n), Type: shownType(n), Kind: n.Type,
+		ID: t.id, Ref: visibleRef(stateOf(v), t), Name: shownName(n), Type: shownType(n), Kind: n.Type,
 		Status: effective(e, t), Seq: t.seq, Retry: t.retry, Iteration: shownIteration(n, t), Retried: t.retried,
 		Executed: t.passedOn, Scheduled: t.scheduled, Started: t.start, Ended: t.end, Updated: t.updated,
 		Reason: t.reason, Worker: t.worker, Lease: t.lease, Progressed: t.progress().reported,
 		DoneLease: t.doneLease, Unfenced: t.unfenced, Child: t.child, Polls: t.polls, StartDelay: int64(t.startDelay),
-		CallbackSeconds: t.callback, Due: t.due.at, Step: t.ref, Within: v.s().within(e, t), Suspended: t.suspended && t.place == placeWaiting && !e.over(t),
+		CallbackSeconds: t.callback, Due: t.due.at, Step: t.ref, Within: stateOf(v).within(e, t), Suspended: t.suspended && t.place == placeWaiting && !e.over(t),
 	}
 	if n.Called != 0 {
-		c := &v.s().callOf(t).call
+		c := &stateOf(v).callOf(t).call
 		i.After, i.Entry, i.Compensation = c.after, t.entry, c.compensation
 		i.ChangedArguments = c.changedArguments
 	}
@@ -262,7 +278,7 @@ func (v View) brief(e *execution, t *task) TaskInfo {
 	}
 	if t.job != jobNone {
 		i.Due = 0
-	} else if q, ok := v.s().queues.Get(t.queue); ok {
+	} else if q, ok := stateOf(v).queues.Get(t.queue); ok {
 		i.Queue = q.name
 	}
 	return i
@@ -270,7 +286,7 @@ func (v View) brief(e *execution, t *task) TaskInfo {
 
 // Definition gives a registered version; 0 means the highest.
 func (v View) Definition(name string, version int32) (DefinitionInfo, bool) {
-	d, ok := v.s().lookup(name, version)
+	d, ok := stateOf(v).lookup(name, version)
 	if !ok {
 		return DefinitionInfo{}, false
 	}
@@ -278,18 +294,20 @@ func (v View) Definition(name string, version int32) (DefinitionInfo, bool) {
 }
 
 func (v View) definition(d *definition) DefinitionInfo {
-	p, _ := v.s().plans.Get(d.plan)
+	p, _ := stateOf(v).plans.Get(d.plan)
 	return DefinitionInfo{Name: d.name, Version: d.version, Created: d.created, Updated: d.updated, Source: p.source.raw}
 }
 
 // Definitions gives all registered versions by name and version.
+//
+//go:noinline
 func (v View) Definitions() iter.Seq[DefinitionInfo] {
-	return infos(v.s().definitions.All(), v.definition)
+	return infos(stateOf(v).definitions.All(), v.definition)
 }
 
 // TaskType gives a registered task type.
 func (v View) TaskType(name string) (TaskTypeInfo, bool) {
-	t, ok := v.s().taskTypes.Get(name)
+	t, ok := stateOf(v).taskTypes.Get(name)
 	if !ok {
 		return TaskTypeInfo{}, false
 	}
@@ -301,13 +319,15 @@ func (t *taskType) info() TaskTypeInfo {
 }
 
 // TaskTypes gives all registered task types by name.
+//
+//go:noinline
 func (v View) TaskTypes() iter.Seq[TaskTypeInfo] {
-	return infos(v.s().taskTypes.All(), (*taskType).info)
+	return infos(stateOf(v).taskTypes.All(), (*taskType).info)
 }
 
 // Queue gives the state of a queue.
 func (v View) Queue(name Queue) (QueueInfo, bool) {
-	q, ok := v.s().findQueue(name)
+	q, ok := stateOf(v).findQueue(name)
 	if !ok {
 		return QueueInfo{}, false
 	}
@@ -316,31 +336,35 @@ func (v View) Queue(name Queue) (QueueInfo, bool) {
 
 func (v View) queue(q *queue) QueueInfo {
 	i := QueueInfo{Queue: q.name, Type: q.limit, Ready: int(q.ready), Delayed: int(q.delayed), Leased: int(q.leased), Paused: q.paused,
-		Permits: v.s().typePermits(q.limit).Free}
-	if q.ready > 0 && v.s().leasable(q) == 0 {
+		Permits: stateOf(v).typePermits(q.limit).Free}
+	if q.ready > 0 && stateOf(v).leasable(q) == 0 {
 		i.Permits = 0
 	}
-	if t, ok := v.s().taskTypes.Get(q.limit); ok {
+	if t, ok := stateOf(v).taskTypes.Get(q.limit); ok {
 		i.Concurrency = int(t.parsed.ConcurrentLimit)
 		if i.Rate = int(t.parsed.RateLimit); i.Rate > 0 {
 			i.RateSeconds = int(t.parsed.RateWindow)
 		}
 	}
-	_, oldest := v.s().inFront(q)
-	i.Oldest = v.s().now - oldest
+	_, oldest := stateOf(v).inFront(q)
+	i.Oldest = stateOf(v).now - oldest
 	return i
 }
 
 // Queues gives all queues in the order in which they came to be.
+//
+//go:noinline
 func (v View) Queues() iter.Seq[QueueInfo] {
-	return infos(v.s().queues.All(), v.queue)
+	return infos(stateOf(v).queues.All(), v.queue)
 }
 
 // Ready gives the ready count of every queue that has any, for a scheduler that takes over.
+//
+//go:noinline
 func (v View) Ready() iter.Seq[QueueReady] {
 	return func(yield func(QueueReady) bool) {
-		for _, q := range v.s().queues.All() {
-			if r := v.s().readyToTell(q); r.Ready > 0 && !yield(r) {
+		for _, q := range stateOf(v).queues.All() {
+			if r := stateOf(v).readyToTell(q); r.Ready > 0 && !yield(r) {
 				return
 			}
 		}
@@ -348,10 +372,12 @@ func (v View) Ready() iter.Seq[QueueReady] {
 }
 
 // Permits gives the free permits of every type that has a limit.
+//
+//go:noinline
 func (v View) Permits() iter.Seq[LimitFree] {
 	return func(yield func(LimitFree) bool) {
-		for _, t := range v.s().taskTypes.All() {
-			if p := v.s().typePermits(t.name); p.Free >= 0 && !yield(p) {
+		for _, t := range stateOf(v).taskTypes.All() {
+			if p := stateOf(v).typePermits(t.name); p.Free >= 0 && !yield(p) {
 				return
 			}
 		}
@@ -360,7 +386,9 @@ func (v View) Permits() iter.Seq[LimitFree] {
 
 // NextDue is when an entry with work to spend is needed next, for a timer or because executions
 // leave State; 0 when none is.
-func (v View) NextDue() Millis { return v.s().nextWork() }
+//
+//go:noinline
+func (v View) NextDue() Millis { return stateOf(v).nextWork() }
 
 func (s *State) nextWork() Millis {
 	k, _, armed := s.due.Min()
@@ -371,22 +399,26 @@ func (s *State) nextWork() Millis {
 }
 
 // DueHints names queues of the delayed tasks that come due next.
+//
+//go:noinline
 func (v View) DueHints() []Queue {
-	return v.s().dueHints()
+	return stateOf(v).dueHints()
 }
 
 // More reports whether background work is left that an entry should carry on.
 func (v View) More() bool {
 	at := v.NextDue()
-	return v.s().agenda.Len() > 0 || at != 0 && at <= v.Time()
+	return stateOf(v).agenda.Len() > 0 || at != 0 && at <= v.Time()
 }
 
 // DefinitionHints gives what can become ready when each registered version starts.
+//
+//go:noinline
 func (v View) DefinitionHints() iter.Seq[DefinitionHint] {
 	return func(yield func(DefinitionHint) bool) {
-		for k, d := range v.s().definitions.All() {
-			p, _ := v.s().plans.Get(d.plan)
-			if !yield(v.s().hintOf(k, p.compiled.Reach)) {
+		for k, d := range stateOf(v).definitions.All() {
+			p, _ := stateOf(v).plans.Get(d.plan)
+			if !yield(stateOf(v).hintOf(k, p.compiled.Reach)) {
 				return
 			}
 		}

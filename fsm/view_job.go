@@ -14,11 +14,11 @@ const maxGrantScan = 100_000
 // StartName returns the name that permissions use for an execution: its definition's name, with access.JobPrefix
 // for a job. It returns "" for an unknown execution.
 func (v View) StartName(id ExecID) string {
-	e, ok := v.s().find(id)
+	e, ok := stateOf(v).find(id)
 	if !ok {
 		return ""
 	}
-	p := v.s().planOf(e)
+	p := stateOf(v).planOf(e)
 	if def.IsJob(p.Source) && !v.isRegistered(p) {
 		return join(access.JobPrefix, p.Name)
 	}
@@ -35,11 +35,11 @@ func (v View) isRegistered(p *def.Plan) bool {
 func (v View) HasWorkflowWith(pattern, taskType string) bool {
 	prefix, _, wildcard := strings.Cut(pattern, "*")
 	left := maxGrantScan
-	for k, d := range v.s().definitions.From(definitionKey{name: prefix}) {
+	for k, d := range stateOf(v).definitions.From(definitionKey{name: prefix}) {
 		if !strings.HasPrefix(k.name, prefix) || !wildcard && k.name != prefix {
 			break
 		}
-		p, _ := v.s().plans.Get(d.plan)
+		p, _ := stateOf(v).plans.Get(d.plan)
 		if left -= len(p.compiled.Nodes); left < 0 || access.Match(pattern, k.name) && (k.name == taskType || p.compiled.Uses(taskType)) {
 			return true
 		}

@@ -12,9 +12,11 @@ const memberSteps = MaxAssembledOutput / 256
 // StreamTasks is like Tasks, but does not assemble the output of a loop or a join, which may be as large as the
 // execution. For such a task, Output is nil, and the second value yields each member of the output as a JSON object.
 // For other tasks, the second value is nil.
+//
+//go:noinline
 func (v View) StreamTasks(id ExecID) iter.Seq2[TaskInfo, iter.Seq[MaskedJSON]] {
 	return func(yield func(TaskInfo, iter.Seq[MaskedJSON]) bool) {
-		e, ok := v.s().find(id)
+		e, ok := stateOf(v).find(id)
 		if !ok {
 			return
 		}
@@ -25,7 +27,7 @@ func (v View) StreamTasks(id ExecID) iter.Seq2[TaskInfo, iter.Seq[MaskedJSON]] {
 				i = v.info(e, t)
 			} else {
 				i = v.brief(e, t)
-				i.Input = v.masked(e, v.s().shownJSON(e, t))
+				i.Input = v.masked(e, stateOf(v).shownJSON(e, t))
 			}
 			if !yield(i, members) {
 				return
@@ -36,7 +38,7 @@ func (v View) StreamTasks(id ExecID) iter.Seq2[TaskInfo, iter.Seq[MaskedJSON]] {
 
 func (v View) outputMembers(e *execution, d Data) iter.Seq[MaskedJSON] {
 	var members iter.Seq2[string, expr.Value]
-	switch s := v.s(); d.kind {
+	switch s := stateOf(v); d.kind {
 	case dataJoin:
 		members = (&joinOutput{s: s, e: e, t: s.taskAt(e, d.of)}).Range
 	case dataLoop:

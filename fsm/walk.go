@@ -110,9 +110,9 @@ func (r *spanReader) take(k timeKey) bool {
 }
 
 func (r *spanReader) readTime() {
-	rows := r.v.s().byTime.From(r.at)
+	rows := stateOf(r.v).byTime.From(r.at)
 	if r.oldest {
-		rows = r.v.s().byTime.Before(r.at)
+		rows = stateOf(r.v).byTime.Before(r.at)
 	}
 	for k := range rows {
 		if !r.take(k) {
@@ -123,9 +123,9 @@ func (r *spanReader) readTime() {
 
 func (r *spanReader) readType() {
 	at := typeKey{name: r.text, created: r.at.created, exec: r.at.exec}
-	rows := r.v.s().byType.From(at)
+	rows := stateOf(r.v).byType.From(at)
 	if r.oldest {
-		rows = r.v.s().byType.Before(at)
+		rows = stateOf(r.v).byType.Before(at)
 	}
 	for k := range rows {
 		if k.name != r.text || !r.take(timeKey{created: k.created, exec: k.exec}) {
@@ -136,9 +136,9 @@ func (r *spanReader) readType() {
 
 func (r *spanReader) readStatus() {
 	at := statusKey{status: r.status, name: r.text, created: r.at.created, exec: r.at.exec}
-	rows := r.v.s().byStatus.From(at)
+	rows := stateOf(r.v).byStatus.From(at)
 	if r.oldest {
-		rows = r.v.s().byStatus.Before(at)
+		rows = stateOf(r.v).byStatus.Before(at)
 	}
 	for k := range rows {
 		if k.status != r.status || k.name != r.text || !r.take(timeKey{created: k.created, exec: k.exec}) {
@@ -151,7 +151,7 @@ func (r *spanReader) readStatus() {
 func (r *spanReader) sorted() []timeKey {
 	var list []timeKey
 	keep := func(id ExecID) {
-		e, ok := r.v.s().executions.Get(id)
+		e, ok := stateOf(r.v).executions.Get(id)
 		if !ok || e.created < r.lo || e.created > r.hi {
 			return
 		}
@@ -162,7 +162,7 @@ func (r *spanReader) sorted() []timeKey {
 	}
 	switch r.kind {
 	case spanCorrelation:
-		for k := range r.v.s().byCorrelation.From(correlationKey{corr: r.text, exec: newestExec}) {
+		for k := range stateOf(r.v).byCorrelation.From(correlationKey{corr: r.text, exec: newestExec}) {
 			if k.corr != r.text {
 				break
 			}
@@ -173,7 +173,7 @@ func (r *spanReader) sorted() []timeKey {
 			keep(id)
 		}
 	case spanChildren:
-		for k := range r.v.s().byParent.From(parentKey{parent: r.exec}) {
+		for k := range stateOf(r.v).byParent.From(parentKey{parent: r.exec}) {
 			if k.parent != r.exec {
 				break
 			}

@@ -25,7 +25,8 @@ func (c *PutWebhook) validate() *Rejection     { return checkSource(c.Source) }
 
 func (c *DeleteWebhook) validate() *Rejection { return checkName("name", c.Name, true) }
 
-func (c *PutWebhook) do(s *State) (Result, *Rejection) {
+func (c *PutWebhook) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	h, problems := def.ParseWebhook(c.Source)
 	if h == nil {
 		return Result{}, Invalid(problems)
@@ -45,7 +46,8 @@ func (c *PutWebhook) do(s *State) (Result, *Rejection) {
 	return Result{}, nil
 }
 
-func (c *DeleteWebhook) do(s *State) (Result, *Rejection) {
+func (c *DeleteWebhook) do(machine Machine) (Result, *Rejection) {
+	s := machine.(*State)
 	if !s.receivers.Drop(receiverKey{list: receiveWebhook, name: c.Name}) {
 		return Result{}, notFound("webhook ", quote(c.Name), " not found")
 	}
@@ -61,14 +63,16 @@ type WebhookInfo struct {
 
 // Webhook gives a webhook.
 func (v View) Webhook(name string) (WebhookInfo, bool) {
-	x, ok := v.s().receivers.Get(receiverKey{list: receiveWebhook, name: name})
+	x, ok := stateOf(v).receivers.Get(receiverKey{list: receiveWebhook, name: name})
 	return WebhookInfo{Webhook: x.webhook, Created: x.created, Updated: x.updated}, ok
 }
 
 // Webhooks gives all webhooks by name.
+//
+//go:noinline
 func (v View) Webhooks() iter.Seq[WebhookInfo] {
 	return func(yield func(WebhookInfo) bool) {
-		for k := range v.s().receivers.From(receiverKey{list: receiveWebhook}) {
+		for k := range stateOf(v).receivers.From(receiverKey{list: receiveWebhook}) {
 			if k.list != receiveWebhook {
 				return
 			}

@@ -33,7 +33,7 @@ func (w *twin) withRestores() []*twin {
 	for _, seed := range []uint64{1 << 20, 1 << 30} {
 		load := func() *State {
 			v := w.a.View()
-			s, err := Load(copyTables(v), v.Digest(), Loading{Spill: aside})
+			s, err := loadState(copyTables(v), v.Digest(), Loading{Spill: aside})
 			if err != nil {
 				w.t.Fatal(err)
 			}

@@ -31,8 +31,8 @@ func (v View) CheckOrdinaryQueue(q Queue) *Rejection {
 	}
 	_, withoutDomain, _ := strings.Cut(whole, ":")
 	for _, name := range [...]string{whole, withoutDomain} {
-		if d, ok := v.s().definitions.Get(definitionKey{name: name, version: version}); ok {
-			if p, _ := v.s().plans.Get(d.plan); p.compiled.Function {
+		if d, ok := stateOf(v).definitions.Get(definitionKey{name: name, version: version}); ok {
+			if p, _ := stateOf(v).plans.Get(d.plan); p.compiled.Function {
 				return needsFunctionWorker(name)
 			}
 		}

@@ -44,6 +44,8 @@ func (s *State) learnZones(zones []ZoneRules) {
 }
 
 // Zone gives the newest rules of a time zone that the cluster has planned by.
+//
+//go:noinline
 func (v View) Zone(name string) (ZoneRules, bool) {
-	return v.s().zones.Get(name)
+	return stateOf(v).zones.Get(name)
 }

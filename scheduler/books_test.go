@@ -331,7 +331,7 @@ func TestNodeThatIsBackDoesNotReviveGrantedSlots(t *testing.T) {
 // TestNodeIsToldOfLostSlotsUntilItReplacesThem misses the entry that a slot was offered in,
 // and the first message about that.
 func TestNodeIsToldOfLostSlotsUntilItReplacesThem(t *testing.T) {
-	s := fsm.New(0)
+	s := fsm.NewMachine(0)
 	s.Apply(1, &fsm.Entry{Time: 1})
 	s.Apply(2, &fsm.Entry{Time: 2})
 	b := leadingBooks()

@@ -271,7 +271,7 @@ func TestMoreWorkGoesOnAtOnce(t *testing.T) {
 }
 
 func TestNewLeaderGoesOnWithWorkThatItFinds(t *testing.T) {
-	m := fsm.New(1)
+	m := fsm.NewMachine(1)
 	endless := []byte(`{"name":"endless","version":1,"schemaVersion":2,"tasks":[
  {"name":"l","taskReferenceName":"l","type":"DO_WHILE","inputParameters":{"keepLastN":1},"loopCondition":"true","loopOver":[{"name":"n","taskReferenceName":"n","type":"NOOP"}]}]}`)
 	if !m.Apply(1, &fsm.Entry{Time: 1, Commands: []*fsm.Command{{Body: &fsm.PutDefinition{Source: endless}}, {Body: &fsm.StartExecution{Name: "endless"}}}}).More {
@@ -603,7 +603,7 @@ func TestWorkerThatComesBackKeepsWhatItHolds(t *testing.T) {
 // leasedTo gives a view in which two tasks of queue a are leased to worker w by a node.
 func leasedTo(t *testing.T, node fsm.NodeID, boot uint32) (v fsm.View, leases []fsm.Lease) {
 	t.Helper()
-	m := fsm.New(1)
+	m := fsm.NewMachine(1)
 	source := []byte(`{"name":"f","version":1,"tasks":[{"name":"a","taskReferenceName":"a","type":"SIMPLE"}]}`)
 	e := &fsm.Entry{Time: 1, Commands: []*fsm.Command{{Body: &fsm.PutDefinition{Source: source}},
 		{Body: &fsm.StartExecution{Name: "f"}}, {Body: &fsm.StartExecution{Name: "f"}}}}
@@ -700,7 +700,7 @@ func TestLeaseInAnEntryThatWasMissedIsGivenBack(t *testing.T) {
 		_, ch := r.park(t.Context(), false, 2, "a")
 		start := &fsm.Command{Body: &fsm.StartExecution{Definition: []byte(
 			`{"name":"w","version":1,"schemaVersion":2,"tasks":[{"name":"a","taskReferenceName":"a","type":"SIMPLE"}]}`)}}
-		s := fsm.New(0)
+		s := fsm.NewMachine(0)
 		grants := s.Apply(1, &fsm.Entry{Time: r.Now(), Commands: []*fsm.Command{start, start}, Offers: []fsm.Offer{
 			{Slot: grant(1, 0).Slot, Queue: "a", Worker: "w"}, {Slot: grant(2, 0).Slot, Queue: "a", Worker: "w"},
 		}}).Grants

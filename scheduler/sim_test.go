@@ -26,7 +26,7 @@ type sim struct {
 	r    *rand.Rand
 	base time.Time
 
-	state  *fsm.State
+	state  fsm.Machine
 	log    []*record
 	done   int // records that are committed and applied
 	term   uint64
@@ -108,7 +108,7 @@ func (s *sim) send(from, to int, f func()) {
 
 func newSim(t *testing.T, seed uint64) *sim {
 	s := &sim{
-		t: t, r: rand.New(rand.NewPCG(seed, 11)), base: time.Now(), state: fsm.New(0), term: 1,
+		t: t, r: rand.New(rand.NewPCG(seed, 11)), base: time.Now(), state: fsm.NewMachine(0), term: 1,
 		granted: map[fsm.Slot]fsm.Lease{}, received: map[fsm.Lease]bool{}, faults: true,
 	}
 	log := slog.New(slog.NewTextHandler(io.Discard, nil))

@@ -12,7 +12,7 @@ import (
 
 func TestTaskThatIsQueuedBetweenLeadAndRunIsOffered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		state := fsm.New(0)
+		state := fsm.NewMachine(0)
 		r := &rig{t: t, begun: time.Now(), feed: make(chan fsm.Batch), done: make(chan error, 1)}
 		var err error
 		r.s, err = New(Config{

@@ -15,8 +15,8 @@ import (
 
 // auditedState returns a state machine with an audit log, and a function that applies an entry. The time of
 // an entry is its index in seconds.
-func auditedState(t testing.TB) (*fsm.State, func(...fsm.Body)) {
-	s := fsm.New(0)
+func auditedState(t testing.TB) (fsm.Machine, func(...fsm.Body)) {
+	s := fsm.NewMachine(0)
 	apply := func(bodies ...fsm.Body) {
 		e := &fsm.Entry{Time: fsm.Millis(1000 * (s.Index() + 1)), Work: fsm.MaxWork}
 		for _, b := range bodies {

@@ -19,7 +19,7 @@ import (
 // at once. It also plays the scheduler: slots are offered in every entry.
 type machine struct {
 	mu      sync.Mutex
-	state   *fsm.State
+	state   fsm.Machine
 	views   []fsm.View // by index
 	journal []fsm.Batch
 	grown   chan struct{} // closed and replaced at each entry
@@ -63,7 +63,7 @@ func newKeys() *builtin.Keys { return builtin.NewKeys(nil, keyring.Generate(), n
 
 func newMachine() *machine {
 	return &machine{
-		state:  fsm.New(0),
+		state:  fsm.NewMachine(0),
 		views:  []fsm.View{{}},
 		grown:  make(chan struct{}),
 		parked: make(map[fsm.StreamID]*parking),

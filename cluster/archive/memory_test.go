@@ -30,7 +30,7 @@ const maxAdditionalHeap = 64 << 20
 type singleNode struct {
 	Node
 	t       *testing.T
-	state   *fsm.State
+	state   fsm.Machine
 	archive *Archive
 	random  *rand.Rand
 	now     fsm.Millis

@@ -25,7 +25,7 @@ func injectApplyPanic() {
 	if name == "" {
 		return
 	}
-	server.SetApplyForTest(func(s *fsm.State, index uint64, e *fsm.Entry) *fsm.Applied {
+	server.SetApplyForTest(func(s fsm.Machine, index uint64, e *fsm.Entry) *fsm.Applied {
 		applied := s.Apply(index, e)
 		for _, c := range e.Commands {
 			if start, ok := c.Body.(*fsm.StartExecution); ok && start.Name == name {

@@ -28,7 +28,7 @@ var clusterNode = fsm.NodeID{1}
 type cluster struct {
 	transport.Cluster // nobody asks for more than is below
 	mu                sync.Mutex
-	state             *fsm.State
+	state             fsm.Machine
 	journal           []fsm.Batch
 	grown             chan struct{} // closed and replaced at each entry
 	parked            map[fsm.StreamID]*parked
@@ -52,7 +52,7 @@ type parked struct {
 func newCluster(t *testing.T, trouble *rand.Rand) *cluster {
 	t.Helper()
 	c := &cluster{
-		state: fsm.New(0), grown: make(chan struct{}), parked: make(map[fsm.StreamID]*parked), trouble: trouble,
+		state: fsm.NewMachine(0), grown: make(chan struct{}), parked: make(map[fsm.StreamID]*parked), trouble: trouble,
 		accept: make(chan net.Conn), closed: make(chan struct{}),
 	}
 	server := transport.New(transport.Deps{

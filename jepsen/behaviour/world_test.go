@@ -18,7 +18,7 @@ import (
 // world is a machine and its twin, with a clock that the test moves.
 type world struct {
 	t     testing.TB
-	a, b  *fsm.State
+	a, b  fsm.Machine
 	index uint64
 	now   fsm.Millis
 	next  fsm.Millis // when the next timer fires
@@ -49,7 +49,7 @@ func begin(t *testing.T) *world {
 }
 
 func newWorld(t testing.TB, seed uint64) *world {
-	w := &world{t: t, a: fsm.New(1), b: fsm.New(1), now: 1_700_000_000_000, restoreEvery: 24, patience: builtin.Limit,
+	w := &world{t: t, a: fsm.NewMachine(1), b: fsm.NewMachine(1), now: 1_700_000_000_000, restoreEvery: 24, patience: builtin.Limit,
 		rng: rand.New(rand.NewPCG(seed, 1)), ready: map[fsm.Queue]int{}, held: map[fsm.TaskID]fsm.Leased{}, kept: map[fsm.ExecID]*fsm.Kept{}}
 	w.apply(&fsm.Entry{Commands: []*fsm.Command{{Body: &fsm.BeginTerm{Node: node, Boot: 1}}, {Body: &fsm.SetStay{For: fsm.MinStay}}}})
 	return w

@@ -40,7 +40,7 @@ const (
 
 // bareState applies entries to a state machine without a log. Each entry advances the time by one millisecond.
 type bareState struct {
-	*fsm.State
+	fsm.Machine
 	last  *fsm.Applied
 	slots uint64
 	err   error // the first rejection
@@ -48,7 +48,7 @@ type bareState struct {
 
 // newBareState returns a state machine with the workflow bench_fan, and with a policy unless that is nil.
 func newBareState(policy []byte) *bareState {
-	s := &bareState{State: fsm.New(1)}
+	s := &bareState{Machine: fsm.NewMachine(1)}
 	s.do(&fsm.SetStay{For: fsm.MinStay})
 	s.do(&fsm.PutDefinition{Source: []byte(fanned)})
 	if policy != nil {

@@ -26,7 +26,7 @@ type node struct {
 	snap    *snapshot
 	archive archive
 
-	state    *fsm.State
+	state    fsm.Machine
 	applied  int
 	applying bool
 	sched    *scheduler.Scheduler
@@ -60,7 +60,7 @@ func newNode(w *world, at int) *node {
 	n := &node{w: w, at: at, id: fsm.NodeID{byte(at + 1)}}
 	n.raft = raft{log: []*entry{{}}, next: make([]int, w.sc.nodes), match: make([]int, w.sc.nodes),
 		heard: make([]time.Duration, w.sc.nodes)}
-	n.snap = &snapshot{view: fsm.New(0).View()}
+	n.snap = &snapshot{view: fsm.NewMachine(0).View()}
 	return n
 }
 
@@ -96,7 +96,7 @@ func (n *node) start() {
 func (n *node) load(s *snapshot) {
 	n.applied = s.index
 	if s.index == 0 {
-		n.state = fsm.New(0)
+		n.state = fsm.NewMachine(0)
 		return
 	}
 	var err error

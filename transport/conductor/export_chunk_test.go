@@ -23,7 +23,7 @@ func (w *largestWrite) Write(b []byte) (int, error) {
 }
 
 func TestLargeLoopIsExportedOneIterationAtATime(t *testing.T) {
-	s := fsm.New(1)
+	s := fsm.NewMachine(1)
 	apply := func(now fsm.Millis, b fsm.Body) *fsm.Applied {
 		return s.Apply(s.Index()+1, &fsm.Entry{Time: now, Work: fsm.MaxWork, Commands: []*fsm.Command{{Body: b}},
 			Offers: []fsm.Offer{{Slot: fsm.Slot{Node: fsm.NodeID{1}, N: s.Index() + 1}, Queue: "a", Worker: "w"}}})

@@ -9,7 +9,7 @@ import (
 )
 
 func TestListenersAreToldWhatWasSoThen(t *testing.T) {
-	s := fsm.New(0)
+	s := fsm.NewMachine(0)
 	for i, b := range []fsm.Body{
 		&fsm.PutListener{Source: []byte(`{"name":"l","sink":"kafka:a:b","tasks":true}`)},
 		&fsm.PutDefinition{Source: []byte(`{"name":"w","version":1,"schemaVersion":2,"workflowStatusListenerEnabled":true,"tasks":[

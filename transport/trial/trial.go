@@ -71,7 +71,7 @@ type Outcome struct {
 // bench is a trial under way.
 type bench struct {
 	*Trial
-	state *fsm.State
+	state fsm.Machine
 	now   fsm.Millis
 	last  *fsm.Applied
 	exec  fsm.ExecID
@@ -83,7 +83,7 @@ type bench struct {
 // Run runs the execution until it has ended, or waits for a task without a mock. A wrong
 // definition or start is a *fsm.Rejection; other errors are those of ctx and Evaluate.
 func (t *Trial) Run(ctx context.Context) (Outcome, error) {
-	b := &bench{Trial: t, state: fsm.New(0), now: t.Known.Time(), used: map[*Mock]bool{}}
+	b := &bench{Trial: t, state: fsm.NewMachine(0), now: t.Known.Time(), used: map[*Mock]bool{}}
 	b.now = max(b.now, 1)
 	b.state.AllowFunctionMocks()
 	if err := b.register(); err != nil {

@@ -79,7 +79,7 @@ func TestATrialGoesAsFarAsTheMocks(t *testing.T) {
 }
 
 func TestATrialKnowsWhatTheClusterHas(t *testing.T) {
-	s := fsm.New(1)
+	s := fsm.NewMachine(1)
 	var cs []*fsm.Command
 	for _, b := range []fsm.Body{
 		&fsm.PutTaskType{Source: []byte(`{"name":"k","retryCount":0}`)},
