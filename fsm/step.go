@@ -23,7 +23,7 @@ type StepInfo struct {
 // Step returns the definition of a task's step. The inputParameters of a dynamic fork's member come from a payload, so
 // they are masked.
 func (v View) Step(id TaskID) (StepInfo, bool) {
-	i, _ := v.unmaskedStep(id)
+	i, _ := v.StepForWorker(id)
 	t, ok := stateOf(v).findTask(id)
 	if ok && t.member != 0 {
 		input, _ := expr.Get(i.Source, "inputParameters")
@@ -34,7 +34,8 @@ func (v View) Step(id TaskID) (StepInfo, bool) {
 	return i, ok
 }
 
-func (v View) unmaskedStep(id TaskID) (StepInfo, bool) {
+// StepForWorker is like Step without masking. Only the worker that holds the task's lease may receive the result.
+func (v View) StepForWorker(id TaskID) (StepInfo, bool) {
 	t, ok := stateOf(v).findTask(id)
 	if !ok {
 		return StepInfo{}, false

@@ -229,7 +229,7 @@ func (s *State) wholeTask(e *execution, t *task, defined bool, r *rendering) ([]
 	if err != nil {
 		return nil, err
 	}
-	step, _ := v.unmaskedStep(t.id)
+	step, _ := v.StepForWorker(t.id)
 	o.number("responseTimeoutSeconds", step.ResponseSeconds)
 	o.number("rateLimitPerFrequency", int64(step.Rate))
 	o.number("rateLimitFrequencyInSeconds", int64(step.RateSeconds))

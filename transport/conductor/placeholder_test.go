@@ -24,3 +24,15 @@ func TestRepairsRefuseAMaskedPlaceholder(t *testing.T) {
 	wantRefused("POST", "/rerun", `{"workflowInput":{"card":"***"}}`)
 	c.must("POST", path+"/rerun", `{}`)
 }
+
+func TestOnlyTheWorkerSeesTheMaskedParametersOfAForkMember(t *testing.T) {
+	_, c := serve(t, 1, `{"name":"pay","version":1,"maskedFields":["card"],"tasks":[{"name":"f","taskReferenceName":"f","type":"FORK_JOIN_DYNAMIC",
+		"inputParameters":{"forkTaskName":"a","forkTaskInputs":"${workflow.input.items}"}},{"name":"j","taskReferenceName":"j","type":"JOIN"}]}`)
+	id := c.must("POST", "/api/workflow/pay", `{"items":[{"card":"secret"}]}`)
+	if task := c.must("GET", "/api/tasks/poll/batch/a?timeout=5000", ""); strings.Count(task, `"card":"secret"`) != 2 {
+		t.Errorf("the worker got %s, want the card in inputData and in workflowTask", task)
+	}
+	if shown := c.must("GET", "/api/workflow/"+id, ""); strings.Contains(shown, `"secret"`) {
+		t.Errorf("a reader got %s, want no card", shown)
+	}
+}

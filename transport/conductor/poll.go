@@ -111,7 +111,8 @@ func (a *API) shown(c *call, l *fsm.Leased) (Task, bool) {
 		return Task{}, false
 	}
 	e, _ := v.Execution(l.Task.Exec)
-	shown := showTask(v, &e, &t)
+	step, _ := v.StepForWorker(l.Task)
+	shown := showTaskWithStep(v, &e, &t, step)
 	shown.InputData, shown.Lease, shown.IdempotencyKey = payload(l.Input), l.Lease.String(), l.Key.String()
 	if len(l.Told) > 0 || l.Context.IsValid() {
 		shown.RuntimeMetadata = make(map[string]string, len(l.Told))

@@ -61,6 +61,10 @@ type Task struct {
 // showTask gives a task of an execution as of v.
 func showTask(v fsm.View, e *fsm.ExecutionInfo, t *fsm.TaskInfo) Task {
 	step, _ := v.Step(t.ID)
+	return showTaskWithStep(v, e, t, step)
+}
+
+func showTaskWithStep(v fsm.View, e *fsm.ExecutionInfo, t *fsm.TaskInfo, step fsm.StepInfo) Task {
 	if step.Type == nil && workers(step.Source) { // nobody registered it: it is as presets say
 		step.Type = append(expr.AppendString([]byte(`{"name":`), t.Name), '}')
 	}
