@@ -62,12 +62,12 @@ test-long: test-build test-tools
 	$(GO) test $(TEST_FLAGS) -timeout 20m -run "^($${LONG_TESTS:-.*})$$" -skip '$(COMPILING_PAGES)|ScrapeConfiguration' \
 	  $${LONG_PACKAGES:-$$($(GO) list ./... | grep -vxF "$$($(GO) list ./fsm $(COMPILING))")}
 
-# CI runs the next two targets at the lowest priority, so their timeouts are long.
+# CI runs this target at the lowest priority, so its timeout is long.
 test-fsm: ## the tests of the state machine at full size
 	GOGC=400 $(GO) test $(TEST_FLAGS) -timeout 40m -run "^($${LONG_TESTS:-.*})$$" ./fsm
 
 test-compiling: test-build
-	$(GO) test $(TEST_FLAGS) -timeout 40m $(COMPILING)
+	$(GO) test $(TEST_FLAGS) $(COMPILING)
 
 test-pages: test-build test-tools
 	$(GO) test $(TEST_FLAGS) -parallel 1 -run '$(COMPILING_PAGES)' ./cmd/pawl

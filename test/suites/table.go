@@ -63,7 +63,7 @@ func withReleaseParts(timeouts map[string]time.Duration) map[string]time.Duratio
 // suites lists all suites in the order in which they are built. Suites that mostly wait come early, so that they leave
 // CPU time for the later builds. Directories are patterns for path.Match.
 var suites = []suite{
-	{target: "chaos", group: ci, class: busy, timeout: 30 * minutes, download: "go-packages", build: "chaos-build"},
+	{target: "chaos-safety", group: ci, class: busy, timeout: 30 * minutes, download: "go-packages", build: "chaos-build"},
 	{target: "conductor-go", group: ci, class: waits, timeout: 10 * minutes, download: "conductor-go-packages", build: "program conductor-go-build",
 		goTests: []string{clients + "go"}},
 	{target: "conductor-python", group: ci, class: waits, timeout: 10 * minutes, download: "conductor-python-packages", build: "program",
@@ -93,7 +93,7 @@ var suites = []suite{
 		otherTests: []string{"test/released/api"}},
 	{target: "test-long", group: ci, class: busy, timeout: 25 * minutes, download: "go-packages", build: "test-build test-tools", afterShort: true},
 	{target: "test-fsm", group: ci, class: compute, timeout: computeTimeout, download: "go-packages", afterShort: true, goTests: []string{"fsm"}},
-	{target: "test-compiling", group: ci, class: compute, timeout: computeTimeout, download: "go-packages", build: "test-build",
+	{target: "test-compiling", group: ci, class: busy, timeout: 20 * minutes, download: "go-packages", build: "test-build",
 		goTests: []string{"cmd/dist", "cmd/quick", "internal/platform", "proto", "test/planted", "test/seeds", "test/suites"}},
 	{target: "agents-test", group: ci, class: busy, timeout: 10 * minutes, download: "agents-packages", build: "program", otherTests: []string{"test/agents"}},
 	{target: "console-test", group: ci, class: busy, timeout: 15 * minutes, download: "go-packages console-packages chromium-packages", build: "program test-tools",
@@ -125,6 +125,7 @@ var suites = []suite{
 	{target: "upgrade", group: ci, class: busy, timeout: 20 * minutes, download: "upgrade-packages", build: "upgrade-build",
 		goTests: []string{"test/upgrade Upgraded"}},
 	{target: "test-race-short", group: ci, class: busy, timeout: 20 * minutes, download: "go-packages", build: "test-race-build"},
+	{target: "chaos-outage", group: ci, class: exclusive, timeout: 10 * minutes, download: "go-packages", build: "chaos-build"},
 
 	{target: "ship-test", group: release + "ship", timeout: 60 * minutes, download: "go-packages ship-tools ship-lint-packages",
 		goTests: []string{"test/release/packages", "test/release/kubernetes", "test/release/compose", "test/release/tracing", "test/release/monitoring RealCluster"}},
