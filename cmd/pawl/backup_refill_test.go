@@ -51,7 +51,7 @@ func TestRefillRepairsHistoryThatAllNodesHaveLost(t *testing.T) {
 	}
 	up(t, ctx, f) // A permanent gap does not prevent readiness.
 
-	foreign, _ := unpackReleased(t, "complete")
+	foreign, _ := unpackReleased(t, "0.2.0", "complete")
 	s.says(exitRefused, "another cluster", "backup", "refill", filepath.Join(foreign.Dir, "full.pawl"))
 	s.says(0, "archived executions", "backup", "refill", f.BackupDir(), "--dry-run")
 	s.says(0, "refilled", "backup", "refill", f.BackupDir())

@@ -32,7 +32,7 @@ func removeAll(t *testing.T, pattern string) {
 
 func TestVerifyAndRestoreFailForAStoreThatCannotBeRestored(t *testing.T) {
 	t.Parallel()
-	r, _ := unpackReleased(t, "complete")
+	r, _ := unpackReleased(t, "0.2.0", "complete")
 	s, store := shell{t, []string{"PAWL_OUTPUT=json"}}, filepath.Join(r.Dir, "backups")
 	verified, restored := s.want(0, "backup", "verify", store).out, s.want(0, "backup", "restore", store, "--check").out
 	if want := strconv.Itoa(len(r.ledger.Live)); field(t, verified, "ended") != want || field(t, restored, "ended") != want {
@@ -59,7 +59,7 @@ func TestVerifyAndRestoreFailForAStoreThatCannotBeRestored(t *testing.T) {
 func TestGapInADataDirectoryIsReportedByEveryCommand(t *testing.T) {
 	t.Parallel()
 	const incomplete = "the history is incomplete"
-	r, _ := unpackReleased(t, "gap")
+	r, _ := unpackReleased(t, "0.2.0", "gap")
 	s, file := shell{t: t}, filepath.Join(t.TempDir(), "survivor.pawl")
 	s.says(exitBroken, incomplete, "doctor", "--data", r.node.Dir)
 	s.says(1, incomplete, "node", "recover", "--data", r.node.Dir, file)
@@ -67,7 +67,7 @@ func TestGapInADataDirectoryIsReportedByEveryCommand(t *testing.T) {
 	s.says(1, incomplete, "backup", "restore", file, "--check")
 	s.says(0, incomplete, "backup", "restore", file, "--data", t.TempDir(), "--allow-incomplete-history")
 
-	whole, _ := unpackReleased(t, "complete")
+	whole, _ := unpackReleased(t, "0.2.0", "complete")
 	s.says(0, "ended", "node", "recover", "--data", whole.node.Dir)
 	if r := run(t, nil, "", "doctor", "--data", whole.node.Dir); strings.Contains(r.out, "history") {
 		t.Errorf("a complete history: got %s", r.out)

@@ -23,7 +23,10 @@ import (
 	"github.com/pawlhq/pawl/test/upgrade"
 )
 
-// releasedNode is a node on files that release 0.2.0 wrote. TestRecordFixtures in test/upgrade
+// fixtureReleases lists the releases that have the fixture "complete" in testdata.
+var fixtureReleases = []string{"0.2.0", "0.4.0"}
+
+// releasedNode is a node on files that a release wrote. TestRecordFixtures in test/upgrade
 // records them, together with the ledger of their executions.
 type releasedNode struct {
 	*fleet.Fleet
@@ -33,7 +36,7 @@ type releasedNode struct {
 }
 
 // unpackReleased unpacks a fixture. It does not start the node.
-func unpackReleased(t *testing.T, name string) (*releasedNode, context.Context) {
+func unpackReleased(t *testing.T, release, name string) (*releasedNode, context.Context) {
 	t.Helper()
 	seed.SkipIfShort(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
@@ -43,7 +46,7 @@ func unpackReleased(t *testing.T, name string) (*releasedNode, context.Context) 
 		t.Fatal(err)
 	}
 	t.Cleanup(f.Stop)
-	if out, err := exec.CommandContext(ctx, "tar", "-xzf", filepath.Join("testdata", "0.2.0", name+".tar.gz"), "-C", f.Dir).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(ctx, "tar", "-xzf", filepath.Join("testdata", release, name+".tar.gz"), "-C", f.Dir).CombinedOutput(); err != nil {
 		t.Fatalf("unpack %s: %v: %s", name, err, out)
 	}
 	r := &releasedNode{Fleet: f, node: f.Nodes[0]}
@@ -107,12 +110,19 @@ func (r *releasedNode) checkRunning(t *testing.T, ctx context.Context) {
 }
 
 // The fixture has deletions in three stages: trimmed from the history files, as tombstones, and in the log.
-func TestDataOfRelease020OpensComplete(t *testing.T) {
+func TestReleasedDataOpensComplete(t *testing.T) {
 	t.Parallel()
-	r, ctx := unpackReleased(t, "complete")
+	for _, release := range fixtureReleases {
+		t.Run(release, func(t *testing.T) { checkReleasedData(t, release) })
+	}
+}
+
+func checkReleasedData(t *testing.T, release string) {
+	t.Parallel()
+	r, ctx := unpackReleased(t, release, "complete")
 	r.start(t, ctx)
 	e, s := r.ledger.Live[0], shell{t, []string{"PAWL_ADDR=" + r.node.Client}}
-	for _, text := range []string{"input.key = " + e.Key, "key = " + e.Key, e.Key, search.Shorten(e.ID)} { // by the terms that 0.2.0 stored
+	for _, text := range []string{"input.key = " + e.Key, "key = " + e.Key, e.Key, search.Shorten(e.ID)} { // by the terms that the release stored
 		if got := s.want(0, "execution", "list", "-q", text).out; got != e.ID+"\n" {
 			t.Errorf("search for %s: got %q, want %s", text, got, e.ID)
 		}
@@ -120,12 +130,19 @@ func TestDataOfRelease020OpensComplete(t *testing.T) {
 	r.check(t, ctx)
 }
 
-func TestBackupsOfRelease020RestoreComplete(t *testing.T) {
+func TestReleasedBackupsRestoreComplete(t *testing.T) {
+	t.Parallel()
+	for _, release := range fixtureReleases {
+		t.Run(release, func(t *testing.T) { checkReleasedBackups(t, release) })
+	}
+}
+
+func checkReleasedBackups(t *testing.T, release string) {
 	t.Parallel()
 	for _, source := range []string{"backups", "full.pawl"} {
 		t.Run(source, func(t *testing.T) {
 			t.Parallel()
-			r, ctx := unpackReleased(t, "complete")
+			r, ctx := unpackReleased(t, release, "complete")
 			if err := os.RemoveAll(r.node.Dir); err != nil {
 				t.Fatal(err)
 			}
@@ -140,7 +157,7 @@ func TestBackupsOfRelease020RestoreComplete(t *testing.T) {
 
 func TestGapInDataOfRelease020IsReportedUntilItsLossIsAccepted(t *testing.T) {
 	t.Parallel()
-	r, ctx := unpackReleased(t, "gap")
+	r, ctx := unpackReleased(t, "0.2.0", "gap")
 	r.start(t, ctx)
 	r.awaitStatus(t, ctx, "the report of the gap", func(st *apiv1.ClusterStatusResponse) bool { return st.History.GetMissing() > 0 })
 	r.checkRunning(t, ctx)

@@ -118,6 +118,9 @@ func TestRecordFixtures(t *testing.T) {
 		r.Nodes[0].Stop()
 		r.save("complete", "n1", "backups", "full.pawl")
 	})
+	if *release != "0.2.0" { // later releases refuse a start with a key while history is missing
+		return
+	}
 	t.Run("gap", func(t *testing.T) {
 		t.Parallel()
 		r := newRecorder(t, old, false)
