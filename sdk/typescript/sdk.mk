@@ -4,7 +4,7 @@ TS_BIN = $(TS_SDK)/node_modules/.bin
 TS_CODE = $(TS_SDK) $(wildcard examples/functions/*/typescript) examples/quickstart/typescript test/conformance/programs/typescript test/ledger/programs/typescript test/peers/typescript/src test/proxy/programs/typescript test/release/tracing/programs/typescript
 TS_FORMAT = $(TS_BIN)/prettier --log-level warn --config $(TS_SDK)/package.json \
   $(foreach dir,$(TS_CODE),'$(dir)/**/*.{ts,cts,js,mjs}') '!**/{gen,dist,build,.next}/**' '!**/next-env.d.ts' --no-error-on-unmatched-pattern
-TS_CODE += cmd/pawl/scaffold/typescript
+TS_CODE += cmd/pawl/scaffold/typescript test/upgrade/agents
 # The Vercel AI SDK needs Node 22.
 NODE22 ?= $(CURDIR)/bin/node22/bin/node
 

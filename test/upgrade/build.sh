@@ -4,15 +4,16 @@
 #   build.sh SOURCE OUTPUT [GO BUILD FLAG...]
 #
 # SOURCE and OUTPUT are absolute paths of directories. The script does not change SOURCE.
+# AGENTS_PYTHON and NODE22 name the interpreters of the agent programs.
 set -eu
-source=$1 output=$2 customer=$(cd "$(dirname "$0")" && pwd)/customer/main.go
+source=$1 output=$2 here=$(cd "$(dirname "$0")" && pwd)
 shift 2
 changed=$(mktemp -d)
 trap 'rm -r "$changed"' EXIT
 cd "$source"
 
 # Every version compiles the current customer with its own SDK.
-overlay="\"test/upgrade/customer/main.go\": \"$customer\""
+overlay="\"test/upgrade/customer/main.go\": \"$here/customer/main.go\""
 
 # override FILE CONSTANT VALUE changes a constant in a copy of a file, which the compiler reads instead.
 override() {
@@ -31,24 +32,40 @@ override() {
 
 # The nodes retain little log, so that the test can force a snapshot transfer. The log must still outlast that transfer,
 # or the follower needs the next snapshot as soon as it has installed one, and never catches up.
-override cluster/config.go defaultKeep '512 << 10'
-override cluster/config.go defaultSnapMin '128 << 10'
-override cluster/config.go defaultSnapMax '128 << 10'
-override cluster/config.go defaultTrailing 1
-override cluster/wal/log.go defaultSegment '64 << 10'
-override cluster/snapshots.go snapshotLook time.Second
+ldflags='-s -w'
+if [ -f cmd/pawl/server/small_log.go ]; then
+  ldflags="$ldflags -X github.com/pawlhq/pawl/cmd/pawl/server.smallLog=true"
+else # Releases up to 0.4.0 lack that variable.
+  override cluster/config.go defaultKeep '512 << 10'
+  override cluster/config.go defaultSnapMin '128 << 10'
+  override cluster/config.go defaultSnapMax '128 << 10'
+  override cluster/config.go defaultTrailing 1
+  override cluster/wal/log.go defaultSegment '64 << 10'
+  override cluster/snapshots.go snapshotLook time.Second
+fi
 
 echo "{\"Replace\": {$overlay}}" >"$changed/overlay.json"
-set -- -buildvcs=false -trimpath -ldflags='-s -w' -overlay "$changed/overlay.json" "$@"
+set -- -buildvcs=false -trimpath -ldflags="$ldflags" -overlay "$changed/overlay.json" "$@"
 "${GO:-go}" build "$@" -o "$output/" ./cmd/pawl ./test/upgrade/customer
+
+# launcher NAME COMMAND writes a script that runs a command. Python does not find its virtual environment through a symbolic link.
+launcher() {
+  printf '#!/bin/sh\nexec %s "$@"\n' "$2" >"$output/$1"
+  chmod +x "$output/$1"
+}
 
 # The conformance programs run durable functions. They are in jepsen in 0.3.0, and earlier releases have none.
 for programs in jepsen/conformance/programs test/conformance/programs; do
   if [ -d $programs ]; then
     "${GO:-go}" build "$@" -o "$output/functions" ./$programs/go
-    for language in python typescript; do # Python does not find its virtual environment through a symbolic link.
-      printf '#!/bin/sh\nexec "%s"\n' "$source/$programs/$language/run" >"$output/functions-$language"
-      chmod +x "$output/functions-$language"
+    for language in python typescript; do
+      launcher functions-$language "'$source/$programs/$language/run'"
     done
   fi
 done
+
+# Every version with agent adapters runs the current agent programs with its own SDKs.
+if [ -d test/agents ]; then
+  launcher agents-python "env PYTHONPATH='$source/sdk/python/src' '$AGENTS_PYTHON' '$here/agents/main.py'"
+  launcher agents-typescript "'$NODE22' '$here/agents/main.mjs' '$source/sdk/typescript'"
+fi

@@ -4,6 +4,7 @@
 // a node with the older version is refused once it can no longer take part.
 // Since 0.3.0, it also keeps functions of the released SDKs open during the upgrade, and checks that policies stay in force.
 // Some of these functions are compensating or canceled. Both the released and the current SDKs must finish them.
+// Since 0.4.0, the same applies to entities, requests, callbacks and agents, and recordings must replay in both directions.
 //
 // `make upgrade` builds the releases from the repository's history into bin/upgrade. All versions are built
 // with limits so small that a returning node needs a snapshot. With the build tag "record", the package also

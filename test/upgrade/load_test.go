@@ -89,7 +89,7 @@ func (l *load) add(t *testing.T, name string, p program, customer, worker []stri
 	addresses, book := strings.Join(l.fleet.Addresses(), ","), filepath.Join(l.fleet.Dir, "customer-"+name)
 	l.books = append(l.books, book)
 	l.running = append(l.running, client{
-		customer: start(t, name+" customer", customer, p.customer, addresses, name, book),
+		customer: start(t, name+" customer", customer, p.customer, addresses, name, book, pace.String()),
 		worker:   start(t, name+" worker", worker, p.pawl, "demo", "worker", "--ledger", l.ledger, "--address", addresses),
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -18,69 +19,19 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// scenarios are the functions that stay open during the upgrade. test/conformance/README.md defines the
-// script language. STEP is the deployment's only step, and serveStep selects its behaviour by its argument.
-// The released version receives a cancellation for each scenario whose name starts with "canceled".
-var scenarios = map[string]struct {
-	script        string
-	before, after []string // the arguments of the steps that start before and after the upgrade
-	outcome       string
-}{
-	"signal": {
-		`["list", ["step",STEP,"a"], ["wait","resume",3600000], ["step",STEP,"b"]]`,
-		[]string{"a"}, []string{"b"}, `COMPLETED {"result":["a","payload","b"]}`,
-	},
-	// The duration of the upgrade is unknown, so this function sleeps in a loop until a step fails.
-	"timer": {
-		`["do", ["step",STEP,"a"], ["try", ["repeat",1000, ["do", ["sleep",5000], ["step",STEP,["index"]]]]], ["wait","resume",0], ["step",STEP,"b"]]`,
-		[]string{"a"}, []string{"b"}, `COMPLETED {"result":"b"}`,
-	},
-	"step": {
-		`["list", ["step",STEP,"a"], ["step",STEP,"block"], ["wait","resume",0], ["step",STEP,"b"]]`,
-		[]string{"a", "block"}, []string{"b"}, `COMPLETED {"result":["a","block","payload","b"]}`,
-	},
-	"saga": {
-		`["do", ["step",STEP,"a"], ["compensate",STEP,"undo a"], ["step",STEP,"b"], ["compensate",STEP,"undo b"], ["wait","resume",0], ["step",STEP,"fail"]]`,
-		[]string{"a", "b"}, []string{"fail", "undo b", "undo a"}, "FAILED",
-	},
-	"retried step": {
-		`["list", ["step",STEP,"block and retry"], ["step",STEP,"b"]]`,
-		[]string{"block and retry"}, []string{"block and retry", "b"}, `COMPLETED {"result":["block and retry","b"]}`,
-	},
-	"compensating": {
-		`["do", ["compensate",STEP,"undo a"], ["compensate",STEP,"block"], ["compensate",STEP,"undo c"], ["step",STEP,"fail"]]`,
-		[]string{"fail", "undo c", "block"}, []string{"undo a"}, "FAILED",
-	},
-	"retried compensation": {
-		`["do", ["compensate",STEP,"undo a"], ["compensate",STEP,"block and retry"], ["compensate",STEP,"undo c"], ["step",STEP,"fail"]]`,
-		[]string{"fail", "undo c", "block and retry"}, []string{"block and retry", "undo a"}, "FAILED",
-	},
-	// The cancellation has interrupted nothing yet, because the step is running.
-	"canceled in a step": {
-		`["do", ["compensate",STEP,"undo a"], ["step",STEP,"block"], ["compensate",STEP,"undo block"], ["step",STEP,"b"]]`,
-		[]string{"block"}, []string{"undo block", "undo a"}, "TERMINATED",
-	},
-	"canceled and compensating": {
-		`["do", ["compensate",STEP,"undo a"], ["compensate",STEP,"block"], ["compensate",STEP,"undo c"], ["wait","never",0]]`,
-		[]string{"undo c", "block"}, []string{"undo a"}, "TERMINATED",
-	},
-	// The function has handled its cancellation, which must not interrupt it again.
-	"canceled and caught": {
-		`["do", ["compensate",STEP,"undo a"], ["try",["wait","never",0]], ["step",STEP,"block"], ["step",STEP,"b"]]`,
-		[]string{"block"}, []string{"b"}, `COMPLETED {"result":"b"}`,
-	},
-}
-
 // openFunctions runs every scenario in two deployments of each released SDK, and records the steps that start.
 type openFunctions struct {
 	fleet       *fleet.Fleet
 	client      *pawl.Client
+	old         program
 	driver      string // the URL of serveStep
 	deployments []*deployment
 	endLoops    atomic.Bool
 
 	mu         sync.Mutex
-	steps      map[string][]string // the arguments of the steps outside loops, by execution id
+	steps      map[string][]string // the arguments of the steps outside loops, by test name
+	callers    map[string][]string // the ids of the executions that ran those steps, by test name
+	callbacks  map[string]string   // the published URL, by test name
 	iterations map[string]int      // by execution id
 	keys       map[string]string   // the idempotency key of each call, by execution id and argument
 }
@@ -90,13 +41,22 @@ type deployment struct {
 	name, language string
 	replaced       bool // the current SDK takes over after the upgrade
 	worker         *process
-	unblock        chan struct{}                   // closed to let the blocked steps end
-	executions     map[string]*pawl.Execution[any] // by scenario
+	unblock        chan struct{}           // closed to let the blocked steps end
+	executions     map[string]*scenarioRun // by scenario
+	recorded       *scenarioRun            // nil unless the deployment has a recording
+}
+
+// scenarioRun is the execution of a scenario in one deployment.
+type scenarioRun struct {
+	*pawl.Execution[any]
+	scenario
+	test string // DEPLOYMENT/SCENARIO; the programs pass it to every step and child
 }
 
 // startFunctions starts the scenarios, and waits until each is suspended or blocked in its step.
 func startFunctions(t *testing.T, ctx context.Context, f *fleet.Fleet, old program) *openFunctions {
-	o := &openFunctions{fleet: f, client: dial(t, ctx, f), keys: map[string]string{}, steps: map[string][]string{}, iterations: map[string]int{}}
+	o := &openFunctions{fleet: f, client: dial(t, ctx, f), old: old, callers: map[string][]string{}, callbacks: map[string]string{},
+		keys: map[string]string{}, steps: map[string][]string{}, iterations: map[string]int{}}
 	driver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { o.serveStep(t, w, r) }))
 	t.Cleanup(driver.Close)
 	o.driver = driver.URL + "/"
@@ -105,28 +65,29 @@ func startFunctions(t *testing.T, ctx context.Context, f *fleet.Fleet, old progr
 			&deployment{name: language + "_released", language: language, unblock: make(chan struct{})},
 			&deployment{name: language + "_replaced", language: language, replaced: true, unblock: make(chan struct{})})
 	}
+	selected := maps.Clone(scenarios)
+	if old.hasInteractions() {
+		maps.Copy(selected, interactionScenarios)
+	}
 	for _, d := range o.deployments {
 		o.startWorker(t, d, old)
-		testwait.NoError(t, "the registration of "+d.name, func() error {
-			_, err := o.client.Definitions().Get(ctx, &apiv1.GetDefinitionRequest{Name: d.name, Version: 1})
-			return err
-		})
-		d.executions = map[string]*pawl.Execution[any]{}
-		for name, s := range scenarios {
-			script := json.RawMessage(strings.ReplaceAll(s.script, "STEP", `"`+d.name+`_step"`))
-			e, err := pawl.RemoteFunction[any, any](d.name).Start(ctx, o.client, map[string]any{"test": d.name, "script": script})
-			must(t, err)
-			d.executions[name] = e
+		awaitRegistration(t, ctx, o.client, d.name)
+		if old.hasInteractions() && d.replaced {
+			o.record(t, ctx, d)
+		}
+		d.executions = map[string]*scenarioRun{}
+		for name, s := range selected {
+			d.executions[name] = o.startScenario(t, ctx, d, name, s)
 		}
 	}
 	for _, d := range o.deployments {
 		for name, e := range d.executions {
 			if strings.HasPrefix(name, "canceled") {
-				testwait.Until(t, d.name+" to wait in the scenario "+name, func() bool { return o.paused(t, ctx, e.ID) })
+				testwait.Until(t, d.name+" to wait in the scenario "+name, func() bool { return o.paused(t, ctx, e) })
 				must(t, e.Cancel(ctx, "not needed"))
 			}
 			testwait.NoError(t, d.name+" to pause in the scenario "+name, func() error {
-				if steps := o.stepsOf(e.ID); !o.paused(t, ctx, e.ID) || !slices.Equal(steps, scenarios[name].before) {
+				if steps := o.stepsOf(e.test); !o.paused(t, ctx, e) || !slices.Equal(steps, e.before) {
 					return fmt.Errorf("got the steps %q and the tasks %v", steps, o.get(t, ctx, e.ID).Tasks)
 				}
 				return nil
@@ -136,9 +97,30 @@ func startFunctions(t *testing.T, ctx context.Context, f *fleet.Fleet, old progr
 	return o
 }
 
+func awaitRegistration(t *testing.T, ctx context.Context, c *pawl.Client, function string) {
+	t.Helper()
+	testwait.NoError(t, "the registration of "+function, func() error {
+		_, err := c.Definitions().Get(ctx, &apiv1.GetDefinitionRequest{Name: function, Version: 1})
+		return err
+	})
+}
+
+func (o *openFunctions) startScenario(t *testing.T, ctx context.Context, d *deployment, name string, s scenario) *scenarioRun {
+	test := d.name + "/" + name
+	e, err := pawl.RemoteFunction[any, any](d.name).Start(ctx, o.client, map[string]any{"test": test, "script": json.RawMessage(d.expand(s.script))})
+	must(t, err)
+	return &scenarioRun{e, s, test}
+}
+
+// expand replaces the placeholders in a JSON text with the names of the deployment's declarations.
+func (d *deployment) expand(text string) string {
+	name := func(suffix string) string { return `"` + d.name + suffix + `"` }
+	return strings.NewReplacer("FUNCTION", name(""), "ENTITY", name("_entity"), "STEP", name("_step"), "MODEL", name(".model")).Replace(text)
+}
+
 // paused reports whether a function is suspended, or blocked in a step.
-func (o *openFunctions) paused(t *testing.T, ctx context.Context, id string) bool {
-	return slices.ContainsFunc(o.stepsOf(id), blocks) || slices.ContainsFunc(o.get(t, ctx, id).Tasks, (*apiv1.Task).GetSuspended)
+func (o *openFunctions) paused(t *testing.T, ctx context.Context, e *scenarioRun) bool {
+	return slices.ContainsFunc(o.stepsOf(e.test), blocks) || slices.ContainsFunc(o.get(t, ctx, e.ID).Tasks, (*apiv1.Task).GetSuspended)
 }
 
 // blocks reports whether the step with this argument runs until the cluster is upgraded.
@@ -150,12 +132,17 @@ func (o *openFunctions) replace(t *testing.T, ctx context.Context, d *deployment
 	leased := func(task *apiv1.Task) bool { return task.Ref == "$function" && task.Ended == nil && task.Lease != 0 }
 	d.worker.endAfter(t, func() {
 		for name, e := range d.executions {
-			testwait.Until(t, d.name+" to return the scenario "+name, func() bool { return !slices.ContainsFunc(o.get(t, ctx, e.ID).Tasks, leased) })
+			o.mu.Lock()
+			ids := slices.Compact(slices.Concat([]string{e.ID}, o.callers[e.test]))
+			o.mu.Unlock()
+			for _, id := range ids {
+				testwait.Until(t, d.name+" to return the scenario "+name, func() bool { return !slices.ContainsFunc(o.get(t, ctx, id).Tasks, leased) })
+			}
 		}
 		close(d.unblock)
 	})
 	for name, e := range d.executions {
-		if got, want := o.stepsOf(e.ID), scenarios[name].before; !slices.Equal(got, want) {
+		if got, want := o.stepsOf(e.test), e.before; !slices.Equal(got, want) {
 			t.Errorf("%s, %s: the released worker has started the steps %q, want %q", d.name, name, got, want)
 		}
 	}
@@ -170,53 +157,100 @@ func (o *openFunctions) finish(t *testing.T, ctx context.Context, now program) {
 		} else {
 			close(d.unblock)
 		}
-		for name, e := range d.executions {
-			if strings.Contains(scenarios[name].script, `"resume"`) {
-				must(t, e.Signal(ctx, "resume", "payload"))
-			}
+		for _, e := range d.executions {
+			o.resume(t, ctx, e)
 		}
 	}
 	o.endLoops.Store(true)
 	for _, d := range o.deployments {
-		for name, s := range scenarios {
-			var e *apiv1.Execution
-			testwait.Until(t, d.name+" to finish the scenario "+name, func() bool {
-				e = o.get(t, ctx, d.executions[name].ID).Execution
-				return e.Ended != nil
-			})
-			if got := fmt.Sprint(e.Status, " ", e.Output); !strings.HasPrefix(got, s.outcome) {
-				t.Errorf("%s, %s: got %s (%s), want %s", d.name, name, got, e.Reason, s.outcome)
-			}
-			if e.FailedCompensations > 0 || strings.Contains(e.Output, "pawl.unconfirmed_steps") {
-				t.Errorf("%s, %s: got the output %s, want no effect that is listed as not undone", d.name, name, e.Output)
-			}
-			if got, want := o.stepsOf(e.Id), slices.Concat(s.before, s.after); !slices.Equal(got, want) {
-				t.Errorf("%s, %s: got the steps %q, want %q", d.name, name, got, want)
-			}
+		for _, e := range d.executions {
+			o.checkOutcome(t, ctx, e)
 		}
 		d.worker.end(t)
+		if d.recorded != nil {
+			o.checkReplays(t, ctx, d, now)
+		}
+	}
+}
+
+// resume sends the signal or the callback that a scenario waits for.
+func (o *openFunctions) resume(t *testing.T, ctx context.Context, e *scenarioRun) {
+	if strings.Contains(e.script, `"resume"`) {
+		must(t, e.Signal(ctx, "resume", "payload"))
+	}
+	if !strings.Contains(e.script, `"callback"`) {
+		return
+	}
+	o.mu.Lock()
+	url := o.callbacks[e.test]
+	o.mu.Unlock()
+	for range 2 { // a sender may repeat its POST
+		if got, err := postCount(url, 1); got != http.StatusNoContent || err != nil {
+			t.Errorf("%s: the callback returned %d, %v; want 204", e.test, got, err)
+		}
+	}
+}
+
+// checkOutcome waits for the end of a scenario, and checks its result and its steps.
+func (o *openFunctions) checkOutcome(t *testing.T, ctx context.Context, run *scenarioRun) {
+	var e *apiv1.Execution
+	testwait.Until(t, run.test+" to finish", func() bool {
+		e = o.get(t, ctx, run.ID).Execution
+		return e.Ended != nil
+	})
+	if got := fmt.Sprint(e.Status, " ", e.Output); !strings.HasPrefix(got, run.outcome) {
+		t.Errorf("%s: got %s (%s), want %s", run.test, got, e.Reason, run.outcome)
+	}
+	if e.FailedCompensations > 0 || strings.Contains(e.Output, "pawl.unconfirmed_steps") {
+		t.Errorf("%s: got the output %s, want no effect that is listed as not undone", run.test, e.Output)
+	}
+	if got, want := o.stepsOf(run.test), slices.Concat(run.before, run.after); !slices.Equal(got, want) {
+		t.Errorf("%s: got the steps %q, want %q", run.test, got, want)
 	}
 }
 
 func (o *openFunctions) startWorker(t *testing.T, d *deployment, p program) {
-	config := fmt.Sprintf(`{"driver":%q, "eager":false, "concurrency":32, "run":null, "entities":[], "stepDomain":"",
-		"functions":[{"name":%q,"version":1,"variant":0,"dropped":[]}],
-		"steps":[{"name":"%[2]s_step","kind":"driven","was":[]}]}`, o.driver, d.name)
-	environment := append(o.fleet.Environment(), "CONFORMANCE="+config, "PAWL_ADDR="+strings.Join(o.fleet.Addresses(), ","))
-	d.worker = start(t, d.name+" worker", environment, p.workers[d.language])
+	d.worker = start(t, d.name+" worker", o.environment(d, "null"), p.workers[d.language])
 }
 
-// serveStep records the start of a step, and responds with the script that ends it.
+// environment configures a conformance program. run is a script, or null for a worker.
+func (o *openFunctions) environment(d *deployment, run string) []string {
+	declarations := `"functions":[{"name":FUNCTION,"version":1,"variant":0,"dropped":[]}],
+		"steps":[{"name":STEP,"kind":"driven","was":[]}], "entities":[]`
+	if o.old.hasInteractions() {
+		declarations = `"functions":[{"name":FUNCTION,"version":1,"variant":0,"dropped":[],"requests":true}],
+			"steps":[{"name":STEP,"kind":"driven","was":[]}, {"name":MODEL,"kind":"inline","was":[]}], "entities":[{"name":ENTITY,"variant":0}]`
+	}
+	config := fmt.Sprintf(`{"driver":%q, "eager":false, "concurrency":32, "run":%s, "stepDomain":"", %s}`, o.driver, run, d.expand(declarations))
+	return append(workerEnvironment(o.fleet), "CONFORMANCE="+config)
+}
+
+func workerEnvironment(f *fleet.Fleet) []string {
+	return append(f.Environment(), "PAWL_ADDR="+strings.Join(f.Addresses(), ","))
+}
+
+// serveStep records the start of a step, and responds with the script that ends it. It also receives the URLs of callbacks.
 func (o *openFunctions) serveStep(t *testing.T, w http.ResponseWriter, r *http.Request) {
 	var step struct {
-		Test, Execution, Key string
-		Arg                  any
+		Test, Execution, Key, URL string
+		Arg                       any
 	}
 	if err := json.NewDecoder(r.Body).Decode(&step); err != nil {
 		t.Errorf("decode the start of a step: %v", err)
 		return
 	}
+	if step.URL != "" {
+		o.mu.Lock()
+		o.callbacks[step.Test] = step.URL
+		o.mu.Unlock()
+		fmt.Fprint(w, "null")
+		return
+	}
 	arg := fmt.Sprint(step.Arg)
+	var reply any = arg
+	if handle, ok := step.Arg.(map[string]any); ok {
+		arg, reply = "publish", []any{"publish", handle}
+	}
 	index, inLoop := step.Arg.(float64)
 	o.mu.Lock()
 	repeated := o.checkKey(t, step.Execution+" "+arg, step.Key)
@@ -226,11 +260,12 @@ func (o *openFunctions) serveStep(t *testing.T, w http.ResponseWriter, r *http.R
 		}
 		o.iterations[step.Execution] = int(index) + 1
 	} else {
-		o.steps[step.Execution] = append(o.steps[step.Execution], arg)
+		o.steps[step.Test] = append(o.steps[step.Test], arg)
+		o.callers[step.Test] = append(o.callers[step.Test], step.Execution)
 	}
 	o.mu.Unlock()
 	if blocks(arg) {
-		d := o.deployments[slices.IndexFunc(o.deployments, func(d *deployment) bool { return d.name == step.Test })]
+		d := o.deployments[slices.IndexFunc(o.deployments, func(d *deployment) bool { return strings.HasPrefix(step.Test, d.name+"/") })]
 		select {
 		case <-d.unblock:
 		case <-t.Context().Done():
@@ -244,7 +279,7 @@ func (o *openFunctions) serveStep(t *testing.T, w http.ResponseWriter, r *http.R
 		fmt.Fprint(w, `["terminal","Declined","no funds",null]`)
 		return
 	}
-	fmt.Fprintf(w, "%q", arg)
+	_ = json.NewEncoder(w).Encode(reply) // the worker may have stopped
 }
 
 // checkKey checks that all attempts of a call have one idempotency key, which no other call has. It reports whether
@@ -260,10 +295,10 @@ func (o *openFunctions) checkKey(t *testing.T, call, key string) (repeated bool)
 	return repeated
 }
 
-func (o *openFunctions) stepsOf(id string) []string {
+func (o *openFunctions) stepsOf(test string) []string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return slices.Clone(o.steps[id])
+	return slices.Clone(o.steps[test])
 }
 
 func (o *openFunctions) get(t *testing.T, ctx context.Context, id string) *apiv1.GetExecutionResponse {

@@ -9,25 +9,32 @@ COMMIT_0.4.0 = 7cd84706
 
 # Each version has a directory in UPGRADE. The source tree of a release is in a hidden subdirectory, which code checks ignore.
 UPGRADE = $(CURDIR)/bin/upgrade
-UPGRADE_BUILD = GO='$(GO)' test/upgrade/build.sh
+UPGRADE_BUILD = GO='$(GO)' AGENTS_PYTHON='$(AGENTS_PYTHON)' NODE22='$(NODE22)' test/upgrade/build.sh
+# RELEASES=0.4.0 on the command line builds and tests only that release.
+UPGRADE_SDKS = $(filter $(SDK_RELEASES),$(RELEASES))
+UPGRADE_TEST = $(GO) test $(TEST_FLAGS) -count=1 -v -timeout 20m -run "Upgraded/($$(echo $(RELEASES) | tr ' ' '|'))" ./test/upgrade
 
-.PHONY: upgrade upgrade-fixtures upgrade-build upgrade-packages
+.PHONY: upgrade upgrade-full upgrade-fixtures upgrade-build upgrade-packages
 
-upgrade: upgrade-build ## rolling upgrades from each release under load, and rollbacks; needs the git history, Python 3.11 and Node 20
-	$(GO) test $(TEST_FLAGS) -count=1 -parallel 3 -v -timeout 20m ./test/upgrade -args -programs '$(UPGRADE)'
+upgrade: upgrade-build ## rolling upgrades from each release under load, and rollbacks; needs the git history, Python 3.11, Node 20 and micromamba
+	$(UPGRADE_TEST) -parallel $(words $(RELEASES)) -args -programs '$(UPGRADE)'
 
-upgrade-fixtures: upgrade-build ## record the data and backups of RELEASE=0.2.0 as test fixtures
+upgrade-full: upgrade-build ## the upgrade test with 2.5 times the load, for two releases at a time
+	$(UPGRADE_TEST) -parallel 2 -args -programs '$(UPGRADE)' -pace 100ms -between 15
+
+upgrade-fixtures: upgrade-build ## record the data and backups of RELEASE=0.4.0 as test fixtures
 	$(GO) test $(TEST_FLAGS) -count=1 -tags record -run RecordFixtures ./test/upgrade -args -programs '$(UPGRADE)' \
 	  -release '$(RELEASE)' -record '$(CURDIR)/cmd/pawl/testdata/$(RELEASE)'
 
 upgrade-build: upgrade-packages python-sdk-build typescript-sdk-build $(RELEASES:%=$(UPGRADE)/%/built)
 	$(UPGRADE_BUILD) '$(CURDIR)' '$(UPGRADE)/current'
-	for release in $(SDK_RELEASES); do $(MAKE) -C '$(UPGRADE)'/$$release/.source typescript-sdk-build || exit 1; done
+	for release in $(UPGRADE_SDKS); do $(MAKE) -C '$(UPGRADE)'/$$release/.source typescript-sdk-build || exit 1; done
 	$(GO) list -test -export ./test/upgrade >/dev/null
 
-upgrade-packages: python-sdk-packages typescript-sdk-packages $(RELEASES:%=$(UPGRADE)/%/downloaded) $(SDK_RELEASES:%=$(UPGRADE)/%/sdk-packages)
+upgrade-packages: python-sdk-packages agents-packages typescript-ai-packages $(RELEASES:%=$(UPGRADE)/%/downloaded) $(UPGRADE_SDKS:%=$(UPGRADE)/%/sdk-packages)
 
-# Disabling inlining halves the compile time. Dependencies keep their flags, so all versions share them in the build cache.
+# Disabling inlining halves the compile time, and -N saves nothing more.
+# Dependencies keep their flags, so all versions share them in the build cache.
 $(UPGRADE)/%/built: $(UPGRADE)/%/downloaded test/upgrade/build.sh test/upgrade/customer/main.go
 	$(UPGRADE_BUILD) '$(@D)/.source' '$(@D)' -gcflags='github.com/pawlhq/pawl/...=-l -dwarf=false'
 	touch '$@'

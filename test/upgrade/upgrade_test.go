@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -21,10 +22,15 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-var programDir = flag.String("programs", "", `absolute path of the directory that "make upgrade-build" writes`)
+var (
+	programDir = flag.String("programs", "", `absolute path of the directory that "make upgrade-build" writes`)
+	// By default, the clusters of all releases share two cores and must not saturate them. "make upgrade-full" raises the load.
+	pace    = flag.Duration("pace", 250*time.Millisecond, "the time between two orders of a customer")
+	between = flag.Int("between", 8, "the number of orders that each customer starts between two node restarts")
+)
 
 // releases maps each release in upgrade.mk to its newest State version.
-var releases = map[string]fsm.Version{"0.1.0": fsm.Version1, "0.2.0": fsm.Version7, "0.3.0": fsm.Version12}
+var releases = map[string]fsm.Version{"0.1.0": fsm.Version1, "0.2.0": fsm.Version7, "0.3.0": fsm.Version12, "0.4.0": fsm.Version17}
 
 const (
 	// testLimit bounds the run for one release, which takes about four minutes.
@@ -33,8 +39,6 @@ const (
 	longestWait = 5 * time.Second
 	// restoreLimit allows for the next full backup and its restore, but not for a long backoff.
 	restoreLimit = 30 * time.Second
-	// between is the number of orders that each customer starts between two node restarts.
-	between = 8
 )
 
 // program holds the paths of the executables that build.sh has built for one version.
@@ -42,6 +46,8 @@ type program struct {
 	pawl     string
 	customer string
 	workers  map[string]string // the conformance programs by language; they exist since 0.3.0
+	agents   map[string]string // the agent programs by language; they exist since 0.4.0
+	version  fsm.Version       // the newest State version
 }
 
 // programOf returns the executables of a release, or of this checkout for "current".
@@ -49,12 +55,19 @@ func programOf(version string) program {
 	path := func(name string) string { return filepath.Join(*programDir, version, name) }
 	return program{pawl: path("pawl"), customer: path("customer"), workers: map[string]string{
 		"go": path("functions"), "python": path("functions-python"), "typescript": path("functions-typescript"),
-	}}
+	}, agents: map[string]string{"python": path("agents-python"), "typescript": path("agents-typescript")}, version: cmp.Or(releases[version], fsm.Newest)}
 }
+
+// hasInteractions reports whether the version has entities, requests, callbacks, agents and recordings.
+func (p program) hasInteractions() bool { return p.version >= fsm.InlineSteps }
+
+// needsExtraWaits reports whether docs/upgrades.md requires more than readiness between two restarts.
+func (p program) needsExtraWaits() bool { return p.version <= releases["0.3.0"] }
 
 // upgradeRun is a cluster whose nodes are upgraded and downgraded.
 type upgradeRun struct {
 	*fleet.Fleet
+	old  program
 	load *load
 	// These are nil if the released version does not archive executions.
 	client *pawl.Client
@@ -62,12 +75,16 @@ type upgradeRun struct {
 	// These are nil if the released version has no functions and policies.
 	functions *openFunctions
 	policy    *tenantPolicy
+	agents    *openAgents // nil if the released version has no agents
 }
 
 // awaitClients waits until a node other than next has run for 30 seconds, as docs/upgrades.md requires. The Go SDK up to
 // 0.3.0 may ignore a restarted node for that long, even if no other node is available.
 func (j *upgradeRun) awaitClients(t *testing.T, next *fleet.Node) {
 	t.Helper()
+	if !j.old.needsExtraWaits() {
+		return
+	}
 	testwait.Until(t, "a node that released clients use", func() bool {
 		for _, n := range j.Nodes {
 			started, err := os.Stat(n.Dir + ".pid")
@@ -85,17 +102,17 @@ func (j *upgradeRun) awaitSafeToStop(t *testing.T, ctx context.Context) {
 	t.Helper()
 	for _, n := range j.Nodes {
 		must(t, n.Ready(ctx))
-		if n.Program != programOf("current").pawl {
+		if n.Program == j.old.pawl && j.old.needsExtraWaits() {
 			testwait.Until(t, n.Name+" to copy the missing history", func() bool { return n.HasHistory(ctx) })
 		}
 	}
 }
 
-// restart starts a node. A node of the current version must have its complete history as soon as it is ready.
+// restart starts a node. Since 0.4.0, a node must have its complete history as soon as it is ready.
 func (j *upgradeRun) restart(t *testing.T, ctx context.Context, n *fleet.Node) {
 	t.Helper()
 	must(t, j.Start(ctx, n))
-	if n.Program != programOf("current").pawl {
+	if n.Program == j.old.pawl && j.old.needsExtraWaits() {
 		return
 	}
 	if missing := status(t, ctx, j.Fleet, n).GetHistory().GetMissing(); missing > 0 {
@@ -119,7 +136,7 @@ func (j *upgradeRun) to(t *testing.T, ctx context.Context, p program, nodes ...*
 		j.awaitSafeToStop(t, ctx)
 		j.awaitClients(t, n)
 		stop(t, n)
-		j.load.more(t, between) // two nodes do the work
+		j.load.more(t, *between) // two nodes do the work
 		must(t, j.CompactLogs(ctx))
 		before := n.SnapshotsInstalled()
 		n.Program = p.pawl
@@ -127,7 +144,7 @@ func (j *upgradeRun) to(t *testing.T, ctx context.Context, p program, nodes ...*
 		if n.SnapshotsInstalled() == before {
 			t.Errorf("%s was sent no snapshot", n.Name)
 		}
-		j.load.more(t, between)
+		j.load.more(t, *between)
 	}
 }
 
@@ -200,7 +217,7 @@ func (j *upgradeRun) changeHistory(t *testing.T, ctx context.Context) {
 	must(t, j.ledger.Change(ctx, j.client, 4, 2))
 	must(t, j.ledger.Add(ctx, j.client, 6))
 	// Older versions can start a second execution for a key while the first is being archived.
-	j.load.more(t, 2*between)
+	j.load.more(t, *between*2)
 	for _, n := range j.Nodes {
 		var err error
 		testwait.Until(t, n.Name+" to become available", func() bool { // as during an election
@@ -241,51 +258,54 @@ func TestNodesAreUpgradedOneByOneAndGoBack(t *testing.T) {
 	if *programDir == "" {
 		t.Skip(`run "make upgrade"`)
 	}
-	for name, version := range releases {
+	for name := range releases {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			upgradeFrom(t, programOf(name), programOf("current"), version)
+			upgradeFrom(t, programOf(name), programOf("current"))
 		})
 	}
 }
 
 // upgradeFrom upgrades a cluster, rolls it back, upgrades it again, secures it and restores its backup.
-func upgradeFrom(t *testing.T, old, now program, oldVersion fsm.Version) {
-	archives := oldVersion >= fsm.Version3
+func upgradeFrom(t *testing.T, old, now program) {
+	archives := old.version >= fsm.Version3
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	defer cancel()
 	f := newFleet(t, 3, old)
 	if archives {
 		must(t, f.EnableBackup())
 	}
+	publicURL := []string{"PAWL_PUBLIC_URL=http://" + f.Nodes[0].Client}
+	if old.hasInteractions() {
+		f.NodeVariables = publicURL
+	}
 	must(t, f.Start(ctx))
-	j := &upgradeRun{Fleet: f, load: begin(t, f, map[string]program{"old": old, "new": now})}
+	j := &upgradeRun{Fleet: f, old: old}
+	if old.hasInteractions() { // Importing the frameworks takes seconds of CPU time, so the load starts later.
+		j.version(t, ctx, old.version)
+		j.agents = startAgents(t, ctx, f, old)
+	}
+	j.load = begin(t, f, map[string]program{"old": old, "new": now})
 	if archives {
 		j.client, j.ledger = dial(t, ctx, f), &Ledger{}
 		archiveEarly(t, ctx, j.client)
 		must(t, j.ledger.Add(ctx, j.client, 30))
 	}
-	if oldVersion >= fsm.Policies {
-		j.version(t, ctx, oldVersion)
+	if old.version >= fsm.Policies {
+		j.version(t, ctx, old.version)
 		j.functions, j.policy = startFunctions(t, ctx, f, old), newTenantPolicy(t, ctx, j.client)
 	}
-	j.load.more(t, between)
+	j.load.more(t, *between)
 	j.changeHistory(t, ctx)
 
 	j.to(t, ctx, now, f.Nodes[:2]...)
-	if j.functions == nil {
-		j.functionsRefused(t, ctx)
-	} else {
-		j.onlyStepsAreServed(t, ctx)
-		j.policy.checkEnforced(t, ctx, j.client)
-	}
-	j.interactionsRefused(t, ctx)
+	j.checkMixedCluster(t, ctx)
 	j.changeHistory(t, ctx)
 	j.to(t, ctx, old, f.Nodes[2]) // one of the upgraded nodes is the leader meanwhile
 	j.killLeader(t, ctx)
 	j.to(t, ctx, old, f.Nodes[:2]...)
 
-	f.NodeVariables = []string{"PAWL_PUBLIC_URL=http://" + f.Nodes[0].Client}
+	f.NodeVariables = publicURL
 	j.to(t, ctx, now, f.Nodes...)
 	f.NodeVariables = nil
 	j.version(t, ctx, fsm.Newest)
@@ -295,7 +315,10 @@ func upgradeFrom(t *testing.T, old, now program, oldVersion fsm.Version) {
 		j.functions.finish(t, ctx, now)
 		j.policy.checkEnforced(t, ctx, j.client)
 	}
-	if oldVersion < fsm.Newest {
+	if j.agents != nil {
+		j.agents.finish(t, ctx, now)
+	}
+	if old.version < fsm.Newest {
 		testwait.Until(t, "a snapshot of the newest version", func() bool { return written(t, f.Nodes[0]) })
 		for range 2 { // an operator may try again
 			j.refused(t, ctx, old)
@@ -308,6 +331,25 @@ func upgradeFrom(t *testing.T, old, now program, oldVersion fsm.Version) {
 	j.restore(t, ctx, now)
 }
 
+// checkMixedCluster checks that a cluster with an old member offers the current SDK only the features of that release.
+func (j *upgradeRun) checkMixedCluster(t *testing.T, ctx context.Context) {
+	t.Helper()
+	switch {
+	case j.old.hasInteractions():
+		j.version(t, ctx, j.old.version)
+		j.functionRuns(t, ctx)
+	case j.functions != nil:
+		j.onlyStepsAreServed(t, ctx)
+		j.interactionsRefused(t, ctx)
+	default:
+		j.functionsRefused(t, ctx)
+		j.interactionsRefused(t, ctx)
+	}
+	if j.policy != nil {
+		j.policy.checkEnforced(t, ctx, j.client)
+	}
+}
+
 // killLeader kills the leader, and starts it again after the other nodes have served some orders.
 func (j *upgradeRun) killLeader(t *testing.T, ctx context.Context) {
 	t.Helper()
@@ -318,7 +360,7 @@ func (j *upgradeRun) killLeader(t *testing.T, ctx context.Context) {
 	if !leader.Kill() {
 		t.Fatalf("%s had ended before it was killed: %s", leader.Name, leader.LastLog())
 	}
-	j.load.more(t, between)
+	j.load.more(t, *between)
 	j.restart(t, ctx, leader)
 }
 

@@ -392,6 +392,7 @@ func (n *Node) clusterConfig(cfg Config, opts Options) cluster.Config {
 		c.WALSegment, c.SnapshotMin, c.SnapshotMax, c.WALKeep, c.TrailingLogs = shortLogBytes, shortLogBytes, shortLogBytes, 1, 1
 		c.RetainEvery = fastRetention
 	}
+	applySmallLog(&c)
 	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 {
 		c.JournalBytes = min(max(limit/16, leastJournal), mostJournal)
 	}

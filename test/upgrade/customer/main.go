@@ -2,7 +2,9 @@
 // writes down which starts were acknowledged and when. It ends with 1 when it is refused
 // anything.
 //
-//	customer ADDRESSES PREFIX FILE
+//	customer ADDRESSES PREFIX FILE PACE
+//
+// PACE is the time between two orders, such as 250ms.
 //
 // It is written against the SDK of the first released program, commit 897863e, and has to
 // build with that and with every later one.
@@ -24,26 +26,26 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-const (
-	// pace is the time between two orders. The clusters of all releases share two cores, and must not saturate them.
-	pace = 250 * time.Millisecond
-	// again is the time between two signals to an order that does not wait for them yet.
-	again = 150 * time.Millisecond
-)
+// again is the time between two signals to an order that does not wait for them yet.
+const again = 150 * time.Millisecond
 
 func main() {
-	if len(os.Args) != 4 {
-		fmt.Fprintln(os.Stderr, "usage: customer ADDRESSES PREFIX FILE")
+	if len(os.Args) != 5 {
+		fmt.Fprintln(os.Stderr, "usage: customer ADDRESSES PREFIX FILE PACE")
 		os.Exit(2)
 	}
-	if err := run(strings.Split(os.Args[1], ","), os.Args[2], os.Args[3]); err != nil {
+	pace, err := time.ParseDuration(os.Args[4])
+	if err == nil {
+		err = run(strings.Split(os.Args[1], ","), os.Args[2], os.Args[3], pace)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
 // run orders until SIGTERM.
-func run(addresses []string, prefix, file string) error {
+func run(addresses []string, prefix, file string, pace time.Duration) error {
 	asked, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	ctx := context.Background()
