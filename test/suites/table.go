@@ -133,6 +133,7 @@ var suites = []suite{
 	{target: "test-race", group: release + "race", timeout: 40 * minutes, download: "go-packages", build: "test-race-build"},
 	{target: "spill-test", group: release + "storage", timeout: 25 * minutes, download: "go-packages", goTests: []string{"cmd/pawl MoreOpenDataThanItsHeapLimit"}},
 	{target: "released-all", group: release + "compatibility", timeout: 45 * minutes, download: sdkPackages + " go-packages released-packages", build: sdkBuilds + " released-all-build"},
+	{target: "upgrade-full", group: release + "upgrade", timeout: 25 * minutes, download: "upgrade-packages", build: "upgrade-build"},
 	{target: "models-1-of-4", group: release + "models-1", timeout: 55 * minutes, download: "go-packages"},
 	{target: "models-2-of-4", group: release + "models-2", timeout: 55 * minutes, download: "go-packages"},
 	{target: "models-3-of-4", group: release + "models-3", timeout: 55 * minutes, download: "go-packages"},
