@@ -44,7 +44,12 @@ func run(names []string) error {
 		ctx, cancel = context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the whole run timed out after %s", timeout))
 		defer cancel()
 	}
-	return runner{out: os.Stdout, required: required, retryDelay: 10 * time.Second}.runAll(ctx, selected)
+	tempDir, err := memoryTempDir()
+	if err != nil {
+		fmt.Printf("The suites share the disk, which may stall their nodes: %v.\n", err)
+	}
+	defer os.RemoveAll(tempDir)
+	return runner{out: os.Stdout, required: required, tempDir: tempDir, retryDelay: 10 * time.Second}.runAll(ctx, selected)
 }
 
 func selectSuites(names []string) (selected []suite, err error) {

@@ -35,6 +35,8 @@ type runner struct {
 	out        io.Writer
 	required   map[string][]testID
 	retryDelay time.Duration
+	// tempDir, if set, is TMPDIR for the suites that share the machine. Exclusive suites use the disk.
+	tempDir string
 	// short is the output of shortSuite, once it has run.
 	short *output
 	// made lists the download and build targets that have succeeded. They are not made again, because that could
@@ -116,6 +118,9 @@ func (r runner) runStage(ctx context.Context, j *job, done chan<- *job) {
 
 func (r runner) run(ctx context.Context, j *job) error {
 	out, required, variables := j.output, r.required[j.target], []string{"PAWL_TEST_LOGS=" + j.logs}
+	if r.tempDir != "" && j.class != exclusive {
+		variables = append(variables, "TMPDIR="+r.tempDir)
+	}
 	if j.afterShort && r.short != nil {
 		required = r.short.remaining(required)
 		variables = append(variables, selectTests(required)...)
