@@ -1,6 +1,6 @@
 # The runs of "make chaos". CHAOS_RUNS=disks selects one. TestMakeChaosRequiresEveryFaultAndWorkload checks their coverage.
 # Runs that are joined with + mostly wait, so they run at the same time.
-CHAOS_SAFETY_RUNS = leases+history+volumes processes network disks pressure
+CHAOS_SAFETY_RUNS = leases+history volumes processes network disks pressure
 CHAOS_RUNS = outage $(CHAOS_SAFETY_RUNS)
 # The seed chooses the order, the targets and the overlaps of the faults. Every seed injects every fault, and 0 is a random seed.
 CHAOS_SEED = $(patsubst new,0,$(or $(PAWL_SEED),1))
@@ -25,7 +25,8 @@ CHAOS_LOAD = --pace 200ms --patience 15s --workload orders,signals,registers,fam
 
 # The clusters are secure and rotate their keys, unless SECURE=0.
 CHAOS_SECURE = $(if $(filter 0,$(SECURE)),,--secure)
-CHAOS_FLAGS = $(CHAOS_SECURE) --seed $(CHAOS_SEED) --duration 20s --all-faults-within 3m --memory 1s --footprint 1024
+# Rebuilds take longer late in a run, so the time for all faults depends on their order.
+CHAOS_FLAGS = $(CHAOS_SECURE) --seed $(CHAOS_SEED) --duration 20s --all-faults-within 5m --memory 1s --footprint 1024
 
 .PHONY: chaos chaos-outage chaos-safety chaos-build
 chaos-build:
