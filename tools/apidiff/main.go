@@ -93,7 +93,8 @@ func (l loader) load(dir string, patterns []string) (public []*types.Package, er
 		if checked[p.ImportPath], err = l.check(p, checked); err != nil {
 			return nil, err
 		}
-		if !p.DepOnly && !slices.Contains(strings.Split(p.ImportPath, "/"), "internal") {
+		parts := strings.Split(p.ImportPath, "/") // Some npm packages contain Go code.
+		if !p.DepOnly && !slices.Contains(parts, "internal") && !slices.Contains(parts, "node_modules") {
 			public = append(public, checked[p.ImportPath])
 		}
 	}
