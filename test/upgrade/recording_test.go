@@ -11,10 +11,11 @@ import (
 	"testing"
 )
 
-// recordedScenario finishes before the upgrade. Its recording includes a random value, a timer and an entity method.
+// recordedScenario finishes before the upgrade. Its recording includes a random value, a timer and an inline step.
+// It calls no entity, because the released Python program makes such a call as a client when it replays a recording.
 var recordedScenario = scenario{
-	script: `["do", ["uuid"], ["sleep",1], ["list", ["step",STEP,"a"], ["inline",MODEL,"prompt","b"], ["method",ENTITY,"recorded",{},"c"]]]`,
-	before: []string{"a", "b"}, outcome: `COMPLETED {"result":["a","b","c"]}`,
+	script: `["do", ["uuid"], ["sleep",1], ["list", ["step",STEP,"a"], ["inline",MODEL,"prompt","b"], ["step",STEP,"c"]]]`,
+	before: []string{"a", "b", "c"}, outcome: `COMPLETED {"result":["a","b","c"]}`,
 }
 
 // record runs recordedScenario, and downloads its recording from the released server with the released SDK.

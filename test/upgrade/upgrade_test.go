@@ -33,8 +33,8 @@ var (
 var releases = map[string]fsm.Version{"0.1.0": fsm.Version1, "0.2.0": fsm.Version7, "0.3.0": fsm.Version12, "0.4.0": fsm.Version17}
 
 const (
-	// testLimit bounds the run for one release, which takes about four minutes.
-	testLimit = 8 * time.Minute
+	// testLimit bounds the run for one release, which takes up to eight minutes beside the others on two slow cores.
+	testLimit = 15 * time.Minute
 	// longestWait is the maximum time that a customer may wait for a response. A failover takes about a second.
 	longestWait = 5 * time.Second
 	// restoreLimit allows for the next full backup and its restore, but not for a long backoff.
