@@ -14,7 +14,7 @@ TEST_FLAGS = -vet=off
 help: ## list the targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-24s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-# With fewer garbage collections, the compiler and the linker need a quarter less CPU time.
+# With fewer garbage collections, the compiler and the linker need less CPU time.
 BUILD_ENV = GOGC=400 GOMEMLIMIT=1536MiB
 
 demo: demo-notice program ## three servers and a worker run 400 orders, while two leaders and two workers are killed
@@ -64,7 +64,7 @@ test-long: test-build test-tools
 
 # CI runs this target at the lowest priority, so its timeout is long.
 test-fsm: ## the tests of the state machine at full size
-	GOGC=400 $(GO) test $(TEST_FLAGS) -timeout 40m -run "^($${LONG_TESTS:-.*})$$" ./fsm
+	$(GO) test $(TEST_FLAGS) -timeout 40m -run "^($${LONG_TESTS:-.*})$$" ./fsm
 
 test-compiling: test-build
 	$(GO) test $(TEST_FLAGS) $(COMPILING)
@@ -177,9 +177,10 @@ s3-packages: $(SEAWEEDFS)/bin/weed
 $(SEAWEEDFS)/bin/weed:
 	micromamba create -y -q -p $(SEAWEEDFS) -c conda-forge seaweedfs
 
+# The cases start hundreds of Node processes, and each would parse the additional certificates.
 .PHONY: conformance conformance-packages
 conformance: program ## durable functions in every SDK, on real nodes; LANGUAGES=go needs only Go, MODES and CASES select less
-	$(GO) test $(TEST_FLAGS) -count=1 -timeout 1h -run Conformance ./test/conformance -args -pawl '$(CURDIR)/bin/pawl' \
+	env -u NODE_EXTRA_CA_CERTS $(GO) test $(TEST_FLAGS) -count=1 -timeout 1h -run Conformance ./test/conformance -args -pawl '$(CURDIR)/bin/pawl' \
 	  -languages '$(LANGUAGES)' -modes '$(MODES)' -cases '$(CASES)'
 
 conformance-packages: python-sdk-packages typescript-sdk-packages

@@ -17,7 +17,7 @@ const (
 )
 
 // waitingSuites is sized for two cores.
-const waitingSuites = 3
+const waitingSuites = 2
 
 func (c class) String() string { return [...]string{"exclusive", "busy", "waits", "compute"}[c] }
 
