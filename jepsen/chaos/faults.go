@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -136,7 +137,14 @@ func (k *kind) begin(r *Run, p *fleet.Node) (heal func() error, err error) {
 	if k.order == "" {
 		return k.do(r, p)
 	}
-	return func() error { return inject.Order(p.Dir, "") }, inject.Order(p.Dir, k.order)
+	return func() (err error) {
+		if k.order == "power" { // The node still reports that it is ready while it discards its unsynced writes.
+			ctx, cancel := context.WithTimeout(context.Background(), backWithin)
+			defer cancel()
+			_, err = p.Ended(ctx)
+		}
+		return errors.Join(err, inject.Order(p.Dir, ""))
+	}, inject.Order(p.Dir, k.order)
 }
 
 // each sets a fault on both directions of the links between a node and the others.
