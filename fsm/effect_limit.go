@@ -50,7 +50,7 @@ func scanLimitRejection(e *execution) *Rejection {
 // compensationsFrom returns the lowest id that a compensation of a function can have.
 func (e *execution) compensationsFrom() uint32 {
 	switch x := e.function; {
-	case !x.protocol2, x.workerSaga != 0: // a protocol 1 worker calls its compensations itself
+	case !x.protocol2, x.workerSaga != 0, x.workerCompensated: // the worker may have called a compensation at any time
 		return 0
 	case e.compensated():
 		return e.saga.first

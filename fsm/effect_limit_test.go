@@ -97,6 +97,35 @@ func TestRepairsFindACompensationBeyondTheScanLimit(t *testing.T) {
 	f.wantNewlyRefused(&RetryExecution{Exec: child.id}, "have undone its steps")
 }
 
+func TestRetryFindsAProtocol2WorkersOwnCompensation(t *testing.T) {
+	f, refund := newLargeRun(t, 2), localStep("refund")
+	refund.Compensation = true
+	f.finish(f.begin(refund), `{}`)
+	f.pad()
+	f.submit(AdvanceFunction{Then: ThenFail})
+	f.wantNewlyRefused(&RetryExecution{Exec: f.id}, `it called the compensation "refund"`)
+}
+
+func TestChildResumesInALaterEntryAtTheScanLimit(t *testing.T) {
+	parent := newLargeRun(t, 2)
+	parent.begin(callNamed(def.CallChild, "f"))
+	child := largeRun{parent.leaseChild(), 1}
+	child.finish(child.begin(localStep("pay")), `{}`)
+	child.pad()
+	child.submit(AdvanceFunction{Then: ThenFail})
+	parent.submit(AdvanceFunction{Then: ThenFail, Cause: "f"})
+	_, s := parent.tryOnCopy(&RetryExecution{Exec: parent.id}, Newest, 0)
+	s.scratch.steps = MaxSteps
+	s.runSoon()
+	for _, extraRows := range []int{maxExtraRows, 0} {
+		s.scratch.extraRows, s.scratch.work = extraRows, MaxWork
+		s.runAgenda()
+		if e, _ := s.find(child.id); (e.status == Running) != (extraRows == 0) {
+			t.Fatalf("got the status %s after %d extra rows, want the child to resume only below the limit", e.status, extraRows)
+		}
+	}
+}
+
 func TestLargeFunctionStaysRepairable(t *testing.T) {
 	// Protocol 2 records enough facts, so its repairs need no extra rows.
 	for protocol, extraRows := range map[uint32]int{1: 0, 2: maxExtraRows} {
@@ -149,6 +178,10 @@ func TestTerminationListsARunningStepBeyondTheScanLimit(t *testing.T) {
 	_, old := f.tryOnCopy(&TerminateExecution{Exec: f.id}, Version17, 0)
 	if x, _ := (View{old}).Execution(f.id); strings.Contains(string(x.Output), unconfirmedStepsKey) {
 		t.Errorf("version 17: got the output %s, want no list", x.Output)
+	}
+	_, busy := f.tryOnCopy(&TerminateExecution{Exec: f.id}, Newest, maxExtraRows)
+	if x, _ := (View{busy}).Execution(f.id); !strings.Contains(string(x.Output), unconfirmedStepsKey) {
+		t.Errorf("at the entry's limit: got the output %s, want a list", x.Output)
 	}
 	f.must(&TerminateExecution{Exec: f.id})
 	if f.wantUnconfirmed("pay"); f.a.scratch.extraRows != 1 {

@@ -34,6 +34,8 @@ type functionState struct {
 	protocol2, pinned bool
 	// workerSaga is the id of the first compensation that a protocol 1 worker called before a protocol 2 worker took over.
 	workerSaga uint32
+	// workerCompensated means that a worker has called a compensation itself. A rerun may have deleted that call.
+	workerCompensated bool
 	// lastEffect is the journal number of the newest result of an effect. The code has acted on the results up to acted.
 	lastEffect, acted uint32
 	// fairLocal counts the steps with a fair policy since the last one that had to be queued; see endsTurn.
@@ -75,6 +77,7 @@ func (x *functionState) fields(f *store.Codec) {
 	store.List(f, 40, &x.secrets, (*PinnedSecret).fields)
 	store.Num(f, 41, &x.fairLocal)
 	store.Each(f, 42, &x.unhandled, store.Num)
+	f.Flag(43, &x.workerCompensated)
 }
 
 // newFunctionState returns the initial state for an execution of a plan, or nil if the plan is no function.

@@ -301,6 +301,9 @@ func (s *State) makeCall(r *run, c *Call, after uint32, fn *task, report *Advanc
 		r.e.mutSaga()
 		r.e.function.pinned = true
 	}
+	if c.Compensation && s.since(unknownIsNotSafe) {
+		r.e.function.workerCompensated = true
+	}
 	if r.e.function.protocol2 && c.isTrueGuard() {
 		r.e.function.pinned = true
 	}

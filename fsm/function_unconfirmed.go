@@ -76,7 +76,11 @@ func (s *State) mayLeaveEffect(e *execution, t *task) bool {
 func (s *State) unconfirmedCalls(e *execution) []uint32 {
 	x := e.function
 	q := effects.UnconfirmedQuery{Acted: x.acted, Known: x.unconfirmed, Most: maxListedCalls, Outstanding: s.outstandingCalls(e)}
-	r, found := effects.Unconfirmed(s.historyOf(e), q, s.scanLimit())
+	limit := s.scanLimit()
+	if s.since(unknownIsNotSafe) {
+		limit.Extra = maxExtraRows // An end cannot be postponed, so it does not share the entry's limit. The answer is never Unknown.
+	}
+	r, found := effects.Unconfirmed(s.historyOf(e), q, limit)
 	s.spend(s.countExtraRows(r) / effects.RowsPerUnit)
 	ids := slices.Clone(x.unconfirmed)
 	for _, id := range append(found, x.skipped...) {

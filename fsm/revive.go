@@ -469,7 +469,12 @@ func (s *State) retryChild(e *execution, i item) (again bool) {
 		s.push(i)
 		return true
 	default:
-		if _, rej := s.applyChange(change{op: opReviveChild, e: e, from: t}); rej != nil { // its parent sees it fail again
+		switch _, rej := s.applyChange(change{op: opReviveChild, e: e, from: t}); {
+		case rej == nil:
+		case s.scanLimitReached(e): // the next entry can finish the check
+			s.push(i)
+			return true
+		default: // its parent sees it fail again
 			s.push(item{kind: itemReport, exec: e.id})
 		}
 	}
