@@ -150,6 +150,10 @@ func (v verb) steerOne(ctx context.Context, g *globals, cmd *cobra.Command, c *p
 	if !s.warned {
 		printWarning(cmd, res)
 	}
+	if s.task != "" && s.Input != "" && s.taskInput == "" {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning: --input replaces the execution's input, but a step of a JSON workflow keeps its recorded input "+
+			"when you rerun from it; use --task-input to change that step's input")
+	}
 	if up, ok := res.(*apiv1.UpgradeExecutionResponse); ok && s.DryRun {
 		return done(g, cmd, res, wouldUpgrade(up))
 	}

@@ -110,6 +110,9 @@ func TestEachVerbSteersOneExecution(t *testing.T) {
 		t.Fatalf("tasks after the restart: %v, %s", err, out)
 	}
 	s.want(0, "task", "update", polled.Tasks[0].Task.ID, "--status", "FAILED_WITH_TERMINAL_ERROR")
+	if got := s.want(0, "execution", "rerun", id, "--from", "a", "--input", `{"n":3}`, "--dry-run").errs; !strings.Contains(got, "use --task-input") {
+		t.Errorf("got %q, want a warning that the step keeps its input", got)
+	}
 	s.steer("RUNNING", "rerun", id, "--from", polled.Tasks[0].Task.ID, "--task-input", `{"n":3}`)
 	if got := s.want(0, "task", "get", polled.Tasks[0].Task.ID).out; !strings.Contains(got, `{\"n\":3}`) {
 		t.Errorf("the task that was rerun is %s", got)
