@@ -79,10 +79,20 @@ func (s *State) remake(r *run, t *task, retry uint32, input Data) {
 	st := step{node: s.base(r.e, t.node), ref: t.ref, member: t.member, loop: t.loop, iteration: t.iteration}
 	s.emit(Event{Kind: TaskReopened, Exec: r.e.id, Serial: as.serial, Ref: visibleRef(s, t), Retry: retry})
 	r.as = as
-	s.keepInput(r, t, input)
+	if !s.needsFirstInput(r.e, t) {
+		s.keepInput(r, t, input)
+	}
 	s.removeTask(r.e, t)
 	s.makeStep(r, st, 0)
 	s.bringBack(r.e, t)
+}
+
+// rerunsEvaluateSkippedSteps is the State version from which needsFirstInput applies.
+const rerunsEvaluateSkippedSteps = Version18
+
+// needsFirstInput reports whether a rerun starts from a skipped step for which neither operation has provided an input.
+func (s *State) needsFirstInput(e *execution, t *task) bool {
+	return t.status == TaskStatusSkipped && e.runsAgain(t) && !e.revival.given && expr.Count(t.input.bytes()) == 0 && s.since(rerunsEvaluateSkippedSteps)
 }
 
 // keepInput lets the next attempt at what a record is of have an input as it stands.

@@ -132,13 +132,15 @@ func (c *Bulk) do(machine Machine) (Result, *Rejection) {
 	if rej := s.checkNewInput(c); rej != nil {
 		return Result{}, rej
 	}
+	s.scratch.sharedData = len(c.IDs) > 1
+	defer func() { s.scratch.sharedData = false }()
 	res := Result{Items: make([]BulkItem, 0, len(c.IDs))}
 	for _, id := range c.IDs {
 		refused, fault := s.guarded(func() *Rejection { return s.bulkOne(c, id) })
 		if fault {
 			refused = internalError()
 		}
-		res.Items = append(res.Items, BulkItem{Exec: id, Rejection: s.bulkRejection(refused)})
+		res.Items = append(res.Items, BulkItem{Exec: id, Rejection: bulkRejection(refused)})
 	}
 	return res, nil
 }

@@ -143,7 +143,11 @@ func refuseKeyConflict(s *State, c *change) *Rejection { return s.keyConflict(c.
 func checkSchema(s *State, c *change) *Rejection       { return s.checkNewInput(c.body) }
 
 func discardOutdatedSignals(s *State, c *change) {
-	s.discardSignals(c.e, "", c.e.input.bytes(), c.input)
+	before := c.e.input
+	if defaults := s.planOf(c.e).InputDefaults; c.op == opRerun && defaults != nil && s.since(repairsFillDefaults) {
+		before = withInputTemplate(s.literal(c.e, defaults), before) // the new input already has its defaults
+	}
+	s.discardSignals(c.e, "", before.bytes(), c.input)
 }
 
 // fillDefaults adds the plan's defaults to the new input, or to the current one if the change has none. As in

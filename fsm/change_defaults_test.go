@@ -65,14 +65,49 @@ func TestOpenFunctionGetsDefaultsOnlyWithAnOperatorsInput(t *testing.T) {
 func TestRerunValidatesItsInputWithTheDefaults(t *testing.T) {
 	const schema = `"inputSchema":{"name":"in","type":"JSON","data":{"required":["n"]}},`
 	w := newPolicyRig(t)
-	w.define(workflowWith("one", schema+`"inputTemplate":{"n":1},`, plainStep("pay")), workflowWith("two", schema+`"inputTemplate":{"n":2},`, plainStep("pay")))
-	c := &Bulk{Verb: BulkRerun, Input: []byte(`{"k":2}`)}
+	w.define(workflowWith("one", schema+`"inputTemplate":{"n":1,"m":1},`, plainStep("pay")), workflowWith("two", schema+`"inputTemplate":{"n":2},`, plainStep("pay")))
+	c := &Bulk{Verb: BulkRerun, Input: []byte(`{"n":3}`)}
 	for _, name := range []string{"one", "two"} {
 		c.IDs = append(c.IDs, w.doProven(&StartExecution{Name: name, Input: []byte(`{"k":1}`)}).Exec)
 		w.failLease(w.mustPoll("pay"), true)
 	}
-	wantRejected(t, Result{Rejection: w.doProven(c).Items[1].Rejection}, Conflict, "input defaults")
-	w.wantExecutionInput(c.IDs[0], `{"n":1,"k":2}`)
-	w.doProven(c.one(c.IDs[1]))
+	w.doProven(c) // different defaults do not need separate requests
+	for i, want := range []string{`{"n":3,"m":1}`, `{"n":3}`} {
+		w.wantExecutionInput(c.IDs[i], want)
+		w.failLease(w.mustPoll("pay"), true)
+	}
+	w.doProven(&RerunExecution{Exec: c.IDs[1], WorkflowInput: []byte(`{"k":2}`)})
 	w.wantExecutionInput(c.IDs[1], `{"n":2,"k":2}`)
+}
+
+func TestRerunThatOnlyAddsDefaultsKeepsSignals(t *testing.T) {
+	w := newTwin(t)
+	w.a.version, w.b.version = Version17, Version17
+	w.define(workflowWith("w", defaultsOfVersion1, plainStep("a"), approvalStep))
+	rerun := &RerunExecution{Exec: w.start("w", `{"n":1}`), WorkflowInput: []byte(`{"n":2}`)}
+	w.failLease(w.mustPoll("a"), true)
+	w.must(rerun) // stores the input without defaults
+	w.a.version, w.b.version = Newest, Newest
+	w.must(&Signal{Exec: rerun.Exec, Ref: "ok"})
+	w.failLease(w.mustPoll("a"), true)
+	w.must(rerun)
+	w.complete(w.mustPoll("a"), `{}`)
+	if got := w.execution(rerun.Exec).Status; got != Completed {
+		t.Errorf("got the status %s, want the kept signal to complete the execution", got)
+	}
+}
+
+func TestRerunFromASkippedStepEvaluatesItsInput(t *testing.T) {
+	for _, c := range []struct {
+		version           Version
+		skip, rerun, want string
+	}{{Version17, "", "", `{}`}, {Newest, "", "", `{"n":1}`}, {Newest, `{"n":2}`, "", `{"n":2}`}, {Newest, "", `{}`, `{}`}} {
+		w := newTwin(t)
+		w.a.version, w.b.version = c.version, c.version
+		w.define(workflow("w", plainStep("a"), stepWith("b", `"inputParameters":{"n":"${workflow.input.n}"}`)))
+		skipped := w.must(&SkipTask{Exec: w.start("w", `{"n":1}`), Ref: "b", Input: []byte(c.skip)}).Task
+		w.complete(w.mustPoll("a"), `{}`)
+		w.must(&RerunExecution{Exec: skipped.Exec, Task: skipped, TaskInput: []byte(c.rerun)})
+		wantWorkerInput(t, w.mustPoll("b").Input, c.want)
+	}
 }

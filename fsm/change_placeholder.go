@@ -3,48 +3,114 @@ package fsm
 import (
 	"slices"
 
+	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
 )
 
-// repairsRefusePlaceholders is the State version from which refusePlaceholders applies.
-const repairsRefusePlaceholders = Version18
+// repairsKeepHiddenValues is the State version from which keepHiddenValues applies.
+const repairsKeepHiddenValues = Version18
 
-// refusePlaceholders rejects new data that an operator has copied from a read, and that has *** instead of a hidden value.
-func refusePlaceholders(s *State, c *change) *Rejection {
-	if !s.since(repairsRefusePlaceholders) {
+// keepHiddenValues handles new data that an operator has copied from a read. A placeholder or a secret reference that is
+// unchanged at the same path gets its stored value. If that is ambiguous or unsafe, the change is rejected.
+func keepHiddenValues(s *State, c *change) *Rejection {
+	if !s.since(repairsKeepHiddenValues) {
 		return nil
 	}
 	for _, p := range c.newData() {
-		if !expr.MayHavePlaceholder(p.data) {
+		if !expr.MayHavePlaceholder(*p.data) && !expr.MayNameSecret(*p.data) {
 			continue
 		}
-		names, sources := c.hiddenData(s)
-		if name, found := expr.FindPlaceholder(p.data, names, sources...); found {
-			return badField(p.field, "the masked field ", quote(cut(name)), ` has the placeholder "***"; provide its real value, or `, p.alternative)
+		data, problem := c.restore(s, *p.data, c.replacedBy(s, p.data))
+		if problem != "" {
+			return badField(p.field, problem, "; ", p.alternative)
 		}
+		*p.data = data
 	}
 	return nil
 }
 
+// restore returns a payload with its hidden values, or the reason why they cannot be kept.
+func (c *change) restore(s *State, edited []byte, old replacedPayload) (data []byte, problem string) {
+	r := expr.Restore(edited, old.data, s.maskedFields(old.owner))
+	cannotKeep := join("cannot keep the hidden value of ", quote(cut(r.Kept)))
+	switch {
+	case r.Unmatched != "" && s.names(old.owner): // State version 1 stored references as plain text
+		return nil, join("the field ", quote(cut(r.Unmatched)), " refers to a secret, but does not match a stored value at that path, and a repair cannot add, move or edit a reference")
+	case r.Kept == "":
+	case s.scratch.sharedData:
+		return nil, join(cannotKeep, " in a request for several executions, so send one request for each")
+	case r.Ambiguous != "":
+		return nil, join("the array ", quote(cut(r.Ambiguous)), " has hidden values, so its length and order must stay, and only one element, which must differ visibly from the others, can change")
+	case r.URL != "":
+		return nil, join(cannotKeep, ", because the new URL in ", quote(cut(r.URL)), " could receive it")
+	case r.Edited != "" && old.builtIn:
+		return nil, join(cannotKeep, ", because the change to ", quote(cut(r.Edited)), " could make a built-in step reveal it (only numbers and booleans can change)")
+	case len(r.JSON) > MaxPayload:
+		return nil, join("exceeds the limit of ", itoa(MaxPayload), " bytes with its hidden values")
+	}
+	names, sources := c.hiddenData(s)
+	if name, found := expr.FindPlaceholder(r.JSON, names, sources...); found {
+		return nil, join("the masked field ", quote(cut(name)), ` has the placeholder "***", but no value is stored at that path`)
+	}
+	return r.JSON, ""
+}
+
 // changePayload is one payload of a change.
 type changePayload struct {
-	data        []byte
+	data        *[]byte
 	field       string // its name in the command
-	alternative string // the advice for an operator who does not know a hidden value
+	alternative string // the advice in a rejection, which must not require a hidden value
 }
 
 func (c *change) newData() [4]changePayload {
-	const keep, remove = "omit the whole input to keep the current one", "remove the field"
-	input, taskInput := changePayload{c.input, "input", keep}, changePayload{c.taskInput, "input", remove}
+	const keep, run = "omit the whole input to keep the current one", "let the step run if later steps need the hidden value"
+	input, taskInput := changePayload{&c.input, "input", keep}, changePayload{&c.taskInput, "input", "omit the whole input, because a skipped step does not run"}
 	switch {
 	case c.op == opRerun && c.rerun().AsResult:
-		taskInput.field = "result"
+		taskInput.field, taskInput.alternative = "result", run
 	case c.op == opRerun:
-		input.field, taskInput.field, taskInput.alternative = "workflow_input", "task_input", keep
+		input.field, taskInput.field = "workflow_input", "task_input"
+		taskInput.alternative = keep + ", or rerun from an earlier step or the beginning to evaluate it again"
 	case c.op == opJump:
 		taskInput.alternative = "omit the whole input to use the step's inputParameters"
 	}
-	return [...]changePayload{input, taskInput, {c.taskOutput, "output", remove}, {c.variables, "variables", "omit that variable to keep its value"}}
+	return [...]changePayload{input, taskInput, {&c.taskOutput, "output", run}, {&c.variables, "variables", "omit that variable to keep its value"}}
+}
+
+// replacedPayload is the stored payload that new data replaces.
+type replacedPayload struct {
+	owner *execution
+	data  []byte // nil if nothing is replaced
+	// builtIn means that Pawl interprets the payload, which can contain a destination, a script or a definition.
+	// An operator must not be able to choose those for a hidden value.
+	builtIn bool
+}
+
+// replacedBy returns the stored counterpart of one of the payloads in newData.
+func (c *change) replacedBy(s *State, payload *[]byte) replacedPayload {
+	switch {
+	case payload == &c.input:
+		p := s.planOf(c.e)
+		return replacedPayload{c.e, c.e.input.bytes(), !p.Function && len(p.Nodes) > 0 && p.Nodes[0].WholeInput && isBuiltInStep(&p.Nodes[0])}
+	case payload == &c.variables && !c.body.(*SetVariables).Append:
+		return replacedPayload{owner: c.e, data: c.e.variables.bytes()}
+	case c.from == nil:
+		return replacedPayload{owner: c.e}
+	}
+	e := s.execOf(c.from)
+	if c.rerun().AsResult {
+		return replacedPayload{owner: e, data: s.render(e, c.from.output)}
+	}
+	n, input := s.nodeOf(e, c.from.node), s.shownJSON(e, c.from)
+	if _, wrapped := expr.Get(*payload, "workflowInput"); n.Kind == def.SubWorkflow && !wrapped {
+		input = childInput(raw(input)).bytes()
+	}
+	return replacedPayload{e, input, isBuiltInStep(n)}
+}
+
+// isBuiltInStep also covers a SIMPLE step whose name is the queue of a built-in type.
+func isBuiltInStep(n *def.Node) bool {
+	return n.Type != "SIMPLE" && n.Called != def.CallStep || def.IsBuiltIn(n.Name)
 }
 
 // hiddenData returns the masked fields and the payloads from which an operator may have copied the new data. They belong to

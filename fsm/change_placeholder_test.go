@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm/expr"
@@ -49,7 +50,7 @@ func firstRejection(r Result) Result {
 	return r
 }
 
-func TestNewDataMustNotContainAPlaceholder(t *testing.T) {
+func TestPlaceholderWithoutAStoredValueIsRefused(t *testing.T) {
 	type command func(id TaskID, data []byte) Body
 	taskInput := func(id TaskID, data []byte) Body { return &RerunExecution{Exec: id.Exec, Task: id, TaskInput: data} }
 	input := func(op BulkVerb) command {
@@ -97,7 +98,7 @@ func TestNewDataMustNotContainAPlaceholder(t *testing.T) {
 				results = append(results, Result{Rejection: rej})
 			}
 			for _, r := range results {
-				wantRejected(t, firstRejection(r), Malformed, c.field+`: the masked field "card" has the placeholder "***"; provide its real value, or `)
+				wantRejected(t, firstRejection(r), Malformed, c.field+`: the masked field "card" has the placeholder "***", but no value is stored at that path; `)
 			}
 			if r := firstRejection(w.do(c.command(id, []byte(`{"ship":{"card":"4242","note":"***"}}`)))); r.Rejection != nil {
 				t.Errorf("got %v, want the real value to be accepted", r.Rejection)
@@ -111,13 +112,88 @@ func TestNewDataMustNotContainAPlaceholder(t *testing.T) {
 	}
 }
 
-func TestRerunRefusesThePlaceholderOfAnEncryptedSecret(t *testing.T) {
+func TestRerunKeepsAnEncryptedSecret(t *testing.T) {
 	f, call := newFunctionRun(t), localStep("pay")
 	call.Input = fmt.Appendf(nil, `{"auth":%s}`, expr.AppendNamed(nil, "Bearer "+expr.Reference("enc:k:v")))
 	receipt := f.advance(AdvanceFunction{ReferenceKey: referenceKey, Calls: []Call{call}}).Receipts[0]
 	f.must(&TerminateExecution{Exec: f.id})
-	c := &RerunExecution{Exec: f.id, Task: TaskID{Exec: f.id, Serial: receipt.ID}, TaskInput: expr.HideEncrypted(call.Input)}
-	wantRejected(t, f.do(c), Malformed, `task_input: the masked field "auth"`)
-	c.TaskInput = nil
+	c := &RerunExecution{Exec: f.id, Task: TaskID{Exec: f.id, Serial: receipt.ID}, TaskInput: []byte(`{"auth":"Basic ***"}`)}
+	wantRejected(t, f.do(c), Malformed, `task_input: the field "auth" refers to a secret`)
+	c.TaskInput = []byte(`{"auth":"Bearer ***","to":"ann"}`)
 	f.must(c)
+	e, _ := f.a.find(f.id)
+	again, _ := f.a.latestOf(e, "pay")
+	wantWorkerInput(t, again.input.bytes(), `{"auth":"Bearer SECRET","to":"ann"}`)
+}
+
+// wantWorkerInput compares a stored input after resolving each secret reference to SECRET.
+func wantWorkerInput(t *testing.T, stored []byte, want string) {
+	t.Helper()
+	if got := expr.Fill(stored, func(string) (string, bool) { return "SECRET", true }); string(got) != want {
+		t.Errorf("got the input %s, want %s", got, want)
+	}
+}
+
+const (
+	hiddenParameters = `"inputParameters":{"card":"${workflow.input.card}","key":"${workflow.secrets.K}","to":"ann","n":1}`
+	copiedParameters = `{"card":"***","key":"${workflow.secrets.K}","to":"ann","n":1}`
+	realParameters   = `{"card":"4242","key":"SECRET","to":"ann","n":1}`
+)
+
+func TestRerunKeepsHiddenValuesOnlyIfThatIsSafe(t *testing.T) {
+	const child = `"type":"SUB_WORKFLOW","subWorkflowParam":{"name":"child"},`
+	for _, c := range []struct{ kind, from, to, problem string }{
+		{"", "ann", "bob", ""},
+		{"", "ann", `http:\/\/127.0.0.1`, `the new URL in "to"`},
+		{"", "secrets.K", "secrets.OTHER", `"key" refers to a secret`},
+		{"", "ann", "${workflow.secrets.K}", `"to" refers to a secret`},
+		{`"type":"WAIT",`, ":1", ":2", ""},
+		{`"type":"WAIT",`, "ann", "bob", "built-in step"},
+		{child, ":1", ":2", ""},
+		{child, `"to"`, `"subWorkflowName"`, "built-in step"},
+	} {
+		w := newTwin(t)
+		w.define(workflow("child", plainStep("a")), workflowWith("w", maskedCard, stepWith("pay", c.kind+hiddenParameters)))
+		id := TaskID{Exec: w.start("w", `{"card":"4242"}`), Serial: 1}
+		w.must(&TerminateExecution{Exec: id.Exec})
+		rerun := &RerunExecution{Exec: id.Exec, Task: id, TaskInput: []byte(strings.Replace(copiedParameters, c.from, c.to, 1))}
+		if c.problem != "" {
+			wantRejected(t, w.do(rerun), Malformed, c.problem)
+			continue
+		}
+		w.must(rerun)
+		task, _ := w.a.findTask(id)
+		wantWorkerInput(t, childInput(task.input).bytes(), strings.Replace(realParameters, c.from, c.to, 1))
+	}
+}
+
+func TestVariablesKeepHiddenValues(t *testing.T) {
+	w := newTwin(t)
+	w.define(workflowWith("w", maskedCard, stepWith("set", `"type":"SET_VARIABLE",`+hiddenParameters), plainStep("a"),
+		stepWith("b", `"inputParameters":{"all":"${workflow.variables}"}`)))
+	id := w.start("w", `{"card":"4242"}`)
+	w.must(&SetVariables{Exec: id, Variables: []byte(copiedParameters)})
+	wantRejected(t, w.do(&JumpTo{Exec: id, Ref: "b", Input: []byte(`{"key":"${workflow.secrets.K}"}`)}), Malformed, "omit the whole input")
+	w.must(&JumpTo{Exec: id, Ref: "b"})
+	wantWorkerInput(t, w.mustPoll("b").Input, `{"all":`+realParameters+`}`)
+}
+
+func TestNewInputIsValidatedWithItsOwnHiddenValues(t *testing.T) {
+	w := newPolicyRig(t)
+	w.define(workflowWith("w", maskedCard+`"inputSchema":{"name":"in","type":"JSON","data":{"required":["n"]}},`, plainStep("pay")))
+	bulk := &Bulk{Verb: BulkRerun, Input: []byte(`{"card":"***","n":2}`)}
+	for card := range 2 {
+		bulk.IDs = append(bulk.IDs, w.doProven(&StartExecution{Name: "w", Input: fmt.Appendf(nil, `{"card":%d,"n":1}`, card)}).Exec)
+		w.failLease(w.mustPoll("pay"), true)
+	}
+	wantRejected(t, firstRejection(w.doProven(bulk)), Malformed, "several executions")
+	id := bulk.IDs[1]
+	for i, b := range []Body{bulk.one(id), &UpgradeExecution{Exec: id, Input: []byte(`{"card":"***","n":3}`)}} {
+		want := fmt.Sprintf(`{"card":1,"n":%d}`, i+2)
+		check, _ := w.a.View().SchemaCheckOf(b)
+		wantWorkerInput(t, check.Payload, want)
+		w.doProven(b)
+		e, _ := w.a.find(id)
+		wantWorkerInput(t, e.input.bytes(), want)
+	}
 }

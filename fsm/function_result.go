@@ -54,7 +54,7 @@ func (s *State) refuseResult(c *RerunExecution, t *task) *Rejection {
 	case call.unstarted:
 		return refuse("the call was canceled before it started; rerun the execution from an earlier call")
 	}
-	if rej := CheckPlaceholders(c.TaskInput, s.maskedFields(e)); rej != nil { // for entries from before repairsRefusePlaceholders
+	if rej := CheckPlaceholders(c.TaskInput, s.maskedFields(e)); rej != nil { // for entries from before repairsKeepHiddenValues
 		return refuse(`a masked field has the placeholder "***"; provide its real value`)
 	}
 	return nil

@@ -67,7 +67,12 @@ func (c *RerunExecution) do(machine Machine) (Result, *Rejection) {
 	return machine.(*State).applyCommand(c)
 }
 
-func (c *change) rerun() *RerunExecution { return c.body.(*RerunExecution) }
+// rerun returns the command, with the hidden values of its task input once keepHiddenValues has run.
+func (c *change) rerun() *RerunExecution {
+	command := *c.body.(*RerunExecution)
+	command.TaskInput = c.taskInput
+	return &command
+}
 
 // findRerunTask sets c.from, which may belong to a descendant of c.e. It stays nil for a rerun from the beginning.
 func findRerunTask(s *State, c *change) (rej *Rejection) {

@@ -407,7 +407,7 @@ func (v View) SchemaCheckOf(b Body) (SchemaCheck, bool) {
 			return stateOf(v).inputCheck(p, c.Input)
 		}
 	case *RerunExecution, *UpgradeExecution, *Bulk:
-		return stateOf(v).newInputCheck(c)
+		return stateOf(v).newInputCheck(c, false)
 	case *CompleteTask:
 		if t, ok := stateOf(v).findTask(c.Task); ok && t.open() {
 			return stateOf(v).outputCheck(t, c.Output)

@@ -88,6 +88,7 @@ type scratch struct {
 	skips      int    // tasks of ended executions passed over by offers
 	retags     int    // of subqueues, by the current offer
 	produced   int    // bytes that templates have produced
+	sharedData bool   // a Bulk is applying the same data to several executions
 	extraRows  int    // read by analyses of effects; see maxExtraRows
 	jobBytes   int    // in the inputs of jobs that were leased
 	work       int    // units of background work left

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestRepairsRefuseAMaskedPlaceholder(t *testing.T) {
+func TestRepairsRefuseAPlaceholderWithoutAStoredValue(t *testing.T) {
 	_, c := serve(t, 1, `{"name":"pay","version":1,"maskedFields":["card"],"tasks":[{"name":"a","taskReferenceName":"a"},{"name":"b","taskReferenceName":"b"}]}`)
 	path := "/api/workflow/" + c.must("POST", "/api/workflow/pay", `{"card":"4242"}`)
 	wantRefused := func(method, operation, body string) {
@@ -18,11 +18,11 @@ func TestRepairsRefuseAMaskedPlaceholder(t *testing.T) {
 	}
 	wantRefused("PUT", "/skiptask/b", `{"taskOutput":{"card":"***"}}`)
 	wantRefused("POST", "/jump/b", `{"card":"***"}`)
-	wantRefused("POST", "/upgrade", `{"name":"pay","workflowInput":{"card":"***"}}`)
+	wantRefused("POST", "/upgrade", `{"name":"pay","workflowInput":{"moved":{"card":"***"}}}`)
 	wantRefused("POST", "/variables", `{"card":"***"}`)
 	c.must("DELETE", path, "")
-	wantRefused("POST", "/rerun", `{"workflowInput":{"card":"***"}}`)
-	c.must("POST", path+"/rerun", `{}`)
+	wantRefused("POST", "/rerun", `{"workflowInput":{"moved":{"card":"***"}}}`)
+	c.must("POST", path+"/rerun", `{"workflowInput":{"card":"***","n":2}}`)
 }
 
 func TestOnlyTheWorkerSeesTheMaskedParametersOfAForkMember(t *testing.T) {

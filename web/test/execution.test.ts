@@ -29,11 +29,7 @@ test('a failure is understood and repaired', async ({ page, pawl }) => {
   await expect(page.locator('details')).toContainText('charge-worker')
 })
 
-test('a rerun refuses a masked placeholder, and a blank input keeps the real value', async ({
-  page,
-  pawl,
-  expected,
-}) => {
+test('a rerun keeps a masked value, unless its placeholder has moved', async ({ page, pawl, expected }) => {
   const login = step('login', { inputParameters: { password: '${workflow.input.password}', tries: 1 } })
   await pawl.apply(flow('masked', [login], { maskedFields: ['password'] }))
   const id = await pawl.start('masked', { password: 'opensesame' })
@@ -43,10 +39,10 @@ test('a rerun refuses a masked placeholder, and a blank input keeps the real val
   await button(page, 'Rerun from here').click()
   const dialog = page.getByRole('dialog')
   expected.push(/status of 400/)
-  await fill(dialog, { Input: '{"password": "***", "tries": 2}' })
+  await fill(dialog, { Input: '{"moved": {"password": "***"}}' })
   await expect(dialog).toContainText(/the masked field "password".*omit the whole input/)
   await expect(button(dialog, 'Rerun from here')).toBeDisabled()
-  await fill(dialog, { Input: '' })
+  await fill(dialog, { Input: '{"password": "***", "tries": 2}' })
   await button(dialog, 'Rerun from here').click()
   const { tasks } = await pawl.call('Task.Poll', { worker: 'w', types: ['login'], timeoutMillis: 20_000 })
   expect(tasks![0].input).toContain('opensesame')
