@@ -16,6 +16,11 @@ help: ## list the targets
 
 # With fewer garbage collections, the compiler and the linker need less CPU time.
 BUILD_ENV = GOGC=400 GOMEMLIMIT=1536MiB
+# The linker discards the debug information of bin/pawl and of tests, so the compiler does not need to generate it.
+# All targets use the same flags, so that they share the build cache. Your own GOFLAGS replace this default.
+ifeq ($(shell $(GO) env GOFLAGS),)
+export GOFLAGS = -gcflags=all=-dwarf=false
+endif
 
 demo: demo-notice program ## three servers and a worker run 400 orders, while two leaders and two workers are killed
 	bin/pawl demo
