@@ -325,9 +325,10 @@ $(QUICK)/conductor-typescript/node_modules:
 	ln -s ../../typescript/node_modules/.bin ../../typescript/node_modules/@types ../../../../$(CLIENTS)/js/node_modules/@io-orkes $@
 
 # These rules install the dependencies of a directory, unless it has its own rule.
+# Most installed Python modules are never imported, so Python compiles them on demand if it may cache the result.
 %/.venv/ready: %/requirements.txt
 	$(PYTHON) -m venv --clear $(@D)
-	$(@D)/bin/pip install --quiet --disable-pip-version-check -r $<
+	$(@D)/bin/pip install --quiet --disable-pip-version-check $(if $(PYTHONDONTWRITEBYTECODE),,--no-compile) -r $<
 	touch $@
 
 %/node_modules/ready: %/package-lock.json
