@@ -41,10 +41,8 @@ func (c *change) restore(s *State, edited []byte, old replacedPayload) (data []b
 		return nil, join(cannotKeep, " in a request for several executions, so send one request for each")
 	case r.Ambiguous != "":
 		return nil, join("the array ", quote(cut(r.Ambiguous)), " has hidden values, so its length and order must stay, and only one element, which must differ visibly from the others, can change")
-	case r.URL != "":
-		return nil, join(cannotKeep, ", because the new URL in ", quote(cut(r.URL)), " could receive it")
-	case r.Edited != "" && old.builtIn:
-		return nil, join(cannotKeep, ", because the change to ", quote(cut(r.Edited)), " could make a built-in step reveal it (only numbers and booleans can change)")
+	case r.Edited != "": // Any string can be a destination or a script, which an operator must not choose for a hidden value.
+		return nil, join(cannotKeep, ", because the change to ", quote(cut(r.Edited)), " could send it elsewhere (only numbers and booleans can change)")
 	case len(r.JSON) > MaxPayload:
 		return nil, join("exceeds the limit of ", itoa(MaxPayload), " bytes with its hidden values")
 	}
@@ -81,19 +79,15 @@ func (c *change) newData() [4]changePayload {
 type replacedPayload struct {
 	owner *execution
 	data  []byte // nil if nothing is replaced
-	// builtIn means that Pawl interprets the payload, which can contain a destination, a script or a definition.
-	// An operator must not be able to choose those for a hidden value.
-	builtIn bool
 }
 
 // replacedBy returns the stored counterpart of one of the payloads in newData.
 func (c *change) replacedBy(s *State, payload *[]byte) replacedPayload {
 	switch {
 	case payload == &c.input:
-		p := s.planOf(c.e)
-		return replacedPayload{c.e, c.e.input.bytes(), !p.Function && len(p.Nodes) > 0 && p.Nodes[0].WholeInput && isBuiltInStep(&p.Nodes[0])}
+		return replacedPayload{owner: c.e, data: c.e.input.bytes()}
 	case payload == &c.variables && !c.body.(*SetVariables).Append:
-		return replacedPayload{owner: c.e, data: c.e.variables.bytes()}
+		return replacedPayload{owner: c.e, data: expr.SelectMembers(c.e.variables.bytes(), c.variables)}
 	case c.from == nil:
 		return replacedPayload{owner: c.e}
 	}
@@ -105,12 +99,7 @@ func (c *change) replacedBy(s *State, payload *[]byte) replacedPayload {
 	if _, wrapped := expr.Get(*payload, "workflowInput"); n.Kind == def.SubWorkflow && !wrapped {
 		input = childInput(raw(input)).bytes()
 	}
-	return replacedPayload{e, input, isBuiltInStep(n)}
-}
-
-// isBuiltInStep also covers a SIMPLE step whose name is the queue of a built-in type.
-func isBuiltInStep(n *def.Node) bool {
-	return n.Type != "SIMPLE" && n.Called != def.CallStep || def.IsBuiltIn(n.Name)
+	return replacedPayload{owner: e, data: input}
 }
 
 // hiddenData returns the masked fields and the payloads from which an operator may have copied the new data. They belong to

@@ -114,16 +114,16 @@ func TestPlaceholderWithoutAStoredValueIsRefused(t *testing.T) {
 
 func TestRerunKeepsAnEncryptedSecret(t *testing.T) {
 	f, call := newFunctionRun(t), localStep("pay")
-	call.Input = fmt.Appendf(nil, `{"auth":%s}`, expr.AppendNamed(nil, "Bearer "+expr.Reference("enc:k:v")))
+	call.Input = fmt.Appendf(nil, `{"auth":%s,"n":1}`, expr.AppendNamed(nil, "Bearer "+expr.Reference("enc:k:v")))
 	receipt := f.advance(AdvanceFunction{ReferenceKey: referenceKey, Calls: []Call{call}}).Receipts[0]
 	f.must(&TerminateExecution{Exec: f.id})
 	c := &RerunExecution{Exec: f.id, Task: TaskID{Exec: f.id, Serial: receipt.ID}, TaskInput: []byte(`{"auth":"Basic ***"}`)}
 	wantRejected(t, f.do(c), Malformed, `task_input: the field "auth" refers to a secret`)
-	c.TaskInput = []byte(`{"auth":"Bearer ***","to":"ann"}`)
+	c.TaskInput = []byte(`{"auth":"Bearer ***","n":2}`)
 	f.must(c)
 	e, _ := f.a.find(f.id)
 	again, _ := f.a.latestOf(e, "pay")
-	wantWorkerInput(t, again.input.bytes(), `{"auth":"Bearer SECRET","to":"ann"}`)
+	wantWorkerInput(t, again.input.bytes(), `{"auth":"Bearer SECRET","n":2}`)
 }
 
 // wantWorkerInput compares a stored input after resolving each secret reference to SECRET.
@@ -143,14 +143,16 @@ const (
 func TestRerunKeepsHiddenValuesOnlyIfThatIsSafe(t *testing.T) {
 	const child = `"type":"SUB_WORKFLOW","subWorkflowParam":{"name":"child"},`
 	for _, c := range []struct{ kind, from, to, problem string }{
-		{"", "ann", "bob", ""},
-		{"", "ann", `http:\/\/127.0.0.1`, `the new URL in "to"`},
+		{"", ":1", ":2", ""},
+		{"", "ann", "127.0.0.1", `the change to "to"`},
+		{"", ":1", `:"1"`, `the change to "n"`},
+		{"", `"to":"ann",`, "", `the change to "to"`},
 		{"", "secrets.K", "secrets.OTHER", `"key" refers to a secret`},
 		{"", "ann", "${workflow.secrets.K}", `"to" refers to a secret`},
 		{`"type":"WAIT",`, ":1", ":2", ""},
-		{`"type":"WAIT",`, "ann", "bob", "built-in step"},
+		{`"type":"WAIT",`, "ann", "bob", "could send it elsewhere"},
 		{child, ":1", ":2", ""},
-		{child, `"to"`, `"subWorkflowName"`, "built-in step"},
+		{child, `"to"`, `"subWorkflowName"`, "could send it elsewhere"},
 	} {
 		w := newTwin(t)
 		w.define(workflow("child", plainStep("a")), workflowWith("w", maskedCard, stepWith("pay", c.kind+hiddenParameters)))
@@ -173,6 +175,7 @@ func TestVariablesKeepHiddenValues(t *testing.T) {
 		stepWith("b", `"inputParameters":{"all":"${workflow.variables}"}`)))
 	id := w.start("w", `{"card":"4242"}`)
 	w.must(&SetVariables{Exec: id, Variables: []byte(copiedParameters)})
+	w.must(&SetVariables{Exec: id, Variables: []byte(`{"card":"***"}`)}) // omitted variables are not removed
 	wantRejected(t, w.do(&JumpTo{Exec: id, Ref: "b", Input: []byte(`{"key":"${workflow.secrets.K}"}`)}), Malformed, "omit the whole input")
 	w.must(&JumpTo{Exec: id, Ref: "b"})
 	wantWorkerInput(t, w.mustPoll("b").Input, `{"all":`+realParameters+`}`)

@@ -23,8 +23,6 @@ type Restored struct {
 	Unmatched string
 	// Edited is the path of a change, other than a new value for a number or a boolean.
 	Edited string
-	// URL is the path of a new or edited URL.
-	URL string
 }
 
 // Restore compares an edited JSON object with the form in which readers see the stored one. Masked values and secret
@@ -36,6 +34,20 @@ func Restore(edited, stored []byte, names []string) Restored {
 		r.JSON = edited
 	}
 	return r.Restored
+}
+
+// SelectMembers returns an object with the members of stored whose keys also occur in edited.
+func SelectMembers(stored, edited []byte) (out []byte) {
+	keys := map[string]bool{}
+	for key := range Members(edited) {
+		keys[key] = true
+	}
+	for key, value := range Members(stored) {
+		if keys[key] {
+			out = append(append(AppendString(append(out, ','), key), ':'), value...)
+		}
+	}
+	return closed(out, 0, '{', '}')
 }
 
 // restorer walks both documents. Its methods return the restored value, and whether the edit left it unchanged.
@@ -68,9 +80,6 @@ func (r *restorer) value(edited, stored []byte) (_ []byte, same bool) {
 	if _, found := SecretInData(edited); found || HasEncrypted(stored) && MayHavePlaceholder(edited) {
 		r.note(&r.Unmatched)
 	}
-	if bytes.Contains(edited, []byte("://")) {
-		r.note(&r.URL)
-	}
 	return edited, false
 }
 
@@ -99,11 +108,24 @@ func (r *restorer) object(edited, stored []byte) (out []byte, same bool) {
 		out = append(append(AppendString(append(out, ','), key), ':'), value...)
 	}
 	if len(old) > 0 {
-		r.note(&r.Edited)
+		r.noteRemoved(stored, old)
 	} else if same {
 		return stored, true
 	}
 	return closed(out, 0, '{', '}'), false
+}
+
+// noteRemoved records the first removed member of a stored object as edited. A key that contains a secret is not named.
+func (r *restorer) noteRemoved(stored []byte, removed map[string][]byte) {
+	for key := range Members(r.displayed(stored)) {
+		if removed[key] != nil {
+			r.path = append(r.path, "."+key)
+			r.note(&r.Edited)
+			r.path = r.path[:len(r.path)-1]
+			break
+		}
+	}
+	r.note(&r.Edited)
 }
 
 func (r *restorer) array(edited, stored []byte) (out []byte, same bool) {

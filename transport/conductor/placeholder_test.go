@@ -8,7 +8,7 @@ import (
 
 func TestRepairsRefuseAPlaceholderWithoutAStoredValue(t *testing.T) {
 	_, c := serve(t, 1, `{"name":"pay","version":1,"maskedFields":["card"],"tasks":[{"name":"a","taskReferenceName":"a"},{"name":"b","taskReferenceName":"b"}]}`)
-	path := "/api/workflow/" + c.must("POST", "/api/workflow/pay", `{"card":"4242"}`)
+	path := "/api/workflow/" + c.must("POST", "/api/workflow/pay", `{"card":"4242","n":1}`)
 	wantRefused := func(method, operation, body string) {
 		t.Helper()
 		status, answer := c.send(method, path+operation, strings.NewReader(body))
