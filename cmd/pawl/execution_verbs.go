@@ -201,7 +201,7 @@ func (v verb) steerMany(ctx context.Context, g *globals, cmd *cobra.Command, c *
 	if !s.warned {
 		warnOfCompensation(cmd, res.Results)
 	}
-	outcome := "were not " + v.done
+	outcome := "were not " + v.participle()
 	switch {
 	case failed != nil && (len(res.Results) == 0 || s.DryRun):
 		return failed
@@ -314,7 +314,9 @@ func (v verb) printSelected(g *globals, cmd *cobra.Command, ids []string, res *a
 }
 
 // would is what a dry run says of an execution that is not refused.
-func (v verb) would() string { return "would be " + strings.Replace(v.done, "reran", "rerun", 1) }
+func (v verb) would() string { return "would be " + v.participle() }
+
+func (v verb) participle() string { return strings.Replace(v.done, "reran", "rerun", 1) }
 
 func printIDs(g *globals, cmd *cobra.Command, ids []string) error {
 	if g.json() {
