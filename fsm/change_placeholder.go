@@ -42,7 +42,7 @@ func (c *change) restore(s *State, edited []byte, old replacedPayload) (data []b
 	case r.Ambiguous != "":
 		return nil, join("the array ", quote(cut(r.Ambiguous)), " has hidden values, so its length and order must stay, and only one element, which must differ visibly from the others, can change")
 	case r.Edited != "": // Any string can be a destination or a script, which an operator must not choose for a hidden value.
-		return nil, join(cannotKeep, ", because the change to ", quote(cut(r.Edited)), " could send it elsewhere (only numbers and booleans can change)")
+		return nil, join(cannotKeep, ", because the change to ", quote(cut(r.Edited)), " could send it elsewhere (only the values of existing numbers and booleans can change)")
 	case len(r.JSON) > MaxPayload:
 		return nil, join("exceeds the limit of ", itoa(MaxPayload), " bytes with its hidden values")
 	}
@@ -57,22 +57,26 @@ func (c *change) restore(s *State, edited []byte, old replacedPayload) (data []b
 type changePayload struct {
 	data        *[]byte
 	field       string // its name in the command
-	alternative string // the advice in a rejection, which must not require a hidden value
+	alternative string // the advice in a rejection, which must neither repeat an effect nor reveal a secret
 }
 
 func (c *change) newData() [4]changePayload {
-	const keep, run = "omit the whole input to keep the current one", "let the step run if later steps need the hidden value"
+	const (
+		enter  = "enter the real value if the field is in maskedFields, but never paste a secret; "
+		keep   = enter + "if you omit the whole input, the old input runs without your changes"
+		remove = enter + "you can also remove the field if no later step reads it"
+	)
 	input, taskInput := changePayload{&c.input, "input", keep}, changePayload{&c.taskInput, "input", "omit the whole input, because a skipped step does not run"}
 	switch {
 	case c.op == opRerun && c.rerun().AsResult:
-		taskInput.field, taskInput.alternative = "result", run
+		taskInput.field, taskInput.alternative = "result", remove
 	case c.op == opRerun:
 		input.field, taskInput.field = "workflow_input", "task_input"
-		taskInput.alternative = keep + ", or rerun from an earlier step or the beginning to evaluate it again"
+		taskInput.alternative = keep
 	case c.op == opJump:
 		taskInput.alternative = "omit the whole input to use the step's inputParameters"
 	}
-	return [...]changePayload{input, taskInput, {&c.taskOutput, "output", run}, {&c.variables, "variables", "omit that variable to keep its value"}}
+	return [...]changePayload{input, taskInput, {&c.taskOutput, "output", remove}, {&c.variables, "variables", "omit that variable to keep its value"}}
 }
 
 // replacedPayload is the stored payload that new data replaces.
