@@ -360,12 +360,15 @@ func (s *State) retryTask(r *run, old *task, n *def.Node, tt *def.TaskType) {
 	}
 	t.inheritCompensation(old.rareState().compensation)
 	t.takeCheckpoint(old)
+	s.markEditedInput(t, old.hasEditedInput())
 	if r.e.function != nil { // the arguments of a call are no template
 		t.input, r.given = old.input, t.id.Serial
 	} else if r.e.isCompensation(old) {
 		s.leaveInput(r, t, n, old.input)
 	} else if first, ok := s.tasks.Get(TaskID{Exec: r.e.id, Serial: old.retriedOf}); ok && first.passedOn {
 		old.passedOn = true // the flow had gone on from it before a verb tried it again
+		s.leaveInput(r, t, n, old.input)
+	} else if old.hasEditedInput() {
 		s.leaveInput(r, t, n, old.input)
 	}
 	failure := s.evaluateInput(r, t, n, tt)

@@ -189,6 +189,7 @@ func (t *task) Fields(f *store.Codec) {
 		f.Flag(101, &t.rare.exactTimeout)
 	}
 	t.workFields(f)
+	t.editedInputFields(f)
 	t.progressFields(f)
 }
 
@@ -274,11 +275,12 @@ type rareState struct {
 	// exactTimeout means that the attempt's delay does not extend its timeout.
 	exactTimeout bool
 	lost         bool // the attempt timed out because its short lease expired
+	editedInput  bool // see hasEditedInput
 	progress     *progress
 }
 
 func (r *rareState) empty() bool {
-	return !r.lost && r.assigned == nil && r.superseded == nil && r.key == keyOrigin{} && r.items == nil && r.limits == "" && r.spared == sparing{} &&
+	return !r.lost && !r.editedInput && r.assigned == nil && r.superseded == nil && r.key == keyOrigin{} && r.items == nil && r.limits == "" && r.spared == sparing{} &&
 		r.compensation == 0 && r.stalls == 0 && !r.exactTimeout && r.unblockedAt == 0 && r.progress == nil && r.reservations == nil
 }
 

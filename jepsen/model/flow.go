@@ -225,12 +225,12 @@ func (t *Task) awake() {
 func (e *Exec) attempt(t *Task) *Task {
 	t.retried = true
 	n := e.record(t.step, t.loop, t.Iteration, t.Retry+1)
-	if t.executed { // what its input was made of may be another now
+	if t.executed || t.edited { // what its input was made of may be another now
 		n.Input = copyOf(t.Input).(map[string]any)
 		n.fresh()
 		e.recall(n)
 	}
-	n.Of, n.first, n.owed = t, t.first, t.owed
+	n.Of, n.first, n.owed, n.edited = t, t.first, t.owed, t.edited
 	return n
 }
 

@@ -319,7 +319,7 @@ func (e *Exec) rerunFrom(t *Task, input []byte) {
 		x.retried = x.retried && x.Seq < e.jumped || x.retried && slices.ContainsFunc(e.tasks, func(n *Task) bool { return n.Of == x })
 	}
 	if len(input) > 0 {
-		t.Input = object(input)
+		t.Input, t.edited = object(input), true
 	}
 	t.refresh()
 	t.reopenLoops()
@@ -428,7 +428,7 @@ func (w *World) Jump(e *Exec, ref string, input []byte) error {
 	}
 	e.make(s, nil)
 	if t := e.latest(ref); t != nil && len(input) > 0 {
-		t.Input = object(input)
+		t.Input, t.edited = object(input), true
 	}
 	e.decide()
 	w.settle()
