@@ -3,7 +3,7 @@
 CHAOS_SAFETY_RUNS = leases+history volumes processes network disks pressure
 CHAOS_RUNS = outage $(CHAOS_SAFETY_RUNS)
 # The seed chooses the order, the targets and the overlaps of the faults. Every seed injects every fault, and 0 is a random seed.
-CHAOS_SEED = $(patsubst new,0,$(or $(PAWL_SEED),1))
+CHAOS_SEED ?= $(patsubst new,0,$(or $(PAWL_SEED),1))
 CHAOS_BINARY = bin/pawl-faults
 CHAOS_REPORTS = bin/chaos
 
