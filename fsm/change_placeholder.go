@@ -62,7 +62,7 @@ type changePayload struct {
 
 func (c *change) newData() [4]changePayload {
 	const (
-		enter  = "enter the real value if the field is in maskedFields, but never paste a secret; "
+		enter  = "enter the real values of all maskedFields, or run the corrected work in a new execution if it needs a secret (never paste one); "
 		keep   = enter + "if you omit the whole input, the old input runs without your changes"
 		remove = enter + "you can also remove the field if no later step reads it"
 	)

@@ -152,7 +152,7 @@ func (v verb) steerOne(ctx context.Context, g *globals, cmd *cobra.Command, c *p
 	}
 	if s.task != "" && s.Input != "" && s.taskInput == "" {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning: --input replaces the execution's input, but a step of a JSON workflow keeps its recorded input "+
-			"when you rerun from it; use --task-input to change that step's input")
+			"for the first attempt of a rerun from it, and only its retries read the new input; use --task-input to change all attempts")
 	}
 	if up, ok := res.(*apiv1.UpgradeExecutionResponse); ok && s.DryRun {
 		return done(g, cmd, res, wouldUpgrade(up))
