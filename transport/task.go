@@ -9,6 +9,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 const (
@@ -22,7 +23,10 @@ const (
 )
 
 // tasks serves TaskService.
-type tasks struct{ s *Server }
+type tasks struct {
+	apiv1connect.UnimplementedTaskServiceHandler
+	s *Server
+}
 
 // Get gives one task.
 func (t *tasks) Get(ctx context.Context, req *apiv1.GetTaskRequest) (*apiv1.GetTaskResponse, error) {

@@ -45,6 +45,7 @@ export interface Calls {
   'Task.IssueCallback': [IssueCallbackRequest, IssueCallbackResponse]
   'Task.AppendLogs': [AppendLogsRequest, AppendLogsResponse]
   'Task.Poll': [PollTasksRequest, PollTasksResponse]
+  'Task.ResolveParked': [ResolveParkedRequest, ResolveParkedResponse]
   'Execution.Start': [StartExecutionRequest, StartExecutionResponse]
   'Execution.Get': [GetExecutionRequest, GetExecutionResponse]
   'Execution.Find': [FindExecutionRequest, FindExecutionResponse]
@@ -204,9 +205,16 @@ export interface AuditStatusResponse { chains?: AuditChain[]; sink?: string; }
 export interface AuditChain { name?: string; first?: string; last?: string; head?: string; delivered?: string; }
 export interface SetAuditSinkRequest { sink?: string; requestId?: string; dryRun?: boolean; }
 export interface SetAuditSinkResponse { position?: string; }
+export interface BranchLevel { id?: number; openedAfter?: number; item?: number; items?: number; startedAfter?: number; }
+export interface UncertainCall { kind?: UncertainCallKind; ref?: string; name?: string; taskId?: string; idempotencyKey?: string; }
+export type UncertainCallKind = 'KIND_UNSPECIFIED' | 'UNKNOWN_OUTCOME' | 'ASSUMED_RETRY' | 'DIFFERENT_INPUT'
+export interface RepairPlan { digest?: string; needsConfirmation?: boolean; groups?: RepairGroup[]; incomplete?: boolean; summary?: string; executionId?: string; }
+export interface RepairGroup { action?: RepairGroupAction; name?: string; definition?: string; count?: number; calls?: PlannedCall[]; needsConfirmation?: boolean; strict?: boolean; }
+export type RepairGroupAction = 'ACTION_UNSPECIFIED' | 'KEEP' | 'SAME_KEY' | 'NEW_KEY' | 'AFTER_FAILURE' | 'REDELIVER' | 'DISCARD'
+export interface PlannedCall { ref?: string; taskId?: string; }
 export interface Read { consistency?: ReadConsistency; atLeast?: string; }
 export type ReadConsistency = 'LINEARIZABLE' | 'STALE'
-export interface ErrorDetail { code?: string; field?: string; problems?: Problem[]; executionId?: string; taskId?: string; gotLease?: string; wantLease?: string; retryAfterMillis?: string; leaderAddress?: string; definite?: boolean; message?: string; }
+export interface ErrorDetail { code?: string; field?: string; problems?: Problem[]; executionId?: string; taskId?: string; gotLease?: string; wantLease?: string; retryAfterMillis?: string; leaderAddress?: string; definite?: boolean; message?: string; plan?: RepairPlan; }
 export interface Problem { path?: string; message?: string; }
 export interface GoElsewhere { reason?: string; leaderAddress?: string; }
 export type MemberRole = 'MEMBER_ROLE_UNSPECIFIED' | 'MEMBER_ROLE_VOTER' | 'MEMBER_ROLE_STANDBY' | 'MEMBER_ROLE_REMOVED'
@@ -240,7 +248,7 @@ export interface AppendChunksResponse { position?: string; }
 export interface StreamExecutionRequest { executionId?: string; after?: string; }
 export interface StreamExecutionResponse { chunks?: Chunk[]; ended?: boolean; status?: string; goElsewhere?: GoElsewhere; }
 export interface Chunk { cursor?: string; taskId?: string; ref?: string; attempt?: number; first?: boolean; missed?: string; time?: string; data?: string; }
-export interface Task { id?: string; executionId?: string; serial?: number; ref?: string; name?: string; type?: string; kind?: string; status?: TaskStatus; seq?: number; retry?: number; iteration?: number; retriedOf?: string; retried?: boolean; executed?: boolean; scheduled?: string; started?: string; ended?: string; updated?: string; input?: string; output?: string; reason?: string; worker?: string; lease?: string; doneLease?: string; unfenced?: boolean; queue?: string; childId?: string; polls?: number; startDelaySeconds?: string; callbackSeconds?: string; due?: string; within?: number; step?: string; after?: number; entry?: number; suspended?: boolean; compensation?: boolean; changedArguments?: boolean; checkpoint?: string; progressed?: string; }
+export interface Task { id?: string; executionId?: string; serial?: number; ref?: string; name?: string; type?: string; kind?: string; status?: TaskStatus; seq?: number; retry?: number; iteration?: number; retriedOf?: string; retried?: boolean; executed?: boolean; scheduled?: string; started?: string; ended?: string; updated?: string; input?: string; output?: string; reason?: string; worker?: string; lease?: string; doneLease?: string; unfenced?: boolean; queue?: string; childId?: string; polls?: number; startDelaySeconds?: string; callbackSeconds?: string; due?: string; within?: number; step?: string; after?: number; entry?: number; suspended?: boolean; compensation?: boolean; changedArguments?: boolean; checkpoint?: string; progressed?: string; branch?: BranchLevel[]; key?: string; parked?: boolean; }
 export type TaskStatus = 'STATUS_UNSPECIFIED' | 'SCHEDULED' | 'IN_PROGRESS' | 'COMPLETED' | 'COMPLETED_WITH_ERRORS' | 'SKIPPED' | 'FAILED' | 'FAILED_WITH_TERMINAL_ERROR' | 'TIMED_OUT' | 'CANCELED'
 export interface LeasedTask { taskId?: string; executionId?: string; lease?: string; queue?: string; type?: string; ref?: string; definition?: string; retry?: number; iteration?: number; priority?: number; correlation?: string; input?: string; scheduled?: string; responseMillis?: string; runtimeMetadata?: Record<string, string>; idempotencyKey?: string; replay?: boolean; step?: boolean; traceparent?: string; tracestate?: string; valueSeed?: string; compensatedKey?: string; checkpoint?: string; context?: Record<string, string>; entityState?: string; inline?: boolean; }
 export interface IssueCallbackRequest { taskId?: string; lease?: string; ref?: string; id?: string; }
@@ -255,7 +263,7 @@ export interface ListTasksResponse { tasks?: FoundTask[]; next?: string; total?:
 export interface FoundTask { task?: Task; definition?: string; correlation?: string; priority?: number; }
 export interface CompleteTaskRequest { taskId?: string; lease?: string; output?: string; worker?: string; requestId?: string; }
 export interface CompleteTaskResponse { position?: string; }
-export interface FailTaskRequest { taskId?: string; lease?: string; reason?: string; terminal?: boolean; output?: string; worker?: string; requestId?: string; retryAfterMillis?: string; codeMismatch?: boolean; }
+export interface FailTaskRequest { taskId?: string; lease?: string; reason?: string; terminal?: boolean; output?: string; worker?: string; requestId?: string; retryAfterMillis?: string; codeMismatch?: boolean; unusableResult?: boolean; }
 export interface FailTaskResponse { position?: string; }
 export interface UpdateTaskRequest { taskId?: string; executionId?: string; ref?: string; status?: TaskStatus; output?: string; reason?: string; worker?: string; requestId?: string; replace?: boolean; extendLease?: boolean; callbackSeconds?: number; }
 export interface UpdateTaskResponse { taskId?: string; position?: string; ignored?: boolean; kept?: boolean; }
@@ -267,7 +275,10 @@ export interface AppendLogsRequest { taskId?: string; lease?: string; lines?: Lo
 export interface AppendLogsResponse { position?: string; }
 export interface PollTasksRequest { worker?: string; types?: string[]; domain?: string; count?: number; timeoutMillis?: number; }
 export interface PollTasksResponse { tasks?: LeasedTask[]; }
-export interface Execution { id?: string; definition?: string; version?: number; status?: ExecutionStatus; reason?: string; created?: string; updated?: string; ended?: string; input?: string; output?: string; variables?: string; correlation?: string; priority?: number; key?: string; createdBy?: string; parentTaskId?: string; failedRefs?: string[]; failedTaskId?: string; taskCount?: number; unreadMessageCount?: number; failureWorkflowId?: string; failedExecutionId?: string; failureWorkflowError?: string; startedBy?: string; function?: boolean; canceling?: boolean; supersededBy?: string; policy?: string; policyKey?: string; compensating?: boolean; compensated?: boolean; traceId?: string; traceUrl?: string; stalled?: boolean; stallReason?: string; failedCompensations?: number; changedArguments?: string[]; context?: Record<string, string>; stallError?: string; delayedUntil?: string; entity?: string; entityKey?: string; requestFunction?: string; requestTargetId?: string; }
+export interface ResolveParkedRequest { action?: ResolveParkedRequestAction; step?: string; definition?: string; executionId?: string; ref?: string; result?: string; reason?: string; dryRun?: boolean; requestId?: string; }
+export type ResolveParkedRequestAction = 'ACTION_UNSPECIFIED' | 'RESUME' | 'FAIL' | 'COMPLETE'
+export interface ResolveParkedResponse { count?: number; position?: string; }
+export interface Execution { id?: string; definition?: string; version?: number; status?: ExecutionStatus; reason?: string; created?: string; updated?: string; ended?: string; input?: string; output?: string; variables?: string; correlation?: string; priority?: number; key?: string; createdBy?: string; parentTaskId?: string; failedRefs?: string[]; failedTaskId?: string; taskCount?: number; unreadMessageCount?: number; failureWorkflowId?: string; failedExecutionId?: string; failureWorkflowError?: string; startedBy?: string; function?: boolean; canceling?: boolean; supersededBy?: string; policy?: string; policyKey?: string; compensating?: boolean; compensated?: boolean; traceId?: string; traceUrl?: string; stalled?: boolean; stallReason?: string; failedCompensations?: number; changedArguments?: string[]; context?: Record<string, string>; stallError?: string; delayedUntil?: string; entity?: string; entityKey?: string; requestFunction?: string; requestTargetId?: string; parkedCalls?: number; unknownOutcomes?: number; assumedRetries?: number; differentInputs?: number; uncertainCalls?: UncertainCall[]; }
 export type ExecutionStatus = 'STATUS_UNSPECIFIED' | 'RUNNING' | 'PAUSED' | 'COMPLETED' | 'FAILED' | 'TIMED_OUT' | 'TERMINATED'
 export interface UnreadMessage { id?: string; received?: string; body?: string; name?: string; requestExecutionId?: string; }
 export interface StartExecutionRequest { name?: string; version?: number; input?: string; key?: string; strategy?: StartExecutionRequestStrategy; correlation?: string; priority?: number; taskToDomain?: Record<string, string>; definition?: string; createdBy?: string; requestId?: string; job?: boolean; traceparent?: string; tracestate?: string; context?: Record<string, string>; delayMillis?: string; }
@@ -300,18 +311,18 @@ export interface CompensateExecutionRequest { executionId?: string; reason?: str
 export interface CompensateExecutionResponse { position?: string; compensations?: number; }
 export interface CancelExecutionRequest { executionId?: string; reason?: string; requestId?: string; force?: boolean; }
 export interface CancelExecutionResponse { position?: string; warning?: string; }
-export interface RestartExecutionRequest { executionId?: string; latest?: boolean; requestId?: string; reason?: string; }
-export interface RestartExecutionResponse { position?: string; warning?: string; }
-export interface RetryExecutionRequest { executionId?: string; resumeSubworkflows?: boolean; requestId?: string; reason?: string; }
-export interface RetryExecutionResponse { position?: string; warning?: string; }
-export interface RerunExecutionRequest { executionId?: string; taskId?: string; taskInput?: string; workflowInput?: string; correlation?: string; requestId?: string; reason?: string; dryRun?: boolean; result?: string; }
-export interface RerunExecutionResponse { position?: string; warning?: string; }
+export interface RestartExecutionRequest { executionId?: string; latest?: boolean; requestId?: string; reason?: string; dryRun?: boolean; confirm?: string; requireConfirmation?: boolean; }
+export interface RestartExecutionResponse { position?: string; warning?: string; plan?: RepairPlan; }
+export interface RetryExecutionRequest { executionId?: string; resumeSubworkflows?: boolean; requestId?: string; reason?: string; dryRun?: boolean; confirm?: string; requireConfirmation?: boolean; calls?: string[]; steps?: string[]; }
+export interface RetryExecutionResponse { position?: string; warning?: string; plan?: RepairPlan; }
+export interface RerunExecutionRequest { executionId?: string; taskId?: string; taskInput?: string; workflowInput?: string; correlation?: string; requestId?: string; reason?: string; dryRun?: boolean; result?: string; confirm?: string; requireConfirmation?: boolean; discardMessages?: boolean; }
+export interface RerunExecutionResponse { position?: string; warning?: string; plan?: RepairPlan; }
 export interface SkipExecutionRequest { executionId?: string; ref?: string; input?: string; output?: string; requestId?: string; reason?: string; }
 export interface SkipExecutionResponse { taskId?: string; position?: string; }
 export interface JumpExecutionRequest { executionId?: string; ref?: string; input?: string; requestId?: string; reason?: string; }
 export interface JumpExecutionResponse { position?: string; }
-export interface UpgradeExecutionRequest { executionId?: string; version?: number; output?: string; input?: string; dryRun?: boolean; requestId?: string; reason?: string; }
-export interface UpgradeExecutionResponse { version?: number; skipped?: string[]; position?: string; }
+export interface UpgradeExecutionRequest { executionId?: string; version?: number; output?: string; input?: string; dryRun?: boolean; requestId?: string; reason?: string; confirm?: string; requireConfirmation?: boolean; }
+export interface UpgradeExecutionResponse { version?: number; skipped?: string[]; position?: string; plan?: RepairPlan; }
 export interface SetExecutionVariablesRequest { executionId?: string; variables?: string; append?: boolean; requestId?: string; reason?: string; }
 export interface SetExecutionVariablesResponse { position?: string; }
 export interface ResetExecutionCallbacksRequest { executionId?: string; requestId?: string; reason?: string; retriesOnly?: boolean; taskType?: string; }
@@ -322,15 +333,17 @@ export interface DeleteExecutionRequest { executionId?: string; force?: boolean;
 export interface DeleteExecutionResponse { position?: string; }
 export interface DeleteExecutionTreeRequest { executionId?: string; force?: boolean; dryRun?: boolean; requestId?: string; }
 export interface DeleteExecutionTreeResponse { deleted?: number; executionIds?: string[]; position?: string; }
-export interface BulkExecutionsRequest { verb?: BulkExecutionsRequestVerb; executionIds?: string[]; reason?: string; triggerFailureWorkflow?: boolean; latest?: boolean; resumeSubworkflows?: boolean; force?: boolean; ref?: string; input?: string; output?: string; append?: boolean; correlation?: string; requestId?: string; version?: number; dryRun?: boolean; retriesOnly?: boolean; taskType?: string; }
+export interface BulkExecutionsRequest { verb?: BulkExecutionsRequestVerb; executionIds?: string[]; reason?: string; triggerFailureWorkflow?: boolean; latest?: boolean; resumeSubworkflows?: boolean; force?: boolean; ref?: string; input?: string; output?: string; append?: boolean; correlation?: string; requestId?: string; version?: number; dryRun?: boolean; retriesOnly?: boolean; taskType?: string; confirm?: Record<string, string>; requireConfirmation?: boolean; steps?: string[]; }
 export type BulkExecutionsRequestVerb = 'VERB_UNSPECIFIED' | 'PAUSE' | 'RESUME' | 'RESTART' | 'RETRY' | 'TERMINATE' | 'DELETE' | 'TERMINATE_DELETE' | 'RERUN' | 'SKIP' | 'JUMP' | 'SET_VARIABLES' | 'RESET_CALLBACKS' | 'DECIDE' | 'UPGRADE' | 'CANCEL'
 export interface BulkExecutionsResponse { results?: BulkResult[]; position?: string; }
-export interface BulkResult { executionId?: string; error?: ErrorDetail; warning?: string; }
+export interface BulkResult { executionId?: string; error?: ErrorDetail; warning?: string; plan?: RepairPlan; }
 export interface ExplainExecutionRequest { id?: string; read?: Read; ref?: string; }
 export interface ExplainExecutionResponse { status?: ExecutionStatus; reasons?: WaitReason[]; position?: string; more?: boolean; }
 export interface WaitReason { taskId?: string; ref?: string; kind?: string; text?: string; depth?: number; until?: string; count?: string; queue?: string; taskType?: string; of?: string[]; names?: string[]; policy?: string; key?: string; }
 export interface InspectExecutionRequest { executionId?: string; read?: Read; }
-export interface InspectExecutionResponse { execution?: Execution; position?: string; now?: string; definition?: string; tasks?: Task[]; folds?: Fold[]; more?: boolean; reasons?: WaitReason[]; interventions?: Intervention[]; unreadMessages?: UnreadMessage[]; lastCursor?: string; }
+export interface InspectExecutionResponse { execution?: Execution; position?: string; now?: string; definition?: string; tasks?: Task[]; folds?: Fold[]; more?: boolean; reasons?: WaitReason[]; interventions?: Intervention[]; unreadMessages?: UnreadMessage[]; lastCursor?: string; batches?: Batch[]; }
+export interface Batch { branch?: BranchLevel[]; completed?: number; open?: number; failed?: number; canceled?: number; items?: BatchItem[]; }
+export interface BatchItem { item?: number; status?: TaskStatus; arguments?: string; }
 export interface Fold { serial?: number; counts?: Record<string, number>; hidden?: number; }
 export interface Intervention { verb?: string; reason?: string; time?: string; ref?: string; assignee?: string; by?: string; }
 export interface SessionRequest { starts?: SessionStart[]; waits?: SessionWait[]; }
@@ -426,6 +439,7 @@ export interface ListWebhooksResponse { webhooks?: Webhook[]; position?: string;
 export interface DeleteWebhookRequest { name?: string; requestId?: string; }
 export interface DeleteWebhookResponse { position?: string; }
 export type CallKind = 'CALL_KIND_UNSPECIFIED' | 'CALL_KIND_STEP' | 'CALL_KIND_TASK' | 'CALL_KIND_CHILD' | 'CALL_KIND_START' | 'CALL_KIND_SLEEP' | 'CALL_KIND_SIGNAL' | 'CALL_KIND_VALUE' | 'CALL_KIND_STATE' | 'CALL_KIND_COMPENSATION' | 'CALL_KIND_CANCELLATION' | 'CALL_KIND_REQUEST' | 'CALL_KIND_REPLY' | 'CALL_KIND_CALLBACK' | 'CALL_KIND_SEND'
+export type FunctionRules = 'FUNCTION_RULES_UNSPECIFIED' | 'FUNCTION_RULES_V0_3' | 'FUNCTION_RULES_V0_4'
 export interface RegisterFunctionRequest { name?: string; version?: number; protocol?: number; triggers?: TriggerList; requests?: RequestDeclaration[]; entity?: string; tool?: ToolDeclaration; }
 export interface ToolDeclaration { enabled?: boolean; description?: string; inputSchema?: string; outputSchema?: string; }
 export interface RequestDeclaration { name?: string; starts?: boolean; tool?: ToolDeclaration; }
@@ -437,7 +451,7 @@ export interface EventTrigger { event?: string; condition?: string; key?: string
 export interface Declaration { name?: string; state?: DeclarationState; warning?: string; }
 export type DeclarationState = 'STATE_UNSPECIFIED' | 'ACTIVE' | 'EDITED' | 'PAUSED' | 'DELETED' | 'OUTDATED' | 'DENIED'
 export interface RegisterStepsRequest { steps?: StepDefaults[]; }
-export interface StepDefaults { name?: string; retries?: number; retryDelaySeconds?: number; maxRetryDelaySeconds?: number; backoff?: StepDefaultsBackoff; timeoutSeconds?: number; totalTimeoutSeconds?: number; progressTimeoutSeconds?: number; }
+export interface StepDefaults { name?: string; retries?: number; retryDelaySeconds?: number; maxRetryDelaySeconds?: number; backoff?: StepDefaultsBackoff; timeoutSeconds?: number; totalTimeoutSeconds?: number; progressTimeoutSeconds?: number; park?: boolean; }
 export type StepDefaultsBackoff = 'BACKOFF_UNSPECIFIED' | 'FIXED' | 'LINEAR' | 'EXPONENTIAL'
 export interface RegisterStepsResponse { declarations?: Declaration[]; position?: string; }
 export interface ListTriggersRequest { name?: string; read?: Read; }
@@ -447,12 +461,13 @@ export interface ListFeaturesRequest { }
 export interface ListFeaturesResponse { features?: string[]; }
 export interface ListCallsRequest { executionId?: string; from?: number; read?: Read; }
 export interface ListCallsResponse { journal?: Journal; position?: string; }
-export interface NewCall { ref?: string; kind?: CallKind; name?: string; digest?: string; input?: string; local?: boolean; compensation?: boolean; version?: number; millis?: string; until?: string; shielded?: boolean; compensatedBy?: string; interrupted?: boolean; replaces?: string; key?: string; domain?: string; request?: string; rejects?: boolean; child?: boolean; validated?: boolean; inline?: boolean; }
-export interface RecordedCall { id?: number; ref?: string; kind?: CallKind; name?: string; digest?: string; outcome?: RecordedCallOutcome; entry?: number; output?: string; reason?: string; compensation?: boolean; compensatedBy?: string; changedArguments?: boolean; cleanup?: boolean; request?: string; unvalidated?: boolean; inline?: boolean; }
+export interface NewCall { ref?: string; kind?: CallKind; name?: string; digest?: string; input?: string; local?: boolean; compensation?: boolean; version?: number; millis?: string; until?: string; shielded?: boolean; compensatedBy?: string; interrupted?: boolean; replaces?: string; key?: string; domain?: string; request?: string; rejects?: boolean; child?: boolean; validated?: boolean; inline?: boolean; branch?: BranchLevel[]; branchKnown?: boolean; joined?: boolean; seenFailure?: number; handler?: boolean; strict?: boolean; repeats?: string; conflict?: NewCallKeyConflict; }
+export type NewCallKeyConflict = 'JOIN' | 'FAIL' | 'FAIL_IF_RUNNING'
+export interface RecordedCall { id?: number; ref?: string; kind?: CallKind; name?: string; digest?: string; outcome?: RecordedCallOutcome; entry?: number; output?: string; reason?: string; compensation?: boolean; compensatedBy?: string; changedArguments?: boolean; cleanup?: boolean; request?: string; unvalidated?: boolean; inline?: boolean; branch?: BranchLevel[]; strict?: boolean; key?: string; unknownOutcome?: boolean; retried?: boolean; afterFailure?: boolean; handler?: boolean; refused?: boolean; }
 export type RecordedCallOutcome = 'OPEN' | 'COMPLETED' | 'FAILED' | 'TIMED_OUT' | 'CANCELED' | 'DROPPED'
-export interface Journal { taskId?: string; entries?: number; calls?: RecordedCall[]; next?: number; caller?: InlineCaller; }
+export interface Journal { taskId?: string; entries?: number; calls?: RecordedCall[]; next?: number; caller?: InlineCaller; rules?: FunctionRules; }
 export interface InlineCaller { name?: string; version?: number; input?: string; valueSeed?: string; loaded?: boolean; }
-export interface AdvanceReport { known?: number; done?: StepResult; calls?: NewCall[]; drops?: string[]; suspend?: SuspendFunction; return?: ReturnFunction; fail?: FailFunction; canceled?: CancelFunction; continue?: ContinueFunction; protocol?: number; interrupts?: string[]; notes?: CallNote[]; partial?: boolean; }
+export interface AdvanceReport { known?: number; done?: StepResult; calls?: NewCall[]; drops?: string[]; suspend?: SuspendFunction; return?: ReturnFunction; fail?: FailFunction; canceled?: CancelFunction; continue?: ContinueFunction; protocol?: number; interrupts?: string[]; notes?: CallNote[]; partial?: boolean; rules?: FunctionRules; strict?: boolean; }
 export interface CallNote { ref?: string; kind?: CallNoteKind; reason?: string; }
 export type CallNoteKind = 'KIND_UNSPECIFIED' | 'CHANGED_ARGUMENTS' | 'CLEANUP' | 'REJECTED_SIGNAL' | 'UNUSED' | 'ACCEPTED'
 export interface StepResult { taskId?: string; lease?: string; output?: string; }
@@ -570,7 +585,7 @@ export interface Hello { worker?: string; queues?: string[]; held?: HeldLease[];
 export interface HeldLease { call?: string; taskId?: string; lease?: string; }
 export interface Report { call?: string; taskId?: string; lease?: string; complete?: CompleteReport; fail?: FailReport; progress?: ProgressReport; extend?: ExtendReport; return?: ReturnReport; advance?: AdvanceReport; read?: ReadReport; }
 export interface CompleteReport { output?: string; }
-export interface FailReport { reason?: string; terminal?: boolean; output?: string; retryAfterMillis?: string; codeMismatch?: boolean; }
+export interface FailReport { reason?: string; terminal?: boolean; output?: string; retryAfterMillis?: string; codeMismatch?: boolean; unusableResult?: boolean; }
 export interface ProgressReport { output?: string; callbackSeconds?: number; }
 export interface ExtendReport { }
 export interface ReturnReport { }

@@ -26,13 +26,15 @@
 
 import type { GenEnum, GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
+import type { RepairPlan } from "./repair_pb.js";
+import { file_pawl_api_v1_repair } from "./repair_pb.js";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file pawl/api/v1/common.proto.
  */
 export const file_pawl_api_v1_common: GenFile = /*@__PURE__*/
-  fileDesc("ChhwYXdsL2FwaS92MS9jb21tb24ucHJvdG8SC3Bhd2wuYXBpLnYxIngKBFJlYWQSMgoLY29uc2lzdGVuY3kYASABKA4yHS5wYXdsLmFwaS52MS5SZWFkLkNvbnNpc3RlbmN5EhAKCGF0X2xlYXN0GAIgASgJIioKC0NvbnNpc3RlbmN5EhAKDExJTkVBUklaQUJMRRAAEgkKBVNUQUxFEAEi9wEKC0Vycm9yRGV0YWlsEgwKBGNvZGUYASABKAkSDQoFZmllbGQYAiABKAkSJgoIcHJvYmxlbXMYAyADKAsyFC5wYXdsLmFwaS52MS5Qcm9ibGVtEhQKDGV4ZWN1dGlvbl9pZBgEIAEoCRIPCgd0YXNrX2lkGAUgASgJEhEKCWdvdF9sZWFzZRgGIAEoBBISCgp3YW50X2xlYXNlGAcgASgEEhoKEnJldHJ5X2FmdGVyX21pbGxpcxgIIAEoAxIWCg5sZWFkZXJfYWRkcmVzcxgJIAEoCRIQCghkZWZpbml0ZRgKIAEoCBIPCgdtZXNzYWdlGAsgASgJIigKB1Byb2JsZW0SDAoEcGF0aBgBIAEoCRIPCgdtZXNzYWdlGAIgASgJIjUKC0dvRWxzZXdoZXJlEg4KBnJlYXNvbhgBIAEoCRIWCg5sZWFkZXJfYWRkcmVzcxgCIAEoCUI0WjJnaXRodWIuY29tL3Bhd2xocS9wYXdsL3Byb3RvL2dlbi9wYXdsL2FwaS92MTthcGl2MWIGcHJvdG8z");
+  fileDesc("ChhwYXdsL2FwaS92MS9jb21tb24ucHJvdG8SC3Bhd2wuYXBpLnYxIngKBFJlYWQSMgoLY29uc2lzdGVuY3kYASABKA4yHS5wYXdsLmFwaS52MS5SZWFkLkNvbnNpc3RlbmN5EhAKCGF0X2xlYXN0GAIgASgJIioKC0NvbnNpc3RlbmN5EhAKDExJTkVBUklaQUJMRRAAEgkKBVNUQUxFEAEingIKC0Vycm9yRGV0YWlsEgwKBGNvZGUYASABKAkSDQoFZmllbGQYAiABKAkSJgoIcHJvYmxlbXMYAyADKAsyFC5wYXdsLmFwaS52MS5Qcm9ibGVtEhQKDGV4ZWN1dGlvbl9pZBgEIAEoCRIPCgd0YXNrX2lkGAUgASgJEhEKCWdvdF9sZWFzZRgGIAEoBBISCgp3YW50X2xlYXNlGAcgASgEEhoKEnJldHJ5X2FmdGVyX21pbGxpcxgIIAEoAxIWCg5sZWFkZXJfYWRkcmVzcxgJIAEoCRIQCghkZWZpbml0ZRgKIAEoCBIPCgdtZXNzYWdlGAsgASgJEiUKBHBsYW4YDCABKAsyFy5wYXdsLmFwaS52MS5SZXBhaXJQbGFuIigKB1Byb2JsZW0SDAoEcGF0aBgBIAEoCRIPCgdtZXNzYWdlGAIgASgJIjUKC0dvRWxzZXdoZXJlEg4KBnJlYXNvbhgBIAEoCRIWCg5sZWFkZXJfYWRkcmVzcxgCIAEoCUI0WjJnaXRodWIuY29tL3Bhd2xocS9wYXdsL3Byb3RvL2dlbi9wYXdsL2FwaS92MTthcGl2MWIGcHJvdG8z", [file_pawl_api_v1_repair]);
 
 /**
  * Read selects the consistency of a read. The default is linearizable.
@@ -185,6 +187,13 @@ export type ErrorDetail = Message<"pawl.api.v1.ErrorDetail"> & {
    * @generated from field: string message = 11;
    */
   message: string;
+
+  /**
+   * For conflict: the plan of a repair that was refused only because this plan was not confirmed.
+   *
+   * @generated from field: pawl.api.v1.RepairPlan plan = 12;
+   */
+  plan?: RepairPlan | undefined;
 };
 
 /**

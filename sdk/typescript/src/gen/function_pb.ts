@@ -6,6 +6,8 @@ import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobu
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
+import type { BranchLevel } from "./call_pb.js";
+import { file_pawl_api_v1_call } from "./call_pb.js";
 import type { Read } from "./common_pb.js";
 import { file_pawl_api_v1_common } from "./common_pb.js";
 import type { Message } from "@bufbuild/protobuf";
@@ -14,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file pawl/api/v1/function.proto.
  */
 export const file_pawl_api_v1_function: GenFile = /*@__PURE__*/
-  fileDesc("ChpwYXdsL2FwaS92MS9mdW5jdGlvbi5wcm90bxILcGF3bC5hcGkudjEi5QEKF1JlZ2lzdGVyRnVuY3Rpb25SZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoBRIQCghwcm90b2NvbBgDIAEoDRIqCgh0cmlnZ2VycxgEIAEoCzIYLnBhd2wuYXBpLnYxLlRyaWdnZXJMaXN0EjEKCHJlcXVlc3RzGAUgAygLMh8ucGF3bC5hcGkudjEuUmVxdWVzdERlY2xhcmF0aW9uEg4KBmVudGl0eRgGIAEoCRIqCgR0b29sGAcgASgLMhwucGF3bC5hcGkudjEuVG9vbERlY2xhcmF0aW9uImQKD1Rvb2xEZWNsYXJhdGlvbhIPCgdlbmFibGVkGAEgASgIEhMKC2Rlc2NyaXB0aW9uGAIgASgJEhQKDGlucHV0X3NjaGVtYRgDIAEoCRIVCg1vdXRwdXRfc2NoZW1hGAQgASgJIl4KElJlcXVlc3REZWNsYXJhdGlvbhIMCgRuYW1lGAEgASgJEg4KBnN0YXJ0cxgCIAEoCBIqCgR0b29sGAMgASgLMhwucGF3bC5hcGkudjEuVG9vbERlY2xhcmF0aW9uInwKGFJlZ2lzdGVyRnVuY3Rpb25SZXNwb25zZRIQCghleGlzdGluZxgBIAEoCBIQCghwb3NpdGlvbhgCIAEoCRIQCghwcm90b2NvbBgDIAEoDRIqCgh0cmlnZ2VycxgEIAMoCzIYLnBhd2wuYXBpLnYxLkRlY2xhcmF0aW9uIjUKC1RyaWdnZXJMaXN0EiYKCHRyaWdnZXJzGAEgAygLMhQucGF3bC5hcGkudjEuVHJpZ2dlciJ1CgdUcmlnZ2VyEgwKBG5hbWUYASABKAkSKAoEY3JvbhgCIAEoCzIYLnBhd2wuYXBpLnYxLkNyb25UcmlnZ2VySAASKgoFZXZlbnQYAyABKAsyGS5wYXdsLmFwaS52MS5FdmVudFRyaWdnZXJIAEIGCgRraW5kIngKC0Nyb25UcmlnZ2VyEhIKCmV4cHJlc3Npb24YASABKAkSDAoEem9uZRgCIAEoCRINCgVpbnB1dBgDIAEoCRIPCgdvdmVybGFwGAQgASgJEg8KB2NhdGNodXAYBSABKAkSFgoOaml0dGVyX3NlY29uZHMYBiABKAUiPQoMRXZlbnRUcmlnZ2VyEg0KBWV2ZW50GAEgASgJEhEKCWNvbmRpdGlvbhgCIAEoCRILCgNrZXkYAyABKAkixgEKC0RlY2xhcmF0aW9uEgwKBG5hbWUYASABKAkSLQoFc3RhdGUYAiABKA4yHi5wYXdsLmFwaS52MS5EZWNsYXJhdGlvbi5TdGF0ZRIPCgd3YXJuaW5nGAMgASgJImkKBVN0YXRlEhUKEVNUQVRFX1VOU1BFQ0lGSUVEEAASCgoGQUNUSVZFEAESCgoGRURJVEVEEAISCgoGUEFVU0VEEAMSCwoHREVMRVRFRBAEEgwKCE9VVERBVEVEEAUSCgoGREVOSUVEEAYiQAoUUmVnaXN0ZXJTdGVwc1JlcXVlc3QSKAoFc3RlcHMYASADKAsyGS5wYXdsLmFwaS52MS5TdGVwRGVmYXVsdHMi7gMKDFN0ZXBEZWZhdWx0cxIMCgRuYW1lGAEgASgJEhQKB3JldHJpZXMYAiABKAVIAIgBARIgChNyZXRyeV9kZWxheV9zZWNvbmRzGAMgASgFSAGIAQESJAoXbWF4X3JldHJ5X2RlbGF5X3NlY29uZHMYBCABKAVIAogBARIyCgdiYWNrb2ZmGAUgASgOMiEucGF3bC5hcGkudjEuU3RlcERlZmF1bHRzLkJhY2tvZmYSHAoPdGltZW91dF9zZWNvbmRzGAYgASgFSAOIAQESIgoVdG90YWxfdGltZW91dF9zZWNvbmRzGAcgASgFSASIAQESJQoYcHJvZ3Jlc3NfdGltZW91dF9zZWNvbmRzGAggASgFSAWIAQEiSgoHQmFja29mZhIXChNCQUNLT0ZGX1VOU1BFQ0lGSUVEEAASCQoFRklYRUQQARIKCgZMSU5FQVIQAhIPCgtFWFBPTkVOVElBTBADQgoKCF9yZXRyaWVzQhYKFF9yZXRyeV9kZWxheV9zZWNvbmRzQhoKGF9tYXhfcmV0cnlfZGVsYXlfc2Vjb25kc0ISChBfdGltZW91dF9zZWNvbmRzQhgKFl90b3RhbF90aW1lb3V0X3NlY29uZHNCGwoZX3Byb2dyZXNzX3RpbWVvdXRfc2Vjb25kcyJZChVSZWdpc3RlclN0ZXBzUmVzcG9uc2USLgoMZGVjbGFyYXRpb25zGAEgAygLMhgucGF3bC5hcGkudjEuRGVjbGFyYXRpb24SEAoIcG9zaXRpb24YAiABKAkiRAoTTGlzdFRyaWdnZXJzUmVxdWVzdBIMCgRuYW1lGAEgASgJEh8KBHJlYWQYAiABKAsyES5wYXdsLmFwaS52MS5SZWFkIlgKFExpc3RUcmlnZ2Vyc1Jlc3BvbnNlEi4KCHRyaWdnZXJzGAEgAygLMhwucGF3bC5hcGkudjEuRGVjbGFyZWRUcmlnZ2VyEhAKCHBvc2l0aW9uGAIgASgJIn0KD0RlY2xhcmVkVHJpZ2dlchIMCgRuYW1lGAEgASgJEgwKBGtpbmQYAiABKAkSLQoFc3RhdGUYAyABKA4yHi5wYXdsLmFwaS52MS5EZWNsYXJhdGlvbi5TdGF0ZRIOCgZzb3VyY2UYBCABKAkSDwoHcmVtb3ZlZBgFIAEoCCIVChNMaXN0RmVhdHVyZXNSZXF1ZXN0IigKFExpc3RGZWF0dXJlc1Jlc3BvbnNlEhAKCGZlYXR1cmVzGAEgAygJIlcKEExpc3RDYWxsc1JlcXVlc3QSFAoMZXhlY3V0aW9uX2lkGAEgASgJEgwKBGZyb20YAiABKA0SHwoEcmVhZBgDIAEoCzIRLnBhd2wuYXBpLnYxLlJlYWQiTAoRTGlzdENhbGxzUmVzcG9uc2USJQoHam91cm5hbBgBIAEoCzIULnBhd2wuYXBpLnYxLkpvdXJuYWwSEAoIcG9zaXRpb24YAiABKAkimwMKB05ld0NhbGwSCwoDcmVmGAEgASgJEiMKBGtpbmQYAiABKA4yFS5wYXdsLmFwaS52MS5DYWxsS2luZBIMCgRuYW1lGAMgASgJEg4KBmRpZ2VzdBgEIAEoBhINCgVpbnB1dBgFIAEoCRINCgVsb2NhbBgGIAEoCBIUCgxjb21wZW5zYXRpb24YByABKAgSDwoHdmVyc2lvbhgIIAEoBRIOCgZtaWxsaXMYCSABKAMSKQoFdW50aWwYCiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhAKCHNoaWVsZGVkGAsgASgIEhYKDmNvbXBlbnNhdGVkX2J5GAwgASgJEhMKC2ludGVycnVwdGVkGA0gASgIEhAKCHJlcGxhY2VzGA4gASgJEgsKA2tleRgPIAEoCRIOCgZkb21haW4YECABKAkSDwoHcmVxdWVzdBgRIAEoCRIPCgdyZWplY3RzGBIgASgIEg0KBWNoaWxkGBMgASgIEhEKCXZhbGlkYXRlZBgUIAEoCBIOCgZpbmxpbmUYFSABKAgitwMKDFJlY29yZGVkQ2FsbBIKCgJpZBgBIAEoDRILCgNyZWYYAiABKAkSIwoEa2luZBgDIAEoDjIVLnBhd2wuYXBpLnYxLkNhbGxLaW5kEgwKBG5hbWUYBCABKAkSDgoGZGlnZXN0GAUgASgGEjIKB291dGNvbWUYBiABKA4yIS5wYXdsLmFwaS52MS5SZWNvcmRlZENhbGwuT3V0Y29tZRINCgVlbnRyeRgHIAEoDRIOCgZvdXRwdXQYCCABKAkSDgoGcmVhc29uGAkgASgJEhQKDGNvbXBlbnNhdGlvbhgKIAEoCBIWCg5jb21wZW5zYXRlZF9ieRgLIAEoCRIZChFjaGFuZ2VkX2FyZ3VtZW50cxgMIAEoCBIPCgdjbGVhbnVwGA0gASgIEg8KB3JlcXVlc3QYDiABKAkSEwoLdW52YWxpZGF0ZWQYDyABKAgSDgoGaW5saW5lGBAgASgIIlgKB091dGNvbWUSCAoET1BFThAAEg0KCUNPTVBMRVRFRBABEgoKBkZBSUxFRBACEg0KCVRJTUVEX09VVBADEgwKCENBTkNFTEVEEAQSCwoHRFJPUFBFRBAFIo4BCgdKb3VybmFsEg8KB3Rhc2tfaWQYASABKAkSDwoHZW50cmllcxgCIAEoDRIoCgVjYWxscxgDIAMoCzIZLnBhd2wuYXBpLnYxLlJlY29yZGVkQ2FsbBIMCgRuZXh0GAQgASgNEikKBmNhbGxlchgFIAEoCzIZLnBhd2wuYXBpLnYxLklubGluZUNhbGxlciJgCgxJbmxpbmVDYWxsZXISDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgFEg0KBWlucHV0GAMgASgJEhIKCnZhbHVlX3NlZWQYBCABKAwSDgoGbG9hZGVkGAUgASgIIs0DCg1BZHZhbmNlUmVwb3J0Eg0KBWtub3duGAEgASgNEiUKBGRvbmUYAiABKAsyFy5wYXdsLmFwaS52MS5TdGVwUmVzdWx0EiMKBWNhbGxzGAMgAygLMhQucGF3bC5hcGkudjEuTmV3Q2FsbBINCgVkcm9wcxgEIAMoCRIvCgdzdXNwZW5kGAUgASgLMhwucGF3bC5hcGkudjEuU3VzcGVuZEZ1bmN0aW9uSAASLQoGcmV0dXJuGAYgASgLMhsucGF3bC5hcGkudjEuUmV0dXJuRnVuY3Rpb25IABIpCgRmYWlsGAcgASgLMhkucGF3bC5hcGkudjEuRmFpbEZ1bmN0aW9uSAASLwoIY2FuY2VsZWQYCCABKAsyGy5wYXdsLmFwaS52MS5DYW5jZWxGdW5jdGlvbkgAEjEKCGNvbnRpbnVlGAkgASgLMh0ucGF3bC5hcGkudjEuQ29udGludWVGdW5jdGlvbkgAEhAKCHByb3RvY29sGAogASgNEhIKCmludGVycnVwdHMYCyADKAkSJAoFbm90ZXMYDCADKAsyFS5wYXdsLmFwaS52MS5DYWxsTm90ZRIPCgdwYXJ0aWFsGA0gASgIQgYKBHRoZW4iwgEKCENhbGxOb3RlEgsKA3JlZhgBIAEoCRIoCgRraW5kGAIgASgOMhoucGF3bC5hcGkudjEuQ2FsbE5vdGUuS2luZBIOCgZyZWFzb24YAyABKAkibwoES2luZBIUChBLSU5EX1VOU1BFQ0lGSUVEEAASFQoRQ0hBTkdFRF9BUkdVTUVOVFMQARILCgdDTEVBTlVQEAISEwoPUkVKRUNURURfU0lHTkFMEAMSCgoGVU5VU0VEEAQSDAoIQUNDRVBURUQQBSI8CgpTdGVwUmVzdWx0Eg8KB3Rhc2tfaWQYASABKAkSDQoFbGVhc2UYAiABKAQSDgoGb3V0cHV0GAMgASgJIhEKD1N1c3BlbmRGdW5jdGlvbiJNCg5SZXR1cm5GdW5jdGlvbhIOCgZvdXRwdXQYASABKAkSFAoMZW50aXR5X3N0YXRlGAIgASgJEhUKDWRlbGV0ZV9lbnRpdHkYAyABKAgiUAoMRmFpbEZ1bmN0aW9uEg4KBnJlYXNvbhgBIAEoCRIOCgZvdXRwdXQYAiABKAkSDQoFY2F1c2UYAyABKAkSEQoJdW5oYW5kbGVkGAQgAygJIhAKDkNhbmNlbEZ1bmN0aW9uIpcBChBDb250aW51ZUZ1bmN0aW9uEg0KBWlucHV0GAEgASgJEkIKDWNvbXBlbnNhdGlvbnMYAiABKA4yKy5wYXdsLmFwaS52MS5Db250aW51ZUZ1bmN0aW9uLkNvbXBlbnNhdGlvbnMiMAoNQ29tcGVuc2F0aW9ucxIICgRIT0xEEAASCAoES0VFUBABEgsKB0RJU0NBUkQQAiJbCg1BZHZhbmNlUmVzdWx0Eg8KB2VudHJpZXMYASABKA0SEAoIcmVsZWFzZWQYAiABKAgSJwoFY2FsbHMYAyADKAsyGC5wYXdsLmFwaS52MS5DYWxsUmVjZWlwdCKAAQoLQ2FsbFJlY2VpcHQSCgoCaWQYASABKA0SDwoHdGFza19pZBgCIAEoCRINCgVsZWFzZRgDIAEoBBIXCg9yZXNwb25zZV9taWxsaXMYBCABKAMSFwoPaWRlbXBvdGVuY3lfa2V5GAUgASgJEhMKC3RyYWNlcGFyZW50GAYgASgJIlkKClJlYWRSZXBvcnQSDAoEZnJvbRgBIAEoDRITCgthYm92ZV9lbnRyeRgCIAEoDRIQCghwcm90b2NvbBgDIAEoDRIWCg5mdW5jdGlvbl9sZWFzZRgEIAEoBCrcAgoIQ2FsbEtpbmQSGQoVQ0FMTF9LSU5EX1VOU1BFQ0lGSUVEEAASEgoOQ0FMTF9LSU5EX1NURVAQARISCg5DQUxMX0tJTkRfVEFTSxACEhMKD0NBTExfS0lORF9DSElMRBADEhMKD0NBTExfS0lORF9TVEFSVBAEEhMKD0NBTExfS0lORF9TTEVFUBAFEhQKEENBTExfS0lORF9TSUdOQUwQBhITCg9DQUxMX0tJTkRfVkFMVUUQBxITCg9DQUxMX0tJTkRfU1RBVEUQCBIaChZDQUxMX0tJTkRfQ09NUEVOU0FUSU9OEAkSGgoWQ0FMTF9LSU5EX0NBTkNFTExBVElPThAKEhUKEUNBTExfS0lORF9SRVFVRVNUEAsSEwoPQ0FMTF9LSU5EX1JFUExZEAwSFgoSQ0FMTF9LSU5EX0NBTExCQUNLEA0SEgoOQ0FMTF9LSU5EX1NFTkQQDjLFAwoPRnVuY3Rpb25TZXJ2aWNlElwKCFJlZ2lzdGVyEiQucGF3bC5hcGkudjEuUmVnaXN0ZXJGdW5jdGlvblJlcXVlc3QaJS5wYXdsLmFwaS52MS5SZWdpc3RlckZ1bmN0aW9uUmVzcG9uc2UiA5ACAhJbCg1SZWdpc3RlclN0ZXBzEiEucGF3bC5hcGkudjEuUmVnaXN0ZXJTdGVwc1JlcXVlc3QaIi5wYXdsLmFwaS52MS5SZWdpc3RlclN0ZXBzUmVzcG9uc2UiA5ACAhJUCghUcmlnZ2VycxIgLnBhd2wuYXBpLnYxLkxpc3RUcmlnZ2Vyc1JlcXVlc3QaIS5wYXdsLmFwaS52MS5MaXN0VHJpZ2dlcnNSZXNwb25zZSIDkAIBElQKCEZlYXR1cmVzEiAucGF3bC5hcGkudjEuTGlzdEZlYXR1cmVzUmVxdWVzdBohLnBhd2wuYXBpLnYxLkxpc3RGZWF0dXJlc1Jlc3BvbnNlIgOQAgESSwoFQ2FsbHMSHS5wYXdsLmFwaS52MS5MaXN0Q2FsbHNSZXF1ZXN0Gh4ucGF3bC5hcGkudjEuTGlzdENhbGxzUmVzcG9uc2UiA5ACAUI0WjJnaXRodWIuY29tL3Bhd2xocS9wYXdsL3Byb3RvL2dlbi9wYXdsL2FwaS92MTthcGl2MWIGcHJvdG8z", [file_google_protobuf_timestamp, file_pawl_api_v1_common]);
+  fileDesc("ChpwYXdsL2FwaS92MS9mdW5jdGlvbi5wcm90bxILcGF3bC5hcGkudjEi5QEKF1JlZ2lzdGVyRnVuY3Rpb25SZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoBRIQCghwcm90b2NvbBgDIAEoDRIqCgh0cmlnZ2VycxgEIAEoCzIYLnBhd2wuYXBpLnYxLlRyaWdnZXJMaXN0EjEKCHJlcXVlc3RzGAUgAygLMh8ucGF3bC5hcGkudjEuUmVxdWVzdERlY2xhcmF0aW9uEg4KBmVudGl0eRgGIAEoCRIqCgR0b29sGAcgASgLMhwucGF3bC5hcGkudjEuVG9vbERlY2xhcmF0aW9uImQKD1Rvb2xEZWNsYXJhdGlvbhIPCgdlbmFibGVkGAEgASgIEhMKC2Rlc2NyaXB0aW9uGAIgASgJEhQKDGlucHV0X3NjaGVtYRgDIAEoCRIVCg1vdXRwdXRfc2NoZW1hGAQgASgJIl4KElJlcXVlc3REZWNsYXJhdGlvbhIMCgRuYW1lGAEgASgJEg4KBnN0YXJ0cxgCIAEoCBIqCgR0b29sGAMgASgLMhwucGF3bC5hcGkudjEuVG9vbERlY2xhcmF0aW9uInwKGFJlZ2lzdGVyRnVuY3Rpb25SZXNwb25zZRIQCghleGlzdGluZxgBIAEoCBIQCghwb3NpdGlvbhgCIAEoCRIQCghwcm90b2NvbBgDIAEoDRIqCgh0cmlnZ2VycxgEIAMoCzIYLnBhd2wuYXBpLnYxLkRlY2xhcmF0aW9uIjUKC1RyaWdnZXJMaXN0EiYKCHRyaWdnZXJzGAEgAygLMhQucGF3bC5hcGkudjEuVHJpZ2dlciJ1CgdUcmlnZ2VyEgwKBG5hbWUYASABKAkSKAoEY3JvbhgCIAEoCzIYLnBhd2wuYXBpLnYxLkNyb25UcmlnZ2VySAASKgoFZXZlbnQYAyABKAsyGS5wYXdsLmFwaS52MS5FdmVudFRyaWdnZXJIAEIGCgRraW5kIngKC0Nyb25UcmlnZ2VyEhIKCmV4cHJlc3Npb24YASABKAkSDAoEem9uZRgCIAEoCRINCgVpbnB1dBgDIAEoCRIPCgdvdmVybGFwGAQgASgJEg8KB2NhdGNodXAYBSABKAkSFgoOaml0dGVyX3NlY29uZHMYBiABKAUiPQoMRXZlbnRUcmlnZ2VyEg0KBWV2ZW50GAEgASgJEhEKCWNvbmRpdGlvbhgCIAEoCRILCgNrZXkYAyABKAkixgEKC0RlY2xhcmF0aW9uEgwKBG5hbWUYASABKAkSLQoFc3RhdGUYAiABKA4yHi5wYXdsLmFwaS52MS5EZWNsYXJhdGlvbi5TdGF0ZRIPCgd3YXJuaW5nGAMgASgJImkKBVN0YXRlEhUKEVNUQVRFX1VOU1BFQ0lGSUVEEAASCgoGQUNUSVZFEAESCgoGRURJVEVEEAISCgoGUEFVU0VEEAMSCwoHREVMRVRFRBAEEgwKCE9VVERBVEVEEAUSCgoGREVOSUVEEAYiQAoUUmVnaXN0ZXJTdGVwc1JlcXVlc3QSKAoFc3RlcHMYASADKAsyGS5wYXdsLmFwaS52MS5TdGVwRGVmYXVsdHMiigQKDFN0ZXBEZWZhdWx0cxIMCgRuYW1lGAEgASgJEhQKB3JldHJpZXMYAiABKAVIAIgBARIgChNyZXRyeV9kZWxheV9zZWNvbmRzGAMgASgFSAGIAQESJAoXbWF4X3JldHJ5X2RlbGF5X3NlY29uZHMYBCABKAVIAogBARIyCgdiYWNrb2ZmGAUgASgOMiEucGF3bC5hcGkudjEuU3RlcERlZmF1bHRzLkJhY2tvZmYSHAoPdGltZW91dF9zZWNvbmRzGAYgASgFSAOIAQESIgoVdG90YWxfdGltZW91dF9zZWNvbmRzGAcgASgFSASIAQESJQoYcHJvZ3Jlc3NfdGltZW91dF9zZWNvbmRzGAggASgFSAWIAQESEQoEcGFyaxgJIAEoCEgGiAEBIkoKB0JhY2tvZmYSFwoTQkFDS09GRl9VTlNQRUNJRklFRBAAEgkKBUZJWEVEEAESCgoGTElORUFSEAISDwoLRVhQT05FTlRJQUwQA0IKCghfcmV0cmllc0IWChRfcmV0cnlfZGVsYXlfc2Vjb25kc0IaChhfbWF4X3JldHJ5X2RlbGF5X3NlY29uZHNCEgoQX3RpbWVvdXRfc2Vjb25kc0IYChZfdG90YWxfdGltZW91dF9zZWNvbmRzQhsKGV9wcm9ncmVzc190aW1lb3V0X3NlY29uZHNCBwoFX3BhcmsiWQoVUmVnaXN0ZXJTdGVwc1Jlc3BvbnNlEi4KDGRlY2xhcmF0aW9ucxgBIAMoCzIYLnBhd2wuYXBpLnYxLkRlY2xhcmF0aW9uEhAKCHBvc2l0aW9uGAIgASgJIkQKE0xpc3RUcmlnZ2Vyc1JlcXVlc3QSDAoEbmFtZRgBIAEoCRIfCgRyZWFkGAIgASgLMhEucGF3bC5hcGkudjEuUmVhZCJYChRMaXN0VHJpZ2dlcnNSZXNwb25zZRIuCgh0cmlnZ2VycxgBIAMoCzIcLnBhd2wuYXBpLnYxLkRlY2xhcmVkVHJpZ2dlchIQCghwb3NpdGlvbhgCIAEoCSJ9Cg9EZWNsYXJlZFRyaWdnZXISDAoEbmFtZRgBIAEoCRIMCgRraW5kGAIgASgJEi0KBXN0YXRlGAMgASgOMh4ucGF3bC5hcGkudjEuRGVjbGFyYXRpb24uU3RhdGUSDgoGc291cmNlGAQgASgJEg8KB3JlbW92ZWQYBSABKAgiFQoTTGlzdEZlYXR1cmVzUmVxdWVzdCIoChRMaXN0RmVhdHVyZXNSZXNwb25zZRIQCghmZWF0dXJlcxgBIAMoCSJXChBMaXN0Q2FsbHNSZXF1ZXN0EhQKDGV4ZWN1dGlvbl9pZBgBIAEoCRIMCgRmcm9tGAIgASgNEh8KBHJlYWQYAyABKAsyES5wYXdsLmFwaS52MS5SZWFkIkwKEUxpc3RDYWxsc1Jlc3BvbnNlEiUKB2pvdXJuYWwYASABKAsyFC5wYXdsLmFwaS52MS5Kb3VybmFsEhAKCHBvc2l0aW9uGAIgASgJIp8FCgdOZXdDYWxsEgsKA3JlZhgBIAEoCRIjCgRraW5kGAIgASgOMhUucGF3bC5hcGkudjEuQ2FsbEtpbmQSDAoEbmFtZRgDIAEoCRIOCgZkaWdlc3QYBCABKAYSDQoFaW5wdXQYBSABKAkSDQoFbG9jYWwYBiABKAgSFAoMY29tcGVuc2F0aW9uGAcgASgIEg8KB3ZlcnNpb24YCCABKAUSDgoGbWlsbGlzGAkgASgDEikKBXVudGlsGAogASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIQCghzaGllbGRlZBgLIAEoCBIWCg5jb21wZW5zYXRlZF9ieRgMIAEoCRITCgtpbnRlcnJ1cHRlZBgNIAEoCBIQCghyZXBsYWNlcxgOIAEoCRILCgNrZXkYDyABKAkSDgoGZG9tYWluGBAgASgJEg8KB3JlcXVlc3QYESABKAkSDwoHcmVqZWN0cxgSIAEoCBINCgVjaGlsZBgTIAEoCBIRCgl2YWxpZGF0ZWQYFCABKAgSDgoGaW5saW5lGBUgASgIEigKBmJyYW5jaBgWIAMoCzIYLnBhd2wuYXBpLnYxLkJyYW5jaExldmVsEhQKDGJyYW5jaF9rbm93bhgXIAEoCBIOCgZqb2luZWQYGCABKAgSFAoMc2Vlbl9mYWlsdXJlGBkgASgNEg8KB2hhbmRsZXIYGiABKAgSDgoGc3RyaWN0GBsgASgIEg8KB3JlcGVhdHMYHCABKAkSMgoIY29uZmxpY3QYHSABKA4yIC5wYXdsLmFwaS52MS5OZXdDYWxsLktleUNvbmZsaWN0IjYKC0tleUNvbmZsaWN0EggKBEpPSU4QABIICgRGQUlMEAESEwoPRkFJTF9JRl9SVU5OSU5HEAIi4QQKDFJlY29yZGVkQ2FsbBIKCgJpZBgBIAEoDRILCgNyZWYYAiABKAkSIwoEa2luZBgDIAEoDjIVLnBhd2wuYXBpLnYxLkNhbGxLaW5kEgwKBG5hbWUYBCABKAkSDgoGZGlnZXN0GAUgASgGEjIKB291dGNvbWUYBiABKA4yIS5wYXdsLmFwaS52MS5SZWNvcmRlZENhbGwuT3V0Y29tZRINCgVlbnRyeRgHIAEoDRIOCgZvdXRwdXQYCCABKAkSDgoGcmVhc29uGAkgASgJEhQKDGNvbXBlbnNhdGlvbhgKIAEoCBIWCg5jb21wZW5zYXRlZF9ieRgLIAEoCRIZChFjaGFuZ2VkX2FyZ3VtZW50cxgMIAEoCBIPCgdjbGVhbnVwGA0gASgIEg8KB3JlcXVlc3QYDiABKAkSEwoLdW52YWxpZGF0ZWQYDyABKAgSDgoGaW5saW5lGBAgASgIEigKBmJyYW5jaBgRIAMoCzIYLnBhd2wuYXBpLnYxLkJyYW5jaExldmVsEg4KBnN0cmljdBgSIAEoCBILCgNrZXkYEyABKAkSFwoPdW5rbm93bl9vdXRjb21lGBQgASgIEg8KB3JldHJpZWQYFSABKAgSFQoNYWZ0ZXJfZmFpbHVyZRgWIAEoCBIPCgdoYW5kbGVyGBcgASgIEg8KB3JlZnVzZWQYGCABKAgiWAoHT3V0Y29tZRIICgRPUEVOEAASDQoJQ09NUExFVEVEEAESCgoGRkFJTEVEEAISDQoJVElNRURfT1VUEAMSDAoIQ0FOQ0VMRUQQBBILCgdEUk9QUEVEEAUiuQEKB0pvdXJuYWwSDwoHdGFza19pZBgBIAEoCRIPCgdlbnRyaWVzGAIgASgNEigKBWNhbGxzGAMgAygLMhkucGF3bC5hcGkudjEuUmVjb3JkZWRDYWxsEgwKBG5leHQYBCABKA0SKQoGY2FsbGVyGAUgASgLMhkucGF3bC5hcGkudjEuSW5saW5lQ2FsbGVyEikKBXJ1bGVzGAYgASgOMhoucGF3bC5hcGkudjEuRnVuY3Rpb25SdWxlcyJgCgxJbmxpbmVDYWxsZXISDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgFEg0KBWlucHV0GAMgASgJEhIKCnZhbHVlX3NlZWQYBCABKAwSDgoGbG9hZGVkGAUgASgIIogECg1BZHZhbmNlUmVwb3J0Eg0KBWtub3duGAEgASgNEiUKBGRvbmUYAiABKAsyFy5wYXdsLmFwaS52MS5TdGVwUmVzdWx0EiMKBWNhbGxzGAMgAygLMhQucGF3bC5hcGkudjEuTmV3Q2FsbBINCgVkcm9wcxgEIAMoCRIvCgdzdXNwZW5kGAUgASgLMhwucGF3bC5hcGkudjEuU3VzcGVuZEZ1bmN0aW9uSAASLQoGcmV0dXJuGAYgASgLMhsucGF3bC5hcGkudjEuUmV0dXJuRnVuY3Rpb25IABIpCgRmYWlsGAcgASgLMhkucGF3bC5hcGkudjEuRmFpbEZ1bmN0aW9uSAASLwoIY2FuY2VsZWQYCCABKAsyGy5wYXdsLmFwaS52MS5DYW5jZWxGdW5jdGlvbkgAEjEKCGNvbnRpbnVlGAkgASgLMh0ucGF3bC5hcGkudjEuQ29udGludWVGdW5jdGlvbkgAEhAKCHByb3RvY29sGAogASgNEhIKCmludGVycnVwdHMYCyADKAkSJAoFbm90ZXMYDCADKAsyFS5wYXdsLmFwaS52MS5DYWxsTm90ZRIPCgdwYXJ0aWFsGA0gASgIEikKBXJ1bGVzGA4gASgOMhoucGF3bC5hcGkudjEuRnVuY3Rpb25SdWxlcxIOCgZzdHJpY3QYDyABKAhCBgoEdGhlbiLCAQoIQ2FsbE5vdGUSCwoDcmVmGAEgASgJEigKBGtpbmQYAiABKA4yGi5wYXdsLmFwaS52MS5DYWxsTm90ZS5LaW5kEg4KBnJlYXNvbhgDIAEoCSJvCgRLaW5kEhQKEEtJTkRfVU5TUEVDSUZJRUQQABIVChFDSEFOR0VEX0FSR1VNRU5UUxABEgsKB0NMRUFOVVAQAhITCg9SRUpFQ1RFRF9TSUdOQUwQAxIKCgZVTlVTRUQQBBIMCghBQ0NFUFRFRBAFIjwKClN0ZXBSZXN1bHQSDwoHdGFza19pZBgBIAEoCRINCgVsZWFzZRgCIAEoBBIOCgZvdXRwdXQYAyABKAkiEQoPU3VzcGVuZEZ1bmN0aW9uIk0KDlJldHVybkZ1bmN0aW9uEg4KBm91dHB1dBgBIAEoCRIUCgxlbnRpdHlfc3RhdGUYAiABKAkSFQoNZGVsZXRlX2VudGl0eRgDIAEoCCJQCgxGYWlsRnVuY3Rpb24SDgoGcmVhc29uGAEgASgJEg4KBm91dHB1dBgCIAEoCRINCgVjYXVzZRgDIAEoCRIRCgl1bmhhbmRsZWQYBCADKAkiEAoOQ2FuY2VsRnVuY3Rpb24ilwEKEENvbnRpbnVlRnVuY3Rpb24SDQoFaW5wdXQYASABKAkSQgoNY29tcGVuc2F0aW9ucxgCIAEoDjIrLnBhd2wuYXBpLnYxLkNvbnRpbnVlRnVuY3Rpb24uQ29tcGVuc2F0aW9ucyIwCg1Db21wZW5zYXRpb25zEggKBEhPTEQQABIICgRLRUVQEAESCwoHRElTQ0FSRBACIlsKDUFkdmFuY2VSZXN1bHQSDwoHZW50cmllcxgBIAEoDRIQCghyZWxlYXNlZBgCIAEoCBInCgVjYWxscxgDIAMoCzIYLnBhd2wuYXBpLnYxLkNhbGxSZWNlaXB0IoABCgtDYWxsUmVjZWlwdBIKCgJpZBgBIAEoDRIPCgd0YXNrX2lkGAIgASgJEg0KBWxlYXNlGAMgASgEEhcKD3Jlc3BvbnNlX21pbGxpcxgEIAEoAxIXCg9pZGVtcG90ZW5jeV9rZXkYBSABKAkSEwoLdHJhY2VwYXJlbnQYBiABKAkiWQoKUmVhZFJlcG9ydBIMCgRmcm9tGAEgASgNEhMKC2Fib3ZlX2VudHJ5GAIgASgNEhAKCHByb3RvY29sGAMgASgNEhYKDmZ1bmN0aW9uX2xlYXNlGAQgASgEKtwCCghDYWxsS2luZBIZChVDQUxMX0tJTkRfVU5TUEVDSUZJRUQQABISCg5DQUxMX0tJTkRfU1RFUBABEhIKDkNBTExfS0lORF9UQVNLEAISEwoPQ0FMTF9LSU5EX0NISUxEEAMSEwoPQ0FMTF9LSU5EX1NUQVJUEAQSEwoPQ0FMTF9LSU5EX1NMRUVQEAUSFAoQQ0FMTF9LSU5EX1NJR05BTBAGEhMKD0NBTExfS0lORF9WQUxVRRAHEhMKD0NBTExfS0lORF9TVEFURRAIEhoKFkNBTExfS0lORF9DT01QRU5TQVRJT04QCRIaChZDQUxMX0tJTkRfQ0FOQ0VMTEFUSU9OEAoSFQoRQ0FMTF9LSU5EX1JFUVVFU1QQCxITCg9DQUxMX0tJTkRfUkVQTFkQDBIWChJDQUxMX0tJTkRfQ0FMTEJBQ0sQDRISCg5DQUxMX0tJTkRfU0VORBAOKmEKDUZ1bmN0aW9uUnVsZXMSHgoaRlVOQ1RJT05fUlVMRVNfVU5TUEVDSUZJRUQQABIXChNGVU5DVElPTl9SVUxFU19WMF8zEAESFwoTRlVOQ1RJT05fUlVMRVNfVjBfNBACMsUDCg9GdW5jdGlvblNlcnZpY2USXAoIUmVnaXN0ZXISJC5wYXdsLmFwaS52MS5SZWdpc3RlckZ1bmN0aW9uUmVxdWVzdBolLnBhd2wuYXBpLnYxLlJlZ2lzdGVyRnVuY3Rpb25SZXNwb25zZSIDkAICElsKDVJlZ2lzdGVyU3RlcHMSIS5wYXdsLmFwaS52MS5SZWdpc3RlclN0ZXBzUmVxdWVzdBoiLnBhd2wuYXBpLnYxLlJlZ2lzdGVyU3RlcHNSZXNwb25zZSIDkAICElQKCFRyaWdnZXJzEiAucGF3bC5hcGkudjEuTGlzdFRyaWdnZXJzUmVxdWVzdBohLnBhd2wuYXBpLnYxLkxpc3RUcmlnZ2Vyc1Jlc3BvbnNlIgOQAgESVAoIRmVhdHVyZXMSIC5wYXdsLmFwaS52MS5MaXN0RmVhdHVyZXNSZXF1ZXN0GiEucGF3bC5hcGkudjEuTGlzdEZlYXR1cmVzUmVzcG9uc2UiA5ACARJLCgVDYWxscxIdLnBhd2wuYXBpLnYxLkxpc3RDYWxsc1JlcXVlc3QaHi5wYXdsLmFwaS52MS5MaXN0Q2FsbHNSZXNwb25zZSIDkAIBQjRaMmdpdGh1Yi5jb20vcGF3bGhxL3Bhd2wvcHJvdG8vZ2VuL3Bhd2wvYXBpL3YxO2FwaXYxYgZwcm90bzM", [file_google_protobuf_timestamp, file_pawl_api_v1_call, file_pawl_api_v1_common]);
 
 /**
  * @generated from message pawl.api.v1.RegisterFunctionRequest
@@ -501,6 +503,13 @@ export type StepDefaults = Message<"pawl.api.v1.StepDefaults"> & {
    * @generated from field: optional int32 progress_timeout_seconds = 8;
    */
   progressTimeoutSeconds?: number | undefined;
+
+  /**
+   * Park a function's call that has no attempt left, instead of failing it.
+   *
+   * @generated from field: optional bool park = 9;
+   */
+  park?: boolean | undefined;
 };
 
 /**
@@ -674,8 +683,8 @@ export const ListFeaturesRequestSchema: GenMessage<ListFeaturesRequest> = /*@__P
  */
 export type ListFeaturesResponse = Message<"pawl.api.v1.ListFeaturesResponse"> & {
   /**
-   * Any of checkpoints, inline_steps, interaction, request_context, rerun_result, skipped_time,
-   * step_defaults, task_logs, tools and triggers.
+   * Any of checkpoints, inline_steps, interaction, repairs, request_context, rerun_result,
+   * skipped_time, step_defaults, task_logs, tools and triggers.
    *
    * @generated from field: repeated string features = 1;
    */
@@ -846,7 +855,7 @@ export type NewCall = Message<"pawl.api.v1.NewCall"> & {
 
   /**
    * CHILD, START: the idempotency key of the execution. SEND: the deduplication key of the signal.
-   * CALLBACK: the id of its handle.
+   * CALLBACK: the id of its handle. STEP, TASK: identifies the work among the calls with this name.
    *
    * @generated from field: string key = 15;
    */
@@ -893,6 +902,63 @@ export type NewCall = Message<"pawl.api.v1.NewCall"> & {
    * @generated from field: bool inline = 21;
    */
   inline: boolean;
+
+  /**
+   * The path to the call's branch, outermost level first; at most 16. It is empty in the main branch.
+   *
+   * @generated from field: repeated pawl.api.v1.BranchLevel branch = 22;
+   */
+  branch: BranchLevel[];
+
+  /**
+   * The SDK knows the call's branch.
+   *
+   * @generated from field: bool branch_known = 23;
+   */
+  branchKnown: boolean;
+
+  /**
+   * The branch has received the outcome of another branch, or was canceled. The call may therefore
+   * depend on any earlier result.
+   *
+   * @generated from field: bool joined = 24;
+   */
+  joined: boolean;
+
+  /**
+   * The entry of the newest failure that the branch, or the branch that opened it, had received.
+   *
+   * @generated from field: uint32 seen_failure = 25;
+   */
+  seenFailure: number;
+
+  /**
+   * The SDK knows that the call is made by the handler of that failure.
+   *
+   * @generated from field: bool handler = 26;
+   */
+  handler: boolean;
+
+  /**
+   * STEP, TASK, CHILD, START: the call is strict.
+   *
+   * @generated from field: bool strict = 27;
+   */
+  strict: boolean;
+
+  /**
+   * STEP, TASK: the reference name of an earlier call with the same name and key.
+   *
+   * @generated from field: string repeats = 28;
+   */
+  repeats: string;
+
+  /**
+   * For CHILD and START with a key.
+   *
+   * @generated from field: pawl.api.v1.NewCall.KeyConflict conflict = 29;
+   */
+  conflict: NewCall_KeyConflict;
 };
 
 /**
@@ -901,6 +967,40 @@ export type NewCall = Message<"pawl.api.v1.NewCall"> & {
  */
 export const NewCallSchema: GenMessage<NewCall> = /*@__PURE__*/
   messageDesc(file_pawl_api_v1_function, 19);
+
+/**
+ * KeyConflict is the behavior when an execution already has the call's key.
+ *
+ * @generated from enum pawl.api.v1.NewCall.KeyConflict
+ */
+export enum NewCall_KeyConflict {
+  /**
+   * Use that execution.
+   *
+   * @generated from enum value: JOIN = 0;
+   */
+  JOIN = 0,
+
+  /**
+   * Fail the call with the error type AlreadyExists.
+   *
+   * @generated from enum value: FAIL = 1;
+   */
+  FAIL = 1,
+
+  /**
+   * Fail the call only while that execution is open, and otherwise start a new one.
+   *
+   * @generated from enum value: FAIL_IF_RUNNING = 2;
+   */
+  FAIL_IF_RUNNING = 2,
+}
+
+/**
+ * Describes the enum pawl.api.v1.NewCall.KeyConflict.
+ */
+export const NewCall_KeyConflictSchema: GenEnum<NewCall_KeyConflict> = /*@__PURE__*/
+  enumDesc(file_pawl_api_v1_function, 19, 0);
 
 /**
  * RecordedCall is the current state of a call, without its arguments.
@@ -1007,6 +1107,60 @@ export type RecordedCall = Message<"pawl.api.v1.RecordedCall"> & {
    * @generated from field: bool inline = 16;
    */
   inline: boolean;
+
+  /**
+   * @generated from field: repeated pawl.api.v1.BranchLevel branch = 17;
+   */
+  branch: BranchLevel[];
+
+  /**
+   * As in NewCall. It is also set for a child that has made a strict call.
+   *
+   * @generated from field: bool strict = 18;
+   */
+  strict: boolean;
+
+  /**
+   * STEP, TASK: as in NewCall.
+   *
+   * @generated from field: string key = 19;
+   */
+  key: string;
+
+  /**
+   * The call has ended without success, but may have had its effect.
+   *
+   * @generated from field: bool unknown_outcome = 20;
+   */
+  unknownOutcome: boolean;
+
+  /**
+   * A repair has withdrawn a failure of this call from the journal.
+   *
+   * @generated from field: bool retried = 21;
+   */
+  retried: boolean;
+
+  /**
+   * The call may depend on such a failure, so the code may no longer make it.
+   *
+   * @generated from field: bool after_failure = 22;
+   */
+  afterFailure: boolean;
+
+  /**
+   * With after_failure: the call has handled the failure, so it need not be made again.
+   *
+   * @generated from field: bool handler = 23;
+   */
+  handler: boolean;
+
+  /**
+   * The strict call had no effect, because its key belongs to an execution with another input.
+   *
+   * @generated from field: bool refused = 24;
+   */
+  refused: boolean;
 };
 
 /**
@@ -1105,6 +1259,13 @@ export type Journal = Message<"pawl.api.v1.Journal"> & {
    * @generated from field: pawl.api.v1.InlineCaller caller = 5;
    */
   caller?: InlineCaller | undefined;
+
+  /**
+   * The rules under which the execution started. It is set in reads, once the function has reported.
+   *
+   * @generated from field: pawl.api.v1.FunctionRules rules = 6;
+   */
+  rules: FunctionRules;
 };
 
 /**
@@ -1270,6 +1431,20 @@ export type AdvanceReport = Message<"pawl.api.v1.AdvanceReport"> & {
    * @generated from field: bool partial = 13;
    */
   partial: boolean;
+
+  /**
+   * The rules that the code selects. The execution keeps those of its first report.
+   *
+   * @generated from field: pawl.api.v1.FunctionRules rules = 14;
+   */
+  rules: FunctionRules;
+
+  /**
+   * The function is strict.
+   *
+   * @generated from field: bool strict = 15;
+   */
+  strict: boolean;
 };
 
 /**
@@ -1796,6 +1971,38 @@ export enum CallKind {
  */
 export const CallKindSchema: GenEnum<CallKind> = /*@__PURE__*/
   enumDesc(file_pawl_api_v1_function, 0);
+
+/**
+ * FunctionRules selects the behavior on which releases differ.
+ *
+ * @generated from enum pawl.api.v1.FunctionRules
+ */
+export enum FunctionRules {
+  /**
+   * @generated from enum value: FUNCTION_RULES_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * A return cancels the open children, and every call without a key is new work.
+   *
+   * @generated from enum value: FUNCTION_RULES_V0_3 = 1;
+   */
+  V0_3 = 1,
+
+  /**
+   * A return waits for the open children, and a call that equals a dropped call is its retry.
+   *
+   * @generated from enum value: FUNCTION_RULES_V0_4 = 2;
+   */
+  V0_4 = 2,
+}
+
+/**
+ * Describes the enum pawl.api.v1.FunctionRules.
+ */
+export const FunctionRulesSchema: GenEnum<FunctionRules> = /*@__PURE__*/
+  enumDesc(file_pawl_api_v1_function, 1);
 
 /**
  * FunctionService registers durable functions and reads their calls. Functions run on

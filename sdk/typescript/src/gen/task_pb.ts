@@ -6,6 +6,8 @@ import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobu
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
+import type { BranchLevel } from "./call_pb.js";
+import { file_pawl_api_v1_call } from "./call_pb.js";
 import type { Read } from "./common_pb.js";
 import { file_pawl_api_v1_common } from "./common_pb.js";
 import type { AppendChunksRequestSchema, AppendChunksResponseSchema } from "./stream_pb.js";
@@ -16,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file pawl/api/v1/task.proto.
  */
 export const file_pawl_api_v1_task: GenFile = /*@__PURE__*/
-  fileDesc("ChZwYXdsL2FwaS92MS90YXNrLnByb3RvEgtwYXdsLmFwaS52MSK+CAoEVGFzaxIKCgJpZBgBIAEoCRIUCgxleGVjdXRpb25faWQYAiABKAkSDgoGc2VyaWFsGAMgASgNEgsKA3JlZhgEIAEoCRIMCgRuYW1lGAUgASgJEgwKBHR5cGUYBiABKAkSDAoEa2luZBgHIAEoCRIoCgZzdGF0dXMYCCABKA4yGC5wYXdsLmFwaS52MS5UYXNrLlN0YXR1cxILCgNzZXEYCSABKA0SDQoFcmV0cnkYCiABKA0SEQoJaXRlcmF0aW9uGAsgASgNEhIKCnJldHJpZWRfb2YYDCABKAkSDwoHcmV0cmllZBgNIAEoCBIQCghleGVjdXRlZBgOIAEoCBItCglzY2hlZHVsZWQYDyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEisKB3N0YXJ0ZWQYECABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEikKBWVuZGVkGBEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIrCgd1cGRhdGVkGBIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBINCgVpbnB1dBgTIAEoCRIOCgZvdXRwdXQYFCABKAkSDgoGcmVhc29uGBUgASgJEg4KBndvcmtlchgWIAEoCRINCgVsZWFzZRgXIAEoBBISCgpkb25lX2xlYXNlGBggASgEEhAKCHVuZmVuY2VkGBkgASgIEg0KBXF1ZXVlGBogASgJEhAKCGNoaWxkX2lkGBsgASgJEg0KBXBvbGxzGBwgASgNEhsKE3N0YXJ0X2RlbGF5X3NlY29uZHMYHSABKAMSGAoQY2FsbGJhY2tfc2Vjb25kcxgeIAEoAxInCgNkdWUYHyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBndpdGhpbhggIAEoDRIMCgRzdGVwGCEgASgJEg0KBWFmdGVyGCIgASgNEg0KBWVudHJ5GCMgASgNEhEKCXN1c3BlbmRlZBgkIAEoCBIUCgxjb21wZW5zYXRpb24YJSABKAgSGQoRY2hhbmdlZF9hcmd1bWVudHMYJiABKAgSEgoKY2hlY2twb2ludBgnIAEoCRIuCgpwcm9ncmVzc2VkGCggASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCLAAQoGU3RhdHVzEhYKElNUQVRVU19VTlNQRUNJRklFRBAAEg0KCVNDSEVEVUxFRBABEg8KC0lOX1BST0dSRVNTEAISDQoJQ09NUExFVEVEEAMSGQoVQ09NUExFVEVEX1dJVEhfRVJST1JTEAQSCwoHU0tJUFBFRBAFEgoKBkZBSUxFRBAGEh4KGkZBSUxFRF9XSVRIX1RFUk1JTkFMX0VSUk9SEAcSDQoJVElNRURfT1VUEAgSDAoIQ0FOQ0VMRUQQCSLOBQoKTGVhc2VkVGFzaxIPCgd0YXNrX2lkGAEgASgJEhQKDGV4ZWN1dGlvbl9pZBgCIAEoCRINCgVsZWFzZRgDIAEoBBINCgVxdWV1ZRgEIAEoCRIMCgR0eXBlGAUgASgJEgsKA3JlZhgGIAEoCRISCgpkZWZpbml0aW9uGAcgASgJEg0KBXJldHJ5GAggASgNEhEKCWl0ZXJhdGlvbhgJIAEoDRIQCghwcmlvcml0eRgKIAEoBRITCgtjb3JyZWxhdGlvbhgLIAEoCRINCgVpbnB1dBgMIAEoCRItCglzY2hlZHVsZWQYDSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhcKD3Jlc3BvbnNlX21pbGxpcxgOIAEoAxJGChBydW50aW1lX21ldGFkYXRhGA8gAygLMiwucGF3bC5hcGkudjEuTGVhc2VkVGFzay5SdW50aW1lTWV0YWRhdGFFbnRyeRIXCg9pZGVtcG90ZW5jeV9rZXkYECABKAkSDgoGcmVwbGF5GBEgASgIEgwKBHN0ZXAYEiABKAgSEwoLdHJhY2VwYXJlbnQYEyABKAkSEgoKdHJhY2VzdGF0ZRgUIAEoCRISCgp2YWx1ZV9zZWVkGBUgASgMEhcKD2NvbXBlbnNhdGVkX2tleRgWIAEoCRISCgpjaGVja3BvaW50GBcgASgJEjUKB2NvbnRleHQYGCADKAsyJC5wYXdsLmFwaS52MS5MZWFzZWRUYXNrLkNvbnRleHRFbnRyeRIUCgxlbnRpdHlfc3RhdGUYGSABKAkSDgoGaW5saW5lGBogASgIGjYKFFJ1bnRpbWVNZXRhZGF0YUVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaLgoMQ29udGV4dEVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiTwoUSXNzdWVDYWxsYmFja1JlcXVlc3QSDwoHdGFza19pZBgBIAEoCRINCgVsZWFzZRgCIAEoBBILCgNyZWYYAyABKAkSCgoCaWQYBCABKAkiNgoVSXNzdWVDYWxsYmFja1Jlc3BvbnNlEgsKA3VybBgBIAEoCRIQCghwb3NpdGlvbhgCIAEoCSJCCg5HZXRUYXNrUmVxdWVzdBIPCgd0YXNrX2lkGAEgASgJEh8KBHJlYWQYAiABKAsyES5wYXdsLmFwaS52MS5SZWFkIkQKD0dldFRhc2tSZXNwb25zZRIfCgR0YXNrGAEgASgLMhEucGF3bC5hcGkudjEuVGFzaxIQCghwb3NpdGlvbhgCIAEoCSJDCg9UYXNrTG9nc1JlcXVlc3QSDwoHdGFza19pZBgBIAEoCRIfCgRyZWFkGAIgASgLMhEucGF3bC5hcGkudjEuUmVhZCJJChBUYXNrTG9nc1Jlc3BvbnNlEiMKBWxpbmVzGAEgAygLMhQucGF3bC5hcGkudjEuTG9nTGluZRIQCghwb3NpdGlvbhgCIAEoCSJBCgdMb2dMaW5lEigKBHRpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEgwKBHRleHQYAiABKAkirwEKEExpc3RUYXNrc1JlcXVlc3QSDQoFcXVlcnkYASABKAkSDAoEdGV4dBgCIAEoCRIMCgRzb3J0GAMgASgJEg4KBmN1cnNvchgEIAEoCRINCgVsaW1pdBgFIAEoBRINCgVjb3VudBgGIAEoCBIfCgRyZWFkGAcgASgLMhEucGF3bC5hcGkudjEuUmVhZBIOCgZzZWFyY2gYCCABKAkSEQoJdGltZV96b25lGAkgASgJIo8BChFMaXN0VGFza3NSZXNwb25zZRIlCgV0YXNrcxgBIAMoCzIWLnBhd2wuYXBpLnYxLkZvdW5kVGFzaxIMCgRuZXh0GAIgASgJEg0KBXRvdGFsGAMgASgDEhAKCHBvc2l0aW9uGAQgASgJEg8KB3BhcnRpYWwYBSABKAgSEwoLc2VhcmNoX21vZGUYBiABKAkiZwoJRm91bmRUYXNrEh8KBHRhc2sYASABKAsyES5wYXdsLmFwaS52MS5UYXNrEhIKCmRlZmluaXRpb24YAiABKAkSEwoLY29ycmVsYXRpb24YAyABKAkSEAoIcHJpb3JpdHkYBCABKAUiaQoTQ29tcGxldGVUYXNrUmVxdWVzdBIPCgd0YXNrX2lkGAEgASgJEg0KBWxlYXNlGAIgASgEEg4KBm91dHB1dBgDIAEoCRIOCgZ3b3JrZXIYBCABKAkSEgoKcmVxdWVzdF9pZBgFIAEoCSIoChRDb21wbGV0ZVRhc2tSZXNwb25zZRIQCghwb3NpdGlvbhgBIAEoCSK6AQoPRmFpbFRhc2tSZXF1ZXN0Eg8KB3Rhc2tfaWQYASABKAkSDQoFbGVhc2UYAiABKAQSDgoGcmVhc29uGAMgASgJEhAKCHRlcm1pbmFsGAQgASgIEg4KBm91dHB1dBgFIAEoCRIOCgZ3b3JrZXIYBiABKAkSEgoKcmVxdWVzdF9pZBgHIAEoCRIaChJyZXRyeV9hZnRlcl9taWxsaXMYCCABKAMSFQoNY29kZV9taXNtYXRjaBgJIAEoCCIkChBGYWlsVGFza1Jlc3BvbnNlEhAKCHBvc2l0aW9uGAEgASgJIvYBChFVcGRhdGVUYXNrUmVxdWVzdBIPCgd0YXNrX2lkGAEgASgJEhQKDGV4ZWN1dGlvbl9pZBgCIAEoCRILCgNyZWYYAyABKAkSKAoGc3RhdHVzGAQgASgOMhgucGF3bC5hcGkudjEuVGFzay5TdGF0dXMSDgoGb3V0cHV0GAUgASgJEg4KBnJlYXNvbhgGIAEoCRIOCgZ3b3JrZXIYByABKAkSEgoKcmVxdWVzdF9pZBgIIAEoCRIPCgdyZXBsYWNlGAkgASgIEhQKDGV4dGVuZF9sZWFzZRgKIAEoCBIYChBjYWxsYmFja19zZWNvbmRzGAsgASgFIlYKElVwZGF0ZVRhc2tSZXNwb25zZRIPCgd0YXNrX2lkGAEgASgJEhAKCHBvc2l0aW9uGAIgASgJEg8KB2lnbm9yZWQYAyABKAgSDAoEa2VwdBgEIAEoCCJHChFFeHRlbmRUYXNrUmVxdWVzdBIPCgd0YXNrX2lkGAEgASgJEg0KBWxlYXNlGAIgASgEEhIKCnJlcXVlc3RfaWQYAyABKAkiUQoSRXh0ZW5kVGFza1Jlc3BvbnNlEhAKCHBvc2l0aW9uGAEgASgJEhgKEGNhbmNlbF9yZXF1ZXN0ZWQYAiABKAgSDwoHZHJvcHBlZBgDIAEoCCJWChVDaGVja3BvaW50VGFza1JlcXVlc3QSDwoHdGFza19pZBgBIAEoCRINCgVsZWFzZRgCIAEoBBIOCgZudW1iZXIYAyABKAQSDQoFdmFsdWUYBCABKAkiKgoWQ2hlY2twb2ludFRhc2tSZXNwb25zZRIQCghwb3NpdGlvbhgBIAEoCSJsChFBcHBlbmRMb2dzUmVxdWVzdBIPCgd0YXNrX2lkGAEgASgJEg0KBWxlYXNlGAIgASgEEiMKBWxpbmVzGAMgAygLMhQucGF3bC5hcGkudjEuTG9nTGluZRISCgpyZXF1ZXN0X2lkGAQgASgJIiYKEkFwcGVuZExvZ3NSZXNwb25zZRIQCghwb3NpdGlvbhgBIAEoCSJoChBQb2xsVGFza3NSZXF1ZXN0Eg4KBndvcmtlchgBIAEoCRINCgV0eXBlcxgCIAMoCRIOCgZkb21haW4YAyABKAkSDQoFY291bnQYBCABKAUSFgoOdGltZW91dF9taWxsaXMYBSABKAUiOwoRUG9sbFRhc2tzUmVzcG9uc2USJgoFdGFza3MYASADKAsyFy5wYXdsLmFwaS52MS5MZWFzZWRUYXNrMroHCgtUYXNrU2VydmljZRJFCgNHZXQSGy5wYXdsLmFwaS52MS5HZXRUYXNrUmVxdWVzdBocLnBhd2wuYXBpLnYxLkdldFRhc2tSZXNwb25zZSIDkAIBEkoKBExpc3QSHS5wYXdsLmFwaS52MS5MaXN0VGFza3NSZXF1ZXN0Gh4ucGF3bC5hcGkudjEuTGlzdFRhc2tzUmVzcG9uc2UiA5ACARJICgRMb2dzEhwucGF3bC5hcGkudjEuVGFza0xvZ3NSZXF1ZXN0Gh0ucGF3bC5hcGkudjEuVGFza0xvZ3NSZXNwb25zZSIDkAIBEk8KCENvbXBsZXRlEiAucGF3bC5hcGkudjEuQ29tcGxldGVUYXNrUmVxdWVzdBohLnBhd2wuYXBpLnYxLkNvbXBsZXRlVGFza1Jlc3BvbnNlEkMKBEZhaWwSHC5wYXdsLmFwaS52MS5GYWlsVGFza1JlcXVlc3QaHS5wYXdsLmFwaS52MS5GYWlsVGFza1Jlc3BvbnNlEkkKBlVwZGF0ZRIeLnBhd2wuYXBpLnYxLlVwZGF0ZVRhc2tSZXF1ZXN0Gh8ucGF3bC5hcGkudjEuVXBkYXRlVGFza1Jlc3BvbnNlEkkKBkV4dGVuZBIeLnBhd2wuYXBpLnYxLkV4dGVuZFRhc2tSZXF1ZXN0Gh8ucGF3bC5hcGkudjEuRXh0ZW5kVGFza1Jlc3BvbnNlElgKDEFwcGVuZENodW5rcxIgLnBhd2wuYXBpLnYxLkFwcGVuZENodW5rc1JlcXVlc3QaIS5wYXdsLmFwaS52MS5BcHBlbmRDaHVua3NSZXNwb25zZSIDkAICEloKCkNoZWNrcG9pbnQSIi5wYXdsLmFwaS52MS5DaGVja3BvaW50VGFza1JlcXVlc3QaIy5wYXdsLmFwaS52MS5DaGVja3BvaW50VGFza1Jlc3BvbnNlIgOQAgISVgoNSXNzdWVDYWxsYmFjaxIhLnBhd2wuYXBpLnYxLklzc3VlQ2FsbGJhY2tSZXF1ZXN0GiIucGF3bC5hcGkudjEuSXNzdWVDYWxsYmFja1Jlc3BvbnNlEk0KCkFwcGVuZExvZ3MSHi5wYXdsLmFwaS52MS5BcHBlbmRMb2dzUmVxdWVzdBofLnBhd2wuYXBpLnYxLkFwcGVuZExvZ3NSZXNwb25zZRJFCgRQb2xsEh0ucGF3bC5hcGkudjEuUG9sbFRhc2tzUmVxdWVzdBoeLnBhd2wuYXBpLnYxLlBvbGxUYXNrc1Jlc3BvbnNlQjRaMmdpdGh1Yi5jb20vcGF3bGhxL3Bhd2wvcHJvdG8vZ2VuL3Bhd2wvYXBpL3YxO2FwaXYxYgZwcm90bzM", [file_google_protobuf_timestamp, file_pawl_api_v1_common, file_pawl_api_v1_stream]);
+  fileDesc("ChZwYXdsL2FwaS92MS90YXNrLnByb3RvEgtwYXdsLmFwaS52MSKFCQoEVGFzaxIKCgJpZBgBIAEoCRIUCgxleGVjdXRpb25faWQYAiABKAkSDgoGc2VyaWFsGAMgASgNEgsKA3JlZhgEIAEoCRIMCgRuYW1lGAUgASgJEgwKBHR5cGUYBiABKAkSDAoEa2luZBgHIAEoCRIoCgZzdGF0dXMYCCABKA4yGC5wYXdsLmFwaS52MS5UYXNrLlN0YXR1cxILCgNzZXEYCSABKA0SDQoFcmV0cnkYCiABKA0SEQoJaXRlcmF0aW9uGAsgASgNEhIKCnJldHJpZWRfb2YYDCABKAkSDwoHcmV0cmllZBgNIAEoCBIQCghleGVjdXRlZBgOIAEoCBItCglzY2hlZHVsZWQYDyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEisKB3N0YXJ0ZWQYECABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEikKBWVuZGVkGBEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIrCgd1cGRhdGVkGBIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBINCgVpbnB1dBgTIAEoCRIOCgZvdXRwdXQYFCABKAkSDgoGcmVhc29uGBUgASgJEg4KBndvcmtlchgWIAEoCRINCgVsZWFzZRgXIAEoBBISCgpkb25lX2xlYXNlGBggASgEEhAKCHVuZmVuY2VkGBkgASgIEg0KBXF1ZXVlGBogASgJEhAKCGNoaWxkX2lkGBsgASgJEg0KBXBvbGxzGBwgASgNEhsKE3N0YXJ0X2RlbGF5X3NlY29uZHMYHSABKAMSGAoQY2FsbGJhY2tfc2Vjb25kcxgeIAEoAxInCgNkdWUYHyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBndpdGhpbhggIAEoDRIMCgRzdGVwGCEgASgJEg0KBWFmdGVyGCIgASgNEg0KBWVudHJ5GCMgASgNEhEKCXN1c3BlbmRlZBgkIAEoCBIUCgxjb21wZW5zYXRpb24YJSABKAgSGQoRY2hhbmdlZF9hcmd1bWVudHMYJiABKAgSEgoKY2hlY2twb2ludBgnIAEoCRIuCgpwcm9ncmVzc2VkGCggASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIoCgZicmFuY2gYKSADKAsyGC5wYXdsLmFwaS52MS5CcmFuY2hMZXZlbBILCgNrZXkYKiABKAkSDgoGcGFya2VkGCsgASgIIsABCgZTdGF0dXMSFgoSU1RBVFVTX1VOU1BFQ0lGSUVEEAASDQoJU0NIRURVTEVEEAESDwoLSU5fUFJPR1JFU1MQAhINCglDT01QTEVURUQQAxIZChVDT01QTEVURURfV0lUSF9FUlJPUlMQBBILCgdTS0lQUEVEEAUSCgoGRkFJTEVEEAYSHgoaRkFJTEVEX1dJVEhfVEVSTUlOQUxfRVJST1IQBxINCglUSU1FRF9PVVQQCBIMCghDQU5DRUxFRBAJIs4FCgpMZWFzZWRUYXNrEg8KB3Rhc2tfaWQYASABKAkSFAoMZXhlY3V0aW9uX2lkGAIgASgJEg0KBWxlYXNlGAMgASgEEg0KBXF1ZXVlGAQgASgJEgwKBHR5cGUYBSABKAkSCwoDcmVmGAYgASgJEhIKCmRlZmluaXRpb24YByABKAkSDQoFcmV0cnkYCCABKA0SEQoJaXRlcmF0aW9uGAkgASgNEhAKCHByaW9yaXR5GAogASgFEhMKC2NvcnJlbGF0aW9uGAsgASgJEg0KBWlucHV0GAwgASgJEi0KCXNjaGVkdWxlZBgNIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASFwoPcmVzcG9uc2VfbWlsbGlzGA4gASgDEkYKEHJ1bnRpbWVfbWV0YWRhdGEYDyADKAsyLC5wYXdsLmFwaS52MS5MZWFzZWRUYXNrLlJ1bnRpbWVNZXRhZGF0YUVudHJ5EhcKD2lkZW1wb3RlbmN5X2tleRgQIAEoCRIOCgZyZXBsYXkYESABKAgSDAoEc3RlcBgSIAEoCBITCgt0cmFjZXBhcmVudBgTIAEoCRISCgp0cmFjZXN0YXRlGBQgASgJEhIKCnZhbHVlX3NlZWQYFSABKAwSFwoPY29tcGVuc2F0ZWRfa2V5GBYgASgJEhIKCmNoZWNrcG9pbnQYFyABKAkSNQoHY29udGV4dBgYIAMoCzIkLnBhd2wuYXBpLnYxLkxlYXNlZFRhc2suQ29udGV4dEVudHJ5EhQKDGVudGl0eV9zdGF0ZRgZIAEoCRIOCgZpbmxpbmUYGiABKAgaNgoUUnVudGltZU1ldGFkYXRhRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ARouCgxDb250ZXh0RW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJPChRJc3N1ZUNhbGxiYWNrUmVxdWVzdBIPCgd0YXNrX2lkGAEgASgJEg0KBWxlYXNlGAIgASgEEgsKA3JlZhgDIAEoCRIKCgJpZBgEIAEoCSI2ChVJc3N1ZUNhbGxiYWNrUmVzcG9uc2USCwoDdXJsGAEgASgJEhAKCHBvc2l0aW9uGAIgASgJIkIKDkdldFRhc2tSZXF1ZXN0Eg8KB3Rhc2tfaWQYASABKAkSHwoEcmVhZBgCIAEoCzIRLnBhd2wuYXBpLnYxLlJlYWQiRAoPR2V0VGFza1Jlc3BvbnNlEh8KBHRhc2sYASABKAsyES5wYXdsLmFwaS52MS5UYXNrEhAKCHBvc2l0aW9uGAIgASgJIkMKD1Rhc2tMb2dzUmVxdWVzdBIPCgd0YXNrX2lkGAEgASgJEh8KBHJlYWQYAiABKAsyES5wYXdsLmFwaS52MS5SZWFkIkkKEFRhc2tMb2dzUmVzcG9uc2USIwoFbGluZXMYASADKAsyFC5wYXdsLmFwaS52MS5Mb2dMaW5lEhAKCHBvc2l0aW9uGAIgASgJIkEKB0xvZ0xpbmUSKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDAoEdGV4dBgCIAEoCSKvAQoQTGlzdFRhc2tzUmVxdWVzdBINCgVxdWVyeRgBIAEoCRIMCgR0ZXh0GAIgASgJEgwKBHNvcnQYAyABKAkSDgoGY3Vyc29yGAQgASgJEg0KBWxpbWl0GAUgASgFEg0KBWNvdW50GAYgASgIEh8KBHJlYWQYByABKAsyES5wYXdsLmFwaS52MS5SZWFkEg4KBnNlYXJjaBgIIAEoCRIRCgl0aW1lX3pvbmUYCSABKAkijwEKEUxpc3RUYXNrc1Jlc3BvbnNlEiUKBXRhc2tzGAEgAygLMhYucGF3bC5hcGkudjEuRm91bmRUYXNrEgwKBG5leHQYAiABKAkSDQoFdG90YWwYAyABKAMSEAoIcG9zaXRpb24YBCABKAkSDwoHcGFydGlhbBgFIAEoCBITCgtzZWFyY2hfbW9kZRgGIAEoCSJnCglGb3VuZFRhc2sSHwoEdGFzaxgBIAEoCzIRLnBhd2wuYXBpLnYxLlRhc2sSEgoKZGVmaW5pdGlvbhgCIAEoCRITCgtjb3JyZWxhdGlvbhgDIAEoCRIQCghwcmlvcml0eRgEIAEoBSJpChNDb21wbGV0ZVRhc2tSZXF1ZXN0Eg8KB3Rhc2tfaWQYASABKAkSDQoFbGVhc2UYAiABKAQSDgoGb3V0cHV0GAMgASgJEg4KBndvcmtlchgEIAEoCRISCgpyZXF1ZXN0X2lkGAUgASgJIigKFENvbXBsZXRlVGFza1Jlc3BvbnNlEhAKCHBvc2l0aW9uGAEgASgJItMBCg9GYWlsVGFza1JlcXVlc3QSDwoHdGFza19pZBgBIAEoCRINCgVsZWFzZRgCIAEoBBIOCgZyZWFzb24YAyABKAkSEAoIdGVybWluYWwYBCABKAgSDgoGb3V0cHV0GAUgASgJEg4KBndvcmtlchgGIAEoCRISCgpyZXF1ZXN0X2lkGAcgASgJEhoKEnJldHJ5X2FmdGVyX21pbGxpcxgIIAEoAxIVCg1jb2RlX21pc21hdGNoGAkgASgIEhcKD3VudXNhYmxlX3Jlc3VsdBgKIAEoCCIkChBGYWlsVGFza1Jlc3BvbnNlEhAKCHBvc2l0aW9uGAEgASgJIvYBChFVcGRhdGVUYXNrUmVxdWVzdBIPCgd0YXNrX2lkGAEgASgJEhQKDGV4ZWN1dGlvbl9pZBgCIAEoCRILCgNyZWYYAyABKAkSKAoGc3RhdHVzGAQgASgOMhgucGF3bC5hcGkudjEuVGFzay5TdGF0dXMSDgoGb3V0cHV0GAUgASgJEg4KBnJlYXNvbhgGIAEoCRIOCgZ3b3JrZXIYByABKAkSEgoKcmVxdWVzdF9pZBgIIAEoCRIPCgdyZXBsYWNlGAkgASgIEhQKDGV4dGVuZF9sZWFzZRgKIAEoCBIYChBjYWxsYmFja19zZWNvbmRzGAsgASgFIlYKElVwZGF0ZVRhc2tSZXNwb25zZRIPCgd0YXNrX2lkGAEgASgJEhAKCHBvc2l0aW9uGAIgASgJEg8KB2lnbm9yZWQYAyABKAgSDAoEa2VwdBgEIAEoCCJHChFFeHRlbmRUYXNrUmVxdWVzdBIPCgd0YXNrX2lkGAEgASgJEg0KBWxlYXNlGAIgASgEEhIKCnJlcXVlc3RfaWQYAyABKAkiUQoSRXh0ZW5kVGFza1Jlc3BvbnNlEhAKCHBvc2l0aW9uGAEgASgJEhgKEGNhbmNlbF9yZXF1ZXN0ZWQYAiABKAgSDwoHZHJvcHBlZBgDIAEoCCJWChVDaGVja3BvaW50VGFza1JlcXVlc3QSDwoHdGFza19pZBgBIAEoCRINCgVsZWFzZRgCIAEoBBIOCgZudW1iZXIYAyABKAQSDQoFdmFsdWUYBCABKAkiKgoWQ2hlY2twb2ludFRhc2tSZXNwb25zZRIQCghwb3NpdGlvbhgBIAEoCSJsChFBcHBlbmRMb2dzUmVxdWVzdBIPCgd0YXNrX2lkGAEgASgJEg0KBWxlYXNlGAIgASgEEiMKBWxpbmVzGAMgAygLMhQucGF3bC5hcGkudjEuTG9nTGluZRISCgpyZXF1ZXN0X2lkGAQgASgJIiYKEkFwcGVuZExvZ3NSZXNwb25zZRIQCghwb3NpdGlvbhgBIAEoCSJoChBQb2xsVGFza3NSZXF1ZXN0Eg4KBndvcmtlchgBIAEoCRINCgV0eXBlcxgCIAMoCRIOCgZkb21haW4YAyABKAkSDQoFY291bnQYBCABKAUSFgoOdGltZW91dF9taWxsaXMYBSABKAUiOwoRUG9sbFRhc2tzUmVzcG9uc2USJgoFdGFza3MYASADKAsyFy5wYXdsLmFwaS52MS5MZWFzZWRUYXNrIqACChRSZXNvbHZlUGFya2VkUmVxdWVzdBI4CgZhY3Rpb24YASABKA4yKC5wYXdsLmFwaS52MS5SZXNvbHZlUGFya2VkUmVxdWVzdC5BY3Rpb24SDAoEc3RlcBgCIAEoCRISCgpkZWZpbml0aW9uGAMgASgJEhQKDGV4ZWN1dGlvbl9pZBgEIAEoCRILCgNyZWYYBSABKAkSDgoGcmVzdWx0GAYgASgJEg4KBnJlYXNvbhgHIAEoCRIPCgdkcnlfcnVuGAggASgIEhIKCnJlcXVlc3RfaWQYCSABKAkiRAoGQWN0aW9uEhYKEkFDVElPTl9VTlNQRUNJRklFRBAAEgoKBlJFU1VNRRABEggKBEZBSUwQAhIMCghDT01QTEVURRADIjgKFVJlc29sdmVQYXJrZWRSZXNwb25zZRINCgVjb3VudBgBIAEoDRIQCghwb3NpdGlvbhgCIAEoCTKSCAoLVGFza1NlcnZpY2USRQoDR2V0EhsucGF3bC5hcGkudjEuR2V0VGFza1JlcXVlc3QaHC5wYXdsLmFwaS52MS5HZXRUYXNrUmVzcG9uc2UiA5ACARJKCgRMaXN0Eh0ucGF3bC5hcGkudjEuTGlzdFRhc2tzUmVxdWVzdBoeLnBhd2wuYXBpLnYxLkxpc3RUYXNrc1Jlc3BvbnNlIgOQAgESSAoETG9ncxIcLnBhd2wuYXBpLnYxLlRhc2tMb2dzUmVxdWVzdBodLnBhd2wuYXBpLnYxLlRhc2tMb2dzUmVzcG9uc2UiA5ACARJPCghDb21wbGV0ZRIgLnBhd2wuYXBpLnYxLkNvbXBsZXRlVGFza1JlcXVlc3QaIS5wYXdsLmFwaS52MS5Db21wbGV0ZVRhc2tSZXNwb25zZRJDCgRGYWlsEhwucGF3bC5hcGkudjEuRmFpbFRhc2tSZXF1ZXN0Gh0ucGF3bC5hcGkudjEuRmFpbFRhc2tSZXNwb25zZRJJCgZVcGRhdGUSHi5wYXdsLmFwaS52MS5VcGRhdGVUYXNrUmVxdWVzdBofLnBhd2wuYXBpLnYxLlVwZGF0ZVRhc2tSZXNwb25zZRJJCgZFeHRlbmQSHi5wYXdsLmFwaS52MS5FeHRlbmRUYXNrUmVxdWVzdBofLnBhd2wuYXBpLnYxLkV4dGVuZFRhc2tSZXNwb25zZRJYCgxBcHBlbmRDaHVua3MSIC5wYXdsLmFwaS52MS5BcHBlbmRDaHVua3NSZXF1ZXN0GiEucGF3bC5hcGkudjEuQXBwZW5kQ2h1bmtzUmVzcG9uc2UiA5ACAhJaCgpDaGVja3BvaW50EiIucGF3bC5hcGkudjEuQ2hlY2twb2ludFRhc2tSZXF1ZXN0GiMucGF3bC5hcGkudjEuQ2hlY2twb2ludFRhc2tSZXNwb25zZSIDkAICElYKDUlzc3VlQ2FsbGJhY2sSIS5wYXdsLmFwaS52MS5Jc3N1ZUNhbGxiYWNrUmVxdWVzdBoiLnBhd2wuYXBpLnYxLklzc3VlQ2FsbGJhY2tSZXNwb25zZRJNCgpBcHBlbmRMb2dzEh4ucGF3bC5hcGkudjEuQXBwZW5kTG9nc1JlcXVlc3QaHy5wYXdsLmFwaS52MS5BcHBlbmRMb2dzUmVzcG9uc2USRQoEUG9sbBIdLnBhd2wuYXBpLnYxLlBvbGxUYXNrc1JlcXVlc3QaHi5wYXdsLmFwaS52MS5Qb2xsVGFza3NSZXNwb25zZRJWCg1SZXNvbHZlUGFya2VkEiEucGF3bC5hcGkudjEuUmVzb2x2ZVBhcmtlZFJlcXVlc3QaIi5wYXdsLmFwaS52MS5SZXNvbHZlUGFya2VkUmVzcG9uc2VCNFoyZ2l0aHViLmNvbS9wYXdsaHEvcGF3bC9wcm90by9nZW4vcGF3bC9hcGkvdjE7YXBpdjFiBnByb3RvMw", [file_google_protobuf_timestamp, file_pawl_api_v1_call, file_pawl_api_v1_common, file_pawl_api_v1_stream]);
 
 /**
  * Task is one attempt at one step of an execution.
@@ -272,6 +274,25 @@ export type Task = Message<"pawl.api.v1.Task"> & {
    * @generated from field: google.protobuf.Timestamp progressed = 40;
    */
   progressed?: Timestamp | undefined;
+
+  /**
+   * For the call of a function: the path to its branch, and its key. See NewCall.
+   *
+   * @generated from field: repeated pawl.api.v1.BranchLevel branch = 41;
+   */
+  branch: BranchLevel[];
+
+  /**
+   * @generated from field: string key = 42;
+   */
+  key: string;
+
+  /**
+   * The call waits for TaskService.ResolveParked.
+   *
+   * @generated from field: bool parked = 43;
+   */
+  parked: boolean;
 };
 
 /**
@@ -973,6 +994,13 @@ export type FailTaskRequest = Message<"pawl.api.v1.FailTaskRequest"> & {
    * @generated from field: bool code_mismatch = 9;
    */
   codeMismatch: boolean;
+
+  /**
+   * See FailReport.unusable_result.
+   *
+   * @generated from field: bool unusable_result = 10;
+   */
+  unusableResult: boolean;
 };
 
 /**
@@ -1342,6 +1370,133 @@ export const PollTasksResponseSchema: GenMessage<PollTasksResponse> = /*@__PURE_
   messageDesc(file_pawl_api_v1_task, 25);
 
 /**
+ * @generated from message pawl.api.v1.ResolveParkedRequest
+ */
+export type ResolveParkedRequest = Message<"pawl.api.v1.ResolveParkedRequest"> & {
+  /**
+   * @generated from field: pawl.api.v1.ResolveParkedRequest.Action action = 1;
+   */
+  action: ResolveParkedRequest_Action;
+
+  /**
+   * A call must match each filter that is set. Either step or execution_id is required, and ref
+   * requires execution_id.
+   *
+   * @generated from field: string step = 2;
+   */
+  step: string;
+
+  /**
+   * @generated from field: string definition = 3;
+   */
+  definition: string;
+
+  /**
+   * @generated from field: string execution_id = 4;
+   */
+  executionId: string;
+
+  /**
+   * @generated from field: string ref = 5;
+   */
+  ref: string;
+
+  /**
+   * COMPLETE: a JSON object.
+   *
+   * @generated from field: string result = 6;
+   */
+  result: string;
+
+  /**
+   * Recorded in each execution's interventions.
+   *
+   * @generated from field: string reason = 7;
+   */
+  reason: string;
+
+  /**
+   * Only count the calls; change nothing.
+   *
+   * @generated from field: bool dry_run = 8;
+   */
+  dryRun: boolean;
+
+  /**
+   * @generated from field: string request_id = 9;
+   */
+  requestId: string;
+};
+
+/**
+ * Describes the message pawl.api.v1.ResolveParkedRequest.
+ * Use `create(ResolveParkedRequestSchema)` to create a new message.
+ */
+export const ResolveParkedRequestSchema: GenMessage<ResolveParkedRequest> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_task, 26);
+
+/**
+ * @generated from enum pawl.api.v1.ResolveParkedRequest.Action
+ */
+export enum ResolveParkedRequest_Action {
+  /**
+   * @generated from enum value: ACTION_UNSPECIFIED = 0;
+   */
+  ACTION_UNSPECIFIED = 0,
+
+  /**
+   * Run the call again with its idempotency key and all its retries.
+   *
+   * @generated from enum value: RESUME = 1;
+   */
+  RESUME = 1,
+
+  /**
+   * Deliver the call's last error to its function.
+   *
+   * @generated from enum value: FAIL = 2;
+   */
+  FAIL = 2,
+
+  /**
+   * Complete the call with result, without running it.
+   *
+   * @generated from enum value: COMPLETE = 3;
+   */
+  COMPLETE = 3,
+}
+
+/**
+ * Describes the enum pawl.api.v1.ResolveParkedRequest.Action.
+ */
+export const ResolveParkedRequest_ActionSchema: GenEnum<ResolveParkedRequest_Action> = /*@__PURE__*/
+  enumDesc(file_pawl_api_v1_task, 26, 0);
+
+/**
+ * @generated from message pawl.api.v1.ResolveParkedResponse
+ */
+export type ResolveParkedResponse = Message<"pawl.api.v1.ResolveParkedResponse"> & {
+  /**
+   * The number of selected calls. Large selections are resolved in the background.
+   *
+   * @generated from field: uint32 count = 1;
+   */
+  count: number;
+
+  /**
+   * @generated from field: string position = 2;
+   */
+  position: string;
+};
+
+/**
+ * Describes the message pawl.api.v1.ResolveParkedResponse.
+ * Use `create(ResolveParkedResponseSchema)` to create a new message.
+ */
+export const ResolveParkedResponseSchema: GenMessage<ResolveParkedResponse> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_task, 27);
+
+/**
  * TaskService reads, polls and updates tasks with unary calls. WorkerService has a higher
  * throughput. In every report, the values of the task's secrets are replaced by ***.
  *
@@ -1481,6 +1636,17 @@ export const TaskService: GenService<{
     methodKind: "unary";
     input: typeof PollTasksRequestSchema;
     output: typeof PollTasksResponseSchema;
+  },
+  /**
+   * ResolveParked resumes, fails or completes the parked calls of functions. It never selects a call
+   * that is parked after the request. Errors: conflict if some nodes do not support parking yet.
+   *
+   * @generated from rpc pawl.api.v1.TaskService.ResolveParked
+   */
+  resolveParked: {
+    methodKind: "unary";
+    input: typeof ResolveParkedRequestSchema;
+    output: typeof ResolveParkedResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_pawl_api_v1_task, 0);

@@ -189,7 +189,9 @@ type ErrorDetail struct {
 	// same request_id to find out.
 	Definite bool `protobuf:"varint,10,opt,name=definite,proto3" json:"definite,omitempty"`
 	// The error message, without the name of the protocol's status code.
-	Message       string `protobuf:"bytes,11,opt,name=message,proto3" json:"message,omitempty"`
+	Message string `protobuf:"bytes,11,opt,name=message,proto3" json:"message,omitempty"`
+	// For conflict: the plan of a repair that was refused only because this plan was not confirmed.
+	Plan          *RepairPlan `protobuf:"bytes,12,opt,name=plan,proto3" json:"plan,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -299,6 +301,13 @@ func (x *ErrorDetail) GetMessage() string {
 		return x.Message
 	}
 	return ""
+}
+
+func (x *ErrorDetail) GetPlan() *RepairPlan {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
 }
 
 // Problem is one error or warning in a document.
@@ -415,13 +424,13 @@ var File_pawl_api_v1_common_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_common_proto_rawDesc = "" +
 	"\n" +
-	"\x18pawl/api/v1/common.proto\x12\vpawl.api.v1\"\x8e\x01\n" +
+	"\x18pawl/api/v1/common.proto\x12\vpawl.api.v1\x1a\x18pawl/api/v1/repair.proto\"\x8e\x01\n" +
 	"\x04Read\x12?\n" +
 	"\vconsistency\x18\x01 \x01(\x0e2\x1d.pawl.api.v1.Read.ConsistencyR\vconsistency\x12\x19\n" +
 	"\bat_least\x18\x02 \x01(\tR\aatLeast\"*\n" +
 	"\vConsistency\x12\x10\n" +
 	"\fLINEARIZABLE\x10\x00\x12\t\n" +
-	"\x05STALE\x10\x01\"\xec\x02\n" +
+	"\x05STALE\x10\x01\"\x99\x03\n" +
 	"\vErrorDetail\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x14\n" +
 	"\x05field\x18\x02 \x01(\tR\x05field\x120\n" +
@@ -435,7 +444,8 @@ const file_pawl_api_v1_common_proto_rawDesc = "" +
 	"\x0eleader_address\x18\t \x01(\tR\rleaderAddress\x12\x1a\n" +
 	"\bdefinite\x18\n" +
 	" \x01(\bR\bdefinite\x12\x18\n" +
-	"\amessage\x18\v \x01(\tR\amessage\"7\n" +
+	"\amessage\x18\v \x01(\tR\amessage\x12+\n" +
+	"\x04plan\x18\f \x01(\v2\x17.pawl.api.v1.RepairPlanR\x04plan\"7\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\"L\n" +
@@ -463,15 +473,17 @@ var file_pawl_api_v1_common_proto_goTypes = []any{
 	(*ErrorDetail)(nil),   // 2: pawl.api.v1.ErrorDetail
 	(*Problem)(nil),       // 3: pawl.api.v1.Problem
 	(*GoElsewhere)(nil),   // 4: pawl.api.v1.GoElsewhere
+	(*RepairPlan)(nil),    // 5: pawl.api.v1.RepairPlan
 }
 var file_pawl_api_v1_common_proto_depIdxs = []int32{
 	0, // 0: pawl.api.v1.Read.consistency:type_name -> pawl.api.v1.Read.Consistency
 	3, // 1: pawl.api.v1.ErrorDetail.problems:type_name -> pawl.api.v1.Problem
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	5, // 2: pawl.api.v1.ErrorDetail.plan:type_name -> pawl.api.v1.RepairPlan
+	3, // [3:3] is the sub-list for method output_type
+	3, // [3:3] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_common_proto_init() }
@@ -479,6 +491,7 @@ func file_pawl_api_v1_common_proto_init() {
 	if File_pawl_api_v1_common_proto != nil {
 		return
 	}
+	file_pawl_api_v1_repair_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -308,8 +308,16 @@ type Execution struct {
 	// For a request: the function that it addresses, and the execution that received it, if any.
 	RequestFunction string `protobuf:"bytes,45,opt,name=request_function,json=requestFunction,proto3" json:"request_function,omitempty"`
 	RequestTargetId string `protobuf:"bytes,46,opt,name=request_target_id,json=requestTargetId,proto3" json:"request_target_id,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The number of parked calls. An execution with such a call is also stalled.
+	ParkedCalls int32 `protobuf:"varint,47,opt,name=parked_calls,json=parkedCalls,proto3" json:"parked_calls,omitempty"`
+	// The number of calls of each UncertainCall.Kind.
+	UnknownOutcomes int32 `protobuf:"varint,48,opt,name=unknown_outcomes,json=unknownOutcomes,proto3" json:"unknown_outcomes,omitempty"`
+	AssumedRetries  int32 `protobuf:"varint,49,opt,name=assumed_retries,json=assumedRetries,proto3" json:"assumed_retries,omitempty"`
+	DifferentInputs int32 `protobuf:"varint,50,opt,name=different_inputs,json=differentInputs,proto3" json:"different_inputs,omitempty"`
+	// The newest 100 of those calls. It is empty in lists.
+	UncertainCalls []*UncertainCall `protobuf:"bytes,51,rep,name=uncertain_calls,json=uncertainCalls,proto3" json:"uncertain_calls,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Execution) Reset() {
@@ -648,6 +656,41 @@ func (x *Execution) GetRequestTargetId() string {
 		return x.RequestTargetId
 	}
 	return ""
+}
+
+func (x *Execution) GetParkedCalls() int32 {
+	if x != nil {
+		return x.ParkedCalls
+	}
+	return 0
+}
+
+func (x *Execution) GetUnknownOutcomes() int32 {
+	if x != nil {
+		return x.UnknownOutcomes
+	}
+	return 0
+}
+
+func (x *Execution) GetAssumedRetries() int32 {
+	if x != nil {
+		return x.AssumedRetries
+	}
+	return 0
+}
+
+func (x *Execution) GetDifferentInputs() int32 {
+	if x != nil {
+		return x.DifferentInputs
+	}
+	return 0
+}
+
+func (x *Execution) GetUncertainCalls() []*UncertainCall {
+	if x != nil {
+		return x.UncertainCalls
+	}
+	return nil
 }
 
 // UnreadMessage is a message that an execution has accepted and that no task has read yet.
@@ -3008,9 +3051,13 @@ type RestartExecutionRequest struct {
 	Latest    bool   `protobuf:"varint,2,opt,name=latest,proto3" json:"latest,omitempty"`
 	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Recorded in the execution's interventions.
-	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	// As in RetryExecutionRequest.
+	DryRun              bool   `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Confirm             string `protobuf:"bytes,6,opt,name=confirm,proto3" json:"confirm,omitempty"`
+	RequireConfirmation bool   `protobuf:"varint,7,opt,name=require_confirmation,json=requireConfirmation,proto3" json:"require_confirmation,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *RestartExecutionRequest) Reset() {
@@ -3071,12 +3118,33 @@ func (x *RestartExecutionRequest) GetReason() string {
 	return ""
 }
 
+func (x *RestartExecutionRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *RestartExecutionRequest) GetConfirm() string {
+	if x != nil {
+		return x.Confirm
+	}
+	return ""
+}
+
+func (x *RestartExecutionRequest) GetRequireConfirmation() bool {
+	if x != nil {
+		return x.RequireConfirmation
+	}
+	return false
+}
+
 type RestartExecutionResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Position string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
-	// Set if a failure workflow has already been started for the execution.
-	// To get the warning in advance, call Bulk with dry_run.
-	Warning       string `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`
+	// Set if the plan needs confirmation, or a failure workflow has already been started.
+	Warning       string      `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`
+	Plan          *RepairPlan `protobuf:"bytes,3,opt,name=plan,proto3" json:"plan,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3125,6 +3193,13 @@ func (x *RestartExecutionResponse) GetWarning() string {
 	return ""
 }
 
+func (x *RestartExecutionResponse) GetPlan() *RepairPlan {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
+}
+
 type RetryExecutionRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
@@ -3132,7 +3207,20 @@ type RetryExecutionRequest struct {
 	ResumeSubworkflows bool   `protobuf:"varint,2,opt,name=resume_subworkflows,json=resumeSubworkflows,proto3" json:"resume_subworkflows,omitempty"`
 	RequestId          string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Recorded in the execution's interventions.
-	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Only report the plan; change nothing. Check FunctionService.Features before you set this field or
+	// any of the following ones, because an older node ignores them.
+	DryRun bool `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// The digest of the plan that the caller accepts. If the plan has changed, the request is rejected
+	// (conflict), and ErrorDetail.plan has the new one.
+	Confirm string `protobuf:"bytes,6,opt,name=confirm,proto3" json:"confirm,omitempty"`
+	// Reject every plan that needs confirmation and lacks it. Without this field, most such repairs
+	// proceed with a warning.
+	RequireConfirmation bool `protobuf:"varint,7,opt,name=require_confirmation,json=requireConfirmation,proto3" json:"require_confirmation,omitempty"`
+	// Also retry these failed calls of a function, although its code has caught their errors. calls has
+	// at most 1,000 reference names, and steps at most 100 names whose failed calls are all selected.
+	Calls         []string `protobuf:"bytes,8,rep,name=calls,proto3" json:"calls,omitempty"`
+	Steps         []string `protobuf:"bytes,9,rep,name=steps,proto3" json:"steps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3195,12 +3283,47 @@ func (x *RetryExecutionRequest) GetReason() string {
 	return ""
 }
 
+func (x *RetryExecutionRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *RetryExecutionRequest) GetConfirm() string {
+	if x != nil {
+		return x.Confirm
+	}
+	return ""
+}
+
+func (x *RetryExecutionRequest) GetRequireConfirmation() bool {
+	if x != nil {
+		return x.RequireConfirmation
+	}
+	return false
+}
+
+func (x *RetryExecutionRequest) GetCalls() []string {
+	if x != nil {
+		return x.Calls
+	}
+	return nil
+}
+
+func (x *RetryExecutionRequest) GetSteps() []string {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
 type RetryExecutionResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Position string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
-	// Set if a failure workflow has already been started for the execution.
-	// To get the warning in advance, call Bulk with dry_run.
-	Warning       string `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`
+	// Set if the plan needs confirmation, or a failure workflow has already been started.
+	Warning       string      `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`
+	Plan          *RepairPlan `protobuf:"bytes,3,opt,name=plan,proto3" json:"plan,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3249,6 +3372,13 @@ func (x *RetryExecutionResponse) GetWarning() string {
 	return ""
 }
 
+func (x *RetryExecutionResponse) GetPlan() *RepairPlan {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
+}
+
 type RerunExecutionRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
@@ -3266,9 +3396,15 @@ type RerunExecutionRequest struct {
 	DryRun bool `protobuf:"varint,8,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// JSON object: the function's call in task_id completes with this output, and does not run. Check
 	// FunctionService.Features first, because an older node ignores it.
-	Result        string `protobuf:"bytes,9,opt,name=result,proto3" json:"result,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Result string `protobuf:"bytes,9,opt,name=result,proto3" json:"result,omitempty"`
+	// As in RetryExecutionRequest.
+	Confirm             string `protobuf:"bytes,10,opt,name=confirm,proto3" json:"confirm,omitempty"`
+	RequireConfirmation bool   `protobuf:"varint,11,opt,name=require_confirmation,json=requireConfirmation,proto3" json:"require_confirmation,omitempty"`
+	// Discard the signals and requests that the deleted calls have received, instead of delivering them
+	// again.
+	DiscardMessages bool `protobuf:"varint,12,opt,name=discard_messages,json=discardMessages,proto3" json:"discard_messages,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *RerunExecutionRequest) Reset() {
@@ -3364,11 +3500,33 @@ func (x *RerunExecutionRequest) GetResult() string {
 	return ""
 }
 
+func (x *RerunExecutionRequest) GetConfirm() string {
+	if x != nil {
+		return x.Confirm
+	}
+	return ""
+}
+
+func (x *RerunExecutionRequest) GetRequireConfirmation() bool {
+	if x != nil {
+		return x.RequireConfirmation
+	}
+	return false
+}
+
+func (x *RerunExecutionRequest) GetDiscardMessages() bool {
+	if x != nil {
+		return x.DiscardMessages
+	}
+	return false
+}
+
 type RerunExecutionResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Position string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
-	// Set if a failure workflow has already been started for the execution.
-	Warning       string `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`
+	// Set if the plan needs confirmation, or a failure workflow has already been started.
+	Warning       string      `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`
+	Plan          *RepairPlan `protobuf:"bytes,3,opt,name=plan,proto3" json:"plan,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3415,6 +3573,13 @@ func (x *RerunExecutionResponse) GetWarning() string {
 		return x.Warning
 	}
 	return ""
+}
+
+func (x *RerunExecutionResponse) GetPlan() *RepairPlan {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
 }
 
 type SkipExecutionRequest struct {
@@ -3693,9 +3858,12 @@ type UpgradeExecutionRequest struct {
 	DryRun    bool   `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	RequestId string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Recorded in the execution's interventions.
-	Reason        string `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Reason string `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
+	// As in RetryExecutionRequest.
+	Confirm             string `protobuf:"bytes,8,opt,name=confirm,proto3" json:"confirm,omitempty"`
+	RequireConfirmation bool   `protobuf:"varint,9,opt,name=require_confirmation,json=requireConfirmation,proto3" json:"require_confirmation,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *UpgradeExecutionRequest) Reset() {
@@ -3777,13 +3945,28 @@ func (x *UpgradeExecutionRequest) GetReason() string {
 	return ""
 }
 
+func (x *UpgradeExecutionRequest) GetConfirm() string {
+	if x != nil {
+		return x.Confirm
+	}
+	return ""
+}
+
+func (x *UpgradeExecutionRequest) GetRequireConfirmation() bool {
+	if x != nil {
+		return x.RequireConfirmation
+	}
+	return false
+}
+
 type UpgradeExecutionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The version that the execution now uses.
 	Version int32 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	// With dry_run: reference names of the steps that would be skipped.
-	Skipped       []string `protobuf:"bytes,2,rep,name=skipped,proto3" json:"skipped,omitempty"`
-	Position      string   `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
+	Skipped       []string    `protobuf:"bytes,2,rep,name=skipped,proto3" json:"skipped,omitempty"`
+	Position      string      `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
+	Plan          *RepairPlan `protobuf:"bytes,4,opt,name=plan,proto3" json:"plan,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3837,6 +4020,13 @@ func (x *UpgradeExecutionResponse) GetPosition() string {
 		return x.Position
 	}
 	return ""
+}
+
+func (x *UpgradeExecutionResponse) GetPlan() *RepairPlan {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
 }
 
 type SetExecutionVariablesRequest struct {
@@ -4453,8 +4643,13 @@ type BulkExecutionsRequest struct {
 	// Only report the outcome; change nothing.
 	DryRun bool `protobuf:"varint,15,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// RESET_CALLBACKS.
-	RetriesOnly   bool   `protobuf:"varint,16,opt,name=retries_only,json=retriesOnly,proto3" json:"retries_only,omitempty"`
-	TaskType      string `protobuf:"bytes,17,opt,name=task_type,json=taskType,proto3" json:"task_type,omitempty"`
+	RetriesOnly bool   `protobuf:"varint,16,opt,name=retries_only,json=retriesOnly,proto3" json:"retries_only,omitempty"`
+	TaskType    string `protobuf:"bytes,17,opt,name=task_type,json=taskType,proto3" json:"task_type,omitempty"`
+	// RETRY, RESTART, RERUN, UPGRADE: as in RetryExecutionRequest. confirm maps execution ids to digests.
+	Confirm             map[string]string `protobuf:"bytes,18,rep,name=confirm,proto3" json:"confirm,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	RequireConfirmation bool              `protobuf:"varint,19,opt,name=require_confirmation,json=requireConfirmation,proto3" json:"require_confirmation,omitempty"`
+	// RETRY.
+	Steps         []string `protobuf:"bytes,20,rep,name=steps,proto3" json:"steps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4608,6 +4803,27 @@ func (x *BulkExecutionsRequest) GetTaskType() string {
 	return ""
 }
 
+func (x *BulkExecutionsRequest) GetConfirm() map[string]string {
+	if x != nil {
+		return x.Confirm
+	}
+	return nil
+}
+
+func (x *BulkExecutionsRequest) GetRequireConfirmation() bool {
+	if x != nil {
+		return x.RequireConfirmation
+	}
+	return false
+}
+
+func (x *BulkExecutionsRequest) GetSteps() []string {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
 type BulkExecutionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One result per id, in the order of the request.
@@ -4669,7 +4885,9 @@ type BulkResult struct {
 	Error *ErrorDetail `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	// RETRY, RESTART and RERUN, also with dry_run: set if a failure workflow has already been
 	// started for the execution. CANCEL: as in CancelExecutionResponse.
-	Warning       string `protobuf:"bytes,3,opt,name=warning,proto3" json:"warning,omitempty"`
+	Warning string `protobuf:"bytes,3,opt,name=warning,proto3" json:"warning,omitempty"`
+	// RETRY, RESTART, RERUN, UPGRADE: the plan of a successful repair.
+	Plan          *RepairPlan `protobuf:"bytes,4,opt,name=plan,proto3" json:"plan,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4723,6 +4941,13 @@ func (x *BulkResult) GetWarning() string {
 		return x.Warning
 	}
 	return ""
+}
+
+func (x *BulkResult) GetPlan() *RepairPlan {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
 }
 
 type ExplainExecutionRequest struct {
@@ -5097,7 +5322,9 @@ type InspectExecutionResponse struct {
 	// The oldest 100 unread messages; Execution.unread_message_count has the total.
 	UnreadMessages []*UnreadMessage `protobuf:"bytes,10,rep,name=unread_messages,json=unreadMessages,proto3" json:"unread_messages,omitempty"`
 	// The cursor of the newest chunk in the execution's stream; 0 if there is none.
-	LastCursor    uint64 `protobuf:"varint,11,opt,name=last_cursor,json=lastCursor,proto3" json:"last_cursor,omitempty"`
+	LastCursor uint64 `protobuf:"varint,11,opt,name=last_cursor,json=lastCursor,proto3" json:"last_cursor,omitempty"`
+	// The batches of a function; at most 100.
+	Batches       []*Batch `protobuf:"bytes,12,rep,name=batches,proto3" json:"batches,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5209,6 +5436,164 @@ func (x *InspectExecutionResponse) GetLastCursor() uint64 {
 	return 0
 }
 
+func (x *InspectExecutionResponse) GetBatches() []*Batch {
+	if x != nil {
+		return x.Batches
+	}
+	return nil
+}
+
+// Batch summarizes the items of one parallel batch of a function.
+type Batch struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The path to the batch. Its last level has the number of items, and the item 0.
+	Branch []*BranchLevel `protobuf:"bytes,1,rep,name=branch,proto3" json:"branch,omitempty"`
+	// The number of items that have made a call, for each status.
+	Completed int32 `protobuf:"varint,2,opt,name=completed,proto3" json:"completed,omitempty"`
+	Open      int32 `protobuf:"varint,3,opt,name=open,proto3" json:"open,omitempty"`
+	Failed    int32 `protobuf:"varint,4,opt,name=failed,proto3" json:"failed,omitempty"`
+	Canceled  int32 `protobuf:"varint,5,opt,name=canceled,proto3" json:"canceled,omitempty"`
+	// The items whose calls are in InspectExecutionResponse.tasks, failed ones first.
+	Items         []*BatchItem `protobuf:"bytes,6,rep,name=items,proto3" json:"items,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Batch) Reset() {
+	*x = Batch{}
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Batch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Batch) ProtoMessage() {}
+
+func (x *Batch) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Batch.ProtoReflect.Descriptor instead.
+func (*Batch) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{61}
+}
+
+func (x *Batch) GetBranch() []*BranchLevel {
+	if x != nil {
+		return x.Branch
+	}
+	return nil
+}
+
+func (x *Batch) GetCompleted() int32 {
+	if x != nil {
+		return x.Completed
+	}
+	return 0
+}
+
+func (x *Batch) GetOpen() int32 {
+	if x != nil {
+		return x.Open
+	}
+	return 0
+}
+
+func (x *Batch) GetFailed() int32 {
+	if x != nil {
+		return x.Failed
+	}
+	return 0
+}
+
+func (x *Batch) GetCanceled() int32 {
+	if x != nil {
+		return x.Canceled
+	}
+	return 0
+}
+
+func (x *Batch) GetItems() []*BatchItem {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
+type BatchItem struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in BranchLevel.
+	Item uint32 `protobuf:"varint,1,opt,name=item,proto3" json:"item,omitempty"`
+	// COMPLETED, IN_PROGRESS, FAILED or CANCELED. An item with a parked call counts as failed.
+	Status Task_Status `protobuf:"varint,2,opt,name=status,proto3,enum=pawl.api.v1.Task_Status" json:"status,omitempty"`
+	// The beginning of the masked input of the item's first step or child.
+	Arguments     string `protobuf:"bytes,3,opt,name=arguments,proto3" json:"arguments,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchItem) Reset() {
+	*x = BatchItem{}
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchItem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchItem) ProtoMessage() {}
+
+func (x *BatchItem) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchItem.ProtoReflect.Descriptor instead.
+func (*BatchItem) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{62}
+}
+
+func (x *BatchItem) GetItem() uint32 {
+	if x != nil {
+		return x.Item
+	}
+	return 0
+}
+
+func (x *BatchItem) GetStatus() Task_Status {
+	if x != nil {
+		return x.Status
+	}
+	return Task_STATUS_UNSPECIFIED
+}
+
+func (x *BatchItem) GetArguments() string {
+	if x != nil {
+		return x.Arguments
+	}
+	return ""
+}
+
 // Fold summarizes the tasks of a dynamic fork or a loop, or the calls of a function with one name.
 type Fold struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5225,7 +5610,7 @@ type Fold struct {
 
 func (x *Fold) Reset() {
 	*x = Fold{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5237,7 +5622,7 @@ func (x *Fold) String() string {
 func (*Fold) ProtoMessage() {}
 
 func (x *Fold) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5250,7 +5635,7 @@ func (x *Fold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fold.ProtoReflect.Descriptor instead.
 func (*Fold) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{61}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Fold) GetSerial() uint32 {
@@ -5298,7 +5683,7 @@ type Intervention struct {
 
 func (x *Intervention) Reset() {
 	*x = Intervention{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5310,7 +5695,7 @@ func (x *Intervention) String() string {
 func (*Intervention) ProtoMessage() {}
 
 func (x *Intervention) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5323,7 +5708,7 @@ func (x *Intervention) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Intervention.ProtoReflect.Descriptor instead.
 func (*Intervention) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{62}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Intervention) GetVerb() string {
@@ -5380,7 +5765,7 @@ type SessionRequest struct {
 
 func (x *SessionRequest) Reset() {
 	*x = SessionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5392,7 +5777,7 @@ func (x *SessionRequest) String() string {
 func (*SessionRequest) ProtoMessage() {}
 
 func (x *SessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5405,7 +5790,7 @@ func (x *SessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRequest.ProtoReflect.Descriptor instead.
 func (*SessionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{63}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SessionRequest) GetStarts() []*SessionStart {
@@ -5435,7 +5820,7 @@ type SessionStart struct {
 
 func (x *SessionStart) Reset() {
 	*x = SessionStart{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5447,7 +5832,7 @@ func (x *SessionStart) String() string {
 func (*SessionStart) ProtoMessage() {}
 
 func (x *SessionStart) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5460,7 +5845,7 @@ func (x *SessionStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionStart.ProtoReflect.Descriptor instead.
 func (*SessionStart) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{64}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *SessionStart) GetCall() uint64 {
@@ -5494,7 +5879,7 @@ type SessionWait struct {
 
 func (x *SessionWait) Reset() {
 	*x = SessionWait{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[65]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5506,7 +5891,7 @@ func (x *SessionWait) String() string {
 func (*SessionWait) ProtoMessage() {}
 
 func (x *SessionWait) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[65]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5519,7 +5904,7 @@ func (x *SessionWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionWait.ProtoReflect.Descriptor instead.
 func (*SessionWait) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{65}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *SessionWait) GetCall() uint64 {
@@ -5547,7 +5932,7 @@ type SessionResponse struct {
 
 func (x *SessionResponse) Reset() {
 	*x = SessionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[66]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5559,7 +5944,7 @@ func (x *SessionResponse) String() string {
 func (*SessionResponse) ProtoMessage() {}
 
 func (x *SessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[66]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5572,7 +5957,7 @@ func (x *SessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResponse.ProtoReflect.Descriptor instead.
 func (*SessionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{66}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SessionResponse) GetStarted() []*SessionStarted {
@@ -5611,7 +5996,7 @@ type SessionStarted struct {
 
 func (x *SessionStarted) Reset() {
 	*x = SessionStarted{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[67]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5623,7 +6008,7 @@ func (x *SessionStarted) String() string {
 func (*SessionStarted) ProtoMessage() {}
 
 func (x *SessionStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[67]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5636,7 +6021,7 @@ func (x *SessionStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionStarted.ProtoReflect.Descriptor instead.
 func (*SessionStarted) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{67}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *SessionStarted) GetCall() uint64 {
@@ -5691,7 +6076,7 @@ type SessionEnded struct {
 
 func (x *SessionEnded) Reset() {
 	*x = SessionEnded{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[68]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5703,7 +6088,7 @@ func (x *SessionEnded) String() string {
 func (*SessionEnded) ProtoMessage() {}
 
 func (x *SessionEnded) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[68]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5716,7 +6101,7 @@ func (x *SessionEnded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionEnded.ProtoReflect.Descriptor instead.
 func (*SessionEnded) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{68}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *SessionEnded) GetCall() uint64 {
@@ -5779,7 +6164,7 @@ type ExportExecutionsRequest struct {
 
 func (x *ExportExecutionsRequest) Reset() {
 	*x = ExportExecutionsRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[69]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5791,7 +6176,7 @@ func (x *ExportExecutionsRequest) String() string {
 func (*ExportExecutionsRequest) ProtoMessage() {}
 
 func (x *ExportExecutionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[69]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5804,7 +6189,7 @@ func (x *ExportExecutionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportExecutionsRequest.ProtoReflect.Descriptor instead.
 func (*ExportExecutionsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{69}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ExportExecutionsRequest) GetBehind() string {
@@ -5829,7 +6214,7 @@ type ExportExecutionsResponse struct {
 
 func (x *ExportExecutionsResponse) Reset() {
 	*x = ExportExecutionsResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[70]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5841,7 +6226,7 @@ func (x *ExportExecutionsResponse) String() string {
 func (*ExportExecutionsResponse) ProtoMessage() {}
 
 func (x *ExportExecutionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[70]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5854,7 +6239,7 @@ func (x *ExportExecutionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportExecutionsResponse.ProtoReflect.Descriptor instead.
 func (*ExportExecutionsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{70}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ExportExecutionsResponse) GetData() []byte {
@@ -5882,7 +6267,7 @@ var File_pawl_api_v1_execution_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\x81\x0e\n" +
+	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/repair.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\xe8\x0f\n" +
 	"\tExecution\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -5937,7 +6322,12 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
 	"entity_key\x18, \x01(\tR\tentityKey\x12)\n" +
 	"\x10request_function\x18- \x01(\tR\x0frequestFunction\x12*\n" +
-	"\x11request_target_id\x18. \x01(\tR\x0frequestTargetId\x1a:\n" +
+	"\x11request_target_id\x18. \x01(\tR\x0frequestTargetId\x12!\n" +
+	"\fparked_calls\x18/ \x01(\x05R\vparkedCalls\x12)\n" +
+	"\x10unknown_outcomes\x180 \x01(\x05R\x0funknownOutcomes\x12'\n" +
+	"\x0fassumed_retries\x181 \x01(\x05R\x0eassumedRetries\x12)\n" +
+	"\x10different_inputs\x182 \x01(\x05R\x0fdifferentInputs\x12C\n" +
+	"\x0funcertain_calls\x183 \x03(\v2\x1a.pawl.api.v1.UncertainCallR\x0euncertainCalls\x1a:\n" +
 	"\fContextEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"s\n" +
@@ -6169,25 +6559,35 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x05force\x18\x04 \x01(\bR\x05force\"O\n" +
 	"\x17CancelExecutionResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\x12\x18\n" +
-	"\awarning\x18\x02 \x01(\tR\awarning\"\x8b\x01\n" +
+	"\awarning\x18\x02 \x01(\tR\awarning\"\xf1\x01\n" +
 	"\x17RestartExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x16\n" +
 	"\x06latest\x18\x02 \x01(\bR\x06latest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"P\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x17\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12\x18\n" +
+	"\aconfirm\x18\x06 \x01(\tR\aconfirm\x121\n" +
+	"\x14require_confirmation\x18\a \x01(\bR\x13requireConfirmation\"}\n" +
 	"\x18RestartExecutionResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\x12\x18\n" +
-	"\awarning\x18\x02 \x01(\tR\awarning\"\xa2\x01\n" +
+	"\awarning\x18\x02 \x01(\tR\awarning\x12+\n" +
+	"\x04plan\x18\x03 \x01(\v2\x17.pawl.api.v1.RepairPlanR\x04plan\"\xb4\x02\n" +
 	"\x15RetryExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12/\n" +
 	"\x13resume_subworkflows\x18\x02 \x01(\bR\x12resumeSubworkflows\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"N\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x17\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12\x18\n" +
+	"\aconfirm\x18\x06 \x01(\tR\aconfirm\x121\n" +
+	"\x14require_confirmation\x18\a \x01(\bR\x13requireConfirmation\x12\x14\n" +
+	"\x05calls\x18\b \x03(\tR\x05calls\x12\x14\n" +
+	"\x05steps\x18\t \x03(\tR\x05steps\"{\n" +
 	"\x16RetryExecutionResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\x12\x18\n" +
-	"\awarning\x18\x02 \x01(\tR\awarning\"\xa3\x02\n" +
+	"\awarning\x18\x02 \x01(\tR\awarning\x12+\n" +
+	"\x04plan\x18\x03 \x01(\v2\x17.pawl.api.v1.RepairPlanR\x04plan\"\x9b\x03\n" +
 	"\x15RerunExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x1d\n" +
@@ -6199,10 +6599,15 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"request_id\x18\x06 \x01(\tR\trequestId\x12\x16\n" +
 	"\x06reason\x18\a \x01(\tR\x06reason\x12\x17\n" +
 	"\adry_run\x18\b \x01(\bR\x06dryRun\x12\x16\n" +
-	"\x06result\x18\t \x01(\tR\x06result\"N\n" +
+	"\x06result\x18\t \x01(\tR\x06result\x12\x18\n" +
+	"\aconfirm\x18\n" +
+	" \x01(\tR\aconfirm\x121\n" +
+	"\x14require_confirmation\x18\v \x01(\bR\x13requireConfirmation\x12)\n" +
+	"\x10discard_messages\x18\f \x01(\bR\x0fdiscardMessages\"{\n" +
 	"\x16RerunExecutionResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\x12\x18\n" +
-	"\awarning\x18\x02 \x01(\tR\awarning\"\xb0\x01\n" +
+	"\awarning\x18\x02 \x01(\tR\awarning\x12+\n" +
+	"\x04plan\x18\x03 \x01(\v2\x17.pawl.api.v1.RepairPlanR\x04plan\"\xb0\x01\n" +
 	"\x14SkipExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x10\n" +
 	"\x03ref\x18\x02 \x01(\tR\x03ref\x12\x14\n" +
@@ -6222,7 +6627,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"request_id\x18\x04 \x01(\tR\trequestId\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\"3\n" +
 	"\x15JumpExecutionResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"\xd4\x01\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\"\xa1\x02\n" +
 	"\x17UpgradeExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x12\x16\n" +
@@ -6231,11 +6636,14 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x06 \x01(\tR\trequestId\x12\x16\n" +
-	"\x06reason\x18\a \x01(\tR\x06reason\"j\n" +
+	"\x06reason\x18\a \x01(\tR\x06reason\x12\x18\n" +
+	"\aconfirm\x18\b \x01(\tR\aconfirm\x121\n" +
+	"\x14require_confirmation\x18\t \x01(\bR\x13requireConfirmation\"\x97\x01\n" +
 	"\x18UpgradeExecutionResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x05R\aversion\x12\x18\n" +
 	"\askipped\x18\x02 \x03(\tR\askipped\x12\x1a\n" +
-	"\bposition\x18\x03 \x01(\tR\bposition\"\xae\x01\n" +
+	"\bposition\x18\x03 \x01(\tR\bposition\x12+\n" +
+	"\x04plan\x18\x04 \x01(\v2\x17.pawl.api.v1.RepairPlanR\x04plan\"\xae\x01\n" +
 	"\x1cSetExecutionVariablesRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1c\n" +
 	"\tvariables\x18\x02 \x01(\tR\tvariables\x12\x16\n" +
@@ -6276,7 +6684,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x1bDeleteExecutionTreeResponse\x12\x18\n" +
 	"\adeleted\x18\x01 \x01(\rR\adeleted\x12#\n" +
 	"\rexecution_ids\x18\x02 \x03(\tR\fexecutionIds\x12\x1a\n" +
-	"\bposition\x18\x03 \x01(\tR\bposition\"\xa1\x06\n" +
+	"\bposition\x18\x03 \x01(\tR\bposition\"\xf1\a\n" +
 	"\x15BulkExecutionsRequest\x12;\n" +
 	"\x04verb\x18\x01 \x01(\x0e2'.pawl.api.v1.BulkExecutionsRequest.VerbR\x04verb\x12#\n" +
 	"\rexecution_ids\x18\x02 \x03(\tR\fexecutionIds\x12\x16\n" +
@@ -6296,7 +6704,13 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\aversion\x18\x0e \x01(\x05R\aversion\x12\x17\n" +
 	"\adry_run\x18\x0f \x01(\bR\x06dryRun\x12!\n" +
 	"\fretries_only\x18\x10 \x01(\bR\vretriesOnly\x12\x1b\n" +
-	"\ttask_type\x18\x11 \x01(\tR\btaskType\"\xe8\x01\n" +
+	"\ttask_type\x18\x11 \x01(\tR\btaskType\x12I\n" +
+	"\aconfirm\x18\x12 \x03(\v2/.pawl.api.v1.BulkExecutionsRequest.ConfirmEntryR\aconfirm\x121\n" +
+	"\x14require_confirmation\x18\x13 \x01(\bR\x13requireConfirmation\x12\x14\n" +
+	"\x05steps\x18\x14 \x03(\tR\x05steps\x1a:\n" +
+	"\fConfirmEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe8\x01\n" +
 	"\x04Verb\x12\x14\n" +
 	"\x10VERB_UNSPECIFIED\x10\x00\x12\t\n" +
 	"\x05PAUSE\x10\x01\x12\n" +
@@ -6321,12 +6735,13 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x06CANCEL\x10\x0f\"g\n" +
 	"\x16BulkExecutionsResponse\x121\n" +
 	"\aresults\x18\x01 \x03(\v2\x17.pawl.api.v1.BulkResultR\aresults\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\tR\bposition\"y\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\"\xa6\x01\n" +
 	"\n" +
 	"BulkResult\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12.\n" +
 	"\x05error\x18\x02 \x01(\v2\x18.pawl.api.v1.ErrorDetailR\x05error\x12\x18\n" +
-	"\awarning\x18\x03 \x01(\tR\awarning\"b\n" +
+	"\awarning\x18\x03 \x01(\tR\awarning\x12+\n" +
+	"\x04plan\x18\x04 \x01(\v2\x17.pawl.api.v1.RepairPlanR\x04plan\"b\n" +
 	"\x17ExplainExecutionRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04read\x18\x02 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\x12\x10\n" +
@@ -6354,7 +6769,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x03key\x18\r \x01(\tR\x03key\"c\n" +
 	"\x17InspectExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12%\n" +
-	"\x04read\x18\x02 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"\xfa\x03\n" +
+	"\x04read\x18\x02 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"\xa8\x04\n" +
 	"\x18InspectExecutionResponse\x124\n" +
 	"\texecution\x18\x01 \x01(\v2\x16.pawl.api.v1.ExecutionR\texecution\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\tR\bposition\x12,\n" +
@@ -6370,7 +6785,19 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x0funread_messages\x18\n" +
 	" \x03(\v2\x1a.pawl.api.v1.UnreadMessageR\x0eunreadMessages\x12\x1f\n" +
 	"\vlast_cursor\x18\v \x01(\x04R\n" +
-	"lastCursor\"\xa8\x01\n" +
+	"lastCursor\x12,\n" +
+	"\abatches\x18\f \x03(\v2\x12.pawl.api.v1.BatchR\abatches\"\xcd\x01\n" +
+	"\x05Batch\x120\n" +
+	"\x06branch\x18\x01 \x03(\v2\x18.pawl.api.v1.BranchLevelR\x06branch\x12\x1c\n" +
+	"\tcompleted\x18\x02 \x01(\x05R\tcompleted\x12\x12\n" +
+	"\x04open\x18\x03 \x01(\x05R\x04open\x12\x16\n" +
+	"\x06failed\x18\x04 \x01(\x05R\x06failed\x12\x1a\n" +
+	"\bcanceled\x18\x05 \x01(\x05R\bcanceled\x12,\n" +
+	"\x05items\x18\x06 \x03(\v2\x16.pawl.api.v1.BatchItemR\x05items\"o\n" +
+	"\tBatchItem\x12\x12\n" +
+	"\x04item\x18\x01 \x01(\rR\x04item\x120\n" +
+	"\x06status\x18\x02 \x01(\x0e2\x18.pawl.api.v1.Task.StatusR\x06status\x12\x1c\n" +
+	"\targuments\x18\x03 \x01(\tR\targuments\"\xa8\x01\n" +
 	"\x04Fold\x12\x16\n" +
 	"\x06serial\x18\x01 \x01(\rR\x06serial\x125\n" +
 	"\x06counts\x18\x02 \x03(\v2\x1d.pawl.api.v1.Fold.CountsEntryR\x06counts\x12\x16\n" +
@@ -6467,7 +6894,7 @@ func file_pawl_api_v1_execution_proto_rawDescGZIP() []byte {
 }
 
 var file_pawl_api_v1_execution_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_pawl_api_v1_execution_proto_msgTypes = make([]protoimpl.MessageInfo, 76)
+var file_pawl_api_v1_execution_proto_msgTypes = make([]protoimpl.MessageInfo, 79)
 var file_pawl_api_v1_execution_proto_goTypes = []any{
 	(Execution_Status)(0),                   // 0: pawl.api.v1.Execution.Status
 	(StartExecutionRequest_Strategy)(0),     // 1: pawl.api.v1.StartExecutionRequest.Strategy
@@ -6533,160 +6960,177 @@ var file_pawl_api_v1_execution_proto_goTypes = []any{
 	(*WaitReason)(nil),                      // 61: pawl.api.v1.WaitReason
 	(*InspectExecutionRequest)(nil),         // 62: pawl.api.v1.InspectExecutionRequest
 	(*InspectExecutionResponse)(nil),        // 63: pawl.api.v1.InspectExecutionResponse
-	(*Fold)(nil),                            // 64: pawl.api.v1.Fold
-	(*Intervention)(nil),                    // 65: pawl.api.v1.Intervention
-	(*SessionRequest)(nil),                  // 66: pawl.api.v1.SessionRequest
-	(*SessionStart)(nil),                    // 67: pawl.api.v1.SessionStart
-	(*SessionWait)(nil),                     // 68: pawl.api.v1.SessionWait
-	(*SessionResponse)(nil),                 // 69: pawl.api.v1.SessionResponse
-	(*SessionStarted)(nil),                  // 70: pawl.api.v1.SessionStarted
-	(*SessionEnded)(nil),                    // 71: pawl.api.v1.SessionEnded
-	(*ExportExecutionsRequest)(nil),         // 72: pawl.api.v1.ExportExecutionsRequest
-	(*ExportExecutionsResponse)(nil),        // 73: pawl.api.v1.ExportExecutionsResponse
-	nil,                                     // 74: pawl.api.v1.Execution.ContextEntry
-	nil,                                     // 75: pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
-	nil,                                     // 76: pawl.api.v1.StartExecutionRequest.ContextEntry
-	nil,                                     // 77: pawl.api.v1.ListExecutionsResponse.StatusesEntry
-	nil,                                     // 78: pawl.api.v1.Fold.CountsEntry
-	(*timestamppb.Timestamp)(nil),           // 79: google.protobuf.Timestamp
-	(*Problem)(nil),                         // 80: pawl.api.v1.Problem
-	(*Read)(nil),                            // 81: pawl.api.v1.Read
-	(*Task)(nil),                            // 82: pawl.api.v1.Task
-	(*GoElsewhere)(nil),                     // 83: pawl.api.v1.GoElsewhere
-	(Task_Status)(0),                        // 84: pawl.api.v1.Task.Status
-	(*ErrorDetail)(nil),                     // 85: pawl.api.v1.ErrorDetail
-	(*StreamExecutionRequest)(nil),          // 86: pawl.api.v1.StreamExecutionRequest
-	(*StreamExecutionResponse)(nil),         // 87: pawl.api.v1.StreamExecutionResponse
+	(*Batch)(nil),                           // 64: pawl.api.v1.Batch
+	(*BatchItem)(nil),                       // 65: pawl.api.v1.BatchItem
+	(*Fold)(nil),                            // 66: pawl.api.v1.Fold
+	(*Intervention)(nil),                    // 67: pawl.api.v1.Intervention
+	(*SessionRequest)(nil),                  // 68: pawl.api.v1.SessionRequest
+	(*SessionStart)(nil),                    // 69: pawl.api.v1.SessionStart
+	(*SessionWait)(nil),                     // 70: pawl.api.v1.SessionWait
+	(*SessionResponse)(nil),                 // 71: pawl.api.v1.SessionResponse
+	(*SessionStarted)(nil),                  // 72: pawl.api.v1.SessionStarted
+	(*SessionEnded)(nil),                    // 73: pawl.api.v1.SessionEnded
+	(*ExportExecutionsRequest)(nil),         // 74: pawl.api.v1.ExportExecutionsRequest
+	(*ExportExecutionsResponse)(nil),        // 75: pawl.api.v1.ExportExecutionsResponse
+	nil,                                     // 76: pawl.api.v1.Execution.ContextEntry
+	nil,                                     // 77: pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
+	nil,                                     // 78: pawl.api.v1.StartExecutionRequest.ContextEntry
+	nil,                                     // 79: pawl.api.v1.ListExecutionsResponse.StatusesEntry
+	nil,                                     // 80: pawl.api.v1.BulkExecutionsRequest.ConfirmEntry
+	nil,                                     // 81: pawl.api.v1.Fold.CountsEntry
+	(*timestamppb.Timestamp)(nil),           // 82: google.protobuf.Timestamp
+	(*UncertainCall)(nil),                   // 83: pawl.api.v1.UncertainCall
+	(*Problem)(nil),                         // 84: pawl.api.v1.Problem
+	(*Read)(nil),                            // 85: pawl.api.v1.Read
+	(*Task)(nil),                            // 86: pawl.api.v1.Task
+	(*GoElsewhere)(nil),                     // 87: pawl.api.v1.GoElsewhere
+	(Task_Status)(0),                        // 88: pawl.api.v1.Task.Status
+	(*RepairPlan)(nil),                      // 89: pawl.api.v1.RepairPlan
+	(*ErrorDetail)(nil),                     // 90: pawl.api.v1.ErrorDetail
+	(*BranchLevel)(nil),                     // 91: pawl.api.v1.BranchLevel
+	(*StreamExecutionRequest)(nil),          // 92: pawl.api.v1.StreamExecutionRequest
+	(*StreamExecutionResponse)(nil),         // 93: pawl.api.v1.StreamExecutionResponse
 }
 var file_pawl_api_v1_execution_proto_depIdxs = []int32{
-	0,  // 0: pawl.api.v1.Execution.status:type_name -> pawl.api.v1.Execution.Status
-	79, // 1: pawl.api.v1.Execution.created:type_name -> google.protobuf.Timestamp
-	79, // 2: pawl.api.v1.Execution.updated:type_name -> google.protobuf.Timestamp
-	79, // 3: pawl.api.v1.Execution.ended:type_name -> google.protobuf.Timestamp
-	74, // 4: pawl.api.v1.Execution.context:type_name -> pawl.api.v1.Execution.ContextEntry
-	79, // 5: pawl.api.v1.Execution.delayed_until:type_name -> google.protobuf.Timestamp
-	79, // 6: pawl.api.v1.UnreadMessage.received:type_name -> google.protobuf.Timestamp
-	1,  // 7: pawl.api.v1.StartExecutionRequest.strategy:type_name -> pawl.api.v1.StartExecutionRequest.Strategy
-	75, // 8: pawl.api.v1.StartExecutionRequest.task_to_domain:type_name -> pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
-	76, // 9: pawl.api.v1.StartExecutionRequest.context:type_name -> pawl.api.v1.StartExecutionRequest.ContextEntry
-	80, // 10: pawl.api.v1.StartExecutionResponse.warnings:type_name -> pawl.api.v1.Problem
-	81, // 11: pawl.api.v1.GetExecutionRequest.read:type_name -> pawl.api.v1.Read
-	3,  // 12: pawl.api.v1.GetExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	82, // 13: pawl.api.v1.GetExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	4,  // 14: pawl.api.v1.GetExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
-	81, // 15: pawl.api.v1.FindExecutionRequest.read:type_name -> pawl.api.v1.Read
-	0,  // 16: pawl.api.v1.ListExecutionsRequest.status:type_name -> pawl.api.v1.Execution.Status
-	81, // 17: pawl.api.v1.ListExecutionsRequest.read:type_name -> pawl.api.v1.Read
-	3,  // 18: pawl.api.v1.ListExecutionsResponse.executions:type_name -> pawl.api.v1.Execution
-	77, // 19: pawl.api.v1.ListExecutionsResponse.statuses:type_name -> pawl.api.v1.ListExecutionsResponse.StatusesEntry
-	3,  // 20: pawl.api.v1.WaitExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	82, // 21: pawl.api.v1.WaitExecutionResponse.reached:type_name -> pawl.api.v1.Task
-	5,  // 22: pawl.api.v1.StartAndWaitRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
-	3,  // 23: pawl.api.v1.StartAndWaitResponse.execution:type_name -> pawl.api.v1.Execution
-	82, // 24: pawl.api.v1.StartAndWaitResponse.reached:type_name -> pawl.api.v1.Task
-	80, // 25: pawl.api.v1.StartAndWaitResponse.warnings:type_name -> pawl.api.v1.Problem
-	3,  // 26: pawl.api.v1.WatchExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	82, // 27: pawl.api.v1.WatchExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	19, // 28: pawl.api.v1.WatchExecutionResponse.changes:type_name -> pawl.api.v1.ExecutionChange
-	83, // 29: pawl.api.v1.WatchExecutionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	79, // 30: pawl.api.v1.ExecutionChange.time:type_name -> google.protobuf.Timestamp
-	0,  // 31: pawl.api.v1.ExecutionChange.status:type_name -> pawl.api.v1.Execution.Status
-	84, // 32: pawl.api.v1.ExecutionChange.task_status:type_name -> pawl.api.v1.Task.Status
-	84, // 33: pawl.api.v1.SignalExecutionRequest.status:type_name -> pawl.api.v1.Task.Status
-	2,  // 34: pawl.api.v1.BulkExecutionsRequest.verb:type_name -> pawl.api.v1.BulkExecutionsRequest.Verb
-	58, // 35: pawl.api.v1.BulkExecutionsResponse.results:type_name -> pawl.api.v1.BulkResult
-	85, // 36: pawl.api.v1.BulkResult.error:type_name -> pawl.api.v1.ErrorDetail
-	81, // 37: pawl.api.v1.ExplainExecutionRequest.read:type_name -> pawl.api.v1.Read
-	0,  // 38: pawl.api.v1.ExplainExecutionResponse.status:type_name -> pawl.api.v1.Execution.Status
-	61, // 39: pawl.api.v1.ExplainExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
-	79, // 40: pawl.api.v1.WaitReason.until:type_name -> google.protobuf.Timestamp
-	81, // 41: pawl.api.v1.InspectExecutionRequest.read:type_name -> pawl.api.v1.Read
-	3,  // 42: pawl.api.v1.InspectExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	79, // 43: pawl.api.v1.InspectExecutionResponse.now:type_name -> google.protobuf.Timestamp
-	82, // 44: pawl.api.v1.InspectExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	64, // 45: pawl.api.v1.InspectExecutionResponse.folds:type_name -> pawl.api.v1.Fold
-	61, // 46: pawl.api.v1.InspectExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
-	65, // 47: pawl.api.v1.InspectExecutionResponse.interventions:type_name -> pawl.api.v1.Intervention
-	4,  // 48: pawl.api.v1.InspectExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
-	78, // 49: pawl.api.v1.Fold.counts:type_name -> pawl.api.v1.Fold.CountsEntry
-	79, // 50: pawl.api.v1.Intervention.time:type_name -> google.protobuf.Timestamp
-	67, // 51: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
-	68, // 52: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
-	5,  // 53: pawl.api.v1.SessionStart.start:type_name -> pawl.api.v1.StartExecutionRequest
-	70, // 54: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
-	71, // 55: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
-	83, // 56: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	85, // 57: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
-	0,  // 58: pawl.api.v1.SessionEnded.status:type_name -> pawl.api.v1.Execution.Status
-	85, // 59: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
-	79, // 60: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
-	5,  // 61: pawl.api.v1.ExecutionService.Start:input_type -> pawl.api.v1.StartExecutionRequest
-	7,  // 62: pawl.api.v1.ExecutionService.Get:input_type -> pawl.api.v1.GetExecutionRequest
-	9,  // 63: pawl.api.v1.ExecutionService.Find:input_type -> pawl.api.v1.FindExecutionRequest
-	11, // 64: pawl.api.v1.ExecutionService.List:input_type -> pawl.api.v1.ListExecutionsRequest
-	15, // 65: pawl.api.v1.ExecutionService.StartAndWait:input_type -> pawl.api.v1.StartAndWaitRequest
-	13, // 66: pawl.api.v1.ExecutionService.Wait:input_type -> pawl.api.v1.WaitExecutionRequest
-	72, // 67: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
-	17, // 68: pawl.api.v1.ExecutionService.Watch:input_type -> pawl.api.v1.WatchExecutionRequest
-	86, // 69: pawl.api.v1.ExecutionService.Stream:input_type -> pawl.api.v1.StreamExecutionRequest
-	20, // 70: pawl.api.v1.ExecutionService.Signal:input_type -> pawl.api.v1.SignalExecutionRequest
-	22, // 71: pawl.api.v1.ExecutionService.PushMessage:input_type -> pawl.api.v1.PushMessageRequest
-	24, // 72: pawl.api.v1.ExecutionService.Pause:input_type -> pawl.api.v1.PauseExecutionRequest
-	26, // 73: pawl.api.v1.ExecutionService.Resume:input_type -> pawl.api.v1.ResumeExecutionRequest
-	28, // 74: pawl.api.v1.ExecutionService.Terminate:input_type -> pawl.api.v1.TerminateExecutionRequest
-	32, // 75: pawl.api.v1.ExecutionService.Cancel:input_type -> pawl.api.v1.CancelExecutionRequest
-	30, // 76: pawl.api.v1.ExecutionService.Compensate:input_type -> pawl.api.v1.CompensateExecutionRequest
-	34, // 77: pawl.api.v1.ExecutionService.Restart:input_type -> pawl.api.v1.RestartExecutionRequest
-	36, // 78: pawl.api.v1.ExecutionService.Retry:input_type -> pawl.api.v1.RetryExecutionRequest
-	38, // 79: pawl.api.v1.ExecutionService.Rerun:input_type -> pawl.api.v1.RerunExecutionRequest
-	40, // 80: pawl.api.v1.ExecutionService.Skip:input_type -> pawl.api.v1.SkipExecutionRequest
-	42, // 81: pawl.api.v1.ExecutionService.Jump:input_type -> pawl.api.v1.JumpExecutionRequest
-	44, // 82: pawl.api.v1.ExecutionService.Upgrade:input_type -> pawl.api.v1.UpgradeExecutionRequest
-	46, // 83: pawl.api.v1.ExecutionService.SetVariables:input_type -> pawl.api.v1.SetExecutionVariablesRequest
-	48, // 84: pawl.api.v1.ExecutionService.ResetCallbacks:input_type -> pawl.api.v1.ResetExecutionCallbacksRequest
-	50, // 85: pawl.api.v1.ExecutionService.Decide:input_type -> pawl.api.v1.DecideExecutionRequest
-	52, // 86: pawl.api.v1.ExecutionService.Delete:input_type -> pawl.api.v1.DeleteExecutionRequest
-	54, // 87: pawl.api.v1.ExecutionService.DeleteTree:input_type -> pawl.api.v1.DeleteExecutionTreeRequest
-	56, // 88: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
-	59, // 89: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
-	62, // 90: pawl.api.v1.ExecutionService.Inspect:input_type -> pawl.api.v1.InspectExecutionRequest
-	66, // 91: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
-	6,  // 92: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
-	8,  // 93: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
-	10, // 94: pawl.api.v1.ExecutionService.Find:output_type -> pawl.api.v1.FindExecutionResponse
-	12, // 95: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
-	16, // 96: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
-	14, // 97: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
-	73, // 98: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
-	18, // 99: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
-	87, // 100: pawl.api.v1.ExecutionService.Stream:output_type -> pawl.api.v1.StreamExecutionResponse
-	21, // 101: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
-	23, // 102: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
-	25, // 103: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
-	27, // 104: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
-	29, // 105: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
-	33, // 106: pawl.api.v1.ExecutionService.Cancel:output_type -> pawl.api.v1.CancelExecutionResponse
-	31, // 107: pawl.api.v1.ExecutionService.Compensate:output_type -> pawl.api.v1.CompensateExecutionResponse
-	35, // 108: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
-	37, // 109: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
-	39, // 110: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
-	41, // 111: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
-	43, // 112: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
-	45, // 113: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
-	47, // 114: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
-	49, // 115: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
-	51, // 116: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
-	53, // 117: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
-	55, // 118: pawl.api.v1.ExecutionService.DeleteTree:output_type -> pawl.api.v1.DeleteExecutionTreeResponse
-	57, // 119: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
-	60, // 120: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
-	63, // 121: pawl.api.v1.ExecutionService.Inspect:output_type -> pawl.api.v1.InspectExecutionResponse
-	69, // 122: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
-	92, // [92:123] is the sub-list for method output_type
-	61, // [61:92] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	0,   // 0: pawl.api.v1.Execution.status:type_name -> pawl.api.v1.Execution.Status
+	82,  // 1: pawl.api.v1.Execution.created:type_name -> google.protobuf.Timestamp
+	82,  // 2: pawl.api.v1.Execution.updated:type_name -> google.protobuf.Timestamp
+	82,  // 3: pawl.api.v1.Execution.ended:type_name -> google.protobuf.Timestamp
+	76,  // 4: pawl.api.v1.Execution.context:type_name -> pawl.api.v1.Execution.ContextEntry
+	82,  // 5: pawl.api.v1.Execution.delayed_until:type_name -> google.protobuf.Timestamp
+	83,  // 6: pawl.api.v1.Execution.uncertain_calls:type_name -> pawl.api.v1.UncertainCall
+	82,  // 7: pawl.api.v1.UnreadMessage.received:type_name -> google.protobuf.Timestamp
+	1,   // 8: pawl.api.v1.StartExecutionRequest.strategy:type_name -> pawl.api.v1.StartExecutionRequest.Strategy
+	77,  // 9: pawl.api.v1.StartExecutionRequest.task_to_domain:type_name -> pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
+	78,  // 10: pawl.api.v1.StartExecutionRequest.context:type_name -> pawl.api.v1.StartExecutionRequest.ContextEntry
+	84,  // 11: pawl.api.v1.StartExecutionResponse.warnings:type_name -> pawl.api.v1.Problem
+	85,  // 12: pawl.api.v1.GetExecutionRequest.read:type_name -> pawl.api.v1.Read
+	3,   // 13: pawl.api.v1.GetExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	86,  // 14: pawl.api.v1.GetExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	4,   // 15: pawl.api.v1.GetExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
+	85,  // 16: pawl.api.v1.FindExecutionRequest.read:type_name -> pawl.api.v1.Read
+	0,   // 17: pawl.api.v1.ListExecutionsRequest.status:type_name -> pawl.api.v1.Execution.Status
+	85,  // 18: pawl.api.v1.ListExecutionsRequest.read:type_name -> pawl.api.v1.Read
+	3,   // 19: pawl.api.v1.ListExecutionsResponse.executions:type_name -> pawl.api.v1.Execution
+	79,  // 20: pawl.api.v1.ListExecutionsResponse.statuses:type_name -> pawl.api.v1.ListExecutionsResponse.StatusesEntry
+	3,   // 21: pawl.api.v1.WaitExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	86,  // 22: pawl.api.v1.WaitExecutionResponse.reached:type_name -> pawl.api.v1.Task
+	5,   // 23: pawl.api.v1.StartAndWaitRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
+	3,   // 24: pawl.api.v1.StartAndWaitResponse.execution:type_name -> pawl.api.v1.Execution
+	86,  // 25: pawl.api.v1.StartAndWaitResponse.reached:type_name -> pawl.api.v1.Task
+	84,  // 26: pawl.api.v1.StartAndWaitResponse.warnings:type_name -> pawl.api.v1.Problem
+	3,   // 27: pawl.api.v1.WatchExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	86,  // 28: pawl.api.v1.WatchExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	19,  // 29: pawl.api.v1.WatchExecutionResponse.changes:type_name -> pawl.api.v1.ExecutionChange
+	87,  // 30: pawl.api.v1.WatchExecutionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	82,  // 31: pawl.api.v1.ExecutionChange.time:type_name -> google.protobuf.Timestamp
+	0,   // 32: pawl.api.v1.ExecutionChange.status:type_name -> pawl.api.v1.Execution.Status
+	88,  // 33: pawl.api.v1.ExecutionChange.task_status:type_name -> pawl.api.v1.Task.Status
+	88,  // 34: pawl.api.v1.SignalExecutionRequest.status:type_name -> pawl.api.v1.Task.Status
+	89,  // 35: pawl.api.v1.RestartExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
+	89,  // 36: pawl.api.v1.RetryExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
+	89,  // 37: pawl.api.v1.RerunExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
+	89,  // 38: pawl.api.v1.UpgradeExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
+	2,   // 39: pawl.api.v1.BulkExecutionsRequest.verb:type_name -> pawl.api.v1.BulkExecutionsRequest.Verb
+	80,  // 40: pawl.api.v1.BulkExecutionsRequest.confirm:type_name -> pawl.api.v1.BulkExecutionsRequest.ConfirmEntry
+	58,  // 41: pawl.api.v1.BulkExecutionsResponse.results:type_name -> pawl.api.v1.BulkResult
+	90,  // 42: pawl.api.v1.BulkResult.error:type_name -> pawl.api.v1.ErrorDetail
+	89,  // 43: pawl.api.v1.BulkResult.plan:type_name -> pawl.api.v1.RepairPlan
+	85,  // 44: pawl.api.v1.ExplainExecutionRequest.read:type_name -> pawl.api.v1.Read
+	0,   // 45: pawl.api.v1.ExplainExecutionResponse.status:type_name -> pawl.api.v1.Execution.Status
+	61,  // 46: pawl.api.v1.ExplainExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
+	82,  // 47: pawl.api.v1.WaitReason.until:type_name -> google.protobuf.Timestamp
+	85,  // 48: pawl.api.v1.InspectExecutionRequest.read:type_name -> pawl.api.v1.Read
+	3,   // 49: pawl.api.v1.InspectExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	82,  // 50: pawl.api.v1.InspectExecutionResponse.now:type_name -> google.protobuf.Timestamp
+	86,  // 51: pawl.api.v1.InspectExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	66,  // 52: pawl.api.v1.InspectExecutionResponse.folds:type_name -> pawl.api.v1.Fold
+	61,  // 53: pawl.api.v1.InspectExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
+	67,  // 54: pawl.api.v1.InspectExecutionResponse.interventions:type_name -> pawl.api.v1.Intervention
+	4,   // 55: pawl.api.v1.InspectExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
+	64,  // 56: pawl.api.v1.InspectExecutionResponse.batches:type_name -> pawl.api.v1.Batch
+	91,  // 57: pawl.api.v1.Batch.branch:type_name -> pawl.api.v1.BranchLevel
+	65,  // 58: pawl.api.v1.Batch.items:type_name -> pawl.api.v1.BatchItem
+	88,  // 59: pawl.api.v1.BatchItem.status:type_name -> pawl.api.v1.Task.Status
+	81,  // 60: pawl.api.v1.Fold.counts:type_name -> pawl.api.v1.Fold.CountsEntry
+	82,  // 61: pawl.api.v1.Intervention.time:type_name -> google.protobuf.Timestamp
+	69,  // 62: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
+	70,  // 63: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
+	5,   // 64: pawl.api.v1.SessionStart.start:type_name -> pawl.api.v1.StartExecutionRequest
+	72,  // 65: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
+	73,  // 66: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
+	87,  // 67: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	90,  // 68: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
+	0,   // 69: pawl.api.v1.SessionEnded.status:type_name -> pawl.api.v1.Execution.Status
+	90,  // 70: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
+	82,  // 71: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
+	5,   // 72: pawl.api.v1.ExecutionService.Start:input_type -> pawl.api.v1.StartExecutionRequest
+	7,   // 73: pawl.api.v1.ExecutionService.Get:input_type -> pawl.api.v1.GetExecutionRequest
+	9,   // 74: pawl.api.v1.ExecutionService.Find:input_type -> pawl.api.v1.FindExecutionRequest
+	11,  // 75: pawl.api.v1.ExecutionService.List:input_type -> pawl.api.v1.ListExecutionsRequest
+	15,  // 76: pawl.api.v1.ExecutionService.StartAndWait:input_type -> pawl.api.v1.StartAndWaitRequest
+	13,  // 77: pawl.api.v1.ExecutionService.Wait:input_type -> pawl.api.v1.WaitExecutionRequest
+	74,  // 78: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
+	17,  // 79: pawl.api.v1.ExecutionService.Watch:input_type -> pawl.api.v1.WatchExecutionRequest
+	92,  // 80: pawl.api.v1.ExecutionService.Stream:input_type -> pawl.api.v1.StreamExecutionRequest
+	20,  // 81: pawl.api.v1.ExecutionService.Signal:input_type -> pawl.api.v1.SignalExecutionRequest
+	22,  // 82: pawl.api.v1.ExecutionService.PushMessage:input_type -> pawl.api.v1.PushMessageRequest
+	24,  // 83: pawl.api.v1.ExecutionService.Pause:input_type -> pawl.api.v1.PauseExecutionRequest
+	26,  // 84: pawl.api.v1.ExecutionService.Resume:input_type -> pawl.api.v1.ResumeExecutionRequest
+	28,  // 85: pawl.api.v1.ExecutionService.Terminate:input_type -> pawl.api.v1.TerminateExecutionRequest
+	32,  // 86: pawl.api.v1.ExecutionService.Cancel:input_type -> pawl.api.v1.CancelExecutionRequest
+	30,  // 87: pawl.api.v1.ExecutionService.Compensate:input_type -> pawl.api.v1.CompensateExecutionRequest
+	34,  // 88: pawl.api.v1.ExecutionService.Restart:input_type -> pawl.api.v1.RestartExecutionRequest
+	36,  // 89: pawl.api.v1.ExecutionService.Retry:input_type -> pawl.api.v1.RetryExecutionRequest
+	38,  // 90: pawl.api.v1.ExecutionService.Rerun:input_type -> pawl.api.v1.RerunExecutionRequest
+	40,  // 91: pawl.api.v1.ExecutionService.Skip:input_type -> pawl.api.v1.SkipExecutionRequest
+	42,  // 92: pawl.api.v1.ExecutionService.Jump:input_type -> pawl.api.v1.JumpExecutionRequest
+	44,  // 93: pawl.api.v1.ExecutionService.Upgrade:input_type -> pawl.api.v1.UpgradeExecutionRequest
+	46,  // 94: pawl.api.v1.ExecutionService.SetVariables:input_type -> pawl.api.v1.SetExecutionVariablesRequest
+	48,  // 95: pawl.api.v1.ExecutionService.ResetCallbacks:input_type -> pawl.api.v1.ResetExecutionCallbacksRequest
+	50,  // 96: pawl.api.v1.ExecutionService.Decide:input_type -> pawl.api.v1.DecideExecutionRequest
+	52,  // 97: pawl.api.v1.ExecutionService.Delete:input_type -> pawl.api.v1.DeleteExecutionRequest
+	54,  // 98: pawl.api.v1.ExecutionService.DeleteTree:input_type -> pawl.api.v1.DeleteExecutionTreeRequest
+	56,  // 99: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
+	59,  // 100: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
+	62,  // 101: pawl.api.v1.ExecutionService.Inspect:input_type -> pawl.api.v1.InspectExecutionRequest
+	68,  // 102: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
+	6,   // 103: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
+	8,   // 104: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
+	10,  // 105: pawl.api.v1.ExecutionService.Find:output_type -> pawl.api.v1.FindExecutionResponse
+	12,  // 106: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
+	16,  // 107: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
+	14,  // 108: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
+	75,  // 109: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
+	18,  // 110: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
+	93,  // 111: pawl.api.v1.ExecutionService.Stream:output_type -> pawl.api.v1.StreamExecutionResponse
+	21,  // 112: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
+	23,  // 113: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
+	25,  // 114: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
+	27,  // 115: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
+	29,  // 116: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
+	33,  // 117: pawl.api.v1.ExecutionService.Cancel:output_type -> pawl.api.v1.CancelExecutionResponse
+	31,  // 118: pawl.api.v1.ExecutionService.Compensate:output_type -> pawl.api.v1.CompensateExecutionResponse
+	35,  // 119: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
+	37,  // 120: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
+	39,  // 121: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
+	41,  // 122: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
+	43,  // 123: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
+	45,  // 124: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
+	47,  // 125: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
+	49,  // 126: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
+	51,  // 127: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
+	53,  // 128: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
+	55,  // 129: pawl.api.v1.ExecutionService.DeleteTree:output_type -> pawl.api.v1.DeleteExecutionTreeResponse
+	57,  // 130: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
+	60,  // 131: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
+	63,  // 132: pawl.api.v1.ExecutionService.Inspect:output_type -> pawl.api.v1.InspectExecutionResponse
+	71,  // 133: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
+	103, // [103:134] is the sub-list for method output_type
+	72,  // [72:103] is the sub-list for method input_type
+	72,  // [72:72] is the sub-list for extension type_name
+	72,  // [72:72] is the sub-list for extension extendee
+	0,   // [0:72] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_execution_proto_init() }
@@ -6694,7 +7138,9 @@ func file_pawl_api_v1_execution_proto_init() {
 	if File_pawl_api_v1_execution_proto != nil {
 		return
 	}
+	file_pawl_api_v1_call_proto_init()
 	file_pawl_api_v1_common_proto_init()
+	file_pawl_api_v1_repair_proto_init()
 	file_pawl_api_v1_stream_proto_init()
 	file_pawl_api_v1_task_proto_init()
 	type x struct{}
@@ -6703,7 +7149,7 @@ func file_pawl_api_v1_execution_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_execution_proto_rawDesc), len(file_pawl_api_v1_execution_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   76,
+			NumMessages:   79,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

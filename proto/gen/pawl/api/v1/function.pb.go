@@ -124,6 +124,58 @@ func (CallKind) EnumDescriptor() ([]byte, []int) {
 	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{0}
 }
 
+// FunctionRules selects the behavior on which releases differ.
+type FunctionRules int32
+
+const (
+	FunctionRules_FUNCTION_RULES_UNSPECIFIED FunctionRules = 0
+	// A return cancels the open children, and every call without a key is new work.
+	FunctionRules_FUNCTION_RULES_V0_3 FunctionRules = 1
+	// A return waits for the open children, and a call that equals a dropped call is its retry.
+	FunctionRules_FUNCTION_RULES_V0_4 FunctionRules = 2
+)
+
+// Enum value maps for FunctionRules.
+var (
+	FunctionRules_name = map[int32]string{
+		0: "FUNCTION_RULES_UNSPECIFIED",
+		1: "FUNCTION_RULES_V0_3",
+		2: "FUNCTION_RULES_V0_4",
+	}
+	FunctionRules_value = map[string]int32{
+		"FUNCTION_RULES_UNSPECIFIED": 0,
+		"FUNCTION_RULES_V0_3":        1,
+		"FUNCTION_RULES_V0_4":        2,
+	}
+)
+
+func (x FunctionRules) Enum() *FunctionRules {
+	p := new(FunctionRules)
+	*p = x
+	return p
+}
+
+func (x FunctionRules) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (FunctionRules) Descriptor() protoreflect.EnumDescriptor {
+	return file_pawl_api_v1_function_proto_enumTypes[1].Descriptor()
+}
+
+func (FunctionRules) Type() protoreflect.EnumType {
+	return &file_pawl_api_v1_function_proto_enumTypes[1]
+}
+
+func (x FunctionRules) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use FunctionRules.Descriptor instead.
+func (FunctionRules) EnumDescriptor() ([]byte, []int) {
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{1}
+}
+
 type Declaration_State int32
 
 const (
@@ -175,11 +227,11 @@ func (x Declaration_State) String() string {
 }
 
 func (Declaration_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_pawl_api_v1_function_proto_enumTypes[1].Descriptor()
+	return file_pawl_api_v1_function_proto_enumTypes[2].Descriptor()
 }
 
 func (Declaration_State) Type() protoreflect.EnumType {
-	return &file_pawl_api_v1_function_proto_enumTypes[1]
+	return &file_pawl_api_v1_function_proto_enumTypes[2]
 }
 
 func (x Declaration_State) Number() protoreflect.EnumNumber {
@@ -227,11 +279,11 @@ func (x StepDefaults_Backoff) String() string {
 }
 
 func (StepDefaults_Backoff) Descriptor() protoreflect.EnumDescriptor {
-	return file_pawl_api_v1_function_proto_enumTypes[2].Descriptor()
+	return file_pawl_api_v1_function_proto_enumTypes[3].Descriptor()
 }
 
 func (StepDefaults_Backoff) Type() protoreflect.EnumType {
-	return &file_pawl_api_v1_function_proto_enumTypes[2]
+	return &file_pawl_api_v1_function_proto_enumTypes[3]
 }
 
 func (x StepDefaults_Backoff) Number() protoreflect.EnumNumber {
@@ -241,6 +293,59 @@ func (x StepDefaults_Backoff) Number() protoreflect.EnumNumber {
 // Deprecated: Use StepDefaults_Backoff.Descriptor instead.
 func (StepDefaults_Backoff) EnumDescriptor() ([]byte, []int) {
 	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{10, 0}
+}
+
+// KeyConflict is the behavior when an execution already has the call's key.
+type NewCall_KeyConflict int32
+
+const (
+	// Use that execution.
+	NewCall_JOIN NewCall_KeyConflict = 0
+	// Fail the call with the error type AlreadyExists.
+	NewCall_FAIL NewCall_KeyConflict = 1
+	// Fail the call only while that execution is open, and otherwise start a new one.
+	NewCall_FAIL_IF_RUNNING NewCall_KeyConflict = 2
+)
+
+// Enum value maps for NewCall_KeyConflict.
+var (
+	NewCall_KeyConflict_name = map[int32]string{
+		0: "JOIN",
+		1: "FAIL",
+		2: "FAIL_IF_RUNNING",
+	}
+	NewCall_KeyConflict_value = map[string]int32{
+		"JOIN":            0,
+		"FAIL":            1,
+		"FAIL_IF_RUNNING": 2,
+	}
+)
+
+func (x NewCall_KeyConflict) Enum() *NewCall_KeyConflict {
+	p := new(NewCall_KeyConflict)
+	*p = x
+	return p
+}
+
+func (x NewCall_KeyConflict) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (NewCall_KeyConflict) Descriptor() protoreflect.EnumDescriptor {
+	return file_pawl_api_v1_function_proto_enumTypes[4].Descriptor()
+}
+
+func (NewCall_KeyConflict) Type() protoreflect.EnumType {
+	return &file_pawl_api_v1_function_proto_enumTypes[4]
+}
+
+func (x NewCall_KeyConflict) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use NewCall_KeyConflict.Descriptor instead.
+func (NewCall_KeyConflict) EnumDescriptor() ([]byte, []int) {
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{19, 0}
 }
 
 type RecordedCall_Outcome int32
@@ -290,11 +395,11 @@ func (x RecordedCall_Outcome) String() string {
 }
 
 func (RecordedCall_Outcome) Descriptor() protoreflect.EnumDescriptor {
-	return file_pawl_api_v1_function_proto_enumTypes[3].Descriptor()
+	return file_pawl_api_v1_function_proto_enumTypes[5].Descriptor()
 }
 
 func (RecordedCall_Outcome) Type() protoreflect.EnumType {
-	return &file_pawl_api_v1_function_proto_enumTypes[3]
+	return &file_pawl_api_v1_function_proto_enumTypes[5]
 }
 
 func (x RecordedCall_Outcome) Number() protoreflect.EnumNumber {
@@ -355,11 +460,11 @@ func (x CallNote_Kind) String() string {
 }
 
 func (CallNote_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_pawl_api_v1_function_proto_enumTypes[4].Descriptor()
+	return file_pawl_api_v1_function_proto_enumTypes[6].Descriptor()
 }
 
 func (CallNote_Kind) Type() protoreflect.EnumType {
-	return &file_pawl_api_v1_function_proto_enumTypes[4]
+	return &file_pawl_api_v1_function_proto_enumTypes[6]
 }
 
 func (x CallNote_Kind) Number() protoreflect.EnumNumber {
@@ -408,11 +513,11 @@ func (x ContinueFunction_Compensations) String() string {
 }
 
 func (ContinueFunction_Compensations) Descriptor() protoreflect.EnumDescriptor {
-	return file_pawl_api_v1_function_proto_enumTypes[5].Descriptor()
+	return file_pawl_api_v1_function_proto_enumTypes[7].Descriptor()
 }
 
 func (ContinueFunction_Compensations) Type() protoreflect.EnumType {
-	return &file_pawl_api_v1_function_proto_enumTypes[5]
+	return &file_pawl_api_v1_function_proto_enumTypes[7]
 }
 
 func (x ContinueFunction_Compensations) Number() protoreflect.EnumNumber {
@@ -1146,8 +1251,10 @@ type StepDefaults struct {
 	TotalTimeoutSeconds *int32 `protobuf:"varint,7,opt,name=total_timeout_seconds,json=totalTimeoutSeconds,proto3,oneof" json:"total_timeout_seconds,omitempty"`
 	// An attempt times out after this time without a call of TaskService.Checkpoint.
 	ProgressTimeoutSeconds *int32 `protobuf:"varint,8,opt,name=progress_timeout_seconds,json=progressTimeoutSeconds,proto3,oneof" json:"progress_timeout_seconds,omitempty"`
-	unknownFields          protoimpl.UnknownFields
-	sizeCache              protoimpl.SizeCache
+	// Park a function's call that has no attempt left, instead of failing it.
+	Park          *bool `protobuf:"varint,9,opt,name=park,proto3,oneof" json:"park,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StepDefaults) Reset() {
@@ -1234,6 +1341,13 @@ func (x *StepDefaults) GetProgressTimeoutSeconds() int32 {
 		return *x.ProgressTimeoutSeconds
 	}
 	return 0
+}
+
+func (x *StepDefaults) GetPark() bool {
+	if x != nil && x.Park != nil {
+		return *x.Park
+	}
+	return false
 }
 
 type RegisterStepsResponse struct {
@@ -1512,8 +1626,8 @@ func (*ListFeaturesRequest) Descriptor() ([]byte, []int) {
 
 type ListFeaturesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Any of checkpoints, inline_steps, interaction, request_context, rerun_result, skipped_time,
-	// step_defaults, task_logs, tools and triggers.
+	// Any of checkpoints, inline_steps, interaction, repairs, request_context, rerun_result,
+	// skipped_time, step_defaults, task_logs, tools and triggers.
 	Features      []string `protobuf:"bytes,1,rep,name=features,proto3" json:"features,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1702,7 +1816,7 @@ type NewCall struct {
 	// COMPENSATION: the reference name of a call whose compensated_by this registration replaces.
 	Replaces string `protobuf:"bytes,14,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	// CHILD, START: the idempotency key of the execution. SEND: the deduplication key of the signal.
-	// CALLBACK: the id of its handle.
+	// CALLBACK: the id of its handle. STEP, TASK: identifies the work among the calls with this name.
 	Key string `protobuf:"bytes,15,opt,name=key,proto3" json:"key,omitempty"`
 	// STEP, TASK, COMPENSATION: the domain of the workers that may run it.
 	Domain string `protobuf:"bytes,16,opt,name=domain,proto3" json:"domain,omitempty"`
@@ -1715,7 +1829,24 @@ type NewCall struct {
 	// CALLBACK: the worker validates the body, so the POST waits for ACCEPTED or REJECTED_SIGNAL.
 	Validated bool `protobuf:"varint,20,opt,name=validated,proto3" json:"validated,omitempty"`
 	// STEP: the body is a closure in the function's code. The step's lease may read the function's calls.
-	Inline        bool `protobuf:"varint,21,opt,name=inline,proto3" json:"inline,omitempty"`
+	Inline bool `protobuf:"varint,21,opt,name=inline,proto3" json:"inline,omitempty"`
+	// The path to the call's branch, outermost level first; at most 16. It is empty in the main branch.
+	Branch []*BranchLevel `protobuf:"bytes,22,rep,name=branch,proto3" json:"branch,omitempty"`
+	// The SDK knows the call's branch.
+	BranchKnown bool `protobuf:"varint,23,opt,name=branch_known,json=branchKnown,proto3" json:"branch_known,omitempty"`
+	// The branch has received the outcome of another branch, or was canceled. The call may therefore
+	// depend on any earlier result.
+	Joined bool `protobuf:"varint,24,opt,name=joined,proto3" json:"joined,omitempty"`
+	// The entry of the newest failure that the branch, or the branch that opened it, had received.
+	SeenFailure uint32 `protobuf:"varint,25,opt,name=seen_failure,json=seenFailure,proto3" json:"seen_failure,omitempty"`
+	// The SDK knows that the call is made by the handler of that failure.
+	Handler bool `protobuf:"varint,26,opt,name=handler,proto3" json:"handler,omitempty"`
+	// STEP, TASK, CHILD, START: the call is strict.
+	Strict bool `protobuf:"varint,27,opt,name=strict,proto3" json:"strict,omitempty"`
+	// STEP, TASK: the reference name of an earlier call with the same name and key.
+	Repeats string `protobuf:"bytes,28,opt,name=repeats,proto3" json:"repeats,omitempty"`
+	// For CHILD and START with a key.
+	Conflict      NewCall_KeyConflict `protobuf:"varint,29,opt,name=conflict,proto3,enum=pawl.api.v1.NewCall_KeyConflict" json:"conflict,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1897,6 +2028,62 @@ func (x *NewCall) GetInline() bool {
 	return false
 }
 
+func (x *NewCall) GetBranch() []*BranchLevel {
+	if x != nil {
+		return x.Branch
+	}
+	return nil
+}
+
+func (x *NewCall) GetBranchKnown() bool {
+	if x != nil {
+		return x.BranchKnown
+	}
+	return false
+}
+
+func (x *NewCall) GetJoined() bool {
+	if x != nil {
+		return x.Joined
+	}
+	return false
+}
+
+func (x *NewCall) GetSeenFailure() uint32 {
+	if x != nil {
+		return x.SeenFailure
+	}
+	return 0
+}
+
+func (x *NewCall) GetHandler() bool {
+	if x != nil {
+		return x.Handler
+	}
+	return false
+}
+
+func (x *NewCall) GetStrict() bool {
+	if x != nil {
+		return x.Strict
+	}
+	return false
+}
+
+func (x *NewCall) GetRepeats() string {
+	if x != nil {
+		return x.Repeats
+	}
+	return ""
+}
+
+func (x *NewCall) GetConflict() NewCall_KeyConflict {
+	if x != nil {
+		return x.Conflict
+	}
+	return NewCall_JOIN
+}
+
 // RecordedCall is the current state of a call, without its arguments.
 type RecordedCall struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1926,7 +2113,22 @@ type RecordedCall struct {
 	// the note ACCEPTED or REJECTED_SIGNAL.
 	Unvalidated bool `protobuf:"varint,15,opt,name=unvalidated,proto3" json:"unvalidated,omitempty"`
 	// As in NewCall.
-	Inline        bool `protobuf:"varint,16,opt,name=inline,proto3" json:"inline,omitempty"`
+	Inline bool           `protobuf:"varint,16,opt,name=inline,proto3" json:"inline,omitempty"`
+	Branch []*BranchLevel `protobuf:"bytes,17,rep,name=branch,proto3" json:"branch,omitempty"`
+	// As in NewCall. It is also set for a child that has made a strict call.
+	Strict bool `protobuf:"varint,18,opt,name=strict,proto3" json:"strict,omitempty"`
+	// STEP, TASK: as in NewCall.
+	Key string `protobuf:"bytes,19,opt,name=key,proto3" json:"key,omitempty"`
+	// The call has ended without success, but may have had its effect.
+	UnknownOutcome bool `protobuf:"varint,20,opt,name=unknown_outcome,json=unknownOutcome,proto3" json:"unknown_outcome,omitempty"`
+	// A repair has withdrawn a failure of this call from the journal.
+	Retried bool `protobuf:"varint,21,opt,name=retried,proto3" json:"retried,omitempty"`
+	// The call may depend on such a failure, so the code may no longer make it.
+	AfterFailure bool `protobuf:"varint,22,opt,name=after_failure,json=afterFailure,proto3" json:"after_failure,omitempty"`
+	// With after_failure: the call has handled the failure, so it need not be made again.
+	Handler bool `protobuf:"varint,23,opt,name=handler,proto3" json:"handler,omitempty"`
+	// The strict call had no effect, because its key belongs to an execution with another input.
+	Refused       bool `protobuf:"varint,24,opt,name=refused,proto3" json:"refused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2073,6 +2275,62 @@ func (x *RecordedCall) GetInline() bool {
 	return false
 }
 
+func (x *RecordedCall) GetBranch() []*BranchLevel {
+	if x != nil {
+		return x.Branch
+	}
+	return nil
+}
+
+func (x *RecordedCall) GetStrict() bool {
+	if x != nil {
+		return x.Strict
+	}
+	return false
+}
+
+func (x *RecordedCall) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *RecordedCall) GetUnknownOutcome() bool {
+	if x != nil {
+		return x.UnknownOutcome
+	}
+	return false
+}
+
+func (x *RecordedCall) GetRetried() bool {
+	if x != nil {
+		return x.Retried
+	}
+	return false
+}
+
+func (x *RecordedCall) GetAfterFailure() bool {
+	if x != nil {
+		return x.AfterFailure
+	}
+	return false
+}
+
+func (x *RecordedCall) GetHandler() bool {
+	if x != nil {
+		return x.Handler
+	}
+	return false
+}
+
+func (x *RecordedCall) GetRefused() bool {
+	if x != nil {
+		return x.Refused
+	}
+	return false
+}
+
 // Journal holds recorded calls of one execution.
 type Journal struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2084,7 +2342,9 @@ type Journal struct {
 	// The value of from that reads the next page; 0 on the last page.
 	Next uint32 `protobuf:"varint,4,opt,name=next,proto3" json:"next,omitempty"`
 	// Set on the first page that the lease of an inline step reads.
-	Caller        *InlineCaller `protobuf:"bytes,5,opt,name=caller,proto3" json:"caller,omitempty"`
+	Caller *InlineCaller `protobuf:"bytes,5,opt,name=caller,proto3" json:"caller,omitempty"`
+	// The rules under which the execution started. It is set in reads, once the function has reported.
+	Rules         FunctionRules `protobuf:"varint,6,opt,name=rules,proto3,enum=pawl.api.v1.FunctionRules" json:"rules,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2152,6 +2412,13 @@ func (x *Journal) GetCaller() *InlineCaller {
 		return x.Caller
 	}
 	return nil
+}
+
+func (x *Journal) GetRules() FunctionRules {
+	if x != nil {
+		return x.Rules
+	}
+	return FunctionRules_FUNCTION_RULES_UNSPECIFIED
 }
 
 // InlineCaller describes the function that has called an inline step.
@@ -2265,7 +2532,11 @@ type AdvanceReport struct {
 	Notes []*CallNote `protobuf:"bytes,12,rep,name=notes,proto3" json:"notes,omitempty"`
 	// The function may have made calls that this report does not contain, because its queue was split
 	// or it is about to stall.
-	Partial       bool `protobuf:"varint,13,opt,name=partial,proto3" json:"partial,omitempty"`
+	Partial bool `protobuf:"varint,13,opt,name=partial,proto3" json:"partial,omitempty"`
+	// The rules that the code selects. The execution keeps those of its first report.
+	Rules FunctionRules `protobuf:"varint,14,opt,name=rules,proto3,enum=pawl.api.v1.FunctionRules" json:"rules,omitempty"`
+	// The function is strict.
+	Strict        bool `protobuf:"varint,15,opt,name=strict,proto3" json:"strict,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2404,6 +2675,20 @@ func (x *AdvanceReport) GetNotes() []*CallNote {
 func (x *AdvanceReport) GetPartial() bool {
 	if x != nil {
 		return x.Partial
+	}
+	return false
+}
+
+func (x *AdvanceReport) GetRules() FunctionRules {
+	if x != nil {
+		return x.Rules
+	}
+	return FunctionRules_FUNCTION_RULES_UNSPECIFIED
+}
+
+func (x *AdvanceReport) GetStrict() bool {
+	if x != nil {
+		return x.Strict
 	}
 	return false
 }
@@ -3064,7 +3349,7 @@ var File_pawl_api_v1_function_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\n" +
-	"\x1apawl/api/v1/function.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"\xa0\x02\n" +
+	"\x1apawl/api/v1/function.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\"\xa0\x02\n" +
 	"\x17RegisterFunctionRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x12\x1a\n" +
@@ -3124,7 +3409,7 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\n" +
 	"\x06DENIED\x10\x06\"G\n" +
 	"\x14RegisterStepsRequest\x12/\n" +
-	"\x05steps\x18\x01 \x03(\v2\x19.pawl.api.v1.StepDefaultsR\x05steps\"\xec\x04\n" +
+	"\x05steps\x18\x01 \x03(\v2\x19.pawl.api.v1.StepDefaultsR\x05steps\"\x8e\x05\n" +
 	"\fStepDefaults\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\aretries\x18\x02 \x01(\x05H\x00R\aretries\x88\x01\x01\x123\n" +
@@ -3133,7 +3418,8 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\abackoff\x18\x05 \x01(\x0e2!.pawl.api.v1.StepDefaults.BackoffR\abackoff\x12,\n" +
 	"\x0ftimeout_seconds\x18\x06 \x01(\x05H\x03R\x0etimeoutSeconds\x88\x01\x01\x127\n" +
 	"\x15total_timeout_seconds\x18\a \x01(\x05H\x04R\x13totalTimeoutSeconds\x88\x01\x01\x12=\n" +
-	"\x18progress_timeout_seconds\x18\b \x01(\x05H\x05R\x16progressTimeoutSeconds\x88\x01\x01\"J\n" +
+	"\x18progress_timeout_seconds\x18\b \x01(\x05H\x05R\x16progressTimeoutSeconds\x88\x01\x01\x12\x17\n" +
+	"\x04park\x18\t \x01(\bH\x06R\x04park\x88\x01\x01\"J\n" +
 	"\aBackoff\x12\x17\n" +
 	"\x13BACKOFF_UNSPECIFIED\x10\x00\x12\t\n" +
 	"\x05FIXED\x10\x01\x12\n" +
@@ -3146,7 +3432,8 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x18_max_retry_delay_secondsB\x12\n" +
 	"\x10_timeout_secondsB\x18\n" +
 	"\x16_total_timeout_secondsB\x1b\n" +
-	"\x19_progress_timeout_seconds\"q\n" +
+	"\x19_progress_timeout_secondsB\a\n" +
+	"\x05_park\"q\n" +
 	"\x15RegisterStepsResponse\x12<\n" +
 	"\fdeclarations\x18\x01 \x03(\v2\x18.pawl.api.v1.DeclarationR\fdeclarations\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\tR\bposition\"P\n" +
@@ -3171,7 +3458,7 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x04read\x18\x03 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"_\n" +
 	"\x11ListCallsResponse\x12.\n" +
 	"\ajournal\x18\x01 \x01(\v2\x14.pawl.api.v1.JournalR\ajournal\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\tR\bposition\"\xd1\x04\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\"\xa3\a\n" +
 	"\aNewCall\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.pawl.api.v1.CallKindR\x04kind\x12\x12\n" +
@@ -3194,7 +3481,19 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\arejects\x18\x12 \x01(\bR\arejects\x12\x14\n" +
 	"\x05child\x18\x13 \x01(\bR\x05child\x12\x1c\n" +
 	"\tvalidated\x18\x14 \x01(\bR\tvalidated\x12\x16\n" +
-	"\x06inline\x18\x15 \x01(\bR\x06inline\"\xca\x04\n" +
+	"\x06inline\x18\x15 \x01(\bR\x06inline\x120\n" +
+	"\x06branch\x18\x16 \x03(\v2\x18.pawl.api.v1.BranchLevelR\x06branch\x12!\n" +
+	"\fbranch_known\x18\x17 \x01(\bR\vbranchKnown\x12\x16\n" +
+	"\x06joined\x18\x18 \x01(\bR\x06joined\x12!\n" +
+	"\fseen_failure\x18\x19 \x01(\rR\vseenFailure\x12\x18\n" +
+	"\ahandler\x18\x1a \x01(\bR\ahandler\x12\x16\n" +
+	"\x06strict\x18\x1b \x01(\bR\x06strict\x12\x18\n" +
+	"\arepeats\x18\x1c \x01(\tR\arepeats\x12<\n" +
+	"\bconflict\x18\x1d \x01(\x0e2 .pawl.api.v1.NewCall.KeyConflictR\bconflict\"6\n" +
+	"\vKeyConflict\x12\b\n" +
+	"\x04JOIN\x10\x00\x12\b\n" +
+	"\x04FAIL\x10\x01\x12\x13\n" +
+	"\x0fFAIL_IF_RUNNING\x10\x02\"\xc2\x06\n" +
 	"\fRecordedCall\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x10\n" +
 	"\x03ref\x18\x02 \x01(\tR\x03ref\x12)\n" +
@@ -3212,7 +3511,15 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\acleanup\x18\r \x01(\bR\acleanup\x12\x18\n" +
 	"\arequest\x18\x0e \x01(\tR\arequest\x12 \n" +
 	"\vunvalidated\x18\x0f \x01(\bR\vunvalidated\x12\x16\n" +
-	"\x06inline\x18\x10 \x01(\bR\x06inline\"X\n" +
+	"\x06inline\x18\x10 \x01(\bR\x06inline\x120\n" +
+	"\x06branch\x18\x11 \x03(\v2\x18.pawl.api.v1.BranchLevelR\x06branch\x12\x16\n" +
+	"\x06strict\x18\x12 \x01(\bR\x06strict\x12\x10\n" +
+	"\x03key\x18\x13 \x01(\tR\x03key\x12'\n" +
+	"\x0funknown_outcome\x18\x14 \x01(\bR\x0eunknownOutcome\x12\x18\n" +
+	"\aretried\x18\x15 \x01(\bR\aretried\x12#\n" +
+	"\rafter_failure\x18\x16 \x01(\bR\fafterFailure\x12\x18\n" +
+	"\ahandler\x18\x17 \x01(\bR\ahandler\x12\x18\n" +
+	"\arefused\x18\x18 \x01(\bR\arefused\"X\n" +
 	"\aOutcome\x12\b\n" +
 	"\x04OPEN\x10\x00\x12\r\n" +
 	"\tCOMPLETED\x10\x01\x12\n" +
@@ -3220,20 +3527,21 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x06FAILED\x10\x02\x12\r\n" +
 	"\tTIMED_OUT\x10\x03\x12\f\n" +
 	"\bCANCELED\x10\x04\x12\v\n" +
-	"\aDROPPED\x10\x05\"\xb4\x01\n" +
+	"\aDROPPED\x10\x05\"\xe6\x01\n" +
 	"\aJournal\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x18\n" +
 	"\aentries\x18\x02 \x01(\rR\aentries\x12/\n" +
 	"\x05calls\x18\x03 \x03(\v2\x19.pawl.api.v1.RecordedCallR\x05calls\x12\x12\n" +
 	"\x04next\x18\x04 \x01(\rR\x04next\x121\n" +
-	"\x06caller\x18\x05 \x01(\v2\x19.pawl.api.v1.InlineCallerR\x06caller\"\x89\x01\n" +
+	"\x06caller\x18\x05 \x01(\v2\x19.pawl.api.v1.InlineCallerR\x06caller\x120\n" +
+	"\x05rules\x18\x06 \x01(\x0e2\x1a.pawl.api.v1.FunctionRulesR\x05rules\"\x89\x01\n" +
 	"\fInlineCaller\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x12\x14\n" +
 	"\x05input\x18\x03 \x01(\tR\x05input\x12\x1d\n" +
 	"\n" +
 	"value_seed\x18\x04 \x01(\fR\tvalueSeed\x12\x16\n" +
-	"\x06loaded\x18\x05 \x01(\bR\x06loaded\"\xb9\x04\n" +
+	"\x06loaded\x18\x05 \x01(\bR\x06loaded\"\x83\x05\n" +
 	"\rAdvanceReport\x12\x14\n" +
 	"\x05known\x18\x01 \x01(\rR\x05known\x12+\n" +
 	"\x04done\x18\x02 \x01(\v2\x17.pawl.api.v1.StepResultR\x04done\x12*\n" +
@@ -3250,7 +3558,9 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"interrupts\x18\v \x03(\tR\n" +
 	"interrupts\x12+\n" +
 	"\x05notes\x18\f \x03(\v2\x15.pawl.api.v1.CallNoteR\x05notes\x12\x18\n" +
-	"\apartial\x18\r \x01(\bR\apartialB\x06\n" +
+	"\apartial\x18\r \x01(\bR\apartial\x120\n" +
+	"\x05rules\x18\x0e \x01(\x0e2\x1a.pawl.api.v1.FunctionRulesR\x05rules\x12\x16\n" +
+	"\x06strict\x18\x0f \x01(\bR\x06strictB\x06\n" +
 	"\x04then\"\xd5\x01\n" +
 	"\bCallNote\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12.\n" +
@@ -3321,7 +3631,11 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x11CALL_KIND_REQUEST\x10\v\x12\x13\n" +
 	"\x0fCALL_KIND_REPLY\x10\f\x12\x16\n" +
 	"\x12CALL_KIND_CALLBACK\x10\r\x12\x12\n" +
-	"\x0eCALL_KIND_SEND\x10\x0e2\xc5\x03\n" +
+	"\x0eCALL_KIND_SEND\x10\x0e*a\n" +
+	"\rFunctionRules\x12\x1e\n" +
+	"\x1aFUNCTION_RULES_UNSPECIFIED\x10\x00\x12\x17\n" +
+	"\x13FUNCTION_RULES_V0_3\x10\x01\x12\x17\n" +
+	"\x13FUNCTION_RULES_V0_4\x10\x022\xc5\x03\n" +
 	"\x0fFunctionService\x12\\\n" +
 	"\bRegister\x12$.pawl.api.v1.RegisterFunctionRequest\x1a%.pawl.api.v1.RegisterFunctionResponse\"\x03\x90\x02\x02\x12[\n" +
 	"\rRegisterSteps\x12!.pawl.api.v1.RegisterStepsRequest\x1a\".pawl.api.v1.RegisterStepsResponse\"\x03\x90\x02\x02\x12T\n" +
@@ -3341,102 +3655,110 @@ func file_pawl_api_v1_function_proto_rawDescGZIP() []byte {
 	return file_pawl_api_v1_function_proto_rawDescData
 }
 
-var file_pawl_api_v1_function_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
+var file_pawl_api_v1_function_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
 var file_pawl_api_v1_function_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_pawl_api_v1_function_proto_goTypes = []any{
 	(CallKind)(0),                       // 0: pawl.api.v1.CallKind
-	(Declaration_State)(0),              // 1: pawl.api.v1.Declaration.State
-	(StepDefaults_Backoff)(0),           // 2: pawl.api.v1.StepDefaults.Backoff
-	(RecordedCall_Outcome)(0),           // 3: pawl.api.v1.RecordedCall.Outcome
-	(CallNote_Kind)(0),                  // 4: pawl.api.v1.CallNote.Kind
-	(ContinueFunction_Compensations)(0), // 5: pawl.api.v1.ContinueFunction.Compensations
-	(*RegisterFunctionRequest)(nil),     // 6: pawl.api.v1.RegisterFunctionRequest
-	(*ToolDeclaration)(nil),             // 7: pawl.api.v1.ToolDeclaration
-	(*RequestDeclaration)(nil),          // 8: pawl.api.v1.RequestDeclaration
-	(*RegisterFunctionResponse)(nil),    // 9: pawl.api.v1.RegisterFunctionResponse
-	(*TriggerList)(nil),                 // 10: pawl.api.v1.TriggerList
-	(*Trigger)(nil),                     // 11: pawl.api.v1.Trigger
-	(*CronTrigger)(nil),                 // 12: pawl.api.v1.CronTrigger
-	(*EventTrigger)(nil),                // 13: pawl.api.v1.EventTrigger
-	(*Declaration)(nil),                 // 14: pawl.api.v1.Declaration
-	(*RegisterStepsRequest)(nil),        // 15: pawl.api.v1.RegisterStepsRequest
-	(*StepDefaults)(nil),                // 16: pawl.api.v1.StepDefaults
-	(*RegisterStepsResponse)(nil),       // 17: pawl.api.v1.RegisterStepsResponse
-	(*ListTriggersRequest)(nil),         // 18: pawl.api.v1.ListTriggersRequest
-	(*ListTriggersResponse)(nil),        // 19: pawl.api.v1.ListTriggersResponse
-	(*DeclaredTrigger)(nil),             // 20: pawl.api.v1.DeclaredTrigger
-	(*ListFeaturesRequest)(nil),         // 21: pawl.api.v1.ListFeaturesRequest
-	(*ListFeaturesResponse)(nil),        // 22: pawl.api.v1.ListFeaturesResponse
-	(*ListCallsRequest)(nil),            // 23: pawl.api.v1.ListCallsRequest
-	(*ListCallsResponse)(nil),           // 24: pawl.api.v1.ListCallsResponse
-	(*NewCall)(nil),                     // 25: pawl.api.v1.NewCall
-	(*RecordedCall)(nil),                // 26: pawl.api.v1.RecordedCall
-	(*Journal)(nil),                     // 27: pawl.api.v1.Journal
-	(*InlineCaller)(nil),                // 28: pawl.api.v1.InlineCaller
-	(*AdvanceReport)(nil),               // 29: pawl.api.v1.AdvanceReport
-	(*CallNote)(nil),                    // 30: pawl.api.v1.CallNote
-	(*StepResult)(nil),                  // 31: pawl.api.v1.StepResult
-	(*SuspendFunction)(nil),             // 32: pawl.api.v1.SuspendFunction
-	(*ReturnFunction)(nil),              // 33: pawl.api.v1.ReturnFunction
-	(*FailFunction)(nil),                // 34: pawl.api.v1.FailFunction
-	(*CancelFunction)(nil),              // 35: pawl.api.v1.CancelFunction
-	(*ContinueFunction)(nil),            // 36: pawl.api.v1.ContinueFunction
-	(*AdvanceResult)(nil),               // 37: pawl.api.v1.AdvanceResult
-	(*CallReceipt)(nil),                 // 38: pawl.api.v1.CallReceipt
-	(*ReadReport)(nil),                  // 39: pawl.api.v1.ReadReport
-	(*Read)(nil),                        // 40: pawl.api.v1.Read
-	(*timestamppb.Timestamp)(nil),       // 41: google.protobuf.Timestamp
+	(FunctionRules)(0),                  // 1: pawl.api.v1.FunctionRules
+	(Declaration_State)(0),              // 2: pawl.api.v1.Declaration.State
+	(StepDefaults_Backoff)(0),           // 3: pawl.api.v1.StepDefaults.Backoff
+	(NewCall_KeyConflict)(0),            // 4: pawl.api.v1.NewCall.KeyConflict
+	(RecordedCall_Outcome)(0),           // 5: pawl.api.v1.RecordedCall.Outcome
+	(CallNote_Kind)(0),                  // 6: pawl.api.v1.CallNote.Kind
+	(ContinueFunction_Compensations)(0), // 7: pawl.api.v1.ContinueFunction.Compensations
+	(*RegisterFunctionRequest)(nil),     // 8: pawl.api.v1.RegisterFunctionRequest
+	(*ToolDeclaration)(nil),             // 9: pawl.api.v1.ToolDeclaration
+	(*RequestDeclaration)(nil),          // 10: pawl.api.v1.RequestDeclaration
+	(*RegisterFunctionResponse)(nil),    // 11: pawl.api.v1.RegisterFunctionResponse
+	(*TriggerList)(nil),                 // 12: pawl.api.v1.TriggerList
+	(*Trigger)(nil),                     // 13: pawl.api.v1.Trigger
+	(*CronTrigger)(nil),                 // 14: pawl.api.v1.CronTrigger
+	(*EventTrigger)(nil),                // 15: pawl.api.v1.EventTrigger
+	(*Declaration)(nil),                 // 16: pawl.api.v1.Declaration
+	(*RegisterStepsRequest)(nil),        // 17: pawl.api.v1.RegisterStepsRequest
+	(*StepDefaults)(nil),                // 18: pawl.api.v1.StepDefaults
+	(*RegisterStepsResponse)(nil),       // 19: pawl.api.v1.RegisterStepsResponse
+	(*ListTriggersRequest)(nil),         // 20: pawl.api.v1.ListTriggersRequest
+	(*ListTriggersResponse)(nil),        // 21: pawl.api.v1.ListTriggersResponse
+	(*DeclaredTrigger)(nil),             // 22: pawl.api.v1.DeclaredTrigger
+	(*ListFeaturesRequest)(nil),         // 23: pawl.api.v1.ListFeaturesRequest
+	(*ListFeaturesResponse)(nil),        // 24: pawl.api.v1.ListFeaturesResponse
+	(*ListCallsRequest)(nil),            // 25: pawl.api.v1.ListCallsRequest
+	(*ListCallsResponse)(nil),           // 26: pawl.api.v1.ListCallsResponse
+	(*NewCall)(nil),                     // 27: pawl.api.v1.NewCall
+	(*RecordedCall)(nil),                // 28: pawl.api.v1.RecordedCall
+	(*Journal)(nil),                     // 29: pawl.api.v1.Journal
+	(*InlineCaller)(nil),                // 30: pawl.api.v1.InlineCaller
+	(*AdvanceReport)(nil),               // 31: pawl.api.v1.AdvanceReport
+	(*CallNote)(nil),                    // 32: pawl.api.v1.CallNote
+	(*StepResult)(nil),                  // 33: pawl.api.v1.StepResult
+	(*SuspendFunction)(nil),             // 34: pawl.api.v1.SuspendFunction
+	(*ReturnFunction)(nil),              // 35: pawl.api.v1.ReturnFunction
+	(*FailFunction)(nil),                // 36: pawl.api.v1.FailFunction
+	(*CancelFunction)(nil),              // 37: pawl.api.v1.CancelFunction
+	(*ContinueFunction)(nil),            // 38: pawl.api.v1.ContinueFunction
+	(*AdvanceResult)(nil),               // 39: pawl.api.v1.AdvanceResult
+	(*CallReceipt)(nil),                 // 40: pawl.api.v1.CallReceipt
+	(*ReadReport)(nil),                  // 41: pawl.api.v1.ReadReport
+	(*Read)(nil),                        // 42: pawl.api.v1.Read
+	(*timestamppb.Timestamp)(nil),       // 43: google.protobuf.Timestamp
+	(*BranchLevel)(nil),                 // 44: pawl.api.v1.BranchLevel
 }
 var file_pawl_api_v1_function_proto_depIdxs = []int32{
-	10, // 0: pawl.api.v1.RegisterFunctionRequest.triggers:type_name -> pawl.api.v1.TriggerList
-	8,  // 1: pawl.api.v1.RegisterFunctionRequest.requests:type_name -> pawl.api.v1.RequestDeclaration
-	7,  // 2: pawl.api.v1.RegisterFunctionRequest.tool:type_name -> pawl.api.v1.ToolDeclaration
-	7,  // 3: pawl.api.v1.RequestDeclaration.tool:type_name -> pawl.api.v1.ToolDeclaration
-	14, // 4: pawl.api.v1.RegisterFunctionResponse.triggers:type_name -> pawl.api.v1.Declaration
-	11, // 5: pawl.api.v1.TriggerList.triggers:type_name -> pawl.api.v1.Trigger
-	12, // 6: pawl.api.v1.Trigger.cron:type_name -> pawl.api.v1.CronTrigger
-	13, // 7: pawl.api.v1.Trigger.event:type_name -> pawl.api.v1.EventTrigger
-	1,  // 8: pawl.api.v1.Declaration.state:type_name -> pawl.api.v1.Declaration.State
-	16, // 9: pawl.api.v1.RegisterStepsRequest.steps:type_name -> pawl.api.v1.StepDefaults
-	2,  // 10: pawl.api.v1.StepDefaults.backoff:type_name -> pawl.api.v1.StepDefaults.Backoff
-	14, // 11: pawl.api.v1.RegisterStepsResponse.declarations:type_name -> pawl.api.v1.Declaration
-	40, // 12: pawl.api.v1.ListTriggersRequest.read:type_name -> pawl.api.v1.Read
-	20, // 13: pawl.api.v1.ListTriggersResponse.triggers:type_name -> pawl.api.v1.DeclaredTrigger
-	1,  // 14: pawl.api.v1.DeclaredTrigger.state:type_name -> pawl.api.v1.Declaration.State
-	40, // 15: pawl.api.v1.ListCallsRequest.read:type_name -> pawl.api.v1.Read
-	27, // 16: pawl.api.v1.ListCallsResponse.journal:type_name -> pawl.api.v1.Journal
+	12, // 0: pawl.api.v1.RegisterFunctionRequest.triggers:type_name -> pawl.api.v1.TriggerList
+	10, // 1: pawl.api.v1.RegisterFunctionRequest.requests:type_name -> pawl.api.v1.RequestDeclaration
+	9,  // 2: pawl.api.v1.RegisterFunctionRequest.tool:type_name -> pawl.api.v1.ToolDeclaration
+	9,  // 3: pawl.api.v1.RequestDeclaration.tool:type_name -> pawl.api.v1.ToolDeclaration
+	16, // 4: pawl.api.v1.RegisterFunctionResponse.triggers:type_name -> pawl.api.v1.Declaration
+	13, // 5: pawl.api.v1.TriggerList.triggers:type_name -> pawl.api.v1.Trigger
+	14, // 6: pawl.api.v1.Trigger.cron:type_name -> pawl.api.v1.CronTrigger
+	15, // 7: pawl.api.v1.Trigger.event:type_name -> pawl.api.v1.EventTrigger
+	2,  // 8: pawl.api.v1.Declaration.state:type_name -> pawl.api.v1.Declaration.State
+	18, // 9: pawl.api.v1.RegisterStepsRequest.steps:type_name -> pawl.api.v1.StepDefaults
+	3,  // 10: pawl.api.v1.StepDefaults.backoff:type_name -> pawl.api.v1.StepDefaults.Backoff
+	16, // 11: pawl.api.v1.RegisterStepsResponse.declarations:type_name -> pawl.api.v1.Declaration
+	42, // 12: pawl.api.v1.ListTriggersRequest.read:type_name -> pawl.api.v1.Read
+	22, // 13: pawl.api.v1.ListTriggersResponse.triggers:type_name -> pawl.api.v1.DeclaredTrigger
+	2,  // 14: pawl.api.v1.DeclaredTrigger.state:type_name -> pawl.api.v1.Declaration.State
+	42, // 15: pawl.api.v1.ListCallsRequest.read:type_name -> pawl.api.v1.Read
+	29, // 16: pawl.api.v1.ListCallsResponse.journal:type_name -> pawl.api.v1.Journal
 	0,  // 17: pawl.api.v1.NewCall.kind:type_name -> pawl.api.v1.CallKind
-	41, // 18: pawl.api.v1.NewCall.until:type_name -> google.protobuf.Timestamp
-	0,  // 19: pawl.api.v1.RecordedCall.kind:type_name -> pawl.api.v1.CallKind
-	3,  // 20: pawl.api.v1.RecordedCall.outcome:type_name -> pawl.api.v1.RecordedCall.Outcome
-	26, // 21: pawl.api.v1.Journal.calls:type_name -> pawl.api.v1.RecordedCall
-	28, // 22: pawl.api.v1.Journal.caller:type_name -> pawl.api.v1.InlineCaller
-	31, // 23: pawl.api.v1.AdvanceReport.done:type_name -> pawl.api.v1.StepResult
-	25, // 24: pawl.api.v1.AdvanceReport.calls:type_name -> pawl.api.v1.NewCall
-	32, // 25: pawl.api.v1.AdvanceReport.suspend:type_name -> pawl.api.v1.SuspendFunction
-	33, // 26: pawl.api.v1.AdvanceReport.return:type_name -> pawl.api.v1.ReturnFunction
-	34, // 27: pawl.api.v1.AdvanceReport.fail:type_name -> pawl.api.v1.FailFunction
-	35, // 28: pawl.api.v1.AdvanceReport.canceled:type_name -> pawl.api.v1.CancelFunction
-	36, // 29: pawl.api.v1.AdvanceReport.continue:type_name -> pawl.api.v1.ContinueFunction
-	30, // 30: pawl.api.v1.AdvanceReport.notes:type_name -> pawl.api.v1.CallNote
-	4,  // 31: pawl.api.v1.CallNote.kind:type_name -> pawl.api.v1.CallNote.Kind
-	5,  // 32: pawl.api.v1.ContinueFunction.compensations:type_name -> pawl.api.v1.ContinueFunction.Compensations
-	38, // 33: pawl.api.v1.AdvanceResult.calls:type_name -> pawl.api.v1.CallReceipt
-	6,  // 34: pawl.api.v1.FunctionService.Register:input_type -> pawl.api.v1.RegisterFunctionRequest
-	15, // 35: pawl.api.v1.FunctionService.RegisterSteps:input_type -> pawl.api.v1.RegisterStepsRequest
-	18, // 36: pawl.api.v1.FunctionService.Triggers:input_type -> pawl.api.v1.ListTriggersRequest
-	21, // 37: pawl.api.v1.FunctionService.Features:input_type -> pawl.api.v1.ListFeaturesRequest
-	23, // 38: pawl.api.v1.FunctionService.Calls:input_type -> pawl.api.v1.ListCallsRequest
-	9,  // 39: pawl.api.v1.FunctionService.Register:output_type -> pawl.api.v1.RegisterFunctionResponse
-	17, // 40: pawl.api.v1.FunctionService.RegisterSteps:output_type -> pawl.api.v1.RegisterStepsResponse
-	19, // 41: pawl.api.v1.FunctionService.Triggers:output_type -> pawl.api.v1.ListTriggersResponse
-	22, // 42: pawl.api.v1.FunctionService.Features:output_type -> pawl.api.v1.ListFeaturesResponse
-	24, // 43: pawl.api.v1.FunctionService.Calls:output_type -> pawl.api.v1.ListCallsResponse
-	39, // [39:44] is the sub-list for method output_type
-	34, // [34:39] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	43, // 18: pawl.api.v1.NewCall.until:type_name -> google.protobuf.Timestamp
+	44, // 19: pawl.api.v1.NewCall.branch:type_name -> pawl.api.v1.BranchLevel
+	4,  // 20: pawl.api.v1.NewCall.conflict:type_name -> pawl.api.v1.NewCall.KeyConflict
+	0,  // 21: pawl.api.v1.RecordedCall.kind:type_name -> pawl.api.v1.CallKind
+	5,  // 22: pawl.api.v1.RecordedCall.outcome:type_name -> pawl.api.v1.RecordedCall.Outcome
+	44, // 23: pawl.api.v1.RecordedCall.branch:type_name -> pawl.api.v1.BranchLevel
+	28, // 24: pawl.api.v1.Journal.calls:type_name -> pawl.api.v1.RecordedCall
+	30, // 25: pawl.api.v1.Journal.caller:type_name -> pawl.api.v1.InlineCaller
+	1,  // 26: pawl.api.v1.Journal.rules:type_name -> pawl.api.v1.FunctionRules
+	33, // 27: pawl.api.v1.AdvanceReport.done:type_name -> pawl.api.v1.StepResult
+	27, // 28: pawl.api.v1.AdvanceReport.calls:type_name -> pawl.api.v1.NewCall
+	34, // 29: pawl.api.v1.AdvanceReport.suspend:type_name -> pawl.api.v1.SuspendFunction
+	35, // 30: pawl.api.v1.AdvanceReport.return:type_name -> pawl.api.v1.ReturnFunction
+	36, // 31: pawl.api.v1.AdvanceReport.fail:type_name -> pawl.api.v1.FailFunction
+	37, // 32: pawl.api.v1.AdvanceReport.canceled:type_name -> pawl.api.v1.CancelFunction
+	38, // 33: pawl.api.v1.AdvanceReport.continue:type_name -> pawl.api.v1.ContinueFunction
+	32, // 34: pawl.api.v1.AdvanceReport.notes:type_name -> pawl.api.v1.CallNote
+	1,  // 35: pawl.api.v1.AdvanceReport.rules:type_name -> pawl.api.v1.FunctionRules
+	6,  // 36: pawl.api.v1.CallNote.kind:type_name -> pawl.api.v1.CallNote.Kind
+	7,  // 37: pawl.api.v1.ContinueFunction.compensations:type_name -> pawl.api.v1.ContinueFunction.Compensations
+	40, // 38: pawl.api.v1.AdvanceResult.calls:type_name -> pawl.api.v1.CallReceipt
+	8,  // 39: pawl.api.v1.FunctionService.Register:input_type -> pawl.api.v1.RegisterFunctionRequest
+	17, // 40: pawl.api.v1.FunctionService.RegisterSteps:input_type -> pawl.api.v1.RegisterStepsRequest
+	20, // 41: pawl.api.v1.FunctionService.Triggers:input_type -> pawl.api.v1.ListTriggersRequest
+	23, // 42: pawl.api.v1.FunctionService.Features:input_type -> pawl.api.v1.ListFeaturesRequest
+	25, // 43: pawl.api.v1.FunctionService.Calls:input_type -> pawl.api.v1.ListCallsRequest
+	11, // 44: pawl.api.v1.FunctionService.Register:output_type -> pawl.api.v1.RegisterFunctionResponse
+	19, // 45: pawl.api.v1.FunctionService.RegisterSteps:output_type -> pawl.api.v1.RegisterStepsResponse
+	21, // 46: pawl.api.v1.FunctionService.Triggers:output_type -> pawl.api.v1.ListTriggersResponse
+	24, // 47: pawl.api.v1.FunctionService.Features:output_type -> pawl.api.v1.ListFeaturesResponse
+	26, // 48: pawl.api.v1.FunctionService.Calls:output_type -> pawl.api.v1.ListCallsResponse
+	44, // [44:49] is the sub-list for method output_type
+	39, // [39:44] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_function_proto_init() }
@@ -3444,6 +3766,7 @@ func file_pawl_api_v1_function_proto_init() {
 	if File_pawl_api_v1_function_proto != nil {
 		return
 	}
+	file_pawl_api_v1_call_proto_init()
 	file_pawl_api_v1_common_proto_init()
 	file_pawl_api_v1_function_proto_msgTypes[5].OneofWrappers = []any{
 		(*Trigger_Cron)(nil),
@@ -3462,7 +3785,7 @@ func file_pawl_api_v1_function_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_function_proto_rawDesc), len(file_pawl_api_v1_function_proto_rawDesc)),
-			NumEnums:      6,
+			NumEnums:      8,
 			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   1,

@@ -92,6 +92,61 @@ func (Task_Status) EnumDescriptor() ([]byte, []int) {
 	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{0, 0}
 }
 
+type ResolveParkedRequest_Action int32
+
+const (
+	ResolveParkedRequest_ACTION_UNSPECIFIED ResolveParkedRequest_Action = 0
+	// Run the call again with its idempotency key and all its retries.
+	ResolveParkedRequest_RESUME ResolveParkedRequest_Action = 1
+	// Deliver the call's last error to its function.
+	ResolveParkedRequest_FAIL ResolveParkedRequest_Action = 2
+	// Complete the call with result, without running it.
+	ResolveParkedRequest_COMPLETE ResolveParkedRequest_Action = 3
+)
+
+// Enum value maps for ResolveParkedRequest_Action.
+var (
+	ResolveParkedRequest_Action_name = map[int32]string{
+		0: "ACTION_UNSPECIFIED",
+		1: "RESUME",
+		2: "FAIL",
+		3: "COMPLETE",
+	}
+	ResolveParkedRequest_Action_value = map[string]int32{
+		"ACTION_UNSPECIFIED": 0,
+		"RESUME":             1,
+		"FAIL":               2,
+		"COMPLETE":           3,
+	}
+)
+
+func (x ResolveParkedRequest_Action) Enum() *ResolveParkedRequest_Action {
+	p := new(ResolveParkedRequest_Action)
+	*p = x
+	return p
+}
+
+func (x ResolveParkedRequest_Action) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ResolveParkedRequest_Action) Descriptor() protoreflect.EnumDescriptor {
+	return file_pawl_api_v1_task_proto_enumTypes[1].Descriptor()
+}
+
+func (ResolveParkedRequest_Action) Type() protoreflect.EnumType {
+	return &file_pawl_api_v1_task_proto_enumTypes[1]
+}
+
+func (x ResolveParkedRequest_Action) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ResolveParkedRequest_Action.Descriptor instead.
+func (ResolveParkedRequest_Action) EnumDescriptor() ([]byte, []int) {
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{26, 0}
+}
+
 // Task is one attempt at one step of an execution.
 type Task struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -160,7 +215,12 @@ type Task struct {
 	// JSON object: the newest checkpoint. It moves to the next attempt, and is deleted on completion.
 	Checkpoint string `protobuf:"bytes,39,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
 	// The time of the newest checkpoint or progress report.
-	Progressed    *timestamppb.Timestamp `protobuf:"bytes,40,opt,name=progressed,proto3" json:"progressed,omitempty"`
+	Progressed *timestamppb.Timestamp `protobuf:"bytes,40,opt,name=progressed,proto3" json:"progressed,omitempty"`
+	// For the call of a function: the path to its branch, and its key. See NewCall.
+	Branch []*BranchLevel `protobuf:"bytes,41,rep,name=branch,proto3" json:"branch,omitempty"`
+	Key    string         `protobuf:"bytes,42,opt,name=key,proto3" json:"key,omitempty"`
+	// The call waits for TaskService.ResolveParked.
+	Parked        bool `protobuf:"varint,43,opt,name=parked,proto3" json:"parked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -473,6 +533,27 @@ func (x *Task) GetProgressed() *timestamppb.Timestamp {
 		return x.Progressed
 	}
 	return nil
+}
+
+func (x *Task) GetBranch() []*BranchLevel {
+	if x != nil {
+		return x.Branch
+	}
+	return nil
+}
+
+func (x *Task) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Task) GetParked() bool {
+	if x != nil {
+		return x.Parked
+	}
+	return false
 }
 
 // LeasedTask is a task that has been dispatched to a worker, with its lease.
@@ -1541,9 +1622,11 @@ type FailTaskRequest struct {
 	// retryAfter pauses the task's key for this time.
 	RetryAfterMillis int64 `protobuf:"varint,8,opt,name=retry_after_millis,json=retryAfterMillis,proto3" json:"retry_after_millis,omitempty"`
 	// See FailReport.code_mismatch.
-	CodeMismatch  bool `protobuf:"varint,9,opt,name=code_mismatch,json=codeMismatch,proto3" json:"code_mismatch,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	CodeMismatch bool `protobuf:"varint,9,opt,name=code_mismatch,json=codeMismatch,proto3" json:"code_mismatch,omitempty"`
+	// See FailReport.unusable_result.
+	UnusableResult bool `protobuf:"varint,10,opt,name=unusable_result,json=unusableResult,proto3" json:"unusable_result,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *FailTaskRequest) Reset() {
@@ -1635,6 +1718,13 @@ func (x *FailTaskRequest) GetRetryAfterMillis() int64 {
 func (x *FailTaskRequest) GetCodeMismatch() bool {
 	if x != nil {
 		return x.CodeMismatch
+	}
+	return false
+}
+
+func (x *FailTaskRequest) GetUnusableResult() bool {
+	if x != nil {
+		return x.UnusableResult
 	}
 	return false
 }
@@ -2359,11 +2449,177 @@ func (x *PollTasksResponse) GetTasks() []*LeasedTask {
 	return nil
 }
 
+type ResolveParkedRequest struct {
+	state  protoimpl.MessageState      `protogen:"open.v1"`
+	Action ResolveParkedRequest_Action `protobuf:"varint,1,opt,name=action,proto3,enum=pawl.api.v1.ResolveParkedRequest_Action" json:"action,omitempty"`
+	// A call must match each filter that is set. Either step or execution_id is required, and ref
+	// requires execution_id.
+	Step        string `protobuf:"bytes,2,opt,name=step,proto3" json:"step,omitempty"`
+	Definition  string `protobuf:"bytes,3,opt,name=definition,proto3" json:"definition,omitempty"`
+	ExecutionId string `protobuf:"bytes,4,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	Ref         string `protobuf:"bytes,5,opt,name=ref,proto3" json:"ref,omitempty"`
+	// COMPLETE: a JSON object.
+	Result string `protobuf:"bytes,6,opt,name=result,proto3" json:"result,omitempty"`
+	// Recorded in each execution's interventions.
+	Reason string `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Only count the calls; change nothing.
+	DryRun        bool   `protobuf:"varint,8,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	RequestId     string `protobuf:"bytes,9,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResolveParkedRequest) Reset() {
+	*x = ResolveParkedRequest{}
+	mi := &file_pawl_api_v1_task_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResolveParkedRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResolveParkedRequest) ProtoMessage() {}
+
+func (x *ResolveParkedRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_task_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResolveParkedRequest.ProtoReflect.Descriptor instead.
+func (*ResolveParkedRequest) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *ResolveParkedRequest) GetAction() ResolveParkedRequest_Action {
+	if x != nil {
+		return x.Action
+	}
+	return ResolveParkedRequest_ACTION_UNSPECIFIED
+}
+
+func (x *ResolveParkedRequest) GetStep() string {
+	if x != nil {
+		return x.Step
+	}
+	return ""
+}
+
+func (x *ResolveParkedRequest) GetDefinition() string {
+	if x != nil {
+		return x.Definition
+	}
+	return ""
+}
+
+func (x *ResolveParkedRequest) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *ResolveParkedRequest) GetRef() string {
+	if x != nil {
+		return x.Ref
+	}
+	return ""
+}
+
+func (x *ResolveParkedRequest) GetResult() string {
+	if x != nil {
+		return x.Result
+	}
+	return ""
+}
+
+func (x *ResolveParkedRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *ResolveParkedRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *ResolveParkedRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+type ResolveParkedResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of selected calls. Large selections are resolved in the background.
+	Count         uint32 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	Position      string `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResolveParkedResponse) Reset() {
+	*x = ResolveParkedResponse{}
+	mi := &file_pawl_api_v1_task_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResolveParkedResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResolveParkedResponse) ProtoMessage() {}
+
+func (x *ResolveParkedResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_task_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResolveParkedResponse.ProtoReflect.Descriptor instead.
+func (*ResolveParkedResponse) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *ResolveParkedResponse) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *ResolveParkedResponse) GetPosition() string {
+	if x != nil {
+		return x.Position
+	}
+	return ""
+}
+
 var File_pawl_api_v1_task_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\n" +
-	"\x16pawl/api/v1/task.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/stream.proto\"\xa9\v\n" +
+	"\x16pawl/api/v1/task.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/stream.proto\"\x85\f\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\fexecution_id\x18\x02 \x01(\tR\vexecutionId\x12\x16\n" +
@@ -2411,7 +2667,10 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"checkpoint\x12:\n" +
 	"\n" +
 	"progressed\x18( \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"progressed\"\xc0\x01\n" +
+	"progressed\x120\n" +
+	"\x06branch\x18) \x03(\v2\x18.pawl.api.v1.BranchLevelR\x06branch\x12\x10\n" +
+	"\x03key\x18* \x01(\tR\x03key\x12\x16\n" +
+	"\x06parked\x18+ \x01(\bR\x06parked\"\xc0\x01\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tSCHEDULED\x10\x01\x12\x0f\n" +
@@ -2522,7 +2781,7 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x05 \x01(\tR\trequestId\"2\n" +
 	"\x14CompleteTaskResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"\x96\x02\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\"\xbf\x02\n" +
 	"\x0fFailTaskRequest\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x14\n" +
 	"\x05lease\x18\x02 \x01(\x04R\x05lease\x12\x16\n" +
@@ -2533,7 +2792,9 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\a \x01(\tR\trequestId\x12,\n" +
 	"\x12retry_after_millis\x18\b \x01(\x03R\x10retryAfterMillis\x12#\n" +
-	"\rcode_mismatch\x18\t \x01(\bR\fcodeMismatch\".\n" +
+	"\rcode_mismatch\x18\t \x01(\bR\fcodeMismatch\x12'\n" +
+	"\x0funusable_result\x18\n" +
+	" \x01(\bR\x0eunusableResult\".\n" +
 	"\x10FailTaskResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\"\xe2\x02\n" +
 	"\x11UpdateTaskRequest\x12\x17\n" +
@@ -2586,7 +2847,29 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\x05count\x18\x04 \x01(\x05R\x05count\x12%\n" +
 	"\x0etimeout_millis\x18\x05 \x01(\x05R\rtimeoutMillis\"B\n" +
 	"\x11PollTasksResponse\x12-\n" +
-	"\x05tasks\x18\x01 \x03(\v2\x17.pawl.api.v1.LeasedTaskR\x05tasks2\xba\a\n" +
+	"\x05tasks\x18\x01 \x03(\v2\x17.pawl.api.v1.LeasedTaskR\x05tasks\"\xef\x02\n" +
+	"\x14ResolveParkedRequest\x12@\n" +
+	"\x06action\x18\x01 \x01(\x0e2(.pawl.api.v1.ResolveParkedRequest.ActionR\x06action\x12\x12\n" +
+	"\x04step\x18\x02 \x01(\tR\x04step\x12\x1e\n" +
+	"\n" +
+	"definition\x18\x03 \x01(\tR\n" +
+	"definition\x12!\n" +
+	"\fexecution_id\x18\x04 \x01(\tR\vexecutionId\x12\x10\n" +
+	"\x03ref\x18\x05 \x01(\tR\x03ref\x12\x16\n" +
+	"\x06result\x18\x06 \x01(\tR\x06result\x12\x16\n" +
+	"\x06reason\x18\a \x01(\tR\x06reason\x12\x17\n" +
+	"\adry_run\x18\b \x01(\bR\x06dryRun\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\t \x01(\tR\trequestId\"D\n" +
+	"\x06Action\x12\x16\n" +
+	"\x12ACTION_UNSPECIFIED\x10\x00\x12\n" +
+	"\n" +
+	"\x06RESUME\x10\x01\x12\b\n" +
+	"\x04FAIL\x10\x02\x12\f\n" +
+	"\bCOMPLETE\x10\x03\"I\n" +
+	"\x15ResolveParkedResponse\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\rR\x05count\x12\x1a\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition2\x92\b\n" +
 	"\vTaskService\x12E\n" +
 	"\x03Get\x12\x1b.pawl.api.v1.GetTaskRequest\x1a\x1c.pawl.api.v1.GetTaskResponse\"\x03\x90\x02\x01\x12J\n" +
 	"\x04List\x12\x1d.pawl.api.v1.ListTasksRequest\x1a\x1e.pawl.api.v1.ListTasksResponse\"\x03\x90\x02\x01\x12H\n" +
@@ -2601,7 +2884,8 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\rIssueCallback\x12!.pawl.api.v1.IssueCallbackRequest\x1a\".pawl.api.v1.IssueCallbackResponse\x12M\n" +
 	"\n" +
 	"AppendLogs\x12\x1e.pawl.api.v1.AppendLogsRequest\x1a\x1f.pawl.api.v1.AppendLogsResponse\x12E\n" +
-	"\x04Poll\x12\x1d.pawl.api.v1.PollTasksRequest\x1a\x1e.pawl.api.v1.PollTasksResponseB4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3"
+	"\x04Poll\x12\x1d.pawl.api.v1.PollTasksRequest\x1a\x1e.pawl.api.v1.PollTasksResponse\x12V\n" +
+	"\rResolveParked\x12!.pawl.api.v1.ResolveParkedRequest\x1a\".pawl.api.v1.ResolveParkedResponseB4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3"
 
 var (
 	file_pawl_api_v1_task_proto_rawDescOnce sync.Once
@@ -2615,94 +2899,102 @@ func file_pawl_api_v1_task_proto_rawDescGZIP() []byte {
 	return file_pawl_api_v1_task_proto_rawDescData
 }
 
-var file_pawl_api_v1_task_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pawl_api_v1_task_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_pawl_api_v1_task_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_pawl_api_v1_task_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_pawl_api_v1_task_proto_goTypes = []any{
-	(Task_Status)(0),               // 0: pawl.api.v1.Task.Status
-	(*Task)(nil),                   // 1: pawl.api.v1.Task
-	(*LeasedTask)(nil),             // 2: pawl.api.v1.LeasedTask
-	(*IssueCallbackRequest)(nil),   // 3: pawl.api.v1.IssueCallbackRequest
-	(*IssueCallbackResponse)(nil),  // 4: pawl.api.v1.IssueCallbackResponse
-	(*GetTaskRequest)(nil),         // 5: pawl.api.v1.GetTaskRequest
-	(*GetTaskResponse)(nil),        // 6: pawl.api.v1.GetTaskResponse
-	(*TaskLogsRequest)(nil),        // 7: pawl.api.v1.TaskLogsRequest
-	(*TaskLogsResponse)(nil),       // 8: pawl.api.v1.TaskLogsResponse
-	(*LogLine)(nil),                // 9: pawl.api.v1.LogLine
-	(*ListTasksRequest)(nil),       // 10: pawl.api.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),      // 11: pawl.api.v1.ListTasksResponse
-	(*FoundTask)(nil),              // 12: pawl.api.v1.FoundTask
-	(*CompleteTaskRequest)(nil),    // 13: pawl.api.v1.CompleteTaskRequest
-	(*CompleteTaskResponse)(nil),   // 14: pawl.api.v1.CompleteTaskResponse
-	(*FailTaskRequest)(nil),        // 15: pawl.api.v1.FailTaskRequest
-	(*FailTaskResponse)(nil),       // 16: pawl.api.v1.FailTaskResponse
-	(*UpdateTaskRequest)(nil),      // 17: pawl.api.v1.UpdateTaskRequest
-	(*UpdateTaskResponse)(nil),     // 18: pawl.api.v1.UpdateTaskResponse
-	(*ExtendTaskRequest)(nil),      // 19: pawl.api.v1.ExtendTaskRequest
-	(*ExtendTaskResponse)(nil),     // 20: pawl.api.v1.ExtendTaskResponse
-	(*CheckpointTaskRequest)(nil),  // 21: pawl.api.v1.CheckpointTaskRequest
-	(*CheckpointTaskResponse)(nil), // 22: pawl.api.v1.CheckpointTaskResponse
-	(*AppendLogsRequest)(nil),      // 23: pawl.api.v1.AppendLogsRequest
-	(*AppendLogsResponse)(nil),     // 24: pawl.api.v1.AppendLogsResponse
-	(*PollTasksRequest)(nil),       // 25: pawl.api.v1.PollTasksRequest
-	(*PollTasksResponse)(nil),      // 26: pawl.api.v1.PollTasksResponse
-	nil,                            // 27: pawl.api.v1.LeasedTask.RuntimeMetadataEntry
-	nil,                            // 28: pawl.api.v1.LeasedTask.ContextEntry
-	(*timestamppb.Timestamp)(nil),  // 29: google.protobuf.Timestamp
-	(*Read)(nil),                   // 30: pawl.api.v1.Read
-	(*AppendChunksRequest)(nil),    // 31: pawl.api.v1.AppendChunksRequest
-	(*AppendChunksResponse)(nil),   // 32: pawl.api.v1.AppendChunksResponse
+	(Task_Status)(0),                 // 0: pawl.api.v1.Task.Status
+	(ResolveParkedRequest_Action)(0), // 1: pawl.api.v1.ResolveParkedRequest.Action
+	(*Task)(nil),                     // 2: pawl.api.v1.Task
+	(*LeasedTask)(nil),               // 3: pawl.api.v1.LeasedTask
+	(*IssueCallbackRequest)(nil),     // 4: pawl.api.v1.IssueCallbackRequest
+	(*IssueCallbackResponse)(nil),    // 5: pawl.api.v1.IssueCallbackResponse
+	(*GetTaskRequest)(nil),           // 6: pawl.api.v1.GetTaskRequest
+	(*GetTaskResponse)(nil),          // 7: pawl.api.v1.GetTaskResponse
+	(*TaskLogsRequest)(nil),          // 8: pawl.api.v1.TaskLogsRequest
+	(*TaskLogsResponse)(nil),         // 9: pawl.api.v1.TaskLogsResponse
+	(*LogLine)(nil),                  // 10: pawl.api.v1.LogLine
+	(*ListTasksRequest)(nil),         // 11: pawl.api.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),        // 12: pawl.api.v1.ListTasksResponse
+	(*FoundTask)(nil),                // 13: pawl.api.v1.FoundTask
+	(*CompleteTaskRequest)(nil),      // 14: pawl.api.v1.CompleteTaskRequest
+	(*CompleteTaskResponse)(nil),     // 15: pawl.api.v1.CompleteTaskResponse
+	(*FailTaskRequest)(nil),          // 16: pawl.api.v1.FailTaskRequest
+	(*FailTaskResponse)(nil),         // 17: pawl.api.v1.FailTaskResponse
+	(*UpdateTaskRequest)(nil),        // 18: pawl.api.v1.UpdateTaskRequest
+	(*UpdateTaskResponse)(nil),       // 19: pawl.api.v1.UpdateTaskResponse
+	(*ExtendTaskRequest)(nil),        // 20: pawl.api.v1.ExtendTaskRequest
+	(*ExtendTaskResponse)(nil),       // 21: pawl.api.v1.ExtendTaskResponse
+	(*CheckpointTaskRequest)(nil),    // 22: pawl.api.v1.CheckpointTaskRequest
+	(*CheckpointTaskResponse)(nil),   // 23: pawl.api.v1.CheckpointTaskResponse
+	(*AppendLogsRequest)(nil),        // 24: pawl.api.v1.AppendLogsRequest
+	(*AppendLogsResponse)(nil),       // 25: pawl.api.v1.AppendLogsResponse
+	(*PollTasksRequest)(nil),         // 26: pawl.api.v1.PollTasksRequest
+	(*PollTasksResponse)(nil),        // 27: pawl.api.v1.PollTasksResponse
+	(*ResolveParkedRequest)(nil),     // 28: pawl.api.v1.ResolveParkedRequest
+	(*ResolveParkedResponse)(nil),    // 29: pawl.api.v1.ResolveParkedResponse
+	nil,                              // 30: pawl.api.v1.LeasedTask.RuntimeMetadataEntry
+	nil,                              // 31: pawl.api.v1.LeasedTask.ContextEntry
+	(*timestamppb.Timestamp)(nil),    // 32: google.protobuf.Timestamp
+	(*BranchLevel)(nil),              // 33: pawl.api.v1.BranchLevel
+	(*Read)(nil),                     // 34: pawl.api.v1.Read
+	(*AppendChunksRequest)(nil),      // 35: pawl.api.v1.AppendChunksRequest
+	(*AppendChunksResponse)(nil),     // 36: pawl.api.v1.AppendChunksResponse
 }
 var file_pawl_api_v1_task_proto_depIdxs = []int32{
 	0,  // 0: pawl.api.v1.Task.status:type_name -> pawl.api.v1.Task.Status
-	29, // 1: pawl.api.v1.Task.scheduled:type_name -> google.protobuf.Timestamp
-	29, // 2: pawl.api.v1.Task.started:type_name -> google.protobuf.Timestamp
-	29, // 3: pawl.api.v1.Task.ended:type_name -> google.protobuf.Timestamp
-	29, // 4: pawl.api.v1.Task.updated:type_name -> google.protobuf.Timestamp
-	29, // 5: pawl.api.v1.Task.due:type_name -> google.protobuf.Timestamp
-	29, // 6: pawl.api.v1.Task.progressed:type_name -> google.protobuf.Timestamp
-	29, // 7: pawl.api.v1.LeasedTask.scheduled:type_name -> google.protobuf.Timestamp
-	27, // 8: pawl.api.v1.LeasedTask.runtime_metadata:type_name -> pawl.api.v1.LeasedTask.RuntimeMetadataEntry
-	28, // 9: pawl.api.v1.LeasedTask.context:type_name -> pawl.api.v1.LeasedTask.ContextEntry
-	30, // 10: pawl.api.v1.GetTaskRequest.read:type_name -> pawl.api.v1.Read
-	1,  // 11: pawl.api.v1.GetTaskResponse.task:type_name -> pawl.api.v1.Task
-	30, // 12: pawl.api.v1.TaskLogsRequest.read:type_name -> pawl.api.v1.Read
-	9,  // 13: pawl.api.v1.TaskLogsResponse.lines:type_name -> pawl.api.v1.LogLine
-	29, // 14: pawl.api.v1.LogLine.time:type_name -> google.protobuf.Timestamp
-	30, // 15: pawl.api.v1.ListTasksRequest.read:type_name -> pawl.api.v1.Read
-	12, // 16: pawl.api.v1.ListTasksResponse.tasks:type_name -> pawl.api.v1.FoundTask
-	1,  // 17: pawl.api.v1.FoundTask.task:type_name -> pawl.api.v1.Task
-	0,  // 18: pawl.api.v1.UpdateTaskRequest.status:type_name -> pawl.api.v1.Task.Status
-	9,  // 19: pawl.api.v1.AppendLogsRequest.lines:type_name -> pawl.api.v1.LogLine
-	2,  // 20: pawl.api.v1.PollTasksResponse.tasks:type_name -> pawl.api.v1.LeasedTask
-	5,  // 21: pawl.api.v1.TaskService.Get:input_type -> pawl.api.v1.GetTaskRequest
-	10, // 22: pawl.api.v1.TaskService.List:input_type -> pawl.api.v1.ListTasksRequest
-	7,  // 23: pawl.api.v1.TaskService.Logs:input_type -> pawl.api.v1.TaskLogsRequest
-	13, // 24: pawl.api.v1.TaskService.Complete:input_type -> pawl.api.v1.CompleteTaskRequest
-	15, // 25: pawl.api.v1.TaskService.Fail:input_type -> pawl.api.v1.FailTaskRequest
-	17, // 26: pawl.api.v1.TaskService.Update:input_type -> pawl.api.v1.UpdateTaskRequest
-	19, // 27: pawl.api.v1.TaskService.Extend:input_type -> pawl.api.v1.ExtendTaskRequest
-	31, // 28: pawl.api.v1.TaskService.AppendChunks:input_type -> pawl.api.v1.AppendChunksRequest
-	21, // 29: pawl.api.v1.TaskService.Checkpoint:input_type -> pawl.api.v1.CheckpointTaskRequest
-	3,  // 30: pawl.api.v1.TaskService.IssueCallback:input_type -> pawl.api.v1.IssueCallbackRequest
-	23, // 31: pawl.api.v1.TaskService.AppendLogs:input_type -> pawl.api.v1.AppendLogsRequest
-	25, // 32: pawl.api.v1.TaskService.Poll:input_type -> pawl.api.v1.PollTasksRequest
-	6,  // 33: pawl.api.v1.TaskService.Get:output_type -> pawl.api.v1.GetTaskResponse
-	11, // 34: pawl.api.v1.TaskService.List:output_type -> pawl.api.v1.ListTasksResponse
-	8,  // 35: pawl.api.v1.TaskService.Logs:output_type -> pawl.api.v1.TaskLogsResponse
-	14, // 36: pawl.api.v1.TaskService.Complete:output_type -> pawl.api.v1.CompleteTaskResponse
-	16, // 37: pawl.api.v1.TaskService.Fail:output_type -> pawl.api.v1.FailTaskResponse
-	18, // 38: pawl.api.v1.TaskService.Update:output_type -> pawl.api.v1.UpdateTaskResponse
-	20, // 39: pawl.api.v1.TaskService.Extend:output_type -> pawl.api.v1.ExtendTaskResponse
-	32, // 40: pawl.api.v1.TaskService.AppendChunks:output_type -> pawl.api.v1.AppendChunksResponse
-	22, // 41: pawl.api.v1.TaskService.Checkpoint:output_type -> pawl.api.v1.CheckpointTaskResponse
-	4,  // 42: pawl.api.v1.TaskService.IssueCallback:output_type -> pawl.api.v1.IssueCallbackResponse
-	24, // 43: pawl.api.v1.TaskService.AppendLogs:output_type -> pawl.api.v1.AppendLogsResponse
-	26, // 44: pawl.api.v1.TaskService.Poll:output_type -> pawl.api.v1.PollTasksResponse
-	33, // [33:45] is the sub-list for method output_type
-	21, // [21:33] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	32, // 1: pawl.api.v1.Task.scheduled:type_name -> google.protobuf.Timestamp
+	32, // 2: pawl.api.v1.Task.started:type_name -> google.protobuf.Timestamp
+	32, // 3: pawl.api.v1.Task.ended:type_name -> google.protobuf.Timestamp
+	32, // 4: pawl.api.v1.Task.updated:type_name -> google.protobuf.Timestamp
+	32, // 5: pawl.api.v1.Task.due:type_name -> google.protobuf.Timestamp
+	32, // 6: pawl.api.v1.Task.progressed:type_name -> google.protobuf.Timestamp
+	33, // 7: pawl.api.v1.Task.branch:type_name -> pawl.api.v1.BranchLevel
+	32, // 8: pawl.api.v1.LeasedTask.scheduled:type_name -> google.protobuf.Timestamp
+	30, // 9: pawl.api.v1.LeasedTask.runtime_metadata:type_name -> pawl.api.v1.LeasedTask.RuntimeMetadataEntry
+	31, // 10: pawl.api.v1.LeasedTask.context:type_name -> pawl.api.v1.LeasedTask.ContextEntry
+	34, // 11: pawl.api.v1.GetTaskRequest.read:type_name -> pawl.api.v1.Read
+	2,  // 12: pawl.api.v1.GetTaskResponse.task:type_name -> pawl.api.v1.Task
+	34, // 13: pawl.api.v1.TaskLogsRequest.read:type_name -> pawl.api.v1.Read
+	10, // 14: pawl.api.v1.TaskLogsResponse.lines:type_name -> pawl.api.v1.LogLine
+	32, // 15: pawl.api.v1.LogLine.time:type_name -> google.protobuf.Timestamp
+	34, // 16: pawl.api.v1.ListTasksRequest.read:type_name -> pawl.api.v1.Read
+	13, // 17: pawl.api.v1.ListTasksResponse.tasks:type_name -> pawl.api.v1.FoundTask
+	2,  // 18: pawl.api.v1.FoundTask.task:type_name -> pawl.api.v1.Task
+	0,  // 19: pawl.api.v1.UpdateTaskRequest.status:type_name -> pawl.api.v1.Task.Status
+	10, // 20: pawl.api.v1.AppendLogsRequest.lines:type_name -> pawl.api.v1.LogLine
+	3,  // 21: pawl.api.v1.PollTasksResponse.tasks:type_name -> pawl.api.v1.LeasedTask
+	1,  // 22: pawl.api.v1.ResolveParkedRequest.action:type_name -> pawl.api.v1.ResolveParkedRequest.Action
+	6,  // 23: pawl.api.v1.TaskService.Get:input_type -> pawl.api.v1.GetTaskRequest
+	11, // 24: pawl.api.v1.TaskService.List:input_type -> pawl.api.v1.ListTasksRequest
+	8,  // 25: pawl.api.v1.TaskService.Logs:input_type -> pawl.api.v1.TaskLogsRequest
+	14, // 26: pawl.api.v1.TaskService.Complete:input_type -> pawl.api.v1.CompleteTaskRequest
+	16, // 27: pawl.api.v1.TaskService.Fail:input_type -> pawl.api.v1.FailTaskRequest
+	18, // 28: pawl.api.v1.TaskService.Update:input_type -> pawl.api.v1.UpdateTaskRequest
+	20, // 29: pawl.api.v1.TaskService.Extend:input_type -> pawl.api.v1.ExtendTaskRequest
+	35, // 30: pawl.api.v1.TaskService.AppendChunks:input_type -> pawl.api.v1.AppendChunksRequest
+	22, // 31: pawl.api.v1.TaskService.Checkpoint:input_type -> pawl.api.v1.CheckpointTaskRequest
+	4,  // 32: pawl.api.v1.TaskService.IssueCallback:input_type -> pawl.api.v1.IssueCallbackRequest
+	24, // 33: pawl.api.v1.TaskService.AppendLogs:input_type -> pawl.api.v1.AppendLogsRequest
+	26, // 34: pawl.api.v1.TaskService.Poll:input_type -> pawl.api.v1.PollTasksRequest
+	28, // 35: pawl.api.v1.TaskService.ResolveParked:input_type -> pawl.api.v1.ResolveParkedRequest
+	7,  // 36: pawl.api.v1.TaskService.Get:output_type -> pawl.api.v1.GetTaskResponse
+	12, // 37: pawl.api.v1.TaskService.List:output_type -> pawl.api.v1.ListTasksResponse
+	9,  // 38: pawl.api.v1.TaskService.Logs:output_type -> pawl.api.v1.TaskLogsResponse
+	15, // 39: pawl.api.v1.TaskService.Complete:output_type -> pawl.api.v1.CompleteTaskResponse
+	17, // 40: pawl.api.v1.TaskService.Fail:output_type -> pawl.api.v1.FailTaskResponse
+	19, // 41: pawl.api.v1.TaskService.Update:output_type -> pawl.api.v1.UpdateTaskResponse
+	21, // 42: pawl.api.v1.TaskService.Extend:output_type -> pawl.api.v1.ExtendTaskResponse
+	36, // 43: pawl.api.v1.TaskService.AppendChunks:output_type -> pawl.api.v1.AppendChunksResponse
+	23, // 44: pawl.api.v1.TaskService.Checkpoint:output_type -> pawl.api.v1.CheckpointTaskResponse
+	5,  // 45: pawl.api.v1.TaskService.IssueCallback:output_type -> pawl.api.v1.IssueCallbackResponse
+	25, // 46: pawl.api.v1.TaskService.AppendLogs:output_type -> pawl.api.v1.AppendLogsResponse
+	27, // 47: pawl.api.v1.TaskService.Poll:output_type -> pawl.api.v1.PollTasksResponse
+	29, // 48: pawl.api.v1.TaskService.ResolveParked:output_type -> pawl.api.v1.ResolveParkedResponse
+	36, // [36:49] is the sub-list for method output_type
+	23, // [23:36] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_task_proto_init() }
@@ -2710,6 +3002,7 @@ func file_pawl_api_v1_task_proto_init() {
 	if File_pawl_api_v1_task_proto != nil {
 		return
 	}
+	file_pawl_api_v1_call_proto_init()
 	file_pawl_api_v1_common_proto_init()
 	file_pawl_api_v1_stream_proto_init()
 	type x struct{}
@@ -2717,8 +3010,8 @@ func file_pawl_api_v1_task_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_task_proto_rawDesc), len(file_pawl_api_v1_task_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   28,
+			NumEnums:      2,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -705,9 +705,12 @@ type FailReport struct {
 	RetryAfterMillis int64 `protobuf:"varint,4,opt,name=retry_after_millis,json=retryAfterMillis,proto3" json:"retry_after_millis,omitempty"`
 	// This worker's code does not fit the function or the step, and another worker's code may. The
 	// execution is stalled, and the task is dispatched again without using one of its retries.
-	CodeMismatch  bool `protobuf:"varint,5,opt,name=code_mismatch,json=codeMismatch,proto3" json:"code_mismatch,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	CodeMismatch bool `protobuf:"varint,5,opt,name=code_mismatch,json=codeMismatch,proto3" json:"code_mismatch,omitempty"`
+	// With code_mismatch: the step's body has returned, but its result cannot be stored. The call of a
+	// function is parked instead of dispatched again.
+	UnusableResult bool `protobuf:"varint,6,opt,name=unusable_result,json=unusableResult,proto3" json:"unusable_result,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *FailReport) Reset() {
@@ -771,6 +774,13 @@ func (x *FailReport) GetRetryAfterMillis() int64 {
 func (x *FailReport) GetCodeMismatch() bool {
 	if x != nil {
 		return x.CodeMismatch
+	}
+	return false
+}
+
+func (x *FailReport) GetUnusableResult() bool {
+	if x != nil {
+		return x.UnusableResult
 	}
 	return false
 }
@@ -1143,14 +1153,15 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	" \x01(\v2\x17.pawl.api.v1.ReadReportH\x00R\x04readB\x06\n" +
 	"\x04what\"(\n" +
 	"\x0eCompleteReport\x12\x16\n" +
-	"\x06output\x18\x01 \x01(\tR\x06output\"\xab\x01\n" +
+	"\x06output\x18\x01 \x01(\tR\x06output\"\xd4\x01\n" +
 	"\n" +
 	"FailReport\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x1a\n" +
 	"\bterminal\x18\x02 \x01(\bR\bterminal\x12\x16\n" +
 	"\x06output\x18\x03 \x01(\tR\x06output\x12,\n" +
 	"\x12retry_after_millis\x18\x04 \x01(\x03R\x10retryAfterMillis\x12#\n" +
-	"\rcode_mismatch\x18\x05 \x01(\bR\fcodeMismatch\"S\n" +
+	"\rcode_mismatch\x18\x05 \x01(\bR\fcodeMismatch\x12'\n" +
+	"\x0funusable_result\x18\x06 \x01(\bR\x0eunusableResult\"S\n" +
 	"\x0eProgressReport\x12\x16\n" +
 	"\x06output\x18\x01 \x01(\tR\x06output\x12)\n" +
 	"\x10callback_seconds\x18\x02 \x01(\x05R\x0fcallbackSeconds\"\x0e\n" +

@@ -59,6 +59,9 @@ const (
 	TaskServiceAppendLogsProcedure = "/pawl.api.v1.TaskService/AppendLogs"
 	// TaskServicePollProcedure is the fully-qualified name of the TaskService's Poll RPC.
 	TaskServicePollProcedure = "/pawl.api.v1.TaskService/Poll"
+	// TaskServiceResolveParkedProcedure is the fully-qualified name of the TaskService's ResolveParked
+	// RPC.
+	TaskServiceResolveParkedProcedure = "/pawl.api.v1.TaskService/ResolveParked"
 )
 
 // TaskServiceClient is a client for the pawl.api.v1.TaskService service.
@@ -101,6 +104,9 @@ type TaskServiceClient interface {
 	// Poll leases up to count tasks to a worker. It waits for the first task until the timeout, and
 	// returns no tasks if none became ready.
 	Poll(context.Context, *v1.PollTasksRequest) (*v1.PollTasksResponse, error)
+	// ResolveParked resumes, fails or completes the parked calls of functions. It never selects a call
+	// that is parked after the request. Errors: conflict if some nodes do not support parking yet.
+	ResolveParked(context.Context, *v1.ResolveParkedRequest) (*v1.ResolveParkedResponse, error)
 }
 
 // NewTaskServiceClient constructs a client for the pawl.api.v1.TaskService service. By default, it
@@ -191,6 +197,12 @@ func NewTaskServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(taskServiceMethods.ByName("Poll")),
 			connect.WithClientOptions(opts...),
 		),
+		resolveParked: connect.NewClient[v1.ResolveParkedRequest, v1.ResolveParkedResponse](
+			httpClient,
+			baseURL+TaskServiceResolveParkedProcedure,
+			connect.WithSchema(taskServiceMethods.ByName("ResolveParked")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -208,6 +220,7 @@ type taskServiceClient struct {
 	issueCallback *connect.Client[v1.IssueCallbackRequest, v1.IssueCallbackResponse]
 	appendLogs    *connect.Client[v1.AppendLogsRequest, v1.AppendLogsResponse]
 	poll          *connect.Client[v1.PollTasksRequest, v1.PollTasksResponse]
+	resolveParked *connect.Client[v1.ResolveParkedRequest, v1.ResolveParkedResponse]
 }
 
 // Get calls pawl.api.v1.TaskService.Get.
@@ -318,6 +331,15 @@ func (c *taskServiceClient) Poll(ctx context.Context, req *v1.PollTasksRequest) 
 	return nil, err
 }
 
+// ResolveParked calls pawl.api.v1.TaskService.ResolveParked.
+func (c *taskServiceClient) ResolveParked(ctx context.Context, req *v1.ResolveParkedRequest) (*v1.ResolveParkedResponse, error) {
+	response, err := c.resolveParked.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // TaskServiceHandler is an implementation of the pawl.api.v1.TaskService service.
 type TaskServiceHandler interface {
 	// Get returns one task.
@@ -358,6 +380,9 @@ type TaskServiceHandler interface {
 	// Poll leases up to count tasks to a worker. It waits for the first task until the timeout, and
 	// returns no tasks if none became ready.
 	Poll(context.Context, *v1.PollTasksRequest) (*v1.PollTasksResponse, error)
+	// ResolveParked resumes, fails or completes the parked calls of functions. It never selects a call
+	// that is parked after the request. Errors: conflict if some nodes do not support parking yet.
+	ResolveParked(context.Context, *v1.ResolveParkedRequest) (*v1.ResolveParkedResponse, error)
 }
 
 // NewTaskServiceHandler builds an HTTP handler from the service implementation. It returns the path
@@ -444,6 +469,12 @@ func NewTaskServiceHandler(svc TaskServiceHandler, opts ...connect.HandlerOption
 		connect.WithSchema(taskServiceMethods.ByName("Poll")),
 		connect.WithHandlerOptions(opts...),
 	)
+	taskServiceResolveParkedHandler := connect.NewUnaryHandlerSimple(
+		TaskServiceResolveParkedProcedure,
+		svc.ResolveParked,
+		connect.WithSchema(taskServiceMethods.ByName("ResolveParked")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/pawl.api.v1.TaskService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case TaskServiceGetProcedure:
@@ -470,6 +501,8 @@ func NewTaskServiceHandler(svc TaskServiceHandler, opts ...connect.HandlerOption
 			taskServiceAppendLogsHandler.ServeHTTP(w, r)
 		case TaskServicePollProcedure:
 			taskServicePollHandler.ServeHTTP(w, r)
+		case TaskServiceResolveParkedProcedure:
+			taskServiceResolveParkedHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -525,4 +558,8 @@ func (UnimplementedTaskServiceHandler) AppendLogs(context.Context, *v1.AppendLog
 
 func (UnimplementedTaskServiceHandler) Poll(context.Context, *v1.PollTasksRequest) (*v1.PollTasksResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.TaskService.Poll is not implemented"))
+}
+
+func (UnimplementedTaskServiceHandler) ResolveParked(context.Context, *v1.ResolveParkedRequest) (*v1.ResolveParkedResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.TaskService.ResolveParked is not implemented"))
 }

@@ -1,3 +1,4 @@
+from pawl.api.v1 import repair_pb2 as _repair_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
@@ -21,7 +22,7 @@ class Read(_message.Message):
     def __init__(self, consistency: _Optional[_Union[Read.Consistency, str]] = ..., at_least: _Optional[str] = ...) -> None: ...
 
 class ErrorDetail(_message.Message):
-    __slots__ = ("code", "field", "problems", "execution_id", "task_id", "got_lease", "want_lease", "retry_after_millis", "leader_address", "definite", "message")
+    __slots__ = ("code", "field", "problems", "execution_id", "task_id", "got_lease", "want_lease", "retry_after_millis", "leader_address", "definite", "message", "plan")
     CODE_FIELD_NUMBER: _ClassVar[int]
     FIELD_FIELD_NUMBER: _ClassVar[int]
     PROBLEMS_FIELD_NUMBER: _ClassVar[int]
@@ -33,6 +34,7 @@ class ErrorDetail(_message.Message):
     LEADER_ADDRESS_FIELD_NUMBER: _ClassVar[int]
     DEFINITE_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    PLAN_FIELD_NUMBER: _ClassVar[int]
     code: str
     field: str
     problems: _containers.RepeatedCompositeFieldContainer[Problem]
@@ -44,7 +46,8 @@ class ErrorDetail(_message.Message):
     leader_address: str
     definite: bool
     message: str
-    def __init__(self, code: _Optional[str] = ..., field: _Optional[str] = ..., problems: _Optional[_Iterable[_Union[Problem, _Mapping]]] = ..., execution_id: _Optional[str] = ..., task_id: _Optional[str] = ..., got_lease: _Optional[int] = ..., want_lease: _Optional[int] = ..., retry_after_millis: _Optional[int] = ..., leader_address: _Optional[str] = ..., definite: bool = ..., message: _Optional[str] = ...) -> None: ...
+    plan: _repair_pb2.RepairPlan
+    def __init__(self, code: _Optional[str] = ..., field: _Optional[str] = ..., problems: _Optional[_Iterable[_Union[Problem, _Mapping]]] = ..., execution_id: _Optional[str] = ..., task_id: _Optional[str] = ..., got_lease: _Optional[int] = ..., want_lease: _Optional[int] = ..., retry_after_millis: _Optional[int] = ..., leader_address: _Optional[str] = ..., definite: bool = ..., message: _Optional[str] = ..., plan: _Optional[_Union[_repair_pb2.RepairPlan, _Mapping]] = ...) -> None: ...
 
 class Problem(_message.Message):
     __slots__ = ("path", "message")

@@ -1,5 +1,7 @@
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
+from pawl.api.v1 import call_pb2 as _call_pb2
 from pawl.api.v1 import common_pb2 as _common_pb2
+from pawl.api.v1 import repair_pb2 as _repair_pb2
 from pawl.api.v1 import stream_pb2 as _stream_pb2
 from pawl.api.v1 import task_pb2 as _task_pb2
 from google.protobuf.internal import containers as _containers
@@ -11,7 +13,7 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Execution(_message.Message):
-    __slots__ = ("id", "definition", "version", "status", "reason", "created", "updated", "ended", "input", "output", "variables", "correlation", "priority", "key", "created_by", "parent_task_id", "failed_refs", "failed_task_id", "task_count", "unread_message_count", "failure_workflow_id", "failed_execution_id", "failure_workflow_error", "started_by", "function", "canceling", "superseded_by", "policy", "policy_key", "compensating", "compensated", "trace_id", "trace_url", "stalled", "stall_reason", "failed_compensations", "changed_arguments", "context", "stall_error", "delayed_until", "entity", "entity_key", "request_function", "request_target_id")
+    __slots__ = ("id", "definition", "version", "status", "reason", "created", "updated", "ended", "input", "output", "variables", "correlation", "priority", "key", "created_by", "parent_task_id", "failed_refs", "failed_task_id", "task_count", "unread_message_count", "failure_workflow_id", "failed_execution_id", "failure_workflow_error", "started_by", "function", "canceling", "superseded_by", "policy", "policy_key", "compensating", "compensated", "trace_id", "trace_url", "stalled", "stall_reason", "failed_compensations", "changed_arguments", "context", "stall_error", "delayed_until", "entity", "entity_key", "request_function", "request_target_id", "parked_calls", "unknown_outcomes", "assumed_retries", "different_inputs", "uncertain_calls")
     class Status(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         STATUS_UNSPECIFIED: _ClassVar[Execution.Status]
@@ -79,6 +81,11 @@ class Execution(_message.Message):
     ENTITY_KEY_FIELD_NUMBER: _ClassVar[int]
     REQUEST_FUNCTION_FIELD_NUMBER: _ClassVar[int]
     REQUEST_TARGET_ID_FIELD_NUMBER: _ClassVar[int]
+    PARKED_CALLS_FIELD_NUMBER: _ClassVar[int]
+    UNKNOWN_OUTCOMES_FIELD_NUMBER: _ClassVar[int]
+    ASSUMED_RETRIES_FIELD_NUMBER: _ClassVar[int]
+    DIFFERENT_INPUTS_FIELD_NUMBER: _ClassVar[int]
+    UNCERTAIN_CALLS_FIELD_NUMBER: _ClassVar[int]
     id: str
     definition: str
     version: int
@@ -123,7 +130,12 @@ class Execution(_message.Message):
     entity_key: str
     request_function: str
     request_target_id: str
-    def __init__(self, id: _Optional[str] = ..., definition: _Optional[str] = ..., version: _Optional[int] = ..., status: _Optional[_Union[Execution.Status, str]] = ..., reason: _Optional[str] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., ended: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., variables: _Optional[str] = ..., correlation: _Optional[str] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., created_by: _Optional[str] = ..., parent_task_id: _Optional[str] = ..., failed_refs: _Optional[_Iterable[str]] = ..., failed_task_id: _Optional[str] = ..., task_count: _Optional[int] = ..., unread_message_count: _Optional[int] = ..., failure_workflow_id: _Optional[str] = ..., failed_execution_id: _Optional[str] = ..., failure_workflow_error: _Optional[str] = ..., started_by: _Optional[str] = ..., function: bool = ..., canceling: bool = ..., superseded_by: _Optional[str] = ..., policy: _Optional[str] = ..., policy_key: _Optional[str] = ..., compensating: bool = ..., compensated: bool = ..., trace_id: _Optional[str] = ..., trace_url: _Optional[str] = ..., stalled: bool = ..., stall_reason: _Optional[str] = ..., failed_compensations: _Optional[int] = ..., changed_arguments: _Optional[_Iterable[str]] = ..., context: _Optional[_Mapping[str, str]] = ..., stall_error: _Optional[str] = ..., delayed_until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., entity: _Optional[str] = ..., entity_key: _Optional[str] = ..., request_function: _Optional[str] = ..., request_target_id: _Optional[str] = ...) -> None: ...
+    parked_calls: int
+    unknown_outcomes: int
+    assumed_retries: int
+    different_inputs: int
+    uncertain_calls: _containers.RepeatedCompositeFieldContainer[_call_pb2.UncertainCall]
+    def __init__(self, id: _Optional[str] = ..., definition: _Optional[str] = ..., version: _Optional[int] = ..., status: _Optional[_Union[Execution.Status, str]] = ..., reason: _Optional[str] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., ended: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., variables: _Optional[str] = ..., correlation: _Optional[str] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., created_by: _Optional[str] = ..., parent_task_id: _Optional[str] = ..., failed_refs: _Optional[_Iterable[str]] = ..., failed_task_id: _Optional[str] = ..., task_count: _Optional[int] = ..., unread_message_count: _Optional[int] = ..., failure_workflow_id: _Optional[str] = ..., failed_execution_id: _Optional[str] = ..., failure_workflow_error: _Optional[str] = ..., started_by: _Optional[str] = ..., function: bool = ..., canceling: bool = ..., superseded_by: _Optional[str] = ..., policy: _Optional[str] = ..., policy_key: _Optional[str] = ..., compensating: bool = ..., compensated: bool = ..., trace_id: _Optional[str] = ..., trace_url: _Optional[str] = ..., stalled: bool = ..., stall_reason: _Optional[str] = ..., failed_compensations: _Optional[int] = ..., changed_arguments: _Optional[_Iterable[str]] = ..., context: _Optional[_Mapping[str, str]] = ..., stall_error: _Optional[str] = ..., delayed_until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., entity: _Optional[str] = ..., entity_key: _Optional[str] = ..., request_function: _Optional[str] = ..., request_target_id: _Optional[str] = ..., parked_calls: _Optional[int] = ..., unknown_outcomes: _Optional[int] = ..., assumed_retries: _Optional[int] = ..., different_inputs: _Optional[int] = ..., uncertain_calls: _Optional[_Iterable[_Union[_call_pb2.UncertainCall, _Mapping]]] = ...) -> None: ...
 
 class UnreadMessage(_message.Message):
     __slots__ = ("id", "received", "body", "name", "request_execution_id")
@@ -563,47 +575,67 @@ class CancelExecutionResponse(_message.Message):
     def __init__(self, position: _Optional[str] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class RestartExecutionRequest(_message.Message):
-    __slots__ = ("execution_id", "latest", "request_id", "reason")
+    __slots__ = ("execution_id", "latest", "request_id", "reason", "dry_run", "confirm", "require_confirmation")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     LATEST_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    CONFIRM_FIELD_NUMBER: _ClassVar[int]
+    REQUIRE_CONFIRMATION_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     latest: bool
     request_id: str
     reason: str
-    def __init__(self, execution_id: _Optional[str] = ..., latest: bool = ..., request_id: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...
+    dry_run: bool
+    confirm: str
+    require_confirmation: bool
+    def __init__(self, execution_id: _Optional[str] = ..., latest: bool = ..., request_id: _Optional[str] = ..., reason: _Optional[str] = ..., dry_run: bool = ..., confirm: _Optional[str] = ..., require_confirmation: bool = ...) -> None: ...
 
 class RestartExecutionResponse(_message.Message):
-    __slots__ = ("position", "warning")
+    __slots__ = ("position", "warning", "plan")
     POSITION_FIELD_NUMBER: _ClassVar[int]
     WARNING_FIELD_NUMBER: _ClassVar[int]
+    PLAN_FIELD_NUMBER: _ClassVar[int]
     position: str
     warning: str
-    def __init__(self, position: _Optional[str] = ..., warning: _Optional[str] = ...) -> None: ...
+    plan: _repair_pb2.RepairPlan
+    def __init__(self, position: _Optional[str] = ..., warning: _Optional[str] = ..., plan: _Optional[_Union[_repair_pb2.RepairPlan, _Mapping]] = ...) -> None: ...
 
 class RetryExecutionRequest(_message.Message):
-    __slots__ = ("execution_id", "resume_subworkflows", "request_id", "reason")
+    __slots__ = ("execution_id", "resume_subworkflows", "request_id", "reason", "dry_run", "confirm", "require_confirmation", "calls", "steps")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     RESUME_SUBWORKFLOWS_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    CONFIRM_FIELD_NUMBER: _ClassVar[int]
+    REQUIRE_CONFIRMATION_FIELD_NUMBER: _ClassVar[int]
+    CALLS_FIELD_NUMBER: _ClassVar[int]
+    STEPS_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     resume_subworkflows: bool
     request_id: str
     reason: str
-    def __init__(self, execution_id: _Optional[str] = ..., resume_subworkflows: bool = ..., request_id: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...
+    dry_run: bool
+    confirm: str
+    require_confirmation: bool
+    calls: _containers.RepeatedScalarFieldContainer[str]
+    steps: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, execution_id: _Optional[str] = ..., resume_subworkflows: bool = ..., request_id: _Optional[str] = ..., reason: _Optional[str] = ..., dry_run: bool = ..., confirm: _Optional[str] = ..., require_confirmation: bool = ..., calls: _Optional[_Iterable[str]] = ..., steps: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class RetryExecutionResponse(_message.Message):
-    __slots__ = ("position", "warning")
+    __slots__ = ("position", "warning", "plan")
     POSITION_FIELD_NUMBER: _ClassVar[int]
     WARNING_FIELD_NUMBER: _ClassVar[int]
+    PLAN_FIELD_NUMBER: _ClassVar[int]
     position: str
     warning: str
-    def __init__(self, position: _Optional[str] = ..., warning: _Optional[str] = ...) -> None: ...
+    plan: _repair_pb2.RepairPlan
+    def __init__(self, position: _Optional[str] = ..., warning: _Optional[str] = ..., plan: _Optional[_Union[_repair_pb2.RepairPlan, _Mapping]] = ...) -> None: ...
 
 class RerunExecutionRequest(_message.Message):
-    __slots__ = ("execution_id", "task_id", "task_input", "workflow_input", "correlation", "request_id", "reason", "dry_run", "result")
+    __slots__ = ("execution_id", "task_id", "task_input", "workflow_input", "correlation", "request_id", "reason", "dry_run", "result", "confirm", "require_confirmation", "discard_messages")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     TASK_INPUT_FIELD_NUMBER: _ClassVar[int]
@@ -613,6 +645,9 @@ class RerunExecutionRequest(_message.Message):
     REASON_FIELD_NUMBER: _ClassVar[int]
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
     RESULT_FIELD_NUMBER: _ClassVar[int]
+    CONFIRM_FIELD_NUMBER: _ClassVar[int]
+    REQUIRE_CONFIRMATION_FIELD_NUMBER: _ClassVar[int]
+    DISCARD_MESSAGES_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     task_id: str
     task_input: str
@@ -622,15 +657,20 @@ class RerunExecutionRequest(_message.Message):
     reason: str
     dry_run: bool
     result: str
-    def __init__(self, execution_id: _Optional[str] = ..., task_id: _Optional[str] = ..., task_input: _Optional[str] = ..., workflow_input: _Optional[str] = ..., correlation: _Optional[str] = ..., request_id: _Optional[str] = ..., reason: _Optional[str] = ..., dry_run: bool = ..., result: _Optional[str] = ...) -> None: ...
+    confirm: str
+    require_confirmation: bool
+    discard_messages: bool
+    def __init__(self, execution_id: _Optional[str] = ..., task_id: _Optional[str] = ..., task_input: _Optional[str] = ..., workflow_input: _Optional[str] = ..., correlation: _Optional[str] = ..., request_id: _Optional[str] = ..., reason: _Optional[str] = ..., dry_run: bool = ..., result: _Optional[str] = ..., confirm: _Optional[str] = ..., require_confirmation: bool = ..., discard_messages: bool = ...) -> None: ...
 
 class RerunExecutionResponse(_message.Message):
-    __slots__ = ("position", "warning")
+    __slots__ = ("position", "warning", "plan")
     POSITION_FIELD_NUMBER: _ClassVar[int]
     WARNING_FIELD_NUMBER: _ClassVar[int]
+    PLAN_FIELD_NUMBER: _ClassVar[int]
     position: str
     warning: str
-    def __init__(self, position: _Optional[str] = ..., warning: _Optional[str] = ...) -> None: ...
+    plan: _repair_pb2.RepairPlan
+    def __init__(self, position: _Optional[str] = ..., warning: _Optional[str] = ..., plan: _Optional[_Union[_repair_pb2.RepairPlan, _Mapping]] = ...) -> None: ...
 
 class SkipExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "ref", "input", "output", "request_id", "reason")
@@ -677,7 +717,7 @@ class JumpExecutionResponse(_message.Message):
     def __init__(self, position: _Optional[str] = ...) -> None: ...
 
 class UpgradeExecutionRequest(_message.Message):
-    __slots__ = ("execution_id", "version", "output", "input", "dry_run", "request_id", "reason")
+    __slots__ = ("execution_id", "version", "output", "input", "dry_run", "request_id", "reason", "confirm", "require_confirmation")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     OUTPUT_FIELD_NUMBER: _ClassVar[int]
@@ -685,6 +725,8 @@ class UpgradeExecutionRequest(_message.Message):
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
+    CONFIRM_FIELD_NUMBER: _ClassVar[int]
+    REQUIRE_CONFIRMATION_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     version: int
     output: str
@@ -692,17 +734,21 @@ class UpgradeExecutionRequest(_message.Message):
     dry_run: bool
     request_id: str
     reason: str
-    def __init__(self, execution_id: _Optional[str] = ..., version: _Optional[int] = ..., output: _Optional[str] = ..., input: _Optional[str] = ..., dry_run: bool = ..., request_id: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...
+    confirm: str
+    require_confirmation: bool
+    def __init__(self, execution_id: _Optional[str] = ..., version: _Optional[int] = ..., output: _Optional[str] = ..., input: _Optional[str] = ..., dry_run: bool = ..., request_id: _Optional[str] = ..., reason: _Optional[str] = ..., confirm: _Optional[str] = ..., require_confirmation: bool = ...) -> None: ...
 
 class UpgradeExecutionResponse(_message.Message):
-    __slots__ = ("version", "skipped", "position")
+    __slots__ = ("version", "skipped", "position", "plan")
     VERSION_FIELD_NUMBER: _ClassVar[int]
     SKIPPED_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
+    PLAN_FIELD_NUMBER: _ClassVar[int]
     version: int
     skipped: _containers.RepeatedScalarFieldContainer[str]
     position: str
-    def __init__(self, version: _Optional[int] = ..., skipped: _Optional[_Iterable[str]] = ..., position: _Optional[str] = ...) -> None: ...
+    plan: _repair_pb2.RepairPlan
+    def __init__(self, version: _Optional[int] = ..., skipped: _Optional[_Iterable[str]] = ..., position: _Optional[str] = ..., plan: _Optional[_Union[_repair_pb2.RepairPlan, _Mapping]] = ...) -> None: ...
 
 class SetExecutionVariablesRequest(_message.Message):
     __slots__ = ("execution_id", "variables", "append", "request_id", "reason")
@@ -797,7 +843,7 @@ class DeleteExecutionTreeResponse(_message.Message):
     def __init__(self, deleted: _Optional[int] = ..., execution_ids: _Optional[_Iterable[str]] = ..., position: _Optional[str] = ...) -> None: ...
 
 class BulkExecutionsRequest(_message.Message):
-    __slots__ = ("verb", "execution_ids", "reason", "trigger_failure_workflow", "latest", "resume_subworkflows", "force", "ref", "input", "output", "append", "correlation", "request_id", "version", "dry_run", "retries_only", "task_type")
+    __slots__ = ("verb", "execution_ids", "reason", "trigger_failure_workflow", "latest", "resume_subworkflows", "force", "ref", "input", "output", "append", "correlation", "request_id", "version", "dry_run", "retries_only", "task_type", "confirm", "require_confirmation", "steps")
     class Verb(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         VERB_UNSPECIFIED: _ClassVar[BulkExecutionsRequest.Verb]
@@ -832,6 +878,13 @@ class BulkExecutionsRequest(_message.Message):
     DECIDE: BulkExecutionsRequest.Verb
     UPGRADE: BulkExecutionsRequest.Verb
     CANCEL: BulkExecutionsRequest.Verb
+    class ConfirmEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
     VERB_FIELD_NUMBER: _ClassVar[int]
     EXECUTION_IDS_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
@@ -849,6 +902,9 @@ class BulkExecutionsRequest(_message.Message):
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
     RETRIES_ONLY_FIELD_NUMBER: _ClassVar[int]
     TASK_TYPE_FIELD_NUMBER: _ClassVar[int]
+    CONFIRM_FIELD_NUMBER: _ClassVar[int]
+    REQUIRE_CONFIRMATION_FIELD_NUMBER: _ClassVar[int]
+    STEPS_FIELD_NUMBER: _ClassVar[int]
     verb: BulkExecutionsRequest.Verb
     execution_ids: _containers.RepeatedScalarFieldContainer[str]
     reason: str
@@ -866,7 +922,10 @@ class BulkExecutionsRequest(_message.Message):
     dry_run: bool
     retries_only: bool
     task_type: str
-    def __init__(self, verb: _Optional[_Union[BulkExecutionsRequest.Verb, str]] = ..., execution_ids: _Optional[_Iterable[str]] = ..., reason: _Optional[str] = ..., trigger_failure_workflow: bool = ..., latest: bool = ..., resume_subworkflows: bool = ..., force: bool = ..., ref: _Optional[str] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., append: bool = ..., correlation: _Optional[str] = ..., request_id: _Optional[str] = ..., version: _Optional[int] = ..., dry_run: bool = ..., retries_only: bool = ..., task_type: _Optional[str] = ...) -> None: ...
+    confirm: _containers.ScalarMap[str, str]
+    require_confirmation: bool
+    steps: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, verb: _Optional[_Union[BulkExecutionsRequest.Verb, str]] = ..., execution_ids: _Optional[_Iterable[str]] = ..., reason: _Optional[str] = ..., trigger_failure_workflow: bool = ..., latest: bool = ..., resume_subworkflows: bool = ..., force: bool = ..., ref: _Optional[str] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., append: bool = ..., correlation: _Optional[str] = ..., request_id: _Optional[str] = ..., version: _Optional[int] = ..., dry_run: bool = ..., retries_only: bool = ..., task_type: _Optional[str] = ..., confirm: _Optional[_Mapping[str, str]] = ..., require_confirmation: bool = ..., steps: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class BulkExecutionsResponse(_message.Message):
     __slots__ = ("results", "position")
@@ -877,14 +936,16 @@ class BulkExecutionsResponse(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[BulkResult, _Mapping]]] = ..., position: _Optional[str] = ...) -> None: ...
 
 class BulkResult(_message.Message):
-    __slots__ = ("execution_id", "error", "warning")
+    __slots__ = ("execution_id", "error", "warning", "plan")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
     WARNING_FIELD_NUMBER: _ClassVar[int]
+    PLAN_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     error: _common_pb2.ErrorDetail
     warning: str
-    def __init__(self, execution_id: _Optional[str] = ..., error: _Optional[_Union[_common_pb2.ErrorDetail, _Mapping]] = ..., warning: _Optional[str] = ...) -> None: ...
+    plan: _repair_pb2.RepairPlan
+    def __init__(self, execution_id: _Optional[str] = ..., error: _Optional[_Union[_common_pb2.ErrorDetail, _Mapping]] = ..., warning: _Optional[str] = ..., plan: _Optional[_Union[_repair_pb2.RepairPlan, _Mapping]] = ...) -> None: ...
 
 class ExplainExecutionRequest(_message.Message):
     __slots__ = ("id", "read", "ref")
@@ -947,7 +1008,7 @@ class InspectExecutionRequest(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., read: _Optional[_Union[_common_pb2.Read, _Mapping]] = ...) -> None: ...
 
 class InspectExecutionResponse(_message.Message):
-    __slots__ = ("execution", "position", "now", "definition", "tasks", "folds", "more", "reasons", "interventions", "unread_messages", "last_cursor")
+    __slots__ = ("execution", "position", "now", "definition", "tasks", "folds", "more", "reasons", "interventions", "unread_messages", "last_cursor", "batches")
     EXECUTION_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     NOW_FIELD_NUMBER: _ClassVar[int]
@@ -959,6 +1020,7 @@ class InspectExecutionResponse(_message.Message):
     INTERVENTIONS_FIELD_NUMBER: _ClassVar[int]
     UNREAD_MESSAGES_FIELD_NUMBER: _ClassVar[int]
     LAST_CURSOR_FIELD_NUMBER: _ClassVar[int]
+    BATCHES_FIELD_NUMBER: _ClassVar[int]
     execution: Execution
     position: str
     now: _timestamp_pb2.Timestamp
@@ -970,7 +1032,34 @@ class InspectExecutionResponse(_message.Message):
     interventions: _containers.RepeatedCompositeFieldContainer[Intervention]
     unread_messages: _containers.RepeatedCompositeFieldContainer[UnreadMessage]
     last_cursor: int
-    def __init__(self, execution: _Optional[_Union[Execution, _Mapping]] = ..., position: _Optional[str] = ..., now: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., definition: _Optional[str] = ..., tasks: _Optional[_Iterable[_Union[_task_pb2.Task, _Mapping]]] = ..., folds: _Optional[_Iterable[_Union[Fold, _Mapping]]] = ..., more: bool = ..., reasons: _Optional[_Iterable[_Union[WaitReason, _Mapping]]] = ..., interventions: _Optional[_Iterable[_Union[Intervention, _Mapping]]] = ..., unread_messages: _Optional[_Iterable[_Union[UnreadMessage, _Mapping]]] = ..., last_cursor: _Optional[int] = ...) -> None: ...
+    batches: _containers.RepeatedCompositeFieldContainer[Batch]
+    def __init__(self, execution: _Optional[_Union[Execution, _Mapping]] = ..., position: _Optional[str] = ..., now: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., definition: _Optional[str] = ..., tasks: _Optional[_Iterable[_Union[_task_pb2.Task, _Mapping]]] = ..., folds: _Optional[_Iterable[_Union[Fold, _Mapping]]] = ..., more: bool = ..., reasons: _Optional[_Iterable[_Union[WaitReason, _Mapping]]] = ..., interventions: _Optional[_Iterable[_Union[Intervention, _Mapping]]] = ..., unread_messages: _Optional[_Iterable[_Union[UnreadMessage, _Mapping]]] = ..., last_cursor: _Optional[int] = ..., batches: _Optional[_Iterable[_Union[Batch, _Mapping]]] = ...) -> None: ...
+
+class Batch(_message.Message):
+    __slots__ = ("branch", "completed", "open", "failed", "canceled", "items")
+    BRANCH_FIELD_NUMBER: _ClassVar[int]
+    COMPLETED_FIELD_NUMBER: _ClassVar[int]
+    OPEN_FIELD_NUMBER: _ClassVar[int]
+    FAILED_FIELD_NUMBER: _ClassVar[int]
+    CANCELED_FIELD_NUMBER: _ClassVar[int]
+    ITEMS_FIELD_NUMBER: _ClassVar[int]
+    branch: _containers.RepeatedCompositeFieldContainer[_call_pb2.BranchLevel]
+    completed: int
+    open: int
+    failed: int
+    canceled: int
+    items: _containers.RepeatedCompositeFieldContainer[BatchItem]
+    def __init__(self, branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., completed: _Optional[int] = ..., open: _Optional[int] = ..., failed: _Optional[int] = ..., canceled: _Optional[int] = ..., items: _Optional[_Iterable[_Union[BatchItem, _Mapping]]] = ...) -> None: ...
+
+class BatchItem(_message.Message):
+    __slots__ = ("item", "status", "arguments")
+    ITEM_FIELD_NUMBER: _ClassVar[int]
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    ARGUMENTS_FIELD_NUMBER: _ClassVar[int]
+    item: int
+    status: _task_pb2.Task.Status
+    arguments: str
+    def __init__(self, item: _Optional[int] = ..., status: _Optional[_Union[_task_pb2.Task.Status, str]] = ..., arguments: _Optional[str] = ...) -> None: ...
 
 class Fold(_message.Message):
     __slots__ = ("serial", "counts", "hidden")

@@ -1,4 +1,5 @@
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
+from pawl.api.v1 import call_pb2 as _call_pb2
 from pawl.api.v1 import common_pb2 as _common_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
@@ -25,6 +26,12 @@ class CallKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     CALL_KIND_REPLY: _ClassVar[CallKind]
     CALL_KIND_CALLBACK: _ClassVar[CallKind]
     CALL_KIND_SEND: _ClassVar[CallKind]
+
+class FunctionRules(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    FUNCTION_RULES_UNSPECIFIED: _ClassVar[FunctionRules]
+    FUNCTION_RULES_V0_3: _ClassVar[FunctionRules]
+    FUNCTION_RULES_V0_4: _ClassVar[FunctionRules]
 CALL_KIND_UNSPECIFIED: CallKind
 CALL_KIND_STEP: CallKind
 CALL_KIND_TASK: CallKind
@@ -40,6 +47,9 @@ CALL_KIND_REQUEST: CallKind
 CALL_KIND_REPLY: CallKind
 CALL_KIND_CALLBACK: CallKind
 CALL_KIND_SEND: CallKind
+FUNCTION_RULES_UNSPECIFIED: FunctionRules
+FUNCTION_RULES_V0_3: FunctionRules
+FUNCTION_RULES_V0_4: FunctionRules
 
 class RegisterFunctionRequest(_message.Message):
     __slots__ = ("name", "version", "protocol", "triggers", "requests", "entity", "tool")
@@ -168,7 +178,7 @@ class RegisterStepsRequest(_message.Message):
     def __init__(self, steps: _Optional[_Iterable[_Union[StepDefaults, _Mapping]]] = ...) -> None: ...
 
 class StepDefaults(_message.Message):
-    __slots__ = ("name", "retries", "retry_delay_seconds", "max_retry_delay_seconds", "backoff", "timeout_seconds", "total_timeout_seconds", "progress_timeout_seconds")
+    __slots__ = ("name", "retries", "retry_delay_seconds", "max_retry_delay_seconds", "backoff", "timeout_seconds", "total_timeout_seconds", "progress_timeout_seconds", "park")
     class Backoff(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         BACKOFF_UNSPECIFIED: _ClassVar[StepDefaults.Backoff]
@@ -187,6 +197,7 @@ class StepDefaults(_message.Message):
     TIMEOUT_SECONDS_FIELD_NUMBER: _ClassVar[int]
     TOTAL_TIMEOUT_SECONDS_FIELD_NUMBER: _ClassVar[int]
     PROGRESS_TIMEOUT_SECONDS_FIELD_NUMBER: _ClassVar[int]
+    PARK_FIELD_NUMBER: _ClassVar[int]
     name: str
     retries: int
     retry_delay_seconds: int
@@ -195,7 +206,8 @@ class StepDefaults(_message.Message):
     timeout_seconds: int
     total_timeout_seconds: int
     progress_timeout_seconds: int
-    def __init__(self, name: _Optional[str] = ..., retries: _Optional[int] = ..., retry_delay_seconds: _Optional[int] = ..., max_retry_delay_seconds: _Optional[int] = ..., backoff: _Optional[_Union[StepDefaults.Backoff, str]] = ..., timeout_seconds: _Optional[int] = ..., total_timeout_seconds: _Optional[int] = ..., progress_timeout_seconds: _Optional[int] = ...) -> None: ...
+    park: bool
+    def __init__(self, name: _Optional[str] = ..., retries: _Optional[int] = ..., retry_delay_seconds: _Optional[int] = ..., max_retry_delay_seconds: _Optional[int] = ..., backoff: _Optional[_Union[StepDefaults.Backoff, str]] = ..., timeout_seconds: _Optional[int] = ..., total_timeout_seconds: _Optional[int] = ..., progress_timeout_seconds: _Optional[int] = ..., park: bool = ...) -> None: ...
 
 class RegisterStepsResponse(_message.Message):
     __slots__ = ("declarations", "position")
@@ -263,7 +275,15 @@ class ListCallsResponse(_message.Message):
     def __init__(self, journal: _Optional[_Union[Journal, _Mapping]] = ..., position: _Optional[str] = ...) -> None: ...
 
 class NewCall(_message.Message):
-    __slots__ = ("ref", "kind", "name", "digest", "input", "local", "compensation", "version", "millis", "until", "shielded", "compensated_by", "interrupted", "replaces", "key", "domain", "request", "rejects", "child", "validated", "inline")
+    __slots__ = ("ref", "kind", "name", "digest", "input", "local", "compensation", "version", "millis", "until", "shielded", "compensated_by", "interrupted", "replaces", "key", "domain", "request", "rejects", "child", "validated", "inline", "branch", "branch_known", "joined", "seen_failure", "handler", "strict", "repeats", "conflict")
+    class KeyConflict(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        JOIN: _ClassVar[NewCall.KeyConflict]
+        FAIL: _ClassVar[NewCall.KeyConflict]
+        FAIL_IF_RUNNING: _ClassVar[NewCall.KeyConflict]
+    JOIN: NewCall.KeyConflict
+    FAIL: NewCall.KeyConflict
+    FAIL_IF_RUNNING: NewCall.KeyConflict
     REF_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
@@ -285,6 +305,14 @@ class NewCall(_message.Message):
     CHILD_FIELD_NUMBER: _ClassVar[int]
     VALIDATED_FIELD_NUMBER: _ClassVar[int]
     INLINE_FIELD_NUMBER: _ClassVar[int]
+    BRANCH_FIELD_NUMBER: _ClassVar[int]
+    BRANCH_KNOWN_FIELD_NUMBER: _ClassVar[int]
+    JOINED_FIELD_NUMBER: _ClassVar[int]
+    SEEN_FAILURE_FIELD_NUMBER: _ClassVar[int]
+    HANDLER_FIELD_NUMBER: _ClassVar[int]
+    STRICT_FIELD_NUMBER: _ClassVar[int]
+    REPEATS_FIELD_NUMBER: _ClassVar[int]
+    CONFLICT_FIELD_NUMBER: _ClassVar[int]
     ref: str
     kind: CallKind
     name: str
@@ -306,10 +334,18 @@ class NewCall(_message.Message):
     child: bool
     validated: bool
     inline: bool
-    def __init__(self, ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., input: _Optional[str] = ..., local: bool = ..., compensation: bool = ..., version: _Optional[int] = ..., millis: _Optional[int] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., shielded: bool = ..., compensated_by: _Optional[str] = ..., interrupted: bool = ..., replaces: _Optional[str] = ..., key: _Optional[str] = ..., domain: _Optional[str] = ..., request: _Optional[str] = ..., rejects: bool = ..., child: bool = ..., validated: bool = ..., inline: bool = ...) -> None: ...
+    branch: _containers.RepeatedCompositeFieldContainer[_call_pb2.BranchLevel]
+    branch_known: bool
+    joined: bool
+    seen_failure: int
+    handler: bool
+    strict: bool
+    repeats: str
+    conflict: NewCall.KeyConflict
+    def __init__(self, ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., input: _Optional[str] = ..., local: bool = ..., compensation: bool = ..., version: _Optional[int] = ..., millis: _Optional[int] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., shielded: bool = ..., compensated_by: _Optional[str] = ..., interrupted: bool = ..., replaces: _Optional[str] = ..., key: _Optional[str] = ..., domain: _Optional[str] = ..., request: _Optional[str] = ..., rejects: bool = ..., child: bool = ..., validated: bool = ..., inline: bool = ..., branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., branch_known: bool = ..., joined: bool = ..., seen_failure: _Optional[int] = ..., handler: bool = ..., strict: bool = ..., repeats: _Optional[str] = ..., conflict: _Optional[_Union[NewCall.KeyConflict, str]] = ...) -> None: ...
 
 class RecordedCall(_message.Message):
-    __slots__ = ("id", "ref", "kind", "name", "digest", "outcome", "entry", "output", "reason", "compensation", "compensated_by", "changed_arguments", "cleanup", "request", "unvalidated", "inline")
+    __slots__ = ("id", "ref", "kind", "name", "digest", "outcome", "entry", "output", "reason", "compensation", "compensated_by", "changed_arguments", "cleanup", "request", "unvalidated", "inline", "branch", "strict", "key", "unknown_outcome", "retried", "after_failure", "handler", "refused")
     class Outcome(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         OPEN: _ClassVar[RecordedCall.Outcome]
@@ -340,6 +376,14 @@ class RecordedCall(_message.Message):
     REQUEST_FIELD_NUMBER: _ClassVar[int]
     UNVALIDATED_FIELD_NUMBER: _ClassVar[int]
     INLINE_FIELD_NUMBER: _ClassVar[int]
+    BRANCH_FIELD_NUMBER: _ClassVar[int]
+    STRICT_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    UNKNOWN_OUTCOME_FIELD_NUMBER: _ClassVar[int]
+    RETRIED_FIELD_NUMBER: _ClassVar[int]
+    AFTER_FAILURE_FIELD_NUMBER: _ClassVar[int]
+    HANDLER_FIELD_NUMBER: _ClassVar[int]
+    REFUSED_FIELD_NUMBER: _ClassVar[int]
     id: int
     ref: str
     kind: CallKind
@@ -356,21 +400,31 @@ class RecordedCall(_message.Message):
     request: str
     unvalidated: bool
     inline: bool
-    def __init__(self, id: _Optional[int] = ..., ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., outcome: _Optional[_Union[RecordedCall.Outcome, str]] = ..., entry: _Optional[int] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., compensation: bool = ..., compensated_by: _Optional[str] = ..., changed_arguments: bool = ..., cleanup: bool = ..., request: _Optional[str] = ..., unvalidated: bool = ..., inline: bool = ...) -> None: ...
+    branch: _containers.RepeatedCompositeFieldContainer[_call_pb2.BranchLevel]
+    strict: bool
+    key: str
+    unknown_outcome: bool
+    retried: bool
+    after_failure: bool
+    handler: bool
+    refused: bool
+    def __init__(self, id: _Optional[int] = ..., ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., outcome: _Optional[_Union[RecordedCall.Outcome, str]] = ..., entry: _Optional[int] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., compensation: bool = ..., compensated_by: _Optional[str] = ..., changed_arguments: bool = ..., cleanup: bool = ..., request: _Optional[str] = ..., unvalidated: bool = ..., inline: bool = ..., branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., strict: bool = ..., key: _Optional[str] = ..., unknown_outcome: bool = ..., retried: bool = ..., after_failure: bool = ..., handler: bool = ..., refused: bool = ...) -> None: ...
 
 class Journal(_message.Message):
-    __slots__ = ("task_id", "entries", "calls", "next", "caller")
+    __slots__ = ("task_id", "entries", "calls", "next", "caller", "rules")
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_FIELD_NUMBER: _ClassVar[int]
     CALLS_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
     CALLER_FIELD_NUMBER: _ClassVar[int]
+    RULES_FIELD_NUMBER: _ClassVar[int]
     task_id: str
     entries: int
     calls: _containers.RepeatedCompositeFieldContainer[RecordedCall]
     next: int
     caller: InlineCaller
-    def __init__(self, task_id: _Optional[str] = ..., entries: _Optional[int] = ..., calls: _Optional[_Iterable[_Union[RecordedCall, _Mapping]]] = ..., next: _Optional[int] = ..., caller: _Optional[_Union[InlineCaller, _Mapping]] = ...) -> None: ...
+    rules: FunctionRules
+    def __init__(self, task_id: _Optional[str] = ..., entries: _Optional[int] = ..., calls: _Optional[_Iterable[_Union[RecordedCall, _Mapping]]] = ..., next: _Optional[int] = ..., caller: _Optional[_Union[InlineCaller, _Mapping]] = ..., rules: _Optional[_Union[FunctionRules, str]] = ...) -> None: ...
 
 class InlineCaller(_message.Message):
     __slots__ = ("name", "version", "input", "value_seed", "loaded")
@@ -387,7 +441,7 @@ class InlineCaller(_message.Message):
     def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., input: _Optional[str] = ..., value_seed: _Optional[bytes] = ..., loaded: bool = ...) -> None: ...
 
 class AdvanceReport(_message.Message):
-    __slots__ = ("known", "done", "calls", "drops", "suspend", "fail", "canceled", "protocol", "interrupts", "notes", "partial")
+    __slots__ = ("known", "done", "calls", "drops", "suspend", "fail", "canceled", "protocol", "interrupts", "notes", "partial", "rules", "strict")
     KNOWN_FIELD_NUMBER: _ClassVar[int]
     DONE_FIELD_NUMBER: _ClassVar[int]
     CALLS_FIELD_NUMBER: _ClassVar[int]
@@ -401,6 +455,8 @@ class AdvanceReport(_message.Message):
     INTERRUPTS_FIELD_NUMBER: _ClassVar[int]
     NOTES_FIELD_NUMBER: _ClassVar[int]
     PARTIAL_FIELD_NUMBER: _ClassVar[int]
+    RULES_FIELD_NUMBER: _ClassVar[int]
+    STRICT_FIELD_NUMBER: _ClassVar[int]
     known: int
     done: StepResult
     calls: _containers.RepeatedCompositeFieldContainer[NewCall]
@@ -412,7 +468,9 @@ class AdvanceReport(_message.Message):
     interrupts: _containers.RepeatedScalarFieldContainer[str]
     notes: _containers.RepeatedCompositeFieldContainer[CallNote]
     partial: bool
-    def __init__(self, known: _Optional[int] = ..., done: _Optional[_Union[StepResult, _Mapping]] = ..., calls: _Optional[_Iterable[_Union[NewCall, _Mapping]]] = ..., drops: _Optional[_Iterable[str]] = ..., suspend: _Optional[_Union[SuspendFunction, _Mapping]] = ..., fail: _Optional[_Union[FailFunction, _Mapping]] = ..., canceled: _Optional[_Union[CancelFunction, _Mapping]] = ..., protocol: _Optional[int] = ..., interrupts: _Optional[_Iterable[str]] = ..., notes: _Optional[_Iterable[_Union[CallNote, _Mapping]]] = ..., partial: bool = ..., **kwargs) -> None: ...
+    rules: FunctionRules
+    strict: bool
+    def __init__(self, known: _Optional[int] = ..., done: _Optional[_Union[StepResult, _Mapping]] = ..., calls: _Optional[_Iterable[_Union[NewCall, _Mapping]]] = ..., drops: _Optional[_Iterable[str]] = ..., suspend: _Optional[_Union[SuspendFunction, _Mapping]] = ..., fail: _Optional[_Union[FailFunction, _Mapping]] = ..., canceled: _Optional[_Union[CancelFunction, _Mapping]] = ..., protocol: _Optional[int] = ..., interrupts: _Optional[_Iterable[str]] = ..., notes: _Optional[_Iterable[_Union[CallNote, _Mapping]]] = ..., partial: bool = ..., rules: _Optional[_Union[FunctionRules, str]] = ..., strict: bool = ..., **kwargs) -> None: ...
 
 class CallNote(_message.Message):
     __slots__ = ("ref", "kind", "reason")

@@ -1,4 +1,5 @@
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
+from pawl.api.v1 import call_pb2 as _call_pb2
 from pawl.api.v1 import common_pb2 as _common_pb2
 from pawl.api.v1 import stream_pb2 as _stream_pb2
 from google.protobuf.internal import containers as _containers
@@ -10,7 +11,7 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Task(_message.Message):
-    __slots__ = ("id", "execution_id", "serial", "ref", "name", "type", "kind", "status", "seq", "retry", "iteration", "retried_of", "retried", "executed", "scheduled", "started", "ended", "updated", "input", "output", "reason", "worker", "lease", "done_lease", "unfenced", "queue", "child_id", "polls", "start_delay_seconds", "callback_seconds", "due", "within", "step", "after", "entry", "suspended", "compensation", "changed_arguments", "checkpoint", "progressed")
+    __slots__ = ("id", "execution_id", "serial", "ref", "name", "type", "kind", "status", "seq", "retry", "iteration", "retried_of", "retried", "executed", "scheduled", "started", "ended", "updated", "input", "output", "reason", "worker", "lease", "done_lease", "unfenced", "queue", "child_id", "polls", "start_delay_seconds", "callback_seconds", "due", "within", "step", "after", "entry", "suspended", "compensation", "changed_arguments", "checkpoint", "progressed", "branch", "key", "parked")
     class Status(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         STATUS_UNSPECIFIED: _ClassVar[Task.Status]
@@ -73,6 +74,9 @@ class Task(_message.Message):
     CHANGED_ARGUMENTS_FIELD_NUMBER: _ClassVar[int]
     CHECKPOINT_FIELD_NUMBER: _ClassVar[int]
     PROGRESSED_FIELD_NUMBER: _ClassVar[int]
+    BRANCH_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    PARKED_FIELD_NUMBER: _ClassVar[int]
     id: str
     execution_id: str
     serial: int
@@ -113,7 +117,10 @@ class Task(_message.Message):
     changed_arguments: bool
     checkpoint: str
     progressed: _timestamp_pb2.Timestamp
-    def __init__(self, id: _Optional[str] = ..., execution_id: _Optional[str] = ..., serial: _Optional[int] = ..., ref: _Optional[str] = ..., name: _Optional[str] = ..., type: _Optional[str] = ..., kind: _Optional[str] = ..., status: _Optional[_Union[Task.Status, str]] = ..., seq: _Optional[int] = ..., retry: _Optional[int] = ..., iteration: _Optional[int] = ..., retried_of: _Optional[str] = ..., retried: bool = ..., executed: bool = ..., scheduled: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., started: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., ended: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., worker: _Optional[str] = ..., lease: _Optional[int] = ..., done_lease: _Optional[int] = ..., unfenced: bool = ..., queue: _Optional[str] = ..., child_id: _Optional[str] = ..., polls: _Optional[int] = ..., start_delay_seconds: _Optional[int] = ..., callback_seconds: _Optional[int] = ..., due: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., within: _Optional[int] = ..., step: _Optional[str] = ..., after: _Optional[int] = ..., entry: _Optional[int] = ..., suspended: bool = ..., compensation: bool = ..., changed_arguments: bool = ..., checkpoint: _Optional[str] = ..., progressed: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    branch: _containers.RepeatedCompositeFieldContainer[_call_pb2.BranchLevel]
+    key: str
+    parked: bool
+    def __init__(self, id: _Optional[str] = ..., execution_id: _Optional[str] = ..., serial: _Optional[int] = ..., ref: _Optional[str] = ..., name: _Optional[str] = ..., type: _Optional[str] = ..., kind: _Optional[str] = ..., status: _Optional[_Union[Task.Status, str]] = ..., seq: _Optional[int] = ..., retry: _Optional[int] = ..., iteration: _Optional[int] = ..., retried_of: _Optional[str] = ..., retried: bool = ..., executed: bool = ..., scheduled: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., started: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., ended: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., worker: _Optional[str] = ..., lease: _Optional[int] = ..., done_lease: _Optional[int] = ..., unfenced: bool = ..., queue: _Optional[str] = ..., child_id: _Optional[str] = ..., polls: _Optional[int] = ..., start_delay_seconds: _Optional[int] = ..., callback_seconds: _Optional[int] = ..., due: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., within: _Optional[int] = ..., step: _Optional[str] = ..., after: _Optional[int] = ..., entry: _Optional[int] = ..., suspended: bool = ..., compensation: bool = ..., changed_arguments: bool = ..., checkpoint: _Optional[str] = ..., progressed: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., key: _Optional[str] = ..., parked: bool = ...) -> None: ...
 
 class LeasedTask(_message.Message):
     __slots__ = ("task_id", "execution_id", "lease", "queue", "type", "ref", "definition", "retry", "iteration", "priority", "correlation", "input", "scheduled", "response_millis", "runtime_metadata", "idempotency_key", "replay", "step", "traceparent", "tracestate", "value_seed", "compensated_key", "checkpoint", "context", "entity_state", "inline")
@@ -316,7 +323,7 @@ class CompleteTaskResponse(_message.Message):
     def __init__(self, position: _Optional[str] = ...) -> None: ...
 
 class FailTaskRequest(_message.Message):
-    __slots__ = ("task_id", "lease", "reason", "terminal", "output", "worker", "request_id", "retry_after_millis", "code_mismatch")
+    __slots__ = ("task_id", "lease", "reason", "terminal", "output", "worker", "request_id", "retry_after_millis", "code_mismatch", "unusable_result")
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     LEASE_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
@@ -326,6 +333,7 @@ class FailTaskRequest(_message.Message):
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     RETRY_AFTER_MILLIS_FIELD_NUMBER: _ClassVar[int]
     CODE_MISMATCH_FIELD_NUMBER: _ClassVar[int]
+    UNUSABLE_RESULT_FIELD_NUMBER: _ClassVar[int]
     task_id: str
     lease: int
     reason: str
@@ -335,7 +343,8 @@ class FailTaskRequest(_message.Message):
     request_id: str
     retry_after_millis: int
     code_mismatch: bool
-    def __init__(self, task_id: _Optional[str] = ..., lease: _Optional[int] = ..., reason: _Optional[str] = ..., terminal: bool = ..., output: _Optional[str] = ..., worker: _Optional[str] = ..., request_id: _Optional[str] = ..., retry_after_millis: _Optional[int] = ..., code_mismatch: bool = ...) -> None: ...
+    unusable_result: bool
+    def __init__(self, task_id: _Optional[str] = ..., lease: _Optional[int] = ..., reason: _Optional[str] = ..., terminal: bool = ..., output: _Optional[str] = ..., worker: _Optional[str] = ..., request_id: _Optional[str] = ..., retry_after_millis: _Optional[int] = ..., code_mismatch: bool = ..., unusable_result: bool = ...) -> None: ...
 
 class FailTaskResponse(_message.Message):
     __slots__ = ("position",)
@@ -456,3 +465,43 @@ class PollTasksResponse(_message.Message):
     TASKS_FIELD_NUMBER: _ClassVar[int]
     tasks: _containers.RepeatedCompositeFieldContainer[LeasedTask]
     def __init__(self, tasks: _Optional[_Iterable[_Union[LeasedTask, _Mapping]]] = ...) -> None: ...
+
+class ResolveParkedRequest(_message.Message):
+    __slots__ = ("action", "step", "definition", "execution_id", "ref", "result", "reason", "dry_run", "request_id")
+    class Action(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        ACTION_UNSPECIFIED: _ClassVar[ResolveParkedRequest.Action]
+        RESUME: _ClassVar[ResolveParkedRequest.Action]
+        FAIL: _ClassVar[ResolveParkedRequest.Action]
+        COMPLETE: _ClassVar[ResolveParkedRequest.Action]
+    ACTION_UNSPECIFIED: ResolveParkedRequest.Action
+    RESUME: ResolveParkedRequest.Action
+    FAIL: ResolveParkedRequest.Action
+    COMPLETE: ResolveParkedRequest.Action
+    ACTION_FIELD_NUMBER: _ClassVar[int]
+    STEP_FIELD_NUMBER: _ClassVar[int]
+    DEFINITION_FIELD_NUMBER: _ClassVar[int]
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    REF_FIELD_NUMBER: _ClassVar[int]
+    RESULT_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    action: ResolveParkedRequest.Action
+    step: str
+    definition: str
+    execution_id: str
+    ref: str
+    result: str
+    reason: str
+    dry_run: bool
+    request_id: str
+    def __init__(self, action: _Optional[_Union[ResolveParkedRequest.Action, str]] = ..., step: _Optional[str] = ..., definition: _Optional[str] = ..., execution_id: _Optional[str] = ..., ref: _Optional[str] = ..., result: _Optional[str] = ..., reason: _Optional[str] = ..., dry_run: bool = ..., request_id: _Optional[str] = ...) -> None: ...
+
+class ResolveParkedResponse(_message.Message):
+    __slots__ = ("count", "position")
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    count: int
+    position: str
+    def __init__(self, count: _Optional[int] = ..., position: _Optional[str] = ...) -> None: ...

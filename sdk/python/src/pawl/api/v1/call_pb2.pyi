@@ -1,0 +1,44 @@
+from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
+
+DESCRIPTOR: _descriptor.FileDescriptor
+
+class BranchLevel(_message.Message):
+    __slots__ = ("id", "opened_after", "item", "items", "started_after")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    OPENED_AFTER_FIELD_NUMBER: _ClassVar[int]
+    ITEM_FIELD_NUMBER: _ClassVar[int]
+    ITEMS_FIELD_NUMBER: _ClassVar[int]
+    STARTED_AFTER_FIELD_NUMBER: _ClassVar[int]
+    id: int
+    opened_after: int
+    item: int
+    items: int
+    started_after: int
+    def __init__(self, id: _Optional[int] = ..., opened_after: _Optional[int] = ..., item: _Optional[int] = ..., items: _Optional[int] = ..., started_after: _Optional[int] = ...) -> None: ...
+
+class UncertainCall(_message.Message):
+    __slots__ = ("kind", "ref", "name", "task_id", "idempotency_key")
+    class Kind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        KIND_UNSPECIFIED: _ClassVar[UncertainCall.Kind]
+        UNKNOWN_OUTCOME: _ClassVar[UncertainCall.Kind]
+        ASSUMED_RETRY: _ClassVar[UncertainCall.Kind]
+        DIFFERENT_INPUT: _ClassVar[UncertainCall.Kind]
+    KIND_UNSPECIFIED: UncertainCall.Kind
+    UNKNOWN_OUTCOME: UncertainCall.Kind
+    ASSUMED_RETRY: UncertainCall.Kind
+    DIFFERENT_INPUT: UncertainCall.Kind
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    REF_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    TASK_ID_FIELD_NUMBER: _ClassVar[int]
+    IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
+    kind: UncertainCall.Kind
+    ref: str
+    name: str
+    task_id: str
+    idempotency_key: str
+    def __init__(self, kind: _Optional[_Union[UncertainCall.Kind, str]] = ..., ref: _Optional[str] = ..., name: _Optional[str] = ..., task_id: _Optional[str] = ..., idempotency_key: _Optional[str] = ...) -> None: ...
