@@ -12,6 +12,9 @@ type (
 	Status     = types.Status
 	TaskStatus = types.TaskStatus
 	Kept       = types.Kept
+
+	Branch      = types.Branch
+	BranchLevel = types.BranchLevel
 )
 
 // The statuses of an execution.

@@ -32,6 +32,8 @@ type functionState struct {
 
 	// protocol2 means that the most recent report used protocol 2, and pinned that all further reports must.
 	protocol2, pinned bool
+	// strict means that the most recent report came from a strict function.
+	strict bool
 	// workerSaga is the id of the first compensation that a protocol 1 worker called before a protocol 2 worker took over.
 	workerSaga uint32
 	// workerCompensated means that a worker has called a compensation itself. A rerun may have deleted that call.
@@ -78,6 +80,7 @@ func (x *functionState) fields(f *store.Codec) {
 	store.Num(f, 41, &x.fairLocal)
 	store.Each(f, 42, &x.unhandled, store.Num)
 	f.Flag(43, &x.workerCompensated)
+	f.Flag(44, &x.strict)
 }
 
 // newFunctionState returns the initial state for an execution of a plan, or nil if the plan is no function.

@@ -48,6 +48,9 @@ type AdvanceFunction struct {
 	// EntityState replaces the state of a method's entity with ThenReturn, and DeleteEntity deletes it.
 	EntityState  []byte
 	DeleteEntity bool
+	// Rules and Strict are the options of the function's code.
+	Rules  FunctionRules
+	Strict bool
 }
 
 // StepResult is the successful result of a step, with the step's own lease.
@@ -136,6 +139,8 @@ func (c *AdvanceFunction) fields(f *store.Codec) {
 	store.Each(f, 42, &c.Unhandled, store.Str)
 	f.Bytes(43, &c.EntityState)
 	f.Flag(44, &c.DeleteEntity)
+	store.Num(f, 45, &c.Rules)
+	f.Flag(46, &c.Strict)
 }
 
 func (x *StepResult) fields(f *store.Codec) {
@@ -150,6 +155,8 @@ func (c *AdvanceFunction) validate() *Rejection {
 		return badField("calls", "at most ", itoa(MaxAdvanceCalls), " calls and as many drops are allowed in one report")
 	case c.Then > ThenContinue:
 		return badField("then", "is not known")
+	case c.Rules > Rules04:
+		return badField("rules", "must be V0_3 or V0_4")
 	case size > MaxPayload:
 		return tooLarge("payload", size, MaxPayload)
 	}
@@ -234,6 +241,7 @@ func (c *AdvanceFunction) do(machine Machine) (Result, *Rejection) {
 		return res, nil
 	}
 	s.rearmCancellation(e, c.Drops)
+	e.function.strict = c.Strict
 	s.adoptProtocol(r, c)
 	if res.Advance.Receipts, rej = s.recordCalls(r, fn, c); rej != nil {
 		return Result{}, rej

@@ -59,6 +59,9 @@ type Call struct {
 	Validated bool
 	// Inline means that the body of the step is a closure in the function's code.
 	Inline bool
+	Branch Branch
+	// Strict means that the function must stall instead of guessing which work the call is.
+	Strict bool
 }
 
 // StartsExecution reports whether the call starts a child or a detached execution.
@@ -88,6 +91,8 @@ func (c *Call) fields(f *store.Codec) {
 	f.Flag(45, &c.Rejects)
 	f.Flag(46, &c.Validated)
 	f.Flag(80, &c.Inline)
+	branchFields(f, &c.Branch)
+	f.Flag(105, &c.Strict)
 }
 
 func (c *Call) validate() *Rejection {
@@ -113,7 +118,7 @@ func (c *Call) validate() *Rejection {
 	}
 	return first(checkName("calls.ref", c.Ref, true), checkName("calls.name", c.Name, true), checkObject("calls.input", c.Input),
 		checkName("calls.compensated_by", c.CompensatedBy, false), checkName("calls.replaces", c.Replaces, false), c.validateDelta(), c.validateOptions(), c.validateReception(),
-		c.validateInline())
+		c.validateInline(), c.validateBranch())
 }
 
 func reservedStep(name string) bool { return strings.HasPrefix(name, "$") || def.IsBuiltIn(name) }
@@ -149,6 +154,7 @@ type callInfo struct {
 	compensation bool
 	shielded     bool
 	inline       bool
+	strict       bool
 	// interrupted means that the call gets no further attempt, and unstarted that it was canceled when it was made.
 	// For a value, see markUnusedValues.
 	interrupted, unstarted bool
@@ -167,6 +173,7 @@ type callInfo struct {
 	compensatedBy  string
 	optional       *callOptions
 	reception      *reception
+	branch         Branch
 }
 
 func (c *callInfo) fields(f *store.Codec) {
@@ -199,6 +206,8 @@ func (c *callInfo) fields(f *store.Codec) {
 	store.Optional(f, 50, &c.reception, (*reception).fields)
 	f.Flag(80, &c.inline)
 	f.Flag(81, &c.childUsedModel)
+	branchFields(f, &c.branch)
+	f.Flag(105, &c.strict)
 }
 
 // callOf returns the fragment of the call that t is an attempt of.
@@ -296,6 +305,7 @@ func (s *State) makeCall(r *run, c *Call, after uint32, fn *task, report *Advanc
 	t, n := s.newCall(r, callInfo{
 		kind: c.Kind, name: c.Name, digest: c.Digest, after: after, version: c.Version, compensation: c.Compensation,
 		shielded: c.Shielded, inline: c.Inline, compensatedBy: c.CompensatedBy, optional: s.optionsOfCall(c), reception: newReception(c),
+		branch: c.Branch, strict: c.Strict,
 	}, c.Ref, c.identity(), report.Drops)
 	if c.recordsCompensation() {
 		r.e.mutSaga()

@@ -40,6 +40,8 @@ type RecordedCall struct {
 	Unvalidated bool
 	// Request is the request that the call has received or answered.
 	Request TaskID
+	Branch  []BranchLevel // read only
+	Strict  bool
 }
 
 // CallResult is a new journal entry of a function that is leased to a worker.
@@ -105,6 +107,7 @@ func (s *State) recordedCall(e *execution, f *fragment, t *task) RecordedCall {
 		ID: f.id.Serial, Ref: t.ref, Name: f.call.name, Kind: f.call.kind, Digest: f.call.digest,
 		Compensation: f.call.compensation, Entry: t.entry, Outcome: outcomeOf(e, &f.call, t),
 		CompensatedBy: f.call.compensatedBy, ChangedArguments: f.call.changedArguments, Cleanup: f.call.cleanup, Inline: f.call.inline,
+		Branch: f.call.branch.Path, Strict: f.call.strict,
 	}
 	if c.Outcome != CallOpen {
 		c.Output, c.Reason = expr.OnlyEncrypted(t.output.bytes()), t.reason
@@ -181,7 +184,7 @@ func (v View) Calls(q CallQuery) (CallPage, *Rejection) {
 			t = s.newestAttempt(e, f)
 		}
 		if q.AboveEntry == 0 || t.entry > q.AboveEntry {
-			size += callOverhead + len(t.ref) + len(f.call.name) + len(t.reason) + t.output.size()
+			size += callOverhead + len(t.ref) + len(f.call.name) + len(t.reason) + t.output.size() + callOverhead*len(f.call.branch.Path)
 		}
 		if scanned++; scanned > maxCallScan || size > callPageBytes && len(page.Calls) > 0 {
 			page.Next = id.Serial

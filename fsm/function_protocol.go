@@ -33,6 +33,9 @@ func functionFeature(hasSagaFields bool) *Feature {
 }
 
 func (c *AdvanceFunction) feature() *Feature {
+	if c.Strict || c.HasAnnotations() {
+		return featureRepairs
+	}
 	if slices.ContainsFunc(c.Calls, Call.isInline) {
 		return featureInlineSteps
 	}

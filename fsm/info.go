@@ -117,7 +117,8 @@ type TaskInfo struct {
 	Compensation bool // it undoes an earlier call or step
 	// ChangedArguments means that a replay has used the call's result for other arguments.
 	ChangedArguments bool
-	Suspended        bool // a function that waits for its calls without a worker
+	Branch           []BranchLevel // the path to the branch of a call; read only
+	Suspended        bool          // a function that waits for its calls without a worker
 	// Checkpoint is nil if the attempt has none. Progressed is the time of the newest CheckpointTask.
 	Checkpoint MaskedJSON
 	Progressed Millis

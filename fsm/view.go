@@ -261,7 +261,7 @@ func (v View) brief(e *execution, t *task) TaskInfo {
 	if n.Called != 0 {
 		c := &stateOf(v).callOf(t).call
 		i.After, i.Entry, i.Compensation = c.after, t.entry, c.compensation
-		i.ChangedArguments = c.changedArguments
+		i.ChangedArguments, i.Branch = c.changedArguments, c.branch.Path
 	}
 	i.Compensation = i.Compensation || e.isCompensation(t)
 	if evaluates(n.Kind) { // leases of internal jobs are hidden from clients

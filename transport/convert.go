@@ -210,6 +210,7 @@ func task(t *fsm.TaskInfo) *apiv1.Task {
 		Suspended:         t.Suspended,
 		Compensation:      t.Compensation,
 		ChangedArguments:  t.ChangedArguments,
+		Branch:            wireBranch(t.Branch),
 		Checkpoint:        text(t.Checkpoint),
 		Progressed:        instant(t.Progressed),
 	}

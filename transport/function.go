@@ -58,7 +58,7 @@ var optionalFeatures = map[string]fsm.Version{
 	"tools":       fsm.Tools,
 	"checkpoints": fsm.Checkpoints, "request_context": fsm.RequestContexts, "skipped_time": fsm.Checkpoints,
 	"step_defaults": fsm.StepDefaults, "task_logs": fsm.Checkpoints, "triggers": fsm.Triggers, "interaction": fsm.Interaction,
-	"inline_steps": fsm.InlineSteps, "rerun_result": fsm.RerunResults,
+	"inline_steps": fsm.InlineSteps, "rerun_result": fsm.RerunResults, "repairs": fsm.Repairs,
 }
 
 // Features returns the optional features that all nodes support.
@@ -114,6 +114,10 @@ func advanceBody(task fsm.TaskID, lease fsm.Lease, r *apiv1.AdvanceReport, stepL
 	c := &fsm.AdvanceFunction{
 		Task: task, Lease: lease, Known: r.GetKnown(), Drops: r.GetDrops(), StepLease: stepLease,
 		Protocol: commandProtocol(r.GetProtocol()), Interrupts: r.GetInterrupts(), Partial: r.GetPartial(),
+		Rules: fsm.FunctionRules(r.GetRules()), Strict: r.GetStrict(),
+	}
+	if rules := r.GetRules(); rules < 0 || rules > apiv1.FunctionRules_FUNCTION_RULES_V0_4 {
+		return nil, unknownValue("rules", rules.Descriptor())
 	}
 	for _, n := range r.GetNotes() {
 		if n.Kind < apiv1.CallNote_CHANGED_ARGUMENTS || n.Kind > apiv1.CallNote_ACCEPTED {
@@ -167,6 +171,7 @@ func commandCall(x *apiv1.NewCall) (c fsm.Call, err error) {
 		Local: x.Local, Compensation: x.Compensation, Version: x.Version, Millis: fsm.Millis(x.Millis),
 		Shielded: x.Shielded, Interrupted: x.Interrupted, CompensatedBy: x.CompensatedBy, Replaces: x.Replaces,
 		Key: x.Key, Domain: x.Domain, Child: x.Child, Rejects: x.Rejects, Validated: x.Validated, Inline: x.Inline,
+		Branch: commandBranch(x), Strict: x.Strict,
 	}
 	if x.Until != nil { // a deadline before the epoch has passed too
 		c.Until = fsm.Millis(max(1, x.Until.AsTime().UnixMilli()))
@@ -204,6 +209,7 @@ func wireCall(c *fsm.RecordedCall) *apiv1.RecordedCall {
 		Id: c.ID, Ref: c.Ref, Kind: apiv1.CallKind(c.Kind), Name: c.Name, Digest: c.Digest, Entry: c.Entry,
 		Outcome: apiv1.RecordedCall_Outcome(c.Outcome), Reason: validText(c.Reason), Compensation: c.Compensation,
 		CompensatedBy: c.CompensatedBy, ChangedArguments: c.ChangedArguments, Cleanup: c.Cleanup, Unvalidated: c.Unvalidated, Inline: c.Inline,
+		Branch: wireBranch(c.Branch), Strict: c.Strict,
 	}
 	if !c.Request.IsZero() {
 		m.Request = c.Request.String()

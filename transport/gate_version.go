@@ -15,6 +15,13 @@ func (g *gate) checkVersion(ctx context.Context, body fsm.Body) error {
 			c.Unhandled = nil
 		}
 	}
+	if c, ok := body.(*fsm.AdvanceFunction); ok && c.HasAnnotations() {
+		if known, err := g.hasVersion(ctx, fsm.Repairs); err != nil {
+			return err
+		} else if !known {
+			c.OmitAnnotations()
+		}
+	}
 	feature := fsm.RequiredFeature(body)
 	if ok, err := g.hasVersion(ctx, feature.Since); ok || err != nil {
 		return err

@@ -54,9 +54,10 @@ type Execution struct {
 type Call struct {
 	ID uint32 // positive, and ascending in call order
 	// After is the highest journal number at the time of the call. The call may depend on the results up to it.
-	After uint32
-	Name  string
-	Kind  def.CallKind
+	After  uint32
+	Name   string
+	Kind   def.CallKind
+	Branch types.Branch
 
 	Unstarted bool // it was canceled when it was made
 	Shielded  bool // a cancellation does not interrupt it
