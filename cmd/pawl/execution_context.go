@@ -38,12 +38,20 @@ func requireFeature(ctx context.Context, c *pawl.Client, used bool, feature, fla
 	if !used {
 		return nil
 	}
-	res, err := c.Functions().Features(ctx, &apiv1.ListFeaturesRequest{})
-	refusal, refused := errors.AsType[*pawl.Error](err)
-	if refused && refusal.Code == "unimplemented" || err == nil && !slices.Contains(res.Features, feature) {
+	has, err := hasFeature(ctx, c, feature)
+	if err == nil && !has {
 		return refusalf(string(fsm.Conflict), "%s: is unavailable until all nodes are upgraded", flag)
 	}
 	return err
+}
+
+// hasFeature reports whether all nodes support a feature.
+func hasFeature(ctx context.Context, c *pawl.Client, feature string) (bool, error) {
+	res, err := c.Functions().Features(ctx, &apiv1.ListFeaturesRequest{})
+	if refusal, ok := errors.AsType[*pawl.Error](err); ok && refusal.Code == "unimplemented" {
+		return false, nil
+	}
+	return slices.Contains(res.GetFeatures(), feature), err
 }
 
 func requestContextText(entries map[string]string) string {

@@ -30,11 +30,12 @@ const (
 // asks for of many.
 type steering struct {
 	apiv1.BulkExecutionsRequest
+	repairOptions
 	task, taskInput string // rerun of one
 	query           string
 	tree            bool // delete descendants too
 	force           bool // cancel a function without its consent
-	yes             bool // run again without confirmation
+	yes             bool // do not ask; behave as in a script
 	warned          bool // the confirmation has printed the warnings
 }
 
@@ -89,10 +90,13 @@ func (v verb) command(g *globals) *cobra.Command {
 			case withResult && s.task == "":
 				return usagef("result: requires --from")
 			}
+			if err := s.prepareRepair(g, cmd, args); err != nil {
+				return err
+			}
 			if err := s.read(cmd); err != nil {
 				return err
 			}
-			if err := v.confirmCompensated(g, cmd, args, s); err != nil {
+			if err := v.confirmRepair(g, cmd, args, s); err != nil {
 				return err
 			}
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
@@ -118,8 +122,10 @@ func (v verb) command(g *globals) *cobra.Command {
 		v.flags(c.Flags(), s)
 	}
 	c.Flags().StringVar(&s.query, "query", "", "select the executions with a search query, instead of ids")
-	if v.runsAgain() {
-		c.Flags().BoolVarP(&s.yes, "yes", "y", false, "do not ask for confirmation after a warning")
+	if v.isRepair() {
+		c.Long = strings.TrimSuffix(c.Long, bulkLong) + repairHelp + bulkLong
+		c.Flags().BoolVarP(&s.yes, "yes", "y", false, "do not ask, and behave as in a script; this does not replace --confirm")
+		c.Flags().StringVar(&s.digest, "confirm", "", "digest of the plan to accept, as printed by --dry-run; the repair is rejected if the plan has changed")
 	}
 	if !v.traceless {
 		c.Flags().StringVar(&s.Reason, "reason", "", reasonUsage)
@@ -145,11 +151,9 @@ func (s *steering) read(cmd *cobra.Command) (err error) {
 func (v verb) steerOne(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.Client, id string, s *steering) error {
 	res, err := v.one(ctx, c.Executions(), id, s)
 	if err != nil {
-		return err
+		return s.explainUnconfirmed(err)
 	}
-	if !s.warned {
-		printWarning(cmd, res)
-	}
+	s.printPlansAndWarnings(g, cmd, asBulkResult(id, res))
 	if s.task != "" && s.Input != "" && s.taskInput == "" {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning: --input replaces the execution's input, but a step of a JSON workflow keeps its recorded input "+
 			"for the first attempt of a rerun from it, and only its retries read the new input; use --task-input to change all attempts")
@@ -181,7 +185,9 @@ func wouldUpgrade(res *apiv1.UpgradeExecutionResponse) string {
 
 func (v verb) steerMany(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.Client, ids []string, s *steering) error {
 	searched := len(ids) == 0
-	if searched {
+	if len(s.previewed) > 0 {
+		ids = s.previewed
+	} else if searched {
 		var err error
 		none := "no execution matches the query"
 		if s.query != "" {
@@ -197,10 +203,8 @@ func (v verb) steerMany(ctx context.Context, g *globals, cmd *cobra.Command, c *
 			fmt.Fprintln(cmd.ErrOrStderr(), none)
 		}
 	}
-	res, failed := bulk(ctx, c, ids, s)
-	if !s.warned {
-		warnOfCompensation(cmd, res.Results)
-	}
+	res, failed := v.send(ctx, c, ids, s)
+	s.printPlansAndWarnings(g, cmd, res.Results...)
 	outcome := "were not " + v.participle()
 	switch {
 	case failed != nil && (len(res.Results) == 0 || s.DryRun):
@@ -230,11 +234,12 @@ func bulk(ctx context.Context, c *pawl.Client, ids []string, s *steering) (*apiv
 	if s.force && !s.DryRun {
 		return forceCancelEach(ctx, c, ids, s)
 	}
-	res, first := &apiv1.BulkExecutionsResponse{}, s.RequestId
+	res, first, digests := &apiv1.BulkExecutionsResponse{}, s.RequestId, s.Confirm
 	for part := range slices.Chunk(ids, maxIDs) {
 		if s.ExecutionIds = part; first != "" && len(res.Results) > 0 {
 			s.RequestId = fmt.Sprintf("%x", sha256.Sum256(fmt.Append([]byte(first), len(res.Results))))
 		}
+		s.Confirm = digestsOf(part, digests)
 		more, err := c.Executions().Bulk(ctx, &s.BulkExecutionsRequest)
 		if err != nil {
 			return res, err
@@ -253,7 +258,11 @@ func (v verb) printResults(g *globals, cmd *cobra.Command, res *apiv1.BulkExecut
 			continue
 		}
 		refused++
-		t.wide(r.ExecutionId, r.Error.Code, r.Error.Message)
+		message := r.Error.Message
+		if r.Error.Plan != nil {
+			message = "skipped; needs --confirm " + r.Error.Plan.Digest
+		}
+		t.wide(r.ExecutionId, r.Error.Code, message)
 	}
 	switch {
 	case g.json():
@@ -416,7 +425,8 @@ func verbsOfSteps() []verb {
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Upgrade(ctx, &apiv1.UpgradeExecutionRequest{ExecutionId: id, Version: s.Version, Output: s.Output, Input: s.Input,
-				DryRun: s.DryRun, Reason: s.Reason, RequestId: s.RequestId})
+				DryRun: s.DryRun, Reason: s.Reason, RequestId: s.RequestId,
+				Confirm: s.digest, RequireConfirmation: s.RequireConfirmation})
 		},
 	}, {
 		name: "set-variables", short: "Set variables of running executions",
@@ -450,18 +460,22 @@ func verbsOfEnded() []verb {
 			f.BoolVar(&s.Latest, "latest", false, "use the latest definition version instead of the execution's version")
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
-			return x.Restart(ctx, &apiv1.RestartExecutionRequest{ExecutionId: id, Latest: s.Latest, Reason: s.Reason, RequestId: s.RequestId})
+			return x.Restart(ctx, &apiv1.RestartExecutionRequest{ExecutionId: id, Latest: s.Latest, Reason: s.Reason, RequestId: s.RequestId,
+				Confirm: s.digest, RequireConfirmation: s.RequireConfirmation, DryRun: s.DryRun})
 		},
 	}, {
 		name: "retry", short: "Retry the failed steps of finished executions",
-		long:    `For a running execution that waits for a retry, use "pawl execution retry-now".`,
-		example: "  pawl execution retry 3f-05c2-a71 --reason 'the bank is back'\n  pawl execution retry --query 'status = FAILED AND workflowType = order'",
+		long:    `Completed calls are kept. --call and --step also retry failures that a function has caught. For a running execution that waits for a retry, use "pawl execution retry-now".`,
+		example: "  pawl execution retry 3f-05c2-a71 --reason 'the bank is back'\n  pawl execution retry 3f-05c2-a71 --step pay --dry-run\n  pawl execution retry --query 'status = FAILED AND workflowType = order'",
 		done:    "retried", kind: apiv1.BulkExecutionsRequest_RETRY,
 		flags: func(f *pflag.FlagSet, s *steering) {
 			f.BoolVar(&s.ResumeSubworkflows, "resume-children", false, "resume failed sub-workflows instead of starting new ones")
+			f.StringArrayVar(&s.calls, "call", nil, "also retry the function's failed call with this reference name; repeatable")
+			f.StringArrayVar(&s.Steps, "step", nil, "also retry all failed calls of this step of a function; repeatable")
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
-			return x.Retry(ctx, &apiv1.RetryExecutionRequest{ExecutionId: id, ResumeSubworkflows: s.ResumeSubworkflows, Reason: s.Reason, RequestId: s.RequestId})
+			return x.Retry(ctx, &apiv1.RetryExecutionRequest{ExecutionId: id, ResumeSubworkflows: s.ResumeSubworkflows, Reason: s.Reason, RequestId: s.RequestId,
+				Confirm: s.digest, RequireConfirmation: s.RequireConfirmation, DryRun: s.DryRun, Calls: s.calls, Steps: s.Steps})
 		},
 	}, {
 		name: "rerun", short: "Rerun finished executions from a task or from the first step",
@@ -474,6 +488,7 @@ func verbsOfEnded() []verb {
 			f.StringVar(&s.Output, "result", "", `result for that call of a function: a JSON object, @FILE, or - for standard input; write other values as {"result": VALUE}`)
 			inputFlag(f, s, "new execution input")
 			f.StringVar(&s.Correlation, "correlation", "", "new correlation id")
+			f.BoolVar(&s.discardMessages, "discard-messages", false, "discard the signals and requests that the discarded calls have received, instead of delivering them again")
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			task, err := resolveTask(ctx, x, id, s.task)
@@ -481,7 +496,8 @@ func verbsOfEnded() []verb {
 				return nil, err
 			}
 			return x.Rerun(ctx, &apiv1.RerunExecutionRequest{ExecutionId: id, TaskId: task, TaskInput: s.taskInput, Result: s.Output,
-				WorkflowInput: s.Input, Correlation: s.Correlation, DryRun: s.DryRun, Reason: s.Reason, RequestId: s.RequestId})
+				WorkflowInput: s.Input, Correlation: s.Correlation, DryRun: s.DryRun, Reason: s.Reason, RequestId: s.RequestId,
+				Confirm: s.digest, RequireConfirmation: s.RequireConfirmation, DiscardMessages: s.discardMessages})
 		},
 	}, {
 		name: "delete", short: "Delete finished executions and their tasks", example: "  pawl execution delete 3f-05c2-a71\n  pawl execution delete 3f-05c2-a71 --tree --dry-run",

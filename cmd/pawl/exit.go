@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -9,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/pawlhq/pawl/cluster/guard"
 	pawl "github.com/pawlhq/pawl/sdk"
@@ -120,6 +122,8 @@ type problem struct {
 	TaskID      string    `json:"task_id,omitempty"`
 	Problems    []finding `json:"problems,omitempty"`
 	Next        []string  `json:"nextCommands,omitempty"`
+	// Plan is the repair plan that needs confirmation.
+	Plan json.RawMessage `json:"plan,omitempty"`
 }
 
 // finding is one thing wrong with a document.
@@ -180,11 +184,20 @@ func fail(cmd *cobra.Command, err error, args []string) int {
 	if errors.Is(err, errInterrupted) {
 		return p.Exit
 	}
-	if failed, _, _ := cmd.Find(args); logsJSON(failed, args) {
+	failed, _, _ := cmd.Find(args)
+	if logsJSON(failed, args) {
 		logExit(newJSONLog(out, slog.LevelError), p.Exit, p.Error)
 		return p.Exit
 	} else if failed != nil {
 		p.Next = nextAfterError(failed, err, p)
+	}
+	if e, ok := errors.AsType[*unconfirmedError](err); ok {
+		if !asksForJSON(cmd, args) {
+			e.print(failed)
+			return p.Exit
+		}
+		p.Next = append(p.Next, confirmCommand(failed, e.command, e.plan))
+		p.Plan, _ = protojson.MarshalOptions{EmitDefaultValues: true}.Marshal(e.plan) // a decoded message is valid
 	}
 	if asksForJSON(cmd, args) {
 		line, encodeErr := plainJSON(p)

@@ -79,8 +79,14 @@ func (h *hints) forReal() {
 	if line == "secret put" || line == "import conductor" || flagText(h.cmd, "token") != "" {
 		return
 	}
+	h.add(h.commandWithout(), h.cmd.Flags().Args()...)
+}
+
+// commandWithout returns the command and its flags for add, without --dry-run and the omitted flags.
+func (h *hints) commandWithout(omitted ...string) string {
+	line := pathOf(h.cmd)
 	h.cmd.Flags().Visit(func(f *pflag.Flag) {
-		if f.Name == "dry-run" || slices.Contains(h.connectionFlags(), f.Name) {
+		if f.Name == "dry-run" || slices.Contains(omitted, f.Name) || slices.Contains(h.connectionFlags(), f.Name) {
 			return
 		}
 		if h.cmd.Annotations[lookupAnnotation] != "" && (f.Name == "key" || f.Name == "definition") { // the id replaces them
@@ -96,7 +102,7 @@ func (h *hints) forReal() {
 			}
 		}
 	})
-	h.add(line, h.cmd.Flags().Args()...)
+	return line
 }
 
 func (h *hints) ofAnswer(answer any) {

@@ -14,6 +14,7 @@ var selectorFlags = []string{
 	"assignee", "cluster", "correlation", "dedup-key", "definition", "event", "execution", "from", "id", "idempotency-key", "key", "name",
 	"only", "query", "ref", "status", "text", "time", "type",
 	"action", "as", "chain", "head", "subject", "target",
+	"call", "confirm", "step",
 }
 
 // valueFlags lists the commands in which one of those names sets a value instead of selecting.
