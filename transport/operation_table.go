@@ -204,7 +204,7 @@ func repairOperations() []operation {
 		rows(needs(access.ExecutionOperate), unaryCall,
 			rpc.ExecutionServicePauseProcedure, rpc.ExecutionServiceResumeProcedure, rpc.ExecutionServiceTerminateProcedure,
 			rpc.ExecutionServiceRestartProcedure, rpc.ExecutionServiceRetryProcedure, rpc.ExecutionServiceRerunProcedure,
-			rpc.ExecutionServiceSkipProcedure, rpc.ExecutionServiceJumpProcedure, rpc.ExecutionServiceUpgradeProcedure,
+			rpc.ExecutionServiceSkipProcedure, rpc.ExecutionServiceJumpProcedure, rpc.ExecutionServiceUpgradeProcedure, rpc.TaskServiceResolveParkedProcedure,
 			rpc.ExecutionServiceSetVariablesProcedure, rpc.ExecutionServiceResetCallbacksProcedure, rpc.ExecutionServiceDecideProcedure,
 			rpc.HumanServiceAssignProcedure, rpc.HumanServiceEscalateProcedure, rpc.QueueServicePauseProcedure,
 			rpc.QueueServiceResumeProcedure, rpc.ScheduleServicePauseProcedure, rpc.ScheduleServiceResumeProcedure,
