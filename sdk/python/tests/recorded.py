@@ -17,13 +17,17 @@ a, b, undo = (pawl.Step(lambda value=None: None, name) for name in ("a", "b", "u
 class Execution:
     """Keeps the records of one execution, and replays the function from its first line at every run."""
 
-    def __init__(self, body):
+    def __init__(self, body, **options):
+        self.options, self.calls = options, {}
         self.body, self.records, self.entries = body, {}, 0
         self.run()
 
     def run(self, body=None, declared=("a", "b", "undo"), dropped=()):
         self.body = body or self.body
-        code, records = pawl.Function(self.body, "f", dropped=dropped)._code(), list(self.records.values())
+        code, records = (
+            pawl.Function(self.body, "f", dropped=dropped, **self.options)._code(),
+            list(self.records.values()),
+        )
         machine = Invocation(code, "id", "{}", records, self.entries, lambda _, name: name in declared).machine
         idle = threading.Semaphore(0)
         machine.on_idle = idle.release
@@ -43,7 +47,9 @@ class Execution:
     def _record(self, report):
         for call in report.calls:
             record = self.records[call.ref] = RecordedCall(id=len(self.records) + 1)
-            for field in ("ref", "kind", "name", "digest", "compensated_by", "request"):
+            self.calls[call.ref] = call
+            record.branch.extend(call.branch)
+            for field in ("ref", "kind", "name", "digest", "compensated_by", "request", "key", "strict"):
                 setattr(record, field, getattr(call, field))
             if call.kind in INSTANT:
                 record.outcome, record.output = RecordedCall.COMPLETED, call.input

@@ -24,7 +24,7 @@ from pawl._calls import (
 )
 from pawl._client.client import AsyncClient, Client
 from pawl._client.execution import AsyncExecution, Execution
-from pawl._client.records import Change, Chunk, ExecutionInfo, ScheduleInfo, TaskInfo, WaitReason
+from pawl._client.records import Change, Chunk, ExecutionInfo, ScheduleInfo, TaskInfo, UncertainCall, WaitReason
 from pawl._context import context
 from pawl._endpoints import Endpoint
 from pawl._entities import EntityRef, delete_entity, entity, entity_key, ref
@@ -56,6 +56,7 @@ from pawl._errors import (
 from pawl._in_function import in_function, terminal_errors
 from pawl._inline import InlineStep, inline_step
 from pawl._parallel import each, race, select, spawn
+from pawl._plans import RepairGroup, RepairPlan
 from pawl._recording.outcome import Replay, ReplayCall
 from pawl._recording.player import replay
 from pawl._replay.future import Future
@@ -89,12 +90,13 @@ __all__ = [
     "Canceled", "Change", "Chunk", "Client", "ClusterError", "Conflict", "Cron", "Dropped", "Endpoint", "EntityRef",
     "Event", "Execution", "ExecutionFailed", "ExecutionInfo", "Failure", "Finding", "Function", "Future", "InlineStep",
     "LeaseLost", "Misconfigured", "NotFound", "Overloaded", "PawlError", "PayloadError", "PayloadKeys",
-    "PermissionDenied", "Remote", "Replay", "ReplayCall", "Request", "RequestType", "Retries", "RetryAfter",
-    "ScheduleInfo", "Sealed", "Signal", "Snooze", "Stall", "Step", "StepFailed", "Target", "TaskInfo", "TaskLogHandler",
-    "Terminal", "TimedOut", "Unauthenticated", "Unavailable", "WaitReason", "Worker", "__version__", "after", "aio",
-    "attempt", "callback", "canceled", "check", "checkpoint", "compensate", "context", "continue_with", "declared",
-    "delete_entity", "each", "emit", "entity", "entity_key", "execution_id", "flush", "function", "in_function",
-    "inline_step", "last_checkpoint", "now", "race", "random", "receive", "ref", "register", "remote_function",
-    "remote_step", "replay", "replaying", "request", "resource", "select", "serve", "set_state", "shield", "since",
-    "sleep", "sleep_until", "spawn", "step", "task", "terminal_errors", "use_context", "uuid", "wait_for", "workflow",
+    "PermissionDenied", "Remote", "RepairGroup", "RepairPlan", "Replay", "ReplayCall", "Request", "RequestType",
+    "Retries", "RetryAfter", "ScheduleInfo", "Sealed", "Signal", "Snooze", "Stall", "Step", "StepFailed", "Target",
+    "TaskInfo", "TaskLogHandler", "Terminal", "TimedOut", "Unauthenticated", "Unavailable", "UncertainCall",
+    "WaitReason", "Worker", "__version__", "after", "aio", "attempt", "callback", "canceled", "check", "checkpoint",
+    "compensate", "context", "continue_with", "declared", "delete_entity", "each", "emit", "entity", "entity_key",
+    "execution_id", "flush", "function", "in_function", "inline_step", "last_checkpoint", "now", "race", "random",
+    "receive", "ref", "register", "remote_function", "remote_step", "replay", "replaying", "request", "resource",
+    "select", "serve", "set_state", "shield", "since", "sleep", "sleep_until", "spawn", "step", "task",
+    "terminal_errors", "use_context", "uuid", "wait_for", "workflow",
 ]  # fmt: skip

@@ -19,7 +19,7 @@ from pawl._payload import decoder_of
 from pawl._replay.branches import current_branch
 from pawl._replay.entity_state import ENTITY_KEY, decode_state
 from pawl._replay.invocation import Code, Invocation
-from pawl._targets import Function, _declare, declared_entities, remote_function
+from pawl._targets import Function, Rules, _declare, declared_entities, remote_function
 from pawl._threads import run_to_end
 from pawl._values.shape import is_record
 from pawl.api.v1.entity_pb2 import GetEntityRequest
@@ -102,9 +102,20 @@ class EntityRef(Generic[E]):
 class _MethodFunction(Function[..., Any, Any]):
     """The function TYPE.METHOD. Its body is bound to the class only to remove self from the signature."""
 
-    def __init__(self, cls: type, entity: str, method: str, version: int, dropped: Iterable[str]) -> None:
+    def __init__(
+        self,
+        cls: type,
+        entity: str,
+        method: str,
+        version: int,
+        dropped: Iterable[str],
+        strict: bool,
+        rules: Rules | None,
+    ) -> None:
         self._class, self._entity, self._unbound = cls, entity, getattr(cls, method)
-        super().__init__(MethodType(self._unbound, cls), f"{entity}.{method}", version, dropped)
+        super().__init__(
+            MethodType(self._unbound, cls), f"{entity}.{method}", version, dropped, strict=strict, rules=rules
+        )
         parameters = list(inspect.signature(self._unbound).parameters)
         with self._origin.locate_errors():
             if method in vars(EntityRef):
@@ -127,7 +138,13 @@ class _MethodFunction(Function[..., Any, Any]):
 def entity(cls: type[E], /) -> type[E]: ...
 @overload
 def entity(
-    *, name: str | None = None, version: int = 1, dropped: str | Iterable[str] = (), tools: str | Iterable[str] = ()
+    *,
+    name: str | None = None,
+    version: int = 1,
+    dropped: str | Iterable[str] = (),
+    tools: str | Iterable[str] = (),
+    strict: bool = False,
+    rules: Rules | None = None,
 ) -> Callable[[type[E]], type[E]]: ...
 def entity(
     cls: type | None = None,
@@ -137,6 +154,8 @@ def entity(
     version: int = 1,
     dropped: str | Iterable[str] = (),
     tools: str | Iterable[str] = (),
+    strict: bool = False,
+    rules: Rules | None = None,
 ) -> Any:
     """Declares an entity. Its fields are the state of one key, and its public methods are durable functions.
 
@@ -149,6 +168,8 @@ def entity(
         version: The version of all methods, as in `pawl.function`. All versions share the state.
         dropped: The names of calls that the methods no longer make.
         tools: The names of the methods to offer as MCP tools. Their docstrings are the descriptions.
+        strict: Whether all methods are strict, as in `pawl.function`.
+        rules: The release whose rules the methods follow, as in `pawl.function`.
 
     Raises:
         TypeError, ValueError: The class or an option is invalid.
@@ -163,7 +184,10 @@ def entity(
     def decorate(cls: type) -> type:
         if problem := _class_problem(cls):
             raise TypeError(f"{origin}: {problem}")
-        methods = {m: _MethodFunction(cls, name or cls.__name__, m, version, removed) for m in _public_methods(cls)}
+        methods = {
+            m: _MethodFunction(cls, name or cls.__name__, m, version, removed, strict, rules)
+            for m in _public_methods(cls)
+        }
         for method in offered:
             if method not in methods:
                 raise ValueError(f"{origin}: tools has {method!r}; the allowed values are {', '.join(methods)}")

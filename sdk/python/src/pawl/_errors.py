@@ -3,6 +3,7 @@
 from datetime import timedelta
 from typing import Any
 
+from pawl._plans import RepairPlan
 from pawl.api.v1.common_pb2 import ErrorDetail
 
 
@@ -74,7 +75,6 @@ class CallError(PawlError):
 
     _outcome = "failed"
     _entry = 0  # the position of the failure in the journal
-    _siblings: tuple["CallError", ...] = ()  # the other failures of the same batch, which no code has received
 
     def __init__(self, ref: str, name: str, type: str, message: str, data: Any = None) -> None:
         super().__init__(ref, name, type, message, data)
@@ -166,6 +166,7 @@ class ClusterError(PawlError):
         problems: The path and the message of each problem in a document.
         execution_id: The execution that has the idempotency key, for `AlreadyExists`.
         retry_after: The delay in seconds that the cluster suggests, or 0.
+        plan: For a `Conflict`, the plan of a repair that only lacks confirmation. Otherwise None.
     """
 
     _development_cluster = ""  # the id of the `pawl dev` server that refused a request for another cluster
@@ -180,6 +181,7 @@ class ClusterError(PawlError):
         self.execution_id = ""
         self.retry_after = 0.0
         self.leader = ""
+        self.plan: RepairPlan | None = None
 
     def __str__(self) -> str:
         problems = (f"{path}: {text}" if path else text for path, text in self.problems)
@@ -252,4 +254,5 @@ def from_detail(detail: ErrorDetail) -> ClusterError:
     error.field, error.execution_id, error.leader = detail.field, detail.execution_id, detail.leader_address
     error.problems = [(problem.path, problem.message) for problem in detail.problems]
     error.retry_after = detail.retry_after_millis / 1000
+    error.plan = RepairPlan._of(detail.plan) if detail.HasField("plan") else None
     return error

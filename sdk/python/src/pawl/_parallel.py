@@ -6,9 +6,9 @@ from typing import Any, ParamSpec, TypeVar, overload
 
 from pawl._calls import invocation_of
 from pawl._errors import Canceled
+from pawl._replay.batch import Batch
 from pawl._replay.branches import Body, Branch
 from pawl._replay.future import Future, enter, invoke, outcome, perform
-from pawl._replay.invocation import link_failures
 from pawl._replay.records import INBOX_WAITS, Promise
 from pawl._replay.settling import stop_loser
 from pawl._targets import Target
@@ -53,7 +53,7 @@ def spawn(work: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Future[Any]
     """
     branch, invocation = invocation_of("pawl.spawn")
     if isinstance(work, Target):
-        return Future(branch, branch.machine.call(branch, work._new_call(branch, args, kwargs)), work._result)
+        return Future(branch, branch.machine.spawn_call(branch, work._new_call(branch, args, kwargs)), work._result)
     if not callable(work):
         raise TypeError("pawl.spawn takes a callable and its arguments, as in pawl.spawn(charge, order)")
     promise = branch.machine.spawn(branch, lambda child: _apply(child, work, args, kwargs))
@@ -89,25 +89,17 @@ def each(work: Callable[[Any], Any], items: Iterable[Any], *, limit: int = 0) ->
 async def _each(work: Callable[[Any], Any], items: list[Any], limit: int) -> list[Any]:
     parent = enter("pawl.each")
     results: list[Any] = [None] * len(items)
-    remaining = enumerate(items)
-    failed: list[Promise] = []
 
-    async def take_items(branch: Branch) -> None:
-        try:
-            for index, item in remaining:
-                if failed:
-                    break
-                results[index] = await _apply(branch, work, (item,), {})
-        except BaseException:
-            failed.append(branch.promise)
-            raise
+    async def run_item(branch: Branch, index: int) -> None:
+        results[index] = await _apply(branch, work, (items[index],), {})
 
-    count = min(limit, len(items)) if limit > 0 else len(items)
-    branches = [parent.machine.spawn(parent, take_items, inline=isinstance(work, Target)) for _ in range(count)]
-    await _join(parent, branches)
-    if failed:
-        link_failures([promise.error for promise in failed if promise.error is not None])
-        outcome(parent, failed[0], None)
+    batch = Batch(parent, len(items), limit, run_item, inline=isinstance(work, Target))
+    try:
+        await _join(parent, batch.branches)
+    finally:
+        batch.close()
+    if batch.failed is not None:
+        outcome(parent, batch.failed, None)
     return results
 
 
@@ -163,6 +155,7 @@ def _mark_losers(alternatives: Iterable[Any]) -> None:
     for future in alternatives:
         if isinstance(future, Future) and not (promise := future._promise).lost:
             promise.lost = True
+            future._machine.stop_awaiting(promise)
             if promise.record is not None and promise.record.kind in INBOX_WAITS:
                 future._machine.lost_waits.append(promise)
 

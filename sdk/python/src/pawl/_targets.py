@@ -22,7 +22,7 @@ from pawl._replay.foreign_threads import refuse_foreign_thread
 from pawl._replay.future import enter, invoke, perform
 from pawl._replay.invocation import Code
 from pawl._replay.matcher import Declares
-from pawl._replay.records import CALLBACK_ID, CHILD, PROTOCOL, SEND, START, STEP, TASK, Call
+from pawl._replay.records import CALLBACK_ID, CHILD, KEYED, PROTOCOL, RULES, SEND, START, STEP, TASK, Call
 from pawl._resources import resource
 from pawl._step_defaults import Retries, step_defaults
 from pawl._threads import run_to_end
@@ -30,7 +30,7 @@ from pawl._tools import check_tool_option, function_tool
 from pawl._triggers import Cron, Event, check_triggers
 from pawl._values.defects import lost_field
 from pawl.api.v1.execution_pb2 import StartExecutionRequest
-from pawl.api.v1.function_pb2 import CallKind, RegisterFunctionRequest, ToolDeclaration, TriggerList
+from pawl.api.v1.function_pb2 import CallKind, NewCall, RegisterFunctionRequest, ToolDeclaration, TriggerList
 
 P = ParamSpec("P")
 Q = ParamSpec("Q")
@@ -43,6 +43,7 @@ _STRATEGIES = {
     "return_existing": StartExecutionRequest.RETURN_EXISTING,
     "fail_if_running": StartExecutionRequest.FAIL_ON_RUNNING,
 }
+_CONFLICTS = {"fail": NewCall.FAIL, "return_existing": NewCall.JOIN, "fail_if_running": NewCall.FAIL_IF_RUNNING}
 
 # The steps and functions of this process, by the place of their definition, so that a second import replaces them.
 _declared: dict[tuple[str, str, str], Step[..., Any, Any] | Function[..., Any, Any]] = {}
@@ -55,6 +56,7 @@ compensated_steps: dict[str, dict[str, Step[..., Any, Any]]] = {}  # by the comp
 late_declarations: dict[str, Callable[[], object]] = {}
 
 OnContinue = Literal["hold", "keep", "discard"]
+Rules = Literal["0.3", "0.4"]
 
 
 class Target(Startable[P, T]):
@@ -65,6 +67,8 @@ class Target(Startable[P, T]):
     _compensable = True  # False for a request, whose input fits no other definition.
     _inline = False
     _domain = ""
+    _conflict = NewCall.JOIN
+    _strict_call: bool | None = None
     _undo: Target[..., Any] | None = None
     _client_options: tuple[str, ...] = ()  # the options that are set, but are invalid for a call in a function
 
@@ -81,17 +85,21 @@ class Target(Startable[P, T]):
         delay: Duration | None = None,
         domain: str | None = None,
         compensation: Target[..., Any] | None = None,
+        strict: bool | None = None,
     ) -> Self:
         """Returns a copy of the target with these options, which replace any earlier ones.
 
-        In a function, a child, method or request takes key and delay, and a child or method takes compensation.
-        A step or task takes domain, and a signal takes key. The other options apply only to `start` and `run`.
+        In a function, a child, method or request takes key, on_conflict, delay and strict, and a child or method takes
+        compensation. A step or task takes key, domain and strict, and a signal takes key. The other options apply only
+        to `start` and `run`.
 
         Args:
             key: The idempotency key, scoped to the target's name. By default, every start creates an execution.
+                For a step or task in a function, calls with the same key are the same work within that execution.
             on_conflict: The behaviour if the key is in use. "fail" raises `AlreadyExists`, and "return_existing"
                 returns that execution. "fail_if_running" (FAIL_ON_RUNNING in the CLI) raises only while it is open.
                 The default is "return_existing" for requests, methods and calls in a function, and otherwise "fail".
+                In a function, a conflict raises `StepFailed` with the type AlreadyExists.
             correlation: An id to search by. It need not be unique.
             priority: From 0 to 99. Tasks with a higher priority are dispatched first.
             domains: The worker domain for each task type, or for "*".
@@ -101,6 +109,7 @@ class Target(Startable[P, T]):
             domain: Only workers with this `step_domain` or `domain` run the step or task.
             compensation: A function, or a method of the same entity, that takes the same arguments. If the caller
                 fails or is canceled, the compensation runs if and only if this call has completed.
+            strict: Whether this call is strict. It overrides the options of the step and of the calling function.
 
         Raises:
             ValueError: on_conflict is invalid, the domain is empty, or both key and compensation are set.
@@ -116,6 +125,8 @@ class Target(Startable[P, T]):
             )
         other = copy.copy(self)
         other._domain, other._undo = domain or "", compensation
+        other._strict_call = strict
+        other._conflict = _CONFLICTS[on_conflict] if key and on_conflict else NewCall.JOIN
         other._options = StartExecutionRequest(
             key=key,
             strategy=_STRATEGIES[on_conflict or (self._on_conflict if key else "fail")],
@@ -250,7 +261,8 @@ class Target(Startable[P, T]):
         if (options := self._options) is not None:
             call.key, call.millis, call.domain = options.key, options.delay_millis, self._domain
             call.compensated_by = "" if self._undo is None else self._undo.name
-            if call.key:
+            call.strict, call.conflict = None if self._kind == SEND else self._strict_call, self._conflict
+            if call.key and self._kind not in KEYED:
                 call.digest = digest(f"{call.digest}\n{call.key}")
         return call
 
@@ -269,9 +281,8 @@ class Target(Startable[P, T]):
 def _client_options(kind: CallKind, options: StartExecutionRequest, on_conflict: str | None) -> tuple[str, ...]:
     """Returns the names of the given options that a call in a function does not support."""
     given = {
-        "key": options.key and kind not in (CHILD, SEND),
         "delay": options.delay_millis and kind != CHILD,
-        "on_conflict": on_conflict not in (None, "return_existing"),
+        "on_conflict": on_conflict not in (None, "return_existing") and kind != CHILD,
         "domains": options.task_to_domain,
         **{name: getattr(options, name) for name in ("correlation", "priority", "created_by", "context")},
     }
@@ -345,23 +356,27 @@ class Step(_Declaration[P, T], Generic[P, R, T]):
         body: Callable[P, R],
         name: str | None = None,
         was: str | Iterable[str] = (),
-        strict: bool = False,
+        strict: bool | None = None,
         compensation: Target[..., Any] | None = None,
         retries: int | Retries | None = None,
         timeout: Duration | None = None,
         total_timeout: Duration | None = None,
         progress_timeout: Duration | None = None,
+        park: bool = False,
     ) -> None:
         super().__init__(body, name)
         if receiver_of(body):
             self._method = _Method(body)
             self._body = self._method.bind_to_resource()
         self.was = (was,) if isinstance(was, str) else tuple(was)
-        self.queue, self.strict, self.compensation = self.name, strict, compensation
+        self.queue, self.strict, self.compensation = self.name, bool(strict), compensation
+        self._declared_strict = strict
         with self._origin.locate_errors():
             self._defaults = step_defaults(
                 retries, timeout=timeout, total_timeout=total_timeout, progress_timeout=progress_timeout
             )
+            if park:
+                self._defaults.park = True
             if compensation is not None:
                 self._check_compensation(compensation)
                 for name in (compensation.name, *compensation.was):
@@ -433,7 +448,9 @@ class Step(_Declaration[P, T], Generic[P, R, T]):
 
     def _new_call(self, branch: Branch, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Call:
         call = super()._new_call(branch, args, kwargs)
-        call.strict, call.compensated_by = self.strict, self.compensation.name if self.compensation else ""
+        call.compensated_by = self.compensation.name if self.compensation else ""
+        if call.strict is None:
+            call.strict = self.strict or self._declared_strict
         return call
 
     def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> R:
@@ -494,6 +511,8 @@ class Function(_Declaration[P, T], Generic[P, R, T]):
         on_continue: OnContinue = "hold",
         triggers: Sequence[Cron | Event] = (),
         tool: bool | str = False,
+        strict: bool = False,
+        rules: Rules | None = None,
     ) -> None:
         super().__init__(body, name)
         with self._origin.locate_errors():
@@ -504,6 +523,9 @@ class Function(_Declaration[P, T], Generic[P, R, T]):
             raise ValueError(f"{self.name}: version is {version}; it must be at least 1")
         if on_continue not in get_args(OnContinue):
             raise ValueError(f"{self.name}: on_continue is {on_continue!r}; the allowed values are hold, keep, discard")
+        if rules is not None and rules not in RULES:
+            raise ValueError(f'{self.name}: rules is {rules!r}; the allowed values are "0.3" and "0.4"')
+        self.strict, self.rules = bool(strict), rules
         self.version, self.on_continue = version, on_continue
         self.dropped = frozenset((dropped,) if isinstance(dropped, str) else dropped)
         if "callback" in self.dropped:
@@ -540,7 +562,15 @@ class Function(_Declaration[P, T], Generic[P, R, T]):
 
     def _code(self) -> Code:
         return Code(
-            self.name, self.version, self.dropped, self._body, self._signature, self._asynchronous, self.on_continue
+            self.name,
+            self.version,
+            self.dropped,
+            self._body,
+            self._signature,
+            self._asynchronous,
+            self.on_continue,
+            strict=self.strict,
+            rules=self.rules,
         )
 
 
@@ -620,12 +650,13 @@ def step(
     *,
     name: str | None = None,
     was: str | Iterable[str] = (),
-    strict: bool = False,
+    strict: bool | None = None,
     compensation: Target[..., Any] | None = None,
     retries: int | Retries | None = None,
     timeout: Duration | None = None,
     total_timeout: Duration | None = None,
     progress_timeout: Duration | None = None,
+    park: bool = False,
 ) -> _StepDecorator: ...
 def step(
     body: Callable[..., Any] | None = None,
@@ -633,12 +664,13 @@ def step(
     *,
     name: str | None = None,
     was: str | Iterable[str] = (),
-    strict: bool = False,
+    strict: bool | None = None,
     compensation: Target[..., Any] | None = None,
     retries: int | Retries | None = None,
     timeout: Duration | None = None,
     total_timeout: Duration | None = None,
     progress_timeout: Duration | None = None,
+    park: bool = False,
 ) -> Any:
     """Declares a step: a unit of work with effects, which runs at least once for each call.
 
@@ -652,17 +684,20 @@ def step(
         body: A def or async def function. Its annotations decide how its arguments and result are decoded.
         name: The name of the task type. The default is the Python name.
         was: The earlier names of a renamed step. Their records match, and the worker also serves their queues.
-        strict: Whether a replay that passes other arguments stalls, instead of getting the recorded result.
+        strict: Whether a replay that passes other arguments stalls, instead of getting the recorded result. So does
+            new code that may repeat a recorded call. By default, a step is strict if its function is.
         compensation: A step with the same parameters that undoes any attempt of this one if the function fails.
         retries: The number of attempts after the first, or a `Retries` policy. The default is 5.
         timeout: The time limit of one attempt, which is then retried. By default, there is none.
         total_timeout: The time limit of all attempts and their delays. By default, there is none.
         progress_timeout: An attempt times out after this time without a `checkpoint`. By default, there is no limit.
+        park: Whether a function's call waits for an operator when it has no attempt left, instead of failing. See
+            `Client.resume_parked`. A terminal error still fails the call.
 
     Raises:
         TypeError, ValueError: The body or an option is invalid.
     """
-    decorate = _StepDecorator(name, was, strict, compensation, retries, timeout, total_timeout, progress_timeout)
+    decorate = _StepDecorator(name, was, strict, compensation, retries, timeout, total_timeout, progress_timeout, park)
     return decorate if body is None else decorate(body)
 
 
@@ -679,6 +714,8 @@ def function(
     on_continue: OnContinue = "hold",
     triggers: Sequence[Cron | Event] = (),
     tool: bool | str = False,
+    strict: bool = False,
+    rules: Rules | None = None,
 ) -> _FunctionDecorator: ...
 def function(
     body: Callable[..., Any] | None = None,
@@ -690,6 +727,8 @@ def function(
     on_continue: OnContinue = "hold",
     triggers: Sequence[Cron | Event] = (),
     tool: bool | str = False,
+    strict: bool = False,
+    rules: Rules | None = None,
 ) -> Any:
     """Declares a durable function.
 
@@ -706,11 +745,16 @@ def function(
             changes and deletes them at its start, but keeps an operator's edits.
         tool: True or a description offers the function as an MCP tool. True uses the docstring. The schemas come from
             the annotations; describe a parameter with `Annotated[T, pydantic.Field(description=...)]`.
+        strict: Whether the function stalls instead of guessing. Its steps, tasks and children are strict unless they
+            opt out. It also stalls if it repeats a call with an unknown outcome without a key, skips a recorded effect,
+            joins an execution that has another input, or returns while a child is open.
+        rules: The release whose rules new executions follow; "0.4" by default. Under "0.3", a return cancels the open
+            children, a call that equals a dropped call is new work, and the function's result has no type tags.
 
     Raises:
         TypeError, ValueError: The body or an option is invalid.
     """
-    decorate = _FunctionDecorator(name, version, dropped, on_continue, triggers, tool)
+    decorate = _FunctionDecorator(name, version, dropped, on_continue, triggers, tool, strict, rules)
     return decorate if body is None else decorate(body)
 
 

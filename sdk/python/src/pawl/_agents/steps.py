@@ -32,6 +32,7 @@ class StepOptions(TypedDict, total=False):
     retries: int | Retries | None
     timeout: Duration | None
     total_timeout: Duration | None
+    park: bool
 
 
 class Unsupported(PawlError, TypeError):
@@ -65,7 +66,9 @@ class AgentSteps:
 
     def _declare(self, suffix: str, options: StepOptions | None) -> InlineStep[Any]:
         if suffix not in self.declared:
-            self.declared[suffix] = inline_step(f"{self.name}.{suffix}", **(options or {}))
+            step = self.declared[suffix] = inline_step(f"{self.name}.{suffix}", **(options or {}))
+            if not suffix.startswith("tool"):  # A prompt may change in a deployment, even in a strict function.
+                step._declared_strict = False
         return self.declared[suffix]
 
 

@@ -15,9 +15,10 @@ from pawl._client.blocking import blocking, iterating
 from pawl._client.execution import AsyncExecution, Execution
 from pawl._client.link import Link
 from pawl._client.records import ExecutionInfo, ScheduleInfo, TaskInfo
+from pawl._client.repairs import require_bulk_options, resolve_parked
 from pawl._client.startable import Startable, as_startable
 from pawl._errors import ClusterError, NotFound, PermissionDenied, from_detail
-from pawl._payload import decoder_of, to_json
+from pawl._payload import decoder_of, encode_signal, to_json
 from pawl._replay.records import STEP
 from pawl._threads import log, run_to_end
 from pawl._transport.channel import method_of, new_request_id
@@ -30,7 +31,7 @@ from pawl.api.v1.execution_pb2 import (
     ListExecutionsRequest,
     StartExecutionRequest,
 )
-from pawl.api.v1.task_pb2 import ListTasksRequest
+from pawl.api.v1.task_pb2 import ListTasksRequest, ResolveParkedRequest
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -181,18 +182,95 @@ class AsyncClient(_Connected):
         Args:
             operation: The name of the operation, such as "cancel".
             ids: The execution ids. They are sent in batches of 1,000.
-            **options: Fields of BulkExecutionsRequest, such as reason, force and dry_run.
+            **options: Fields of BulkExecutionsRequest, such as reason, force, dry_run and steps. A repair that
+                lacks confirmation is skipped, and its error has a `plan`. confirm maps execution ids to digests.
         """
         if isinstance(ids, str):
             raise TypeError("ids must be a list of execution ids, and not one string")
         options = {name: to_json(value) if name in ("input", "output") else value for name, value in options.items()}
-        errors, ids = {}, list(ids)
+        await require_bulk_options(self._link, options)
+        if isinstance(options.get("steps"), str):
+            options["steps"] = [options["steps"]]
+        errors, ids, digests = {}, list(ids), options.pop("confirm", None) or {}
+        if not isinstance(digests, Mapping):
+            raise TypeError("confirm must map each execution id to the digest of its plan")
         for first in range(0, len(ids), _PAGE):
             request = BulkExecutionsRequest(verb=operation.upper(), execution_ids=ids[first : first + _PAGE], **options)
+            request.confirm.update({id: digests[id] for id in request.execution_ids if id in digests})
             for result in (await self._link.call(request)).results:
                 if result.HasField("error"):
                     errors[result.execution_id] = from_detail(result.error)
+                elif result.plan.needs_confirmation and result.execution_id not in digests:
+                    log.warning("execution %s: %s", result.execution_id, result.plan.summary)
         return errors
+
+    async def resume_parked(
+        self,
+        *,
+        step: str = "",
+        definition: str = "",
+        execution: str = "",
+        call: str = "",
+        reason: str = "",
+        dry_run: bool = False,
+    ) -> int:
+        """Runs parked calls again with their idempotency keys and all their retries, and returns their number.
+
+        A call must match every given filter. Either step or execution is required.
+
+        Args:
+            step: The name of the step or task type.
+            definition: The name of the calling function.
+            execution: An execution id.
+            call: A reference name in that execution.
+            reason: A note for each execution's history.
+            dry_run: Whether to only count the calls.
+
+        Raises:
+            Conflict: The named call is not parked.
+        """
+        request = ResolveParkedRequest(action="RESUME", step=step, definition=definition, execution_id=execution)
+        request.ref, request.reason, request.dry_run = call, reason, dry_run
+        return await resolve_parked(self._link, request)
+
+    async def fail_parked(
+        self,
+        *,
+        step: str = "",
+        definition: str = "",
+        execution: str = "",
+        call: str = "",
+        reason: str = "",
+        dry_run: bool = False,
+    ) -> int:
+        """Like `resume_parked`, but delivers the last error of each call to its function."""
+        request = ResolveParkedRequest(action="FAIL", step=step, definition=definition, execution_id=execution)
+        request.ref, request.reason, request.dry_run = call, reason, dry_run
+        return await resolve_parked(self._link, request)
+
+    async def complete_parked(
+        self,
+        result: Any,
+        *,
+        step: str = "",
+        definition: str = "",
+        execution: str = "",
+        call: str = "",
+        reason: str = "",
+        dry_run: bool = False,
+    ) -> int:
+        """Like `resume_parked`, but completes a call with a result instead of running it.
+
+        Args:
+            result: The value that the function receives.
+            call: A reference name, or "*" to give the same result to all parked calls of the step.
+
+        Raises:
+            Conflict: The named call is not parked, or several calls match and call is not "*".
+        """
+        request = ResolveParkedRequest(action="COMPLETE", step=step, definition=definition, execution_id=execution)
+        request.ref, request.reason, request.dry_run, request.result = call, reason, dry_run, encode_signal(result)
+        return await resolve_parked(self._link, request)
 
     async def apply(
         self,
@@ -461,6 +539,9 @@ class Client(_Connected):
     search = iterating(AsyncClient.search)
     search_tasks = iterating(AsyncClient.search_tasks)
     bulk = blocking(AsyncClient.bulk)
+    resume_parked = blocking(AsyncClient.resume_parked)
+    fail_parked = blocking(AsyncClient.fail_parked)
+    complete_parked = blocking(AsyncClient.complete_parked)
     apply = blocking(AsyncClient.apply)
     put_schedule = blocking(AsyncClient.put_schedule)
     schedule = blocking(AsyncClient.schedule)

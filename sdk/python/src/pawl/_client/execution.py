@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import AsyncGenerator, Iterator, Mapping
+from collections.abc import AsyncGenerator, Iterable, Iterator, Mapping
 from contextlib import aclosing
 from typing import Any, Generic, Literal, TypeVar, overload
 from urllib.parse import quote
@@ -24,9 +24,11 @@ from pawl._client.records import (
     task_status_name,
     time_of,
 )
+from pawl._client.repairs import Repair, retry_request, send_repair
 from pawl._duration import Duration, to_seconds
 from pawl._errors import ClusterError, ExecutionFailed, PayloadError, cluster_error
 from pawl._payload import Decoder, decoder_of, encode, encode_object, encode_signal, error_details
+from pawl._plans import RepairPlan
 from pawl._threads import run_to_end
 from pawl._transport.nodes import Backoff
 from pawl.api.v1 import execution_pb2 as pb
@@ -247,34 +249,70 @@ class AsyncExecution(Generic[T]):
         """
         await self._write(pb.ResumeExecutionRequest(execution_id=self.id, reason=reason))
 
-    async def restart(self, reason: str = "", *, latest: bool = False) -> None:
+    async def restart(
+        self, reason: str = "", *, latest: bool = False, confirm: str = "", require_confirmation: bool = False
+    ) -> None:
         """Runs a finished execution again from its start, with the same id and input.
 
         Args:
             reason: A note for the execution's history.
             latest: Whether to use the latest version instead of the execution's own.
+            confirm: The digest from `plan_restart`, as in `retry`.
+            require_confirmation: As in `retry`.
 
         Raises:
             Conflict: The execution is running.
         """
-        await self._write(pb.RestartExecutionRequest(execution_id=self.id, reason=reason, latest=latest))
+        await self._repair(pb.RestartExecutionRequest(latest=latest), reason, confirm, require_confirmation)
 
-    async def retry(self, reason: str = "", *, resume_children: bool = False) -> None:
-        """Gives the tasks that failed the execution another attempt.
+    async def plan_restart(self, *, latest: bool = False) -> RepairPlan:
+        """Returns the plan of `restart` with the same options, and changes nothing."""
+        return await self._plan(pb.RestartExecutionRequest(latest=latest))
+
+    async def retry(
+        self,
+        reason: str = "",
+        *,
+        resume_children: bool = False,
+        calls: str | Iterable[str] = (),
+        steps: str | Iterable[str] = (),
+        confirm: str = "",
+        require_confirmation: bool = False,
+    ) -> None:
+        """Runs the calls that failed the execution again with their idempotency keys, and keeps the completed ones.
 
         Args:
             reason: A note for the execution's history.
             resume_children: Whether to retry inside failed children instead of starting new ones.
+            calls: The reference names of further failed calls, whose errors the function has caught.
+            steps: Like calls, but selects all failed calls with these names.
+            confirm: The digest of the plan that you accept, from `plan_retry` or from the `plan` of a `Conflict`.
+            require_confirmation: Whether to reject every unconfirmed plan that may repeat an effect or pass an error
+                handler. Otherwise some of these plans proceed with a logged warning, unless the function is strict.
 
         Raises:
+            Conflict: The plan needs confirmation or has changed. The error's `plan` is the current one.
             ClusterError: The execution is running or has nothing to retry, or a retry would be unsafe.
         """
-        await self._write(
-            pb.RetryExecutionRequest(execution_id=self.id, reason=reason, resume_subworkflows=resume_children)
-        )
+        await self._repair(retry_request(resume_children, calls, steps), reason, confirm, require_confirmation)
+
+    async def plan_retry(
+        self, *, resume_children: bool = False, calls: str | Iterable[str] = (), steps: str | Iterable[str] = ()
+    ) -> RepairPlan:
+        """Returns the plan of `retry` with the same options, and changes nothing."""
+        return await self._plan(retry_request(resume_children, calls, steps))
 
     async def rerun(
-        self, reason: str = "", *, from_task: str = "", task_input: Any = None, input: Any = None, result: Any = ...
+        self,
+        reason: str = "",
+        *,
+        from_task: str = "",
+        task_input: Any = None,
+        input: Any = None,
+        result: Any = ...,
+        discard_messages: bool = False,
+        confirm: str = "",
+        require_confirmation: bool = False,
     ) -> None:
         """Runs a finished execution again from one of its tasks, and discards the later tasks.
 
@@ -284,18 +322,38 @@ class AsyncExecution(Generic[T]):
             task_input: A new input for that task. None keeps the current one.
             input: A new input for the execution. None keeps the current one.
             result: In a function, the call from_task completes with this value instead of running again.
+            discard_messages: Whether to discard the signals and requests that the discarded calls have received,
+                instead of delivering them again.
+            confirm: The digest from `plan_rerun`, as in `retry`.
+            require_confirmation: As in `retry`.
 
         Raises:
             Conflict: The execution is running.
         """
+        request = await self._rerun_request(from_task, task_input, input, result, discard_messages)
+        await self._repair(request, reason, confirm, require_confirmation)
+
+    async def plan_rerun(
+        self,
+        *,
+        from_task: str = "",
+        task_input: Any = None,
+        input: Any = None,
+        result: Any = ...,
+        discard_messages: bool = False,
+    ) -> RepairPlan:
+        """Returns the plan of `rerun` with the same options, and changes nothing."""
+        return await self._plan(await self._rerun_request(from_task, task_input, input, result, discard_messages))
+
+    async def _rerun_request(self, from_task: str, task_input: Any, input: Any, result: Any, discard: bool) -> Repair:
         if from_task:
             from_task = next((task.id for task in reversed(await self.tasks()) if task.ref == from_task), from_task)
-        request = pb.RerunExecutionRequest(execution_id=self.id, reason=reason, task_id=from_task)
+        request = pb.RerunExecutionRequest(task_id=from_task, discard_messages=discard)
         request.task_input, request.workflow_input = optional(task_input), optional(input)
         if result is not ...:
             await self._link.require("rerun_result")
             request.result = encode_signal(result)
-        await self._write(request)
+        return request
 
     async def skip(self, ref: str, *, input: Any = None, output: Any = None, reason: str = "") -> None:
         """Skips a step of a JSON workflow that the execution has not reached yet.
@@ -328,7 +386,16 @@ class AsyncExecution(Generic[T]):
         """
         await self._write(pb.JumpExecutionRequest(execution_id=self.id, ref=ref, input=optional(input), reason=reason))
 
-    async def upgrade(self, version: int = 0, *, input: Any = None, outputs: Any = None, reason: str = "") -> None:
+    async def upgrade(
+        self,
+        version: int = 0,
+        *,
+        input: Any = None,
+        outputs: Any = None,
+        reason: str = "",
+        confirm: str = "",
+        require_confirmation: bool = False,
+    ) -> None:
         """Moves an open execution to another version of its definition.
 
         Args:
@@ -336,15 +403,19 @@ class AsyncExecution(Generic[T]):
             input: A new input for the execution. None keeps the current one.
             outputs: The results of the new steps that the execution skips, by reference name.
             reason: A note for the execution's history.
+            confirm: The digest from `plan_upgrade`, as in `retry`.
+            require_confirmation: As in `retry`.
 
         Raises:
             Conflict: The execution has ended, or the versions are incompatible.
         """
-        await self._write(
-            pb.UpgradeExecutionRequest(
-                execution_id=self.id, version=version, input=optional(input), output=optional(outputs), reason=reason
-            )
-        )
+        request = pb.UpgradeExecutionRequest(version=version, input=optional(input), output=optional(outputs))
+        await self._repair(request, reason, confirm, require_confirmation)
+
+    async def plan_upgrade(self, version: int = 0, *, input: Any = None, outputs: Any = None) -> RepairPlan:
+        """Returns the plan of `upgrade` with the same options, and changes nothing."""
+        request = pb.UpgradeExecutionRequest(version=version, input=optional(input), output=optional(outputs))
+        return await self._plan(request)
 
     async def set_variables(self, variables: Mapping[str, Any], *, append: bool = False, reason: str = "") -> None:
         """Sets top-level variables.
@@ -437,6 +508,15 @@ class AsyncExecution(Generic[T]):
         request = UpdateTaskRequest(execution_id=self.id, ref=ref, status=status, output=text, reason=reason)
         if (await self._write(request)).ignored:
             raise cluster_error("conflict", f"task {ref} has already ended")
+
+    async def _repair(self, request: Repair, reason: str, confirm: str, require_confirmation: bool) -> None:
+        request.execution_id, request.reason = self.id, reason
+        request.confirm, request.require_confirmation = confirm, require_confirmation
+        self._position = (await send_repair(self._link, request)).position or self._position
+
+    async def _plan(self, request: Repair) -> RepairPlan:
+        request.execution_id, request.dry_run = self.id, True
+        return RepairPlan._of((await send_repair(self._link, request)).plan)
 
     async def _write(self, request: Message) -> Any:
         """Remembers the position, so that a lagging node cannot report the end that preceded a retry or a rerun."""
@@ -561,6 +641,10 @@ class Execution(Generic[T]):
     restart = blocking(AsyncExecution.restart)
     retry = blocking(AsyncExecution.retry)
     rerun = blocking(AsyncExecution.rerun)
+    plan_restart = blocking(AsyncExecution.plan_restart)
+    plan_retry = blocking(AsyncExecution.plan_retry)
+    plan_rerun = blocking(AsyncExecution.plan_rerun)
+    plan_upgrade = blocking(AsyncExecution.plan_upgrade)
     skip = blocking(AsyncExecution.skip)
     jump = blocking(AsyncExecution.jump)
     upgrade = blocking(AsyncExecution.upgrade)

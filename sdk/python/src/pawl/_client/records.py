@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any, Self
 
-from pawl.api.v1 import execution_pb2, schedule_pb2, stream_pb2, task_pb2
+from pawl.api.v1 import call_pb2, execution_pb2, schedule_pb2, stream_pb2, task_pb2
 
 
 def time_of(message: Any, field: str) -> datetime | None:
@@ -24,6 +24,29 @@ def status_name(status: int) -> str:
 
 def task_status_name(status: int) -> str:
     return task_pb2.Task.Status.Name(status) if status else ""
+
+
+@dataclass(frozen=True)
+class UncertainCall:
+    """A call whose effect a person should check.
+
+    Attributes:
+        kind: UNKNOWN_OUTCOME, ASSUMED_RETRY or DIFFERENT_INPUT.
+        ref: The reference name of the call.
+        name: The name of the step, task type or child.
+        task_id: The call's task. It no longer exists after `continue_with` or a restart.
+        idempotency_key: The key with which you can look up the effect in the other system.
+    """
+
+    kind: str
+    ref: str
+    name: str
+    task_id: str
+    idempotency_key: str
+
+    @classmethod
+    def _of(cls, call: call_pb2.UncertainCall) -> Self:
+        return cls(call_pb2.UncertainCall.Kind.Name(call.kind), call.ref, call.name, call.task_id, call.idempotency_key)
 
 
 @dataclass(frozen=True)
@@ -56,6 +79,15 @@ class ExecutionInfo:
     """For a method, the key of the entity."""
     request_target_id: str = ""
     """For a request, the execution that has received it."""
+    parked_calls: int = 0
+    unknown_outcomes: int = 0
+    """The number of calls that were dispatched, and whose result or terminal error the function never received."""
+    assumed_retries: int = 0
+    """The number of calls without a key that got the idempotency key of an earlier, equal call."""
+    different_inputs: int = 0
+    """The number of calls that joined an execution with another input."""
+    uncertain_calls: tuple[UncertainCall, ...] = ()
+    """The newest 100 calls of those three kinds. It is empty in search results."""
 
     @classmethod
     def _of(cls, x: execution_pb2.Execution) -> Self:
@@ -76,6 +108,11 @@ class ExecutionInfo:
             time_of(x, "delayed_until"),
             x.entity_key,
             x.request_target_id,
+            x.parked_calls,
+            x.unknown_outcomes,
+            x.assumed_retries,
+            x.different_inputs,
+            tuple(map(UncertainCall._of, x.uncertain_calls)),
         )
 
 
@@ -95,12 +132,15 @@ class TaskInfo:
     ended: datetime | None
     input: dict[str, Any]
     output: dict[str, Any]
+    key: str = ""
+    """The option key of a function's call."""
+    parked: bool = False
 
     @classmethod
     def _of(cls, t: task_pb2.Task) -> Self:
         names = t.id, t.execution_id, t.ref, t.name, t.kind, task_status_name(t.status)
         times = time_of(t, "started"), time_of(t, "ended")
-        return cls(*names, t.retry + 1, t.reason, *times, object_of(t.input), object_of(t.output))
+        return cls(*names, t.retry + 1, t.reason, *times, object_of(t.input), object_of(t.output), t.key, t.parked)
 
 
 @dataclass(frozen=True)

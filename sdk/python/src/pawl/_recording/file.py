@@ -10,11 +10,13 @@ from typing import Any
 from pawl._context import freeze_context
 from pawl._payload import digest
 from pawl._replay.entity_state import _exact_json
+from pawl._replay.records import RULES
 from pawl._values.tags import TAGS_KEY, Number
+from pawl.api.v1.call_pb2 import BranchLevel
 from pawl.api.v1.function_pb2 import CallKind, RecordedCall
 
 _FORMAT, _FORMAT_VERSION = "pawl.recording", 1
-_COPIED_FIELDS = [f for f in RecordedCall.DESCRIPTOR.fields if f.name not in ("kind", "digest", "output")]
+_COPIED_FIELDS = [f for f in RecordedCall.DESCRIPTOR.fields if f.name not in ("kind", "digest", "output", "branch")]
 _MAX_QUOTED = 80  # characters of a value in a difference
 _MISSING = object()
 
@@ -28,6 +30,7 @@ class Recording:
         execution, calls = data["execution"], data["calls"]
         self.id, self.name, self.version = str(execution["id"]), str(execution["name"]), int(execution["version"])
         self.status, self.entries = str(execution["status"]), int(data["entries"])
+        self.rules = RULES[data["rules"]] if data.get("rules") else None
         self.is_function = bool(execution.get("function"))
         self.input, self.output = _payload(execution, "input") or "{}", _payload(execution, "output")
         self.context = freeze_context(execution.get("context") or {})
@@ -92,6 +95,8 @@ def _payload(owner: dict[str, Any], member: str) -> str:
 def _recorded_call(data: dict[str, Any]) -> RecordedCall:
     fields = {field.name: data[field.json_name] for field in _COPIED_FIELDS if field.json_name in data}
     fields.update(kind=CallKind.Value(f"CALL_KIND_{data['kind']}"), output=_payload(data, "output"))
+    names = {field.json_name: field.name for field in BranchLevel.DESCRIPTOR.fields}
+    fields["branch"] = [{names[key]: level[key] for key in level if key in names} for level in data.get("branch", ())]
     # A masked call gets a unique digest, which the matcher gives to the call with the same input.
     return RecordedCall(digest=int(data["digest"]) if "digest" in data else digest(f"masked {data['ref']}"), **fields)
 

@@ -1,5 +1,6 @@
 """Matches calls with a recording, which has their inputs, and collects the differences."""
 
+import functools
 import re
 import sys
 from collections.abc import Callable, Collection, Iterator
@@ -8,7 +9,19 @@ from dataclasses import dataclass, field
 from pawl._payload import MASKED_KEY
 from pawl._recording.file import Recording
 from pawl._replay.matcher import Declares, Matcher
-from pawl._replay.records import CHILD, COMPENSATION, EFFECTS, INSTANT, REPLY, SLEEP, START, STEP, VALUE, Call, Record
+from pawl._replay.records import (
+    CHILD,
+    COMPENSATION,
+    EFFECTS,
+    INSTANT,
+    REPLY,
+    SLEEP,
+    START,
+    STEP,
+    VALUE,
+    Call,
+    Record,
+)
 
 # The kinds of calls that are visible outside the execution.
 COMPARED = EFFECTS | {COMPENSATION, REPLY}
@@ -26,6 +39,10 @@ class Overrides:
     @property
     def active(self) -> bool:
         return bool(self.live or self.changed)
+
+
+def _is_available(record: Record, call: Call) -> bool:
+    return record.future is None and not (call.key and record.key and call.key != record.key)
 
 
 class RecordingMatcher(Matcher):
@@ -109,6 +126,8 @@ class RecordingMatcher(Matcher):
             self.differences.append(f"the call {record.ref} has other arguments: {difference}")
 
     def _equal_record(self, call: Call) -> Record | None:
+        if record := self._exact.prefer_after_failure(call, None):
+            return record
         for name in (call.name, *call.was):
             if (group := self._groups.get((name, call.kind, False))) and (record := group.with_digest(call.digest)):
                 return record
@@ -122,7 +141,17 @@ class RecordingMatcher(Matcher):
     def _unused_records(self, call: Call) -> Iterator[Record]:
         for name in (*call.was, call.name):
             if group := self._groups.get((name, call.kind, False)):
-                yield from (record for record in group.records if record.future is None)
+                yield from (record for record in group.records if _is_available(record, call))
+            later = self._after_failure.get((name, call.kind), ())
+            yield from (record for record in later if _is_available(record, call))
+
+    @functools.cached_property
+    def _after_failure(self) -> dict[tuple[str, int], list[Record]]:
+        groups: dict[tuple[str, int], list[Record]] = {}
+        for record in self.loaded:
+            if record.after_failure:
+                groups.setdefault((record.name, record.kind), []).append(record)
+        return groups
 
     def _argument_difference(self, call: Call, record: Record) -> str:
         recording, ref = self._recording, record.ref

@@ -148,6 +148,7 @@ class _Player:
         invocation = Invocation(code, recording.id, recording.input, calls, recording.entries, matcher)
         invocation.context, invocation.logs_replay = recording.context, True
         self._machine, self._idle = invocation.machine, threading.Event()
+        self._machine.rules = recording.rules or self._machine.rules
         self._machine.on_idle, matcher.pause = self._idle.set, self._pause
 
     def play(self, steps: Mapping[str, StepCode], resources: Resources) -> Replay:
@@ -205,7 +206,7 @@ class _Player:
             outcome.result = decoder_of(Any).decode(ending.payload)
             with contextlib.suppress(PayloadError):  # A masked value may not fit the type.
                 outcome.result = self._code.signature.result.decode(ending.payload)
-        unused = (record for record in matcher.loaded if record.future is None and record.kind in COMPARED)
+        unused = (r for r in matcher.loaded if r.future is None and r.kind in COMPARED and not r.after_failure)
         outcome.differences += [f"the function does not make the recorded call {record.ref}" for record in unused]
         if difference := self._ending_difference(outcome):
             outcome.differences.append(difference + self._masking_advice())

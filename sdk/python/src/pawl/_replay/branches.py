@@ -11,7 +11,9 @@ from collections.abc import Awaitable, Callable, Generator
 from typing import TYPE_CHECKING, Any, NoReturn, Protocol
 
 from pawl._errors import Canceled
-from pawl._replay.records import Promise
+from pawl._replay.failures import newest_failure
+from pawl._replay.records import Call, Promise
+from pawl._replay.scope import Fork, Scope
 from pawl._threads import run_in_thread, run_to_end
 
 if TYPE_CHECKING:
@@ -41,6 +43,7 @@ class Runnable(Protocol):
 class Branch:
     inline = True
     asynchronous = False  # The code of the branch awaits its calls.
+    scope: Scope  # set by Machine.attach; a branch of a batch changes it for each item
 
     def __init__(self, machine: Machine, body: Body | None, context: contextvars.Context) -> None:
         self.machine = machine
@@ -100,9 +103,36 @@ class Branch:
         """Reports whether the branch may make no further call that waits."""
         return self.machine.forced or ((self.doomed or self.winding_down) and not self.shields)
 
+    def fork(self, items: int = 0) -> Fork:
+        """Opens a single branch or a batch."""
+        self.scope.joined |= self.canceled or self.doomed or self.winding_down
+        return Fork(self.scope, self.machine.received, items, self._handled_failure())
+
+    def locate(self, call: Call) -> None:
+        """Records in a call where it is made, and which outcomes it may depend on."""
+        scope = self.scope
+        call.scope = call.scope or scope
+        call.joined = scope.joined or self.canceled or self.doomed or self.winding_down
+        if scope.seen:
+            call.seen_failure, call.handler = scope.seen, self._handled_failure() == scope.seen
+
+    def _handled_failure(self) -> int:
+        error = sys.exception()
+        return (0 if error is None else newest_failure(error)) or self.scope.handles
+
+    def read(self, promise: Promise) -> None:
+        """Notes that the code of this branch gets the outcome of a call or a branch."""
+        if (source := promise.scope) is not None and source is not self.scope:
+            self.scope.depend_on(source)
+            source.lost &= not promise.opens_scope
+        self.machine.unread_errors.pop(promise, None)
+
     def receive(self, error: BaseException | None) -> None:
         """Notes that the code of this branch gets an exception."""
+        if error is not None:
+            self.scope.seen = max(self.scope.seen, newest_failure(error))
         if isinstance(error, Canceled):
+            self.scope.joined = True
             self.cancellations_seen = self.machine.cancellations
             self.machine.unhandled_cancellation = False
             if error in self.machine.skipped_work:  # It stands for all branches that this one has waited for.
@@ -115,6 +145,7 @@ class Branch:
         if self.winding_down:  # Its clean-up code is not interrupted as well.
             self.cancellations_seen = self.machine.cancellations
         self.interrupted = self.winding_down = False
+        self.scope.joined = True
         self._refusals += self.machine.stopping
         if self._refusals > _MAX_REFUSALS:
             _skip_handlers()
@@ -193,6 +224,9 @@ class ThreadBranch(Branch):
 
 class InlineBranch(Branch):
     """A branch of a def function that runs only code of the SDK, and therefore needs no thread."""
+
+    def _handled_failure(self) -> int:
+        return self.scope.handles  # The thread's current exception belongs to another branch.
 
     @types.coroutine
     def park(self) -> Generator[None, None, None]:

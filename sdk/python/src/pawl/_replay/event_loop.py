@@ -9,13 +9,14 @@ import sys
 import traceback
 from collections.abc import Callable, Coroutine, Generator
 from concurrent.futures import Executor, Future
-from types import MethodType
+from types import FrameType, MethodType
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from pawl._payload import explain, location
 from pawl._replay.branches import Body, Branch, Runnable, current_branch
 from pawl._replay.records import CANCELED, Promise
 from pawl._replay.results import call_error, sleep_call
+from pawl._replay.scope import Fork, Scope
 from pawl._replay.settling import stop_loser, wind_down
 
 if TYPE_CHECKING:
@@ -76,6 +77,13 @@ class TaskBranch(Branch):
         waiter.set_exception(error)
         return True
 
+    def woken_by(self, future: object) -> None:
+        """Notes that a future wakes the task. Through a queue, an event or a lock, it depends on another branch."""
+        if future is not self._parked:
+            self.receive(getattr(future, "_exception", None))
+            if (waker := current_branch.get()) is not None:
+                self.scope.depend_on(waker.scope)
+
     def release(self) -> None:
         super().release()
         self.task = None
@@ -92,14 +100,23 @@ class _Task(asyncio.Task[Any]):
         except Exception as error:
             _receive(error)
             raise
+        finally:
+            self._note_read()
+
+    def _note_read(self) -> None:
+        if self.done() and (reader := current_branch.get()) is not None:
+            reader.read(self.branch.promise)
 
     def result(self) -> Any:
+        self._note_read()
         if self.done() and not self.cancelled():
             _receive(super().exception())
         return super().result()
 
     def exception(self) -> BaseException | None:
         error = super().exception()
+        if not self.branch.doomed:  # gather also retrieves the errors that it discards.
+            self._note_read()
         if error is not None and _called_from(asyncio.TaskGroup.__module__, "anyio."):
             _receive(error)
             self.branch._loop.group_is_failing = True
@@ -121,6 +138,7 @@ class _Task(asyncio.Task[Any]):
         caller = current_branch.get() or branch
         if caller is branch:
             return super().cancel(msg)
+        branch.scope.joined = True
         branch.in_failing_group |= branch._loop.group_is_failing or getattr(caller, "in_failing_group", False)
         if branch.in_failing_group and any(p.branch is not None and p.owner is branch for p in branch.awaited):
             stop_loser(caller, branch.promise)
@@ -137,6 +155,10 @@ class _Task(asyncio.Task[Any]):
 
     def remove_done_callback(self, callback: Any, /) -> int:
         self.branch.promise.lost |= not self.done()  # asyncio.wait has returned without this task.
+        if not self.done():
+            self.branch.machine.stop_awaiting(self.branch.promise)
+        elif (reader := current_branch.get()) is not None:
+            reader.scope.depend_on(self.branch.scope)
         return super().remove_done_callback(callback)
 
 
@@ -155,14 +177,17 @@ def _is_cancel_scope(value: object) -> bool:
     return isinstance(value, getattr(sys.modules.get("anyio"), "CancelScope", ()))
 
 
-def _called_by_shield() -> bool:
-    """Reports whether asyncio.shield is creating a task. It does so through one or two other functions."""
+_SHIELD, _GATHER, _TASK_GROUP = asyncio.shield.__code__, asyncio.gather.__code__, asyncio.TaskGroup.create_task.__code__
+
+
+def _combinator() -> FrameType | None:
+    """Returns the frame of the shield, gather or TaskGroup that creates a task, through up to two other functions."""
     frame = sys._getframe(2)
     for _ in range(3):
-        if frame.f_code is asyncio.shield.__code__:
-            return True
+        if frame.f_code in (_SHIELD, _GATHER, _TASK_GROUP):
+            return frame
         frame = frame.f_back or frame
-    return False
+    return None
 
 
 @functools.cache
@@ -193,7 +218,7 @@ class _Callback(asyncio.Handle):
         except BaseException as error:
             loop.machine.stall(explain(error), error=error)
         finally:
-            loop.group_is_failing = False
+            loop.group_is_failing, loop.batch = False, None
             asyncio._set_running_loop(None)
             if loop.wakeups or loop.polls:
                 loop.queue_deferred(polls=not isinstance(self, _CancellationPoll))
@@ -239,6 +264,7 @@ class EventLoop(_Base):  # type: ignore[misc]
         self.group_is_failing = False  # The running callback is that of a TaskGroup with a failed task.
         self.wakeups: list[tuple[int, Runnable]] = []  # of the tasks that AnyIO has canceled, with their serials
         self.polls: list[_CancellationPoll] = []
+        self.batch: tuple[object, Fork] | None = None  # the gather or TaskGroup that the running callback adds tasks to
 
     def queue_deferred(self, polls: bool) -> None:
         """Queues the wakeups of canceled tasks, and optionally the cancellation polls."""
@@ -253,8 +279,9 @@ class EventLoop(_Base):  # type: ignore[misc]
             self.polls.append(poll := _CancellationPoll(callback, args, self, context))
             poll.group_is_failing = self.group_is_failing
             return poll
-        if self.machine.cancellations and args and isinstance(getattr(callback, "__self__", None), asyncio.Task):
-            context.get(current_branch).receive(getattr(args[0], "_exception", None))  # A future wakes a task.
+        wakes_task = args and context and isinstance(getattr(callback, "__self__", None), asyncio.Task)
+        if wakes_task and (branch := context.get(current_branch)) is not None:
+            branch.woken_by(args[0])
         handle = _Callback(callback, args, self, context)
         self.machine.runnable.append(handle)
         return handle
@@ -305,9 +332,20 @@ class EventLoop(_Base):  # type: ignore[misc]
         branch.task = task = _Task(coro, loop=self, name=name, context=context)
         task.branch = branch
         task.add_done_callback(_Task.end_branch)
-        self.machine.attach(parent, branch)
-        branch.shields += _called_by_shield()
+        frame = _combinator()
+        shielded = frame is not None and frame.f_code is _SHIELD
+        self.machine.attach(parent, branch, self._item(parent, frame) if parent and frame and not shielded else None)
+        branch.shields += shielded
         return task
+
+    def _item(self, parent: Branch, frame: FrameType) -> Scope:
+        """Opens the next item of a gather, or of the tasks that a TaskGroup creates without a wait in between."""
+        owner = frame if frame.f_code is _GATHER else frame.f_locals["self"]
+        if self.batch is None or self.batch[0] is not owner:
+            fork = parent.fork(len(frame.f_locals.get("coros_or_futures", ())))
+            fork.errors = None if frame.f_locals.get("return_exceptions") else []
+            self.batch = owner, fork
+        return self.batch[1].next_item(self.machine.received)
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
         if "handle" in context:  # asyncio also reports results that nobody has read, which are not errors here.

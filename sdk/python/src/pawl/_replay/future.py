@@ -81,6 +81,7 @@ async def wait_or_drop(branch: Branch, promise: Promise) -> None:
 
 def outcome(branch: Branch, promise: Promise, decoder: Decoder | None) -> Any:
     """Returns the result of a promise that has ended, or raises its error."""
+    branch.read(promise)
     if promise.dropped:
         if branch.must_stop():
             branch.quit()
@@ -132,9 +133,11 @@ class Future(Generic[T_co]):
 
     def done(self) -> bool:
         """Reports whether the result is ready. The answer changes only while the branch waits for something."""
-        self._enter()
+        branch = self._enter()
         if self._promise.ended:
-            self._machine.mark_read(self._promise)
+            self._machine.mark_read(branch, self._promise)
+        else:
+            self._machine.stop_awaiting(self._promise)
         return self._promise.ended > 0
 
     def cancel(self) -> None:
@@ -149,6 +152,10 @@ class Future(Generic[T_co]):
 
     async def _get(self) -> T_co:
         branch = self._enter()
-        await self._machine.wait(branch, self._promise)
+        try:
+            await self._machine.wait(branch, self._promise)
+        except BaseException:  # A timeout or a race has interrupted the wait.
+            self._machine.stop_awaiting(self._promise)
+            raise
         value: T_co = outcome(branch, self._promise, self._decoder)
         return value

@@ -5,25 +5,26 @@ import contextvars
 import functools
 import logging
 import time
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, NoReturn
 
 from pawl._context import NO_CONTEXT, current_context
 from pawl._error_report import error_output, error_reason
 from pawl._errors import BadSignal, CallError, Canceled, PayloadError, Terminal
-from pawl._payload import Signature, explain, shorten
+from pawl._payload import Signature, encode, explain, shorten
 from pawl._replay.branches import Branch, Stop
 from pawl._replay.defaults import decode_input
 from pawl._replay.entity_state import ENTITY_RECORD, EntityState, split_key
+from pawl._replay.failures import failed_calls
 from pawl._replay.machine import CLEANUP_CALLS, Machine
 from pawl._replay.matcher import Declares, Matcher
 from pawl._replay.outbox import Ending
-from pawl._replay.records import Promise, Record
+from pawl._replay.records import CANCELED, COMPLETED, RULES, Promise, Record
 from pawl._replay.settling import finish_effects, settle
 from pawl._threads import log
 from pawl._tracing import NO_TRACE, TraceContext, attach_trace
-from pawl.api.v1.function_pb2 import CallNote, RecordedCall
+from pawl.api.v1.function_pb2 import CallNote, FunctionRules, RecordedCall
 
 # A function stalls if it runs for this long without waiting for a call.
 BLOCK_SECONDS = 10
@@ -51,6 +52,22 @@ class Code:
     asynchronous: bool
     on_continue: str
     entity: type | None = None  # For a method, the body takes an instance of this class as its first argument.
+    strict: bool = False
+    rules: str | None = None
+    strict_steps: Collection[str] = ()  # the names of the strict steps that the worker serves
+
+    @property
+    def selected_rules(self) -> FunctionRules:
+        return RULES[self.rules or "0.4"]
+
+    def rules_warning(self, behavior: str) -> str:
+        """Returns a warning if the function relies on a default that differs between releases."""
+        if not behavior or self.strict or self.rules:
+            return ""
+        return (
+            f"function {self.name} {behavior}, which Pawl 0.3 and 0.4 handle differently; "
+            'declare it with strict=True, rules="0.3" or rules="0.4"'
+        )
 
 
 class Invocation:
@@ -84,7 +101,9 @@ class Invocation:
             calls = [call for call in calls if call.ref != ENTITY_RECORD]
         self._fresh = not calls
         matcher = matching if isinstance(matching, Matcher) else Matcher(matching, code.dropped)
+        matcher.skipped.strict_function, matcher.skipped.strict_steps = code.strict, code.strict_steps
         self.machine = Machine(matcher, calls, known, code.asynchronous)
+        self.machine.strict, self.machine.rules = code.strict, code.selected_rules
         self.machine.input = input
         self.machine.size += code.entity is not None
         self.machine.spawn(None, self._main)
@@ -130,7 +149,7 @@ class Invocation:
             machine.enter(branch)
             return await self._conclude(branch, error)
         try:
-            ending = Ending("return", code.signature.result.encode(value))
+            ending = Ending("return", encode(value) if code.rules == "0.3" else code.signature.result.encode(value))
         except PayloadError as error:
             machine.abort(branch, f"the function's output: {error}")
         ending = await self._succeed(branch, ending)
@@ -180,9 +199,26 @@ class Invocation:
                 self.machine.abort(branch, reason, error=error)
             if isinstance(cause, BadSignal) and not cleanup:
                 self._reject(branch, cause)
+        if cause is None or isinstance(cause, Canceled):
+            await settle(branch)
+            return Ending("canceled")
+        ending = _failure(cause)
+        if not self.machine.forced:
+            self.machine.matcher.skipped.failure = ending.reason
         await settle(branch)
-        link_failures([error])
-        return Ending("canceled") if cause is None or isinstance(cause, Canceled) else _failure(cause)
+        if causes := [failure.ref for failure in failed_calls([error])]:
+            # An older server ignores failures that precede the cause, so the oldest is the cause.
+            ending.cause, *others = dict.fromkeys([*causes, *self._unread_failures()])
+            ending.unhandled = tuple(others[:_MAX_UNHANDLED])
+        return ending
+
+    def _unread_failures(self) -> Iterator[str]:
+        """Yields the failed calls whose errors no code has received, except for the losers of a select."""
+        errors = (error for promise, error in self.machine.unread_errors.items() if not promise.lost)
+        yield from (failure.ref for failure in failed_calls(errors))
+        for record, promise in self.machine.unread.items():
+            if record.outcome not in (COMPLETED, CANCELED) and not promise.lost:
+                yield record.ref
 
     def _cleanup_calls(self, error: BaseException) -> list[Record]:
         """Returns the effects that were sent because of an error, or because of a bug that led to it."""
@@ -212,26 +248,8 @@ def _terminal(error: BaseException, depth: int = 0) -> BaseException | None:
     return error if cause is None and isinstance(error, tuple(terminal_classes)) else cause
 
 
-def link_failures(errors: Sequence[BaseException]) -> None:
-    """Attaches the failed calls of a batch to its first error. If that ends the function, a retry repeats them all."""
-    if errors and isinstance(first := _terminal(errors[0]), CallError):
-        first._siblings = tuple({e.ref: e for e in _call_errors(errors) if e.ref != first.ref}.values())
-
-
-def _call_errors(errors: Iterable[BaseException]) -> Iterator[CallError]:
-    for error in errors:
-        if isinstance(error, BaseExceptionGroup):
-            yield from _call_errors(error.exceptions)
-        elif isinstance(cause := _terminal(error), CallError) and not isinstance(cause, Canceled):
-            yield from (cause, *cause._siblings)
-
-
 def _failure(error: BaseException) -> Ending:
-    ending = Ending("fail", error_output(error, stack=False), error_reason(error, causes=False))
-    if isinstance(error, CallError):  # The server ignores failures that precede the cause, so the oldest is the cause.
-        ending.cause, *others = (e.ref for e in sorted((error, *error._siblings), key=lambda e: e._entry))
-        ending.unhandled = tuple(others[:_MAX_UNHANDLED])
-    return ending
+    return Ending("fail", error_output(error, stack=False), error_reason(error, causes=False))
 
 
 _filtering = False

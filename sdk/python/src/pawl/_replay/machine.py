@@ -9,8 +9,10 @@ from heapq import heappop, heappush
 from typing import NoReturn
 
 from pawl._errors import CallError, Canceled
+from pawl._replay.batch import Schedule
 from pawl._replay.branches import Body, Branch, InlineBranch, Runnable, ThreadBranch
 from pawl._replay.event_loop import EventLoop, TaskBranch
+from pawl._replay.failures import link_to_batch
 from pawl._replay.journal import Journal
 from pawl._replay.matcher import Matcher
 from pawl._replay.outbox import Ending, Queue, before_stall, newest_first
@@ -19,14 +21,17 @@ from pawl._replay.records import (
     CALLBACK,
     CANCELED,
     CANCELLATION,
+    CHILDREN,
     COMPENSATION,
     COMPLETED,
     DROPPED,
     EFFECTS,
     INBOX_WAITS,
     INSTANT,
+    KEYED,
     MESSAGE_WAITS,
     OPEN,
+    RULES_0_4,
     SLEEP,
     VALUE,
     Call,
@@ -36,7 +41,9 @@ from pawl._replay.records import (
     Stall,
 )
 from pawl._replay.registration import declared_registration, relate
+from pawl._replay.repeats import Repeats, ambiguous_repeat, refused_join
 from pawl._replay.results import derive_value, reply_call
+from pawl._replay.scope import Scope
 from pawl._replay.validation import Validation
 from pawl._threads import run_in_thread
 from pawl.api.v1.function_pb2 import CallNote, RecordedCall
@@ -95,6 +102,14 @@ class Machine:
         "unhandled_cancellation",
         "unread",
         "value_seed",
+        "_ambiguous",
+        "_repeats",
+        "received",
+        "rules",
+        "rules_matter",
+        "schedule",
+        "strict",
+        "unread_errors",
     )
 
     def __init__(self, matcher: Matcher, calls: Sequence[RecordedCall], known: int, asynchronous: bool) -> None:
@@ -103,6 +118,12 @@ class Machine:
         self.matcher = matcher
         matcher.load(calls, self.journal)
         self.size = len(calls)  # the number of records, including calls that have not been sent
+        self.schedule = Schedule(matcher.loaded)
+        self.strict = False
+        self.rules = RULES_0_4
+        self.rules_matter = ""  # describes something that the function does, and on which the releases differ
+        self.received = 0  # the highest entry that has been delivered
+        self.unread_errors: dict[Promise, BaseException] = {}  # of branches whose outcome no code has read
         self.outbox: Queue = deque()
         self.ending: Ending | None = None
         self.fault = ""  # the reason for a stall
@@ -134,6 +155,8 @@ class Machine:
         self.branches: dict[Branch, None] = {}  # those that have not ended, oldest first
         self._orphans: list[Promise] = []  # calls whose record was dropped by an earlier run
         self._delivered: Promise | None = None  # the effect whose result the running code reacts to
+        self._repeats = Repeats()
+        self._ambiguous = False  # The fault is a strict rule, so the calls before it are valid.
         self._cancel_reason = ""
         self._serial = 0
         self._evictions = 0
@@ -167,9 +190,14 @@ class Machine:
         if not self.stopping:
             self.fault, self.mismatch, self.fault_error, self.stopping = reason, mismatch, error, True
 
+    def refuse_to_guess(self, reason: str) -> None:
+        """Stalls until other code is deployed. Unlike other mismatches, it still sends the queued registrations."""
+        self._ambiguous |= not self.stopping
+        self.stall(reason, mismatch=True)
+
     def discard_calls(self) -> None:
         """Reduces the outbox of a stalled run to the items that must still be sent."""
-        valid = not self.mismatch and self._verify()
+        valid = (self._ambiguous or not self.mismatch) and self._verify()
         self.outbox = before_stall(self.outbox) if valid else deque()
         self.replay_again &= valid
 
@@ -249,8 +277,10 @@ class Machine:
                 raise self.observe(self._deferred_cancellation)
             call.shielded, call.handles_error, call.clock = branch.shields > 0, error is not None, self.clock
             call.interrupted = branch.cancellations_seen < self.cancellations and not call.shielded
+        branch.locate(call)
         try:
-            promise = self._bind(call, branch.last_effect)
+            is_work = call.kind in KEYED or call.kind in CHILDREN
+            promise = self._bind_work(call) if is_work else self._bind(call, branch.last_effect)
         except Stall as stall:
             self.abort(branch, str(stall), mismatch=True)
         if self.stopping:
@@ -260,6 +290,23 @@ class Machine:
             self._finish(promise)
         elif error is not None and call.kind in EFFECTS:
             vars(error).setdefault(CLEANUP_CALLS, []).append(promise.record)
+        return promise
+
+    def _bind_work(self, call: Call) -> Promise:
+        """Binds a step, a task or a child, and relates it to the earlier calls of this run."""
+        if call.strict is None:
+            call.strict = self.strict
+        if keyed := call.key and call.kind in KEYED:
+            self._repeats.link_key(call)
+        promise = self._bind(call)
+        if keyed and promise.record is not None:
+            self._repeats.add_key(call, promise.record)
+        if self.strict and call.scope is not None:
+            for scope in call.scope.lineage():
+                if scope.lost:
+                    self._repeats.add_unknown(promise, scope)
+        elif not self.rules_matter and call.kind in KEYED and (earlier := self._repeats.unknown_equal(call)):
+            self.rules_matter = f"repeats the dropped call {earlier.ref}"
         return promise
 
     def _bind(self, call: Call, last_effect: Promise | None = None) -> Promise:
@@ -283,6 +330,12 @@ class Machine:
         if call.refusal:
             self.stall(call.refusal)
             return
+        if refused := self.matcher.refusal_of(call):
+            self.refuse_to_guess(refused_join(refused))
+            return
+        if self.strict and call.strict and (earlier := self._repeats.unknown_equal(call)):
+            self.refuse_to_guess(ambiguous_repeat(call, earlier))
+            return
         self.matcher.name_new_call(call)
         if call.kind == COMPENSATION:
             relate(call, self._delivered or last_effect, self.input)
@@ -301,21 +354,39 @@ class Machine:
                 if promise.ended and (winner is None or promise.ended < winner.ended):
                     winner = promise
             if winner is not None:
-                self.mark_read(winner)
+                self.mark_read(branch, winner)
                 return winner
             branch.awaited = promises
             for promise in promises:
                 promise.waiters.append(branch)
             await self._park(branch)
 
-    def mark_read(self, promise: Promise) -> None:
+    def mark_read(self, branch: Branch, promise: Promise) -> None:
         """Makes the result of an ended promise final. Only an unread message still has an owner at this point."""
+        if promise.scope is not None:
+            branch.scope.depend_on(promise.scope)
         if promise.owner is not None:
             promise.disown()
             if promise.call is not None and promise.call.replies_on_read and promise.record is not None:
-                self._bind(reply_call(promise.record, '{"result":null}'))
+                branch.locate(reply := reply_call(promise.record, '{"result":null}'))
+                self._bind(reply)
 
-    def spawn(self, parent: Branch | None, body: Body, inline: bool = False) -> Promise:
+    def stop_awaiting(self, promise: Promise) -> None:
+        """Notes that the code continues without the outcome of a call or a branch, which stays open."""
+        if promise.opens_scope and promise.scope is not None and not promise.scope.lost:
+            was_read = promise.ended and promise.record not in self.unread
+            if self.strict and not was_read:
+                promise.scope.lost = True
+                self._repeats.add_unknown(promise, promise.scope)
+
+    def spawn_call(self, parent: Branch, call: Call) -> Promise:
+        """Makes a call as a branch of its own."""
+        call.scope = parent.fork().branch()
+        promise = self.call(parent, call)
+        promise.opens_scope = call.scope is not parent.scope
+        return promise
+
+    def spawn(self, parent: Branch | None, body: Body, inline: bool = False, scope: Scope | None = None) -> Promise:
         """Creates a branch, which starts after those that can already run. An inline body must not block."""
         context = contextvars.copy_context() if parent is not None else contextvars.Context()
         branch: Branch
@@ -324,12 +395,15 @@ class Machine:
         else:
             branch = (InlineBranch if inline else ThreadBranch)(self, body, context)
             branch.wake()
-        self.attach(parent, branch)
+        self.attach(parent, branch, scope)
         return branch.promise
 
-    def attach(self, parent: Branch | None, branch: Branch) -> None:
+    def attach(self, parent: Branch | None, branch: Branch, scope: Scope | None = None) -> None:
+        """Adds a branch. Without a scope, it opens a single branch in its parent's scope."""
         self.branches[branch] = None
+        branch.scope = branch.promise.scope = scope or (Scope() if parent is None else parent.fork().branch())
         if parent is not None:
+            branch.promise.opens_scope = self.matcher.skipped.track(branch.scope) is not parent.scope
             branch.doomed, branch.winding_down = parent.doomed, parent.winding_down
             branch.shields, branch.cancellations_seen = parent.shields, parent.cancellations_seen
             self._adopt(parent, branch.promise)
@@ -343,6 +417,7 @@ class Machine:
         if isinstance(error := branch.promise.error, Canceled) and error._of_effect and not branch.promise.lost:
             self.skipped_work.add(error)
         self.unhandled_cancellation |= isinstance(error, Canceled)
+        self._end_scope(branch, error)
         heir = branch.promise.owner
         for promise in branch.owned:
             promise.owner, promise.lost = heir, promise.lost or branch.promise.lost
@@ -351,12 +426,25 @@ class Machine:
         branch.owned = {}
         self._finish(branch.promise)
 
+    def _end_scope(self, branch: Branch, error: BaseException | None) -> None:
+        scope, fork = branch.scope, branch.scope.fork
+        if branch.promise.opens_scope:
+            scope.ended, scope.failed = True, error is not None
+        if error is None or fork is None or branch.canceled:
+            return
+        if branch.promise.opens_scope:
+            link_to_batch(error, fork)
+        # The code receives the errors of a batch together, unless the function is already failing.
+        if not fork.started or (branch.doomed and fork.errors is not None):
+            self.unread_errors[branch.promise] = error
+
     def cancel(self, current: Branch, promise: Promise) -> None:
         """Drops an open call or an unread signal, or stops a branch. It has no effect if the result is final."""
         if promise.owner is None:
             return
         if promise.record is not None:
             self._drop(promise.record)
+            self._repeats.add_unknown(promise)
             promise.dropped = True
             if not promise.ended:
                 self._finish(promise)
@@ -463,6 +551,8 @@ class Machine:
         call.queued = True
         if call.needs_interaction():
             self.features.add("interaction")
+        if call.conflict or (call.key and call.kind in KEYED):
+            self.features.add("repairs")
         if call.closure is not None:
             self.features.add("inline_steps")
         record = Record(call.ref, call.kind, call.name, compensated_by=call.compensated_by)
@@ -563,12 +653,17 @@ class Machine:
         return self.runnable.popleft() if self.runnable and self.branches else None
 
     def _deliver(self) -> bool:
-        """Ends the promise of the result with the lowest entry, and reports whether there was one."""
+        """Ends the promise of the result with the lowest entry, or starts a due item. Reports whether it did."""
         results = self.journal.results
         while results:
             entry, record = results[0]
+            if self.schedule.active and self.schedule.start_recorded(entry):
+                return True
             if entry > self.horizon and not record.dropped:
                 break
+            if record.refused:
+                self.refuse_to_guess(refused_join(record))
+                return True
             if record.unvalidated and not record.dropped:
                 assert record.future and record.future.call and record.future.call.decoder
                 self.runnable.append(Validation(self.journal, self.outbox, record.future.call.decoder))
@@ -578,6 +673,7 @@ class Machine:
                 self._deliver_cancellation(record)
             if record.dropped or record.future is None:
                 continue
+            self.received = max(self.received, entry)
             if entry <= self.matcher.loaded_entries:
                 self.matcher.position = entry
             self._replaying = self._replaying and self.matcher.loaded[-1].future is None
@@ -587,7 +683,8 @@ class Machine:
             if record.outcome == COMPLETED and record.kind not in MESSAGE_WAITS:  # It can never be dropped.
                 record.future = _DELIVERED
             return True
-        return False
+        schedule = self.schedule
+        return schedule.active and ((not results and schedule.start_recorded(sys.maxsize)) or schedule.start_new())
 
     def _note_delivery(self, record: Record, promise: Promise) -> None:
         call = promise.call
@@ -597,6 +694,8 @@ class Machine:
         self.unhandled_cancellation = record.outcome == CANCELED
         if record.kind in EFFECTS:
             self.unread[record] = promise
+            if record.unknown_outcome and self.strict:
+                self._repeats.add_unknown(promise)
         elif record.kind == SLEEP and record.outcome == COMPLETED:
             self.clock = max(self.clock, call.clock + call.millis / 1000)
         if call.compensated_by and not record.compensated_by and (undo := declared_registration(call, record)):
@@ -607,6 +706,7 @@ class Machine:
 
     def _deliver_cancellation(self, record: Record) -> None:
         self.cancellations += 1
+        self.received = max(self.received, record.entry)
         self.forced |= record.name == "stop"
         self._cancel_reason, self._deferred_cancellation = record.reason, None
         for item in self.outbox:

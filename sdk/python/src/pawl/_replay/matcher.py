@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection, Iterable
 
 from pawl._context import inside_function_tool
 from pawl._payload import MASKED_VALUE
+from pawl._replay.exact import ExactIndex
 from pawl._replay.journal import Journal
 from pawl._replay.order import Order
 from pawl._replay.records import (
@@ -20,6 +21,7 @@ from pawl._replay.records import (
     DROPPED,
     EFFECTS,
     INSTANT,
+    KEYED,
     OPEN,
     REPLY,
     SIGNAL,
@@ -32,9 +34,12 @@ from pawl._replay.records import (
     Call,
     Record,
     Stall,
+    first_unused,
     is_ordered,
+    older,
 )
 from pawl._replay.replies import Replies
+from pawl._replay.skipped import SkippedRecords
 from pawl.api.v1.function_pb2 import RecordedCall
 
 # Reports whether the code knows a name. The kind is STEP, TASK, CHILD or SEND.
@@ -51,16 +56,6 @@ def _class_of(kind: int) -> int:
 def _prefix(call: Call | Record) -> str:
     """Returns the first part of the reference name."""
     return f"compensate.{call.name}" if call.kind == COMPENSATION else call.name
-
-
-def _first_unused(records: deque[Record]) -> Record | None:
-    while records and records[0].future is not None:
-        records.popleft()
-    return records[0] if records else None
-
-
-def _older(a: Record | None, b: Record | None) -> Record | None:
-    return b if a is None or (b is not None and b.id < a.id) else a
 
 
 def _rank(record: Record) -> int:
@@ -85,7 +80,7 @@ class _Group:
         self._by_digest: dict[int, list[Record]] | None = None  # newest first
 
     def with_digest(self, digest: int) -> Record | None:
-        oldest = _first_unused(self.records)
+        oldest = first_unused(self.records)
         if oldest is None or oldest.digest == digest:
             return oldest
         if self._by_digest is None:
@@ -109,6 +104,9 @@ class Matcher:
         self.on_change: Callable[[str], object] | None = None  # called for the first call with other arguments
         self.changed_registration = False  # A registration was matched by place.
         self.replies = Replies(dropped)
+        self.skipped = SkippedRecords()
+        self._exact = ExactIndex(self.loaded, dropped)
+        self._refused: dict[tuple[str, int, int], Record] = {}  # by name, kind and digest
         self._callback_ids: set[str] = set()  # of this run's handles
         self._declares = declares
         self._dropped = dropped
@@ -124,6 +122,7 @@ class Matcher:
         # These are cleared by each verification.
         self._first_effects: dict[int, str] = {}  # for each kind of wait, the first new effect that it could forbid
         self._guesses: list[Record] = []
+        self._new_effects: list[Call] = []
         self._additions: dict[tuple[str, int, int], Call] = {}  # new effects and registrations, with their places
 
     def load(self, calls: Iterable[RecordedCall], journal: Journal) -> None:
@@ -137,12 +136,8 @@ class Matcher:
                 continue
             record = dropped.get(ref.removesuffix(AGAIN)) if dropped else None
             if record is None:
-                record = Record(ref, call.kind, call.name, call.digest, call.compensation, call.id)
-                record.take_result(call)
-                record.compensated_by, record.changed_arguments = call.compensated_by, call.changed_arguments
-                self._index(record)
-                if call.cleanup and call.name not in self._dropped:
-                    self._cleanups.append(record)
+                record = Record.load(call)
+                self._add(record, call.cleanup)
             else:
                 record.ref, record.id = ref, call.id
                 record.take_result(call)
@@ -154,6 +149,23 @@ class Matcher:
                 journal.arrive(record.entry)
             self.loaded_entries = max(self.loaded_entries, record.entry)
         self._strays.sort(key=_rank)
+
+    def _add(self, record: Record, cleanup: bool) -> None:
+        prefix = _prefix(record)
+        self._counts[prefix] = max(self._counts.get(prefix, 0), _number_of(record.ref, prefix))
+        if record.refused:
+            self._refused[record.name, record.kind, record.digest] = record
+            return
+        if not record.compensation:  # Only the server runs compensations, and it knows those that have run.
+            self.loaded.append(record)
+            if record.kind in EFFECTS and record.kind not in DETACHED:
+                self._uncalled.append(record)
+            if record.after_failure:
+                self._exact.add_after_failure(record)
+                return
+        self._index(record)
+        if not record.compensation and record.name.removeprefix("reply.") not in self._dropped:
+            (self._cleanups.append if cleanup else self.skipped.load)(record)
 
     def _index(self, record: Record) -> None:
         name = record.name
@@ -168,11 +180,7 @@ class Matcher:
             self._strays.append(record)
         elif not group.stray and not group.ignored:
             self._expected += 1
-        if not record.compensation:  # Only the server runs compensations, and it knows those that have run.
-            self.loaded.append(record)
-            self._unused += 1
-            if record.kind in EFFECTS and record.kind not in DETACHED:
-                self._uncalled.append(record)
+        self._unused += not record.compensation
         self._order.load(record)
         if record.kind in self._waits and name not in self._dropped:
             self._waits[record.kind].append(record)
@@ -181,8 +189,12 @@ class Matcher:
         is_guard = record.kind == VALUE and name.startswith(("since.", APPROVAL_PREFIX))
         if is_guard and "true" in record.output and name not in self._dropped:
             self._guards.append(record)
-        prefix = _prefix(record)
-        self._counts[prefix] = max(self._counts.get(prefix, 0), _number_of(record.ref, prefix))
+
+    def refusal_of(self, call: Call) -> Record | None:
+        """Returns the record with which the server has refused the same strict join."""
+        if self._refused and call.strict and not call.conflict:
+            return self._refused.get((call.name, call.kind, call.digest))
+        return None
 
     def unused_effects(self) -> list[Record]:
         """Returns the recorded steps, tasks and children that this run has not called, oldest first."""
@@ -197,7 +209,7 @@ class Matcher:
 
         If the record already has a future, an earlier call took it by its place. That call is new instead.
         """
-        if not self._groups:
+        if not self.loaded:
             return None
         if call.kind == REPLY:
             self.replies.use(call)
@@ -212,10 +224,18 @@ class Matcher:
                 group.stray = False
                 self._expected += len(group.records)
             if call.kind == VALUE and name in self._dropped and is_ordered(call):
-                while (value := _first_unused(group.records)) is not None and self._order.has_passed(value):
+                while (value := first_unused(group.records)) is not None and self._order.has_passed(value):
                     group.records.popleft()
-            same, oldest = _older(same, group.with_digest(call.digest)), _older(oldest, _first_unused(group.records))
+            same, oldest = older(same, group.with_digest(call.digest)), older(oldest, first_unused(group.records))
             taken = taken or group.taken.get(call.digest)
+        if call.key and call.kind in KEYED:
+            same, oldest = self._exact.with_key(call), None
+        else:
+            same = self._exact.in_same_item(call) or self._exact.prefer_after_failure(call, same)
+        if same is not None and same.after_failure:
+            self._exact.use_after_failure(same)
+            self.skipped.use(same, call)
+            return same
         if taken is not None and call.kind == SLEEP and (taken.delivered or taken.dropped):
             taken = None  # A later sleep may have the duration that an edited sleep had before.
         if same is None and taken is not None:
@@ -230,10 +250,11 @@ class Matcher:
             self._guesses.append(record)
             group.taken[record.digest] = record
         self._order.use(record, by_place=same is None)
+        self.skipped.use(record, call)
         return record
 
     def _fits_by_place(self, call: Call, record: Record) -> bool:
-        if call.kind in (VALUE, REPLY) or record.name in self._dropped:
+        if call.kind in (VALUE, REPLY) or record.name in self._dropped or record.key:
             return False
         return (
             record.place == self._order.next_place
@@ -257,11 +278,11 @@ class Matcher:
 
         If the run has stopped early, last_id is the id of the last record that it should have reached.
         """
-        if not self._groups:
+        if not self.loaded:
             return []
         guesses = [(record, record.guess) for record in self._guesses if record.guess is not None]
         additions, self._guesses, self._additions = self._additions, [], {}
-        if (guard := _first_unused(self._guards)) is not None and guard.id <= last_id:
+        if (guard := first_unused(self._guards)) is not None and guard.id <= last_id:
             if guard.name.startswith(APPROVAL_PREFIX):
                 raise Stall(
                     f"an agent has requested approval for a tool call ({guard.ref}), but this code does not; restore "
@@ -276,7 +297,7 @@ class Matcher:
         for record, call in guesses:
             self._verify_guess(record, call)
         proceeds = returns or any(call.kind in EFFECTS for call in additions.values())
-        if proceeds and (undo := _first_unused(self._cleanups)) and undo.id <= last_id:
+        if proceeds and (undo := first_unused(self._cleanups)) and undo.id <= last_id:
             raise Stall(
                 f"the recorded call {undo.ref} ran while a bug was unwinding the function, and may have undone earlier "
                 "work; end the execution with cancel --force, or rerun it from an earlier call"
@@ -285,6 +306,9 @@ class Matcher:
         if self._unused:
             for (_, _, place), call in additions.items():
                 self._verify_addition(call, place)
+        effects, self._new_effects = self._new_effects, []
+        self._exact.verify(effects)
+        self.skipped.verify(effects, last_id)
         return [record for record, _ in guesses if record.kind != SLEEP]
 
     def _verify_waits(self, last_id: int) -> None:
@@ -292,7 +316,7 @@ class Matcher:
         effects, self._first_effects = self._first_effects, {}
         for kind, ref in effects.items():
             waits = self._waits[kind]
-            while (wait := _first_unused(waits)) is not None and wait.outcome == DROPPED:
+            while (wait := first_unused(waits)) is not None and wait.outcome == DROPPED:
                 waits.popleft()
             if wait is not None and wait.id <= last_id:
                 noun = "callback" if kind == CALLBACK else "signal wait"
@@ -309,13 +333,16 @@ class Matcher:
                 f"{record.ref} has, so the handle may have gone to another recipient; restore the arguments and the "
                 "order of the callbacks, or guard the change with pawl.since"
             )
-        if call.strict:
+        # A tool's arguments come from a recorded model response, which pawl.check reads with masked values.
+        masked = MASKED_VALUE in call.input and _TOOL_STEP.fullmatch(call.name)
+        if call.strict and not masked:
+            noun = "child" if _class_of(call.kind) == CHILD else "step"
             raise Stall(
-                f"the function passes other arguments to the strict step {call.name} than the recorded call "
+                f"the function passes other arguments to the strict {noun} {call.name} than the recorded call "
                 f"{record.ref} has; restore them, or guard the change with pawl.since"
             )
         group = self._group_of(record)
-        if (unused := _first_unused(group.records)) is not None:
+        if (unused := first_unused(group.records)) is not None:
             record.misplaced = record.misplaced or f"the recorded call {unused.ref} is unused"
         if reason := self._order.misplacement(record):
             raise Stall(reason)
@@ -324,8 +351,7 @@ class Matcher:
         if record.kind == COMPENSATION:
             self.changed_registration = True
         if record.kind != SLEEP:
-            # A tool's arguments come from a recorded model response, which pawl.check reads with masked values.
-            if not self.finding and not (MASKED_VALUE in call.input and _TOOL_STEP.fullmatch(call.name)):
+            if not self.finding and not masked:
                 self.finding = f"the call {record.ref} has other arguments, and gets the recorded result"
             if (notify := self.on_change) is not None:
                 self.on_change = None
@@ -339,7 +365,7 @@ class Matcher:
             )
             if compensation or not related or name in self._dropped:
                 continue
-            if _first_unused(group.records) is None:
+            if first_unused(group.records) is None:
                 continue
             unused = (r for r in group.records if r.future is None and r.outcome != DROPPED)
             if name == call.name or name in call.was:
@@ -365,7 +391,7 @@ class Matcher:
         number = self._counts[prefix] = self._counts.get(prefix, 0) + 1
         # A name with "__" always gets a number, so that it cannot collide with the second call of a shorter name.
         call.ref = prefix if number == 1 and "__" not in prefix else f"{prefix}__{number}"
-        if not self._groups:
+        if not self.loaded:
             return
         self._order.add(call)
         if (
@@ -378,13 +404,16 @@ class Matcher:
         if call.kind in EFFECTS or call.kind == COMPENSATION:
             self._additions.setdefault((call.name, call.kind, self._order.next_place), call)
         if call.kind in EFFECTS:
+            call.position = self.position
+            self._new_effects.append(call)
             self._first_effects.setdefault(CALLBACK, call.ref)
             if inside_function_tool.get():
                 self._first_effects.setdefault(SIGNAL, call.ref)
         if not self.added and call.kind in EFFECTS:
             self.added = call.ref
         if not self.finding and call.kind not in INSTANT and self.past():
-            unused = next(r for r in self.loaded if r.future is None and not self._group_of(r).ignored)
+            expected = (r for r in self.loaded if r.future is None and not r.after_failure)
+            unused = next(r for r in expected if not self._group_of(r).ignored)
             self.finding = f"the function makes the new call {call.ref} before the recorded call {unused.ref}"
 
     def past(self) -> bool:

@@ -117,5 +117,15 @@ def _add(report: AdvanceReport, call: Call) -> None:
         message.request, message.rejects, message.validated = call.request, call.rejects, call.validated
     if call.closure is not None:
         message.inline = True
+    if call.strict and call.kind != COMPENSATION:
+        message.strict = True
+    if call.repeats or call.conflict:
+        message.repeats, message.conflict = call.repeats, call.conflict
+    if call.scope is not None:
+        message.branch_known = True
+        for level in call.scope.path:
+            message.branch.add(**level._asdict())
+    if call.joined or call.seen_failure:
+        message.joined, message.seen_failure, message.handler = call.joined, call.seen_failure, call.handler
     if call.until:
         message.until.FromMilliseconds(call.until)

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable
 from contextvars import Context
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
+from pawl._replay.scope import Address, Level, Scope, address_of
 from pawl.api.v1 import function_pb2 as pb
 
 if TYPE_CHECKING:
@@ -17,6 +19,8 @@ STEP, TASK, CHILD, START = pb.CALL_KIND_STEP, pb.CALL_KIND_TASK, pb.CALL_KIND_CH
 SLEEP, SIGNAL, VALUE, STATE = pb.CALL_KIND_SLEEP, pb.CALL_KIND_SIGNAL, pb.CALL_KIND_VALUE, pb.CALL_KIND_STATE
 REQUEST, REPLY, CALLBACK, SEND = pb.CALL_KIND_REQUEST, pb.CALL_KIND_REPLY, pb.CALL_KIND_CALLBACK, pb.CALL_KIND_SEND
 EFFECTS = frozenset((STEP, TASK, CHILD, START, SEND))
+KEYED = frozenset((STEP, TASK))  # The key of such a call is a step key, which applies only within its execution.
+CHILDREN = frozenset((CHILD, START))
 DETACHED = frozenset((START, SEND))  # A function never interrupts or abandons these effects.
 INBOX_WAITS = frozenset((SIGNAL, REQUEST))  # Dropping such a wait returns its message to the inbox.
 MESSAGE_WAITS = INBOX_WAITS | {CALLBACK}
@@ -28,6 +32,8 @@ APPROVAL_PREFIX = "approval."  # A value with this prefix records that a tool ca
 CALLBACK_ID = "callback.id"
 
 PROTOCOL = 2
+RULES_0_3, RULES_0_4 = pb.FUNCTION_RULES_V0_3, pb.FUNCTION_RULES_V0_4
+RULES = {"0.3": RULES_0_3, "0.4": RULES_0_4}
 
 OPEN, COMPLETED, DROPPED = pb.RecordedCall.OPEN, pb.RecordedCall.COMPLETED, pb.RecordedCall.DROPPED
 TIMED_OUT, CANCELED = pb.RecordedCall.TIMED_OUT, pb.RecordedCall.CANCELED
@@ -60,7 +66,7 @@ class Call:
     version: int = 0
     millis: int = 0
     until: int = 0  # Unix milliseconds
-    strict: bool = False
+    strict: bool | None = None  # None follows the function's option.
     compensated_by: str = ""
     replaces: str = ""
     shielded: bool = False
@@ -79,6 +85,17 @@ class Call:
     decoder: Decoder | None = None  # validates the result of a wait for a request or a callback
     replies_on_read: bool = False
     closure: Closure | None = None
+    conflict: pb.NewCall.KeyConflict = pb.NewCall.JOIN
+    repeats: str = ""  # the previous call with the same step key
+    scope: Scope | None = None  # None if the branch is unknown
+    joined: bool = False
+    seen_failure: int = 0
+    handler: bool = False
+    position: int = 0  # the matcher's position at a new effect
+
+    @property
+    def address(self) -> Address:
+        return () if self.scope is None else self.scope.address
 
     def needs_interaction(self) -> bool:
         """Reports whether a server without the feature "interaction" would refuse the call or ignore an option."""
@@ -111,9 +128,35 @@ class Record:
     misplaced: str = ""  # the change that makes that match invalid
     request: str = ""  # the request that the call has received or answered
     unvalidated: bool = False
+    path: tuple[Level, ...] = ()
+    address: Address = ()
+    key: str = ""  # the step key
+    strict: bool = False
+    unknown_outcome: bool = False
+    refused: bool = False
+    retried: bool = False
+    after_failure: bool = False
+    handler: bool = False
+
+    @classmethod
+    def load(cls, call: pb.RecordedCall) -> Record:
+        record = cls(call.ref, call.kind, call.name, call.digest, call.compensation, call.id)
+        record.take_result(call)
+        record.compensated_by, record.changed_arguments = call.compensated_by, call.changed_arguments
+        record.strict, record.retried = call.strict, call.retried
+        if record.kind in KEYED:
+            record.key = call.key
+        if call.after_failure:
+            record.after_failure, record.handler = True, call.handler
+        if levels := call.branch:
+            record.path = tuple(Level(x.id, x.opened_after, x.item, x.items, x.started_after) for x in levels)
+            record.address = address_of(record.path)
+        return record
 
     def take_result(self, call: pb.RecordedCall) -> None:
         self.outcome, self.entry, self.output, self.reason = call.outcome, call.entry, call.output, call.reason
+        if self.outcome != COMPLETED:
+            self.unknown_outcome, self.refused = call.unknown_outcome, call.refused
         if self.kind in MESSAGE_WAITS or self.kind == REPLY:
             self.request, self.unvalidated = call.request, call.unvalidated and call.outcome == COMPLETED
 
@@ -133,6 +176,21 @@ def is_ordered(call: Call | Record) -> bool:
     return call.kind not in INSTANT or (call.kind == VALUE and call.name in ("now", "uuid", "random", CALLBACK_ID))
 
 
+def work_of(call: Call | Record) -> tuple[str, int]:
+    """Returns the name and the kind of an effect. A task counts as a step, and a detached start as a child."""
+    return call.name, STEP if call.kind == TASK else CHILD if call.kind == START else call.kind
+
+
+def first_unused(records: deque[Record]) -> Record | None:
+    while records and records[0].future is not None:
+        records.popleft()
+    return records[0] if records else None
+
+
+def older(a: Record | None, b: Record | None) -> Record | None:
+    return b if a is None or (b is not None and b.id < a.id) else a
+
+
 class Promise:
     """The result of a call or of a branch."""
 
@@ -144,8 +202,10 @@ class Promise:
         "ended",
         "error",
         "lost",
+        "opens_scope",
         "owner",
         "record",
+        "scope",
         "serial",
         "value",
         "waiters",
@@ -155,6 +215,8 @@ class Promise:
         self.call = call
         self.record = record
         self.branch = branch
+        self.scope = None if call is None else call.scope
+        self.opens_scope = False  # The scope ends with this promise.
         self.value: Any = None
         self.error: BaseException | None = None
         self.dropped = False

@@ -9,9 +9,11 @@ from pawl._replay.records import CANCELED, CHILD, COMPENSATION, COMPLETED, Call,
 def declared_registration(call: Call, record: Record) -> Call | None:
     """Returns the registration for a call that was recorded before it declared its compensation, if it needs one."""
     child = call.kind == CHILD
-    if record.outcome == CANCELED or (child and record.outcome != COMPLETED):
+    if call.repeats or record.outcome == CANCELED or (child and record.outcome != COMPLETED):
         return None
-    return Call(COMPENSATION, call.compensated_by, call.input, call.digest, domain=call.domain, child=child)
+    undo = Call(COMPENSATION, call.compensated_by, call.input, call.digest, domain=call.domain, child=child)
+    undo.scope, undo.joined, undo.seen_failure = call.scope, call.joined, call.seen_failure
+    return undo
 
 
 def relate(registration: Call, delivered: Promise | None, function_input: str) -> None:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from pawl._replay.branches import Branch
-from pawl._replay.records import CANCELED, DETACHED, DROPPED, EFFECTS, OPEN, Interrupt, Promise
+from pawl._replay.records import CANCELED, CHILD, DETACHED, DROPPED, EFFECTS, OPEN, RULES_0_3, Interrupt, Promise
 
 if TYPE_CHECKING:
     from pawl._replay.machine import Machine
@@ -101,12 +101,29 @@ def _is_abandoned(promise: Promise) -> bool:
     return promise.lost
 
 
+def _must_finish(current: Branch, promise: Promise) -> bool:
+    """Reports whether a return waits for an open effect. A strict function stalls if the effect is a child."""
+    machine, record = current.machine, promise.record
+    if _is_abandoned(promise):
+        return False
+    if record is None or record.kind != CHILD or machine.cancellations:
+        return True
+    if machine.strict:
+        machine.refuse_to_guess(
+            f"the strict function ends while its child {record.ref} is open; wait for the child, cancel its future, "
+            f"or start it with {record.name}.detach; a child that has started keeps running during this stall"
+        )
+        current.quit()
+    machine.rules_matter = f"returns while its child {record.ref} is open"
+    return machine.rules != RULES_0_3 or (promise.call is not None and promise.call.shielded)
+
+
 async def finish_effects(current: Branch) -> bool:
     """Waits for the effects that the code has not waited for. It reports whether a cancellation has skipped one."""
     machine, skipped = current.machine, False
     for _ in range(_MAX_ROUNDS):
         await machine.run_others(current)
-        effects = [p for p in _open_effects(machine) if not _is_abandoned(p)]
+        effects = [p for p in _open_effects(machine) if _must_finish(current, p)]
         if not effects:
             return skipped or any(r.outcome == CANCELED and not p.lost for r, p in machine.unread.items())
         for promise in effects:

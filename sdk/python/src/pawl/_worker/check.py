@@ -12,8 +12,11 @@ from pawl._payload import MASKED_VALUE, message_of, to_json
 from pawl._replay.entity_state import ENTITY_RECORD, split_key
 from pawl._replay.foreign_threads import watch_threads
 from pawl._replay.invocation import BLOCK_SECONDS, BLOCKED, Code, Invocation, silence_replays
+from pawl._replay.machine import Machine
 from pawl._replay.matcher import Declares
+from pawl._replay.records import CHILD
 from pawl._targets import declares
+from pawl._threads import log
 from pawl._trigger_metadata import select_input
 from pawl._worker.registration import Declaration, collect, expand
 from pawl.api.v1.execution_pb2 import GetExecutionRequest
@@ -42,7 +45,8 @@ class Finding:
 def check(*declarations: Declaration | type, query: str = "", client: Client | None = None) -> list[Finding]:
     """Replays the open executions that match a query against the given steps and functions, or all declared ones.
 
-    It runs no step and changes nothing, so CI can call it before a deployment.
+    It runs no step and changes nothing, so CI can call it before a deployment. It also logs a warning for each
+    function that needs the option `rules` or `strict`.
 
     Args:
         *declarations: The steps, functions and entity classes. The default is all that are declared.
@@ -61,18 +65,21 @@ def check(*declarations: Declaration | type, query: str = "", client: Client | N
     client, findings = client or default_client(), []
     for name in sorted({code.name for code in functions.values()}):
         conditions = f"workflowType = {to_json(name)} AND status IN (RUNNING, PAUSED)"
+        warnings: list[str] = []
         for found in client.search(f"{conditions} AND ({query})" if query else conditions):
             stalls, reason = True, f"version {found.version} of the function is not declared"
             if code := functions.get(f"{name}.v{found.version}"):
                 reason = ""
                 with contextlib.suppress(NotFound):  # The execution may have been deleted since the search.
-                    stalls, reason = _replay(client, code, found.id, declares(steps, functions.values()))
+                    stalls, reason = _replay(client, code, found.id, declares(steps, functions.values()), warnings)
             if reason:
                 findings.append(Finding(found.id, name, stalls, reason))
+        if warnings:
+            log.warning("%s", warnings[0])
     return findings
 
 
-def _replay(client: Client, code: Code, id: str, known_names: Declares) -> tuple[bool, str]:
+def _replay(client: Client, code: Code, id: str, known_names: Declares, warnings: list[str]) -> tuple[bool, str]:
     execution = client.call(GetExecutionRequest(execution_id=id)).execution
     request = ListCallsRequest(execution_id=id)
     page = client.call(request).journal
@@ -89,6 +96,7 @@ def _replay(client: Client, code: Code, id: str, known_names: Declares) -> tuple
     invocation.context = freeze_context(execution.context)
     machine, idle, turns = invocation.machine, threading.Event(), -1
     invocation.quiet, machine.on_idle = True, idle.set
+    machine.rules = page.rules or machine.rules
     if machine.run():
         while not idle.wait(BLOCK_SECONDS):
             if turns == (turns := machine.turns):
@@ -97,6 +105,8 @@ def _replay(client: Client, code: Code, id: str, known_names: Declares) -> tuple
     fault, reason, ending = machine.fault, machine.matcher.finding, machine.ending
     if not reason and ending is not None and ending.kind == "fail" and (machine.matcher.past() or not records):
         reason = f"the function fails: {ending.reason}"
+    if warning := code.rules_warning(machine.rules_matter or _background_child(machine)):
+        warnings.append(warning)
     machine.unload()
     masked = [text for text in (execution.input, *(record.output for record in records)) if MASKED_VALUE in text]
     if (rejected := _REJECTED_TOOL_CALL.match(fault)) and any(to_json(rejected[1]) in text for text in masked):
@@ -107,6 +117,14 @@ def _replay(client: Client, code: Code, id: str, known_names: Declares) -> tuple
     if (reason := fault or reason) and masked:
         reason += " (check cannot read the masked values of this execution, which may cause this finding)"
     return bool(fault) and not machine.replay_again, reason
+
+
+def _background_child(machine: Machine) -> str:
+    """Describes an open child that the function does not wait for. The check cannot see whether it will."""
+    children = [r for r in machine.journal.open.values() if r.kind == CHILD and r.future and not r.future.lost]
+    if not children or any(child.future and child.future.waiters for child in children):
+        return ""
+    return f"may return while its child {children[0].ref} is open"
 
 
 def _input_problem(method: Code, input: str) -> str:

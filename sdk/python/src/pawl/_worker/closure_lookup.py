@@ -16,7 +16,7 @@ from pawl._replay.records import OPEN, PROTOCOL, Closure, Record
 from pawl._replay.records import Stall as Mismatch
 from pawl._worker.job import Job, StepCode, start_step
 from pawl._worker.stall import Stall
-from pawl.api.v1.function_pb2 import InlineCaller, Journal, RecordedCall
+from pawl.api.v1.function_pb2 import FUNCTION_RULES_UNSPECIFIED, InlineCaller, Journal, RecordedCall
 from pawl.api.v1.worker_pb2 import FailReport, ProgressReport, Report, ReportResult
 
 if TYPE_CHECKING:
@@ -32,6 +32,7 @@ class ClosureLookup:
         self._caller = InlineCaller()
         self._records: list[RecordedCall] = []
         self._known = 0
+        self._rules = FUNCTION_RULES_UNSPECIFIED
 
     def start(self) -> None:
         self._read(0, 0 if self._driver is None or not self._step.inline else self._driver.job.attempt.lease)
@@ -65,7 +66,7 @@ class ClosureLookup:
 
     def _receive_page(self, page: Journal) -> None:
         if page.HasField("caller"):
-            self._caller, self._known = page.caller, page.entries
+            self._caller, self._known, self._rules = page.caller, page.entries, page.rules
         self._records.extend(page.calls)
         name, version = self._caller.name, self._caller.version
         if not self._step.inline:
@@ -108,7 +109,7 @@ class ClosureLookup:
         )
         invocation.context, invocation.clock, invocation.quiet = attempt.context, work_stream.clock, True
         machine, idle, turns = invocation.machine, asyncio.Event(), 0
-        record = machine.journal.open[attempt.ref]
+        record, machine.rules = machine.journal.open[attempt.ref], self._rules or machine.rules
         machine.value_seed, machine.stop_at = caller.value_seed, record if stop_at_call else None
         machine.on_idle = functools.partial(work_stream.engine.post, idle.set)
         machine.run(machine.journal.known)

@@ -31,7 +31,11 @@ _MIN_KEEP_SECONDS = 1.0
 _MAX_KEEP_SECONDS = 60.0
 # A function waits this long for the push of a missing result, and then reads the result.
 _GAP_SECONDS = 0.02
-_FEATURE_USES = {"interaction": "a callback, Signal.to or an option of a call", "inline_steps": "an inline step"}
+_FEATURE_USES = {
+    "interaction": "a callback, Signal.to or an option of a call",
+    "inline_steps": "an inline step",
+    "repairs": "a step key or on_conflict",
+}
 
 
 class Driver:
@@ -57,6 +61,7 @@ class Driver:
         self._sent: list[Call] = []
         self._records: list[RecordedCall] | None = None  # the pages of the current read
         self._records_known = 0
+        self._rules = code.selected_rules  # A read replaces them with those of the execution.
         self._reported = 0  # the highest entry that the server has mentioned
         self._gap_since = self._idle_since = 0.0
         self._deadline = math.inf
@@ -231,6 +236,8 @@ class Driver:
                 replay = time.monotonic() - self._load_start
                 self._keep = min(max(_KEEP_FACTOR * replay, _MIN_KEEP_SECONDS), _MAX_KEEP_SECONDS)
             self._load_start = 0
+        if machine.rules_matter and (warning := self._code.rules_warning(machine.rules_matter)):
+            self._work_stream.step_log.warn_once(self._code.name, warning)
         if machine.features and (missing := machine.features - self._work_stream.channel.features):
             self._checking_features = True
             self._work_stream.engine.background(self._require(min(missing)))
@@ -304,6 +311,7 @@ class Driver:
         report = Report(task_id=self.job.attempt.task_id, lease=self.job.attempt.lease)
         advance, journal, size = report.advance, machine.journal, 0
         advance.protocol, advance.known = PROTOCOL, machine.horizon - (self._done is not None)
+        advance.rules, advance.strict = self._code.selected_rules, self._code.strict
         if self._done is not None:
             attempt, output = self._done[0].attempt, self._done[1].output
             done, size = advance.done, size_of(output)
@@ -379,6 +387,7 @@ class Driver:
             self._records, self._records_known = [], page.entries
         self._reported = max(self._reported, page.entries)
         self._records.extend(page.calls)
+        self._rules = page.rules or self._rules
         if page.next:
             self._read_page(page.next, read.above_entry)
             return
@@ -405,7 +414,7 @@ class Driver:
         )
         invocation.context, invocation.clock = self.job.attempt.context, work_stream.clock
         machine = self._machine = invocation.machine
-        machine.value_seed = self.job.value_seed
+        machine.value_seed, machine.rules = self.job.value_seed, self._rules
         machine.on_idle = lambda: work_stream.engine.post(self._on_idle)
         if work_stream.options.check_replay:
             machine.trace = {}

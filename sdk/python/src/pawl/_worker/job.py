@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 from pawl._context import current_context
 from pawl._error_report import error_output, error_reason
 from pawl._errors import ClusterError, Failure, LeaseLost, PayloadError, RetryAfter, Snooze, Terminal, cluster_error
-from pawl._payload import Signature, TooLarge, encode, explain, message_of
+from pawl._payload import LossyValue, Signature, TooLarge, encode, explain, message_of
 from pawl._replay.invocation import Code
 from pawl._resources import current_resources
 from pawl._threads import run_in_thread
@@ -33,6 +33,10 @@ Verdict = CompleteReport | FailReport | ProgressReport
 
 class _CodeMismatch(Terminal):
     """The step's code does not fit its input or its result. A function waits for a deployment; other callers fail."""
+
+
+class _UnusableResult(_CodeMismatch):
+    """The body has returned, but its result cannot be stored. The call of a function is parked; other callers fail."""
 
 
 @dataclass(frozen=True)
@@ -121,7 +125,7 @@ def start_step(work_stream: WorkStream, job: Job, code: StepCode) -> None:
         try:
             arguments = prepare()
             value = middleware.run_sync(options.middleware, lambda: call_body(arguments), work_stream.step_loop)
-            verdict = _success(job, code, value)
+            verdict = _success(work_stream, job, code, value)
         except BaseException as error:
             verdict = _failure(work_stream, job, error)
         _conclude(work_stream, job, verdict)
@@ -132,9 +136,8 @@ def start_step(work_stream: WorkStream, job: Job, code: StepCode) -> None:
             if job.attempt.stopping:
                 raise asyncio.CancelledError
             arguments = prepare()
-            verdict = _success(
-                job, code, await middleware.run_async(options.middleware, lambda: code.body(**arguments))
-            )
+            value = await middleware.run_async(options.middleware, lambda: code.body(**arguments))
+            verdict = _success(work_stream, job, code, value)
         except BaseException as error:
             verdict = _failure(work_stream, job, error)
         job.task = None
@@ -182,14 +185,17 @@ def _arguments(job: Job, code: StepCode) -> dict[str, Any]:
         raise _CodeMismatch(f"input: {error}", type="Error") from None
 
 
-def _success(job: Job, code: StepCode, value: Any) -> Verdict:
+def _success(work_stream: WorkStream, job: Job, code: StepCode, value: Any) -> Verdict:
     try:
         output = code.signature.result.encode(value) if job.wraps else encode(value, False)
+    except LossyValue as error:  # The step has had its effect, so an inexact result is better than none.
+        output, text = error.text, "the result of step %s in execution %s is stored, but does not arrive unchanged: %s"
+        work_stream.step_log.warn(code.name, text, code.name, job.attempt.execution_id, error)
     except Exception as error:  # A serializer or a computed field may raise anything.
         if code.inline and isinstance(error, TooLarge):
             raise Terminal(f"the result of {code.name} is too large: {error}", type="TooLarge") from None
         problem = str(error) if isinstance(error, PayloadError) else explain(error)
-        raise _CodeMismatch(f"output: {problem}", type="Error") from None
+        raise _UnusableResult(f"output: {problem}", type="Error") from None
     return CompleteReport(output=mask_callback_urls(job.attempt, output))
 
 
@@ -209,6 +215,7 @@ def _failure(work_stream: WorkStream, job: Job, error: BaseException) -> Verdict
     )
     report.terminal = isinstance(error, Terminal)
     report.code_mismatch = isinstance(error, _CodeMismatch)
+    report.unusable_result = isinstance(error, _UnusableResult)
     if isinstance(error, RetryAfter) and error.seconds > 0:
         report.retry_after_millis = math.ceil(min(error.seconds, 2**31) * 1000)
     return report

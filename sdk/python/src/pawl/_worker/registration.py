@@ -4,6 +4,7 @@ import asyncio
 import re
 import time
 from collections.abc import Iterable
+from dataclasses import replace
 from typing import Any
 
 from pawl._client.client import Client, default_client
@@ -75,7 +76,8 @@ def collect(declarations: Iterable[Declaration]) -> tuple[dict[str, StepCode], d
                 functions[queue] = item._code()
             else:
                 steps[queue] = StepCode(item.name, item._body, item._signature, item._asynchronous, item._inline)
-    return steps, functions
+    strict = frozenset(queue for queue, item in owners.items() if isinstance(item, Step) and item.strict)
+    return steps, {queue: replace(code, strict_steps=strict) for queue, code in functions.items()}
 
 
 def bind_methods(declarations: Iterable[Declaration], resources: Resources, required: bool) -> None:
@@ -119,6 +121,8 @@ class Registration:
             await self._send_steps(channel, dict(self._steps[first : first + _MAX_STEPS]))
         for function, request in self._functions:
             try:
+                if function.strict or function.rules == "0.3":
+                    await channel.require("repairs")
                 await self._send_function(channel, request)
             except ClusterError as error:
                 error.message = f"register function {function.name}: {error.message}"
@@ -132,6 +136,8 @@ class Registration:
             request.steps.add(name=name).MergeFrom(step._defaults)
         if has_options := any(step._defaults.ByteSize() for step in steps.values()):
             await channel.require("step_defaults")
+        if any(step._defaults.park for step in steps.values()):
+            await channel.require("repairs")
         try:
             self._report((await channel.call(request)).declarations)
         except ClusterError as error:

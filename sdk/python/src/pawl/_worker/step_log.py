@@ -15,6 +15,15 @@ class StepLog:
         self._engine = engine
         self._lock = threading.Lock()
         self._lines: dict[str, int] = {}  # requested in this period, by step
+        self._warned: set[str] = set()
+
+    def warn_once(self, function: str, message: str) -> None:
+        """Logs only the first message for each function."""
+        with self._lock:
+            first = function not in self._warned
+            self._warned.add(function)
+        if first:
+            log.warning("%s", message)
 
     def warn(self, step: str, message: str, *args: object, error: BaseException | None = None) -> None:
         with self._lock:

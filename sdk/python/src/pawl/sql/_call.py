@@ -13,7 +13,7 @@ from pawl._origin import Origin
 from pawl._payload import explain
 from pawl._targets import Step, step
 from pawl._worker.attempt import _MAX_NESTING, _nesting, current_attempt, in_transaction, mask_callback_urls
-from pawl._worker.job import _CodeMismatch
+from pawl._worker.job import _UnusableResult
 
 AnyStep = Step[..., Any, Any]
 
@@ -76,4 +76,4 @@ def _checking_output() -> Iterator[None]:
         yield
     except Exception as error:  # A serializer or a validator may raise anything.
         problem = str(error) if isinstance(error, PayloadError) else explain(error)
-        raise _CodeMismatch(f"output: {problem}", type="Error") from None
+        raise _UnusableResult(f"output: {problem}", type="Error") from None

@@ -1,0 +1,40 @@
+"""The requests that repair an execution or resolve its parked calls."""
+
+from collections.abc import Iterable
+from typing import Any
+
+from pawl._client.link import Link
+from pawl._threads import log
+from pawl.api.v1 import execution_pb2 as pb
+from pawl.api.v1.task_pb2 import ResolveParkedRequest
+
+Repair = pb.RetryExecutionRequest | pb.RerunExecutionRequest | pb.RestartExecutionRequest | pb.UpgradeExecutionRequest
+
+# An older node ignores these fields, and would run a dry run.
+_PLAN_FIELDS = frozenset(("dry_run", "confirm", "require_confirmation", "calls", "steps", "discard_messages"))
+
+
+def retry_request(resume_children: bool, calls: str | Iterable[str], steps: str | Iterable[str]) -> Repair:
+    calls, steps = ([names] if isinstance(names, str) else names for names in (calls, steps))
+    return pb.RetryExecutionRequest(resume_subworkflows=resume_children, calls=calls, steps=steps)
+
+
+async def send_repair(link: Link, request: Repair) -> Any:
+    """Returns the response, and logs the warning of a repair that the caller has not confirmed."""
+    if any(field.name in _PLAN_FIELDS for field, _ in request.ListFields()):
+        await link.require("repairs")
+    response = await link.call(request)
+    warning = getattr(response, "warning", "") or (response.plan.needs_confirmation and response.plan.summary)
+    if warning and not request.dry_run and not request.confirm:
+        log.warning("execution %s: %s", request.execution_id, warning)
+    return response
+
+
+async def require_bulk_options(link: Link, options: dict[str, Any]) -> None:
+    if any(options.get(name) for name in _PLAN_FIELDS - {"dry_run"}):  # Bulk had dry runs before plans.
+        await link.require("repairs")
+
+
+async def resolve_parked(link: Link, request: ResolveParkedRequest) -> int:
+    await link.require("repairs")
+    return int((await link.call(request)).count)

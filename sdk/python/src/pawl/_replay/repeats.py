@@ -1,0 +1,58 @@
+"""Decides whether a call repeats an earlier call of the same run."""
+
+from pawl._replay.records import CHILD, KEYED, Call, Promise, Record, Stall, work_of
+from pawl._replay.scope import Address, Scope, encloses, in_different_items
+
+
+class Repeats:
+    def __init__(self) -> None:
+        self._keys: dict[tuple[str, str], tuple[str, int]] = {}  # the newest reference name and digest for each key
+        # The calls whose outcome the code does not know. With a scope, that lasts only while the scope is lost.
+        self._unknown: dict[tuple[str, int, int], list[tuple[Record, Address, Scope | None]]] = {}
+
+    def link_key(self, call: Call) -> None:
+        """Links a step to the previous call with its key. Raises Stall if their arguments differ."""
+        call.repeats, digest = self._keys.get((call.name, call.key), ("", call.digest))
+        if digest != call.digest:
+            raise Stall(
+                f"the function calls {call.name} with the key of {call.repeats}, but with other arguments; "
+                "pass the same arguments, or use another key for different work"
+            )
+
+    def add_key(self, call: Call, record: Record) -> None:
+        self._keys[call.name, call.key] = record.ref, call.digest
+
+    def add_unknown(self, promise: Promise, lost: Scope | None = None) -> None:
+        """Notes that the code lacks the outcome of a call, or of the open calls of a branch."""
+        call, record = promise.call, promise.record
+        if call is not None and record is not None and (call.kind in KEYED or call.kind == CHILD):
+            self._unknown.setdefault((*work_of(call), call.digest), []).append((record, call.address, lost))
+        elif promise.branch is not None:
+            for owned in promise.branch.owned:
+                self.add_unknown(owned, lost)
+
+    def unknown_equal(self, call: Call) -> Record | None:
+        """Returns an earlier, equal call whose outcome is unknown, unless a key or an item distinguishes the two."""
+        if not self._unknown or call.key or not (earlier := self._unknown.get((*work_of(call), call.digest))):
+            return None
+        for record, address, lost in reversed(earlier):
+            unknown = lost is None or (lost.lost and not encloses(lost.address, call.address))
+            if unknown and not in_different_items(address, call.address):
+                return record
+        return None
+
+
+def ambiguous_repeat(call: Call, earlier: Record) -> str:
+    """Returns the reason why a strict function stalls."""
+    remedy = f"call {call.name}.options(key=...) with the same key to retry it, or with another key for new work"
+    if call.kind not in KEYED:  # The recorded child has no key that a later call could join.
+        remedy += f"; in an open execution, options(strict=False) starts {call.name} again"
+    return f"the strict function repeats {earlier.ref}, whose outcome is unknown; {remedy}"
+
+
+def refused_join(record: Record) -> str:
+    """Returns the reason for a stall after the server has refused to join an execution."""
+    return (
+        f"the key of the strict call {record.ref} belongs to an execution with another input; use another key, or set "
+        f'on_conflict="fail_if_running" to start a new execution, or strict=False to join that one ({record.reason})'
+    )

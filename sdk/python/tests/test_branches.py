@@ -1,0 +1,182 @@
+"""The recorded branch of each call, and the replay after a retry, without a server."""
+
+import asyncio
+import contextlib
+import random
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+from recorded import Execution, a, b, undo
+
+import pawl
+from pawl.api.v1.function_pb2 import RecordedCall
+
+FAILED = RecordedCall.FAILED
+
+
+def address(call: Any) -> list[tuple[int, int]]:
+    return [(level.id, level.item) for level in call.branch]
+
+
+def withdraw(run: Execution, ref: str, *later: str, handler: bool = False) -> Execution:
+    """Changes the records as a retry does. later are the calls that depend on the failure."""
+    record = run.records[ref]
+    record.outcome, record.entry, record.retried = RecordedCall.OPEN, 0, True
+    for other in later:
+        run.records[other].after_failure, run.records[other].handler = True, handler
+    return run
+
+
+def test_a_call_names_its_item_and_not_the_branch_of_the_pool() -> None:
+    run = Execution(lambda: [pawl.spawn(b), pawl.each(a, "xyz", limit=2)]).end("a__2").run()
+    assert [address(call) for call in run.calls.values()] == [[(1, 0)], [(2, 1)], [(2, 2)], [(2, 3)]]
+    (level,) = run.calls["a__3"].branch
+    assert (level.opened_after, level.started_after, level.items) == (0, 1, 3)
+
+
+def test_gather_and_task_groups_open_batches() -> None:
+    async def body() -> None:
+        first, second = asyncio.gather(a(1), a(2)), asyncio.gather(a(3))
+        async with asyncio.TaskGroup() as group:
+            group.create_task(a(4))
+            group.create_task(a(5))
+            await asyncio.wait([first, second, asyncio.create_task(a(6))])
+
+    calls = Execution(body).calls
+    assert [address(call)[0] for call in calls.values()] == [(1, 1), (1, 2), (2, 1), (3, 1), (3, 2), (4, 0)]
+    assert calls["a"].branch[0].items == 2
+
+
+def test_an_item_depends_on_a_shared_future_but_not_on_its_own_race() -> None:
+    def body() -> None:
+        shared = pawl.spawn(a)
+        pawl.each(lambda wait: b(wait()), [shared.result, lambda: pawl.race(pawl.spawn(undo), pawl.after(9))])
+
+    calls = Execution(body).end("a").end("undo").run().calls
+    assert (calls["b"].joined, calls["b__2"].joined) == (True, False)
+
+
+def test_a_task_depends_on_the_task_that_wakes_it() -> None:
+    async def body() -> None:
+        lock = asyncio.Lock()
+
+        async def item(n: int) -> None:
+            async with lock:
+                await asyncio.sleep(1)
+                await a(n)
+
+        await asyncio.gather(item(1), item(2))
+
+    calls = Execution(body).end("sleep").run().end("a").run().calls
+    assert (calls["a"].joined, calls["sleep__2"].joined) == (False, True)
+
+
+def test_a_handler_is_marked_and_does_not_affect_the_next_item() -> None:
+    def item(n: int) -> None:
+        try:
+            a(n)
+        except pawl.StepFailed:
+            undo(n)
+        b(n)
+
+    run = Execution(lambda: pawl.each(item, [1, 2], limit=1)).end("a", outcome=FAILED).run().end("undo").run()
+    calls = run.end("b").run().calls.values()
+    assert [(call.seen_failure, call.handler) for call in calls] == [(0, False), (1, True), (1, False), (0, False)]
+
+
+def wrapped(n: int) -> None:
+    try:
+        a(n)
+    except pawl.StepFailed as error:
+        raise pawl.Terminal("declined") from error
+
+
+def futures() -> None:
+    for future in [pawl.spawn(a, 1), pawl.spawn(a, 2), pawl.spawn(wrapped, 3)]:
+        future.result()
+
+
+async def gathered() -> None:
+    await asyncio.gather(a(1), a(2), asyncio.gather(a(3)))
+
+
+async def tasks() -> None:
+    for task in [asyncio.create_task(a(n)) for n in (1, 2, 3)]:
+        await task
+
+
+@pytest.mark.parametrize("body", [lambda: pawl.each(wrapped, [1, 2, 3]), futures, gathered, tasks])
+def test_a_failure_lists_all_unhandled_calls(body: Callable[[], Any]) -> None:
+    ending = (
+        Execution(body).end("a__2", outcome=FAILED).end("a", outcome=FAILED).end("a__3", outcome=FAILED).run().ending
+    )
+    assert sorted([ending.cause, *ending.unhandled]) == ["a", "a__2", "a__3"]
+
+
+def test_a_failure_omits_the_errors_of_a_batch_that_the_code_has_caught() -> None:
+    async def body() -> None:
+        with contextlib.suppress(pawl.StepFailed):
+            await asyncio.gather(a(1), a(2))
+        await b()
+
+    run = Execution(body).end("a", outcome=FAILED).run().end("a__2", outcome=FAILED).end("b", outcome=FAILED).run()
+    assert (run.ending.cause, run.ending.unhandled) == ("b", ())
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_nested_batches_keep_their_uuids_through_two_retries(seed: int) -> None:
+    order, ids = random.Random(seed), {}
+
+    def item(n: int) -> None:
+        if n % 5 < 4:  # The other items make no call.
+            with contextlib.suppress(pawl.StepFailed):
+                for step in (a, b):
+                    id = pawl.uuid()
+                    assert ids.setdefault((step, n), id) == id
+                    step([n, id])
+
+    def body() -> None:
+        pawl.each(lambda first: pawl.each(item, range(first, first + 5), limit=2), [0, 5, 10], limit=2)
+
+    run = Execution(body, strict=True)
+    for failure_rate in (0.6, 0.5, 0):
+        while refs := run.refs():
+            run.end(order.choice(refs), outcome=FAILED if order.random() < failure_rate else RecordedCall.COMPLETED)
+            assert not run.run().fault
+        assert run.returned(None) and bool(run.refs(FAILED)) == bool(failure_rate)
+        for ref in run.refs(FAILED):
+            withdraw(run, ref)
+    assert len(run.records) == 2 * len(ids) == 48
+
+
+def test_a_retried_batch_starts_its_remaining_items_within_the_limit() -> None:
+    run = Execution(lambda: pawl.each(a, range(5), limit=2)).end("a", outcome=FAILED).end("a__2").run()
+    assert withdraw(run, "a").run().refs() == ["a", "a__3"]
+
+
+def test_the_record_of_a_handler_is_not_used_by_place() -> None:
+    def body() -> None:
+        try:
+            a()
+        except pawl.StepFailed:
+            b("failed")
+            raise
+        b("paid")
+
+    run = Execution(body, strict=True).end("a", outcome=FAILED).run().end("b")
+    assert withdraw(run, "a", "b", handler=True).end("a").run().refs() == ["b__2"]
+
+
+@pytest.mark.parametrize("uses_uuid", [False, True])
+def test_a_retried_loop_needs_keys_and_stalls_if_its_uuids_shift(uses_uuid: bool) -> None:
+    def loop(keyed: bool) -> None:
+        for name in "xy":
+            with contextlib.suppress(pawl.StepFailed):
+                a(name)
+                b.options(key=name if keyed else "")([name, uses_uuid and pawl.uuid()])
+
+    run = Execution(lambda: loop(False)).end("a", outcome=FAILED).run().end("a__2").run().end("b")
+    assert "may be the same work" in withdraw(run, *run.records).end("a").run().fault
+    assert run.run(lambda: loop(True)).refs() == ([] if uses_uuid else ["b__2"])
+    assert "another UUID" in run.fault if uses_uuid else run.end("b__2").run().returned(None)
