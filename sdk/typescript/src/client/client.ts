@@ -3,9 +3,10 @@ import { extendContext, type RequestContext } from '../context.js'
 import type { Startable } from '../declarations.js'
 import { type Duration, toMillis } from '../duration.js'
 import { BulkExecutionsRequest_Verb as Verb, StartExecutionRequest_Strategy as Strategy } from '../gen/execution_pb.js'
+import { ResolveParkedRequest_Action as ParkedAction } from '../gen/task_pb.js'
 import { stringify } from '../json.js'
 import { type Logger, warner } from '../log.js'
-import { encodeInput, encodeObject, type Format } from '../payload.js'
+import { encode, encodeInput, encodeObject, type Format } from '../payload.js'
 import { currentBranch } from '../replay/branch.js'
 import { type CallOptions, Connection } from '../rpc/connection.js'
 import { fromDetail, PawlError } from '../rpc/error.js'
@@ -16,15 +17,16 @@ import { declaredFunction, requestsOf, type Spec, spec } from '../spec.js'
 import { currentTrace } from '../tracing.js'
 import type { JsonObject } from '../types.js'
 import { protocol } from '../work-stream/messages.js'
-import { type Api, createApi } from './api.js'
+import { type Api, createApi, refuseInFunction } from './api.js'
 import { Execution, type OperationOptions, resultOf } from './execution.js'
 import { type ExecutionInfo, executionInfo } from './info.js'
+import { nameList, type ParkedCalls, resolveParked } from './repairs.js'
 import { Schedules } from './schedules.js'
 import { Session, type StartRequest } from './session.js'
 
 /** Options of a {@link Client}. */
 export interface ClientOptions extends ConnectionOptions {
-  /** Receives warnings about outages and skipped documents. The default is the console. */
+  /** Receives warnings about outages, repairs and skipped documents. The default is the console. */
   logger?: Logger
 }
 
@@ -92,6 +94,12 @@ export interface BulkOptions extends OperationOptions {
   latest?: boolean
   /** See {@link Execution.retry}. */
   resumeSubworkflows?: boolean
+  /** See {@link RetryOptions.steps}. */
+  steps?: readonly string[]
+  /** The digests of the accepted repair plans, by execution id. The error of a skipped execution has its `plan`. */
+  confirm?: Readonly<Record<string, string>>
+  /** See {@link RepairOptions.requireConfirmation}. */
+  requireConfirmation?: boolean
   /** See {@link Execution.cancel} and {@link Execution.delete}. */
   force?: boolean
   /** See {@link Execution.setVariables}. */
@@ -120,7 +128,8 @@ export class Client {
   readonly schedules: Schedules
   /** @internal */
   readonly connection: Connection
-  private readonly logger: Logger
+  /** @internal */
+  readonly logger: Logger
   private session: Session | undefined
 
   /**
@@ -264,19 +273,53 @@ export class Client {
   async bulk(
     operation: Lowercase<Exclude<keyof typeof Verb, 'VERB_UNSPECIFIED'>>,
     ids: readonly string[],
-    { signal, input, output, ...options }: BulkOptions = {},
+    { signal, input, output, confirm, ...options }: BulkOptions = {},
   ): Promise<Map<string, PawlError>> {
+    refuseInFunction({ name: 'Bulk' })
+    const steps = nameList('steps', options.steps)
+    if (confirm || options.requireConfirmation || steps.length > 0)
+      await requireFeature(this.connection, 'repairs', { signal })
     const verb = Verb[operation.toUpperCase() as keyof typeof Verb]
     const request = { ...options, verb, input: input && encodeObject(input), output: output && encodeObject(output) }
     const errors = new Map<string, PawlError>()
     for (let i = 0; i < ids.length; i += pageSize) {
+      const executionIds = ids.slice(i, i + pageSize)
+      const digests = Object.fromEntries(executionIds.flatMap((id) => (confirm?.[id] ? [[id, confirm[id]]] : [])))
       const { results } = await this.api.executions.bulk(
-        { ...request, executionIds: ids.slice(i, i + pageSize) },
+        { ...request, executionIds, steps, confirm: digests },
         { signal },
       )
-      for (const { executionId, error } of results) if (error) errors.set(executionId, fromDetail(error))
+      for (const { executionId, error, plan } of results) {
+        if (error) errors.set(executionId, fromDetail(error))
+        else if (plan?.needsConfirmation) this.logger.warn(`pawl: execution ${executionId}: ${plan.summary}`)
+      }
     }
     return errors
+  }
+
+  /**
+   * Runs parked calls again with their idempotency keys and all their retries.
+   *
+   * @returns The number of selected calls.
+   * @throws {@link PawlError} with the code `conflict` if `call` names a call that is not parked.
+   */
+  async resumeParked(calls: ParkedCalls): Promise<number> {
+    return resolveParked(this, ParkedAction.RESUME, calls)
+  }
+
+  /** Like {@link Client.resumeParked}, but throws the last error of each call in its function. */
+  async failParked(calls: ParkedCalls): Promise<number> {
+    return resolveParked(this, ParkedAction.FAIL, calls)
+  }
+
+  /**
+   * Like {@link Client.resumeParked}, but completes the calls without running them.
+   *
+   * @param result - The JSON value that each call returns.
+   * @throws {@link PawlError} with the code `conflict` if several calls match and `call` is not `'*'`.
+   */
+  async completeParked(calls: ParkedCalls, result: unknown): Promise<number> {
+    return resolveParked(this, ParkedAction.COMPLETE, calls, encode(result))
   }
 
   /** Closes the connections. Open and later calls fail. */

@@ -1,7 +1,8 @@
 import { writeFile } from 'node:fs/promises'
 import { parseError } from '../errors.js'
-import { Execution_Status, type WaitExecutionResponse } from '../gen/execution_pb.js'
+import { Execution_Status, type RetryExecutionResponse, type WaitExecutionResponse } from '../gen/execution_pb.js'
 import { decode, encode, encodeObject, type Format } from '../payload.js'
+import { type RepairPlan, repairPlan } from '../repair-plan.js'
 import { Backoff, pause } from '../rpc/backoff.js'
 import type { CallOptions } from '../rpc/connection.js'
 import { PawlError } from '../rpc/error.js'
@@ -12,6 +13,7 @@ import { refuseInFunction } from './api.js'
 import type { Client } from './client.js'
 import { type Change, changes, type Chunk, chunks } from './follow.js'
 import { type ExecutionInfo, executionInfo, type Status, statusName, type TaskInfo, taskInfo } from './info.js'
+import { nameList, type RerunOptions, type RestartOptions, type RetryOptions, type UpgradeOptions } from './repairs.js'
 
 /** The duration of one long poll. Proxies close a connection that is silent for a minute. */
 const waitMillis = 30_000
@@ -66,6 +68,8 @@ export function resultOf(
     throw new ExecutionFailed(id, statusName(end.status), end.reason, end.output)
   return decode(end.output, format)
 }
+
+type RepairResponse = Pick<RetryExecutionResponse, 'position' | 'warning' | 'plan'>
 
 const optional = (value: object | undefined) => (value === undefined ? '' : encodeObject(value))
 
@@ -249,60 +253,64 @@ export class Execution<Out = JsonObject> {
   }
 
   /**
-   * Gives the failed steps of a finished execution another attempt.
+   * Runs the failed calls of a finished execution again with their idempotency keys, and keeps the completed calls.
    *
-   * @param options - `resumeSubworkflows` retries inside failed sub-workflows instead of starting new ones.
-   * @throws {@link PawlError} with the code `conflict` if the execution is running, or `nothing_to_retry`.
+   * @throws {@link PawlError} with the code `conflict` if the plan lacks a required confirmation, or if the execution
+   * is running. The code is `nothing_to_retry` if no step has failed.
    */
-  async retry(options: OperationOptions & { resumeSubworkflows?: boolean } = {}): Promise<void> {
-    this.position = (
-      await this.api.retry({ ...this.request(options), resumeSubworkflows: options.resumeSubworkflows }, options)
-    ).position
+  async retry(options: RetryOptions = {}): Promise<void> {
+    this.repaired(await this.sendRetry(options, false))
+  }
+
+  /** Returns the plan of {@link Execution.retry} with the same options, and changes nothing. */
+  async planRetry(options: RetryOptions = {}): Promise<RepairPlan> {
+    return planOf(await this.sendRetry(options, true))
   }
 
   /**
    * Runs a finished execution again from the start, with the same id and input.
    *
-   * @param options - `latest` selects the newest version of the definition.
-   * @throws {@link PawlError} with the code `conflict` if the execution is running, or `not_restartable`.
+   * @throws {@link PawlError} with the code `conflict` if the plan lacks a required confirmation, or if the execution
+   * is running. The code is `not_restartable` if the definition forbids a restart.
    */
-  async restart(options: OperationOptions & { latest?: boolean } = {}): Promise<void> {
-    this.position = (await this.api.restart({ ...this.request(options), latest: options.latest }, options)).position
+  async restart(options: RestartOptions = {}): Promise<void> {
+    this.repaired(await this.sendRestart(options, false))
+  }
+
+  /** Returns the plan of {@link Execution.restart} with the same options, and changes nothing. */
+  async planRestart(options: RestartOptions = {}): Promise<RepairPlan> {
+    return planOf(await this.sendRestart(options, true))
   }
 
   /**
    * Runs a finished execution again from one of its tasks, and discards the later tasks.
    *
-   * @param options - `from` is the task's reference name; the default is the start. `taskInput` and `input` replace the
-   * inputs of the task and the execution. With `result`, a function's call completes with that value instead of running.
-   * @throws {@link PawlError} with the code `conflict` if the execution is running, or `not_found` if it has no such
-   * task.
+   * @throws {@link PawlError} with the code `conflict` if the plan lacks a required confirmation, or if the execution
+   * is running. The code is `not_found` if it has no such task.
    */
-  async rerun(
-    options: OperationOptions & { from?: string; taskInput?: object; input?: object; result?: unknown } = {},
-  ): Promise<void> {
-    refuseInFunction({ name: 'Rerun' })
-    const result = options.result === undefined ? '' : encode(options.result)
-    if (result) await requireFeature(this.client.connection, 'rerun_result', options)
-    let taskId = ''
-    if (options.from !== undefined) {
-      for await (const task of this.tasks(options)) if (task.ref === options.from) taskId = task.id
-      if (!taskId) throw new PawlError('not_found', `execution ${this.id} has no task ${options.from}`)
-    }
-    const inputs = { taskInput: optional(options.taskInput), workflowInput: optional(options.input) }
-    this.position = (await this.api.rerun({ ...this.request(options), taskId, result, ...inputs }, options)).position
+  async rerun(options: RerunOptions = {}): Promise<void> {
+    this.repaired(await this.sendRerun(options, false))
+  }
+
+  /** Returns the plan of {@link Execution.rerun} with the same options, and changes nothing. */
+  async planRerun(options: RerunOptions = {}): Promise<RepairPlan> {
+    return planOf(await this.sendRerun(options, true))
   }
 
   /**
    * Moves an unfinished execution to another version of its definition.
    *
-   * @param options - The default `version` is the highest.
-   * @throws {@link PawlError} with the code `conflict` if the execution has ended, or `not_migratable` if a step is
-   * incompatible.
+   * @throws {@link PawlError} with the code `conflict` if the plan lacks a required confirmation, or if the execution
+   * has ended. The code is `not_migratable` if a step is incompatible.
    */
-  async upgrade(options: OperationOptions & { version?: number; input?: object; output?: object } = {}): Promise<void> {
-    const payloads = { input: optional(options.input), output: optional(options.output) }
-    await this.api.upgrade({ ...this.request(options), version: options.version, ...payloads }, options)
+  async upgrade(options: UpgradeOptions = {}): Promise<void> {
+    const { position, plan } = await this.sendUpgrade(options, false)
+    this.repaired({ position, warning: plan?.needsConfirmation ? plan.summary : '' })
+  }
+
+  /** Returns the plan of {@link Execution.upgrade} with the same options, and changes nothing. */
+  async planUpgrade(options: UpgradeOptions = {}): Promise<RepairPlan> {
+    return planOf(await this.sendUpgrade(options, true))
   }
 
   /**
@@ -377,6 +385,51 @@ export class Execution<Out = JsonObject> {
     return { executionId: this.id, reason }
   }
 
+  /** Returns the fields that all repairs share. An older node would ignore the options, and would apply a dry run. */
+  private async repairRequest(name: string, options: RetryOptions & RerunOptions, dryRun: boolean) {
+    refuseInFunction({ name })
+    const { confirm, requireConfirmation, calls, steps, discardMessages } = options
+    if (dryRun || confirm || requireConfirmation || calls?.length || steps?.length || discardMessages) {
+      await requireFeature(this.client.connection, 'repairs', options)
+    }
+    return { ...this.request(options), dryRun, confirm, requireConfirmation }
+  }
+
+  private async sendRetry(options: RetryOptions, dryRun: boolean) {
+    const request = await this.repairRequest('Retry', options, dryRun)
+    const selection = { calls: nameList('calls', options.calls), steps: nameList('steps', options.steps) }
+    return this.api.retry({ ...request, ...selection, resumeSubworkflows: options.resumeSubworkflows }, options)
+  }
+
+  private async sendRestart(options: RestartOptions, dryRun: boolean) {
+    const request = await this.repairRequest('Restart', options, dryRun)
+    return this.api.restart({ ...request, latest: options.latest }, options)
+  }
+
+  private async sendRerun(options: RerunOptions, dryRun: boolean) {
+    const request = await this.repairRequest('Rerun', options, dryRun)
+    const result = options.result === undefined ? '' : encode(options.result)
+    if (result) await requireFeature(this.client.connection, 'rerun_result', options)
+    let taskId = ''
+    if (options.from !== undefined) {
+      for await (const task of this.tasks(options)) if (task.ref === options.from) taskId = task.id
+      if (!taskId) throw new PawlError('not_found', `execution ${this.id} has no task ${options.from}`)
+    }
+    const inputs = { taskInput: optional(options.taskInput), workflowInput: optional(options.input) }
+    return this.api.rerun({ ...request, ...inputs, taskId, result, discardMessages: options.discardMessages }, options)
+  }
+
+  private async sendUpgrade(options: UpgradeOptions, dryRun: boolean) {
+    const request = await this.repairRequest('Upgrade', options, dryRun)
+    const payloads = { input: optional(options.input), output: optional(options.output) }
+    return this.api.upgrade({ ...request, ...payloads, version: options.version }, options)
+  }
+
+  private repaired({ position, warning }: RepairResponse): void {
+    this.position = position
+    if (warning) this.client.logger.warn(`pawl: execution ${this.id}: ${warning}`)
+  }
+
   private async wait(untilRefs: string[], options: CallOptions): Promise<WaitExecutionResponse> {
     const request = { executionId: this.id, atLeast: this.position, timeoutMillis: waitMillis, untilRefs }
     for (const backoff = new Backoff(5, 1000); ; await pause(backoff.next(), options.signal)) {
@@ -388,6 +441,11 @@ export class Execution<Out = JsonObject> {
       }
     }
   }
+}
+
+function planOf({ plan }: Pick<RepairResponse, 'plan'>): RepairPlan {
+  if (!plan) throw new PawlError('unimplemented', 'the node has returned no repair plan; upgrade the servers')
+  return repairPlan(plan)
 }
 
 function present<T>(execution: T | undefined): T {

@@ -1,5 +1,6 @@
 // Descriptions of executions and tasks with parsed payloads, dates and named statuses.
 import { type Timestamp, timestampDate } from '@bufbuild/protobuf/wkt'
+import { UncertainCall_Kind } from '../gen/call_pb.js'
 import { type Execution, Execution_Status } from '../gen/execution_pb.js'
 import { type Task, Task_Status } from '../gen/task_pb.js'
 import { parse } from '../json.js'
@@ -34,6 +35,16 @@ export interface ExecutionInfo {
   failedCompensations: number
   /** The reference names of the first 100 calls whose result a replay has used for other arguments. */
   changedArguments: string[]
+  /** The number of parked calls. An execution with such a call is also stalled. */
+  parkedCalls: number
+  /** The number of calls that may have had their effect, although the function has received no result. */
+  unknownOutcomes: number
+  /** The number of calls without a key that got the idempotency key of an earlier, equal call. */
+  assumedRetries: number
+  /** The number of calls that have joined an execution with another input. */
+  differentInputs: number
+  /** The newest 100 calls of these three kinds. The list is empty in search results. */
+  uncertainCalls: UncertainCall[]
   /** The request context. It is empty in search results. */
   context: Record<string, string>
   /** The start time. */
@@ -46,6 +57,20 @@ export interface ExecutionInfo {
   output: JsonObject
   /** The variables, which a function writes with `setState`. They are empty in search results. */
   variables: JsonObject
+}
+
+/** A call whose effect a person should check. */
+export interface UncertainCall {
+  /** `UNKNOWN_OUTCOME`, `ASSUMED_RETRY` or `DIFFERENT_INPUT`. See the counts in {@link ExecutionInfo}. */
+  kind: Exclude<keyof typeof UncertainCall_Kind, 'KIND_UNSPECIFIED'>
+  /** The reference name of the call. */
+  ref: string
+  /** The name of the step, task type or child. */
+  name: string
+  /** The id of the call's task. The task no longer exists after a restart or `continueWith`. */
+  taskId: string
+  /** The idempotency key that the call has used. */
+  idempotencyKey: string
 }
 
 /** One attempt of a call or of a workflow's step. */
@@ -64,6 +89,8 @@ export interface TaskInfo {
   attempt: number
   /** The failure reason, or an empty string. */
   reason: string
+  /** The call waits for {@link Client.resumeParked}. */
+  parked: boolean
   /** The name of the worker that received the task. */
   worker: string
   /** The stored input. */
@@ -79,9 +106,13 @@ const toObject = (text: string) => parse(text || '{}') as JsonObject
 
 export function executionInfo(e: Execution): ExecutionInfo {
   const { id, definition, version, reason, key, correlation } = e
-  const { stalled, stallReason, failedCompensations, changedArguments } = e
-  const health = { stalled, stallReason, failedCompensations, changedArguments }
+  const { stalled, stallReason, failedCompensations, changedArguments, parkedCalls } = e
+  const health = { stalled, stallReason, failedCompensations, changedArguments, parkedCalls }
   const payloads = { input: toObject(e.input), output: toObject(e.output), variables: toObject(e.variables) }
+  const { unknownOutcomes, assumedRetries, differentInputs } = e
+  const uncertainCalls = e.uncertainCalls.map(({ kind, ref, name, taskId, idempotencyKey }) => {
+    return { kind: UncertainCall_Kind[kind] as UncertainCall['kind'], ref, name, taskId, idempotencyKey }
+  })
   const times = { created: toDate(e.created), ended: toDate(e.ended) }
   return {
     id,
@@ -93,13 +124,25 @@ export function executionInfo(e: Execution): ExecutionInfo {
     correlation,
     context: e.context,
     ...health,
+    ...{ unknownOutcomes, assumedRetries, differentInputs, uncertainCalls },
     ...times,
     ...payloads,
   }
 }
 
 export function taskInfo(t: Task): TaskInfo {
-  const { id, ref, name, kind, reason, worker } = t
+  const { id, ref, name, kind, reason, worker, parked } = t
   const payloads = { input: toObject(t.input), output: toObject(t.output) }
-  return { id, ref, name, kind, status: taskStatusName(t.status), attempt: t.retry + 1, reason, worker, ...payloads }
+  return {
+    id,
+    ref,
+    name,
+    kind,
+    status: taskStatusName(t.status),
+    attempt: t.retry + 1,
+    reason,
+    worker,
+    parked,
+    ...payloads,
+  }
 }

@@ -1,5 +1,6 @@
 import { fromBinary } from '@bufbuild/protobuf'
 import { type ErrorDetail, ErrorDetailSchema } from '../gen/common_pb.js'
+import { type RepairPlan, repairPlan } from '../repair-plan.js'
 
 /** Includes every code that docs/codes.md marks with "Retry". */
 const temporaryCodes = new Set([
@@ -18,6 +19,8 @@ export class PawlError extends Error {
   executionId = ''
   /** The minimum delay before a retry. */
   retryAfterMillis = 0
+  /** The plan of a repair that was rejected only because this plan was not confirmed. */
+  plan?: RepairPlan
   /** @internal */
   leaderAddress = ''
 
@@ -45,6 +48,7 @@ export function fromDetail(detail: ErrorDetail): PawlError {
   const { field, executionId, leaderAddress } = detail
   const retryAfterMillis = Number(detail.retryAfterMillis)
   const error = new PawlError(detail.code, message, detail.definite)
+  if (detail.plan) error.plan = repairPlan(detail.plan)
   return Object.assign(error, { field, executionId, leaderAddress, problems, retryAfterMillis })
 }
 

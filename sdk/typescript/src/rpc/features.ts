@@ -15,6 +15,12 @@ export type Feature =
   | 'inline_steps'
   | 'rerun_result'
   | 'tools'
+  | 'repairs'
+
+const descriptions: Partial<Record<Feature, string>> = {
+  interaction: ' (requests, entities, callbacks, delays and call options)',
+  repairs: ' (repair plans, parked calls, step keys, and the options strict, rules and ifExists)',
+}
 
 /** Throws unless all nodes support a feature. An older node would silently ignore the feature's request fields. */
 export async function requireFeature(connection: Connection, feature: Feature, options?: CallOptions): Promise<void> {
@@ -31,7 +37,7 @@ export async function requireFeature(connection: Connection, feature: Feature, o
     deadline ??= performance.now() + enableMillis
     if (performance.now() > deadline) break
   }
-  const details = feature === 'interaction' ? ' (requests, entities, callbacks, delays and call options)' : ''
+  const details = descriptions[feature] ?? ''
   const problem = `the cluster does not support ${feature.replace('_', ' ')}${details}`
   throw new PawlError('unimplemented', `${problem}; upgrade the servers before the workers`)
 }
