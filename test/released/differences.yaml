@@ -60,11 +60,6 @@
       output: the input was unwrapped
 
 - kind: break
-  change: TypeScript rejects unknown options of a declaration.
-  failures:
-    - {programs: *typescript, test: a step ignores unknown options, output: team is not a valid option}
-
-- kind: break
   change: Go's RemoteStep is variadic, so it has a different function type.
   failures:
     - {programs: [0.3.0 manual/go/remotestep], test: compile, output: cannot use pawl.RemoteStep}

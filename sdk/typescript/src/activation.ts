@@ -20,6 +20,7 @@ import {
   CallKind,
   CallNote_Kind,
   ContinueFunction_Compensations as OnContinue,
+  FunctionRules,
   RecordedCall_Outcome as Outcome,
 } from './gen/function_pb.js'
 import type { Ending } from './work-stream/messages.js'
@@ -29,7 +30,7 @@ import { scope } from './replay/branch.js'
 import { type CallRecord, isWait } from './replay/journal.js'
 import { type FaultKind, Machine, type MachineConfig } from './replay/machine.js'
 import { entityRef } from './replay/records.js'
-import type { Spec } from './spec.js'
+import { rulesOf, type Spec } from './spec.js'
 import { failsFunction } from './terminal-errors.js'
 import { type TraceContext, withTrace } from './tracing.js'
 import { selectInput } from './trigger-metadata.js'
@@ -40,6 +41,8 @@ export interface History {
   input: string
   calls: readonly CallRecord[]
   known: number
+  /** The rules under which the execution started, if the server has stored them. */
+  rules?: FunctionRules | undefined
   context?: RequestContext | undefined
   traceContext?: TraceContext
   /** The seed of new UUIDs and random numbers, in hex. */
@@ -72,31 +75,42 @@ export class Activation extends Machine {
   entityKey: string | undefined
   /** The number of cancellations that the body was aware of when it ended. */
   private bodyAwareOf = 0
+  /** The error of the call that has failed the function. */
+  private cause: CallError | undefined
 
   constructor(
     readonly target: Spec,
-    { executionId, input, calls, known, valueSeed, context = {}, traceContext = {} }: History,
-    config: Omit<MachineConfig, 'dropped' | 'input'>,
+    { executionId, input, calls, known, rules, valueSeed, context = {}, traceContext = {} }: History,
+    config: Omit<MachineConfig, 'dropped' | 'input' | 'strict' | 'rules'>,
     readonly logger: Logger,
   ) {
-    super({ ...config, input, dropped: target.dropped }, calls, known)
+    const { dropped, strict = false } = target
+    super({ ...config, input, dropped, strict, rules: rules || rulesOf(target) }, calls, known)
     this.executionId = executionId
     this.context = Object.freeze(sortKeys(context))
     this.valueSeed = valueSeed
     const state = target.entity && calls.find(({ ref }) => ref === entityRef)?.output
+    const origin = this.branches.main
     const main = async () => {
-      const body = this.spawn(() => this.execute(input, state))
+      const body = this.spawn(() => this.execute(input, state), { origin })
       const halted = (await this.wait([body, this.cancellation.halted], true)) === 1
       const ending = halted ? canceled : await body
       if (ending) this.end(await this.finishOpenWork(ending))
     }
     const replaying = () => this.replaying
-    void this.spawn(() => withTrace(traceContext, main, replaying))
+    void this.spawn(() => withTrace(traceContext, main, replaying), { origin })
   }
 
   /** Reports whether pawl.log writes the lines of the running code. */
   get logs(): boolean {
     return !this.replaying
+  }
+
+  /** A warning if the function selects no rules, and behaves differently in releases 0.3 and 0.4. */
+  get rulesWarning(): string | undefined {
+    const { name, strict, rules } = this.target
+    if (strict || rules || !this.releaseDifference) return undefined
+    return `the function ${name} ${this.releaseDifference}; set its option strict or rules`
   }
 
   /** Stalls the function, unless the error can be handled by rejecting a payload that has no schema. */
@@ -124,7 +138,9 @@ export class Activation extends Machine {
     let input, result
     try {
       const format = this.target.input
-      input = chain(selectInput(text, format), (selected) => decodeRecorded(this, inputSource, selected, format))
+      const keepsMetadata = this.config.rules === FunctionRules.V0_3 && !format.schema
+      const selected = keepsMetadata ? text : selectInput(text, format)
+      input = chain(selected, (payload) => decodeRecorded(this, inputSource, payload, format))
       if (input instanceof Promise) input = await input
     } catch (error) {
       // With records, the input has fitted before, so the new code is wrong.
@@ -175,7 +191,11 @@ export class Activation extends Machine {
       }
     }
     if (cause instanceof Canceled) return canceled
-    if (cause || failsFunction(error)) return failure(error, cause && this.batchFailures.refs(cause))
+    if (cause || failsFunction(error)) {
+      this.cause = cause
+      this.skippedRecords.noteFailure(reasonOf(error), cause !== undefined)
+      return failure(error)
+    }
     if (badSignal) return this.signals.reject(badSignal) ? undefined : failure(error)
     if (this.cancellation.requested && findCause(error, Dropped)) return canceled
     // The last effect may have run in a catch or finally block, and only because of this bug.
@@ -203,6 +223,11 @@ export class Activation extends Machine {
       for (const record of journal.open.values()) this.drop(record)
     } else if (ending.case !== 'return') {
       await settlement.settle()
+    }
+    if (ending.case === 'fail' && this.cause) {
+      // Other members of a Promise.all can fail while the function settles.
+      const [cause = '', ...unhandled] = this.batchFailures.refs(this.cause)
+      return { case: 'fail', value: { ...ending.value, cause, unhandled } }
     }
     return ending
   }
@@ -237,8 +262,11 @@ function badRequest(message: string): Ending {
   return failure(new Terminal(message, { type: 'BadRequest' }))
 }
 
-function failure(error: unknown, [cause = '', ...unhandled]: string[] = []): Ending {
-  return { case: 'fail', value: { reason: reasonOf(error), output: describeError(error, false), cause, unhandled } }
+function failure(error: unknown): Ending {
+  return {
+    case: 'fail',
+    value: { reason: reasonOf(error), output: describeError(error, false), cause: '', unhandled: [] },
+  }
 }
 
 /** Throws the error of a call that has not completed. */

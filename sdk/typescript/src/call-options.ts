@@ -1,9 +1,10 @@
 // The options that a function sets on one call.
 import { inspect } from 'node:util'
 import { type Duration, toMillis } from './duration.js'
+import { NewCall_KeyConflict as KeyConflict } from './gen/function_pb.js'
 import type { Future } from './replay/branch.js'
 import { type Declaration, type Spec, spec } from './spec.js'
-import { checkKeys } from './validation.js'
+import { checkChoice, checkKeys } from './validation.js'
 
 /** A step, task, function, method or addressed request that a function can call. */
 export interface Callable<In, Out> extends Declaration {
@@ -15,12 +16,29 @@ export interface Callable<In, Out> extends Declaration {
 export interface StepCallOptions {
   /** Only workers with this `stepDomain` or `domain` run the call, its retries and its declared compensation. */
   domain?: string
+  /**
+   * Identifies the work among the calls of this step in one execution. Calls with the same key share an idempotency
+   * key and a compensation, and need equal arguments. If one has completed, the next gets its result without running.
+   */
+  key?: string
+  /** Overrides the `strict` option of the step and of the calling function. */
+  strict?: boolean
 }
 
 /** Options for a call of a function, a workflow, a method or a request. */
 export interface ChildOptions<In> {
-  /** An idempotency key. If it is in use, the call joins that execution, and never cancels it. */
+  /** An idempotency key. By default, the call joins an execution that has this key, and never cancels it. */
   key?: string
+  /**
+   * The behaviour if the key is in use. `'return-existing'`, the default, joins that execution. `'fail'` throws
+   * {@link StepFailed} with the type `AlreadyExists`. `'fail-if-running'` starts a new execution if that one has ended.
+   */
+  ifExists?: 'return-existing' | 'fail' | 'fail-if-running'
+  /**
+   * Stalls the caller if the arguments differ from those of the recorded call, or of the execution that it would join.
+   * The default is the `strict` option of the calling function.
+   */
+  strict?: boolean
   /** Creates the execution now, and begins it after this delay. */
   delay?: Duration
   /**
@@ -31,17 +49,26 @@ export interface ChildOptions<In> {
   compensation?: Callable<In, unknown> | Callable<void, unknown>
 }
 
+const conflicts = {
+  'return-existing': KeyConflict.JOIN,
+  fail: KeyConflict.FAIL,
+  'fail-if-running': KeyConflict.FAIL_IF_RUNNING,
+}
+
 /** Validates the options of a call, and returns a copy of the target that has them. */
 export function withOptions(target: Spec, options: StepCallOptions & ChildOptions<never>): Spec {
   const isStep = target.kind === 'step' || target.kind === 'task'
-  checkKeys(options, isStep ? ['domain'] : ['key', 'delay', 'compensation'])
-  const { domain, key, delay, compensation } = options
+  checkKeys(options, isStep ? ['domain', 'key', 'strict'] : ['key', 'delay', 'compensation', 'ifExists', 'strict'])
+  const { domain, key, delay, compensation, ifExists, strict: strictCall = target.strictCall } = options
+  checkChoice(`${target.name}: strict`, options.strict, [true, false])
+  checkChoice(`${target.name}: ifExists`, ifExists, Object.keys(conflicts))
+  if (ifExists && !key) throw new TypeError(`${target.name}: ifExists needs a key`)
   for (const [name, value] of Object.entries({ domain, key })) {
     if (value === undefined || (typeof value === 'string' && value)) continue
     const advice = name === 'domain' ? "; check the worker's stepDomain option" : ''
     throw new TypeError(`${target.name}: ${name} is ${inspect(value)}, but must be a non-empty string${advice}`)
   }
-  if (isStep) return { ...target, domain }
+  if (isStep) return { ...target, domain, key, strictCall }
   if (key && compensation) {
     throw new TypeError(
       `${target.name}: key cannot be combined with a compensation, because another call with this key would get the ` +
@@ -49,7 +76,8 @@ export function withOptions(target: Spec, options: StepCallOptions & ChildOption
     )
   }
   if (compensation !== undefined) checkCompensation(target, compensation?.[spec])
-  return { ...target, key, delayMillis: toMillis(delay ?? 0), compensation: compensation?.[spec] }
+  const conflict = ifExists && conflicts[ifExists]
+  return { ...target, key, conflict, strictCall, delayMillis: toMillis(delay ?? 0), compensation: compensation?.[spec] }
 }
 
 function checkCompensation({ name, entity, address, requestTo }: Spec, undo: Spec | undefined): void {
@@ -71,8 +99,8 @@ export function checkNotInline({ name, inline }: Spec): void {
 }
 
 /** Throws if a compensation has options that the server would not apply. */
-export function checkNoChildOptions({ name, key, delayMillis, compensation }: Spec): void {
-  if (key || delayMillis || compensation) {
+export function checkNoChildOptions({ kind, name, key, delayMillis, compensation }: Spec): void {
+  if (key || delayMillis || (compensation && kind !== 'step')) {
     throw new TypeError(`${name} is used as a compensation, so it cannot have the options key, delay or compensation`)
   }
 }

@@ -8,8 +8,10 @@ import { BadSignal, Dropped, messageOf } from './errors.js'
 import { CallKind } from './gen/function_pb.js'
 import type { NewCall } from './work-stream/messages.js'
 import { decode, digest, encode, encodeInput, encodeObject, type Format, type Schema } from './payload.js'
-import { type Branch, Call, type Closure, currentBranch, type Future, scope, Shield, Slot } from './replay/branch.js'
-import type { CallRecord } from './replay/journal.js'
+import { Batch } from './replay/batch.js'
+import { BlockScope, type Branch, Call, type Closure, currentBranch, currentOrigin } from './replay/branch.js'
+import { type Future, scope, Slot } from './replay/branch.js'
+import { type CallRecord, startsExecution } from './replay/journal.js'
 import { Mismatch } from './replay/machine.js'
 import { type Spec, spec } from './spec.js'
 
@@ -144,11 +146,11 @@ export function compensate<In>(step: Callable<In, unknown>, input: NoInfer<In>):
     throw new TypeError(`pawl.compensate needs a step and its input, without calling the step; ${others}`)
   }
   checkNotInline(target)
-  if (target.kind !== 'step') checkNoChildOptions(target)
+  checkNoChildOptions(target)
   const run = activation('pawl.compensate')
   const call = encodeCall(run, target, CallKind.COMPENSATION, input)
   if (call && target.kind !== 'step') call.child = true
-  if (call) run.compensations.register(call, { was: target.was, strict: target.strict })
+  if (call) run.compensations.register(call, { was: target.was, strict: target.strictCall })
 }
 
 /**
@@ -180,7 +182,10 @@ export async function shield<T>(body: () => T): Promise<Awaited<T>> {
   activation('pawl.shield')
   const block = { running: true }
   try {
-    return await scope.run(new Shield(currentBranch() as Branch, block), checkBody('pawl.shield', body))
+    return await scope.run(
+      new BlockScope(currentBranch() as Branch, block, currentOrigin()),
+      checkBody('pawl.shield', body),
+    )
   } finally {
     block.running = false
   }
@@ -212,40 +217,27 @@ export function spawn<T>(body: () => T): Future<Awaited<T>> {
 /**
  * Calls body for each item in parallel, and returns the results in the order of the items. After an error, it starts no
  * more items, waits for those that are running, and throws the first error. If that error fails the function, one
- * retry of the execution repeats all failed items. The retry is refused if another item has started a step after the
- * first failure, so make an item with several steps a child function.
+ * retry of the execution continues all failed items, and keeps the completed calls.
  *
  * @param items - The items, which must have the same order in every replay.
  * @param body - Receives an item and its index.
  * @throws `TypeError` if the limit is below 1, or outside a durable function.
  */
-export async function each<In, Out>(
+export function each<In, Out>(
   items: Iterable<In>,
   body: (item: In, index: number) => Out,
-  { limit = Infinity }: { /** The number of items that run at once. The default is no limit. */ limit?: number } = {},
+  options: { /** The number of items that run at once. The default is no limit. */ limit?: number } = {},
 ): Promise<Awaited<Out>[]> {
-  const run = activation('pawl.each')
-  if (!(limit >= 1)) throw new TypeError(`pawl.each: limit is ${limit}, but must be at least 1`)
-  const list = [...items]
-  const results = new Array<Awaited<Out>>(list.length)
-  const errors: unknown[] = []
-  let next = 0
-  const work = async () => {
-    try {
-      while (errors.length === 0 && next < list.length) {
-        const i = next++
-        results[i] = await body(list[i] as In, i)
-      }
-    } catch (error) {
-      errors.push(error)
-    }
+  try {
+    const run = activation('pawl.each')
+    const { limit = Infinity } = options
+    if (!(limit >= 1)) throw new TypeError(`pawl.each: limit is ${limit}, but must be at least 1`)
+    const list = [...items]
+    // An async wrapper would add microtasks, which can change the order of calls in open executions.
+    return new Batch(run, list.length, limit, (i) => body(list[i] as In, i)).run() as Promise<Awaited<Out>[]>
+  } catch (error) {
+    return Promise.reject(error)
   }
-  const branches = Array.from({ length: Math.min(limit, list.length) }, () => run.spawn(work))
-  for (const branch of branches) await run.wait([branch], true)
-  if (errors.length === 0) return results
-  run.batchFailures.noteBatch(errors)
-  run.cancellation.acknowledge(errors[0])
-  throw errors[0]
 }
 
 /**
@@ -285,7 +277,8 @@ export function replaying(): boolean {
 export function invoke<Out>(target: Spec, kind: CallKind, input: unknown, closure?: Closure): Future<Out> {
   const advice = target.kind === 'task' ? '' : `; elsewhere, use ${target.name}.start or ${target.name}.run`
   const run = activation(target.name, advice)
-  const { was, strict, compensation, key, delayMillis } = target
+  const { was, compensation, key, conflict, delayMillis } = target
+  const strict = target.strictCall ?? run.config.strict
   if (compensation && kind === CallKind.START && target.kind !== 'step') {
     throw new TypeError(`${target.name}: a detached call cannot declare a compensation; use pawl.compensate`)
   }
@@ -296,7 +289,10 @@ export function invoke<Out>(target: Spec, kind: CallKind, input: unknown, closur
     return targetId(record)
   }
   if (compensation && kind !== CallKind.START) call.compensatedBy = compensation.name
-  if (key) Object.assign(call, { key, digest: digest(`${call.input}\n${key}`) })
+  if (key) call.key = key
+  if (key && startsExecution(kind)) call.digest = digest(`${call.input}\n${key}`)
+  if (conflict) call.conflict = conflict
+  if (strict) call.strict = true
   if (delayMillis) call.millis = BigInt(delayMillis)
   if (closure) call.inline = true
   return run.call(call, { convert: result, closure, was, strict, compensationWas: compensation?.was })

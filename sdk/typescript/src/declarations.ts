@@ -6,14 +6,14 @@ import { CallKind } from './gen/function_pb.js'
 import { decode, encode, type Schema } from './payload.js'
 import { currentBranch, type Future } from './replay/branch.js'
 import type { CallOptions } from './rpc/connection.js'
-import { type Declaration, register, type Spec, spec } from './spec.js'
+import { type Declaration, register, ruleVersions, type Spec, spec } from './spec.js'
 import { callerOf } from './stack.js'
 import { encodeDefaults, type StepDefaults } from './step-defaults.js'
 import { checkNestedCall } from './step-scope.js'
 import { functionTool, type ToolOptions } from './tool.js'
 import { checkTriggers, type Trigger } from './triggers.js'
 import type { Frozen, InputOf, JsonObject, MustBeJson, OutputOf, Result } from './types.js'
-import { checkKeys, validated } from './validation.js'
+import { checkChoice, checkKeys, validated } from './validation.js'
 
 /** A step, function, workflow, method or addressed request that a client can start. */
 export interface Startable<In, Out> extends Declaration {
@@ -99,8 +99,8 @@ export interface StepOptions extends StepDefaults {
   /** Earlier names of a renamed step. Their records match, and the worker also serves their queues. */
   was?: readonly string[]
   /**
-   * Stall a replay that passes other arguments than the recorded call, instead of using the recorded result. The
-   * default is false.
+   * Stall a replay that passes other arguments than the recorded call, or that skips the recorded call and may repeat
+   * its effect. The default is the `strict` option of the calling function.
    */
   strict?: boolean
   /**
@@ -112,6 +112,16 @@ export interface StepOptions extends StepDefaults {
 
 /** Options of {@link fn}. */
 export interface FunctionOptions<In = never> {
+  /**
+   * Stalls the function where Pawl would otherwise have to guess whether an effect is repeated. Its steps, tasks and
+   * children are strict too, unless they set `strict: false`. The default is false.
+   */
+  strict?: boolean
+  /**
+   * The release whose rules apply to new executions. With `'0.3'`, a return cancels the open children, and every call
+   * without a key is new work. The default is `'0.4'`.
+   */
+  rules?: '0.3' | '0.4'
   /** The default is 1. Each version has its own definition and queue. */
   version?: number
   /** The names of calls that the function no longer makes, so that their records do not stall a replay. */
@@ -197,8 +207,19 @@ export interface Declare<Kind extends keyof Kinds<never, never>, Options> {
 type AnyOptions = StepOptions & FunctionOptions & Schemas<Schema, Schema>
 
 export const optionNames: Record<'step' | 'function', (keyof AnyOptions)[]> = {
-  step: ['input', 'output', 'was', 'strict', 'compensation', 'retries', 'timeout', 'totalTimeout', 'progressTimeout'],
-  function: ['input', 'output', 'version', 'dropped', 'onContinue', 'triggers', 'tool'],
+  step: [
+    'input',
+    'output',
+    'was',
+    'strict',
+    'compensation',
+    'retries',
+    'timeout',
+    'totalTimeout',
+    'progressTimeout',
+    'park',
+  ],
+  function: ['input', 'output', 'version', 'dropped', 'onContinue', 'triggers', 'tool', 'strict', 'rules'],
 }
 
 /**
@@ -282,11 +303,28 @@ function declarer(kind: 'step' | 'function'): unknown {
       const [options, body] = rest.length === 1 ? [{}, rest[0]] : rest
       const target = describe(kind, name, { version: kind === 'function' ? 1 : 0, ...options })
       if (typeof body !== 'function') throw new TypeError('the last argument must be the body')
-      checkKeys({ ...options }, optionNames[kind])
+      checkDeclarationKeys(kind, name, { ...options })
       const tool = functionTool({ ...options }, body.length > 0)
       return register(create({ ...target, body, tool, location: callerOf(declare) }))
     })
   return declare
+}
+
+/**
+ * Rejects an unknown option that resembles a known one. Other properties cause only a warning unless the declaration
+ * is strict, because release 0.3 accepted an object that also holds the application's own settings.
+ */
+function checkDeclarationKeys(kind: 'step' | 'function', name: string, options: AnyOptions): void {
+  const prefixes = Object.values(optionNames).flatMap((names) =>
+    names.map((option) => option.slice(0, 4).toLowerCase()),
+  )
+  for (const [key, value] of Object.entries(options)) {
+    if (options.strict || prefixes.some((prefix) => key.toLowerCase().includes(prefix))) {
+      checkKeys({ [key]: value }, optionNames[kind])
+    } else if (value !== undefined) {
+      process.emitWarning(`pawl: ${kind} ${name} ignores ${key}; the options are ${optionNames[kind].join(', ')}`)
+    }
+  }
 }
 
 function describeRemote(kind: Spec['kind'], name: string, options?: AnyOptions): Spec {
@@ -302,12 +340,15 @@ function describeRemote(kind: Spec['kind'], name: string, options?: AnyOptions):
 /** Validates the options of a declaration, and returns its description. */
 export function describe(kind: Spec['kind'], name: string, options: AnyOptions = {}): Spec {
   if (typeof name !== 'string' || !name) throw new TypeError(`the first argument must be the name of the ${kind}`)
-  const { version = 0, was = [], dropped = [], input, output, strict, onContinue, triggers } = options
+  const { version = 0, was = [], dropped = [], input, output, strict, rules, onContinue, triggers } = options
+  if (kind === 'function') checkChoice('strict', strict, [true, false])
+  checkChoice('rules', rules, Object.keys(ruleVersions))
   const compensation = options.compensation?.[spec]
   if (options.compensation !== undefined && (kind !== 'step' || compensation?.kind !== 'step')) {
     throw new TypeError('compensation must be a step, and only a step can have one')
   }
   if (compensation) checkNotInline(compensation)
+  if (compensation?.key) throw new TypeError('a compensation cannot have a key; remove options')
   if (compensation?.domain)
     throw new TypeError('a declared compensation runs in the domain of its step; remove options')
   if (onContinue !== undefined && onContinue !== 'keep' && onContinue !== 'discard') {
@@ -321,7 +362,8 @@ export function describe(kind: Spec['kind'], name: string, options: AnyOptions =
   const defaults = encodeDefaults(options)
   const foreign = kind === 'task' || kind === 'workflow'
   const formats = { input: { schema: input }, output: { foreign, schema: output } }
-  return { kind, name, version, was, dropped, strict, compensation, onContinue, defaults, triggers, ...formats }
+  const strictness = kind === 'function' ? { strict, rules } : { strictCall: strict }
+  return { kind, name, version, was, dropped, compensation, onContinue, defaults, triggers, ...strictness, ...formats }
 }
 
 /** Returns the calls that a function can make on a target. */

@@ -43,7 +43,7 @@ export function decodeRecorded(machine: Machine, source: string, text: string, f
       const slot = machine.call({ ...identity, input: encode(fields) })
       return slot instanceof Call ? restore(value, added, decode(slot.record.output, {}) as Field[]) : value
     }
-    const recorded = machine.records.group(identity.kind, identity.name)?.withDigest(identity.digest)
+    const recorded = machine.records.group(identity.kind, identity.name)?.find(identity)
     if (recorded || source === inputSource) return record(added)
     return chain(decode(text, format), (second) => {
       const again = addedFields(second, raw)

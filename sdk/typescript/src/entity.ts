@@ -24,8 +24,8 @@ export interface Method<State, In, Out> {
 /** Options of {@link method}, besides the `input` and `output` schemas. */
 export type MethodOptions = Pick<FunctionOptions, 'version' | 'dropped' | 'tool'>
 
-/** Options of {@link entity}. */
-export interface EntityOptions {
+/** Options of {@link entity}. `strict` and `rules` apply to all methods. */
+export interface EntityOptions extends Pick<FunctionOptions, 'strict' | 'rules'> {
   /**
    * Checks the state before and after each call. It does not convert the state, so unknown fields are preserved.
    * Without a schema, each field must be null or have the JSON type of its default.
@@ -100,7 +100,7 @@ export function entity<State extends object, Methods extends Record<string, Defi
 export function entity(type: string, defaults: object, methods: object, options: EntityOptions = {}): unknown {
   return validated(entity, `entity ${type}`, () => {
     checkType(type)
-    checkKeys(options, ['schema'])
+    checkKeys(options, ['schema', 'strict', 'rules'])
     checkSchema('schema', options.schema)
     if (!isObject(defaults) || '~standard' in defaults) {
       throw new TypeError('the second argument must be the default state, such as { cents: 0 }')
@@ -110,11 +110,12 @@ export function entity(type: string, defaults: object, methods: object, options:
     }
     const owner = { type, defaults: encodeObject(defaults), schema: options.schema }
     const location = callerOf(entity)
+    const { strict, rules } = options
     const specs = new Map(
-      Object.keys(methods).map((name) => [name, { ...localMethod(owner, methods, name), location }]),
+      Object.keys(methods).map((name) => [name, { ...localMethod(owner, methods, name), location, strict, rules }]),
     )
     const handle = (key: string) => createHandle(owner, key, (name) => specs.get(name))
-    const target: Spec = { ...describe('function', type), location, methods: [...specs.values()] }
+    const target: Spec = { ...describe('function', type, { strict, rules }), location, methods: [...specs.values()] }
     return register(Object.assign(Object.defineProperty(handle, 'name', { value: type }), { [spec]: target }))
   })
 }

@@ -1,5 +1,5 @@
 import type { EntitySpec } from './entity-state.js'
-import { CallKind } from './gen/function_pb.js'
+import { CallKind, FunctionRules, type NewCall_KeyConflict } from './gen/function_pb.js'
 import type { Format } from './payload.js'
 import type { EncodedDefaults } from './step-defaults.js'
 import type { Trigger } from './triggers.js'
@@ -13,7 +13,11 @@ export interface Spec {
   version: number
   was: readonly string[]
   dropped: readonly string[]
+  /** The option of a function. It applies to the calls that the function makes. */
   strict?: boolean | undefined
+  /** Whether a call of this target is strict. By default, the calling function decides. */
+  strictCall?: boolean | undefined
+  rules?: keyof typeof ruleVersions | undefined
   compensation?: Spec | undefined
   onContinue?: 'keep' | 'discard' | undefined
   defaults?: EncodedDefaults | undefined
@@ -34,6 +38,7 @@ export interface Spec {
   address?: Address
   /** The options of one call. */
   key?: string | undefined
+  conflict?: NewCall_KeyConflict | undefined
   delayMillis?: number
   domain?: string | undefined
   /** The file and line of a declaration with a body. */
@@ -52,6 +57,13 @@ export interface Address {
   encode(value: unknown): string
 }
 
+export const ruleVersions = { '0.3': FunctionRules.V0_3, '0.4': FunctionRules.V0_4 }
+
+/** Returns the rules that a function selects for new executions. */
+export function rulesOf({ rules = '0.4' }: Spec): FunctionRules {
+  return ruleVersions[rules]
+}
+
 export const spec = Symbol('spec')
 
 /** A step, a function or an entity type. */
@@ -63,7 +75,7 @@ export interface Declaration {
 }
 
 const declarations: Declaration[] = []
-const remoteSteps = new Set<string>()
+const remoteSteps = new Map<string, Spec>()
 /** The local and remote steps that declare a compensation, by name. */
 const compensatedSteps = new Map<string, Spec>()
 /** The declared requests, by the name of their function. */
@@ -71,7 +83,7 @@ const requests = new Map<string, Map<string, RequestRegistration>>()
 
 export function register(declaration: Declaration): Declaration {
   if (declaration[spec].body || declaration[spec].methods) declarations.push(declaration)
-  else remoteSteps.add(declaration.name)
+  else remoteSteps.set(declaration.name, declaration[spec])
   if (declaration[spec].compensation) compensatedSteps.set(declaration.name, declaration[spec])
   return declaration
 }
@@ -177,6 +189,9 @@ export class Catalog {
     if (kind === CallKind.COMPENSATION && this.declares(name, CallKind.CHILD)) return true
     return kind !== CallKind.TASK && kind !== CallKind.SEND && (this.queues.has(name) || remoteSteps.has(name))
   }
+
+  readonly declaresStrict = (name: string): boolean =>
+    (this.queues.get(name) ?? remoteSteps.get(name))?.strictCall ?? false
 }
 
 export function queuesOf(target: Spec): string[] {

@@ -1,7 +1,7 @@
 import { inspect } from 'node:util'
 import type { Duration } from './duration.js'
 import { type StepDefaults as Message, StepDefaults_Backoff as Backoff } from './gen/function_pb.js'
-import { checkKeys, maxInt32, wholeSeconds } from './validation.js'
+import { checkChoice, checkKeys, maxInt32, wholeSeconds } from './validation.js'
 
 /** The retry policy of a step. Durations must be whole seconds. */
 export interface Retries {
@@ -28,6 +28,11 @@ export interface StepDefaults {
   totalTimeout?: Duration
   /** An attempt times out if it does not call `checkpoint` for this long. The default is no limit. */
   progressTimeout?: Duration
+  /**
+   * Parks a function's call that has no attempt left, instead of failing it. The call waits for
+   * {@link Client.resumeParked}. A terminal error still fails the call. The default is false.
+   */
+  park?: boolean
 }
 
 export type EncodedDefaults = Partial<Omit<Message, '$typeName' | '$unknown' | 'name'>>
@@ -45,7 +50,9 @@ export function encodeDefaults(options: StepDefaults): EncodedDefaults | undefin
   if (backoff !== undefined && !Object.hasOwn(backoffs, backoff)) {
     throw new TypeError(`retries.backoff is ${backoff}, but must be one of ${Object.keys(backoffs).join(', ')}`)
   }
+  checkChoice('park', options.park, [true, false])
   const fields = {
+    park: options.park,
     retries: count,
     retryDelaySeconds: wholeSeconds('retries.delay', delay, 0),
     maxRetryDelaySeconds: wholeSeconds('retries.maxDelay', maxDelay, 1),

@@ -1,4 +1,5 @@
 // Checks that declarations share.
+import { inspect } from 'node:util'
 import { type Duration, toMillis } from './duration.js'
 import { messageOf } from './errors.js'
 import { callerOf } from './stack.js'
@@ -21,6 +22,14 @@ export function checkKeys(options: object, allowed: readonly string[]): void {
     if (value === undefined || allowed.includes(key)) continue
     throw new TypeError(`${key} is not a valid option here; the options are ${allowed.join(', ')}`)
   }
+}
+
+/** Throws if an option is set to a value that is not allowed. */
+export function checkChoice(option: string, value: unknown, allowed: readonly unknown[]): void {
+  if (value === undefined || allowed.includes(value)) return
+  throw new TypeError(
+    `${option} is ${inspect(value)}, but must be ${allowed.map((each) => inspect(each)).join(' or ')}`,
+  )
 }
 
 /** Throws if an option is set to something other than a Standard Schema. */

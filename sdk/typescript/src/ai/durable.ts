@@ -167,9 +167,10 @@ function declare(name: string, tools: [string, ai.Tool][], options: DurableOptio
   return {
     name,
     recordPrompts: options.recordPrompts ?? false,
-    model: inlineStep(`${name}.model`, options.model),
+    // A deployment may change the model or the prompt, also in a strict function.
+    model: inlineStep(`${name}.model`, { strict: false, ...options.model }),
     tools: new Map(own.map(([key]) => [key, inlineStep(`${name}.tool.${key}`, options.tools?.[key])])),
     sharedTool: inlineStep(`${name}.tool`),
-    io: inlineStep(`${name}.io`),
+    io: inlineStep(`${name}.io`, { strict: false }),
   }
 }

@@ -31,7 +31,8 @@ export class ToolBatch {
   /** Runs function code in a branch, so that the failure of another tool can cancel it. */
   spawn(body: () => Promise<unknown>): Promise<unknown> {
     return new Promise((resolve, reject) => {
-      const branch = this.activation.spawn(() => body().then(resolve, reject), { tool: true })
+      const origin = this.activation.branches.current() // The tools of one response depend on each other.
+      const branch = this.activation.spawn(() => body().then(resolve, reject), { tool: true, origin })
       if (branch.failed) reject(branch.value)
       this.branches.set(branch, reject)
     })

@@ -3,24 +3,40 @@ import { readFile } from 'node:fs/promises'
 import type { RequestContext } from '../context.js'
 import { abbreviate, firstDifference } from '../difference.js'
 import { messageOf } from '../errors.js'
-import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
+import { CallKind, type FunctionRules, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import { parse, stringify } from '../json.js'
 import { digest } from '../payload.js'
+import type { Level } from '../replay/branch-path.js'
 import type { CallRecord } from '../replay/journal.js'
+import { ruleVersions } from '../spec.js'
+import { checkChoice } from '../validation.js'
 
 const formatVersion = 1
+/** The optional fields that have the same form in a file and in a record. */
+const optionalFields = [
+  'compensation',
+  'compensatedBy',
+  'cleanup',
+  'request',
+  'unvalidated',
+  'key',
+  'strict',
+  'unknownOutcome',
+  'retried',
+  'afterFailure',
+  'handler',
+  'refused',
+] as const
+const emptyLevel: Level = { id: 0, openedAfter: 0, item: 0, items: 0, startedAfter: 0 }
 
 /** A call as the file has it. */
-export interface FileCall extends Pick<
-  CallRecord,
-  'id' | 'ref' | 'name' | 'compensation' | 'compensatedBy' | 'cleanup' | 'request' | 'unvalidated'
-> {
+export interface FileCall extends Pick<CallRecord, 'id' | 'ref' | 'name' | (typeof optionalFields)[number]> {
+  branch?: Partial<Level>[]
   kind: keyof typeof CallKind
   outcome: keyof typeof Outcome
   digest?: string
   entry?: number
   reason?: string
-  key?: string
   input?: unknown
   output?: unknown
 }
@@ -41,6 +57,7 @@ interface FileContent {
   formatVersion: number
   execution: FileExecution
   entries?: number
+  rules?: keyof typeof ruleVersions
   calls: FileCall[]
   attempts?: { serial: number; ref: string; status: string; output?: unknown }[]
   masked?: { ref: string; path: string; serial?: number }[]
@@ -51,13 +68,14 @@ interface FileContent {
 export class Recording {
   readonly execution: FileExecution
   readonly entries: number
+  readonly rules: FunctionRules | undefined
   /** The calls by reference name, in the order of their ids. */
   readonly calls: ReadonlyMap<string, FileCall>
   /** The masked paths by reference name, which is empty for the execution. */
   readonly masked = new Map<string, Set<string>>()
   readonly hasCancellation: boolean
 
-  private constructor({ execution, entries = 0, calls, attempts = [], masked = [] }: FileContent) {
+  private constructor({ execution, entries = 0, rules, calls, attempts = [], masked = [] }: FileContent) {
     if (typeof execution?.name !== 'string' || !Array.isArray(calls))
       throw new TypeError('execution or calls is missing')
     if (!execution.function) {
@@ -71,6 +89,8 @@ export class Recording {
     const returned = last?.status === 'COMPLETED' && last.output ? last : undefined
     this.execution = { ...execution, output: (returned ?? execution).output }
     this.entries = entries
+    checkChoice('rules', rules, Object.keys(ruleVersions))
+    this.rules = rules && ruleVersions[rules]
     this.calls = new Map(calls.map((call) => [call.ref, call]))
     this.hasCancellation = calls.some(({ kind }) => kind === 'CANCELLATION')
     for (const { ref, path, serial } of masked) {
@@ -107,9 +127,11 @@ export class Recording {
   /** Returns the records for a run. A masked call gets a digest that no input has. */
   records(): CallRecord[] {
     return [...this.calls.values()].map((call) => {
-      const { id, ref, name, entry = 0, reason = '', compensation, compensatedBy, cleanup, request, unvalidated } = call
+      const { id, ref, name, entry = 0, reason = '' } = call
       return {
-        ...{ id, ref, name, entry, reason, compensation, compensatedBy, cleanup, request, unvalidated },
+        ...{ id, ref, name, entry, reason },
+        ...Object.fromEntries(optionalFields.map((field) => [field, call[field]])),
+        branch: call.branch?.map((level) => ({ ...emptyLevel, ...level })),
         kind: CallKind[call.kind],
         outcome: Outcome[call.outcome],
         digest: call.digest === undefined ? digest(`masked ${ref}`) : BigInt(call.digest),
@@ -138,6 +160,7 @@ function checkCall(call: FileCall | null, index: number): void {
     name: typeof call.name === 'string',
     kind: typeof CallKind[call.kind] === 'number',
     outcome: typeof Outcome[call.outcome] === 'number',
+    branch: Array.isArray(call.branch ?? []),
     digest: /^\d+$/.test(call.digest ?? '0'),
   }
   for (const [field, ok] of Object.entries(valid ?? { ref: false })) {

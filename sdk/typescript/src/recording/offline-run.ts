@@ -4,7 +4,7 @@ import { parse } from '../json.js'
 import type { Logger } from '../log.js'
 import { digest } from '../payload.js'
 import { Call, type CallOptions, type Slot } from '../replay/branch.js'
-import { type CallRecord, isEffect, isInstant } from '../replay/journal.js'
+import { type CallRecord, isEffect, isInstant, isStepOrTask } from '../replay/journal.js'
 import { causesWork, type Code, defaultsName, entityRef, isLoaded } from '../replay/records.js'
 import type { Spec } from '../spec.js'
 import type { NewCall } from '../work-stream/messages.js'
@@ -16,7 +16,7 @@ const noRecord = digest('no record')
 
 export type StepResult = Pick<CallRecord, 'outcome' | 'output' | 'reason'>
 
-export interface OfflineOptions extends Pick<Code, 'declares'> {
+export interface OfflineOptions extends Pick<Code, 'declares' | 'declaresStrict'> {
   recording: Recording
   logger: Logger
   breakAt: string | undefined
@@ -47,13 +47,13 @@ export class OfflineRun extends Activation {
     history: History,
     readonly options: OfflineOptions,
   ) {
-    const { declares, changed, live, logger, recording } = options
+    const { declares, declaresStrict, changed, live, logger, recording } = options
     const simulation = changed.size + live.size > 0
     for (const record of simulation && !recording.hasCancellation ? history.calls : []) {
       // The recorded failure has interrupted this call, but the simulation may not fail.
       if (record.outcome === Outcome.CANCELED) Object.assign(record, { outcome: Outcome.OPEN, entry: 0 })
     }
-    super(target, history, { declares, unverified: simulation }, logger)
+    super(target, history, { declares, declaresStrict, unverified: simulation }, logger)
     this.simulation = simulation
     this.diverged = changed.has('') || changed.has(entityRef)
   }
@@ -120,7 +120,10 @@ export class OfflineRun extends Activation {
   compareInput(call: NewCall, input: unknown, ref: string): string | undefined {
     const { recording } = this.options
     const { key = '', input: recorded } = recording.calls.get(ref) ?? {}
-    if (key !== (call.key ?? '')) return `the key is "${call.key ?? ''}", but the recording has "${key}"`
+    // A deployment may add or remove the key of a step.
+    const comparesKeys = !isStepOrTask(call.kind) || (key && call.key)
+    if (comparesKeys && key !== (call.key ?? ''))
+      return `the key is "${call.key ?? ''}", but the recording has "${key}"`
     return recording.compare(ref, 'input', this.ignoresId(call) ? { ...Object(input), id: Object(recorded).id } : input)
   }
 
@@ -139,7 +142,7 @@ export class OfflineRun extends Activation {
 
   private findRecord(call: NewCall, name: string): CallRecord | undefined {
     const group = this.records.group(call.kind, name)
-    const oldest = group?.firstUnused()
+    const oldest = group?.firstUnused() ?? group?.afterFailure.find(({ slot }) => !slot)
     if (!group || !oldest || oldest.digest === call.digest) return oldest
     if (call.kind === CallKind.VALUE && name === defaultsName) {
       return this.options.recording.calls.get(oldest.ref)?.digest === undefined ? oldest : undefined
@@ -147,7 +150,12 @@ export class OfflineRun extends Activation {
     if (!causesWork(call.kind) && call.kind !== CallKind.STATE) return undefined
     const input = parse(call.input)
     const fits = (record: CallRecord) => !record.slot && !this.compareInput(call, input, record.ref)
-    return group.withDigest(call.digest) ?? (fits(oldest) ? oldest : group.records.find(fits))
+    const equal = group.find(call)
+    return equal?.digest === call.digest
+      ? equal
+      : fits(oldest)
+        ? oldest
+        : (group.records.find(fits) ?? group.afterFailure.find(fits))
   }
 
   /** Ends the interrupted calls, as the server would, and runs the live steps. It reports whether the run can proceed. */

@@ -114,8 +114,8 @@ function unregisteredCompensations(recording: Recording): Set<FileCall> {
 }
 
 function* unusedCalls({ records }: OfflineRun): Generator<string> {
-  for (const { slot, kind, outcome, ref } of records.loaded) {
-    if (slot || outcome === Outcome.DROPPED) continue
+  for (const { slot, kind, outcome, ref, afterFailure } of records.loaded) {
+    if (slot || afterFailure || outcome === Outcome.DROPPED) continue
     if (causesWork(kind) || kind === CallKind.REPLY) yield `the function does not make the recorded call ${ref}`
   }
 }

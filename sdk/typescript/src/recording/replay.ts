@@ -55,7 +55,7 @@ export interface ReplayOptions {
 export async function replay(source: string | URL | Uint8Array, options: ReplayOptions = {}): Promise<ReplayOutcome> {
   requireNode('pawl.replay')
   const recording = await Recording.read(source, options.execution)
-  const { queues, declares } = new Catalog(options.serve)
+  const { queues, declares, declaresStrict } = new Catalog(options.serve)
   checkOptions(options, recording, queues)
   const { results = {}, breakAt, resources, logger = console } = options
   const { id: executionId, name, version } = recording.execution
@@ -86,11 +86,12 @@ export async function replay(source: string | URL | Uint8Array, options: ReplayO
 
   const runStep = (slot: Call) =>
     new StepEnvironment({ resources, context }).run(() => runLive(queues.get(slot.call.name) as Spec, slot))
-  const history = { executionId, context, calls, known, input: stringify(input) }
+  const history = { executionId, context, calls, known, rules: recording.rules, input: stringify(input) }
   const live = new Set(options.live)
   const run = new OfflineRun(target, history, {
     recording,
     declares,
+    declaresStrict,
     logger,
     breakAt,
     supplied,

@@ -1,12 +1,15 @@
 import { CallError, Canceled, findCause } from '../errors.js'
+import { Slot } from './branch.js'
 
 /** The cluster's limit for FailFunction.unhandled. */
 const maxUnhandled = 1000
 
-/** Tracks the errors that pawl.each does not throw, so that one retry repeats all failed items. */
+/** Tracks the errors of parallel work that no code has handled, so that one retry repeats all failed calls. */
 export class BatchFailures {
-  /** Maps the error that a batch has thrown to the errors of its other items. */
-  private readonly suppressed = new WeakMap<CallError, Set<CallError>>()
+  /** The errors of the futures and async helpers that no code has awaited. */
+  readonly unread = new Map<Slot | Promise<unknown>, unknown>()
+  /** Maps the error that a batch has thrown to the errors or slots of its items. The lists can still grow. */
+  private readonly suppressed = new WeakMap<CallError, Set<readonly unknown[]>>()
   private readonly entries = new WeakMap<CallError, number>()
 
   /** Stores the journal entry of a failed call. */
@@ -14,21 +17,63 @@ export class BatchFailures {
     if (error instanceof CallError) this.entries.set(error, entry)
   }
 
-  /** Stores the errors of a batch that throws the first of them. */
-  noteBatch(errors: readonly unknown[]): void {
-    const causes = errors.map((error) => findCause(error, CallError))
-    const all = causes.flatMap((cause) => (cause ? this.withSuppressed(cause) : []))
-    if (causes[0]) this.suppressed.set(causes[0], new Set(all.filter((error) => !(error instanceof Canceled))))
+  /** Returns the journal entry of the call that has caused an error, or 0. */
+  entryOf(error: unknown): number {
+    const cause = findCause(error, CallError)
+    return (cause && this.entries.get(cause)) ?? 0
   }
 
-  /** Returns the calls to retry after an uncaught error. The server requires the earliest failure to be first. */
+  /** Stores the errors or slots of a batch that throws one error. */
+  noteBatch(outcomes: readonly unknown[], thrown = outcomes[0]): void {
+    const cause = findCause(thrown, CallError)
+    if (cause) this.suppressed.set(cause, (this.suppressed.get(cause) ?? new Set()).add(outcomes))
+  }
+
+  /** Collects the errors that Promise.all discards. It must be called before the native method. */
+  watchAll(members: unknown[]): void {
+    const outcomes: unknown[] = members.filter((member) => member instanceof Slot)
+    let rejected = false
+    const onError = (error: unknown) => {
+      if (!rejected) this.noteBatch(outcomes, error)
+      rejected = true
+    }
+    // A handler on the combined promise would hide an unhandled cancellation from Rejections.
+    for (const member of members) {
+      if (member instanceof Slot) {
+        if (member.failed) onError(member.value)
+        else if (member.ended === 0) member.onError = onError
+      } else if (member instanceof Promise) {
+        member.catch((error: unknown) => {
+          outcomes.push(error)
+          onError(error)
+        })
+      }
+    }
+  }
+
+  /** Returns the calls to retry after an uncaught error. The earliest failure of its batch is first. */
   refs(error: CallError): string[] {
-    const entry = (each: CallError) => this.entries.get(each) ?? 0
-    const errors = this.withSuppressed(error).sort((a, b) => entry(a) - entry(b))
+    const thrown = this.withSuppressed([error]).sort((a, b) => this.entryOf(a) - this.entryOf(b))
+    const errors = [...thrown, ...this.withSuppressed([...this.unread.values()])]
     return [...new Set(errors.map(({ ref }) => ref))].slice(0, 1 + maxUnhandled)
   }
 
-  private withSuppressed(error: CallError): CallError[] {
-    return [error, ...(this.suppressed.get(error) ?? [])]
+  private withSuppressed(outcomes: readonly unknown[]): CallError[] {
+    const errors = new Set<CallError>()
+    const batches = new Set([outcomes])
+    for (const batch of batches) {
+      for (const outcome of batch) {
+        const cause = findCause(outcome instanceof Slot ? unhandledError(outcome) : outcome, CallError)
+        if (!cause || cause instanceof Canceled) continue
+        errors.add(cause)
+        for (const nested of this.suppressed.get(cause) ?? []) batches.add(nested)
+      }
+    }
+    return [...errors]
   }
+}
+
+/** Returns the error of a slot if only Promise.all has waited for it. Other code may have handled the error. */
+function unhandledError({ failed, waitCount, value }: Slot): unknown {
+  return failed && waitCount === 1 ? value : undefined
 }

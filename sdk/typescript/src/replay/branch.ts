@@ -1,23 +1,30 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import v8 from 'node:v8'
 import type { NewCall } from '../work-stream/messages.js'
+import type { Origin } from './branch-tracker.js'
 import type { CallRecord } from './journal.js'
 import type { Machine } from './machine.js'
 import type { NativeRace } from './races.js'
 
-/** Holds the Branch whose code is running, a Shield, or the attempt of a step. */
+/** Holds the Branch whose code is running, a BlockScope, or the attempt of a step. */
 export const scope = new AsyncLocalStorage<object | undefined>()
 
 export function currentBranch(): Branch | undefined {
   const current = scope.getStore()
-  return current instanceof Branch ? current : current instanceof Shield ? current.branch : undefined
+  return current instanceof Branch ? current : current instanceof BlockScope ? current.branch : undefined
 }
 
-/** The scope of code whose calls a cancellation does not interrupt. */
-export class Shield {
+export function currentOrigin(): Origin | undefined {
+  const current = scope.getStore()
+  return current instanceof Branch || current instanceof BlockScope ? current.origin : undefined
+}
+
+/** The scope of a shielded block or of a batch item. */
+export class BlockScope {
   constructor(
     readonly branch: Branch,
-    readonly block: ShieldedBlock,
+    readonly block: ShieldedBlock | undefined,
+    readonly origin: Origin | undefined,
   ) {}
 }
 
@@ -28,7 +35,7 @@ export interface ShieldedBlock {
 
 export function currentShield(): ShieldedBlock | undefined {
   const current = scope.getStore()
-  return current instanceof Shield ? current.block : undefined
+  return current instanceof BlockScope ? current.block : undefined
 }
 
 /**
@@ -90,6 +97,7 @@ export interface Future<T> extends Promise<T> {
 /** One wait of a branch for the first of some slots. */
 export interface Waiter {
   branch: Branch | undefined
+  origin: Origin
   path: Path
   slots: Slot[]
   resolve(value: unknown): void
@@ -120,6 +128,10 @@ export class Slot<T = unknown> implements Future<T> {
   readonly shield = currentShield()
   /** The slot belongs to an agent's tool that runs as function code. */
   inTool: boolean
+  /** The origin that made the call, or the origin of the branch's code. */
+  origin: Origin | undefined
+  /** Called if the slot fails. Unlike a waiter, it does not count as a use of the result. */
+  onError: ((error: unknown) => void) | undefined
 
   constructor(readonly machine: Machine) {
     this.races = machine.path.races
@@ -163,6 +175,8 @@ export class Call<T = unknown> extends Slot<T> {
   verified = false
   /** A registration has replaced the declared compensation of this step. */
   paired = false
+  /** The turn in which the code made the call. */
+  readonly turn: number = this.machine.branches.turn
 
   constructor(
     machine: Machine,

@@ -4,7 +4,7 @@ import type { NewCall } from '../work-stream/messages.js'
 import type { Call, CallOptions } from './branch.js'
 import type { CallRecord } from './journal.js'
 import type { Machine } from './machine.js'
-import { addDropped } from './verifier.js'
+import { addDropped } from './records.js'
 
 /**
  * Records compensations. A compensation is either declared by its step or registered by the function. A deployment

@@ -1,11 +1,13 @@
 import { CallKind, RecordedCall_Outcome as Outcome, type RecordedCall } from '../gen/function_pb.js'
 import type { Call } from './branch.js'
+import type { BranchPath } from './branch-path.js'
 
-type Optional = 'compensation' | 'compensatedBy' | 'changedArguments' | 'cleanup' | 'request' | 'unvalidated' | 'inline'
+type Mandatory = 'id' | 'ref' | 'kind' | 'name' | 'digest' | 'outcome' | 'entry' | 'output' | 'reason'
 
 /** A call that the server has recorded, or that is about to be sent. */
 export interface CallRecord
-  extends Omit<RecordedCall, '$typeName' | '$unknown' | Optional>, Partial<Pick<RecordedCall, Optional>> {
+  extends Pick<RecordedCall, Mandatory>, Partial<Omit<RecordedCall, '$typeName' | '$unknown' | 'branch' | Mandatory>> {
+  branch?: BranchPath
   /** Set once the function has made the call in this run. */
   slot?: Call | undefined
   /** This run has dropped the call. */
@@ -17,6 +19,19 @@ export interface CallRecord
 /** Reports whether repeating a call of this kind can be observed outside the execution. */
 export function isEffect(kind: CallKind): boolean {
   return (kind >= CallKind.STEP && kind <= CallKind.START) || kind === CallKind.SEND
+}
+
+export function isStepOrTask(kind: CallKind): boolean {
+  return kind === CallKind.STEP || kind === CallKind.TASK
+}
+
+export function startsExecution(kind: CallKind): boolean {
+  return kind === CallKind.CHILD || kind === CallKind.START
+}
+
+/** Returns the key of a step or a task, or an empty string. Other kinds use the field for other purposes. */
+export function stepKey({ kind, key = '' }: Pick<CallRecord, 'kind' | 'key'>): string {
+  return isStepOrTask(kind) ? key : ''
 }
 
 /** Reports whether a call of this kind is an effect that the end of the function never interrupts or drops. */
@@ -66,10 +81,11 @@ export class Journal {
   /** Adds the results among calls. They may be repeated or out of order. */
   update(calls: readonly CallRecord[]): void {
     for (const call of calls) {
-      const { id, ref, entry, outcome, output, reason, request, unvalidated } = call
+      const { id, ref, entry, outcome, output, reason, request, unvalidated, unknownOutcome, refused } = call
       if (entry <= this.known || this.ahead.has(entry)) continue
       const record = this.open.get(ref)
-      if (record) this.close(Object.assign(record, { id, entry, outcome, output, reason, request, unvalidated }))
+      const result = { id, entry, outcome, output, reason, request, unvalidated, unknownOutcome, refused }
+      if (record) this.close(Object.assign(record, result))
       else if (call.kind === CallKind.CANCELLATION) this.push(call)
       this.arrive(entry)
     }
@@ -123,15 +139,20 @@ export class Journal {
     heap[i] = record
   }
 
-  /** Removes and returns the result with the lowest entry, if that is at most limit. It skips dropped calls. */
+  /** Returns the result with the lowest entry, if that is at most limit. It skips dropped calls. */
+  peek(limit: number): CallRecord | undefined {
+    while (this.results[0]?.dropped) this.pop()
+    const first = this.results[0]
+    return first && first.entry <= limit ? first : undefined
+  }
+
+  /** Like peek, but also removes the result. */
   next(limit: number): CallRecord | undefined {
-    for (let first; (first = this.results[0]) && (first.dropped || first.entry <= limit);) {
-      this.pop()
-      if (first.dropped) continue
-      this.deliveredId = Math.max(this.deliveredId, first.id)
-      return first
-    }
-    return undefined
+    const first = this.peek(limit)
+    if (!first) return undefined
+    this.pop()
+    this.deliveredId = Math.max(this.deliveredId, first.id)
+    return first
   }
 
   private pop(): void {

@@ -1,14 +1,16 @@
 // Runs the code of a durable function against its recorded calls, without I/O. docs/protocol.md specifies the rules.
 import { firstDifference } from '../difference.js'
-import { BadSignal, Canceled, Dropped, findCause, messageOf } from '../errors.js'
-import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
+import { BadSignal, Canceled, Dropped, findCause, messageOf, StepFailed } from '../errors.js'
+import { CallKind, type FunctionRules, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import { parse } from '../json.js'
 import type { Ending, NewCall } from '../work-stream/messages.js'
 import { bindTrace } from '../tracing.js'
 import { Acceptance } from './acceptance.js'
 import { BatchFailures } from './batch-failures.js'
-import { Branch, Call, type CallOptions, currentBranch, currentShield, type Path } from './branch.js'
-import { preventUnhandledRejections, scope, Shield, Slot, type Waiter } from './branch.js'
+import { BatchScheduler } from './batch-scheduler.js'
+import { BlockScope, Branch, Call, type CallOptions, currentBranch, currentShield, type Path } from './branch.js'
+import { preventUnhandledRejections, scope, Slot, type Waiter } from './branch.js'
+import { BranchTracker, type Origin } from './branch-tracker.js'
 import { Cancellation } from './cancellation.js'
 import { CollectedErrors } from './collected-errors.js'
 import { Compensations } from './compensations.js'
@@ -19,9 +21,11 @@ import { Outbox } from './outbox.js'
 import { hasLost, inheritRaces, mayHaveLost, noteWait, observeRaces } from './races.js'
 import { againSuffix, causesWork, type Code, defaultsName, Records } from './records.js'
 import { Rejections } from './rejections.js'
+import { refusedJoin, RepeatedCalls } from './repeated-calls.js'
 import { Retries } from './retries.js'
 import { Settlement } from './settlement.js'
 import { Signals } from './signals.js'
+import { SkippedRecords } from './skipped-records.js'
 import { NativeTimers } from './timers.js'
 import { Verifier } from './verifier.js'
 
@@ -43,6 +47,10 @@ export type FaultKind = 'bug' | 'mismatch' | 'rejected signal'
 export interface MachineConfig extends Code {
   /** The function's input, as JSON. */
   input: string
+  /** The function has the option strict. */
+  strict: boolean
+  /** The rules that apply to this execution. */
+  rules: FunctionRules
   /** Remember the calls, so that two runs can be compared. */
   trace?: boolean
   /** Called if code continues between two runs, because it has awaited an ordinary promise. */
@@ -72,14 +80,18 @@ export class Machine {
   created: Slot[] = []
   readonly acceptance: Acceptance = new Acceptance(this)
   readonly batchFailures = new BatchFailures()
+  readonly batchScheduler: BatchScheduler = new BatchScheduler(this)
+  readonly branches: BranchTracker = new BranchTracker(this)
   readonly cancellation: Cancellation = new Cancellation(this)
   readonly collectedErrors: CollectedErrors = new CollectedErrors(this)
   readonly compensations: Compensations = new Compensations(this)
   readonly lostSignals: LostSignals = new LostSignals(this)
   readonly rejections: Rejections = new Rejections(this)
+  readonly repeatedCalls: RepeatedCalls = new RepeatedCalls(this)
   readonly retries: Retries = new Retries(this)
   readonly settlement: Settlement = new Settlement(this)
   readonly signals: Signals = new Signals(this)
+  readonly skippedRecords: SkippedRecords = new SkippedRecords(this)
   readonly timers = new NativeTimers()
   /** The calls of this run that have neither ended nor been dropped. */
   readonly open = new Set<Call>()
@@ -92,6 +104,8 @@ export class Machine {
   faultKind: FaultKind | undefined
   /** The value that the function has thrown, if that caused the stall. */
   faultError: unknown
+  /** Describes the first action of the code whose effect depends on the option rules. */
+  releaseDifference: string | undefined
   /** The highest entry that the last run could deliver. */
   horizon = 0
   /** The number of records, including calls that have not been sent. */
@@ -171,6 +185,13 @@ export class Machine {
     this.schedule()
   }
 
+  /** Stalls with a mismatch although the records fit. Queued registrations are sent, so a cancellation can run them. */
+  stallOnAmbiguity(reason: string): void {
+    if (this.stopped) return
+    this.stall(reason)
+    this.faultKind = 'mismatch'
+  }
+
   end(ending: Ending): void {
     if (this.stopped) return
     const mismatch = this.verifier.verify(ending.case === 'return' || ending.case === 'continue')
@@ -193,7 +214,11 @@ export class Machine {
     if (placeholder) return placeholder
     const slot = new Call<T>(this, call, options)
     this.adopt(slot)
+    this.branches.label(slot)
     if (!this.match(slot)) return new Slot(this)
+    const repeated = this.repeatedCalls.add(slot)
+    if (repeated) this.stallOnAmbiguity(repeated)
+    this.settlement.checkOpenChild(slot)
     this.retries.noteCall(slot)
     if (causesWork(call.kind)) this.signals.noteEffect()
     if (isWait(call.kind)) this.signals.add(slot)
@@ -201,13 +226,24 @@ export class Machine {
     return slot
   }
 
-  /** Creates a branch. It starts after the branches that can already run, but an agent's tool starts immediately. */
-  spawn<T>(body: () => T | PromiseLike<T>, { tool = false } = {}): Branch<T> {
+  /**
+   * Creates a branch. It starts after the branches that can already run, but an agent's tool starts immediately.
+   * With an origin, its calls are recorded as calls of that origin.
+   */
+  spawn<T>(
+    body: () => T | PromiseLike<T>,
+    { tool = false, origin }: { tool?: boolean; origin?: Origin } = {},
+  ): Branch<T> {
     const branch = new Branch<T>(this)
     if (this.stopped) return branch
     if (this.inDroppedBranch()) return this.refuse(branch)
     this.adopt(branch)
-    const settle = (failed: boolean, value: unknown) => this.returned(branch, failed, value)
+    const own = (branch.origin = origin ?? this.branches.openBranch())
+    const settle = (failed: boolean, value: unknown) => {
+      this.branches.current() // The body may have ended with the outcome of another branch's promise.
+      if (!origin) this.branches.closeBranch(own)
+      this.returned(branch, failed, value)
+    }
     const start = bindTrace(async () => {
       try {
         settle(false, await body())
@@ -215,7 +251,7 @@ export class Machine {
         settle(true, error)
       }
     })
-    const context = branch.shield ? new Shield(branch, branch.shield) : branch
+    const context = branch.shield ? new BlockScope(branch, branch.shield, own) : branch
     branch.inTool ||= tool
     if (tool) void scope.run(context, start)
     else this.enqueue(() => branch.canceled || scope.run(context, start))
@@ -227,7 +263,8 @@ export class Machine {
     return new Promise((resolve, reject) => {
       if (this.stopped) return
       slots = slots.map((slot) => this.retries.resolve(slot))
-      const waiter = { branch: currentBranch(), path: this.path, slots, resolve, reject, selects }
+      const origin = this.branches.current()
+      const waiter = { branch: currentBranch(), origin, path: this.path, slots, resolve, reject, selects }
       for (const slot of slots) noteWait(slot)
       const ended = slots.find((slot) => slot.ended > 0)
       // Canceled gets a turn of its own, so that the other code of this turn does not become aware of it.
@@ -259,7 +296,7 @@ export class Machine {
       const waits = [...slot.waits]
       for (const waiter of waits) this.detach(waiter)
       for (const owned of [...slot.owned].sort((a, b) => b.serial - a.serial)) this.cancelNow(owned)
-      for (const waiter of waits) this.enqueue(() => this.unwind(waiter), waiter.path)
+      for (const waiter of waits) this.enqueue(() => this.unwind(waiter), waiter.path, waiter.origin)
       this.schedule()
     } else if (slot instanceof Call) {
       this.drop(slot.record)
@@ -276,6 +313,7 @@ export class Machine {
     if (record.dropped) return
     const { outcome, kind, slot } = record
     record.dropped = true
+    this.repeatedCalls.noteDrop(record)
     this.journal.open.delete(record.ref)
     const completed = outcome === Outcome.COMPLETED && kind !== CallKind.SLEEP
     if (completed || outcome === Outcome.OPEN || outcome === Outcome.CANCELED) this.outbox.drop(record)
@@ -287,6 +325,11 @@ export class Machine {
     slot.ended ||= ++this.serial
     slot.failed = failed
     slot.value = value
+    if (failed) slot.onError?.(value)
+    slot.onError = undefined
+    const isWork = slot instanceof Branch || (slot instanceof Call && isEffect(slot.call.kind))
+    if (failed && isWork && slot.waitCount === 0 && findCause(value, StepFailed))
+      this.batchFailures.unread.set(slot, value)
     if (failed && findCause(value, Canceled)) slot.canceledBy = this.cancellation.count
     if (slot instanceof Call) {
       if (isEffect(slot.call.kind)) slot.call = { ...slot.call, input: '' } // The arguments may be large.
@@ -299,17 +342,18 @@ export class Machine {
     for (const waiter of slot.waiters) {
       this.detach(waiter)
       // A cancellation before this turn must still interrupt the waiter.
-      const { branch, path } = waiter
+      const { branch, path, origin } = waiter
       const canceled = branch?.canceled
-      this.enqueue(() => (branch?.canceled === canceled ? this.resume(waiter) : this.unwind(waiter)), path)
+      this.enqueue(() => (branch?.canceled === canceled ? this.resume(waiter) : this.unwind(waiter)), path, origin)
     }
   }
 
   /** Queues a turn that continues a path. */
-  enqueue(action: () => void, path = this.path): void {
+  enqueue(action: () => void, path = this.path, resumed?: Origin): void {
     this.runnable.push(() => {
       this.path = { ...path }
       this.created = []
+      this.branches.beginTurn(resumed)
       action()
     })
     this.schedule()
@@ -332,6 +376,9 @@ export class Machine {
       this.verifier.add(slot)
       record = this.matcher.match(slot)
     }
+    const { key, strict, conflict } = slot.call
+    const refused = key && strict && !conflict && (!record || slot.byPlace) && this.records.findRefused(slot.call)
+    if (refused) record = refusedJoin(refused)
     if (typeof record === 'string') {
       this.stall(record, 'mismatch')
     } else if (!record) {
@@ -404,13 +451,15 @@ export class Machine {
     }
   }
 
-  private resume({ slots, selects, resolve, reject }: Waiter): void {
+  private resume({ origin, slots, selects, resolve, reject }: Waiter): void {
     const first = slots.reduce((a, b) => (b.ended > 0 && (a.ended === 0 || b.ended < a.ended) ? b : a))
     inheritRaces(first)
+    this.branches.receive(origin, first, selects)
     if (!hasLost(first)) this.read(first)
     if (!selects) this.path.awareOf = Math.max(this.path.awareOf, first.canceledBy)
     if (first.canceledBy > 0 && !selects) this.collectedErrors.noteRead(first)
-    if (first.canceledBy > 0) this.rejections.watchTurn()
+    if (first.failed) this.batchFailures.unread.delete(first)
+    if (first.canceledBy > 0 || first.value instanceof StepFailed) this.rejections.watchTurn()
     if (selects) resolve(slots.indexOf(first))
     else if (first.failed) reject(first.value)
     else resolve(first.value)
@@ -522,7 +571,7 @@ export class Machine {
   }
 
   private get waitsForCall(): boolean {
-    return this.awaited.size > 0 || this.settlement.waiting
+    return this.awaited.size > 0 || this.settlement.waiting || this.batchScheduler.pending
   }
 
   /** Lets some code run, and reports whether there was any. It delivers a result only when all code waits. */
@@ -536,7 +585,8 @@ export class Machine {
       if (typeof timer === 'string') this.stall(timer)
       else if (timer > 0) this.watchdog = setTimeout(() => this.schedule(), timer)
       if (timer) return false
-      if (this.stopped || this.paused || !(this.deliver() || this.reopen())) return false
+      if (this.stopped || this.paused || !(this.batchScheduler.proceed() || this.deliver() || this.reopen()))
+        return false
       this.ran = true
       if (this.converting || this.stopped) return true
     }
@@ -548,12 +598,16 @@ export class Machine {
     const record = this.journal.next(this.horizon)
     if (!record) return false
     const { slot } = record
+    this.branches.position = Math.max(this.branches.position, record.entry)
+    this.branches.beginTurn(slot?.origin)
+    if (record.refused) this.stallOnAmbiguity(refusedJoin(record))
     if (!slot) this.cancellation.deliver(record)
-    if (!slot || slot.ended > 0 || this.settlement.withholds(slot)) return true
+    if (!slot || record.refused || slot.ended > 0 || this.settlement.withholds(slot)) return true
     this.matcher.delivered(record)
     this.replays &&= !this.records.reachedNewest
     this.compensations.delivered(slot)
     this.settlement.delivered(slot)
+    this.repeatedCalls.delivered(slot)
     const finish = (failed: boolean, value: unknown) => {
       this.converting = false
       if (value instanceof Mismatch) {

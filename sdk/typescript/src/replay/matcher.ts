@@ -1,8 +1,9 @@
 import { CallKind } from '../gen/function_pb.js'
 import type { NewCall } from '../work-stream/messages.js'
 import type { Call } from './branch.js'
-import { type CallRecord, isInstant } from './journal.js'
-import { type Group, isOrdered, type Loaded, older, type Records, skipRemoved } from './records.js'
+import { type CallRecord, isInstant, stepKey } from './journal.js'
+import { type Group, isOrdered, isRemoved, type Loaded, older, type Records, skipRemoved } from './records.js'
+import { reusedKey } from './repeated-calls.js'
 
 const uuids = /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/g
 
@@ -12,10 +13,14 @@ export class Matcher {
   change = ''
   /** The entry of the loaded result that was delivered last. */
   position = 0
+  /** The highest place of an ordered record that has been used. */
+  highest = 0
+  /** The run has made a new call that is not instant. */
+  addedCall = false
+  /** The run has used a time, UUID or random number that a retry may have moved to another call. */
+  valuesMayHaveMoved = false
   /** The ordered record that was used last. */
   private cursor: Loaded | undefined
-  /** The highest place of an ordered record that has been used. */
-  private highest = 0
   /** The ids of the callback handles that this run has created. */
   private readonly handles = new Set<string | undefined>()
 
@@ -44,6 +49,7 @@ export class Matcher {
       candidate = older(candidate, this.byPlace(group, call.kind))
       taken = older(taken, group.taken.get(call.digest)?.[0])
     }
+    if (same && stepKey(call) && same.digest !== call.digest) return reusedKey(call, same)
     if (taken?.slot && older(same, taken) === taken && isRevocable(taken.slot)) {
       taken.slot.byPlace = false
       taken.group.taken.get(call.digest)?.shift()
@@ -56,7 +62,7 @@ export class Matcher {
         `${call.name} with other arguments has used that record; guard the added call with pawl.since`
       )
     }
-    if (!candidate || options.exact) return undefined
+    if (!candidate || options.exact || stepKey(call) || stepKey(candidate)) return undefined
     if (call.kind !== CallKind.STATE) {
       const list = candidate.group.taken.get(candidate.digest) ?? []
       candidate.group.taken.set(candidate.digest, list)
@@ -69,8 +75,9 @@ export class Matcher {
 
   /** Notes a new call that precedes a record. The default is the first unused record. */
   added(call: NewCall, before?: CallRecord): void {
+    this.addedCall ||= !isInstant(call.kind)
     if (this.change || isInstant(call.kind) || (!before && !this.past)) return
-    before ??= this.records.loaded.find(({ slot, kind, group }) => !slot && !isInstant(kind) && !group.removed)
+    before ??= this.records.loaded.find((record) => !record.slot && !isInstant(record.kind) && !isRemoved(record))
     this.change = `the function makes the new call ${call.ref} before the recorded call ${before?.ref}`
   }
 
@@ -89,7 +96,9 @@ export class Matcher {
 
   private byDigest(group: Group, call: NewCall): Loaded | undefined {
     const skipsPassed = group.removed && call.kind === CallKind.VALUE && isOrdered(call)
-    return skipsPassed ? group.unpassed.firstUnused(this.highest) : group.withDigest(call.digest)
+    return skipsPassed
+      ? older(group.unpassed.firstUnused(this.highest), group.findAfterFailure(call))
+      : group.find(call)
   }
 
   /** Returns the record that a call with other arguments may use. */
@@ -104,7 +113,9 @@ export class Matcher {
   }
 
   private use(record: Loaded): Loaded {
-    if (record.group.counted && !record.slot) this.records.expected--
+    if (record.group.counted && !record.slot && !record.afterFailure) this.records.expected--
+    const { kind, name, afterFailure } = record
+    if (afterFailure && kind === CallKind.VALUE && isOrdered({ kind, name })) this.valuesMayHaveMoved = true
     if (isOrdered(record)) {
       this.cursor = record
       this.highest = Math.max(this.highest, record.place)

@@ -2,7 +2,7 @@ import { CallKind, CallNote_Kind } from '../gen/function_pb.js'
 import type { Advance, Ending, NewCall, Note } from '../work-stream/messages.js'
 import { maxPayload } from '../payload.js'
 import type { Feature } from '../rpc/features.js'
-import { type CallRecord, isInstant, usesInbox } from './journal.js'
+import { type CallRecord, isInstant, stepKey, usesInbox } from './journal.js'
 import type { Records } from './records.js'
 
 /** The limit for each list of one report: calls, drops, interrupts and notes. */
@@ -39,6 +39,7 @@ export class Outbox {
   missingFeature(supported: readonly string[]): Feature | undefined {
     for (const operation of this.operations) {
       if (operation.type !== 'call') continue
+      if ((stepKey(operation.call) || operation.call.conflict) && !supported.includes('repairs')) return 'repairs'
       if (needsInteraction(operation.call) && !supported.includes('interaction')) return 'interaction'
       if (operation.call.inline && !supported.includes('inline_steps')) return 'inline_steps'
     }

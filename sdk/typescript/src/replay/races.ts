@@ -1,6 +1,6 @@
 // Finds the calls that have lost a Promise.race or a Promise.any. A function that returns waits for its open effects,
 // but not for these. A promise cannot see that it has lost, so this module wraps the two methods.
-// It also wraps Promise.allSettled, which would otherwise hide a cancellation.
+// It also wraps Promise.allSettled, which would otherwise hide a cancellation, and Promise.all, which forms a batch.
 import { currentBranch, Slot } from './branch.js'
 import type { Machine } from './machine.js'
 
@@ -13,7 +13,7 @@ export interface NativeRace {
 
 let observing = false
 
-/** Wraps Promise.race, any and allSettled. Their results do not change, and only calls in a function are observed. */
+/** Wraps Promise.all, race, any and allSettled. Their results do not change, and only calls in a function are observed. */
 export function observeRaces(): void {
   if (observing) return
   observing = true
@@ -22,6 +22,7 @@ export function observeRaces(): void {
       const machine = currentBranch()?.machine
       if (!machine || !items?.[Symbol.iterator]) return method.call(self, items)
       const contenders = [...items]
+      if (name === 'allSettled') machine.branches.labelBatch(contenders)
       const combine = () => {
         const result = method.call(self, contenders)
         return name === 'allSettled' ? result : observe(machine, contenders, result)
@@ -30,12 +31,23 @@ export function observeRaces(): void {
     }
     Reflect.set(Promise, name, new Proxy(Promise[name] as (items: unknown) => Promise<unknown>, { apply }))
   }
+  Reflect.set(Promise, 'all', new Proxy(Promise.all as (items: unknown) => Promise<unknown>, { apply: observeAll }))
+}
+
+function observeAll(method: (items: unknown) => Promise<unknown>, self: unknown, [items]: [unknown?]) {
+  const machine = currentBranch()?.machine
+  if (machine && Array.isArray(items)) {
+    machine.branches.labelBatch(items)
+    machine.batchFailures.watchAll(items)
+  }
+  return method.call(self, items)
 }
 
 function observe(machine: Machine, contenders: unknown[], result: Promise<unknown>): Promise<unknown> {
   const promises = contenders.filter((contender) => contender instanceof Promise)
   const race = { settled: false, pending: promises.length }
   if (promises.length > 0) machine.timers.noteRace()
+  machine.repeatedCalls.noteRace()
   const pending = new Set(promises)
   for (const promise of promises) {
     const ended = (value?: unknown) => {

@@ -1,7 +1,8 @@
 // Indexes the records that were loaded before a run.
 import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import { digest } from '../payload.js'
-import { type CallRecord, isDetached, isEffect, isInstant, type Journal } from './journal.js'
+import { pathKey } from './branch-path.js'
+import { type CallRecord, isDetached, isEffect, isInstant, type Journal, stepKey } from './journal.js'
 
 /** Marks the reference name of a wait that replaces a dropped one. */
 export const againSuffix = '__again'
@@ -18,6 +19,8 @@ export const entityRef = '$entity'
 export interface Code {
   /** Reports whether the code declares the step or the function that a call refers to. */
   declares(name: string, kind: CallKind): boolean
+  /** Reports whether the code declares a step as strict. */
+  declaresStrict?: ((name: string) => boolean) | undefined
   /** The names of calls that were removed from the function. */
   dropped: readonly string[]
   /** Called for the first call that gets the record of a call with other arguments. */
@@ -36,7 +39,8 @@ export interface Loaded extends CallRecord {
   following: Loaded | undefined
 }
 
-type Named = Pick<CallRecord, 'kind' | 'name'>
+type Named = Pick<CallRecord, 'kind' | 'name' | 'afterFailure'>
+type Identified = Pick<CallRecord, 'kind' | 'name' | 'digest' | 'key' | 'branch'>
 
 /** A list of records, oldest first, that skips the used ones. */
 export class RecordList {
@@ -67,7 +71,35 @@ export class Group extends RecordList {
   counted = false
   /** A record that may belong to another call than the one that has used it. */
   doubtful: Loaded | undefined
+  /** The records that may depend on a retried failure. The lists above omit them. */
+  readonly afterFailure: Loaded[] = []
   private byDigest: Map<bigint, RecordList> | undefined
+  private byKey: Map<string | bigint, RecordList> | undefined
+  private bySignature: Map<string, RecordList> | undefined
+
+  /** Returns the unused record that has the call's key or arguments. */
+  find(call: Identified): Loaded | undefined {
+    if (stepKey(call)) return this.withKey(stepKey(call), call.digest)
+    const ordinary = this.withDigest(call.digest)
+    const dependent = this.findAfterFailure(call)
+    if (!ordinary || !dependent) return ordinary ?? dependent
+    const inBranch = ({ branch }: Loaded) => pathKey(branch) === pathKey(call.branch)
+    if (inBranch(ordinary) === inBranch(dependent)) return older(ordinary, dependent)
+    return inBranch(ordinary) ? ordinary : dependent
+  }
+
+  findAfterFailure(call: Identified): Loaded | undefined {
+    if (this.afterFailure.length === 0) return undefined
+    if (!this.bySignature) {
+      this.bySignature = new Map()
+      for (const record of this.afterFailure) {
+        for (const signature of signaturesOf(record)) addTo(this.bySignature, signature, record)
+      }
+    }
+    return signaturesOf(call)
+      .map((signature) => this.bySignature?.get(signature)?.firstUnused())
+      .find(Boolean)
+  }
 
   withDigest(digest: bigint): Loaded | undefined {
     const oldest = this.firstUnused()
@@ -78,12 +110,25 @@ export class Group extends RecordList {
     }
     return this.byDigest.get(digest)?.firstUnused()
   }
+
+  /** An equal record without a key also matches, because the key may have been deployed after the call. */
+  private withKey(key: string, digest: bigint): Loaded | undefined {
+    if (!this.byKey) {
+      this.byKey = new Map()
+      const records = [...this.records, ...this.afterFailure].sort((a, b) => a.place - b.place)
+      for (const record of records) addTo(this.byKey, record.key || record.digest, record)
+    }
+    const keyed = this.byKey.get(key)?.firstUnused()
+    return keyed && keyed.digest !== digest ? keyed : older(keyed, this.byKey.get(digest)?.firstUnused())
+  }
 }
 
 /** Holds the loaded records, and assigns reference names. */
 export class Records {
   /** In the order of their ids. */
   readonly loaded: Loaded[] = []
+  /** The calls whose failure a repair has removed from the journal. */
+  readonly retried: Loaded[] = []
   /** Change guards that are true. */
   readonly guards = new RecordList()
   /** Records with the note CLEANUP. */
@@ -101,7 +146,11 @@ export class Records {
   expected = 0
   /** The newest record that is neither instant nor removed. */
   private lastAwaited: Loaded | undefined
+  /** The newest record that does not depend on a retried failure. */
+  private newest: Loaded | undefined
   private effects: Loaded[] = []
+  /** The joins that the server has refused, by name and digest. They take no part in matching. */
+  private readonly refused = new Map<string, CallRecord>()
   private readonly groups = new Map<string, Group>()
   /** The highest number in the reference names of each name. */
   private readonly counts = new Map<string, number>()
@@ -126,6 +175,10 @@ export class Records {
       const number = parseInt(call.ref.slice(name.length + '__'.length)) || 1
       this.counts.set(name, Math.max(this.counts.get(name) ?? 0, number))
       if (call.compensation) continue // The server, or a protocol 1 worker, made this call.
+      if (call.refused) {
+        this.refused.set(`${call.name} ${call.digest}`, call)
+        continue
+      }
       const replaced = call.ref.endsWith(againSuffix) && dropped.get(call.ref.slice(0, -againSuffix.length))
       const record = replaced ? Object.assign(replaced, call) : call
       if (!replaced) this.loaded.push(call as Loaded)
@@ -144,11 +197,15 @@ export class Records {
 
   /** Reports whether the run has used the newest record, or there is none. */
   get reachedNewest(): boolean {
-    return this.loaded.length === 0 || this.loaded.at(-1)?.slot !== undefined
+    return !this.newest || this.newest.slot !== undefined
   }
 
   group(kind: CallKind, name: string): Group | undefined {
     return this.groups.get(`${kind} ${name}`)
+  }
+
+  findRefused({ name, digest }: Identified): CallRecord | undefined {
+    return this.refused.get(`${name} ${digest}`)
   }
 
   /** Returns the reference name that the next new call with this name will get. */
@@ -194,16 +251,19 @@ export class Records {
       record.next = this.firstOrdered
       record.following = following
       if (isOrdered(record)) this.firstOrdered = record
-      if (!isInstant(record.kind)) following = record
+      if (!isInstant(record.kind) && !record.afterFailure) following = record
     }
   }
 
   private index(record: Loaded): void {
     const { kind, name } = record
     const group = (record.group = this.group(kind, name) ?? this.addGroup(record))
+    if (isEffect(kind) && !isDetached(kind)) this.effects.push(record)
+    if (record.retried) this.retried.push(record)
+    if (record.afterFailure) return void group.afterFailure.push(record)
+    this.newest = record
     group.records.push(record)
     if (kind === CallKind.VALUE || kind === CallKind.STATE) group.unpassed.records.push(record)
-    if (isEffect(kind) && !isDetached(kind)) this.effects.push(record)
     if (group.removed) return
     if (group.counted) this.expected++
     if (causesWork(kind) && record.outcome !== Outcome.DROPPED) {
@@ -242,13 +302,24 @@ export function isLoaded(record: CallRecord): record is Loaded {
 }
 
 /** Reports whether a call defines the places of the calls around it. */
-export function isOrdered({ kind, name }: Named): boolean {
+export function isOrdered({ kind, name, afterFailure }: Named): boolean {
+  if (afterFailure) return false
   return !isInstant(kind) || (kind === CallKind.VALUE && !name.startsWith(guardPrefix) && name !== defaultsName)
 }
 
 /** Reports whether a call of this kind is an effect, or registers a compensation. */
 export function causesWork(kind: CallKind): boolean {
   return isEffect(kind) || kind === CallKind.COMPENSATION
+}
+
+/** Reports whether the code may leave a record unused. */
+export function isRemoved({ group, afterFailure = false }: Loaded): boolean {
+  return group.removed || afterFailure
+}
+
+/** Returns the advice to list a name in the function's dropped option. */
+export function addDropped({ name }: { name: string }): string {
+  return `add { dropped: ['${name}'] } to the function`
 }
 
 /** Skips the unused records whose name the function lists as dropped. */
@@ -266,12 +337,19 @@ function classOf(kind: CallKind): CallKind {
   return kind === CallKind.START ? CallKind.CHILD : kind
 }
 
+/** Returns the index keys for matching after a retry, best first. A call without arguments must stay in its branch. */
+function signaturesOf({ kind, name, digest, branch }: Identified): string[] {
+  const inBranch = `${digest} ${pathKey(branch)}`
+  const needsBranch = kind === CallKind.SLEEP || (digest === 0n && !name.startsWith(guardPrefix))
+  return needsBranch ? [inBranch] : [inBranch, `${digest}`]
+}
+
 function refName({ kind, name }: Named): string {
   return kind === CallKind.COMPENSATION ? `compensate.${name}` : name
 }
 
 /** Orders records by their results. A call without a result is last. */
-function rank(record: CallRecord): number {
+export function rank(record: CallRecord): number {
   return record.entry || Number.MAX_SAFE_INTEGER
 }
 

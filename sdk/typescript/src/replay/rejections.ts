@@ -1,9 +1,9 @@
 import v8 from 'node:v8'
-import { Canceled, findCause } from '../errors.js'
+import { Canceled, findCause, StepFailed } from '../errors.js'
 import { Branch, currentBranch } from './branch.js'
 import type { Machine } from './machine.js'
 
-/** Finds background work that a cancellation has ended, and whose error no code has received. */
+/** Finds background work that a cancellation or a failed call has ended, and whose error no code has received. */
 export class Rejections {
   /** Branches and promises that an interrupted effect has ended. */
   private readonly ended = new Set<Branch | Promise<unknown>>()
@@ -23,7 +23,7 @@ export class Rejections {
     if (this.machine.cancellation.skippedEffect(branch.value)) this.ended.add(branch)
   }
 
-  /** Watches a turn that throws Canceled. A promise that the last microtask of the turn rejects has no handler. */
+  /** Watches a turn that throws a call's error. A promise that the last microtask of the turn rejects has no handler. */
   watchTurn(): void {
     let newMicrotask = false
     this.stopWatching ??= v8.promiseHooks.createHook({
@@ -42,10 +42,23 @@ export class Rejections {
     if (!this.stopWatching) return false
     this.stopWatching()
     this.stopWatching = undefined
+    const madeCall = this.machine.created.length > 0 // Such a call may be a fallback.
     for (const promise of this.latest.splice(0)) {
-      promise.catch((error: unknown) => findCause(error, Canceled) && this.addPromise(promise, error))
+      promise.catch((error: unknown) => {
+        if (findCause(error, Canceled)) this.addPromise(promise, error)
+        else if (!madeCall && findCause(error, StepFailed)) this.addFailure(promise, error)
+      })
     }
     return true
+  }
+
+  private addFailure(promise: Promise<unknown>, error: unknown): void {
+    const { batchFailures, branches } = this.machine
+    batchFailures.unread.set(promise, error)
+    onAwait(this.machine, promise, () => {
+      batchFailures.unread.delete(promise)
+      branches.receiveError(branches.current(), error)
+    })
   }
 
   private addPromise(promise: Promise<unknown>, error: unknown): void {

@@ -1,5 +1,6 @@
-import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
+import { FunctionRules, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import { Call, type Slot } from './branch.js'
+import { isStepOrTask } from './journal.js'
 import type { Machine } from './machine.js'
 import { hasLost } from './races.js'
 
@@ -8,7 +9,7 @@ import { hasLost } from './races.js'
  * idempotency key to the retry.
  */
 export class Retries {
-  /** The open steps that have lost a race, by name and digest. */
+  /** The open steps that have lost a race, by name, digest and key. */
   private readonly losers = new Map<string, Call>()
   private readonly retryOf = new WeakMap<Slot, Call>()
   private readonly pending: { loser: Call; retry: Call }[] = []
@@ -16,7 +17,7 @@ export class Retries {
   constructor(private readonly machine: Machine) {}
 
   noteLoss(slot: Slot): void {
-    if (slot instanceof Call && isStep(slot)) this.losers.set(signature(slot), slot)
+    if (slot instanceof Call && isStepOrTask(slot.call.kind)) this.losers.set(signature(slot), slot)
   }
 
   noteEnd(slot: Call): void {
@@ -24,11 +25,13 @@ export class Retries {
   }
 
   noteCall(retry: Call): void {
-    const loser = this.losers.size > 0 && isStep(retry) && this.losers.get(signature(retry))
+    const loser = this.losers.size > 0 && isStepOrTask(retry.call.kind) && this.losers.get(signature(retry))
     if (!loser) return
     this.losers.delete(signature(retry))
     this.retryOf.set(loser, retry)
-    this.pending.push({ loser, retry })
+    const { config, repeatedCalls } = this.machine
+    if (!retry.call.key) repeatedCalls.noteAssumedRetry(retry.call)
+    if (retry.call.key || !(config.strict || config.rules === FunctionRules.V0_3)) this.pending.push({ loser, retry })
   }
 
   /** Must be called when all code waits. A retry that is already recorded has its key, so its loser keeps running. */
@@ -55,10 +58,6 @@ export class Retries {
   }
 }
 
-function isStep({ call }: Call): boolean {
-  return call.kind === CallKind.STEP || call.kind === CallKind.TASK
-}
-
 function signature({ call }: Call): string {
-  return `${call.name} ${call.digest}`
+  return `${call.name} ${call.digest} ${call.key ?? ''}`
 }

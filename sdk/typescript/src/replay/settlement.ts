@@ -1,5 +1,5 @@
 import { Dropped } from '../errors.js'
-import { RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
+import { CallKind, FunctionRules, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import type { NewCall } from '../work-stream/messages.js'
 import { Branch, Call, currentBranch, currentShield, Slot } from './branch.js'
 import { type CallRecord, isDetached, isEffect, isWait } from './journal.js'
@@ -16,7 +16,7 @@ export class Settlement {
   /** The function has returned, and waits for effects that it has not awaited. */
   draining = false
   /** The function has failed or was canceled, so only shielded calls are made. */
-  private doomed = false
+  doomed = false
   private refusals = 0
   /** A cancellation has interrupted an effect that the function has not awaited. */
   private drainFailed = false
@@ -44,17 +44,21 @@ export class Settlement {
    */
   async drain(onUncertain: (ref: string) => void): Promise<boolean> {
     const { machine } = this
-    const lost = (slot: Call) => !isDetached(slot.call.kind) && !slot.shield?.running && mayHaveLost(slot)
+    const canceledByReturn = (slot: Call) => machine.config.rules === FunctionRules.V0_3 && isOpenChild(slot)
+    const lost = (slot: Call) =>
+      canceledByReturn(slot) || (!isDetached(slot.call.kind) && !slot.shield?.running && mayHaveLost(slot))
     const wanted = (slot: Call) => mustFinish(slot) && !lost(slot)
     this.draining = true
     await this.until(() => true)
-    const waits = some(machine.open, wanted)
+    for (const slot of machine.open) this.checkOpenChild(slot)
+    const busy = () => some(machine.open, wanted) || machine.batchScheduler.pending
+    const waits = busy()
     for (const slot of this.doomed ? [] : machine.open) {
       if (!isRunningEffect(slot) || !lost(slot)) continue
-      if (!hasLost(slot)) onUncertain(slot.record.ref)
+      if (!hasLost(slot) && !canceledByReturn(slot)) onUncertain(slot.record.ref)
       if (waits) machine.drop(slot.record)
     }
-    if (waits) await this.until(() => this.doomed || !some(machine.open, wanted))
+    if (waits) await this.until(() => this.doomed || !busy())
     if (this.drainFailed || machine.rejections.unnoticed || machine.collectedErrors.unnoticed) return false
     return !some(this.unread, (slot) => slot.record.outcome === Outcome.CANCELED && !lost(slot))
   }
@@ -70,6 +74,21 @@ export class Settlement {
       const covered = isDetached(call.kind) || call.compensatedBy || record.compensatedBy
       if (record.outcome === Outcome.COMPLETED && !covered) this.machine.drop(record) // It is listed as unconfirmed.
     }
+  }
+
+  /**
+   * Stalls a strict function that has returned while a child is open. The return precedes the child's result in
+   * every replay, so the stall remains after the child has ended.
+   */
+  checkOpenChild(slot: Call): void {
+    const { machine } = this
+    if (!this.draining || !isOpenChild(slot) || mayHaveLost(slot) || slot.owner?.canceled || this.isEnding(slot)) return
+    if (machine.cancellation.interrupts(slot)) return
+    const problem = `ends while its child ${slot.record.ref} is open`
+    machine.releaseDifference ??= `${problem}; the rules '0.4' wait for the child, and the rules '0.3' cancel it`
+    if (!machine.config.strict) return
+    const remedy = `await the call, call cancel() on it, or use ${slot.call.name}.detach`
+    machine.stallOnAmbiguity(`the strict function ${problem}; ${remedy}`)
   }
 
   /** Interrupts the open calls, and makes all later ones throw Dropped. Shielded calls are exempt. */
@@ -181,6 +200,11 @@ export class Settlement {
   private until(reached: () => boolean): Promise<void> {
     return new Promise((resolve) => this.machine.enqueue(() => (this.barrier = { reached, resolve })))
   }
+}
+
+/** Reports whether an open call is a child that no shielded block protects. */
+function isOpenChild({ call, shield }: Call): boolean {
+  return call.kind === CallKind.CHILD && !shield?.running
 }
 
 /** Reports whether an open call is an effect that will get a result. */

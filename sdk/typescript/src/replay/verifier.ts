@@ -1,9 +1,11 @@
 import { CallKind, CallNote_Kind as Note } from '../gen/function_pb.js'
 import type { Call } from './branch.js'
-import { type CallRecord, isEffect } from './journal.js'
+import { type CallRecord, isEffect, startsExecution } from './journal.js'
 import type { Machine } from './machine.js'
 import {
+  addDropped,
   causesWork,
+  type Group,
   guardPrefix,
   isLoaded,
   isOrdered,
@@ -19,6 +21,8 @@ import {
 interface CallSite {
   slot: Call
   position: number
+  /** Like position, but it includes the results that arrived during the run. */
+  received: number
   afterEnd: boolean
 }
 
@@ -49,8 +53,8 @@ export class Verifier {
 
   /** Adds a call before it is matched. */
   add(slot: Call): void {
-    const { matcher, records } = this.machine
-    this.sites.push({ slot, position: matcher.position, afterEnd: records.reachedEnd })
+    const { matcher, records, branches } = this.machine
+    this.sites.push({ slot, position: matcher.position, received: branches.position, afterEnd: records.reachedEnd })
   }
 
   /** Returns the reason why the code does not fit the records. succeeds is set before a return or a continue. */
@@ -72,6 +76,8 @@ export class Verifier {
     }
     const rejection = this.skipped(rejections)
     if (rejection) return changedAnswer('no longer rejects', rejection, 'a rejection')
+    const failure = this.machine.skippedRecords.checkFailure()
+    if (failure) return failure
     for (const { slot } of this.sites.splice(0)) {
       slot.verified = true
       if (slot.masked) continue
@@ -115,7 +121,7 @@ export class Verifier {
     }
     if (options.strict) {
       return (
-        `the function calls the strict step ${call.name} with other arguments than the recorded call ${record.ref}; ` +
+        `the function calls the strict ${startsExecution(call.kind) ? 'child' : 'step'} ${call.name} with other arguments than the recorded call ${record.ref}; ` +
         `restore the arguments, guard the change with pawl.since, or ${addDropped(record)} if the recorded call was removed`
       )
     }
@@ -155,8 +161,8 @@ export class Verifier {
   }
 
   /** Checks that a new call is not a recorded call that was edited, moved or renamed. */
-  private verifyNew({ slot, position, afterEnd }: CallSite): string | undefined {
-    const { records, compensations } = this.machine
+  private verifyNew({ slot, position, received, afterEnd }: CallSite): string | undefined {
+    const { records, compensations, skippedRecords } = this.machine
     const { kind, name, ref } = slot.record
     const doubtful = !afterEnd && records.group(kind, name)?.doubtful
     if (doubtful) {
@@ -166,14 +172,15 @@ export class Verifier {
       )
     }
     const { rejects, request = '' } = slot.call
-    const reply = rejects && records.group(kind, name)?.withDigest(replyDigest(request, false))
+    const reply = rejects && records.group(kind, name)?.find({ kind, name, digest: replyDigest(request, false) })
     if (reply) return changedAnswer('now rejects', reply, 'a reply')
     if (!causesWork(kind)) return undefined
     const cleanup = isEffect(kind) && this.skipped(records.cleanups)
     if (cleanup) return skippedCleanup(`makes the new call ${ref}`, cleanup)
     const wait = isEffect(kind) && (this.skipped(records.callbacks) ?? (slot.inTool && this.skipped(records.signals)))
     if (wait) return skippedWait(ref, wait)
-    const namesake = this.unusedNamesake(slot)
+    const groups = this.groupsOf(slot)
+    const namesake = groups.map((group) => group.live.firstUnused()).reduce(older, undefined)
     if (namesake) {
       return (
         `the function makes the new call ${ref}, but has not used the recorded call ${namesake.ref}, which may be the same ` +
@@ -182,18 +189,18 @@ export class Verifier {
     }
     const stray = (isEffect(kind) && records.strayAfter(CallKind.STEP, position)) || records.strayAfter(kind, position)
     if (stray) return renamed(ref, stray)
-    return isEffect(kind) ? undefined : compensations.verify(slot, this.lastOrdered)
+    for (const group of groups) {
+      const reason = skippedRecords.checkAfterFailure(slot, group, received)
+      if (reason) return reason
+    }
+    return isEffect(kind) ? skippedRecords.checkStrict(slot, position) : compensations.verify(slot, this.lastOrdered)
   }
 
-  /** Returns an unused record of the same step, task type or workflow. */
-  private unusedNamesake({ call, options }: Call): Loaded | undefined {
-    let record
-    for (const name of [call.name, ...(options.was ?? [])]) {
-      for (const kind of [call.kind, otherForm[call.kind] ?? call.kind]) {
-        record = older(record, this.machine.records.group(kind, name)?.live.firstUnused())
-      }
-    }
-    return record
+  /** Returns the groups of the same step, task type or workflow. */
+  private groupsOf({ call, options }: Call): Group[] {
+    const kinds = [...new Set([call.kind, otherForm[call.kind] ?? call.kind])]
+    const names = [call.name, ...(options.was ?? [])]
+    return names.flatMap((name) => kinds.flatMap((kind) => this.machine.records.group(kind, name) ?? []))
   }
 
   /** Reports an accepted match by place to the server, the log and check. */
@@ -205,11 +212,6 @@ export class Verifier {
     matcher.change ||= `the call ${ref} has other arguments than its record, and uses the record`
     config.changed?.(ref)
   }
-}
-
-/** Returns the advice to list a name in the function's dropped option. */
-export function addDropped({ name }: { name: string }): string {
-  return `add { dropped: ['${name}'] } to the function`
 }
 
 function movedAndChanged({ name, ref }: CallRecord, evidence: string): string {

@@ -2,10 +2,12 @@
 import type {
   CallNote_Kind,
   ContinueFunction_Compensations,
+  FunctionRules,
   InlineCaller,
   NewCall as WireCall,
   RecordedCall,
 } from '../gen/function_pb.js'
+import type { Level } from '../replay/branch-path.js'
 import type { Settings } from '../rpc/settings.js'
 import type { EncodedDefaults } from '../step-defaults.js'
 import type { TraceContext } from '../tracing.js'
@@ -89,7 +91,8 @@ export interface Task extends TraceContext {
 }
 
 export type NewCall = Pick<WireCall, 'ref' | 'kind' | 'name' | 'digest' | 'input'> &
-  Partial<Omit<WireCall, '$typeName' | '$unknown' | 'until' | 'compensation'>> & {
+  Partial<Omit<WireCall, '$typeName' | '$unknown' | 'until' | 'compensation' | 'branch'>> & {
+    branch?: Level[]
     until?: { seconds: bigint; nanos: number }
   }
 
@@ -114,6 +117,9 @@ export interface Advance {
   interrupts: string[]
   notes: Note[]
   partial: boolean
+  /** The options of the function. */
+  rules?: FunctionRules | undefined
+  strict?: boolean | undefined
   ending?: Ending | undefined
 }
 
@@ -122,7 +128,14 @@ export type Verdict =
   | { case: 'complete'; value: { output: string } }
   | {
       case: 'fail'
-      value: { reason: string; terminal?: boolean; output?: string; retryAfterMillis?: bigint; codeMismatch?: boolean }
+      value: {
+        reason: string
+        terminal?: boolean
+        output?: string
+        retryAfterMillis?: bigint
+        codeMismatch?: boolean
+        unusableResult?: boolean
+      }
     }
   | { case: 'progress'; value: { callbackSeconds: number } }
   | { case: 'return'; value: Record<string, never> }
@@ -155,6 +168,7 @@ export interface Page {
   entries: number
   calls: RecordedCall[]
   next: number
+  rules?: FunctionRules | undefined
   /** Set on the first page that an inline step reads. */
   caller?: InlineCaller | undefined
 }

@@ -6,7 +6,7 @@ export type PackedEvent = ReturnType<typeof packEvent>
 
 export function packCommand(command: Command) {
   if (command.type !== 'advance') return command
-  const { known, done, calls, drops, interrupts, notes, partial, ending } = command.advance
+  const { known, done, calls, drops, interrupts, notes, partial, ending, rules, strict } = command.advance
   return [
     command.handle,
     known,
@@ -18,17 +18,19 @@ export function packCommand(command: Command) {
     notes,
     partial,
     ending,
+    rules,
+    strict,
   ] as const
 }
 
 export function unpackCommand(packed: PackedCommand): Command {
   if ('type' in packed) return packed
-  const [handle, known, step, output = '', calls, drops, interrupts, notes, partial, ending] = packed
+  const [handle, known, step, output = '', calls, drops, interrupts, notes, partial, ending, rules, strict] = packed
   const done = step === undefined ? undefined : { handle: step, output }
   return {
     type: 'advance',
     handle,
-    advance: { known, done, calls: calls.map(unpackCall), drops, interrupts, notes, partial, ending },
+    advance: { known, done, calls: calls.map(unpackCall), drops, interrupts, notes, partial, ending, rules, strict },
   }
 }
 
@@ -37,7 +39,7 @@ function packCall({ ref, kind, name, digest, input, local, ...options }: NewCall
 }
 
 function unpackCall([ref, kind, name, digest, input, local, options]: ReturnType<typeof packCall>): NewCall {
-  return { ref, kind, name, digest, input, local, ...options }
+  return { ref, kind, name, digest, input, local, branchKnown: true, ...options }
 }
 
 export function packEvent(event: WorkStreamEvent) {

@@ -17,6 +17,7 @@ export async function sendRegistration(
   options: CallOptions,
 ): Promise<Declaration[]> {
   if (steps.some(({ defaults }) => defaults)) await requireFeature(connection, 'step_defaults', options)
+  if (steps.some(({ defaults }) => defaults?.park)) await requireFeature(connection, 'repairs', options)
   if (functions.some(({ triggers }) => triggers?.length)) await requireFeature(connection, 'triggers', options)
   if (functions.some(({ entity, requests }) => entity || requests?.length)) {
     await requireFeature(connection, 'interaction', options)

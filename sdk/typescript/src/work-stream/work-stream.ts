@@ -170,14 +170,29 @@ export class WorkStream {
     }
   }
 
-  private advance(lease: Lease, { known, done, calls, drops, interrupts, notes, partial, ending }: Advance): void {
+  private advance(lease: Lease, advance: Advance): void {
+    const { known, done, calls, drops, interrupts, notes, partial, ending, rules, strict } = advance
     const step = done && this.leases.get(done.handle)
     const result = step && { taskId: step.taskId, lease: step.lease, output: done.output }
     let bytes = 3 * (done?.output.length ?? 0) + (ending ? payloadBytes(ending) : 0)
-    for (const call of calls) bytes += 3 * (call.input.length + call.ref.length + call.name.length)
+    for (const { input, ref, name, key = '', repeats = '', branch } of calls) {
+      bytes += 3 * (input.length + ref.length + name.length + key.length + repeats.length) + 32 * (branch?.length ?? 0)
+    }
     for (const ref of [...drops, ...interrupts]) bytes += 3 * ref.length
     for (const { ref, reason = '' } of notes) bytes += 3 * (ref.length + reason.length)
-    const value = { known, done: result, calls, drops, interrupts, notes, partial, protocol, then: ending }
+    const value = {
+      known,
+      done: result,
+      calls,
+      drops,
+      interrupts,
+      notes,
+      partial,
+      protocol,
+      rules,
+      strict,
+      then: ending,
+    }
     this.report(lease, { case: 'advance', value }, bytes).done = step
   }
 
@@ -266,8 +281,8 @@ export class WorkStream {
     } else if (advance) {
       this.advanced(report, advance)
     } else {
-      const { entries = 0, calls = [], next = 0, caller } = journal ?? {}
-      this.events.push({ type: 'page', handle, page: { entries, calls, next, caller } })
+      const { entries = 0, calls = [], next = 0, caller, rules } = journal ?? {}
+      this.events.push({ type: 'page', handle, page: { entries, calls, next, caller, rules } })
     }
   }
 

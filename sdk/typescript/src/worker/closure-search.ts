@@ -56,7 +56,7 @@ export class ClosureSearch {
     const target = catalog.queues.get(queueOf(caller))
     if (!target)
       throw new MissingClosure(`the worker does not serve version ${caller.version} of the function ${caller.name}`)
-    const known = page.entries
+    const { entries: known, rules } = page
     const calls: CallRecord[] = page.calls
     while (page.next > 0) {
       page = await this.read(page.next)
@@ -69,8 +69,18 @@ export class ClosureSearch {
     const run = async (stopsAtCall: boolean) => {
       const copies = calls.map((call) => ({ ...call })) // A run modifies its records.
       const record = copies[index] as CallRecord
-      const history = { executionId, context, input: caller.input, calls: copies, known, valueSeed, traceContext: task }
-      const config = { declares: catalog.declares, now, stopAt: stopsAtCall ? record : undefined }
+      const history = {
+        executionId,
+        context,
+        input: caller.input,
+        calls: copies,
+        known,
+        rules,
+        valueSeed,
+        traceContext: task,
+      }
+      const { declares, declaresStrict } = catalog
+      const config = { declares, declaresStrict, now, stopAt: stopsAtCall ? record : undefined }
       const code = new Activation(target, history, config, silent)
       await new Promise((idle) => scope.run(undefined, () => code.run(idle, known)))
       code.unload() // This runs no finally block, so the function's resources stay open for the closure.

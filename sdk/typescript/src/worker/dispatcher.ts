@@ -1,3 +1,4 @@
+import type { Activation } from '../activation.js'
 import {
   type Command,
   type Commands,
@@ -67,6 +68,8 @@ export class Dispatcher {
   private readonly pauses = new PauseDetector()
   /** Steps that start when a renewal has confirmed their lease. */
   private readonly unconfirmed = new Set<StepRun>()
+  /** The names of the functions for which warnOfRules has logged a warning. */
+  private readonly warned = new Set<string>()
   private commands: Command[] = []
   private skippedMillis = 0
   private busy = 0
@@ -145,6 +148,13 @@ export class Dispatcher {
   send(command: Command): void {
     this.commands.push(command)
     this.flushSoon()
+  }
+
+  /** Logs one warning for each function whose behaviour depends on the default of the option rules. */
+  warnOfRules({ target, rulesWarning }: Activation): void {
+    if (!rulesWarning || this.warned.has(target.name)) return
+    this.warned.add(target.name)
+    this.warn(rulesWarning)
   }
 
   /** Makes a function proceed, after the other events of the same message. */

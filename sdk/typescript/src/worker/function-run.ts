@@ -1,13 +1,13 @@
 import { Activation } from '../activation.js'
 import { describeError, traceOf, withTraceOf } from '../errors.js'
-import { CallKind, type RecordedCall, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
+import { CallKind, type FunctionRules, type RecordedCall, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import { type Advance, handBack, type Page, type RunEvent, type Task, type Verdict } from '../work-stream/messages.js'
 import type { CallRecord } from '../replay/journal.js'
 import { difference } from '../replay/machine.js'
 import { entityRef } from '../replay/records.js'
 import { PawlError } from '../rpc/error.js'
 import { type Feature, requireFeature } from '../rpc/features.js'
-import type { Spec } from '../spec.js'
+import { rulesOf, type Spec } from '../spec.js'
 import type { Dispatcher } from './dispatcher.js'
 import type { StepRun } from './step-run.js'
 
@@ -41,6 +41,7 @@ interface StepEnd {
 interface Reading {
   aboveEntry: number
   known?: number
+  rules?: FunctionRules | undefined
   calls: RecordedCall[]
 }
 
@@ -161,6 +162,7 @@ export class FunctionRun {
         this.idleSince = undefined
         this.unchecked = this.dispatcher.options.hooks.eagerReplay ?? false
       }
+      this.dispatcher.warnOfRules(code)
       this.notifySteps(code)
       this.decide(code)
       if (this.lost || this.pushes.length + this.ended.length > 0) this.wake()
@@ -259,10 +261,15 @@ export class FunctionRun {
   private send(code: Activation, suspend: boolean): void {
     const { journal, outbox } = code
     const { done, dispatcher } = this
-    const feature = outbox.missingFeature(dispatcher.connection.features)
+    const { strict, rules } = this.target
+    const { features } = dispatcher.connection
+    const feature =
+      (strict || rules === '0.3') && !features.includes('repairs') ? 'repairs' : outbox.missingFeature(features)
     if (feature) return void this.awaitFeature(feature)
     // A result that has arrived since the last run is not known to the code.
     const advance = outbox.take(code.horizon, done && { handle: done.step.task.handle, output: done.output })
+    advance.strict = strict
+    advance.rules = rulesOf(this.target)
     for (const { inline, name, domain } of advance.calls) {
       if (!inline || domain || dispatcher.catalog.queues.has(name)) continue
       const advice = 'declare it before the worker starts, and include it in the serve option'
@@ -359,11 +366,12 @@ export class FunctionRun {
     this.dispatcher.send({ type: 'read', handle: this.task.handle, from, aboveEntry })
   }
 
-  private receivePage({ entries, calls, next }: Page): void {
+  private receivePage({ entries, calls, next, rules }: Page): void {
     const { reading, code, earlier } = this
     if (!reading) return
     const known = (reading.known ??= entries)
     this.reported = Math.max(this.reported, entries)
+    reading.rules ||= rules
     for (const call of calls) reading.calls.push(call)
     if (next !== 0) {
       return this.dispatcher.send({
@@ -380,19 +388,20 @@ export class FunctionRun {
     } else if (earlier && (reading.calls.length < earlier.size || known < earlier.journal.known)) {
       this.close(handBack) // The node lags behind this worker's reports. It has them all at the next lease.
     } else {
-      this.load(reading.calls, known)
+      this.load(reading.calls, known, reading.rules)
     }
   }
 
-  private load(calls: CallRecord[], known: number): void {
+  private load(calls: CallRecord[], known: number, rules?: FunctionRules): void {
     const { catalog, options, warn, now } = this.dispatcher
     const { executionId, input, valueSeed, context } = this.task
     const { earlier } = this
     const changed = (ref: string) =>
       warn(`call ${ref} of execution ${executionId} has other arguments than its record; using the recorded result`)
     const trace = options.hooks.checkReplay
-    const config = { declares: catalog.declares, changed: earlier ? undefined : changed, trace, now, wake: this.wake }
-    const history = { executionId, input, calls, known, valueSeed, context, traceContext: this.task }
+    const { declares, declaresStrict } = catalog
+    const config = { declares, declaresStrict, changed: earlier ? undefined : changed, trace, now, wake: this.wake }
+    const history = { executionId, input, calls, known, rules, valueSeed, context, traceContext: this.task }
     const code = (this.code = new Activation(this.target, history, config, options.logger))
     if (!earlier) return
     // Replay up to the point at which the earlier run was unloaded, and compare the two runs.

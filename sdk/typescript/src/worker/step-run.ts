@@ -67,7 +67,7 @@ export interface Attempt {
   readonly log: (text: string) => void
 }
 
-/** A step's body found that its result does not fit. It stalls a function, like the worker's own check. */
+/** A step's body found that its result does not fit. It parks a function's call, like the worker's own check. */
 export class CodeMismatch extends Terminal {}
 
 /** One leased attempt of a step. */
@@ -241,19 +241,28 @@ export class StepRun extends StepScope {
 
   /** stage is "input" or "output" if that payload does not fit, and empty if the body has thrown. */
   private failedAt(stage: string, error: unknown): Verdict {
+    const returned = stage === 'output' || findCause(error, CodeMismatch) !== undefined
     if (stage && this.target.inline && error instanceof PayloadTooLarge) {
-      return this.failed(new Terminal(`result of ${this.target.name}: ${error.message}`, { type: 'TooLarge' }))
+      return this.failed(
+        new Terminal(`result of ${this.target.name}: ${error.message}`, { type: 'TooLarge' }),
+        returned,
+      )
     }
-    const verdict = this.failed(stage ? new Terminal(`${stage}: ${messageOf(error)}`, { type: 'Error' }) : error)
-    // In a function, the cluster stalls the execution instead, so that a deployment can fix the step.
-    if ((stage || findCause(error, CodeMismatch)) && verdict.case === 'fail') verdict.value.codeMismatch = true
+    const verdict = this.failed(
+      stage ? new Terminal(`${stage}: ${messageOf(error)}`, { type: 'Error' }) : error,
+      returned,
+    )
+    // In a function, the cluster stalls the execution instead. It parks the call if the body has returned.
+    if ((stage || returned) && verdict.case === 'fail')
+      Object.assign(verdict.value, { codeMismatch: true, unusableResult: returned })
     return verdict
   }
 
-  private failed(error: unknown): Verdict {
+  /** If the body has returned, a shutdown must not return the task to its queue. */
+  private failed(error: unknown, returned: boolean): Verdict {
     const snooze = findCause(error, Snooze)
     if (snooze) return { case: 'progress', value: { callbackSeconds: snooze.seconds } }
-    if (this.interrupted || this.lost) return handBack
+    if ((this.interrupted && !returned) || this.lost) return handBack
     const terminal = findCause(error, Terminal) !== undefined
     const { type, executionId, retry } = this.task
     const retryAfter = findCause(error, RetryAfter)

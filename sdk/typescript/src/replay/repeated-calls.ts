@@ -1,0 +1,99 @@
+import { CallKind } from '../gen/function_pb.js'
+import type { NewCall } from '../work-stream/messages.js'
+import type { Call } from './branch.js'
+import { inDifferentItems } from './branch-path.js'
+import { type CallRecord, isStepOrTask, stepKey } from './journal.js'
+import type { Machine } from './machine.js'
+import { hasLost, mayHaveLost } from './races.js'
+import { isLoaded } from './records.js'
+
+/** Handles a call that has the key or the arguments of an earlier call in the same run. */
+export class RepeatedCalls {
+  /** The newest call for each name and key. */
+  private readonly keyed = new Map<string, Pick<CallRecord, 'ref' | 'digest'>>()
+  /** In a strict function: the strict calls that are open or have an unknown outcome, by signature. */
+  private readonly unresolved = new Map<string, Set<Call>>()
+  /** Calls whose result went to a helper or a branch that had lost a native race. */
+  private readonly abandoned = new WeakSet<Call>()
+  /** The signatures of the dropped steps and tasks. */
+  private readonly dropped = new Set<string>()
+  /** Until this is set, no outcome can be unknown, and a new call needs no search. */
+  private mayBeUnknown = false
+
+  constructor(private readonly machine: Machine) {}
+
+  /** Adds a call that has a record. It returns the reason for a stall, if any. */
+  add(slot: Call): string | undefined {
+    const { call, record } = slot
+    if (stepKey(call)) {
+      const identity = `${call.name}\n${call.key}`
+      const previous = this.keyed.get(identity)
+      if (previous && previous.digest !== call.digest && !isLoaded(record)) return reusedKey(call, previous)
+      if (previous) call.repeats = previous.ref
+      this.keyed.set(identity, { ref: record.ref, digest: call.digest })
+    } else if (this.dropped.size > 0 && this.dropped.has(signature(call))) {
+      this.noteAssumedRetry(call)
+    }
+    if (!this.machine.config.strict || !call.strict) return undefined
+    const equal = this.unresolved.get(signature(call)) ?? new Set<Call>()
+    const needsKey = this.mayBeUnknown && !call.key && !call.interrupted && !isLoaded(record)
+    for (const earlier of needsKey ? equal : []) {
+      if (!this.isUnknown(earlier) || inDifferentItems(earlier.call.branch, call.branch)) continue
+      return (
+        `the strict function calls ${call.name} again with equal arguments, but the outcome of ${earlier.record.ref} is unknown; ` +
+        `use ${call.name}.options({ key }), with the same key for a retry, or with different keys for separate work`
+      )
+    }
+    this.unresolved.set(signature(call), equal.add(slot))
+    return undefined
+  }
+
+  noteRace(): void {
+    this.mayBeUnknown = true
+  }
+
+  noteDrop(record: CallRecord): void {
+    this.mayBeUnknown = true
+    if (isStepOrTask(record.kind) && !record.slot?.call.key) this.dropped.add(signature(record))
+  }
+
+  noteAssumedRetry({ name }: NewCall): void {
+    this.machine.releaseDifference ??=
+      `calls ${name} again after an equal call has lost a race; ` +
+      "the rules '0.4' may treat that as a retry, and the rules '0.3' treat it as new work"
+  }
+
+  /** Must be called before the code receives the result of a call. */
+  delivered(slot: Call): void {
+    const equal = this.unresolved.size > 0 && this.unresolved.get(signature(slot.call))
+    if (!equal) return
+    if (!hasLost(slot) && mayHaveLost(slot)) this.abandoned.add(slot)
+    if (slot.record.unknownOutcome || mayHaveLost(slot)) this.mayBeUnknown = true
+    else if (equal.delete(slot) && equal.size === 0) this.unresolved.delete(signature(slot.call))
+  }
+
+  private isUnknown(slot: Call): boolean {
+    const { dropped, unknownOutcome } = slot.record
+    return Boolean(dropped || (slot.ended > 0 && unknownOutcome)) || this.abandoned.has(slot) || mayHaveLost(slot)
+  }
+}
+
+function signature({ kind, name, digest }: Pick<NewCall, 'kind' | 'name' | 'digest'>): string {
+  return `${isStepOrTask(kind) ? CallKind.STEP : kind === CallKind.START ? CallKind.CHILD : kind} ${name} ${digest}`
+}
+
+/** Returns the reason for a stall. It omits the key, which may contain a masked value. */
+export function reusedKey({ name }: NewCall, { ref }: { ref: string }): string {
+  return (
+    `the function calls ${name} with the key of the call ${ref}, but with other arguments; ` +
+    'pass the same arguments for a retry, or use another key for separate work'
+  )
+}
+
+/** Returns the reason for a stall after the server has refused to join an execution. */
+export function refusedJoin({ name, ref, reason }: CallRecord): string {
+  return (
+    `the key of the strict call ${ref} belongs to an execution of ${name} with another input; use another key, ` +
+    `{ ifExists: 'fail-if-running' } to start again after that execution, or { strict: false } to join it (${reason})`
+  )
+}
