@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -37,12 +38,15 @@ type CallError struct {
 	kind    apiv1.CallKind
 	outcome apiv1.RecordedCall_Outcome
 	entry   uint32
+	// seenFailure is the entry of the newest failure that the code had received when it made the call.
+	seenFailure uint32
 	// unhandled lists the failed calls whose errors Each has discarded in favour of this one.
 	unhandled []*CallError
 }
 
-func newCallError(r *apiv1.RecordedCall) *CallError {
-	e := &CallError{Ref: r.Ref, Name: r.Name, Message: r.Reason, kind: r.Kind, outcome: r.Outcome, entry: r.Entry}
+func newCallError(f *replay.Future) *CallError {
+	r := f.Result()
+	e := &CallError{Ref: r.Ref, Name: r.Name, Message: r.Reason, kind: r.Kind, outcome: r.Outcome, entry: r.Entry, seenFailure: f.SeenFailure()}
 	switch r.Outcome {
 	case apiv1.RecordedCall_TIMED_OUT:
 		e.Type = "TimedOut"
@@ -95,21 +99,58 @@ const maxUnhandled = 1000
 
 // addUnhandled adds the failed calls behind err, so that a retry repeats them if e ends the function.
 func (e *CallError) addUnhandled(err error) {
-	if other, ok := errors.AsType[*CallError](err); ok && other.Ref != e.Ref && !errors.Is(other, ErrCanceled) {
-		all := append(append(e.unhandled, other), other.unhandled...)
-		e.unhandled = all[:min(len(all), maxUnhandled)]
+	for _, other := range parallelFailures(err) {
+		if other.Ref != e.Ref {
+			all := append(append(e.unhandled, other), other.unhandled...)
+			e.unhandled = all[:min(len(all), maxUnhandled)]
+		}
 	}
 }
 
-// failedCalls returns the reference names of the calls that a retry must repeat. The cause is the call that failed
-// first, because the server ignores failures before the cause. With nested batches, that call may not be e.
-func (e *CallError) failedCalls() (cause string, others []string) {
-	all := append([]*CallError{e}, e.unhandled...)
-	slices.SortStableFunc(all, func(a, b *CallError) int { return cmp.Compare(a.entry, b.entry) })
-	for _, other := range all[1:] {
-		others = append(others, other.Ref)
+// parallelFailures returns the failed calls that err wraps or joins. If the code made one of them after it had received
+// the failure of another, it returns only the first in err. A retry of both would run a call and its fallback.
+func parallelFailures(err error) (calls []*CallError) {
+	earliest, seen := uint32(math.MaxUint32), uint32(0)
+	visitJoined(err, func(part error) {
+		if e, ok := errors.AsType[*CallError](part); ok && !errors.Is(e, ErrCanceled) && e.seenFailure < earliest && (calls == nil || e.entry > seen) {
+			calls, earliest, seen = append(calls, e), min(earliest, e.entry), max(seen, e.seenFailure)
+		}
+	})
+	return calls
+}
+
+// visitJoined calls visit for each error that err joins, or for err itself.
+func visitJoined(err error, visit func(error)) {
+	var joined interface{ Unwrap() []error }
+	if !errors.As(err, &joined) {
+		visit(err)
+		return
 	}
-	return all[0].Ref, others
+	for _, part := range joined.Unwrap() {
+		visitJoined(part, visit)
+	}
+}
+
+// failedCalls returns the reference names of the calls that a retry must repeat, including the failures that no code has
+// read. The cause is the first failure of e's batch, because an older server ignores failures before the cause.
+func (e *CallError) failedCalls(unread []*replay.Future) (cause string, others []string) {
+	byEntry := func(a, b *CallError) int { return cmp.Compare(a.entry, b.entry) }
+	cause = slices.MinFunc(append([]*CallError{e}, e.unhandled...), byEntry).Ref
+	for _, f := range unread {
+		if f.Err != nil {
+			e.addUnhandled(f.Err)
+		} else {
+			e.addUnhandled(newCallError(f))
+		}
+	}
+	all := append([]*CallError{e}, e.unhandled...)
+	slices.SortStableFunc(all, byEntry)
+	for _, other := range all {
+		if other.Ref != cause {
+			others = append(others, other.Ref)
+		}
+	}
+	return cause, slices.Compact(others)
 }
 
 // SignalError is the error of a wait whose signal does not fit the requested type. The signal is
@@ -154,6 +195,14 @@ func (f *Failure) ErrorData() any { return f.Data }
 type mismatchError struct{ error }
 
 func (e *mismatchError) Unwrap() error { return e.error }
+
+// resultError means that the body of a step has returned a result that cannot be stored. The cluster parks the call of
+// a function, so that the body does not run again.
+type resultError struct{ error }
+
+func (e *resultError) Unwrap() error { return e.error }
+
+func unusableResult(err error) error { return &resultError{&mismatchError{Terminal(err)}} }
 
 // describedError is the error of a step, with the details to report.
 type describedError struct {

@@ -36,6 +36,7 @@ func (f Finding) String() string {
 // the form of Search.Query, and may be empty. As in Worker.Add, ds must include the steps.
 //
 // An open execution of a version that ds lacks is a finding. Masked fields are hidden from the replay.
+// The client's logger gets a warning for each function whose behaviour depends on Rules, but that does not select any.
 func Check(ctx context.Context, c *Client, query string, ds ...Declaration) ([]Finding, error) {
 	if len(ds) == 0 {
 		ds = Declared()
@@ -92,7 +93,9 @@ func (w *Worker) check(ctx context.Context, e *apiv1.Execution) (Finding, error)
 	if h.function.entity != "" && past.entityState == "" { // The method has not begun, so its state is unknown.
 		return finding, nil
 	}
-	c := h.function.load(past, replay.Config{Declared: w.declares}, slog.New(slog.DiscardHandler))
+	config := w.replayConfig()
+	config.DependsOnRules = w.rulesWarning(h, e.Id)
+	c := h.function.load(past, config, slog.New(slog.DiscardHandler))
 	defer c.unload()
 	m := c.machine
 	m.Run()
@@ -103,6 +106,7 @@ func (w *Worker) check(ctx context.Context, e *apiv1.Execution) (Finding, error)
 		}
 		return finding, nil
 	}
+	m.NoteUnawaitedChildren()
 	finding.Stalls, finding.Reason = false, m.Change()
 	if fail := m.Ending().GetFail(); finding.Reason == "" && fail != nil && (m.Past() || len(past.calls) == 0) {
 		finding.Reason = "the function fails: " + fail.Reason
@@ -123,7 +127,7 @@ func (c *Client) history(ctx context.Context, id string) (history, error) {
 			return history{}, err
 		}
 		if from == 0 {
-			h.known = page.Journal.GetEntries()
+			h.known, h.rules = page.Journal.GetEntries(), page.Journal.GetRules()
 		}
 		h.add(page.Journal.GetCalls())
 		if from = page.Journal.GetNext(); from == 0 {

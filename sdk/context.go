@@ -20,6 +20,7 @@ import (
 type Context struct {
 	machine   *replay.Machine
 	code      *functionCode
+	rules     apiv1.FunctionRules
 	execution string
 	log       *slog.Logger
 	unloaded  chan struct{}
@@ -47,6 +48,7 @@ type history struct {
 	execution, input string
 	calls            []*apiv1.RecordedCall
 	known            uint32
+	rules            apiv1.FunctionRules // unspecified until the function has reported
 	requestContext   map[string]string
 	entityState      string // empty unless the execution is a method that has the entity's lock
 }
@@ -62,16 +64,17 @@ func (h *history) add(calls []*apiv1.RecordedCall) {
 	}
 }
 
-// load prepares a run of the function. It sets the Body, Input and Dropped of config.
+// load prepares a run of the function. It sets the fields of config that depend on the function or the execution.
 func (f *functionCode) load(h history, config replay.Config, log *slog.Logger) *Context {
 	c := &Context{code: f, execution: h.execution, log: log, unloaded: make(chan struct{}), now: time.Now, requestContext: h.requestContext}
 	input, fresh := h.input, len(h.calls) == 0
 	if f.entity != "" {
 		c.entity = &entityRun{stored: h.entityState, fresh: fresh}
 	}
-	config.Input, config.Dropped = input, f.dropped
+	c.rules = cmp.Or(h.rules, f.rules, rules04)
+	config.Input, config.Dropped, config.Strict, config.Rules = input, f.dropped, f.strict, c.rules
 	config.Body = func() {
-		body := c.machine.Spawn(func() (any, error) { return f.run(c, input) })
+		body := c.machine.SpawnMain(func() (any, error) { return f.run(c, input) })
 		end := c.conclude(body, fresh)
 		c.machine.DropSignals()
 		c.machine.End(end)
@@ -148,6 +151,9 @@ func (c *Context) exitOn(err error) {
 func Compensate[In, Out any](c *Context, s *Step[In, Out], in In) {
 	if c.machine.Enter() != nil {
 		return
+	}
+	if s.key != nil {
+		c.machine.Stall("the compensation " + s.name + " cannot have a key; remove WithKey")
 	}
 	call := c.newCall(s.target(), in)
 	call.Kind, call.CompensatedBy = apiv1.CallKind_CALL_KIND_COMPENSATION, ""

@@ -16,12 +16,22 @@ func (s *Step[In, Out]) InDomain(domain string) *Step[In, Out] {
 	return &pinned
 }
 
-// DomainTask is a TaskType whose tasks run in one domain. It is safe for concurrent use.
+// DomainTask is a TaskType with call options, such as a domain or a key. It is safe for concurrent use.
 type DomainTask[In, Out any] struct{ target target }
 
 // InDomain routes the calls of the task type to the workers of a domain. An empty domain stalls the calling function.
 func (t TaskType[In, Out]) InDomain(domain string) DomainTask[In, Out] {
-	return DomainTask[In, Out]{target{kind: apiv1.CallKind_CALL_KIND_TASK, name: t.Name, domain: &domain}}
+	return t.withOptions().InDomain(domain)
+}
+
+func (t TaskType[In, Out]) withOptions() DomainTask[In, Out] {
+	return DomainTask[In, Out]{target{kind: apiv1.CallKind_CALL_KIND_TASK, name: t.Name}}
+}
+
+// InDomain is like TaskType.InDomain.
+func (t DomainTask[In, Out]) InDomain(domain string) DomainTask[In, Out] {
+	t.target.domain = &domain
+	return t
 }
 
 // Call is like TaskType.Call.

@@ -29,6 +29,7 @@ var errReservedField = errors.New("the input has the reserved field " + entityKe
 type Entity[S any] struct {
 	name     string
 	defaults jsonObject // the fields of the initial state that differ from the zero value
+	strict   bool
 }
 
 // EntityOption configures an Entity.
@@ -87,7 +88,7 @@ func (e *Entity[S]) State(ctx context.Context, c *Client, key string) (state S, 
 type Method[In, Out any] struct{ callee callee }
 
 // NewMethod declares the method TYPE.NAME of an entity, typically as a package variable. f follows the rules of
-// NewFunction, but cannot use ContinueWith. The options are Version, Dropped, OnEvent and Tool.
+// NewFunction, but cannot use ContinueWith. The options are StrictFunction, Rules, Version, Dropped, OnEvent and Tool.
 //
 // The changes that f makes to the state commit together with its result. If the call fails or is canceled, the state
 // is unchanged. The entity stays locked while f sleeps or is stalled, so reject a call with Terminal, and use
@@ -96,7 +97,7 @@ type Method[In, Out any] struct{ callee callee }
 //
 // NewMethod panics with the file and line of the declaration if the name, the input type or an option is invalid.
 func NewMethod[S, In, Out any](e *Entity[S], name string, f func(*Context, *S, In) (Out, error), opts ...FunctionOption) *Method[In, Out] {
-	code := &functionCode{name: e.name + "." + name, version: 1, entity: e.name, location: declarationLocation()}
+	code := &functionCode{name: e.name + "." + name, version: 1, entity: e.name, strict: e.strict, location: declarationLocation()}
 	code.run = func(c *Context, input string) (string, error) {
 		var in In
 		if err := decodeMethodInput(c.entity, input, &in); err != nil {

@@ -74,6 +74,8 @@ type Error struct {
 	RetryAfter time.Duration
 	// Definite reports that the write was not applied and never will be. It is always true for reads.
 	Definite bool
+	// Plan is set if a repair was rejected only because this plan was not confirmed; see WithConfirmation.
+	Plan *RepairPlan
 
 	cause error
 }
@@ -195,7 +197,7 @@ func fromDetail(d *apiv1.ErrorDetail, cause error) *Error {
 		Code: d.Code, Message: d.Message, Field: d.Field,
 		ExecutionID: d.ExecutionId, TaskID: d.TaskId,
 		RetryAfter: time.Duration(d.RetryAfterMillis) * time.Millisecond,
-		Definite:   d.Definite, cause: cause,
+		Definite:   d.Definite, Plan: d.Plan, cause: cause,
 	}
 	for _, p := range d.Problems {
 		e.Problems = append(e.Problems, Problem{Path: p.Path, Message: p.Message})

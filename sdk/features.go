@@ -17,6 +17,7 @@ const (
 	featureCheckpoints    = "checkpoints"
 	featureInlineSteps    = "inline_steps"
 	featureInteraction    = "interaction"
+	featureRepairs        = "repairs"
 	featureRequestContext = "request_context"
 	featureRerunResult    = "rerun_result"
 	featureStepDefaults   = "step_defaults"
@@ -59,7 +60,10 @@ func (c *Client) require(ctx context.Context, feature string) error {
 }
 
 func describeFeature(feature string) string {
-	if feature == featureInteraction {
+	switch feature {
+	case featureRepairs:
+		return "repair plans, parking, step keys, conflict options, rules and strict functions"
+	case featureInteraction:
 		return "requests, entities, callbacks and call options"
 	}
 	return strings.ReplaceAll(feature, "_", " ")
@@ -70,7 +74,9 @@ func (c *Client) requireCalls(ctx context.Context, calls []*apiv1.NewCall) error
 	for _, call := range calls {
 		var err error
 		switch {
-		case call.Inline: // This feature implies the older ones.
+		case call.Key != "" && keyIsSeparate(call.Kind), call.Conflict != apiv1.NewCall_JOIN: // A feature implies the older ones.
+			err = c.require(ctx, featureRepairs)
+		case call.Inline:
 			err = c.require(ctx, featureInlineSteps)
 		case needsInteraction(call):
 			err = c.require(ctx, featureInteraction)

@@ -27,6 +27,8 @@ type functionCode struct {
 	location   string                 // of the declaration, as FILE:LINE
 	tool       *apiv1.ToolDeclaration // nil unless the function is a tool
 	onContinue ContinuePolicy
+	strict     bool
+	rules      apiv1.FunctionRules // unspecified unless Rules has set it
 	// checkInput returns an error if an input does not fit. It is nil for a method.
 	checkInput func(input string) error
 	// run decodes the input, runs the body and encodes its result.
@@ -48,7 +50,7 @@ func Dropped(steps ...string) FunctionOption {
 }
 
 // NewFunction declares a durable function, typically as a package variable. name is the name of its workflow. The
-// options are Version, Dropped, OnContinue, Cron, OnEvent and Tool.
+// options are StrictFunction, Rules, Version, Dropped, OnContinue, Cron, OnEvent and Tool.
 //
 // f may run again from its first line at any time. In such a replay, calls that have ended return their
 // recorded results. Effects, clocks and random numbers therefore belong in steps, and concurrency in
@@ -57,14 +59,7 @@ func Dropped(steps ...string) FunctionOption {
 // If f returns a *CallError or an error from Terminal, its compensations run and the execution ends.
 // Any other error, and a panic, stalls the execution: the worker tries f again later, so a deployment can fix it.
 func NewFunction[In, Out any](name string, f func(*Context, In) (Out, error), opts ...FunctionOption) *Function[In, Out] {
-	code := &functionCode{name: name, version: 1, location: declarationLocation(), run: func(c *Context, input string) (string, error) {
-		var in In
-		if err := decodeInput(input, &in); err != nil {
-			c.noteDecodeError("", err)
-			return "", &payloadError{err: fmt.Errorf("input: %w", err), input: true}
-		}
-		return encodeOutput(f(c, in))
-	}}
+	code := &functionCode{name: name, version: 1, location: declarationLocation(), run: functionBody(f)}
 	for _, opt := range opts {
 		opt(code)
 	}
@@ -75,6 +70,17 @@ func NewFunction[In, Out any](name string, f func(*Context, In) (Out, error), op
 	declared.add(function)
 	declared.addFunction(code)
 	return function
+}
+
+func functionBody[In, Out any](f func(*Context, In) (Out, error)) func(*Context, string) (string, error) {
+	return func(c *Context, input string) (string, error) {
+		var in In
+		if err := decodeInput(input, &in); err != nil {
+			c.noteDecodeError("", err)
+			return "", &payloadError{err: fmt.Errorf("input: %w", err), input: true}
+		}
+		return encodeOutput(f(c, in))
+	}
 }
 
 // encodeOutput encodes the results of a function's body.
@@ -94,6 +100,17 @@ func encodeOutput[Out any](out Out, err error) (string, error) {
 func RemoteFunction[In, Out any](name string) *Function[In, Out] {
 	declared.addRemote(remoteName{name: name, function: true})
 	return &Function[In, Out]{Definition: Definition[In, Out]{Name: name}}
+}
+
+// Mock returns a function with the same name and options, and another body. A test passes it to Worker.Add instead
+// of f. The mock of a remote function has the version 1. Declared does not list it.
+func (f *Function[In, Out]) Mock(body func(*Context, In) (Out, error)) *Function[In, Out] {
+	code := functionCode{name: f.Name, version: max(f.Version, 1), location: declarationLocation()}
+	if f.code != nil {
+		code = *f.code
+	}
+	code.run = functionBody(body)
+	return &Function[In, Out]{Definition: Definition[In, Out]{Name: code.name, Version: code.version}, code: &code}
 }
 
 // Queue returns NAME.vVERSION, which is also the task type that sets the retries of a stalled function.

@@ -81,8 +81,7 @@ func (c *Context) conclude(body *replay.Future, fresh bool) *apiv1.AdvanceReport
 }
 
 func (c *Context) endWithError(body *replay.Future, fresh bool) *apiv1.AdvanceReport {
-	m, err, cause := c.machine, body.Err, ""
-	var unhandled []string
+	m, err := c.machine, body.Err
 	payload, _ := errors.AsType[*payloadError](err)
 	call, _ := errors.AsType[*CallError](err)
 	signal, _ := errors.AsType[*SignalError](err)
@@ -94,18 +93,22 @@ func (c *Context) endWithError(body *replay.Future, fresh bool) *apiv1.AdvanceRe
 		m.Mismatch(err.Error())
 	case errors.Is(err, ErrCanceled) && (call != nil || m.Canceled() && !terminal):
 		return c.endCanceled()
-	case call != nil:
-		cause, unhandled = call.failedCalls()
-	case payload != nil, terminal:
+	case call != nil, payload != nil, terminal:
 	case signal != nil && signal.wait != nil:
 		m.RejectSignal(signal.wait, validText(shorten(signal.Err.Error())))
 	default:
 		m.StallAfterError(body, "the function returned an error that is not terminal: "+describeError(err).summary())
 	}
-	m.Settle()
-	return &apiv1.AdvanceReport{Then: &apiv1.AdvanceReport_Fail{Fail: &apiv1.FailFunction{
-		Reason: failureReason(err), Output: describeError(err).output(), Cause: cause, Unhandled: unhandled,
-	}}}
+	m.Fail(body)
+	fail := &apiv1.FailFunction{Reason: failureReason(err), Output: describeError(err).output()}
+	if c.rules == rules03 {
+		fail.Reason = validText(shorten(err.Error()))
+	}
+	if call != nil {
+		call.addUnhandled(err)
+		fail.Cause, fail.Unhandled = call.failedCalls(m.UnreadFailures())
+	}
+	return &apiv1.AdvanceReport{Then: &apiv1.AdvanceReport_Fail{Fail: fail}}
 }
 
 func (c *Context) endCanceled() *apiv1.AdvanceReport {

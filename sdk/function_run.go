@@ -1,6 +1,7 @@
 package pawl
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"errors"
@@ -213,7 +214,7 @@ func (r *functionRun) handleFault() {
 		r.handBack()
 	default:
 		r.stall(m.Fault(), m.FaultCause())
-		r.verdict.GetFail().CodeMismatch = m.FaultKind() == replay.CodeMismatch
+		r.verdict.GetFail().CodeMismatch = m.FaultKind() == replay.CodeMismatch || m.FaultKind() == replay.Ambiguous
 	}
 }
 
@@ -320,6 +321,7 @@ func (r *functionRun) sendAdvance(a *apiv1.AdvanceReport, locals int) {
 	case err != nil:
 		r.handBack()
 	default:
+		a.Rules, a.Strict = cmp.Or(r.context.code.rules, rules04), r.context.code.strict
 		r.lane.sendRequest(r, &apiv1.Report{What: &apiv1.Report_Advance{Advance: a}}, locals)
 	}
 }
@@ -410,6 +412,7 @@ func (r *functionRun) receivePage(read *apiv1.ReadReport, page *apiv1.Journal) {
 		r.history.known, r.history.calls = page.GetEntries(), []*apiv1.RecordedCall{}
 	}
 	r.reported = max(r.reported, page.GetEntries())
+	r.history.rules = max(r.history.rules, page.GetRules())
 	r.history.add(page.GetCalls())
 	switch {
 	case page.GetNext() != 0:
@@ -428,14 +431,15 @@ func (r *functionRun) receivePage(read *apiv1.ReadReport, page *apiv1.Journal) {
 // load prepares the code for a run with the records that have been read.
 func (r *functionRun) load() {
 	w, t := r.lane.worker, r.job.task
-	config := replay.Config{Declared: w.declares, Trace: w.options.replayCheck != nil}
+	config := w.replayConfig()
+	config.Trace, config.DependsOnRules = w.options.replayCheck != nil, w.rulesWarning(r.job.handler, t.ExecutionId)
 	if r.earlier == nil {
 		config.Changed = func(ref string) {
 			r.job.handler.log.warn("call has other arguments than its record; using the recorded result", "execution", t.ExecutionId, "call", ref)
 		}
 	}
 	r.history.execution, r.history.input, r.history.requestContext = t.ExecutionId, t.Input, t.Context
-	r.context = r.job.handler.function.load(r.history, config, w.client.log)
+	r.context = w.mocked(r.job.handler).function.load(r.history, config, w.client.log)
 	r.context.trace, r.context.seed, r.context.now = newBodyTrace(traceOf(t)), t.ValueSeed, r.lane.now
 	r.history.calls = nil
 	if r.earlier != nil {

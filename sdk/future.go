@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"unicode/utf8"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk/internal/replay"
@@ -12,7 +13,7 @@ import (
 
 // Future is the result of a call or a branch that may not have ended. Only the function that created
 // it may use it. A function that returns first waits for its open steps, tasks and children, unless
-// they have lost a Select. Its open timers and signal waits are canceled.
+// they have lost a Select. Its open timers and signal waits are canceled. For children, see also StrictFunction and Rules.
 type Future[T any] struct {
 	c      *Context
 	inner  *replay.Future // nil if the call was refused
@@ -26,12 +27,14 @@ func (f *Future[T]) future() *replay.Future { return f.inner }
 
 // target identifies the step, task type or workflow of a call.
 type target struct {
-	kind    apiv1.CallKind
-	name    string
-	step    *stepOptions // nil for other kinds
-	version int
-	wrapAll bool    // see encodeValue
-	domain  *string // nil unless InDomain has set it
+	kind      apiv1.CallKind
+	name      string
+	step      *stepOptions // nil for other kinds
+	version   int
+	wrapAll   bool    // see encodeValue
+	domain    *string // nil unless InDomain has set it
+	key       *string // nil unless WithKey has set it
+	notStrict bool    // for a task; a step has its options
 }
 
 // newCall encodes a call. Arguments that cannot be stored are a bug, so they stall the function.
@@ -53,14 +56,22 @@ func (c *Context) newCall(t target, in any) *apiv1.NewCall {
 			c.machine.Stall("the domain of " + t.name + " is empty; if it comes from Attempt.StepDomain, start the worker with WithStepDomain")
 		}
 	}
+	if t.key != nil {
+		if call.Key = *t.key; call.Key == "" || len(call.Key) > maxStepKey || !utf8.ValidString(call.Key) {
+			c.machine.Stall(fmt.Sprintf("the key of %s is invalid; pass 1 to %d bytes of UTF-8 to WithKey", t.name, maxStepKey))
+		}
+	}
 	return call
 }
 
 func (t target) options() *replay.Options {
-	if t.step == nil {
-		return nil
+	switch {
+	case t.step != nil:
+		return &t.step.Options
+	case t.notStrict:
+		return &replay.Options{NotStrict: true}
 	}
-	return &t.step.Options
+	return nil
 }
 
 // launch makes a call.
@@ -129,7 +140,7 @@ func (f *Future[T]) await() (value T, err error) {
 		f.c.machine.Acknowledge(f.inner)
 	}
 	if r.Outcome != apiv1.RecordedCall_COMPLETED {
-		return value, newCallError(r)
+		return value, newCallError(f.inner)
 	}
 	if _, unused := any((*T)(nil)).(*struct{}); unused {
 		return value, nil
@@ -196,8 +207,8 @@ func spawn[T any](c *Context, f func(*Context) (T, error)) *Future[T] {
 // Each calls f for each item in parallel branches, and returns the results in the order of the items.
 // At most limit items run at once; 0 means no limit. After an error, Each starts no more items, waits
 // for those that are running, and returns the first error together with the results so far. If the function
-// returns that error, a retry of the execution repeats all failed items. The retry is refused if another item has started
-// a step after the first failure, so make an item with several steps a child function.
+// returns that error, a retry of the execution repeats the failed calls, and keeps all completed ones. To retry calls
+// whose errors f has handled, see WithSteps.
 func Each[In, Out any](c *Context, items []In, limit int, f func(*Context, In) (Out, error)) ([]Out, error) {
 	if err := c.machine.Enter(); err != nil {
 		return nil, err
@@ -205,36 +216,18 @@ func Each[In, Out any](c *Context, items []In, limit int, f func(*Context, In) (
 	if limit <= 0 || limit > len(items) {
 		limit = len(items)
 	}
-	results, next := make([]Out, len(items)), 0
-	var failed *Future[struct{}] // the branch that ended first without finishing its items
-	branches := make([]*Future[struct{}], limit)
-	for b := range branches {
-		branches[b] = spawn(c, func(c *Context) (_ struct{}, err error) {
-			finished := false
-			defer func() { // Must does not return.
-				if !finished && failed == nil {
-					failed = branches[b]
-				}
-			}()
-			for err == nil && failed == nil && next < len(items) {
-				i := next
-				next++
-				results[i], err = f(c, items[i])
-			}
-			finished = err == nil
-			return struct{}{}, err
-		})
-	}
-	for _, b := range branches {
-		c.machine.Wait(b.inner)
-	}
+	results := make([]Out, len(items))
+	failed, branches := c.machine.Each(len(items), limit, func(i int) (err error) {
+		results[i], err = f(c, items[i])
+		return err
+	})
 	if failed == nil {
 		return results, nil
 	}
-	_, err := failed.await()
+	_, err := (&Future[struct{}]{c: c, branch: true, inner: failed}).await()
 	if first, ok := errors.AsType[*CallError](err); ok {
 		for _, b := range branches {
-			first.addUnhandled(b.inner.Err)
+			first.addUnhandled(b.Err)
 		}
 	}
 	return results, err

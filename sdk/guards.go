@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"reflect"
 	"strings"
@@ -18,6 +19,9 @@ import (
 
 // checkTypes returns an error if the input and output types of a step contradict its options.
 func (o *stepOptions) checkTypes(in, out reflect.Type) error {
+	if o.Strict && o.NotStrict {
+		return errors.New("it has both Strict and NotStrict; remove one of them")
+	}
 	if !o.inline { // Each call of an inline step has its own input type.
 		if err := o.checkInput(in); err != nil {
 			return err

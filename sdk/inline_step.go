@@ -103,6 +103,6 @@ func (s *InlineStep[Out]) body(f func(context.Context) (Out, error)) taskBody {
 		if _, large := errors.AsType[payloadSizeError](err); large { // The size depends on the data, so the function may handle it.
 			return "", Terminal(&Failure{Type: "TooLarge", Message: err.Error()})
 		}
-		return "", &mismatchError{Terminal(err)}
+		return "", unusableResult(err)
 	}
 }

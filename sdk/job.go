@@ -77,6 +77,7 @@ func (j *job) execute(ctx context.Context) *apiv1.Report {
 		var terminal *terminalError
 		fail := failed(err, errors.As(err, &terminal))
 		_, fail.Fail.CodeMismatch = errors.AsType[*mismatchError](err)
+		_, fail.Fail.UnusableResult = errors.AsType[*resultError](err)
 		if described, ok := errors.AsType[*describedError](err); ok {
 			fail.Fail.Reason, fail.Fail.Output = described.details.summary(), described.details.output()
 		}

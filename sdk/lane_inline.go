@@ -115,7 +115,7 @@ func (l *lane) replayClosure(ctx context.Context, j *job, page *apiv1.Journal) (
 		return nil, &mismatchError{fmt.Errorf("the inline step %s needs version %d of the function %s, which this worker does not serve",
 			t.Ref, caller.GetVersion(), caller.GetName())}
 	}
-	past := history{execution: t.ExecutionId, input: caller.Input, known: page.Entries, requestContext: t.Context}
+	past := history{execution: t.ExecutionId, input: caller.Input, known: page.Entries, rules: page.Rules, requestContext: t.Context}
 	for past.add(page.Calls); page.GetNext() != 0; past.add(page.GetCalls()) {
 		if page, err = l.readCalls(ctx, j, &apiv1.ReadReport{From: page.Next}); err != nil {
 			return nil, err
@@ -126,7 +126,7 @@ func (l *lane) replayClosure(ctx context.Context, j *job, page *apiv1.Journal) (
 		return nil, ErrLeaseLost
 	}
 	c := replayToCall(t.Ref, func() *Context {
-		c := h.function.load(past, replay.Config{Declared: l.worker.declares}, slog.New(slog.DiscardHandler))
+		c := l.worker.mocked(h).function.load(past, l.worker.replayConfig(), slog.New(slog.DiscardHandler))
 		c.seed, c.now, c.readOnly = caller.ValueSeed, l.now, true
 		return c
 	})

@@ -54,7 +54,7 @@ func newPlayback(path string, o replayOptions) (*playback, error) {
 	e := &file.Execution
 	p := &playback{
 		options: o, file: file, masked: file.maskedPaths(), records: map[string]*playbackRecord{},
-		past:   history{execution: e.ID, input: string(e.Input), known: file.Entries, requestContext: e.Context},
+		past:   history{execution: e.ID, input: string(e.Input), known: file.Entries, rules: rulesByRelease[file.Rules], requestContext: e.Context},
 		worker: NewWorker(nil, o.worker...), live: map[string]*handler{}, experiment: len(o.live) > 0,
 	}
 	for _, prepare := range []func() error{p.findCode, p.loadRecords, p.replaceInput, p.checkReferences} {
@@ -168,7 +168,9 @@ func (p *playback) checkReferences() error {
 }
 
 func (p *playback) run(ctx context.Context) (*ReplayOutcome, error) {
-	p.context = p.code.load(p.past, replay.Config{Declared: p.worker.declares, Offline: p}, p.options.log)
+	config := p.worker.replayConfig()
+	config.Offline = p
+	p.context = p.code.load(p.past, config, p.options.log)
 	defer p.context.unload()
 	m := p.context.machine
 	for m.Run(); len(p.pending) > 0 && !p.stopped && m.Fault() == "" && m.Ending() == nil; m.Run() {
@@ -301,7 +303,7 @@ func (p *playback) changedArguments(call *apiv1.NewCall, r *playbackRecord) stri
 		return ""
 	case call.Kind == apiv1.CallKind_CALL_KIND_SLEEP:
 		return "the duration or the deadline has changed"
-	case call.Key != r.key:
+	case call.Key != r.key && !keyIsSeparate(call.Kind):
 		return fmt.Sprintf("the key is %q, but was %q", call.Key, r.key)
 	case p.isRecordedTool(call):
 		ignored = pathSet{"input.id": true}

@@ -83,7 +83,7 @@ func (w *pollingWorker) send(r *apiv1.Report, res *apiv1.ReportResult) (position
 	}
 	if f := r.GetFail(); f != nil {
 		resp, err := w.tasks.Fail(ctx, &apiv1.FailTaskRequest{TaskId: r.TaskId, Lease: r.Lease, Reason: f.Reason, Terminal: f.Terminal, Output: f.Output, Worker: w.name,
-			RetryAfterMillis: f.RetryAfterMillis, CodeMismatch: f.CodeMismatch})
+			RetryAfterMillis: f.RetryAfterMillis, CodeMismatch: f.CodeMismatch, UnusableResult: f.UnusableResult})
 		return resp.GetPosition(), err
 	}
 	extended, err := w.tasks.Extend(ctx, &apiv1.ExtendTaskRequest{TaskId: r.TaskId, Lease: r.Lease})

@@ -34,6 +34,7 @@ type recording struct {
 		Input, Output    json.RawMessage
 		Context          map[string]string
 	}
+	Rules   string
 	Entries uint32
 	Calls   []recordingCall
 	Masked  []struct {
@@ -54,6 +55,9 @@ type recordingCall struct {
 	Reason, Key, CompensatedBy, Request string
 	Digest                              uint64 `json:",string"`
 	Compensation, Cleanup, Unvalidated  bool
+	Strict, UnknownOutcome, Refused     bool
+	Retried, AfterFailure, Handler      bool
+	Branch                              []struct{ ID, OpenedAfter, Item, Items, StartedAfter uint32 }
 	Input, Output                       json.RawMessage
 }
 
@@ -78,6 +82,9 @@ func readRecording(path, child string) (*recording, error) {
 			return nil, fmt.Errorf("the recording has no child %s; create it with `pawl execution record ID --children`", child)
 		}
 		r = &r.Children[i]
+	}
+	if _, known := rulesByRelease[r.Rules]; !known && r.Rules != "" {
+		return nil, fmt.Errorf("rules is %q, but this SDK knows only 0.3 and 0.4; upgrade the SDK", r.Rules)
 	}
 	if !r.Execution.Function {
 		return nil, fmt.Errorf("%s is not a function; test a JSON workflow with `pawl definition test --recording`", r.Execution.Name)
@@ -128,11 +135,19 @@ func (c *recordingCall) record() (*apiv1.RecordedCall, error) {
 	if kind == 0 || !known {
 		return nil, fmt.Errorf("the call %s has the unknown kind or outcome %q, %q; upgrade the SDK", c.Ref, c.Kind, c.Outcome)
 	}
-	return &apiv1.RecordedCall{
+	r := &apiv1.RecordedCall{
 		Id: c.ID, Ref: c.Ref, Kind: kind, Name: c.Name, Digest: c.Digest, Outcome: apiv1.RecordedCall_Outcome(outcome), Entry: c.Entry,
 		Output: string(c.Output), Reason: c.Reason, CompensatedBy: c.CompensatedBy, Request: c.Request,
 		Compensation: c.Compensation, Cleanup: c.Cleanup, Unvalidated: c.Unvalidated,
-	}, nil
+		Strict: c.Strict, UnknownOutcome: c.UnknownOutcome, Refused: c.Refused, Retried: c.Retried, AfterFailure: c.AfterFailure, Handler: c.Handler,
+	}
+	if keyIsSeparate(kind) {
+		r.Key = c.Key
+	}
+	for _, l := range c.Branch {
+		r.Branch = append(r.Branch, &apiv1.BranchLevel{Id: l.ID, OpenedAfter: l.OpenedAfter, Item: l.Item, Items: l.Items, StartedAfter: l.StartedAfter})
+	}
+	return r, nil
 }
 
 // pathSet holds paths such as input.cards.0.number, which comparisons ignore.

@@ -118,7 +118,11 @@ func (r registration) sendSteps(ctx context.Context, steps []*handler) error {
 		}
 		defaults := new(apiv1.StepDefaults)
 		if h.step.defaults != nil {
-			if err := r.client.require(ctx, featureStepDefaults); err != nil {
+			feature := featureStepDefaults
+			if h.step.defaults.GetPark() {
+				feature = featureRepairs
+			}
+			if err := r.client.require(ctx, feature); err != nil {
 				return fmt.Errorf("%s: register step %s: %w", h.step.location, h.name, err)
 			}
 			defaults, hasDefaults = proto.CloneOf(h.step.defaults), true
@@ -164,7 +168,11 @@ func (r registration) report(kind string, states []*apiv1.Declaration) error {
 		if r.explicit && d.State == apiv1.Declaration_DENIED {
 			return fmt.Errorf("register %s %s: %w", kind, d.Name, &Error{Code: codePermissionDenied, Message: d.Warning, Definite: true})
 		}
-		if d.Warning != "" {
+		switch {
+		case d.Warning == "":
+		case d.State == apiv1.Declaration_ACTIVE:
+			r.client.log.Warn("the cluster has accepted a declaration with a warning", kind, d.Name, "reason", d.Warning)
+		default:
 			r.client.log.Warn("the cluster's settings differ from the code", kind, d.Name, "reason", d.Warning)
 		}
 	}
@@ -193,6 +201,11 @@ func (c *Client) register(ctx context.Context, f *functionCode, protocol uint32,
 	}
 	if resolveTools(req) {
 		if err := c.require(ctx, featureTools); err != nil {
+			return nil, fmt.Errorf("register function %s: %w", f.name, err)
+		}
+	}
+	if f.strict || f.rules == rules03 {
+		if err := c.require(ctx, featureRepairs); err != nil {
 			return nil, fmt.Errorf("register function %s: %w", f.name, err)
 		}
 	}

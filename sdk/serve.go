@@ -136,6 +136,14 @@ func (w *Worker) addAll(ds []Declaration) error {
 	return nil
 }
 
+// replayConfig describes the worker's declarations to a replay.
+func (w *Worker) replayConfig() replay.Config {
+	return replay.Config{Declared: w.declares, StrictStep: func(name string) bool {
+		h := w.handlers[name]
+		return h != nil && h.step != nil && h.step.Strict
+	}}
+}
+
 // declares reports whether the worker's code has the step or the function that a call refers to.
 func (w *Worker) declares(kind apiv1.CallKind, name string) bool {
 	switch kind {

@@ -19,6 +19,7 @@ type Step[In, Out any] struct {
 	body     func(context.Context, In) (Out, error) // nil for a remote step
 	receiver reflect.Type                           // set for a method step
 	domain   *string                                // nil unless InDomain has set it
+	key      *string                                // nil unless WithKey has set it
 }
 
 type stepOptions struct {
@@ -46,6 +47,7 @@ func Was(names ...string) StepOption {
 
 // Strict protects a step that moves money against changes of the code:
 //   - A replay stalls if it calls or registers the step with other arguments than the recorded ones.
+//   - A replay stalls if it skips a recorded call of the step, and makes a new call that could replace it.
 //   - A worker refuses a function's call, or a job, whose input has fields that In lacks.
 //   - The declaration panics if In or Out has a field that JSON cannot carry, such as an unexported one.
 func Strict() StepOption { return func(o *stepOptions) { o.Strict = true } }
@@ -133,6 +135,9 @@ func (s *Step[In, Out]) Start(ctx context.Context, c *Client, in In, opts ...Sta
 	if err != nil {
 		return nil, fmt.Errorf("start %s: input: %w", s.name, err)
 	}
+	if s.key != nil {
+		return nil, fmt.Errorf("start %s: Step.WithKey applies only to the calls of a function; pass the start option WithKey instead", s.name)
+	}
 	req := startRequest(s.name, 0, input, opts)
 	req.Job = true
 	if s.domain != nil {
@@ -145,7 +150,7 @@ func (s *Step[In, Out]) Start(ctx context.Context, c *Client, in In, opts ...Sta
 }
 
 func (s *Step[In, Out]) target() target {
-	return target{kind: apiv1.CallKind_CALL_KIND_STEP, name: s.name, step: s.options, wrapAll: true, domain: s.domain}
+	return target{kind: apiv1.CallKind_CALL_KIND_STEP, name: s.name, step: s.options, wrapAll: true, domain: s.domain, key: s.key}
 }
 
 func (s *Step[In, Out]) handlers() []*handler {
@@ -174,7 +179,7 @@ func (s *Step[In, Out]) serve(ctx context.Context, t *apiv1.LeasedTask) (string,
 	}
 	output, err := encodeValue(out, t.Step)
 	if err != nil {
-		return "", &mismatchError{Terminal(fmt.Errorf("output: %w", err))}
+		return "", unusableResult(fmt.Errorf("output: %w", err))
 	}
 	return output, nil
 }
@@ -187,7 +192,7 @@ type Attempt struct {
 	Number          int    // from 1
 	// Lease is a fencing token; see Task.Lease.
 	Lease uint64
-	// IdempotencyKey is the same for all attempts of a call, and different for every other call.
+	// IdempotencyKey is the same for all attempts of a call, and different for every other call, except as Step.WithKey describes.
 	IdempotencyKey string
 	// CompensatedKey is set in a compensation from CompensatedBy. It is the IdempotencyKey of the call to undo.
 	CompensatedKey string

@@ -11,16 +11,18 @@ import (
 func (s *Step[In, Out]) Names() []string { return append([]string{s.name}, s.options.Was...) }
 
 // EncodeResult returns the JSON of a result, for packages such as pawlsql that store it outside the cluster. It fails
-// if the cluster or DecodeResult would reject the result. If a step returns that error, its function stalls.
+// if the cluster or DecodeResult would reject the result. If a step returns that error, its call is parked.
 func (s *Step[In, Out]) EncodeResult(out Out) (string, error) {
 	text, err := encodeValue(out, true)
 	if err == nil && nestingOf(text) > maxNesting {
 		err = fmt.Errorf("the JSON is nested deeper than %d levels", maxNesting)
 	}
 	if err != nil {
-		return "", &mismatchError{Terminal(fmt.Errorf("output: %w", err))}
+		return "", unusableResult(fmt.Errorf("output: %w", err))
 	}
-	_, err = s.DecodeResult(text)
+	if _, err = s.DecodeResult(text); err != nil {
+		err = &resultError{err}
+	}
 	return text, err
 }
 

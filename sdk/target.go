@@ -22,6 +22,9 @@ type Target[In, Out any] struct {
 	delay time.Duration
 	undo  string // the name of the declared compensation
 	err   error  // of an invalid option
+
+	conflict  apiv1.NewCall_KeyConflict
+	notStrict bool
 }
 
 // callee identifies the definition that a Target starts, and determines the form of its input.
@@ -40,8 +43,29 @@ type Compensator[In any] interface{ compensator(In) callee }
 
 // WithKey sets the idempotency key of the call. If the key is in use, the call returns the result of the existing
 // execution, and never cancels it. Keys are separate for each entity and for each receiver of a request.
+//
+// A strict call stalls its function if that execution has another input. See also WithKeyFreeAtEnd and WithFailIfExists.
 func (t Target[In, Out]) WithKey(key string) Target[In, Out] {
 	t.key = key
+	return t
+}
+
+// WithKeyFreeAtEnd starts a new execution if the one with the key has ended. While that execution is open, the call
+// fails with the error type AlreadyExists, and a start from a client returns ErrAlreadyExists.
+func (t Target[In, Out]) WithKeyFreeAtEnd() Target[In, Out] {
+	t.conflict = apiv1.NewCall_FAIL_IF_RUNNING
+	return t
+}
+
+// WithFailIfExists is like WithKeyFreeAtEnd, but the call also fails if the execution with the key has ended.
+func (t Target[In, Out]) WithFailIfExists() Target[In, Out] {
+	t.conflict = apiv1.NewCall_FAIL
+	return t
+}
+
+// WithReturnExisting restores the default, which returns the result of the execution that has the key.
+func (t Target[In, Out]) WithReturnExisting() Target[In, Out] {
+	t.conflict = apiv1.NewCall_JOIN
 	return t
 }
 
@@ -122,7 +146,7 @@ func (t Target[In, Out]) Call(c *Context, in In) (Out, error) { return t.Go(c, i
 func (t Target[In, Out]) Go(c *Context, in In) *Future[Out] {
 	f := &Future[Out]{c: c}
 	if c.machine.Enter() == nil {
-		f.inner = c.machine.Call(t.newCall(c, apiv1.CallKind_CALL_KIND_CHILD, in), nil)
+		f.inner = c.machine.Call(t.newCall(c, apiv1.CallKind_CALL_KIND_CHILD, in), target{notStrict: t.notStrict}.options())
 	}
 	return f
 }
@@ -132,7 +156,7 @@ func (t Target[In, Out]) Detach(c *Context, in In) (string, error) {
 	if err := c.machine.Enter(); err != nil {
 		return "", err
 	}
-	started, err := wait[executionRef](c, t.newCall(c, apiv1.CallKind_CALL_KIND_START, in), nil).Get()
+	started, err := wait[executionRef](c, t.newCall(c, apiv1.CallKind_CALL_KIND_START, in), target{notStrict: t.notStrict}.options()).Get()
 	return started.ID, err
 }
 
@@ -147,7 +171,7 @@ func (t Target[In, Out]) Compensate(c *Context, in In) {
 	}
 	call := t.newCall(c, apiv1.CallKind_CALL_KIND_COMPENSATION, in)
 	call.Child, call.Version = true, 0
-	c.machine.Register(call, new(replay.Options))
+	c.machine.Register(call, &replay.Options{NotStrict: t.notStrict})
 }
 
 func (t Target[In, Out]) execution(c *Client, id, position string) *Execution[Out] {
@@ -159,7 +183,14 @@ func (t Target[In, Out]) startRequest(in In, opts []StartOption) (*apiv1.StartEx
 	if err != nil {
 		return nil, err
 	}
-	return startRequest(t.name, t.version, input, append([]StartOption{WithKey(t.key), WithDelay(t.delay), WithReturnExisting()}, opts...)), nil
+	defaults := []StartOption{WithKey(t.key), WithDelay(t.delay)}
+	switch t.conflict {
+	case apiv1.NewCall_JOIN:
+		defaults = append(defaults, WithReturnExisting())
+	case apiv1.NewCall_FAIL_IF_RUNNING:
+		defaults = append(defaults, WithKeyFreeAtEnd())
+	}
+	return startRequest(t.name, t.version, input, append(defaults, opts...)), nil
 }
 
 func (t Target[In, Out]) newCall(c *Context, kind apiv1.CallKind, in In) *apiv1.NewCall {
@@ -172,7 +203,7 @@ func (t Target[In, Out]) newCall(c *Context, kind apiv1.CallKind, in In) *apiv1.
 		identity += "\n" + t.key
 	}
 	return &apiv1.NewCall{
-		Kind: kind, Name: t.name, Version: int32(t.version), Input: input, Digest: digest(identity),
+		Kind: kind, Name: t.name, Version: int32(t.version), Input: input, Digest: digest(identity), Conflict: t.conflict,
 		Key: t.key, Millis: ceilMillis(t.delay), CompensatedBy: t.undo,
 	}
 }
@@ -182,6 +213,8 @@ func (t Target[In, Out]) encode(kind apiv1.CallKind, in In) (string, error) {
 	switch {
 	case t.err != nil:
 		return "", t.err
+	case t.conflict != apiv1.NewCall_JOIN && t.key == "":
+		return "", errors.New("the options WithKeyFreeAtEnd and WithFailIfExists need a key; add WithKey")
 	case t.undo != "" && kind != apiv1.CallKind_CALL_KIND_CHILD:
 		return "", errors.New("the option CompensatedBy works only with Call and Go")
 	case t.undo != "" && t.key != "":

@@ -36,11 +36,13 @@ const (
 // verbOptions is what options say, for one execution or for many.
 type verbOptions struct {
 	apiv1.BulkExecutionsRequest
-	task, taskInput string
-	result          string
-	tree            bool
-	given           []string // names of the options
-	err             error
+	task, taskInput       string
+	result                string
+	calls                 []string
+	digest                string
+	tree, discardMessages bool
+	given                 []string // names of the options
+	err                   error
 }
 
 // VerbOption configures an operation. An option that does not apply to the operation is an error,
@@ -49,22 +51,23 @@ type VerbOption func(*verbOptions)
 
 // verbOwn are the options that belong to each verb, for one execution; see bulkOwn.
 var verbOwn = map[Verb][]string{
-	RestartVerb:         {"WithLatestDefinition"},
-	RetryVerb:           {"WithResumedChildren"},
-	RerunVerb:           {"FromTask", "WithTaskInput", "WithInput", "WithNewCorrelation", "WithResult"},
+	RestartVerb:         {"WithLatestDefinition", "WithRequiredConfirmation"},
+	RetryVerb:           {"WithResumedChildren", "WithSteps", "WithRequiredConfirmation"},
+	RerunVerb:           {"FromTask", "WithTaskInput", "WithInput", "WithNewCorrelation", "WithResult", "WithRequiredConfirmation"},
 	SkipVerb:            {"WithInput", "WithOutput"},
 	JumpVerb:            {"WithInput"},
 	TerminateVerb:       {"WithReason", "WithFailureWorkflow"},
 	TerminateDeleteVerb: {"WithReason", "WithFailureWorkflow"},
 	CancelVerb:          {"WithReason"},
 	SetVariablesVerb:    {"WithAppend"},
-	UpgradeVerb:         {"WithVersion", "WithInput", "WithOutput"},
+	UpgradeVerb:         {"WithVersion", "WithInput", "WithOutput", "WithRequiredConfirmation"},
 	DeleteVerb:          {"WithForce"},
 }
 
 // bulkOwn say to Bulk what the methods for one execution have parameters for.
 var bulkOwn = map[Verb][]string{
 	SkipVerb: {"WithRef"}, JumpVerb: {"WithRef"}, SetVariablesVerb: {"WithInput"},
+	RestartVerb: {"WithConfirmedPlans"}, RetryVerb: {"WithConfirmedPlans"}, RerunVerb: {"WithConfirmedPlans"}, UpgradeVerb: {"WithConfirmedPlans"},
 }
 
 // WithReason sets the reason for a termination or a cancellation.
@@ -204,8 +207,8 @@ func (c *Client) Bulk(ctx context.Context, verb Verb, ids []string, opts ...Verb
 	if o.task != "" || o.taskInput != "" || o.result != "" {
 		o.err = errors.Join(o.err, errors.New("a task belongs to one execution: rerun it with Rerun"))
 	}
-	if o.err != nil {
-		return nil, fmt.Errorf("bulk: %w", o.err)
+	if err := o.check(ctx, c); err != nil {
+		return nil, fmt.Errorf("bulk: %w", err)
 	}
 	o.Verb, o.ExecutionIds = apiv1.BulkExecutionsRequest_Verb(verb), ids
 	resp, err := c.executions.Bulk(ctx, &o.BulkExecutionsRequest)
@@ -215,6 +218,9 @@ func (c *Client) Bulk(ctx context.Context, verb Verb, ids []string, opts ...Verb
 	results := make([]BulkResult, len(resp.Results))
 	for i, r := range resp.Results {
 		results[i].ID = r.ExecutionId
+		if r.Plan != nil {
+			c.logRepairWarning(r.ExecutionId, r.Warning)
+		}
 		if r.Error != nil {
 			results[i].Err = fromDetail(r.Error, nil)
 		}
@@ -279,45 +285,6 @@ func (e *Execution[Out]) Resume(ctx context.Context) error {
 	return e.did("resume", err)
 }
 
-// Restart runs a finished execution again from its first step, with the same input. It accepts
-// WithLatestDefinition, and returns ErrConflict if the execution is running.
-func (e *Execution[Out]) Restart(ctx context.Context, opts ...VerbOption) error {
-	o := optionsOf(RestartVerb, opts)
-	err := o.err
-	if err == nil {
-		err = e.reopen(e.client.executions.Restart(ctx, &apiv1.RestartExecutionRequest{ExecutionId: e.ID, Latest: o.Latest}))
-	}
-	return e.did("restart", err)
-}
-
-// Retry schedules a new attempt for each failed step of a finished execution. It accepts
-// WithResumedChildren, and returns ErrConflict if the execution is running or nothing has failed.
-func (e *Execution[Out]) Retry(ctx context.Context, opts ...VerbOption) error {
-	o := optionsOf(RetryVerb, opts)
-	err := o.err
-	if err == nil {
-		err = e.reopen(e.client.executions.Retry(ctx, &apiv1.RetryExecutionRequest{ExecutionId: e.ID, ResumeSubworkflows: o.ResumeSubworkflows}))
-	}
-	return e.did("retry", err)
-}
-
-// Rerun runs a finished execution again from its first step. With FromTask, it starts at that task
-// and discards later tasks. It also accepts WithTaskInput, WithInput and WithNewCorrelation, and
-// returns ErrConflict if the execution is running.
-func (e *Execution[Out]) Rerun(ctx context.Context, opts ...VerbOption) error {
-	o := optionsOf(RerunVerb, opts)
-	err := o.err
-	if err == nil && o.result != "" {
-		err = e.client.require(ctx, featureRerunResult)
-	}
-	if err == nil {
-		err = e.reopen(e.client.executions.Rerun(ctx, &apiv1.RerunExecutionRequest{
-			ExecutionId: e.ID, TaskId: o.task, TaskInput: o.taskInput, WorkflowInput: o.Input, Correlation: o.Correlation, Result: o.result,
-		}))
-	}
-	return e.did("rerun", err)
-}
-
 // Skip marks a step that the execution has not reached yet as skipped. WithInput and WithOutput
 // set the skipped task's payloads. It returns ErrConflict if the step cannot be skipped.
 func (e *Execution[Out]) Skip(ctx context.Context, ref string, opts ...VerbOption) error {
@@ -338,19 +305,6 @@ func (e *Execution[Out]) Jump(ctx context.Context, ref string, opts ...VerbOptio
 		_, err = e.client.executions.Jump(ctx, &apiv1.JumpExecutionRequest{ExecutionId: e.ID, Ref: ref, Input: o.Input})
 	}
 	return e.did("jump to "+ref+" in", err)
-}
-
-// Upgrade moves the execution to the highest version of its definition, or to WithVersion.
-// Existing tasks are unchanged. New steps before the current one are skipped, with the outputs
-// from WithOutput. WithInput replaces the execution's input. If the execution has ended or a step
-// is incompatible, Upgrade returns ErrConflict and changes nothing.
-func (e *Execution[Out]) Upgrade(ctx context.Context, opts ...VerbOption) error {
-	o := optionsOf(UpgradeVerb, opts)
-	err := o.err
-	if err == nil {
-		_, err = e.client.executions.Upgrade(ctx, &apiv1.UpgradeExecutionRequest{ExecutionId: e.ID, Version: o.Version, Output: o.Output, Input: o.Input})
-	}
-	return e.did("upgrade", err)
 }
 
 // SetVariables sets top-level variables. It accepts WithAppend, and returns ErrConflict if the

@@ -97,6 +97,8 @@ type handler struct {
 	inline bool
 	// receiver is the type of the resource that a method step needs.
 	receiver reflect.Type
+	// warnedOfRules is set once rulesWarning has logged its warning for the function.
+	warnedOfRules atomic.Bool
 }
 
 // queue returns the name of the handler's queue in a domain, which may be empty.

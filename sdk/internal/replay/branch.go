@@ -17,6 +17,7 @@ type scheduler struct {
 	serial        uint64
 	orphans       []*Future // calls whose record was dropped by an earlier run
 	refused       int       // calls that were made during a panic
+	scheduled     []*batch  // the batches with a schedule that have items left
 }
 
 // branch is one goroutine of a function.
@@ -27,6 +28,8 @@ type branch struct {
 	older, newer *branch
 	owned        []*Future
 	awaited      []*Future
+	scope        *scope // a worker of a batch has a new one for each item
+	batch        *batch // the batch that it waits for, or nil
 
 	queued      bool
 	canceled    bool
@@ -47,21 +50,32 @@ type branch struct {
 	lastResult   *Future   // the effect whose result it has read last, also through another branch
 	unregistered *Future   // lastResult, if it was read while doomed and no registration has followed
 	badSignals   []*Future // those that it has received since its last effect
+
+	abandonedCalls []*Future // see Future.abandonedCalls
 }
 
 // Spawn creates a branch. It starts after the branches that can already run.
 func (m *Machine) Spawn(body func() (any, error)) *Future {
-	b := &branch{body: body, older: m.newestBranch}
-	if parent := m.current; parent != nil {
+	return m.spawn(m.current, m.openScope(), body)
+}
+
+// SpawnMain is like Spawn for the function's body, whose calls belong to the main branch.
+func (m *Machine) SpawnMain(body func() (any, error)) *Future {
+	return m.spawn(m.root, m.root.scope, body)
+}
+
+func (m *Machine) spawn(parent *branch, s *scope, body func() (any, error)) *Future {
+	b := &branch{body: body, older: m.newestBranch, scope: s}
+	if parent != nil {
 		b.doomed = parent.doomed && !(parent.exiting && parent.mayCleanUp)
 		b.shielded, b.awareOf, b.badSignals = parent.shielded, parent.awareOf, slices.Clip(parent.badSignals)
 	}
-	b.future.branch = b
+	b.future.branch, b.future.scope = b, s
 	if b.older != nil {
 		b.older.newer = b
 	}
 	m.newestBranch = b
-	m.adopt(&b.future)
+	m.adopt(parent, &b.future)
 	m.wake(b)
 	return &b.future
 }
@@ -100,6 +114,8 @@ func (m *Machine) Wait(futures ...*Future) int {
 func (m *Machine) Ready(f *Future) bool {
 	if f.polled, f.lost = true, f.ended == 0; f.ended > 0 {
 		m.read(f)
+	} else {
+		m.noteAbandoned(f)
 	}
 	return f.ended > 0
 }
@@ -118,9 +134,12 @@ func (m *Machine) read(f *Future) {
 	f.disown()
 	b := m.current
 	m.noteInterruption(b, f)
+	m.noteOutcome(f)
+	b.scope.receive(f)
 	switch other := f.branch; {
 	case f.Dropped:
 	case other != nil:
+		delete(m.unreadErrors, f)
 		b.lastResult, b.unregistered = cmp.Or(other.lastResult, b.lastResult), cmp.Or(other.unregistered, b.unregistered)
 		b.badSignals, other.badSignals = append(b.badSignals, other.badSignals...), nil
 	case isEffect(f.call.Kind):
@@ -194,11 +213,11 @@ func (m *Machine) cancelOwned(b *branch) {
 	}
 }
 
-// adopt makes the current branch the owner of a new future.
-func (m *Machine) adopt(f *Future) {
+// adopt makes b, which is nil for the root, the owner of a new future.
+func (m *Machine) adopt(b *branch, f *Future) {
 	m.serial++
 	f.serial = m.serial
-	if b := m.current; b != nil {
+	if b != nil {
 		f.awareOf = b.awareOf
 		b.own(f)
 	}
@@ -359,7 +378,14 @@ func (m *Machine) exit(b *branch) {
 			m.drop(f.record) // The server lists it as unconfirmed.
 		}
 		b.owned, b.body = nil, nil
+		if b.future.Err != nil {
+			m.unreadErrors[&b.future] = struct{}{}
+			m.noteFailure(&b.future)
+		}
 		m.finish(&b.future)
+		if b.future.lost { // The branch has read the results of its calls, but its opener has not.
+			m.noteAbandoned(&b.future)
+		}
 	}
 	m.pass(m.next())
 }

@@ -26,6 +26,7 @@ type Future struct {
 	record  *record
 	options *Options
 	branch  *branch // if this is a branch
+	scope   *scope  // of the branch, or of the code that made the call
 
 	serial  uint64  // the order of creation
 	ended   uint64  // the order of ending; 0 while the future is open
@@ -39,6 +40,7 @@ type Future struct {
 	byPlace bool // the record has other arguments
 	lost    bool // the code has continued without this result, for example after a Select
 	polled  bool // the code has called Ready
+	seen    bool // the code has read the result
 
 	source   *Future // for a registration: the effect whose result preceded it
 	implicit bool    // registerDeclared has made this registration
@@ -56,6 +58,9 @@ type Future struct {
 // Result returns the record of a call. Only its names are valid before the call has ended. The caller must not change it.
 func (f *Future) Result() *apiv1.RecordedCall { return f.record.RecordedCall }
 
+// SeenFailure returns the entry of the newest failure that the code had received when it made the call, or 0.
+func (f *Future) SeenFailure() uint32 { return f.call.SeenFailure }
+
 // Call makes a call, or finds its record. It takes ownership of call, and sets its reference name.
 // options may be nil. The future of an instant call has already ended.
 func (m *Machine) Call(call *apiv1.NewCall, options *Options) *Future {
@@ -70,7 +75,13 @@ func (m *Machine) Call(call *apiv1.NewCall, options *Options) *Future {
 		b.noteEffect()
 	}
 	f := &Future{call: call, options: cmp.Or(options, &noOptions)}
+	call.Strict = m.isStrict(f)
+	b.annotate(f)
 	m.makeCall(f)
+	if hasStepKey(call) {
+		m.linkKey(f)
+	}
+	m.checkIntent(f)
 	m.noteUndeclared(f)
 	if readsInbox(call.Kind) && m.newestWait[f.key()] != nil {
 		m.newestWait[f.key()] = f
@@ -82,7 +93,7 @@ var noOptions Options
 
 // makeCall gives f a loaded or a new record.
 func (m *Machine) makeCall(f *Future) {
-	m.adopt(f)
+	m.adopt(m.current, f)
 	if !m.match(f) {
 		m.add(f)
 		m.noteAdded(f.call, nil)
@@ -158,8 +169,11 @@ func (m *Machine) reopen() bool {
 // During a cancellation or a failure, a branch first receives the results of its running effects, so that it
 // can register their compensations.
 func (m *Machine) Cancel(f *Future) {
+	if f.owner == nil {
+		return
+	}
+	f.scope.dependOn(m.current.scope)
 	switch b := m.current; {
-	case f.owner == nil:
 	case f.branch == nil:
 		m.dropCall(f)
 	case f.branch.canceled, f.branch.abandoned:
@@ -174,6 +188,7 @@ func (m *Machine) Cancel(f *Future) {
 func (m *Machine) dropCall(f *Future) {
 	m.drop(f.record)
 	f.Dropped = true
+	m.markUnknown(f)
 	if f.ended == 0 {
 		m.finish(f)
 	}

@@ -29,7 +29,9 @@ func (m *Machine) Register(call *apiv1.NewCall, options *Options) {
 			return
 		}
 	}
-	m.makeCall(&Future{call: call, options: options, source: source})
+	f := &Future{call: call, options: options, source: source}
+	b.annotate(f)
+	m.makeCall(f)
 }
 
 // lacksCompensation reports whether the code declares a compensation that the call's record does not have.
@@ -45,10 +47,11 @@ func (m *Machine) registerDeclared(f *Future) {
 	call := &apiv1.NewCall{
 		Kind: kindRegistration, Name: f.call.CompensatedBy, Input: f.call.Input, Digest: f.call.Digest,
 		Domain: f.call.Domain, Child: f.call.Kind == kindChild,
+		Branch: f.call.Branch, BranchKnown: true, Joined: f.call.Joined, SeenFailure: f.call.SeenFailure,
 	}
 	// After a success, the older code may have registered the same step with other arguments.
 	options := &Options{Was: f.options.CompensationWas, Strict: f.record.Outcome != apiv1.RecordedCall_COMPLETED}
-	m.makeCall(&Future{call: call, options: options, source: f, implicit: true})
+	m.makeCall(&Future{call: call, options: options, scope: f.scope, source: f, implicit: true})
 }
 
 // noteUndeclared remembers a call whose record has a compensation that the code no longer declares.

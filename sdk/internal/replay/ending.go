@@ -15,10 +15,11 @@ const maxLateWaits = 1000
 
 // ending is the state that the root branch needs to finish the work that the function's body has left open.
 type ending struct {
-	unread      map[*Future]struct{} // effects whose results have been delivered but not read
-	draining    bool
-	withheld    []*record // results that were not delivered during Drain
-	drainFailed bool      // a cancellation has interrupted an effect during Drain
+	unread       map[*Future]struct{} // effects whose results have been delivered but not read
+	unreadErrors map[*Future]struct{} // branches that have ended with an error that no code has read
+	draining     bool
+	withheld     []*record // results that were not delivered during Drain
+	drainFailed  bool      // a cancellation has interrupted an effect during Drain
 	// skippedWork holds the branches that have received an interrupted effect, and whose result no branch has read.
 	skippedWork map[*branch]struct{}
 }
@@ -49,8 +50,8 @@ func (m *Machine) Join(body *Future) bool {
 func (m *Machine) Drain(body *Future) bool {
 	m.draining, m.drainFailed = true, body.branch.lastCanceled
 	for m.yield(); m.halt.ended == 0; m.yield() {
-		wanted, lost := m.openEffects(m.root, false)
-		if len(wanted) == 0 {
+		wanted, lost := m.applyChildRules(m.openEffects(m.root, false))
+		if len(wanted) == 0 && !m.startItem() {
 			break
 		}
 		for _, f := range lost {

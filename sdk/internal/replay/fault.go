@@ -15,6 +15,7 @@ const (
 	Bug            FaultKind = iota + 1 // the code must be fixed
 	CodeMismatch                        // the code does not fit the records, but another worker's code may
 	RejectedSignal                      // the function must be replayed without a signal
+	Ambiguous                           // like CodeMismatch, but the calls before the fault are valid
 )
 
 type fault struct {

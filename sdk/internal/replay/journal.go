@@ -15,6 +15,7 @@ type journal struct {
 	size    int                 // the number of records
 	// deliveredID is the highest id of a delivered result. A cancellation that has not arrived has a higher id.
 	deliveredID uint32
+	received    uint32 // the highest entry that has been delivered
 }
 
 // Known returns the entry up to which all results have arrived.
@@ -31,7 +32,7 @@ func (j *journal) Update(calls []*apiv1.RecordedCall) {
 		}
 		if r := j.open[c.Ref]; r != nil {
 			r.Id, r.Outcome, r.Entry, r.Output, r.Reason = c.Id, c.Outcome, c.Entry, c.Output, c.Reason
-			r.Request, r.Unvalidated = c.Request, c.Unvalidated
+			r.Request, r.Unvalidated, r.UnknownOutcome, r.Refused = c.Request, c.Unvalidated, c.UnknownOutcome, c.Refused
 			j.close(r)
 		} else if c.Kind == kindCancellation {
 			j.size++
@@ -133,15 +134,11 @@ func (j *journal) closeGap() {
 
 // deliver ends the future of the result with the lowest entry, and reports whether there was one.
 func (m *Machine) deliver() bool {
-	for len(m.results) > 0 {
-		r := m.results[0]
-		if r.Entry > m.ran && !r.dropped {
-			break
-		}
+	for r := m.nextResult(); r != nil; r = m.nextResult() {
 		heap.Pop(&m.results)
 		switch {
-		case r.dropped:
-			continue
+		case r.Refused:
+			m.setFault(Ambiguous, refusedJoin(r), Cause{})
 		case r.Kind == kindCancellation:
 			m.deliverCancellation(r)
 		case m.draining && !isEffect(r.Kind):
@@ -151,17 +148,28 @@ func (m *Machine) deliver() bool {
 		default:
 			m.deliverResult(r.future)
 		}
-		m.deliveredID = max(m.deliveredID, r.Id)
+		m.deliveredID, m.received = max(m.deliveredID, r.Id), max(m.received, r.Entry)
 		return true
 	}
 	return false
+}
+
+// nextResult returns the result that the run can deliver next, or nil.
+func (m *Machine) nextResult() *record {
+	for len(m.results) > 0 && m.results[0].dropped {
+		heap.Pop(&m.results)
+	}
+	if len(m.results) == 0 || m.results[0].Entry > m.ran {
+		return nil
+	}
+	return m.results[0]
 }
 
 func (m *Machine) deliverResult(f *Future) {
 	if f.record.Entry <= m.loadedEntries {
 		m.position = f.record.Entry
 	}
-	m.replaying = m.replaying && m.loaded[len(m.loaded)-1].future == nil
+	m.replaying = m.replaying && m.lastRequired.future == nil
 	m.finish(f)
 	if isEffect(f.call.Kind) {
 		m.unread[f] = struct{}{}

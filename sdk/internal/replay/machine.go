@@ -29,6 +29,14 @@ type Config struct {
 	Body func()
 	// Declared reports whether the code declares the step or the function that a call refers to.
 	Declared func(kind apiv1.CallKind, name string) bool
+	// StrictStep reports whether the code declares a step as strict. It may be nil.
+	StrictStep func(name string) bool
+	// Strict is set for a strict function.
+	Strict bool
+	// Rules holds the rules that the execution follows.
+	Rules apiv1.FunctionRules
+	// DependsOnRules is called at most once, if the function would behave differently under other Rules. It may be nil.
+	DependsOnRules func(reason string)
 	// Input is the function's input.
 	Input string
 	// Dropped lists the names of calls that were removed from the function.
@@ -51,6 +59,8 @@ type Machine struct {
 	cancellation
 	ending
 	signals
+	ambiguities
+	keyed      map[stepKey]*keyedCall
 	undeclared map[string][]*Future // by compensation; see noteUndeclared
 
 	outbox   []operation
@@ -83,12 +93,12 @@ func New(config Config, calls []*apiv1.RecordedCall, known uint32) *Machine {
 	m.open = make(map[string]*record)
 	m.groups = make(map[groupKey]*group)
 	m.counts = make(map[string]int)
-	m.unread = make(map[*Future]struct{})
+	m.unread, m.unreadErrors = make(map[*Future]struct{}), make(map[*Future]struct{})
 	if config.Trace {
 		m.trace = make(map[string]uint64, len(calls))
 	}
 	m.load(calls)
-	m.root = m.Spawn(func() (any, error) {
+	m.root = m.spawn(nil, new(scope), func() (any, error) {
 		config.Body()
 		return nil, nil
 	}).branch
@@ -216,7 +226,7 @@ func (m *Machine) next() *branch {
 		if b := m.popRunnable(); b != nil {
 			return b
 		}
-		if !m.paused() && (m.deliver() || m.reopen()) {
+		if !m.paused() && (m.startItem() || m.deliver() || m.reopen()) {
 			continue
 		}
 		m.replaying = false

@@ -24,12 +24,15 @@ type execution struct {
 	declared []string
 	dropped  []string
 	changed  []string
+	config   Config // the options of the function
+	sent     map[string]*apiv1.NewCall
+	after    map[string]uint32 // the known entry when each call was sent
 	*Machine
 }
 
 func bubble(t *testing.T, test func(t *testing.T, e *execution)) {
 	synctest.Test(t, func(t *testing.T) {
-		e := &execution{t: t, declared: []string{"a", "b", "c"}}
+		e := &execution{t: t, declared: []string{"a", "b", "c"}, sent: map[string]*apiv1.NewCall{}, after: map[string]uint32{}}
 		defer func() { e.Unload() }()
 		test(t, e)
 	})
@@ -57,6 +60,7 @@ func (e *execution) prepare(body func()) {
 		},
 		Declared: func(_ apiv1.CallKind, step string) bool { return slices.Contains(e.declared, step) },
 		Dropped:  e.dropped, Trace: true,
+		Strict: e.config.Strict, Rules: e.config.Rules, StrictStep: e.config.StrictStep, DependsOnRules: e.config.DependsOnRules,
 		Changed: func(ref string) { e.changed = append(e.changed, ref) },
 	}, calls, e.entries)
 }
@@ -73,6 +77,7 @@ func (e *execution) run() string {
 		var words []string
 		for _, c := range a.Calls {
 			r := &apiv1.RecordedCall{Id: uint32(len(e.calls) + 1), Ref: c.Ref, Kind: c.Kind, Name: c.Name, Digest: c.Digest, CompensatedBy: c.CompensatedBy, Request: c.Request}
+			r.Branch, r.Strict, r.Key, e.sent[c.Ref], e.after[c.Ref] = c.Branch, c.Strict, c.Key, c, a.Known
 			if isInstant(c.Kind) {
 				r.Outcome, r.Output = apiv1.RecordedCall_COMPLETED, c.Input
 			}

@@ -15,6 +15,8 @@ type Options struct {
 	Was, CompensationWas []string
 	// Strict forbids the use of a record with other arguments.
 	Strict bool
+	// NotStrict keeps the call from inheriting Config.Strict.
+	NotStrict bool
 	// Validate returns an error if the result of a request wait or a callback does not fit its type. It must not panic.
 	Validate func(output string) error
 	// AutoReply answers a request with null when the code reads it.
@@ -37,7 +39,8 @@ type matcher struct {
 	replaying bool    // the running code has run before
 	finding   string  // see Change
 
-	handles map[string]bool // the ids of the callbacks that this run has created
+	handles           map[string]bool // the ids of the callbacks that this run has created
+	usedOptionalValue bool            // see verifyNotShifted
 }
 
 // match gives a call its record, and reports whether there is one.
@@ -59,12 +62,12 @@ func (m *Machine) match(f *Future) bool {
 			continue
 		}
 		m.declare(g, f.call.Kind)
-		same, candidate = older(same, m.byArguments(g, f.call)), older(candidate, m.byPlace(g, f.call.Kind))
+		same, candidate = older(same, m.byIdentity(g, f.call)), older(candidate, m.byPlace(g, f.call.Kind))
 		if list := g.taken[f.call.Digest]; len(list) > 0 {
 			taken = older(taken, list[0])
 		}
 	}
-	switch {
+	switch same = m.preferOptional(f, same); {
 	case taken != nil && older(same, taken) == taken && m.revoke(taken):
 		f.record, taken.future = taken, f
 		m.advanceCursor(taken)
@@ -75,7 +78,7 @@ func (m *Machine) match(f *Future) bool {
 		m.mismatch(fmt.Sprintf("the function calls %s with the arguments of the recorded call %s, but an earlier call of %s with other arguments "+
 			"has used that record; guard the added call with Since", f.call.Name, taken.Ref, f.call.Name))
 		return false
-	case candidate != nil && !(f.implicit && f.options.Strict) && m.allowsPlace(candidate):
+	case candidate != nil && candidate.Key == "" && !hasStepKey(f.call) && !(f.implicit && f.options.Strict) && m.allowsPlace(candidate):
 		m.useByPlace(f, candidate)
 	default:
 		return false
@@ -89,6 +92,15 @@ func (f *Future) name(i int) string {
 		return f.call.Name
 	}
 	return f.options.Was[i]
+}
+
+// namesakes yields the keys of the groups that may hold the same work as the call.
+func (f *Future) namesakes(yield func(groupKey) bool) {
+	for i := -1; i < len(f.options.Was); i++ {
+		if !yield(groupKey{f.name(i), f.call.Kind}) || !yield(groupKey{f.name(i), otherForm[f.call.Kind]}) {
+			return
+		}
+	}
 }
 
 func (m *matcher) byDigest(g *group, call *apiv1.NewCall) *record {
@@ -134,6 +146,10 @@ func (m *Machine) use(f *Future, r *record) {
 	if r.group.counted {
 		m.expected--
 	}
+	if r.AfterFailure {
+		m.useOptional(r)
+	}
+	f.scope.highest = max(f.scope.highest, r.place)
 	m.advanceCursor(r)
 	m.queueResult(r)
 	m.noteOrphan(f)
@@ -152,7 +168,7 @@ func (m *Machine) useByPlace(f *Future, r *record) {
 }
 
 func (m *matcher) advanceCursor(r *record) {
-	if isOrdered(r.Kind, r.Name) {
+	if r.ordered() {
 		m.cursor, m.highest = r, max(m.highest, r.place)
 	}
 }

@@ -81,6 +81,9 @@ func isOrdered(kind apiv1.CallKind, name string) bool {
 	return !isInstant(kind) || kind == kindValue && !strings.HasPrefix(name, GuardPrefix) && name != "defaults"
 }
 
+// ordered is like isOrdered, but excludes a record that the code may skip after a retry.
+func (r *record) ordered() bool { return !r.AfterFailure && isOrdered(r.Kind, r.Name) }
+
 // classOf returns the same kind for all calls that refer to the same type of declaration.
 func classOf(kind apiv1.CallKind) apiv1.CallKind {
 	if kind == kindStart {
@@ -110,13 +113,14 @@ type groupKey struct {
 
 // group holds the loaded records of one kind and name, oldest first.
 type group struct {
-	records  recordList
-	live     recordList            // effects and registrations that no earlier run has dropped
-	unpassed recordList            // values and state changes; see firstAfter
-	byDigest map[uint64]recordList // built at the first call that differs from the oldest unused record
-	taken    map[uint64][]*record  // records that went to a call with other arguments
+	records         recordList
+	live            recordList            // effects and registrations that no earlier run has dropped
+	unpassed        recordList            // values and state changes; see firstAfter
+	byDigest        map[uint64]recordList // built at the first call that differs from the oldest unused record
+	taken           map[uint64][]*record  // records that went to a call with other arguments
+	byKey, byBranch map[string]*group     // built on first use
 
-	removed  bool    // the name is in Config.Dropped
+	removed  bool    // the name is in Config.Dropped, or this is an optionalGroup
 	stray    bool    // the code neither declares this name nor has called it
 	counted  bool    // unused records count in index.expected
 	doubtful *record // a record that may belong to another call than the one that has used it
@@ -140,6 +144,37 @@ func (g *group) withDigest(digest uint64) *record {
 	return r
 }
 
+// withKey returns the part of the group whose records have this key, or no key if it is empty.
+func (g *group) withKey(key string) *group {
+	return g.part(&g.byKey, key, func(r *record) string { return r.Key })
+}
+
+// inBranch returns the part of the group whose records have this pathKey.
+func (g *group) inBranch(path string) *group {
+	return g.part(&g.byBranch, path, func(r *record) string { return pathKey(r.Branch) })
+}
+
+func (g *group) part(parts *map[string]*group, key string, keyOf func(*record) string) *group {
+	if *parts == nil {
+		for _, r := range g.records {
+			part := ensure(parts, keyOf(r))
+			part.records = append(part.records, r)
+		}
+	}
+	return ensure(parts, key)
+}
+
+// ensure returns the value of a key. It creates the map and the value if they are missing.
+func ensure[K comparable, V any](m *map[K]*V, key K) *V {
+	if *m == nil {
+		*m = make(map[K]*V)
+	}
+	if (*m)[key] == nil {
+		(*m)[key] = new(V)
+	}
+	return (*m)[key]
+}
+
 // firstAfter returns the oldest unused record after a place, or nil. The place must not decrease between calls.
 func (g *group) firstAfter(place int) *record {
 	for len(g.unpassed) > 0 && g.unpassed[0].place < place {
@@ -153,13 +188,19 @@ type index struct {
 	groups map[groupKey]*group
 	counts map[string]int // the highest number in the reference names of each name
 
+	// These fields are nil unless the execution was retried.
+	optional  map[groupKey]*optionalGroup
+	schedules map[batchKey]*schedule
+
 	loaded        []*record // in the order of their ids
 	loadedEntries uint32    // the highest entry among them
 	firstOrdered  *record
+	lastRequired  *record // the newest record that is not optional
 	lastAwaited   *record // the newest record that is neither instant nor removed
 	expected      int     // unused records that the code can still call
 
 	strays        [kindCount][]*record   // by class, with the latest result last
+	protected     [kindCount][]*record   // in the same order; see isProtected
 	guards        recordList             // change guards that are true
 	effects       recordList             // steps, tasks and children
 	cleanups      recordList             // records with the note CLEANUP
@@ -186,6 +227,8 @@ func (m *Machine) load(calls []*apiv1.RecordedCall) {
 		switch old, again := strings.CutSuffix(c.Ref, againSuffix); {
 		case c.Compensation: // The server, or a protocol 1 worker, made this call.
 			continue
+		case c.Refused:
+			ensure(&m.refusals, signature{groupKey{c.Name, kindChild}, c.Digest}).RecordedCall = c
 		case c.Kind == kindCancellation:
 			heap.Push(&m.results, r)
 		case again && dropped[old] != nil:
@@ -201,13 +244,16 @@ func (m *Machine) load(calls []*apiv1.RecordedCall) {
 			m.open[c.Ref] = r
 		}
 	}
-	m.size, m.replaying = len(calls), len(m.loaded) > 0
 	m.link()
 	for _, r := range m.loaded {
 		m.addToGroup(r)
 	}
-	for _, strays := range m.strays {
-		slices.SortStableFunc(strays, func(a, b *record) int { return cmp.Compare(a.rank(), b.rank()) })
+	m.size, m.replaying = len(calls), m.lastRequired != nil
+	m.loadSchedules()
+	byRank := func(a, b *record) int { return cmp.Compare(a.rank(), b.rank()) }
+	for class := range kindCount {
+		slices.SortStableFunc(m.strays[class], byRank)
+		slices.SortStableFunc(m.protected[class], byRank)
 	}
 }
 
@@ -215,28 +261,32 @@ func (m *Machine) load(calls []*apiv1.RecordedCall) {
 func (x *index) link() {
 	var previous, following *record
 	for i, r := range x.loaded {
-		if r.place, r.previous = i+1, previous; isOrdered(r.Kind, r.Name) {
+		if r.place, r.previous = i+1, previous; r.ordered() {
 			previous = r
 		}
 	}
 	for _, r := range slices.Backward(x.loaded) {
-		if r.next, r.following = x.firstOrdered, following; isOrdered(r.Kind, r.Name) {
+		if r.next, r.following = x.firstOrdered, following; r.ordered() {
 			x.firstOrdered = r
 		}
-		if !isInstant(r.Kind) {
+		if !isInstant(r.Kind) && !r.AfterFailure {
 			following = r
 		}
 	}
 }
 
 func (m *Machine) addToGroup(r *record) {
-	g := m.groupOf(r)
-	r.group, g.records = g, append(g.records, r)
-	if r.Kind == kindValue || r.Kind == kindState {
-		g.unpassed = append(g.unpassed, r)
-	}
 	if isEffect(r.Kind) && !isDetached(r.Kind) {
 		m.effects = append(m.effects, r)
+	}
+	if r.AfterFailure {
+		m.addOptional(r)
+		return
+	}
+	g := m.groupOf(r)
+	r.group, g.records, m.lastRequired = g, append(g.records, r), r
+	if r.Kind == kindValue || r.Kind == kindState {
+		g.unpassed = append(g.unpassed, r)
 	}
 	if g.removed {
 		return
@@ -248,6 +298,9 @@ func (m *Machine) addToGroup(r *record) {
 		if g.live = append(g.live, r); g.stray {
 			m.strays[classOf(r.Kind)] = append(m.strays[classOf(r.Kind)], r)
 		}
+	}
+	if isEffect(r.Kind) && m.isProtected(r) {
+		m.protected[classOf(r.Kind)] = append(m.protected[classOf(r.Kind)], r)
 	}
 	if r.Kind == kindCallback && r.Outcome != apiv1.RecordedCall_DROPPED {
 		m.callbacks = append(m.callbacks, r)

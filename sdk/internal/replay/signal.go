@@ -17,6 +17,7 @@ func (f *Future) key() groupKey { return groupKey{f.call.Name, f.call.Kind} }
 
 // lose marks a future that the code has waited for, but that did not end first.
 func (m *Machine) lose(f *Future) {
+	m.noteAbandoned(f)
 	if f.lost = true; !readsInbox(f.call.GetKind()) || f.listed {
 		return
 	}

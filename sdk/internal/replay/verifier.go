@@ -23,6 +23,10 @@ type verifier struct {
 	warned        bool
 
 	registeredByPlace bool // a registration has other arguments than its record
+
+	waiting  map[string]*branch // by pathKey; built on first use in each verification
+	failures []failurePoint
+	failing  *failurePoint // the origin of the error that fails the function, until it has been verified
 }
 
 // callSite is a call, with the progress of the replay when it was made.
@@ -46,7 +50,7 @@ func (m *Machine) verify(succeeds bool) string {
 		return skippedCleanup("returns", r)
 	}
 	sites := m.unverified
-	m.unverified, m.verifiedSerial = sites[:0], m.serial
+	m.unverified, m.verifiedSerial, m.waiting = sites[:0], m.serial, nil
 	defer clear(sites)
 	for i, site := range sites {
 		if reason := m.verifyCall(site, sites[i+1:]); reason != "" {
@@ -55,6 +59,9 @@ func (m *Machine) verify(succeeds bool) string {
 	}
 	if r := m.rejections.firstUnused(); r != nil {
 		return changedAnswer("no longer rejects", r, "a rejection")
+	}
+	if reason := m.verifyFailure(); reason != "" {
+		return reason
 	}
 	for _, site := range sites {
 		if f := site.future; f.byPlace && !f.implicit && f.call.Kind != kindSleep {
@@ -66,7 +73,7 @@ func (m *Machine) verify(succeeds bool) string {
 
 func (m *Machine) verifyCall(site callSite, later []callSite) (reason string) {
 	f, r := site.future, site.future.record
-	ordered := isOrdered(r.Kind, r.Name)
+	ordered := r.ordered()
 	switch {
 	case r.place == 0:
 		reason = m.verifyNew(site)
@@ -100,7 +107,7 @@ func (m *Machine) verifyPlace(f *Future) string {
 		return fmt.Sprintf("the function passes a callback handle to %s with other arguments than the recorded call %s, so the handle "+
 			"may have gone to another recipient; restore the order and the arguments, or guard the change with Since", f.call.Name, r.Ref)
 	}
-	if f.options.Strict {
+	if m.isStrict(f) {
 		return fmt.Sprintf("the function calls the strict step %s with other arguments than the recorded call %s; restore the arguments, "+
 			"guard the change with Since, or add Dropped(%q) to the function if the recorded call was removed", f.call.Name, r.Ref, r.Name)
 	}
@@ -128,7 +135,7 @@ func movedAndChanged(r *record, evidence string) string {
 
 // verifyValue checks the use of a recorded time, UUID or random number. Only its place identifies such a value.
 func (m *Machine) verifyValue(r *record, later []callSite) string {
-	next := slices.IndexFunc(later, func(s callSite) bool { return isOrdered(s.future.call.Kind, s.future.call.Name) })
+	next := slices.IndexFunc(later, func(s callSite) bool { return s.future.record.ordered() })
 	if r.next != nil && (next < 0 || later[next].future.record != r.next) {
 		m.doubtfulValue, r.group.doubtful = r, r
 	}
@@ -168,6 +175,9 @@ func (m *Machine) verifyNew(site callSite) string {
 		return fmt.Sprintf("the function makes the new call %s without the recorded callback %s, whose answer may forbid it; "+
 			"guard the change with Since, or add Dropped(%q) to the function if it is safe to continue", call.Ref, r.Ref, r.Name)
 	}
+	if reason := cmp.Or(m.verifyKey(f), m.verifyNotShifted(f)); reason != "" {
+		return reason
+	}
 	if r := m.unusedNamesake(f); r != nil {
 		return fmt.Sprintf("the function makes the new call %s, but has not used the recorded call %s, which may be the same call; "+
 			"guard the change with Since, or add Dropped(%q) to the function if the recorded call was removed", call.Ref, r.Ref, r.Name)
@@ -175,7 +185,7 @@ func (m *Machine) verifyNew(site callSite) string {
 	if call.Kind == kindRegistration {
 		return cmp.Or(m.verifyNotRenamed(site, kindRegistration), m.verifyRegistration(f))
 	}
-	return cmp.Or(m.verifyNotRenamed(site, kindStep), m.verifyNotRenamed(site, classOf(call.Kind)))
+	return cmp.Or(m.verifyNotRenamed(site, kindStep), m.verifyNotRenamed(site, classOf(call.Kind)), m.verifyNotSkipped(site))
 }
 
 // otherForm maps a kind to the kind that runs the same work in another way.
@@ -183,11 +193,9 @@ var otherForm = [kindCount]apiv1.CallKind{kindStep: kindTask, kindTask: kindStep
 
 // unusedNamesake returns an unused record of the same step, task type or workflow as f, or nil.
 func (m *Machine) unusedNamesake(f *Future) (r *record) {
-	for i := -1; i < len(f.options.Was); i++ {
-		for _, kind := range [...]apiv1.CallKind{f.call.Kind, otherForm[f.call.Kind]} {
-			if g := m.groups[groupKey{f.name(i), kind}]; g != nil {
-				r = older(r, g.live.firstUnused())
-			}
+	for key := range f.namesakes {
+		if g := m.groups[key]; g != nil {
+			r = older(r, g.live.firstUnused())
 		}
 	}
 	return r

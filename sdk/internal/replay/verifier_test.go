@@ -27,7 +27,8 @@ var scriptKinds = map[string]apiv1.CallKind{
 }
 
 // script returns a body that makes one call for each word NAME[:ARGUMENT]. The argument "$" is the latest value.
-// The prefix "&" does not wait, "!" makes the step strict, and "+" declares the compensation undo.
+// The prefix "&" does not wait, "!" makes the step strict, and "+" declares the compensation undo. The suffix "#KEY"
+// sets a key, and the prefix "~" makes the call lose a Select against a timer.
 func (e *execution) script(text string) func() {
 	return func() {
 		var value string
@@ -35,9 +36,10 @@ func (e *execution) script(text string) func() {
 			if e.Enter() != nil {
 				return
 			}
-			name, argument, _ := strings.Cut(strings.TrimLeft(word, "&!+"), ":")
+			word, key, _ := strings.Cut(word, "#")
+			name, argument, _ := strings.Cut(strings.TrimLeft(word, "&!+~"), ":")
 			argument = strings.ReplaceAll(argument, "$", value)
-			call := &apiv1.NewCall{Kind: cmp.Or(scriptKinds[name], kindStep), Name: name, Input: argument, Digest: uint64(crc32.ChecksumIEEE([]byte(argument)))}
+			call := &apiv1.NewCall{Kind: cmp.Or(scriptKinds[name], kindStep), Name: name, Key: key, Input: argument, Digest: uint64(crc32.ChecksumIEEE([]byte(argument)))}
 			options := &Options{Strict: strings.Contains(word, "!")}
 			if strings.Contains(word, "+") {
 				call.CompensatedBy = "undo"
@@ -50,6 +52,8 @@ func (e *execution) script(text string) func() {
 				value = e.Call(call, nil).Result().Ref
 			case word[0] == '&':
 				e.Call(call, options)
+			case word[0] == '~':
+				e.Wait(e.Call(call, options), e.Call(&apiv1.NewCall{Kind: kindSleep, Name: "sleep"}, nil))
 			default:
 				e.Wait(e.Call(call, options))
 			}
@@ -99,6 +103,18 @@ var deployments = []struct{ name, before, after, dropped, want string }{
 	{"renamed child", "child go", "child2 go", "", "stall: recorded call child,"},
 	{"replaced child", "child go", "child2 go", "child", "child2"},
 	{"renamed task", "task go", "task2 go", "", "stall: recorded call task,"},
+	{"added key", "a:1 go", "a:1#k go a:1#k", "", "a__2"},
+	{"removed key", "a:1#k go", "a:1 go", "", "return"},
+	{"changed key", "a:1#k go", "a:1#l go", "", "stall: has not used the recorded call a,"},
+	{"edited with the same key", "a:1#k go", "a:2#k go", "a", "stall: with the key of the call a,"},
+	{"edited without its key", "a:1#k go", "a:2 go", "", "stall: has not used the recorded call a,"},
+	{"strict step moved into a child", "!a go", "child go", "", "stall: skipped the recorded call a,"},
+	{"strict step moved into a later child", "!a go", "go child", "", "stall: skipped the recorded call a,"},
+	{"strict step replaced", "!a go", "b go", "", "stall: skipped the recorded call a,"},
+	{"strict step replaced and dropped", "!a go", "b go", "a", "b"},
+	{"strict step removed", "!a go", "go b", "", "b"},
+	{"strict step moved out of a child", "!child go", "go !a", "", "stall: skipped the recorded call child,"},
+	{"strict steps reordered", "!a !b go", "!b !a go child", "", "child"},
 	{"added registration", "a:1 b undo:2 go", "a:1 undo:1 b undo:2 go c", "", "compensate.undo__2 c"},
 	{"edited registration", "a:100 undo:100 go", "a:120 undo:120 go", "", "return"},
 	{"edited strict registration", "a undo:100 go", "a !undo:120 go", "", "stall: strict step undo"},

@@ -1,0 +1,227 @@
+package replay
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+var errFailed = errors.New("failed")
+
+// try calls a step, and returns its output or errFailed.
+func (e *execution) try(name, input string) (string, error) {
+	f := e.Call(&apiv1.NewCall{Kind: kindStep, Name: name, Input: input, Digest: Digest(input)}, nil)
+	if e.Wait(f); f.record.Outcome != apiv1.RecordedCall_COMPLETED {
+		return "", errFailed
+	}
+	return f.record.Output, nil
+}
+
+func (e *execution) uuid() string {
+	return e.Call(&apiv1.NewCall{Kind: kindValue, Name: "uuid"}, nil).record.Ref
+}
+
+func (e *execution) fail(ref string) {
+	calls := e.record(ref)
+	calls[0].Outcome = apiv1.RecordedCall_FAILED
+	e.Update(calls)
+}
+
+// retry reopens all failed calls, and marks the calls that may depend on them, as the server does.
+func (e *execution) retry() (retried int) {
+	for _, failed := range e.calls {
+		if failed.Outcome != apiv1.RecordedCall_FAILED {
+			continue
+		}
+		for _, c := range e.calls {
+			n, call := sharedLevels(c.Branch, failed.Branch), e.sent[c.Ref]
+			independent := !call.Joined && call.SeenFailure != failed.Entry && n < len(c.Branch) && c.Branch[n].OpenedAfter < failed.Entry
+			c.AfterFailure = c.AfterFailure || e.after[c.Ref] >= failed.Entry && !independent
+		}
+		failed.Outcome, failed.Entry, failed.Retried = apiv1.RecordedCall_OPEN, 0, true
+		retried++
+	}
+	return retried
+}
+
+// finishRandomly ends the open calls in a random order until body returns, and often replays it.
+func (e *execution) finishRandomly(random *rand.Rand, body func(), failures bool) {
+	e.t.Helper()
+	for sent := e.start(body); !strings.HasSuffix(sent, "return"); {
+		open := slices.DeleteFunc(slices.Clone(e.calls), func(c *apiv1.RecordedCall) bool { return c.Outcome != apiv1.RecordedCall_OPEN })
+		if e.Fault() != "" || len(open) == 0 {
+			e.t.Fatalf("got %q with %d open calls, want progress", sent, len(open))
+		}
+		for _, i := range random.Perm(len(open))[:1+random.IntN(min(3, len(open)))] {
+			if failures && open[i].Name == "a" && random.IntN(3) == 0 {
+				e.fail(open[i].Ref)
+			} else {
+				e.Update(e.record(open[i].Ref))
+			}
+		}
+		if sent = e.run(); e.Ending() == nil && e.Fault() == "" && random.IntN(4) == 0 {
+			e.want(e.start(body), "")
+		}
+	}
+}
+
+func TestRetriedBatchesMakeEachCallOnce(t *testing.T) {
+	retried := 0
+	for variant := range 72 {
+		t.Run(fmt.Sprint(variant), func(t *testing.T) {
+			bubble(t, func(t *testing.T, e *execution) {
+				e.config.Strict = true
+				body := e.nestedBatches(1+variant%3, 1+variant/3%3, variant/9%2 == 0, variant/18%2 == 0)
+				random := rand.New(rand.NewPCG(uint64(variant), 0))
+				for round := range 3 {
+					retried += e.retry()
+					e.finishRandomly(random, body, round < 2)
+				}
+				counts := map[string]int{}
+				for _, call := range e.sent {
+					if item, _, _ := strings.Cut(call.Input, " "); slices.Contains(e.declared, call.Name) {
+						counts[call.Name+item]++
+					}
+				}
+				if len(counts) != 4*(4*2+1) || slices.Max(slices.Collect(maps.Values(counts))) != 1 {
+					t.Errorf("got the calls %v, want 36 different ones", counts)
+				}
+			})
+		})
+	}
+	if retried == 0 {
+		t.Error("no call was retried")
+	}
+}
+
+// nestedBatches returns a body whose items take UUIDs. Every third inner item makes no call.
+func (e *execution) nestedBatches(outerLimit, innerLimit int, outerCatches, innerCatches bool) func() {
+	conclude := func(step, item string, failed, catches bool) (err error) {
+		switch {
+		case !failed:
+			_, err = e.try(step, item+" "+e.uuid())
+		case catches:
+			_, err = e.try("alert."+step, item+" "+e.uuid())
+		default:
+			err = errFailed
+		}
+		return err
+	}
+	return func() {
+		e.Each(4, outerLimit, func(i int) error {
+			failed, _ := e.Each(6, innerLimit, func(j int) error {
+				if j%3 == 2 {
+					return nil
+				}
+				item := fmt.Sprint(i, ".", j)
+				_, err := e.try("a", item+" "+e.uuid())
+				return conclude("b", item, err != nil, innerCatches)
+			})
+			return conclude("c", fmt.Sprint(i), failed != nil, outerCatches)
+		})
+	}
+}
+
+func TestEqualCallsOfItemsKeepTheirResultsAfterARetry(t *testing.T) {
+	bubble(t, func(t *testing.T, e *execution) {
+		var numbers [2]string
+		body := func() {
+			e.Each(2, 1, func(i int) (err error) {
+				_, _ = e.try("a", fmt.Sprint(i))
+				numbers[i], err = e.try("b", "")
+				return err
+			})
+		}
+		e.start(body)
+		e.fail("a")
+		e.run()
+		for _, ref := range []string{"b", "a__2", "b__2"} {
+			e.complete(ref)
+		}
+		e.retry()
+		e.want(e.start(body), "")
+		e.want(e.complete("a")+fmt.Sprint(numbers), "return[b b__2]")
+	})
+}
+
+func TestCallsAfterARetriedFailure(t *testing.T) {
+	for _, c := range []struct {
+		name, before, after, want string
+		handler                   bool
+	}{
+		{"skipped", "a !b:1", "a child", "child", false},
+		{"equal", "a uuid b:$", "a uuid b:$", "return", false},
+		{"other arguments", "a b:1", "a b:2", "stall: after a retry", false},
+		{"other arguments than a handler", "a b:1", "a b:2", "b__2", true},
+		{"new key", "a b:1", "a b:2#k", "b__2", false},
+		{"same key", "a b:1#k", "a b:2#k", "stall: with the key of the call b,", true},
+		{"new key after a shifted value", "a uuid b:1$", "a uuid b:0$#k", "stall: has moved to another call", false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			bubble(t, func(t *testing.T, e *execution) {
+				e.runToSignal(c.before)
+				e.find("a").Outcome, e.find("b").Handler = apiv1.RecordedCall_FAILED, c.handler
+				e.retry()
+				e.want(e.start(e.script(c.after)), "")
+				e.want(e.complete("a"), c.want)
+			})
+		})
+	}
+}
+
+func TestCallsRecordTheirBranches(t *testing.T) {
+	bubble(t, func(t *testing.T, e *execution) {
+		e.start(func() {
+			shared := e.spawn(e.script("a"))
+			e.Each(3, 1, func(i int) error {
+				if i == 0 {
+					e.Wait(e.spawn(func() { e.Wait(shared) }))
+				}
+				if _, err := e.try("b", ""); err != nil {
+					loser := e.spawn(func() { defer e.step("undo", 0); e.Wait(e.signal("go")) })
+					e.yield()
+					e.Cancel(loser)
+					e.Wait(loser)
+					e.step("c", 0)
+				}
+				return nil
+			})
+		})
+		e.complete("a")
+		e.complete("b")
+		e.fail("b__2")
+		e.run()
+		e.complete("undo")
+		e.complete("c")
+		for ref, want := range map[string]string{
+			"a": "1.0@0 false 0", "b": "2.1@0 true 0", "b__2": "2.2@2 false 0", "undo": "2.2@2 1.0@3 true 3", "c": "2.2@2 false 3", "b__3": "2.3@5 false 0",
+		} {
+			got, call := ref+" ", e.sent[ref]
+			for _, l := range call.Branch {
+				got += fmt.Sprintf("%d.%d@%d ", l.Id, l.Item, max(l.OpenedAfter, l.StartedAfter))
+			}
+			e.want(got+fmt.Sprint(call.Joined, call.SeenFailure), ref+" "+want)
+		}
+	})
+}
+
+func TestDeepBranchesShareAPath(t *testing.T) {
+	bubble(t, func(t *testing.T, e *execution) {
+		var descend func(depth int)
+		descend = func(depth int) {
+			if depth == 0 {
+				e.step("a", 0)
+				return
+			}
+			e.Each(1, 1, func(int) error { descend(depth - 1); return nil })
+		}
+		e.start(func() { descend(maxLevels + 2) })
+		e.want(fmt.Sprint(len(e.sent["a"].Branch)), fmt.Sprint(maxLevels))
+	})
+}

@@ -1,0 +1,64 @@
+package replay
+
+import (
+	"fmt"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+// stepKey identifies the work of a step or a task that has a key.
+type stepKey struct{ name, key string }
+
+// keyedCall is the newest call of a run with one stepKey.
+type keyedCall struct {
+	ref    string
+	digest uint64
+}
+
+// hasStepKey reports whether a call has a key that is not part of its digest.
+func hasStepKey(call *apiv1.NewCall) bool {
+	return call.Key != "" && (call.Kind == kindStep || call.Kind == kindTask)
+}
+
+// byIdentity returns the oldest unused record that has the call's arguments and no conflicting key, or nil. A record
+// without a key fits, because the key may have been deployed after the call.
+func (m *Machine) byIdentity(g *group, call *apiv1.NewCall) *record {
+	if !hasStepKey(call) {
+		return m.byArguments(g, call)
+	}
+	return older(m.byArguments(g.withKey(call.Key), call), m.byArguments(g.withKey(""), call))
+}
+
+// linkKey links a call to the previous call of the run with the same key.
+func (m *Machine) linkKey(f *Future) {
+	previous := ensure(&m.keyed, stepKey{f.call.Name, f.call.Key})
+	if previous.ref != "" && previous.digest != f.call.Digest {
+		m.abort(Ambiguous, reusedKey(f.call, previous.ref))
+	}
+	f.call.Repeats, *previous = previous.ref, keyedCall{f.record.Ref, f.call.Digest}
+}
+
+// verifyKey checks that no unused record has the key of a new call. Such a record has other arguments.
+func (m *Machine) verifyKey(f *Future) string {
+	if !hasStepKey(f.call) {
+		return ""
+	}
+	for key := range f.namesakes {
+		var r *record
+		if g := m.groups[key]; g != nil {
+			r = g.withKey(f.call.Key).records.firstUnused()
+		}
+		if g := m.optional[key]; g != nil {
+			r = older(r, g.withKey(f.call.Key).records.firstUnused())
+		}
+		if r != nil {
+			return reusedKey(f.call, r.Ref)
+		}
+	}
+	return ""
+}
+
+func reusedKey(call *apiv1.NewCall, ref string) string {
+	return fmt.Sprintf("the function calls %s with the key of the call %s, but with other arguments; "+
+		"pass the same arguments for the same work, or another key for other work", call.Name, ref)
+}

@@ -1,0 +1,106 @@
+package replay
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+// optionalGroup holds the records of one kind and name that may depend on a retried failure. The code may no longer make
+// their calls, so they define no places, and only an equal call can use them.
+type optionalGroup struct {
+	group
+	// unused holds the effects that are not known to be error handlers. A new call may be one of them with other arguments.
+	unused  callSet
+	unkeyed callSet // the members of unused that have no key
+}
+
+func (m *Machine) addOptional(r *record) {
+	g := ensure(&m.optional, groupKey{r.Name, r.Kind})
+	r.group, g.removed, g.records = &g.group, true, append(g.records, r)
+	if (isEffect(r.Kind) || r.Kind == kindRegistration) && !r.Handler && !slices.Contains(m.config.Dropped, r.Name) {
+		g.unused.add(r, r.Branch)
+		if r.Key == "" {
+			g.unkeyed.add(r, r.Branch)
+		}
+	}
+}
+
+func (m *Machine) useOptional(r *record) {
+	g := m.optional[groupKey{r.Name, r.Kind}]
+	g.unused.remove(r)
+	g.unkeyed.remove(r)
+	m.usedOptionalValue = m.usedOptionalValue || r.Kind == kindValue && isOrdered(r.Kind, r.Name)
+}
+
+// preferOptional returns the record that f must use: either ordinary, which may be nil, or an optional one. It prefers a
+// record of the call's own branch, so that equal calls of two items do not swap their results.
+func (m *Machine) preferOptional(f *Future, ordinary *record) *record {
+	if m.optional == nil {
+		return ordinary
+	}
+	var own, foreign *record
+	path := pathKey(f.call.Branch)
+	for i := -1; i < len(f.options.Was); i++ {
+		if g := m.optional[groupKey{f.name(i), f.call.Kind}]; g != nil {
+			if own = older(own, m.byIdentity(g.inBranch(path), f.call)); !needsSameBranch(f.call) {
+				foreign = older(foreign, m.byIdentity(&g.group, f.call))
+			}
+		}
+	}
+	switch {
+	case ordinary != nil && pathKey(ordinary.Branch) == path:
+		return older(own, ordinary)
+	case own != nil:
+		return own
+	}
+	return older(foreign, ordinary)
+}
+
+// needsSameBranch reports whether a call has no arguments that identify it.
+func needsSameBranch(call *apiv1.NewCall) bool {
+	return call.Kind == kindSleep || WaitsForMessage(call.Kind) || call.Kind == kindValue && !strings.HasPrefix(call.Name, GuardPrefix)
+}
+
+// verifyNotShifted checks that a new call is not an optional record whose arguments have changed since the retry.
+// A key declares that the call is other work, unless the call may have received another recorded value than before.
+func (m *Machine) verifyNotShifted(f *Future) string {
+	if m.optional == nil || f.call.Key != "" && !m.usedOptionalValue {
+		return ""
+	}
+	remedy := "give the new call a key with WithKey, or add"
+	if m.usedOptionalValue {
+		remedy = "and no recorded UUID, time or random number has moved to another call, add"
+	}
+	for key := range f.namesakes {
+		g := m.optional[key]
+		if g == nil {
+			continue
+		}
+		set := &g.unused
+		if f.call.Key != "" {
+			set = &g.unkeyed
+		}
+		if ref := set.conflict(f.call.Branch); ref != "" {
+			return fmt.Sprintf("after a retry, the function makes the new call %s, but has not used the recorded call %s, which may be the same work; "+
+				"if it is other work, %s Dropped(%q) to the function", f.call.Ref, ref, remedy, key.name)
+		}
+	}
+	return ""
+}
+
+// UnreadFailures returns the calls and branches that have failed without any code reading their errors, oldest first. It
+// omits the losers of a Select, because the code may have replaced their work.
+func (m *Machine) UnreadFailures() []*Future {
+	failed := slices.Collect(maps.Keys(m.unreadErrors))
+	for f := range m.unread {
+		if f.record.Outcome != apiv1.RecordedCall_COMPLETED && !f.canceled() {
+			failed = append(failed, f)
+		}
+	}
+	slices.SortFunc(failed, byCreation)
+	return slices.DeleteFunc(failed, func(f *Future) bool { return f.lost })
+}
