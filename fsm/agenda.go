@@ -137,6 +137,9 @@ func (s *State) quarantineItem(i item) {
 	if i.kind == itemOpenSweep { // the next change starts it again
 		s.openSweep = nil
 	}
+	if i.kind == itemResolveParked { // the remaining calls stay parked
+		s.parkedResolution = nil
+	}
 	id := i.exec
 	e, ok := s.executions.Get(i.exec)
 	switch {
@@ -166,6 +169,8 @@ func (s *State) doItem(i item) (again bool) {
 		return s.failMoreWaiting(i)
 	case itemOpenSweep:
 		return s.sweepMore(i)
+	case itemResolveParked:
+		return s.resolveParkedCalls(*s.parkedResolution)
 	case itemAdmitMore:
 		return s.admitMore(i)
 	case itemDeadlock:

@@ -125,7 +125,7 @@ func (q PastQuery) narrowTo(c *search.Condition) PastQuery {
 		if names, listed := textsOf(&part); listed && part.Field == search.WorkflowType {
 			q.Definitions = names
 		}
-		if part.RequiresProblem(search.Stalled) { // only open executions stall
+		if part.RequiresStall() { // only open executions stall
 			q.Statuses = []Status{}
 		}
 		for status := Completed; part.Field == search.Status && status <= Terminated; status++ {

@@ -194,7 +194,7 @@ func retryAfterOf(output []byte) Millis {
 
 // hasAttemptLeft reports whether the retry settings allow another attempt after t.
 func (s *State) hasAttemptLeft(e *execution, t *task, n *def.Node, tt *def.TaskType) bool {
-	return t.rareState().spared.role == isSpared || int64(t.retry-e.retryBase(t)) < int64(s.allowed(n, tt))
+	return t.rareState().spared.role == isSpared || int64(s.retriesUsed(e, t)) < int64(s.allowed(n, tt))
 }
 
 // inheritSparing prepares the retry of an attempt, and reports whether that attempt was spared.

@@ -105,6 +105,8 @@ func everyCommand() []*Command {
 		&Command{Body: &AdvanceFunction{Task: task, ReferenceKey: referenceKey, Pins: []PinnedSecret{{"S", "enc:k:v"}}}},
 		&Command{Body: &SetClusterSize{Size: 3}}, &Command{Body: &CompensateExecution{Exec: id}},
 		&Command{Body: &FailTask{Task: task, Lease: 7, CodeMismatch: true}},
+		&Command{Body: &FailTask{Task: task, Lease: 7, CodeMismatch: true, UnusableResult: true}},
+		&Command{Body: &ResolveParked{Action: CompleteParked, Step: "pay", Definition: "f", Exec: id, Ref: "pay", Result: []byte(`{}`), Reason: "paid"}},
 		&Command{Body: &PauseDispatch{Resume: true}}, &Command{Body: &RaiseVersion{To: Version13, ValueSecret: []byte{1}}},
 		&Command{Body: &SetTracing{TracingSettings: sampleAll, Salt: 9}}, &Command{Body: &MarkSpansSent{Number: 9}},
 		&Command{Body: &Signal{Exec: id}, Caller: &remoteCaller}, &Command{Body: &Signal{Exec: id}, Caller: &SpanContext{}},
@@ -283,7 +285,7 @@ func TestBytesOfRecordsAreForEver(t *testing.T) {
 	declared.must(&StartExecution{Definition: def.JobDefinition("pay"), Context: tenantContext})
 	declared.must(checkpointOf(declared.mustPoll("pay"), 1, `{"page":1}`))
 	rows := map[TableID]int{}
-	for file, state := range map[string]*State{"records16_requests.golden": livedRequests(t),
+	for file, state := range map[string]*State{"records16_requests.golden": livedRequests(t), "records18_parked.golden": livedParkedCalls(t),
 		"records.golden": lived(t).a, "records13.golden": f.a, "records14.golden": secrets.a, "records15.golden": declared.a,
 		"records16_entities.golden": livedEntities(t), "records16_calls.golden": livedCallOptions(t), "records17_tools.golden": livedTools(t)} {
 		var lines []string

@@ -169,13 +169,15 @@ var commands = [...]declaration{
 	130: {empty[PauseDispatch], featureDispatchPause, urgent, NoGrowth, noTasks, notMasked, audit{ofRegistry, actionByFields}},
 
 	140: {empty[CheckpointTask], featureCheckpoints, urgent, AddsToWork, workerTasks, masked, notAudited},
-	141: {empty[SetStepDefaults], featureStepDefaults, normal, AddsMetadata, noTasks, notMasked, audit{ofRevision, actionByFields}},
+	141: {empty[SetStepDefaults], featureByFields, normal, AddsMetadata, noTasks, notMasked, audit{ofRevision, actionByFields}},
 	142: {empty[SetTriggers], featureTriggers, normal, AddsMetadata, noTasks, notMasked, audit{ofTarget, "triggers.set"}},
 	150: {empty[IssueCallback], featureInteraction, urgent, NoGrowth, workerTasks, notMasked, notAudited},
 	151: {empty[CompleteCallback], featureInteraction, normal, FinishesWork, anyTasks, notMasked, notAudited},
 
 	160: {empty[SetEntity], featureInteraction, normal, AddsMetadata, noTasks, notMasked, audit{ofTarget, "entity.set"}},
 	161: {empty[DeleteEntity], featureInteraction, urgent, NoGrowth, noTasks, notMasked, audit{ofTarget, "entity.delete"}},
+
+	170: {empty[ResolveParked], featureRepairs, urgent, FinishesWork, noTasks, notMasked, audit{ofTarget, actionByFields}},
 }
 
 func empty[T any, B interface {

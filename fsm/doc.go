@@ -95,9 +95,9 @@
 // A worker runs the code and reports its calls. Each call is a task, and a replay reads their results in journal order.
 // Similar arguments share their storage in the table pages.
 //
-//	Files:        function*.go argument_*.go stall.go recording.go
-//	Tables:       callOrder stalled
-//	Entry points: RegisterFunction AdvanceFunction CancelExecution View.Calls View.Recording
+//	Files:        function*.go argument_*.go stall.go parked_*.go recording.go
+//	Tables:       callOrder stalled parkedCalls
+//	Entry points: RegisterFunction AdvanceFunction CancelExecution ResolveParked View.Calls View.Recording
 //
 // # Compensations
 //

@@ -159,6 +159,8 @@ func (s *State) holderStatus(holder *execution) string {
 	switch _, stalled := s.stalledTask(holder); {
 	case holder.status == Paused:
 		return " and is paused; resume or terminate it"
+	case s.parkedCallCount(holder) > 0:
+		return " and has a parked call; see `pawl task parked list`"
 	case stalled:
 		return " and is stalled; fix its code, or cancel it with --force"
 	case holder.compensating():

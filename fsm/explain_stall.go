@@ -1,11 +1,14 @@
 package fsm
 
-// stalled explains a stalled task. It reports whether the task waits for its next retry, which needs no further
-// explanation. Reason.Until is set only in that case. The quick retries after a code mismatch do not count, nor does
+// stalled explains a stalled task. It reports whether the task is parked or waits for its next retry, which needs no further
+// explanation. Reason.Until is set only for a retry. The quick retries after a code mismatch do not count, nor does
 // a stopping function, because both may continue without a deployment.
 func (x *explainer) stalled(e *execution, t *task) (inBackoff bool) {
 	count := t.stalls()
 	switch {
+	case t.isParkedCall():
+		x.parkedCall(e, t)
+		return true
 	case x.s.stalled.Has(t.id):
 	case e.isFunctionTask(t) && t.inRetryDelay() && x.s.taskAt(e, t.retriedOf).status == TaskStatusFailed: // from before Stalls
 		count = t.retry - e.retryBase(t)
@@ -28,4 +31,22 @@ func (x *explainer) stalled(e *execution, t *task) (inBackoff bool) {
 		x.due(t.ready)
 	}
 	return r.Until != 0
+}
+
+// parkedCall explains a parked call. It is the only stall with Reason.Names, which has the call's reference name.
+func (x *explainer) parkedCall(e *execution, t *task) {
+	selection := join(" --execution ", e.id.String(), " --call ", quote(t.ref))
+	advice := join("Run it again with `pawl task parked resume", selection, "`, or use `fail` or `complete`.")
+	if x.s.taskAt(e, t.retriedOf).parkingRole() == unusableResult {
+		advice = join("The step has run, but its result cannot be stored. Supply it with `pawl task parked complete", selection,
+			" --result JSON`; `resume` runs the step again.")
+	}
+	x.add(Reason{Kind: WhyStalled, Count: int(t.retry), Names: []string{t.ref},
+		Text: join("The function is stalled at ", quote(t.ref), ", which is parked. ", advice, " Last error: ", t.reason)})
+}
+
+// IsLastingStall reports whether r describes a stall that probably needs a deployment or an operator. After any other
+// stall, a worker with other code may be about to continue.
+func (r *Reason) IsLastingStall() bool {
+	return r.Kind == WhyStalled && (r.Until != 0 || len(r.Names) > 0)
 }

@@ -167,6 +167,8 @@ type callInfo struct {
 	paired bool
 	// row is the number of the compensation that the call has recorded, or 0.
 	row uint32
+	// resumedRetry is the retry count of the parked attempt that was last resumed. Only later attempts use retries.
+	resumedRetry uint32
 	// undoes and compensatedKey are set for a compensation that the server runs; see compensationCall.source and key.
 	undoes         uint32
 	compensatedKey string
@@ -208,6 +210,7 @@ func (c *callInfo) fields(f *store.Codec) {
 	f.Flag(81, &c.childUsedModel)
 	branchFields(f, &c.branch)
 	f.Flag(105, &c.strict)
+	store.Num(f, 113, &c.resumedRetry)
 }
 
 // callOf returns the fragment of the call that t is an attempt of.
@@ -502,17 +505,21 @@ func (s *State) finishCall(r *run, t *task) {
 	}
 }
 
-// retryIfAllowed schedules another attempt of a call or a compensation that has ended, and reports whether it did.
+// retryIfAllowed schedules or parks another attempt of a call or a compensation that has ended, and reports whether it did.
 func (s *State) retryIfAllowed(r *run, t *task) bool {
 	n := s.nodeOf(r.e, t.node)
 	if n.Called == def.CallChild && s.callOf(t).call.isCompensatingChild() {
 		return s.retryCompensatingChild(r, t, n)
 	}
 	tt := s.retrySettings(r.e, t, n)
-	if !t.status.Retriable() || s.totalUsedUp(t, tt) || !s.hasAttemptLeft(r.e, t, n, tt) {
+	switch {
+	case t.status.Retriable() && t.parkingRole() == noParking && !s.totalUsedUp(t, tt) && s.hasAttemptLeft(r.e, t, n, tt):
+		s.retryTask(r, t, n, tt)
+	case s.mustParkCall(r.e, t, n, tt):
+		s.parkCall(r, t)
+	default:
 		return false
 	}
-	s.retryTask(r, t, n, tt)
 	return true
 }
 

@@ -114,7 +114,7 @@ func (s *State) mustInterrupt(e *execution, t *task) bool {
 // the function can register a compensation only if it learns the outcome.
 func (s *State) recoversOutcome(e *execution, t *task) bool {
 	x, c := e.function, &s.callOf(t).call
-	if !x.protocol2 || x.stop != nil || x.repeats > 0 || c.dropped || c.compensatedBy != "" || t.last != 0 && !t.returned {
+	if !x.protocol2 || x.stop != nil || x.repeats > 0 || c.dropped || c.compensatedBy != "" || t.last != 0 && !t.returned || t.isParkedCall() {
 		return false
 	}
 	before, ok := s.tasks.Get(TaskID{Exec: e.id, Serial: t.retriedOf})

@@ -50,6 +50,7 @@ type ExecutionInfo struct {
 	// Stalled is set while the code of a function, or of one of its calls, cannot continue.
 	Stalled     bool
 	StallReason string
+	ParkedCalls int
 	// RequestFunction and RequestTarget are set for a request. The target is zero until the delivery. Lists omit both.
 	RequestFunction string
 	RequestTarget   ExecID
@@ -119,6 +120,7 @@ type TaskInfo struct {
 	ChangedArguments bool
 	Branch           []BranchLevel // the path to the branch of a call; read only
 	Suspended        bool          // a function that waits for its calls without a worker
+	Parked           bool          // a call that waits for ResolveParked
 	// Checkpoint is nil if the attempt has none. Progressed is the time of the newest CheckpointTask.
 	Checkpoint MaskedJSON
 	Progressed Millis

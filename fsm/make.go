@@ -399,7 +399,7 @@ func (s *State) retryDelay(e *execution, old *task, next TaskID, tt *def.TaskTyp
 	if s.retriesAtOnce(old) {
 		return 0, 0
 	}
-	return def.RetryDelay(tt, old.retry-e.retryBase(old)), drawJitter(next, tt.BackoffJitter)
+	return def.RetryDelay(tt, s.retriesUsed(e, old)), drawJitter(next, tt.BackoffJitter)
 }
 
 // delayOther places a further attempt of a step that no worker does: it acts only

@@ -24,7 +24,7 @@ var unownedTables = map[string]string{
 	"executions": "it is the owner",
 
 	"ready": onlyOpenTasks, "leases": onlyOpenTasks, "waits": onlyOpenTasks, "hooks": onlyOpenTasks, "openTasks": onlyOpenTasks,
-	"chunkCounts": onlyOpenTasks, "stalled": onlyOpenTasks, "fronts": onlyOpenTasks,
+	"chunkCounts": onlyOpenTasks, "stalled": onlyOpenTasks, "parkedCalls": onlyOpenTasks, "fronts": onlyOpenTasks,
 	"waitlistMembers": onlyOpenTasks, "subqueued": onlyOpenTasks, "failFast": onlyOpenTasks,
 
 	"byTime": executionIndex, "byType": executionIndex, "byStatus": executionIndex, "byCorrelation": executionIndex,

@@ -198,7 +198,8 @@ func (c *chaos) advance() Body {
 		switch {
 		case !e.isCall(t):
 		case t.local && t.lease != 0 && c.r.IntN(3) == 0:
-			return [...]Body{&CompleteTask{Task: t.id, Lease: t.lease}, &FailTask{Task: t.id, Lease: t.lease, Terminal: c.r.IntN(2) == 0, CodeMismatch: c.r.IntN(3) == 0}}[c.r.IntN(2)]
+			return [...]Body{&CompleteTask{Task: t.id, Lease: t.lease}, &FailTask{Task: t.id, Lease: t.lease, Terminal: c.r.IntN(2) == 0, CodeMismatch: c.r.IntN(3) == 0,
+				UnusableResult: c.a.since(callsCanBeParked) && t.id.Serial%2 == 0}}[c.r.IntN(2)]
 		case t.local && t.lease != 0:
 			b.Done = &StepResult{Task: t.id, Lease: t.lease, Output: c.output()}
 		case c.r.IntN(15) == 0, b.Then == ThenContinue && t.open():

@@ -126,6 +126,8 @@ type FailTask struct {
 	Neutral bool
 	// CodeMismatch stalls a function or its call without using a retry. For any other task, it means Terminal.
 	CodeMismatch bool
+	// UnusableResult, with CodeMismatch, means that the body has returned. The call of a function is then parked.
+	UnusableResult bool
 	// ReferenceKey is set if the report contains encrypted references.
 	ReferenceKey *ReferenceKey
 }
@@ -147,6 +149,7 @@ func (c *FailTask) fields(f *store.Codec) {
 	store.Signed(f, 7, &c.RetryAfter)
 	f.Flag(8, &c.Neutral)
 	f.Flag(9, &c.CodeMismatch)
+	f.Flag(10, &c.UnusableResult)
 	store.Optional(f, 40, &c.ReferenceKey, (*ReferenceKey).fields)
 }
 
@@ -172,6 +175,9 @@ func (c *FailTask) do(machine Machine) (Result, *Rejection) {
 		status = TaskStatusFailedTerminal
 	}
 	p := report{status: status, output: c.Output, reason: c.Reason, worker: c.Worker, retryAfter: c.RetryAfter, neutral: c.Neutral}
+	if c.CodeMismatch && c.UnusableResult && s.since(callsCanBeParked) && s.execOf(t).isCall(t) {
+		return s.failUnusableResult(t, p)
+	}
 	return s.failAttempt(t, p, c.CodeMismatch)
 }
 

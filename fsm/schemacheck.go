@@ -88,7 +88,7 @@ func (v View) Prove(c *Command, checker Checker) (*Command, error) {
 // sender can correct it. The output of a worker fails its task instead.
 func (s *State) senderCanCorrect(b Body) bool {
 	switch c := b.(type) {
-	case *StartExecution, *RerunExecution, *UpgradeExecution:
+	case *StartExecution, *RerunExecution, *UpgradeExecution, *ResolveParked:
 		return true
 	case *UpdateTask:
 		t, rej := s.taskToUpdate(c)
@@ -408,6 +408,8 @@ func (v View) SchemaCheckOf(b Body) (SchemaCheck, bool) {
 		}
 	case *RerunExecution, *UpgradeExecution, *Bulk:
 		return stateOf(v).newInputCheck(c, false)
+	case *ResolveParked:
+		return stateOf(v).parkedResultCheck(c)
 	case *CompleteTask:
 		if t, ok := stateOf(v).findTask(c.Task); ok && t.open() {
 			return stateOf(v).outputCheck(t, c.Output)

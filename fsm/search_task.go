@@ -218,6 +218,9 @@ func partsOf(c *search.Condition) []search.Condition {
 // wantsOpen reports whether only open records satisfy c.
 func wantsOpen(c *search.Condition) bool {
 	for _, part := range partsOf(c) {
+		if part.RequiresStall() {
+			return true
+		}
 		if part.Field != search.Status {
 			continue
 		}

@@ -56,7 +56,7 @@ func askFor(r *rand.Rand, fields []search.Named, subjects []search.Subject) *ask
 }
 
 func (a *asked) value(f search.Named) string {
-	if f.Field == search.Stalled {
+	if f.Field.IsBool() {
 		return []string{"true", "false"}[a.r.IntN(2)]
 	}
 	all := a.values[f.Field]

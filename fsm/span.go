@@ -205,7 +205,7 @@ func (p *planner) times(c *search.Condition) (lo, hi Millis, exact, ok bool) {
 
 // leaf gives the ranges of a condition that an index answers.
 func (p *planner) leaf(c *search.Condition, lo, hi Millis) (spans []span, ok bool) {
-	if c.RequiresProblem(search.Stalled) {
+	if c.RequiresStall() {
 		return []span{{kind: spanStalled, lo: lo, hi: hi}}, true
 	}
 	if c.Field == search.WorkflowType {

@@ -187,6 +187,7 @@ func (s *State) clearStall(t *task) {
 
 func (s *State) unlistStall(t *task) {
 	if t.stalls() > 0 {
+		s.unlistParkedCall(t)
 		s.stalled.Drop(t.id)
 	}
 }
@@ -259,5 +260,5 @@ func (s *State) verifyStalls() error {
 			return broken(id.String(), ": is listed as stalled, but is not an open attempt that has stalled")
 		}
 	}
-	return nil
+	return s.verifyParkedCalls()
 }

@@ -70,8 +70,9 @@ type scalars struct {
 	access *accessSettings
 	// noShortExpiryBefore is minGrace after the end of the latest outage.
 	noShortExpiryBefore Millis
-	scopeRevision       uint32     // the newest scope.revision
-	openSweep           *openSweep // nil unless one is running
+	scopeRevision       uint32            // the newest scope.revision
+	openSweep           *openSweep        // nil unless one is running
+	parkedResolution    *parkedResolution // nil unless one is running
 	// tracing is nil until the first SetTracing of an incarnation. The counters are those of TracingStatus.
 	tracing              *tracingState
 	spansMade, spansSent uint64
@@ -270,6 +271,7 @@ func (s *scalars) fields(f *store.Codec) {
 	store.Num(f, 38, &s.spansSent)
 	store.Str(f, 50, &s.valueSecret)
 	f.Flag(51, &s.dispatchPaused)
+	store.Optional(f, 113, &s.parkedResolution, (*parkedResolution).fields)
 }
 
 // planOf is the compiled plan of an execution.

@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 
+	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/store"
 )
@@ -16,6 +17,13 @@ type SetStepDefaults struct {
 	Name string
 	// Source is the task type. If it is empty, the command deletes the earlier defaults.
 	Source []byte
+}
+
+func (c *SetStepDefaults) feature() *Feature {
+	if t, _ := def.ParseTaskType(c.Source); t != nil && t.Park {
+		return featureRepairs
+	}
+	return featureStepDefaults
 }
 
 func (c *SetStepDefaults) auditAction() string {

@@ -42,6 +42,8 @@ func (x executionSubject) Value(f search.Field) search.Value {
 	case search.Stalled:
 		_, stalled := stateOf(x.v).stalledTask(e)
 		return search.Bool(stalled)
+	case search.ParkedCalls:
+		return search.Value{Num: int64(stateOf(x.v).parkedCallCount(e))}
 	}
 	return x.fact(f)
 }
@@ -140,6 +142,8 @@ func (x taskSubject) Value(f search.Field) search.Value {
 		return search.Time(x.end())
 	case search.ExecutionTime:
 		return search.Span(t.start, x.end())
+	case search.Parked:
+		return search.Bool(t.isParkedCall() && !x.e.over(t))
 	case search.QueueWait:
 		return search.Span(t.scheduled, t.start)
 	}

@@ -195,6 +195,7 @@ type tables struct {
 
 	compensations *store.Rows[compensationKey, recordedCompensation]
 	stalled       *store.Rows[TaskID, string] // open attempts that have stalled, with the name of their function
+	parkedCalls   *store.Rows[parkedCallKey, uint64]
 	equalCalls    *store.Rows[equalCallKey, none]
 	callOrder     *store.Rows[callOrderKey, callProgress]
 	triggers      *store.Rows[triggerKey, declaredTrigger]
@@ -306,6 +307,7 @@ func (t *tables) enter(set *store.Set) {
 	store.AddRows(set, 73, &t.failFast, compareFailFast, failFastFields)
 	store.AddRows(set, 76, &t.compensations, TaskID.Compare, compensationFields)
 	store.AddRows(set, 85, &t.stalled, TaskID.Compare, stalledFields)
+	store.AddRows(set, 86, &t.parkedCalls, compareParkedCalls, parkedCallFields)
 	store.AddRows(set, 90, &t.equalCalls, compareEqualCalls, equalCallFields)
 	store.AddRows(set, 100, &t.referenceKeys, cmp.Compare, settingRowFields)
 	store.AddRows(set, 101, &t.oldSecrets, cmp.Compare, oldSecretFields)

@@ -188,6 +188,7 @@ func (t *task) Fields(f *store.Codec) {
 		store.Num(f, 100, &t.rare.stalls)
 		f.Flag(101, &t.rare.exactTimeout)
 	}
+	t.parkingFields(f)
 	t.workFields(f)
 	t.editedInputFields(f)
 	t.progressFields(f)
@@ -276,12 +277,13 @@ type rareState struct {
 	exactTimeout bool
 	lost         bool // the attempt timed out because its short lease expired
 	editedInput  bool // see hasEditedInput
+	parking      parkingRole
 	progress     *progress
 }
 
 func (r *rareState) empty() bool {
 	return !r.lost && !r.editedInput && r.assigned == nil && r.superseded == nil && r.key == keyOrigin{} && r.items == nil && r.limits == "" && r.spared == sparing{} &&
-		r.compensation == 0 && r.stalls == 0 && !r.exactTimeout && r.unblockedAt == 0 && r.progress == nil && r.reservations == nil
+		r.compensation == 0 && r.stalls == 0 && r.parking == noParking && !r.exactTimeout && r.unblockedAt == 0 && r.progress == nil && r.reservations == nil
 }
 
 // policyFields continues the fields of a task with its limits and its spared attempts.

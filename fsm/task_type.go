@@ -16,7 +16,11 @@ type PutTaskType struct {
 }
 
 func (c *PutTaskType) feature() *Feature {
-	if t, _ := def.ParseTaskType(c.Source); t != nil && t.ProgressTimeout != 0 {
+	switch t, _ := def.ParseTaskType(c.Source); {
+	case t == nil:
+	case t.Park:
+		return featureRepairs
+	case t.ProgressTimeout != 0:
 		return featureCheckpoints
 	}
 	return featurePolicies.when(c.Change != Change{})
@@ -42,6 +46,9 @@ func (c *PutTaskType) do(machine Machine) (Result, *Rejection) {
 	}
 	if parsed != nil && s.since(Checkpoints) && parsed.ProgressTimeout < 0 {
 		parsed, problems = nil, []def.Problem{{Path: "progressTimeoutSeconds", Message: "must be an integer of at least 0"}}
+	}
+	if parsed != nil && s.since(callsCanBeParked) && parsed.InvalidPark {
+		parsed, problems = nil, []def.Problem{{Path: "park", Message: "must be true or false"}}
 	}
 	if parsed == nil {
 		return Result{}, Invalid(problems)

@@ -125,6 +125,9 @@ func (s *State) updateTask(c *UpdateTask, own bool) (Result, *Rejection) {
 	if rej := first(s.refuseOrdinaryResult(t), refuseRequestUpdate(t, s.nodeOf(e, t.node))); rej != nil {
 		return Result{}, rej
 	}
+	if t.isParkedCall() && (c.ExtendLease || c.Status == TaskStatusInProgress || c.Status == TaskStatusFailed) { // only a final outcome may end the wait
+		return Result{}, reject(Conflict, "task ", t.id.String(), " is parked; use `pawl task parked resume`, `fail` or `complete`")
+	}
 	if c.ExtendLease {
 		s.tasks.Mut(t).updated = s.now
 		return Result{Exec: e.id, Task: t.id}, nil

@@ -132,7 +132,7 @@ func (v View) summary(e *execution) ExecutionInfo {
 		i.DelayedUntil = e.options().beginAt
 	}
 	if t, ok := stateOf(v).stalledTask(e); ok {
-		i.Stalled, i.StallReason = true, t.reason
+		i.Stalled, i.StallReason, i.ParkedCalls = true, t.reason, stateOf(v).parkedCallCount(e)
 	}
 	if e.sampled != nil {
 		i.Trace = e.sampled.trace
@@ -263,6 +263,7 @@ func (v View) brief(e *execution, t *task) TaskInfo {
 		i.After, i.Entry, i.Compensation = c.after, t.entry, c.compensation
 		i.ChangedArguments, i.Branch = c.changedArguments, c.branch.Path
 	}
+	i.Parked = t.isParkedCall() && !e.over(t)
 	i.Compensation = i.Compensation || e.isCompensation(t)
 	if evaluates(n.Kind) { // leases of internal jobs are hidden from clients
 		i.Lease, i.DoneLease = 0, 0

@@ -100,6 +100,9 @@ func stepSource(step *apiv1.StepDefaults) (source []byte, problems []def.Problem
 	} else if step.Backoff != apiv1.StepDefaults_BACKOFF_UNSPECIFIED {
 		problems = append(problems, def.Problem{Path: "backoff", Message: "must be FIXED, LINEAR or EXPONENTIAL"})
 	}
+	if step.GetPark() {
+		members = append(members, `,"park":true`...)
+	}
 	if len(members) == 0 || len(problems) > 0 {
 		return nil, problems
 	}

@@ -87,6 +87,7 @@ var admittedRoles = map[string]string{
 		POST /api/queue/update/{workflowId}/{taskRefName}/{status}; POST /api/queue/update/{workflowId}/task/{taskId}/{status}`,
 	"operator developer": `
 		ExecutionService Signal PushMessage Pause Resume Terminate Cancel Compensate Restart Retry Rerun Skip Jump Upgrade SetVariables ResetCallbacks Decide Bulk
+		TaskService ResolveParked
 		HumanService Assign Escalate; QueueService Pause Resume; ScheduleService Pause Resume Run; PolicyService Open Close; EntityService Set
 		POST /api/tasks/{workflowId}/{status}/signal; POST /api/tasks/{workflowId}/{status}/signal/sync
 		POST /api/tasks/{workflowId}/{taskRefName}/{status}/sync; POST /api/tasks/queue/requeue/{taskType}

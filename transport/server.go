@@ -116,7 +116,7 @@ func (s *Server) services() []service {
 		serviceOf(apiv1connect.NewPolicyServiceHandler)(&policies{s}),
 		serviceOf(apiv1connect.NewEntityServiceHandler)(&entities{s}),
 		serviceOf(apiv1connect.NewExecutionServiceHandler)(&executions{s}),
-		serviceOf(apiv1connect.NewTaskServiceHandler)(&tasks{s: s}),
+		serviceOf(apiv1connect.NewTaskServiceHandler)(&tasks{s}),
 		serviceOf(apiv1connect.NewWorkerServiceHandler)(&workers{s}),
 		serviceOf(apiv1connect.NewFunctionServiceHandler)(&functions{s}),
 		serviceOf(apiv1connect.NewQueueServiceHandler)(&queues{s}),

@@ -9,7 +9,6 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 const (
@@ -23,10 +22,7 @@ const (
 )
 
 // tasks serves TaskService.
-type tasks struct {
-	apiv1connect.UnimplementedTaskServiceHandler
-	s *Server
-}
+type tasks struct{ s *Server }
 
 // Get gives one task.
 func (t *tasks) Get(ctx context.Context, req *apiv1.GetTaskRequest) (*apiv1.GetTaskResponse, error) {
@@ -141,7 +137,7 @@ func (t *tasks) Fail(ctx context.Context, req *apiv1.FailTaskRequest) (*apiv1.Fa
 	out, err := t.report(ctx, req.RequestId, &fsm.FailTask{
 		Task: id, Lease: fsm.Lease(req.Lease), Reason: req.Reason, Terminal: req.Terminal,
 		Output: payload(req.Output), Worker: req.Worker, RetryAfter: t.s.retryAfter(req.RetryAfterMillis),
-		CodeMismatch: t.s.codeMismatch(req.CodeMismatch),
+		CodeMismatch: t.s.codeMismatch(req.CodeMismatch), UnusableResult: t.s.unusableResult(req),
 	})
 	if err != nil {
 		return nil, err

@@ -249,7 +249,7 @@ func (ws *workStream) body(r *apiv1.Report) (fsm.Body, error) {
 	case *apiv1.Report_Fail:
 		f := what.Fail
 		return &fsm.FailTask{Task: id, Lease: lease, Reason: f.GetReason(), Terminal: f.GetTerminal(), CodeMismatch: ws.s.codeMismatch(f.GetCodeMismatch()),
-			Output: payload(f.GetOutput()), Worker: ws.worker, RetryAfter: ws.s.retryAfter(f.GetRetryAfterMillis())}, nil
+			Output: payload(f.GetOutput()), Worker: ws.worker, RetryAfter: ws.s.retryAfter(f.GetRetryAfterMillis()), UnusableResult: ws.s.unusableResult(f)}, nil
 	case *apiv1.Report_Progress:
 		p := what.Progress
 		return &fsm.ProgressTask{Task: id, Lease: lease, Output: payload(p.GetOutput()),

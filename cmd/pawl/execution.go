@@ -223,6 +223,9 @@ func printExecution(g *globals, cmd *cobra.Command, e *apiv1.Execution, reason s
 	if e.Stalled {
 		status += ", stalled"
 	}
+	if e.ParkedCalls > 0 {
+		status += ", " + count(int(e.ParkedCalls), "parked call")
+	}
 	fmt.Fprintf(out, "id          %s\n%-12s%s %d\nstatus      %s\n", e.Id, kind, e.Definition, e.Version, status)
 	failed := ""
 	if hasFailed(e) { // otherwise the failed attempts were retried or optional

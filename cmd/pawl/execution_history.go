@@ -88,6 +88,9 @@ func attemptNumber(retry uint32) string { return fmt.Sprint(retry + 1) }
 
 // ownReason returns the reason of an attempt. An open retry still carries that of the previous attempt.
 func ownReason(k *apiv1.Task) string {
+	if k.Parked {
+		return "parked: " + k.Reason
+	}
 	if k.Status < apiv1.Task_COMPLETED && k.Retry > 0 {
 		return ""
 	}

@@ -29,6 +29,8 @@ type executionLookup struct {
 	flag string
 	// many is set if every argument is an execution id.
 	many bool
+	// filters is set if the execution and the definition are independent filters of the command.
+	filters bool
 }
 
 // attachLookups adds an executionLookup to every command that takes an execution id.
@@ -47,7 +49,9 @@ func attachLookups(g *globals, c *cobra.Command) {
 	}
 	c.Annotations = map[string]string{lookupAnnotation: "true"}
 	c.Flags().StringVar(&l.key, "key", "", "select the newest execution with this idempotency key, instead of an id")
-	c.Flags().StringVar(&l.definition, "definition", "", "definition to which --key applies, if several definitions use the key")
+	if l.filters = c.Flags().Lookup("definition") != nil; !l.filters {
+		c.Flags().String("definition", "", "definition to which --key applies, if several definitions use the key")
+	}
 	check, run := c.Args, c.RunE
 	c.Args = func(cmd *cobra.Command, args []string) error { return l.checkArgs(cmd, args, check) }
 	c.RunE = func(cmd *cobra.Command, args []string) error {
@@ -64,9 +68,10 @@ func attachLookups(g *globals, c *cobra.Command) {
 }
 
 func (l *executionLookup) checkArgs(cmd *cobra.Command, args []string, check cobra.PositionalArgs) error {
+	l.definition = flagText(cmd, "definition")
 	hasID := len(args) > 0 && (l.many || l.flag != "" || isExecutionID(args[0])) || flagText(cmd, "query") != "" || flagText(cmd, "execution") != ""
 	switch {
-	case l.key == "" && l.definition != "":
+	case l.key == "" && l.definition != "" && !l.filters:
 		return usagef("definition: requires --key")
 	case l.key == "" && len(args) == 0 && nounOf(cmd) == "execution" && !l.many:
 		return usagef("%s takes an execution id, a short id or --key; see %s --help", cmd.CommandPath(), cmd.CommandPath())
@@ -74,7 +79,7 @@ func (l *executionLookup) checkArgs(cmd *cobra.Command, args []string, check cob
 		return check(cmd, args)
 	case hasID:
 		return usagef("key: cannot be combined with an id or a query")
-	case nounOf(cmd) != "execution" && flagText(cmd, "ref") == "":
+	case nounOf(cmd) != "execution" && flagText(cmd, "ref") == "" && !l.filters:
 		return usagef("key: requires --ref, to name the task")
 	case l.flag != "":
 		return check(cmd, args)

@@ -43,7 +43,7 @@ func waitingForRetry(ctx context.Context, c *pawl.Client, taskType string) (ids 
 			return nil, err
 		}
 		for _, found := range page.Tasks {
-			if id := executionOfTask(found.Task.Id); found.Task.Retry > 0 && found.Task.Started == nil && !seen[id] {
+			if id := executionOfTask(found.Task.Id); found.Task.Retry > 0 && found.Task.Started == nil && !found.Task.Parked && !seen[id] {
 				seen[id], ids = true, append(ids, id)
 			}
 		}

@@ -24,6 +24,9 @@ func listedReason(e *apiv1.Execution) string {
 		return rootCause(e.Reason)
 	}
 	first, _, _ := strings.Cut(e.StallReason, "\n") // "why" prints the stack trace
+	if e.ParkedCalls > 0 {
+		return "stalled, " + count(int(e.ParkedCalls), "parked call") + ": " + first
+	}
 	return "stalled: " + first
 }
 

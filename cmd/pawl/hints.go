@@ -204,6 +204,8 @@ func (h *hints) ofWaiting(res *apiv1.ExplainExecutionResponse) {
 			h.add("queue resume", r.Queue)
 		case r.Kind == fsm.WhyCalls, r.Kind == fsm.WhyCanceling, r.Kind == fsm.WhyUnreadMessages,
 			r.Kind == fsm.WhyCompensating, r.Kind == fsm.WhyKeptSignals: // other reasons name the open tasks
+		case r.Kind == fsm.WhyStalled && len(r.Names) > 0:
+			h.add("task parked list --execution", executionOfTask(r.TaskId))
 		case r.Kind == fsm.WhyStalled:
 			h.add("execution history", id)
 			h.add("execution retry-now", executionOfTask(r.TaskId))

@@ -145,6 +145,7 @@ definition validate order.yaml; definition test order.yaml --mocks mocks.yaml; !
 !task poll --type charge; task get $taskId; task logs $taskId; task list; !task fail $taskId --lease $lease; !execution retry --query def=order
 !task poll --type charge; !task complete $taskId --lease $lease; !execution restart --query def=order
 !task update --execution $executionId --ref pay --status failed; !execution rerun --query def=order
+task parked list; !task parked resume --step charge; !task parked fail --step charge; !task parked complete --step charge --result {}
 !definition apply asks.yaml; !execution start asks; human list
 !human assign $executionId ann --ref h; !human escalate $executionId --ref h; execution trace $executionId
 !definition apply policy.yaml; policy list; policy get tenants; policy keys tenants; !policy set tenants --key a --concurrency 9; policy history tenants

@@ -15,7 +15,7 @@ import (
 func newTask(g *globals) *cobra.Command {
 	return group("task", "Inspect, poll and complete tasks manually",
 		"  pawl task poll --type charge_card\n  pawl task complete TASK --lease 123 --result '{\"paid\":true}'", nil,
-		newTaskGet(g), newTaskList(g), newTaskLogs(g), newTaskPoll(g), newTaskComplete(g), newTaskFail(g), newTaskUpdate(g))
+		newTaskGet(g), newTaskList(g), newTaskLogs(g), newTaskPoll(g), newTaskComplete(g), newTaskFail(g), newTaskUpdate(g), newTaskParked(g))
 }
 
 func newTaskGet(g *globals) *cobra.Command {

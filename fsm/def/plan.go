@@ -276,6 +276,9 @@ type TaskType struct {
 	// InputSchema and OutputSchema are enforced; nil when there is none, or it is not.
 	InputSchema, OutputSchema *Schema
 	Listened                  bool // listeners hear of its tasks
+	// Park makes the call of a function wait for an operator when it has no attempt left. InvalidPark means that the
+	// field is not a boolean.
+	Park, InvalidPark bool
 	// SetsResponseTimeout is false if ResponseTimeout is a default.
 	SetsResponseTimeout bool
 	// SetsRetryCount is false if RetryCount is a default.

@@ -61,6 +61,10 @@ func (r *report) taskType(at *place, raw []byte, name string) *TaskType {
 		Listened:        rec.flag("taskStatusListenerEnabled", true),
 	}
 	t.SetsResponseTimeout = rec.any("responseTimeoutSeconds") != nil
+	if value, ok := expr.Get(raw, "park"); ok { // It is not in taskTypeFields; see progressTimeout.
+		t.Park = string(value) == "true"
+		t.InvalidPark = !t.Park && string(value) != "false" && expr.KindOf(value) != expr.Null
+	}
 	t.SetsRetryCount = rec.raw("retryCount") != nil
 	if t.Name == "" {
 		t.Name = name

@@ -123,7 +123,7 @@ func (f *filter) compile(n *query.Node) (Condition, error) {
 			if text := []byte(v.Text); expr.KindOf(text) == expr.Map && expr.Check(text) == nil {
 				l.alike = string(expr.AppendAlike(nil, text))
 			}
-		case c.Field == Stalled && !l.boolean():
+		case c.Field.IsBool() && !l.boolean():
 			return c, &query.Error{At: v.At, Found: v.Text, Want: "true or false"}
 		case c.Field == Status:
 			l.Value = upper(v)

@@ -61,6 +61,8 @@ const (
 	Abbreviation // WorkflowID, compared with a ShortID
 	Stalled
 	FailedCompensations
+	ParkedCalls
+	Parked
 )
 
 // isTime reports whether the values of a field are times.
@@ -85,7 +87,7 @@ var Executions = []Named{
 	{"failedTaskNames", FailedNames, OfList}, {"priority", Priority, OfNumber},
 	{"createdBy", CreatedBy, OfText}, {"idempotencyKey", Key, OfText},
 	{"parentWorkflowId", Parent, OfText}, {"classifier", Classifier, OfText}, {"key", Key, OfText},
-	{"stalled", Stalled, OfText}, {"failedCompensations", FailedCompensations, OfNumber},
+	{"stalled", Stalled, OfText}, {"parkedCalls", ParkedCalls, OfNumber}, {"failedCompensations", FailedCompensations, OfNumber},
 	{"def", WorkflowType, OfText}, {"started", Start, OfNumber}, {"ended", End, OfNumber},
 }
 
@@ -98,7 +100,7 @@ var Tasks = []Named{
 	{"updateTime", Update, OfNumber}, {"endTime", End, OfNumber},
 	{"reasonForIncompletion", Reason, OfDocument}, {"executionTime", ExecutionTime, OfNumber},
 	{"queueWaitTime", QueueWait, OfNumber}, {"input", Input, OfDocument},
-	{"output", Output, OfDocument}, {"domain", Domain, OfText},
+	{"output", Output, OfDocument}, {"domain", Domain, OfText}, {"parked", Parked, OfText},
 	{"def", WorkflowType, OfText}, {"started", Start, OfNumber}, {"ended", End, OfNumber},
 }
 

@@ -9,7 +9,16 @@ import (
 // The fields Stalled and FailedCompensations select the few executions that need an operator. Free text ignores
 // them, and their usual values have no terms, because history that was archived by older versions has none either.
 
-func (f Field) isProblem() bool { return f == Stalled || f == FailedCompensations }
+func (f Field) isProblem() bool { return f.isStall() || f == FailedCompensations }
+
+// isStall reports whether f describes a stall. A parked call is one.
+func (f Field) isStall() bool { return f == Stalled || f == ParkedCalls || f == Parked }
+
+// IsBool reports whether the values of f are true and false.
+func (f Field) IsBool() bool { return f == Stalled || f == Parked }
+
+// RequiresStall reports whether c selects only stalled executions, or only their parked attempts.
+func (c *Condition) RequiresStall() bool { return c.Field.isStall() && c.RequiresProblem(c.Field) }
 
 // Bool returns the value of a field that is true or false.
 func Bool(b bool) Value { return Text(strconv.FormatBool(b)) }
@@ -23,7 +32,7 @@ type healthy struct{}
 func (healthy) Size() int { return 0 }
 
 func (healthy) Value(f Field) Value {
-	if f == Stalled {
+	if f.IsBool() {
 		return Bool(false)
 	}
 	return Value{}

@@ -5,6 +5,8 @@ package conformance_test
 import (
 	"fmt"
 	"strings"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
 // These cases check payloads, bad input and bugs in a function.
@@ -21,18 +23,20 @@ const (
 // badValues maps a script to the pattern of the reason for which its value is rejected.
 var badValues = map[string]string{tooLarge: "bytes", `["not_json"]`: "json"}
 
-// A result that is too large or not JSON stalls the execution until the step is fixed. The function sees no failure.
+// A result that is too large or not JSON parks the call until an operator resumes it. The function sees no failure.
 func caseF24BadResult(r *run) {
 	r.skipPoints()
-	r.repeats, r.requeues = true, true
+	r.repeats = true
 	for script, reason := range badValues {
 		r.reply("a", script)
 		x := r.start(`["try",["step","a",1]]`)
-		r.until("a stall", func() bool {
+		r.until("a parked call", func() bool {
 			e, _ := x.read()
-			return e.Stalled || e.Ended != nil
+			return e.ParkedCalls > 0 || e.Ended != nil
 		})
 		r.reply("a", "1")
+		_, err := r.client.Tasks().ResolveParked(r.ctx, &apiv1.ResolveParkedRequest{Action: apiv1.ResolveParkedRequest_RESUME, ExecutionId: x.ID})
+		check(r, err)
 		x.expect(echoes("a", 1, 2) + `COMPLETED {"result":1}`)
 		x.expectReason(reason)
 	}

@@ -25,11 +25,10 @@ type run struct {
 	name string
 
 	// A case sets these fields before it starts an execution.
-	prefix   string
-	lease    int
-	spared   bool // see spareWorkers
-	repeats  bool // steps may start again in every mode
-	requeues bool // the server may dispatch the same attempt again, as after a code mismatch
+	prefix  string
+	lease   int
+	spared  bool // see spareWorkers
+	repeats bool // steps may start again in every mode
 
 	// sharesKey maps the reference name of a call to that of the earlier call whose work it repeats.
 	sharesKey map[string]string
@@ -106,7 +105,7 @@ func (r *run) checkStarts() {
 		attempt := fmt.Sprint(s.Key, " ", s.Step, " ", s.Ref, " ", s.Attempt)
 		other, seen := first[s.Key]
 		switch {
-		case attempts[attempt] && !r.requeues:
+		case attempts[attempt]:
 			r.Errorf("attempt %d of %s has started twice", s.Attempt, s.Ref)
 		case seen && (other.Execution != s.Execution || other.Ref != s.Ref && other.Ref != r.sharesKey[s.Ref]):
 			r.Errorf("%s and %s have the same idempotency key", other.Ref, s.Ref)

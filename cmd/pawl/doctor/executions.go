@@ -21,11 +21,12 @@ const (
 	maxNamedDefinitions = 5
 )
 
-// executions adds findings for stalled functions and failed compensations. It omits their reasons, because findings
+// executions adds findings for stalled functions, parked calls and failed compensations. It omits their reasons, because findings
 // are part of a support bundle.
 func (r *Report) executions(ctx context.Context, n *node) {
 	for _, check := range []struct{ query, problem, fix string }{
 		{"stalled = true", "stalled functions", "pawl execution list --stalled"},
+		{"parkedCalls > 0", "parked calls", "pawl task parked list"},
 		{failedCompensationsQuery, "failed compensations in the last 7 days", "pawl execution list 'failedCompensations > 0'"},
 	} {
 		definitions, more, err := definitionsMatching(ctx, n, check.query)

@@ -146,7 +146,7 @@ func (s Skipper) explain(ctx context.Context, v fsm.View, id fsm.ExecID) (fsm.Ex
 		return why, fmt.Errorf("%w: %s", ErrNotFound, id)
 	}
 	for _, r := range why.Reasons {
-		if r.Kind == fsm.WhyStalled && r.Until != 0 { // Otherwise a worker with other code may be about to continue it.
+		if r.IsLastingStall() {
 			return why, fmt.Errorf("%w: %s", ErrStalled, r.Text)
 		}
 	}

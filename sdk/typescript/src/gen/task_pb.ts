@@ -1380,7 +1380,7 @@ export type ResolveParkedRequest = Message<"pawl.api.v1.ResolveParkedRequest"> &
 
   /**
    * A call must match each filter that is set. Either step or execution_id is required, and ref
-   * requires execution_id.
+   * requires execution_id unless it is "*". To COMPLETE several calls, set step and the ref "*".
    *
    * @generated from field: string step = 2;
    */

@@ -2453,7 +2453,7 @@ type ResolveParkedRequest struct {
 	state  protoimpl.MessageState      `protogen:"open.v1"`
 	Action ResolveParkedRequest_Action `protobuf:"varint,1,opt,name=action,proto3,enum=pawl.api.v1.ResolveParkedRequest_Action" json:"action,omitempty"`
 	// A call must match each filter that is set. Either step or execution_id is required, and ref
-	// requires execution_id.
+	// requires execution_id unless it is "*". To COMPLETE several calls, set step and the ref "*".
 	Step        string `protobuf:"bytes,2,opt,name=step,proto3" json:"step,omitempty"`
 	Definition  string `protobuf:"bytes,3,opt,name=definition,proto3" json:"definition,omitempty"`
 	ExecutionId string `protobuf:"bytes,4,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
