@@ -24,10 +24,11 @@ const (
 // Inspection holds the data needed to display an execution of any size.
 type Inspection struct {
 	Execution     ExecutionInfo
-	Tasks         []TaskInfo // by serial, without payloads
-	Folds         []Fold     // one per dynamic fork in Tasks, and per loop with hidden tasks
-	More          bool       // a limit was reached
-	Reasons       []Reason   // of the execution and of Tasks
+	Tasks         []TaskInfo  // by serial, without payloads
+	Folds         []Fold      // one per dynamic fork in Tasks, and per loop with hidden tasks
+	Batches       []CallBatch // of a function, ordered by path
+	More          bool        // a limit was reached
+	Reasons       []Reason    // of the execution and of Tasks
 	Interventions []Intervention
 }
 
@@ -51,7 +52,7 @@ func (v View) Inspect(id ExecID) (Inspection, bool) {
 	} else {
 		f.walk(maxCounted)
 	}
-	in := Inspection{More: f.more, Reasons: f.reasons(), Interventions: e.trace.list()}
+	in := Inspection{More: f.more, Batches: f.batches, Reasons: f.reasons(), Interventions: e.trace.list()}
 	in.Execution, _ = v.Execution(id)
 	for _, t := range f.shown {
 		in.Tasks = append(in.Tasks, v.brief(e, t))
@@ -78,6 +79,12 @@ type taskFolder struct {
 	shown  []*task
 	folded bool // some tasks are omitted
 	more   bool
+
+	// The remaining fields are for a function.
+	callGroups    map[callPlanKey]*callGroup
+	shownCalls    map[uint32]bool // by the serial of the newest attempt
+	batches       []CallBatch
+	argumentsRead int
 }
 
 // group is a dynamic fork or a loop.

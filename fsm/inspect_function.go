@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/pawlhq/pawl/fsm/def"
@@ -17,29 +18,24 @@ type callGroup struct {
 	newest, open, failed []uint32
 }
 
-// walkFunction selects the tasks of a function: its own attempts, and for each name the last calls and the first
-// open and failed ones. It counts the oldest most tasks and the newest MaxInspected.
+// walkFunction selects the tasks of a function: its own attempts, for each name the last calls and the first
+// open and failed ones, and the calls of the listed batch items. It counts the oldest most tasks and the newest MaxInspected.
 func (f *taskFolder) walkFunction(most int) {
-	groups := f.groupCalls(most)
+	f.callGroups, f.shownCalls = map[callPlanKey]*callGroup{}, map[uint32]bool{}
+	branches := &branchTree{nodes: map[branchEdge]*branchNode{}}
+	groups := f.groupCalls(most, branches)
 	var chosen []uint32
-	owners := map[uint32]*callGroup{}
 	for _, g := range groups {
-		for _, serial := range slices.Concat(g.newest, g.open, g.failed) {
-			if owners[serial] == nil {
-				owners[serial], chosen = g, append(chosen, serial)
-			}
-		}
+		chosen = append(chosen, slices.Concat(g.newest, g.open, g.failed)...)
 	}
 	if fn, ok := f.s.functionTask(f.e); ok {
 		f.showAttempts(fn)
 	}
 	slices.Sort(chosen)
 	for _, serial := range slices.Backward(chosen) { // the newest calls matter most if not all fit
-		if n := f.showAttempts(f.s.taskAt(f.e, serial)); n > 0 {
-			g := owners[serial]
-			g.Serial, g.tasks = serial, g.tasks-n
-		}
+		f.showCall(serial)
 	}
+	f.showBatches(&branches.root)
 	for _, g := range groups {
 		if g.Hidden = g.tasks; g.Hidden > 0 && g.Serial != 0 {
 			f.groups[g.Serial] = &group{Fold: g.Fold}
@@ -49,13 +45,22 @@ func (f *taskFolder) walkFunction(most int) {
 	slices.SortFunc(f.shown, func(a, b *task) int { return a.id.Compare(b.id) })
 }
 
-// groupCalls returns the groups in the order of their first calls.
-func (f *taskFolder) groupCalls(most int) (groups []*callGroup) {
-	type key struct {
-		kind def.CallKind
-		name string
+// showCall shows the attempts of a call once, given the serial of the newest. The fold of a group belongs to its oldest
+// shown call.
+func (f *taskFolder) showCall(serial uint32) {
+	if f.shownCalls[serial] {
+		return
 	}
-	byName := map[key]*callGroup{}
+	t := f.s.taskAt(f.e, serial)
+	if n := f.showAttempts(t); n > 0 {
+		c := &f.s.callOf(t).call
+		g := f.callGroups[callPlanKey{c.kind, c.name}]
+		f.shownCalls[serial], g.Serial, g.tasks = true, min(serial, cmp.Or(g.Serial, serial)), g.tasks-n
+	}
+}
+
+// groupCalls returns the groups in the order of their first calls, and adds the calls to branches.
+func (f *taskFolder) groupCalls(most int, branches *branchTree) (groups []*callGroup) {
 	for from := uint32(1); from != 0; {
 		start := TaskID{Exec: f.e.id, Serial: from}
 		from = 0
@@ -71,12 +76,15 @@ func (f *taskFolder) groupCalls(most int) (groups []*callGroup) {
 				continue
 			}
 			c := &f.s.callOf(t).call
-			g := byName[key{c.kind, c.name}]
+			g := f.callGroups[callPlanKey{c.kind, c.name}]
 			if g == nil {
 				g = &callGroup{}
-				byName[key{c.kind, c.name}], groups = g, append(groups, g)
+				f.callGroups[callPlanKey{c.kind, c.name}], groups = g, append(groups, g)
 			}
 			g.add(t, effective(f.e, t))
+			if !t.retried && len(c.branch.Path) > 0 {
+				branches.add(t, c, f.stateOfCall(t, c))
+			}
 		}
 	}
 	return groups

@@ -35,6 +35,9 @@ func (x *executions) Inspect(ctx context.Context, req *apiv1.InspectExecutionReq
 	for i := range in.Folds {
 		resp.Folds = append(resp.Folds, fold(&in.Folds[i]))
 	}
+	for i := range in.Batches {
+		resp.Batches = append(resp.Batches, wireBatch(&in.Batches[i]))
+	}
 	for i := range in.Reasons {
 		resp.Reasons = append(resp.Reasons, waitReason(&in.Reasons[i]))
 	}
@@ -44,6 +47,14 @@ func (x *executions) Inspect(ctx context.Context, req *apiv1.InspectExecutionReq
 		})
 	}
 	return resp, nil
+}
+
+func wireBatch(b *fsm.CallBatch) *apiv1.Batch {
+	m := &apiv1.Batch{Branch: wireBranch(b.Branch), Completed: b.Completed, Open: b.Open, Failed: b.Failed, Canceled: b.Canceled}
+	for _, x := range b.Items {
+		m.Items = append(m.Items, &apiv1.BatchItem{Item: x.Item, Status: apiv1.Task_Status(x.Status), Arguments: validText(x.Arguments)})
+	}
+	return m
 }
 
 func fold(f *fsm.Fold) *apiv1.Fold {
