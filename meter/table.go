@@ -33,7 +33,7 @@ var (
 		"Each event is counted on one node, usually the leader, so use `sum` over all nodes.")
 
 	Workflows = figure(Gauge, "pawl_workflows", "Workflows by status.", "status")
-	Stalled   = figure(Gauge, "pawl_functions_stalled", "Executions of functions that cannot continue until their code is fixed.", "definition")
+	Stalled   = figure(Gauge, "pawl_functions_stalled", "Executions of functions that cannot continue until their code is fixed or a parked call is resolved.", "definition")
 	Started   = figure(Counter, "pawl_executions_started_total", "Executions started.")
 	Ended     = figure(Counter, "pawl_executions_ended_total", "Executions finished, by status.", "status")
 	TaskEnds  = figure(Counter, "pawl_tasks_ended_total", "Task attempts finished, by status.", "status")

@@ -283,9 +283,10 @@ var workAlerts = []alert{{
 	name: "PawlFunctionsStalled", wait: "15m",
 	query:   "max by (job, definition) (pawl_functions_stalled) > 0",
 	summary: "Executions of function {{ $labels.definition }} are stalled.",
-	meaning: "The code of the function or of a step has a bug, or does not fit the recorded calls. By default, the executions wait indefinitely, and nothing is compensated.",
+	meaning: "A call is parked, or the code has a bug or does not fit the recorded calls. By default, the executions wait indefinitely, and nothing is compensated.",
 	check:   "`pawl execution list --stalled` lists the executions with their reasons. `pawl execution why ID` shows the stack trace.",
 	fix: "Deploy a fix or roll back, and run `pawl execution retry-now --query 'stalled = true'`. " +
+		"Resolve [parked calls](stalls.md#parked-calls) with `pawl task parked`. " +
 		"To [undo the work](stalls.md#ending-a-stall) instead, run `pawl execution cancel --force ID`.",
 }, {
 	name:    "PawlCompensationFailed",

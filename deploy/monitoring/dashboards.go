@@ -123,7 +123,7 @@ var workDashboard = dashboard{
 	filters: []filter{{"definition", "Definition", "pawl_definition_executions_ended_total"}, {"queue", "Queue", "pawl_tasks_waiting"}},
 	rows: []row{{"Overview", []panel{
 		stat("Running", "short", "Executions with the status RUNNING.", `max(pawl_workflows{status="RUNNING"})`, neutral),
-		stat("Stalled", "short", "Functions that cannot continue until their code is fixed.", "sum(max by (definition) (pawl_functions_stalled))", badFrom(1)),
+		stat("Stalled", "short", "Functions that cannot continue until their code is fixed or a parked call is resolved.", "sum(max by (definition) (pawl_functions_stalled))", badFrom(1)),
 		stat("Started", "ops", "Executions started per second.", perSecond("pawl_executions_started_total", ""), neutral),
 		stat("Completed", "ops", "Executions completed per second.", perSecond(`pawl_executions_ended_total{status="COMPLETED"}`, ""), neutral),
 		stat("Failure ratio", "percentunit", "Share of the finished executions that failed or timed out. There is no data while none finish.",
