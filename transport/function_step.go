@@ -40,9 +40,12 @@ func (f *functions) RegisterSteps(ctx context.Context, req *apiv1.RegisterStepsR
 		return nil, err
 	}
 	res := &apiv1.RegisterStepsResponse{Position: position(v).String()}
-	for _, c := range commands {
+	for i, c := range commands {
 		if err := f.registerStep(ctx, v, c, res); err != nil {
 			return nil, changeError(f.s.noted(err))
+		}
+		if d := res.Declarations[i]; d.Warning == "" {
+			d.Warning = totalTimeoutWarning(req.Steps[i])
 		}
 	}
 	return res, nil
@@ -75,6 +78,27 @@ func (f *functions) registerStep(ctx context.Context, v fsm.View, c *fsm.SetStep
 	}
 	res.Declarations = append(res.Declarations, d)
 	return nil
+}
+
+// lostWorkerSeconds is the default lease of the SDKs, after which the server detects a lost worker.
+const lostWorkerSeconds = 10
+
+// totalTimeoutWarning returns a warning if a step's total timeout expires before a lost attempt can be retried, or "".
+func totalTimeoutWarning(step *apiv1.StepDefaults) string {
+	total, recovery, delay := int64(step.GetTotalTimeoutSeconds()), int64(lostWorkerSeconds), int64(def.DefaultStep.RetryDelay)
+	if step.RetryDelaySeconds != nil {
+		delay = int64(*step.RetryDelaySeconds)
+	}
+	for _, timeout := range []int32{step.GetTimeoutSeconds(), step.GetProgressTimeoutSeconds()} {
+		if timeout > 0 {
+			recovery = min(recovery, int64(timeout)+delay)
+		}
+	}
+	if total == 0 || total > recovery || step.Retries != nil && *step.Retries == 0 {
+		return ""
+	}
+	return fmt.Sprintf("step %q may not survive a lost worker: its total timeout is %d s, but the next attempt can take %d s to start; "+
+		"raise the total timeout, or limit each attempt with a timeout instead", step.Name, total, recovery)
 }
 
 // stepSource returns the task type for the options of a step, or nil if the step has none.
