@@ -108,7 +108,7 @@ func (s *State) recallInput(e *execution, t *task, n *def.Node) []byte {
 	b = expr.AppendString(append(b, `,"key":`...), key)
 	if s.since(oneKeyRule) { // the step reads the result, and only a START_WORKFLOW can do without the execution
 		b = append(b, `,"evidence":true`...)
-		if n.Kind == def.StartWorkflow {
+		if n.Kind == def.StartWorkflow && !s.checksDetachedJoin(e, t) {
 			b = append(b, `,"keyOnly":true`...)
 		}
 	}

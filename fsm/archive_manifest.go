@@ -253,6 +253,9 @@ func (c *AcceptLoss) do(machine Machine) (Result, *Rejection) {
 		s.putRemnant(x, to, x.To, false)
 	}
 	s.evidenceFrom = s.index
+	if len(hit) > 0 {
+		s.changeKeyHistory(func(h *keyHistory) { h.losses++ })
+	}
 	return Result{Repeated: len(hit) == 0}, nil
 }
 

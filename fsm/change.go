@@ -176,8 +176,9 @@ func fillRepairDefaults(s *State, c *change) {
 }
 
 // replaceInput is the only function that replaces the input of an execution.
-func replaceInput(_ *State, c *change) {
+func replaceInput(s *State, c *change) {
 	if len(c.input) > 0 || c.op == opContinue { // a function may continue without an input
+		s.noteFirstInput(c)
 		c.e.input = raw(c.input)
 	}
 }

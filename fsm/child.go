@@ -16,6 +16,10 @@ const MaxDepth = 64
 func (s *State) startChild(r *run, t *task, n *def.Node) {
 	t = s.tasks.Mut(t)
 	p, args, failure := s.childArgs(r, t, n)
+	if args.terminal {
+		s.failInline(r, t, TaskStatusFailedTerminal, failure)
+		return
+	}
 	if failure != "" {
 		s.failInline(r, t, TaskStatusFailed, failure)
 		return
@@ -51,6 +55,7 @@ func (s *State) startChild(r *run, t *task, n *def.Node) {
 	}
 	s.markCompensable(r.e, t, x)
 	s.identify(x, s.childWork(r.e, t))
+	s.identifyByKey(x, p.compiled.Name, args.strategy, r.e)
 	t.input = raw(args.shown)
 	c := s.addChild(p, x, t, r.e.origin(t.id.Serial))
 	if s.releaseCallWhenBegun(t, c.id); !c.delayed() {
@@ -83,6 +88,8 @@ type childArgs struct {
 	key      string // idempotency key
 	join     ExecID // the execution that has the key, when that is to be waited for
 	lookUp   bool   // the holder of the key must be looked up in the archive, and loaded, first
+	strategy Strategy
+	terminal bool // the failure must not be retried
 }
 
 // childArgs resolves definition and input of a child.
@@ -186,6 +193,7 @@ func (s *State) childKey(e *execution, t *task, n *def.Node, p *plan, a *childAr
 	a.key, _ = expr.Unquote(key)
 	strategy, _ = expr.Unquote(name)
 	st, known := parseStrategy(strategy)
+	a.strategy = st
 	switch {
 	case err != nil || err2 != nil || !known || len(a.key) > MaxName:
 		return "", "sub-workflow: its idempotency key or strategy cannot be used"
@@ -270,6 +278,7 @@ func (s *State) hear(t *task, c *execution) {
 	t = s.tasks.Mut(t)
 	s.noteChildEnd(r.e, t, c)
 	s.inheritModelUse(r.e, t, c)
+	s.inheritStrictCalls(r.e, t, c)
 	status, reason := TaskStatusCompleted, ""
 	if tooLarge := s.takeOutput(t, c); tooLarge != "" {
 		status, reason = TaskStatusFailedTerminal, tooLarge

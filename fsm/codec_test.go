@@ -286,7 +286,8 @@ func TestBytesOfRecordsAreForEver(t *testing.T) {
 	declared.must(checkpointOf(declared.mustPoll("pay"), 1, `{"page":1}`))
 	rows := map[TableID]int{}
 	for file, state := range map[string]*State{"records16_requests.golden": livedRequests(t), "records18_parked.golden": livedParkedCalls(t),
-		"records.golden": lived(t).a, "records13.golden": f.a, "records14.golden": secrets.a, "records15.golden": declared.a,
+		"records18_keys.golden": livedKeys(t),
+		"records.golden":        lived(t).a, "records13.golden": f.a, "records14.golden": secrets.a, "records15.golden": declared.a,
 		"records16_entities.golden": livedEntities(t), "records16_calls.golden": livedCallOptions(t), "records17_tools.golden": livedTools(t)} {
 		var lines []string
 		for table := range state.View().Tables() {

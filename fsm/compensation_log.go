@@ -154,14 +154,14 @@ func (s *State) compensationOf(e *execution, t *task) (*def.Compensation, string
 }
 
 // mayHaveEffect reports whether an attempt that has ended was leased, started a child, published an event, or
-// completed without the cache.
+// completed without a cached or reused result.
 func (s *State) mayHaveEffect(e *execution, t *task) bool {
 	switch n := s.nodeOf(e, t.node); {
 	case t.polls > 0 || !t.child.IsZero():
 		return true
 	case t.last != 0 && (!n.Kind.Leased() || !s.since(undoneWorkIsGuarded)): // a rerun keeps last from the task that it replaces
 		return true
-	case n.Cache != nil && !t.unfenced:
+	case n.Cache != nil && !t.unfenced, n.Called != 0 && s.callOf(t).call.reused:
 		return false
 	default:
 		return t.status == TaskStatusCompleted || n.Kind == def.Call && t.output.size() > 0

@@ -69,7 +69,7 @@
 //
 //	Files:        place.go dispatch_*.go lease*.go report.go update.go attempt.go checkpoint.go timer.go task_key.go
 //	              work_id*.go worker_kind.go superseded.go
-//	Tables:       queues ready leases due equalCalls
+//	Tables:       queues ready leases due equalCalls keyGenerations
 //	Entry points: State.enterPlace CompleteTask FailTask ExtendLeases State.arm
 //
 // # Operations and repairs

@@ -96,8 +96,8 @@ func (e *execution) undoStarted() bool {
 func (f *fragment) facts() effects.Call {
 	c := &f.call
 	return effects.Call{
-		ID: f.id.Serial, After: c.after, Name: c.name, Kind: c.kind, Branch: c.branch,
-		Unstarted: c.unstarted, Shielded: c.shielded, UsesModel: c.isModelCall() || c.childUsedModel, Received: c.signal != 0,
+		ID: f.id.Serial, After: c.after, Name: c.name, Kind: c.kind, Branch: c.branch, Unseen: c.unseen,
+		Unstarted: c.unstarted || c.refused || c.reused, Shielded: c.shielded, UsesModel: c.isModelCall() || c.childUsedModel, Received: c.signal != 0,
 		Compensation: c.compensation, Targeted: c.compensatedKey != "", Undoes: c.undoes,
 		Declares: c.compensatedBy != "", Recorded: c.row != 0, Overridden: c.replaced,
 		ChildLeftEffects: c.childLeftEffects, ChildIntact: c.childIntact && c.childGeneration == 0,

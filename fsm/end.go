@@ -341,6 +341,7 @@ func (s *State) cancel(e *execution, t *task) {
 	}
 	s.emitTask(TaskCanceled, t)
 	s.recordCompensation(e, t)
+	s.noteOutcome(e, t, false)
 	if t.child.IsZero() {
 		return
 	}

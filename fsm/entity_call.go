@@ -101,7 +101,7 @@ func (s *State) recordEntityState(r *run) {
 	if m == nil || r.stop {
 		return
 	}
-	t, _ := s.newCall(r, callInfo{kind: def.CallValue, name: def.EntityRef}, def.EntityRef, 0, nil)
+	t, _ := s.newCall(r, callInfo{kind: def.CallValue, name: def.EntityRef}, def.EntityRef, callOrigin{})
 	if x, ok := s.entities.Get(m.entity); ok {
 		t.output = x.state
 	}

@@ -34,6 +34,13 @@ type functionState struct {
 	protocol2, pinned bool
 	// strict means that the most recent report came from a strict function.
 	strict bool
+	// rules are those of the first report. rulesDiffer means that the most recent report selected other rules.
+	rules       FunctionRules
+	rulesDiffer bool
+	// strictCalls means that the function or a descendant has made a strict call.
+	strictCalls bool
+	// droppedEffects means that the function has dropped an effect in a known branch.
+	droppedEffects bool
 	// workerSaga is the id of the first compensation that a protocol 1 worker called before a protocol 2 worker took over.
 	workerSaga uint32
 	// workerCompensated means that a worker has called a compensation itself. A rerun may have deleted that call.
@@ -81,6 +88,10 @@ func (x *functionState) fields(f *store.Codec) {
 	store.Each(f, 42, &x.unhandled, store.Num)
 	f.Flag(43, &x.workerCompensated)
 	f.Flag(44, &x.strict)
+	store.Num(f, 120, &x.rules)
+	f.Flag(121, &x.rulesDiffer)
+	f.Flag(122, &x.strictCalls)
+	f.Flag(123, &x.droppedEffects)
 }
 
 // newFunctionState returns the initial state for an execution of a plan, or nil if the plan is no function.

@@ -241,7 +241,7 @@ func (c *AdvanceFunction) do(machine Machine) (Result, *Rejection) {
 		return res, nil
 	}
 	s.rearmCancellation(e, c.Drops)
-	e.function.strict = c.Strict
+	s.adoptRules(e, c)
 	s.adoptProtocol(r, c)
 	if res.Advance.Receipts, rej = s.recordCalls(r, fn, c); rej != nil {
 		return Result{}, rej

@@ -46,8 +46,12 @@ type Call struct {
 	Delta *Delta
 	// PlainHash is the hash of the input before its secrets were encrypted, or 0 if it has none.
 	PlainHash uint64
-	// Key is the idempotency key of a started execution, the deduplication key of a signal, or the id of a callback's handle.
+	// Key is the idempotency key of a started execution, the deduplication key of a signal, the id of a callback's handle,
+	// or the key of a step or a task.
 	Key string
+	// Repeats is the reference name of an earlier step or task with the same name and key.
+	Repeats  string
+	Conflict KeyConflict
 	// Domain routes a step, a task or a compensation to the workers of one domain.
 	Domain string
 	// Child is set in a registration whose Name is a definition.
@@ -93,6 +97,8 @@ func (c *Call) fields(f *store.Codec) {
 	f.Flag(80, &c.Inline)
 	branchFields(f, &c.Branch)
 	f.Flag(105, &c.Strict)
+	store.Str(f, 120, &c.Repeats)
+	store.Num(f, 121, &c.Conflict)
 }
 
 func (c *Call) validate() *Rejection {
@@ -118,7 +124,7 @@ func (c *Call) validate() *Rejection {
 	}
 	return first(checkName("calls.ref", c.Ref, true), checkName("calls.name", c.Name, true), checkObject("calls.input", c.Input),
 		checkName("calls.compensated_by", c.CompensatedBy, false), checkName("calls.replaces", c.Replaces, false), c.validateDelta(), c.validateOptions(), c.validateReception(),
-		c.validateInline(), c.validateBranch())
+		c.validateInline(), c.validateBranch(), c.validateKeyOptions())
 }
 
 func reservedStep(name string) bool { return strings.HasPrefix(name, "$") || def.IsBuiltIn(name) }
@@ -145,6 +151,13 @@ type callInfo struct {
 	// childIntact and childGeneration decide the identity of the next child; see calledChildWork.
 	childIntact     bool
 	childGeneration uint32
+	unseen          uint32 // as in effects.Call
+	uncertain       uint8  // has one bit for each Uncertainty
+	// refused means that the strict call did not join an execution with another input, and reused that the keyed step got
+	// the result of an earlier call. Neither has had an effect.
+	refused, reused bool
+	// strictChild means that the child or one of its descendants has made a strict call.
+	strictChild bool
 	// after is the highest journal number at the time of the call. The call may depend on these results.
 	after   uint32
 	version int32
@@ -211,6 +224,11 @@ func (c *callInfo) fields(f *store.Codec) {
 	branchFields(f, &c.branch)
 	f.Flag(105, &c.strict)
 	store.Num(f, 113, &c.resumedRetry)
+	store.Num(f, 120, &c.uncertain)
+	f.Flag(121, &c.refused)
+	f.Flag(122, &c.reused)
+	f.Flag(123, &c.strictChild)
+	store.Num(f, 124, &c.unseen)
 }
 
 // callOf returns the fragment of the call that t is an attempt of.
@@ -268,7 +286,7 @@ func (s *State) recordCalls(r *run, fn *task, report *AdvanceFunction) ([]CallRe
 			if x := s.callOf(t).call; x.kind != c.Kind || x.name != c.Name || x.digest != c.Digest {
 				return nil, reject(Conflict, "the reference name ", quote(c.Ref), " belongs to another call, ", quote(x.name))
 			}
-		} else if rej := first(s.admitCall(r.e, c), s.admitDelta(r.e, c.Delta)); rej != nil {
+		} else if rej := first(s.admitCall(r.e, c), s.admitDelta(r.e, c.Delta), s.admitStepKey(r.e, c)); rej != nil {
 			return nil, rej
 		} else {
 			t = s.makeCall(r, c, after, fn, report)
@@ -305,11 +323,7 @@ func (s *State) admitCall(e *execution, c *Call) *Rejection {
 
 // makeCall makes the first attempt of a call. fn is the leased function, which only a local call needs.
 func (s *State) makeCall(r *run, c *Call, after uint32, fn *task, report *AdvanceFunction) *task {
-	t, n := s.newCall(r, callInfo{
-		kind: c.Kind, name: c.Name, digest: c.Digest, after: after, version: c.Version, compensation: c.Compensation,
-		shielded: c.Shielded, inline: c.Inline, compensatedBy: c.CompensatedBy, optional: s.optionsOfCall(c), reception: newReception(c),
-		branch: c.Branch, strict: c.Strict,
-	}, c.Ref, c.identity(), report.Drops)
+	t, n := s.newReportedCall(r, c, after, report)
 	if c.recordsCompensation() {
 		r.e.mutSaga()
 		r.e.function.pinned = true
@@ -337,6 +351,8 @@ func (s *State) makeCall(r *run, c *Call, after uint32, fn *task, report *Advanc
 		return s.completeImmediate(r, t, c.Kind)
 	case s.interruptsNewCall(r.e, c, report):
 		return s.interruptNewCall(r, t)
+	case c.hasStepKey() && s.reuseResult(r, t):
+		return t
 	case c.Local && c.Domain == "" && c.Kind == def.CallStep && s.leaseLocally(r, t, n, fn, report.StepLease):
 		return t
 	}
@@ -344,12 +360,38 @@ func (s *State) makeCall(r *run, c *Call, after uint32, fn *task, report *Advanc
 	return t
 }
 
-// newCall inserts the fragment of a call, and returns its first attempt, which is in no table yet. identity and drops
-// determine the idempotency key; see identifyCall.
-func (s *State) newCall(r *run, c callInfo, ref string, identity uint64, drops []string) (*task, *def.Node) {
+// newReportedCall is newCall for a call that the function's code has made.
+func (s *State) newReportedCall(r *run, c *Call, after uint32, report *AdvanceFunction) (*task, *def.Node) {
+	info := callInfo{
+		kind: c.Kind, name: c.Name, digest: c.Digest, after: after, version: c.Version, compensation: c.Compensation,
+		shielded: c.Shielded, inline: c.Inline, compensatedBy: c.CompensatedBy, optional: s.optionsOfCall(c), reception: newReception(c),
+		branch: c.Branch, strict: c.Strict,
+	}
+	if c.Branch.Known {
+		info.unseen = after - min(after, report.delivered())
+	}
+	origin := callOrigin{identity: c.identity(), drops: report.Drops}
+	if c.hasStepKey() {
+		origin.repeats = s.repeatedCall(r.e, c)
+	}
+	t, n := s.newCall(r, info, c.Ref, origin)
+	if f := origin.repeats; f != nil && !s.taskAt(r.e, f.id.Serial).derivesKey { // its key predates KeysSurviveRestores
+		s.setKey(t, s.idempotencyKey(s.taskAt(r.e, f.id.Serial)))
+	}
+	if c.Strict && c.Kind.HasEffect() {
+		s.noteStrictCall(r.e)
+	}
+	if c.Key == "" && s.callOf(t).call.options().repeats != 0 && !s.interruptsNewCall(r.e, c, report) {
+		s.markUncertain(r.e, t, AssumedRetry)
+	}
+	return t, n
+}
+
+// newCall inserts the fragment of a call, and returns its first attempt, which is in no table yet.
+func (s *State) newCall(r *run, c callInfo, ref string, origin callOrigin) (*task, *def.Node) {
 	f := &fragment{call: c}
 	f.id, f.compiled = TaskID{Exec: r.e.id, Serial: r.e.nextSerial}, s.callPlan(&f.call)
-	s.identifyCall(r.e, f, identity, drops)
+	s.identifyCall(r.e, f, origin)
 	if c.isModelCall() {
 		s.noteModelUse(r.e)
 	}
@@ -371,7 +413,8 @@ func (s *State) setCallInput(t *task, c *Call) {
 		b := expr.AppendString([]byte(`{"startWorkflow":{"name":`), c.Name)
 		b = appendInt(append(b, `,"version":`...), int64(c.Version))
 		if c.Key != "" {
-			b = expr.AppendString(append(b, `,"idempotencyStrategy":"RETURN_EXISTING","idempotencyKey":`...), c.Key)
+			b = expr.AppendString(append(b, `,"idempotencyStrategy":`...), c.Conflict.strategyName())
+			b = expr.AppendString(append(b, `,"idempotencyKey":`...), c.Key)
 		}
 		t.input = raw(append(append(append(b, `,"input":`...), raw(c.Input).bytes()...), "}}"...))
 	case def.CallSleep, def.CallSignal, def.CallRequest, def.CallCallback:
@@ -461,8 +504,11 @@ const droppedReason = "the function no longer waits for this call"
 // dropCall cancels a call whose result the function will not use.
 func (s *State) dropCall(r *run, ref string) *Rejection {
 	t, rej := s.callNamed(r.e, "drops", ref)
-	if rej != nil || s.dropEffect(r, t) {
+	if rej != nil {
 		return rej
+	}
+	if s.noteOutcome(r.e, t, false); s.dropEffect(r, t) {
+		return nil
 	}
 	if t = s.dropCallback(r, t); t.open() {
 		s.cancelChild(t, droppedReason)
@@ -540,6 +586,7 @@ func (s *State) childOfCall(e *execution, t *task) (*plan, childArgs, string) {
 	}
 	if a.key != "" {
 		if errorType, message := s.resolveChildKey(e, t, p.compiled, &a); errorType != "" {
+			a.terminal = errorType == callAlreadyExists || s.callOf(t).call.refused
 			return nil, a, t.setCallError(errorType, message)
 		}
 	}

@@ -35,8 +35,9 @@ func (c callbackRun) wantState(want CallbackState) {
 
 // livedRequests returns a State with the records of requests and callbacks.
 func livedRequests(t *testing.T) *State {
-	c := startCallback(newTwin(t))
-	c.a.version, c.b.version = Version17, Version17
+	w := newTwin(t)
+	w.a.version, w.b.version = Version17, Version17
+	c := startCallback(w)
 	c.send(1)
 	c.send(`2,"start":{}`)
 	c.receive("add")

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -98,20 +99,25 @@ func (s *State) recordDeclared(e *execution, t *task) {
 }
 
 // callsSharingKey returns the calls that have the idempotency key of f, oldest first and including f. There are several
-// if the function has repeated a call that it had dropped.
+// if the function has repeated a call that it had dropped, or a step with a key.
 func (s *State) callsSharingKey(f *fragment) []*fragment {
 	calls := []*fragment{f}
+	// Other equal calls lie between the oldest and the newest linked call if several branches make them.
+	oldest, newest := cmp.Or(f.call.options().repeats, f.id.Serial), f.call.options().repeatedBy
 	collect := func(k equalCallKey, _ none) bool {
 		if k.call == f.id {
 			return true
 		}
 		other, _ := s.fragments.Get(k.call)
-		shares := k.call.Exec == f.id.Exec && k.signature == f.call.signature && other.call.occurrence == f.call.occurrence
+		equal := k.call.Exec == f.id.Exec && k.signature == f.call.signature
+		shares := equal && other.call.occurrence == f.call.occurrence
 		if shares {
 			s.spend(1)
 			calls = append(calls, other)
+			oldest, newest = min(oldest, cmp.Or(other.call.options().repeats, oldest)), max(newest, other.call.options().repeatedBy)
 		}
-		return shares && len(calls) < maxRepeatScan
+		between := equal && oldest < k.call.Serial && k.call.Serial < max(newest, f.id.Serial)
+		return (shares || between) && len(calls) < maxRepeatScan
 	}
 	s.equalCalls.Before(equalCallKey{f.id, f.call.signature})(collect)
 	slices.Reverse(calls)
@@ -148,7 +154,7 @@ func (s *State) startFunctionCompensation(r *run, row recordedCompensation) *tas
 	if c.compensatedKey != "" {
 		identity = []byte(c.compensatedKey)
 	}
-	t, n := s.newCall(r, c, s.unusedRef(r.e, c.name), store.HashPayload(identity), nil)
+	t, n := s.newCall(r, c, s.unusedRef(r.e, c.name), callOrigin{identity: store.HashPayload(identity)})
 	t.input = row.input
 	s.addCall(r, t, n)
 	return t

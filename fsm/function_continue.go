@@ -54,6 +54,7 @@ func openRound(s *State, c *change) {
 	s.armExecution(e)
 	x := e.function
 	x.protocol2, x.pinned = before.protocol2, s.pendingCompensations(e) > 0
+	x.rules, x.rulesDiffer, x.strict, x.strictCalls = before.rules, before.rulesDiffer, before.strict, before.strictCalls
 	if !before.interrupted || advance.delivered() < before.cancelEntry {
 		x.cancelBelow, x.cancelReason = before.cancelBelow, before.cancelReason
 	}

@@ -49,7 +49,7 @@ func (s *State) announceCancellation(r *run) bool {
 	if x.stopAnnounced = x.stop != nil; x.stop == nil {
 		name, x.cancelBelow, x.interrupted = cancelRecord, r.e.nextSerial, true
 	}
-	t, _ := s.newCall(r, callInfo{kind: def.CallCancellation, name: name, after: x.entries}, s.unusedRef(r.e, def.CancellationRef), 0, nil)
+	t, _ := s.newCall(r, callInfo{kind: def.CallCancellation, name: name, after: x.entries}, s.unusedRef(r.e, def.CancellationRef), callOrigin{})
 	t.reason = r.e.cancelReason()
 	s.journal(r, s.completeImmediate(r, t, def.CallCancellation))
 	x.cancelEntry, x.pinned = x.entries, true
@@ -172,6 +172,7 @@ func (s *State) dropEffect(r *run, t *task) (staysOpen bool) {
 		return true
 	}
 	s.noteUnconfirmed(r.e, t)
+	r.e.function.droppedEffects = r.e.function.droppedEffects || f.call.branch.Known
 	if t.status == TaskStatusCompleted {
 		s.fragments.Mut(f).call.discarded = true
 	}
@@ -188,6 +189,7 @@ func (s *State) finishDropped(r *run, t *task) {
 	t = s.tasks.Mut(t)
 	t.passedOn, t.settled = true, true
 	r.e.function.dropped = count(r.e.function.dropped, -1)
+	s.noteOutcome(r.e, t, false)
 	if fn, _ := s.functionTask(r.e); r.e.open == 1 { // it may be waiting to continue with new input
 		s.wakeUnlessPaused(r, fn)
 	}
@@ -209,6 +211,7 @@ func (s *State) reopenInterrupted(r *run, t *task) bool {
 	if f.call.discarded { // the code may use the result this time
 		f = s.fragments.Mut(f)
 		f.call.discarded = false
+		s.noteOutcome(r.e, t, t.entry != 0)
 	}
 	switch c := f.call; {
 	case c.dropped:

@@ -38,6 +38,11 @@ type RecordedCall struct {
 	ChangedArguments, Cleanup bool
 	// Unvalidated means that the worker must accept or reject the result.
 	Unvalidated bool
+	// UnknownOutcome means that the call has ended without a result, but may have had its effect.
+	UnknownOutcome bool
+	// Refused means that the strict call did not join an execution with another input.
+	Refused bool
+	Key     string // of a step, a task or a refused call
 	// Request is the request that the call has received or answered.
 	Request TaskID
 	Branch  []BranchLevel // read only
@@ -58,7 +63,8 @@ type CallResult struct {
 type CallPage struct {
 	Entries uint32 // the highest journal number of the execution
 	Calls   []RecordedCall
-	Next    uint32 // the id at which the next page starts; 0 on the last page
+	Next    uint32        // the id at which the next page starts; 0 on the last page
+	Rules   FunctionRules // unspecified until the function has reported
 }
 
 // CallQuery selects the calls of a function's execution.
@@ -107,11 +113,12 @@ func (s *State) recordedCall(e *execution, f *fragment, t *task) RecordedCall {
 		ID: f.id.Serial, Ref: t.ref, Name: f.call.name, Kind: f.call.kind, Digest: f.call.digest,
 		Compensation: f.call.compensation, Entry: t.entry, Outcome: outcomeOf(e, &f.call, t),
 		CompensatedBy: f.call.compensatedBy, ChangedArguments: f.call.changedArguments, Cleanup: f.call.cleanup, Inline: f.call.inline,
-		Branch: f.call.branch.Path, Strict: f.call.strict,
+		Branch: f.call.branch.Path, Strict: f.call.strict || f.call.strictChild, Key: f.call.recordedKey(), Refused: f.call.refused,
 	}
 	if c.Outcome != CallOpen {
 		c.Output, c.Reason = expr.OnlyEncrypted(t.output.bytes()), t.reason
 		c.Request, c.Unvalidated = f.call.received().request, f.call.unvalidated(t)
+		c.UnknownOutcome = c.Outcome != CallCompleted && f.call.isUncertain(UnknownOutcome)
 	}
 	return c
 }
@@ -173,7 +180,7 @@ func (v View) Calls(q CallQuery) (CallPage, *Rejection) {
 	if rej := refuseOldProtocol(e, q.Protocol); rej != nil && q.Protocol != 0 {
 		return CallPage{}, rej
 	}
-	page, size, scanned := CallPage{Entries: e.function.entries}, 0, 0
+	page, size, scanned := CallPage{Entries: e.function.entries, Rules: s.knownRules(e)}, 0, 0
 	attempt := store.Peek(s.tasks, (*task).result)
 	for id, f := range s.fragments.From(TaskID{Exec: e.id, Serial: q.From}) {
 		if id.Exec != e.id {
@@ -184,7 +191,7 @@ func (v View) Calls(q CallQuery) (CallPage, *Rejection) {
 			t = s.newestAttempt(e, f)
 		}
 		if q.AboveEntry == 0 || t.entry > q.AboveEntry {
-			size += callOverhead + len(t.ref) + len(f.call.name) + len(t.reason) + t.output.size() + callOverhead*len(f.call.branch.Path)
+			size += callOverhead + len(t.ref) + len(f.call.name) + len(f.call.recordedKey()) + len(t.reason) + t.output.size() + callOverhead*len(f.call.branch.Path)
 		}
 		if scanned++; scanned > maxCallScan || size > callPageBytes && len(page.Calls) > 0 {
 			page.Next = id.Serial

@@ -13,6 +13,8 @@ const (
 	callExhausted  = "Exhausted"
 	callDeadlock   = "Deadlock"
 	callConflict   = "Conflict"
+
+	callAlreadyExists = "AlreadyExists"
 )
 
 // callOptions holds the optional fields of a call. It is never changed in place.
@@ -26,7 +28,12 @@ type callOptions struct {
 	restricted bool
 	receiver   string
 	// earlier is the child of the failed compensation that this call repeats.
-	earlier ExecID
+	earlier  ExecID
+	conflict KeyConflict
+	// repeats and repeatedBy are the ids of an earlier and a later call with the same idempotency key, or 0.
+	repeats, repeatedBy uint32
+	// nextOccurrence is set together with repeats. It is the occurrence of the next equal call that is new work.
+	nextOccurrence uint32
 }
 
 func (o *callOptions) fields(f *store.Codec) {
@@ -37,6 +44,10 @@ func (o *callOptions) fields(f *store.Codec) {
 	f.Flag(5, &o.restricted)
 	store.Str(f, 6, &o.receiver)
 	execID(f, 7, &o.earlier)
+	store.Num(f, 120, &o.conflict)
+	store.Num(f, 121, &o.repeats)
+	store.Num(f, 122, &o.repeatedBy)
+	store.Num(f, 123, &o.nextOccurrence)
 }
 
 // orNil returns the stored form of the options.
@@ -69,9 +80,9 @@ func (c *Call) Queue() Queue {
 func (c *Call) validateOptions() *Rejection {
 	queued := c.Kind == def.CallStep || c.Kind == def.CallCompensation && !c.Child || c.Kind == def.CallTask && !def.IsBuiltIn(c.Name)
 	switch {
-	case c.Key != "" && !c.StartsExecution() && c.Kind != def.CallSend && c.Kind != def.CallCallback:
-		return badField("calls.key", "is allowed only for the kinds CHILD, START, SEND and CALLBACK")
-	case c.Key != "" && c.CompensatedBy != "":
+	case c.Key != "" && !isStepKind(c.Kind) && !c.StartsExecution() && c.Kind != def.CallSend && c.Kind != def.CallCallback:
+		return badField("calls.key", "is allowed only for the kinds STEP, TASK, CHILD, START, SEND and CALLBACK")
+	case c.Key != "" && c.CompensatedBy != "" && c.StartsExecution():
 		return badField("calls.key", "cannot be combined with a compensation, because another call with this key would get the result of work that ",
 			"was undone; give the key to the calling function instead")
 	case c.Child && c.Kind != def.CallCompensation:
@@ -89,7 +100,7 @@ func (c *Call) validateOptions() *Rejection {
 
 // optionsOfCall returns the options to store for a new call.
 func (s *State) optionsOfCall(c *Call) *callOptions {
-	o := callOptions{domain: c.Domain}
+	o := callOptions{domain: c.Domain, conflict: c.Conflict}
 	if c.Kind.HasEffect() {
 		o.key = c.Key
 	}
@@ -106,6 +117,9 @@ func (s *State) optionsOfCall(c *Call) *callOptions {
 
 // identity returns the hash that distinguishes the work of a call from other calls with its name.
 func (c *Call) identity() uint64 {
+	if c.hasStepKey() {
+		return WorkID{}.derive(workOfKey, c.Key).Lo
+	}
 	if c.isAgentTool() {
 		return c.agentToolIdentity()
 	}
@@ -131,20 +145,26 @@ func (s *State) remainingDelay(e *execution, t *task) Millis {
 // resolveChildKey decides whether a call with a key starts a child, joins an execution or needs an archive lookup.
 // If the call must fail, it returns the error's type and message.
 func (s *State) resolveChildKey(e *execution, t *task, p *def.Plan, a *childArgs) (errorType, message string) {
-	holder, rej := s.holderOf(s.startKeyFor(p, a.key, t.input.bytes()), ReturnExisting)
+	a.strategy = s.optionsOfTask(e, t).conflict.strategy()
+	holder, rej := s.holderOf(s.startKeyFor(p, a.key, t.input.bytes()), a.strategy)
 	x, found := s.find(holder)
 	if a.lookUp = rej != nil || !holder.IsZero() && !found; !found {
 		return "", ""
 	}
 	starter, exists := s.findTask(x.parent)
-	switch {
-	case x.parent.Exec == e.id && exists && starter.node == t.node && x.status.Terminal(): // a retry resumes or replaces the call's own child
+	switch own := x.parent.Exec == e.id && exists && starter.node == t.node; {
+	case own && x.status.Terminal(): // a retry resumes or replaces the call's own child
+	case a.strategy == FailOnRunning && x.status.Terminal():
+	case a.strategy != ReturnExisting && !own:
+		return s.checkJoin(e, t, x, t.input.bytes())
 	case def.IsJob(p.Source) != def.IsJob(s.planOf(x).Source):
 		return callConflict, join("execution ", holder.String(), " has this key, but one of the two is a job and the other a workflow; use another key")
 	case !x.status.Terminal() && s.waitsFor(holder, e.id):
 		return callDeadlock, join("execution ", holder.String(), " has this key, and is the caller or waits for it")
 	default:
-		a.join = holder
+		if a.join = holder; !own {
+			return s.checkJoin(e, t, x, t.input.bytes())
+		}
 	}
 	return "", ""
 }

@@ -316,10 +316,12 @@ func TestDomainAppliesToRetriesRerunsAndCompensations(t *testing.T) {
 
 func TestInvalidCallOptionsNameTheirField(t *testing.T) {
 	for field, calls := range map[string][]Call{
-		"calls.key":    {{Kind: def.CallStep, Key: "k"}, {Kind: def.CallChild, Key: "\xff"}},
-		"calls.child":  {{Kind: def.CallStep, Child: true}},
-		"calls.domain": {{Kind: def.CallChild, Domain: "d"}, {Kind: def.CallStep, Domain: "a,b"}, {Kind: def.CallStep, Domain: strings.Repeat("d", MaxName)}},
-		"calls.input":  {{Kind: def.CallSend}, {Kind: def.CallSend, Input: []byte(`{"key":"k"}`)}, {Kind: def.CallSend, Input: []byte(`{"id":"i","payload":1}`)}},
+		"calls.key":      {{Kind: def.CallSleep, Key: "k"}, {Kind: def.CallChild, Key: "\xff"}},
+		"calls.repeats":  {{Kind: def.CallStep, Repeats: "x"}, {Kind: def.CallChild, Key: "k", Repeats: "x"}},
+		"calls.conflict": {{Kind: def.CallChild, Conflict: ConflictFail}, {Kind: def.CallChild, Key: "k", Conflict: 3}},
+		"calls.child":    {{Kind: def.CallStep, Child: true}},
+		"calls.domain":   {{Kind: def.CallChild, Domain: "d"}, {Kind: def.CallStep, Domain: "a,b"}, {Kind: def.CallStep, Domain: strings.Repeat("d", MaxName)}},
+		"calls.input":    {{Kind: def.CallSend}, {Kind: def.CallSend, Input: []byte(`{"key":"k"}`)}, {Kind: def.CallSend, Input: []byte(`{"id":"i","payload":1}`)}},
 	} {
 		for _, c := range calls {
 			c.Ref, c.Name = "x", "x"

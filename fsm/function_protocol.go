@@ -33,7 +33,7 @@ func functionFeature(hasSagaFields bool) *Feature {
 }
 
 func (c *AdvanceFunction) feature() *Feature {
-	if c.Strict || c.HasAnnotations() {
+	if c.Strict || c.HasAnnotations() || slices.ContainsFunc(c.Calls, Call.usesKeyOptions) {
 		return featureRepairs
 	}
 	if slices.ContainsFunc(c.Calls, Call.isInline) {

@@ -133,7 +133,7 @@ func (s *State) rerunFunctionAt(e *execution, t *task, rerun *RerunExecution) *e
 		x.again = &Call{Ref: t.ref, Kind: c.kind, Name: c.name, Digest: c.digest, Compensation: c.compensation, Version: c.version}
 		x.again.Shielded, x.again.CompensatedBy = c.shielded, c.compensatedBy
 		x.again.Key, x.again.Domain, x.again.Millis = c.options().key, c.options().domain, s.remainingDelay(e, t)
-		x.again.Branch, x.again.Strict = c.branch, c.strict
+		x.again.Branch, x.again.Strict, x.again.Conflict = c.branch, c.strict, c.options().conflict
 		x.signal = c.signal
 	}
 	e = s.revive(e, reviveRerun, phaseDelete)

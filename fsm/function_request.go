@@ -267,7 +267,7 @@ func (s *State) findOrStartTarget(id TaskID, in *requestInput) (ExecID, *request
 		c := &StartExecution{Name: p.RequestTo, Input: slices.Clone(in.start), Key: in.key, Strategy: FailOnRunning,
 			Correlation: e.corr, CreatedBy: e.createdBy, Priority: int32(e.priority), Domains: e.domains, Context: e.requestContext()}
 		work := e.work().derive(workOfChild, def.RequestRef, uint64(e.requestLinks().deliveries))
-		if _, rej := s.start(c, false, e.startedBy, e.origin(id.Serial), work, false); rej != nil && rej.Code == Exhausted {
+		if _, rej := s.startFor(e, id.Serial, c, work, false); rej != nil && rej.Code == Exhausted {
 			return ExecID{}, &requestError{typ: requestExhausted, message: rej.Message}
 		} else if rej != nil {
 			return ExecID{}, &requestError{typ: requestNotRunning, message: rej.Message}

@@ -328,10 +328,10 @@ func TestContinueKeepsSignalsAndStateAndDeletesCalls(t *testing.T) {
 	f := newFunctionRun(t)
 	state := callNamed(def.CallState, "state")
 	state.Input = []byte(`{"stage":"paid"}`)
-	f.call(state, signalWait("never"))
+	f.advance(AdvanceFunction{Protocol: 2, Calls: []Call{state, signalWait("never")}})
 	f.signal("s", `{"n":1}`)
 	wantRejected(t, f.try(AdvanceFunction{Then: ThenContinue}), Conflict, "open calls")
-	f.advance(AdvanceFunction{Drops: []string{"never"}, Then: ThenContinue, Payload: []byte(`{"n":2}`)})
+	f.advance(AdvanceFunction{Protocol: 2, Drops: []string{"never"}, Then: ThenContinue, Payload: []byte(`{"n":2}`)})
 	if f.resume(); f.lease.Replay || string(f.lease.Input) != `{"n":2}` || string(f.execution(f.id).Variables) != `{"stage":"paid"}` {
 		t.Errorf("got the lease %+v and the variables %s", f.lease, f.execution(f.id).Variables)
 	}

@@ -19,6 +19,7 @@ const maxListedCalls = 100
 
 // noteResult updates the state of a function for a call that has just received its journal entry.
 func (s *State) noteResult(e *execution, t *task) {
+	s.noteOutcome(e, t, true)
 	x := e.function
 	if !x.protocol2 && x.stop == nil {
 		x.interrupted = x.interrupted || x.cancelBelow != 0 && t.status == TaskStatusCanceled
@@ -101,6 +102,9 @@ func (s *State) listUnconfirmed(e *execution) {
 			continue
 		}
 		t := s.newestAttempt(e, f)
+		if t.entry == 0 { // this includes a result that a pause has held
+			s.noteOutcome(e, t, false)
+		}
 		if f.call.kind == def.CallChild && !s.mayLeaveEffect(e, t) {
 			continue
 		}

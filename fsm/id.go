@@ -52,6 +52,9 @@ func messageID(e ExecID, n uint32) TaskID {
 // below 1<<63, and a decimal string in JSON.
 type Lease uint64
 
+// idIncarnation returns the incarnation of the cluster that created an id.
+func idIncarnation(id ExecID) uint8 { return uint8(id.Lo >> 56 & MaxIncarnation) }
+
 // Layout of a lease: incarnation 6, index 43, ordinal 14.
 const (
 	maxLeaseIndex   = 1<<43 - 1

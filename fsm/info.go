@@ -68,6 +68,8 @@ type ExecutionInfo struct {
 	Revived Millis
 	// ChangedArguments lists the first calls whose result a replay has used for other arguments. It is read only.
 	ChangedArguments []string
+	// Uncertain describes the calls whose effects a person should check. Lists have only its counts.
+	Uncertain UncertainCalls
 	// Function is set for a durable function, and Canceling while a canceled execution is still running.
 	Function, Canceling bool
 	// Compensating is set while an execution that has failed, timed out or was canceled undoes its steps.
@@ -118,6 +120,7 @@ type TaskInfo struct {
 	Compensation bool // it undoes an earlier call or step
 	// ChangedArguments means that a replay has used the call's result for other arguments.
 	ChangedArguments bool
+	CallKey          string        // as Call.Key
 	Branch           []BranchLevel // the path to the branch of a call; read only
 	Suspended        bool          // a function that waits for its calls without a worker
 	Parked           bool          // a call that waits for ResolveParked

@@ -73,6 +73,7 @@ func (s *State) joinExecution(r *run, t *task, args *childArgs) {
 		t.input, t.output = raw(args.shown), raw(childOutput(x.id))
 	}
 	t.child, t.status, t.start = x.id, TaskStatusInProgress, s.now
+	s.inheritStrictCalls(r.e, t, x)
 	s.waits.Put(t.id, none{})
 	s.arm(t) // its time begins now
 	s.tell(def.OnStart, t)

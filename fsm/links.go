@@ -14,7 +14,8 @@ type links struct {
 	// usedModel means that this execution, or a descendant whose result it has received, has called a model.
 	usedModel bool
 
-	request *requestLinks
+	request   *requestLinks
+	uncertain *UncertainCalls
 	lineage
 }
 
@@ -43,6 +44,8 @@ type roundLinks struct {
 	repeatedBelow uint32 // the next serial at the time of the last restart or rerun
 	// These flags mean that a continuation has kept or held the compensations of an earlier round.
 	keptEarlier, heldEarlier bool
+	// firstInput is the comparableInput of a keyed execution before its first continuation, or 0.
+	firstInput uint64
 }
 
 func (l *links) fields(f *store.Codec) {
@@ -65,6 +68,8 @@ func (l *links) fields(f *store.Codec) {
 	store.Optional(f, 70, &l.options, (*startOptions).fields)
 	f.Flag(80, &l.usedModel)
 	store.Optional(f, 90, &l.toolCall, (*ToolCall).fields)
+	store.Optional(f, 120, &l.uncertain, (*UncertainCalls).fields)
+	store.Num(f, 121, &l.firstInput)
 }
 
 // linked returns a copy of the links of an execution.

@@ -321,7 +321,7 @@ func (s *State) startRun(x *schedule, r *ScheduleRun) (ExecID, *Rejection) {
 	if rej := c.validate(); rej != nil {
 		return ExecID{}, rej
 	}
-	res, rej := s.start(c, false, "", traceOrigin{}, s.scheduledWork(x, r), false)
+	res, rej := s.start(c, false, "", traceOrigin{}, s.scheduledWork(x, r))
 	if rej == nil {
 		s.startedBy(x.parsed.Name, res)
 	}

@@ -98,7 +98,7 @@ func (s *State) failUnusableResult(t *task, p report) (Result, *Rejection) {
 	e := s.execOf(t)
 	t = s.tasks.Mut(s.taskAt(e, t.id.Serial))
 	p.status, p.neutral = TaskStatusFailedTerminal, true
-	if e.function.protocol2 {
+	if e.function.followedRules() != Rules03 {
 		p.status = TaskStatusFailed
 		t.changeRare(func(r *rareState) { r.parking = unusableResult })
 	}

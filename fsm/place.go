@@ -409,7 +409,7 @@ func (s *State) grant(e *execution, t *task, o Offer) {
 		Definition: p.Name, Retry: t.retry, Iteration: t.iteration, Priority: int32(e.priority), Correlation: e.corr,
 		Worker: o.Worker, Input: s.fullInput(e.id, inputOfTask(e, t, n)).bytes(), Scheduled: t.scheduled,
 		ResponseMillis: silence, Hints: hints, Index: s.index, Wants: tt.RuntimeMetadata,
-		Schema: s.enforced(tt.InputSchema), Replay: e.isFunctionTask(t) && s.needsReplay(e),
+		Schema: s.enforced(tt.InputSchema), Replay: e.isFunctionTask(t) && (s.needsReplay(e) || e.function.mustReadRules()),
 		CompensatedKey: s.compensatedKey(e, t), Inline: s.isInlineStep(e, t),
 		Step: n.Type == def.StepType, Key: s.idempotencyKey(t), Context: s.leaseContext(e, t),
 		ValueSeed: s.valueSeed(e, t), Checkpoint: t.progress().checkpoint.given(), RequestContext: e.requestContext(),

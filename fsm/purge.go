@@ -70,6 +70,7 @@ func (s *State) deleteArchived(id ExecID) (Result, *Rejection) {
 		return Result{}, rej
 	}
 	s.removeCopy(c)
+	s.freeKey(c.keyTerm)
 	s.emit(Event{Kind: ExecutionDeleted, Exec: id})
 	return Result{Exec: id}, nil
 }
@@ -96,6 +97,7 @@ func noExecution(id ExecID) *Rejection {
 // sweeping it.
 func (s *State) forget(e *execution) {
 	s.conceal(e)
+	s.freeKey(s.copyOf(e, 0).keyTerm)
 	s.emit(Event{Kind: ExecutionDeleted, Exec: e.id, Status: e.status})
 	s.redo(e)
 	if e.sweep == sweepNone {

@@ -21,6 +21,7 @@ type Recording struct {
 	Execution                         ExecutionInfo
 	Input, Output, Variables, Context RecordedPayload
 	Entries                           uint32 // the highest journal number
+	Rules                             FunctionRules
 	Interventions                     []Intervention
 	MaskedFields                      []string // including the inherited ones
 
@@ -63,7 +64,7 @@ func (v View) Recording(id ExecID, inherited ...string) (*Recording, *Rejection)
 	r.Input, r.Context = r.payload(e.input.bytes()), r.payload(raw([]byte(e.requestContext())).bytes())
 	r.Output, r.Variables = r.redacted(stateOf(v).render(e, e.output)), r.redacted(e.variables.bytes())
 	if e.function != nil {
-		r.Entries = e.function.entries
+		r.Entries, r.Rules = e.function.entries, stateOf(v).knownRules(e)
 	}
 	return r, nil
 }

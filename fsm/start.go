@@ -132,7 +132,7 @@ func (c *StartExecution) do(machine Machine) (Result, *Rejection) {
 		return Result{}, reject(Exhausted, "the server has too much pending background work; try again later").
 			inVersion7("too much unfinished background work: ask again later")
 	}
-	res, rej := s.start(c, true, s.scratch.principal, s.callerOrigin(), WorkID{}, false)
+	res, rej := s.start(c, true, s.scratch.principal, s.callerOrigin(), WorkID{})
 	if rej == nil && !res.Repeated {
 		res.Version = s.unservedVersion(res.Exec)
 	}
@@ -142,11 +142,18 @@ func (c *StartExecution) do(machine Machine) (Result, *Rejection) {
 // startAsked is startExecution for those who may start even while much waits: steps of
 // executions that are there. Their input is checked once the execution is made.
 func (s *State) startAsked(c *StartExecution, origin traceOrigin) (Result, *Rejection) {
-	return s.start(c, false, "", origin, WorkID{}, false)
+	return s.start(c, false, "", origin, WorkID{})
 }
 
-func (s *State) start(c *StartExecution, proven bool, startedBy string, origin traceOrigin, work WorkID, undoes bool) (Result, *Rejection) {
-	return s.applyChange(change{op: opStart, start: startChange{request: c, proven: proven, startedBy: startedBy, origin: origin, work: work, undoes: undoes}})
+func (s *State) start(c *StartExecution, proven bool, startedBy string, origin traceOrigin, work WorkID) (Result, *Rejection) {
+	return s.applyChange(change{op: opStart, start: startChange{request: c, proven: proven, startedBy: startedBy, origin: origin, work: work}})
+}
+
+// startFor starts an execution on behalf of the task of caller with the given serial.
+func (s *State) startFor(caller *execution, serial uint32, c *StartExecution, work WorkID, undoes bool) (Result, *Rejection) {
+	return s.applyChange(change{op: opStart, start: startChange{
+		request: c, caller: caller, startedBy: caller.startedBy, origin: caller.origin(serial), work: work, undoes: undoes,
+	}})
 }
 
 // holderForStart is holderOf, except in entries from before oneKeyRule. Those looked in the archive only

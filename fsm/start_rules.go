@@ -13,6 +13,7 @@ type startChange struct {
 	compiled  *def.Plan
 	origin    traceOrigin
 	work      WorkID
+	caller    *execution // the execution whose task or request asks for the start, or nil
 	startedBy string
 	proven    bool // a client has sent the start, so its command carries the result of the schema check
 	undoes    bool
@@ -80,6 +81,7 @@ func checkStartProof(s *State, c *change) *Rejection {
 
 func setStartContext(s *State, c *change) {
 	s.identify(c.e, c.start.work)
+	s.identifyByKey(c.e, c.start.compiled.Name, c.start.request.Strategy, c.start.caller)
 	s.setRequestContext(c.e, c.start.request.Context)
 	s.setToolCall(c.e, c.start.request.Tool)
 }

@@ -11,7 +11,7 @@ import (
 // child: nothing is heard of it.
 func (s *State) startByTask(e *execution, t *task) {
 	c, failure := s.startRequest(e, t)
-	if failure == "" && c.Key != "" && s.waitsForKey(t, s.startKeyOf(c), c.Strategy) {
+	if failure == "" && c.Key != "" && (s.waitsForKey(t, s.startKeyOf(c), c.Strategy) || s.stopsDetachedStart(e, t, c)) {
 		return
 	}
 	var res Result
@@ -19,7 +19,7 @@ func (s *State) startByTask(e *execution, t *task) {
 		var rej *Rejection
 		c.Delay = s.remainingDelay(e, t)
 		undoes := s.since(uniformAdmission) && s.isUndoWork(e, t)
-		if res, rej = s.start(c, false, e.startedBy, e.origin(t.id.Serial), s.childWork(e, t), undoes); rej != nil {
+		if res, rej = s.startFor(e, t.id.Serial, c, s.childWork(e, t), undoes); rej != nil {
 			failure = s.startFailureText(t, rej)
 		} else if !res.Repeated {
 			s.releaseCallWhenBegun(t, res.Exec)

@@ -64,6 +64,7 @@ type scalars struct {
 	evidenceFrom uint64
 	// valueSecret is random, never changes once it is set, and is never returned to a client; see valueSeed.
 	valueSecret string
+	keyHistory  *keyHistory // nil until its first event
 	// dispatchPaused means that new queues begin paused; see PauseDispatch.
 	dispatchPaused bool
 	// access is nil until the cluster requires its key.
@@ -272,6 +273,7 @@ func (s *scalars) fields(f *store.Codec) {
 	store.Str(f, 50, &s.valueSecret)
 	f.Flag(51, &s.dispatchPaused)
 	store.Optional(f, 113, &s.parkedResolution, (*parkedResolution).fields)
+	store.Optional(f, 120, &s.keyHistory, (*keyHistory).fields)
 }
 
 // planOf is the compiled plan of an execution.

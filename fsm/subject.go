@@ -37,6 +37,12 @@ func (x executionSubject) Value(f search.Field) search.Value {
 		return search.Span(e.created, e.endTime)
 	case search.Priority:
 		return search.Value{Num: int64(e.priority)}
+	case search.UnknownOutcomes:
+		return search.Value{Num: int64(e.uncertainCalls().UnknownOutcomes)}
+	case search.AssumedRetries:
+		return search.Value{Num: int64(e.uncertainCalls().AssumedRetries)}
+	case search.DifferentInputs:
+		return search.Value{Num: int64(e.uncertainCalls().DifferentInputs)}
 	case search.FailedCompensations:
 		return search.Value{Num: int64(e.failedCompensations())}
 	case search.Stalled:

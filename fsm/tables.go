@@ -201,6 +201,7 @@ type tables struct {
 	triggers      *store.Rows[triggerKey, declaredTrigger]
 
 	pendingRequests *store.Rows[inboxKey, pendingRequest]
+	keyGenerations  *store.Rows[uint32, keyGeneration]
 }
 
 func newTables(log *store.Log) tables {
@@ -315,6 +316,7 @@ func (t *tables) enter(set *store.Set) {
 	store.AddRows(set, 111, &t.pendingRequests, compareInbox, pendingRequestFields)
 	t.enterEntities(set)
 	store.AddRows(set, 120, &t.callOrder, compareCallOrder, callOrderFields)
+	store.AddRows(set, 125, &t.keyGenerations, cmp.Compare, keyGenerationFields)
 }
 
 // plan is the compiled form of a definition's bytes, shared by every registered

@@ -53,6 +53,7 @@ func (c *RaiseIncarnation) do(machine Machine) (Result, *Rejection) {
 		return Result{}, reject(Conflict, "incarnation: must be above the current one")
 	}
 	s.incarnation = c.To
+	s.changeKeyHistory(func(h *keyHistory) { h.restores = append(h.restores, s.now) })
 	s.disband()
 	s.resetTracing()
 	s.emit(Event{Kind: IncarnationRaised})

@@ -80,7 +80,7 @@ func (s *State) verifyAll() error {
 	}
 	return cmp.Or(s.verifyQueues(), s.verifyRows(), s.verifyIndexes(), s.verifyPlans(), s.verifyDigest(), s.verifyBounds(), s.verifyUploads(),
 		s.verifySeeds(), s.verifyManifest(), s.verifySharedKeys(), s.verifyAccess(), s.verifyRevisions(), s.verifyPolicies(), s.verifyTracing(), s.verifyTools(), s.verifyReservations(),
-		s.verifyEqualCalls(), s.verifyCallOrder(), s.verifyStalls(), s.verifyTriggers(), s.verifyEntities(), s.verifyPendingRequests())
+		s.verifyEqualCalls(), s.verifyKeyGenerations(), s.verifyCallOrder(), s.verifyStalls(), s.verifyTriggers(), s.verifyEntities(), s.verifyPendingRequests())
 }
 
 // recounted is what the records of an execution add up to.

@@ -96,6 +96,9 @@ func (c *RaiseVersion) do(machine Machine) (Result, *Rejection) {
 	if s.version < policiesStopPollClocks && c.To >= policiesStopPollClocks && s.policies.Len() > 0 {
 		s.wakeLimits("") // sets limit.blocked, and reports QueueReady.PolicyBacklog
 	}
+	if s.version < keysIdentifyWork && c.To >= keysIdentifyWork && s.executions.Len() > 0 {
+		s.keyHistory = &keyHistory{upgraded: s.index}
+	}
 	s.version = c.To
 	if s.valueSecret == "" && s.since(KeysSurviveRestores) {
 		s.valueSecret = hex.EncodeToString(c.ValueSecret)

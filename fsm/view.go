@@ -95,6 +95,7 @@ func (v View) Execution(id ExecID) (ExecutionInfo, bool) {
 	i.FailedRefs, i.FailedNames = v.failed(e)
 	i.RequestFunction, i.RequestTarget = stateOf(v).planOf(e).RequestTo, e.requestLinks().target
 	i.Entity, i.EntityKey = stateOf(v).calledEntity(e)
+	i.Uncertain = e.uncertainCalls()
 	if c := e.requestContext(); c != "" {
 		i.Context = RequestContext(v.masked(e, []byte(c)))
 	}
@@ -124,6 +125,8 @@ func (v View) summary(e *execution) ExecutionInfo {
 	if e.function != nil {
 		i.ChangedArguments = e.function.changedArguments
 	}
+	i.Uncertain = e.uncertainCalls()
+	i.Uncertain.Newest = nil
 	i.Messages = stateOf(v).unread(e)
 	l := e.linked()
 	i.FailureWorkflow, i.FailureWorkflowError, i.FailedExecution = l.failureWorkflow, l.failureError, l.failed
@@ -261,7 +264,7 @@ func (v View) brief(e *execution, t *task) TaskInfo {
 	if n.Called != 0 {
 		c := &stateOf(v).callOf(t).call
 		i.After, i.Entry, i.Compensation = c.after, t.entry, c.compensation
-		i.ChangedArguments, i.Branch = c.changedArguments, c.branch.Path
+		i.ChangedArguments, i.Branch, i.CallKey = c.changedArguments, c.branch.Path, c.options().key
 	}
 	i.Parked = t.isParkedCall() && !e.over(t)
 	i.Compensation = i.Compensation || e.isCompensation(t)

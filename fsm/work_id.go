@@ -38,6 +38,7 @@ const (
 	workOfSchedule
 	workOfValues
 	workOfCompensation
+	workOfKey
 )
 
 // derive returns the identity of work that belongs to w.
@@ -53,7 +54,7 @@ func (w WorkID) derive(kind workKind, name string, numbers ...uint64) WorkID {
 
 // lineage is the part of an execution's links that identifies its work. It is zero for a client's ordinary start.
 type lineage struct {
-	// work is set if the cluster started the execution, because a restore starts it again under another id.
+	// work is set if the cluster started the execution or its key identifies it, because a restore starts it again under another id.
 	work WorkID
 	// round counts the operations after which the same step is new work: restarts, reruns and continuations.
 	round uint32

@@ -129,6 +129,7 @@ func TestCallsKeepTheirKeysInRestoresWhateverTheirOrder(t *testing.T) {
 
 func TestRepeatOfADroppedCallKeepsItsKeyUnlessAnotherEffectCameBetween(t *testing.T) {
 	f, keys := newFunctionRun(t), newKeyLog(t)
+	f.advance(AdvanceFunction{Protocol: FunctionProtocol}) // selects the rules of 0.4
 	keys.want("first", f.payment("pay", "a"))
 	keys.want("first", f.payment("pay__2", "a", "pay"))
 	f.advance(AdvanceFunction{Drops: []string{"pay__2"}})
@@ -144,6 +145,7 @@ func TestRepeatOfADroppedCallKeepsItsKeyUnlessAnotherEffectCameBetween(t *testin
 
 func TestRepeatOfACallThatCompletedJustAfterItsTimeoutKeepsItsKey(t *testing.T) {
 	f, keys := newFunctionRun(t), newKeyLog(t)
+	f.advance(AdvanceFunction{Protocol: FunctionProtocol}) // selects the rules of 0.4
 	f.complete(keys.want("pay", f.payment("pay", "a")), `{}`)
 	f.advance(AdvanceFunction{Protocol: FunctionProtocol, Drops: []string{"pay"}})
 	keys.want("pay", f.payment("pay__2", "a"))

@@ -171,7 +171,10 @@ func commandCall(x *apiv1.NewCall) (c fsm.Call, err error) {
 		Local: x.Local, Compensation: x.Compensation, Version: x.Version, Millis: fsm.Millis(x.Millis),
 		Shielded: x.Shielded, Interrupted: x.Interrupted, CompensatedBy: x.CompensatedBy, Replaces: x.Replaces,
 		Key: x.Key, Domain: x.Domain, Child: x.Child, Rejects: x.Rejects, Validated: x.Validated, Inline: x.Inline,
-		Branch: commandBranch(x), Strict: x.Strict,
+		Branch: commandBranch(x), Strict: x.Strict, Repeats: x.Repeats, Conflict: fsm.KeyConflict(x.Conflict),
+	}
+	if x.Conflict < apiv1.NewCall_JOIN || x.Conflict > apiv1.NewCall_FAIL_IF_RUNNING {
+		return c, badField("calls.conflict", "must be JOIN, FAIL or FAIL_IF_RUNNING")
 	}
 	if x.Until != nil { // a deadline before the epoch has passed too
 		c.Until = fsm.Millis(max(1, x.Until.AsTime().UnixMilli()))
@@ -198,6 +201,7 @@ func wireAdvance(exec fsm.ExecID, a *fsm.Advanced) *apiv1.AdvanceResult {
 
 func wireJournal(task string, page *fsm.CallPage) *apiv1.Journal {
 	m := &apiv1.Journal{TaskId: task, Entries: page.Entries, Next: page.Next, Calls: make([]*apiv1.RecordedCall, len(page.Calls))}
+	m.Rules = apiv1.FunctionRules(page.Rules)
 	for i := range page.Calls {
 		m.Calls[i] = wireCall(&page.Calls[i])
 	}
@@ -209,7 +213,7 @@ func wireCall(c *fsm.RecordedCall) *apiv1.RecordedCall {
 		Id: c.ID, Ref: c.Ref, Kind: apiv1.CallKind(c.Kind), Name: c.Name, Digest: c.Digest, Entry: c.Entry,
 		Outcome: apiv1.RecordedCall_Outcome(c.Outcome), Reason: validText(c.Reason), Compensation: c.Compensation,
 		CompensatedBy: c.CompensatedBy, ChangedArguments: c.ChangedArguments, Cleanup: c.Cleanup, Unvalidated: c.Unvalidated, Inline: c.Inline,
-		Branch: wireBranch(c.Branch), Strict: c.Strict,
+		Branch: wireBranch(c.Branch), Strict: c.Strict, Key: c.Key, UnknownOutcome: c.UnknownOutcome, Refused: c.Refused,
 	}
 	if !c.Request.IsZero() {
 		m.Request = c.Request.String()
@@ -218,4 +222,13 @@ func wireCall(c *fsm.RecordedCall) *apiv1.RecordedCall {
 		m.Output = text(c.Output)
 	}
 	return m
+}
+
+func wireUncertainCalls(x *fsm.ExecutionInfo) (list []*apiv1.UncertainCall) {
+	for _, c := range x.Uncertain.Newest {
+		list = append(list, &apiv1.UncertainCall{
+			Kind: apiv1.UncertainCall_Kind(c.Kind), Ref: c.Ref, Name: c.Name, TaskId: fsm.TaskID{Exec: x.ID, Serial: c.ID}.String(), IdempotencyKey: c.Key,
+		})
+	}
+	return list
 }

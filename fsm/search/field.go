@@ -63,6 +63,9 @@ const (
 	FailedCompensations
 	ParkedCalls
 	Parked
+	UnknownOutcomes
+	AssumedRetries
+	DifferentInputs
 )
 
 // isTime reports whether the values of a field are times.
@@ -88,6 +91,7 @@ var Executions = []Named{
 	{"createdBy", CreatedBy, OfText}, {"idempotencyKey", Key, OfText},
 	{"parentWorkflowId", Parent, OfText}, {"classifier", Classifier, OfText}, {"key", Key, OfText},
 	{"stalled", Stalled, OfText}, {"parkedCalls", ParkedCalls, OfNumber}, {"failedCompensations", FailedCompensations, OfNumber},
+	{"unknownOutcomes", UnknownOutcomes, OfNumber}, {"assumedRetries", AssumedRetries, OfNumber}, {"differentInputs", DifferentInputs, OfNumber},
 	{"def", WorkflowType, OfText}, {"started", Start, OfNumber}, {"ended", End, OfNumber},
 }
 

@@ -6,10 +6,10 @@ import (
 	"github.com/pawlhq/pawl/fsm/query"
 )
 
-// The fields Stalled and FailedCompensations select the few executions that need an operator. Free text ignores
+// The problem fields select the few executions that need an operator. Free text ignores
 // them, and their usual values have no terms, because history that was archived by older versions has none either.
 
-func (f Field) isProblem() bool { return f.isStall() || f == FailedCompensations }
+func (f Field) isProblem() bool { return f.isStall() || f.isProblemCount() }
 
 // isStall reports whether f describes a stall. A parked call is one.
 func (f Field) isStall() bool { return f == Stalled || f == ParkedCalls || f == Parked }
@@ -20,10 +20,15 @@ func (f Field) IsBool() bool { return f == Stalled || f == Parked }
 // RequiresStall reports whether c selects only stalled executions, or only their parked attempts.
 func (c *Condition) RequiresStall() bool { return c.Field.isStall() && c.RequiresProblem(c.Field) }
 
+// isProblemCount reports whether f is a problem field that a finished execution keeps.
+func (f Field) isProblemCount() bool {
+	return f == FailedCompensations || f == UnknownOutcomes || f == AssumedRetries || f == DifferentInputs
+}
+
 // Bool returns the value of a field that is true or false.
 func Bool(b bool) Value { return Text(strconv.FormatBool(b)) }
 
-// RequiresProblem reports whether c tests Stalled or FailedCompensations, and rejects every execution without that problem.
+// RequiresProblem reports whether c tests the problem field f, and rejects every execution without that problem.
 func (c *Condition) RequiresProblem(f Field) bool { return c.Field == f && !c.holds(healthy{}) }
 
 // healthy is an execution without problems.
@@ -40,15 +45,15 @@ func (healthy) Value(f Field) Value {
 
 // addProblem adds the term of a problem field. Stalled has none, because it changes independently of the execution's record.
 func (t *Terms) addProblem(x Subject, f Field) {
-	if f == FailedCompensations && x.Value(f).Num > 0 {
+	if f.isProblemCount() && x.Value(f).Num > 0 {
 		t.AddValue(f, "")
 	}
 }
 
 // problemTerms is oneOf for a condition on a problem field.
 func (c *Condition) problemTerms() []uint64 {
-	if c.RequiresProblem(FailedCompensations) {
-		return []uint64{ValueTerm(FailedCompensations, "")}
+	if c.Field.isProblemCount() && c.RequiresProblem(c.Field) {
+		return []uint64{ValueTerm(c.Field, "")}
 	}
 	return nil
 }

@@ -25,6 +25,7 @@ type File struct {
 	Execution     Execution       `json:"execution"`
 	Definition    json.RawMessage `json:"definition"`
 	Entries       uint32          `json:"entries"`
+	Rules         string          `json:"rules,omitempty"` // "0.3" or "0.4", once a function has reported
 	Calls         []Call          `json:"calls"`
 	Attempts      []Attempt       `json:"attempts"`
 	Unread        []Message       `json:"unread"`
@@ -81,9 +82,25 @@ type Call struct {
 	ChangedArguments bool            `json:"changedArguments,omitempty"`
 	Cleanup          bool            `json:"cleanup,omitempty"`
 	Unvalidated      bool            `json:"unvalidated,omitempty"`
+	Branch           []BranchLevel   `json:"branch,omitempty"`
+	Strict           bool            `json:"strict,omitempty"`
+	UnknownOutcome   bool            `json:"unknownOutcome,omitempty"`
+	Refused          bool            `json:"refused,omitempty"`
+	Retried          bool            `json:"retried,omitempty"`
+	AfterFailure     bool            `json:"afterFailure,omitempty"`
+	Handler          bool            `json:"handler,omitempty"`
 	Request          string          `json:"request,omitempty"`
 	Input            json.RawMessage `json:"input,omitempty"`
 	Output           json.RawMessage `json:"output,omitempty"`
+}
+
+// BranchLevel is one level of the path to the branch that made a call.
+type BranchLevel struct {
+	ID           uint32 `json:"id"`
+	OpenedAfter  uint32 `json:"openedAfter"`
+	Item         uint32 `json:"item"`
+	Items        uint32 `json:"items"`
+	StartedAfter uint32 `json:"startedAfter"`
 }
 
 // Attempt is a task. It omits the payloads that a Call or the Execution has.

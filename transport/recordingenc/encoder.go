@@ -99,6 +99,12 @@ func (e *encoder) execution(r *fsm.Recording) {
 	})
 	e.member("definition", json.RawMessage(rawjson.ValidUTF8(x.Source)))
 	e.member("entries", r.Entries)
+	switch r.Rules {
+	case fsm.Rules03:
+		e.member("rules", "0.3")
+	case fsm.Rules04:
+		e.member("rules", "0.4")
+	}
 	e.array("calls", func() { r.Calls()(e.call) })
 	e.array("attempts", func() { r.Attempts()(e.attempt) })
 	e.array("unread", func() {
@@ -121,7 +127,11 @@ func (e *encoder) call(x fsm.RecordingCall) bool {
 		Outcome: apiv1.RecordedCall_Outcome(c.Outcome).String(), Entry: c.Entry, Reason: c.Reason, Key: x.Key,
 		Inline: c.Inline, Compensation: c.Compensation, CompensatedBy: c.CompensatedBy, ChangedArguments: c.ChangedArguments,
 		Cleanup: c.Cleanup, Unvalidated: c.Unvalidated, Request: idText(c.Request),
+		Strict: c.Strict, UnknownOutcome: c.UnknownOutcome, Refused: c.Refused,
 		Input: e.payload(x.Input), Output: e.payload(x.Output),
+	}
+	for _, level := range c.Branch {
+		m.Branch = append(m.Branch, recording.BranchLevel(level))
 	}
 	// A digest would let a reader test guesses of a masked value. The digest of a reply identifies only its request, and
 	// that of a value may identify any earlier payload.

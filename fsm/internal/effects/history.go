@@ -58,8 +58,10 @@ type Call struct {
 	Name   string
 	Kind   def.CallKind
 	Branch types.Branch
+	// Unseen counts the results up to After that the function had not received yet. It is 0 for an unknown branch.
+	Unseen uint32
 
-	Unstarted bool // it was canceled when it was made
+	Unstarted bool // it never ran: it was canceled when it was made, was refused, or reused a result
 	Shielded  bool // a cancellation does not interrupt it
 	UsesModel bool // its result may depend on a language model
 	Received  bool // it has taken a signal or a request from the inbox

@@ -78,14 +78,14 @@ func CalledAfter(h History, entry uint32, limit int) Result {
 }
 
 // OtherEffectSince reports whether an effect with another name follows a call, and could therefore have undone it.
-// It ignores the calls that were made together with that call.
+// It ignores independent calls, and the calls that were made together with that call.
 func OtherEffectSince(h History, since Call, limit int) Result {
 	s := scan{limit: limit}
 	for c := range h.Ascend(since.ID) {
 		if !s.next(c.ID) {
 			break
 		}
-		if c.Kind.HasEffect() && c.Name != since.Name && c.After > since.After {
+		if c.Kind.HasEffect() && c.Name != since.Name && c.After > since.After && !independentOfDrop(c.Branch, since) {
 			return s.decided(Yes, c)
 		}
 	}

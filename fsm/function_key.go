@@ -1,0 +1,90 @@
+package fsm
+
+import "github.com/pawlhq/pawl/fsm/def"
+
+// The key of a step identifies its work among the calls with its name, in one round of one execution. Each call with that
+// key has its own record, but they share one idempotency key, one compensation and, once there is one, the result.
+
+func isStepKind(kind def.CallKind) bool { return kind == def.CallStep || kind == def.CallTask }
+
+func (c *Call) hasStepKey() bool { return c.Key != "" && isStepKind(c.Kind) }
+
+// usesKeyOptions reports whether the call has an option that requires the State version Repairs.
+func (c Call) usesKeyOptions() bool {
+	return c.hasStepKey() || c.Repeats != "" || c.Conflict != ConflictJoin
+}
+
+func (c *Call) validateKeyOptions() *Rejection {
+	switch {
+	case c.Repeats != "" && !c.hasStepKey():
+		return badField("calls.repeats", "is allowed only for a STEP or a TASK with a key")
+	case c.Conflict > ConflictFailIfRunning:
+		return badField("calls.conflict", "must be JOIN, FAIL or FAIL_IF_RUNNING")
+	case c.Conflict != ConflictJoin && (c.Key == "" || !c.StartsExecution()):
+		return badField("calls.conflict", "is allowed only for a CHILD or a START with a key")
+	}
+	return checkName("calls.repeats", c.Repeats, false)
+}
+
+// recordedKey returns the key by which a replay matches the call.
+func (c *callInfo) recordedKey() string {
+	if isStepKind(c.kind) || c.refused {
+		return c.options().key
+	}
+	return ""
+}
+
+// repeatedCall returns the earlier call whose work a keyed step repeats, or nil. The call that Repeats names may predate
+// the key, or belong to the round before a rerun.
+func (s *State) repeatedCall(e *execution, c *Call) *fragment {
+	if c.Repeats == "" {
+		return s.newestEqualCall(e, callSignature(e, &callInfo{kind: c.Kind, name: c.Name, compensation: c.Compensation}, c.identity()))
+	}
+	if t, ok := s.latestOf(e, c.Repeats); ok && e.isCall(t) {
+		return s.callOf(t)
+	}
+	return nil
+}
+
+// admitStepKey rejects a keyed step that would get the idempotency key or the result of other work.
+func (s *State) admitStepKey(e *execution, c *Call) *Rejection {
+	if !c.hasStepKey() {
+		return nil
+	}
+	switch f := s.repeatedCall(e, c); {
+	case f == nil && c.Repeats == "":
+	case f == nil, f.call.kind != c.Kind, f.call.name != c.Name, f.call.options().key != "" && f.call.options().key != c.Key:
+		return badField("calls.repeats", "execution ", e.id.String(), " has no call ", quote(c.Repeats), " with the same kind, name and key")
+	case f.call.digest != c.Digest:
+		return reject(Conflict, "the call ", quote(c.Ref), " has the key of ", quote(s.taskAt(e, f.id.Serial).ref),
+			", but other arguments; give different work a different key")
+	}
+	return nil
+}
+
+// reuseResult completes the first attempt of a keyed step if an earlier call has done its work, and reports whether it did.
+func (s *State) reuseResult(r *run, t *task) bool {
+	f := s.callOf(t)
+	previous, ok := s.fragments.Get(TaskID{Exec: r.e.id, Serial: f.call.options().repeats})
+	if !ok {
+		return false
+	}
+	done := s.newestAttempt(r.e, previous)
+	if done.status != TaskStatusCompleted {
+		for _, other := range s.callsSharingKey(previous) {
+			if other.id != f.id && done.status != TaskStatusCompleted {
+				done = s.newestAttempt(r.e, other)
+			}
+		}
+	}
+	if done.status != TaskStatusCompleted {
+		return false
+	}
+	s.fragments.Mut(f).call.reused = true
+	s.spend(done.output.size() / payloadUnit)
+	t.status, t.start, t.output = TaskStatusInProgress, s.now, raw(done.output.given())
+	t = s.store(r, t)
+	s.scope(r, t, 1)
+	s.emitTask(TaskCompleted, s.endTask(r, t, TaskStatusCompleted, join("the call did not run, because ", quote(done.ref), " has completed with its key")))
+	return true
+}

@@ -1,0 +1,178 @@
+package fsm
+
+import (
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/def"
+)
+
+// payIn returns a queued step in a known branch.
+func payIn(ref string, path ...BranchLevel) Call {
+	c := localStep(ref)
+	c.Local, c.Branch = false, Branch{Known: len(path) > 0, Path: path}
+	return c
+}
+
+func payWithKey(ref, key, repeats string) Call {
+	c := payIn(ref)
+	c.Key, c.Repeats, c.CompensatedBy = key, repeats, "undo"
+	return c
+}
+
+// pays makes a queued step, and returns its lease.
+func (f protocol2Run) pays(c Call, drops ...string) Leased {
+	f.t.Helper()
+	f.report(AdvanceFunction{Calls: []Call{c}, Drops: drops})
+	return f.mustPoll(Queue(c.Name))
+}
+
+// wantRefunds fails the function, and counts its compensations.
+func (f protocol2Run) wantRefunds(want int) {
+	f.t.Helper()
+	f.then(ThenFail)
+	for range want {
+		f.complete(f.mustPoll("undo"), `{}`)
+	}
+	f.wantEnd(Failed, "declined")
+}
+
+func TestStepKeyIdentifiesWork(t *testing.T) {
+	f, keys := newProtocol2Run(t), newKeyLog(t)
+	f.taskType(`{"name":"pay","retryCount":0}`)
+	f.failTask(keys.want("a", f.pays(payWithKey("pay", "a", ""))))
+	f.complete(f.pays(payIn("mail")), `{}`)
+	slow := keys.want("a", f.pays(payWithKey("pay__2", "a", "pay")))
+	f.complete(keys.want("b", f.pays(payWithKey("pay__3", "b", ""), "pay__2")), `{}`)
+	f.complete(slow, `{"n":1}`)
+	f.wantUncertain("unknown pay", "unknown pay__2")
+	f.record(payWithKey("pay__4", "a", "pay__2"), payWithKey("pay__5", "a", ""))
+	f.wantCalls("pay failed 1", "mail completed 2", `pay__2 dropped {"n":1}`, "pay__3 completed 3", `pay__4 completed 4 {"n":1}`, `pay__5 completed 5 {"n":1}`)
+	f.wantUncertain()
+	if task, _ := f.a.View().Task(slow.Task); task.CallKey != "a" || f.recorded("pay").Key != "a" {
+		t.Errorf("got the keys %q and %q, want a", task.CallKey, f.recorded("pay").Key)
+	}
+	f.wantRefunds(2)
+	f.must(&RestartExecution{Exec: f.id})
+	f.resume()
+	keys.want("a in the next round", f.pays(payWithKey("pay", "a", "")))
+}
+
+func TestStepKeyThatIsDeployedLaterKeepsTheIssuedKey(t *testing.T) {
+	f, keys := newProtocol2Run(t), newKeyLog(t)
+	f.taskType(`{"name":"pay","retryCount":0}`)
+	f.failTask(keys.want("first", f.pays(payWithKey("pay", "", ""))))
+	f.complete(keys.want("second", f.pays(payWithKey("pay__2", "", ""))), `{}`)
+	f.complete(keys.want("first", f.pays(payWithKey("pay__3", "a", "pay"))), `{}`)
+	f.complete(keys.want("third", f.pays(payWithKey("pay__4", "", ""))), `{}`)
+	f.wantRefunds(3)
+}
+
+func TestStepKeyOfOtherWorkIsRejected(t *testing.T) {
+	f := newProtocol2Run(t)
+	f.record(payWithKey("pay", "a", ""))
+	changed := payWithKey("pay__2", "a", "")
+	changed.Digest++
+	wantRejected(t, f.tryReport(AdvanceFunction{Calls: []Call{changed}}), Conflict, "other arguments")
+	for _, c := range []Call{payWithKey("pay__2", "b", "pay"), payWithKey("mail", "a", "pay"), payWithKey("pay__2", "a", def.FunctionRef)} {
+		if rej := f.tryReport(AdvanceFunction{Calls: []Call{c}}).Rejection; rej == nil || rej.Field != "calls.repeats" {
+			t.Errorf("%+v: got %v, want a rejection of calls.repeats", c, rej)
+		}
+	}
+	f.a.version, f.b.version = Version17, Version17
+	wantRejected(t, f.tryReport(AdvanceFunction{Calls: []Call{payWithKey("pay__2", "b", "")}}), Conflict, "all nodes are upgraded")
+}
+
+func TestEachItemRetriesItsOwnDroppedCall(t *testing.T) {
+	f, keys := newProtocol2Run(t), newKeyLog(t)
+	var open []Leased
+	pay := func(ref string, item, openedAfter uint32, drops ...string) {
+		t.Helper()
+		c := payIn(ref, BranchLevel{ID: 1, Item: item}, BranchLevel{ID: 1 + openedAfter, OpenedAfter: openedAfter})
+		c.CompensatedBy = "undo"
+		open = append(open, keys.want(itoa(int64(item)), f.pays(c, drops...)))
+	}
+	pay("pay", 1, 0)
+	pay("pay__2", 2, 0, "pay")
+	for _, ref := range []string{"mail", "mail__2"} {
+		f.complete(f.pays(payIn(ref, BranchLevel{ID: 1, Item: 3})), `{}`)
+	}
+	pay("pay__3", 2, 1, "pay__2")
+	pay("pay__4", 1, 1)
+	pay("pay__5", 3, 2)
+	for _, l := range open {
+		f.complete(l, `{}`)
+	}
+	f.wantUncertain("retry pay__3", "retry pay__4")
+	f.wantRefunds(3)
+}
+
+func TestOnlyOneBranchTakesOverAKey(t *testing.T) {
+	f, keys := newProtocol2Run(t), newKeyLog(t)
+	keys.want("dropped", f.pays(payIn("pay", BranchLevel{ID: 1})))
+	keys.want("parallel", f.pays(payIn("pay__2", BranchLevel{ID: 2}), "pay"))
+	keys.want("parallel", f.pays(payIn("pay__3", BranchLevel{ID: 3, Item: 1, OpenedAfter: 1}), "pay__2"))
+	keys.want("other item", f.pays(payIn("pay__4", BranchLevel{ID: 3, Item: 2, OpenedAfter: 1})))
+}
+
+func TestRaceThatWasLostToAnUnseenResultIsRetried(t *testing.T) {
+	f, keys := newProtocol2Run(t), newKeyLog(t)
+	f.record(signalWait("stop"))
+	f.signal("stop", `{}`)
+	f.advance(AdvanceFunction{Protocol: 2, Calls: []Call{payIn("pay", BranchLevel{ID: 1})}})
+	keys.want("pay", f.mustPoll("pay"))
+	keys.want("pay", f.pays(payIn("pay__2", BranchLevel{ID: 2, OpenedAfter: 1}), "pay"))
+}
+
+func TestNoRetryIsAssumedInStrictFunctionsOrUnderOlderRules(t *testing.T) {
+	for _, report := range []AdvanceFunction{{}, {Protocol: 2, Rules: Rules03}, {Protocol: 2, Strict: true}} {
+		f, keys := newProtocol2Run(t), newKeyLog(t)
+		for _, ref := range []string{"pay", "pay__2"} {
+			report.Calls = []Call{payIn(ref)}
+			f.advance(report)
+			keys.want(ref, f.mustPoll("pay"))
+			report.Drops = []string{ref}
+		}
+		f.wantUncertain("unknown pay")
+	}
+}
+
+func TestExecutionKeepsTheRulesOfItsFirstReport(t *testing.T) {
+	for _, version := range []Version{Version17, Newest} {
+		for protocol, rules := range map[uint32][2]FunctionRules{0: {Rules03, Rules04}, 2: {Rules04, Rules03}} {
+			f := newProtocol2Run(t)
+			want := func(rules FunctionRules) {
+				t.Helper()
+				if page, _ := f.a.View().Calls(CallQuery{Exec: f.id}); page.Rules != rules {
+					t.Fatalf("version %d, protocol %d: got the rules %d, want %d", version, protocol, page.Rules, rules)
+				}
+			}
+			want(RulesUnspecified)
+			f.a.version, f.b.version = version, version
+			f.advance(AdvanceFunction{Protocol: protocol, Calls: []Call{callNamed(def.CallValue, "now")}})
+			f.a.version, f.b.version = Newest, Newest
+			want(rules[0])
+			f.report(AdvanceFunction{Rules: rules[1], Then: ThenContinue})
+			if f.resume(); !f.lease.Replay {
+				t.Error("the next round does not read its rules")
+			}
+			f.report(AdvanceFunction{Rules: rules[1], Then: ThenReturn})
+			want(rules[0])
+			f.must(&RestartExecution{Exec: f.id})
+			want(RulesUnspecified)
+		}
+	}
+}
+
+func TestChildIsStrictOnceItsTreeHasMadeAStrictCall(t *testing.T) {
+	f := newProtocol2Run(t)
+	f.record(keyedCall(def.CallChild, "f", "k", ""))
+	f.leaseChild().record(callNamed(def.CallChild, "f"))
+	grandchild, pay := f.leaseChild(), payIn("pay")
+	before := f.recorded("f").Strict
+	pay.Strict = true
+	grandchild.record(pay)
+	f.record(keyedCall(def.CallChild, "f__2", "k", ""))
+	if own, joined := f.recorded("f").Strict, f.recorded("f__2").Strict; before || !own || !joined {
+		t.Errorf("got strict = %t before the call, %t after it, and %t for a join", before, own, joined)
+	}
+}

@@ -1,0 +1,119 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/search"
+)
+
+func (f protocol2Run) recorded(ref string) RecordedCall {
+	page, _ := f.a.View().Calls(CallQuery{Exec: f.id})
+	return page.Calls[slices.IndexFunc(page.Calls, func(c RecordedCall) bool { return c.Ref == ref })]
+}
+
+// wantUncertain compares the list, and checks that the counts and the search agree with it.
+func (f protocol2Run) wantUncertain(want ...string) {
+	f.t.Helper()
+	var got []string
+	var counts [3]int
+	for _, c := range f.execution(f.id).Uncertain.Newest {
+		counts[c.Kind-1]++
+		got = append(got, [...]string{"unknown ", "retry ", "input "}[c.Kind-1]+c.Ref)
+	}
+	where := fmt.Sprintf("workflowId = '%s' AND unknownOutcomes = %d AND assumedRetries = %d AND differentInputs = %d", f.id, counts[0], counts[1], counts[2])
+	if page, err := f.a.View().Search(Query{Where: where}); !slices.Equal(got, want) || len(page.Items) != 1 {
+		f.t.Fatalf("got %q and %d search results (%v), want %q", got, len(page.Items), err, want)
+	}
+}
+
+func TestUnknownOutcomeSurvivesAContinuationCompletionAndArchiving(t *testing.T) {
+	f := newCallerRun(t)
+	f.taskType(`{"name":"pay","retryCount":0}`)
+	lost := f.pays(payIn("pay"))
+	f.failTask(lost)
+	f.complete(f.pays(payIn("pay__2")), `{}`)
+	f.failStep(f.record(localStep("declined"))[0], true)
+	f.report(AdvanceFunction{Calls: []Call{payIn("queued")}, Drops: []string{"queued"}})
+	if !f.recorded("pay").UnknownOutcome || f.recorded("declined").UnknownOutcome {
+		t.Error("want an unknown outcome only without a terminal error")
+	}
+	f.then(ThenContinue)
+	f.resume()
+	f.returns(`{"result":1}`)
+	f.wantUncertain("unknown pay")
+	f.archiveAll()
+	page, err := f.a.View().Search(Query{Where: "unknownOutcomes > 0", Past: f.past, Payloads: true})
+	if len(page.Items) != 1 || !slices.Contains(f.past.kept[f.id].Terms, search.ValueTerm(search.UnknownOutcomes, "")) {
+		t.Fatalf("got %d archived executions (%v), want one with its search term", len(page.Items), err)
+	}
+	if x := page.Items[0]; string(x.Output) != `{"result":1}` || x.Uncertain.Newest[0].Key != lost.Key.String() {
+		t.Errorf("got the output %s and %+v", x.Output, x.Uncertain)
+	}
+}
+
+func TestRunningStepIsUnknownHoweverItsExecutionEnds(t *testing.T) {
+	for name, end := range map[string]func(protocol2Run, Leased){
+		"return":    func(f protocol2Run, _ Leased) { f.then(ThenReturn) },
+		"terminate": func(f protocol2Run, _ Leased) { f.must(&TerminateExecution{Exec: f.id}) },
+		"cancel":    func(f protocol2Run, l Leased) { f.force(); f.failTask(l) },
+		"fail":      func(f protocol2Run, l Leased) { f.then(ThenFail); f.failTask(l) },
+		"continue":  func(f protocol2Run, _ Leased) { f.report(AdvanceFunction{Drops: []string{"pay"}, Then: ThenContinue}) },
+		"terminate while paused": func(f protocol2Run, l Leased) {
+			f.must(&PauseExecution{Exec: f.id})
+			f.failTask(l)
+			f.must(&TerminateExecution{Exec: f.id})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newProtocol2Run(t)
+			end(f, f.pays(payIn("pay")))
+			f.wantUncertain("unknown pay")
+		})
+	}
+}
+
+func TestAnswerAfterARetryClearsTheUnknownOutcome(t *testing.T) {
+	for _, succeeds := range []bool{true, false} {
+		f := newProtocol2Run(t)
+		f.taskType(`{"name":"pay","retryCount":0}`)
+		f.failTask(f.pays(payIn("pay")))
+		f.report(AdvanceFunction{Then: ThenFail, Cause: "pay"})
+		f.archiveAndLoad()
+		f.must(&RetryExecution{Exec: f.id})
+		f.wantUncertain("unknown pay")
+		if l := f.mustPoll("pay"); succeeds {
+			f.complete(l, `{}`)
+		} else {
+			f.must(&FailTask{Task: l.Task, Lease: l.Lease, Terminal: true})
+		}
+		f.wantUncertain()
+	}
+}
+
+func TestDroppedChildThatCompletesIsListedUntilItIsJoined(t *testing.T) {
+	f := newCallerRun(t)
+	f.record(keyedCall(def.CallChild, "cart", "k", ""))
+	child := f.leased("cart")
+	f.report(AdvanceFunction{Drops: []string{"cart"}})
+	child.returns(`{}`)
+	f.wantUncertain("unknown cart")
+	f.record(keyedCall(def.CallChild, "cart__2", "k", ""))
+	f.wantUncertain()
+}
+
+func TestListOfUncertainCallsIsBounded(t *testing.T) {
+	f := newProtocol2Run(t)
+	var calls []Call
+	for i := range maxListedCalls + 1 {
+		calls = append(calls, localStep(fmt.Sprint("pay__", i)))
+	}
+	f.record(calls...)
+	f.then(ThenReturn)
+	f.tick(1)
+	if u := f.execution(f.id).Uncertain; int(u.UnknownOutcomes) != len(calls) || len(u.Newest) != maxListedCalls || u.Newest[0].Ref != "pay__1" {
+		t.Errorf("got the count %d and %d calls", u.UnknownOutcomes, len(u.Newest))
+	}
+}
