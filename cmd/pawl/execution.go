@@ -241,7 +241,7 @@ func printExecution(g *globals, cmd *cobra.Command, e *apiv1.Execution, reason s
 		{"target", e.RequestTargetId}, {"not undone", notUndoneText(e)}, {"context", requestContextText(e.Context)},
 		{"entity", calledEntity(e)}, {"policy", limitedBy(e)}, {"replaced by", e.SupersededBy}, {"trace", cmp.Or(e.TraceUrl, e.TraceId)},
 		{inbox, unread}, {"input", shownPayload(cmd, e.Input)}, {"state", shownPayload(cmd, state)}, {"output", shownPayload(cmd, e.Output)},
-		{"warning", changedArgumentsText(e.ChangedArguments...)},
+		{"warning", changedArgumentsText(e.ChangedArguments...)}, {"uncertain", uncertainCallsText(e)},
 	})
 	return nil
 }
