@@ -204,9 +204,9 @@ def test_the_sandbox_uses_the_loop_and_the_worker_of_the_application():
     async def application(sandbox):
         loop = id(asyncio.get_running_loop())
         assert await handle.run_async() == ["real attempt 1", loop]
-        with pytest.raises(SandboxError, match="await advance_async"):
-            sandbox.advance()
         async with pawl.Worker(handle, write, loop_id, Billing.bill, resources=[Billing("EUR")]):
+            with pytest.raises(SandboxError, match="await advance_async"):
+                sandbox.advance()
             mock = sandbox.mock(write, "mocked")
             sandbox.crash_after(write)
             assert [await handle.run_async() for _ in range(4)] == [["mocked", loop]] * 4
@@ -214,6 +214,7 @@ def test_the_sandbox_uses_the_loop_and_the_worker_of_the_application():
             assert await invoice.run_async(1) == ["1 EUR", "about 1 USD"]
         assert await invoice.run_async(1) == ["1 USD", "about 1 USD"]
         await sandbox.advance_async(60)
+        assert handle.run()[1] != loop  # A blocking wait moves the steps of the sandbox's worker to their own loop.
 
     with Sandbox(handle, write, loop_id, invoice, Billing.bill, Billing.quote, resources=[Billing("USD")]) as sandbox:
         assert write() == "real attempt 1"

@@ -24,7 +24,7 @@ LAYERS = [
     "_targets",
     "_endpoints",
     "_calls _worker",
-    "_callbacks _entities _explore _in_function _inline _parallel _recording _requests _step_environment",
+    "_callbacks _entities _explore _in_function _inline _mocks _parallel _recording _requests _step_environment",
     "_agents",
     "aio openai_agents pydantic_ai sql testing",
     "__init__ _pytest_plugin",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import inspect
 import logging
 import threading
@@ -11,13 +12,13 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from typing import Any, Generic, TypeVar
 
 from pawl._client.client import Client
 from pawl._client.execution import Execution
 from pawl._endpoints import RequestEndpoint
-from pawl._errors import Conflict, ExecutionFailed, NotFound, Terminal
+from pawl._errors import ClusterError, Conflict, ExecutionFailed, NotFound, Snooze, Terminal
 from pawl._payload import decoder_of
 from pawl._threads import run_to_end
 from pawl._worker.attempt import Attempt, attempt
@@ -30,10 +31,15 @@ log = logging.getLogger("pawl")
 
 # The name of a fault is its kind followed by the reference name of a call.
 _CRASH, _CANCEL, _FAIL_BEFORE, _FAIL_AFTER = _KINDS = "crash after", "cancel during", "fail before", "fail after"
+# These faults apply only to some steps, and their runs do not count.
+_TIMEOUT, _RETRY = _EXTRA_KINDS = "timeout during", "retry after"
+# A step with more retries than this eventually gets its result.
+_MAX_TIMEOUTS = 20
 
 # The payloads to send, by the task kind and the name of their wait.
 Script = dict[tuple[str, str], Sequence[Any]]
 _SIGNAL, _REQUEST, _CALLBACK = "$signal", "$receive", "$callback"
+_WAITS = "WAIT", _SIGNAL, _REQUEST, _CALLBACK
 
 
 class SandboxError(AssertionError):
@@ -69,16 +75,23 @@ def script_of(
     return {(kind, name): payloads for _, kind, name, payloads in options}
 
 
+def keyed_executions(client: Client) -> set[str]:
+    return {execution.id for execution in client.search('key != ""') if execution.key}
+
+
 def search(run: Callable[[list[str]], Injector], depth: int, max_runs: int, only: Sequence[str] | None) -> int:
     """Calls run for each sequence of faults, shortest first, and returns the number of runs."""
     if depth < 1 or max_runs < 1:
         raise ValueError(f"depth is {depth} and max_runs is {max_runs}; both must be at least 1")
     if isinstance(only, str):
         raise TypeError(f"faults is a string; pass a list, such as [{only!r}]")
-    queue = [list(only or ())]
-    for runs, faults in enumerate(queue):
-        if runs == max_runs:
+    queue, runs = deque([list(only or ())]), 0
+    while queue:
+        faults = queue.popleft()
+        counts = only is not None or not any(fault.startswith(_EXTRA_KINDS) for fault in faults)
+        if counts and runs == max_runs:
             raise SandboxError(f"explore: {runs} runs have passed, but more are needed; raise max_runs or lower depth")
+        runs += counts
         sequence = f"the shortest failing sequence is faults={faults}" if faults else "the run without a fault failed"
         try:
             injector = run(faults)
@@ -91,16 +104,41 @@ def search(run: Callable[[list[str]], Injector], depth: int, max_runs: int, only
             problem = f"explore: of the faults {faults}, only {injector.injected} occurred"
             if only is not None:
                 raise SandboxError(problem)
-            log.warning(problem)  # Parallel branches can make different calls in each run.
-        elif only is None and len(faults) < depth and len(queue) <= max_runs:
-            queue.extend([*faults, fault] for fault in injector.candidates)
-    return len(queue)
+            if not injector.depends_on_timing():
+                raise SandboxError(f"{problem}; the runs make different calls, so reset all state in setup")
+            log.warning(problem)
+        elif only is None:
+            if faults and faults[-1].startswith(_FAIL_AFTER) and counts and injector.can_retry():
+                queue.appendleft([*faults[:-1], _RETRY + faults[-1].removeprefix(_FAIL_AFTER)])
+            # One extra fault for each sequence keeps the uncounted runs proportional to the counted ones.
+            queue.extend([*faults, f] for f in injector.candidates if counts or not f.startswith(_TIMEOUT))
+    return runs
+
+
+@dataclass
+class _LateResult:
+    """The result of a step that is withheld until its timer has fired."""
+
+    seconds: float
+    attempts: set[str]  # the ids of the tasks that have been delayed
+    value: Any = None
 
 
 class Injector:
     """Injects the faults of one run, and collects the faults that could follow them."""
 
-    def __init__(self, client: Client, faults: list[str], script: Script, timeout: float) -> None:
+    def __init__(
+        self,
+        client: Client,
+        faults: list[str],
+        script: Script,
+        timeout: float,
+        limits: Mapping[str, int],
+        collects: bool,
+    ) -> None:
+        """limits has the declared timeout of each step in seconds. Without collects, candidates stays empty."""
+        self._limits, self._collects = limits, collects
+        self._late: dict[tuple[str, str], _LateResult] = {}  # by execution id and reference name
         self._client, self._planned, self._timeout = client, faults, timeout
         self._root: Future[Execution[Any]] = Future()  # A step can start before the start request returns.
         self._script = {wait: deque(payloads) for wait, payloads in script.items()}
@@ -118,6 +156,12 @@ class Injector:
         self._root.set_result(execution)
         try:
             self._skip_timers(execution, skip)
+            for fault in self.injected:
+                if fault.startswith(_RETRY) and self.can_retry():
+                    execution.retry("explore has injected this retry")
+                    self._skip_timers(execution, skip)
+                elif fault.startswith(_RETRY) and len(self._planned) == 1 and execution.info().ended:
+                    self.injected.clear()
             output, error = execution.result(), None
         except ExecutionFailed as failure:
             output, error = None, failure
@@ -130,19 +174,63 @@ class Injector:
                 raise SandboxError("a step is still running after the sandbox's timeout")
         return Outcome(execution, output, error, tuple(self.injected), tuple(self._requests))
 
+    def can_retry(self) -> bool:
+        """Reports whether the run has failed, and the server would retry it without a confirmation."""
+        execution = self._root.result()
+        try:
+            return execution.info().status == "FAILED" and not execution.plan_retry().needs_confirmation
+        except ClusterError as error:
+            if error.temporary:
+                raise
+            return False
+
+    def depends_on_timing(self) -> bool:
+        """Reports whether a short timer or parallel branches can explain why a fault did not occur."""
+        tasks = list(self._tasks(self._root.result().id, only_open=False))
+        missing = {fault.split(" ", 2)[2].partition(" #")[0] for fault in self._planned if fault not in self.injected}
+        unseen = {task.ref for task in tasks if task.kind in _WAITS and task.id not in self._visited_waits}
+        needs_timer = any(fault.startswith(_TIMEOUT) for fault in self._planned)
+        if unseen and (needs_timer or unseen & missing):
+            return True
+        return any(task.branch and (len(self._planned) > 1 or task.status != Task.COMPLETED) for task in tasks)
+
     def run_step(self, body: Callable[[], Any]) -> Any:
         """Runs the current attempt with its fault. It returns a coroutine if the body does."""
+        step = attempt()
+        if (late := self._late.get((step.execution_id, step.ref))) is not None and late.attempts:
+            value = self._delay(step, late.value)
+            return asyncio.sleep(0, value) if asyncio._get_running_loop() else value
 
         async def complete(result: Awaitable[Any], fault: ExitStack) -> Any:
             with fault:
-                return await result
+                return self._delay(step, await result)
 
         with ExitStack() as stack:
             self._count_step(1)
             stack.callback(self._count_step, -1)
-            stack.enter_context(self._inject(attempt()))
+            stack.enter_context(self._inject(step))
             result = body()
-            return complete(result, stack.pop_all()) if inspect.iscoroutine(result) else result
+            return complete(result, stack.pop_all()) if inspect.iscoroutine(result) else self._delay(step, result)
+
+    def _delay(self, step: Attempt, value: Any) -> Any:
+        """Returns the result of a step, unless the attempt must outlast its timer. Snoozing lets the sandbox skip."""
+        late = self._late.get((step.execution_id, step.ref))
+        if late is None or not late.seconds or step.task_id in late.attempts or len(late.attempts) == _MAX_TIMEOUTS:
+            return value
+        late.value = value
+        late.attempts.add(step.task_id)
+        raise Snooze(late.seconds)
+
+    def _time_limit(self, step: Task) -> float:
+        """Returns the seconds after which the step's timeout and the next timer of its callers have both passed."""
+        tasks, timers = list(self._tasks(self._root.result(self._timeout).id)), []
+        parents, caller = {task.child_id: task.execution_id for task in tasks if task.child_id}, step.execution_id
+        while caller:
+            if waits := {task.ref for task in tasks if task.execution_id == caller and task.kind in _WAITS}:
+                timers += [r.until for r in self._client.execution(caller).why() if r.ref in waits and r.until]
+            caller = parents.pop(caller, "")
+        timer = (min(timers) - step.scheduled.ToDatetime(UTC)).total_seconds() if timers else 0
+        return max(timer, self._limits.get(step.name, 0))
 
     def crashes_after(self, step: Attempt) -> bool:
         """Reports whether the worker must crash before it reports the result of this attempt."""
@@ -157,9 +245,17 @@ class Injector:
     @contextmanager
     def _inject(self, step: Attempt) -> Iterator[None]:
         task = run_to_end(self._client._link.call(GetTaskRequest(task_id=step.task_id))).task
-        kind = self._visit(step.ref, [_CRASH] if task.compensation or self._is_compensating(task) else _KINDS)
-        if kind in (_FAIL_BEFORE, _FAIL_AFTER):
-            if kind == _FAIL_AFTER:
+        kinds: list[str] = [_CRASH]
+        seconds = 0.0
+        if not task.compensation and not self._is_compensating(task):
+            is_planned = any(fault.startswith(f"{_TIMEOUT} {step.ref}") for fault in self._planned)
+            seconds = self._time_limit(task) if self._collects or is_planned else 0
+            kinds = [*_KINDS, _RETRY, *([_TIMEOUT] if seconds else [])]
+        kind = self._visit(step.ref, kinds)
+        if kind == _TIMEOUT:
+            self._late[step.execution_id, step.ref] = _LateResult(seconds + 1, set())
+        if kind in (_FAIL_BEFORE, _FAIL_AFTER, _RETRY):
+            if kind != _FAIL_BEFORE:
                 with suppress(Exception):
                     yield
             raise Terminal("explore has injected this failure", type="InjectedFault")
@@ -173,8 +269,8 @@ class Injector:
     def _is_compensating(self, step: Task) -> bool:
         """Reports whether a step belongs to a child that runs as a compensation."""
         root = self._root.result(self._timeout).id
-        children = (task.child_id for task in self._open_tasks(root) if task.compensation and task.child_id)
-        return step.execution_id != root and any(t.id == step.id for child in children for t in self._open_tasks(child))
+        children = (task.child_id for task in self._tasks(root) if task.compensation and task.child_id)
+        return step.execution_id != root and any(t.id == step.id for child in children for t in self._tasks(child))
 
     def _visit(self, ref: str, kinds: Sequence[str]) -> str | None:
         """Returns the kind of fault to inject into a call, if any."""
@@ -185,7 +281,8 @@ class Injector:
             for kind in kinds:
                 fault = f"{kind} {ref}"
                 if len(self.injected) == len(self._planned):
-                    self.candidates.append(fault)
+                    if self._collects and kind != _RETRY:
+                        self.candidates.append(fault)
                 elif fault in self._planned:
                     self.injected.append(fault)
                     return kind
@@ -197,8 +294,10 @@ class Injector:
         previous: list[tuple[str, str, datetime | None]] = []
         while time.monotonic() < deadline:
             now, delay = skip(delay), timedelta()
-            tasks = list(self._open_tasks(execution.id))
-            if any(self._visit_wait(task) for task in tasks if task.kind in ("WAIT", _SIGNAL, _REQUEST, _CALLBACK)):
+            tasks = list(self._tasks(execution.id))
+            if any(self._visit_wait(task) for task in tasks if task.kind in _WAITS):
+                continue
+            if any(self._resume(task) for task in tasks if task.parked):
                 continue
             family = [execution, *(self._client.execution(task.child_id) for task in tasks if task.child_id)]
             reasons = [(reason.kind, reason.ref, reason.until) for member in family for reason in member.why()]
@@ -211,16 +310,23 @@ class Injector:
             delay = max(delay, min(timers) - now)
         raise SandboxError(f"execution {execution.id} is still open after the sandbox's timeout")
 
-    def _open_tasks(self, execution_id: str) -> Iterator[Task]:
+    def _resume(self, task: Task) -> bool:
+        """Resumes a call if the injected timeouts have parked it, and reports whether it did."""
+        if (late := self._late.get((task.execution_id, task.ref))) is None or not late.seconds:
+            return False
+        late.seconds = 0
+        return self._client.resume_parked(execution=task.execution_id, call=task.ref) > 0
+
+    def _tasks(self, execution_id: str, only_open: bool = True) -> Iterator[Task]:
         request = GetExecutionRequest(execution_id=execution_id, tasks=True, page_by_size=True, first_serial=1)
         while request.first_serial:
             page = run_to_end(self._client._link.call(request))
             for task in page.tasks:
-                if task.HasField("ended"):
+                if only_open and task.HasField("ended"):
                     continue
                 yield task
                 if task.child_id:
-                    yield from self._open_tasks(task.child_id)
+                    yield from self._tasks(task.child_id, only_open)
             request.first_serial = page.next_serial
 
     def _visit_wait(self, task: Task) -> bool:

@@ -597,6 +597,10 @@ def declare_remote(kind: CallKind, name: str) -> None:
     _remotes.add((kind, name))
 
 
+def is_remote(name: str, kinds: Iterable[int] = (STEP, TASK)) -> bool:
+    return any((kind, name) in _remotes for kind in kinds)
+
+
 def find_function(name: str) -> Function[..., Any, Any] | None:
     """Returns the highest version of a function that this process declares."""
     versions = [item for item in declared() if item.name == name and isinstance(item, Function)]

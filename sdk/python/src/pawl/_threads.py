@@ -62,6 +62,12 @@ class Mailbox:
             with contextlib.suppress(RuntimeError):
                 self.loop.call_soon_threadsafe(self._run_posted, context=self._context)
 
+    def move_to(self, other: "Mailbox") -> None:
+        """Posts the waiting callbacks to another loop. This mailbox's loop must be blocked meanwhile."""
+        while self._posted:
+            callback, args = self._posted.popleft()
+            other.post(callback, *args)
+
     def _run_posted(self) -> None:
         self._woken = False
         for _ in range(len(self._posted)):

@@ -21,21 +21,26 @@ from urllib.parse import urlencode, urlsplit
 from pawl._client.client import AsyncClient, Client, default_async_client, default_client
 from pawl._client.execution import Execution
 from pawl._duration import Duration, to_millis, to_seconds
-from pawl._errors import Conflict
-from pawl._explore import Injector, Outcome, SandboxError, script_of, search
+from pawl._endpoints import Endpoint
+from pawl._errors import ClusterError, Conflict, NotFound
+from pawl._explore import Injector, Outcome, SandboxError, keyed_executions, script_of, search
+from pawl._mocks import Mock, unused_mock_problem
 from pawl._payload import Signature, to_json
+from pawl._replay.invocation import Code
+from pawl._replay.records import CHILD, PROTOCOL
 from pawl._resources import ResourceOption
 from pawl._set_order import SetOrder
 from pawl._step_environment import StepEnvironment
-from pawl._targets import Step, Target
+from pawl._targets import Function, Step, Target, declared, is_remote
 from pawl._threads import Mailbox, run_in_thread, run_to_end
 from pawl._transport.channel import Channel
 from pawl._worker.attempt import Attempt, current_attempt
-from pawl._worker.job import StepCode
+from pawl._worker.job import STEP_TASK, StepCode
 from pawl._worker.middleware import Middleware
 from pawl._worker.registration import Declaration, Registration, bind_methods, collect, expand
 from pawl._worker.stall import Stall
 from pawl._worker.worker import Program, Service, Worker
+from pawl.api.v1.function_pb2 import RegisterFunctionRequest
 
 __all__ = ["Mock", "Outcome", "Sandbox", "SandboxError", "StepEnvironment"]
 
@@ -45,24 +50,6 @@ _T = TypeVar("_T")
 _START_SECONDS = 60
 _STOP_SECONDS = 10
 _MAX_SKIP_SECONDS = 600
-
-
-class Mock:
-    """The replacement of a step."""
-
-    def __init__(self, results: tuple[Any, ...]) -> None:
-        self.calls: list[dict[str, Any]] = []
-        """The arguments of each attempt, by parameter name."""
-        self._results = results or (None,)
-        self._lock = threading.Lock()
-
-    def _run(self, /, **arguments: Any) -> Any:
-        with self._lock:
-            result = self._results[min(len(self.calls), len(self._results) - 1)]
-            self.calls.append(arguments)
-        if isinstance(result, BaseException) or (inspect.isclass(result) and issubclass(result, BaseException)):
-            raise result
-        return result(**arguments) if callable(result) else result
 
 
 def _any_arguments(**arguments: Any) -> Any:
@@ -149,7 +136,7 @@ class Sandbox:
         middleware: The middleware of the sandbox's worker.
         triggers: Whether to register the triggers of functions.
         share_loop: Whether async def steps run on the event loop of a test that awaits a start, a result or
-            `advance_async`. Such a test must await all of its waits. If false, the steps get their own loop.
+            `advance_async`. If it is false, or once such a test blocks in a wait, the steps get their own loop.
         step_domain: The step domain of the sandbox's worker and of direct calls.
 
     Raises:
@@ -177,6 +164,9 @@ class Sandbox:
         self._timeout = min(to_seconds(timeout), _MAX_SKIP_SECONDS)
         self._lock = threading.RLock()
         self._mocks: dict[str, StepCode] = {}
+        self._child_mocks: dict[str, Mock] = {}
+        self._mocked_functions: dict[str, Code] = {}  # by queue
+        self._undeclared_mocks: dict[str, list[Mock]] = {}  # of steps that only a string or a remote target names
         self._crashes: list[str] = []  # the steps after which the worker must still crash
         self._stalls: list[str] = []  # not reported yet
         self._seen_stalls: set[tuple[str, str]] = set()  # execution ids and reasons
@@ -186,6 +176,7 @@ class Sandbox:
         self._applications: list[Service] = []  # the runs of the application's workers
         self._set_order = SetOrder()
         self._injector: Injector | None = None  # set during a run of explore
+        self._explored_keys: list[str] = []  # the ids of the keyed executions of the last such run
         self._closed = False
 
     def __enter__(self) -> Self:
@@ -214,6 +205,24 @@ class Sandbox:
         return self
 
     def __exit__(self, error: type[BaseException] | None, *_: object) -> None:
+        try:
+            if error is None and not self._stalls:
+                self._verify_mocks()
+        finally:
+            self._close()
+        if error is None:
+            self._raise_stall()
+            if self._crashes:
+                raise SandboxError(f"the worker never crashed, because it did not run {', '.join(self._crashes)}")
+
+    def _verify_mocks(self) -> None:
+        for name, mocks in self._undeclared_mocks.items():
+            declarations = self._known()
+            unused = not any(mock.calls for mock in mocks) and all(item.queue != name for item in declarations)
+            if unused and (problem := unused_mock_problem(name, declarations, self._child_mocks, self.client)):
+                raise SandboxError(f"the mock of {name} never applied, because {problem}")
+
+    def _close(self) -> None:
         with self._lock:
             self._closed = True
             for service in self._services():
@@ -229,10 +238,6 @@ class Sandbox:
             if value is not None:
                 os.environ[name] = value
         self._server.close()
-        if error is None:
-            self._raise_stall()
-            if self._crashes:
-                raise SandboxError(f"the worker never crashed, because it did not run {', '.join(self._crashes)}")
 
     @overload
     def start(self, target: Target[_P, _T], /, *args: _P.args, **kwargs: _P.kwargs) -> Execution[_T]: ...
@@ -296,10 +301,13 @@ class Sandbox:
         faults: Sequence[str] | None = None,
         **kwargs: Any,
     ) -> int:
-        """Runs a function without a fault, and then once for each possible crash, cancellation and step failure.
+        """Runs a function without a fault, and then once for each crash, cancellation, failure, timeout and retry.
 
         It returns the number of runs, or raises SandboxError with the shortest sequence of faults that stalls the
-        function or fails the check. The sandbox must run no other execution meanwhile.
+        function, fails the check or does not occur. Runs with a timeout or a retry do not count, also for max_runs.
+
+        The sandbox must run no other execution meanwhile. The executions that a run starts with an idempotency key are
+        deleted before the next run, so that it cannot join them.
 
         Args:
             check: Runs after each execution. It raises an exception or returns False if the effects are wrong.
@@ -313,13 +321,21 @@ class Sandbox:
         """
         script = script_of(signals or {}, requests or {}, callbacks)
 
+        steps = [item for item in reversed(self._known()) if isinstance(item, Step)]
+        limits = {s.name: s._defaults.timeout_seconds or s._defaults.total_timeout_seconds for s in steps}
+
         def run(sequence: list[str]) -> Injector:
+            while self._explored_keys:
+                with suppress(NotFound):
+                    self.client.execution(self._explored_keys.pop()).delete(force=True)
             _require_synchronous("setup", setup())
-            injector = self._injector = Injector(self.client, sequence, script, self._timeout)
+            existing, collects = keyed_executions(self.client), faults is None and len(sequence) < depth
+            injector = self._injector = Injector(self.client, sequence, script, self._timeout, limits, collects)
             try:
                 outcome = injector.finish(self.start(target, *args, **kwargs), self._skip_by)
             finally:
                 self._injector = None
+                self._explored_keys = sorted(keyed_executions(self.client) - existing, reverse=True)
             if _require_synchronous("check", check(outcome)) is False:
                 raise AssertionError("check returned False")
             return injector
@@ -327,23 +343,52 @@ class Sandbox:
         return search(run, depth, max_runs, faults)
 
     def mock(self, step: Target[..., Any] | str, *results: Any) -> Mock:
-        """Replaces a step in every worker of the sandbox, and returns a `Mock` that records the calls.
+        """Replaces a step or a child in every worker of the sandbox, and returns a `Mock` that records the calls.
+
+        The test fails at its end if the mock could not apply, for example because its name is misspelled.
 
         Args:
-            step: A step, a remote step, a task type or a name.
+            step: A step, a function, a remote target or a name. A JSON workflow must not be registered.
             *results: One for each attempt; the last one repeats. An exception is raised, a callable is called with the
-                step's arguments by name, and any other value is returned. The default is None.
+                step's arguments by name, and any other value is returned. The default is None. For a child, an
+                exception fails the execution, and a callable runs as the body of a def function.
+
+        Raises:
+            SandboxError: The target cannot be mocked, such as a signal, a request or an entity's method.
         """
         name, mock = step if isinstance(step, str) else step.name, Mock(results)
-        known = (
-            [step] if isinstance(step, Step) else [d for d in self._served() if isinstance(d, Step) and d.name == name]
-        )
-        signature = known[0]._signature if known else Signature(_any_arguments, name)
+        known = [step] if isinstance(step, Step | Function) else [d for d in self._known() if d.name == name]
+        functions = [item for item in known if isinstance(item, Function)]
+        if isinstance(step, Endpoint) or any(function._entity for function in functions):
+            raise SandboxError(f"{name} is a signal, a request or a method, which cannot be mocked; mock its steps")
+        if isinstance(step, str):
+            is_child = len(functions) == len(known) and bool(known or is_remote(name, [CHILD])) and not is_remote(name)
+        else:
+            is_child = step._kind == CHILD
         with self._lock:
-            self._mocks[name] = StepCode(name, mock._run, signature, asynchronous=False, mocked=True)
+            if is_child:
+                self._mock_child(name, 0 if isinstance(step, str) else step.version, functions, mock)
+            else:
+                steps = [item for item in known if isinstance(item, Step) and (item is step or item in self._served())]
+                signature = steps[0]._signature if steps else Signature(_any_arguments, name)
+                self._mocks[name] = StepCode(name, mock._run, signature, asynchronous=False, mocked=True)
+                if not steps:
+                    self._undeclared_mocks.setdefault(name, []).append(mock)
             if self._services():
                 self._serve()
         return mock
+
+    def _mock_child(self, name: str, version: int, functions: list[Function[..., Any, Any]], mock: Mock) -> None:
+        if any(inspect.iscoroutinefunction(result) for result in mock._results):
+            raise SandboxError(f"the mock of the child {name} is async; declare it with def instead of async def")
+        remote = Code(name, version or 1, (), _any_arguments, Signature(_any_arguments, name), False, "hold")
+        for code in [function._code() for function in functions if version in (0, function.version)] or [remote]:
+            try:
+                self.client.call(RegisterFunctionRequest(name=name, version=code.version, protocol=PROTOCOL))
+            except ClusterError as error:
+                raise SandboxError(f"the child {name} cannot be mocked: {error}") from error
+            self._mocked_functions[f"{name}.v{code.version}"] = code
+        self._child_mocks[name] = mock
 
     def crash_after(self, step: Target[..., Any] | str) -> None:
         """Kills the worker when the step next returns, before it reports the result. Another worker takes over.
@@ -372,7 +417,8 @@ class Sandbox:
             taken = {queue for program in programs for queue in (*program.steps, *program.functions)}
             declarations = [item for item in self._served() if item.queue not in taken]
             mocks = {name: code for name, code in self._mocks.items() if name not in taken}
-            queues = {*mocks, *(queue for item in declarations for queue in (item.queue, *item.was))}
+            children = {queue: code for queue, code in self._mocked_functions.items() if queue not in taken}
+            queues = {*mocks, *children, *(queue for item in declarations for queue in (item.queue, *item.was))}
             if (own := self._own) is not None:
                 loop_ended = own.shared_loop is not None and not own.shared_loop.loop.is_running()
                 if own.shared_loop is not None and not loop_ended:
@@ -381,7 +427,8 @@ class Sandbox:
                 if queues == {*own.program.steps, *own.program.functions} and not (
                     loop_ended and self._needs_loop(own)
                 ):
-                    own.shared_loop = None if loop is None else Mailbox(loop)
+                    if own.shared_loop is None or own.shared_loop.loop is not loop:
+                        own.shared_loop = None if loop is None else Mailbox(loop)
                     return
                 _kill(own)
                 self._own = None
@@ -390,7 +437,9 @@ class Sandbox:
                 steps, functions = collect(declarations)
                 options = replace(self._worker._options)
                 bind_methods(declarations, options.resources, required=False)
-                self._worker.program = Program(declarations, steps | mocks, functions, Registration(()), options)
+                self._worker.program = Program(
+                    declarations, steps | mocks, children | functions, Registration(()), options
+                )
                 self._own = self._worker._start(loop)
                 self._own.log_failure()
 
@@ -407,10 +456,11 @@ class Sandbox:
         options.keep_time, options.check_replay, options.reuse_closures = 0, self._replay, False
         options.eager_replay |= self._replay
         options.on_stall, options.intercept = on_stall, self._intercept
+        options.intercept_function = self._intercept_function
         options.crashes_after, options.on_crash = self._crashes_after, self._on_crash
         with self._lock:
             if self._replay:
-                self._set_order.instrument(code.body for code in program.functions.values())
+                self._set_order.instrument(c.body for c in program.functions.values() if c.body is not _any_arguments)
             # An execution may start before the worker has connected, so the sandbox registers for it.
             Registration(program.declarations, self._triggers).send_with(self.client)
             program.registration = Registration(())
@@ -431,6 +481,14 @@ class Sandbox:
     def _served(self) -> list[Declaration]:
         return expand(self._declarations)
 
+    def _known(self) -> list[Declaration]:
+        """Returns the declarations of the sandbox's workers, followed by the others of this process."""
+        applications = (item for service in self._applications for item in service.program.declarations)
+        return list(dict.fromkeys([*self._served(), *applications, *declared()]))
+
+    def _intercept_function(self, code: Code) -> Code:
+        return code if (mock := self._child_mocks.get(code.name)) is None else mock._replace(code)
+
     def _intercept(self, original: StepCode) -> StepCode:
         code = self._mocks.get(original.name, original)
 
@@ -450,13 +508,19 @@ class Sandbox:
         self._serve(loop)
         for service in filter(self._needs_loop, self._services()):
             if service.shared_loop is not None and service.shared_loop.loop is asyncio._get_running_loop():
-                raise SandboxError(
-                    "this call would block the event loop of the steps; await advance_async or run_async"
-                )
+                self._leave_loop(service)
         try:
             return self._control("/skip", timeout=f"{to_millis(self._timeout)}ms", **parameters)
         finally:
             self._raise_stall()
+
+    def _leave_loop(self, service: Service) -> None:
+        """Moves the steps of a worker away from the event loop that the caller is about to block."""
+        is_running = any(task.get_name() == STEP_TASK for task in asyncio.all_tasks())
+        if service is not self._own or service._serves_inline_steps or is_running:
+            raise SandboxError("this call would block the event loop of the steps; await advance_async or run_async")
+        self._share_loop = False
+        service.work_stream.engine.submit(service.leave_shared_loop()).result()
 
     def _raise_stall(self) -> None:
         stalls, self._stalls = self._stalls, []

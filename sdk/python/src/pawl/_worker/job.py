@@ -27,6 +27,8 @@ if TYPE_CHECKING:
     from pawl._worker.driver import Driver
     from pawl._worker.work_stream import WorkStream
 
+STEP_TASK = "pawl.step"  # the name of the asyncio task of an async def step
+
 # The outcome of a task, as the worker reports it.
 Verdict = CompleteReport | FailReport | ProgressReport
 
@@ -150,7 +152,7 @@ def start_step(work_stream: WorkStream, job: Job, code: StepCode) -> None:
             work_stream.finish, job, _failure(work_stream, job, RuntimeError("the worker's event loop is closed"))
         )
     else:
-        mailbox.post(context.run, mailbox.loop.create_task, run_async())
+        mailbox.post(context.run, lambda: asyncio.create_task(run_async(), name=STEP_TASK))
 
 
 def _await_on(loop: asyncio.AbstractEventLoop, job: Job, awaitable: Awaitable[Any]) -> Any:

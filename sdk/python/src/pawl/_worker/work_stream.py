@@ -68,6 +68,7 @@ class Options:
     # Hooks of the test kit, which run on the I/O thread.
     check_replay: bool = False
     intercept: Callable[[StepCode], StepCode] = lambda code: code
+    intercept_function: Callable[[Code], Code] = lambda code: code
     crashes_after: Callable[[Attempt], bool | None] = _ignore
     on_crash: Callable[[str], None] = _ignore  # receives the name of the crashed worker
 
@@ -393,7 +394,9 @@ class WorkStream:
             else:
                 start_step(self, job, code)
         else:
-            job.driver = self._drivers[job.attempt.task_id] = Driver(self, job, job.code)
+            job.driver = self._drivers[job.attempt.task_id] = Driver(
+                self, job, self.options.intercept_function(job.code)
+            )
             job.driver.start()
 
     def _release(self, slots: int) -> None:

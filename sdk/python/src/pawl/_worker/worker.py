@@ -275,6 +275,12 @@ class Service:
 
         self.ended.add_done_callback(report)
 
+    async def leave_shared_loop(self) -> None:
+        """Runs the queued and later steps on the worker's own loop. The application's loop must be blocked."""
+        shared, self.shared_loop = self.shared_loop, None
+        if shared is not None:
+            shared.move_to(self._step_loop())
+
     def _step_loop(self) -> Mailbox:
         if (mailbox := self.shared_loop) is None and self._serves_inline_steps:
             mailbox = self._channel.engine.step_loop()

@@ -1,0 +1,241 @@
+"""Repairs, keys and parked calls on a real node, checked against a ledger of effects."""
+
+import asyncio
+import contextlib
+import re
+from typing import Any
+
+import pytest
+from support import failure_of
+
+import pawl
+from pawl.testing import Outcome, Sandbox, SandboxError
+
+pytestmark = pytest.mark.usefixtures("shared_sandbox")
+
+ledger: dict[str, int] = {}  # by idempotency key
+broken: set[int] = set()  # The bank pays these people, but its response is lost.
+mails: list[str] = []
+
+
+@pytest.fixture(autouse=True)
+def empty_ledger() -> None:
+    for collection in (ledger, broken, mails):
+        collection.clear()
+
+
+def paid() -> list[int]:
+    return sorted(ledger.values())
+
+
+def _pay(person: int, id: str = "") -> int:
+    ledger[pawl.attempt().idempotency_key] = person
+    if person in broken:
+        raise pawl.Failure("no response")
+    return person
+
+
+def _mail(text: str) -> Any:
+    mails.append(text)
+    return float("nan") if text == "unusable" else None
+
+
+pay = pawl.Step(_pay, "pay", retries=0)
+timed_pay = pawl.Step(_pay, "timed_pay", retries=1, timeout=30)
+parking_pay = pawl.Step(_pay, "parking_pay", retries=0, timeout=30, park=True)
+mail = pawl.Step(_mail, "mail", retries=0)
+
+
+def strict(body: Any) -> Any:
+    return pawl.Function(body, strict=True)
+
+
+@strict
+def payroll(people: int, catches: bool) -> None:
+    def item(person: int) -> bool:
+        with contextlib.suppress(*[pawl.StepFailed] * catches):
+            pay(person, str(pawl.uuid()))
+            mail(f"paid {person}")
+            return True
+        return False
+
+    if not all(pawl.each(item, range(people), limit=3)):
+        raise pawl.Terminal("some payments have failed")
+
+
+@strict
+async def async_payroll(people: int, group: bool) -> None:
+    async def item(person: int) -> None:
+        await pay(person, str(pawl.uuid()))
+        await mail(f"paid {person}")
+
+    if not group:
+        await asyncio.gather(*map(item, range(people)))
+        return
+    async with asyncio.TaskGroup() as tasks:
+        for person in range(people):
+            tasks.create_task(item(person))
+
+
+@pytest.mark.parametrize(("function", "option"), [(f, o) for f in (payroll, async_payroll) for o in (False, True)])
+def test_one_retry_repairs_a_batch(function: Any, option: bool) -> None:
+    broken.update((1, 2, 4, 5))
+    run = function.start(8, option)
+    failure_of(run.result)
+    broken.clear()
+    run.retry(steps="pay" if function is payroll and option else ())
+    run.result()
+    assert paid() == list(range(8)) and sorted(mails) == [f"paid {n}" for n in range(8)]
+    pawl.replay(run.record(), function, pay, mail).assert_same()
+
+
+@strict
+def alerting() -> None:
+    try:
+        pay(1)
+    except pawl.StepFailed as error:
+        mail("alert")
+        raise pawl.Terminal("unpaid") from error
+    mail("receipt")
+
+
+def test_a_retry_past_a_handler_needs_confirmation(shared_sandbox: Sandbox) -> None:
+    broken.add(1)
+    run = alerting.start()
+    failure_of(run.result)
+    assert [(c.kind, c.idempotency_key) for c in run.info().uncertain_calls] == [("UNKNOWN_OUTCOME", *ledger)]
+    broken.clear()
+    plan = run.plan_retry()
+    assert {(group.action, group.name) for group in plan.groups} == {("SAME_KEY", "pay"), ("AFTER_FAILURE", "mail")}
+    assert run.plan_rerun(from_task="pay").needs_confirmation and run.plan_restart().needs_confirmation
+    with pytest.raises(pawl.Conflict) as refusal:
+        run.retry()
+    assert refusal.value.plan.digest == shared_sandbox.client.bulk("retry", [run.id])[run.id].plan.digest == plan.digest
+    run.retry(confirm=plan.digest)
+    run.result()
+    assert (paid(), mails) == ([1], ["alert", "receipt"])
+    pawl.replay(run.record(), alerting, pay, mail).assert_same()
+
+
+def _persist(races: bool, key: str) -> None:
+    for _ in range(2):
+        with contextlib.suppress(pawl.TimedOut):
+            if pawl.race(lambda: pay.options(key=key)(1), pawl.after(60)) if races else timed_pay.options(key=key)(1):
+                return
+        mail("slow")
+
+
+persist, strict_persist = pawl.Function(_persist), pawl.Function(_persist, "strict_persist", strict=True)
+
+
+@pytest.mark.parametrize("races", [True, False])
+def test_explore_finds_a_repeated_payment_after_a_timeout(shared_sandbox: Sandbox, races: bool) -> None:
+    faults = ["timeout during pay" if races else "timeout during timed_pay"]
+    options = {"setup": ledger.clear, "check": lambda _: len(ledger) <= 1}
+    with pytest.raises(SandboxError, match=re.escape(f"faults={faults}")):
+        shared_sandbox.explore(persist, races, "", **options)
+    with pytest.raises(SandboxError, match="whose outcome is unknown"):
+        shared_sandbox.explore(strict_persist, races, "", faults=faults, **options)
+    shared_sandbox.explore(strict_persist, races, "order", faults=faults, **options)
+    assert paid() == [1]
+
+
+@strict
+def payment(person: int) -> int:
+    return parking_pay(person)
+
+
+@strict
+def keyed(person: int, key: str, on_conflict: Any = None) -> int:
+    return payment.options(key=key, on_conflict=on_conflict)(person)
+
+
+def test_a_keyed_child_does_not_return_the_result_of_other_work() -> None:
+    assert keyed.run(1, "acme") == keyed.run(1, "acme") == 1
+    with pytest.raises(SandboxError, match="another input"):
+        keyed.run(2, "acme")
+    assert failure_of(keyed.run, 2, "acme", "fail").type == "AlreadyExists"
+    assert keyed.run(2, "acme", "fail_if_running") == 2
+    assert paid() == [1, 2]
+
+
+def test_explore_frees_keys_and_retries_failures(shared_sandbox: Sandbox) -> None:
+    outputs = {}
+
+    def check(outcome: Outcome[int]) -> None:
+        outputs[outcome.faults] = outcome.output
+        assert outcome.error or paid() == [1]
+
+    assert shared_sandbox.explore(keyed.options(key="root"), 1, "fresh", setup=ledger.clear, check=check) == 5
+    assert outputs["retry after parking_pay",] == outputs["timeout during parking_pay",] == 1
+
+
+count_payments = pawl.Step(lambda: len(ledger), "count_payments")
+pay_first = pawl.Function(lambda: count_payments() or pay(1), "pay_first")
+
+
+def test_explore_fails_if_a_fault_does_not_occur(shared_sandbox: Sandbox) -> None:
+    with pytest.raises(SandboxError, match=r"\['crash after pay'\], only \[\] occurred"):
+        shared_sandbox.explore(pay_first, check=lambda _: True)
+
+
+def test_parked_calls_are_resumed_failed_or_completed(shared_sandbox: Sandbox) -> None:
+    broken.update(range(3))
+    client, runs = shared_sandbox.client, [payment.start(person) for person in range(3)]
+    shared_sandbox.advance(3600)
+    with pytest.raises(SandboxError, match="parked"):
+        runs[0].result()
+    assert runs[0].info().parked_calls == 1 and client.fail_parked(step="parking_pay", dry_run=True) == 3
+    broken.clear()
+    assert client.fail_parked(execution=runs[0].id) == client.complete_parked(7, execution=runs[1].id) == 1
+    assert client.resume_parked(step="parking_pay") == 1
+    assert (failure_of(runs[0].result).message, runs[1].result(), runs[2].result()) == ("no response", 7, 2)
+    assert paid() == [0, 1, 2]
+
+
+notify = pawl.Function(lambda: mail("unusable"), "notify")
+
+
+def test_a_step_with_an_unusable_result_runs_once(shared_sandbox: Sandbox) -> None:
+    run = notify.start()
+    shared_sandbox.advance(3600)
+    shared_sandbox.client.complete_parked("sent", execution=run.id, call="mail")
+    assert (run.result(), mails) == ("sent", ["unusable"])
+
+
+expire = pawl.Function(lambda: [pawl.sleep(3600), mail("void")], "expire")
+
+
+def _order() -> None:
+    pawl.spawn(expire)
+    pawl.wait_for("paid")
+
+
+order, old_order = pawl.Function(_order, "order"), pawl.Function(_order, "old_order", rules="0.3")
+
+
+@pytest.mark.parametrize("function", [order, old_order])
+def test_an_execution_keeps_its_rules(shared_sandbox: Sandbox, caplog: pytest.LogCaptureFixture, function: Any) -> None:
+    run = function.start()
+    shared_sandbox.advance()
+    assert pawl.check(function, expire, mail) == []
+    run.signal("paid")
+    run.result()
+    shared_sandbox.advance(7200)
+    assert (mails, caplog.text.count("handle differently")) == ((["void"], 2) if function is order else ([], 0))
+    pawl.replay(run.record(), pawl.Function(_order, function.name), expire).assert_same()
+
+
+strict_pay = pawl.Step(_pay, "strict_pay", strict=True)
+edited = pawl.Function(lambda: [(payment if mails else strict_pay)(5), pawl.wait_for("go")], "edited")
+
+
+def test_moving_a_strict_step_into_a_child_does_not_repeat_it(shared_sandbox: Sandbox) -> None:
+    run = edited.start()
+    shared_sandbox.advance()
+    mails.append("deployed")
+    assert [finding.stalls for finding in pawl.check(edited, strict_pay, payment)] == [True]
+    run.signal("go")
+    with pytest.raises(SandboxError, match="has not used the recorded call strict_pay"):
+        run.result()
+    assert paid() == [5]
