@@ -79,7 +79,7 @@ async def pay_refund(tenant: str, order: str, cents: int) -> None:
     print(f"Refunded {usd(cents)} with the key refund/{tenant}/{order}", flush=True)
 
 
-@pawl.function
+@pawl.function(strict=True)
 async def support_chat(tenant: str, history: str = "[]") -> None:
     """Answers messages until the conversation has been idle for a day."""
     messages = ModelMessagesTypeAdapter.validate_json(history)

@@ -31,7 +31,7 @@ async def refund(order: str) -> str:
 agent = Agent(model, name="helpdesk", tools=[look_up, refund], capabilities=[PawlDurability()])
 
 
-@pawl.function
+@pawl.function(strict=True)
 async def helpdesk(question: str) -> str:
     return (await agent.run(question)).output
 
@@ -39,7 +39,7 @@ async def helpdesk(question: str) -> str:
 runner = DurableRunner(agents.Agent(name="triage", model=chat_model, tools=[agents.function_tool(look_up)]))
 
 
-@pawl.function
+@pawl.function(strict=True)
 async def triage(question: str) -> str:
     return (await runner.run(question)).final_output
 

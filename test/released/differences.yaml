@@ -15,12 +15,6 @@
     If the SDK rejects the result of a step, the step runs again without limit, even without retries.
     0.3.0 stored the result, or failed the step after one attempt.
   failures:
-    - programs: &python [0.3.0 manual/python/test_manual.py]
-      test: test_a_step_that_returns_a_model_runs_once[serializer]
-      output: "AssertionError: the step was repeated"
-    - programs: *python
-      test: test_a_step_that_returns_a_model_runs_once[excluded]
-      output: "AssertionError: the step was repeated"
     - programs: &typescript [0.3.0 manual/typescript/manual.test.ts]
       test: a step without retries runs once if its result is circular
       output: the step was repeated
@@ -38,19 +32,14 @@
 - kind: break
   change: A function that returns waits for its open children, so they have their effects. 0.3.0 canceled them.
   failures:
-    - {programs: *python, test: test_a_return_cancels_an_open_child, output: "AssertionError: the paid order was voided"}
+    - {programs: &python [0.3.0 manual/python/test_manual.py], test: test_a_return_cancels_an_open_child, output: "AssertionError: the paid order was voided"}
     - {programs: *typescript, test: a return cancels an open child, output: the paid order was voided}
     - {programs: *go, test: TestReturnCancelsAnOpenChild, output: the paid order was voided}
 
 - kind: break
-  change: A Python result with a named time zone has the additional key pawl.types.
+  change: A Python result with a named time zone has the additional key pawl.types, unless its function sets rules="0.3".
   failures:
     - {programs: *python, test: test_a_result_with_a_time_zone_has_only_its_own_fields, output: pawl.types}
-
-- kind: break
-  change: An async Python test with async steps must call advance_async instead of advance.
-  failures:
-    - {programs: *python, test: test_an_async_test_can_skip_time, output: await advance_async}
 
 - kind: break
   change: 'An untyped parameter receives VALUE instead of {"result": VALUE} from a trigger.'

@@ -35,11 +35,11 @@ async def credit(tx: AsyncSession, account: str, cents: int) -> int:
     return balance
 
 
-@pawl.function
+@pawl.function(strict=True)
 async def deposit(account: str, cents: int) -> dict[str, str | int]:
     return {"payment": await Payments.charge(cents), "balance": await credit(account, cents)}
 
 
-@pawl.function
+@pawl.function(strict=True)
 async def welcome(account: str) -> int:
     return await credit(account, 100)

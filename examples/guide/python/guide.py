@@ -17,12 +17,12 @@ def refund(cents: int) -> None:
     bank.refund_if_charged(pawl.attempt().compensated_key)
 
 
-@pawl.step(retries=3, timeout=30, strict=True, compensation=refund)
+@pawl.step(retries=3, timeout=30, compensation=refund)
 def charge(cents: int) -> None:
     bank.charge(cents, pawl.attempt().idempotency_key)
 
 
-@pawl.function
+@pawl.function(strict=True)
 def checkout(cents: int) -> str:
     charge(cents)
     return shipped.wait(timeout=timedelta(days=3))
@@ -38,7 +38,7 @@ def unlock(account: str) -> None:
     locks.discard(account)
 
 
-@pawl.function
+@pawl.function(strict=True)
 def freeze(account: str) -> None:
     lock(account)
     try:
@@ -64,7 +64,7 @@ class Catalog:
         return self.prices[item]
 
 
-@pawl.function
+@pawl.function(strict=True)
 def quote(item: str) -> int:
     return Catalog.price(item)  # The worker supplies self.
 
@@ -78,7 +78,7 @@ def report_errors(attempt: pawl.Attempt) -> Iterator[None]:
         raise
 
 
-@pawl.function(triggers=[pawl.Cron("nightly", "0 2 * * *", zone="Europe/Paris")])
+@pawl.function(strict=True, triggers=[pawl.Cron("nightly", "0 2 * * *", zone="Europe/Paris")])
 def close_day() -> str:
     return pawl.context()["pawl.scheduledTime"]
 
@@ -86,7 +86,7 @@ def close_day() -> str:
 add_item = pawl.request("cart", "add_item", str, returns=int, starts=True)
 
 
-@pawl.function
+@pawl.function(strict=True)
 def cart() -> list[str]:
     items: list[str] = []
     while len(items) < 3:
@@ -99,7 +99,7 @@ def cart() -> list[str]:
     return items
 
 
-@pawl.entity
+@pawl.entity(strict=True)
 @dataclass
 class Account:
     cents: int = 0
@@ -115,7 +115,7 @@ class Account:
         return self.cents
 
 
-@pawl.function
+@pawl.function(strict=True)
 def transfer(sender: str, receiver: str, cents: int) -> None:
     source, target = pawl.ref(Account, sender), pawl.ref(Account, receiver)
     source.withdraw.options(compensation=source.deposit)(cents)
@@ -132,14 +132,14 @@ def ask_reviewer(answer: pawl.Callback) -> None:
     send_link(answer.url())
 
 
-@pawl.function
+@pawl.function(strict=True)
 def review() -> bool:
     answer = pawl.callback(Decision, timeout=timedelta(days=1))
     ask_reviewer(answer.handle)
     return answer.result().approved
 
 
-@pawl.function
+@pawl.function(strict=True)
 def renew(order: str) -> None:
     checkout.options(key=order, delay=timedelta(days=30)).detach(500)
     shipped.to(checkout, key=order)("P7")  # or to(id=...)
@@ -155,7 +155,7 @@ def encode(video: str) -> str:
     return f"{pawl.attempt().step_domain}/{video}"
 
 
-@pawl.function
+@pawl.function(strict=True)
 def publish(video: str) -> str:
     host = download(video)  # returns pawl.attempt().step_domain
     return encode.options(domain=host)(video)
@@ -164,10 +164,20 @@ def publish(video: str) -> str:
 ask = pawl.inline_step("ask", str, retries=3)
 
 
-@pawl.function
+@pawl.function(strict=True)
 def interview(questions: list[str]) -> list[str]:
     history: list[str] = []
     for turn, question in enumerate(questions):
         history.append(question)
         history.append(ask(lambda: complete(history), input={"turn": turn}))
     return history
+
+
+@pawl.function(strict=True)
+def collect(invoice: str, cents: int) -> None:
+    for _ in range(3):
+        try:
+            return charge.options(key=invoice)(cents)
+        except pawl.TimedOut:
+            pawl.sleep(timedelta(hours=1))
+    raise pawl.Terminal("the bank does not respond")

@@ -8,6 +8,7 @@ from guide import (
     add_item,
     charge,
     checkout,
+    collect,
     copy_pages,
     freeze,
     interview,
@@ -124,3 +125,8 @@ def test_recorded_interview_replays(pawl_sandbox: Sandbox, tmp_path: Path) -> No
 
     outcome = pawl.replay(path, results={"ask": "No."})
     assert outcome.new_calls[0].name == "ask"
+
+
+def test_a_charge_with_a_key_is_not_repeated(pawl_sandbox: Sandbox) -> None:
+    faults = ["timeout during charge"]
+    pawl_sandbox.explore(collect, "inv-7", 500, faults=faults, setup=bank.reset, check=lambda _: bank.total() == 500)

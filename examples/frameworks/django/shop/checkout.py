@@ -21,7 +21,7 @@ def charge(cents: int) -> str:
     return f"charged {payment.tenant} {payment.cents}"
 
 
-@pawl.function
+@pawl.function(strict=True)
 def checkout(cents: int) -> dict[str, str]:
     payment = charge(cents)
     parcel = shipped.wait(timeout=timedelta(days=3))

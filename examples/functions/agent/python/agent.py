@@ -16,12 +16,12 @@ async def look_up_order(order: str) -> str:
     return f"Order {order} was lost in the mail."
 
 
-@pawl.step(strict=True)
+@pawl.step
 async def refund_order(order: str) -> str:
     return f"Order {order} was refunded."
 
 
-@pawl.function
+@pawl.function(strict=True)
 async def support_agent(question: str) -> str:
     messages = [question]
     for _ in range(10):

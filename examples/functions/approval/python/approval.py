@@ -20,13 +20,13 @@ def notify_manager(employee: str, cents: int) -> None:
     log.info("%s asks for %d cents", employee, cents)
 
 
-@pawl.step(strict=True)
+@pawl.step
 def pay(employee: str, cents: int) -> None:
     key = pawl.attempt().idempotency_key  # All attempts have the same key.
     log.info("paid %d cents to %s with the key %s", cents, employee, key)
 
 
-@pawl.function
+@pawl.function(strict=True)
 def approve_expense(employee: str, cents: int) -> str:
     notify_manager(employee, cents)
     pawl.set_state(stage="waiting")

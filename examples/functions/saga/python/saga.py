@@ -24,7 +24,7 @@ def refund_card(traveller: str) -> None:
     log.info("refunded any charge with the key %s", pawl.attempt().compensated_key)
 
 
-@pawl.step(strict=True, compensation=refund_card)
+@pawl.step(compensation=refund_card)
 def charge_card(traveller: str) -> str:
     if traveller == "Mallory":
         raise pawl.Terminal("the card was declined")  # not retried
@@ -41,7 +41,7 @@ def cancel_hotel(booking: str) -> None:
     log.info("canceled the %s", booking)
 
 
-@pawl.function
+@pawl.function(strict=True)
 def book_trip(traveller: str, city: str) -> dict[str, str]:
     """If a step fails, the compensations run, newest first."""
     flight = book_flight(traveller, city)

@@ -10,7 +10,7 @@ import pawl
 log = logging.getLogger(__name__)
 
 
-@pawl.entity
+@pawl.entity(strict=True)
 @dataclass
 class Account:
     cents: int = 0
@@ -37,7 +37,7 @@ def send_receipt(source: str, target: str, cents: int) -> None:
     log.info("moved %d cents from %s to %s", cents, source, target)
 
 
-@pawl.function
+@pawl.function(strict=True)
 def transfer(source: str, target: str, cents: int) -> None:
     """Locks one account at a time, so opposite transfers cannot deadlock."""
     payer, payee = pawl.ref(Account, source), pawl.ref(Account, target)
