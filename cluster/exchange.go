@@ -312,6 +312,7 @@ const (
 	bitAdvance // only in response to a command that older nodes do not send
 	bitTraced  // each receipt has a trace context, which exists only once all nodes support tracing
 	bitNotices // lease notices exist only once all nodes can read them
+	bitPlans   // the same holds for the plans of repairs
 )
 
 func writeResult(w *wire.Writer, o fsm.Outcome) {
@@ -338,6 +339,9 @@ func writeResult(w *wire.Writer, o fsm.Outcome) {
 	if len(res.Notices) > 0 {
 		bits |= bitNotices
 	}
+	if res.Plan != nil || slices.ContainsFunc(res.Items, func(i fsm.BulkItem) bool { return i.Plan != nil }) {
+		bits |= bitPlans
+	}
 	w.Byte(bits)
 	w.Byte(o.Position.Incarnation)
 	w.Uint(uint64(o.Position.Group))
@@ -347,13 +351,13 @@ func writeResult(w *wire.Writer, o fsm.Outcome) {
 	w.Int(int64(res.Version))
 	w.Uint(res.Index)
 	if res.Rejection != nil {
-		writeRejection(w, res.Rejection)
+		writeOptional(w, res.Rejection)
 	}
 	if len(res.Items) > 0 {
 		w.Uint(uint64(len(res.Items)))
 		for _, item := range res.Items {
 			w.Exec(item.Exec)
-			writeRejection(w, item.Rejection)
+			writeOptional(w, item.Rejection)
 		}
 	}
 	if res.Advance != nil {
@@ -364,6 +368,12 @@ func writeResult(w *wire.Writer, o fsm.Outcome) {
 		for _, n := range res.Notices {
 			w.Bool(n.CancelRequested)
 			w.Bool(n.Dropped)
+		}
+	}
+	if bits&bitPlans != 0 {
+		writeOptional(w, res.Plan)
+		for _, item := range res.Items {
+			writeOptional(w, item.Plan)
 		}
 	}
 }
@@ -395,11 +405,11 @@ func readAdvance(r *wire.Reader, traced bool) *fsm.Advanced {
 	return a
 }
 
-// writeRejection writes nothing as an empty text.
-func writeRejection(w *wire.Writer, rej *fsm.Rejection) {
+// writeOptional writes nil as an empty text.
+func writeOptional[T any](w *wire.Writer, v *T) {
 	var b []byte
-	if rej != nil {
-		b, _ = wire.Marshal(rej) // a struct of plain fields encodes without error
+	if v != nil {
+		b, _ = wire.Marshal(v) // a struct of plain fields encodes without error
 	}
 	w.Bytes(b)
 }
@@ -412,7 +422,7 @@ func readResult(r *wire.Reader) fsm.Outcome {
 	}
 	o.Result.Repeated, o.Result.Ignored = bits&bitRepeated != 0, bits&bitIgnored != 0
 	if bits&bitRejected != 0 {
-		o.Result.Rejection = readRejection(r)
+		o.Result.Rejection = readOptional[fsm.Rejection](r)
 	}
 	if bits&bitItems != 0 {
 		n := r.Uint()
@@ -421,7 +431,7 @@ func readResult(r *wire.Reader) fsm.Outcome {
 			return o
 		}
 		for range n {
-			o.Result.Items = append(o.Result.Items, fsm.BulkItem{Exec: r.Exec(), Rejection: readRejection(r)})
+			o.Result.Items = append(o.Result.Items, fsm.BulkItem{Exec: r.Exec(), Rejection: readOptional[fsm.Rejection](r)})
 		}
 	}
 	if bits&bitAdvance != 0 {
@@ -432,17 +442,23 @@ func readResult(r *wire.Reader) fsm.Outcome {
 			o.Result.Notices = append(o.Result.Notices, fsm.LeaseNotice{CancelRequested: r.Byte() != 0, Dropped: r.Byte() != 0})
 		}
 	}
+	if bits&bitPlans != 0 {
+		o.Result.Plan = readOptional[fsm.RepairPlan](r)
+		for i := range o.Result.Items {
+			o.Result.Items[i].Plan = readOptional[fsm.RepairPlan](r)
+		}
+	}
 	return o
 }
 
-func readRejection(r *wire.Reader) *fsm.Rejection {
+func readOptional[T any](r *wire.Reader) *T {
 	b := r.Bytes()
 	if len(b) == 0 {
 		return nil
 	}
-	rej := new(fsm.Rejection)
-	if r.Err == nil && wire.Unmarshal(b, rej) != nil {
+	v := new(T)
+	if r.Err == nil && wire.Unmarshal(b, v) != nil {
 		r.Fail()
 	}
-	return rej
+	return v
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // Each field of an answer reaches the node that asked: a client may ask any node, and
@@ -49,8 +50,9 @@ func TestOutcomeCrossesNodesWhole(t *testing.T) {
 			Version: -6, Repeated: true, Ignored: true, Index: 7,
 			Notices: []fsm.LeaseNotice{{CancelRequested: true}, {Dropped: true}},
 			Advance: &fsm.Advanced{Entries: 12, Released: true, Receipts: []fsm.CallReceipt{{ID: 13}, {ID: 14, Lease: 15, ResponseMillis: 16, Key: "k"}}},
-			Items:   []fsm.BulkItem{{Exec: fsm.ExecID{Hi: 8, Lo: 9}}, {Exec: fsm.ExecID{Hi: 10, Lo: 11}, Rejection: stale}},
-			Rejection: &fsm.Rejection{Code: fsm.InvalidDefinition, Field: "tasks[0]",
+			Items:   []fsm.BulkItem{{Exec: fsm.ExecID{Hi: 8, Lo: 9}, Plan: &fsm.RepairPlan{Digest: "item"}}, {Exec: fsm.ExecID{Hi: 10, Lo: 11}, Rejection: stale}},
+			Plan:    &fsm.RepairPlan{Exec: fsm.ExecID{Hi: 17}, Groups: []types.RepairGroup{{Name: "pay", Calls: []types.PlannedCall{{Ref: "pay"}}}}},
+			Rejection: &fsm.Rejection{Code: fsm.InvalidDefinition, Field: "tasks[0]", Plan: &fsm.RepairPlan{Digest: "rejected"},
 				Problems: []fsm.Problem{{Path: "tasks[0].type", Message: "what"}}},
 		},
 	}

@@ -15,6 +15,7 @@ type (
 
 	Branch      = types.Branch
 	BranchLevel = types.BranchLevel
+	RepairPlan  = types.RepairPlan
 )
 
 // The statuses of an execution.

@@ -63,6 +63,7 @@ func (s *State) begin(index uint64, e *Entry) {
 	s.scratch.executions, s.scratch.leases, s.scratch.skips, s.scratch.jobBytes = 0, 0, 0, 0
 	s.scratch.work = int(min(e.Work, MaxWork))
 	s.scratch.left, s.scratch.produced, s.scratch.extraRows = MaxEntrySteps, 0, 0
+	s.scratch.planRows = 0
 	s.scratch.answers.at, s.scratch.answers.index = s.now, index
 	s.Begin()
 	for _, q := range e.Seen {

@@ -259,6 +259,8 @@ type Result struct {
 	Advance *Advanced
 	// Notices answers the items of an ExtendLeases, up to the last one that has a notice.
 	Notices []LeaseNotice
+	// Plan is the plan of a retry, rerun, restart or upgrade, from Repairs on.
+	Plan *RepairPlan `json:",omitempty"`
 	// Rejection says why the command was refused; nil when it was done.
 	Rejection *Rejection
 }
@@ -275,6 +277,8 @@ func (r *Result) Notice(item int) LeaseNotice {
 type BulkItem struct {
 	Exec      ExecID
 	Rejection *Rejection // nil when it was done
+	// Plan is as in Result. It is nil in the response to a repeated request.
+	Plan *RepairPlan `json:",omitempty"`
 }
 
 // Outcome is the answer to a proposal: the machine's Result and where it stands.

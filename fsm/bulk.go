@@ -29,6 +29,10 @@ type Bulk struct {
 	Version     int32  // BulkUpgrade
 	RetriesOnly bool   // BulkResetCallbacks
 	TaskType    string // BulkResetCallbacks
+	// Confirmed and RequireConfirmation form the Confirmation of each repair.
+	Confirmed           []ConfirmedPlan
+	RequireConfirmation bool
+	Steps               []string // BulkRetry
 }
 
 // BulkVerb is what Bulk does. Numbers are stored.
@@ -58,6 +62,9 @@ func (c *Bulk) growth() Growth        { return GrowthOf(c.one(ExecID{})) }
 func (c *Bulk) payloads() payloadRefs { return payloadRefs{first: &c.Input, second: &c.Output} }
 
 func (c *Bulk) feature() *Feature {
+	if c.RequireConfirmation || len(c.Confirmed)+len(c.Steps) > 0 {
+		return featureRepairs
+	}
 	if c.RetriesOnly || c.TaskType != "" {
 		return featureRetryNow
 	}
@@ -94,6 +101,9 @@ func (c *Bulk) fields(f *store.Codec) {
 	store.Signed(f, 13, &c.Version)
 	f.Flag(14, &c.RetriesOnly)
 	store.Str(f, 15, &c.TaskType)
+	store.List(f, 106, &c.Confirmed, (*ConfirmedPlan).fields)
+	f.Flag(107, &c.RequireConfirmation)
+	store.Each(f, 109, &c.Steps, store.Str)
 }
 
 func (c *Bulk) validate() *Rejection {
@@ -116,7 +126,7 @@ func (c *Bulk) validate() *Rejection {
 	if rej := first(checkText("reason", c.Reason), checkObject("input", c.Input), checkName("task_type", c.TaskType, false)); rej != nil {
 		return rej
 	}
-	return c.one(c.IDs[0]).validate()
+	return first(c.validateRepair(), c.one(c.IDs[0]).validate())
 }
 
 // do applies the verb to each execution for itself: one that is refused, or whose
@@ -126,8 +136,8 @@ func (c *Bulk) do(machine Machine) (Result, *Rejection) {
 	if c.Verb == BulkCancel && !s.since(DurableFunctions) { // as a whole, because older nodes reject it too
 		return Result{}, featureFunctions.Unavailable()
 	}
-	if c.feature() == featureRetryNow && !s.since(RetryNow) {
-		return Result{}, featureRetryNow.Unavailable()
+	if f := c.feature(); f != featureBase && !s.since(f.Since) {
+		return Result{}, f.Unavailable()
 	}
 	if rej := s.checkNewInput(c); rej != nil {
 		return Result{}, rej
@@ -136,26 +146,30 @@ func (c *Bulk) do(machine Machine) (Result, *Rejection) {
 	defer func() { s.scratch.sharedData = false }()
 	res := Result{Items: make([]BulkItem, 0, len(c.IDs))}
 	for _, id := range c.IDs {
-		refused, fault := s.guarded(func() *Rejection { return s.bulkOne(c, id) })
+		var plan *RepairPlan
+		refused, fault := s.guarded(func() (rej *Rejection) {
+			plan, rej = s.bulkOne(c, id)
+			return rej
+		})
 		if fault {
 			refused = internalError()
 		}
-		res.Items = append(res.Items, BulkItem{Exec: id, Rejection: bulkRejection(refused)})
+		res.Items = append(res.Items, c.item(id, plan, refused))
 	}
 	return res, nil
 }
 
-func (s *State) bulkOne(c *Bulk, id ExecID) *Rejection {
+func (s *State) bulkOne(c *Bulk, id ExecID) (*RepairPlan, *Rejection) {
 	if c.Verb == BulkRetry {
 		if rej := s.refuseBulkRetry(id); rej != nil {
-			return rej
+			return nil, rej
 		}
 	}
-	_, rej := s.doTraced(c.one(id), c.Reason)
+	res, rej := s.doTraced(c.one(id), c.Reason)
 	if rej == nil && c.Verb == BulkTerminateDelete {
 		_, rej = (&DeleteExecution{Exec: id}).do(s)
 	}
-	return rej
+	return res.Plan, rej
 }
 
 // one is the command that a Bulk of a known verb stands for with one of its executions.
@@ -166,13 +180,13 @@ func (c *Bulk) one(id ExecID) Body {
 	case BulkResume:
 		return &ResumeExecution{Exec: id}
 	case BulkRestart:
-		return &RestartExecution{Exec: id, Latest: c.Latest}
+		return &RestartExecution{Exec: id, Latest: c.Latest, Confirmation: c.confirmationOf(id)}
 	case BulkRetry:
-		return &RetryExecution{Exec: id, ResumeSubworkflows: c.ResumeSubworkflows}
+		return &RetryExecution{Exec: id, ResumeSubworkflows: c.ResumeSubworkflows, Steps: c.Steps, Confirmation: c.confirmationOf(id)}
 	case BulkDelete:
 		return &DeleteExecution{Exec: id, Force: c.Force}
 	case BulkRerun:
-		return &RerunExecution{Exec: id, WorkflowInput: c.Input, Correlation: c.Correlation}
+		return &RerunExecution{Exec: id, WorkflowInput: c.Input, Correlation: c.Correlation, Confirmation: c.confirmationOf(id)}
 	case BulkSkip:
 		return &SkipTask{Exec: id, Ref: c.Ref, Input: c.Input, Output: c.Output}
 	case BulkJump:
@@ -186,7 +200,7 @@ func (c *Bulk) one(id ExecID) Body {
 	case BulkCancel:
 		return &CancelExecution{Exec: id, Reason: c.Reason}
 	case BulkUpgrade:
-		return &UpgradeExecution{Exec: id, Version: c.Version, Output: c.Output, Input: c.Input}
+		return &UpgradeExecution{Exec: id, Version: c.Version, Output: c.Output, Input: c.Input, Confirmation: c.confirmationOf(id)}
 	}
 	return &TerminateExecution{Exec: id, Reason: c.Reason, TriggerFailureWorkflow: c.TriggerFailureWorkflow}
 }
@@ -208,6 +222,8 @@ func (s *State) refusedItems(items []BulkItem) []byte {
 		x := refusedItem{n: uint64(n), code: i.Rejection.Code}
 		switch {
 		case len(f.Written()) >= maxRefused:
+		case i.Rejection.Plan != nil: // The caller that repeats the request may lack the permission to read the plan.
+			x.message = join("the repair of execution ", i.Exec.String(), " needs confirmation; a dry run shows its plan")
 		case s.since(plainMessages):
 			x.message, x.conductor = cut(i.Rejection.Message), cut(i.Rejection.Conductor)
 		default:

@@ -20,6 +20,7 @@ type change struct {
 
 	start    startChange
 	end      endChange
+	retry    retryChange
 	upgrade  upgradeChange
 	ancestor ancestorChange
 
@@ -54,7 +55,14 @@ func commandChange(b Body) change {
 	return change{op: opCount}
 }
 
-func (s *State) applyCommand(b Body) (Result, *Rejection) { return s.applyChange(commandChange(b)) }
+// applyCommand applies the operation of a command. After a rejection, the caller must roll back.
+func (s *State) applyCommand(b Body) (Result, *Rejection) {
+	if c, ok := b.(featureSelector); ok && c.feature() == featureRepairs && !s.since(Repairs) {
+		return Result{}, featureRepairs.Unavailable()
+	}
+	res, rej := s.applyChange(commandChange(b))
+	return res, first(rej, s.checkConfirmation(b, res.Plan))
+}
 
 // applyChange runs the rules of an operation in the order of lifecycleTable, until one rejects or finishes the change.
 // A rule may reject after an earlier one has changed State, so the caller must then roll back. Rules may call it recursively.

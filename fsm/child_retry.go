@@ -9,7 +9,7 @@ import (
 
 // If a parent or its child is a function, a new attempt of the parent's task resumes the existing child. A call
 // therefore has one child at a time, in whatever order the executions of a tree are retried. Only a child that may have
-// undone its work is replaced, and an operator's retry is refused if the replacement would repeat an effect.
+// undone its work is replaced, and an operator's retry needs confirmation if the replacement would repeat an effect.
 
 // retriesResumeChildren is the State version from which these rules apply. work_id_child.go has the earlier ones.
 const retriesResumeChildren = Version14
@@ -28,9 +28,31 @@ func (s *State) mayHaveUndone(c *execution) bool {
 	return c.undoStarted() || s.refuseUndoneFunction(c, true) != nil
 }
 
-// replaceable reports whether a child cannot be resumed, and has left no effect that a new child would repeat.
+// replaceable reports whether a child cannot be resumed, and has left no effect that a new child would repeat
+// without confirmation.
 func (s *State) replaceable(c *execution) bool {
-	return c.status.Terminal() && c.status != Completed && s.mayHaveUndone(c) && !s.leftEffects(c)
+	return c.status.Terminal() && c.status != Completed && s.mayHaveUndone(c) && (c.linked().repairApproved || !s.leftEffects(c))
+}
+
+// replaceableIfConfirmed reports whether a confirmed plan may replace a child that has left effects. A child whose only
+// obstacle is its failure workflow can still be retried by itself, so it is not replaced.
+func (s *State) replaceableIfConfirmed(c *execution) bool {
+	return s.since(Repairs) && c.sweep != sweepReviving && c.failedCompensations() == 0 && !c.requestLinks().read &&
+		!s.retriableAlone(c) && !s.scanLimitReached(c)
+}
+
+func (s *State) retriableAlone(c *execution) bool {
+	return !c.compensated() && !c.options().compensable && s.refuseUndoneFunction(c, false) == nil
+}
+
+// resumesWithParent reports whether a retry of the parent of c would resume c.
+func (s *State) resumesWithParent(c *execution) bool {
+	t, ok := s.findTask(c.parent)
+	if !ok || t.child != c.id || c.undoStarted() {
+		return false
+	}
+	p := s.execOf(t)
+	return p.status.Terminal() && p.status != Completed && !p.compensated() && s.repeatedByRetry(p, t)
 }
 
 // repeatedByRetry reports whether a retry of e gives the unsuccessful task t a new attempt.
@@ -66,44 +88,54 @@ func (s *State) refuseByChildren(e *execution, left *int, selected func(*task) b
 		if t.child.IsZero() || !s.repeatedByRetry(e, t) || !selected(t) {
 			continue
 		}
-		refuse := func(why ...string) *Rejection {
-			return reject(Conflict, "cannot continue execution ", e.id.String(), ": its child ", quote(t.ref), " ", join(why...))
-		}
-		c, ok := s.resumableChild(e, t)
-		switch {
-		case s.lostChild(e, t):
-			rej := refuse(lostChildReason(t))
-			if s.since(Interaction) { // the node loads the child if it has just been archived
-				rej.Exec = t.child
-			}
+		if rej := s.refuseByChild(e, t, left); rej != nil {
 			return rej
-		case !ok, c.status == Completed:
-		case !c.status.Terminal():
-			if c.canceling() {
-				return refuse("is still stopping; wait until execution ", c.id.String(), " ends")
-			}
-		case c.requestLinks().read:
-			return refuse("is a request that its function has read; if it is safe to send it again, run `pawl execution rerun ", e.id.String(), " --from ", t.id.String(), "`")
-		case !s.mayHaveUndone(c):
-			*left -= int(c.nextSerial)
-			if rej := s.refuseByChildren(c, left, anyFailed); rej != nil {
-				return rej
-			}
-		case c.failedCompensations() > 0:
-			return refuse("has compensations that failed or did not run; first run `pawl execution compensate ", c.id.String(), "`")
-		case s.scanLimitReached(c):
-			return scanLimitRejection(c)
-		case s.leftEffects(c):
-			advice := join("first run `pawl execution restart ", c.id.String(), "`")
-			if c.lineage().round > 0 || c.options().compensable { // a restart is refused, or would repeat only the work since its last continuation
-				advice = join("run `pawl execution rerun ", e.id.String(), " --from ", t.id.String(), "`")
-			}
-			problem := "may have undone only some of its effects"
-			if s.isMethod(c) {
-				problem = "is a method that cannot be resumed; its steps may have had effects"
-			}
-			return refuse(problem, ", and a new child would repeat them with new idempotency keys; if that is safe, ", advice)
 		}
+	}
+	return nil
+}
+
+// refuseByChild is refuseByChildren for one task, which need not have a child.
+func (s *State) refuseByChild(e *execution, t *task, left *int) *Rejection {
+	refuse := func(why ...string) *Rejection {
+		return reject(Conflict, "cannot continue execution ", e.id.String(), ": its child ", quote(t.ref), " ", join(why...))
+	}
+	c, ok := s.resumableChild(e, t)
+	switch {
+	case s.lostChild(e, t):
+		rej := refuse(lostChildReason(t))
+		if s.since(Interaction) { // the node loads the child if it has just been archived
+			rej.Exec = t.child
+		}
+		return rej
+	case !ok, c.status == Completed:
+	case !c.status.Terminal():
+		if c.canceling() {
+			return refuse("is still stopping; wait until execution ", c.id.String(), " ends")
+		}
+	case c.requestLinks().read:
+		return refuse("is a request that its function has read; if it is safe to send it again, run `pawl execution rerun ", e.id.String(), " --from ", t.id.String(), "`")
+	case !s.mayHaveUndone(c):
+		*left -= int(c.nextSerial)
+		return s.refuseByChildren(c, left, anyFailed)
+	case c.failedCompensations() > 0:
+		return refuse("has compensations that failed or did not run; first run `pawl execution compensate ", c.id.String(), "`")
+	case s.scanLimitReached(c):
+		return scanLimitRejection(c)
+	case !s.leftEffects(c), s.replaceableIfConfirmed(c):
+	case s.since(Repairs) && s.retriableAlone(c):
+		return refuse("has started its failure workflow, which may have undone only some of its effects; ",
+			"if it has undone none, first run `pawl execution retry ", c.id.String(), "`, and otherwise restart that child")
+	default:
+		advice := join("first run `pawl execution restart ", c.id.String(), "`")
+		if c.lineage().round > 0 || c.options().compensable { // a restart is refused, or would repeat only the work since its last continuation
+			advice = join("run `pawl execution rerun ", e.id.String(), " --from ", t.id.String(), "`")
+		}
+		problem := "may have undone only some of its effects"
+		if s.isMethod(c) {
+			problem = "is a method that cannot be resumed; its steps may have had effects"
+		}
+		return refuse(problem, ", and a new child would repeat them with new idempotency keys; if that is safe, ", advice)
 	}
 	return nil
 }
@@ -213,7 +245,7 @@ func (s *State) unusedResult(e *execution) string {
 		if ok && (t.open() || s.isUndoTask(p, t)) {
 			break
 		}
-		if p.function != nil && (!ok || p.status == Completed || p.function.interrupted || !s.repeatedByRetry(p, t) || t.entry != 0 && s.calledAfter(p, t)) {
+		if p.function != nil && (!ok || p.status == Completed || p.function.interrupted || !s.repeatedByRetry(p, t) || t.entry != 0 && s.reactedTo(p, t)) {
 			return join("function ", p.id.String(), " has already handled the outcome of execution ", e.id.String(),
 				", so running it again may repeat an effect")
 		}
@@ -224,6 +256,11 @@ func (s *State) unusedResult(e *execution) string {
 // calledAfter reports whether a function may have started an effect or a wait after it received the result of t.
 func (s *State) calledAfter(e *execution, t *task) bool {
 	return effects.CalledAfter(s.historyOf(e), t.entry, maxRepeatScan).Possible()
+}
+
+// reactedTo is like calledAfter, but ignores the calls that are independent of t.
+func (s *State) reactedTo(e *execution, t *task) bool {
+	return effects.ReactedTo(s.historyOf(e), s.callOf(t).facts(), t.entry, maxRepeatScan).Possible()
 }
 
 // noteRepeat is called before a restart or a rerun of e deletes tasks. The caller must be allowed to change e.

@@ -96,10 +96,11 @@ func TestRetryResumesAChildThatItsParentHasStopped(t *testing.T) {
 			}
 			parent.tick(1)
 			if end == "refunded" {
-				wantRejected(t, parent.do(&RetryExecution{Exec: parent.id}), Conflict, "restart "+child.id.String())
-				parent.must(&RestartExecution{Exec: child.id})
+				wantRejected(t, parent.do(&RetryExecution{Exec: child.id}), Conflict, "retry its parent")
+				parent.confirmEnforced(&RetryExecution{Exec: parent.id}, "after! refund 1", "same f 1", "same go 1", "same ship 1", "keep pay 1")
+			} else {
+				parent.must(&RetryExecution{Exec: parent.id})
 			}
-			parent.must(&RetryExecution{Exec: parent.id})
 			parent.wantResumed(parent.id, child.id)
 		})
 	}
@@ -218,7 +219,7 @@ func TestNoRetryRepeatsThePaymentOfAChildThatHasCleanedUp(t *testing.T) {
 	}
 	parent.wantCalls("f failed 1")
 	parent.report(AdvanceFunction{Then: ThenFail, Cause: "f"})
-	wantRejected(t, parent.do(&RetryExecution{Exec: parent.id}), Conflict, "rerun "+parent.id.String())
+	wantRejected(t, parent.do(&RetryExecution{Exec: parent.id}), Conflict, `does not undo "unlock"`)
 }
 
 func TestRetryResumesAllChildrenAfterWhoseFailureNothingWasCalled(t *testing.T) {

@@ -118,6 +118,10 @@ func everyCommand() []*Command {
 		&Command{Body: &StartExecution{Name: "f", Delay: 5}}, &Command{Body: &Signal{Exec: id, Key: "k"}},
 		&Command{Body: &AdvanceFunction{Task: task, Lease: 7, Protocol: 2, Calls: []Call{queuedInlineStep("a")}}},
 		&Command{Body: &RerunExecution{Exec: id, Task: task, TaskInput: []byte(`{}`), AsResult: true}},
+		&Command{Body: &RetryExecution{Exec: id, Calls: []string{"c"}, Steps: []string{"s"}, Confirmation: Confirmation{"d", true}}},
+		&Command{Body: &RerunExecution{Exec: id, DiscardMessages: true, Confirmation: askFirst}},
+		&Command{Body: &RestartExecution{Exec: id, Confirmation: askFirst}}, &Command{Body: &UpgradeExecution{Exec: id, Confirmation: askFirst}},
+		&Command{Body: &Bulk{Verb: BulkRetry, IDs: []ExecID{id}, Confirmed: []ConfirmedPlan{{id, "d"}}, RequireConfirmation: true, Steps: []string{"s"}}},
 		&Command{Body: registerToolF()}, &Command{Body: &StartExecution{Name: "f", Tool: &someToolCall}}, &Command{Body: &CancelExecution{Exec: id, Tool: "f"}})
 }
 

@@ -85,10 +85,10 @@
 // # Analysis of effects
 //
 // Before a repair, the package internal/effects decides whether a function has left or undone an effect. It only reads,
-// and answers yes, no or unknown.
+// and answers yes, no or unknown. Each repair also has a plan, which lists the calls that it keeps and repeats.
 //
-//	Files:        effect_*.go internal/effects/
-//	Entry points: State.historyOf
+//	Files:        effect_*.go repair_*.go internal/effects/
+//	Entry points: State.historyOf planRepair
 //
 // # Durable functions
 //

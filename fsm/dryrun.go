@@ -7,7 +7,7 @@ const (
 	maxDryRounds = 16
 )
 
-// DryRun returns the result that a valid Bulk or RerunExecution would have as of a View. It applies the operation
+// DryRun returns the result that a valid Bulk, retry, rerun or restart would have as of a View. It applies the operation
 // to a copy, so the rejections are those of the real operation. Errors come from past, which may be nil.
 func DryRun(v View, past Past, b Body) (Result, error) {
 	x := v.Shelf()
@@ -17,8 +17,9 @@ func DryRun(v View, past Past, b Body) (Result, error) {
 			return Result{}, err
 		}
 		return x.tryBulk(*c), nil
-	case *RerunExecution:
-		if err := x.layFamilies(past, []ExecID{c.Exec, c.Task.Exec}); err != nil {
+	case *RetryExecution, *RerunExecution, *RestartExecution:
+		_, ids := Reopens(c)
+		if err := x.layFamilies(past, ids); err != nil {
 			return Result{}, err
 		}
 		return x.try(c), nil

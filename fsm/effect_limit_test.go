@@ -78,8 +78,13 @@ func TestRetryFindsARefundBeyondTheScanLimit(t *testing.T) {
 	child.pad()
 	child.submit(AdvanceFunction{Then: ThenFail, Cause: "ship"})
 	parent.submit(AdvanceFunction{Then: ThenFail, Cause: "f"})
-	child.wantNewlyRefused(&RetryExecution{Exec: child.id}, `it called "refund" after "ship" had failed`)
-	parent.wantNewlyRefused(&RetryExecution{Exec: parent.id}, "may have undone only some of its effects")
+	for _, id := range []ExecID{child.id, parent.id} {
+		if r, _ := parent.tryOnCopy(&RetryExecution{Exec: id}, Version17, 0); r.Rejection != nil {
+			t.Errorf("version 17: got %v, want no rejection", r.Rejection)
+		}
+		r, _ := parent.tryOnCopy(&RetryExecution{Exec: id}, Newest, maxExtraRows)
+		wantRejected(t, r, Conflict, `does not undo "refund"`)
+	}
 }
 
 func TestRepairsFindACompensationBeyondTheScanLimit(t *testing.T) {

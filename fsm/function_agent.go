@@ -69,14 +69,18 @@ func (s *State) firstResponse(e *execution, x *callRerun) (entry uint32) {
 }
 
 // discardsMessageOf reports whether a deleted call has received a signal or a request that may approve a replaced model
-// response. If it were delivered again, it would approve whatever the model asks for next.
+// response. If it were delivered again, it would approve whatever the model asks for next. An operator can also
+// discard all messages.
 func (x *callRerun) discardsMessageOf(f *fragment) bool {
-	return f.facts().MayApprove(x.response)
+	return x.discardsMessages || f.facts().MayApprove(x.response)
 }
 
 // discardedApprovals describes the messages that a rerun discards, or returns "". It omits their names, which may
 // contain data that the caller cannot read.
 func (s *State) discardedApprovals(e *execution, x *callRerun) string {
+	if x.discardsMessages {
+		return "all signals and requests that the deleted calls had received"
+	}
 	r, signals, requests := x.facts().DiscardsMessages(s.historyOf(e), x.response, maxRetryScan)
 	if r.Answer == effects.Unknown && s.since(unknownIsNotSafe) {
 		return "all signals and requests that followed an earlier model response"

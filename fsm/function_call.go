@@ -178,6 +178,9 @@ type callInfo struct {
 	replaced bool
 	// paired means that this compensation of a protocol 1 worker has replaced a registration.
 	paired bool
+	// afterFailure, handler and firstFailure are set by a retry; see markCall.
+	afterFailure, handler bool
+	firstFailure          uint32
 	// row is the number of the compensation that the call has recorded, or 0.
 	row uint32
 	// resumedRetry is the retry count of the parked attempt that was last resumed. Only later attempts use retries.
@@ -223,6 +226,9 @@ func (c *callInfo) fields(f *store.Codec) {
 	f.Flag(81, &c.childUsedModel)
 	branchFields(f, &c.branch)
 	f.Flag(105, &c.strict)
+	store.Num(f, 106, &c.firstFailure)
+	f.Flag(107, &c.afterFailure)
+	f.Flag(108, &c.handler)
 	store.Num(f, 113, &c.resumedRetry)
 	store.Num(f, 120, &c.uncertain)
 	f.Flag(121, &c.refused)

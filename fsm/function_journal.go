@@ -36,6 +36,9 @@ type RecordedCall struct {
 	// CompensatedBy is as in Call. The flags mean that the call has these notes.
 	CompensatedBy             string
 	ChangedArguments, Cleanup bool
+	// Retried means that a retry has withdrawn a failure of the call. AfterFailure means that the call may depend on such
+	// a failure, and Handler that the code need not make it again.
+	Retried, AfterFailure, Handler bool
 	// Unvalidated means that the worker must accept or reject the result.
 	Unvalidated bool
 	// UnknownOutcome means that the call has ended without a result, but may have had its effect.
@@ -111,6 +114,7 @@ func (s *State) journal(r *run, t *task) {
 func (s *State) recordedCall(e *execution, f *fragment, t *task) RecordedCall {
 	c := RecordedCall{
 		ID: f.id.Serial, Ref: t.ref, Name: f.call.name, Kind: f.call.kind, Digest: f.call.digest,
+		Retried: f.call.firstFailure != 0, AfterFailure: f.call.afterFailure, Handler: f.call.handler,
 		Compensation: f.call.compensation, Entry: t.entry, Outcome: outcomeOf(e, &f.call, t),
 		CompensatedBy: f.call.compensatedBy, ChangedArguments: f.call.changedArguments, Cleanup: f.call.cleanup, Inline: f.call.inline,
 		Branch: f.call.branch.Path, Strict: f.call.strict || f.call.strictChild, Key: f.call.recordedKey(), Refused: f.call.refused,

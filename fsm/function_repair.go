@@ -10,7 +10,7 @@ import (
 // then replays the records that remain.
 
 // refuseUndoneFunction rejects the retry of a function that may have undone its earlier steps. A failing parent cancels its
-// children, so with byParent a cancellation alone is no reason.
+// children, so with byParent a cancellation alone is no reason. From Repairs on, the plan covers error handlers and clean-up.
 func (s *State) refuseUndoneFunction(e *execution, byParent bool) *Rejection {
 	if e.function == nil {
 		return refuseReadRequest(e, "retry")
@@ -25,16 +25,23 @@ func (s *State) refuseUndoneFunction(e *execution, byParent bool) *Rejection {
 	if s.since(Interaction) {
 		warning = "; both repeat all later calls with new idempotency keys"
 	}
+	if s.since(Repairs) {
+		warning = join(warning, ", which `--dry-run` lists")
+	}
 	refuse := func(why ...string) *Rejection {
 		return reject(Conflict, "cannot retry execution ", e.id.String(), ": ", join(why...),
 			", so earlier steps may have been undone; rerun it from the first call that must run again, or restart it", warning)
 	}
-	if e.function.interrupted && (!byParent || effects.ActedOnCancellation(s.historyOf(e), maxRetryScan).Possible()) {
+	switch planned := s.since(Repairs) && e.function.protocol2; {
+	case !e.function.interrupted, planned && byParent:
+	case planned && s.resumesWithParent(e):
+		return reject(Conflict, "cannot retry execution ", e.id.String(), " by itself: it was canceled; retry its parent ", e.parent.Exec.String(), ", which resumes it")
+	case !byParent || effects.ActedOnCancellation(s.historyOf(e), maxRetryScan).Possible():
 		return refuse("it was canceled")
 	}
 	failure := uint32(effects.NoFailure)
 	cause, caused := s.tasks.Get(TaskID{Exec: e.id, Serial: e.function.cause})
-	if caused {
+	if caused && !s.since(Repairs) {
 		failure = cause.entry
 	}
 	undone := effects.Undone(s.historyOf(e), failure, s.scanLimit())
@@ -62,6 +69,8 @@ type callRerun struct {
 	entry uint32
 	// response is the journal number of the first model response that the rerun replaces, or 0.
 	response uint32
+	// discardsMessages means that no signal or request of a deleted call returns to the inbox.
+	discardsMessages bool
 	// again makes the call again with the revival's input. Without it, the function's code makes the call.
 	again *Call
 	// signal is the inbox number of the signal that again replaces, or 0.
@@ -83,6 +92,7 @@ func (x *callRerun) fields(f *store.Codec) {
 	store.Num(f, 22, &x.firstEffect)
 	f.Flag(80, &x.completes)
 	store.Num(f, 81, &x.response)
+	f.Flag(106, &x.discardsMessages)
 }
 
 // refuseFunctionRerun rejects a task that a function cannot be rerun from.
@@ -124,7 +134,7 @@ func (s *State) rerunFunctionAt(e *execution, t *task, rerun *RerunExecution) *e
 		return s.repeatFromStart(e)
 	}
 	f, x, input := s.callOf(t), s.newCallRerun(e, t, rerun.AsResult), rerun.TaskInput
-	x.response = s.firstResponse(e, x)
+	x.response, x.discardsMessages = s.firstResponse(e, x), rerun.DiscardMessages
 	if s.pendingCompensations(e) > 0 {
 		p := s.effectsOfRerun(e, x)
 		x.keepsUnregistered, x.firstEffect = p.KeepsUnregistered.Possible(), p.FirstDeleted
@@ -175,17 +185,21 @@ func (s *State) undoCall(e *execution, t *task) {
 
 // reopenInFunction gives a task a new attempt if a retry or a rerun needs one.
 func (s *State) reopenInFunction(r *run, t *task) {
-	x := r.e.function
-	switch {
+	switch marks := r.e.revival.marks; {
 	case t.retried, r.e.revival.call.completesCallOf(t):
 	case t.open():
 		s.arm(t)
+	case marks != nil && marks.Has(t.node.fragment, effects.Deleted):
+		s.removeTask(r.e, t)
+	case r.e.isCall(t) && s.callOf(t).call.refused: // No replay would receive the result of another attempt.
+		t = s.tasks.Mut(t)
+		t.passedOn, t.settled = true, true
 	case s.reopenInterrupted(r, t), s.reopenCallback(r, t):
 	case r.e.isFunctionTask(t):
 		r.e.ended = false
 		s.attemptAgain(r, t)
 		s.callAgain(r)
-	case failedYet(t), (x.failedBy(t) || s.unhandledChild(r.e, t)) && r.e.revival.mode != reviveRerun, x.unhandledAfter(r.e.revival.call, t):
+	case failedYet(t), s.withdrawsFailure(r.e, t):
 		s.attemptAgain(r, t)
 	}
 }

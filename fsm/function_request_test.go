@@ -317,7 +317,7 @@ func TestRetryDoesNotRepeatAStepWhoseFailureWasReportedToTheSender(t *testing.T)
 	c.report(AdvanceFunction{Calls: []Call{{Kind: def.CallStep, Ref: "pay", Name: "pay"}}})
 	c.failLease(c.mustPoll("pay"), true)
 	c.report(AdvanceFunction{Calls: rejection, Then: ThenFail, Cause: "pay"})
-	wantRejected(t, c.do(&RetryExecution{Exec: c.id}), Conflict, `after "pay" had failed`)
+	wantRejected(t, c.do(&RetryExecution{Exec: c.id}), Conflict, "may have handled the failure")
 }
 
 func TestRequestKeepsItsKeyIfAPolicyRejectsItsStart(t *testing.T) {

@@ -13,7 +13,12 @@ var featureRerunResults = &Feature{RerunResults, "a rerun with a result is unava
 
 const suppliedResultReason = "an operator supplied this result; the attempt did not run"
 
-func (c *RerunExecution) feature() *Feature { return featureRerunResults.when(c.AsResult) }
+func (c *RerunExecution) feature() *Feature {
+	if c.usesPlan() || c.DiscardMessages {
+		return featureRepairs
+	}
+	return featureRerunResults.when(c.AsResult)
+}
 
 func (c *RerunExecution) validateResult() *Rejection {
 	switch {

@@ -17,22 +17,24 @@ func checkUnhandled(refs []string) *Rejection {
 	return nil
 }
 
-// noteUnhandled stores the calls whose errors have failed a function, so that a retry repeats them. It ignores a call
-// that failed before the cause, because a retry checks only the effects that followed the cause.
+// noteUnhandled stores the calls whose errors have failed a function, so that a retry repeats them. Before Repairs, it
+// ignores a call that failed before the cause, because a retry then checks only the effects that followed the cause.
 func (s *State) noteUnhandled(e *execution, c *AdvanceFunction) {
 	cause, ok := s.failedCall(e, c.Cause)
-	if !ok {
+	if ok {
+		e.function.cause = cause.id.Serial
+	} else if !s.since(Repairs) || len(c.Unhandled) == 0 {
 		return
 	}
 	var others []uint32
 	for _, ref := range c.Unhandled {
 		s.spend(1)
-		if t, ok := s.failedCall(e, ref); ok && t.entry > cause.entry {
+		if t, ok := s.failedCall(e, ref); ok && t.id.Serial != e.function.cause && (s.since(Repairs) || t.entry > cause.entry) {
 			others = append(others, t.id.Serial)
 		}
 	}
 	slices.Sort(others)
-	e.function.cause, e.function.unhandled = cause.id.Serial, slices.Compact(others)
+	e.function.unhandled = slices.Compact(others)
 }
 
 // failedCall returns the newest attempt of a call, and whether the journal has its failure.

@@ -16,7 +16,7 @@ func TestOneRetryRepeatsExactlyTheUnhandledCalls(t *testing.T) {
 	f.report(AdvanceFunction{Then: ThenFail, Cause: "cause", Unhandled: []string{"other", "other", "earlier", "ok", "unknown"}})
 	f.archiveAndLoad()
 	f.must(&RetryExecution{Exec: f.id})
-	f.wantCalls("earlier failed 1", "cause open", "other open", "handled failed 4", "ok completed 5")
+	f.wantCalls("earlier open", "cause open", "other open", "handled failed 4", "ok completed 5")
 	if got := f.mustPoll("other"); got.Key.String() != steps[2].Key {
 		t.Errorf("got the key %s, want %s", got.Key, steps[2].Key)
 	}

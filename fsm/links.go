@@ -13,6 +13,9 @@ type links struct {
 
 	// usedModel means that this execution, or a descendant whose result it has received, has called a model.
 	usedModel bool
+	// repairApproved means that a confirmed plan resumes this finished child past its error handler, or replaces it
+	// despite its effects. The next revival clears it.
+	repairApproved bool
 
 	request   *requestLinks
 	uncertain *UncertainCalls
@@ -68,6 +71,7 @@ func (l *links) fields(f *store.Codec) {
 	store.Optional(f, 70, &l.options, (*startOptions).fields)
 	f.Flag(80, &l.usedModel)
 	store.Optional(f, 90, &l.toolCall, (*ToolCall).fields)
+	f.Flag(106, &l.repairApproved)
 	store.Optional(f, 120, &l.uncertain, (*UncertainCalls).fields)
 	store.Num(f, 121, &l.firstInput)
 }

@@ -58,6 +58,8 @@ type Rejection struct {
 	// Conductor is Conductor's wording of Message, if it has one. Its clients match on it, so
 	// Conductor's API returns it and failure reasons store it.
 	Conductor string
+	// Plan is set if a repair was refused only because this plan was not confirmed.
+	Plan *RepairPlan `json:",omitempty"`
 
 	version7 string // the wording that State stores before plainMessages, if it differs
 }

@@ -26,7 +26,7 @@ type answerRest struct {
 	task    TaskID
 	version int32
 	ignored bool
-	refused []byte // Bulk: the executions that were refused, and why
+	refused []byte // Bulk: the executions that were refused, and why; a repair: its repairReceipt
 }
 
 func (a *answer) more() (x answerRest) {
@@ -80,7 +80,7 @@ func (s *State) contentOf(c *Command) uint32 {
 	if !s.since(Version2) { // version 1 went by the bytes
 		return s.hashOf(c.Body)
 	}
-	return s.hashOf(withPayloads(c.Body, alike))
+	return s.hashOf(withPayloads(withoutConfirmation(c.Body), alike))
 }
 
 func (s *State) hashOf(b Body) uint32 {
@@ -96,12 +96,13 @@ func (s *State) repeated(c *Command) (Result, *Rejection, bool) {
 	if !ok {
 		return Result{}, nil, false
 	}
-	if a.content != s.contentOf(c) && a.content != s.hashOf(c.Body) { // the second of before version 2
+	plan := s.repeatedRepair(c.Body, a)
+	if plan == nil && a.content != s.contentOf(c) && a.content != s.hashOf(c.Body) { // the second of before version 2
 		return Result{}, reject(Duplicate, "request id: was already used for a different request"), true
 	}
 	x := a.more()
 	return Result{Exec: a.exec, Task: x.task, Version: x.version, Ignored: x.ignored, Index: a.index, Repeated: true,
-		Items: itemsOf(c.Body, x.refused)}, nil, true
+		Items: itemsOf(c.Body, x.refused), Plan: plan}, nil, true
 }
 
 func (s *State) remember(c *Command, res Result) {
@@ -116,7 +117,7 @@ func (s *State) remember(c *Command, res Result) {
 		index = s.index
 	}
 	a := answer{content: s.contentOf(c), index: index, exec: res.Exec}
-	a.setMore(answerRest{task: res.Task, version: res.Version, ignored: res.Ignored, refused: s.refusedItems(res.Items)})
+	a.setMore(answerRest{task: res.Task, version: res.Version, ignored: res.Ignored, refused: s.answerDetails(c.Body, res)})
 	s.nextRequest++
 	if !s.since(Version6) {
 		s.requests.Put(c.RequestID, a)

@@ -16,6 +16,9 @@ type RerunExecution struct {
 	Correlation   string // empty keeps what it had
 	// AsResult makes TaskInput the result of a function's call, which then does not run again.
 	AsResult bool
+	// DiscardMessages discards the signals and requests of the deleted calls, instead of delivering them again.
+	DiscardMessages bool
+	Confirmation
 }
 
 func (c *RerunExecution) tasks() taskRefs { return taskRefs{id: c.Task} }
@@ -45,6 +48,8 @@ func (c *RerunExecution) fields(f *store.Codec) {
 	f.Bytes(4, &c.WorkflowInput)
 	store.Str(f, 5, &c.Correlation)
 	f.Flag(80, &c.AsResult)
+	c.confirmationFields(f)
+	f.Flag(108, &c.DiscardMessages)
 }
 
 func (c *RerunExecution) validate() *Rejection {
@@ -59,7 +64,7 @@ func (c *RerunExecution) validate() *Rejection {
 		return badField("task_input", "requires a task id")
 	}
 	return first(checkExec("execution", c.Exec), checkObject("task_input", c.TaskInput),
-		checkObject("workflow_input", c.WorkflowInput), checkName("correlation", c.Correlation, false))
+		checkObject("workflow_input", c.WorkflowInput), checkName("correlation", c.Correlation, false), c.checkDigest())
 }
 
 // do runs an execution again from a record of it, or of one below it.

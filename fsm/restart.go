@@ -28,7 +28,10 @@ type RestartExecution struct {
 	Exec ExecID
 	// Latest takes the newest version of the definition instead of the one it has.
 	Latest bool
+	Confirmation
 }
+
+func (c *RestartExecution) feature() *Feature { return featureRepairs.when(c.usesPlan()) }
 
 func (c *RestartExecution) describe(Machine) operation {
 	return operation{verb: "restart", exec: c.Exec}
@@ -38,9 +41,12 @@ func (c *RestartExecution) reopens() (ids, load []ExecID) { return []ExecID{c.Ex
 func (c *RestartExecution) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
 	f.Flag(2, &c.Latest)
+	c.confirmationFields(f)
 }
 
-func (c *RestartExecution) validate() *Rejection { return checkExec("execution", c.Exec) }
+func (c *RestartExecution) validate() *Rejection {
+	return first(checkExec("execution", c.Exec), c.checkDigest())
+}
 
 // do runs an execution from its first step as if it were new, under its
 // id and with its input. Serials go on, so that no id is given twice.

@@ -15,6 +15,13 @@ type RetryExecution struct {
 	Exec ExecID
 	// ResumeSubworkflows goes on inside children that failed instead of starting new ones.
 	ResumeSubworkflows bool
+	// Calls and Steps select failed calls of a function by reference name and by name, even if it has caught their errors.
+	Calls, Steps []string
+	Confirmation
+}
+
+func (c *RetryExecution) feature() *Feature {
+	return featureRepairs.when(c.usesPlan() || c.selectsCalls())
 }
 
 func (c *RetryExecution) describe(Machine) operation    { return operation{verb: "retry", exec: c.Exec} }
@@ -23,9 +30,15 @@ func (c *RetryExecution) reopens() (ids, load []ExecID) { return []ExecID{c.Exec
 func (c *RetryExecution) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
 	f.Flag(2, &c.ResumeSubworkflows)
+	c.confirmationFields(f)
+	store.Each(f, 108, &c.Calls, store.Str)
+	store.Each(f, 109, &c.Steps, store.Str)
 }
 
-func (c *RetryExecution) validate() *Rejection { return checkExec("execution", c.Exec) }
+func (c *RetryExecution) validate() *Rejection {
+	return first(checkExec("execution", c.Exec), c.checkDigest(),
+		checkSelection("calls", c.Calls, maxSelectedCalls), checkSelection("steps", c.Steps, maxSelectedSteps))
+}
 
 // do gives what did not succeed a further attempt.
 func (c *RetryExecution) do(machine Machine) (Result, *Rejection) {
@@ -39,6 +52,8 @@ func checkRetriable(s *State, c *change) *Rejection {
 		return reject(Conflict, "cannot retry execution ", e.id.String(), ": it is still ", e.status.String(),
 			"; to end the delay of a waiting retry, use `pawl execution retry-now`").
 			inConductor("Workflow is still running.  status=", e.status.String())
+	case e.status == Completed && c.body.(*RetryExecution).selectsCalls():
+		return reject(NothingToRetry, "cannot retry calls of execution ", e.id.String(), ": it is COMPLETED, so its result is final; start a new execution for the failed work")
 	case s.empty(e):
 		return reject(Conflict, "cannot retry execution ", e.id.String(), ": it ended before its first task; restart it instead").
 			inConductor("Workflow has not started yet")
@@ -66,6 +81,7 @@ func refuseUnsafeRetry(s *State, c *change) *Rejection {
 
 func beginRetry(s *State, c *change) {
 	c.e = s.revive(c.e, reviveRetry, phaseMark)
+	c.e.revival.marks = c.retry.marks
 	s.emit(Event{Kind: ExecutionRetried, Exec: c.e.id, Status: Running})
 }
 

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/internal/effects"
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
@@ -18,6 +19,8 @@ type revival struct {
 	input  Data
 	undone []undone   // rerun: what is taken back, as long as records of it are there; never changed
 	call   *callRerun // rerun of a function, instead of undone
+
+	marks *effects.Marks // the decisions of a function's retry; immutable
 
 	pending, queued bool   // see revivalPending and revivalQueued
 	child           ExecID // the child that waits for the admission of this execution
@@ -65,6 +68,7 @@ func (v *revival) fields(f *store.Codec) {
 	f.Flag(30, &v.pending)
 	f.Flag(31, &v.queued)
 	execID(f, 32, &v.child)
+	store.Optional(f, 106, &v.marks, retryMarkFields)
 }
 
 // uncounted says whether the counters of an execution are not valid: its records are being
@@ -96,7 +100,7 @@ func (s *State) revive(e *execution, mode revivalMode, phase revivalPhase) *exec
 	if x := e.function; x != nil && mode != reviveRestart {
 		x.withdrawCancellation()
 	}
-	s.link(e, func(l *links) { l.failureError = "" })
+	s.link(e, func(l *links) { l.failureError, l.repairApproved = "", false })
 	s.trackRun(e.linked().schedule, e.id)
 	s.countRevival(e, mode)
 	e.lastRetried = s.now
@@ -369,6 +373,7 @@ func failedYet(t *task) bool {
 // mark opens joins and loops again that did not succeed.
 func (s *State) mark(e *execution, t *task) {
 	if e.function != nil {
+		s.markCall(e, t)
 		return
 	}
 	if e.revival.mode == reviveRerun && e.revival.target < e.jumped && t.retried && t.status == TaskStatusCanceled {
@@ -482,7 +487,13 @@ func (s *State) retryChild(e *execution, i item) (again bool) {
 }
 
 func checkChildResumable(s *State, c *change) *Rejection {
-	if s.mayResumeWithParent(c.e, c.from) {
+	resumes := s.mayResumeWithParent(c.e, c.from)
+	if resumes && c.e.function != nil && s.since(Repairs) {
+		r := s.analyzeRetry(c.e, nil)
+		s.spend(r.Rows / effects.RowsPerUnit)
+		c.retry.marks, resumes = &r.Marks, !r.PassesHandler || c.e.linked().repairApproved
+	}
+	if resumes {
 		return nil
 	}
 	return reject(Conflict, "child ", c.e.id.String(), " cannot resume with its parent")
@@ -495,6 +506,7 @@ func beginChildRevival(s *State, c *change) {
 		mode = reviveRetry
 	}
 	c.e = s.revive(c.e, mode, phaseMark)
+	c.e.revival.marks = c.retry.marks
 }
 
 // mayResumeWithParent reports whether the finished child e of the open task t can run again.

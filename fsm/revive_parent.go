@@ -14,18 +14,27 @@ func refuseCompensable(s *State, c *change) *Rejection    { return s.refuseCompe
 
 // reviveParent applies opReviveParent if the parent depends on the result of the execution.
 func reviveParent(s *State, c *change) *Rejection {
-	t, ok := s.findTask(c.e.parent)
-	if !ok || t.child != c.e.id || t.retried || t.open() {
-		return nil
-	}
-	p := s.execOf(t)
-	if s.nodeOf(p, t.node).Optional || !s.current(p, t) || t.id.Serial < p.jumped {
+	p, t := s.dependentParent(c.e)
+	if p == nil {
 		return nil
 	}
 	next := c.ancestor
 	next.level++
 	_, rej := s.applyChange(change{op: opReviveParent, e: p, from: t, ancestor: next})
 	return rej
+}
+
+// dependentParent returns the parent whose outcome depends on e, and its finished task for e. Otherwise it returns nil.
+func (s *State) dependentParent(e *execution) (*execution, *task) {
+	t, ok := s.findTask(e.parent)
+	if !ok || t.child != e.id || t.retried || t.open() {
+		return nil, nil
+	}
+	p := s.execOf(t)
+	if s.nodeOf(p, t.node).Optional || !s.current(p, t) || t.id.Serial < p.jumped {
+		return nil, nil
+	}
+	return p, t
 }
 
 // checkParentCompensations refuses a parent that has undone its work, and leaves a finished compensation closed.
@@ -49,7 +58,11 @@ func reopenInOpenParent(s *State, c *change) {
 // keepParentOutcome leaves a function finished, because its code has used the child's result. A retry also leaves a
 // completed parent finished.
 func keepParentOutcome(_ *State, c *change) {
-	c.done = c.e.function != nil || c.e.status == Completed && !c.ancestor.completedToo
+	c.done = c.e.keepsOutcome(c.ancestor.completedToo)
+}
+
+func (e *execution) keepsOutcome(completedToo bool) bool {
+	return e.function != nil || e.status == Completed && !completedToo
 }
 
 func beginParentRevival(s *State, c *change) {

@@ -92,24 +92,26 @@ type scratch struct {
 	produced   int    // bytes that templates have produced
 	sharedData bool   // a Bulk is applying the same data to several executions
 	extraRows  int    // read by analyses of effects; see maxExtraRows
-	jobBytes   int    // in the inputs of jobs that were leased
-	work       int    // units of background work left
-	left       int    // units that commands may still spend
-	steps      int    // of them or of work: what the item at hand may still spend
-	soon       []item
-	queues     []queueID  // touched, for Applied.Ready
-	limits     []limitKey // touched, for Applied.Permits
-	answers    answerList
-	events     []Event // room for those of Applied, as the next
-	ends       []End
-	spans      []Span
-	run        run
-	changes    []*change // the free list of applyChange
-	eval       []byte
-	dryRun     bool  // the command runs on a copy, and has no proof
-	proof      Proof // this and the next are of the command at hand
-	outside    Outside
-	fetched    bool // what the step at hand names has been looked for outside of State
+	// planRows counts the rows that the plans of this entry have read; see maxEntryPlanRows.
+	planRows int
+	jobBytes int // in the inputs of jobs that were leased
+	work     int // units of background work left
+	left     int // units that commands may still spend
+	steps    int // of them or of work: what the item at hand may still spend
+	soon     []item
+	queues   []queueID  // touched, for Applied.Ready
+	limits   []limitKey // touched, for Applied.Permits
+	answers  answerList
+	events   []Event // room for those of Applied, as the next
+	ends     []End
+	spans    []Span
+	run      run
+	changes  []*change // the free list of applyChange
+	eval     []byte
+	dryRun   bool  // the command runs on a copy, and has no proof
+	proof    Proof // this and the next are of the command at hand
+	outside  Outside
+	fetched  bool // what the step at hand names has been looked for outside of State
 	// holders is the evidence about idempotency keys that came with the command at hand, as of holdersAt.
 	holders   []KeyHolder
 	holdersAt uint64

@@ -23,7 +23,10 @@ type UpgradeExecution struct {
 	// gives nothing.
 	Output []byte
 	Input  []byte // JSON object: the execution's input; empty keeps what it has
+	Confirmation
 }
+
+func (c *UpgradeExecution) feature() *Feature { return featureRepairs.when(c.usesPlan()) }
 
 func (c *UpgradeExecution) describe(Machine) operation {
 	return operation{verb: "upgrade", exec: c.Exec}
@@ -38,13 +41,14 @@ func (c *UpgradeExecution) fields(f *store.Codec) {
 	store.Signed(f, 2, &c.Version)
 	f.Bytes(3, &c.Output)
 	f.Bytes(4, &c.Input)
+	c.confirmationFields(f)
 }
 
 func (c *UpgradeExecution) validate() *Rejection {
 	if c.Version < 0 {
 		return badField("version", "must not be negative")
 	}
-	if rej := first(checkExec("execution", c.Exec), checkObject("output", c.Output), checkObject("input", c.Input)); rej != nil {
+	if rej := first(checkExec("execution", c.Exec), checkObject("output", c.Output), checkObject("input", c.Input), c.checkDigest()); rej != nil {
 		return rej
 	}
 	for ref, v := range expr.Members(c.Output) {
@@ -287,7 +291,8 @@ func (s *State) overtake(e *execution) {
 // Upgrade is what UpgradeExecution would do.
 type Upgrade struct {
 	Version int32
-	Skipped []string // reference names of steps that would be skipped, in the order of the text
+	Skipped []string    // reference names of steps that would be skipped, in the order of the text
+	Plan    *RepairPlan // nil before Repairs
 }
 
 // JudgeUpgrade says what a command would do as of the View, without doing it.
@@ -298,6 +303,7 @@ func (v View) JudgeUpgrade(c *UpgradeExecution) (Upgrade, *Rejection) {
 	var u Upgrade
 	s, request := forkState(v), commandChange(stateOf(v).taken(c))
 	s.scratch.dryRun, request.upgrade.preview = true, &u
-	_, rej := s.applyChange(request)
-	return u, rej
+	res, rej := s.applyChange(request)
+	u.Plan = res.Plan
+	return u, first(rej, s.checkConfirmation(c, res.Plan))
 }

@@ -42,8 +42,9 @@ func (x *executions) Bulk(ctx context.Context, req *apiv1.BulkExecutionsRequest)
 	for i, item := range out.Result.Items {
 		result := x.bulkResult(item, err)
 		if item.Rejection == nil && i < len(warnings) {
-			result.Warning = validText(warnings[i])
+			result.Warning = warnings[i]
 		}
+		result.Warning, result.Plan = withPlanWarning(result.Warning, item.Plan), wirePlan(item.Plan)
 		resp.Results = append(resp.Results, result)
 	}
 	for i, err := range refused {
@@ -60,11 +61,15 @@ func bulkBody(req *apiv1.BulkExecutionsRequest) (*fsm.Bulk, []error, error) {
 	if req.Verb <= 0 || req.Verb > apiv1.BulkExecutionsRequest_CANCEL {
 		return nil, nil, unknownValue("verb", req.Verb.Descriptor())
 	}
+	confirmed, err := confirmedPlans(req.Confirm)
+	if err != nil {
+		return nil, nil, err
+	}
 	body := &fsm.Bulk{
 		Verb: fsm.BulkVerb(req.Verb), Reason: req.Reason, TriggerFailureWorkflow: req.TriggerFailureWorkflow,
 		Latest: req.Latest, ResumeSubworkflows: req.ResumeSubworkflows, Force: req.Force, Ref: req.Ref,
 		Input: payload(req.Input), Output: payload(req.Output), Append: req.Append, Correlation: req.Correlation, Version: req.Version,
-		RetriesOnly: req.RetriesOnly, TaskType: req.TaskType,
+		RetriesOnly: req.RetriesOnly, TaskType: req.TaskType, Steps: req.Steps, Confirmed: confirmed, RequireConfirmation: req.RequireConfirmation,
 	}
 	refused := make([]error, len(req.ExecutionIds))
 	for i, text := range req.ExecutionIds {

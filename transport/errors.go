@@ -185,7 +185,7 @@ func (f *Fault) Detail() *apiv1.ErrorDetail {
 	if r == nil {
 		return d
 	}
-	d.Field = validText(r.Field)
+	d.Field, d.Plan = validText(r.Field), wirePlan(r.Plan)
 	d.GotLease, d.WantLease = uint64(r.Got), uint64(r.Want)
 	if !r.Exec.IsZero() {
 		d.ExecutionId = r.Exec.String()

@@ -211,6 +211,7 @@ func wireJournal(task string, page *fsm.CallPage) *apiv1.Journal {
 func wireCall(c *fsm.RecordedCall) *apiv1.RecordedCall {
 	m := &apiv1.RecordedCall{
 		Id: c.ID, Ref: c.Ref, Kind: apiv1.CallKind(c.Kind), Name: c.Name, Digest: c.Digest, Entry: c.Entry,
+		Retried: c.Retried, AfterFailure: c.AfterFailure, Handler: c.Handler,
 		Outcome: apiv1.RecordedCall_Outcome(c.Outcome), Reason: validText(c.Reason), Compensation: c.Compensation,
 		CompensatedBy: c.CompensatedBy, ChangedArguments: c.ChangedArguments, Cleanup: c.Cleanup, Unvalidated: c.Unvalidated, Inline: c.Inline,
 		Branch: wireBranch(c.Branch), Strict: c.Strict, Key: c.Key, UnknownOutcome: c.UnknownOutcome, Refused: c.Refused,

@@ -59,7 +59,7 @@ func (s *Server) dryRun(ctx context.Context, body fsm.Body) (fsm.Outcome, error)
 		return fsm.Outcome{}, err
 	}
 	res, err := fsm.DryRun(v, s.meteredPast(ctx, v), body)
-	out, err := refused(fsm.Outcome{Position: position(v), Result: res}, err)
+	out, err := refused(fsm.Outcome{Position: position(v), Result: s.visiblePlans(ctx, res)}, err)
 	if err != nil {
 		return out, readError(s.noted(clientFields(err)))
 	}
@@ -100,7 +100,9 @@ func (s *Server) propose(ctx context.Context, by caller, p proposal) (fsm.Outcom
 	if _, bulk := c.Body.(*fsm.Bulk); bulk {
 		try = s.partly(ctx, c)
 	}
-	out, err := refused(s.repeat(ctx, by, try))
+	out, err := s.repeat(ctx, by, try)
+	out.Result = s.visiblePlans(ctx, out.Result)
+	out, err = refused(out, err)
 	return out, s.withoutSuggestion(ctx, err)
 }
 

@@ -110,12 +110,12 @@ func (x *executions) Restart(ctx context.Context, req *apiv1.RestartExecutionReq
 	if err != nil {
 		return nil, changeError(err)
 	}
-	body := &fsm.RestartExecution{Exec: id, Latest: req.Latest}
-	at, warning, err := x.s.runAgain(ctx, body, func() (fsm.Outcome, error) { return x.s.intervene(ctx, req, body) })
+	body := &fsm.RestartExecution{Exec: id, Latest: req.Latest, Confirmation: confirmationOf(req)}
+	r, err := x.s.repair(ctx, req, body)
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.RestartExecutionResponse{Position: at, Warning: warning}, nil
+	return &apiv1.RestartExecutionResponse{Position: r.position, Warning: r.warning, Plan: r.plan}, nil
 }
 
 // Retry gives failed steps a further attempt.
@@ -124,12 +124,12 @@ func (x *executions) Retry(ctx context.Context, req *apiv1.RetryExecutionRequest
 	if err != nil {
 		return nil, changeError(err)
 	}
-	body := &fsm.RetryExecution{Exec: id, ResumeSubworkflows: req.ResumeSubworkflows}
-	at, warning, err := x.s.runAgain(ctx, body, func() (fsm.Outcome, error) { return x.s.intervene(ctx, req, body) })
+	body := &fsm.RetryExecution{Exec: id, ResumeSubworkflows: req.ResumeSubworkflows, Calls: req.Calls, Steps: req.Steps, Confirmation: confirmationOf(req)}
+	r, err := x.s.repair(ctx, req, body)
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.RetryExecutionResponse{Position: at, Warning: warning}, nil
+	return &apiv1.RetryExecutionResponse{Position: r.position, Warning: r.warning, Plan: r.plan}, nil
 }
 
 // Rerun runs an execution again from one of its tasks.
@@ -140,6 +140,7 @@ func (x *executions) Rerun(ctx context.Context, req *apiv1.RerunExecutionRequest
 	}
 	body := &fsm.RerunExecution{
 		Exec: id, TaskInput: payload(req.TaskInput), WorkflowInput: payload(req.WorkflowInput), Correlation: req.Correlation,
+		DiscardMessages: req.DiscardMessages, Confirmation: confirmationOf(req),
 	}
 	if req.Result != "" {
 		if req.TaskInput != "" {
@@ -152,16 +153,11 @@ func (x *executions) Rerun(ctx context.Context, req *apiv1.RerunExecutionRequest
 			return nil, changeError(err)
 		}
 	}
-	at, warning, err := x.s.runAgain(ctx, body, func() (fsm.Outcome, error) {
-		if req.DryRun {
-			return x.s.dryRun(ctx, body)
-		}
-		return x.s.intervene(ctx, req, body)
-	})
+	r, err := x.s.repair(ctx, req, body)
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.RerunExecutionResponse{Position: at, Warning: warning}, nil
+	return &apiv1.RerunExecutionResponse{Position: r.position, Warning: r.warning, Plan: r.plan}, nil
 }
 
 // Skip lets an execution pass over a step.
@@ -198,23 +194,24 @@ func (x *executions) Upgrade(ctx context.Context, req *apiv1.UpgradeExecutionReq
 	if err != nil {
 		return nil, changeError(err)
 	}
-	body := &fsm.UpgradeExecution{Exec: id, Version: req.Version, Output: payload(req.Output), Input: payload(req.Input)}
+	body := &fsm.UpgradeExecution{Exec: id, Version: req.Version, Output: payload(req.Output), Input: payload(req.Input), Confirmation: confirmationOf(req)}
 	if req.DryRun {
 		v, err := x.s.viewOf(ctx, nil, id)
 		if err != nil {
 			return nil, err
 		}
 		u, rej := v.JudgeUpgrade(body)
+		res := x.s.visiblePlans(ctx, fsm.Result{Plan: u.Plan, Rejection: rej})
 		if rej != nil {
-			return nil, changeError(rej)
+			return nil, changeError(res.Rejection)
 		}
-		return &apiv1.UpgradeExecutionResponse{Version: u.Version, Skipped: u.Skipped, Position: position(v).String()}, nil
+		return &apiv1.UpgradeExecutionResponse{Version: u.Version, Skipped: u.Skipped, Position: position(v).String(), Plan: wirePlan(res.Plan)}, nil
 	}
 	out, err := x.s.intervene(ctx, req, body)
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.UpgradeExecutionResponse{Version: out.Result.Version, Position: out.Position.String()}, nil
+	return &apiv1.UpgradeExecutionResponse{Version: out.Result.Version, Position: out.Position.String(), Plan: wirePlan(out.Result.Plan)}, nil
 }
 
 // SetVariables writes variables of an execution.

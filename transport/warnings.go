@@ -65,16 +65,6 @@ func (s *Server) compensationWarnings(ctx context.Context, by caller, body fsm.B
 	return texts, err
 }
 
-// runAgain proposes a retry, restart or rerun through do, and also returns its warning.
-func (s *Server) runAgain(ctx context.Context, body fsm.Body, do func() (fsm.Outcome, error)) (position, warning string, err error) {
-	warnings, err := s.compensationWarnings(ctx, byConnect, body)
-	if err != nil {
-		return "", "", readError(s.noted(err))
-	}
-	out, err := do()
-	return out.Position.String(), validText(warnings[0]), err
-}
-
 // startWarnings returns the warnings for a start that has succeeded.
 func (s *Server) startWarnings(c *fsm.StartExecution, res fsm.Result) []*apiv1.Problem {
 	found := s.definitionWarnings(c.Definition)

@@ -6,9 +6,15 @@ func (c *Call) hasEffect() bool { return c.Kind == "STEP" || c.Kind == "CHILD" }
 
 // mayHaveUndone reports whether f has ended without success, and may have undone some of its work.
 func (f *Function) mayHaveUndone() bool {
-	return f.Ended() && f.Status != "COMPLETED" && (f.interrupted || slices.ContainsFunc(f.Calls, func(c *Call) bool {
-		return c.Compensation || f.cause != nil && !c.unstarted && c.hasEffect() && c.after >= f.cause.Newest.Entry
-	}))
+	return f.Ended() && f.Status != "COMPLETED" && (f.interrupted || f.compensated())
+}
+
+// handledFailure reports whether f has started an effect after its failure. Its retry then needs a confirmation, which
+// the model never gives.
+func (f *Function) handledFailure() bool {
+	return f.cause != nil && slices.ContainsFunc(f.Calls, func(c *Call) bool {
+		return !c.unstarted && c.hasEffect() && c.after >= f.cause.Newest.Entry
+	})
 }
 
 // blockedByChild reports whether a call that is to be repeated has a child that can be neither resumed nor replaced.
@@ -19,8 +25,10 @@ func (f *Function) blockedByChild(repeated func(*Call) bool) bool {
 			return false
 		case !child.Ended():
 			return child.canceled || child.stop != nil
+		case child.mayHaveUndone():
+			return child.leftEffects()
 		default:
-			return child.mayHaveUndone() && child.leftEffects()
+			return child.handledFailure()
 		}
 	})
 }

@@ -72,7 +72,7 @@ func (f *Function) Restart() error {
 // Retry continues an unsuccessful execution, unless it may have undone earlier steps.
 func (f *Function) Retry() error {
 	blocked := f.blockedByChild(func(c *Call) bool { return c == f.cause || c.stopped || !c.Newest.final || f.unhandledChild(c) })
-	return f.operate(f.Ended() && f.Status != "COMPLETED" && !f.mayHaveUndone() && !f.undoneAbove() && !blocked, f.retry)
+	return f.operate(f.Ended() && f.Status != "COMPLETED" && !f.mayHaveUndone() && !f.handledFailure() && !f.undoneAbove() && !blocked, f.retry)
 }
 
 func (f *Function) retry() {

@@ -20,10 +20,26 @@ func (a *API) change(c *call, body fsm.Body) (fsm.Outcome, error) {
 		warnings = append(warnings, text)
 	}
 	if err == nil {
-		c.warn(warnings)
+		c.warn(append(warnings, planWarnings(out.Result)...))
 	}
 	return out, err
 }
+
+// planWarnings returns the summaries of the plans that need confirmation.
+func planWarnings(res fsm.Result) (texts []string) {
+	if text := res.Plan.Warning(); text != "" {
+		texts = append(texts, text)
+	}
+	for _, item := range res.Items {
+		if text := item.Plan.Warning(); text != "" {
+			texts = append(texts, "execution "+item.Exec.String()+": "+text)
+		}
+	}
+	return texts
+}
+
+// confirmation returns the query parameter confirm, which Conductor does not have.
+func (c *call) confirmation() fsm.Confirmation { return fsm.Confirmation{Confirm: c.text("confirm")} }
 
 // maxWarningBytes bounds the Warning headers of a response: nginx allows 4 KiB for all headers by default.
 const maxWarningBytes = 2 << 10

@@ -9,21 +9,21 @@ import (
 )
 
 func verbRoutes() []route {
-	reason := text("reason")
+	reason, confirm := text("reason"), text("confirm")
 	return []route{
 		{method: "PUT", path: "/workflow/{workflowId}/pause", about: "Pause a workflow",
 			does: verb(func(_ *call, id fsm.ExecID) fsm.Body { return &fsm.PauseExecution{Exec: id} })},
 		{method: "PUT", path: "/workflow/{workflowId}/resume", about: "Resume a workflow",
 			does: verb(func(_ *call, id fsm.ExecID) fsm.Body { return &fsm.ResumeExecution{Exec: id} })},
 		{method: "POST", path: "/workflow/{workflowId}/restart", about: "Restart a workflow that has ended",
-			query: []param{flag("useLatestDefinitions", false)}, none: http.StatusNoContent,
+			query: []param{flag("useLatestDefinitions", false), confirm}, none: http.StatusNoContent,
 			does: verb(func(c *call, id fsm.ExecID) fsm.Body {
-				return &fsm.RestartExecution{Exec: id, Latest: c.flag("useLatestDefinitions")}
+				return &fsm.RestartExecution{Exec: id, Latest: c.flag("useLatestDefinitions"), Confirmation: c.confirmation()}
 			})},
 		{method: "POST", path: "/workflow/{workflowId}/retry", about: "Retry the failed tasks of a workflow",
-			query: []param{flag("resumeSubworkflowTasks", false)}, none: http.StatusNoContent, does: does((*API).retry)},
+			query: []param{flag("resumeSubworkflowTasks", false), confirm}, none: http.StatusNoContent, does: does((*API).retry)},
 		{method: "POST", path: "/workflow/{workflowId}/rerun", about: "Rerun a workflow from one of its tasks",
-			does: reads((*API).rerun), tells: plain("")},
+			query: []param{confirm}, does: reads((*API).rerun), tells: plain("")},
 		{method: "DELETE", path: "/workflow/{workflowId}", about: "Terminate a workflow",
 			query: []param{reason, flag("triggerFailureWorkflow", false)},
 			does: verb(func(c *call, id fsm.ExecID) fsm.Body {
@@ -38,7 +38,7 @@ func verbRoutes() []route {
 		{method: "POST", path: "/workflow/{workflowId}/jump/{taskReferenceName}", about: "Jump to a task of a workflow",
 			does: reads((*API).jump)},
 		{method: "POST", path: "/workflow/{workflowId}/upgrade", about: "Upgrade a running workflow to another version of its definition",
-			does: reads((*API).upgrade)},
+			query: []param{confirm}, does: reads((*API).upgrade)},
 		{method: "POST", path: "/workflow/{workflowId}/resetcallbacks", about: "Reset the callback times of a workflow's tasks, so that they run now", none: http.StatusNoContent,
 			does: verb(func(_ *call, id fsm.ExecID) fsm.Body { return &fsm.ResetCallbacks{Exec: id} })},
 		{method: "PUT", path: "/workflow/decide/{workflowId}", about: "Evaluate a workflow and schedule any tasks that are due",
@@ -67,7 +67,7 @@ func (a *API) retry(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, err = a.change(c, &fsm.RetryExecution{Exec: id, ResumeSubworkflows: c.flag("resumeSubworkflowTasks")})
+	_, err = a.change(c, &fsm.RetryExecution{Exec: id, ResumeSubworkflows: c.flag("resumeSubworkflowTasks"), Confirmation: c.confirmation()})
 	var rejected *fsm.Rejection
 	if errors.As(err, &rejected) && strings.HasPrefix(rejected.ConductorMessage(), "Workflow is still running") {
 		return nil, notFound(rejected.ConductorMessage())
@@ -117,7 +117,7 @@ func (a *API) rerun(c *call, r RerunWorkflowRequest) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	body := &fsm.RerunExecution{Exec: id, WorkflowInput: objectOrNone(r.WorkflowInput), Correlation: string(r.CorrelationID)}
+	body := &fsm.RerunExecution{Exec: id, WorkflowInput: objectOrNone(r.WorkflowInput), Correlation: string(r.CorrelationID), Confirmation: c.confirmation()}
 	if r.ReRunFromTaskID != "" {
 		if body.Task, err = fsm.ParseID(r.ReRunFromTaskID); err != nil || body.Task.Serial == 0 {
 			return nil, badRequest("Task " + r.ReRunFromTaskID + " not found")
@@ -175,7 +175,7 @@ func (a *API) upgrade(c *call, r UpgradeWorkflowRequest) (any, error) {
 	if e, ok := v.Execution(id); ok && r.Name != e.Definition {
 		return nil, badRequest("name: is '" + r.Name + "', but the workflow can only be upgraded to versions of " + e.Definition)
 	}
-	_, err = a.change(c, &fsm.UpgradeExecution{Exec: id, Version: r.Version.int32(), Output: objectOrNone(r.TaskOutput), Input: objectOrNone(r.WorkflowInput)})
+	_, err = a.change(c, &fsm.UpgradeExecution{Exec: id, Version: r.Version.int32(), Output: objectOrNone(r.TaskOutput), Input: objectOrNone(r.WorkflowInput), Confirmation: c.confirmation()})
 	return empty{}, err
 }
 

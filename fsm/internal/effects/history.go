@@ -66,6 +66,12 @@ type Call struct {
 	UsesModel bool // its result may depend on a language model
 	Received  bool // it has taken a signal or a request from the inbox
 
+	Strict bool // a replay uses its record only for equal arguments
+	// FirstFailure is the journal number of the call's first failure that a retry has withdrawn, or 0.
+	FirstFailure uint32
+	// AfterFailure means that the call may depend on a failure that an earlier retry has withdrawn.
+	AfterFailure bool
+
 	// Compensation means that the call undoes earlier work. Targeted means that the record identifies that work.
 	Compensation, Targeted bool
 	// Undoes is the id of the call that declared or registered this compensation. It is 0 if a worker made the call.

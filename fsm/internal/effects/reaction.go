@@ -63,6 +63,11 @@ func ActedOnCancellation(h History, limit int) Result {
 
 // CalledAfter reports whether a function has started an effect, a reply or a wait after it received a journal entry.
 func CalledAfter(h History, entry uint32, limit int) Result {
+	return ReactedTo(h, Call{}, entry, limit)
+}
+
+// ReactedTo is like CalledAfter for the outcome of a call, but ignores the calls that are independent of it.
+func ReactedTo(h History, to Call, entry uint32, limit int) Result {
 	s := scan{limit: limit}
 	for c := range h.Descend() {
 		switch ok := s.next(c.ID); {
@@ -70,6 +75,7 @@ func CalledAfter(h History, entry uint32, limit int) Result {
 			return s.decided(No, Call{})
 		case !ok:
 			return s.finished(No)
+		case c.Branch.IndependentOf(to.Branch, entry):
 		case !c.Unstarted && (c.Kind.HasEffect() || c.Kind == def.CallSleep || c.Kind == def.CallReply || c.Kind.Receives()):
 			return s.decided(Yes, c)
 		}

@@ -1,0 +1,211 @@
+package fsm
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/def"
+)
+
+var askFirst = Confirmation{RequireConfirmation: true}
+
+// wantGroups compares a complete plan. An exclamation mark means that the group needs confirmation.
+func wantGroups(t testing.TB, p *RepairPlan, want ...string) {
+	t.Helper()
+	var got []string
+	for _, g := range p.Groups {
+		action := []string{"", "keep", "same", "new", "after", "redeliver", "discard"}[g.Action]
+		if g.NeedsConfirmation {
+			action += "!"
+		}
+		got = append(got, fmt.Sprint(action, " ", g.Name, " ", g.Count))
+	}
+	if !slices.Equal(got, want) || p.Incomplete || p.NeedsConfirmation != strings.Contains(fmt.Sprint(want), "!") {
+		t.Fatalf("plan (incomplete %t, needs confirmation %t):\ngot  %q\nwant %q", p.Incomplete, p.NeedsConfirmation, got, want)
+	}
+}
+
+func (w *twin) dryPlan(b Body) *RepairPlan {
+	w.t.Helper()
+	res, err := DryRun(w.a.View(), nil, b)
+	if err != nil || res.Rejection != nil {
+		w.t.Fatalf("the dry run failed: %v, %v", err, res.Rejection)
+	}
+	return res.Plan
+}
+
+// confirmEnforced checks that a repair is rejected with the plan of its dry run. It then adds the digest to b, and applies it.
+func (w *twin) confirmEnforced(b Body, groups ...string) {
+	w.t.Helper()
+	plan := w.dryPlan(b)
+	wantGroups(w.t, plan, groups...)
+	res := w.do(b)
+	if wantRejected(w.t, res, Conflict, "--confirm "+plan.Digest); !reflect.DeepEqual(res.Rejection.Plan, plan) {
+		w.t.Fatalf("got the plan %+v, want %+v", res.Rejection.Plan, plan)
+	}
+	b.(repairCommand).confirmation().Confirm = plan.Digest
+	w.must(b)
+}
+
+func TestPlanNamesThePaymentOfAReplacedChild(t *testing.T) {
+	for _, name := range []string{"registered", "strict", "declared"} {
+		parent, hold := newProtocol2Run(t), localStep("hold")
+		child := parent.callPayingChild()
+		groups := []string{"new! pay 1", "new! hold 1", "new f 1", "new ship 1"}
+		if name == "declared" {
+			hold.CompensatedBy, hold.Input = "undo", []byte(`{"id":"hold"}`)
+			groups = []string{"new! pay 1", "new f 1", "new hold 1", "new ship 1"}
+		} else {
+			child.record(undoOf("hold"))
+		}
+		child.completeCall(hold)
+		child.failCall(localStep("ship"))
+		child.report(AdvanceFunction{Then: ThenFail, Cause: "ship", Strict: name == "strict"})
+		child.wantUndone("hold")
+		parent.failBy("f")
+		if retry := (&RetryExecution{Exec: parent.id}); name == "registered" { // Release 0.4.0 accepts this from a script.
+			wantRejected(t, parent.do(&RetryExecution{Exec: parent.id, Confirmation: askFirst}), Conflict, `runs "pay"`)
+			wantGroups(t, parent.must(retry).Plan, groups...)
+		} else {
+			parent.confirmEnforced(retry, groups...)
+		}
+		wantRejected(t, parent.do(&RestartExecution{Exec: child.id}), Conflict, "has replaced it")
+	}
+}
+
+func TestRerunRedeliversOrDiscardsMessages(t *testing.T) {
+	for _, discard := range []bool{false, true} {
+		f := newLargeRun(t, 2)
+		f.completeCall(localStep("load"))
+		f.completeCall(localStep("propose"))
+		f.signal("ok", `{}`)
+		f.record(signalWait("ok"))
+		f.then(ThenReturn)
+		rerun, message, wait := f.rerunFrom("propose"), "redeliver! ok 1", "ok completed 4"
+		if rerun.DiscardMessages = discard; discard {
+			message, wait = "discard ok 1", "ok open"
+		}
+		wantGroups(t, f.must(rerun).Plan, "new! propose 1", message, "keep load 1")
+		f.resume()
+		f.record(signalWait("ok"))
+		f.wantCalls("load completed 1", wait)
+	}
+}
+
+func TestDigestCoversTheRequest(t *testing.T) {
+	f := newLargeRun(t, 2)
+	f.failWithAlert()
+	withInput := func(input string) Body { return &RerunExecution{Exec: f.id, WorkflowInput: []byte(input)} }
+	seen := map[string]bool{}
+	wantNew := func(b Body) {
+		digest := f.dryPlan(b).Digest
+		if seen[digest] {
+			t.Errorf("%+v has the digest of another repair", b)
+		}
+		seen[digest] = true
+	}
+	latest := &RestartExecution{Exec: f.id, Latest: true}
+	for _, b := range []Body{
+		&RetryExecution{Exec: f.id}, &RetryExecution{Exec: f.id, Calls: []string{"ship"}}, &RestartExecution{Exec: f.id}, latest,
+		withInput(""), withInput(`{"a":1,"b":2}`), withInput(`{"a":1,"b":3}`), f.rerunFrom("ship"),
+	} {
+		wantNew(b)
+	}
+	if !seen[f.dryPlan(withInput(`{"b":2, "a":1}`)).Digest] {
+		t.Error("the formatting of an input changes the digest")
+	}
+	f.must(&RegisterFunction{Name: "f", Version: 2, Protocol: 2})
+	wantNew(latest)
+	f.a.valueSecret = "another cluster"
+	wantNew(latest)
+}
+
+func TestRepeatedRerunGetsItsFirstResponse(t *testing.T) {
+	f := newProtocol2Run(t)
+	rerun := func(ref string) Result {
+		return f.send(&Command{RequestID: RequestID{1}, Body: largeRun{f, 2}.rerunFrom(ref)})
+	}
+	f.failWithAlert()
+	want := rerun("ship")
+	f.resume()
+	f.failWithAlert()
+	if got := rerun("ship"); !got.Repeated || got.Index != want.Index || got.Plan.Digest != want.Plan.Digest || got.Plan.Warning() != want.Plan.Summary {
+		t.Errorf("got %+v, want a repeat of %+v", got, want)
+	}
+	wantRejected(t, rerun("alert"), Duplicate, "different request")
+}
+
+func TestBulkSkipsAnUnconfirmedRepair(t *testing.T) {
+	risky := newProtocol2Run(t)
+	safe := protocol2Run{risky.startFunction("f")}
+	risky.failWithAlert()
+	safe.failAtStep()
+	digest := risky.dryPlan(&RetryExecution{Exec: risky.id}).Digest
+	items := risky.must(&Bulk{Verb: BulkRetry, IDs: []ExecID{risky.id, safe.id}}).Items
+	wantRejected(t, Result{Rejection: items[0].Rejection}, Conflict, digest)
+	wantGroups(t, items[1].Plan, "same ship 1")
+	items = risky.must(&Bulk{Verb: BulkRetry, IDs: []ExecID{risky.id}, Confirmed: []ConfirmedPlan{{risky.id, digest}}}).Items
+	wantGroups(t, items[0].Plan, "after! alert 1", "same ship 1")
+}
+
+func TestPlansNeedTheirStateVersion(t *testing.T) {
+	f := newLargeRun(t, 2)
+	f.failAtStep()
+	for _, b := range []Body{
+		&RetryExecution{Exec: f.id, Steps: []string{"ship"}}, &RerunExecution{Exec: f.id, DiscardMessages: true},
+		&RestartExecution{Exec: f.id, Confirmation: askFirst}, &UpgradeExecution{Exec: f.id, Confirmation: askFirst},
+		&Bulk{Verb: BulkRetry, IDs: []ExecID{f.id}, RequireConfirmation: true},
+	} {
+		res, _ := f.tryOnCopy(b, Version17, 0)
+		wantRejected(t, res, Conflict, "until all nodes are upgraded")
+	}
+	if res, _ := f.tryOnCopy(&RetryExecution{Exec: f.id}, Version17, 0); res.Rejection != nil || res.Plan != nil {
+		t.Errorf("got %+v, want a retry without a plan", res)
+	}
+}
+
+func TestPlansAreBounded(t *testing.T) {
+	f := newProtocol2Run(t)
+	f.record(callNamed(def.CallValue, "now"), callNamed(def.CallValue, "uuid"))
+	f.failAtStep()
+	s := forkState(f.a.View())
+	e, _ := s.find(f.id)
+	p := repairPlanner{s: s, left: 2}
+	p.repeatAll(e)
+	if plan := p.Finish("restart", f.id); !plan.Incomplete || !plan.NeedsConfirmation || len(plan.Groups) != 1 {
+		t.Errorf("got %+v, want an incomplete plan with the newest call", plan)
+	}
+	s.begin(f.index+1, &Entry{})
+	s.scratch.planRows = maxEntryPlanRows + 1
+	wantRejected(t, s.step(&Command{Body: &RetryExecution{Exec: f.id}}), Busy, "too many large executions")
+}
+
+func TestPlansOfJSONWorkflows(t *testing.T) {
+	w := newTwin(t)
+	w.define(workflow("order", plainStep("pay"), plainStep("ship")))
+	parent := w.startSaga(workflow("p", `{"name":"fork","taskReferenceName":"fork","type":"FORK_JOIN","forkTasks":[[`+plainStep("mail")+
+		`],[{"name":"sub","taskReferenceName":"sub","type":"SUB_WORKFLOW","subWorkflowParam":{"name":"order"}}]]}`,
+		`{"name":"join","taskReferenceName":"join","type":"JOIN","joinOn":["mail","sub"]}`))
+	w.succeed("pay")
+	ship, input := w.mustPoll("ship"), []byte(`{"n":2}`)
+	child := ship.Task.Exec
+	upgrade, _ := w.a.View().JudgeUpgrade(&UpgradeExecution{Exec: child, Input: input})
+	wantGroups(t, upgrade.Plan, "same! ship 1", "keep pay 1")
+	w.failLease(ship, true)
+
+	retry := &RetryExecution{Exec: parent.id}
+	wantGroups(t, w.dryPlan(retry), "new! pay 1", "same mail 1", "new sub 1", "new ship 1")
+	wantGroups(t, w.dryPlan(&RetryExecution{Exec: parent.id, ResumeSubworkflows: true}), "same ship 1", "same mail 1", "keep pay 1")
+	wantGroups(t, w.dryPlan(&RestartExecution{Exec: child}), "new! pay 1", "new ship 1", "same mail 1")
+	wantGroups(t, w.dryPlan(&RerunExecution{Exec: child, Task: ship.Task, WorkflowInput: input}), "same! ship 1", "new ship 1", "same mail 1", "keep pay 1")
+	wantRejected(t, w.do(&RetryExecution{Exec: child, Steps: []string{"ship"}}), Conflict, "is a JSON workflow")
+
+	w.must(&RerunExecution{Exec: child, Task: ship.Task, TaskInput: input, Confirmation: askFirst})
+	w.failNext("ship")
+	if got := w.must(retry).Plan.Warning(); !strings.Contains(got, child.String()+" and discards its corrections") {
+		t.Errorf("got the warning %q, want it to name the corrected child", got)
+	}
+}

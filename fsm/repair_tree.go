@@ -1,0 +1,171 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/internal/effects"
+	"github.com/pawlhq/pawl/fsm/types"
+)
+
+// A plan reads only the executions that a repair loads from the archive: ancestors and unsuccessful children. It lists
+// any other child as a single call. Archiving therefore does not change a plan.
+
+// failedChild returns the child of t, if both have ended without success.
+func (s *State) failedChild(e *execution, t *task) (*execution, bool) {
+	c, ok := s.find(t.child)
+	return c, ok && c.parent == t.id && !t.retried && !t.status.Successful() && c.status.Terminal() && c.status != Completed &&
+		s.nodeOf(e, t.node).Kind == def.SubWorkflow
+}
+
+// resume plans a task that gets another attempt. For its child, it follows State.reopen and State.inheritChild.
+func (p *repairPlanner) resume(e *execution, t *task, mode revivalMode) {
+	s := p.s
+	owner := s.attemptWithChild(e, t)
+	c, found := s.find(owner.child)
+	_, resumable := s.resumableChild(e, owner)
+	switch {
+	case owner.child.IsZero(), found && c.parent != owner.id: // the latter has joined an execution by its key
+		p.add(types.RepairSameKey, e, t, false)
+	case !found, !resumable && (mode == reviveRetry || owner != t || s.mustBeReplaced(c)):
+		p.replaceChild(e, owner)
+	case owner != t && !s.keepsPreviousChild(e, owner):
+		p.replaceChild(e, owner)
+	case !c.status.Terminal() || c.status == Completed:
+		p.keep(e, t)
+	case c.sweep == sweepReviving || p.left == 0:
+		p.Incomplete = true
+	case !resumable || !s.mayHaveUndone(c):
+		p.resumeChild(e, t, c)
+	case !s.leftEffects(c), s.replaceableIfConfirmed(c) && p.approve(c):
+		p.replaceChild(e, owner)
+	default:
+		p.keep(e, t)
+	}
+}
+
+// attemptWithChild returns t, or an earlier attempt if t ended before it could start or resume the child of its step.
+func (s *State) attemptWithChild(e *execution, t *task) *task {
+	for x, ok := t, s.nodeOf(e, t.node).Kind == def.SubWorkflow; ok; x, ok = s.tasks.Get(TaskID{Exec: e.id, Serial: x.retriedOf}) {
+		if !x.child.IsZero() {
+			return x
+		}
+	}
+	return t
+}
+
+func (s *State) keepsPreviousChild(e *execution, t *task) bool {
+	_, ok := s.resumesAutomatically(e, t)
+	return ok
+}
+
+func (p *repairPlanner) resumeChild(e *execution, t *task, c *execution) {
+	if c.function == nil {
+		p.add(types.RepairSameKey, e, t, false)
+		p.eachTask(c, func(step *task) { p.continueStep(c, step, reviveBelow) })
+		return
+	}
+	r := p.s.analyzeRetry(c, nil)
+	if r.PassesHandler && !p.approve(c) {
+		p.keep(e, t)
+		return
+	}
+	p.add(types.RepairSameKey, e, t, false)
+	p.retryFunction(c, r)
+}
+
+// approve includes a child that continues only after a confirmation, and reports whether the operation allows that.
+func (p *repairPlanner) approve(c *execution) bool {
+	if !p.mayApprove && !c.linked().repairApproved {
+		p.Note(join("child ", c.id.String(), " stays failed until you retry its parent"))
+		return false
+	}
+	p.approved, p.Unsafe = append(p.approved, c.id), true
+	return true
+}
+
+// replaceChild plans a task whose next attempt starts a new child.
+func (p *repairPlanner) replaceChild(e *execution, t *task) {
+	c, ok := p.s.failedChild(e, t)
+	if !ok || c.sweep == sweepReviving {
+		p.add(types.RepairNewKey, e, t, true)
+		return
+	}
+	corrected := slices.ContainsFunc(c.trace.list(), Intervention.isCorrection)
+	if corrected {
+		p.Note(join("a new child replaces execution ", c.id.String(), " and discards its corrections (retry that execution to keep them)"))
+	}
+	deletedCalls := c.function != nil && c.lineage().round > 0 || c.linked().repeatedBelow != 0
+	p.add(types.RepairNewKey, e, t, corrected || deletedCalls || c.requestLinks().read)
+	p.repeatAll(c)
+}
+
+// isCorrection reports whether the operation may have changed the data or the path of its execution.
+func (i Intervention) isCorrection() bool {
+	return slices.Contains([]string{"rerun", "rerun-with-result", "skip", "jump", "upgrade", "set_variables"}, i.Verb)
+}
+
+// repeatAll plans an execution whose work starts again from the beginning.
+func (p *repairPlanner) repeatAll(e *execution) {
+	undone := p.compensatedKeys(e)
+	p.eachTask(e, func(t *task) { p.repeat(e, t, undone) })
+}
+
+// repeat plans a task that becomes new work. undone is the result of compensatedKeys.
+func (p *repairPlanner) repeat(e *execution, t *task, undone map[string]bool) {
+	s := p.s
+	if s.receivedMessage(e, t) {
+		p.add(types.RepairDiscard, e, t, false)
+	}
+	if !s.isEffect(e, t) || s.isUndoTask(e, t) {
+		return
+	}
+	compensated := len(undone) > 0 && undone[s.idempotencyKey(t).String()] ||
+		e.function == nil && e.compensated() && e.failedCompensations() == 0 && t.rareState().compensation != 0
+	if _, failed := s.failedChild(e, t); failed && !compensated {
+		p.replaceChild(e, t)
+		return
+	}
+	p.add(types.RepairNewKey, e, t, effects.Stands(t.facts(), s.dispatchFacts(e, t), compensated))
+}
+
+// compensatedKeys returns the idempotency keys of a function's calls whose declared compensation has completed.
+func (p *repairPlanner) compensatedKeys(e *execution) map[string]bool {
+	if e.function == nil || !e.compensated() {
+		return nil
+	}
+	keys := map[string]bool{}
+	for id, f := range p.s.fragments.From(TaskID{Exec: e.id, Serial: e.saga.first}) {
+		if id.Exec != e.id || p.left == 0 {
+			break
+		}
+		if p.left--; f.call.compensatedKey != "" && p.s.newestAttempt(e, f).status == TaskStatusCompleted {
+			keys[f.call.compensatedKey] = true
+		}
+	}
+	return keys
+}
+
+// ancestors plans the parents that resume with e, as in opReviveParent. It also lists a function that has already handled
+// the failure of e.
+func (p *repairPlanner) ancestors(e *execution, completedToo bool) {
+	s := p.s
+	if why := s.unusedResult(e); why != "" && e.status != Completed {
+		parent := s.planOf(s.parentOf(e)).Name
+		p.Add(types.RepairAfterFailure, effects.Subject{PlannedCall: types.PlannedCall{Ref: parent, Task: e.parent}, Name: parent, Definition: parent}, true)
+		p.Note(why)
+	}
+	p.mayApprove = false
+	for range MaxDepth {
+		parent, from := s.dependentParent(e)
+		if parent == nil || !parent.status.Terminal() || parent.compensated() || parent.keepsOutcome(completedToo) {
+			return
+		}
+		p.eachTask(parent, func(t *task) {
+			if t.id != from.id {
+				p.continueStep(parent, t, reviveBelow)
+			}
+		})
+		e = parent
+	}
+}
