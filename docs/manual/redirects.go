@@ -35,6 +35,10 @@ var redirects = map[string]string{
 	"/docs/typescript#inside-a-function":       "/docs/functions?language=TypeScript#calls",
 	"/docs/typescript#testing":                 "/docs/testing?language=TypeScript",
 	"/docs/testing#testing-go-functions":       "/docs/testing?language=Go#testing-functions",
+
+	"/docs/guarantees#mistakes-that-pawl-cannot-detect": "/docs/guarantees#limits",
+	"/docs/guarantees#retrying-parents-and-children":    "/docs/repair#parents-and-children",
+	"/docs/guarantees#underlying-rules":                 "/docs/guarantees#rules",
 }
 
 // movedSections returns a link for each section that has moved from a page. Browsers do not send the anchor, so the
