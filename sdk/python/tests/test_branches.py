@@ -124,6 +124,11 @@ def test_a_failure_omits_the_errors_of_a_batch_that_the_code_has_caught() -> Non
     assert (run.ending.cause, run.ending.unhandled) == ("b", ())
 
 
+def test_a_failure_omits_a_slow_call_that_a_fallback_has_replaced() -> None:
+    run = Execution(lambda: [pawl.spawn(a).done() or b(), undo()]).end("a", outcome=FAILED).end("b").run()
+    assert run.end("undo", outcome=FAILED).run().ending.unhandled == ()
+
+
 @pytest.mark.parametrize("seed", range(4))
 def test_nested_batches_keep_their_uuids_through_two_retries(seed: int) -> None:
     order, ids = random.Random(seed), {}

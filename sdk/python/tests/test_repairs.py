@@ -119,7 +119,7 @@ def test_a_retry_past_a_handler_needs_confirmation(shared_sandbox: Sandbox) -> N
 
 def _persist(races: bool, key: str) -> None:
     for _ in range(2):
-        with contextlib.suppress(pawl.TimedOut):
+        with contextlib.suppress(() if races else pawl.TimedOut):
             if pawl.race(lambda: pay.options(key=key)(1), pawl.after(60)) if races else timed_pay.options(key=key)(1):
                 return
         mail("slow")
@@ -189,7 +189,8 @@ def test_parked_calls_are_resumed_failed_or_completed(shared_sandbox: Sandbox) -
     broken.clear()
     assert client.fail_parked(execution=runs[0].id) == client.complete_parked(7, execution=runs[1].id) == 1
     assert client.resume_parked(step="parking_pay") == 1
-    assert (failure_of(runs[0].result).message, runs[1].result(), runs[2].result()) == ("no response", 7, 2)
+    assert failure_of(runs[0].result).message == "parking_pay failed: no response"
+    assert (runs[1].result(), runs[2].result()) == (7, 2)
     assert paid() == [0, 1, 2]
 
 

@@ -139,6 +139,7 @@ class Injector:
         """limits has the declared timeout of each step in seconds. Without collects, candidates stays empty."""
         self._limits, self._collects = limits, collects
         self._late: dict[tuple[str, str], _LateResult] = {}  # by execution id and reference name
+        self._disturbed: set[tuple[str, str]] = set()  # the calls that have lost an attempt to a fault
         self._client, self._planned, self._timeout = client, faults, timeout
         self._root: Future[Execution[Any]] = Future()  # A step can start before the start request returns.
         self._script = {wait: deque(payloads) for wait, payloads in script.items()}
@@ -215,7 +216,7 @@ class Injector:
     def _delay(self, step: Attempt, value: Any) -> Any:
         """Returns the result of a step, unless the attempt must outlast its timer. Snoozing lets the sandbox skip."""
         late = self._late.get((step.execution_id, step.ref))
-        if late is None or not late.seconds or step.task_id in late.attempts or len(late.attempts) == _MAX_TIMEOUTS:
+        if late is None or step.task_id in late.attempts or len(late.attempts) == _MAX_TIMEOUTS:
             return value
         late.value = value
         late.attempts.add(step.task_id)
@@ -252,6 +253,8 @@ class Injector:
             seconds = self._time_limit(task) if self._collects or is_planned else 0
             kinds = [*_KINDS, _RETRY, *([_TIMEOUT] if seconds else [])]
         kind = self._visit(step.ref, kinds)
+        if kind in (_CRASH, _TIMEOUT):
+            self._disturbed.add((step.execution_id, step.ref))
         if kind == _TIMEOUT:
             self._late[step.execution_id, step.ref] = _LateResult(seconds + 1, set())
         if kind in (_FAIL_BEFORE, _FAIL_AFTER, _RETRY):
@@ -311,10 +314,11 @@ class Injector:
         raise SandboxError(f"execution {execution.id} is still open after the sandbox's timeout")
 
     def _resume(self, task: Task) -> bool:
-        """Resumes a call if the injected timeouts have parked it, and reports whether it did."""
-        if (late := self._late.get((task.execution_id, task.ref))) is None or not late.seconds:
+        """Resumes a call if an injected crash or timeout has parked it, and reports whether it did."""
+        if (call := (task.execution_id, task.ref)) not in self._disturbed:
             return False
-        late.seconds = 0
+        self._disturbed.remove(call)
+        self._late.pop(call, None)
         return self._client.resume_parked(execution=task.execution_id, call=task.ref) > 0
 
     def _tasks(self, execution_id: str, only_open: bool = True) -> Iterator[Task]:

@@ -213,11 +213,11 @@ class Invocation:
         return ending
 
     def _unread_failures(self) -> Iterator[str]:
-        """Yields the failed calls whose errors no code has received, except for the losers of a select."""
-        errors = (error for promise, error in self.machine.unread_errors.items() if not promise.lost)
+        """Yields the failed calls whose errors no code has received, unless the code has given up on them."""
+        errors = (error for promise, error in self.machine.unread_errors.items() if not _is_given_up(promise))
         yield from (failure.ref for failure in failed_calls(errors))
         for record, promise in self.machine.unread.items():
-            if record.outcome not in (COMPLETED, CANCELED) and not promise.lost:
+            if record.outcome not in (COMPLETED, CANCELED) and not _is_given_up(promise):
                 yield record.ref
 
     def _cleanup_calls(self, error: BaseException) -> list[Record]:
@@ -246,6 +246,11 @@ def _terminal(error: BaseException, depth: int = 0) -> BaseException | None:
         return error
     cause = _terminal(error.__cause__, depth + 1) if error.__cause__ and depth < _MAX_CAUSES else None
     return error if cause is None and isinstance(error, tuple(terminal_classes)) else cause
+
+
+def _is_given_up(promise: Promise) -> bool:
+    """Reports whether the code has stopped waiting for the outcome. It may have used a fallback instead."""
+    return promise.lost or (promise.scope is not None and any(scope.lost for scope in promise.scope.lineage()))
 
 
 def _failure(error: BaseException) -> Ending:

@@ -374,9 +374,8 @@ class Machine:
     def stop_awaiting(self, promise: Promise) -> None:
         """Notes that the code continues without the outcome of a call or a branch, which stays open."""
         if promise.opens_scope and promise.scope is not None and not promise.scope.lost:
-            was_read = promise.ended and promise.record not in self.unread
-            if self.strict and not was_read:
-                promise.scope.lost = True
+            promise.scope.lost = not promise.ended or promise.record in self.unread
+            if self.strict and promise.scope.lost:
                 self._repeats.add_unknown(promise, promise.scope)
 
     def spawn_call(self, parent: Branch, call: Call) -> Promise:
