@@ -269,11 +269,14 @@ func TestUnusableResultNeverRunsAgainByItself(t *testing.T) {
 	f.wantResolved(1, ResolveParked{Action: CompleteParked, Step: "undo", Result: []byte(`{}`)})
 	f.wantUndone("x")
 	f.wantUnconfirmed("pay")
+	if page, err := f.a.View().Search(Query{Where: "unknownOutcomes = 1"}); err != nil || len(page.Items) != 1 {
+		t.Errorf("got %d executions and %v, want the failed call to have an unknown outcome", len(page.Items), err)
+	}
 }
 
 func TestUnusableResultFailsUnderTheRulesOf03(t *testing.T) {
 	f := newProtocol2Run(t)
-	f.advance(AdvanceFunction{Rules: Rules03, Calls: []Call{throughQueue(localStep("pay"))}})
+	f.report(AdvanceFunction{Rules: Rules03, Calls: []Call{throughQueue(localStep("pay"))}})
 	f.must(unusableResultOf(f.mustPoll("pay")))
 	f.wantCalls("pay failed 1")
 }

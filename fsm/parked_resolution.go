@@ -161,6 +161,8 @@ func (s *State) selectParkedCalls(c *ResolveParked) (calls parkedCallRange, rej 
 	definition := s.planOf(e).Name
 	switch {
 	case e.status.Terminal(), c.Definition != "" && c.Definition != definition:
+	case e.faulted:
+		return calls, reject(Conflict, "an internal error has paused execution ", e.id.String(), "; resume it first")
 	case c.Step == "":
 		calls = parkedCallsOf(e.id, "", "")
 	default:
