@@ -12,15 +12,9 @@
 
 - kind: break
   change: >-
-    If the SDK rejects the result of a step, the step runs again without limit, even without retries.
-    0.3.0 stored the result, or failed the step after one attempt.
+    If the result of a step is not JSON or too large, its call is parked, unless the function selects the rules of 0.3.
+    0.3.0 failed the step.
   failures:
-    - programs: &typescript [0.3.0 manual/typescript/manual.test.ts]
-      test: a step without retries runs once if its result is circular
-      output: the step was repeated
-    - programs: &go [0.3.0 manual/go/functions]
-      test: TestStepWithoutRetriesRunsOnceIfItsResultIsNotJSON
-      output: the step was repeated
     - {programs: [0.3.0 sdk/e2e], test: TestLargeAndBadPayloads, output: context deadline exceeded; want grow failed}
     - programs: &conformance
         - 0.3.0 jepsen/conformance/programs/go
@@ -33,8 +27,8 @@
   change: A function that returns waits for its open children, so they have their effects. 0.3.0 canceled them.
   failures:
     - {programs: &python [0.3.0 manual/python/test_manual.py], test: test_a_return_cancels_an_open_child, output: "AssertionError: the paid order was voided"}
-    - {programs: *typescript, test: a return cancels an open child, output: the paid order was voided}
-    - {programs: *go, test: TestReturnCancelsAnOpenChild, output: the paid order was voided}
+    - {programs: &typescript [0.3.0 manual/typescript/manual.test.ts], test: a return cancels an open child, output: the paid order was voided}
+    - {programs: &go [0.3.0 manual/go/functions], test: TestReturnCancelsAnOpenChild, output: the paid order was voided}
 
 - kind: break
   change: A Python result with a named time zone has the additional key pawl.types, unless its function sets rules="0.3".
@@ -103,6 +97,17 @@
     - {programs: *withStacks, test: RetryWithOpenBranch, output: *stack}
 
 # Accepted differences
+
+- kind: accepted
+  change: A call whose result cannot be stored is parked until an operator resolves it.
+  corrects: The step ran again without limit although its body had returned, and so repeated its effect.
+  failures:
+    - programs:
+        - 0.4.0 test/conformance/programs/go
+        - 0.4.0 test/conformance/programs/python
+        - 0.4.0 test/conformance/programs/typescript
+      test: F24BadResult
+      output: "cases_payload_test.go:36: wait for execution"
 
 - kind: accepted
   change: The server records each registered compensation and each cancellation, so an execution has additional tasks.
