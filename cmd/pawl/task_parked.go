@@ -114,7 +114,7 @@ func newParkedAction(g *globals, action apiv1.ResolveParkedRequest_Action, pastT
 		c.Flags().StringVar(&req.Result, "result", "", "result of the call: a JSON object, @FILE, or - for standard input")
 		c.Flags().BoolVar(&all, "all", false, "give the same result to all selected calls of --step")
 	}
-	c.Flags().StringVar(&req.Reason, "reason", "", "reason to record in the history of each execution")
+	c.Flags().StringVar(&req.Reason, "reason", "", reasonUsage)
 	c.Flags().StringVar(&req.RequestId, "request-id", "", requestIDUsage)
 	return withDryRun(c)
 }
