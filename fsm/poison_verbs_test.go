@@ -2,6 +2,24 @@ package fsm
 
 import "testing"
 
+// poisonRetry retries an execution, and poisons a task before the background work starts. An earlier fault would reject
+// the command, because its plan reads every task.
+func (w *twin) poisonRetry(id ExecID, task TaskID) (heal func()) {
+	w.t.Helper()
+	w.alter(func(s *State) {
+		if rej := s.step(&Command{Body: &RetryExecution{Exec: id}}).Rejection; rej != nil {
+			w.t.Fatal(rej)
+		}
+		for _, i := range s.scratch.soon {
+			s.push(i)
+		}
+		s.scratch.soon = nil
+	})
+	heal = w.poison(task)
+	w.tick(0)
+	return heal
+}
+
 func TestFaultInTheSweepOfAVerbPausesItsExecutionOnly(t *testing.T) {
 	w := newPoisoned(t)
 	w.define(forked)
@@ -10,8 +28,7 @@ func TestFaultInTheSweepOfAVerbPausesItsExecutionOnly(t *testing.T) {
 	for _, x := range []ExecID{id, other} {
 		w.must(&UpdateTask{Exec: x, Ref: "t1", Status: TaskStatusFailed})
 	}
-	heal := w.poison(TaskID{Exec: id, Serial: 3})
-	w.must(&RetryExecution{Exec: id})
+	heal := w.poisonRetry(id, TaskID{Exec: id, Serial: 3})
 	w.must(&RetryExecution{Exec: other})
 	w.wantFaulted(id)
 	if e := w.execution(other); e.Status != Running {
@@ -56,8 +73,7 @@ func TestAParentAtFaultHearsOfItsChildWhenItIsResumed(t *testing.T) {
 		id := w.start("p", `{}`)
 		task, _ := w.a.View().Task(TaskID{Exec: id, Serial: 2})
 		w.must(&UpdateTask{Exec: task.Child, Ref: "t1", Status: TaskStatusFailed})
-		heal := w.poison(TaskID{Exec: id, Serial: 1})
-		w.must(&RetryExecution{Exec: task.Child})
+		heal := w.poisonRetry(task.Child, TaskID{Exec: id, Serial: 1})
 		w.wantFaulted(id)
 		w.must(&UpdateTask{Exec: task.Child, Ref: "t1", Status: TaskStatusCompleted})
 		w.must(&UpdateTask{Exec: task.Child, Ref: "t2", Status: TaskStatusCompleted})
