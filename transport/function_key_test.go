@@ -1,9 +1,11 @@
 package transport
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/internal/recording"
@@ -37,6 +39,31 @@ func TestKeysRulesAndUncertainCallsReachClientsAndRecordings(t *testing.T) {
 	e := res.GetExecution()
 	if err != nil || e.UnknownOutcomes != 1 || e.DifferentInputs != 1 || len(e.UncertainCalls) != 2 || e.UncertainCalls[1].Kind != apiv1.UncertainCall_DIFFERENT_INPUT {
 		t.Errorf("got %v (%v), want one unknown outcome and one different input", e, err)
+	}
+}
+
+func TestStrictJoinAcceptsAnEqualInputWithASecret(t *testing.T) {
+	f := startSecretFunction(t, fsm.Newest)
+	for _, ref := range []string{"first", "second"} {
+		f.mustAdvance(&apiv1.AdvanceReport{Protocol: 2, Calls: []*apiv1.NewCall{
+			{Ref: ref, Name: "child", Kind: apiv1.CallKind_CALL_KIND_CHILD, Key: "k", Input: secretData, Strict: true},
+		}})
+	}
+	if r, text := f.site.recording(t, f.task.ExecutionId); r.Calls[1].Outcome != "OPEN" || r.Attempts[1].Child != r.Attempts[2].Child {
+		t.Errorf("got the recording %s, want two calls that wait for one child", text)
+	}
+}
+
+func TestRecordingHasEveryFieldOfARecordedCall(t *testing.T) {
+	members := map[string]bool{}
+	for _, field := range reflect.VisibleFields(reflect.TypeFor[recording.Call]()) {
+		members[strings.TrimSuffix(field.Tag.Get("json"), ",omitempty")] = true
+	}
+	fields := (&apiv1.RecordedCall{}).ProtoReflect().Descriptor().Fields()
+	for i := range fields.Len() {
+		if name := fields.Get(i).JSONName(); !members[name] {
+			t.Errorf("a recording lacks the field %s", name)
+		}
 	}
 }
 

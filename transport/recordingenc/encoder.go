@@ -127,7 +127,7 @@ func (e *encoder) call(x fsm.RecordingCall) bool {
 		Outcome: apiv1.RecordedCall_Outcome(c.Outcome).String(), Entry: c.Entry, Reason: c.Reason, Key: x.Key,
 		Inline: c.Inline, Compensation: c.Compensation, CompensatedBy: c.CompensatedBy, ChangedArguments: c.ChangedArguments,
 		Cleanup: c.Cleanup, Unvalidated: c.Unvalidated, Request: idText(c.Request),
-		Strict: c.Strict, UnknownOutcome: c.UnknownOutcome, Refused: c.Refused,
+		Strict: c.Strict, UnknownOutcome: c.UnknownOutcome, Refused: c.Refused, Retried: c.Retried, AfterFailure: c.AfterFailure, Handler: c.Handler,
 		Input: e.payload(x.Input), Output: e.payload(x.Output),
 	}
 	for _, level := range c.Branch {
