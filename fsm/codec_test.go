@@ -122,6 +122,8 @@ func everyCommand() []*Command {
 		&Command{Body: &RerunExecution{Exec: id, DiscardMessages: true, Confirmation: askFirst}},
 		&Command{Body: &RestartExecution{Exec: id, Confirmation: askFirst}}, &Command{Body: &UpgradeExecution{Exec: id, Confirmation: askFirst}},
 		&Command{Body: &Bulk{Verb: BulkRetry, IDs: []ExecID{id}, Confirmed: []ConfirmedPlan{{id, "d"}}, RequireConfirmation: true, Steps: []string{"s"}}},
+		&Command{Body: &AdvanceFunction{Task: task, Lease: 7, Protocol: 2, Rules: Rules03, Strict: true, Calls: []Call{
+			payWithKey("a__2", "k", "a"), {Kind: def.CallChild, Ref: "c", Name: "c", Key: "k", Conflict: ConflictFail, Strict: true}}}},
 		&Command{Body: registerToolF()}, &Command{Body: &StartExecution{Name: "f", Tool: &someToolCall}}, &Command{Body: &CancelExecution{Exec: id, Tool: "f"}})
 }
 

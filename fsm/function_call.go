@@ -158,6 +158,7 @@ type callInfo struct {
 	refused, reused bool
 	// strictChild means that the child or one of its descendants has made a strict call.
 	strictChild bool
+	keyRetired  bool // see retireStepKey
 	// after is the highest journal number at the time of the call. The call may depend on these results.
 	after   uint32
 	version int32
@@ -235,6 +236,7 @@ func (c *callInfo) fields(f *store.Codec) {
 	f.Flag(122, &c.reused)
 	f.Flag(123, &c.strictChild)
 	store.Num(f, 124, &c.unseen)
+	f.Flag(125, &c.keyRetired)
 }
 
 // callOf returns the fragment of the call that t is an attempt of.

@@ -1,6 +1,10 @@
 package fsm
 
-import "github.com/pawlhq/pawl/fsm/def"
+import (
+	"cmp"
+
+	"github.com/pawlhq/pawl/fsm/def"
+)
 
 // The key of a step identifies its work among the calls with its name, in one round of one execution. Each call with that
 // key has its own record, but they share one idempotency key, one compensation and, once there is one, the result.
@@ -37,13 +41,31 @@ func (c *callInfo) recordedKey() string {
 // repeatedCall returns the earlier call whose work a keyed step repeats, or nil. The call that Repeats names may predate
 // the key, or belong to the round before a rerun.
 func (s *State) repeatedCall(e *execution, c *Call) *fragment {
-	if c.Repeats == "" {
-		return s.newestEqualCall(e, callSignature(e, &callInfo{kind: c.Kind, name: c.Name, compensation: c.Compensation}, c.identity()))
+	if f := s.namedByRepeats(e, c); f != nil && !f.call.keyRetired {
+		return f
 	}
-	if t, ok := s.latestOf(e, c.Repeats); ok && e.isCall(t) {
-		return s.callOf(t)
+	return s.newestEqualCall(e, callSignature(e, &callInfo{kind: c.Kind, name: c.Name, compensation: c.Compensation}, c.identity()))
+}
+
+// namedByRepeats returns the call that Repeats names, if it has the same kind and name and no other key.
+func (s *State) namedByRepeats(e *execution, c *Call) *fragment {
+	t, ok := s.latestOf(e, c.Repeats)
+	if !ok || !e.isCall(t) {
+		return nil
+	}
+	if f := s.callOf(t); f.call.kind == c.Kind && f.call.name == c.Name && cmp.Or(f.call.options().key, c.Key) == c.Key {
+		return f
 	}
 	return nil
+}
+
+// retireStepKey runs before a rerun deletes t. If t has run under the key of an earlier call, the call that replaces t
+// must not get that key again, because the provider would ignore the rerun.
+func (s *State) retireStepKey(e *execution, t *task) {
+	c := &s.callOf(t).call
+	if earlier, ok := s.fragments.Get(TaskID{Exec: e.id, Serial: c.options().repeats}); ok && (c.keyRetired || s.mayHaveEffect(e, t)) {
+		s.fragments.Mut(earlier).call.keyRetired = true
+	}
 }
 
 // admitStepKey rejects a keyed step that would get the idempotency key or the result of other work.
@@ -52,10 +74,9 @@ func (s *State) admitStepKey(e *execution, c *Call) *Rejection {
 		return nil
 	}
 	switch f := s.repeatedCall(e, c); {
-	case f == nil && c.Repeats == "":
-	case f == nil, f.call.kind != c.Kind, f.call.name != c.Name, f.call.options().key != "" && f.call.options().key != c.Key:
+	case c.Repeats != "" && s.namedByRepeats(e, c) == nil:
 		return badField("calls.repeats", "execution ", e.id.String(), " has no call ", quote(c.Repeats), " with the same kind, name and key")
-	case f.call.digest != c.Digest:
+	case f != nil && f.call.digest != c.Digest:
 		return reject(Conflict, "the call ", quote(c.Ref), " has the key of ", quote(s.taskAt(e, f.id.Serial).ref),
 			", but other arguments; give different work a different key")
 	}

@@ -1,9 +1,13 @@
 package fsm
 
 import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // payIn returns a queued step in a known branch.
@@ -65,6 +69,88 @@ func TestStepKeyThatIsDeployedLaterKeepsTheIssuedKey(t *testing.T) {
 	f.complete(keys.want("first", f.pays(payWithKey("pay__3", "a", "pay"))), `{}`)
 	f.complete(keys.want("third", f.pays(payWithKey("pay__4", "", ""))), `{}`)
 	f.wantRefunds(3)
+}
+
+func TestRerunOfAKeyedRepeatGetsANewKey(t *testing.T) {
+	f, keys := newProtocol2Run(t), newKeyLog(t)
+	f.taskType(`{"name":"pay","retryCount":0}`)
+	first, repeat := payIn("pay"), payIn("pay__2")
+	first.Key, repeat.Key, repeat.Repeats = "a", "a", "pay"
+	f.failTask(keys.want("old", f.pays(first)))
+	paid := keys.want("old", f.pays(repeat))
+	f.complete(paid, `{}`)
+	f.then(ThenReturn)
+	f.must(&RerunExecution{Exec: f.id, Task: paid.Task})
+	f.resume()
+	keys.want("new", f.pays(repeat))
+}
+
+func TestRerunReusesTheResultOfAKeptCallWithTheSameKey(t *testing.T) {
+	f := newProtocol2Run(t)
+	f.complete(f.pays(payWithKey("pay", "a", "")), `{"n":1}`)
+	repeat := f.record(payWithKey("pay__2", "a", "pay"))[0]
+	f.then(ThenReturn)
+	f.must(&RerunExecution{Exec: f.id, Task: TaskID{Exec: f.id, Serial: repeat.ID}})
+	f.resume()
+	f.record(payWithKey("pay__2", "a", "pay"))
+	f.wantCalls(`pay completed 1 {"n":1}`, `pay__2 completed 3 {"n":1}`)
+}
+
+// Each step key must have one idempotency key and one refund, and is listed unless the function has received its result.
+func TestRandomKeyedStepsHaveOneEffect(t *testing.T) {
+	r := rand.New(rand.NewPCG(seed.Of(t), 0))
+	for range seed.Runs(t, 40) {
+		f, keys := newProtocol2Run(t), newKeyLog(t)
+		f.restoreEvery = 10
+		f.taskType(`{"name":"pay","retryCount":0}`)
+		var open []Leased
+		newest, done := map[string]string{}, map[string]bool{}
+		for n := 0; n < 20 || len(open) > 0; n++ {
+			r.Shuffle(len(open), func(i, j int) { open[i], open[j] = open[j], open[i] })
+			switch action := r.IntN(5); {
+			case len(open) == 0 || n < 20 && action < 2:
+				ref, key := fmt.Sprint("pay__", n), fmt.Sprint(r.IntN(4))
+				f.record(payWithKey(ref, key, newest[key]))
+				newest[key] = ref
+				if l, runs := f.poll("pay"); runs == done[key] {
+					t.Fatalf("%s: got a lease: %t, although its key has a result: %t", ref, runs, done[key])
+				} else if runs {
+					open = append(open, keys.want(key, l))
+				}
+			case action == 2:
+				f.report(AdvanceFunction{Drops: []string{open[0].Ref}})
+			case action == 3:
+				f.complete(open[0], `{}`)
+				done[f.recorded(open[0].Ref).Key], open = true, open[1:]
+			default:
+				f.failTask(open[0])
+				open = open[1:]
+			}
+		}
+		page, _ := f.a.View().Calls(CallQuery{Exec: f.id})
+		unknown := uint32(0)
+		for _, c := range page.Calls {
+			if slices.ContainsFunc(page.Calls, func(o RecordedCall) bool { return o.Key == c.Key && o.Outcome == CallCompleted }) == c.UnknownOutcome {
+				t.Fatalf("%s: got an unknown outcome: %t, in %+v", c.Ref, c.UnknownOutcome, page.Calls)
+			} else if c.UnknownOutcome {
+				unknown++
+			}
+		}
+		if f.wantRefunds(len(newest)); f.execution(f.id).Uncertain.UnknownOutcomes != unknown {
+			t.Fatalf("got %+v, want %d unknown outcomes", f.execution(f.id).Uncertain, unknown)
+		}
+	}
+}
+
+func TestBranchesDoNotChangeTheKeysOfOrdinaryCalls(t *testing.T) {
+	f, keys := newKeyedCluster(t, "a"), newKeyLog(t)
+	f.a.version, f.b.version = Version17, Version17
+	clusters := f.withRestores()
+	clusters[1].must(&RaiseVersion{To: Newest})
+	for item, ref := range []string{"pay", "pay__2"} {
+		keys.want(ref, f.pays(payIn(ref)))
+		keys.want(ref, f.in(clusters[1]).pays(payIn(ref, BranchLevel{ID: 1, Item: uint32(2 - item)})))
+	}
 }
 
 func TestStepKeyOfOtherWorkIsRejected(t *testing.T) {

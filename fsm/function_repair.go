@@ -178,6 +178,7 @@ func (s *State) rerunDeletes(e *execution, t *task) bool {
 // the rerun replaces or discards that signal.
 func (s *State) undoCall(e *execution, t *task) {
 	s.orphanRegistration(e, t)
+	s.retireStepKey(e, t)
 	if x := e.revival.call; (x.again == nil || t.node.fragment != x.id) && !x.discardsMessageOf(s.callOf(t)) {
 		s.returnSignal(e, t)
 	}
