@@ -273,7 +273,7 @@ func failureText(e *apiv1.Execution, failed *apiv1.Task) string {
 	switch {
 	case failed == nil || cause == "" || failed.Kind == def.FunctionType || failed.Kind == def.RequestType:
 		return cause
-	case failed.Retry == 0:
+	case failed.Retry == 0, e.Function && failed.Unfenced && failed.Started == nil: // A parked attempt has not run, so it must not count.
 		return fmt.Sprintf("Step %s failed: %s", failed.Ref, cause)
 	}
 	return fmt.Sprintf("Step %s failed %d times: %s", failed.Ref, failed.Retry+1, cause)

@@ -41,7 +41,7 @@ func TestOperatorsResolveParkedCalls(t *testing.T) {
 	d.want(exitUsage, "task parked fail --step wire --execution=", "is empty")
 	d.want(0, "task parked fail --step wire --dry-run", "would fail 3 parked calls")
 	d.want(0, "task parked fail --key a --call wire", "failed 1 parked call")
-	d.until("execution get --key a", "FAILED\n")
+	d.until("execution get --key a", "Step wire failed: ")
 	for range 2 {
 		d.want(0, "task parked resume --step wire --request-id once", "resumed 2 parked calls")
 		d.until("execution why --key b", "pawl task parked complete")
