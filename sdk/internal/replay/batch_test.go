@@ -225,3 +225,21 @@ func TestDeepBranchesShareAPath(t *testing.T) {
 		e.want(fmt.Sprint(len(e.sent["a"].Branch)), fmt.Sprint(maxLevels))
 	})
 }
+
+func TestUnreadFailuresOmitAbandonedWork(t *testing.T) {
+	bubble(t, func(t *testing.T, e *execution) {
+		e.start(func() {
+			e.launch("a", 0)
+			canceled, loser := e.launch("b", 0), e.spawn(e.script("&c go"))
+			e.Wait(loser, e.signal("done"))
+			e.Cancel(canceled)
+		})
+		for _, ref := range []string{"a", "b", "c"} {
+			e.fail(ref)
+		}
+		e.complete("done")
+		if got := e.UnreadFailures(); len(got) != 1 || got[0].record.Ref != "a" {
+			t.Errorf("got %d unread failures, want only a", len(got))
+		}
+	})
+}

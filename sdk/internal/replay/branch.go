@@ -56,7 +56,9 @@ type branch struct {
 
 // Spawn creates a branch. It starts after the branches that can already run.
 func (m *Machine) Spawn(body func() (any, error)) *Future {
-	return m.spawn(m.current, m.openScope(), body)
+	s := m.openScope()
+	s.future = m.spawn(m.current, s, body)
+	return s.future
 }
 
 // SpawnMain is like Spawn for the function's body, whose calls belong to the main branch.

@@ -37,10 +37,11 @@ type Future struct {
 	awareOf    int // the cancellations that its creator was aware of
 	endedAfter int // the cancellations that were delivered before it ended
 
-	byPlace bool // the record has other arguments
-	lost    bool // the code has continued without this result, for example after a Select
-	polled  bool // the code has called Ready
-	seen    bool // the code has read the result
+	byPlace  bool // the record has other arguments
+	lost     bool // the code has continued without this result, for example after a Select
+	polled   bool // the code has called Ready
+	seen     bool // the code has read the result
+	unwanted bool // Cancel was called, possibly after the future had ended
 
 	source   *Future // for a registration: the effect whose result preceded it
 	implicit bool    // registerDeclared has made this registration
@@ -169,7 +170,7 @@ func (m *Machine) reopen() bool {
 // During a cancellation or a failure, a branch first receives the results of its running effects, so that it
 // can register their compensations.
 func (m *Machine) Cancel(f *Future) {
-	if f.owner == nil {
+	if f.unwanted = true; f.owner == nil {
 		return
 	}
 	f.scope.dependOn(m.current.scope)

@@ -93,7 +93,7 @@ func (m *Machine) verifyNotShifted(f *Future) string {
 }
 
 // UnreadFailures returns the calls and branches that have failed without any code reading their errors, oldest first. It
-// omits the losers of a Select, because the code may have replaced their work.
+// omits abandoned work, because the code may have replaced it.
 func (m *Machine) UnreadFailures() []*Future {
 	failed := slices.Collect(maps.Keys(m.unreadErrors))
 	for f := range m.unread {
@@ -102,5 +102,15 @@ func (m *Machine) UnreadFailures() []*Future {
 		}
 	}
 	slices.SortFunc(failed, byCreation)
-	return slices.DeleteFunc(failed, func(f *Future) bool { return f.lost })
+	return slices.DeleteFunc(failed, (*Future).isAbandoned)
+}
+
+// isAbandoned reports whether f or an enclosing branch was canceled or has lost a Select.
+func (f *Future) isAbandoned() bool {
+	for s := f.scope; s != nil; s = s.parent {
+		if s.future != nil && (s.future.lost || s.future.unwanted) {
+			return true
+		}
+	}
+	return f.lost || f.unwanted
 }

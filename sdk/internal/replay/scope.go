@@ -19,6 +19,7 @@ const (
 // uses it to determine which calls may depend on a failure.
 type scope struct {
 	parent *scope
+	future *Future              // of a spawned branch; otherwise nil
 	path   []*apiv1.BranchLevel // immutable, and shared with the scope's calls
 	depth  int
 	opened uint32 // the number of branches and batches that it has opened
