@@ -7,7 +7,7 @@
 //
 // Serve starts a cluster and serves the declared durable functions. It fails the test if a function
 // stalls or is not deterministic. Run, Wait and Skip skip time while no task is ready or leased.
-// Explore runs a function once for each point at which it can crash, be canceled or have a step fail.
+// Explore runs a function once for each point at which it can crash, be canceled, or have a step fail or time out.
 //
 // Cluster time passes normally, and Advance skips ahead, so a retry after one hour takes
 // milliseconds. Timers that become due fire in order. Only the cluster's clock and pawl.Now skip: workers,

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/pawlhq/pawl/cmd/pawl/testcluster"
+	"github.com/pawlhq/pawl/fsm"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -52,9 +54,16 @@ type Outcome[Out any] struct {
 //   - "cancel during CALL": the execution is canceled during a step, a method of an entity, a sleep, or a wait
 //     for a signal, request or callback.
 //   - "fail before STEP" and "fail after STEP": the step fails terminally, without or with its effect.
+//   - "timeout during STEP": the step has its effect, but outlasts a timer that runs beside it, or else its own timeout.
+//   - "retry after STEP": like "fail after", followed by a retry of the execution. It runs only if the retry is
+//     possible without a confirmation.
 //
 // It includes the calls of children. Compensations only get crashes. Explore tries shorter sequences first, and
-// fails the test with the first one that stalls or that Check rejects. It returns the number of runs.
+// fails the test with the first one that stalls or that Check rejects. It resumes calls that a fault has parked.
+// It returns the number of runs. The last two faults end a sequence, and count neither in that number nor for MaxRuns.
+//
+// Before each run, Explore deletes the keyed executions that the previous run has started, which frees their keys. The
+// test fails if a fault does not occur, unless concurrent calls or a short timer can explain that.
 //
 // c must serve f and its steps with Serve, and must run no other execution meanwhile.
 func Explore[In, Out any](c *Cluster, f *pawl.Function[In, Out], s Scenario[In, Out]) (runs int) {
@@ -63,28 +72,61 @@ func Explore[In, Out any](c *Cluster, f *pawl.Function[In, Out], s Scenario[In, 
 		c.t.Fatal("sdktest: explore: Scenario.Check is required, and Depth and MaxRuns must not be negative")
 	}
 	limit := cmp.Or(s.MaxRuns, defaultMaxRuns)
-	for queue := [][]string{s.Faults}; runs < len(queue); runs++ {
-		if runs == limit {
-			c.t.Fatalf("sdktest: explore %s: %d runs have passed, but more are needed; raise MaxRuns or lower Depth", f.Name, limit)
-		}
-		faults := queue[runs]
-		injected, next := exploreOnce(c, f, s, faults)
-		switch missed := len(injected) < len(faults); {
-		case missed && len(s.Faults) > 0:
-			c.t.Fatalf("sdktest: explore %s: of the faults %q, only %q occurred", f.Name, faults, injected)
-		case missed: // Parallel branches can take another course in each run.
-			c.t.Logf("sdktest: explore %s: of the faults %q, only %q occurred", f.Name, faults, injected)
-		case len(s.Faults) == 0 && len(faults) < max(s.Depth, 1) && len(queue) <= limit:
-			for _, fault := range next {
-				queue = append(queue, append(slices.Clip(faults), fault))
+	var x *injector
+	for queue := []sequence{{faults: s.Faults}}; len(queue) > 0; queue = queue[1:] {
+		faults := queue[0].faults
+		final := len(s.Faults) == 0 && (hasFault(faults, timeoutDuring) || hasFault(faults, retryAfter))
+		if !final {
+			if runs++; runs > limit {
+				c.t.Fatalf("sdktest: explore %s: %d runs have passed, but more are needed; raise MaxRuns or lower Depth", f.Name, limit)
 			}
+		}
+		if x != nil {
+			c.skip("free the keys of "+f.Name, func(ctx context.Context, _ testcluster.Skipper) error { return c.freeKeys(ctx, x.root) })
+		}
+		x = exploreOnce(c, f, s, faults)
+		switch injected, _ := x.result(); {
+		case len(injected) < len(faults) && queue[0].dependsOnTiming:
+			c.t.Logf("sdktest: explore %s: of the faults %q, only %q occurred, because the calls depend on timing", f.Name, faults, injected)
+		case len(injected) < len(faults):
+			c.t.Fatalf("sdktest: explore %s: of the faults %q, only %q occurred; check their names, and reset all state in Setup", f.Name, faults, injected)
+		case len(s.Faults) == 0 && !final:
+			queue = append(queue, x.successors(max(s.Depth, 1))...)
 		}
 	}
 	return runs
 }
 
-// exploreOnce runs and checks one execution. It returns the faults that occurred, and those that could follow them.
-func exploreOnce[In, Out any](c *Cluster, f *pawl.Function[In, Out], s Scenario[In, Out], faults []string) (injected, next []string) {
+// sequence is a run that Explore has planned.
+type sequence struct {
+	faults          []string
+	dependsOnTiming bool // in the run that has found its last fault
+}
+
+func hasFault(faults []string, kind string) bool {
+	return slices.ContainsFunc(faults, func(fault string) bool { return strings.HasPrefix(fault, kind) })
+}
+
+// successors returns the sequences that follow from a finished run.
+func (x *injector) successors(depth int) (list []sequence) {
+	add := func(prefix []string, fault string) {
+		list = append(list, sequence{append(slices.Clip(prefix), fault), x.dependsOnTiming.Load()})
+	}
+	if last := len(x.planned) - 1; x.retryable {
+		if ref, ok := strings.CutPrefix(x.planned[last], failAfter); ok {
+			add(x.planned[:last], retryAfter+ref)
+		}
+	}
+	if _, next := x.result(); len(x.planned) < depth {
+		for _, fault := range next {
+			add(x.planned, fault)
+		}
+	}
+	return list
+}
+
+// exploreOnce runs and checks one execution, and returns its injector.
+func exploreOnce[In, Out any](c *Cluster, f *pawl.Function[In, Out], s Scenario[In, Out], faults []string) *injector {
 	c.t.Helper()
 	if s.Setup != nil {
 		s.Setup()
@@ -104,14 +146,17 @@ func exploreOnce[In, Out any](c *Cluster, f *pawl.Function[In, Out], s Scenario[
 	})
 	c.skip("explore "+f.Name, func(ctx context.Context, skipper testcluster.Skipper) error {
 		skipper.OnIdle = func() bool { return x.visitWaits(ctx, x.root) }
-		_, err := skipper.Finish(ctx, x.root)
+		err := x.finish(ctx, skipper)
+		if err == nil && hasFault(faults, retryAfter) {
+			err = x.retry(ctx, skipper, outcome.Execution.Retry)
+		}
 		if err == nil {
 			outcome.Output, outcome.Err = outcome.Execution.Wait(ctx)
 			err = skipper.Skip(ctx, 0)
 		}
 		return errors.Join(err, x.awaitSteps())
 	})
-	injected, next = x.result()
+	injected, _ := x.result()
 	outcome.Faults = slices.Clone(injected)
 	failedBefore := c.t.Failed()
 	if err := s.Check(outcome); err != nil {
@@ -121,7 +166,43 @@ func exploreOnce[In, Out any](c *Cluster, f *pawl.Function[In, Out], s Scenario[
 		c.t.FailNow()
 	}
 	passed = true
-	return injected, next
+	return x
+}
+
+// finish skips time until the execution has ended, and sets retryable. It resumes parked calls once for each fault.
+func (x *injector) finish(ctx context.Context, skipper testcluster.Skipper) error {
+	status, err := skipper.Finish(ctx, x.root)
+	for n := 0; n < len(x.planned) && errors.Is(err, testcluster.ErrStalled); n++ {
+		parked, failure := x.cluster.parkedCalls(ctx, x.root)
+		x.noteError(failure)
+		x.slow.Clear()
+		for _, t := range parked {
+			_, failure = x.cluster.Client.ResumeParked(ctx, pawl.ParkedCalls{Execution: t.ExecutionId, Call: t.Ref})
+			x.noteError(failure)
+		}
+		status, err = skipper.Finish(ctx, x.root)
+	}
+	if err == nil && status == fsm.Failed && (hasFault(x.planned, failAfter) || hasFault(x.planned, retryAfter)) {
+		plan, refusal := x.execution(x.root).PlanRetry(ctx)
+		x.noteError(refusal)
+		x.retryable = plan != nil && !plan.NeedsConfirmation
+	}
+	return err
+}
+
+// retry retries the finished execution with send, and waits for its end. If the execution is not retryable, it
+// removes retryAfter from the injected faults.
+func (x *injector) retry(ctx context.Context, skipper testcluster.Skipper, send func(context.Context, ...pawl.VerbOption) error) error {
+	if !x.retryable {
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		x.injected = slices.DeleteFunc(x.injected, func(fault string) bool { return strings.HasPrefix(fault, retryAfter) })
+		return nil
+	}
+	if err := send(ctx); err != nil {
+		return err
+	}
+	return x.finish(ctx, skipper)
 }
 
 func describeFaults(faults []string) string {

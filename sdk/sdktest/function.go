@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/internal/testhook"
 )
@@ -43,6 +44,7 @@ type serving struct {
 	cluster                  *Cluster
 	declared                 []pawl.Declaration
 	mocks                    []pawl.Declaration
+	remoteMocks              []string // the names of mocked remote functions
 	options                  []pawl.WorkerOption
 	only, noReplay, triggers bool
 
@@ -67,6 +69,20 @@ func MockInline[In, Out any](step *pawl.InlineStep[Out], f func(context.Context,
 		return f(ctx, in)
 	})
 	return func(s *serving) { s.mocks = append(s.mocks, mock) }
+}
+
+// MockFunction replaces the body of a function, such as a child of the function under test. body follows the rules of
+// pawl.NewFunction, so it may run several times for one call. Serve fails the test if the mock cannot apply, because f
+// is a remote function and the test serves a higher version than 1.
+func MockFunction[In, Out any](f *pawl.Function[In, Out], body func(*pawl.Context, In) (Out, error)) Option {
+	return func(s *serving) {
+		if body == nil {
+			s.cluster.t.Fatalf("sdktest: the mock of %s has no body", f.Name)
+		}
+		if s.mocks = append(s.mocks, f.Mock(body)); f.Version == 0 {
+			s.remoteMocks = append(s.remoteMocks, f.Name)
+		}
+	}
 }
 
 // Only serves the given steps and functions, and the mocks, instead of all that are declared.
@@ -139,6 +155,22 @@ func (c *Cluster) Serve(opts ...Option) {
 		w := pawl.NewWorker(c.Client, s.options...)
 		w.Add(slices.Collect(maps.Values(byQueue))...)
 		c.launch(context.WithValue(s.ctx, fallbackKey{}, s), w)
+	}
+	s.checkRemoteMocks()
+}
+
+// checkRemoteMocks fails the test if a call by name would reach another version than the mock.
+func (s *serving) checkRemoteMocks() {
+	c := s.cluster
+	c.t.Helper()
+	for _, name := range s.remoteMocks {
+		resp, err := c.Client.Definitions().Get(s.ctx, &apiv1.GetDefinitionRequest{Name: name})
+		if err != nil {
+			c.t.Fatalf("sdktest: the mock of %s cannot apply: %v", name, err)
+		}
+		if version := resp.Definition.GetVersion(); version != 1 {
+			c.t.Fatalf("sdktest: the mock of %s cannot apply, because calls use version %d; pass that version's declaration to MockFunction", name, version)
+		}
 	}
 }
 

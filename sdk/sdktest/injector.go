@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
@@ -16,10 +17,12 @@ import (
 
 // The kinds of faults. The name of a fault is its kind followed by the name of a call.
 const (
-	crashAfter   = "crash after "
-	cancelDuring = "cancel during "
-	failBefore   = "fail before "
-	failAfter    = "fail after "
+	crashAfter    = "crash after "
+	cancelDuring  = "cancel during "
+	failBefore    = "fail before "
+	failAfter     = "fail after "
+	timeoutDuring = "timeout during "
+	retryAfter    = "retry after "
 )
 
 var errInjected = pawl.Terminal(&pawl.Failure{Type: "InjectedFault", Message: "sdktest.Explore has injected this failure"})
@@ -31,11 +34,15 @@ type injector struct {
 	root    string        // the execution's id
 	started chan struct{} // closed when root is set
 	running atomic.Int32  // attempts
+	slow    sync.Map      // slowCall by callID
+	// dependsOnTiming means that the run had concurrent calls or a short timer, so another run may make other calls.
+	dependsOnTiming atomic.Bool
 
 	// Only the test's goroutine uses these fields.
 	signals, requests map[string][]any
 	callbacks         []any
 	waits             map[string]bool // the task ids of the waits that have been visited
+	retryable         bool            // an injected failure has ended the run, and a retry needs no confirmation
 
 	mu             sync.Mutex
 	visits         map[string]int // by reference name
@@ -66,7 +73,9 @@ func (x *injector) visit(ref string, kinds ...string) string {
 	}
 	for _, kind := range kinds {
 		if len(x.injected) == len(x.planned) {
-			x.next = append(x.next, kind+ref)
+			if kind != retryAfter { // Explore derives it from a run with failAfter.
+				x.next = append(x.next, kind+ref)
+			}
 		} else if slices.Contains(x.planned, kind+ref) {
 			x.injected = append(x.injected, kind+ref)
 			return kind
@@ -82,8 +91,15 @@ func (x *injector) runStep(a pawl.Attempt, run func() error, crash func()) error
 	<-x.started
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	kinds := []string{crashAfter, cancelDuring, failBefore, failAfter}
+	if err := x.delayRetry(a); err != nil {
+		return err
+	}
+	kinds := []string{crashAfter, cancelDuring, failBefore, failAfter, retryAfter}
 	resp, err := x.cluster.Client.Tasks().Get(ctx, &apiv1.GetTaskRequest{TaskId: a.Task})
+	timeout := x.timeoutOf(ctx, resp.GetTask())
+	if timeout > 0 {
+		kinds = append(kinds, timeoutDuring)
+	}
 	if x.noteError(err); resp.GetTask().GetCompensation() || x.compensates(ctx, a.Execution) {
 		kinds = kinds[:1]
 	}
@@ -94,7 +110,10 @@ func (x *injector) runStep(a pawl.Attempt, run func() error, crash func()) error
 		x.cancel(ctx)
 	case failBefore:
 		return errInjected
-	case failAfter:
+	case timeoutDuring:
+		_ = run() // The effect happens, but its result arrives too late.
+		return x.slowDown(a, timeout+time.Second)
+	case failAfter, retryAfter:
 		_ = run() // The injected failure replaces the result.
 		return errInjected
 	}
@@ -104,17 +123,11 @@ func (x *injector) runStep(a pawl.Attempt, run func() error, crash func()) error
 // visitWaits cancels the run or sends a payload at the first new wait of an execution or its children that
 // requires it. It reports whether it did.
 func (x *injector) visitWaits(ctx context.Context, execution string) bool {
-	for serial := uint32(1); serial != 0; {
-		page, err := x.cluster.Client.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: execution, Tasks: true, FirstSerial: serial, PageBySize: true})
-		x.noteError(err)
-		for _, t := range page.GetTasks() {
-			if t.Ended == nil && (t.ChildId != "" && x.visitWaits(ctx, t.ChildId) || x.visitWait(ctx, page.Execution, t)) {
-				return true
-			}
-		}
-		serial = page.GetNextSerial()
-	}
-	return false
+	e, tasks, err := x.cluster.tasksOf(ctx, execution)
+	x.noteError(err)
+	return slices.ContainsFunc(tasks, func(t *apiv1.Task) bool {
+		return t.Ended == nil && (t.ChildId != "" && x.visitWaits(ctx, t.ChildId) || x.visitWait(ctx, e, t))
+	})
 }
 
 func (x *injector) visitWait(ctx context.Context, e *apiv1.Execution, t *apiv1.Task) bool {
@@ -122,6 +135,9 @@ func (x *injector) visitWait(ctx context.Context, e *apiv1.Execution, t *apiv1.T
 		return false
 	}
 	if !x.waits[t.Id] {
+		if t.Due != nil && t.Due.AsTime().Sub(t.Scheduled.AsTime()) < patience { // Real time can end it before the workers are idle.
+			x.dependsOnTiming.Store(true)
+		}
 		if x.waits[t.Id] = true; !x.compensates(ctx, e.Id) && x.visit(t.Ref, cancelDuring) != "" {
 			x.cancel(ctx)
 			return true
@@ -159,6 +175,9 @@ func (x *injector) beginMethod(execution, name string) {
 	<-x.started
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
+	if e, err := x.execution(execution).Info(ctx); err == nil {
+		x.concurrentCalls(ctx, e.ParentTaskId)
+	}
 	if !x.compensates(ctx, execution) && x.visit(name, cancelDuring) != "" {
 		x.cancel(ctx)
 	}

@@ -1,11 +1,13 @@
 package sdktest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
 
 	"github.com/pawlhq/pawl/cmd/pawl/testcluster"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -57,6 +59,27 @@ func Wait[Out any](c *Cluster, run *pawl.Execution[Out]) (out Out, err error) {
 		return nil
 	})
 	return out, err
+}
+
+// WaitParked skips time, as Wait does, until the execution or one of its children has a parked call and the workers
+// are idle. It returns the parked calls, and fails the test if there are none. Resolve them with Client.ResumeParked,
+// FailParked or CompleteParked, because Wait treats a parked call as a stall.
+func WaitParked[Out any](c *Cluster, run *pawl.Execution[Out]) (parked []*apiv1.Task) {
+	c.t.Helper()
+	c.skip("wait for a parked call of execution "+run.ID, func(ctx context.Context, s testcluster.Skipper) (err error) {
+		_, stall := s.Finish(ctx, run.ID)
+		if !errors.Is(stall, testcluster.ErrStalled) {
+			return cmp.Or(stall, errors.New("the execution has ended"))
+		}
+		if err = s.Skip(ctx, 0); err == nil {
+			parked, err = c.parkedCalls(ctx, run.ID)
+		}
+		if err == nil && len(parked) == 0 {
+			return stall
+		}
+		return err
+	})
+	return parked
 }
 
 // Skip moves cluster time forward by d, from one timer to the next. Unlike Advance, it skips only while

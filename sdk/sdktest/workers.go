@@ -14,7 +14,7 @@ import (
 // workerSet controls all workers of the process that connect to a Cluster. The workers of Serve are fallbacks: they
 // serve only the queues that no worker of the application serves.
 type workerSet struct {
-	mocks sync.Map // pawl.Declaration by step name
+	mocks sync.Map // pawl.Declaration by queue
 
 	mu           sync.Mutex
 	serving      *serving // the latest call of Serve; nil before it, and after its end

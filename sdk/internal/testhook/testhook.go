@@ -14,8 +14,8 @@ var Kits sync.Map
 type Kit interface {
 	// RunWorker replaces the body of Worker.Run.
 	RunWorker(ctx context.Context, w Worker) error
-	// Mock returns the pawl.Declaration that replaces a step, or nil.
-	Mock(step string) any
+	// Mock returns the pawl.Declaration that replaces the step or function of a queue, or nil.
+	Mock(queue string) any
 }
 
 // Worker is a worker whose Run method has been called.
