@@ -18,7 +18,11 @@ func TestOlderClusterReceivesNoOptionThatItWouldIgnore(t *testing.T) {
 		_, delayed := f.Start(ctx, c, 1, WithDelay(time.Hour))
 		_, keyed := f.Execution(c, "id").SignalWithKey(ctx, "go", "key", 1)
 		_, found := f.Find(ctx, c, "key")
-		for i, err := range []error{delayed, keyed, found, Register(ctx, c, f)} {
+		_, planned := f.Execution(c, "id").PlanRetry(ctx)
+		_, resumed := c.ResumeParked(ctx, ParkedCalls{Step: "pay"})
+		_, bulk := c.Bulk(ctx, RetryVerb, []string{"id"}, WithSteps("pay"))
+		guarded := f.Execution(c, "id").Restart(ctx, WithRequiredConfirmation())
+		for i, err := range []error{delayed, keyed, found, Register(ctx, c, f), planned, resumed, bulk, guarded} {
 			if !errors.Is(err, errors.ErrUnsupported) || len(node.started()) > 0 {
 				t.Errorf("call %d: got %v and %d starts, want ErrUnsupported and none", i, err, len(node.started()))
 			}

@@ -1,0 +1,136 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"math"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk/sdktest"
+)
+
+func wantUncertain[Out any](s *site, e *pawl.Execution[Out], want apiv1.UncertainCall_Kind) {
+	s.t.Helper()
+	if calls, err := e.UncertainCalls(s.ctx); len(calls) != 1 || calls[0].Kind != want {
+		s.t.Errorf("got the uncertain calls %v and %v, want one with %v", calls, err, want)
+	}
+}
+
+func TestKeyEndsTheStallAfterAnUnknownOutcome(t *testing.T) {
+	inBothModes(t, func(t *testing.T, s *site) {
+		b := newBank(s)
+		deploy := func(pay *pawl.Step[string, string]) *pawl.Function[int, string] {
+			return b.deploy(function("order", func(c *pawl.Context) error {
+				if _, err := pay.Call(c, "ada !"); err != nil {
+					b.mail.Must(c, "alert")
+					pay.Must(c, "ada !")
+				}
+				b.pay.WithKey("first").Must(c, "bob")
+				b.pay.WithKey("first").Must(c, "bob")
+				b.pay.WithKey("second").Must(c, "bob")
+				return nil
+			}, pawl.StrictFunction()))
+		}
+		e := start(s, deploy(b.pay), 0)
+		wantStall(s, e, "whose outcome is unknown")
+		wantUncertain(s, e, apiv1.UncertainCall_UNKNOWN_OUTCOME)
+		b.fixed.Store(true)
+		f := deploy(b.pay.WithKey("order"))
+		wantResult(s, e, "done")
+		b.wantEffects("pay:ada", "mail:alert", "pay:bob", "pay:bob")
+		sdktest.AssertSame(t, sdktest.Record(s.Cluster, e), pawl.ReplayOnly(f, b.pay, b.mail))
+	})
+}
+
+func TestEditsNeitherRepeatNorRejectARecordedPayment(t *testing.T) {
+	b := newBank(newSite(t, 1))
+	payment := function("payment", func(c *pawl.Context) error { b.pay.Must(c, "ada"); return nil })
+	original := function("order", func(c *pawl.Context) error { b.pay.Must(c, "ada"); return awaitGo(c) })
+	moved := function("order", func(c *pawl.Context) error { payment.Go(c, 0).Must(); return awaitGo(c) })
+	rejecting := function("order", func(c *pawl.Context) error { return pawl.Terminal(errors.New(b.pay.Must(c, "ada"))) })
+	e := start(b.site, b.deploy(original), 0)
+	b.until(e.ID, hasRef("go"))
+	if findings, err := pawl.Check(b.ctx, b.Client, "", rejecting, b.pay); len(findings) != 1 || !findings[0].Stalls {
+		t.Errorf("got %v and %v for code that rejects the result, want a stall", findings, err)
+	}
+	b.deploy(moved, payment)
+	b.must(e.Signal(b.ctx, "go", 0))
+	wantStall(b.site, e, "has skipped the recorded call pay")
+	b.deploy(original)
+	wantResult(b.site, e, "done")
+	b.wantEffects("pay:ada")
+}
+
+func TestKeyedChildWithAnotherInput(t *testing.T) {
+	s := newSite(t, 1)
+	child := pawl.NewFunction("sync", func(_ *pawl.Context, day int) (int, error) { return day, nil })
+	keyed, stop := child.WithKey("acme"), func() {}
+	deploy := func(target pawl.Target[int, int]) *pawl.Function[int, int] {
+		stop()
+		f := pawl.NewFunction("nightly", target.Call, pawl.StrictFunction())
+		stop = s.serve(f, child)
+		return f
+	}
+	f := deploy(keyed)
+	wantResult(s, start(s, f, 101), "101")
+	wantResult(s, start(s, f, 101), "101")
+	e := start(s, f, 102)
+	wantStall(s, e, "an execution with another input")
+	deploy(keyed.WithKeyFreeAtEnd())
+	wantResult(s, e, "102")
+	wantResult(s, start(s, deploy(keyed.WithFailIfExists()), 103), "AlreadyExists")
+	e = start(s, deploy(keyed.NotStrict()), 104)
+	wantResult(s, e, "102")
+	wantUncertain(s, e, apiv1.UncertainCall_DIFFERENT_INPUT)
+}
+
+func TestStepWithAnUnusableResultRunsOnce(t *testing.T) {
+	s := newSite(t, 1)
+	var runs atomic.Int32
+	measure := pawl.NewStep("measure", func(context.Context, int) (float64, error) { runs.Add(1); return math.NaN(), nil })
+	body := func(c *pawl.Context, n int) (float64, error) { return measure.Call(c, n) }
+	parks, fails := pawl.NewFunction("parks", body), pawl.NewFunction("fails", body, pawl.Rules("0.3"))
+	s.serve(parks, fails, measure)
+	wantResult(s, start(s, fails, 0), "FAILED: measure failed: output: json: unsupported value: NaN")
+	e := start(s, parks, 0)
+	sdktest.WaitParked(s.Cluster, e)
+	s.Skip(time.Hour)
+	_, err := s.Client.CompleteParked(s.ctx, pawl.ParkedCalls{Step: "measure"}, 1.5)
+	s.must(err)
+	if wantResult(s, e, "1.5"); runs.Load() != 2 {
+		t.Errorf("got %d runs, want one for each execution", runs.Load())
+	}
+}
+
+func TestExecutionKeepsItsRulesForAnOpenChild(t *testing.T) {
+	b := newBank(newSite(t, 1))
+	b.opts = append(b.opts, pawl.WithKeepTime(0))
+	expire := function("expire", func(c *pawl.Context) error { pawl.After(c, time.Hour).Must(); b.mail.Must(c, "void"); return nil })
+	body := func(c *pawl.Context) error { expire.Go(c, 0); return awaitGo(c) }
+	finish := func(e *pawl.Execution[string]) {
+		b.must(e.Signal(b.ctx, "go", 0))
+		b.Skip(2 * time.Hour)
+		wantResult(b.site, e, "done")
+	}
+	old := start(b.site, b.deploy(function("order", body, pawl.Rules("0.3")), expire), 0)
+	b.until(old.ID, hasRef("go"))
+	f := b.deploy(function("order", body), expire)
+	var log strings.Builder
+	client, err := b.Dial(pawl.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+	b.must(err)
+	findings, err := pawl.Check(b.ctx, client, "", f, expire)
+	if err != nil || len(findings) > 0 || !strings.Contains(log.String(), "function=order") {
+		t.Errorf("got %v, %v and the log %q, want only a warning about order", findings, err, &log)
+	}
+	finish(old)
+	b.wantEffects()
+	sdktest.AssertSame(t, sdktest.Record(b.Cluster, old), pawl.ReplayOnly(f, expire))
+	finish(start(b.site, f, 0))
+	b.wantEffects("mail:void")
+}
