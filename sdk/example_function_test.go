@@ -36,7 +36,7 @@ var checkout = pawl.NewFunction("checkout", func(c *pawl.Context, p Payment) (st
 	}
 	pawl.SetState(c, map[string]string{"stage": "paid", "charge": charge})
 	return pawl.WaitFor[string](c, "shipped", pawl.Timeout(72*time.Hour))
-})
+}, pawl.StrictFunction())
 
 func ExampleServe() {
 	// Serves checkout and its steps until SIGTERM.
@@ -77,7 +77,7 @@ func ExampleEach() {
 			}
 			return charge, err
 		})
-	})
+	}, pawl.StrictFunction())
 }
 
 func ExampleRace() {
@@ -86,7 +86,7 @@ func ExampleRace() {
 			func(c *pawl.Context) (string, error) { return pawl.WaitFor[string](c, "decision") },
 			func(c *pawl.Context) (string, error) { return "expired", pawl.Sleep(c, 24*time.Hour) })
 		return decision, err
-	})
+	}, pawl.StrictFunction())
 }
 
 func ExampleContinueWith() {
@@ -100,7 +100,7 @@ func ExampleContinueWith() {
 			pawl.SetState(c, map[string]int{"total": total})
 		}
 		return 0, pawl.ContinueWith(total)
-	})
+	}, pawl.StrictFunction())
 }
 
 func ExampleCheck() {

@@ -44,7 +44,7 @@ var returns = pawl.NewFunction("example_return", func(c *pawl.Context, r returnR
 	}
 	pawl.SetState(c, values{"stage": "received"})
 	return refund.Call(c, r)
-})
+}, pawl.StrictFunction())
 
 var (
 	// replyToCustomer emits its reply word by word, as a language model would.

@@ -16,7 +16,7 @@ var charge = pawl.NewStep("charge", bank.Charge,
 var checkout = pawl.NewFunction("checkout", func(c *pawl.Context, cents int) (string, error) {
 	charge.Must(c, cents)
 	return shipped.Wait(c, pawl.Timeout(72*time.Hour))
-})
+}, pawl.StrictFunction())
 
 func placeOrder(ctx context.Context, client *pawl.Client) (string, error) {
 	ctx = pawl.WithRequestContext(ctx, map[string]string{"tenant": "acme"})
@@ -44,7 +44,7 @@ var freeze = pawl.NewFunction("freeze", func(c *pawl.Context, account string) (b
 	lock.Must(c, account)
 	defer pawl.Shield(c, func() { unlock.Must(c, account) })
 	return true, pawl.Sleep(c, time.Hour)
-})
+}, pawl.StrictFunction())
 
 var copyPages = pawl.NewStep("copy_pages", func(ctx context.Context, pages int) (int, error) {
 	page, _, err := pawl.LastCheckpoint[int](ctx)
@@ -68,7 +68,7 @@ func reportErrors(ctx context.Context, next func(context.Context) error) error {
 
 var closeDay = pawl.NewFunction("close_day", func(c *pawl.Context, _ struct{}) (string, error) {
 	return pawl.RequestContext(c)["pawl.scheduledTime"], nil
-}, pawl.Cron("nightly", "0 2 * * *", pawl.CronZone("Europe/Paris")))
+}, pawl.StrictFunction(), pawl.Cron("nightly", "0 2 * * *", pawl.CronZone("Europe/Paris")))
 
 func readText(ctx context.Context, run *pawl.Execution[bool]) (text string, err error) {
 	for chunk, err := range run.Stream(ctx, 0) {
@@ -96,4 +96,4 @@ var interview = pawl.NewFunction("interview", func(c *pawl.Context, questions []
 		history = append(history, answer)
 	}
 	return history, nil
-})
+}, pawl.StrictFunction())

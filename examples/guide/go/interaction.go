@@ -25,13 +25,13 @@ var cart = pawl.NewFunction("cart", func(c *pawl.Context, _ struct{}) ([]string,
 		request.Reply(c, len(items))
 	}
 	return items, nil
-})
+}, pawl.StrictFunction())
 
 type money struct {
 	Cents int `json:"cents"`
 }
 
-var account = pawl.NewEntity[money]("Account")
+var account = pawl.NewStrictEntity[money]("Account")
 
 var deposit = pawl.NewMethod(account, "deposit", func(_ *pawl.Context, state *money, in money) (int, error) {
 	state.Cents += in.Cents
@@ -56,7 +56,7 @@ var transfer = pawl.NewFunction("transfer", func(c *pawl.Context, in payment) (i
 		return 0, err
 	}
 	return deposit.On(in.To).CompensatedBy(withdraw).Call(c, in.Amount)
-})
+}, pawl.StrictFunction())
 
 type decision struct {
 	Approved bool `json:"approved"`
@@ -75,7 +75,7 @@ var review = pawl.NewFunction("review", func(c *pawl.Context, _ struct{}) (bool,
 	askReviewer.Must(c, answer.Handle)
 	result, err := answer.Get()
 	return result.Approved, err
-})
+}, pawl.StrictFunction())
 
 var renew = pawl.NewFunction("renew", func(c *pawl.Context, order string) (string, error) {
 	_, err := checkout.WithKey(order).WithDelay(30*24*time.Hour).Detach(c, 500)
@@ -83,7 +83,7 @@ var renew = pawl.NewFunction("renew", func(c *pawl.Context, order string) (strin
 		return "", err
 	}
 	return shipped.ToKey("checkout", order).Send(c, "P7") // or ToID(id)
-})
+}, pawl.StrictFunction())
 
 var download = pawl.NewStep("download", func(ctx context.Context, _ string) (string, error) {
 	attempt, _ := pawl.AttemptOf(ctx)
@@ -98,4 +98,4 @@ var encode = pawl.NewStep("encode", func(ctx context.Context, video string) (str
 var publish = pawl.NewFunction("publish", func(c *pawl.Context, video string) (string, error) {
 	host := download.Must(c, video) // returns the attempt's StepDomain
 	return encode.InDomain(host).Call(c, video)
-})
+}, pawl.StrictFunction())

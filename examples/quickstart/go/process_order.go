@@ -19,7 +19,7 @@ var ProcessOrder = pawl.NewFunction("process_order", func(c *pawl.Context, order
 	}
 	notify.Must(c, Message{order.Phone, "Parcel " + parcel.Number + " is on its way"})
 	return invoice, nil
-})
+}, pawl.StrictFunction())
 
 // Order is the input of ProcessOrder.
 type Order struct {

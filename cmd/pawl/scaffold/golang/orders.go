@@ -32,4 +32,4 @@ var ProcessOrder = pawl.NewFunction("process_order", func(c *pawl.Context, order
 	parcel, err := pawl.WaitFor[Parcel](c, "shipped", pawl.Timeout(14*24*time.Hour))
 	order.Parcel = parcel.ID
 	return order, err
-})
+}, pawl.StrictFunction())

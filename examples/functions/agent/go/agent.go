@@ -46,4 +46,4 @@ var SupportAgent = pawl.NewFunction("support_agent", func(c *pawl.Context, r Req
 		}
 	}
 	return "", pawl.Terminal(errors.New("no answer after 10 turns"))
-})
+}, pawl.StrictFunction())

@@ -45,4 +45,4 @@ var ApproveByLink = pawl.NewFunction("approve_by_link", func(c *pawl.Context, p 
 		return "approved", nil
 	}
 	return "rejected", nil
-})
+}, pawl.StrictFunction())

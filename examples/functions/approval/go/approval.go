@@ -46,4 +46,4 @@ var ApproveExpense = pawl.NewFunction("approve_expense", func(c *pawl.Context, e
 	}
 	pawl.SetState(c, map[string]string{"stage": stage})
 	return stage, nil
-})
+}, pawl.StrictFunction())

@@ -58,4 +58,4 @@ var Cart = pawl.NewFunction("cart", func(c *pawl.Context, _ Shopper) ([]Item, er
 			request.Reply(c, len(items))
 		}
 	}
-})
+}, pawl.StrictFunction())

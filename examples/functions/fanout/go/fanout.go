@@ -22,4 +22,4 @@ var ResizeAll = pawl.NewFunction("resize_all", func(c *pawl.Context, album Album
 	return pawl.Each(c, album.Images, 10, func(c *pawl.Context, image string) (string, error) {
 		return Resize.Call(c, image)
 	})
-})
+}, pawl.StrictFunction())

@@ -58,4 +58,4 @@ var BookTrip = pawl.NewFunction("book_trip", func(c *pawl.Context, trip Trip) (B
 	pawl.Compensate(c, CancelHotel, hotel)
 	ChargeCard.Must(c, trip)
 	return Bookings{Flight: flight, Hotel: hotel}, nil
-})
+}, pawl.StrictFunction())

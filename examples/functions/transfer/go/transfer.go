@@ -26,7 +26,7 @@ var (
 )
 
 // Account has one balance for each key.
-var Account = pawl.NewEntity[Money]("Account")
+var Account = pawl.NewStrictEntity[Money]("Account")
 
 // Each method returns the new balance.
 var (
@@ -71,4 +71,4 @@ var Transfer = pawl.NewFunction("transfer", func(c *pawl.Context, o Order) (stru
 		return struct{}{}, err
 	}
 	return SendReceipt.Call(c, o)
-})
+}, pawl.StrictFunction())
