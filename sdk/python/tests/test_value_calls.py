@@ -134,6 +134,7 @@ def test_a_step_waits_for_code_that_fits(client: pawl.Client, name: str, body: A
             run = client.start(function)
             assert message in stall_reason(run)
         with pawl.Worker(pawl.Step(lambda n, currency: f"{n} {currency}", name), client=client):
+            assert client.resume_parked(execution=run.id) == (name == "wire_nan")  # Only that body has returned.
             assert run.result(60) == "5000 JPY"
             assert client.run(pawl.remote_step(name), n=1, currency="EUR", ignored_by_jobs=True) == "1 EUR"
 
