@@ -106,6 +106,38 @@ func TestRetryResumesAChildThatItsParentHasStopped(t *testing.T) {
 	}
 }
 
+func TestRetryResumesAKeyedChildThatLostARace(t *testing.T) {
+	for _, archived := range []bool{false, true} {
+		parent := newCallerRun(t)
+		parent.record(keyedCall(def.CallChild, "cart", "k", ""))
+		child := parent.leased("cart")
+		child.completeCall(localStep("pay"))
+		child.record(signalWait("go"))
+		parent.report(AdvanceFunction{Drops: []string{"cart"}})
+		child.then(ThenCanceled)
+		parent.record(keyedCall(def.CallChild, "cart__2", "k", ""))
+		parent.failBy("cart__2")
+		if archived {
+			parent.archiveAll()
+			parent.recall(parent.past.kept[parent.id])
+			parent.recall(parent.past.kept[child.id])
+		}
+		planned := map[string]bool{}
+		for _, g := range parent.must(&RetryExecution{Exec: parent.id, Confirmation: askFirst}).Plan.Groups {
+			planned[g.Name] = true
+		}
+		if !planned["pay"] {
+			t.Errorf("the plan names %v, want the child's payment too", planned)
+		}
+		child.resume()
+		child.returns(`{}`)
+		parent.resume()
+		if got := parent.recorded("cart__2").Outcome; got != CallCompleted {
+			t.Errorf("the second call has the outcome %v, want it completed", got)
+		}
+	}
+}
+
 func TestCompensatedChildIsReplacedWithNewKeys(t *testing.T) {
 	parent, keys := newProtocol2Run(t), newKeyLog(t)
 	parent.record(callNamed(def.CallChild, "f"))

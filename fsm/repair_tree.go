@@ -25,7 +25,7 @@ func (p *repairPlanner) resume(e *execution, t *task, mode revivalMode) {
 	c, found := s.find(owner.child)
 	_, resumable := s.resumableChild(e, owner)
 	switch {
-	case owner.child.IsZero(), found && c.parent != owner.id: // the latter has joined an execution by its key
+	case owner.child.IsZero(), found && c.parent != owner.id && !resumable: // the latter has joined an execution by its key
 		p.add(types.RepairSameKey, e, t, false)
 	case !found, !resumable && (mode == reviveRetry || owner != t || s.mustBeReplaced(c)):
 		p.replaceChild(e, owner)
