@@ -27,7 +27,7 @@ T = TypeVar("T")
 
 class _Options(TypedDict, total=False):
     was: str | Iterable[str]
-    strict: bool
+    strict: bool | None
     park: bool
     compensation: Target[..., Any] | None
     retries: int | Retries | None

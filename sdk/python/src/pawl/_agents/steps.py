@@ -27,7 +27,7 @@ _MAX_DELTA_CHARACTERS = 32 << 10  # Even with JSON escapes, a chunk stays below 
 
 
 class StepOptions(TypedDict, total=False):
-    """The retries and timeouts of an agent's steps, as in `pawl.step`."""
+    """The retries, timeouts and parking of an agent's steps, as in `pawl.step`."""
 
     retries: int | Retries | None
     timeout: Duration | None
@@ -66,9 +66,8 @@ class AgentSteps:
 
     def _declare(self, suffix: str, options: StepOptions | None) -> InlineStep[Any]:
         if suffix not in self.declared:
-            step = self.declared[suffix] = inline_step(f"{self.name}.{suffix}", **(options or {}))
-            if not suffix.startswith("tool"):  # A prompt may change in a deployment, even in a strict function.
-                step._declared_strict = False
+            strict = None if suffix.startswith("tool") else False  # A prompt may change, even in a strict function.
+            self.declared[suffix] = inline_step(f"{self.name}.{suffix}", strict=strict, **(options or {}))
         return self.declared[suffix]
 
 
