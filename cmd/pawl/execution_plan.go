@@ -17,7 +17,7 @@ import (
 const (
 	// maxShownRefs is the number of reference names that fit on one line of a plan.
 	maxShownRefs = 4
-	// maxShownExecutions limits the warnings and the confirmation commands of a bulk operation. The rest are counted.
+	// maxShownExecutions limits the warnings, notes and confirmation commands of a bulk operation.
 	maxShownExecutions = 10
 )
 
@@ -35,6 +35,8 @@ var planHeadings = map[apiv1.RepairGroup_Action]string{
 var planRisks = map[apiv1.RepairGroup_Action]string{
 	apiv1.RepairGroup_NEW_KEY:       " (may repeat an effect)",
 	apiv1.RepairGroup_AFTER_FAILURE: " (may be an error handler)",
+	apiv1.RepairGroup_SAME_KEY:      " (may send another input with that key)",
+	apiv1.RepairGroup_REDELIVER:     " (may approve other work; see --discard-messages)",
 }
 
 // printRepairPreview prints the plans and the other warnings of a dry run, and returns the plans.
@@ -61,7 +63,14 @@ func printPlans(out io.Writer, plans []*apiv1.RepairPlan, noun string) {
 		subject = count(len(plans), noun)
 	}
 	fmt.Fprintf(out, "Plan for %s:\n", subject)
-	printPlanGroups(out, mergePlans(plans))
+	groups := mergePlans(plans)
+	if len(groups) == 0 { // no call is affected, or the caller may not read the calls
+		fmt.Fprintln(out, "  "+inLine(plans[0].Summary))
+	}
+	printPlanGroups(out, groups)
+	for _, note := range planNotes(plans) {
+		fmt.Fprintln(out, "  "+wrap("Note: "+inLine(note), 2, terminalWidth(out)))
+	}
 	if slices.ContainsFunc(plans, (*apiv1.RepairPlan).GetIncomplete) {
 		fmt.Fprintln(out, "  The repair affects more calls than this plan lists.")
 	}
@@ -70,6 +79,18 @@ func printPlans(out io.Writer, plans []*apiv1.RepairPlan, noun string) {
 		fmt.Fprintf(out, "Confirmation is needed for %d of these executions.\n", risky)
 	}
 	fmt.Fprintln(out)
+}
+
+// planNotes returns the advice in the summaries, which follows the clauses that restate the groups.
+func planNotes(plans []*apiv1.RepairPlan) (notes []string) {
+	for _, p := range plans {
+		for _, clause := range strings.Split(p.Summary, "; ")[1:] {
+			if len(p.Groups) > 0 && !strings.HasPrefix(clause, "it ") && !slices.Contains(notes, clause) && len(notes) < maxShownExecutions {
+				notes = append(notes, clause)
+			}
+		}
+	}
+	return notes
 }
 
 // mergePlans adds up the equal groups of the plans. Groups that need confirmation come last, next to the question.
@@ -100,14 +121,13 @@ func planOrder(g *apiv1.RepairGroup) int {
 }
 
 func printPlanGroups(out io.Writer, groups []*apiv1.RepairGroup) {
-	if len(groups) == 0 {
-		fmt.Fprintln(out, "  No recorded call is affected.")
-	}
 	severalDefinitions := slices.ContainsFunc(groups, func(g *apiv1.RepairGroup) bool { return g.Definition != groups[0].Definition })
 	for i, g := range groups {
 		mark, heading := " ", cmp.Or(planHeadings[g.Action], g.Action.String())
 		if g.NeedsConfirmation {
 			mark, heading = "!", heading+planRisks[g.Action]
+		} else if g.Action == apiv1.RepairGroup_NEW_KEY {
+			heading += " (no earlier effect remains)"
 		}
 		if i == 0 || planOrder(g) != planOrder(groups[i-1]) {
 			fmt.Fprintf(out, "%s %s:\n", mark, heading)
