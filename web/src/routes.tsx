@@ -4,16 +4,13 @@ import { AccessLoader } from './access/loader'
 import { href } from './address'
 import { denial, type Operation } from './api/access'
 import { session } from './api/session'
-import { EditorPage } from './definition/editor'
 import { DefinitionsPage } from './definition/list'
-import { DefinitionPage } from './definition/page'
 import { ExecutionPage } from './execution/page'
 import { ClusterPage } from './pages/cluster'
 import { HomePage } from './pages/home'
 import { QueuesPage } from './pages/queues'
 import { PageScript, PolicyScript } from './scripts'
 import { ExecutionsPage } from './search/executions'
-import { TasksPage } from './search/tasks'
 import type { IconName } from './ui/icon'
 
 interface MenuEntry {
@@ -53,11 +50,11 @@ export function pageAt(path: string[]): ComponentChildren {
     case 'executions':
       return name ? <ExecutionPage id={name} /> : <ExecutionsPage />
     case 'tasks':
-      return <TasksPage />
+      return <PageScript>{(s) => <s.TasksPage />}</PageScript>
     case 'entities':
       return <PageScript>{(s) => <s.EntitiesPage name={name} />}</PageScript>
     case 'definitions':
-      return name ? <DefinitionPage name={name} /> : <DefinitionsPage />
+      return name ? <PageScript>{(s) => <s.DefinitionPage name={name} />}</PageScript> : <DefinitionsPage />
     case 'task-types':
       return <PolicyScript>{(s) => (name ? <s.TaskTypePage name={name} /> : <s.TaskTypesPage />)}</PolicyScript>
     case 'policies':
@@ -65,7 +62,7 @@ export function pageAt(path: string[]): ComponentChildren {
     case 'schemas':
       return <PolicyScript>{(s) => (name ? <s.SchemaPage name={name} /> : <s.SchemasPage />)}</PolicyScript>
     case 'editor':
-      return <EditorPage />
+      return <PageScript>{(s) => <s.EditorPage />}</PageScript>
     case 'queues':
       return <QueuesPage name={name} />
     case 'schedules':

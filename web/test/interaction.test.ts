@@ -129,7 +129,7 @@ test('a child whose failure its parent has handled is retried after a confirmati
   await page.goto(`/executions/${executions![0].id}`)
   await button(page, 'Retry').click()
   await expect(dialog).toContainText('may repeat an effect')
-  await dialog.getByLabel('Run it again anyway').check()
+  await dialog.getByLabel('Confirm this plan').check()
   await button(dialog, 'Retry').click()
   await expect(badge(page)).toHaveText('Running')
 })

@@ -23,10 +23,13 @@ export async function send<T>(operation: Operation, path: string, body?: object)
   }
 }
 
+/** Reports whether all nodes support a feature. */
+export const hasFeature = async (feature: string): Promise<boolean> =>
+  !!(await call('Function.Features')).features?.includes(feature)
+
 /** Throws unless all nodes support a feature. An older node would ignore the field that uses it. */
 export async function requireFeature(feature: string, field: string): Promise<void> {
-  const { features } = await call('Function.Features')
-  if (!features?.includes(feature)) throw new Error(`${field}: upgrade all nodes to use this option.`)
+  if (!(await hasFeature(feature))) throw new Error(`${field}: upgrade all nodes to use this option.`)
 }
 
 /** An id that makes a change safe to repeat. crypto.randomUUID is not there without TLS. */

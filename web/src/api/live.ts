@@ -81,8 +81,8 @@ export function useCall<C extends keyof Calls>(name: C, request: Calls[C][0] = {
 }
 
 /** Follows a value once typing has paused. */
-export function useSettled<T>(value: T): T {
-  const [settled, setSettled] = useState(value)
+export function useSettled<T>(value: T, initial = value): T {
+  const [settled, setSettled] = useState(initial)
   useEffect(() => {
     const timer = setTimeout(() => setSettled(value), 250)
     return () => clearTimeout(timer)

@@ -12,6 +12,7 @@ import { type Action, ActionButton } from '../ui/action'
 import { Card, Empty, Page } from '../ui/page'
 import { Failure, Notice, Problems } from '../ui/status'
 import type { Format, TextEditor } from './codemirror'
+import { drafts } from './drafts'
 import { Trial } from './trial'
 
 const sample = JSON.stringify({
@@ -24,13 +25,6 @@ const sample = JSON.stringify({
   ],
   outputParameters: { said: 'Hello ${hello.output.whom}' },
 })
-
-/** What was typed and not registered, by the text that it began with. It outlasts a look at other pages. */
-const drafts = new Map<string, string>()
-
-export const hasDrafts = (): boolean => drafts.size > 0
-
-addEventListener('beforeunload', (event) => hasDrafts() && event.preventDefault())
 
 const parent: [string, string] = ['Definitions', '/definitions']
 

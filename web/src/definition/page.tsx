@@ -3,10 +3,10 @@ import { go, here, href, useParams } from '../address'
 import { call, requireFeature } from '../api/call'
 import { useCall } from '../api/live'
 import type { Definition } from '../api/types'
+import { FunctionOverview } from '../function/overview'
 import { Graph } from '../graph/graph'
 import { flatten, stepsOf } from '../graph/steps'
 import { asList, asObject, asText, fieldsOf, members, objectOf, pretty, stringify } from '../json'
-import { PageScript } from '../scripts'
 import { executionsWhere } from '../search/links'
 import { type Action, ActionButton, LinkButton } from '../ui/action'
 import { Card, Page, Tabs } from '../ui/page'
@@ -82,7 +82,7 @@ export function DefinitionPage({ name }: { name: string }) {
           tabs={{ Overview: here({ view: '' }), Definition: here({ view: 'definition' }) }}
         />
       )}
-      {overview && <PageScript>{(s) => <s.FunctionOverview name={name} versions={registered} />}</PageScript>}
+      {overview && <FunctionOverview name={name} versions={registered} />}
       {definition && !overview && (
         <>
           <div class="actions">

@@ -79,8 +79,14 @@ function StepList({ of }: { of: unknown[] }) {
 
 /** Reports the outcome of the compensations, and the effects that an execution may have left behind. */
 export function CompensationOutcome({ run: { execution = {} } }: { run: Inspected }) {
-  const { ended, compensated, failedCompensations, output } = execution
-  const unconfirmed = listIn(output, 'pawl.unconfirmed_steps')
+  const { ended, compensated, failedCompensations, output, uncertainCalls = [] } = execution
+  // UncertainCalls already lists the steps whose outcome is unknown.
+  const unconfirmed = listIn(output, 'pawl.unconfirmed_steps').filter(
+    (step) =>
+      !uncertainCalls.some(
+        ({ kind, idempotencyKey }) => kind === 'UNKNOWN_OUTCOME' && idempotencyKey === asObject(step).idempotencyKey,
+      ),
+  )
   return (
     <>
       {failedCompensations ? (

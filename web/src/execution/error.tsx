@@ -75,7 +75,8 @@ export function EndReason({ run: { execution = {}, tasks } }: { run: Inspected }
             <a href={here({ task: step.id })} data-replace>
               {step.ref}
             </a>{' '}
-            failed{step.retry ? ` ${step.retry + 1} times` : ''}:{' '}
+            {/* An attempt that never started, such as a parked one, must not count. */}
+            failed{step.retry && step.started ? ` ${step.retry + 1} times` : ''}:{' '}
           </strong>
         )}
       </ErrorDetails>

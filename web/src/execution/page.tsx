@@ -19,9 +19,12 @@ import { CompensationOutcome, Compensations, hasCompensations } from './compensa
 import { EndReason } from './error'
 import { FailureWorkflowLinks, Related } from './failure-workflow'
 import { History } from './history'
+import { ParkedCalls } from './parked'
 import { Progress } from './progress'
 import { RequestButton } from './request'
-import { type Inspected, isModelCall, type Row, rowsOf } from './rows'
+import { type Inspected, isModelCall, type Row } from './rows'
+import { rowsOf } from './tree'
+import { UncertainCalls } from './uncertain'
 import { executionActions } from './verbs'
 import { Waterfall } from './waterfall'
 import { Why } from './why'
@@ -56,7 +59,7 @@ async function read(executionId: string, opened: Set<string>) {
 export function ExecutionPage({ id }: { id: string }) {
   const { view = 'waterfall', task, step } = useParams()
   const [opened] = useState(new Set<string>())
-  const [collapsed, setCollapsed] = useState(new Set<string>())
+  const [toggled, setToggled] = useState(new Map<string, boolean>())
   const live = useLive(() => read(id, opened), id)
   const stalePage = live.data && live.data.page !== selectedPage()
   useEffect(() => void (stalePage && refresh()), [stalePage])
@@ -66,17 +69,15 @@ export function ExecutionPage({ id }: { id: string }) {
     [calls, live.data?.run.definition],
   )
   const rows = useMemo(
-    () => (live.data ? rowsOf(live.data.listed, live.data.nested, collapsed) : []),
-    [live.data, collapsed],
+    () => (live.data ? rowsOf(live.data.listed, live.data.nested, { toggled, selected: task }) : []),
+    [live.data, toggled, task],
   )
   const parent: [string, string] = ['Executions', '/executions']
   if (!live.data) return <Page title="Execution" parent={parent} live={live} />
 
-  function toggle({ id, expanded, task: { childId } }: Row) {
-    const next = new Set(collapsed)
-    next[expanded ? 'add' : 'delete'](id)
-    setCollapsed(next)
-    if (!childId) return
+  function toggle({ id, expanded, group, task: { childId } }: Row) {
+    setToggled(new Map(toggled).set(id, !expanded))
+    if (group || !childId) return
     opened[expanded ? 'delete' : 'add'](childId)
     refresh()
   }
@@ -285,7 +286,9 @@ function Summary({ run }: { run: Inspected }) {
         </Notice>
       )}
       {ended && reason && !supersededBy && <EndReason run={run} />}
+      <ParkedCalls run={run} />
       <CompensationOutcome run={run} />
+      <UncertainCalls execution={execution} />
       {execution.changedArguments && (
         <Notice tone="warn">
           The code now makes these calls with other arguments, and received their recorded results:{' '}
@@ -296,7 +299,11 @@ function Summary({ run }: { run: Inspected }) {
       {!ended && (
         <Why
           execution={execution}
-          reasons={run.reasons?.filter(({ kind }) => kind !== 'failure_workflow' || execution.failedExecutionId)}
+          reasons={run.reasons?.filter(({ kind, depth, names }) =>
+            kind === 'stalled'
+              ? depth || !names // ParkedCalls shows the execution's own parked calls
+              : kind !== 'failure_workflow' || execution.failedExecutionId,
+          )}
         />
       )}
     </>

@@ -1,5 +1,5 @@
-// An execution as a tree of steps: attempts grouped, and members, iterations and children nested.
-import type { Fold, InspectExecutionResponse, Task } from '../api/types'
+// The row type of the waterfall, and the attempts, states and times of tasks.
+import type { Batch, Fold, InspectExecutionResponse, Task } from '../api/types'
 import { millis } from '../format'
 
 export type Inspected = InspectExecutionResponse
@@ -15,6 +15,23 @@ export interface Row {
   expandable: boolean
   expanded: boolean
   fold?: Fold
+  /** Set if the row stands for a batch or an item. attempts then has all its tasks. */
+  group?: BatchGroup | ItemGroup
+}
+
+export interface BatchGroup {
+  status: string
+  /** The number of items, or 0 if it is unknown. */
+  size: number
+  /** The number of items that have a row. */
+  shown: number
+  summary?: Batch
+}
+
+export interface ItemGroup {
+  status: string
+  item: number
+  arguments?: string
 }
 
 export const isOpen = ({ status }: Task): boolean => status === 'SCHEDULED' || status === 'IN_PROGRESS'
@@ -24,6 +41,9 @@ export const isModelCall = ({ kind, name = '' }: Task): boolean => kind === '$st
 
 export const hasFailed = ({ status = '' }: { status?: string }): boolean =>
   status.startsWith('FAILED') || status === 'TIMED_OUT'
+
+/** Reports whether a call is a step, a task or a child, rather than a wait or a recorded value. */
+export const hasEffect = ({ kind, queue, childId }: Task): boolean => kind === '$step' || !!queue || !!childId
 
 /** Kinds that only wait while they are in progress, for time, people or other steps. */
 const waiting = new Set([
@@ -58,9 +78,20 @@ export function readyAt(task: Task, now: number): number {
   return Math.min(begun, made + 1000 * Number(task.startDelaySeconds ?? 0))
 }
 
+/** Returns the time from the creation of the first task to the end of the last one. */
+export const spanOf = (tasks: Task[], now: number): [number, number] => [
+  timesOf(tasks[0], now)[0],
+  Math.max(...tasks.map((task) => timesOf(task, now)[2])),
+]
+
 /** How long a step took, with all its attempts. */
-export const took = (attempts: Task[], now: number): number =>
-  timesOf(attempts.at(-1)!, now)[2] - timesOf(attempts[0], now)[0]
+export function took(attempts: Task[], now: number): number {
+  const [from, to] = spanOf(attempts, now)
+  return to - from
+}
+
+/** Returns the status to show for a task. */
+export const shownStatus = (task: Task): string | undefined => (task.parked ? 'PARKED' : task.status)
 
 /** The attempts at each step, in the order in which the steps began. */
 export function attemptsOf(tasks: Task[] = []): Task[][] {
@@ -71,27 +102,4 @@ export function attemptsOf(tasks: Task[] = []): Task[][] {
     chains.set(task.id, chain)
   }
   return [...new Set(chains.values())]
-}
-
-/** The rows of an execution and of those of its children that were read. */
-export function rowsOf(root: Inspected, children: Map<string, Inspected>, collapsed: Set<string>, depth = 0): Row[] {
-  const steps = attemptsOf(root.tasks)
-  const bySerial = new Map(steps.flatMap((attempts) => attempts.map((task) => [task.serial, attempts])))
-  const within = new Map<Task[] | undefined, Task[][]>()
-  for (const attempts of steps) {
-    const outer = bySerial.get(attempts[0].within)
-    if (!within.has(outer)) within.set(outer, [])
-    within.get(outer)!.push(attempts)
-  }
-  const below = (outer: Task[] | undefined, depth: number): Row[] =>
-    (within.get(outer) ?? []).flatMap((attempts) => {
-      const [id, task] = [attempts[0].id!, attempts.at(-1)!]
-      const child = children.get(task.childId ?? '')
-      const expanded = !collapsed.has(id) && (!!child || within.has(attempts))
-      const fold = root.folds?.find(({ serial }) => serial === task.serial)
-      const row = { id, attempts, task, depth, expanded, expandable: !!task.childId || within.has(attempts), fold }
-      if (!expanded) return [row]
-      return [row, ...(child ? rowsOf(child, children, collapsed, depth + 1) : below(attempts, depth + 1))]
-    })
-  return below(undefined, depth)
 }

@@ -12,7 +12,7 @@ import { Json } from '../ui/payload'
 import { Notice, Status, StatusIcon } from '../ui/status'
 import { Copy, ExecutionLink, Time } from '../ui/text'
 import { ErrorDetails } from './error'
-import { attemptsOf, hasFailed, type Inspected, isOpen, onlyWaits, readyAt, timesOf } from './rows'
+import { attemptsOf, hasFailed, type Inspected, isOpen, onlyWaits, readyAt, shownStatus, timesOf } from './rows'
 import { taskActions } from './verbs'
 import { Why } from './why'
 
@@ -43,7 +43,7 @@ export function TaskDetail({ id, run, onAttempt }: { id: string; run: Inspected;
         <div class="actions">
           {attempts.map((task, i) => (
             <button aria-pressed={task.id === id} onClick={() => onAttempt(task.id!)}>
-              <StatusIcon of={task.status} />
+              <StatusIcon of={shownStatus(task)} />
               Attempt {(attempts[0].retry ?? 0) + i + 1}
             </button>
           ))}
@@ -110,12 +110,13 @@ function TaskFacts({ task, now, fold, isCall }: { task: Task; now: number; fold?
   return (
     <Facts
       of={{
-        Status: <Status of={task.status} />,
+        Status: <Status of={shownStatus(task)} />,
         Type: kindName(task.kind) + (task.compensation ? ' (compensation)' : ''),
         Queue: task.queue && <a href={href(['queues', task.queue])}>{task.queue}</a>,
         Settings: ['$step', '$function'].includes(task.kind ?? '') && (
           <a href={href(['task-types', task.name])}>Retries and timeouts</a>
         ),
+        Key: task.key,
         Worker: task.worker,
         Scheduled: <Time of={task.scheduled} />,
         [task.retry ? 'Retry delay' : 'Start delay']: ready > made && duration(ready - made),

@@ -3,16 +3,18 @@ import { go } from '../address'
 import { waitingTask } from '../api/access'
 import { call, requireFeature } from '../api/call'
 import type { BulkExecutionsRequest, Execution, Task, TaskStatus, WaitReason } from '../api/types'
-import { plural, shortId } from '../format'
+import { shortId } from '../format'
 import { title } from '../graph/kinds'
-import { asObject, checked, fieldsOf, pretty } from '../json'
+import { asObject, fieldsOf } from '../json'
 import { executionOf } from '../search/links'
-import { type Action, reasonField } from '../ui/action'
+import { type Action, payloadField, reasonField } from '../ui/action'
 import type { Field } from '../ui/form'
 import { Notice } from '../ui/status'
 import { command } from '../ui/text'
 import { confirmRepeat } from './failure-workflow'
-import { hasFailed, type Inspected, isOpen } from './rows'
+import { parkedActions } from './parked'
+import { rerun, rerunWithResult, retryCall, retryOrRestart, upgrade } from './repairs'
+import { hasEffect, hasFailed, type Inspected, isOpen } from './rows'
 
 /** The verbs that take nothing but a reason, and so are offered for many executions too. */
 export const plainVerbs = {
@@ -28,29 +30,12 @@ export const plainVerbs = {
 export type PlainVerb = keyof typeof plainVerbs
 
 const outputField: Field = { label: 'Output', kind: 'code', initial: '{}' }
-const payloadField: Field = {
-  ...outputField,
-  label: 'Payload',
-  hint: 'A JSON object. Send any other value as {"result": VALUE}.',
-}
 
 /** Throws the error that the operation would return, and asks for confirmation if it would return a warning. */
 async function dryRun(id: string, request: BulkExecutionsRequest) {
   const { results } = await call('Execution.Bulk', { ...request, executionIds: [id], dryRun: true })
   if (results?.[0].error) throw new Error(results[0].error.message)
   return confirmRepeat(results?.[0].warning)
-}
-
-/**
- * The dry run is a bulk operation, which skips a child whose failure a function has handled. A single retry accepts
- * that child, so a conflict only asks for confirmation. The retry itself reports any other conflict.
- */
-async function previewChildRetry({ id = '', failureWorkflowId }: Execution) {
-  const { results } = await call('Execution.Bulk', { verb: 'RETRY', executionIds: [id], dryRun: true })
-  const { error, warning } = results?.[0] ?? {}
-  if (!error) return confirmRepeat(warning)
-  if (error.code !== 'conflict') throw new Error(error.message)
-  return confirmRepeat(error.message + (failureWorkflowId ? '. Its failure workflow has already been started.' : ''))
 }
 
 /** compensates is true if a step of the execution's JSON definition has a compensation. */
@@ -67,12 +52,13 @@ export function executionActions(
     operation: `Execution.${label}`,
     says: plainVerbs[label] + more,
     fields: { reason: reasonField },
-    preview: () =>
-      label === 'Retry' && execution.parentTaskId
-        ? previewChildRetry(execution)
-        : dryRun(id, { verb: label.toUpperCase() as Uppercase<PlainVerb> }),
     command: ({ reason }) => command(`execution ${label.toLowerCase()}`, [id], { reason }),
-    run: ({ reason }, requestId) => call(`Execution.${label}`, { executionId: id, reason, requestId }),
+    ...(label === 'Retry' || label === 'Restart'
+      ? retryOrRestart(label, execution)
+      : {
+          preview: () => dryRun(id, { verb: label.toUpperCase() as Uppercase<PlainVerb> }),
+          run: ({ reason }, requestId) => call(`Execution.${label}`, { executionId: id, reason, requestId }),
+        }),
   })
   const begin = execution.delayedUntil ? [beginNow(id, subject)] : []
   if (!execution.ended && execution.requestFunction)
@@ -122,7 +108,15 @@ export function executionActions(
     ...(execution.failedCompensations ? [compensate(id, subject)] : []),
     ...(status === 'COMPLETED' || execution.compensated || execution.entity || wasRead(execution)
       ? []
-      : [plain('Retry', 'primary', named('Failed or canceled', unfinished))]),
+      : [
+          plain(
+            'Retry',
+            'primary',
+            execution.function
+              ? ' To retry a call whose error the function has caught, select that call.'
+              : named('Failed or canceled', unfinished),
+          ),
+        ]),
     ...(wasRead(execution) ? [] : [plain('Restart')]),
     remove,
   ]
@@ -141,6 +135,7 @@ function named(what: string, tasks: Task[]): string {
 
 export function taskActions(execution: Execution, task: Task): Action[] {
   if (execution.requestFunction) return []
+  if (task.parked) return parkedActions(task)
   if (execution.function) {
     if (isOpen(task) && task.kind === '$callback') return [completeCallback(task)]
     if (isOpen(task) && task.kind === '$signal') return [signalFunction(execution.id!, task.name)]
@@ -155,7 +150,18 @@ export function taskActions(execution: Execution, task: Task): Action[] {
   const repeatable = execution.function ? !task.compensation && !execution.entity : !execution.compensated
   if (!execution.ended || !repeatable) return []
   const takesResult = execution.function && ['$step', '$signal', 'SIMPLE'].includes(task.kind ?? '')
-  return [rerun(execution, task), ...(takesResult ? [rerunWithResult(execution, task)] : [])]
+  const retriable =
+    execution.function &&
+    execution.status !== 'COMPLETED' &&
+    !execution.compensated &&
+    hasFailed(task) &&
+    !task.retried &&
+    hasEffect(task)
+  return [
+    ...(retriable ? [retryCall(task)] : []),
+    rerun(execution, task),
+    ...(takesResult ? [rerunWithResult(task)] : []),
+  ]
 }
 
 const takesSignal = (task: Task): boolean => isOpen(task) && (task.kind === 'WAIT' || task.kind === 'YIELD')
@@ -339,54 +345,6 @@ function finish({ id: taskId, ref, kind, queue }: Task): Action {
   }
 }
 
-function rerun({ id: executionId }: Execution, task: Task): Action {
-  // Input that was not edited is not sent back: secrets stand in it by their names only.
-  const initial = pretty(task.input ?? '{}')
-  const edited = (input: string) => (input === initial ? '' : input)
-  return {
-    label: 'Rerun from here',
-    subject: `(${task.ref})`,
-    operation: 'Execution.Rerun',
-    says: 'This step runs again. Later tasks are discarded and also run again. Earlier tasks are kept.',
-    fields: { input: { label: 'Input', kind: 'code', initial }, reason: reasonField },
-    preview: ({ input }) =>
-      call('Execution.Rerun', { executionId, taskId: task.id, taskInput: edited(input), dryRun: true }).then(
-        ({ warning }) => confirmRepeat(warning),
-      ),
-    command: ({ input, reason }) =>
-      command('execution rerun', [executionId], { from: task.id, 'task-input': edited(input), reason }),
-    run: ({ input, reason }, requestId) =>
-      call('Execution.Rerun', { executionId, taskId: task.id, taskInput: edited(input), reason, requestId }),
-  }
-}
-
-function rerunWithResult({ id: executionId }: Execution, { id: taskId, ref, status, output = '{}' }: Task): Action {
-  const initial = status === 'COMPLETED' ? pretty(output) : '{}'
-  return {
-    label: 'Rerun with result',
-    subject: `(${ref})`,
-    operation: 'Execution.Rerun',
-    says: 'This call returns the result below, and does not run again. Later calls are discarded, and run again with new idempotency keys.',
-    fields: { result: { ...payloadField, label: 'Result', initial }, reason: reasonField },
-    async preview({ result }) {
-      // Without a result, or on an older node, the rerun would repeat the call.
-      checked('Result', result)
-      await requireFeature('rerun_result', 'Result')
-      const { warning } = await call('Execution.Rerun', { executionId, taskId, result, dryRun: true })
-      const masked = initial.includes('***') && result.includes('***')
-      return (
-        <>
-          {masked && confirmRepeat('The result contains ***. The function receives this text, not the masked value.')}
-          {confirmRepeat(warning)}
-        </>
-      )
-    },
-    command: ({ result, reason }) =>
-      command('execution rerun', [executionId], { from: taskId, result: result || 'JSON', reason }),
-    run: ({ result, reason }, requestId) => call('Execution.Rerun', { executionId, taskId, result, reason, requestId }),
-  }
-}
-
 export function skip(executionId: string, ref: string): Action {
   return {
     label: 'Skip',
@@ -397,34 +355,5 @@ export function skip(executionId: string, ref: string): Action {
     preview: ({ output }) => dryRun(executionId, { verb: 'SKIP', ref, output }),
     command: ({ output, reason }) => command('execution skip', [executionId], { ref, result: output, reason }),
     run: ({ output, reason }, requestId) => call('Execution.Skip', { executionId, ref, output, reason, requestId }),
-  }
-}
-
-function upgrade({ id: executionId, version: current }: Execution, subject: string): Action {
-  return {
-    label: 'Upgrade',
-    subject,
-    operation: 'Execution.Upgrade',
-    says: 'The execution continues with another version of its definition. Finished steps do not change.',
-    fields: {
-      version: { label: 'Version', kind: 'number', hint: 'Leave empty for the highest version.' },
-      reason: reasonField,
-    },
-    async preview(values) {
-      const { version, skipped = [] } = await call('Execution.Upgrade', {
-        executionId,
-        version: Number(values.version),
-        dryRun: true,
-      })
-      return (
-        <Notice tone="active">
-          From version {current} to {version}; {plural(skipped.length, 'step')} would be skipped
-          {skipped.length > 0 && `: ${skipped.join(', ')}`}.
-        </Notice>
-      )
-    },
-    command: ({ version, reason }) => command('execution upgrade', [executionId], { version, reason }),
-    run: ({ version, reason }, requestId) =>
-      call('Execution.Upgrade', { executionId, version: Number(version), reason, requestId }),
   }
 }

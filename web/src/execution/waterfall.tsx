@@ -6,8 +6,9 @@ import { kindName, title } from '../graph/kinds'
 import { Icon } from '../ui/icon'
 import { look, StatusIcon, statusWords } from '../ui/status'
 import { useViewport } from '../ui/viewport'
+import { BatchLabel, ItemLabel } from './batch-label'
 import { compensatedStep } from './compensations'
-import { hasFailed, isOpen, onlyWaits, readyAt, type Row, timesOf, took } from './rows'
+import { hasFailed, isOpen, onlyWaits, readyAt, type Row, shownStatus, spanOf, timesOf, took } from './rows'
 import { idleSpans, type Scale, scaleOf, type Span } from './scale'
 
 const rowHeight = 32
@@ -15,6 +16,9 @@ const rowHeight = 32
 const overscan = 10
 /** The brush shows no more lines than this. */
 const brushLines = 100
+
+/** A collapsed item can contain a whole batch, so a row draws only its newest tasks. */
+const maxBars = 200
 
 const legend = [
   ['delayed', 'Retry or start delay'],
@@ -40,8 +44,9 @@ export function Waterfall({ rows, now, selected, onToggle }: WaterfallProps) {
   const { whole, idle } = useMemo(() => extent(rows, now), [rows, now])
   const scale = scaleOf(zoom ?? whole, folding ? idle : [])
   useLayoutEffect(() => {
-    const first = rows.findIndex(({ task }) =>
-      selected ? task.id === selected : task.kind !== '$function' && (hasFailed(task) || isOpen(task)),
+    const first = rows.findIndex(
+      ({ task, group }) =>
+        !group && (selected ? task.id === selected : task.kind !== '$function' && (hasFailed(task) || isOpen(task))),
     )
     view.ref.current!.scrollTop = (first - overscan) * rowHeight
   }, [])
@@ -70,22 +75,24 @@ export function Waterfall({ rows, now, selected, onToggle }: WaterfallProps) {
           {drawn.map((row) => (
             <div
               key={row.id}
-              class={`line ${row.attempts.some(({ id }) => id === selected) ? 'selected' : ''}`}
+              class={`line ${!row.group && row.attempts.some(({ id }) => id === selected) ? 'selected' : ''}`}
               data-row
             >
               <Label row={row} onToggle={onToggle} />
-              <div class="track">
-                {scale.folds.slice(0, brushLines).map((fold) => (
-                  <i
-                    class="fold"
-                    style={stretch(scale, fold)}
-                    title={`${duration(fold[1] - fold[0])} idle (collapsed)`}
-                  />
-                ))}
-                {row.attempts.map((task) => (
-                  <Bar task={task} now={now} scale={scale} numbered={row.attempts.length > 1} />
-                ))}
-              </div>
+              {hasBars(row) && (
+                <div class="track">
+                  {scale.folds.slice(0, brushLines).map((fold) => (
+                    <i
+                      class="fold"
+                      style={stretch(scale, fold)}
+                      title={`${duration(fold[1] - fold[0])} idle (collapsed)`}
+                    />
+                  ))}
+                  {row.attempts.slice(-maxBars).map((task) => (
+                    <Bar task={task} now={now} scale={scale} numbered={!row.group && row.attempts.length > 1} />
+                  ))}
+                </div>
+              )}
               <span class="took">{duration(took(row.attempts, now))}</span>
             </div>
           ))}
@@ -134,42 +141,65 @@ const stretch = (scale: Scale, [from, to]: Span) => ({
   width: percent(scale.at(to) - scale.at(from)),
 })
 
+/** The label of a batch or an expanded item also uses the space of the bars. */
+const hasBars = ({ group, expanded }: Row): boolean => !group || ('item' in group && !expanded)
+
 function Label({ row, onToggle }: { row: Row; onToggle: (row: Row) => void }) {
-  const { task, attempts, fold } = row
-  // The reference name of a JSON step's compensation already says that it is one.
-  const kind =
-    task.compensation && !compensatedStep(task)
-      ? 'Compensation'
-      : task.suspended
-        ? 'Suspended'
-        : task.kind === '$compensation'
-          ? 'Registered'
-          : !['SIMPLE', '$step'].includes(task.kind ?? '') && kindName(task.kind)
+  const { task, group } = row
+  const name = !group ? task.ref : 'item' in group ? `item ${group.item}` : 'the batch'
   return (
-    <span class="label" style={{ paddingLeft: `${Math.min(row.depth, 6) * 14 + (row.expandable ? 0 : 24)}px` }}>
+    <span
+      class={`label ${hasBars(row) ? '' : 'heading'}`}
+      style={{ paddingLeft: `${Math.min(row.depth, 6) * 14 + (row.expandable ? 0 : 24)}px` }}
+    >
       {row.expandable && (
         <button
           class="plain"
-          aria-label={`Steps within ${task.ref}`}
+          aria-label={`Steps within ${name}`}
           aria-expanded={row.expanded}
           onClick={() => onToggle(row)}
         >
           <Icon name={row.expanded ? 'down' : 'right'} />
         </button>
       )}
-      <StatusIcon of={task.kind === '$compensation' ? 'REGISTERED' : task.status} />
+      <StatusIcon of={group?.status ?? (task.kind === '$compensation' ? 'REGISTERED' : shownStatus(task))} />
+      {!group ? (
+        <TaskLabel row={row} />
+      ) : 'item' in group ? (
+        <ItemLabel of={group} tasks={row.attempts} expanded={row.expanded} />
+      ) : (
+        <BatchLabel of={group} />
+      )}
+    </span>
+  )
+}
+
+function TaskLabel({ row: { task, attempts, fold } }: { row: Row }) {
+  // The reference name of a JSON step's compensation already says that it is one.
+  const kind =
+    task.compensation && !compensatedStep(task)
+      ? 'Compensation'
+      : task.parked
+        ? 'Parked'
+        : task.suspended
+          ? 'Suspended'
+          : task.kind === '$compensation'
+            ? 'Registered'
+            : !['SIMPLE', '$step'].includes(task.kind ?? '') && kindName(task.kind)
+  return (
+    <>
       <a href={here({ task: task.id, step: '' })} title={task.ref} data-replace>
         {title(task)}
       </a>
       {kind && !fold && <small class="kind">{kind}</small>}
-      {attempts.length > 1 && <small title="Attempts">×{attempts.length}</small>}
+      {attempts.length > 1 && !task.parked && <small title="Attempts">×{attempts.length}</small>}
       {fold && (
         <small title={`${count(fold.hidden)} tasks are not listed`}>
           {count(sum(Object.values(fold.counts ?? {})))}{' '}
           {task.kind === 'DO_WHILE' || task.type === 'FORK' ? 'tasks' : 'calls'}
         </small>
       )}
-    </span>
+    </>
   )
 }
 
@@ -179,11 +209,11 @@ function Bar({ task, now, scale, numbered }: { task: Task; now: number; scale: S
   const attempt = (task.retry ?? 0) + 1
   const ready = readyAt(task, now)
   const delay = ready > made ? `${duration(ready - made)} delayed, ` : ''
-  const summary = `Attempt ${attempt}: ${statusWords(task.status)}; ${delay}${duration(begun - ready)} queued, ${duration(end - begun)} ${onlyWaits(task) ? 'waiting' : 'running'}`
+  const summary = `Attempt ${attempt}: ${statusWords(shownStatus(task))}; ${delay}${duration(begun - ready)} queued, ${duration(end - begun)} ${onlyWaits(task) ? 'waiting' : 'running'}`
   return (
     <a href={here({ task: task.id, step: '' })} title={summary} tabIndex={-1} aria-hidden="true" data-replace>
       {delay && <i class="delayed" style={stretch(scale, [made, ready])} />}
-      <i class="queued" style={stretch(scale, [ready, begun])} />
+      <i class={task.parked ? 'ran warn waits' : 'queued'} style={stretch(scale, [ready, begun])} />
       {task.status !== 'SCHEDULED' && (
         <i class={`ran ${look(task.status)[0]} ${onlyWaits(task) ? 'waits' : ''}`} style={stretch(scale, [begun, end])}>
           {numbered && attempt}
@@ -227,10 +257,8 @@ function Brush({ rows, now, scale, zoom, onZoom }: BrushProps) {
   }
   const lines = rows
     .filter((_, i) => i % Math.ceil(rows.length / brushLines) === 0)
-    .map(
-      ({ attempts, task }, i, all) =>
-        `M${100 * scale.at(timesOf(attempts[0], now)[0])} ${(100 * (i + 1)) / (all.length + 1)}H${100 * scale.at(timesOf(task, now)[2])}`,
-    )
+    .map(({ attempts }) => spanOf(attempts, now))
+    .map(([from, to], i, all) => `M${100 * scale.at(from)} ${(100 * (i + 1)) / (all.length + 1)}H${100 * scale.at(to)}`)
   return (
     <div
       class="brush"

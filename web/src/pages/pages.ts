@@ -1,9 +1,11 @@
-// The script with the pages of entities, functions, schedules, events, human tasks, integrations and secrets, and
-// with the conversation and the stream of an execution.
+// The script with the pages of definitions, tasks, entities, functions, schedules, events, human tasks, integrations
+// and secrets, and with the conversation and the stream of an execution.
 export { Conversation } from '../agent/conversation'
+export { EditorPage } from '../definition/editor'
+export { DefinitionPage } from '../definition/page'
 export { EntitiesPage } from '../entity/list'
 export { Stream } from '../execution/stream'
-export { FunctionOverview } from '../function/overview'
+export { TasksPage } from '../search/tasks'
 export { EventsPage, HandlerPage } from './events'
 export { InboxPage } from './inbox'
 export { IntegrationsPage } from './integrations'

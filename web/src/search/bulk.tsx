@@ -4,6 +4,7 @@ import { useState } from 'preact/hooks'
 import { call } from '../api/call'
 import { once, useLive } from '../api/live'
 import type { BulkExecutionsRequest, BulkResult, ListExecutionsRequest } from '../api/types'
+import { otherWarning, Plan } from '../execution/plan'
 import { type PlainVerb, plainVerbs } from '../execution/verbs'
 import { count, plural } from '../format'
 import { Button, reasonField, useAttempt } from '../ui/action'
@@ -17,6 +18,7 @@ import { command, Copy, ExecutionLink } from '../ui/text'
 const batch = 1000
 /** So many pages of a list are acted on at a time; the command line takes any number. */
 const mostPages = 10
+const shownLinks = 8
 
 /** Executions by their ids, or all that a list has. */
 export type Targets = string[] | ListExecutionsRequest
@@ -60,23 +62,26 @@ function commandQuery({ search, query, text, status }: ListExecutionsRequest, se
   return [search && `(${search})`, query && `(${query})`, status && `status = ${status}`].filter(Boolean).join(' AND ')
 }
 
-async function apply(ids: string[], request: BulkExecutionsRequest) {
+/** Sends the request for each execution, with the digest of its plan if that needs confirmation. */
+async function apply(targets: BulkResult[], request: BulkExecutionsRequest) {
   const results: BulkResult[] = []
-  for (let from = 0; from < ids.length; from += batch) {
-    const requestId = request.requestId && `${request.requestId}-${from}`
-    results.push(
-      ...((await call('Execution.Bulk', { ...request, requestId, executionIds: ids.slice(from, from + batch) }))
-        .results ?? []),
-    )
+  for (let from = 0; from < targets.length; from += batch) {
+    const part = targets.slice(from, from + batch)
+    const response = await call('Execution.Bulk', {
+      ...request,
+      requestId: request.requestId && `${request.requestId}-${from}`,
+      executionIds: idsOf(part),
+      confirm: Object.fromEntries(part.filter(needsConfirmation).map((r) => [r.executionId!, r.plan!.digest!])),
+    })
+    results.push(...(response.results ?? []))
   }
-  return {
-    done: results.flatMap(({ error, executionId }) => (error ? [] : [executionId!])),
-    refused: results.filter(({ error }) => error),
-    compensated: new Set(
-      results.flatMap(({ error, warning, executionId }) => (warning && !error ? [executionId!] : [])),
-    ),
-  }
+  return { done: results.filter(({ error }) => !error), refused: results.filter(({ error }) => error) }
 }
+
+const idsOf = (results: BulkResult[]): string[] => results.map(({ executionId }) => executionId!)
+const plansOf = (results: BulkResult[]) => results.flatMap(({ plan }) => plan ?? [])
+const needsConfirmation = ({ plan }: BulkResult): boolean => !!plan?.needsConfirmation
+const isRisky = (result: BulkResult): boolean => needsConfirmation(result) || !!result.warning
 
 function Bulk({ verb: label, targets, onDone }: { verb: PlainVerb; targets: Targets; onDone: () => void }) {
   const verb = label.toUpperCase() as Uppercase<PlainVerb>
@@ -85,53 +90,86 @@ function Bulk({ verb: label, targets, onDone }: { verb: PlainVerb; targets: Targ
     inputs,
     requestId,
   } = useFields(label === 'Delete' ? {} : { reason: reasonField })
-  const plan = useLive(
+  const preview = useLive(
     async () => {
       const { ids, more, query } = await gather(targets)
-      return { more, query, ...(await apply(ids, { verb, dryRun: true })) }
+      return {
+        more,
+        query,
+        ...(await apply(
+          ids.map((executionId) => ({ executionId })),
+          { verb, dryRun: true },
+        )),
+      }
     },
     null,
     once,
   )
   const outcome = useAttempt<Awaited<ReturnType<typeof apply>>>()
-  const [includeCompensated, setIncludeCompensated] = useState(false)
+  const [includeRisky, setIncludeRisky] = useState(false)
+  const { done: accepted = [], refused = [], more } = preview.data ?? {}
+  const risky = accepted.filter(isRisky)
   if (outcome.data) {
+    const changed = outcome.data.refused.filter(({ error }) => error?.plan)
     return (
-      <div class="stack">
-        <Notice tone="good">Applied to {plural(outcome.data.done.length, 'execution')}.</Notice>
-        <Refused results={outcome.data.refused} />
-      </div>
+      <>
+        <div class="stack">
+          {outcome.data.done.length > 0 && (
+            <Notice tone="good">Applied to {plural(outcome.data.done.length, 'execution')}.</Notice>
+          )}
+          {!includeRisky && risky.length > 0 && (
+            <Notice tone="warn">
+              Skipped {plural(risky.length, 'execution')} without confirmation: <Links to={risky} />
+            </Notice>
+          )}
+          <Refused results={outcome.data.refused.filter(({ error }) => !error?.plan)} />
+          {changed.length > 0 && (
+            <Notice tone="bad">Skipped {plural(changed.length, 'execution')} whose plan has changed.</Notice>
+          )}
+        </div>
+        {changed.length > 0 && <Bulk verb={label} targets={idsOf(changed)} onDone={onDone} />}
+      </>
     )
   }
-  const ids = plan.data?.done.filter((id) => includeCompensated || !plan.data?.compensated.has(id)) ?? []
-  const query = ids.length === plan.data?.done.length ? plan.data.query : ''
+  const safe = accepted.filter((result) => !isRisky(result))
+  const chosen = includeRisky ? accepted : safe
+  const query = chosen.length === accepted.length ? preview.data?.query : ''
+  const request = { verb, reason, requestId, requireConfirmation: chosen.some(({ plan }) => plan) }
+  const compensated = risky.filter(otherWarning).length
   return (
-    <Form onSubmit={() => outcome.attempt(() => apply(ids, { verb, reason, requestId }).finally(onDone))}>
+    <Form onSubmit={() => outcome.attempt(() => apply(chosen, request).finally(onDone))}>
       <p>This applies to each execution. {plainVerbs[label]}</p>
-      <Loaded live={plan}>
-        {({ refused, more, compensated }) => (
+      <Loaded live={preview}>
+        {() => (
           <>
             <Notice tone="active">
-              Dry run: this would apply to {plural(ids.length, 'execution')}.
+              Dry run: this would apply to {plural(chosen.length, 'execution')}.
               {more &&
                 ' More executions may match than the console can change at once. Use the command to change all of them.'}
             </Notice>
-            {compensated.size > 0 && (
-              <Notice tone="warn">
-                <p>
-                  The failure workflow has already run for {plural(compensated.size, 'execution')}. Running such an
-                  execution again does not undo its compensation, and another failure repeats it. These executions are
-                  skipped unless you include them.
-                </p>
+            <Plan of={plansOf(safe)} />
+            {risky.length > 0 && (
+              <>
+                <div>
+                  <strong>Confirmation is needed for {plural(risky.length, 'execution')}:</strong> <Links to={risky} />
+                </div>
+                <Plan of={plansOf(risky)} />
+                {compensated > 0 && (
+                  <Notice tone="warn">
+                    The failure workflow has already run for {plural(compensated, 'execution')}. Running such an
+                    execution again does not undo its compensation, and another failure repeats it.
+                  </Notice>
+                )}
                 <label class="confirm">
                   <input
                     type="checkbox"
-                    checked={includeCompensated}
-                    onChange={() => setIncludeCompensated(!includeCompensated)}
+                    checked={includeRisky}
+                    disabled={outcome.busy}
+                    onChange={() => setIncludeRisky(!includeRisky)}
                   />{' '}
-                  Include executions whose failure workflow has already run
+                  Include executions that need confirmation
                 </label>
-              </Notice>
+              </>
             )}
             <Refused results={refused} />
           </>
@@ -143,17 +181,29 @@ function Bulk({ verb: label, targets, onDone }: { verb: PlainVerb; targets: Targ
         <Copy
           named
           label="Copy as command"
-          text={command(`execution ${label.toLowerCase()}`, query ? [] : ids, { query, reason })}
+          text={command(`execution ${label.toLowerCase()}`, query ? [] : idsOf(chosen), { query, reason })}
         />
         <Button
           operation={`Execution.${label}`}
           look={label === 'Terminate' || label === 'Delete' ? 'primary danger' : 'primary'}
-          disabled={outcome.busy || !ids.length}
+          disabled={outcome.busy || !chosen.length}
         >
-          {label} {count(ids.length)}
+          {label} {count(chosen.length)}
         </Button>
       </footer>
     </Form>
+  )
+}
+
+function Links({ to }: { to: BulkResult[] }) {
+  return (
+    <div class="actions">
+      {to.slice(0, shownLinks).map(({ executionId }) => (
+        <ExecutionLink id={executionId} />
+      ))}
+      {to.length > shownLinks && `and ${count(to.length - shownLinks)} more`}
+      <Copy label="Copy execution IDs" text={() => idsOf(to).join(' ')} />
+    </div>
   )
 }
 

@@ -34,6 +34,10 @@ export const executionFields = (definitions: string[]): Vocabulary => ({
   event: [],
   stalled: ['true', 'false'],
   failedCompensations: [],
+  parkedCalls: [],
+  unknownOutcomes: [],
+  assumedRetries: [],
+  differentInputs: [],
 })
 
 export const taskFields = (definitions: string[]): Vocabulary => ({
@@ -56,6 +60,7 @@ export const taskFields = (definitions: string[]): Vocabulary => ({
   queueWaitTime: [],
   domain: [],
   taskId: [],
+  parked: ['true', 'false'],
 })
 
 export interface Payloads {

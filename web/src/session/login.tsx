@@ -2,7 +2,7 @@
 import { useEffect, useState } from 'preact/hooks'
 import { go, href, useParams } from '../address'
 import { checkSession, isSignedIn, session, signIn } from '../api/session'
-import { hasDrafts } from '../definition/editor'
+import { hasDrafts } from '../definition/drafts'
 import { useStore } from '../store'
 import { useAttempt } from '../ui/action'
 import { hasDialog } from '../ui/dialog'

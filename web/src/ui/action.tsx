@@ -3,13 +3,14 @@ import type { ComponentChildren } from 'preact'
 import { useRef, useState } from 'preact/hooks'
 import { denial, type Operation, readOnly, refusal } from '../api/access'
 import { once, refresh, useLive, useSettled } from '../api/live'
+import { CallError } from '../api/request'
 import { session } from '../api/session'
 import type { Problem } from '../api/types'
 import { useStore } from '../store'
 import { closeDialog, openDialog } from './dialog'
 import { type Field, Form, useFields, type Values } from './form'
 import { Loaded } from './page'
-import { Denied, Failure, Problems } from './status'
+import { Denied, Failure, Notice, Problems } from './status'
 import { Copy } from './text'
 
 export interface Action {
@@ -25,9 +26,17 @@ export interface Action {
   fields?: Record<string, Field>
   /** Asks the server what would happen. The action cannot be confirmed while this fails. */
   preview?: (values: Values) => Promise<ComponentChildren>
+  /** Replaces preview for a repair. The plan is read again after a rejection, because it may have changed. */
+  plan?: (values: Values) => Promise<Planned>
   command?: (values: Values) => string
   /** The dialog closes afterwards, unless the result has a field of Outcome. */
-  run: (values: Values, requestId: string) => Promise<unknown>
+  run: (values: Values, requestId: string, digest?: string) => Promise<unknown>
+}
+
+/** The plan of a repair. It has a digest if the user must confirm it. */
+export interface Planned {
+  view: ComponentChildren
+  digest?: string
 }
 
 /** The content that a dialog shows after its action has succeeded. */
@@ -37,6 +46,13 @@ export interface Outcome {
 }
 
 export const reasonField: Field = { label: 'Reason', hint: "Recorded in the execution's trace." }
+
+export const payloadField: Field = {
+  label: 'Payload',
+  kind: 'code',
+  initial: '{}',
+  hint: 'A JSON object. Send any other value as {"result": VALUE}.',
+}
 
 interface ButtonProps {
   operation: Operation
@@ -117,13 +133,28 @@ function Confirmation({ action }: { action: Action }) {
   const [latest, previewed] = [useSettled(values), useRef(values)]
   if (!busy && !outcome) previewed.current = latest
   const settled = previewed.current
-  const previewKey = (of: Values) => action.preview && JSON.stringify({ ...of, reason: '' })
-  const preview = useLive(async () => (await action.preview?.(settled)) ?? null, previewKey(settled) ?? null, once)
+  const previews = action.plan ?? action.preview
+  const previewKey = (of: Values) => previews && JSON.stringify({ ...of, reason: '' })
+  const [rejection, setRejection] = useState<{ error: Error; count: number; key?: string; digest?: string }>()
+  const preview = useLive<Planned>(
+    async () => action.plan?.(settled) ?? { view: await action.preview?.(settled) },
+    [previewKey(settled), rejection?.count],
+    once,
+  )
   async function run() {
-    const result = (await action.run(values, requestId)) as Outcome | undefined
+    const digest = preview.data?.digest
+    const result = (await action.run(values, requestId, digest).catch((error) => {
+      // After an unknown outcome the plan stays, so that the user can repeat the same request.
+      if (action.plan && error instanceof CallError && error.final)
+        setRejection({ error, digest, key: previewKey(values), count: (rejection?.count ?? 0) + 1 })
+      throw error
+    })) as Outcome | undefined
     if (!result?.warnings && !result?.view) closeDialog()
     return result
   }
+  const rejected = error && error === rejection?.error
+  const reread = rejected && rejection.key === previewKey(settled) && preview.data
+  const planChanged = reread && reread.digest !== rejection.digest
   const target = action.target?.(values)
   const denied = denial(action.operation, target)
   if (outcome?.view) return <>{outcome.view}</>
@@ -138,8 +169,9 @@ function Confirmation({ action }: { action: Action }) {
     <Form onSubmit={() => attempt(run)}>
       <p>{action.says}</p>
       {inputs}
-      {action.preview && <Loaded live={preview}>{(effect) => effect}</Loaded>}
-      {denied ? <Denied>{denied}</Denied> : <Failure error={error} />}
+      {planChanged && <Notice tone="bad">The plan has changed, so nothing was done. Review the new plan.</Notice>}
+      {previews && <Loaded live={preview}>{({ view }) => view}</Loaded>}
+      {denied ? <Denied>{denied}</Denied> : !planChanged && (!rejected || reread) && <Failure error={error} />}
       <footer>
         {action.command && <Copy named label="Copy as command" text={action.command(values)} />}
         <Button

@@ -12,6 +12,7 @@ const looks: Record<string, [Tone, IconName]> = {
   IN_PROGRESS: ['active', 'running'],
   SCHEDULED: ['warn', 'queued'],
   PAUSED: ['warn', 'paused'],
+  PARKED: ['warn', 'paused'],
   COMPLETED: ['good', 'done'],
   EXECUTED: ['good', 'done'],
   COMPLETED_WITH_ERRORS: ['warn', 'warning'],

@@ -1,0 +1,101 @@
+// Shows the plan of a retry, rerun, restart or upgrade.
+import type { BulkResult, RepairGroup, RepairGroupAction, RepairPlan } from '../api/types'
+import { count } from '../format'
+import { Icon, type IconName } from '../ui/icon'
+import type { Tone } from '../ui/status'
+
+const shownRefs = 4
+
+/** The heading, tone and icon of each action, and its risk if it needs confirmation. */
+const actions: Partial<Record<RepairGroupAction, [string, Tone, IconName, string?]>> = {
+  KEEP: ['Kept, and not run again', 'good', 'done'],
+  SAME_KEY: [
+    'Run again with the same idempotency key',
+    'active',
+    'loop',
+    'These calls may send another input with that key.',
+  ],
+  NEW_KEY: ['Run again with a new idempotency key', 'active', 'loop', 'This may repeat an effect, such as a payment.'],
+  AFTER_FAILURE: [
+    'Called after the failure, and not undone',
+    'quiet',
+    'done',
+    'These calls may be error handlers. Do not confirm if they have undone earlier work, or done the failed work in another way.',
+  ],
+  REDELIVER: [
+    'Messages that are delivered again',
+    'active',
+    'message',
+    'An earlier approval would also apply to the new run.',
+  ],
+  DISCARD: ['Messages that are discarded', 'quiet', 'message'],
+}
+
+/** Returns the part of a repair's warning that its plan does not cover. */
+export const otherWarning = ({ warning = '', plan }: BulkResult): string =>
+  warning.replace(plan?.summary ?? '', '').replace(/^[.; ]+|[; ]+$/g, '')
+
+/** Returns the advice in a summary, which follows the clauses that restate the groups. */
+const notesOf = ({ summary = '' }: RepairPlan): string[] =>
+  summary.split('; ').filter((clause, i) => i > 0 && !clause.startsWith('it '))
+
+/** Adds up the equal groups of several plans. */
+function merge(plans: RepairPlan[]): RepairGroup[] {
+  if (plans.length === 1) return plans[0].groups ?? []
+  const sums = new Map<string, RepairGroup>()
+  for (const group of plans.flatMap((plan) => plan.groups ?? [])) {
+    const key = JSON.stringify([group.action, group.definition, group.name, group.needsConfirmation, group.strict])
+    sums.set(key, { ...group, calls: [], count: (sums.get(key)?.count ?? 0) + (group.count ?? 0) })
+  }
+  return [...sums.values()]
+}
+
+function refsOf({ action, name, calls = [], count: total = 0 }: RepairGroup): string {
+  const refs = calls.slice(0, shownRefs).map(({ ref }) => ref)
+  if (action === 'KEEP' || refs.every((ref) => !ref || ref === name)) return ''
+  return refs.join(', ') + (total > refs.length ? ` and ${count(total - refs.length)} more` : '')
+}
+
+/** Shows one plan, or the sum of several. The groups that need confirmation come last, next to the checkbox. */
+export function Plan({ of }: { of: RepairPlan[] }) {
+  const groups = merge(of)
+  const incomplete = of.some((plan) => plan.incomplete)
+  if (!groups.length && !incomplete) return null
+  const severalDefinitions = groups.some(({ definition }) => definition !== groups[0].definition)
+  const sections = (risky: boolean) =>
+    Object.entries(actions).map(([action, [heading, tone, icon, risk]]) => {
+      const listed = groups.filter((group) => group.action === action && !!group.needsConfirmation === risky)
+      if (!listed.length) return null
+      return (
+        <section class={risky ? 'warn' : tone}>
+          <Icon name={risky ? 'warning' : icon} />
+          <div>
+            <strong>{heading}</strong>
+            {risky && risk && <p>{risk}</p>}
+            {!risky && action === 'NEW_KEY' && <p>These calls have left no effect.</p>}
+            <ul>
+              {listed.map((group) => (
+                <li>
+                  {count(group.count)} × <span class="mono">{group.name}</span>
+                  {severalDefinitions && ` in ${group.definition}`}
+                  {group.strict && ' (strict)'} <small>{refsOf(group)}</small>
+                </li>
+              ))}
+            </ul>
+          </div>
+        </section>
+      )
+    })
+  return (
+    <div class="plan" role="group" aria-label="Repair plan">
+      {sections(false)}
+      {sections(true)}
+      {[...new Set(of.flatMap(notesOf))].map((note) => (
+        <section>
+          <p>Note: {note.split('`').map((part, i) => (i % 2 ? <code>{part}</code> : part))}.</p>
+        </section>
+      ))}
+      {incomplete && <section class="warn">The repair affects more calls than this plan lists.</section>}
+    </div>
+  )
+}

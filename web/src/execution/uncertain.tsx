@@ -1,0 +1,43 @@
+// Lists the calls whose effects Pawl cannot verify.
+import type { Execution, UncertainCallKind } from '../api/types'
+import { count, plural, sum } from '../format'
+import { taskHref } from '../search/links'
+import { Notice } from '../ui/status'
+
+const shownCalls = 5
+
+const explanations: Partial<Record<UncertainCallKind, string>> = {
+  UNKNOWN_OUTCOME: 'The outcome is unknown, so the call may have had its effect.',
+  ASSUMED_RETRY: 'Pawl treated the call as a retry of an earlier, equal call, and reused its idempotency key.',
+  DIFFERENT_INPUT: 'The call joined an execution with the same key and a different input. Its own input was not used.',
+}
+
+export function UncertainCalls({ execution }: { execution: Execution }) {
+  const { uncertainCalls = [], unknownOutcomes, assumedRetries, differentInputs } = execution
+  const total = sum([unknownOutcomes, assumedRetries, differentInputs])
+  if (!total) return null
+  const lines = uncertainCalls.map(({ kind, ref, taskId, idempotencyKey }) => (
+    <li>
+      <a href={taskHref(taskId)}>{ref}</a>: {explanations[kind!]}{' '}
+      {idempotencyKey && (
+        <small>
+          Idempotency key: <span class="mono">{idempotencyKey}</span>
+        </small>
+      )}
+    </li>
+  ))
+  return (
+    <Notice tone="warn">
+      <strong>{plural(total, 'uncertain call')}.</strong> Check in the external system whether the work was done as
+      intended.
+      <ul>{lines.slice(0, shownCalls)}</ul>
+      {lines.length > shownCalls && (
+        <details>
+          <summary>{count(lines.length - shownCalls)} more</summary>
+          <ul>{lines.slice(shownCalls)}</ul>
+        </details>
+      )}
+      {total > lines.length && <p>Only the newest {count(lines.length)} are listed.</p>}
+    </Notice>
+  )
+}
