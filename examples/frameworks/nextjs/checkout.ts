@@ -7,7 +7,7 @@ export const charge = pawl.step('charge', { retries: 5, timeout: '30s' }, (cents
   return `charged ${pawl.context().tenant} ${cents}`
 })
 
-export const checkout = pawl.fn('checkout', async (order: { cents: number }) => {
+export const checkout = pawl.fn('checkout', { strict: true }, async (order: { cents: number }) => {
   const payment = await charge(order.cents)
   const { tracking } = await shipped.wait({ timeout: '3 days' })
   return { payment, tracking }

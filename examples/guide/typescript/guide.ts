@@ -10,7 +10,7 @@ export const charge = pawl.step(
   (cents: number) => bank.charge(cents, pawl.attempt().idempotencyKey),
 )
 
-export const checkout = pawl.fn('checkout', async (cents: number) => {
+export const checkout = pawl.fn('checkout', { strict: true }, async (cents: number) => {
   await charge(cents)
   return shipped.wait({ timeout: '3 days' })
 })
@@ -18,7 +18,7 @@ export const checkout = pawl.fn('checkout', async (cents: number) => {
 const lock = pawl.step('lock', (account: string) => void locks.add(account))
 const unlock = pawl.step('unlock', (account: string) => locks.delete(account))
 
-export const freeze = pawl.fn('freeze', async (account: string) => {
+export const freeze = pawl.fn('freeze', { strict: true }, async (account: string) => {
   await lock(account)
   try {
     await pawl.sleep('1h')
@@ -44,11 +44,13 @@ export const reportErrors: pawl.Middleware = (attempt, next) =>
   })
 
 const triggers = [pawl.cron('nightly', '0 2 * * *', { zone: 'Europe/Paris' })]
-export const closeDay = pawl.fn('close_day', { triggers }, async () => pawl.context()['pawl.scheduledTime'])
+export const closeDay = pawl.fn('close_day', { strict: true, triggers }, async () => {
+  return pawl.context()['pawl.scheduledTime']
+})
 
 export const addItem = pawl.request<string, number>('cart', 'add_item', { starts: true })
 
-export const cart = pawl.fn('cart', async () => {
+export const cart = pawl.fn('cart', { strict: true }, async () => {
   const items: string[] = []
   while (items.length < 3) {
     const request = await addItem.wait()
@@ -68,9 +70,12 @@ export const account = pawl.entity(
       return (state.cents -= cents)
     },
   },
+  { strict: true },
 )
 
-export const transfer = pawl.fn('transfer', async (input: { from: string; to: string; cents: number }) => {
+type Transfer = { from: string; to: string; cents: number }
+
+export const transfer = pawl.fn('transfer', { strict: true }, async (input: Transfer) => {
   const [source, target] = [account(input.from), account(input.to)]
   await source.withdraw.options({ compensation: source.deposit })({ cents: input.cents })
   await target.deposit.options({ compensation: target.withdraw })({ cents: input.cents })
@@ -80,13 +85,13 @@ const askReviewer = pawl.step('ask_reviewer', async (answer: pawl.CallbackHandle
   await sendLink(await pawl.callbackUrl(answer))
 })
 
-export const review = pawl.fn('review', async () => {
+export const review = pawl.fn('review', { strict: true }, async () => {
   const answer = pawl.callback<{ approved: unknown }>({ timeout: '1 day' })
   await askReviewer(answer.handle)
   return (await answer).approved === true
 })
 
-export const renew = pawl.fn('renew', async (order: string) => {
+export const renew = pawl.fn('renew', { strict: true }, async (order: string) => {
   await checkout.options({ key: order, delay: '30 days' }).detach(500)
   await shipped.to(checkout, { key: order })('P7') // or to({ id })
 })
@@ -94,14 +99,14 @@ export const renew = pawl.fn('renew', async (order: string) => {
 const download = pawl.step<string, string>('download', () => pawl.attempt().stepDomain ?? '')
 const encode = pawl.step('encode', (video: string) => `${pawl.attempt().stepDomain}/${video}`)
 
-export const publish = pawl.fn('publish', async (video: string) => {
+export const publish = pawl.fn('publish', { strict: true }, async (video: string) => {
   const host = await download(video) // returns pawl.attempt().stepDomain
   return encode.options({ domain: host })(video)
 })
 
 const ask = pawl.inlineStep<string>('ask', { retries: 3 })
 
-export const interview = pawl.fn('interview', async (questions: string[]) => {
+export const interview = pawl.fn('interview', { strict: true }, async (questions: string[]) => {
   const history: string[] = []
   for (const [turn, question] of questions.entries()) {
     history.push(question)

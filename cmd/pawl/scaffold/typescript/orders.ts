@@ -7,7 +7,7 @@ export const charge = pawl.step('charge', (cents: number) => {
 })
 
 // Pawl replays this function after a crash, so side effects, clocks and random numbers belong in steps.
-export const processOrder = pawl.fn('process_order', async ({ cents }: { cents: number }) => {
+export const processOrder = pawl.fn('process_order', { strict: true }, async ({ cents }: { cents: number }) => {
   const receipt = await charge(cents)
   const parcel = await pawl.waitFor<{ id: string }>('shipped', { timeout: '14 days' })
   return { receipt, parcel: parcel.id }

@@ -12,7 +12,7 @@ export const refundOrder = pawl.step(
   (order: string) => `Order ${order} was refunded.`,
 )
 
-export const supportAgent = pawl.fn('support_agent', async (request: { question: string }) => {
+export const supportAgent = pawl.fn('support_agent', { strict: true }, async (request: { question: string }) => {
   const messages = [request.question]
   for (let turn = 0; turn < 10; turn++) {
     const reply = await askModel(messages)

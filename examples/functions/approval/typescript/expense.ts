@@ -15,7 +15,7 @@ export const pay = pawl.step('pay', { strict: true }, ({ cents }: Expense) => {
   pawl.log.info(`paid ${cents} cents with the key ${pawl.attempt().idempotencyKey}`)
 })
 
-export const approveExpense = pawl.fn('approve_expense', async (expense: Expense) => {
+export const approveExpense = pawl.fn('approve_expense', { strict: true }, async (expense: Expense) => {
   await notifyManager(expense)
   pawl.setState({ stage: 'waiting' })
   let stage

@@ -1,6 +1,7 @@
 import * as pawl from '@pawlhq/sdk'
 import { z } from 'zod'
 
+const Owner = z.object({ customer: z.string() })
 const Item = z.object({ sku: z.string(), count: z.int() })
 type Item = z.infer<typeof Item>
 
@@ -13,7 +14,7 @@ export const placeOrder = pawl.step('place_order', ({ customer, items }: { custo
 })
 
 /** Returns the ordered items, or an empty list if the cart is idle for a day. */
-export const cart = pawl.fn('cart', { input: z.object({ customer: z.string() }) }, async ({ customer }) => {
+export const cart = pawl.fn('cart', { strict: true, input: Owner }, async ({ customer }) => {
   const items: Item[] = []
   for (;;) {
     const next = await pawl.race(

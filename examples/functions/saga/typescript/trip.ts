@@ -22,7 +22,7 @@ export const chargeCard = pawl.step('charge_card', { strict: true, compensation:
 })
 
 // If a step fails or the execution is canceled, the registered compensations run, newest first.
-export const bookTrip = pawl.fn('book_trip', async (trip: Trip) => {
+export const bookTrip = pawl.fn('book_trip', { strict: true }, async (trip: Trip) => {
   const flight = await bookFlight(trip)
   pawl.compensate(cancelFlight, flight)
   const hotel = await bookHotel(trip)
