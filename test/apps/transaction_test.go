@@ -80,9 +80,14 @@ func (s *scenario) failuresRollBack() {
 	s.next(e).expectError("inside another step").resume()
 	s.wantFailure(e, 0)
 
-	// An invalid result stalls a function instead of failing it.
+	// An invalid result parks a function's call instead of failing it.
 	e = s.function("transfer")
 	s.next(e).write().send("invalid").expectError("output").resume()
+	testwait.Until(s, "the parked call is resumed", func() bool {
+		resumed, err := s.client.ResumeParked(s.Context(), pawl.ParkedCalls{Execution: e.ID})
+		check(s.T, err)
+		return resumed == 1
+	})
 	s.next(e).write().commit("3").resume()
 	s.wantResult(e, "3", 1)
 }

@@ -141,6 +141,14 @@
       output: test timed out
       hangs: true
 
+- kind: accepted
+  change: A TypeScript step accepts the call option key.
+  corrects: The option was rejected, so a function could not repeat a step with its idempotency key.
+  failures:
+    - programs: [0.4.0 sdk/typescript/test/interaction.test.ts]
+      test: invalid declarations and call options are refused with a fix
+      output: Missing expected exception
+
 # Races in released tests
 
 - kind: race

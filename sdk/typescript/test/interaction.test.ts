@@ -255,7 +255,7 @@ test('invalid declarations and call options are refused with a fix', () => {
     [() => counter('a').add.options({ key: 'k', compensation: counter('a').add }), /key cannot be combined/],
     [() => counter(undefined as never), /must be a string/],
     [() => echo.options({ domain: '' }), /stepDomain/],
-    [() => echo.options({ key: 'k' } as never), /the options are domain/],
+    [() => echo.options({ delay: '1h' } as never), /the options are domain/],
     [() => pawl.signal('go').to({ key: 'k' } as never), /to\(fn, \{ key \}\)/],
     [() => pawl.signal('go').to({ id: '1' })(), /use the signal method of an execution/],
   ]

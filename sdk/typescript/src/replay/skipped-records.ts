@@ -65,7 +65,8 @@ export class SkippedRecords {
     // After a retry, a remaining failure can end the function before a parallel branch has reached its records.
     const isIndependent = ({ branch = [] }: Loaded) => records.retried.length > 0 && branch.length > 0
     const candidates = records.loaded.filter(
-      (record) => isSkipped(record) && !isInstant(record.kind) && isLater(record) && !isIndependent(record),
+      (record) =>
+        isSkipped(record) && !isInstant(record.kind) && !record.cleanup && isLater(record) && !isIndependent(record),
     )
     this.failure = { reason, candidates }
   }
@@ -78,7 +79,8 @@ export class SkippedRecords {
     return (
       record &&
       `the function fails before the recorded call ${record.ref}, so earlier code has passed this point; guard the change ` +
-        `with pawl.since, or use \`pawl execution cancel --force\` to end the execution: ${failure?.reason}`
+        `with pawl.since, ${addDropped(record)} if that call was removed, ` +
+        `or use \`pawl execution cancel --force\` to end the execution: ${failure?.reason}`
     )
   }
 }
