@@ -3,21 +3,25 @@ import type { Client } from './client/client.js'
 import { type Execution, ExecutionFailed } from './client/execution.js'
 import { toDate } from './client/info.js'
 import type { Startable } from './declarations.js'
-import { messageOf, Terminal } from './errors.js'
-import type { Task } from './gen/task_pb.js'
+import { messageOf, Snooze, Terminal } from './errors.js'
+import { type Task, Task_Status } from './gen/task_pb.js'
 import type { Logger } from './log.js'
 import { pause } from './rpc/backoff.js'
 import { PawlError } from './rpc/error.js'
-import type { Attempt } from './worker/step-run.js'
+import type { StepRun } from './worker/step-run.js'
 
 /** Keeps an exploration within a few minutes. */
 const defaultMaxRuns = 1000
 /** Limits the real time of one run. It equals the sandbox's limit for a skip. */
 const runMillis = 30_000
+/** A sequence runs up to this many times until all its faults occur, because parallel steps can end in any order. */
+const maxTries = 5
+/** A slow step ends this long after its timer, so that the function sees the timer first. */
+const timerMarginMillis = 2000
 
 /** The name of a fault is its kind followed by the reference name of a call. */
 const faultKinds = ['crash after', 'cancel during', 'fail before', 'fail after'] as const
-type FaultKind = (typeof faultKinds)[number]
+type FaultKind = (typeof faultKinds)[number] | 'timeout during' | 'retry after'
 
 /** The result of one run of explore. */
 export interface Outcome<Out> {
@@ -45,7 +49,7 @@ export interface ExploreOptions<Out> {
   callbacks?: readonly unknown[]
   /** The maximum number of faults in one run. The default is 1. */
   depth?: number
-  /** The test fails if it needs more runs. The default is 1,000. */
+  /** The test fails if it needs more runs. The default is 1,000. Runs with a timeout or a retry do not count. */
   maxRuns?: number
   /** Runs only this sequence. Copy it from the message of a failed test. */
   faults?: readonly string[]
@@ -65,31 +69,54 @@ export interface Harness<Out> {
 
 /** Runs and checks each sequence of faults, shortest first, and returns the number of runs. */
 export async function explore<Out>(harness: Harness<Out>, options: ExploreOptions<Out>): Promise<number> {
-  const { check, setup, depth = 1, maxRuns = defaultMaxRuns, faults: only } = options
+  const { depth = 1, maxRuns = defaultMaxRuns, faults: only } = options
   if (!(depth >= 1 && maxRuns >= 1))
     throw new TypeError(`depth is ${depth} and maxRuns is ${maxRuns}; both must be at least 1`)
   const queue = [only ?? []]
-  for (const [runs, faults] of queue.entries()) {
-    if (runs >= maxRuns)
-      throw new Error(`explore: ${runs} runs have passed, but more are needed; raise maxRuns or lower depth`)
-    const injector = new Injector(harness, faults, scriptOf(options))
-    const list = JSON.stringify(faults)
-    try {
-      await setup?.()
-      if ((await check(await injector.run())) === false) throw new Error('check returned false')
-    } catch (cause) {
-      const run = faults.length ? `the shortest failing sequence is faults: ${list}` : 'the run without a fault failed'
-      throw new Error(`explore: ${run}\n${messageOf(cause)}`, { cause })
-    }
+  let injector: Injector<Out> | undefined
+  let parallel = false
+  let raced = false
+  let runs = 0
+  for (const [index, faults] of queue.entries()) {
+    const counts = only || !faults.some((name) => /^(timeout during|retry after) /.test(name))
+    if (counts && ++runs > maxRuns)
+      throw new Error(`explore: ${maxRuns} runs have passed, but more are needed; raise maxRuns or lower depth`)
+    let tries = 0
+    do {
+      await injector?.freeKeys()
+      injector = await runAndCheck(harness, faults, options)
+      parallel ||= injector.parallel
+      raced ||= faults.length === 0 && injector.droppedCall
+    } while (injector.injected.length < faults.length && parallel && ++tries < maxTries)
     if (injector.injected.length < faults.length) {
-      const problem = `explore: of the faults ${list}, only ${JSON.stringify(injector.injected)} occurred`
-      if (only) throw new Error(problem)
-      harness.logger.warn(problem) // Parallel branches can make different calls in each run.
-    } else if (!only && faults.length < depth && queue.length <= maxRuns) {
-      for (const fault of injector.candidates) queue.push([...faults, fault])
+      const problem = `explore: of the faults ${JSON.stringify(faults)}, only ${JSON.stringify(injector.injected)} occurred`
+      // A race can have another winner, a short timer can fire early, and one fault can prevent a parallel call.
+      const dependsOnTiming = parallel && (raced || faults.length > 1 || !counts)
+      if (!only && dependsOnTiming) harness.logger.warn(problem)
+      else throw new Error(`${problem}; make the same calls in every run, and reset your services in setup`)
+    } else if (!only) {
+      const last = faults.at(-1)
+      if (counts && last?.startsWith('fail after') && (await injector.canRetry())) {
+        queue.splice(index + 1, 0, faults.with(-1, last.replace('fail', 'retry')))
+      }
+      if (counts && faults.length < depth) for (const fault of injector.candidates) queue.push([...faults, fault])
     }
   }
-  return queue.length
+  return runs
+}
+
+async function runAndCheck<Out>(harness: Harness<Out>, faults: readonly string[], options: ExploreOptions<Out>) {
+  const { setup, check } = options
+  const injector = new Injector(harness, faults, scriptOf(options))
+  try {
+    await setup?.()
+    if ((await check(await injector.run())) === false) throw new Error('check returned false')
+    return injector
+  } catch (cause) {
+    const list = JSON.stringify(faults)
+    const run = faults.length ? `the shortest failing sequence is faults: ${list}` : 'the run without a fault failed'
+    throw new Error(`explore: ${run}\n${messageOf(cause)}`, { cause })
+  }
 }
 
 /** Returns a copy of the scripted payloads, by the path of their option. */
@@ -116,6 +143,18 @@ function scriptPath({ kind, name }: Task): string | undefined {
 export class Injector<Out> {
   readonly injected: string[] = []
   readonly candidates: string[] = []
+  /** The run has had parallel steps, or a step beside a timer. */
+  parallel = false
+  /** A call was canceled. In a run without faults, it has lost a race. */
+  droppedCall = false
+  /** The outcomes of the attempts that wait for a timer, by task id. */
+  private readonly delayed = new Map<string, Promise<unknown>>()
+  /** The executions with an idempotency key that the run has started. */
+  private readonly keyed: string[] = []
+  /** The number of times that the run has resumed parked calls. */
+  private resumes = 0
+  /** A "retry after" fault has failed a step, and the execution has not been retried yet. */
+  private retryDue = false
   private readonly visits = new Map<string, number>()
   private readonly visitedWaits = new Set<string>()
   /** A promise, because a step can start before the start request returns. */
@@ -134,28 +173,70 @@ export class Injector<Out> {
     this.harness.setInjector(this)
     try {
       const execution = await (this.root = this.harness.start())
-      const result = await this.finish(execution, deadline)
+      let result = await this.finish(execution, deadline)
+      while (this.retryDue && (await this.canRetry())) {
+        this.retryDue = false
+        await execution.retry({ reason: 'explore has injected a failure' })
+        result = await this.finish(execution, deadline)
+      }
+      if (this.retryDue)
+        this.injected.splice(
+          this.injected.findLastIndex((name) => name.startsWith('retry after')),
+          1,
+        )
       // The steps of a crashed worker can outlive their leases.
       while (this.runningSteps > 0) {
         if (performance.now() > deadline) throw new Error(`a step is still running after ${runMillis / 1000} s`)
         await pause(1)
       }
+      await this.findKeyed(execution)
       return { execution, ...result, faults: [...this.injected] }
     } finally {
       this.harness.setInjector()
     }
   }
 
+  /** Reports whether the execution has failed, and can be retried without a confirmation. */
+  async canRetry(): Promise<boolean> {
+    const execution = await this.root
+    try {
+      return (await execution?.get())?.status === 'FAILED' && !(await execution?.planRetry())?.needsConfirmation
+    } catch (error) {
+      if (error instanceof PawlError && /^(conflict|nothing_to_retry|not_found|unimplemented)$/.test(error.code))
+        return false
+      throw error
+    }
+  }
+
+  /** Deletes the keyed executions of the run. The next run would otherwise join them, and skip their faults. */
+  async freeKeys(): Promise<void> {
+    const errors = await this.harness.client.bulk('delete', this.keyed, { force: true })
+    for (const error of errors.values()) if (error.code !== 'not_found') throw error
+  }
+
   /** Runs one attempt with its fault. crash kills the worker of the attempt. */
-  async runStep({ taskId, ref }: Attempt, body: () => unknown, crash: () => void): Promise<unknown> {
+  async runStep(step: StepRun, body: () => unknown, crash: () => void): Promise<unknown> {
+    const { taskId, ref } = step.task
+    const delayed = this.delayed.get(taskId)
+    if (this.delayed.delete(taskId)) return delayed
     let kind: FaultKind | undefined
     this.runningSteps++
     try {
       const { task } = await this.harness.client.api.tasks.get({ taskId })
-      kind = this.visit(ref, task?.compensation ? ['crash after'] : faultKinds)
+      const delay = task?.compensation ? undefined : await this.timeUntilTimer(step)
+      const kinds: FaultKind[] = task?.compensation ? ['crash after'] : [...faultKinds, 'retry after']
+      kind = this.visit(ref, delay === undefined ? kinds : [...kinds, 'timeout during'])
+      this.parallel ||= this.runningSteps > 1 || Boolean(task?.branch.length) || delay !== undefined
+      this.retryDue ||= kind === 'retry after'
       if (kind === 'cancel during') await this.cancel()
-      if (kind === 'fail after') await Promise.allSettled([Promise.resolve().then(body)])
-      else if (kind !== 'fail before') return await body()
+      if (!kind || kind === 'cancel during' || kind === 'crash after') return await body()
+      const outcome = Promise.resolve().then(kind === 'fail before' ? undefined : body)
+      await Promise.allSettled([outcome])
+      if (kind === 'timeout during') {
+        // The cluster skips no time while a task is leased, so the attempt gives up its lease until after the timer.
+        this.delayed.set(taskId, outcome)
+        throw new Snooze((delay ?? 0) + timerMarginMillis)
+      }
       throw new Terminal('explore has injected this failure', { type: 'InjectedFault' })
     } finally {
       this.runningSteps--
@@ -168,13 +249,45 @@ export class Injector<Out> {
     if (this.visit(name, ['cancel during'])) await this.cancel()
   }
 
+  /** Returns the milliseconds until the step's timeout or the next timer of the run, if the run needs to know them. */
+  private async timeUntilTimer({ task, target, now }: StepRun): Promise<number | undefined> {
+    const collects = this.injected.length === this.planned.length
+    if (!collects && !this.planned.some((name) => name.startsWith('timeout during'))) return undefined
+    const { executions } = this.harness.client.api
+    const { timeoutSeconds, totalTimeoutSeconds } = target.defaults ?? {}
+    const delays = [timeoutSeconds, totalTimeoutSeconds].flatMap((seconds) => (seconds ? 1000 * seconds : []))
+    for (const id of new Set([task.executionId, (await this.root)?.id ?? task.executionId])) {
+      for (const { kind, until } of (await executions.explain({ id })).reasons) {
+        if (until && /^(timer|signal|request|callback_url)$/.test(kind)) delays.push(Number(toDate(until)) - now())
+      }
+    }
+    return delays.length > 0 ? Math.max(0, Math.min(...delays)) : undefined
+  }
+
+  private async findKeyed(root: Execution<Out>): Promise<void> {
+    const start = Number((await root.get()).created)
+    for await (const { id, key } of this.harness.client.search(`startTime > ${start - 1}`)) if (key) this.keyed.push(id)
+  }
+
+  /** Resumes the parked calls once for each injected fault, and reports whether it did. */
+  private async resumeParked(tasks: Task[]): Promise<boolean> {
+    const parked = tasks.filter((task) => task.parked)
+    if (parked.length === 0 || this.resumes++ >= this.injected.length) return false
+    for (const { executionId, ref } of parked)
+      await this.harness.client.resumeParked({ execution: executionId, call: ref })
+    return true
+  }
+
   /** Returns the kind of fault to inject into a call, if any. */
   private visit(ref: string, kinds: readonly FaultKind[]): FaultKind | undefined {
     // Retries and children repeat reference names, so later visits get a number.
     const visits = (this.visits.get(ref) ?? 0) + 1
     this.visits.set(ref, visits)
     const name = (kind: FaultKind) => (visits > 1 ? `${kind} ${ref} #${visits}` : `${kind} ${ref}`)
-    if (this.injected.length === this.planned.length) this.candidates.push(...kinds.map(name))
+    if (this.injected.length === this.planned.length) {
+      // A retry becomes a candidate only after the same failure has ended a run.
+      this.candidates.push(...kinds.filter((kind) => kind !== 'retry after').map(name))
+    }
     const kind = kinds.find((kind) => this.planned.includes(name(kind)))
     if (kind) this.injected.push(name(kind))
     return kind
@@ -200,7 +313,7 @@ export class Injector<Out> {
       const now = await this.harness.skip(delay)
       delay = 0
       const tasks = await this.openTasks(id)
-      if (await this.visitWaits(tasks)) continue
+      if ((await this.resumeParked(tasks)) || (await this.visitWaits(tasks))) continue
       const family = [id, ...tasks.flatMap((task) => task.childId || [])]
       const reasons = (await Promise.all(family.map((id) => this.harness.client.api.executions.explain({ id }))))
         .flatMap((response) => response.reasons)
@@ -222,6 +335,7 @@ export class Injector<Out> {
       const page = await executions.get({ executionId, tasks: true, pageBySize: true, firstSerial })
       for (const task of page.tasks)
         if (!task.ended) open.push(task, ...(task.childId ? await this.openTasks(task.childId) : []))
+      this.droppedCall ||= page.tasks.some(({ status }) => status === Task_Status.CANCELED)
       firstSerial = page.nextSerial
     }
     return open

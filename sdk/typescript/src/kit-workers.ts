@@ -3,6 +3,8 @@ import { Worker, type WorkerOptions } from './worker/worker.js'
 
 /** Tracks the workers of a test kit. The kit's own worker serves only the declarations that no other worker serves. */
 export class KitWorkers {
+  /** The queues that a worker in this process serves or has served. */
+  readonly served: Set<string>
   private readonly declarations: readonly Declaration[]
   /** All running workers, with the queues of those that belong to the application. */
   private readonly running = new Map<Worker, readonly string[]>()
@@ -15,10 +17,12 @@ export class KitWorkers {
   ) {
     this.declarations = options.serve ?? declared()
     if (options.serve?.length !== 0) new Catalog(this.declarations) // Throws for an invalid list.
+    this.served = new Set(this.declarations.flatMap((declaration) => queuesOf(declaration[spec])))
   }
 
   /** Adds a worker of the application. From now on, the kit's own worker starts no task of these queues. */
   join(worker: Worker, queues: readonly string[]): void {
+    for (const queue of queues) this.served.add(queue).add(queue.replace(/^[^:]*:/, '')) // Without its domain
     this.track(worker, queues)
     this.rebalance()
   }

@@ -1,7 +1,8 @@
 // The test kit. It runs functions on real nodes with skipped time, and works with node:test and Vitest.
+import { executionId } from './calls.js'
 import { Client, type StartOptions } from './client/client.js'
 import type { Execution } from './client/execution.js'
-import type { Startable, Step } from './declarations.js'
+import type { Fn, Startable, Step } from './declarations.js'
 import { type Duration, toMillis } from './duration.js'
 import { explore, type ExploreOptions, type Harness, ignoreEnded, type Injector } from './explore.js'
 import type { InlineStep } from './inline-step.js'
@@ -9,7 +10,7 @@ import { KitWorkers } from './kit-workers.js'
 import { requireFeature } from './rpc/features.js'
 import { noCredentials, openSandboxes, type Sandbox } from './sandboxes.js'
 import { type ServerProcess, startServer } from './server-process.js'
-import { type Declaration, type Spec, spec } from './spec.js'
+import { type Declaration, queueOf, type Spec, spec } from './spec.js'
 import type { Frozen, JsonObject } from './types.js'
 import type { TestHooks } from './worker/dispatcher.js'
 import type { StepRun } from './worker/step-run.js'
@@ -134,7 +135,7 @@ export class Kit {
    * Starts an execution, skips time until it has ended, and returns its result.
    *
    * @throws `ExecutionFailed` if the execution does not complete.
-   * @throws `Error` if a function stalls, or waits for something that no timer ends.
+   * @throws `Error` if a function stalls, waits for a parked call, or waits for something that no timer ends.
    */
   async run<In, Out>(target: Startable<In, Out>, input: NoInfer<In>, options?: StartOptions): Promise<Out> {
     return (await this.start(target, input, options)).result(options)
@@ -151,9 +152,9 @@ export class Kit {
   }
 
   /**
-   * Runs a function without a fault, and then once for each possible crash, cancellation and step failure. It returns
-   * the number of runs, or throws with the shortest sequence of faults that stalls the function or fails the check.
-   * The kit must run no other execution meanwhile.
+   * Runs a function without a fault, and then once for each possible crash, cancellation, failure and slow step. It
+   * returns the number of runs, or throws with the shortest sequence of faults that stalls the function or fails the
+   * check. The kit must run no other execution meanwhile. Between runs, it deletes the keyed executions of the last run.
    */
   explore<In, Out>(
     target: Startable<In, Out>,
@@ -185,12 +186,19 @@ export class Kit {
   ): In[]
   /** Replaces the closures of an inline step. The replacement gets the `input` of each call. */
   mock<Out, In = JsonObject>(step: InlineStep<Out, unknown>, body: (input: In) => NoInfer<Out | Promise<Out>>): In[]
-  mock<In>(step: Declaration, body: (input: In) => unknown): In[] {
-    if (!step[spec].body)
-      throw new TypeError(`${step.name} is a remote step; declare a stand-in with pawl.step instead`)
+  /**
+   * Replaces the body of a function or a method, also when it runs as a child. The replacement is function code, so it
+   * must throw `Terminal` to fail. The returned list has one input for each execution.
+   */
+  mock<In, Out, const Mocked extends Frozen<Out>>(fn: Fn<In, Out>, body: (input: In) => Mocked | Promise<Mocked>): In[]
+  mock<In>(declaration: Declaration, body: (input: In) => unknown): In[] {
+    const target = mockTarget(declaration)
+    const isStep = target.kind === 'step'
     const inputs: In[] = []
-    this.mocks.set(step.name, (input) => {
-      inputs.push(input as In)
+    const executions = new Set<string>()
+    this.mocks.set(isStep ? target.name : queueOf(target), (input) => {
+      if (isStep || !executions.has(executionId())) inputs.push(input as In)
+      if (!isStep) executions.add(executionId())
       return body(input as In)
     })
     return inputs
@@ -209,7 +217,7 @@ export class Kit {
   /**
    * Stops the cluster and all of its workers in this process.
    *
-   * @throws `Error` if a function has stalled, or if a requested crash never happened.
+   * @throws `Error` if a function has stalled, a requested crash never happened, or no worker could apply a mock.
    */
   async close(): Promise<void> {
     if (this.closed) return
@@ -220,6 +228,12 @@ export class Kit {
     this.client.close()
     await this.sandbox.stop()
     for (const step of this.crashes) this.problems.push(`the crash after ${step} never happened`)
+    for (const queue of this.mocks.keys()) {
+      if (this.workers.served.has(queue)) continue
+      this.problems.push(
+        `the mock of ${queue} cannot apply, because no worker in this process serves it; add it to serve`,
+      )
+    }
     this.throwProblems()
   }
 
@@ -242,7 +256,7 @@ export class Kit {
       if (completed && this.crashes.delete(step)) crash()
     }
     const runStep = (step: StepRun, body: () => unknown) =>
-      this.injector ? this.injector.runStep(step.attempt, body, crash) : body()
+      this.injector ? this.injector.runStep(step, body, crash) : body()
     const beforeMethod = (name: string) =>
       this.injector?.beforeMethod(name).catch((error: Error) => void this.problems.push(error.message))
     const stalled = (id: string, reason: string) => {
@@ -295,4 +309,17 @@ export class Kit {
   private throwProblems(): void {
     if (this.problems.length > 0) throw new Error(this.problems.splice(0).join('\n'))
   }
+}
+
+/** Returns the description of a declaration, or throws if it has no body to replace. */
+function mockTarget(declaration: Declaration): Spec {
+  const target = declaration?.[spec] as Spec | undefined
+  if (target?.body) return target
+  if (!target) throw new TypeError('mock needs a step or a function; for a task, declare a stand-in with pawl.step')
+  const { name, kind, methods, requestTo } = target
+  if (methods) throw new TypeError(`${name} is an entity type; mock one of its methods instead`)
+  if (requestTo) throw new TypeError(`${name} is a request; mock the function ${requestTo} instead`)
+  throw new TypeError(
+    `${name} is a remote ${kind}; declare a stand-in with pawl.${kind === 'step' ? 'step' : 'fn'} instead`,
+  )
 }

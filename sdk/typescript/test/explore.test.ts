@@ -106,3 +106,65 @@ test('an incomplete exploration fails the test', async (t) => {
   await assert.rejects(explore({ depth: 0 }), /at least 1/)
   await assert.rejects(explore({ signals: { shipped: 'P7' } }), /not an array/)
 })
+
+const impatient = (name: string, options: pawl.FunctionOptions<void>, key?: string) =>
+  pawl.fn(name, options, async () => {
+    const paid = () =>
+      charge
+        .options({ key })(100)
+        .then(() => true)
+    while (!(await pawl.race(paid, () => pawl.sleep('1m')))) await remind()
+  })
+const remind = pawl.step('remind', () => {})
+const paysTwice = impatient('pays_twice', {})
+const lacksKey = impatient('lacks_key', { strict: true })
+const hasKey = impatient('has_key', { strict: true }, 'order')
+const limited = pawl.step('limited', { timeout: '1m', retries: 0, compensation: refund }, debit)
+const catchesTimeout = pawl.fn('catches_timeout', () =>
+  limited(100).catch((error: unknown) => (error instanceof pawl.TimedOut ? limited(100) : Promise.reject(error))),
+)
+const parking = pawl.step('parking', { timeout: '1m', retries: 0, park: true }, debit)
+const repairable = pawl.fn('repairable', { strict: true }, () => parking(100))
+const keyedParent = pawl.fn('keyed_parent', () => careless.options({ key: 'order' })())
+
+test('a step that outlasts its timer exposes a second payment', async (t) => {
+  const kit = await testKit(t, { logger })
+  await assert.rejects(kit.explore(paysTwice, undefined, balanced), /\["timeout during charge"\].*200/s)
+  await assert.rejects(
+    kit.explore(catchesTimeout, undefined, { ...balanced, faults: ['timeout during limited'] }),
+    /200 !== 100/,
+  )
+  await assert.rejects(kit.explore(lacksKey, undefined, balanced), /\["timeout during charge"\].*is unknown/s)
+  assert.equal(await kit.explore(hasKey, undefined, balanced), 5)
+})
+
+test('a failed execution is retried, and a parked call is resumed', async (t) => {
+  const kit = await testKit(t, { logger })
+  const seen: unknown[] = []
+  const check = ({ faults, error }: Outcome<unknown>) => seen.push([...faults, error?.status, total()])
+  await kit.explore(repairable, undefined, { ...balanced, check })
+  assert.deepEqual(seen.slice(-3), [
+    ['fail after parking', 'FAILED', 100],
+    ['retry after parking', undefined, 100],
+    ['timeout during parking', undefined, 100],
+  ])
+})
+
+test('each run has fresh keys, and a fault that does not occur fails the test', async (t) => {
+  const kit = await testKit(t, { logger })
+  const calls = kit.mock(chargeWithoutRefund, () => null)
+  assert.equal(await kit.explore(keyedParent, undefined, { check: () => true }), 5)
+  assert.equal(calls.length, 7) // The crash and the uncounted retry run the step twice, and "fail before" skips it.
+  const check = () => kit.mock(careless, () => null)
+  await assert.rejects(kit.explore(careless, undefined, { check }), /only \[\] occurred/)
+})
+
+test('a child can be mocked, and a mock that cannot apply fails the test', async (t) => {
+  const kit = await testKit(t, { logger, serve: [checkout, ship, charge] })
+  const calls = kit.mock(ship, () => pawl.sleep('1h').then(() => 'P8'))
+  assert.equal(await kit.run(checkout, 100), 'P8')
+  assert.equal(calls.length, 1)
+  assert.throws(() => kit.mock(pawl.remoteFn('elsewhere'), () => 0), /stand-in with pawl.fn/)
+  kit.mock(split, () => null)
+  await assert.rejects(kit.close(), /mock of split.v1 cannot apply/)
+})

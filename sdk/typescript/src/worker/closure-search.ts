@@ -51,7 +51,7 @@ export class ClosureSearch {
   }
 
   private async replay(caller: InlineCaller, page: Page): Promise<Closure> {
-    const { catalog, now } = this.dispatcher
+    const { catalog, now, options } = this.dispatcher
     const { task } = this.step
     const target = catalog.queues.get(queueOf(caller))
     if (!target)
@@ -81,7 +81,8 @@ export class ClosureSearch {
       }
       const { declares, declaresStrict } = catalog
       const config = { declares, declaresStrict, now, stopAt: stopsAtCall ? record : undefined }
-      const code = new Activation(target, history, config, silent)
+      const body = options.hooks.mocks?.get(queueOf(target)) ?? target.body
+      const code = new Activation({ ...target, body }, history, config, silent)
       await new Promise((idle) => scope.run(undefined, () => code.run(idle, known)))
       code.unload() // This runs no finally block, so the function's resources stay open for the closure.
       return { code, record }

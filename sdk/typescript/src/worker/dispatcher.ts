@@ -29,7 +29,7 @@ export interface TestHooks {
   replayClosures?: boolean
   /** How long a waiting function stays loaded. */
   keepMillis?: number
-  /** Bodies that replace those of the declared steps, by name. */
+  /** Bodies that replace those of the declared steps and functions, by queue. */
   mocks?: ReadonlyMap<string, Spec['body']>
   /** Runs the body of each step, so that the test kit can inject faults. */
   runStep?: (step: StepRun, body: () => unknown) => unknown
@@ -245,7 +245,8 @@ export class Dispatcher {
     if (target.kind === 'step') {
       this.startStep(new StepRun(this, task, target))
     } else {
-      const run = new FunctionRun(this, task, target)
+      const mock = this.options.hooks.mocks?.get(task.type)
+      const run = new FunctionRun(this, task, mock ? { ...target, body: mock } : target)
       this.runs.set(task.handle, run)
       scope.run(undefined, () => run.start())
       this.schedule(run)

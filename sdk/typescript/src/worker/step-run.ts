@@ -92,7 +92,7 @@ export class StepRun extends StepScope {
   constructor(
     private readonly dispatcher: Dispatcher,
     readonly task: Task,
-    private readonly target: Spec,
+    readonly target: Spec,
     /** Set for a local step. */
     readonly caller?: FunctionRun,
     private closure?: Closure,
@@ -103,6 +103,11 @@ export class StepRun extends StepScope {
 
   get logger(): Logger {
     return this.dispatcher.options.logger
+  }
+
+  /** The worker's clock, which includes skipped time. */
+  get now(): () => number {
+    return this.dispatcher.now
   }
 
   get resources(): ReadonlyMap<object, unknown> {
