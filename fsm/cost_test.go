@@ -47,6 +47,18 @@ func TestCostOfAnOrdinaryStep(t *testing.T) {
 	wantCost(t, "row changes per step", float64(b.s.log.Changes()-before)/steps, 17.8*tolerance)
 }
 
+func TestCostOfAStrictStepWithItsBranch(t *testing.T) {
+	plain, strict := newFunctionBench(t), newFunctionBench(t)
+	strict.strict = true
+	for _, b := range []*stepBench{plain, strict} {
+		b.runFunctions(benchRefs(), handedPayload(256))
+		b.archive()
+	}
+	wantCost(t, "additional commits", float64(strict.entries-plain.entries), 0)
+	wantCost(t, "additional row changes", float64(strict.s.log.Changes())-float64(plain.s.log.Changes()), 0)
+	wantCost(t, "additional log bytes per step", float64(strict.logBytes-plain.logBytes)/(benchWidth*benchSteps), 16)
+}
+
 // costRun plays the worker of one function, and encodes its reports as the proposing node does.
 type costRun struct {
 	*stepBench

@@ -18,6 +18,7 @@ type stepBench struct {
 	keeper Keeper
 
 	entries, logBytes int
+	strict            bool // functions report like a strict function of a current SDK
 }
 
 const benchWidth, benchSteps = 64, 20
@@ -107,6 +108,10 @@ func (b *stepBench) runFunctions(refs []string, payload []byte) {
 			}
 			if step < benchSteps {
 				c.Then, c.Payload, c.Calls = ThenRun, nil, []Call{{Ref: refs[step], Kind: def.CallStep, Name: "a", Input: payload, Local: true}}
+				c.Calls[0].Branch.Known, c.Calls[0].Strict = b.strict, b.strict
+			}
+			if b.strict {
+				c.Protocol, c.Rules, c.Strict = FunctionProtocol, Rules04, true
 			}
 			e.Commands = append(e.Commands, &Command{Body: c})
 		}

@@ -128,9 +128,9 @@ func (s *State) hasUnseenEffect(e *execution, f *fragment, t *task) bool {
 	if f.call.kind != def.CallChild {
 		return isStepKind(f.call.kind) && d.Started && !d.Pure
 	}
-	// An unsuccessful child lists its own calls. The target of a request may act on it without replying.
+	// The target of a request may act on it without replying.
 	child, ok := s.find(t.child)
-	return t.status == TaskStatusCompleted || ok && d.RequestRead && child.status != Failed
+	return t.status == TaskStatusCompleted || ok && (child.uncertainCalls().UnknownOutcomes > 0 || d.RequestRead && child.status != Failed)
 }
 
 // settledByOtherCall reports whether the function has received the result of the work of f through another call.

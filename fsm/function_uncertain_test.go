@@ -117,3 +117,17 @@ func TestListOfUncertainCallsIsBounded(t *testing.T) {
 		t.Errorf("got the count %d and %d calls", u.UnknownOutcomes, len(u.Newest))
 	}
 }
+
+// A strict parent must not repeat such a child without a key, because a new child would pay again.
+func TestFailedChildWithAnUnknownOutcomeIsUnknown(t *testing.T) {
+	for _, terminal := range []bool{false, true} {
+		parent := newProtocol2Run(t)
+		parent.taskType(`{"name":"ship","retryCount":0}`)
+		child := parent.callPayingChild()
+		child.failStep(child.record(localStep("ship"))[0], terminal)
+		child.report(AdvanceFunction{Then: ThenFail, Cause: "ship"})
+		if got := parent.recorded("f"); got.Outcome != CallFailed || got.UnknownOutcome == terminal {
+			t.Errorf("terminal error %t: got %+v, want a failure with UnknownOutcome %t", terminal, got, !terminal)
+		}
+	}
+}

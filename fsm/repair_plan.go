@@ -179,6 +179,9 @@ func (p *repairPlanner) retryFunction(e *execution, r effects.Retry) {
 		if handled && !c.Branch.Known {
 			p.Note("some calls have no recorded branch, so upgrade any worker with an SDK of 0.4.0 or earlier first")
 		}
+		if handled && c.Kind.HasEffect() && !r.Has(c.ID, effects.Handler) && p.s.optionsOfTask(e, t).key == "" {
+			p.Note("the function may stall if it now calls one of the later steps with other arguments, because their calls have no keys")
+		}
 		switch {
 		case r.Has(c.ID, effects.Deleted), c.Kind == def.CallCancellation:
 		case r.Has(c.ID, effects.RunsAgain), p.s.isUnfinishedCall(t, 0):
@@ -213,6 +216,9 @@ func (p *repairPlanner) rerunFunction(e *execution, c *change) {
 		case x.deletes(f) && f.call.signal != 0 && !replaced && !x.discardsMessageOf(f):
 			p.add(types.RepairRedeliver, e, t, true)
 		case x.deletes(f):
+			if s.isEffect(e, t) && f.call.branch.IndependentOf(s.callOf(c.from).call.branch, x.entry) {
+				p.Note("the rerun also repeats calls of other batch items or branches, which a retry would keep")
+			}
 			p.repeat(e, t, undone)
 		case !x.completesCallOf(t) && (s.isUnfinishedCall(t, x.keptEntries) || e.function.unhandledAfter(x, t)):
 			p.resume(e, t, reviveRerun)

@@ -209,3 +209,20 @@ func TestPlansOfJSONWorkflows(t *testing.T) {
 		t.Errorf("got the warning %q, want it to name the corrected child", got)
 	}
 }
+
+func TestPlanWarnsAboutOtherItemsAndLoops(t *testing.T) {
+	f := newProtocol2Run(t)
+	failed := batchStep("pay", 1)
+	f.failCall(failed)
+	f.completeCall(batchStep("pay", 2))
+	f.completeCall(mainStep("mail", 0))
+	f.failBy("")
+	for want, b := range map[string]Body{
+		"other batch items": &RerunExecution{Exec: f.id, Task: TaskID{Exec: f.id, Serial: f.recorded(failed.Ref).ID}},
+		"may stall":         &RetryExecution{Exec: f.id, Steps: []string{"pay"}},
+	} {
+		if got := f.dryPlan(b).Summary; !strings.Contains(got, want) {
+			t.Errorf("got the summary %q, want one with %q", got, want)
+		}
+	}
+}
