@@ -184,4 +184,18 @@ def test_a_retried_loop_needs_keys_and_stalls_if_its_uuids_shift(uses_uuid: bool
     run = Execution(lambda: loop(False)).end("a", outcome=FAILED).run().end("a__2").run().end("b")
     assert "may be the same work" in withdraw(run, *run.records).end("a").run().fault
     assert run.run(lambda: loop(True)).refs() == ([] if uses_uuid else ["b__2"])
-    assert "another UUID" in run.fault if uses_uuid else run.end("b__2").run().returned(None)
+    assert "them); make the code" in run.fault if uses_uuid else run.end("b__2").run().returned(None)
+
+
+def test_a_key_does_not_repeat_a_recorded_call_whose_arguments_have_shifted() -> None:
+    def loop(keyed: bool) -> None:
+        paid: list[None] = []
+        for name in "xy":
+            with contextlib.suppress(pawl.StepFailed):
+                a(name)
+                paid.append(b.options(key=name if keyed else "")([name, len(paid)]))
+
+    run = Execution(lambda: loop(False)).end("a", outcome=FAILED).run().end("a__2").run().end("b")
+    assert "give this step's calls a key" in withdraw(run, *run.records).end("a").run().fault
+    assert "them); make the code" in run.run(lambda: loop(True)).end("b__2").run().fault
+    assert not run.refs() and "dropped" not in run.fault

@@ -126,7 +126,7 @@ class RecordingMatcher(Matcher):
             self.differences.append(f"the call {record.ref} has other arguments: {difference}")
 
     def _equal_record(self, call: Call) -> Record | None:
-        if record := self._exact.prefer_after_failure(call, None):
+        if record := self.exact.prefer_after_failure(call, None):
             return record
         for name in (call.name, *call.was):
             if (group := self._groups.get((name, call.kind, False))) and (record := group.with_digest(call.digest)):

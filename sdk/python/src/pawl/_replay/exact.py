@@ -1,6 +1,6 @@
 """Finds the records that never match by place: those with a step key, and those that followed a retried failure."""
 
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Collection, Hashable, Iterable
 
 from pawl._replay.records import (
@@ -34,7 +34,10 @@ class ExactIndex:
         self._by_key: dict[Hashable, deque[Record]] | None = None
         self._by_address: dict[Hashable, deque[Record]] | None = None
         self._after_failure: dict[Hashable, deque[Record]] = {}
-        self._expected: dict[tuple[str, int], list[Record]] = {}  # effects after a failure that did not handle it
+        # The effects that followed a failure and did not handle it, by name, kind, and whether they have a key.
+        self._expected: dict[tuple[str, int, bool], deque[Record]] = {}
+        self._retried: Counter[str] = Counter()  # the delivered results of retried calls, by name
+        self._inserted: Counter[str] = Counter()  # the keyed calls that were made before an expected, unkeyed record
         self._values_may_shift = False  # The run has used a UUID, time or random number that followed a failure.
 
     def add_after_failure(self, record: Record) -> None:
@@ -42,7 +45,7 @@ class ExactIndex:
             self._after_failure.setdefault((record.name, record.kind, identity), deque()).append(record)
         may_have_run = record.kind in EFFECTS and (record.outcome != DROPPED or record.unknown_outcome)
         if may_have_run and not record.handler and record.name not in self._dropped:
-            self._expected.setdefault(work_of(record), []).append(record)
+            self._expected.setdefault((*work_of(record), bool(record.key)), deque()).append(record)
 
     def prefer_after_failure(self, call: Call, ordinary: Record | None) -> Record | None:
         """Returns an unused record that equals the call and followed a retried failure, or else the ordinary one."""
@@ -78,31 +81,47 @@ class ExactIndex:
                 f"the function calls {call.name} with the key of the recorded call {record.ref}, but with other "
                 "arguments; restore the arguments, or use another key for different work"
             )
+        if record is not None and record.key and (later := self._unused(call, keyed=False)) and later.id < record.id:
+            self._inserted[call.name] += 1  # An earlier run has inserted this call.
         return record
+
+    def note_retried(self, record: Record) -> None:
+        """Notes that the result of a retried call has been delivered."""
+        self._retried[record.name] += 1
 
     def verify(self, effects: Iterable[Call]) -> None:
         """Raises Stall if a new effect may be a recorded one whose arguments have changed because of the retry."""
         for call in effects if self._expected else ():
-            keyed = bool(call.key) and call.kind in KEYED
-            if keyed and not self._values_may_shift:
-                continue
-            for name in (call.name, *call.was):
-                records = self._expected.get((name, work_of(call)[1]), [])
-                records[:] = [record for record in records if record.future is None]
-                for record in records:
-                    if not (keyed and record.key) and not in_different_items(call.address, record.address):
-                        raise Stall(self._same_work(call, record))
+            has_key = bool(call.key) and call.kind in KEYED
+            if record := self._unused(call, keyed=False):
+                if not (has_key and self._may_insert(call)):
+                    raise Stall(_same_work(call, record, key_helps=self._may_insert(call)))
+                self._inserted[call.name] += 1
+            elif not has_key and (record := self._unused(call, keyed=True)):
+                raise Stall(_same_work(call, record, key_helps=True))
 
-    def _same_work(self, call: Call, record: Record) -> str:
-        remedy = f'add dropped=["{record.name}"] to the function'
-        if self._values_may_shift:
-            remedy += ", which also repeats each recorded call that now gets another UUID, time or random number"
-        elif call.kind in KEYED:
-            remedy = f"call {call.name}.options(key=...), or {remedy}"
-        return (
-            f"after a retry, the function makes the new call {call.ref}, but has not used the recorded call "
-            f"{record.ref}, which may be the same work; if both should take effect, {remedy}"
-        )
+    def _unused(self, call: Call, keyed: bool) -> Record | None:
+        """Returns an expected record that may be the same work as the call."""
+        for name in (call.name, *call.was):
+            if (records := self._expected.get((name, work_of(call)[1], keyed))) and first_unused(records):
+                for record in records:
+                    if record.future is None and not in_different_items(call.address, record.address):
+                        return record
+        return None
+
+    def _may_insert(self, call: Call) -> bool:
+        """Reports whether a key makes the call new work. Each retried call of another step explains one such call."""
+        budget = self._retried.total() - sum(self._retried[name] for name in (call.name, *call.was))
+        return call.kind in KEYED and not self._values_may_shift and self._inserted[call.name] < budget
+
+
+def _same_work(call: Call, record: Record, key_helps: bool) -> str:
+    key = "if the recorded calls keep their arguments, give this step's calls a key; otherwise " if key_helps else ""
+    return (
+        f"after a retry, the function makes the new call {call.ref}, but has not used the recorded call {record.ref}, "
+        f"which may be the same work with other arguments (`pawl task get` shows them); {key}make the code pass the "
+        "recorded arguments, or terminate the execution and start a new one for the remaining items"
+    )
 
 
 def _index(identities: Iterable[tuple[Record, Hashable]]) -> dict[Hashable, deque[Record]]:

@@ -693,6 +693,8 @@ class Machine:
         self.unhandled_cancellation = record.outcome == CANCELED
         if record.kind in EFFECTS:
             self.unread[record] = promise
+            if record.retried:
+                self.matcher.exact.note_retried(record)
             if record.unknown_outcome and self.strict:
                 self._repeats.add_unknown(promise)
         elif record.kind == SLEEP and record.outcome == COMPLETED:

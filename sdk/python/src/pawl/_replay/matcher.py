@@ -105,7 +105,7 @@ class Matcher:
         self.changed_registration = False  # A registration was matched by place.
         self.replies = Replies(dropped)
         self.skipped = SkippedRecords()
-        self._exact = ExactIndex(self.loaded, dropped)
+        self.exact = ExactIndex(self.loaded, dropped)
         self._refused: dict[tuple[str, int, int], Record] = {}  # by name, kind and digest
         self._callback_ids: set[str] = set()  # of this run's handles
         self._declares = declares
@@ -161,7 +161,7 @@ class Matcher:
             if record.kind in EFFECTS and record.kind not in DETACHED:
                 self._uncalled.append(record)
             if record.after_failure:
-                self._exact.add_after_failure(record)
+                self.exact.add_after_failure(record)
                 return
         self._index(record)
         if not record.compensation and record.name.removeprefix("reply.") not in self._dropped:
@@ -229,11 +229,11 @@ class Matcher:
             same, oldest = older(same, group.with_digest(call.digest)), older(oldest, first_unused(group.records))
             taken = taken or group.taken.get(call.digest)
         if call.key and call.kind in KEYED:
-            same, oldest = self._exact.with_key(call), None
+            same, oldest = self.exact.with_key(call), None
         else:
-            same = self._exact.in_same_item(call) or self._exact.prefer_after_failure(call, same)
+            same = self.exact.in_same_item(call) or self.exact.prefer_after_failure(call, same)
         if same is not None and same.after_failure:
-            self._exact.use_after_failure(same)
+            self.exact.use_after_failure(same)
             self.skipped.use(same, call)
             return same
         if taken is not None and call.kind == SLEEP and (taken.delivered or taken.dropped):
@@ -307,7 +307,7 @@ class Matcher:
             for (_, _, place), call in additions.items():
                 self._verify_addition(call, place)
         effects, self._new_effects = self._new_effects, []
-        self._exact.verify(effects)
+        self.exact.verify(effects)
         self.skipped.verify(effects, last_id)
         return [record for record, _ in guesses if record.kind != SLEEP]
 
