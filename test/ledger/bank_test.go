@@ -5,6 +5,7 @@ package ledger_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // request is the message that a step sends to the bank.
@@ -32,7 +33,7 @@ type request struct {
 
 func (q request) isRefund() bool { return q.Step == "refund" || q.Step == "unbook" }
 
-// response is the bank's reply. Error is "", "temporary" or "terminal".
+// response is the bank's reply. Error is "", "temporary", "terminal" or "unusable".
 type response struct {
 	Receipt int    `json:"receipt"`
 	Error   string `json:"error"`
@@ -52,7 +53,15 @@ type payment struct {
 	overtaken bool
 	// replyLost is set if the bank answered with a temporary error after it had made the payment.
 	replyLost bool
-	// repeatable is set if an operator has asked to run this work again.
+	// denied is set if the last answer was a terminal error, although the bank had made the payment.
+	denied bool
+	// calls lists the call of each request for this payment.
+	calls []callID
+	// resolved is set once the driver has resolved the payment's parked call.
+	resolved bool
+	// earlierRun is set if a repair may have replaced the run that made the payment.
+	earlierRun bool
+	// repeatable is set if the confirmed plan of such a repair has named the payment.
 	repeatable bool
 	// unconfirmed is set once an execution has listed the payment as unconfirmed for a valid reason.
 	unconfirmed bool
@@ -81,7 +90,7 @@ func (a *account) apply(q request, n *node) (response, *payment) {
 		return response{Error: "temporary"}, nil
 	case q.isRefund():
 		return a.refund(q, n), nil
-	case n.bank == "decline" && !a.acceptPayments:
+	case n.bank == "decline" && !a.acceptPayments && n.declines(q.Item):
 		a.declined = true
 		return response{Error: "terminal"}, nil
 	}
@@ -91,16 +100,33 @@ func (a *account) apply(q request, n *node) (response, *payment) {
 	}
 	p := a.payments[i]
 	p.request = q // After a restore, a child may repeat the payment under another execution id.
-	p.Receipt = i + 1
+	p.Receipt, p.calls = i+1, append(p.calls, q.callID())
 	switch {
-	case n.bank == "lose-reply" && !p.replyLost:
+	case n.bank == "unusable":
+		return response{Error: "unusable"}, p
+	case strings.HasPrefix(n.bank, "park-") && !p.resolved:
+		return response{Error: "temporary"}, p
+	case n.bank == "lose-reply" && !p.replyLost && (n.Step != "once" || a.isFirst(p)):
 		p.replyLost = true
 		return response{Error: "temporary"}, p
-	case n.bank == "fail-after" && !a.acceptPayments:
-		a.declined = true
+	case n.bank == "fail-after" && !a.acceptPayments && n.declines(q.Item):
+		a.declined, p.denied = true, true
 		return response{Error: "terminal"}, p
 	}
+	p.denied = false
 	return response{Receipt: p.Receipt}, p
+}
+
+// isFirst reports whether the bank has received only one request for the item of a payment.
+func (a *account) isFirst(p *payment) bool {
+	return len(p.calls) == 1 && !slices.ContainsFunc(a.payments, func(other *payment) bool { return other != p && other.Item == p.Item })
+}
+
+func (a *account) paymentWithKey(key string) *payment {
+	if i := slices.IndexFunc(a.payments, func(p *payment) bool { return p.Key == key }); i >= 0 {
+		return a.payments[i]
+	}
+	return nil
 }
 
 // refund succeeds if there is nothing to undo, as the manual requires of a compensation.
@@ -138,7 +164,7 @@ func (q request) undoes(p *payment) bool {
 		return false
 	}
 	// A refund by item belongs to the current run, so it skips payments that an earlier run has tried to undo.
-	return !p.repeatable || len(p.refunds) == 0 && p.rejectedRefund == "" && !p.unconfirmed
+	return !p.earlierRun || len(p.refunds) == 0 && p.rejectedRefund == "" && !p.unconfirmed
 }
 
 func (p *payment) String() string { return fmt.Sprintf("payment %d (%s)", p.Receipt, p.Item) }

@@ -4,20 +4,20 @@ package ledger_test
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	pawl "github.com/pawlhq/pawl/sdk"
 )
 
 const (
 	// breakerFailures is the number of consecutive failures that open a scenario's circuit breaker.
 	breakerFailures = 2
+	breakerOpenTime = time.Second
 	// deploymentInterval is the time that one version gets to resolve a stall before the driver tries the other.
 	deploymentInterval = 2 * time.Second
 )
@@ -77,8 +77,12 @@ func (r *run) deploy(versions ...int) {
 	}
 	r.versions = [workers]int(versions)
 	for worker, v := range versions {
+		program, keys := r.program.version(v), r.keyed || r.taken["keys"] > 0
+		for _, n := range program.find(func(n *node) bool { return keys && sharesKey(n) }) {
+			n.Key = n.ID
+		}
 		path := filepath.Join(r.round.codeDir(worker), r.order)
-		r.fail(os.WriteFile(path+".new", []byte(encode(object{"version": v, "program": r.program.version(v)})), 0o600))
+		r.fail(os.WriteFile(path+".new", []byte(encode(object{"version": v, "program": program, "keys": keys, "child": r.function("plain")})), 0o600))
 		r.fail(os.Rename(path+".new", path))
 	}
 }
@@ -99,6 +103,9 @@ func (r *run) cancel(ctx context.Context, d disturbance) error {
 
 // resolveStall deploys the two versions in turn, because one of them must fit. A forced cancellation needs neither.
 func (r *run) resolveStall(ctx context.Context, x *apiv1.Execution) {
+	if r.resolveWithKeys(ctx, x) {
+		return
+	}
 	if !r.mayStall() || x.Id != r.root {
 		r.fail(violated("stall without a cause", "%s", x.StallReason))
 		return
@@ -117,6 +124,24 @@ func (r *run) resolveStall(ctx context.Context, x *apiv1.Execution) {
 	r.accepted(fmt.Sprint("retry now with version ", v), r.execution(r.root).RetryNow(ctx))
 }
 
+// resolveWithKeys deploys keys if a stall names that remedy. It reports whether it is responsible for the stall.
+func (r *run) resolveWithKeys(ctx context.Context, x *apiv1.Execution) bool {
+	needsKeys := r.mayNeedKeys() && strings.Contains(strings.ToLower(x.StallReason), "key")
+	switch {
+	case needsKeys && r.taken["keys"] == 0:
+		r.logf("stalled: %.300q", x.StallReason)
+		r.deployed, r.taken["keys"] = time.Now(), 1
+		r.deploy(r.versions[:]...)
+		r.accepted("retry now with keys", r.execution(x.Id).RetryNow(ctx))
+	case !r.mayStallPermanently():
+		return needsKeys && (!r.mayStall() || x.Id != r.root)
+	case time.Since(r.deployed) > deploymentInterval && r.taken["force"] == 0:
+		r.taken["force"], r.taken["permanent stall"] = 1, 1
+		r.accepted("force after a permanent stall", r.cancel(ctx, disturbance{action: "force", at: "stall"}))
+	}
+	return true
+}
+
 // repair executes the operations after an end until one of them reopens an execution, and reports whether one did.
 func (r *run) repair(ctx context.Context) bool {
 	for d, ok := r.next("end"); ok; d, ok = r.next("end") {
@@ -130,16 +155,24 @@ func (r *run) repair(ctx context.Context) bool {
 			reopened = r.runAgain(ctx, d)
 		}
 		if reopened {
-			r.taken[d.action]++
-			r.forbidden, r.progressed = nil, time.Now()
-			clear(r.handled)
-			for id := range r.executions {
-				r.executions[id] = nil
-			}
+			r.reopened(d.action)
 			return true
 		}
 	}
-	return false
+	if r.err != nil || !r.recover(ctx) {
+		return false
+	}
+	r.reopened("recover")
+	return true
+}
+
+func (r *run) reopened(action string) {
+	r.taken[action]++
+	r.forbidden, r.progressed = nil, time.Now()
+	clear(r.handled)
+	for id := range r.executions {
+		r.executions[id] = nil
+	}
 }
 
 func (r *run) compensate(ctx context.Context) (reopened bool) {
@@ -151,55 +184,4 @@ func (r *run) compensate(ctx context.Context) (reopened bool) {
 		}
 	}
 	return reopened
-}
-
-// runAgain retries, reruns or restarts the execution, and marks the payments that the operation may repeat.
-func (r *run) runAgain(ctx context.Context, d disturbance) bool {
-	var err error
-	kept := 0
-	switch x := r.execution(r.root); d.action {
-	case "retry":
-		kept, err = len(r.payments), x.Retry(ctx)
-	case "restart":
-		err = x.Restart(ctx)
-	case "rerun":
-		i := slices.IndexFunc(r.calls, func(c call) bool { return nodeID(c.Item) == d.from && !c.isRefund() && c.Execution == r.root })
-		tasks := r.executions[r.root].Tasks
-		j := slices.IndexFunc(tasks, func(t *apiv1.Task) bool { return i >= 0 && t.Ref == r.calls[i].Ref })
-		if j < 0 {
-			return false
-		}
-		if !r.program.inside(d.from, concurrent) { // Concurrent calls reach the bank in any order.
-			kept = r.calls[i].ledgerLength
-		}
-		err = x.Rerun(ctx, pawl.FromTask(tasks[j].Id))
-	}
-	if !r.accepted(d.action+" "+d.from, err) {
-		return false
-	}
-	for i, p := range r.payments {
-		// A new child replaces one that did not complete.
-		p.repeatable = p.repeatable || i >= kept || p.Execution != r.root && !r.completed(p.Execution)
-	}
-	for id, x := range r.executions {
-		if d.action != "retry" || id != r.root {
-			r.noteLateAttempts(x.Tasks)
-		}
-	}
-	if d.action != "retry" {
-		r.calls = slices.DeleteFunc(r.calls, func(c call) bool { return c.ledgerLength >= kept })
-	}
-	return true
-}
-
-// noteLateAttempts finds the canceled attempts that may still reach the bank. An execution without compensations does
-// not wait for them.
-func (r *run) noteLateAttempts(tasks []*apiv1.Task) {
-	for _, t := range tasks {
-		var q request
-		arrived := slices.ContainsFunc(r.calls, func(c call) bool { return c.Execution == t.ExecutionId && c.Ref == t.Ref })
-		if t.Status == apiv1.Task_CANCELED && t.Polls > 0 && !arrived && json.Unmarshal([]byte(t.Input), &q) == nil {
-			r.late = append(r.late, q.Item)
-		}
-	}
 }

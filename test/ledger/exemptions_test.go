@@ -8,7 +8,8 @@ import (
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
-// This file defines the only cases in which the oracle accepts a stall, a refused signal, an unconfirmed payment or a mismatched result.
+// This file defines the only cases in which the oracle accepts a stall, a refused signal, a mismatched result,
+// or a payment that is unconfirmed, unused or repeated.
 
 // mayStall reports whether the deployments so far justify a stall.
 func (e *evidence) mayStall() bool {
@@ -26,7 +27,7 @@ func (e *evidence) mayStall() bool {
 		case edit.Kind == "amount" && e.registersEarlyAfter(edit):
 			return true // No replay can tell whether that registration belongs to the edited payment.
 		case edit.Kind == "amount":
-			return len(edit.find(func(n *node) bool { return n.Step == "wire" || n.Undo != "" || n.UUID || n.Inline })) > 0 ||
+			return e.strict || e.keyed || e.taken["keys"] > 0 || len(edit.find(func(n *node) bool { return n.Step == "wire" || n.Undo != "" || n.UUID || n.Inline })) > 0 ||
 				len(e.program.find(concurrent)) > 0
 		}
 	}
@@ -72,7 +73,7 @@ func (e *evidence) ambiguousEdit() bool {
 	}
 	changed := e.executions[e.root].Execution.ChangedArguments
 	edits := e.program.find(func(n *node) bool { return slices.Contains([]string{"remove", "insert", "swap"}, n.Kind) })
-	if e.switches == 0 || len(edits) == 0 || len(changed) == 0 || slices.ContainsFunc(changed, func(ref string) bool { return nodeID(ref) == "wire" }) {
+	if e.strict || e.switches == 0 || len(edits) == 0 || len(changed) == 0 || slices.ContainsFunc(changed, func(ref string) bool { return nodeID(ref) == "wire" }) {
 		return false
 	}
 	path := e.program.path(edits[0].ID)
@@ -87,4 +88,81 @@ func (e *evidence) ambiguousEdit() bool {
 func (s scenario) waitWasInterrupted(id string, x *apiv1.Execution) bool {
 	stopped := x.GetCompensating() || x.GetEnded() != nil
 	return stopped && (s.has("timeout") || s.program.inside(id, concurrent))
+}
+
+// mayReplace reports whether an operation may repeat the calls of an execution, provided that its plan names them.
+// A retry replaces only an unsuccessful child that cannot be resumed.
+func (e *evidence) mayReplace(op operation, id string) bool {
+	if !op.isRetry() {
+		return true
+	}
+	return slices.ContainsFunc(e.ancestry(id), func(x *apiv1.GetExecutionResponse) bool {
+		compensated := slices.ContainsFunc(x.Tasks, func(t *apiv1.Task) bool { return t.Compensation })
+		return !e.completed(x.Execution.Id) && (op.action == "retry" && (compensated || e.json) || x.Execution.Definition == walletMethod)
+	})
+}
+
+// seemsUndone reports whether a plan that names a payment may repeat it without a confirmation.
+// The compensation of a JSON child's step stands for the whole child.
+func (e *evidence) seemsUndone(p *payment) bool {
+	childUndone := e.json && p.Execution != e.root && e.completed(p.Execution) &&
+		slices.ContainsFunc(e.payments, func(other *payment) bool { return other.Execution == p.Execution && len(other.refunds) > 0 })
+	return len(p.refunds) > 0 || p.denied || childUndone
+}
+
+// mayBeUnused reports whether a completed execution may have a payment that is not on the path of its result.
+func (e *evidence) mayBeUnused(p *payment) bool {
+	abandoned := func(n *node) bool { return losableRace(n) || n.Op == "catch" || unguardedEdit(n) }
+	confirmedHandler := e.program.inHandler(p.node.ID) && slices.Contains(e.afterFailure, p.callID())
+	return p.repeatable || confirmedHandler || e.repeatedByCode(p) || slices.Contains(e.late, p.Item) || e.program.inside(p.node.ID, abandoned)
+}
+
+// repeatedByCode reports whether code that is neither strict nor keyed repeats a payment, and the execution lists it.
+func (e *evidence) repeatedByCode(p *payment) bool {
+	return !e.strict && !e.keyed && p.Execution == e.root && e.program.inside(p.node.ID, is("repeat")) && e.listedAsUnknown(p)
+}
+
+// joinedOtherWork reports whether a function that is not strict has joined a child with another input, and shows that.
+func (e *evidence) joinedOtherWork(n *node) bool {
+	return !e.strict && sharesKey(n) && e.executions[e.root].Execution.DifferentInputs > 0
+}
+
+// keyedChildLostRace reports whether a repeat has canceled its child. The second call joins that child, and fails.
+func (e *evidence) keyedChildLostRace() bool {
+	for child := range e.parents {
+		if e.executions[child].GetExecution().GetStatus() == apiv1.Execution_TERMINATED {
+			return len(e.program.find(is("repeat"))) > 0
+		}
+	}
+	return false
+}
+
+// mayNeedKeys reports whether a function may stall until its calls have keys.
+func (e *evidence) mayNeedKeys() bool {
+	if e.keyed {
+		return false
+	}
+	// A strict function does not guess whether two calls are the same work.
+	ambiguous := func(n *node) bool {
+		return sharesKey(n) || n.Op == "repeat" || n.Kind == "equal" && len(n.find(losableRace))+len(n.find(is("catch"))) > 0
+	}
+	// After a retry, a new call may be a changed form of a call that followed the failure.
+	return e.strict && len(e.program.find(ambiguous)) > 0 || len(e.afterFailure) > 0 && len(e.program.find(is("try", "handle"))) > 0
+}
+
+// mayStallPermanently reports whether a retry has inserted calls before the recorded calls of the same branch, so that
+// no replay can tell them apart. The new calls then take the recorded UUIDs, or share a step with records that have no key.
+func (e *evidence) mayStallPermanently() bool {
+	return len(e.afterFailure) > 0 && len(e.program.find(func(n *node) bool {
+		if n.Op == "try" {
+			return !e.keyed && len(n.Body[0].find(is("pay", "loop", "each"))) > 1 && len(n.Body[1].find(func(p *node) bool { return p.Step == "pay" })) > 0
+		}
+		return n.Op == "loop" && len(n.find(collects)) > 0 && len(n.find(is("child"))) == 0 && len(n.find(is("pay"))) > 1 &&
+			(!e.keyed || len(n.find(func(p *node) bool { return p.UUID })) > 0)
+	})) > 0
+}
+
+// breakerWasOpen reports whether a recovery may have started before the circuit breaker had closed.
+func (e *evidence) breakerWasOpen() bool {
+	return e.taken["breaker"] > 0 && e.taken["recover"] <= int(2*breakerOpenTime/pollInterval)
 }

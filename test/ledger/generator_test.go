@@ -26,6 +26,8 @@ type generator struct {
 	repeatable bool
 	// declines allows payments that fail. Programs without them reach their later statements and disturbances.
 	declines bool
+	// extended allows nested children, and the options that extend adds.
+	extended bool
 }
 
 // position describes the statements that enclose a new statement.
@@ -34,10 +36,14 @@ type position struct {
 	concurrent, equal, child bool
 }
 
-// generate returns the scenario of a seed. It is the same for all SDKs.
+// generate returns the scenario of a seed. It is the same for all SDKs. The last digit selects its family.
 func generate(seed uint64, json bool) scenario {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), json: json}
-	s := scenario{seed: seed, async: g.oneIn(2), fault: pick(g, "", "", "", "", "breaker", "kill-workers", "kill-leader", "restore")}
+	if !json && slices.Contains([]uint64{1, 5, 9}, seed%10) {
+		return g.repairScenario(seed)
+	}
+	g.extended = seed%10 == 2 || seed%10 == 4
+	s := scenario{seed: seed, json: json, async: g.oneIn(2), fault: pick(g, "", "", "", "", "breaker", "kill-workers", "kill-leader", "restore")}
 	g.repeatable, g.declines = s.fault == "restore", g.IntN(5) < 2
 	s.program = g.block(position{}, 1+g.IntN(3))
 	last := g.payment(position{})
@@ -63,6 +69,9 @@ func generate(seed uint64, json bool) scenario {
 	}
 	if !json && g.IntN(5) < 2 {
 		g.inlineSteps(s.program)
+	}
+	if g.extended {
+		g.extend(&s)
 	}
 	return s
 }
@@ -92,7 +101,7 @@ func (g *generator) statement(at position) *node {
 	ops := []string{"pay", "pay", "pay", "pay", "pay", "wait", "sleep"}
 	if at.depth < maxDepth && g.nodes < maxNodes {
 		ops = append(ops, "all", "all", "loop")
-		if !at.child && !(g.repeatable && at.equal) {
+		if (!at.child || g.extended && !g.json) && !(g.repeatable && at.equal) {
 			ops = append(ops, "child")
 		}
 		if !g.json {
@@ -201,7 +210,7 @@ func (g *generator) interactions(block *node, inChild bool) {
 			g.interactions(inner, inChild || n.Op == "child")
 		}
 		switch {
-		case n.Op == "child":
+		case n.Op == "child" && !inChild: // A nested method would wait for its own lock.
 			n.Op = "method"
 		case n.Op == "wait":
 			n.Op, n.Kind = "callback", pick(g, "early", "late")
@@ -219,7 +228,7 @@ func (g *generator) inlineSteps(program *node) {
 		if _, decided := inline[n.ID]; !decided {
 			inline[n.ID] = !g.oneIn(5)
 		}
-		n.Inline = inline[n.ID]
+		n.Inline = inline[n.ID] && n.bank != "unusable" && slices.Contains([]string{"pay", "wire", "book"}, n.Step)
 	}
 }
 

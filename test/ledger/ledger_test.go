@@ -38,19 +38,21 @@ const (
 // refuses every operation would pass.
 var (
 	required = []string{"COMPLETED", "FAILED", "TERMINATED", "TIMED_OUT", "cancel", "force", "retry", "rerun", "restart",
-		"compensate", "breaker", "kill-workers", "kill-leader", "restore", "checkpoint"}
+		"compensate", "breaker", "kill-workers", "kill-leader", "restore", "checkpoint", "recover", "confirmation", "planned repeat"}
 	requiredOfFunctions = []string{"deploy", "mix", "rollback", "stall",
-		"reply", "BadRequest", "Unanswered", "method", "rival", "callback", "bad callback"}
+		"reply", "BadRequest", "Unanswered", "method", "rival", "callback", "bad callback",
+		"retry by call", "retry by step", "rerun with input", "rerun with task-input", "rerun with result",
+		"keys", "unknown outcome", "resume parked", "fail parked", "complete parked"}
 )
 
 func TestLedger(t *testing.T) {
 	if *serverBinary == "" {
 		t.Skip(`run "make ledger"`)
 	}
-	seeds := chooseSeeds(t)
+	seeds, dir := chooseSeeds(t), t.TempDir()
 	for _, language := range fields(cmp.Or(*languageList, "go python typescript json")) {
 		t.Run(language, func(t *testing.T) {
-			target := prepare(t, language)
+			target := prepare(t, language, dir)
 			var scenarios []scenario
 			for _, s := range seeds {
 				scenarios = append(scenarios, generate(s, language == "json"))
@@ -91,11 +93,11 @@ func chooseSeeds(t *testing.T) (seeds []uint64) {
 }
 
 // prepare builds the interpreter or the SDK of a language. The Go interpreter also serves the steps of JSON workflows.
-func prepare(t *testing.T, language string) target {
+func prepare(t *testing.T, language, dir string) target {
 	switch language {
 	case "go", "json":
-		path := filepath.Join(t.TempDir(), "interpreter")
-		execute(t, exec.Command("go", "build", "-o", path, "./programs/go"))
+		path := filepath.Join(dir, "interpreter")
+		execute(t, exec.Command("go", "build", "-ldflags=-s -w", "-o", path, "./programs/go"))
 		return target{language, []string{path}}
 	case "python":
 		execute(t, exec.Command("make", "-C", "../..", "python-sdk-build"))

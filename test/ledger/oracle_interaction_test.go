@@ -52,7 +52,7 @@ func (e *evidence) claimTicket(n *node, receipt int, item string, claimed claims
 	}
 	t := e.tickets[receipt-1]
 	// A request fails at the end of its target, but a retry or a rerun still uses a payload that the target has read.
-	readEarlier := e.taken["retry"]+e.taken["rerun"] > 0 && e.output(t.execution).Error.Data.Read
+	readEarlier := e.taken["retry"]+e.taken["rerun"]+e.taken["recover"] > 0 && e.output(t.execution).Error.Data.Read
 	switch {
 	case claimed[t]:
 		return violated("duplicate ticket", "%s got ticket %d, which another wait has received", item, receipt)

@@ -26,12 +26,18 @@ type evidence struct {
 	account
 	root       string
 	executions map[string]*apiv1.GetExecutionResponse
+	// parents maps the id of each child to that of its caller.
+	parents map[string]string
 	// taken counts the actions that the cluster has accepted, and the notable outcomes.
 	taken map[string]int
 	// switches counts the code changes since the start. Mixed workers count as two.
 	switches int
 	// late has the item of each attempt that an earlier run dispatched, and that had not reached the bank at its end.
 	late []string
+	// afterFailure lists the calls that a confirmed plan has named as possible error handlers.
+	afterFailure []callID
+	// corrected is the id of the payment to which the last rerun has given new input.
+	corrected string
 	// tickets lists the payloads of the driver's requests and callbacks. A ticket's receipt is its position, from 1.
 	tickets []*ticket
 	// wallet is the count in the committed state of the scenario's entity.
@@ -57,7 +63,7 @@ type listing struct{ TaskID, IdempotencyKey string }
 // value is the result of a statement.
 type value struct {
 	Receipt int
-	// Branch is the block that an if or a since has taken.
+	// Branch is the block that an if, a since or a handle has taken. For a repeat, it is 1 after a second attempt.
 	Branch int
 	// Abandoned is set if a block has lost its race, or its error was caught.
 	Abandoned bool
@@ -73,7 +79,7 @@ func (e *evidence) check() *violation {
 		e.taken["ambiguous edit"] = 1
 		return nil
 	}
-	for _, rule := range []func(*payment) *violation{e.checkCount, e.checkGuard, e.checkRefunds, e.checkUndone, e.checkCleanup} {
+	for _, rule := range []func(*payment) *violation{e.checkCount, e.checkGuard, e.checkRefunds, e.checkUndone, e.checkCleanup, e.checkUnknownOutcome} {
 		for _, p := range e.payments {
 			if v := rule(p); v != nil {
 				return v
@@ -100,7 +106,7 @@ func (e *evidence) checkStatus() *violation {
 	x := e.executions[e.root].Execution
 	hasCause := map[apiv1.Execution_Status]bool{
 		apiv1.Execution_COMPLETED:  true,
-		apiv1.Execution_FAILED:     e.declined || e.fault == "breaker",
+		apiv1.Execution_FAILED:     e.declined || e.fault == "breaker" || e.keyedChildLostRace(),
 		apiv1.Execution_TERMINATED: e.taken["cancel"]+e.taken["force"] > 0,
 		apiv1.Execution_TIMED_OUT:  e.has("timeout"),
 	}
@@ -123,7 +129,7 @@ func (e *evidence) checkCount(p *payment) *violation {
 		}
 	}
 	for _, other := range e.payments {
-		if other.Item == p.Item && !other.repeatable {
+		if other.Item == p.Item && !other.repeatable && !e.repeatedByCode(other) {
 			count++
 		}
 	}
@@ -166,12 +172,18 @@ func (e *evidence) checkRefunds(p *payment) *violation {
 
 // checkUndone requires a refund, or a listing with a cause, for a payment of an unsuccessful execution.
 func (e *evidence) checkUndone(p *payment) *violation {
-	if p.node.Undo == "" || len(p.refunds) > 0 || p.unconfirmed || e.completed(e.root) && e.completed(p.Execution) {
+	own, final, childListed := e.output(p.Execution), e.completed(e.root) && e.completed(p.Execution), false
+	failedRefunds := append(own.Failed, e.output(e.root).Failed...)
+	for _, x := range e.ancestry(p.Execution) {
+		parent, completed := e.output(e.parents[x.Execution.Id]), e.completed(x.Execution.Id)
+		final, failedRefunds = final && completed, append(failedRefunds, parent.Failed...)
+		childListed = childListed || completed && slices.ContainsFunc(parent.Unconfirmed, func(l listing) bool { return l.TaskID == x.Execution.ParentTaskId })
+	}
+	if p.node.Undo == "" || len(p.refunds) > 0 || p.unconfirmed || final {
 		return nil
 	}
-	own, root := e.output(p.Execution), e.output(e.root)
 	if p.rejectedRefund != "" {
-		if !slices.ContainsFunc(append(own.Failed, root.Failed...), func(l listing) bool { return l.IdempotencyKey == p.rejectedRefund }) {
+		if !slices.ContainsFunc(failedRefunds, func(l listing) bool { return l.IdempotencyKey == p.rejectedRefund }) {
 			return violated("unlisted failed refund", "the bank rejected the refund of %s", p)
 		}
 		if e.acceptRefunds {
@@ -180,9 +192,7 @@ func (e *evidence) checkUndone(p *payment) *violation {
 		e.taken["failed refund"] = 1
 		return nil
 	}
-	parentTask := e.executions[p.Execution].GetExecution().GetParentTaskId()
 	stepListed := slices.ContainsFunc(own.Unconfirmed, func(l listing) bool { return l.IdempotencyKey == p.Key })
-	childListed := e.completed(p.Execution) && slices.ContainsFunc(root.Unconfirmed, func(l listing) bool { return l.TaskID == parentTask })
 	switch {
 	case !stepListed && !childListed:
 		return violated("missing refund", "%s is neither refunded nor listed", p)
@@ -223,9 +233,8 @@ func (e *evidence) checkCompleted() *violation {
 	if v := e.claim(e.program.version(out.Version), out.Value, "", claimed); v != nil {
 		return v
 	}
-	optional := func(n *node) bool { return losableRace(n) || n.Op == "catch" || unguardedEdit(n) }
 	for _, p := range e.payments {
-		if !claimed[p] && !p.repeatable && !slices.Contains(e.late, p.Item) && !e.program.inside(p.node.ID, optional) {
+		if !claimed[p] && !e.mayBeUnused(p) {
 			return violated("extra payment", "%s is not on the path that the execution took", p)
 		}
 	}
@@ -238,8 +247,10 @@ func (e *evidence) claim(n *node, result value, suffix string, claimed claims) *
 	switch {
 	case n.Op == "pay":
 		return e.claimPayment(n, result.Receipt, n.ID+suffix, claimed)
-	case result.Abandoned && (losableRace(n) || n.Op == "catch"):
+	case result.Abandoned && (losableRace(n) || n.Op == "catch"), e.joinedOtherWork(n):
 		return nil
+	case n.Op == "repeat":
+		body = body[:1+result.Branch]
 	case is("request", "callback")(n):
 		if v := e.claimTicket(n, result.Receipt, n.ID+suffix, claimed); v != nil {
 			return v
@@ -249,7 +260,7 @@ func (e *evidence) claim(n *node, result value, suffix string, claimed claims) *
 			return violated("result of another call", "%s got the count %d of %d", n.ID, result.Receipt, e.wallet)
 		}
 		claimed[result.Receipt] = true
-	case is("if", "since")(n):
+	case is("if", "since", "handle")(n):
 		body = body[result.Branch:][:1]
 	case is("loop", "each")(n):
 		body = slices.Repeat(body, n.N)
@@ -279,11 +290,11 @@ func (e *evidence) claimPayment(n *node, receipt int, item string, claimed claim
 		return violated("result of another call", "%s got the receipt of %s", item, p)
 	case len(p.refunds) > 0:
 		return violated("completed after a refund", "the result contains %s, which was refunded", p)
-	case p.Amount != n.N && (n.Step == "wire" || !slices.Contains(e.executions[e.root].Execution.ChangedArguments, p.Ref)):
+	case p.Amount != n.N && (e.strict || n.Step == "wire" || !slices.Contains(e.executions[e.root].Execution.ChangedArguments, p.Ref)):
 		return violated("unreported change", "%s has the amount %d, but the code passed %d", p, p.Amount, n.N)
 	}
 	claimed[p] = true
-	return nil
+	return e.checkNewInput(p)
 }
 
 // successors returns the payments that must not start if a cancellation is acknowledged while a node is running.

@@ -32,6 +32,8 @@ const (
 	workers = 2
 	// startInterval spreads the starts, so that most time limits expire at their intended point.
 	startInterval = 25 * time.Millisecond
+	// maxActive limits the scenarios that run before a fault, so that polls cannot overload a slow cluster.
+	maxActive = 40
 	// roundTimeout only detects a stuck cluster.
 	roundTimeout = 10 * time.Minute
 )
@@ -62,10 +64,12 @@ func runRound(t *testing.T, target target, scenarios []scenario) []*run {
 	defer cancel()
 	r, fault := &round{target: target, t: t, faulted: make(chan struct{})}, scenarios[0].fault
 	var arrived, finished sync.WaitGroup
+	active := make(chan struct{}, maxActive)
 	for i, s := range scenarios {
 		arrived.Add(1)
-		r.runs = append(r.runs, &run{round: r, order: strconv.Itoa(i), arrive: sync.OnceFunc(arrived.Done),
-			evidence: evidence{scenario: s, taken: map[string]int{}}, rivals: map[string]string{}, pending: slices.Clone(s.disturbances)})
+		r.runs = append(r.runs, &run{round: r, order: strconv.Itoa(i), arrive: sync.OnceFunc(func() { <-active; arrived.Done() }),
+			evidence: evidence{scenario: s, taken: map[string]int{}, parents: map[string]string{}},
+			rivals:   map[string]string{}, pending: slices.Clone(s.disturbances)})
 	}
 	r.startBank(ctx)
 	r.startCluster(ctx, fault)
@@ -74,6 +78,7 @@ func runRound(t *testing.T, target target, scenarios []scenario) []*run {
 	r.configure(ctx, fault)
 	r.startWorkers(ctx)
 	for _, run := range r.runs {
+		active <- struct{}{}
 		finished.Go(func() { run.start(ctx); run.finish(ctx) })
 		syncx.Sleep(ctx, startInterval)
 	}
@@ -156,16 +161,19 @@ func (r *round) connect(ctx context.Context) {
 func (r *round) configure(ctx context.Context, fault string) {
 	steps := []string{"pay", "wire", "book", "pay_inline", "wire_inline", "book_inline", "refund", "unbook"}
 	var documents []object
-	for _, name := range append(steps, "link") {
+	for _, name := range append(steps, "link", "alert") {
 		documents = append(documents, object{"name": name, "retryCount": 10, "retryDelaySeconds": 0, "timeoutPolicy": "RETRY"})
 	}
-	for _, name := range []string{"timed", "timed_async"} {
+	documents = append(documents,
+		object{"name": "once", "retryCount": 0, "timeoutSeconds": stepTimeout.Seconds(), "responseTimeoutSeconds": stepTimeout.Seconds(), "timeoutPolicy": "RETRY"},
+		object{"name": "park_by_type", "park": true, "retryCount": 1, "retryDelaySeconds": 0, "timeoutPolicy": "RETRY"})
+	for _, name := range []string{"timed", "timed_async", "strict_timed", "strict_timed_async"} {
 		documents = append(documents, object{"name": name, "version": 1, "timeoutSeconds": timeLimit.Seconds(), "timeoutPolicy": "TIME_OUT_WF",
 			"tasks": []object{{"name": name + ".v1", "taskReferenceName": "$function", "type": "$function"}}})
 	}
 	if fault == "breaker" {
 		documents = append(documents, object{"policy": "bank", "taskTypes": steps, "key": "${input.order}",
-			"circuitBreaker": object{"failures": breakerFailures, "of": breakerFailures, "openSeconds": 1, "whileOpen": "FAIL"}})
+			"circuitBreaker": object{"failures": breakerFailures, "of": breakerFailures, "openSeconds": breakerOpenTime.Seconds(), "whileOpen": "FAIL"}})
 	}
 	// A new cluster refuses functions until its leader knows the versions of all nodes.
 	testwait.NoError(r.t, "the definitions", func() error { return r.client.Apply(ctx, []byte(encode(documents))) })
@@ -179,6 +187,7 @@ func (r *round) codeDir(worker int) string {
 func (r *round) startWorkers(ctx context.Context) {
 	for i := range workers {
 		check(r.t, os.MkdirAll(r.codeDir(i), 0o700))
+		check(r.t, os.WriteFile(filepath.Join(r.codeDir(i), "empty"), []byte(encode(object{"version": 0, "program": seq()})), 0o600))
 		cmd, log := exec.Command(r.command[0], r.command[1:]...), testlog.File(r.t, fmt.Sprint("worker", i))
 		cmd.Env = append(r.fleet.Environment(), "PAWL_ADDR="+strings.Join(r.fleet.Addresses(), ","),
 			"LEDGER_BANK="+r.bank.Listener.Addr().String(), "LEDGER_CODE="+r.codeDir(i), fmt.Sprint("LEDGER_EAGER=", i == 0))
@@ -191,7 +200,7 @@ func (r *round) startWorkers(ctx context.Context) {
 	defer cancel()
 	var id string
 	testwait.NoError(r.t, "the registration of the functions", func() error {
-		started, err := r.client.Executions().Start(ctx, &apiv1.StartExecutionRequest{Name: "plain", Input: encode(object{"order": "", "program": seq()})})
+		started, err := r.client.Executions().Start(ctx, &apiv1.StartExecutionRequest{Name: "plain", Input: encode(object{"order": "empty"})})
 		id = started.GetExecutionId()
 		return err
 	})

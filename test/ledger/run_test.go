@@ -19,8 +19,12 @@ import (
 
 const (
 	pollInterval = 400 * time.Millisecond
+	// The interval grows with the duration of the last poll, and with the time since the last progress.
+	pollBackoff, maxPollInterval = 8, 3 * time.Second
 	// bankLatency delays slow and disturbed requests, so that an early refund has time to arrive. No rule depends on it.
 	bankLatency = 250 * time.Millisecond
+	// stepTimeout is the timeout of the step once, and hangTime is the delay of a request that exceeds it.
+	stepTimeout, hangTime = 2 * time.Second, 3 * time.Second
 	// timeLimit is the execution timeout of a scenario with the action "timeout".
 	timeLimit = 4 * time.Second
 	// maxRequests stops a scenario that calls the bank in an endless loop.
@@ -78,14 +82,14 @@ func (r *run) start(ctx context.Context) {
 	r.reach(ctx, "start")
 	q := &apiv1.StartExecutionRequest{Input: encode(object{"order": r.order}), Context: map[string]string{"tenant": r.order}}
 	switch {
-	case r.round.language == "json":
+	case r.json:
 		q.Definition = encode(sagaDefinition(r.scenario))
 	case r.has("timeout"):
-		q.Name = "timed"
+		q.Name = r.function("timed")
 	case r.dropped:
-		q.Name = "dropped"
+		q.Name = r.function("dropped")
 	default:
-		q.Name = "plain"
+		q.Name = r.function("plain")
 	}
 	if r.async && r.round.language == "python" {
 		q.Name += "_async"
@@ -95,6 +99,14 @@ func (r *run) start(ctx context.Context) {
 	r.root = started.GetExecutionId()
 }
 
+// function returns the name of a function, or that of its strict variant.
+func (s scenario) function(name string) string {
+	if s.strict {
+		return "strict_" + name
+	}
+	return name
+}
+
 // finish drives the scenario until it has ended or failed. The round calls it again after a restore.
 func (r *run) finish(ctx context.Context) {
 	defer r.arrive()
@@ -102,9 +114,11 @@ func (r *run) finish(ctx context.Context) {
 	r.executions, r.handled = map[string]*apiv1.GetExecutionResponse{r.root: nil}, map[string]bool{}
 	r.progressed = time.Now()
 	r.mu.Unlock()
-	for done := false; !done && syncx.Sleep(ctx, pollInterval); {
+	for done, delay := false, pollInterval; !done && syncx.Sleep(ctx, delay); {
 		r.mu.Lock()
+		began := time.Now()
 		done = r.err != nil || r.poll(ctx)
+		delay = min(pollInterval+pollBackoff*time.Since(began)+time.Since(r.progressed)/pollBackoff, maxPollInterval)
 		r.mu.Unlock()
 	}
 }
@@ -144,11 +158,17 @@ func (r *run) read(ctx context.Context, id string) error {
 		return err
 	}
 	r.executions[id] = x
-	if x.Execution.Stalled {
+	if x.Execution.Stalled && x.Execution.ParkedCalls == 0 {
 		r.resolveStall(ctx, x.Execution)
 	}
 	for _, t := range x.Tasks {
-		r.watch(t.ChildId)
+		if t.ChildId != "" {
+			r.parents[t.ChildId] = id
+			r.watch(t.ChildId)
+		}
+		if t.Parked {
+			r.resolveParked(ctx, t)
+		}
 		isWait := t.Type == "$signal" || t.Type == "WAIT" && strings.HasPrefix(t.Ref, "w")
 		if isWait && t.Ended == nil && !r.handled[t.Id] {
 			r.handled[t.Id] = true
@@ -232,8 +252,12 @@ func (r *run) serve(ctx context.Context, q request) response {
 		p.inFlight++
 		defer func() { p.inFlight-- }()
 	}
-	if actions := r.reach(ctx, point); len(actions) > 0 || n.bank == "slow" {
+	hangs := n.bank == "hang" && r.isFirst(p)
+	if actions := r.reach(ctx, point); len(actions) > 0 || n.bank == "slow" || hangs {
 		delay := bankLatency
+		if hangs {
+			delay = hangTime
+		}
 		if slices.Contains(actions, "timeout") {
 			delay += max(0, timeLimit-time.Since(r.started))
 		}
@@ -264,9 +288,9 @@ func (r *run) report() string {
 	lines := append([]string{fmt.Sprintf("seed %d: %v", r.seed, r.err), r.scenario.String()}, r.history...)
 	for _, id := range slices.Sorted(maps.Keys(r.executions)) {
 		x := r.executions[id].GetExecution()
-		lines = append(lines, fmt.Sprintf("execution %s: %s %q %s changed=%v", id, x.GetStatus(), x.GetReason(), x.GetOutput(), x.GetChangedArguments()))
+		lines = append(lines, fmt.Sprintf("execution %s: %s %q %s changed=%v stall=%q", id, x.GetStatus(), x.GetReason(), x.GetOutput(), x.GetChangedArguments(), x.GetStallReason()))
 		for _, t := range r.executions[id].GetTasks() {
-			lines = append(lines, fmt.Sprintf("  %s %s %.200q", t.Ref, t.Status, t.Reason))
+			lines = append(lines, fmt.Sprintf("  %s %s after=%d entry=%d %.200q", t.Ref, t.Status, t.After, t.Entry, t.Reason))
 		}
 	}
 	return strings.Join(lines, "\n")

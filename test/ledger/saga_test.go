@@ -79,7 +79,7 @@ func translate(n *node, suffix string) (tasks []object, result object) {
 }
 
 func arguments(pay *node, suffix string) object {
-	return object{"order": "${workflow.input.order}", "item": pay.ID + suffix, "amount": pay.N}
+	return object{"order": "${workflow.input.order}", "item": pay.ID + suffix, "amount": pay.N, "nonce": "${workflow.input.nonce}"}
 }
 
 func addCompensation(task object, pay *node, suffix string) {

@@ -19,6 +19,10 @@ type scenario struct {
 	async bool
 	// dropped selects a function that lists the payment steps as dropped.
 	dropped bool
+	// strict selects strict functions, and keyed gives every step a key from the start.
+	strict, keyed bool
+	// json translates the program into a JSON workflow.
+	json bool
 }
 
 // disturbance is an action that the driver takes when the execution first reaches a point.
@@ -28,6 +32,12 @@ type disturbance struct {
 	at string
 	// from is the id of the payment at which a rerun starts.
 	from string
+	// with is the new data of a rerun: "", "input", "task-input" or "result".
+	with string
+}
+
+func (d disturbance) String() string {
+	return strings.TrimSpace(d.action + " " + d.from + " " + d.with)
 }
 
 // node is a statement of a program. The interpreters receive its exported fields.
@@ -45,8 +55,14 @@ type node struct {
 	UUID bool   `json:"uuid,omitempty"`
 	// Inline selects the inline variant of Step.
 	Inline bool `json:"inline,omitempty"`
+	// Limit is the number of items that a batch runs at once, or 0 for all.
+	Limit int `json:"limit,omitempty"`
+	// Key is the id of the node whose key a child uses.
+	Key string `json:"key,omitempty"`
 	// bank is the bank's behaviour for a payment.
 	bank string
+	// every, if set, limits a decline to the first item of a batch and each one that many items later.
+	every int
 }
 
 // never is the duration, in milliseconds, of a timer that does not fire during the test.
@@ -60,9 +76,9 @@ func (s scenario) has(actions ...string) bool {
 
 func (s scenario) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "fault=%q async=%t dropped=%t\n  %s", s.fault, s.async, s.dropped, s.program)
+	fmt.Fprintf(&b, "fault=%q async=%t dropped=%t strict=%t keyed=%t\n  %s", s.fault, s.async, s.dropped, s.strict, s.keyed, s.program)
 	for _, d := range s.disturbances {
-		fmt.Fprintf(&b, "\n  at %s: %s", d.at, strings.TrimSpace(d.action+" "+d.from))
+		fmt.Fprintf(&b, "\n  at %s: %s", d.at, d)
 	}
 	return b.String()
 }
@@ -76,7 +92,8 @@ func (n *node) String() string {
 		return "{" + strings.Join(body, "; ") + "}"
 	}
 	args := []string{n.ID}
-	for _, a := range [][2]any{{"", n.Kind}, {"", n.Step}, {"", n.N}, {"form=", n.Form}, {"undo=", n.Undo}, {"uuid=", n.UUID}, {"inline=", n.Inline}, {"bank=", n.bank}} {
+	for _, a := range [][2]any{{"", n.Kind}, {"", n.Step}, {"", n.N}, {"form=", n.Form}, {"undo=", n.Undo}, {"uuid=", n.UUID}, {"inline=", n.Inline},
+		{"limit=", n.Limit}, {"key=", n.Key}, {"bank=", n.bank}, {"every=", n.every}} {
 		if a[1] != "" && a[1] != 0 && a[1] != false {
 			args = append(args, fmt.Sprint(a[0], a[1]))
 		}
@@ -135,6 +152,20 @@ func (n *node) inside(id string, match func(*node) bool) bool {
 	return slices.ContainsFunc(n.path(id), match)
 }
 
+// inHandler reports whether the node with an id is in the second block of a handle statement.
+func (n *node) inHandler(id string) bool {
+	return n.inside(id, func(h *node) bool { return h.Op == "handle" && h.Body[1].path(id) != nil })
+}
+
+// declines reports whether the terminal error of a payment node applies to an item.
+func (n *node) declines(item string) bool {
+	sum := 0
+	for _, index := range strings.Split(item, "_")[1:] {
+		sum += int(index[0] - '0')
+	}
+	return n.every == 0 || sum%n.every == 0
+}
+
 // suffix returns the text that an iteration of a loop appends to the items of its payments.
 func (n *node) suffix(iteration int) string {
 	if n.Kind == "equal" {
@@ -156,4 +187,6 @@ func is(ops ...string) func(*node) bool {
 func concurrent(n *node) bool    { return is("all", "each", "race", "select")(n) }
 func losableRace(n *node) bool   { return n.Op == "race" && n.N != never }
 func catchesCancel(n *node) bool { return n.Op == "catch" && n.Kind == "canceled" }
+func collects(n *node) bool      { return n.Kind == "collect" }
+func sharesKey(n *node) bool     { return n.Key != "" && n.Key != n.ID }
 func unguardedEdit(n *node) bool { return n.Op == "edit" && n.Kind != "guard" }

@@ -11,7 +11,7 @@ import (
 )
 
 // ledgerSeeds is the number of scenarios within which the ledger test must detect a bug.
-const ledgerSeeds = 200
+const ledgerSeeds = 300
 
 // plantInLedger runs the ledger test with the bug in the server and in the Go interpreter. It returns errNotFound if the test passes.
 func (f *workspace) plantInLedger(ctx context.Context, b *bug) (finding, error) {

@@ -11,10 +11,10 @@ import (
 )
 
 type node struct {
-	Op, ID, Kind, Step, Undo string
-	Form, N                  int
-	UUID, Inline             bool
-	Body                     []*node
+	Op, ID, Kind, Step, Undo, Key string
+	Form, N, Limit                int
+	UUID, Inline                  bool
+	Body                          []*node
 }
 
 type value struct {
@@ -22,15 +22,19 @@ type value struct {
 	Branch    int     `json:"branch,omitempty"`
 	Abandoned bool    `json:"abandoned,omitempty"`
 	Parts     []value `json:"parts,omitempty"`
+	Unusable  float64 `json:"unusable,omitempty"` // NaN cannot be stored
 }
 
 type branch = func(*pawl.Context) (value, error)
 
 type scope struct {
-	c             *pawl.Context
-	order, suffix string
-	refunds       *[]transfer
-	ask           *pawl.Request[ticket, value] // nil in a method
+	c                    *pawl.Context
+	code                 *code
+	order, suffix, nonce string
+	path                 string // identifies the iteration, also in an equal loop
+	collected            *int   // counts the errors that fail the function at its end
+	refunds              *[]transfer
+	ask                  *pawl.Request[ticket, value] // nil in a method
 }
 
 func (s scope) eval(n *node) (value, error) {
@@ -44,9 +48,15 @@ func (s scope) eval(n *node) (value, error) {
 	case "seq", "loop":
 		return s.inOrder(s.branches(n))
 	case "all", "each":
-		return s.parallel(n.Form, s.branches(n))
+		return s.parallel(n.Form, n.Limit, s.branches(n))
 	case "race", "select":
 		return s.race(n)
+	case "handle":
+		return s.handle(n)
+	case "repeat":
+		return s.repeat(n)
+	case "reject":
+		return value{}, pawl.Terminal(errors.New("rejected"))
 	case "if":
 		return s.choose(n, pawl.Random(s.c) < 0.5)
 	case "since":
@@ -64,21 +74,30 @@ func (s scope) eval(n *node) (value, error) {
 	case "callback":
 		return s.callback(n)
 	case "child", "method":
-		call := pawl.RemoteFunction[input, output]("plain").Call
-		if n.Op == "method" {
-			call = pawl.RemoteMethod[input, output](wallet, "spend").On(s.order).Call
-		}
-		out, err := call(s.c, input{s.order, n.Body[0], s.suffix})
-		for _, t := range out.Refunds {
-			pawl.Compensate(s.c, refund, t)
-		}
-		return value{Receipt: out.Count, Parts: []value{out.Value}}, err
+		return s.delegate(n)
 	}
 	return value{}, fmt.Errorf("cannot execute %s", n.Op)
 }
 
+// delegate runs a block in a child or a method, and registers its refunds.
+func (s scope) delegate(n *node) (value, error) {
+	child := pawl.RemoteFunction[input, output](s.code.Child)
+	call := child.Call
+	if n.Op == "method" {
+		call = pawl.RemoteMethod[input, output](wallet, "spend").On(s.order).Call
+	} else if n.Key != "" {
+		call = child.WithKey(s.order + n.Key + s.suffix).Call
+	}
+	out, err := call(s.c, input{Order: s.order, Program: n.Body[0], Suffix: s.suffix})
+	for _, t := range out.Refunds {
+		pawl.Compensate(s.c, refund, t)
+	}
+	*s.refunds = append(*s.refunds, out.Refunds...)
+	return value{Receipt: out.Count, Parts: []value{out.Value}}, err
+}
+
 func (s scope) pay(n *node) (value, error) {
-	t := transfer{Order: s.order, Item: n.ID + s.suffix, Amount: n.N}
+	t := transfer{Order: s.order, Item: n.ID + s.suffix, Amount: n.N, Nonce: s.nonce}
 	if n.UUID {
 		t.Nonce = pawl.UUID(s.c)
 	}
@@ -100,9 +119,17 @@ func (s scope) pay(n *node) (value, error) {
 
 func (s scope) callStep(n *node, t transfer) (value, error) {
 	if !n.Inline {
-		return steps[n.Step].Call(s.c, t)
+		step := steps[n.Step]
+		if s.code.Keys {
+			step = step.WithKey(n.ID + s.path)
+		}
+		return step.Call(s.c, t)
 	}
-	return inlineSteps[n.Step].Call(s.c, t, func(ctx context.Context) (value, error) { return callBank(ctx, n.Step, t, "") })
+	step := inlineSteps[n.Step]
+	if s.code.Keys {
+		step = step.WithKey(n.ID + s.path)
+	}
+	return step.Call(s.c, t, func(ctx context.Context) (value, error) { return callBank(ctx, n.Step, t, "") })
 }
 
 // branches returns the iterations of a loop, or the blocks of another statement.
@@ -115,6 +142,7 @@ func (s scope) branches(n *node) (list []branch) {
 	}
 	for i := range n.N {
 		inner := s
+		inner.path += fmt.Sprint("_", i)
 		if n.Kind != "equal" {
 			inner.suffix += fmt.Sprint("_", i)
 		}
@@ -134,9 +162,9 @@ func (s scope) inOrder(branches []branch) (v value, err error) {
 	return v, nil
 }
 
-func (s scope) parallel(form int, branches []branch) (value, error) {
+func (s scope) parallel(form, limit int, branches []branch) (value, error) {
 	if form%3 == 0 {
-		parts, err := pawl.Each(s.c, branches, 0, func(c *pawl.Context, b branch) (value, error) { return b(c) })
+		parts, err := pawl.Each(s.c, branches, limit, func(c *pawl.Context, b branch) (value, error) { return b(c) })
 		return value{Parts: parts}, err
 	}
 	for i := form%3 - 1; i < len(branches); i++ { // The last form runs the first block in the current branch.

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"log"
+	"math"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -26,9 +27,18 @@ type transfer struct {
 
 type input struct {
 	Order string `json:"order"`
+	Nonce string `json:"nonce,omitempty"`
 	// Program and Suffix are set for a child.
 	Program *node  `json:"program"`
 	Suffix  string `json:"suffix"`
+}
+
+// code is the deployed program.
+type code struct {
+	Version int
+	Program *node
+	Keys    bool   // gives each payment a key
+	Child   string // the function of a child
 }
 
 type output struct {
@@ -43,9 +53,13 @@ var (
 	refund = bankStep("refund")
 	unbook = bankStep("unbook")
 	steps  = map[string]*pawl.Step[transfer, value]{
-		"pay":  bankStep("pay"),
-		"wire": bankStep("wire", pawl.Strict()),
-		"book": bankStep("book", pawl.CompensatedBy(unbook)),
+		"pay":          bankStep("pay"),
+		"alert":        bankStep("alert"),
+		"once":         bankStep("once"),
+		"park":         bankStep("park", pawl.Park(), pawl.Retries(0)),
+		"park_by_type": bankStep("park_by_type"),
+		"wire":         bankStep("wire", pawl.Strict()),
+		"book":         bankStep("book", pawl.CompensatedBy(unbook)),
 	}
 	inlineSteps = map[string]*pawl.InlineStep[value]{
 		"pay":  pawl.NewInlineStep[value]("pay_inline"),
@@ -55,9 +69,11 @@ var (
 )
 
 func main() {
-	declare("plain")
-	declare("timed")
-	declare("dropped", pawl.Dropped("pay", "wire", "book", "pay_inline", "wire_inline", "book_inline"))
+	for prefix, opts := range map[string][]pawl.FunctionOption{"": nil, "strict_": {pawl.StrictFunction()}} {
+		declare(prefix+"plain", opts...)
+		declare(prefix+"timed", opts...)
+		declare(prefix+"dropped", append(opts, pawl.Dropped("pay", "wire", "book", "pay_inline", "wire_inline", "book_inline"))...)
+	}
 	pawl.NewMethod(wallet, "spend", spend)
 	opts := []pawl.WorkerOption{pawl.WithConcurrency(1000), pawl.WithLeaseTime(6 * time.Second), pawl.WithKeepTime(100 * time.Millisecond)}
 	if os.Getenv("LEDGER_EAGER") == "true" {
@@ -72,18 +88,18 @@ func declare(name string, opts ...pawl.FunctionOption) {
 }
 
 func interpret(c *pawl.Context, in input, ask *pawl.Request[ticket, value]) (out output, err error) {
-	code := struct {
-		Version int
-		Program *node
-	}{Program: in.Program}
-	if code.Program == nil { // The file represents the deployed code, so every replay reads it again.
-		text, err := os.ReadFile(filepath.Join(os.Getenv("LEDGER_CODE"), in.Order))
-		if err = errors.Join(err, json.Unmarshal(text, &code)); err != nil {
-			return out, err
-		}
+	s := scope{c: c, ask: ask, order: in.Order, suffix: in.Suffix, nonce: in.Nonce, refunds: &out.Refunds, collected: new(int)}
+	// The file represents the deployed code, so every replay reads it again.
+	text, err := os.ReadFile(filepath.Join(os.Getenv("LEDGER_CODE"), in.Order))
+	if err = errors.Join(err, json.Unmarshal(text, &s.code)); err != nil {
+		return out, err
 	}
-	out.Version = code.Version
-	out.Value, err = scope{c: c, ask: ask, order: in.Order, suffix: in.Suffix, refunds: &out.Refunds}.eval(code.Program)
+	if in.Program == nil {
+		out.Version, in.Program = s.code.Version, s.code.Program
+	}
+	if out.Value, err = s.eval(in.Program); err == nil && *s.collected > 0 {
+		err = pawl.Terminal(errors.New("some items have failed"))
+	}
 	return out, err
 }
 
@@ -115,6 +131,8 @@ func callBank(ctx context.Context, name string, in transfer, url string) (value,
 	}
 	err = json.NewDecoder(resp.Body).Decode(&reply)
 	switch reply.Error {
+	case "unusable":
+		return value{Unusable: math.NaN()}, nil
 	case "terminal":
 		err = pawl.Terminal(errors.New("declined"))
 	case "temporary":

@@ -38,6 +38,8 @@ def call_bank(name: str, **request: Any) -> Json:
     with contextlib.closing(http.client.HTTPConnection(os.environ["LEDGER_BANK"])) as connection:
         connection.request("POST", "/", json.dumps(request).encode())
         reply = json.load(connection.getresponse())
+    if reply["error"] == "unusable":
+        return {"receipt": object()}
     if reply["error"] == "temporary":
         pawl.checkpoint(attempt.idempotency_key)
     if reply["error"]:
@@ -67,6 +69,9 @@ STEPS |= {
     f"{name}_inline": pawl.inline_step(f"{name}_inline", Json, strict=step.strict, compensation=step.compensation)
     for name, step in STEPS.items()
 }
+DROPPED = list(STEPS)
+STEPS |= {name: bank_step(name) for name in ("alert", "once", "park_by_type")}
+STEPS["park"] = bank_step("park", park=True, retries=0)
 
 
 def run_blocking(branch: Branch) -> Any:
@@ -89,18 +94,18 @@ async def in_order(blocks: list[Branch]) -> Json:
     return {"parts": [await block() for block in blocks]}
 
 
-def parallel_blocking(form: int, blocks: list[Branch]) -> list[Json]:
+def parallel_blocking(form: int, limit: int, blocks: list[Branch]) -> list[Json]:
     if form % 3 == 0:
-        return pawl.each(run_blocking, blocks)
+        return pawl.each(run_blocking, blocks, limit=limit)
     inline = form % 3 - 1
     futures = [pawl.spawn(run_blocking, block) for block in blocks[inline:]]
     return [run_blocking(block) for block in blocks[:inline]] + [future.result() for future in futures]
 
 
-async def parallel_async(form: int, blocks: list[Branch]) -> list[Json]:
+async def parallel_async(form: int, limit: int, blocks: list[Branch]) -> list[Json]:
     match form % 4:
         case 0:
-            return await pawl.aio.each(run_async, blocks)
+            return await pawl.aio.each(run_async, blocks, limit=limit)
         case 1:
             return await asyncio.gather(*(block() for block in blocks))
         case 2:
@@ -143,13 +148,19 @@ class Scope:
     suffix: str
     is_async: bool
     ask: Any = None  # the request of the running function
+    nonce: str = ""
+    path: str = ""  # identifies the iteration, also in an equal loop
+    code: Json = field(default_factory=dict)
+    collected: list[str] = field(default_factory=list)  # the errors that fail the function at its end
     refunds: list[Json] = field(default_factory=list)
 
     async def interpret(self, program: Json | None) -> Json:
-        code: Json = {"version": 0, "program": program}
-        if program is None:  # The file represents the deployed code, so every replay reads it again.
-            code = json.loads(Path(os.environ["LEDGER_CODE"], self.order).read_bytes())
-        return {"version": code["version"], "value": await self.eval(code["program"]), "refunds": self.refunds}
+        # The file represents the deployed code, so every replay reads it again.
+        self.code = json.loads(Path(os.environ["LEDGER_CODE"], self.order).read_bytes())
+        value = await self.eval(program or self.code["program"])
+        if self.collected:
+            raise pawl.Terminal("some items have failed")
+        return {"version": 0 if program else self.code["version"], "value": value, "refunds": self.refunds}
 
     async def eval(self, node: Json) -> Json:
         api: Any = pawl.aio if self.is_async else pawl
@@ -162,7 +173,10 @@ class Scope:
                 signal = pawl.Signal(node["id"], Any)
                 await resolve(signal.wait_async() if self.is_async else signal.wait())
             case "child":
-                output = await self.delegate(pawl.remote_function("plain_async" if self.is_async else "plain"), node)
+                child: Any = pawl.remote_function(self.code["child"] + ("_async" if self.is_async else ""))
+                if "key" in node:
+                    child = child.options(key=self.order + node["key"] + self.suffix)
+                output = await self.delegate(child, node)
                 return {"parts": [output["value"]]}
             case "method":
                 output = await self.delegate(pawl.ref(Wallet, self.order).spend, node)
@@ -176,6 +190,10 @@ class Scope:
                 done = pawl.callback(Ticket)
                 await resolve(link(self.order, node["id"] + self.suffix, done.handle))
                 return {"receipt": (await done if self.is_async else done.result()).receipt}
+            case "handle":
+                return await self.handle(node["kind"], *self.branches(node))
+            case "repeat":
+                return await self.repeat(node, *self.branches(node))
             case _:
                 return await self.control(node, self.branches(node))
         return {}
@@ -185,6 +203,7 @@ class Scope:
         output: Json = await resolve(target(order=self.order, program=node["body"][0], suffix=self.suffix))
         for transfer in output["refunds"]:
             pawl.compensate(REFUND, **transfer)
+        self.refunds.extend(output["refunds"])
         return output
 
     async def control(self, node: Json, blocks: list[Branch]) -> Json:
@@ -193,7 +212,7 @@ class Scope:
                 return await in_order(blocks)
             case "all" | "each":
                 parallel = parallel_async if self.is_async else parallel_blocking
-                return {"parts": await resolve(parallel(node["form"], blocks))}
+                return {"parts": await resolve(parallel(node["form"], node.get("limit", 0), blocks))}
             case "race" | "select":
                 body = partial(in_order, blocks)
                 return await race_async(node, body) if self.is_async else race_blocking(node, body)
@@ -211,17 +230,45 @@ class Scope:
                 with contextlib.suppress(pawl.StepFailed if node["kind"] == "failed" else pawl.Canceled):
                     return await in_order(blocks)
                 return ABANDONED
+            case "reject":
+                raise pawl.Terminal("rejected")
         raise RuntimeError(f"cannot execute {node['op']}")
 
+    async def handle(self, kind: str, block: Branch, handler: Branch) -> Json:
+        try:
+            return {"parts": [await block()]}
+        except pawl.StepFailed as error:
+            value = await handler()
+            if kind == "rethrow":
+                raise
+            if kind == "wrap":
+                raise pawl.Terminal("wrapped") from error
+            if kind == "collect":
+                self.collected.append(str(error))
+            return {"branch": 1, "parts": [value]}
+
+    async def repeat(self, node: Json, block: Branch, between: Branch) -> Json:
+        op, errors = ("seq", [pawl.StepFailed]) if node["kind"] == "error" else ("race", [])
+        with contextlib.suppress(*errors):
+            if (value := await self.control(node | {"op": op}, [block])) != ABANDONED:
+                return value
+        value = await between()
+        while True:
+            with contextlib.suppress(*errors):
+                return {"branch": 1, "parts": [await block(), value]}
+
     async def pay(self, node: Json) -> Json:
-        undo, nonce = node.get("undo"), str(pawl.uuid()) if node.get("uuid") else ""
+        undo, nonce = node.get("undo"), str(pawl.uuid()) if node.get("uuid") else self.nonce
         transfer = {"order": self.order, "item": node["id"] + self.suffix, "amount": node["n"], "nonce": nonce}
         if undo == "before":
             pawl.compensate(REFUND, **transfer)
+        step = STEPS[node["step"] + ("_inline" if node.get("inline") else "")]
+        if self.code["keys"]:
+            step = step.options(key=node["id"] + self.path)
         if node.get("inline"):
-            call = STEPS[f"{node['step']}_inline"](lambda: call_bank(node["step"], **transfer), input=transfer)
+            call = step(lambda: call_bank(node["step"], **transfer), input=transfer)
         else:
-            call = STEPS[node["step"]](**transfer)
+            call = step(**transfer)
         value: Json = await resolve(call)
         if undo == "after":
             pawl.compensate(REFUND, **transfer, **value)
@@ -234,7 +281,8 @@ class Scope:
         if node["op"] not in ("loop", "each"):
             return [partial(self.eval, child) for child in node.get("body", [])]
         suffixes = ["" if node.get("kind") == "equal" else f"_{i}" for i in range(node["n"])]
-        return [partial(replace(self, suffix=self.suffix + suffix).eval, node["body"][0]) for suffix in suffixes]
+        scopes = [replace(self, suffix=self.suffix + text, path=f"{self.path}_{i}") for i, text in enumerate(suffixes)]
+        return [partial(scope.eval, node["body"][0]) for scope in scopes]
 
 
 @pawl.entity
@@ -247,20 +295,21 @@ class Wallet:
         return run_blocking(partial(Scope(order, suffix, is_async=False).interpret, program)) | {"count": self.count}
 
 
-def declare(name: str, dropped: list[str]) -> None:
+def declare(name: str, **options: Any) -> None:
     ask, ask_async = (pawl.request(function, "ask", Ticket, returns=Any) for function in (name, f"{name}_async"))
 
-    @pawl.function(name=name, dropped=dropped)
-    def blocking(order: str, program: Json | None = None, suffix: str = "") -> Any:
-        return run_blocking(partial(Scope(order, suffix, is_async=False, ask=ask).interpret, program))
+    @pawl.function(name=name, **options)
+    def blocking(order: str, program: Json | None = None, suffix: str = "", nonce: str = "") -> Any:
+        return run_blocking(partial(Scope(order, suffix, is_async=False, ask=ask, nonce=nonce).interpret, program))
 
-    @pawl.function(name=f"{name}_async", dropped=dropped)
-    async def awaiting(order: str, program: Json | None = None, suffix: str = "") -> Any:
-        return await Scope(order, suffix, is_async=True, ask=ask_async).interpret(program)
+    @pawl.function(name=f"{name}_async", **options)
+    async def awaiting(order: str, program: Json | None = None, suffix: str = "", nonce: str = "") -> Any:
+        return await Scope(order, suffix, is_async=True, ask=ask_async, nonce=nonce).interpret(program)
 
 
-declare("plain", [])
-declare("timed", [])
-declare("dropped", list(STEPS))
+for prefix, strictness in {"": {}, "strict_": {"strict": True}}.items():
+    declare(f"{prefix}plain", **strictness)
+    declare(f"{prefix}timed", **strictness)
+    declare(f"{prefix}dropped", dropped=DROPPED, **strictness)
 EAGER = os.environ["LEDGER_EAGER"] == "true"
 pawl.serve(concurrency=1000, lease_time=6, eager_replay=EAGER, keep_time=0 if EAGER else 0.1)

@@ -7,9 +7,10 @@ import * as pawl from '../../../../sdk/typescript/dist/esm/index.js'
 
 /**
  * @typedef {{ op: string, id: string, form: number, body?: Statement[], kind?: string, n?: number, step?: string,
- *   undo?: string, uuid?: boolean, inline?: boolean }} Statement
+ *   undo?: string, uuid?: boolean, inline?: boolean, limit?: number, key?: string }} Statement
  * @typedef {{ receipt?: number, branch?: number, abandoned?: boolean, parts?: Value[] }} Value
- * @typedef {{ order: string, suffix: string, refunds: object[], ask?: object }} Scope
+ * @typedef {{ order: string, suffix: string, path: string, nonce: string, code: object, refunds: object[],
+ *   collected: Error[], ask?: object }} Scope
  * @typedef {() => Promise<Value>} Branch
  */
 
@@ -25,6 +26,7 @@ async function callBank(step, { handle, ...transfer }) {
       .end(JSON.stringify({ ...transfer, step, key, compensatedKey, execution, ref, tenant, checkpoint, url }))
   })
   const { receipt, error } = await json(response)
+  if (error === 'unusable') return { receipt: 1n }
   if (error === 'temporary') pawl.checkpoint(key)
   if (error) throw error === 'terminal' ? new pawl.Terminal('declined') : new Error('unavailable')
   return { receipt }
@@ -49,10 +51,12 @@ const refund = bankStep('refund')
 const stepOptions = { pay: {}, wire: { strict: true }, book: { compensation: bankStep('unbook') } }
 const steps = {}
 for (const [name, options] of Object.entries(stepOptions)) {
-  const inline = pawl.inlineStep(`${name}_inline`, options)
   steps[name] = bankStep(name, options)
-  steps[inline.name] = (transfer) => inline(() => callBank(name, transfer), transfer)
+  steps[`${name}_inline`] = pawl.inlineStep(`${name}_inline`, options)
 }
+const dropped = Object.keys(steps)
+for (const name of ['alert', 'once', 'park_by_type']) steps[name] = bankStep(name)
+steps.park = bankStep('park', { park: true, retries: 0 })
 
 /** @type {(scope: Scope, node: Statement) => Promise<Value>} */
 async function evaluate(scope, node) {
@@ -71,7 +75,7 @@ async function evaluate(scope, node) {
       return inOrder(blocks)
     case 'all':
     case 'each':
-      return { parts: await parallel(node.form, blocks) }
+      return { parts: await parallel(node, blocks) }
     case 'race':
       return pawl.race(() => inOrder(blocks), timer)
     case 'select':
@@ -98,16 +102,14 @@ async function evaluate(scope, node) {
         throw error
       }
     case 'child':
-    case 'method': {
-      const target = node.op === 'child' ? plain : wallet(scope.order).spend
-      const { value, refunds, count } = await target({
-        order: scope.order,
-        program: node.body[0],
-        suffix: scope.suffix,
-      })
-      for (const transfer of refunds) pawl.compensate(refund, transfer)
-      return { receipt: count, parts: [value] }
-    }
+    case 'method':
+      return delegate(scope, node)
+    case 'handle':
+      return handle(scope, node.kind, blocks)
+    case 'repeat':
+      return repeat(node, blocks, timer)
+    case 'reject':
+      throw new pawl.Terminal('rejected')
     case 'request': {
       const received = await scope.ask.wait()
       const value = { receipt: received.value.receipt, parts: [await blocks[0]()] }
@@ -123,11 +125,57 @@ async function evaluate(scope, node) {
   throw new Error(`cannot execute ${node.op}`)
 }
 
+/**
+ * Runs a block in a child or a method, and registers its refunds.
+ * @type {(scope: Scope, node: Statement) => Promise<Value>}
+ */
+async function delegate({ order, suffix, code, refunds }, node) {
+  let target = node.op === 'child' ? functions[code.child] : wallet(order).spend
+  if (node.key) target = target.options({ key: order + node.key + suffix })
+  const output = await target({ order, program: node.body[0], suffix })
+  for (const transfer of output.refunds) pawl.compensate(refund, transfer)
+  refunds.push(...output.refunds)
+  return { receipt: output.count, parts: [output.value] }
+}
+
+/** @type {(scope: Scope, kind: string, blocks: Branch[]) => Promise<Value>} */
+async function handle(scope, kind, [block, handler]) {
+  try {
+    return { parts: [await block()] }
+  } catch (error) {
+    if (!(error instanceof pawl.StepFailed)) throw error
+    const value = await handler()
+    if (kind === 'rethrow') throw error
+    if (kind === 'wrap') throw new pawl.Terminal('wrapped', { cause: error })
+    if (kind === 'collect') scope.collected.push(error)
+    return { branch: 1, parts: [value] }
+  }
+}
+
+/** @type {(node: Statement, blocks: Branch[], timer: Branch) => Promise<Value>} */
+async function repeat({ kind, form }, [block, between], timer) {
+  const attempt = () =>
+    inOrder([block]).catch((error) => {
+      if (kind === 'error' && (error instanceof pawl.StepFailed || error instanceof pawl.TimedOut)) {
+        return { abandoned: true }
+      }
+      throw error
+    })
+  const race = () => (form % 2 === 0 ? pawl.race(attempt, timer) : Promise.race([attempt(), timer()]))
+  let value = await (kind === 'error' ? attempt() : race())
+  if (!value.abandoned) return value
+  const second = await between()
+  while (value.abandoned) value = await attempt()
+  return { branch: 1, parts: [...value.parts, second] }
+}
+
 /** @type {(scope: Scope, node: Statement) => Promise<Value>} */
-async function pay({ order, suffix, refunds }, node) {
-  const transfer = { order, item: node.id + suffix, amount: node.n, nonce: node.uuid ? pawl.uuid() : '' }
+async function pay({ order, suffix, path, nonce, code, refunds }, node) {
+  const transfer = { order, item: node.id + suffix, amount: node.n, nonce: node.uuid ? pawl.uuid() : nonce }
   if (node.undo === 'before') pawl.compensate(refund, transfer)
-  const value = await steps[node.inline ? `${node.step}_inline` : node.step](transfer)
+  let step = steps[node.inline ? `${node.step}_inline` : node.step]
+  if (code.keys) step = step.options({ key: node.id + path })
+  const value = await (node.inline ? step(() => callBank(node.step, transfer), transfer) : step(transfer))
   if (node.undo === 'after') pawl.compensate(refund, { ...transfer, ...value })
   if (node.undo) refunds.push({ ...transfer, ...value })
   return value
@@ -139,7 +187,8 @@ async function pay({ order, suffix, refunds }, node) {
  */
 function branches(scope, { op, kind, n, body = [] }) {
   if (op !== 'loop' && op !== 'each') return body.map((child) => () => evaluate(scope, child))
-  const iteration = (i) => (kind === 'equal' ? scope : { ...scope, suffix: `${scope.suffix}_${i}` })
+  const { suffix, path } = scope
+  const iteration = (i) => ({ ...scope, suffix: kind === 'equal' ? suffix : `${suffix}_${i}`, path: `${path}_${i}` })
   return Array.from({ length: n }, (_, i) => () => evaluate(iteration(i), body[0]))
 }
 
@@ -150,34 +199,37 @@ async function inOrder(blocks) {
   return { parts }
 }
 
-/** @type {(form: number, blocks: Branch[]) => Promise<Value[]>} */
-async function parallel(form, blocks) {
-  if (form % 6 === 0) return pawl.each(blocks, (block) => block())
+/** @type {(node: Statement, blocks: Branch[]) => Promise<Value[]>} */
+async function parallel({ form, limit }, blocks) {
+  if (form % 6 === 0) return pawl.each(blocks, (block) => block(), { limit })
   const promises = blocks.map((block) => (form % 6 <= 2 ? pawl.spawn(block) : block()))
   if (form % 6 === 5) await Promise.allSettled(promises)
   if (form % 2 === 1) return Promise.all(promises)
   return (await inOrder(promises.map((promise) => () => promise))).parts
 }
 
-/** @type {(input: { order: string, program?: Statement, suffix?: string }, ask?: object) => Promise<object>} */
-async function interpret({ order, program, suffix = '' }, ask) {
+/** @type {(input: Partial<Scope> & { program?: Statement }, ask?: object) => Promise<object>} */
+async function interpret({ order, program, suffix = '', nonce = '' }, ask) {
   // The file represents the deployed code, so every replay reads it again.
-  const code = program
-    ? { version: 0, program }
-    : JSON.parse(readFileSync(join(process.env.LEDGER_CODE, order), 'utf8'))
-  const refunds = []
-  return { version: code.version, value: await evaluate({ order, suffix, refunds, ask }, code.program), refunds }
+  const code = JSON.parse(readFileSync(join(process.env.LEDGER_CODE, order), 'utf8'))
+  const scope = { order, suffix, path: '', nonce, code, refunds: [], collected: [], ask }
+  const value = await evaluate(scope, program ?? code.program)
+  if (scope.collected.length > 0) throw new pawl.Terminal('some items have failed')
+  return { version: program ? 0 : code.version, value, refunds: scope.refunds }
 }
 
-/** @type {(name: string, options?: object) => (input: object) => Promise<object>} */
-function declare(name, options = {}) {
+/** @type {(name: string, options: object) => void} */
+function declare(name, options) {
   const ask = pawl.request(name, 'ask', { input: ticket })
-  return pawl.fn(name, options, (input) => interpret(input, ask))
+  functions[name] = pawl.fn(name, options, (input) => interpret(input, ask))
 }
 
-const plain = declare('plain')
-declare('timed')
-declare('dropped', { dropped: Object.keys(steps) })
+const functions = {}
+for (const [prefix, options] of Object.entries({ '': {}, strict_: { strict: true } })) {
+  declare(`${prefix}plain`, options)
+  declare(`${prefix}timed`, options)
+  declare(`${prefix}dropped`, { ...options, dropped })
+}
 
 const spend = async (state, input) => ({ count: ++state.count, ...(await interpret(input)) })
 const wallet = pawl.entity('Wallet', { count: 0 }, { spend })

@@ -1,0 +1,59 @@
+//go:build unix
+
+package ledger_test
+
+import (
+	"testing"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+// failedChild returns the evidence of a child that has made one payment in the task t1, and has then failed.
+func failedChild() *evidence {
+	e := &evidence{root: "root", taken: map[string]int{}, parents: map[string]string{"child": "root"}, executions: map[string]*apiv1.GetExecutionResponse{
+		"root": {Execution: &apiv1.Execution{Id: "root", Status: apiv1.Execution_FAILED}},
+		"child": {Execution: &apiv1.Execution{Id: "child", Status: apiv1.Execution_FAILED},
+			Tasks: []*apiv1.Task{{Id: "t1", ExecutionId: "child", Ref: "pay", Status: apiv1.Task_COMPLETED}}},
+	}}
+	e.program = &node{Op: "pay", ID: "p1"}
+	e.apply(request{Item: "p1", Key: "a", Execution: "child", Ref: "pay"}, e.program)
+	return e
+}
+
+func TestOnlyAConfirmedPlanAllowsARepeatedPayment(t *testing.T) {
+	const newKey, sameKey = apiv1.RepairGroup_NEW_KEY, apiv1.RepairGroup_SAME_KEY
+	for _, c := range []struct {
+		operation, task                 string
+		action                          apiv1.RepairGroup_Action
+		confirmed, compensated, allowed bool
+	}{
+		{"restart", "t1", newKey, true, false, true},
+		{"restart", "t1", newKey, false, false, false},
+		{"restart", "t1", sameKey, true, false, false},
+		{"restart", "t2", newKey, true, false, false},
+		{"retry", "t1", newKey, true, true, true},
+		{"retry", "t1", newKey, true, false, false},
+		{"recover", "t1", newKey, true, true, false},
+	} {
+		e := failedChild()
+		e.executions["child"].Tasks = append(e.executions["child"].Tasks, &apiv1.Task{ExecutionId: "child", Compensation: c.compensated})
+		group := &apiv1.RepairGroup{Action: c.action, Count: 1, Calls: []*apiv1.PlannedCall{{TaskId: c.task}}, NeedsConfirmation: c.confirmed}
+		e.applyPlan(operation{disturbance: disturbance{action: c.operation}}, &apiv1.RepairPlan{NeedsConfirmation: c.confirmed, Groups: []*apiv1.RepairGroup{group}})
+		_, p := e.apply(request{Item: "p1", Key: "b"}, e.program)
+		if v := e.checkCount(p); (v == nil) != c.allowed {
+			t.Errorf("got the violation %v for %+v", v, c)
+		}
+	}
+}
+
+func TestUnknownOutcomeMustBeListedWithItsKey(t *testing.T) {
+	for key, valid := range map[string]bool{"a": true, "b": false} {
+		e := failedChild()
+		child := e.executions["child"]
+		child.Tasks[0].Status = apiv1.Task_TIMED_OUT
+		child.Execution.UncertainCalls = []*apiv1.UncertainCall{{Kind: apiv1.UncertainCall_UNKNOWN_OUTCOME, IdempotencyKey: key}}
+		if v := e.checkUnknownOutcome(e.payments[0]); (v == nil) != valid {
+			t.Errorf("got the violation %v for a listing with the key %q", v, key)
+		}
+	}
+}
