@@ -161,7 +161,7 @@ func TestCallsAfterARetriedFailure(t *testing.T) {
 		{"other arguments than a handler", "a b:1", "a b:2", "b__2", true},
 		{"new key", "a b:1", "a b:2#k", "b__2", false},
 		{"same key", "a b:1#k", "a b:2#k", "stall: with the key of the call b,", true},
-		{"new key after a shifted value", "a uuid b:1$", "a uuid b:0$#k", "stall: has moved to another call", false},
+		{"new key after a shifted value", "a uuid b:1$", "a uuid b:0$#k", "stall: them); make the code", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, e *execution) {
@@ -173,6 +173,19 @@ func TestCallsAfterARetriedFailure(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestKeyDoesNotRepeatACallWhoseArgumentsHaveShifted(t *testing.T) {
+	bubble(t, func(t *testing.T, e *execution) {
+		e.runToSignal("a b:y1")
+		e.find("a").Outcome = apiv1.RecordedCall_FAILED
+		e.retry()
+		keyed := e.script("a b:x1#x b:y2#y")
+		e.want(e.start(keyed), "")
+		e.want(e.complete("a"), "b__2")
+		e.want(e.complete("b__2"), "stall: them); make the code")
+		e.want(e.start(keyed), "stall: them); make the code")
+	})
 }
 
 func TestCallsRecordTheirBranches(t *testing.T) {

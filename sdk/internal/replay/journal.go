@@ -169,6 +169,10 @@ func (m *Machine) deliverResult(f *Future) {
 	if f.record.Entry <= m.loadedEntries {
 		m.position = f.record.Entry
 	}
+	if f.record.Retried && isEffect(f.call.Kind) {
+		m.insertions.retried++
+		m.insertions.spend(f.call.Name)
+	}
 	m.replaying = m.replaying && m.lastRequired.future == nil
 	m.finish(f)
 	if isEffect(f.call.Kind) {

@@ -41,6 +41,7 @@ type matcher struct {
 
 	handles           map[string]bool // the ids of the callbacks that this run has created
 	usedOptionalValue bool            // see verifyNotShifted
+	insertions        insertions
 }
 
 // match gives a call its record, and reports whether there is one.
@@ -149,6 +150,7 @@ func (m *Machine) use(f *Future, r *record) {
 	if r.AfterFailure {
 		m.useOptional(r)
 	}
+	m.noteEarlierInsertion(f, r)
 	f.scope.highest = max(f.scope.highest, r.place)
 	m.advanceCursor(r)
 	m.queueResult(r)

@@ -65,31 +65,62 @@ func needsSameBranch(call *apiv1.NewCall) bool {
 	return call.Kind == kindSleep || WaitsForMessage(call.Kind) || call.Kind == kindValue && !strings.HasPrefix(call.Name, GuardPrefix)
 }
 
+// insertions limits the new keyed calls that may precede unused optional records without a key. Each retried call of
+// another step explains one such call. A further one is probably a recorded call whose arguments have changed.
+type insertions struct {
+	retried int            // the delivered results of retried calls
+	spent   map[string]int // by name: its own retried calls, and its inserted calls
+}
+
+func (x *insertions) spend(name string) {
+	if x.spent == nil {
+		x.spent = make(map[string]int)
+	}
+	x.spent[name]++
+}
+
+// noteEarlierInsertion counts a keyed record that an earlier run has inserted.
+func (m *Machine) noteEarlierInsertion(f *Future, r *record) {
+	if r.Key != "" && !r.AfterFailure && m.unusedOptional(f, true) != "" {
+		m.insertions.spend(f.call.Name)
+	}
+}
+
+// unusedOptional returns the reference name of an unused optional record that may be the same work as f, or "".
+func (m *Machine) unusedOptional(f *Future, onlyUnkeyed bool) (ref string) {
+	for key := range f.namesakes {
+		switch g := m.optional[key]; {
+		case g == nil, ref != "":
+		case onlyUnkeyed:
+			ref = g.unkeyed.conflict(f.call.Branch)
+		default:
+			ref = g.unused.conflict(f.call.Branch)
+		}
+	}
+	return ref
+}
+
 // verifyNotShifted checks that a new call is not an optional record whose arguments have changed since the retry.
 // A key declares that the call is other work, unless the call may have received another recorded value than before.
 func (m *Machine) verifyNotShifted(f *Future) string {
-	if m.optional == nil || f.call.Key != "" && !m.usedOptionalValue {
+	if m.optional == nil {
 		return ""
 	}
-	remedy := "give the new call a key with WithKey, or add"
-	if m.usedOptionalValue {
-		remedy = "and no recorded UUID, time or random number has moved to another call, add"
+	ref := m.unusedOptional(f, hasStepKey(f.call))
+	mayInsert := (f.call.Kind == kindStep || f.call.Kind == kindTask) && !m.usedOptionalValue && m.insertions.spent[f.call.Name] < m.insertions.retried
+	remedy := ""
+	switch {
+	case ref == "":
+		return ""
+	case mayInsert && hasStepKey(f.call):
+		m.insertions.spend(f.call.Name)
+		return ""
+	case mayInsert, m.unusedOptional(f, true) == "":
+		remedy = "if the recorded calls keep their arguments, give this step's calls a key; otherwise "
 	}
-	for key := range f.namesakes {
-		g := m.optional[key]
-		if g == nil {
-			continue
-		}
-		set := &g.unused
-		if f.call.Key != "" {
-			set = &g.unkeyed
-		}
-		if ref := set.conflict(f.call.Branch); ref != "" {
-			return fmt.Sprintf("after a retry, the function makes the new call %s, but has not used the recorded call %s, which may be the same work; "+
-				"if it is other work, %s Dropped(%q) to the function", f.call.Ref, ref, remedy, key.name)
-		}
-	}
-	return ""
+	return fmt.Sprintf("after a retry, the function makes the new call %s, but has not used the recorded call %s, which may be the same work with other "+
+		"arguments (`pawl task get` shows them); %smake the code pass the recorded arguments, or terminate the execution and start a new one "+
+		"for the remaining items", f.call.Ref, ref, remedy)
 }
 
 // UnreadFailures returns the calls and branches that have failed without any code reading their errors, oldest first. It
