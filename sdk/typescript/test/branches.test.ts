@@ -136,7 +136,7 @@ test('an unused call after a retried failure blocks its step, unless it is a han
       () => b('alert'),
     )
   for (const [handler, key, report] of [
-    [false, undefined, /^stall: after a retry.*key.*dropped/],
+    [false, undefined, /^stall: after a retry.*calls a key/],
     [true, undefined, /^b__2$/],
     [false, 'done', /^b__2$/],
   ] as const) {
@@ -160,6 +160,26 @@ test('a UUID that moves between async helpers stalls, even if the server assumes
   await story.end(['b', 0], ['c', 0])
   update(story, ['a'], retried)
   update(story, ['uuid', 'uuid__2', 'b', 'c'], { afterFailure: true, handler: true })
-  assert.match(await story.replay(), /^stall: after a retry.*another UUID/)
-  assert.match(await story.replay(batch('k')), /^stall: after a retry.*another UUID/)
+  assert.match(await story.replay(), /^stall: after a retry.*them\); make the code/)
+  assert.match(await story.replay(batch('k')), /^stall: after a retry.*them\); make the code/)
+})
+
+test('a key does not repeat a recorded call whose arguments have shifted', async () => {
+  const loop = (keyed: boolean) => async () => {
+    let paid = 0
+    for (const name of ['x', 'y']) {
+      if (await a(name).catch(() => false)) await b.options({ key: keyed ? name : undefined })([name, paid++])
+    }
+  }
+  const story = new Story(loop(false))
+  await story.replay()
+  await story.end(failed('a'))
+  await story.end(['a__2', 1])
+  await story.end(['b', 0])
+  update(story, ['a'], retried)
+  update(story, ['a__2', 'b'], { afterFailure: true })
+  assert.equal(await story.replay(loop(true)), '')
+  assert.equal(await story.end(['a', 1]), 'b__2')
+  assert.match(await story.end(['b__2', 0]), /^stall: after a retry.*them\); make the code/)
+  assert.match(await story.replay(loop(true)), /^stall: after a retry.*them\); make the code/)
 })

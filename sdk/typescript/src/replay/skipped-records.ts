@@ -9,6 +9,8 @@ import { addDropped, type Group, isRemoved, type Loaded, rank } from './records.
 export class SkippedRecords {
   private effects: BranchIndex<Loaded> | undefined
   private readonly afterFailure = new Map<Group, BranchIndex<Loaded>>()
+  /** Counts the new keyed calls that this run has made before an unused record without a key. */
+  private readonly inserted = new Map<Group, number>()
   /** Set from the function's failure until the next verification. */
   private failure: { reason: string; candidates: Loaded[] } | undefined
 
@@ -41,19 +43,41 @@ export class SkippedRecords {
       this.afterFailure.get(group) ??
       new BranchIndex(group.afterFailure.filter(({ outcome }) => outcome !== Outcome.DROPPED))
     this.afterFailure.set(group, index)
-    const { valuesMayHaveMoved } = this.machine.matcher
-    const record = index.find(call.branch, (record) => {
-      if (call.key && (record.key ? call.key !== record.key : !valuesMayHaveMoved)) return false
-      // Concurrent async helpers share a branch, so the server can mistake the call of another helper for a handler.
-      // The replay reaches such a call before the record's result, and a real successor of the retry after it.
-      return !record.handler || (rank(record) > position && encloses(record.branch, call.branch))
-    })
+    // Concurrent async helpers share a branch, so the server can mistake the call of another helper for a handler.
+    // The replay reaches such a call before the record's result, and a real successor of the retry after it.
+    const isExpected = (record: Loaded) =>
+      !record.handler || (rank(record) > position && encloses(record.branch, call.branch))
+    const unkeyed = index.find(call.branch, (record) => !record.key && isExpected(record))
+    const keyHelps = !unkeyed || (isStepOrTask(call.kind) && this.mayInsertBefore(unkeyed))
+    const record = unkeyed ?? index.find(call.branch, (r) => (!call.key || r.key === call.key) && isExpected(r))
     if (!record) return undefined
-    const problem = `after a retry, the function makes the new call ${call.ref}, but has not used the recorded call ${record.ref}`
-    return valuesMayHaveMoved
-      ? `${problem}, which may be the same work with another UUID, time or random number; ` +
-          `${addDropped(record)} only if no new call repeats a recorded one`
-      : `${problem}, which may be the same work; if it is different work, use ${call.name}.options({ key }), or ${addDropped(record)}`
+    if (unkeyed && call.key && keyHelps) return void this.inserted.set(group, (this.inserted.get(group) ?? 0) + 1)
+    return (
+      `after a retry, the function makes the new call ${call.ref}, but has not used the recorded call ${record.ref}, ` +
+      'which may be the same work with other arguments (`pawl task get` shows them); ' +
+      (keyHelps ? "if the recorded calls keep their arguments, give this step's calls a key; otherwise " : '') +
+      'make the code pass the recorded arguments, or terminate the execution and start a new one for the remaining items'
+    )
+  }
+
+  /**
+   * Reports whether a keyed call is other work than an unused record without a key. Each retried call of another step
+   * explains one such call. A further one is probably the recorded call with other arguments.
+   */
+  private mayInsertBefore(unused: Loaded): boolean {
+    const { records, matcher } = this.machine
+    const related = new BranchIndex([unused])
+    const budget = records.retried.filter(({ group, slot }) => group !== unused.group && slot?.ended).length
+    const ofEarlierRuns = records.loaded.filter(
+      (r) =>
+        r.group === unused.group &&
+        r.key &&
+        r.slot &&
+        !r.afterFailure &&
+        r.place > unused.place &&
+        related.find(r.branch, () => true),
+    )
+    return !matcher.valuesMayHaveMoved && ofEarlierRuns.length + (this.inserted.get(unused.group) ?? 0) < budget
   }
 
   /** Must be called when the function's code throws an error that fails the execution. */
