@@ -24,9 +24,9 @@ const (
 // planHeadings describes each action of a repair plan.
 var planHeadings = map[apiv1.RepairGroup_Action]string{
 	apiv1.RepairGroup_KEEP:          "Kept, and not run again",
-	apiv1.RepairGroup_SAME_KEY:      "Run again with the same idempotency key",
+	apiv1.RepairGroup_SAME_KEY:      "Run again with the recorded arguments and the same idempotency key",
 	apiv1.RepairGroup_NEW_KEY:       "Run again with a new idempotency key",
-	apiv1.RepairGroup_AFTER_FAILURE: "Called after the failure, and not undone",
+	apiv1.RepairGroup_AFTER_FAILURE: "Called after the failure; neither undone nor run again",
 	apiv1.RepairGroup_REDELIVER:     "Messages that are delivered again",
 	apiv1.RepairGroup_DISCARD:       "Messages that are discarded",
 }
@@ -35,7 +35,7 @@ var planHeadings = map[apiv1.RepairGroup_Action]string{
 var planRisks = map[apiv1.RepairGroup_Action]string{
 	apiv1.RepairGroup_NEW_KEY:       " (may repeat an effect)",
 	apiv1.RepairGroup_AFTER_FAILURE: " (may be an error handler)",
-	apiv1.RepairGroup_SAME_KEY:      " (may send another input with that key)",
+	apiv1.RepairGroup_SAME_KEY:      " (retries may send the new input)",
 	apiv1.RepairGroup_REDELIVER:     " (may approve other work; see --discard-messages)",
 }
 

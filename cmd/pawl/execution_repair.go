@@ -208,10 +208,17 @@ func (s *steering) printPlansAndWarnings(g *globals, cmd *cobra.Command, results
 	if !s.warned {
 		printResultWarnings(cmd, results, (*apiv1.BulkResult).GetWarning)
 	}
+	var unreported []*apiv1.RepairPlan // neither a preview nor a warning has shown their notes
 	for _, r := range results {
+		if r.Plan != nil && !r.Plan.NeedsConfirmation && s.previewed == nil {
+			unreported = append(unreported, r.Plan)
+		}
 		if p := r.Error.GetPlan(); p != nil && !g.json() {
 			plans = append(plans, p)
 		}
+	}
+	for _, note := range planNotes(unreported) {
+		fmt.Fprintln(cmd.ErrOrStderr(), "note: "+inLine(note))
 	}
 	printPlans(cmd.ErrOrStderr(), plans, "skipped execution")
 	printConfirmCommands(cmd, s.command, plans)

@@ -79,6 +79,7 @@ test('nested batches list failed items first, and caught failures are retried by
   await dialog.getByLabel('Confirm this plan').check()
   await button(dialog, 'Retry call').click()
   await expect(row(page, 'Batch of 4')).toContainText(/2 running.*2 completed/)
+  await pawl.call('Execution.Terminate', { executionId: id }) // Other tests use the same queue.
 })
 
 test('a plan that has changed must be confirmed again, also in bulk', async ({ page, pawl, expected }) => {

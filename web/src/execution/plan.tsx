@@ -10,14 +10,14 @@ const shownRefs = 4
 const actions: Partial<Record<RepairGroupAction, [string, Tone, IconName, string?]>> = {
   KEEP: ['Kept, and not run again', 'good', 'done'],
   SAME_KEY: [
-    'Run again with the same idempotency key',
+    'Run again with the recorded arguments and the same idempotency key',
     'active',
     'loop',
-    'These calls may send another input with that key.',
+    'Their retries may send the new input with that key.',
   ],
   NEW_KEY: ['Run again with a new idempotency key', 'active', 'loop', 'This may repeat an effect, such as a payment.'],
   AFTER_FAILURE: [
-    'Called after the failure, and not undone',
+    'Called after the failure; neither undone nor run again',
     'quiet',
     'done',
     'These calls may be error handlers. Do not confirm if they have undone earlier work, or done the failed work in another way.',
