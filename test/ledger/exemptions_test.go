@@ -154,6 +154,9 @@ func (e *evidence) mayNeedKeys() bool {
 // no replay can tell them apart. The new calls then take the recorded UUIDs, or share a step with records that have no key.
 func (e *evidence) mayStallPermanently() bool {
 	return len(e.afterFailure) > 0 && len(e.program.find(func(n *node) bool {
+		if e.sharesBranches && collects(n) && !e.program.inside(n.ID, func(b *node) bool { return b.Op == "loop" || b.Op == "each" && b.Form%6 < 3 }) {
+			return !e.keyed && len(n.Body[0].find(is("pay"))) > 1
+		}
 		if n.Op == "try" {
 			return !e.keyed && len(n.Body[0].find(is("pay", "loop", "each"))) > 1 && len(n.Body[1].find(func(p *node) bool { return p.Step == "pay" })) > 0
 		}

@@ -171,6 +171,7 @@ func (m *Machine) deliverResult(f *Future) {
 	}
 	if f.record.Retried && isEffect(f.call.Kind) {
 		m.insertions.retried++
+		m.insertions.inBranch = m.insertions.inBranch || len(f.record.Branch) > 0
 		m.insertions.spend(f.call.Name)
 	}
 	m.replaying = m.replaying && m.lastRequired.future == nil

@@ -14,8 +14,9 @@ import (
 type optionalGroup struct {
 	group
 	// unused holds the effects that are not known to be error handlers. A new call may be one of them with other arguments.
-	unused  callSet
-	unkeyed callSet // the members of unused that have no key
+	unused   callSet
+	unkeyed  callSet // the members of unused that have no key
+	branched callSet // the members of unkeyed outside the main branch
 }
 
 func (m *Machine) addOptional(r *record) {
@@ -26,6 +27,9 @@ func (m *Machine) addOptional(r *record) {
 		if r.Key == "" {
 			g.unkeyed.add(r, r.Branch)
 		}
+		if r.Key == "" && len(r.Branch) > 0 {
+			g.branched.add(r, r.Branch)
+		}
 	}
 }
 
@@ -33,6 +37,7 @@ func (m *Machine) useOptional(r *record) {
 	g := m.optional[groupKey{r.Name, r.Kind}]
 	g.unused.remove(r)
 	g.unkeyed.remove(r)
+	g.branched.remove(r)
 	m.usedOptionalValue = m.usedOptionalValue || r.Kind == kindValue && isOrdered(r.Kind, r.Name)
 }
 
@@ -68,8 +73,9 @@ func needsSameBranch(call *apiv1.NewCall) bool {
 // insertions limits the new keyed calls that may precede unused optional records without a key. Each retried call of
 // another step explains one such call. A further one is probably a recorded call whose arguments have changed.
 type insertions struct {
-	retried int            // the delivered results of retried calls
-	spent   map[string]int // by name: its own retried calls, and its inserted calls
+	retried  int            // the delivered results of retried calls
+	spent    map[string]int // by name: its own retried calls, and its inserted calls
+	inBranch bool           // a retried record has a path, so a record without one belongs to the main branch
 }
 
 func (x *insertions) spend(name string) {
@@ -91,6 +97,8 @@ func (m *Machine) unusedOptional(f *Future, onlyUnkeyed bool) (ref string) {
 	for key := range f.namesakes {
 		switch g := m.optional[key]; {
 		case g == nil, ref != "":
+		case onlyUnkeyed && m.insertions.inBranch && len(f.call.Branch) > 0: // A retry cannot move a call out of the main branch.
+			ref = g.branched.conflict(f.call.Branch)
 		case onlyUnkeyed:
 			ref = g.unkeyed.conflict(f.call.Branch)
 		default:

@@ -47,7 +47,9 @@ export class SkippedRecords {
     // The replay reaches such a call before the record's result, and a real successor of the retry after it.
     const isExpected = (record: Loaded) =>
       !record.handler || (rank(record) > position && encloses(record.branch, call.branch))
-    const unkeyed = index.find(call.branch, (record) => !record.key && isExpected(record))
+    // A retry cannot move a call out of the main branch. Older SDKs record no branches at all.
+    const skipsMain = isStepOrTask(call.kind) && inBranch(call) && this.machine.records.retried.some(inBranch)
+    const unkeyed = index.find(call.branch, (r) => !r.key && isExpected(r) && (!skipsMain || inBranch(r)))
     const keyHelps = !unkeyed || (isStepOrTask(call.kind) && this.mayInsertBefore(unkeyed))
     const record = unkeyed ?? index.find(call.branch, (r) => (!call.key || r.key === call.key) && isExpected(r))
     if (!record) return undefined
@@ -107,6 +109,10 @@ export class SkippedRecords {
         `or use \`pawl execution cancel --force\` to end the execution: ${failure?.reason}`
     )
   }
+}
+
+function inBranch({ branch }: { readonly branch?: readonly unknown[] | undefined }): boolean {
+  return Boolean(branch?.length)
 }
 
 function isSkipped(record: Loaded): boolean {

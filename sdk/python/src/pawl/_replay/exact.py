@@ -38,6 +38,7 @@ class ExactIndex:
         self._expected: dict[tuple[str, int, bool], deque[Record]] = {}
         self._retried: Counter[str] = Counter()  # the delivered results of retried calls, by name
         self._inserted: Counter[str] = Counter()  # the keyed calls that were made before an expected, unkeyed record
+        self._retried_in_branch = False  # If set, a record without a path is known to belong to the main branch.
         self._values_may_shift = False  # The run has used a UUID, time or random number that followed a failure.
 
     def add_after_failure(self, record: Record) -> None:
@@ -81,30 +82,38 @@ class ExactIndex:
                 f"the function calls {call.name} with the key of the recorded call {record.ref}, but with other "
                 "arguments; restore the arguments, or use another key for different work"
             )
-        if record is not None and record.key and (later := self._unused(call, keyed=False)) and later.id < record.id:
+        if record is not None and record.key and (later := self._unkeyed(call)) and later.id < record.id:
             self._inserted[call.name] += 1  # An earlier run has inserted this call.
         return record
 
     def note_retried(self, record: Record) -> None:
         """Notes that the result of a retried call has been delivered."""
         self._retried[record.name] += 1
+        self._retried_in_branch |= bool(record.address)
 
     def verify(self, effects: Iterable[Call]) -> None:
         """Raises Stall if a new effect may be a recorded one whose arguments have changed because of the retry."""
         for call in effects if self._expected else ():
             has_key = bool(call.key) and call.kind in KEYED
-            if record := self._unused(call, keyed=False):
+            if record := self._unkeyed(call):
                 if not (has_key and self._may_insert(call)):
                     raise Stall(_same_work(call, record, key_helps=self._may_insert(call)))
                 self._inserted[call.name] += 1
-            elif not has_key and (record := self._unused(call, keyed=True)):
+            elif not has_key and (record := self._unused(call, keyed=True) or self._unused(call, keyed=False)):
                 raise Stall(_same_work(call, record, key_helps=True))
 
-    def _unused(self, call: Call, keyed: bool) -> Record | None:
+    def _unkeyed(self, call: Call) -> Record | None:
+        """Returns an expected record that a key cannot rule out. A retry cannot move a call out of the main branch."""
+        skip_main = self._retried_in_branch and bool(call.address) and call.kind in KEYED
+        return self._unused(call, keyed=False, skip_main=skip_main)
+
+    def _unused(self, call: Call, keyed: bool, skip_main: bool = False) -> Record | None:
         """Returns an expected record that may be the same work as the call."""
         for name in (call.name, *call.was):
             if (records := self._expected.get((name, work_of(call)[1], keyed))) and first_unused(records):
                 for record in records:
+                    if skip_main and not record.address:
+                        continue
                     if record.future is None and not in_different_items(call.address, record.address):
                         return record
         return None
