@@ -20,7 +20,8 @@ const (
 
 // retryChange holds the fields of a change that only the retry of a function uses.
 type retryChange struct {
-	selected []uint32       // ascending serials of the failed attempts that the operator has named
+	selected []uint32       // ascending serials of the failed attempts that the operator has selected
+	named    []uint32       // those in selected that the operator has named individually
 	marks    *effects.Marks // nil for a JSON workflow, and before Repairs
 }
 
@@ -64,7 +65,7 @@ func selectCalls(s *State, c *change) *Rejection {
 		if !s.hasRetriableFailure(t) {
 			return badField("calls", "the function has received no error from ", quote(ref), ", which is ", t.status.String(), "; only failed calls can be selected")
 		}
-		selected = append(selected, t.id.Serial)
+		selected, c.retry.named = append(selected, t.id.Serial), addSorted(c.retry.named, t.id.Serial)
 	}
 	slices.Sort(selected)
 	c.retry.selected = slices.Compact(selected)
@@ -119,13 +120,14 @@ func (s *State) isUnfinishedCall(t *task, keptEntries uint32) bool {
 	return !c.dropped && !c.unstarted && !c.refused && (failedYet(t) || c.interrupted && t.status == TaskStatusCanceled && t.entry > keptEntries)
 }
 
-// analyzeRetry returns the decisions of a retry of the finished function e. selected is as in retryChange.
-func (s *State) analyzeRetry(e *execution, selected []uint32) effects.Retry {
+// analyzeRetry returns the decisions of a retry of the finished function e.
+func (s *State) analyzeRetry(e *execution, c retryChange) effects.Retry {
 	failures := s.handledCancellations(e)
 	s.eachUnsuccessfulCall(e, func(t *task, f *fragment) {
 		x := effects.Failure{Call: f.facts(), Unhandled: e.function.failedBy(t) || s.unhandledChild(e, t)}
-		_, x.Selected = slices.BinarySearch(selected, t.id.Serial)
-		if (x.Unhandled || x.Selected) && s.hasRetriableFailure(t) {
+		_, selected := slices.BinarySearch(c.selected, t.id.Serial)
+		_, x.Selected = slices.BinarySearch(c.named, t.id.Serial)
+		if (x.Unhandled || selected) && s.hasRetriableFailure(t) {
 			x.Entry = t.entry
 		}
 		if x.Entry != 0 || x.FirstFailure != 0 && s.isUnfinishedCall(t, 0) {

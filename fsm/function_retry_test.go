@@ -137,6 +137,10 @@ func TestRetrySelectsCaughtFailures(t *testing.T) {
 	wantRejected(t, f.do(&RetryExecution{Exec: f.id, Calls: []string{def.FunctionRef}}), Malformed, "has no call")
 	wantRejected(t, f.do(&RetryExecution{Exec: f.id, Steps: []string{"pay", "ship"}}), Malformed, `no failed call of "ship"`)
 	wantRejected(t, f.do(retry), Conflict, "`pawl execution retry "+f.id.String()+" --step pay --confirm ")
+	// The third call may be a further attempt at the first payment, so only its own name selects it.
+	wantGroups(t, f.dryPlan(retry), "after! pay 2", "same pay 1")
+	wantRejected(t, f.do(retry), Conflict, "may be its fallbacks")
+	retry.Calls = []string{"pay__3"}
 	f.confirmEnforced(retry, "after! pay 2", "same pay 2")
 	f.wantMarks("pay retried", "pay__2 after", "pay__3 retried after")
 	f.wantQueuedKeys("pay", first, third)

@@ -82,7 +82,7 @@ func (p *repairPlanner) operation(c *change) {
 		p.upgrade(e, len(c.input) > 0)
 		return
 	case c.op == opRetry && e.function != nil:
-		r := s.analyzeRetry(e, c.retry.selected)
+		r := s.analyzeRetry(e, c.retry)
 		c.retry.marks, p.Strict = &r.Marks, len(c.retry.selected) > 0
 		p.retryFunction(e, r)
 	case c.op == opRetry:
@@ -170,6 +170,9 @@ func (s *State) receivedMessage(e *execution, t *task) bool {
 
 func (p *repairPlanner) retryFunction(e *execution, r effects.Retry) {
 	p.Unsafe = p.Unsafe || r.PassesHandler
+	if r.OmitsReaction {
+		p.Note("failed calls that followed another failure do not run, because they may be its fallbacks (retry again if the function still fails, or name separate work with `--call`)")
+	}
 	p.eachTask(e, func(t *task) {
 		c := p.s.callOf(t).facts()
 		handled := r.MayHaveHandled(c) || r.Has(c.ID, effects.AfterFailure) && p.s.receivedMessage(e, t)
@@ -222,6 +225,9 @@ func (p *repairPlanner) rerunFunction(e *execution, c *change) {
 			p.repeat(e, t, undone)
 		case !x.completesCallOf(t) && (s.isUnfinishedCall(t, x.keptEntries) || e.function.unhandledAfter(x, t)):
 			p.resume(e, t, reviveRerun)
+		case !x.completesCallOf(t) && f.call.kind.HasEffect() && s.hasRetriableFailure(t):
+			p.keep(e, t)
+			p.Note("some kept calls have failed, so the function receives their errors again and may repeat its error handling")
 		default:
 			p.keep(e, t)
 		}

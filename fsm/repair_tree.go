@@ -65,7 +65,7 @@ func (p *repairPlanner) resumeChild(e *execution, t *task, c *execution) {
 		p.eachTask(c, func(step *task) { p.continueStep(c, step, reviveBelow) })
 		return
 	}
-	r := p.s.analyzeRetry(c, nil)
+	r := p.s.analyzeRetry(c, retryChange{})
 	if r.PassesHandler && !p.approve(c) {
 		p.keep(e, t)
 		return
@@ -119,6 +119,9 @@ func (p *repairPlanner) repeat(e *execution, t *task, undone map[string]bool) {
 	}
 	if !s.isEffect(e, t) || s.isUndoTask(e, t) {
 		return
+	}
+	if o := s.optionsOfTask(e, t); !t.child.IsZero() && o.key != "" && o.conflict == ConflictJoin {
+		p.Note("a child that is called with its old key does not run again, because the call joins the earlier execution (repair that execution itself)")
 	}
 	compensated := len(undone) > 0 && undone[s.idempotencyKey(t).String()] ||
 		e.function == nil && e.compensated() && e.failedCompensations() == 0 && t.rareState().compensation != 0

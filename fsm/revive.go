@@ -489,7 +489,7 @@ func (s *State) retryChild(e *execution, i item) (again bool) {
 func checkChildResumable(s *State, c *change) *Rejection {
 	resumes := s.mayResumeWithParent(c.e, c.from)
 	if resumes && c.e.function != nil && s.since(Repairs) {
-		r := s.analyzeRetry(c.e, nil)
+		r := s.analyzeRetry(c.e, retryChange{})
 		s.spend(r.Rows / effects.RowsPerUnit)
 		c.retry.marks, resumes = &r.Marks, !r.PassesHandler || c.e.linked().repairApproved
 	}

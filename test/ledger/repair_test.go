@@ -70,19 +70,25 @@ func (op operation) isRetry() bool { return op.action == "retry" || op.action ==
 // prepareRetry selects the collected failures, either by reference name or by step.
 func (r *run) prepareRetry(ctx context.Context, op *operation) {
 	q := &apiv1.RetryExecutionRequest{ExecutionId: r.root, RequireConfirmation: true, ResumeSubworkflows: r.json && op.action == "recover"}
-	for _, t := range r.executions[r.root].Tasks {
-		switch {
-		case len(r.program.find(collects)) == 0, !failed(t), t.Ref == "$function":
-		case r.seed%4 == 1:
-			q.Calls, r.taken["retry by call"] = append(q.Calls, t.Ref), 1
-		case !slices.Contains(q.Steps, t.Name):
-			q.Steps, r.taken["retry by step"] = append(q.Steps, t.Name), 1
-		}
-	}
 	op.send = func(dryRun bool, digest string) (*apiv1.RepairPlan, error) {
 		q.DryRun, q.Confirm = dryRun, digest
 		res, err := r.round.client.Executions().Retry(ctx, q)
 		return res.GetPlan(), err
+	}
+	var refs []string
+	for _, t := range r.executions[r.root].Tasks {
+		if len(r.program.find(collects)) > 0 && failed(t) && t.Ref != "$function" {
+			refs, q.Steps = append(refs, t.Ref), append(q.Steps, t.Name)
+		}
+	}
+	if len(refs) == 0 {
+		return
+	}
+	// A step's name omits the failures that may be fallbacks. The operator knows that collected failures are separate work.
+	if plan, _ := op.send(true, ""); r.seed%4 == 1 || strings.Contains(plan.GetSummary(), "name separate work with `--call`") {
+		q.Steps, q.Calls, r.taken["retry by call"] = nil, refs, 1
+	} else {
+		r.taken["retry by step"] = 1
 	}
 }
 

@@ -14,7 +14,7 @@ type Failure struct {
 	// Entry is its journal number. It is 0 for an unfinished call that has only a Call.FirstFailure.
 	Entry     uint32
 	Unhandled bool // it has ended the function
-	Selected  bool // the operator has named it
+	Selected  bool // the operator has named this call, and not only its step
 }
 
 // Mark holds the decisions of a retry about one call. The bits are stored.
@@ -56,6 +56,8 @@ func (m Marks) MayHaveHandled(c Call) bool {
 type Retry struct {
 	Marks
 	PassesHandler bool // MayHaveHandled is true for at least one call
+	// OmitsReaction means that a failure does not run again, because its call reacted to another failure.
+	OmitsReaction bool
 	Rows          int
 }
 
@@ -146,6 +148,7 @@ func (a *retryAnalysis) mark(c Call) {
 	switch {
 	case !a.reacted(c) || a.Has(c.ID, selected):
 	case !a.unfinished(c.ID):
+		a.OmitsReaction = a.OmitsReaction || a.Has(c.ID, RunsAgain)
 		a.Bits[c.ID-a.From] &^= byte(RunsAgain)
 	case (c.Kind.HasEffect() || c.Kind.ReadsInbox()) && a.h.Attempt(c.ID).ID == c.ID && !a.h.Dispatch(c.ID).Started:
 		a.set(c.ID, Deleted)
