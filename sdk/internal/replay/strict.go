@@ -92,6 +92,9 @@ func (m *Machine) checkIntent(f *Future) {
 	}
 	switch ref := set.conflict(call.Branch); {
 	case ref == "":
+	case m.config.Strict && classOf(call.Kind) == kindChild: // The recorded child cannot get a key afterwards.
+		m.abort(Ambiguous, "the strict function repeats the call "+ref+", whose outcome is unknown; "+
+			"to retry the child, remove the repeat, let the function fail, and run `pawl execution retry`; for separate work, give only the new call a key with WithKey")
 	case m.config.Strict:
 		m.abort(Ambiguous, fmt.Sprintf("the strict function repeats the call %s, whose outcome is unknown; "+
 			"call %s.WithKey with the same key for a retry, or with different keys for separate work", ref, call.Name))
@@ -102,7 +105,7 @@ func (m *Machine) checkIntent(f *Future) {
 
 func refusedJoin(r *record) string {
 	return fmt.Sprintf("the key of the strict call %s belongs to an execution with another input; "+
-		"use another key, WithKeyFreeAtEnd to start new work, or NotStrict to accept that execution's result (%s)", r.Ref, r.Reason)
+		"use another key for this call only, WithKeyFreeAtEnd to start new work, or NotStrict to accept that execution's result (%s)", r.Ref, r.Reason)
 }
 
 // applyChildRules handles the children among the effects that a returning function would wait for. It returns the
@@ -113,7 +116,7 @@ func (m *Machine) applyChildRules(open, lost []*Future) (wanted, dropped []*Futu
 		case f.call.Kind != kindChild, m.interrupts(f):
 		case m.config.Strict: // The stall outlasts the child, because every replay returns before it delivers the child's result.
 			m.abort(Ambiguous, "the strict function returns while its child "+f.record.Ref+" is open, and this stall does not stop the child; "+
-				"wait for it with Get, stop it with Cancel, or start it with Detach")
+				"wait for it with Get, stop it with Cancel, or, for new executions only, start it with Detach")
 		case m.config.Rules == apiv1.FunctionRules_FUNCTION_RULES_V0_3:
 			m.noteOpenChild(f)
 			lost = append(lost, f)

@@ -39,10 +39,12 @@ export class RepeatedCalls {
     const needsKey = this.mayBeUnknown && !call.key && !call.interrupted && !isLoaded(record)
     for (const earlier of needsKey ? equal : []) {
       if (!this.isUnknown(earlier) || inDifferentItems(earlier.call.branch, call.branch)) continue
-      return (
-        `the strict function calls ${call.name} again with equal arguments, but the outcome of ${earlier.record.ref} is unknown; ` +
-        `use ${call.name}.options({ key }), with the same key for a retry, or with different keys for separate work`
-      )
+      // A recorded child cannot get a key afterwards.
+      const remedy = isStepOrTask(call.kind)
+        ? `use ${call.name}.options({ key }), with the same key for a retry, or with different keys for separate work`
+        : 'to retry the child, remove the repeat, let the function fail, and run `pawl execution retry`; ' +
+          `for separate work, use ${call.name}.options({ key }) only in the new call`
+      return `the strict function calls ${call.name} again with equal arguments, but the outcome of ${earlier.record.ref} is unknown; ${remedy}`
     }
     this.unresolved.set(signature(call), equal.add(slot))
     return undefined
@@ -93,7 +95,7 @@ export function reusedKey({ name }: NewCall, { ref }: { ref: string }): string {
 /** Returns the reason for a stall after the server has refused to join an execution. */
 export function refusedJoin({ name, ref, reason }: CallRecord): string {
   return (
-    `the key of the strict call ${ref} belongs to an execution of ${name} with another input; use another key, ` +
+    `the key of the strict call ${ref} belongs to an execution of ${name} with another input; use another key for this call only, ` +
     `{ ifExists: 'fail-if-running' } to start again after that execution, or { strict: false } to join it (${reason})`
   )
 }

@@ -87,7 +87,7 @@ export class Settlement {
     const problem = `ends while its child ${slot.record.ref} is open`
     machine.releaseDifference ??= `${problem}; the rules '0.4' wait for the child, and the rules '0.3' cancel it`
     if (!machine.config.strict) return
-    const remedy = `await the call, call cancel() on it, or use ${slot.call.name}.detach`
+    const remedy = `await the call, call cancel() on it, or use ${slot.call.name}.detach for new executions only`
     machine.stallOnAmbiguity(`the strict function ${problem}; ${remedy}`)
   }
 

@@ -46,13 +46,17 @@ def ambiguous_repeat(call: Call, earlier: Record) -> str:
     """Returns the reason why a strict function stalls."""
     remedy = f"call {call.name}.options(key=...) with the same key to retry it, or with another key for new work"
     if call.kind not in KEYED:  # The recorded child has no key that a later call could join.
-        remedy += f"; in an open execution, options(strict=False) starts {call.name} again"
+        remedy = (
+            "to retry the child, remove the repeat, let the function fail, and run `pawl execution retry`; "
+            f"for separate work, use {call.name}.options(key=...) only in the new call"
+        )
     return f"the strict function repeats {earlier.ref}, whose outcome is unknown; {remedy}"
 
 
 def refused_join(record: Record) -> str:
     """Returns the reason for a stall after the server has refused to join an execution."""
     return (
-        f"the key of the strict call {record.ref} belongs to an execution with another input; use another key, or set "
+        f"the key of the strict call {record.ref} belongs to an execution with another input; "
+        "use another key for this call only, or set "
         f'on_conflict="fail_if_running" to start a new execution, or strict=False to join that one ({record.reason})'
     )

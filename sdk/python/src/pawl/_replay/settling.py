@@ -111,7 +111,7 @@ def _must_finish(current: Branch, promise: Promise) -> bool:
     if machine.strict:
         machine.refuse_to_guess(
             f"the strict function ends while its child {record.ref} is open; wait for the child, cancel its future, "
-            f"or start it with {record.name}.detach; a child that has started keeps running during this stall"
+            f"or start it with {record.name}.detach in new executions; a started child keeps running during this stall"
         )
         current.quit()
     machine.rules_matter = f"returns while its child {record.ref} is open"
