@@ -61,6 +61,7 @@ ExecutionService/Cancel {"executionId":"ID"}
 ExecutionService/Compensate {"executionId":"ID"}
 FunctionService/Calls {"executionId":"ID"}
 ExecutionService/Retry {"executionId":"ID"}
+ExecutionService/Retry {"executionId":"ID","dryRun":true}
 ExecutionService/Rerun {"executionId":"ID"}
 ExecutionService/Rerun {"executionId":"ID","taskId":"TASK"}
 ExecutionService/Rerun {"executionId":"ID","taskId":"TASK","dryRun":true}
@@ -81,6 +82,7 @@ DefinitionService/Test {"start":{"name":"part","key":"KEY"}}
 TaskService/Get {"taskId":"TASK"}
 TaskService/List {"query":"taskId = 'TASK'"}
 TaskService/List {"query":"workflowId = 'ID'","count":true}
+TaskService/ResolveParked {"action":"RESUME","executionId":"ID"}
 TaskService/Logs {"taskId":"TASK"}
 TaskService/Complete {"taskId":"TASK","lease":"LEASE"}
 TaskService/Complete {"taskId":"TASK","lease":"1"}
@@ -327,8 +329,8 @@ func (s subject) observe(call string) []string {
 var (
 	// idPrefix matches the part of an id that an execution shares with its tasks.
 	idPrefix = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){4}`)
-	// varying matches positions, leases, times and durations.
-	varying = regexp.MustCompile(`("(?:position|\w*[lL]ease|\w*Time|\w*Millis|\w*Micros)":) *"?[\w:.+-]+"?|(lease |by )\d+|\d{4}-\d\d-\d\dT[\d:.]+Z|\b\d{13}\b`)
+	// varying matches positions, leases, times, durations, and the digests of plans, which depend on ids.
+	varying = regexp.MustCompile(`("(?:position|digest|\w*[lL]ease|\w*Time|\w*Millis|\w*Micros)":) *"?[\w:.+-]+"?|(lease |by )\d+|\d{4}-\d\d-\d\dT[\d:.]+Z|\b\d{13}\b`)
 )
 
 // call makes one call of archivedCalls and returns the status and the body of the answer.
