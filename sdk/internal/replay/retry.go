@@ -124,7 +124,7 @@ func (m *Machine) verifyNotShifted(f *Future) string {
 		m.insertions.spend(f.call.Name)
 		return ""
 	case mayInsert, m.unusedOptional(f, true) == "":
-		remedy = "if the recorded calls keep their arguments, give this step's calls a key; otherwise "
+		remedy = "if both should take effect and the recorded calls keep their arguments, give this step's calls a key; otherwise "
 	}
 	return fmt.Sprintf("after a retry, the function makes the new call %s, but has not used the recorded call %s, which may be the same work with other "+
 		"arguments (`pawl task get` shows them); %smake the code pass the recorded arguments, or terminate the execution and start a new one "+

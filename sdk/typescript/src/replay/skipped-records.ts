@@ -57,7 +57,9 @@ export class SkippedRecords {
     return (
       `after a retry, the function makes the new call ${call.ref}, but has not used the recorded call ${record.ref}, ` +
       'which may be the same work with other arguments (`pawl task get` shows them); ' +
-      (keyHelps ? "if the recorded calls keep their arguments, give this step's calls a key; otherwise " : '') +
+      (keyHelps
+        ? "if both should take effect and the recorded calls keep their arguments, give this step's calls a key; otherwise "
+        : '') +
       'make the code pass the recorded arguments, or terminate the execution and start a new one for the remaining items'
     )
   }

@@ -125,7 +125,8 @@ class ExactIndex:
 
 
 def _same_work(call: Call, record: Record, key_helps: bool) -> str:
-    key = "if the recorded calls keep their arguments, give this step's calls a key; otherwise " if key_helps else ""
+    condition = "if both should take effect and the recorded calls keep their arguments"
+    key = f"{condition}, give this step's calls a key; otherwise " if key_helps else ""
     return (
         f"after a retry, the function makes the new call {call.ref}, but has not used the recorded call {record.ref}, "
         f"which may be the same work with other arguments (`pawl task get` shows them); {key}make the code pass the "
