@@ -150,6 +150,23 @@ func TestRetrySelectsCaughtFailures(t *testing.T) {
 	wantRejected(t, f.do(retry), NothingToRetry, "its result is final")
 }
 
+func TestRetryDoesNotStartTheSecondPassOfABatch(t *testing.T) {
+	for _, steps := range [][]string{nil, {"pay", "other"}} {
+		f, second := newProtocol2Run(t), batchStep("other", 1)
+		second.Branch.Path = []BranchLevel{{ID: 2, Item: 1, OpenedAfter: 1}}
+		key := f.failCall(batchStep("pay", 1))
+		f.failCall(second)
+		if steps == nil {
+			f.failBy("pay__1", second.Ref)
+		} else {
+			f.failBy("")
+		}
+		f.confirmEnforced(&RetryExecution{Exec: f.id, Steps: steps}, "after! other 1", "same pay 1")
+		f.wantQueuedKeys("pay", key)
+		f.wantQueuedKeys("other")
+	}
+}
+
 func TestRetryDoesNotStartAFallback(t *testing.T) {
 	for _, fallback := range []string{"failed", "failed in an unknown branch", "queued"} {
 		f, other := newProtocol2Run(t), mainStep("other", 1)

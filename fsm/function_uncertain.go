@@ -115,10 +115,21 @@ func (s *State) noteOutcome(e *execution, t *task, delivered bool) {
 		for _, other := range s.callsSharingWork(e, f) {
 			s.clearUnknownOutcome(e, other)
 		}
-	case t.status == TaskStatusFailedTerminal && s.mayHaveEffect(e, t) && isStepKind(f.call.kind):
+	case t.status == TaskStatusFailedTerminal && s.mayHaveEffect(e, t) && isStepKind(f.call.kind) && !s.followsUnansweredAttempt(e, t):
 		s.clearUnknownOutcome(e, f)
 	case s.hasUnseenEffect(e, f, t) && !s.settledByOtherCall(e, f):
 		s.markUncertain(e, t, UnknownOutcome)
+	}
+}
+
+// followsUnansweredAttempt reports whether an earlier attempt was dispatched, and ended without a terminal error. A later
+// terminal error, such as a failed authentication, does not show that this attempt had no effect.
+func (s *State) followsUnansweredAttempt(e *execution, t *task) bool {
+	for {
+		var ok bool
+		if t, ok = s.tasks.Get(TaskID{Exec: e.id, Serial: t.retriedOf}); !ok || t.status != TaskStatusFailedTerminal && s.mayHaveEffect(e, t) {
+			return ok
+		}
 	}
 }
 

@@ -131,3 +131,12 @@ func TestFailedChildWithAnUnknownOutcomeIsUnknown(t *testing.T) {
 		}
 	}
 }
+
+func TestTerminalErrorDoesNotSettleAnEarlierAttempt(t *testing.T) {
+	f := newCallerRun(t)
+	f.taskType(`{"name":"pay","retryCount":1,"retryDelaySeconds":0}`)
+	f.failTask(f.pays(payIn("pay")))
+	second := f.mustPoll("pay")
+	f.must(&FailTask{Task: second.Task, Lease: second.Lease, Terminal: true})
+	f.wantUncertain("unknown pay")
+}

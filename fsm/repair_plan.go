@@ -179,6 +179,9 @@ func (p *repairPlanner) retryFunction(e *execution, r effects.Retry) {
 		if handled {
 			p.add(types.RepairAfterFailure, e, t, true)
 		}
+		if handled && p.s.callOf(t).call.isUncertain(UnknownOutcome) {
+			p.Note("a call that followed the failure has an unknown outcome, so it may already have done the work (see `pawl execution get`)")
+		}
 		if handled && !c.Branch.Known {
 			p.Note("some calls have no recorded branch, so upgrade any worker with an SDK of 0.4.0 or earlier first")
 		}

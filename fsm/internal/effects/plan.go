@@ -17,7 +17,7 @@ const (
 	maxGroups      = 100
 	maxGroupCalls  = 20
 	maxClauseBytes = 120
-	maxNotes       = 2
+	maxNotes       = 4
 	digestBytes    = 8
 )
 

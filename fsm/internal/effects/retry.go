@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"iter"
 	"math"
+	"slices"
 
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // Failure is a failure or a cancellation that a retry withdraws from the journal.
@@ -96,6 +98,7 @@ type retryAnalysis struct {
 	current   failureIndex
 	earlier   failureIndex // the failures of the same calls that an earlier retry has withdrawn
 	caught    failureIndex // those in current that did not end the function
+	collected failureIndex // those in caught, and those in a batch, whose errors the code may have received as data
 	continued failureIndex // those in current after which the code may have continued its ordinary work
 }
 
@@ -118,6 +121,9 @@ func (a *retryAnalysis) index(failures []Failure) {
 		}
 		if !f.Unhandled {
 			a.caught.add(f.Branch, f.Entry)
+		}
+		if !f.Unhandled || slices.ContainsFunc(f.Branch.Path, func(l types.BranchLevel) bool { return l.Item != 0 }) {
+			a.collected.add(f.Branch, f.Entry)
 		}
 	}
 }
@@ -146,10 +152,11 @@ func (a *retryAnalysis) mark(c Call) {
 	}
 	// The server starts a new attempt before the code asks for it. It must not start a refund or a fallback that way.
 	switch {
-	case !a.reacted(c) || a.Has(c.ID, selected):
+	case !a.reacted(c) && !a.collected.affects(c), a.Has(c.ID, selected):
 	case !a.unfinished(c.ID):
 		a.OmitsReaction = a.OmitsReaction || a.Has(c.ID, RunsAgain)
 		a.Bits[c.ID-a.From] &^= byte(RunsAgain)
+	case !a.reacted(c):
 	case (c.Kind.HasEffect() || c.Kind.ReadsInbox()) && a.h.Attempt(c.ID).ID == c.ID && !a.h.Dispatch(c.ID).Started:
 		a.set(c.ID, Deleted)
 	}
