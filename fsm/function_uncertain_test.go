@@ -75,7 +75,7 @@ func TestRunningStepIsUnknownHoweverItsExecutionEnds(t *testing.T) {
 	}
 }
 
-func TestAnswerAfterARetryClearsTheUnknownOutcome(t *testing.T) {
+func TestOnlySuccessAfterARetryClearsTheUnknownOutcome(t *testing.T) {
 	for _, succeeds := range []bool{true, false} {
 		f := newProtocol2Run(t)
 		f.taskType(`{"name":"pay","retryCount":0}`)
@@ -86,10 +86,11 @@ func TestAnswerAfterARetryClearsTheUnknownOutcome(t *testing.T) {
 		f.wantUncertain("unknown pay")
 		if l := f.mustPoll("pay"); succeeds {
 			f.complete(l, `{}`)
+			f.wantUncertain()
 		} else {
 			f.must(&FailTask{Task: l.Task, Lease: l.Lease, Terminal: true})
+			f.wantUncertain("unknown pay")
 		}
-		f.wantUncertain()
 	}
 }
 
