@@ -23,6 +23,18 @@ func (g *generator) repairScenario(seed uint64) scenario {
 	return s
 }
 
+// uncompensatedWorkflow returns a JSON workflow that fails without a compensation, so a retry must repair it.
+func (g *generator) uncompensatedWorkflow(seed uint64) scenario {
+	s := scenario{seed: seed, json: true, program: g.block(position{}, 3)}
+	s.append(g.transfer(""))
+	payments := s.program.find(is("pay"))
+	for _, n := range payments {
+		n.Undo = ""
+	}
+	pick(g, payments...).bank = "decline"
+	return s
+}
+
 func (s *scenario) append(statements ...*node) {
 	s.program.Body = append(s.program.Body, statements...)
 }

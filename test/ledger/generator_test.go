@@ -42,6 +42,9 @@ func generate(seed uint64, json bool) scenario {
 	if !json && slices.Contains([]uint64{1, 5, 9}, seed%10) {
 		return g.repairScenario(seed)
 	}
+	if json && seed%20 == 9 {
+		return g.uncompensatedWorkflow(seed)
+	}
 	g.extended = seed%10 == 2 || seed%10 == 4
 	s := scenario{seed: seed, json: json, async: g.oneIn(2), fault: pick(g, "", "", "", "", "breaker", "kill-workers", "kill-leader", "restore")}
 	g.repeatable, g.declines = s.fault == "restore", g.IntN(5) < 2
