@@ -107,7 +107,7 @@ export async function explore<Out>(harness: Harness<Out>, options: ExploreOption
 
 async function runAndCheck<Out>(harness: Harness<Out>, faults: readonly string[], options: ExploreOptions<Out>) {
   const { setup, check } = options
-  const injector = new Injector(harness, faults, scriptOf(options))
+  const injector = new Injector(harness, faults, scriptOf(options), options.depth ?? 1)
   try {
     await setup?.()
     if ((await check(await injector.run())) === false) throw new Error('check returned false')
@@ -165,6 +165,7 @@ export class Injector<Out> {
     private readonly harness: Harness<Out>,
     private readonly planned: readonly string[],
     private readonly script: Map<string, unknown[]>,
+    private readonly depth: number,
   ) {}
 
   /** Starts an execution, and returns when it and its steps have ended. */
@@ -251,7 +252,7 @@ export class Injector<Out> {
 
   /** Returns the milliseconds until the step's timeout or the next timer of the run, if the run needs to know them. */
   private async timeUntilTimer({ task, target, now }: StepRun): Promise<number | undefined> {
-    const collects = this.injected.length === this.planned.length
+    const collects = this.planned.length < this.depth && this.injected.length === this.planned.length
     if (!collects && !this.planned.some((name) => name.startsWith('timeout during'))) return undefined
     const { executions } = this.harness.client.api
     const { timeoutSeconds, totalTimeoutSeconds } = target.defaults ?? {}
