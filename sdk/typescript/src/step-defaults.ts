@@ -30,7 +30,7 @@ export interface StepDefaults {
   progressTimeout?: Duration
   /**
    * Parks a function's call that has no attempt left, instead of failing it. The call waits for
-   * {@link Client.resumeParked}. A terminal error still fails the call. The default is false.
+   * `Client.resumeParked`. A terminal error still fails the call. The default is false.
    */
   park?: boolean
 }
