@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file pawl/api/v1/repair.proto.
  */
 export const file_pawl_api_v1_repair: GenFile = /*@__PURE__*/
-  fileDesc("ChhwYXdsL2FwaS92MS9yZXBhaXIucHJvdG8SC3Bhd2wuYXBpLnYxIp0BCgpSZXBhaXJQbGFuEg4KBmRpZ2VzdBgBIAEoCRIaChJuZWVkc19jb25maXJtYXRpb24YAiABKAgSKAoGZ3JvdXBzGAMgAygLMhgucGF3bC5hcGkudjEuUmVwYWlyR3JvdXASEgoKaW5jb21wbGV0ZRgEIAEoCBIPCgdzdW1tYXJ5GAUgASgJEhQKDGV4ZWN1dGlvbl9pZBgGIAEoCSK6AgoLUmVwYWlyR3JvdXASLwoGYWN0aW9uGAEgASgOMh8ucGF3bC5hcGkudjEuUmVwYWlyR3JvdXAuQWN0aW9uEgwKBG5hbWUYAiABKAkSEgoKZGVmaW5pdGlvbhgDIAEoCRINCgVjb3VudBgEIAEoDRInCgVjYWxscxgFIAMoCzIYLnBhd2wuYXBpLnYxLlBsYW5uZWRDYWxsEhoKEm5lZWRzX2NvbmZpcm1hdGlvbhgGIAEoCBIOCgZzdHJpY3QYByABKAgidAoGQWN0aW9uEhYKEkFDVElPTl9VTlNQRUNJRklFRBAAEggKBEtFRVAQARIMCghTQU1FX0tFWRACEgsKB05FV19LRVkQAxIRCg1BRlRFUl9GQUlMVVJFEAQSDQoJUkVERUxJVkVSEAUSCwoHRElTQ0FSRBAGIisKC1BsYW5uZWRDYWxsEgsKA3JlZhgBIAEoCRIPCgd0YXNrX2lkGAIgASgJQjRaMmdpdGh1Yi5jb20vcGF3bGhxL3Bhd2wvcHJvdG8vZ2VuL3Bhd2wvYXBpL3YxO2FwaXYxYgZwcm90bzM");
+  fileDesc("ChhwYXdsL2FwaS92MS9yZXBhaXIucHJvdG8SC3Bhd2wuYXBpLnYxIqwBCgpSZXBhaXJQbGFuEg4KBmRpZ2VzdBgBIAEoCRIaChJuZWVkc19jb25maXJtYXRpb24YAiABKAgSKAoGZ3JvdXBzGAMgAygLMhgucGF3bC5hcGkudjEuUmVwYWlyR3JvdXASEgoKaW5jb21wbGV0ZRgEIAEoCBIPCgdzdW1tYXJ5GAUgASgJEhQKDGV4ZWN1dGlvbl9pZBgGIAEoCRINCgVub3RlcxgHIAMoCSK6AgoLUmVwYWlyR3JvdXASLwoGYWN0aW9uGAEgASgOMh8ucGF3bC5hcGkudjEuUmVwYWlyR3JvdXAuQWN0aW9uEgwKBG5hbWUYAiABKAkSEgoKZGVmaW5pdGlvbhgDIAEoCRINCgVjb3VudBgEIAEoDRInCgVjYWxscxgFIAMoCzIYLnBhd2wuYXBpLnYxLlBsYW5uZWRDYWxsEhoKEm5lZWRzX2NvbmZpcm1hdGlvbhgGIAEoCBIOCgZzdHJpY3QYByABKAgidAoGQWN0aW9uEhYKEkFDVElPTl9VTlNQRUNJRklFRBAAEggKBEtFRVAQARIMCghTQU1FX0tFWRACEgsKB05FV19LRVkQAxIRCg1BRlRFUl9GQUlMVVJFEAQSDQoJUkVERUxJVkVSEAUSCwoHRElTQ0FSRBAGIrsBCgtQbGFubmVkQ2FsbBILCgNyZWYYASABKAkSDwoHdGFza19pZBgCIAEoCRIxCgdvdXRjb21lGAMgASgOMiAucGF3bC5hcGkudjEuUGxhbm5lZENhbGwuT3V0Y29tZSJbCgdPdXRjb21lEhcKE09VVENPTUVfVU5TUEVDSUZJRUQQABINCglDT01QTEVURUQQARIKCgZGQUlMRUQQAhILCgdVTktOT1dOEAMSDwoLTk9UX1NUQVJURUQQBEI0WjJnaXRodWIuY29tL3Bhd2xocS9wYXdsL3Byb3RvL2dlbi9wYXdsL2FwaS92MTthcGl2MWIGcHJvdG8z");
 
 /**
  * RepairPlan describes the effects of a retry, rerun, restart or upgrade on an execution and its
@@ -60,6 +60,13 @@ export type RepairPlan = Message<"pawl.api.v1.RepairPlan"> & {
    * @generated from field: string execution_id = 6;
    */
   executionId: string;
+
+  /**
+   * The parts of the summary that the groups do not express.
+   *
+   * @generated from field: repeated string notes = 7;
+   */
+  notes: string[];
 };
 
 /**
@@ -202,6 +209,13 @@ export type PlannedCall = Message<"pawl.api.v1.PlannedCall"> & {
    * @generated from field: string task_id = 2;
    */
   taskId: string;
+
+  /**
+   * The outcome before the repair. It is unspecified for a message.
+   *
+   * @generated from field: pawl.api.v1.PlannedCall.Outcome outcome = 3;
+   */
+  outcome: PlannedCall_Outcome;
 };
 
 /**
@@ -210,4 +224,42 @@ export type PlannedCall = Message<"pawl.api.v1.PlannedCall"> & {
  */
 export const PlannedCallSchema: GenMessage<PlannedCall> = /*@__PURE__*/
   messageDesc(file_pawl_api_v1_repair, 2);
+
+/**
+ * @generated from enum pawl.api.v1.PlannedCall.Outcome
+ */
+export enum PlannedCall_Outcome {
+  /**
+   * @generated from enum value: OUTCOME_UNSPECIFIED = 0;
+   */
+  OUTCOME_UNSPECIFIED = 0,
+
+  /**
+   * @generated from enum value: COMPLETED = 1;
+   */
+  COMPLETED = 1,
+
+  /**
+   * @generated from enum value: FAILED = 2;
+   */
+  FAILED = 2,
+
+  /**
+   * The call was dispatched, and may have had its effect.
+   *
+   * @generated from enum value: UNKNOWN = 3;
+   */
+  UNKNOWN = 3,
+
+  /**
+   * @generated from enum value: NOT_STARTED = 4;
+   */
+  NOT_STARTED = 4,
+}
+
+/**
+ * Describes the enum pawl.api.v1.PlannedCall.Outcome.
+ */
+export const PlannedCall_OutcomeSchema: GenEnum<PlannedCall_Outcome> = /*@__PURE__*/
+  enumDesc(file_pawl_api_v1_repair, 2, 0);
 

@@ -427,6 +427,8 @@ const (
 	CallNote_UNUSED CallNote_Kind = 4
 	// The request or callback that the call has received fits its type.
 	CallNote_ACCEPTED CallNote_Kind = 5
+	// The code has made the held call, and the run has passed verification.
+	CallNote_REACHED CallNote_Kind = 6
 )
 
 // Enum value maps for CallNote_Kind.
@@ -438,6 +440,7 @@ var (
 		3: "REJECTED_SIGNAL",
 		4: "UNUSED",
 		5: "ACCEPTED",
+		6: "REACHED",
 	}
 	CallNote_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED":  0,
@@ -446,6 +449,7 @@ var (
 		"REJECTED_SIGNAL":   3,
 		"UNUSED":            4,
 		"ACCEPTED":          5,
+		"REACHED":           6,
 	}
 )
 
@@ -1846,7 +1850,12 @@ type NewCall struct {
 	// STEP, TASK: the reference name of an earlier call with the same name and key.
 	Repeats string `protobuf:"bytes,28,opt,name=repeats,proto3" json:"repeats,omitempty"`
 	// For CHILD and START with a key.
-	Conflict      NewCall_KeyConflict `protobuf:"varint,29,opt,name=conflict,proto3,enum=pawl.api.v1.NewCall_KeyConflict" json:"conflict,omitempty"`
+	Conflict NewCall_KeyConflict `protobuf:"varint,29,opt,name=conflict,proto3,enum=pawl.api.v1.NewCall_KeyConflict" json:"conflict,omitempty"`
+	// For an effect after a retry: the reference name of an unused record that may be the same work. The
+	// server parks the call before its first dispatch.
+	MayRepeat string `protobuf:"bytes,30,opt,name=may_repeat,json=mayRepeat,proto3" json:"may_repeat,omitempty"`
+	// With may_repeat: the call may have taken a time, UUID or random number that belongs to that record.
+	MovedValue    bool `protobuf:"varint,31,opt,name=moved_value,json=movedValue,proto3" json:"moved_value,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2084,6 +2093,20 @@ func (x *NewCall) GetConflict() NewCall_KeyConflict {
 	return NewCall_JOIN
 }
 
+func (x *NewCall) GetMayRepeat() string {
+	if x != nil {
+		return x.MayRepeat
+	}
+	return ""
+}
+
+func (x *NewCall) GetMovedValue() bool {
+	if x != nil {
+		return x.MovedValue
+	}
+	return false
+}
+
 // RecordedCall is the current state of a call, without its arguments.
 type RecordedCall struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2128,7 +2151,13 @@ type RecordedCall struct {
 	// With after_failure: the call has handled the failure, so it need not be made again.
 	Handler bool `protobuf:"varint,23,opt,name=handler,proto3" json:"handler,omitempty"`
 	// The strict call had no effect, because its key belongs to an execution with another input.
-	Refused       bool `protobuf:"varint,24,opt,name=refused,proto3" json:"refused,omitempty"`
+	Refused bool `protobuf:"varint,24,opt,name=refused,proto3" json:"refused,omitempty"`
+	// The call is retried only after the note REACHED.
+	Held bool `protobuf:"varint,25,opt,name=held,proto3" json:"held,omitempty"`
+	// The call was made with may_repeat, and no operator has resolved it yet. The code need not make it again.
+	Undecided bool `protobuf:"varint,26,opt,name=undecided,proto3" json:"undecided,omitempty"`
+	// An operator has declared the call to be the same work as the record with this reference name.
+	SameAs        string `protobuf:"bytes,27,opt,name=same_as,json=sameAs,proto3" json:"same_as,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2329,6 +2358,27 @@ func (x *RecordedCall) GetRefused() bool {
 		return x.Refused
 	}
 	return false
+}
+
+func (x *RecordedCall) GetHeld() bool {
+	if x != nil {
+		return x.Held
+	}
+	return false
+}
+
+func (x *RecordedCall) GetUndecided() bool {
+	if x != nil {
+		return x.Undecided
+	}
+	return false
+}
+
+func (x *RecordedCall) GetSameAs() string {
+	if x != nil {
+		return x.SameAs
+	}
+	return ""
 }
 
 // Journal holds recorded calls of one execution.
@@ -3458,7 +3508,7 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x04read\x18\x03 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"_\n" +
 	"\x11ListCallsResponse\x12.\n" +
 	"\ajournal\x18\x01 \x01(\v2\x14.pawl.api.v1.JournalR\ajournal\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\tR\bposition\"\xa3\a\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\"\xe3\a\n" +
 	"\aNewCall\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.pawl.api.v1.CallKindR\x04kind\x12\x12\n" +
@@ -3489,11 +3539,15 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\ahandler\x18\x1a \x01(\bR\ahandler\x12\x16\n" +
 	"\x06strict\x18\x1b \x01(\bR\x06strict\x12\x18\n" +
 	"\arepeats\x18\x1c \x01(\tR\arepeats\x12<\n" +
-	"\bconflict\x18\x1d \x01(\x0e2 .pawl.api.v1.NewCall.KeyConflictR\bconflict\"6\n" +
+	"\bconflict\x18\x1d \x01(\x0e2 .pawl.api.v1.NewCall.KeyConflictR\bconflict\x12\x1d\n" +
+	"\n" +
+	"may_repeat\x18\x1e \x01(\tR\tmayRepeat\x12\x1f\n" +
+	"\vmoved_value\x18\x1f \x01(\bR\n" +
+	"movedValue\"6\n" +
 	"\vKeyConflict\x12\b\n" +
 	"\x04JOIN\x10\x00\x12\b\n" +
 	"\x04FAIL\x10\x01\x12\x13\n" +
-	"\x0fFAIL_IF_RUNNING\x10\x02\"\xc2\x06\n" +
+	"\x0fFAIL_IF_RUNNING\x10\x02\"\x8d\a\n" +
 	"\fRecordedCall\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x10\n" +
 	"\x03ref\x18\x02 \x01(\tR\x03ref\x12)\n" +
@@ -3519,7 +3573,10 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\aretried\x18\x15 \x01(\bR\aretried\x12#\n" +
 	"\rafter_failure\x18\x16 \x01(\bR\fafterFailure\x12\x18\n" +
 	"\ahandler\x18\x17 \x01(\bR\ahandler\x12\x18\n" +
-	"\arefused\x18\x18 \x01(\bR\arefused\"X\n" +
+	"\arefused\x18\x18 \x01(\bR\arefused\x12\x12\n" +
+	"\x04held\x18\x19 \x01(\bR\x04held\x12\x1c\n" +
+	"\tundecided\x18\x1a \x01(\bR\tundecided\x12\x17\n" +
+	"\asame_as\x18\x1b \x01(\tR\x06sameAs\"X\n" +
 	"\aOutcome\x12\b\n" +
 	"\x04OPEN\x10\x00\x12\r\n" +
 	"\tCOMPLETED\x10\x01\x12\n" +
@@ -3561,11 +3618,11 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\apartial\x18\r \x01(\bR\apartial\x120\n" +
 	"\x05rules\x18\x0e \x01(\x0e2\x1a.pawl.api.v1.FunctionRulesR\x05rules\x12\x16\n" +
 	"\x06strict\x18\x0f \x01(\bR\x06strictB\x06\n" +
-	"\x04then\"\xd5\x01\n" +
+	"\x04then\"\xe2\x01\n" +
 	"\bCallNote\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12.\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1a.pawl.api.v1.CallNote.KindR\x04kind\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"o\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"|\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11CHANGED_ARGUMENTS\x10\x01\x12\v\n" +
@@ -3573,7 +3630,8 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x0fREJECTED_SIGNAL\x10\x03\x12\n" +
 	"\n" +
 	"\x06UNUSED\x10\x04\x12\f\n" +
-	"\bACCEPTED\x10\x05\"S\n" +
+	"\bACCEPTED\x10\x05\x12\v\n" +
+	"\aREACHED\x10\x06\"S\n" +
 	"\n" +
 	"StepResult\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x14\n" +

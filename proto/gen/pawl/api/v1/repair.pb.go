@@ -88,6 +88,62 @@ func (RepairGroup_Action) EnumDescriptor() ([]byte, []int) {
 	return file_pawl_api_v1_repair_proto_rawDescGZIP(), []int{1, 0}
 }
 
+type PlannedCall_Outcome int32
+
+const (
+	PlannedCall_OUTCOME_UNSPECIFIED PlannedCall_Outcome = 0
+	PlannedCall_COMPLETED           PlannedCall_Outcome = 1
+	PlannedCall_FAILED              PlannedCall_Outcome = 2
+	// The call was dispatched, and may have had its effect.
+	PlannedCall_UNKNOWN     PlannedCall_Outcome = 3
+	PlannedCall_NOT_STARTED PlannedCall_Outcome = 4
+)
+
+// Enum value maps for PlannedCall_Outcome.
+var (
+	PlannedCall_Outcome_name = map[int32]string{
+		0: "OUTCOME_UNSPECIFIED",
+		1: "COMPLETED",
+		2: "FAILED",
+		3: "UNKNOWN",
+		4: "NOT_STARTED",
+	}
+	PlannedCall_Outcome_value = map[string]int32{
+		"OUTCOME_UNSPECIFIED": 0,
+		"COMPLETED":           1,
+		"FAILED":              2,
+		"UNKNOWN":             3,
+		"NOT_STARTED":         4,
+	}
+)
+
+func (x PlannedCall_Outcome) Enum() *PlannedCall_Outcome {
+	p := new(PlannedCall_Outcome)
+	*p = x
+	return p
+}
+
+func (x PlannedCall_Outcome) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (PlannedCall_Outcome) Descriptor() protoreflect.EnumDescriptor {
+	return file_pawl_api_v1_repair_proto_enumTypes[1].Descriptor()
+}
+
+func (PlannedCall_Outcome) Type() protoreflect.EnumType {
+	return &file_pawl_api_v1_repair_proto_enumTypes[1]
+}
+
+func (x PlannedCall_Outcome) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use PlannedCall_Outcome.Descriptor instead.
+func (PlannedCall_Outcome) EnumDescriptor() ([]byte, []int) {
+	return file_pawl_api_v1_repair_proto_rawDescGZIP(), []int{2, 0}
+}
+
 // RepairPlan describes the effects of a retry, rerun, restart or upgrade on an execution and its
 // descendants. It contains no payloads.
 type RepairPlan struct {
@@ -103,7 +159,9 @@ type RepairPlan struct {
 	// The plan in words, for a log or a warning.
 	Summary string `protobuf:"bytes,5,opt,name=summary,proto3" json:"summary,omitempty"`
 	// The execution that the repair addresses.
-	ExecutionId   string `protobuf:"bytes,6,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	ExecutionId string `protobuf:"bytes,6,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	// The parts of the summary that the groups do not express.
+	Notes         []string `protobuf:"bytes,7,rep,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -178,6 +236,13 @@ func (x *RepairPlan) GetExecutionId() string {
 		return x.ExecutionId
 	}
 	return ""
+}
+
+func (x *RepairPlan) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
 }
 
 // RepairGroup counts the calls with one name that a repair treats in the same way.
@@ -283,7 +348,9 @@ type PlannedCall struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Ref   string                 `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
 	// The newest attempt.
-	TaskId        string `protobuf:"bytes,2,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	TaskId string `protobuf:"bytes,2,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	// The outcome before the repair. It is unspecified for a message.
+	Outcome       PlannedCall_Outcome `protobuf:"varint,3,opt,name=outcome,proto3,enum=pawl.api.v1.PlannedCall_Outcome" json:"outcome,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -332,11 +399,18 @@ func (x *PlannedCall) GetTaskId() string {
 	return ""
 }
 
+func (x *PlannedCall) GetOutcome() PlannedCall_Outcome {
+	if x != nil {
+		return x.Outcome
+	}
+	return PlannedCall_OUTCOME_UNSPECIFIED
+}
+
 var File_pawl_api_v1_repair_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_repair_proto_rawDesc = "" +
 	"\n" +
-	"\x18pawl/api/v1/repair.proto\x12\vpawl.api.v1\"\xe2\x01\n" +
+	"\x18pawl/api/v1/repair.proto\x12\vpawl.api.v1\"\xf8\x01\n" +
 	"\n" +
 	"RepairPlan\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12-\n" +
@@ -346,7 +420,8 @@ const file_pawl_api_v1_repair_proto_rawDesc = "" +
 	"incomplete\x18\x04 \x01(\bR\n" +
 	"incomplete\x12\x18\n" +
 	"\asummary\x18\x05 \x01(\tR\asummary\x12!\n" +
-	"\fexecution_id\x18\x06 \x01(\tR\vexecutionId\"\xfd\x02\n" +
+	"\fexecution_id\x18\x06 \x01(\tR\vexecutionId\x12\x14\n" +
+	"\x05notes\x18\a \x03(\tR\x05notes\"\xfd\x02\n" +
 	"\vRepairGroup\x127\n" +
 	"\x06action\x18\x01 \x01(\x0e2\x1f.pawl.api.v1.RepairGroup.ActionR\x06action\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -364,10 +439,18 @@ const file_pawl_api_v1_repair_proto_rawDesc = "" +
 	"\aNEW_KEY\x10\x03\x12\x11\n" +
 	"\rAFTER_FAILURE\x10\x04\x12\r\n" +
 	"\tREDELIVER\x10\x05\x12\v\n" +
-	"\aDISCARD\x10\x06\"8\n" +
+	"\aDISCARD\x10\x06\"\xd1\x01\n" +
 	"\vPlannedCall\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12\x17\n" +
-	"\atask_id\x18\x02 \x01(\tR\x06taskIdB4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3"
+	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12:\n" +
+	"\aoutcome\x18\x03 \x01(\x0e2 .pawl.api.v1.PlannedCall.OutcomeR\aoutcome\"[\n" +
+	"\aOutcome\x12\x17\n" +
+	"\x13OUTCOME_UNSPECIFIED\x10\x00\x12\r\n" +
+	"\tCOMPLETED\x10\x01\x12\n" +
+	"\n" +
+	"\x06FAILED\x10\x02\x12\v\n" +
+	"\aUNKNOWN\x10\x03\x12\x0f\n" +
+	"\vNOT_STARTED\x10\x04B4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3"
 
 var (
 	file_pawl_api_v1_repair_proto_rawDescOnce sync.Once
@@ -381,23 +464,25 @@ func file_pawl_api_v1_repair_proto_rawDescGZIP() []byte {
 	return file_pawl_api_v1_repair_proto_rawDescData
 }
 
-var file_pawl_api_v1_repair_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_pawl_api_v1_repair_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_pawl_api_v1_repair_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_pawl_api_v1_repair_proto_goTypes = []any{
-	(RepairGroup_Action)(0), // 0: pawl.api.v1.RepairGroup.Action
-	(*RepairPlan)(nil),      // 1: pawl.api.v1.RepairPlan
-	(*RepairGroup)(nil),     // 2: pawl.api.v1.RepairGroup
-	(*PlannedCall)(nil),     // 3: pawl.api.v1.PlannedCall
+	(RepairGroup_Action)(0),  // 0: pawl.api.v1.RepairGroup.Action
+	(PlannedCall_Outcome)(0), // 1: pawl.api.v1.PlannedCall.Outcome
+	(*RepairPlan)(nil),       // 2: pawl.api.v1.RepairPlan
+	(*RepairGroup)(nil),      // 3: pawl.api.v1.RepairGroup
+	(*PlannedCall)(nil),      // 4: pawl.api.v1.PlannedCall
 }
 var file_pawl_api_v1_repair_proto_depIdxs = []int32{
-	2, // 0: pawl.api.v1.RepairPlan.groups:type_name -> pawl.api.v1.RepairGroup
+	3, // 0: pawl.api.v1.RepairPlan.groups:type_name -> pawl.api.v1.RepairGroup
 	0, // 1: pawl.api.v1.RepairGroup.action:type_name -> pawl.api.v1.RepairGroup.Action
-	3, // 2: pawl.api.v1.RepairGroup.calls:type_name -> pawl.api.v1.PlannedCall
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	4, // 2: pawl.api.v1.RepairGroup.calls:type_name -> pawl.api.v1.PlannedCall
+	1, // 3: pawl.api.v1.PlannedCall.outcome:type_name -> pawl.api.v1.PlannedCall.Outcome
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_repair_proto_init() }
@@ -410,7 +495,7 @@ func file_pawl_api_v1_repair_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_repair_proto_rawDesc), len(file_pawl_api_v1_repair_proto_rawDesc)),
-			NumEnums:      1,
+			NumEnums:      2,
 			NumMessages:   3,
 			NumExtensions: 0,
 			NumServices:   0,

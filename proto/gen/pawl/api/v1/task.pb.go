@@ -220,7 +220,9 @@ type Task struct {
 	Branch []*BranchLevel `protobuf:"bytes,41,rep,name=branch,proto3" json:"branch,omitempty"`
 	Key    string         `protobuf:"bytes,42,opt,name=key,proto3" json:"key,omitempty"`
 	// The call waits for TaskService.ResolveParked.
-	Parked        bool `protobuf:"varint,43,opt,name=parked,proto3" json:"parked,omitempty"`
+	Parked bool `protobuf:"varint,43,opt,name=parked,proto3" json:"parked,omitempty"`
+	// The parked call has never run, because it may be the same work as the call with this reference name.
+	MayRepeat     string `protobuf:"bytes,44,opt,name=may_repeat,json=mayRepeat,proto3" json:"may_repeat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -554,6 +556,13 @@ func (x *Task) GetParked() bool {
 		return x.Parked
 	}
 	return false
+}
+
+func (x *Task) GetMayRepeat() string {
+	if x != nil {
+		return x.MayRepeat
+	}
+	return ""
 }
 
 // LeasedTask is a task that has been dispatched to a worker, with its lease.
@@ -2463,8 +2472,14 @@ type ResolveParkedRequest struct {
 	// Recorded in each execution's interventions.
 	Reason string `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Only count the calls; change nothing.
-	DryRun        bool   `protobuf:"varint,8,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	RequestId     string `protobuf:"bytes,9,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	DryRun    bool   `protobuf:"varint,8,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	RequestId string `protobuf:"bytes,9,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// RESUME: select the calls that have Task.may_repeat, and run them as new work. It requires
+	// execution_id. Without it, RESUME never selects such a call.
+	NewWork bool `protobuf:"varint,10,opt,name=new_work,json=newWork,proto3" json:"new_work,omitempty"`
+	// COMPLETE, instead of result: the call that ref names is the same work as the completed call with this
+	// reference name, and gets its result. The named call must have Task.may_repeat.
+	SameAs        string `protobuf:"bytes,11,opt,name=same_as,json=sameAs,proto3" json:"same_as,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2562,6 +2577,20 @@ func (x *ResolveParkedRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *ResolveParkedRequest) GetNewWork() bool {
+	if x != nil {
+		return x.NewWork
+	}
+	return false
+}
+
+func (x *ResolveParkedRequest) GetSameAs() string {
+	if x != nil {
+		return x.SameAs
+	}
+	return ""
+}
+
 type ResolveParkedResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The number of selected calls. Large selections are resolved in the background.
@@ -2619,7 +2648,7 @@ var File_pawl_api_v1_task_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\n" +
-	"\x16pawl/api/v1/task.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/stream.proto\"\x85\f\n" +
+	"\x16pawl/api/v1/task.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/stream.proto\"\xa4\f\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\fexecution_id\x18\x02 \x01(\tR\vexecutionId\x12\x16\n" +
@@ -2670,7 +2699,9 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"progressed\x120\n" +
 	"\x06branch\x18) \x03(\v2\x18.pawl.api.v1.BranchLevelR\x06branch\x12\x10\n" +
 	"\x03key\x18* \x01(\tR\x03key\x12\x16\n" +
-	"\x06parked\x18+ \x01(\bR\x06parked\"\xc0\x01\n" +
+	"\x06parked\x18+ \x01(\bR\x06parked\x12\x1d\n" +
+	"\n" +
+	"may_repeat\x18, \x01(\tR\tmayRepeat\"\xc0\x01\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tSCHEDULED\x10\x01\x12\x0f\n" +
@@ -2847,7 +2878,7 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\x05count\x18\x04 \x01(\x05R\x05count\x12%\n" +
 	"\x0etimeout_millis\x18\x05 \x01(\x05R\rtimeoutMillis\"B\n" +
 	"\x11PollTasksResponse\x12-\n" +
-	"\x05tasks\x18\x01 \x03(\v2\x17.pawl.api.v1.LeasedTaskR\x05tasks\"\xef\x02\n" +
+	"\x05tasks\x18\x01 \x03(\v2\x17.pawl.api.v1.LeasedTaskR\x05tasks\"\xa3\x03\n" +
 	"\x14ResolveParkedRequest\x12@\n" +
 	"\x06action\x18\x01 \x01(\x0e2(.pawl.api.v1.ResolveParkedRequest.ActionR\x06action\x12\x12\n" +
 	"\x04step\x18\x02 \x01(\tR\x04step\x12\x1e\n" +
@@ -2860,7 +2891,10 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\x06reason\x18\a \x01(\tR\x06reason\x12\x17\n" +
 	"\adry_run\x18\b \x01(\bR\x06dryRun\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\t \x01(\tR\trequestId\"D\n" +
+	"request_id\x18\t \x01(\tR\trequestId\x12\x19\n" +
+	"\bnew_work\x18\n" +
+	" \x01(\bR\anewWork\x12\x17\n" +
+	"\asame_as\x18\v \x01(\tR\x06sameAs\"D\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\n" +
 	"\n" +

@@ -11,7 +11,7 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Task(_message.Message):
-    __slots__ = ("id", "execution_id", "serial", "ref", "name", "type", "kind", "status", "seq", "retry", "iteration", "retried_of", "retried", "executed", "scheduled", "started", "ended", "updated", "input", "output", "reason", "worker", "lease", "done_lease", "unfenced", "queue", "child_id", "polls", "start_delay_seconds", "callback_seconds", "due", "within", "step", "after", "entry", "suspended", "compensation", "changed_arguments", "checkpoint", "progressed", "branch", "key", "parked")
+    __slots__ = ("id", "execution_id", "serial", "ref", "name", "type", "kind", "status", "seq", "retry", "iteration", "retried_of", "retried", "executed", "scheduled", "started", "ended", "updated", "input", "output", "reason", "worker", "lease", "done_lease", "unfenced", "queue", "child_id", "polls", "start_delay_seconds", "callback_seconds", "due", "within", "step", "after", "entry", "suspended", "compensation", "changed_arguments", "checkpoint", "progressed", "branch", "key", "parked", "may_repeat")
     class Status(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         STATUS_UNSPECIFIED: _ClassVar[Task.Status]
@@ -77,6 +77,7 @@ class Task(_message.Message):
     BRANCH_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     PARKED_FIELD_NUMBER: _ClassVar[int]
+    MAY_REPEAT_FIELD_NUMBER: _ClassVar[int]
     id: str
     execution_id: str
     serial: int
@@ -120,7 +121,8 @@ class Task(_message.Message):
     branch: _containers.RepeatedCompositeFieldContainer[_call_pb2.BranchLevel]
     key: str
     parked: bool
-    def __init__(self, id: _Optional[str] = ..., execution_id: _Optional[str] = ..., serial: _Optional[int] = ..., ref: _Optional[str] = ..., name: _Optional[str] = ..., type: _Optional[str] = ..., kind: _Optional[str] = ..., status: _Optional[_Union[Task.Status, str]] = ..., seq: _Optional[int] = ..., retry: _Optional[int] = ..., iteration: _Optional[int] = ..., retried_of: _Optional[str] = ..., retried: bool = ..., executed: bool = ..., scheduled: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., started: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., ended: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., worker: _Optional[str] = ..., lease: _Optional[int] = ..., done_lease: _Optional[int] = ..., unfenced: bool = ..., queue: _Optional[str] = ..., child_id: _Optional[str] = ..., polls: _Optional[int] = ..., start_delay_seconds: _Optional[int] = ..., callback_seconds: _Optional[int] = ..., due: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., within: _Optional[int] = ..., step: _Optional[str] = ..., after: _Optional[int] = ..., entry: _Optional[int] = ..., suspended: bool = ..., compensation: bool = ..., changed_arguments: bool = ..., checkpoint: _Optional[str] = ..., progressed: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., key: _Optional[str] = ..., parked: bool = ...) -> None: ...
+    may_repeat: str
+    def __init__(self, id: _Optional[str] = ..., execution_id: _Optional[str] = ..., serial: _Optional[int] = ..., ref: _Optional[str] = ..., name: _Optional[str] = ..., type: _Optional[str] = ..., kind: _Optional[str] = ..., status: _Optional[_Union[Task.Status, str]] = ..., seq: _Optional[int] = ..., retry: _Optional[int] = ..., iteration: _Optional[int] = ..., retried_of: _Optional[str] = ..., retried: bool = ..., executed: bool = ..., scheduled: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., started: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., ended: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., worker: _Optional[str] = ..., lease: _Optional[int] = ..., done_lease: _Optional[int] = ..., unfenced: bool = ..., queue: _Optional[str] = ..., child_id: _Optional[str] = ..., polls: _Optional[int] = ..., start_delay_seconds: _Optional[int] = ..., callback_seconds: _Optional[int] = ..., due: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., within: _Optional[int] = ..., step: _Optional[str] = ..., after: _Optional[int] = ..., entry: _Optional[int] = ..., suspended: bool = ..., compensation: bool = ..., changed_arguments: bool = ..., checkpoint: _Optional[str] = ..., progressed: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., key: _Optional[str] = ..., parked: bool = ..., may_repeat: _Optional[str] = ...) -> None: ...
 
 class LeasedTask(_message.Message):
     __slots__ = ("task_id", "execution_id", "lease", "queue", "type", "ref", "definition", "retry", "iteration", "priority", "correlation", "input", "scheduled", "response_millis", "runtime_metadata", "idempotency_key", "replay", "step", "traceparent", "tracestate", "value_seed", "compensated_key", "checkpoint", "context", "entity_state", "inline")
@@ -467,7 +469,7 @@ class PollTasksResponse(_message.Message):
     def __init__(self, tasks: _Optional[_Iterable[_Union[LeasedTask, _Mapping]]] = ...) -> None: ...
 
 class ResolveParkedRequest(_message.Message):
-    __slots__ = ("action", "step", "definition", "execution_id", "ref", "result", "reason", "dry_run", "request_id")
+    __slots__ = ("action", "step", "definition", "execution_id", "ref", "result", "reason", "dry_run", "request_id", "new_work", "same_as")
     class Action(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         ACTION_UNSPECIFIED: _ClassVar[ResolveParkedRequest.Action]
@@ -487,6 +489,8 @@ class ResolveParkedRequest(_message.Message):
     REASON_FIELD_NUMBER: _ClassVar[int]
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    NEW_WORK_FIELD_NUMBER: _ClassVar[int]
+    SAME_AS_FIELD_NUMBER: _ClassVar[int]
     action: ResolveParkedRequest.Action
     step: str
     definition: str
@@ -496,7 +500,9 @@ class ResolveParkedRequest(_message.Message):
     reason: str
     dry_run: bool
     request_id: str
-    def __init__(self, action: _Optional[_Union[ResolveParkedRequest.Action, str]] = ..., step: _Optional[str] = ..., definition: _Optional[str] = ..., execution_id: _Optional[str] = ..., ref: _Optional[str] = ..., result: _Optional[str] = ..., reason: _Optional[str] = ..., dry_run: bool = ..., request_id: _Optional[str] = ...) -> None: ...
+    new_work: bool
+    same_as: str
+    def __init__(self, action: _Optional[_Union[ResolveParkedRequest.Action, str]] = ..., step: _Optional[str] = ..., definition: _Optional[str] = ..., execution_id: _Optional[str] = ..., ref: _Optional[str] = ..., result: _Optional[str] = ..., reason: _Optional[str] = ..., dry_run: bool = ..., request_id: _Optional[str] = ..., new_work: bool = ..., same_as: _Optional[str] = ...) -> None: ...
 
 class ResolveParkedResponse(_message.Message):
     __slots__ = ("count", "position")
