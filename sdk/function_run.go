@@ -335,7 +335,7 @@ func (r *functionRun) doneResult() *apiv1.StepResult {
 
 // serves reports whether the call is a step that can run on this lane.
 func (r *functionRun) serves(call *apiv1.NewCall) bool {
-	if call.Inline && r.lane.worker.replaysClosures() {
+	if call.MayRepeat != "" || call.Inline && r.lane.worker.replaysClosures() {
 		return false
 	}
 	h := r.lane.handlers[call.Name]

@@ -20,7 +20,7 @@ func (p *playback) outcome() *ReplayOutcome {
 	}
 	for _, r := range p.past.calls {
 		replaced := r.Outcome == apiv1.RecordedCall_DROPPED && !replay.IsEffect(r.Kind) // A later record may repeat a dropped wait.
-		if !used[r.Ref] && !r.Compensation && isCompared(r.Kind) && !replaced && !r.AfterFailure && !r.Refused {
+		if !used[r.Ref] && !r.Compensation && isCompared(r.Kind) && !replaced && !r.AfterFailure && !r.Undecided && !r.Refused {
 			o.addDifference("the function does not make the recorded call %s", r.Ref)
 		}
 	}

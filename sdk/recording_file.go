@@ -57,6 +57,8 @@ type recordingCall struct {
 	Compensation, Cleanup, Unvalidated  bool
 	Strict, UnknownOutcome, Refused     bool
 	Retried, AfterFailure, Handler      bool
+	Undecided                           bool
+	SameAs                              string
 	Branch                              []struct{ ID, OpenedAfter, Item, Items, StartedAfter uint32 }
 	Input, Output                       json.RawMessage
 }
@@ -140,6 +142,7 @@ func (c *recordingCall) record() (*apiv1.RecordedCall, error) {
 		Output: string(c.Output), Reason: c.Reason, CompensatedBy: c.CompensatedBy, Request: c.Request,
 		Compensation: c.Compensation, Cleanup: c.Cleanup, Unvalidated: c.Unvalidated,
 		Strict: c.Strict, UnknownOutcome: c.UnknownOutcome, Refused: c.Refused, Retried: c.Retried, AfterFailure: c.AfterFailure, Handler: c.Handler,
+		Undecided: c.Undecided, SameAs: c.SameAs,
 	}
 	if keyIsSeparate(kind) {
 		r.Key = c.Key

@@ -85,7 +85,7 @@ func TestRetriedBatchesMakeEachCallOnce(t *testing.T) {
 				}
 				counts := map[string]int{}
 				for _, call := range e.sent {
-					if item, _, _ := strings.Cut(call.Input, " "); slices.Contains(e.declared, call.Name) {
+					if item, _, _ := strings.Cut(call.Input, " "); slices.Contains(e.declared, call.Name) && call.MayRepeat == "" {
 						counts[call.Name+item]++
 					}
 				}
@@ -157,11 +157,12 @@ func TestCallsAfterARetriedFailure(t *testing.T) {
 	}{
 		{"skipped", "a !b:1", "a child", "child", false},
 		{"equal", "a uuid b:$", "a uuid b:$", "return", false},
-		{"other arguments", "a b:1", "a b:2", "stall: after a retry", false},
+		{"other arguments", "a b:1", "a b:2", "b__2?b", false},
 		{"other arguments than a handler", "a b:1", "a b:2", "b__2", true},
-		{"new key", "a b:1", "a b:2#k", "b__2", false},
-		{"same key", "a b:1#k", "a b:2#k", "stall: with the key of the call b,", true},
-		{"new key after a shifted value", "a uuid b:1$", "a uuid b:0$#k", "stall: them); make the code", false},
+		{"new key", "a b:1", "a b:2#k", "b__2?b", false},
+		{"other key", "a b:1#j", "a b:2#k", "b__2", false},
+		{"same key", "a b:1#k", "a b:2#k", "b__2?b", true},
+		{"other key after a moved UUID", "a uuid b:1$#j", "a uuid b:0$#k", "b__2?b", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, e *execution) {
@@ -175,16 +176,35 @@ func TestCallsAfterARetriedFailure(t *testing.T) {
 	}
 }
 
-func TestKeyDoesNotRepeatACallWhoseArgumentsHaveShifted(t *testing.T) {
+func TestOperatorDecidesWhetherACallRepeatsARecord(t *testing.T) {
 	bubble(t, func(t *testing.T, e *execution) {
-		e.runToSignal("a b:y1")
+		e.config.Strict = true
+		e.runToSignal("a b:y1 b:z2")
 		e.find("a").Outcome = apiv1.RecordedCall_FAILED
 		e.retry()
-		keyed := e.script("a b:x1#x b:y2#y")
-		e.want(e.start(keyed), "")
-		e.want(e.complete("a"), "b__2")
-		e.want(e.complete("b__2"), "stall: them); make the code")
-		e.want(e.start(keyed), "stall: them); make the code")
+		shifted := e.script("a b:x1 b:y2 b:z3")
+		e.want(e.start(shifted), "")
+		e.want(e.complete("a"), "b__3?b")
+		e.want(e.complete("b__3"), "b__4?b")
+		e.find("b__4").SameAs = "b"
+		e.want(e.complete("b__4"), "b__5?b__2")
+		e.find("b__5").Undecided = true
+		e.want(e.start(shifted), "")
+		e.want(e.start(e.script("a b:x1 b:y2 b:z2 b:end")), "b__6")
+	})
+}
+
+func TestOnlyAVerifiedRunReleasesAHeldCall(t *testing.T) {
+	bubble(t, func(t *testing.T, e *execution) {
+		e.config.Strict = true
+		e.start(e.script("a:1"))
+		e.find("a").Held = true
+		e.want(e.start(e.script("a:2")), "stall: with other arguments")
+		e.want(e.start(func() { e.script("&a:1")(); e.abort(Bug, "a bug") }), "stall: a bug")
+		if e.Salvage() {
+			t.Error("the report before a stall releases the call")
+		}
+		e.want(e.start(e.script("a:1")), "+a")
 	})
 }
 

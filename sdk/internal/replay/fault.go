@@ -83,6 +83,7 @@ func (m *Machine) Salvage() bool {
 		if m.verify(false) != "" {
 			m.outbox, m.notes = nil, nil
 		}
+		m.notes = slices.DeleteFunc(m.notes, isRelease)
 		m.outbox = slices.DeleteFunc(m.outbox, func(op operation) bool {
 			return op.future == nil || !isInstant(op.future.call.Kind) || op.future.call.Kind == kindReply
 		})

@@ -32,7 +32,7 @@ func (j *journal) Update(calls []*apiv1.RecordedCall) {
 		}
 		if r := j.open[c.Ref]; r != nil {
 			r.Id, r.Outcome, r.Entry, r.Output, r.Reason = c.Id, c.Outcome, c.Entry, c.Output, c.Reason
-			r.Request, r.Unvalidated, r.UnknownOutcome, r.Refused = c.Request, c.Unvalidated, c.UnknownOutcome, c.Refused
+			r.Request, r.Unvalidated, r.UnknownOutcome, r.Refused, r.SameAs = c.Request, c.Unvalidated, c.UnknownOutcome, c.Refused, c.SameAs
 			j.close(r)
 		} else if c.Kind == kindCancellation {
 			j.size++
@@ -169,11 +169,7 @@ func (m *Machine) deliverResult(f *Future) {
 	if f.record.Entry <= m.loadedEntries {
 		m.position = f.record.Entry
 	}
-	if f.record.Retried && isEffect(f.call.Kind) {
-		m.insertions.retried++
-		m.insertions.inBranch = m.insertions.inBranch || len(f.record.Branch) > 0
-		m.insertions.spend(f.call.Name)
-	}
+	m.removeCandidate(f.record.SameAs)
 	m.replaying = m.replaying && m.lastRequired.future == nil
 	m.finish(f)
 	if isEffect(f.call.Kind) {

@@ -38,21 +38,16 @@ func (m *Machine) linkKey(f *Future) {
 	f.call.Repeats, *previous = previous.ref, keyedCall{f.record.Ref, f.call.Digest}
 }
 
-// verifyKey checks that no unused record has the key of a new call. Such a record has other arguments.
+// verifyKey checks that no unused, required record has the key of a new call. Such a record has other arguments.
 func (m *Machine) verifyKey(f *Future) string {
 	if !hasStepKey(f.call) {
 		return ""
 	}
 	for key := range f.namesakes {
-		var r *record
 		if g := m.groups[key]; g != nil {
-			r = g.withKey(f.call.Key).records.firstUnused()
-		}
-		if g := m.optional[key]; g != nil {
-			r = older(r, g.withKey(f.call.Key).records.firstUnused())
-		}
-		if r != nil {
-			return reusedKey(f.call, r.Ref)
+			if r := g.withKey(f.call.Key).records.firstUnused(); r != nil {
+				return reusedKey(f.call, r.Ref)
+			}
 		}
 	}
 	return ""

@@ -67,8 +67,8 @@ type Machine struct {
 	notes    []*apiv1.CallNote
 	end      *apiv1.AdvanceReport // holds only Then
 	salvaged bool
-	// senderWaits means that a validation note must be sent even if no call is queued.
-	senderWaits bool
+	// notesDue means that a note must be sent even if no call is queued.
+	notesDue bool
 
 	target *record           // the argument of Seek
 	ran    uint32            // the highest entry that the last Run could deliver

@@ -81,7 +81,12 @@ func (e *execution) run() string {
 			if isInstant(c.Kind) {
 				r.Outcome, r.Output = apiv1.RecordedCall_COMPLETED, c.Input
 			}
-			e.calls, words = append(e.calls, r), append(words, describeCall(c))
+			e.calls, words = append(e.calls, r), append(words, strings.TrimSuffix(describeCall(c)+"?"+c.MayRepeat, "?"))
+		}
+		for _, note := range a.Notes {
+			if isRelease(note) {
+				words = append(words, "+"+note.Ref)
+			}
 		}
 		for _, ref := range a.Drops {
 			r := e.find(ref)

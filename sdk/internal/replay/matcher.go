@@ -39,9 +39,7 @@ type matcher struct {
 	replaying bool    // the running code has run before
 	finding   string  // see Change
 
-	handles           map[string]bool // the ids of the callbacks that this run has created
-	usedOptionalValue bool            // see verifyNotShifted
-	insertions        insertions
+	handles map[string]bool // the ids of the callbacks that this run has created
 }
 
 // match gives a call its record, and reports whether there is one.
@@ -148,9 +146,8 @@ func (m *Machine) use(f *Future, r *record) {
 		m.expected--
 	}
 	if r.AfterFailure {
-		m.useOptional(r)
+		m.removeCandidate(r.Ref)
 	}
-	m.noteEarlierInsertion(f, r)
 	f.scope.highest = max(f.scope.highest, r.place)
 	m.advanceCursor(r)
 	m.queueResult(r)

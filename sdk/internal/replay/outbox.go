@@ -27,7 +27,7 @@ type operation struct {
 }
 
 // Pending reports whether Take has something to send.
-func (m *Machine) Pending() bool { return len(m.outbox) > 0 || m.end != nil || m.senderWaits }
+func (m *Machine) Pending() bool { return len(m.outbox) > 0 || m.end != nil || m.notesDue }
 
 // Take returns the next report, with as many queued calls and drops as fit. It adds the function's end
 // when nothing else is queued. done is the result that was passed to Complete, or nil.
@@ -39,11 +39,11 @@ func (m *Machine) Take(done *apiv1.StepResult) *apiv1.AdvanceReport {
 	}
 	notes := min(len(m.notes), maxNotes-maxUnused)
 	report.Notes, m.notes = m.notes[:notes:notes], m.notes[notes:]
-	if slices.ContainsFunc(m.notes, isValidation) { // No call may be recorded before the validation that it depends on.
-		report.Partial, m.senderWaits = true, true
+	if slices.ContainsFunc(m.notes, isUrgent) { // No call may be recorded before the validation that it depends on.
+		report.Partial, m.notesDue = true, true
 		return report
 	}
-	m.senderWaits = false
+	m.notesDue = false
 	taken, size := m.fill(report)
 	clear(m.outbox[:taken])
 	if report.Partial = m.salvaged || taken < len(m.outbox); report.Partial {
@@ -55,6 +55,11 @@ func (m *Machine) Take(done *apiv1.StepResult) *apiv1.AdvanceReport {
 		report.Then = e.Then
 	}
 	return report
+}
+
+// isUrgent reports whether a note must not wait for a later report.
+func isUrgent(note *apiv1.CallNote) bool {
+	return note.Kind == apiv1.CallNote_ACCEPTED || note.Kind == apiv1.CallNote_REJECTED_SIGNAL || isRelease(note)
 }
 
 // unusedNotes names the newest effects that the code has not called. The server lists them as unconfirmed if no

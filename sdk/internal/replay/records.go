@@ -188,9 +188,10 @@ type index struct {
 	groups map[groupKey]*group
 	counts map[string]int // the highest number in the reference names of each name
 
-	// These fields are nil unless the execution was retried.
+	// These fields are empty unless the execution was retried.
 	optional  map[groupKey]*optionalGroup
 	schedules map[batchKey]*schedule
+	possibleRepeats
 
 	loaded        []*record // in the order of their ids
 	loadedEntries uint32    // the highest entry among them
@@ -216,6 +217,10 @@ func (m *Machine) load(calls []*apiv1.RecordedCall) {
 	for i, c := range calls {
 		r := &records[i]
 		r.RecordedCall = c
+		if c.Undecided { // It has never run, so the code may skip it.
+			c.AfterFailure, c.Handler = true, true
+		}
+		m.retriedInBranch = m.retriedInBranch || c.Retried && len(c.Branch) > 0
 		name := refName(c.Kind, c.Name)
 		if c.Kind != kindCancellation {
 			m.counts[name] = max(m.counts[name], numberOf(c.Ref, name))

@@ -62,14 +62,10 @@ func (m *Machine) validate(r *record) bool {
 	if err := r.future.options.Validate(r.Output); err != nil {
 		m.notes = append(m.notes, &apiv1.CallNote{Ref: r.Ref, Kind: apiv1.CallNote_REJECTED_SIGNAL, Reason: err.Error()})
 		r.Outcome, r.Entry, r.Output, r.Request = apiv1.RecordedCall_OPEN, 0, "", ""
-		m.open[r.Ref], m.senderWaits = r, true
+		m.open[r.Ref], m.notesDue = r, true
 		return false
 	}
 	m.notes = append(m.notes, &apiv1.CallNote{Ref: r.Ref, Kind: apiv1.CallNote_ACCEPTED})
-	m.senderWaits = m.senderWaits || r.Kind == kindCallback
+	m.notesDue = m.notesDue || r.Kind == kindCallback
 	return true
-}
-
-func isValidation(note *apiv1.CallNote) bool {
-	return note.Kind == apiv1.CallNote_ACCEPTED || note.Kind == apiv1.CallNote_REJECTED_SIGNAL
 }

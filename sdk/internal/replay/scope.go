@@ -142,7 +142,7 @@ func (s *callSet) count(path []*apiv1.BranchLevel, delta int) {
 	})
 }
 
-// conflict returns the reference name of a member that a call with this path may repeat, or "". If there is none, its
+// conflict returns the reference name of the first member that a call with this path may repeat, or "". If there is none, its
 // cost does not depend on the size of the set.
 func (s *callSet) conflict(path []*apiv1.BranchLevel) (ref string) {
 	remaining := len(s.paths)
@@ -150,9 +150,10 @@ func (s *callSet) conflict(path []*apiv1.BranchLevel) (ref string) {
 	if remaining == 0 {
 		return ""
 	}
+	var place int
 	for r, other := range s.paths {
-		if !inOtherItems(path, other) {
-			ref = first(ref, r.Ref)
+		if !inOtherItems(path, other) && (ref == "" || r.place < place || r.place == place && r.Ref < ref) {
+			ref, place = r.Ref, r.place
 		}
 	}
 	return ref

@@ -67,6 +67,7 @@ func (m *Machine) verify(succeeds bool) string {
 		if f := site.future; f.byPlace && !f.implicit && f.call.Kind != kindSleep {
 			m.noteChanged(f.record)
 		}
+		m.release(site.future.record)
 	}
 	return ""
 }
@@ -175,15 +176,16 @@ func (m *Machine) verifyNew(site callSite) string {
 		return fmt.Sprintf("the function makes the new call %s without the recorded callback %s, whose answer may forbid it; "+
 			"guard the change with Since, or add Dropped(%q) to the function if it is safe to continue", call.Ref, r.Ref, r.Name)
 	}
-	if reason := cmp.Or(m.verifyKey(f), m.verifyNotShifted(f)); reason != "" {
+	if reason := m.verifyKey(f); reason != "" {
 		return reason
 	}
+	m.markPossibleRepeat(f)
 	if r := m.unusedNamesake(f); r != nil {
 		return fmt.Sprintf("the function makes the new call %s, but has not used the recorded call %s, which may be the same call; "+
 			"guard the change with Since, or add Dropped(%q) to the function if the recorded call was removed", call.Ref, r.Ref, r.Name)
 	}
 	if call.Kind == kindRegistration {
-		return cmp.Or(m.verifyNotRenamed(site, kindRegistration), m.verifyRegistration(f))
+		return cmp.Or(m.verifyNotReregistered(f), m.verifyNotRenamed(site, kindRegistration), m.verifyRegistration(f))
 	}
 	return cmp.Or(m.verifyNotRenamed(site, kindStep), m.verifyNotRenamed(site, classOf(call.Kind)), m.verifyNotSkipped(site))
 }

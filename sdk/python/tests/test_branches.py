@@ -10,7 +10,7 @@ import pytest
 from recorded import Execution, a, b, undo
 
 import pawl
-from pawl.api.v1.function_pb2 import RecordedCall
+from pawl.api.v1.function_pb2 import CallNote, RecordedCall
 
 FAILED = RecordedCall.FAILED
 
@@ -174,28 +174,37 @@ def test_the_record_of_a_handler_is_not_used_by_place() -> None:
 
 
 @pytest.mark.parametrize("uses_uuid", [False, True])
-def test_a_retried_loop_needs_keys_and_stalls_if_its_uuids_shift(uses_uuid: bool) -> None:
-    def loop(keyed: bool) -> None:
+@pytest.mark.parametrize("keyed", [False, True])
+def test_a_retried_loop_asks_unless_keys_identify_its_calls(uses_uuid: bool, keyed: bool) -> None:
+    def loop() -> None:
         for name in "xy":
             with contextlib.suppress(pawl.StepFailed):
                 a(name)
                 b.options(key=name if keyed else "")([name, uses_uuid and pawl.uuid()])
 
-    run = Execution(lambda: loop(False)).end("a", outcome=FAILED).run().end("a__2").run().end("b")
-    assert "may be the same work" in withdraw(run, *run.records).end("a").run().fault
-    assert run.run(lambda: loop(True)).refs() == ([] if uses_uuid else ["b__2"])
-    assert "them); make the code" in run.fault if uses_uuid else run.end("b__2").run().returned(None)
+    run = Execution(loop).end("a", outcome=FAILED).run().end("a__2").run().end("b")
+    call = withdraw(run, *run.records).end("a").run().calls["b__2"]
+    assert (call.may_repeat, call.moved_value) == ("" if keyed and not uses_uuid else "b", uses_uuid)
+    run.end("b__2").run()
+    if uses_uuid:
+        assert run.calls["b__3"].may_repeat == "b"
+        run.records["b__3"].same_as = "b"
+        run.end("b__3").run()
+    assert run.returned(None)
 
 
-def test_a_key_does_not_repeat_a_recorded_call_whose_arguments_have_shifted() -> None:
-    def loop(keyed: bool) -> None:
-        paid: list[None] = []
-        for name in "xy":
-            with contextlib.suppress(pawl.StepFailed):
-                a(name)
-                paid.append(b.options(key=name if keyed else "")([name, len(paid)]))
+def test_an_operator_decides_whether_a_call_repeats_a_record() -> None:
+    run = Execution(lambda: [a(), b("y1"), b("z2")], strict=True).end("a").run().end("b").run().end("b__2")
+    withdraw(run, *run.records).end("a").run(lambda: [a(), b("y2"), b("z3")])
+    run.records["b__3"].same_as = "b"
+    run.end("b__3").run().records["b__4"].undecided = True
+    run.run(lambda: [a(), b("y2"), b("z2"), b("end")])
+    assert [run.calls[ref].may_repeat for ref in ("b__3", "b__4", "b__5")] == ["b", "b__2", ""]
 
-    run = Execution(lambda: loop(False)).end("a", outcome=FAILED).run().end("a__2").run().end("b")
-    assert "give this step's calls a key" in withdraw(run, *run.records).end("a").run().fault
-    assert "them); make the code" in run.run(lambda: loop(True)).end("b__2").run().fault
-    assert not run.refs() and "dropped" not in run.fault
+
+def test_only_a_verified_run_releases_a_held_call() -> None:
+    run = Execution(lambda: a(1), strict=True)
+    run.records["a"].held = True
+    for body in (lambda: a(2), lambda: [pawl.spawn(a, 1), 1 / 0]):
+        assert run.run(body).fault and not run.reports
+    assert list(run.run(lambda: a(1)).reports[0].notes) == [CallNote(ref="a", kind=CallNote.REACHED)]

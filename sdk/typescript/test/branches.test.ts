@@ -1,7 +1,7 @@
 // Tests of branch paths, and of the replay after a retry, without a server.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { RecordedCall_Outcome as Outcome } from '../dist/esm/gen/function_pb.js'
+import { CallNote_Kind as Note, RecordedCall_Outcome as Outcome } from '../dist/esm/gen/function_pb.js'
 import * as pawl from '../dist/esm/index.js'
 import { pathKey } from '../dist/esm/replay/branch-path.js'
 import type { CallRecord } from '../dist/esm/replay/journal.js'
@@ -129,16 +129,16 @@ test('nested batches keep their UUIDs through two retries, in any order of resul
   }
 })
 
-test('an unused call after a retried failure blocks its step, unless it is a handler or the new call has a key', async () => {
+test('an unused call after a retried failure may be the same work as a new call, unless it is a handler', async () => {
   const notify = (options: pawl.StepCallOptions) => () =>
     a(0).then(
       () => b.options(options)('done'),
       () => b('alert'),
     )
   for (const [handler, key, report] of [
-    [false, undefined, /^stall: after a retry.*calls a key/],
+    [false, undefined, /^b__2\?b$/],
     [true, undefined, /^b__2$/],
-    [false, 'done', /^b__2$/],
+    [false, 'done', /^b__2\?b$/],
   ] as const) {
     const story = new Story(notify({}))
     await story.replay()
@@ -151,35 +151,46 @@ test('an unused call after a retried failure blocks its step, unless it is a han
   }
 })
 
-test('a UUID that moves between async helpers stalls, even if the server assumes a handler or a key is added', async () => {
-  const batch = (key?: string) => () =>
-    Promise.all([1, 2].map((i) => a(i).then(() => b.options({ key })([i, pawl.uuid()])))).catch(() => c(pawl.uuid()))
-  const story = new Story(batch())
+test('a UUID that moves between async helpers is reported, even if the server assumes a handler', async () => {
+  const batch = () => Promise.all([1, 2].map((i) => a(i).then(() => b([i, pawl.uuid()])))).catch(() => c(pawl.uuid()))
+  const story = new Story(batch)
   await story.replay()
   await story.end(failed('a'), ['a__2', 0])
   await story.end(['b', 0], ['c', 0])
   update(story, ['a'], retried)
   update(story, ['uuid', 'uuid__2', 'b', 'c'], { afterFailure: true, handler: true })
-  assert.match(await story.replay(), /^stall: after a retry.*them\); make the code/)
-  assert.match(await story.replay(batch('k')), /^stall: after a retry.*them\); make the code/)
+  assert.equal(await story.replay(), 'b__2?b')
+  assert.ok(story.last.calls[0]?.movedValue)
 })
 
-test('a key does not repeat a recorded call whose arguments have shifted', async () => {
-  const loop = (keyed: boolean) => async () => {
-    let paid = 0
-    for (const name of ['x', 'y']) {
-      if (await a(name).catch(() => false)) await b.options({ key: keyed ? name : undefined })([name, paid++])
-    }
+test('an operator decides whether a call repeats a record', async () => {
+  const calls = (items: string) => async () => {
+    await a(0)
+    for (const item of items.split(' ')) await b(item)
   }
-  const story = new Story(loop(false))
+  const story = new Story(calls('y1 z2'))
+  story.options = { strict: true }
   await story.replay()
-  await story.end(failed('a'))
-  await story.end(['a__2', 1])
-  await story.end(['b', 0])
+  for (const ref of ['a', 'b', 'b__2']) await story.end([ref, 0])
   update(story, ['a'], retried)
-  update(story, ['a__2', 'b'], { afterFailure: true })
-  assert.equal(await story.replay(loop(true)), '')
-  assert.equal(await story.end(['a', 1]), 'b__2')
-  assert.match(await story.end(['b__2', 0]), /^stall: after a retry.*them\); make the code/)
-  assert.match(await story.replay(loop(true)), /^stall: after a retry.*them\); make the code/)
+  update(story, ['b', 'b__2'], { afterFailure: true })
+  assert.equal(await story.replay(calls('y2 z3')), '')
+  assert.equal(await story.end(['a', 0]), 'b__3?b')
+  update(story, ['b__3'], { sameAs: 'b' })
+  assert.equal(await story.end(['b__3', 0]), 'b__4?b__2')
+  update(story, ['b__4'], { undecided: true })
+  assert.equal(await story.replay(calls('y2 z2 end')), 'b__5')
+})
+
+test('only a verified run releases a held call', async () => {
+  const story = new Story(() => a(1))
+  story.options = { strict: true }
+  await story.replay()
+  update(story, ['a'], { held: true })
+  for (const body of [() => a(2), () => Promise.all([a(1), Promise.reject(new TypeError('a bug'))])]) {
+    assert.match(await story.replay(body), /^stall: /)
+    assert.deepEqual(story.last.notes, [])
+  }
+  await story.replay(() => a(1))
+  assert.deepEqual(story.last.notes, [{ ref: 'a', kind: Note.REACHED }])
 })

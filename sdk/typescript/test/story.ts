@@ -72,7 +72,11 @@ export class Story {
     for (const r of this.records) r.cleanup ||= notes.some(({ ref, kind }) => ref === r.ref && kind === Note.CLEANUP)
     if (this.code.fault) return `stall: ${this.code.fault}`
     const made = calls.map(
-      (call) => call.ref + (call.interrupted ? '!' : '') + (call.replaces ? `/${call.replaces}` : ''),
+      (call) =>
+        call.ref +
+        (call.interrupted ? '!' : '') +
+        (call.replaces ? `/${call.replaces}` : '') +
+        (call.mayRepeat ? `?${call.mayRepeat}` : ''),
     )
     const end = ending?.case === 'return' ? [ending.value.output] : ending ? [ending.case] : []
     return [...made, ...drops.map((ref) => `-${ref}`), ...interrupts.map((ref) => `!${ref}`), ...end].join(' ')

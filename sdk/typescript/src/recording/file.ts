@@ -26,6 +26,8 @@ const optionalFields = [
   'afterFailure',
   'handler',
   'refused',
+  'undecided',
+  'sameAs',
 ] as const
 const emptyLevel: Level = { id: 0, openedAfter: 0, item: 0, items: 0, startedAfter: 0 }
 

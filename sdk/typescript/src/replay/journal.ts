@@ -81,10 +81,10 @@ export class Journal {
   /** Adds the results among calls. They may be repeated or out of order. */
   update(calls: readonly CallRecord[]): void {
     for (const call of calls) {
-      const { id, ref, entry, outcome, output, reason, request, unvalidated, unknownOutcome, refused } = call
+      const { id, ref, entry, outcome, output, reason, request, unvalidated, unknownOutcome, refused, sameAs } = call
       if (entry <= this.known || this.ahead.has(entry)) continue
       const record = this.open.get(ref)
-      const result = { id, entry, outcome, output, reason, request, unvalidated, unknownOutcome, refused }
+      const result = { id, entry, outcome, output, reason, request, unvalidated, unknownOutcome, refused, sameAs }
       if (record) this.close(Object.assign(record, result))
       else if (call.kind === CallKind.CANCELLATION) this.push(call)
       this.arrive(entry)

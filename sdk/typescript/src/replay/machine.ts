@@ -18,6 +18,7 @@ import { type CallRecord, holdsSignal, isEffect, isInstant, isWait, Journal } fr
 import { LostSignals } from './lost-signals.js'
 import { Matcher } from './matcher.js'
 import { Outbox } from './outbox.js'
+import { PossibleRepeats } from './possible-repeats.js'
 import { hasLost, inheritRaces, mayHaveLost, noteWait, observeRaces } from './races.js'
 import { againSuffix, causesWork, type Code, defaultsName, Records } from './records.js'
 import { Rejections } from './rejections.js'
@@ -91,6 +92,7 @@ export class Machine {
   readonly retries: Retries = new Retries(this)
   readonly settlement: Settlement = new Settlement(this)
   readonly signals: Signals = new Signals(this)
+  readonly possibleRepeats = new PossibleRepeats(this)
   readonly skippedRecords: SkippedRecords = new SkippedRecords(this)
   readonly timers = new NativeTimers()
   /** The calls of this run that have neither ended nor been dropped. */
@@ -604,6 +606,7 @@ export class Machine {
     if (!slot) this.cancellation.deliver(record)
     if (!slot || record.refused || slot.ended > 0 || this.settlement.withholds(slot)) return true
     this.matcher.delivered(record)
+    if (record.sameAs) this.possibleRepeats.claimed.add(record.sameAs)
     this.replays &&= !this.records.reachedNewest
     this.compensations.delivered(slot)
     this.settlement.delivered(slot)

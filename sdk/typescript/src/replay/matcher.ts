@@ -17,8 +17,6 @@ export class Matcher {
   highest = 0
   /** The run has made a new call that is not instant. */
   addedCall = false
-  /** The run has used a time, UUID or random number that a retry may have moved to another call. */
-  valuesMayHaveMoved = false
   /** The ordered record that was used last. */
   private cursor: Loaded | undefined
   /** The ids of the callback handles that this run has created. */
@@ -114,8 +112,6 @@ export class Matcher {
 
   private use(record: Loaded): Loaded {
     if (record.group.counted && !record.slot && !record.afterFailure) this.records.expected--
-    const { kind, name, afterFailure } = record
-    if (afterFailure && kind === CallKind.VALUE && isOrdered({ kind, name })) this.valuesMayHaveMoved = true
     if (isOrdered(record)) {
       this.cursor = record
       this.highest = Math.max(this.highest, record.place)

@@ -10,6 +10,7 @@ const maxOperations = 256
 /** The number of notes in a report that are reserved for unused records. */
 const maxUnused = 100
 const maxNotes = maxOperations - maxUnused
+const urgentNotes = [CallNote_Kind.ACCEPTED, CallNote_Kind.REJECTED_SIGNAL, CallNote_Kind.REACHED]
 
 type Operation = { record: CallRecord } & ({ type: 'call'; call: NewCall } | { type: 'drop' | 'interrupt' })
 
@@ -17,7 +18,7 @@ type Operation = { record: CallRecord } & ({ type: 'call'; call: NewCall } | { t
 export class Outbox {
   ending: Ending | undefined
   /** Notes wait for the next report, unless the run has a fault. */
-  readonly notes: Note[] = []
+  notes: Note[] = []
   /** The run has sent a report. */
   reported = false
   private operations: Operation[] = []
@@ -72,6 +73,7 @@ export class Outbox {
   salvage(): void {
     const instant = this.operations.filter(({ record }) => isInstant(record.kind) && record.kind !== CallKind.REPLY)
     this.operations = instant.slice(0, instant.findLastIndex(({ record }) => record.kind === CallKind.COMPENSATION) + 1)
+    this.notes = this.notes.filter(({ kind }) => kind !== CallNote_Kind.REACHED)
     this.salvaged = true
   }
 
@@ -92,9 +94,7 @@ export class Outbox {
     }
     const notes = this.notes.splice(0, maxNotes)
     // The server must know that a payload was accepted before it records any call that depends on the payload.
-    this.notesDue = this.notes.some(
-      ({ kind }) => kind === CallNote_Kind.ACCEPTED || kind === CallNote_Kind.REJECTED_SIGNAL,
-    )
+    this.notesDue = this.notes.some(({ kind }) => urgentNotes.includes(kind))
     this.reported = true
     for (const operation of this.notesDue ? [] : this.operations) {
       if (operation.type !== 'call') {

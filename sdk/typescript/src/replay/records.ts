@@ -74,7 +74,7 @@ export class Group extends RecordList {
   /** The records that may depend on a retried failure. The lists above omit them. */
   readonly afterFailure: Loaded[] = []
   private byDigest: Map<bigint, RecordList> | undefined
-  private byKey: Map<string | bigint, RecordList> | undefined
+  private byKey: Map<string, RecordList> | undefined
   private bySignature: Map<string, RecordList> | undefined
 
   /** Returns the unused record that has the call's key or arguments. */
@@ -111,15 +111,29 @@ export class Group extends RecordList {
     return this.byDigest.get(digest)?.firstUnused()
   }
 
-  /** An equal record without a key also matches, because the key may have been deployed after the call. */
+  /** Returns an unused record with this step key, whatever its arguments. */
+  unusedWithKey(key: string): Loaded | undefined {
+    return key ? this.keyIndex().get(`* ${key}`)?.firstUnused() : undefined
+  }
+
+  /**
+   * An equal record without a key also matches, because the key may have been deployed after the call. If no record is
+   * equal, it returns a required record with the key, which is a mismatch.
+   */
   private withKey(key: string, digest: bigint): Loaded | undefined {
-    if (!this.byKey) {
-      this.byKey = new Map()
-      const records = [...this.records, ...this.afterFailure].sort((a, b) => a.place - b.place)
-      for (const record of records) addTo(this.byKey, record.key || record.digest, record)
+    const equal = (withKey: string) => this.keyIndex().get(`${digest} ${withKey}`)?.firstUnused()
+    const changed = this.unusedWithKey(key)
+    return older(equal(key), equal('')) ?? (changed?.afterFailure ? undefined : changed)
+  }
+
+  private keyIndex(): Map<string, RecordList> {
+    if (this.byKey) return this.byKey
+    this.byKey = new Map()
+    for (const record of [...this.records, ...this.afterFailure].sort((a, b) => a.place - b.place)) {
+      addTo(this.byKey, `${record.digest} ${stepKey(record)}`, record)
+      if (record.key && !record.undecided) addTo(this.byKey, `* ${record.key}`, record)
     }
-    const keyed = this.byKey.get(key)?.firstUnused()
-    return keyed && keyed.digest !== digest ? keyed : older(keyed, this.byKey.get(digest)?.firstUnused())
+    return this.byKey
   }
 }
 
@@ -179,6 +193,7 @@ export class Records {
         this.refused.set(`${call.name} ${call.digest}`, call)
         continue
       }
+      if (call.undecided) call.afterFailure = true // It has never run, so the code may skip it.
       const replaced = call.ref.endsWith(againSuffix) && dropped.get(call.ref.slice(0, -againSuffix.length))
       const record = replaced ? Object.assign(replaced, call) : call
       if (!replaced) this.loaded.push(call as Loaded)

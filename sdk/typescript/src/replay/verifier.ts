@@ -80,6 +80,8 @@ export class Verifier {
     if (failure) return failure
     for (const { slot } of this.sites.splice(0)) {
       slot.verified = true
+      const { held, dropped, ref } = slot.record
+      if (held && !dropped) this.machine.outbox.sendNote({ ref, kind: Note.REACHED })
       if (slot.masked) continue
       if (slot.byPlace && !slot.options.implicit && slot.call.kind !== CallKind.SLEEP) this.noteChanged(slot.record)
     }
@@ -162,7 +164,7 @@ export class Verifier {
 
   /** Checks that a new call is not a recorded call that was edited, moved or renamed. */
   private verifyNew({ slot, position, received, afterEnd }: CallSite): string | undefined {
-    const { records, compensations, skippedRecords } = this.machine
+    const { records, compensations, possibleRepeats, skippedRecords } = this.machine
     const { kind, name, ref } = slot.record
     const doubtful = !afterEnd && records.group(kind, name)?.doubtful
     if (doubtful) {
@@ -189,11 +191,10 @@ export class Verifier {
     }
     const stray = (isEffect(kind) && records.strayAfter(CallKind.STEP, position)) || records.strayAfter(kind, position)
     if (stray) return renamed(ref, stray)
-    for (const group of groups) {
-      const reason = skippedRecords.checkAfterFailure(slot, group, received)
-      if (reason) return reason
-    }
-    return isEffect(kind) ? skippedRecords.checkStrict(slot, position) : compensations.verify(slot, this.lastOrdered)
+    if (!isEffect(kind))
+      return skippedRecords.checkRegistration(slot, groups) ?? compensations.verify(slot, this.lastOrdered)
+    for (const group of groups) possibleRepeats.mark(slot.call, group, received)
+    return skippedRecords.checkStrict(slot, position)
   }
 
   /** Returns the groups of the same step, task type or workflow. */

@@ -275,9 +275,10 @@ export class FunctionRun {
       const advice = 'declare it before the worker starts, and include it in the serve option'
       dispatcher.warn(`${this.target.name} calls the inline step ${name}, which this worker does not serve; ${advice}`)
     }
-    const servable = ({ kind, name, ref, interrupted, domain, inline }: Advance['calls'][number]) =>
+    const servable = ({ kind, name, ref, interrupted, mayRepeat, domain, inline }: Advance['calls'][number]) =>
       kind === CallKind.STEP &&
       !interrupted &&
+      !mayRepeat &&
       !domain &&
       !(inline && dispatcher.options.hooks.replayClosures) &&
       dispatcher.catalog.queues.get(name)?.kind === 'step' &&

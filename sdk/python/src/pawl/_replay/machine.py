@@ -320,6 +320,8 @@ class Machine:
         elif record.entry:
             heappush(self.journal.results, (record.entry, record))
         record.future = promise
+        if record.held:  # Like a new call, the note is sent only if the run passes verification.
+            self.outbox.append(CallNote(ref=record.ref, kind=CallNote.REACHED))
         if record.outcome == DROPPED:
             self._orphans.append(promise)
         if self.trace is not None:
@@ -693,8 +695,8 @@ class Machine:
         self.unhandled_cancellation = record.outcome == CANCELED
         if record.kind in EFFECTS:
             self.unread[record] = promise
-            if record.retried:
-                self.matcher.exact.note_retried(record)
+            if record.same_as:
+                self.matcher.possible_repeats.claimed.add(record.same_as)
             if record.unknown_outcome and self.strict:
                 self._repeats.add_unknown(promise)
         elif record.kind == SLEEP and record.outcome == COMPLETED:

@@ -10,6 +10,7 @@ from pawl._payload import MASKED_VALUE
 from pawl._replay.exact import ExactIndex
 from pawl._replay.journal import Journal
 from pawl._replay.order import Order
+from pawl._replay.possible_repeats import PossibleRepeats
 from pawl._replay.records import (
     AGAIN,
     APPROVAL_PREFIX,
@@ -106,6 +107,7 @@ class Matcher:
         self.replies = Replies(dropped)
         self.skipped = SkippedRecords()
         self.exact = ExactIndex(self.loaded, dropped)
+        self.possible_repeats = PossibleRepeats(dropped)
         self._refused: dict[tuple[str, int, int], Record] = {}  # by name, kind and digest
         self._callback_ids: set[str] = set()  # of this run's handles
         self._declares = declares
@@ -160,8 +162,11 @@ class Matcher:
             self.loaded.append(record)
             if record.kind in EFFECTS and record.kind not in DETACHED:
                 self._uncalled.append(record)
+            if record.retried and record.address:
+                self.possible_repeats.retried_in_branch = True
             if record.after_failure:
                 self.exact.add_after_failure(record)
+                self.possible_repeats.add(record)
                 return
         self._index(record)
         if not record.compensation and record.name.removeprefix("reply.") not in self._dropped:
@@ -233,7 +238,6 @@ class Matcher:
         else:
             same = self.exact.in_same_item(call) or self.exact.prefer_after_failure(call, same)
         if same is not None and same.after_failure:
-            self.exact.use_after_failure(same)
             self.skipped.use(same, call)
             return same
         if taken is not None and call.kind == SLEEP and (taken.delivered or taken.dropped):
@@ -307,7 +311,7 @@ class Matcher:
             for (_, _, place), call in additions.items():
                 self._verify_addition(call, place)
         effects, self._new_effects = self._new_effects, []
-        self.exact.verify(effects)
+        self.possible_repeats.mark(effects)
         self.skipped.verify(effects, last_id)
         return [record for record, _ in guesses if record.kind != SLEEP]
 

@@ -99,7 +99,7 @@ def before_stall(queue: Queue) -> Queue:
     calls = [item for item in queue if isinstance(item, Call) and item.kind in INSTANT and item.kind != REPLY]
     while calls and calls[-1].kind != COMPENSATION:
         calls.pop()
-    return deque([*calls, *(item for item in queue if isinstance(item, CallNote))])
+    return deque([*calls, *(item for item in queue if isinstance(item, CallNote) and item.kind != CallNote.REACHED)])
 
 
 def _add(report: AdvanceReport, call: Call) -> None:
@@ -121,6 +121,8 @@ def _add(report: AdvanceReport, call: Call) -> None:
         message.strict = True
     if call.repeats or call.conflict:
         message.repeats, message.conflict = call.repeats, call.conflict
+    if call.may_repeat:
+        message.may_repeat, message.moved_value = call.may_repeat, call.moved_value
     if call.scope is not None:
         message.branch_known = True
         for level in call.scope.path:

@@ -87,6 +87,8 @@ class Call:
     closure: Closure | None = None
     conflict: pb.NewCall.KeyConflict = pb.NewCall.JOIN
     repeats: str = ""  # the previous call with the same step key
+    may_repeat: str = ""  # an unused record that may be the same work; see PossibleRepeats
+    moved_value: bool = False
     scope: Scope | None = None  # None if the branch is unknown
     joined: bool = False
     seen_failure: int = 0
@@ -137,6 +139,9 @@ class Record:
     retried: bool = False
     after_failure: bool = False
     handler: bool = False
+    held: bool = False
+    undecided: bool = False
+    same_as: str = ""
 
     @classmethod
     def load(cls, call: pb.RecordedCall) -> Record:
@@ -148,6 +153,10 @@ class Record:
             record.key = call.key
         if call.after_failure:
             record.after_failure, record.handler = True, call.handler
+        if record.outcome != COMPLETED:
+            record.held = call.held
+            if call.undecided:  # It has never run, so the code may skip it.
+                record.undecided = record.after_failure = record.handler = True
         if levels := call.branch:
             record.path = tuple(Level(x.id, x.opened_after, x.item, x.items, x.started_after) for x in levels)
             record.address = address_of(record.path)
@@ -157,6 +166,8 @@ class Record:
         self.outcome, self.entry, self.output, self.reason = call.outcome, call.entry, call.output, call.reason
         if self.outcome != COMPLETED:
             self.unknown_outcome, self.refused = call.unknown_outcome, call.refused
+        else:
+            self.same_as = call.same_as
         if self.kind in MESSAGE_WAITS or self.kind == REPLY:
             self.request, self.unvalidated = call.request, call.unvalidated and call.outcome == COMPLETED
 

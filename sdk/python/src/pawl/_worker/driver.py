@@ -328,7 +328,7 @@ class Driver:
                 i
                 for i, c in enumerate(self._sent)
                 if c.kind == STEP and c.name in served and c.ref in journal.open and not (c.interrupted or c.domain)
-                if closures or c.closure is None
+                if not c.may_repeat and (closures or c.closure is None)
             ]
         delivered = self._reported <= journal.known == machine.horizon
         if delivered and not (suspend or local or self.steps or machine.pending or machine.fault or self._unchecked):
