@@ -127,19 +127,14 @@ func (r *run) resolveStall(ctx context.Context, x *apiv1.Execution) {
 // resolveWithKeys deploys keys if a stall names that remedy. It reports whether it is responsible for the stall.
 func (r *run) resolveWithKeys(ctx context.Context, x *apiv1.Execution) bool {
 	needsKeys := r.mayNeedKeys() && strings.Contains(strings.ToLower(x.StallReason), "key")
-	switch {
-	case needsKeys && r.taken["keys"] == 0:
+	if needsKeys && r.taken["keys"] == 0 {
 		r.logf("stalled: %.300q", x.StallReason)
 		r.deployed, r.taken["keys"] = time.Now(), 1
 		r.deploy(r.versions[:]...)
 		r.accepted("retry now with keys", r.execution(x.Id).RetryNow(ctx))
-	case !r.mayStallPermanently():
-		return needsKeys && (!r.mayStall() || x.Id != r.root)
-	case time.Since(r.deployed) > deploymentInterval && r.taken["force"] == 0:
-		r.taken["force"], r.taken["permanent stall"] = 1, 1
-		r.accepted("force after a permanent stall", r.cancel(ctx, disturbance{action: "force", at: "stall"}))
+		return true
 	}
-	return true
+	return needsKeys && (!r.mayStall() || x.Id != r.root)
 }
 
 // repair executes the operations after an end until one of them reopens an execution, and reports whether one did.

@@ -98,7 +98,7 @@ func (e *evidence) mayReplace(op operation, id string) bool {
 	}
 	return slices.ContainsFunc(e.ancestry(id), func(x *apiv1.GetExecutionResponse) bool {
 		compensated := slices.ContainsFunc(x.Tasks, func(t *apiv1.Task) bool { return t.Compensation })
-		return !e.completed(x.Execution.Id) && (op.action == "retry" && (compensated || e.json) || x.Execution.Definition == walletMethod)
+		return !e.completed(x.Execution.Id) && op.action == "retry" && (compensated || e.json)
 	})
 }
 
@@ -146,23 +146,12 @@ func (e *evidence) mayNeedKeys() bool {
 	ambiguous := func(n *node) bool {
 		return sharesKey(n) || n.Op == "repeat" || n.Kind == "equal" && len(n.find(losableRace))+len(n.find(is("catch"))) > 0
 	}
-	// After a retry, a new call may be a changed form of a call that followed the failure.
-	return e.strict && len(e.program.find(ambiguous)) > 0 || len(e.afterFailure) > 0 && len(e.program.find(is("try", "handle"))) > 0
+	return e.strict && len(e.program.find(ambiguous)) > 0
 }
 
-// mayStallPermanently reports whether a retry has inserted calls before the recorded calls of the same branch, so that
-// no replay can tell them apart. The new calls then take the recorded UUIDs, or share a step with records that have no key.
-func (e *evidence) mayStallPermanently() bool {
-	return len(e.afterFailure) > 0 && len(e.program.find(func(n *node) bool {
-		if e.sharesBranches && collects(n) && !e.program.inside(n.ID, func(b *node) bool { return b.Op == "loop" || b.Op == "each" && b.Form%6 < 3 }) {
-			return !e.keyed && len(n.Body[0].find(is("pay"))) > 1
-		}
-		if n.Op == "try" {
-			return !e.keyed && len(n.Body[0].find(is("pay", "loop", "each"))) > 1 && len(n.Body[1].find(func(p *node) bool { return p.Step == "pay" })) > 0
-		}
-		return n.Op == "loop" && len(n.find(collects)) > 0 && len(n.find(is("child"))) == 0 && len(n.find(is("pay"))) > 1 &&
-			(!e.keyed || len(n.find(func(p *node) bool { return p.UUID })) > 0)
-	})) > 0
+// mayAskAboutRepeats reports whether a retry has continued past calls that a new call could repeat with other arguments.
+func (e *evidence) mayAskAboutRepeats() bool {
+	return len(e.afterFailure) > 0 && len(e.program.find(is("try", "handle"))) > 0
 }
 
 // breakerWasOpen reports whether a recovery may have started before the circuit breaker had closed.

@@ -122,6 +122,9 @@ func (g *generator) addFailure(s *scenario) {
 		for _, n := range block.find(is("child")) {
 			n.Key = pick(g, "", "", n.ID)
 		}
+		if children := block.find(is("child")); len(children) > 0 && children[0].Key == "" && s.seed%4 == 1 {
+			children[0].Op = "method"
+		}
 	}
 }
 

@@ -26,8 +26,6 @@ type evidence struct {
 	account
 	root       string
 	executions map[string]*apiv1.GetExecutionResponse
-	// sharesBranches is set for TypeScript, whose forms 3 to 5 run async helpers in the enclosing branch.
-	sharesBranches bool
 	// parents maps the id of each child to that of its caller.
 	parents map[string]string
 	// taken counts the actions that the cluster has accepted, and the notable outcomes.

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
@@ -84,8 +85,7 @@ func (r *run) prepareRetry(ctx context.Context, op *operation) {
 	if len(refs) == 0 {
 		return
 	}
-	// A step's name omits the failures that may be fallbacks. The operator knows that collected failures are separate work.
-	if plan, _ := op.send(true, ""); r.seed%4 == 1 || strings.Contains(plan.GetSummary(), "name separate work with `--call`") {
+	if r.seed%4 == 1 {
 		q.Steps, q.Calls, r.taken["retry by call"] = nil, refs, 1
 	} else {
 		r.taken["retry by step"] = 1
@@ -185,6 +185,34 @@ func (r *run) resolveParked(ctx context.Context, t *apiv1.Task) {
 	if action := strings.ToLower(q.Action.String()) + " parked"; r.accepted(action+" "+t.Ref, err) && res.Count > 0 {
 		r.taken[action] = 1
 	}
+}
+
+// decideRepeat resolves a possible repeat as an operator does, by looking for an earlier call with the same item.
+func (r *run) decideRepeat(ctx context.Context, t *apiv1.Task) {
+	if !r.mayAskAboutRepeats() {
+		r.fail(violated("parked without a cause", "%s: %s", t.Ref, t.Reason))
+	}
+	q := &apiv1.ResolveParkedRequest{ExecutionId: t.ExecutionId, Ref: t.Ref, Action: apiv1.ResolveParkedRequest_RESUME, NewWork: true}
+	answer := "new work"
+	for _, old := range r.executions[t.ExecutionId].Tasks {
+		id := callID{old.ExecutionId, old.Ref}
+		if old.Ref != t.Ref && old.Name == t.Name && workOf(old) == workOf(t) && slices.Contains(r.afterFailure, id) {
+			q.Action, q.NewWork, q.SameAs, answer = apiv1.ResolveParkedRequest_COMPLETE, false, old.Ref, "same work"
+		}
+	}
+	if _, err := r.round.client.Tasks().ResolveParked(ctx, q); r.accepted(t.Ref+" is "+answer+" "+q.SameAs, err) {
+		r.taken[answer], r.progressed = 1, time.Now()
+	}
+}
+
+// workOf returns the input of a call without its UUID.
+func workOf(t *apiv1.Task) string {
+	var input object
+	if json.Unmarshal([]byte(t.Input), &input) != nil {
+		return t.Input
+	}
+	delete(input, "nonce")
+	return encode(input)
 }
 
 func describePlan(plan *apiv1.RepairPlan) string {

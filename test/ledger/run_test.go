@@ -166,7 +166,9 @@ func (r *run) read(ctx context.Context, id string) error {
 			r.parents[t.ChildId] = id
 			r.watch(t.ChildId)
 		}
-		if t.Parked {
+		if t.Parked && t.MayRepeat != "" {
+			r.decideRepeat(ctx, t)
+		} else if t.Parked {
 			r.resolveParked(ctx, t)
 		}
 		isWait := t.Type == "$signal" || t.Type == "WAIT" && strings.HasPrefix(t.Ref, "w")
