@@ -26,13 +26,14 @@ type ParkedCalls struct {
 
 // ResumeParked runs parked calls again, with their idempotency keys and all their retries. It returns the number of
 // selected calls, and does not wait for them. It returns errors.ErrUnsupported if the cluster is too old.
+// It never runs a possible repeat; see ResumeAsNewWork.
 func (c *Client) ResumeParked(ctx context.Context, calls ParkedCalls) (int, error) {
-	return c.resolveParked(ctx, calls, apiv1.ResolveParkedRequest_RESUME, "")
+	return c.resolveParked(ctx, calls, &apiv1.ResolveParkedRequest{Action: apiv1.ResolveParkedRequest_RESUME})
 }
 
 // FailParked is like ResumeParked, but returns the last error of each call to its function.
 func (c *Client) FailParked(ctx context.Context, calls ParkedCalls) (int, error) {
-	return c.resolveParked(ctx, calls, apiv1.ResolveParkedRequest_FAIL, "")
+	return c.resolveParked(ctx, calls, &apiv1.ResolveParkedRequest{Action: apiv1.ResolveParkedRequest_FAIL})
 }
 
 // CompleteParked is like ResumeParked, but completes each call with result instead of running it.
@@ -41,17 +42,28 @@ func (c *Client) CompleteParked(ctx context.Context, calls ParkedCalls, result a
 	if err != nil {
 		return 0, fmt.Errorf("resolve parked calls: result: %w", err)
 	}
-	return c.resolveParked(ctx, calls, apiv1.ResolveParkedRequest_COMPLETE, output)
+	return c.resolveParked(ctx, calls, &apiv1.ResolveParkedRequest{Action: apiv1.ResolveParkedRequest_COMPLETE, Result: output})
 }
 
-func (c *Client) resolveParked(ctx context.Context, calls ParkedCalls, action apiv1.ResolveParkedRequest_Action, result string) (int, error) {
+// ResumeAsNewWork is like ResumeParked, but runs possible repeats, and requires calls.Execution. A possible repeat is
+// parked after a retry, because it may be the same work as the call that its Task.MayRepeat names. It gets its own
+// idempotency key, so compare the arguments of both calls first.
+func (c *Client) ResumeAsNewWork(ctx context.Context, calls ParkedCalls) (int, error) {
+	return c.resolveParked(ctx, calls, &apiv1.ResolveParkedRequest{Action: apiv1.ResolveParkedRequest_RESUME, NewWork: true})
+}
+
+// CompleteAsSameWork is like CompleteParked, but gives a possible repeat the result of the completed call with the
+// reference name earlier. It requires call.Execution and call.Call.
+func (c *Client) CompleteAsSameWork(ctx context.Context, call ParkedCalls, earlier string) (int, error) {
+	return c.resolveParked(ctx, call, &apiv1.ResolveParkedRequest{Action: apiv1.ResolveParkedRequest_COMPLETE, SameAs: earlier})
+}
+
+func (c *Client) resolveParked(ctx context.Context, calls ParkedCalls, req *apiv1.ResolveParkedRequest) (int, error) {
+	req.Step, req.Definition, req.ExecutionId, req.Ref, req.Reason = calls.Step, calls.Definition, calls.Execution, calls.Call, calls.Reason
 	var resp *apiv1.ResolveParkedResponse
 	err := c.require(ctx, featureRepairs)
 	if err == nil {
-		resp, err = c.tasks.ResolveParked(ctx, &apiv1.ResolveParkedRequest{
-			Action: action, Result: result, Reason: calls.Reason,
-			Step: calls.Step, Definition: calls.Definition, ExecutionId: calls.Execution, Ref: calls.Call,
-		})
+		resp, err = c.tasks.ResolveParked(ctx, req)
 	}
 	if err != nil {
 		return 0, fmt.Errorf("resolve parked calls: %w", err)
