@@ -17,8 +17,8 @@ func newTaskParked(g *globals) *cobra.Command {
 		newParkedList(g),
 		newParkedAction(g, apiv1.ResolveParkedRequest_RESUME, "resumed", &cobra.Command{
 			Use: "resume", Short: "Run parked calls again",
-			Long:    "Run parked calls again. Each keeps its idempotency key and gets all its retries.\nA step whose result could not be stored also runs again.",
-			Example: "  pawl task parked resume --step charge --reason 'the provider is back'",
+			Long:    "Run parked calls again. Each keeps its idempotency key and gets all its retries.\nA step whose result could not be stored also runs again.\n\nA call that may repeat an earlier call runs only with --new-work. First compare\nboth calls with \"pawl task parked list\".",
+			Example: "  pawl task parked resume --step charge --reason 'the provider is back'\n  pawl task parked resume --execution 3f-05c2-a71 --call notify__3 --new-work",
 		}),
 		newParkedAction(g, apiv1.ResolveParkedRequest_FAIL, "failed", &cobra.Command{
 			Use: "fail", Short: "Fail parked calls with their last error",
@@ -27,8 +27,8 @@ func newTaskParked(g *globals) *cobra.Command {
 		}),
 		newParkedAction(g, apiv1.ResolveParkedRequest_COMPLETE, "completed", &cobra.Command{
 			Use: "complete", Short: "Complete parked calls with a result",
-			Long:    "Complete parked calls with a result. The steps do not run. Write a value that\nis not an object as {\"result\": VALUE}.",
-			Example: "  pawl task parked complete --execution 3f-05c2-a71 --call charge --result '{\"paid\":true}'",
+			Long:    "Complete parked calls with a result. The steps do not run. Write a value that\nis not an object as {\"result\": VALUE}.\n\nIf a call repeats the work of an earlier call, --same-as gives it that result.",
+			Example: "  pawl task parked complete --execution 3f-05c2-a71 --call charge --result '{\"paid\":true}'\n  pawl task parked complete --execution 3f-05c2-a71 --call pay__2 --same-as pay",
 		}))
 }
 
@@ -43,6 +43,7 @@ func newParkedList(g *globals) *cobra.Command {
 	filter, req := &apiv1.ResolveParkedRequest{}, &apiv1.ListTasksRequest{}
 	c := &cobra.Command{
 		Use: "list", Short: "List parked calls with their last errors", Aliases: []string{"ls"},
+		Long:    "List parked calls with their last errors. If a call may repeat an earlier call,\nthe list also shows the arguments of both, and the commands that resolve it.",
 		Example: "  pawl task parked list --step charge --count", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			req.Query = parkedQuery(filter)
@@ -64,6 +65,9 @@ func newParkedList(g *globals) *cobra.Command {
 				if err := printFitted(cmd.OutOrStdout(), rows, "PARKED", "DEFINITION", "STEP", "REASON"); err != nil {
 					return err
 				}
+				if err := printPossibleRepeats(ctx, cmd, c, res.Tasks); err != nil {
+					return err
+				}
 				return restOfList(cmd, req.Count, res)
 			})
 		},
@@ -72,6 +76,7 @@ func newParkedList(g *globals) *cobra.Command {
 	c.Flags().Int32Var(&req.Limit, "limit", 100, "maximum number of results, up to 5000")
 	c.Flags().StringVar(&req.Cursor, "cursor", "", "cursor from the previous page")
 	c.Flags().BoolVar(&req.Count, "count", false, "also print the total number of matches")
+	c.Flags().Bool("full", false, fullUsage)
 	return c
 }
 
@@ -110,7 +115,11 @@ func newParkedAction(g *globals, action apiv1.ResolveParkedRequest_Action, pastT
 		})
 	}
 	addParkedFilters(c, req)
+	if action == apiv1.ResolveParkedRequest_RESUME {
+		c.Flags().BoolVar(&req.NewWork, "new-work", false, "select the calls of one execution that may repeat an earlier call, and run them as new work")
+	}
 	if action == apiv1.ResolveParkedRequest_COMPLETE {
+		c.Flags().StringVar(&req.SameAs, "same-as", "", "use the result of the earlier call with this reference name, which has done the same work")
 		c.Flags().StringVar(&req.Result, "result", "", "result of the call: a JSON object, @FILE, or - for standard input")
 		c.Flags().BoolVar(&all, "all", false, "give the same result to all selected calls of --step")
 	}
@@ -127,10 +136,14 @@ func readParkedFlags(cmd *cobra.Command, req *apiv1.ResolveParkedRequest, all bo
 		return usagef("%s takes --step, --execution or --key; see %s --help", cmd.CommandPath(), cmd.CommandPath())
 	case req.Ref != "" && req.ExecutionId == "":
 		return usagef("call: requires --execution or --key")
-	case req.Action != apiv1.ResolveParkedRequest_COMPLETE:
+	case req.NewWork && req.ExecutionId == "":
+		return usagef("new-work: requires --execution or --key")
+	case req.SameAs != "" && (req.Ref == "" || all || cmd.Flags().Changed("result")):
+		return usagef("same-as: requires --call, and cannot be combined with --result or --all")
+	case req.Action != apiv1.ResolveParkedRequest_COMPLETE, req.SameAs != "":
 		return nil
 	case !cmd.Flags().Changed("result"):
-		return usagef("result: is required; pass a JSON object, @FILE, or - for standard input")
+		return usagef("result: is required without --same-as; pass a JSON object, @FILE, or - for standard input")
 	case all && (req.Step == "" || req.Ref != ""):
 		return usagef("all: requires --step, and cannot be combined with --call")
 	case all:
