@@ -16,7 +16,7 @@ import (
 
 const (
 	// maxShownRefs is the number of reference names that fit on one line of a plan.
-	maxShownRefs = 4
+	maxShownRefs = 3
 	// maxShownExecutions limits the warnings, notes and confirmation commands of a bulk operation.
 	maxShownExecutions = 10
 )
@@ -37,6 +37,14 @@ var planRisks = map[apiv1.RepairGroup_Action]string{
 	apiv1.RepairGroup_AFTER_FAILURE: " (may be an error handler)",
 	apiv1.RepairGroup_SAME_KEY:      " (retries may send the new input)",
 	apiv1.RepairGroup_REDELIVER:     " (may approve other work; see --discard-messages)",
+}
+
+// planOutcomes describes the outcome of a call before the repair.
+var planOutcomes = map[apiv1.PlannedCall_Outcome]string{
+	apiv1.PlannedCall_COMPLETED:   "completed",
+	apiv1.PlannedCall_FAILED:      "failed",
+	apiv1.PlannedCall_UNKNOWN:     "outcome unknown",
+	apiv1.PlannedCall_NOT_STARTED: "not started",
 }
 
 // printRepairPreview prints the plans and the other warnings of a dry run, and returns the plans.
@@ -63,12 +71,13 @@ func printPlans(out io.Writer, plans []*apiv1.RepairPlan, noun string) {
 		subject = count(len(plans), noun)
 	}
 	fmt.Fprintf(out, "Plan for %s:\n", subject)
-	groups := mergePlans(plans)
+	groups, notes := mergePlans(plans), mergeNotes(plans)
 	if len(groups) == 0 { // no call is affected, or the caller may not read the calls
 		fmt.Fprintln(out, "  "+inLine(plans[0].Summary))
+		notes = notes[len(mergeNotes(plans[:1])):] // The summary includes its notes.
 	}
 	printPlanGroups(out, groups)
-	for _, note := range planNotes(plans) {
+	for _, note := range notes {
 		fmt.Fprintln(out, "  "+wrap("Note: "+inLine(note), 2, terminalWidth(out)))
 	}
 	if slices.ContainsFunc(plans, (*apiv1.RepairPlan).GetIncomplete) {
@@ -81,12 +90,12 @@ func printPlans(out io.Writer, plans []*apiv1.RepairPlan, noun string) {
 	fmt.Fprintln(out)
 }
 
-// planNotes returns the advice in the summaries, which follows the clauses that restate the groups.
-func planNotes(plans []*apiv1.RepairPlan) (notes []string) {
+// mergeNotes returns the distinct notes of the plans.
+func mergeNotes(plans []*apiv1.RepairPlan) (notes []string) {
 	for _, p := range plans {
-		for _, clause := range strings.Split(p.Summary, "; ")[1:] {
-			if len(p.Groups) > 0 && !strings.HasPrefix(clause, "it ") && !slices.Contains(notes, clause) && len(notes) < maxShownExecutions {
-				notes = append(notes, clause)
+		for _, note := range p.Notes {
+			if !slices.Contains(notes, note) && len(notes) < maxShownExecutions {
+				notes = append(notes, note)
 			}
 		}
 	}
@@ -143,15 +152,28 @@ func printPlanGroups(out io.Writer, groups []*apiv1.RepairGroup) {
 	}
 }
 
-// plannedRefs lists the first calls of a group, unless they are kept or only repeat the group's name.
+// plannedRefs lists some calls of a group with their outcomes, unknown outcomes first. It omits kept calls that have completed.
 func plannedRefs(g *apiv1.RepairGroup) string {
-	calls := g.Calls[:min(len(g.Calls), maxShownRefs)]
-	if g.Action == apiv1.RepairGroup_KEEP || !slices.ContainsFunc(calls, func(c *apiv1.PlannedCall) bool { return c.Ref != g.Name && c.Ref != "" }) {
-		return ""
+	var unknown, others []string
+	for _, c := range g.Calls {
+		text := c.Ref
+		switch outcome := planOutcomes[c.Outcome]; {
+		case g.Action == apiv1.RepairGroup_KEEP && (outcome == "" || c.Outcome == apiv1.PlannedCall_COMPLETED), c.Ref == "":
+			continue
+		case g.Count == 1 && c.Ref == g.Name:
+			return strings.TrimSuffix(": "+outcome, ": ")
+		case outcome != "":
+			text += " (" + outcome + ")"
+		}
+		if c.Outcome == apiv1.PlannedCall_UNKNOWN {
+			unknown = append(unknown, text)
+		} else {
+			others = append(others, text)
+		}
 	}
-	var refs []string
-	for _, c := range calls {
-		refs = append(refs, c.Ref)
+	refs := slices.Concat(unknown, others)
+	if refs = refs[:min(len(refs), maxShownRefs)]; len(refs) == 0 {
+		return ""
 	}
 	text := ": " + strings.Join(refs, ", ")
 	if more := int(g.Count) - len(refs); more > 0 {

@@ -217,7 +217,7 @@ func (s *steering) printPlansAndWarnings(g *globals, cmd *cobra.Command, results
 			plans = append(plans, p)
 		}
 	}
-	for _, note := range planNotes(unreported) {
+	for _, note := range mergeNotes(unreported) {
 		fmt.Fprintln(cmd.ErrOrStderr(), "note: "+inLine(note))
 	}
 	printPlans(cmd.ErrOrStderr(), plans, "skipped execution")
