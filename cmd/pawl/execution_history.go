@@ -13,18 +13,23 @@ import (
 )
 
 func newExecutionHistory(g *globals) *cobra.Command {
-	var waterfall bool
+	var waterfall, byItem bool
 	c := &cobra.Command{
 		Use: "history [ID]", Short: "Show every task attempt of an execution, with timing and result",
 		Example: "  pawl execution history 3f-05c2-a71\n  pawl execution history --key order-1 --waterfall", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if !cmd.Flags().Changed("by-item") {
+				byItem = onTerminal(cmd.OutOrStdout()) // Scripts rely on one row for each attempt.
+			} else if !waterfall {
+				return usagef("by-item: requires --waterfall")
+			}
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
 				if waterfall && !g.json() {
 					in, err := c.Executions().Inspect(ctx, &apiv1.InspectExecutionRequest{ExecutionId: args[0]})
 					if g.answer = in; err != nil {
 						return err
 					}
-					return printWaterfall(cmd, in)
+					return printWaterfall(cmd, in, byItem)
 				}
 				res, err := withAllTasks(ctx, c, args[0])
 				if err != nil {
@@ -47,6 +52,7 @@ func newExecutionHistory(g *globals) *cobra.Command {
 		},
 	}
 	c.Flags().BoolVar(&waterfall, "waterfall", false, "draw the attempts on a time axis; long loops and repeated calls are folded")
+	c.Flags().BoolVar(&byItem, "by-item", false, "with --waterfall, group each batch by item, failed items first; the default in a terminal")
 	return c
 }
 

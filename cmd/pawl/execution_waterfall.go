@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -23,43 +24,79 @@ const (
 	longestSpan = 4
 )
 
-// printWaterfall prints each attempt with a bar on a common time axis.
-func printWaterfall(cmd *cobra.Command, in *apiv1.InspectExecutionResponse) error {
-	rows := [][]string{{"REF", "STATUS", "START", "TOOK", "TIMELINE"}}
-	var times []time.Time
-	for _, k := range in.Tasks {
-		scheduled, started, ended := taskTimes(k, in.Now.AsTime())
-		times = append(times, scheduled, started, ended)
-		ref := k.Ref
-		if k.Retry > 0 {
-			ref += " #" + attemptNumber(k.Retry)
+// waterfallRow is an attempt, an item of a batch, or the heading of a batch.
+type waterfallRow struct {
+	depth         int
+	label, status string
+	bar           string        // the character of the bar
+	tasks         []*apiv1.Task // the attempts that the bar spans; nil for a heading
+}
+
+func attemptRow(in *apiv1.InspectExecutionResponse, k *apiv1.Task, depth int) waterfallRow {
+	ref := k.Ref
+	if k.Retry > 0 {
+		ref += " #" + attemptNumber(k.Retry)
+	}
+	if i := slices.IndexFunc(in.Folds, func(f *apiv1.Fold) bool { return f.Serial == k.Serial && f.Hidden > 0 }); i >= 0 {
+		ref += fmt.Sprintf(" (+%d)", in.Folds[i].Hidden)
+	}
+	return waterfallRow{depth, ref, taskStatusText(k), barOf(k), []*apiv1.Task{k}}
+}
+
+// printWaterfall prints each attempt with a bar on a common time axis. byItem groups the calls of batches.
+func printWaterfall(cmd *cobra.Command, in *apiv1.InspectExecutionResponse, byItem bool) error {
+	var rows []waterfallRow
+	if byItem {
+		rows = groupedRows(in, in.Tasks, 0, 0)
+	} else {
+		for _, k := range in.Tasks {
+			rows = append(rows, attemptRow(in, k, 0))
 		}
-		if i := slices.IndexFunc(in.Folds, func(f *apiv1.Fold) bool { return f.Serial == k.Serial && f.Hidden > 0 }); i >= 0 {
-			ref += fmt.Sprintf(" (+%d)", in.Folds[i].Hidden)
-		}
-		rows = append(rows, []string{ref, taskStatusText(k), roundedTime(scheduled.Sub(times[0])), roundedTime(ended.Sub(scheduled)), ""})
 	}
-	out := cmd.OutOrStdout()
-	width := timelineWidth(out, rows)
-	column := timeScale(times, width)
-	for i, k := range in.Tasks {
-		scheduled, started, ended := column(times[3*i]), column(times[3*i+1]), column(times[3*i+2])
-		bar := strings.Repeat(" ", scheduled) + strings.Repeat("·", started-scheduled) + strings.Repeat(barOf(k), max(ended-started, 1))
-		rows[i+1][4] = "│" + bar
-	}
-	t := newTable(out, rows[0]...)
-	for _, row := range rows[1:] {
-		row[0] = oneLine(row[0])
-		fmt.Fprintln(t.w, strings.Join(row, "\t")) // table.wide would remove the indentation of the bar
-	}
-	if err := t.flush(); err != nil {
+	if err := printWaterfallRows(cmd.OutOrStdout(), rows, in.Now.AsTime()); err != nil {
 		return err
 	}
 	fmt.Fprintln(cmd.ErrOrStderr(), "· queued   █ running   ░ waiting   Long spans are shortened.")
-	if total := int(in.Execution.TaskCount); total > len(in.Tasks) {
+	if slices.ContainsFunc(rows, waterfallRow.isHeading) {
+		fmt.Fprintln(cmd.ErrOrStderr(), "─ all calls of an item   Omit --waterfall to list every call.")
+	} else if total := int(in.Execution.TaskCount); total > len(in.Tasks) {
 		fmt.Fprintf(cmd.ErrOrStderr(), "%d of %d tasks are shown, and (+N) counts the others. Omit --waterfall to list all.\n", len(in.Tasks), total)
 	}
 	return nil
+}
+
+func (r waterfallRow) isHeading() bool { return r.tasks == nil }
+
+func printWaterfallRows(out io.Writer, rows []waterfallRow, now time.Time) error {
+	cells := [][]string{{"REF", "STATUS", "START", "TOOK"}}
+	headings := map[int]string{} // by the index of the following row; they do not widen a column
+	var times []time.Time
+	var bars []string
+	for _, r := range rows {
+		indent := strings.Repeat("  ", r.depth)
+		if r.isHeading() {
+			headings[len(cells)] = indent + r.label + "\n"
+			continue
+		}
+		scheduled, started, ended := taskTimes(r.tasks[0], now)
+		for _, k := range r.tasks[1:] {
+			if _, _, end := taskTimes(k, now); end.After(ended) {
+				ended = end
+			}
+		}
+		times, bars = append(times, scheduled, started, ended), append(bars, r.bar)
+		cells = append(cells, []string{indent + oneLine(r.label), r.status, roundedTime(scheduled.Sub(times[0])), roundedTime(ended.Sub(scheduled))})
+	}
+	lines := alignCells(cells)
+	left := cmp.Or(terminalWidth(out), 100) - len(lines[0]) - 2 // the axis, and a bar that starts in the last column
+	column := timeScale(times, min(max(left, minTimeline), maxTimeline))
+	lines[0] += "TIMELINE"
+	for i, bar := range bars {
+		scheduled, started, ended := column(times[3*i]), column(times[3*i+1]), column(times[3*i+2])
+		lines[i+1] = headings[i+1] + lines[i+1] + "│" + strings.Repeat(" ", scheduled) + strings.Repeat("·", started-scheduled) + strings.Repeat(bar, max(ended-started, 1))
+	}
+	_, err := fmt.Fprintln(out, strings.Join(lines, "\n"))
+	return err
 }
 
 // taskTimes returns when a task was scheduled, started and ended. It uses now for events that have not happened.
@@ -89,12 +126,19 @@ func barOf(k *apiv1.Task) string {
 	return "█"
 }
 
-func timelineWidth(out io.Writer, rows [][]string) int {
-	left := cmp.Or(terminalWidth(out), 100) - 2 // the axis, and a bar that starts in the last column
-	for at := range len(rows[0]) - 1 {
-		left -= columnWidth(rows, at) + columnGap
+// alignCells returns one line for each row, all of equal width. Unlike a table, it keeps the indentation of a cell.
+func alignCells(rows [][]string) []string {
+	lines := make([]string, len(rows))
+	for at := range rows[0] {
+		width := 0
+		for _, row := range rows {
+			width = max(width, utf8.RuneCountInString(row[at]))
+		}
+		for i, row := range rows {
+			lines[i] += fmt.Sprintf("%-*s", width+columnGap, row[at])
+		}
 	}
-	return min(max(left, minTimeline), maxTimeline)
+	return lines
 }
 
 // timeScale returns a function that maps each of the times to a column from 0 to width.
