@@ -8,6 +8,7 @@ import { type Action, ActionButton, payloadField, reasonField } from '../ui/acti
 import type { Field, Values } from '../ui/form'
 import { Notice } from '../ui/status'
 import { command } from '../ui/text'
+import { ComparedCalls, repeatActions } from './repeat'
 import type { Inspected } from './rows'
 
 const shownSteps = 5
@@ -20,14 +21,14 @@ export function ParkedCalls({ run: { execution, tasks = [] } }: { run: Inspected
   const listed = [...steps.values()].slice(0, shownSteps)
   return (
     <Notice tone="warn" icon="paused">
-      <strong>{plural(execution.parkedCalls, 'parked call')}.</strong> The function has not received the error, and
-      waits for your decision.
+      <strong>{plural(execution.parkedCalls, 'parked call')}.</strong> The function waits for your decision.
       {execution.parkedCalls > listed.length && ' One call of each step is shown.'}
       {listed.map((task) => (
         <div class="parked" key={task.id}>
           <p>
             <a href={taskHref(task.id)}>{task.ref}</a>: {task.reason?.split('\n')[0]}
           </p>
+          {task.mayRepeat && <ComparedCalls task={task} />}
           <div class="actions">
             {parkedActions(task).map((action) => (
               <ActionButton key={action.label} action={action} />
@@ -39,7 +40,9 @@ export function ParkedCalls({ run: { execution, tasks = [] } }: { run: Inspected
   )
 }
 
-export function parkedActions({ executionId, ref, name: step }: Task): Action[] {
+export function parkedActions(task: Task): Action[] {
+  if (task.mayRepeat) return repeatActions(task)
+  const { executionId, ref, name: step } = task
   const scope: Field = {
     label: 'Calls',
     options: ['call', 'step', 'all'],

@@ -1,5 +1,5 @@
 // Shows the plan of a retry, rerun, restart or upgrade.
-import type { BulkResult, RepairGroup, RepairGroupAction, RepairPlan } from '../api/types'
+import type { BulkResult, PlannedCallOutcome, RepairGroup, RepairGroupAction, RepairPlan } from '../api/types'
 import { count } from '../format'
 import { Icon, type IconName } from '../ui/icon'
 import type { Tone } from '../ui/status'
@@ -31,13 +31,16 @@ const actions: Partial<Record<RepairGroupAction, [string, Tone, IconName, string
   DISCARD: ['Messages that are discarded', 'quiet', 'message'],
 }
 
+const outcomes: Partial<Record<PlannedCallOutcome, string>> = {
+  COMPLETED: 'completed',
+  FAILED: 'failed',
+  UNKNOWN: 'outcome unknown',
+  NOT_STARTED: 'not started',
+}
+
 /** Returns the part of a repair's warning that its plan does not cover. */
 export const otherWarning = ({ warning = '', plan }: BulkResult): string =>
   warning.replace(plan?.summary ?? '', '').replace(/^[.; ]+|[; ]+$/g, '')
-
-/** Returns the advice in a summary, which follows the clauses that restate the groups. */
-const notesOf = ({ summary = '' }: RepairPlan): string[] =>
-  summary.split('; ').filter((clause, i) => i > 0 && !clause.startsWith('it '))
 
 /** Adds up the equal groups of several plans. */
 function merge(plans: RepairPlan[]): RepairGroup[] {
@@ -50,17 +53,24 @@ function merge(plans: RepairPlan[]): RepairGroup[] {
   return [...sums.values()]
 }
 
+/** Lists some calls with their outcomes, unknown outcomes first. It omits kept calls that have completed. */
 function refsOf({ action, name, calls = [], count: total = 0 }: RepairGroup): string {
-  const refs = calls.slice(0, shownRefs).map(({ ref }) => ref)
-  if (action === 'KEEP' || refs.every((ref) => !ref || ref === name)) return ''
-  return refs.join(', ') + (total > refs.length ? ` and ${count(total - refs.length)} more` : '')
+  const refs = calls
+    .filter(({ ref, outcome = 'COMPLETED' }) => ref && (action !== 'KEEP' || outcome !== 'COMPLETED'))
+    .sort((a, b) => Number(b.outcome === 'UNKNOWN') - Number(a.outcome === 'UNKNOWN'))
+    .slice(0, shownRefs)
+    .map(({ ref, outcome }) =>
+      `${total === 1 && ref === name ? '' : ref} ${outcome ? `(${outcomes[outcome]})` : ''}`.trim(),
+    )
+  return refs.join(', ') + (refs.length && total > refs.length ? ` and ${count(total - refs.length)} more` : '')
 }
 
 /** Shows one plan, or the sum of several. The groups that need confirmation come last, next to the checkbox. */
 export function Plan({ of }: { of: RepairPlan[] }) {
   const groups = merge(of)
   const incomplete = of.some((plan) => plan.incomplete)
-  if (!groups.length && !incomplete) return null
+  const notes = [...new Set(of.flatMap((plan) => plan.notes ?? []))]
+  if (!groups.length && !notes.length && !incomplete) return null
   const severalDefinitions = groups.some(({ definition }) => definition !== groups[0].definition)
   const sections = (risky: boolean) =>
     Object.entries(actions).map(([action, [heading, tone, icon, risk]]) => {
@@ -90,7 +100,7 @@ export function Plan({ of }: { of: RepairPlan[] }) {
     <div class="plan" role="group" aria-label="Repair plan">
       {sections(false)}
       {sections(true)}
-      {[...new Set(of.flatMap(notesOf))].map((note) => (
+      {notes.map((note) => (
         <section>
           <p>Note: {note.split('`').map((part, i) => (i % 2 ? <code>{part}</code> : part))}.</p>
         </section>
