@@ -27,7 +27,7 @@ func newTaskParked(g *globals) *cobra.Command {
 		}),
 		newParkedAction(g, apiv1.ResolveParkedRequest_COMPLETE, "completed", &cobra.Command{
 			Use: "complete", Short: "Complete parked calls with a result",
-			Long:    "Complete parked calls with a result. The steps do not run. Write a value that\nis not an object as {\"result\": VALUE}.\n\nIf a call repeats the work of an earlier call, --same-as gives it that result.",
+			Long:    "Complete parked calls with a result. The steps do not run. Write a value that\nis not an object as {\"result\": VALUE}.\n\nIf a call repeats the work of an earlier call, --same-as gives it that result.\nIf the earlier call has not completed, the step runs with the earlier arguments\nand idempotency key.",
 			Example: "  pawl task parked complete --execution 3f-05c2-a71 --call charge --result '{\"paid\":true}'\n  pawl task parked complete --execution 3f-05c2-a71 --call pay__2 --same-as pay",
 		}))
 }
@@ -119,7 +119,7 @@ func newParkedAction(g *globals, action apiv1.ResolveParkedRequest_Action, pastT
 		c.Flags().BoolVar(&req.NewWork, "new-work", false, "select the calls of one execution that may repeat an earlier call, and run them as new work")
 	}
 	if action == apiv1.ResolveParkedRequest_COMPLETE {
-		c.Flags().StringVar(&req.SameAs, "same-as", "", "use the result of the earlier call with this reference name, which has done the same work")
+		c.Flags().StringVar(&req.SameAs, "same-as", "", "use the result of the earlier call with this reference name, which is the same work")
 		c.Flags().StringVar(&req.Result, "result", "", "result of the call: a JSON object, @FILE, or - for standard input")
 		c.Flags().BoolVar(&all, "all", false, "give the same result to all selected calls of --step")
 	}
