@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
 )
@@ -16,7 +18,7 @@ type attempt struct {
 	last        Lease  // of the record in its place: leases go on ascending
 	name        string // what the DYNAMIC step of the record in its place was resolved to
 	keep        bool   // input is given and not evaluated
-	edited      bool   // see hasEditedInput
+	edit        *inputEdit
 	input       Data
 	// compensation is the number of the recorded compensation that the attempt replaces when it ends.
 	compensation uint32
@@ -39,7 +41,7 @@ func (s *State) remakeTask(r *run, ref nodeRef, n *def.Node, loop, iteration uin
 		r.e.nextSeq++
 	}
 	s.setKey(t, as.key)
-	s.markEditedInput(t, as.edited)
+	s.markEditedInput(t, as.edit)
 	t.inheritCompensation(as.compensation)
 	t.setProgress(as.progress.inherited())
 	if as.keep {
@@ -52,7 +54,7 @@ func (s *State) remakeTask(r *run, ref nodeRef, n *def.Node, loop, iteration uin
 func (s *State) nextAttempt(r *run, t *task) {
 	r.as = &attempt{retry: t.retry + 1, retriedOf: t.id.Serial, key: s.idempotencyKey(t), compensation: t.rareState().compensation, progress: t.progress()}
 	if t.hasEditedInput() {
-		r.as.edited = true
+		r.as.edit = t.rare.edit
 		s.keepInput(r, t, t.input)
 	}
 }
@@ -62,6 +64,7 @@ func (s *State) tryAgain(r *run, t *task) {
 	before := r.e.nextSerial
 	s.nextAttempt(r, t)
 	if t.passedOn { // the flow has gone on since: what its input was made of may be another now
+		r.as.edit = newInputEdit(t.hasEditedInput())
 		s.keepInput(r, t, t.input)
 	}
 	s.makeStep(r, step{node: t.node, ref: t.ref, member: t.member, loop: t.loop, iteration: t.iteration}, 0)
@@ -76,12 +79,12 @@ func (s *State) tryAgain(r *run, t *task) {
 // newly made. Its input stays, or is the one given.
 func (s *State) remake(r *run, t *task, retry uint32, input Data) {
 	as := &attempt{
-		serial: t.id.Serial, seq: t.seq, retry: retry, retriedOf: t.retriedOf, last: t.last, edited: t.hasEditedInput(),
+		serial: t.id.Serial, seq: t.seq, retry: retry, retriedOf: t.retriedOf, last: t.last, edit: t.rareState().edit,
 		rare: s.supersede(t), key: s.idempotencyKey(t), compensation: t.rareState().compensation, progress: t.progress(),
 	}
 	if r.e.runsAgain(t) { // unfinished steps in other branches only continue, so they keep their keys
 		as.key, as.compensation, as.progress = s.rerunKey(r.e, t, input), 0, progress{}
-		as.edited = as.edited || r.e.revival.given
+		as.edit = cmp.Or(newInputEdit(r.e.revival.given), as.edit)
 	}
 	st := step{node: s.base(r.e, t.node), ref: t.ref, member: t.member, loop: t.loop, iteration: t.iteration}
 	s.emit(Event{Kind: TaskReopened, Exec: r.e.id, Serial: as.serial, Ref: visibleRef(s, t), Retry: retry})

@@ -1,6 +1,9 @@
 package fsm
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestRetriesKeepAnEditedInput(t *testing.T) {
 	const original, edited = `{"to":"bob"}`, `{"to":"alice"}`
@@ -35,4 +38,46 @@ func TestRetriesKeepAnEditedInput(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRetriesMergeLaterChangesIntoAnEditedInput(t *testing.T) {
+	w := newTwin(t)
+	w.restoreEvery = 1
+	w.taskType(`{"name":"pay","retryCount":9,"retryDelaySeconds":0}`)
+	define := func(version, member string) {
+		w.define(workflowWith("w", `"version":`+version+`,"variables":{"to":"bob","n":1},`, plainStep("a"),
+			stepWith("pay", `"inputParameters":{"body":{"to":"${workflow.variables.to}","n":"${workflow.variables.n}"},`+member+`}`)))
+	}
+	define("1", `"old":1`)
+	id := w.start("w", `{}`)
+	define("2", `"new":2`)
+	define("3", `"token":"${workflow.secrets.KEY}"`)
+	w.must(&JumpTo{Exec: id, Ref: "pay", Input: []byte(`{"body":{"to":"alice","n":1},"old":1,"extra":1}`)})
+	attempt := w.mustPoll("pay")
+	for i, c := range []struct {
+		change Body
+		want   string
+	}{
+		{&SetVariables{Exec: id, Variables: []byte(`{"n":2}`)}, `{"body":{"to":"alice","n":2},"old":1,"extra":1}`},
+		{&UpgradeExecution{Exec: id, Version: 2}, `{"body":{"to":"alice","n":2},"extra":1,"new":2}`},
+		{&SetVariables{Exec: id, Variables: []byte(`{"to":"carol"}`)}, `{"body":{"to":"carol","n":2},"extra":1,"new":2}`},
+	} {
+		w.must(c.change)
+		if w.failLease(attempt, i == 1); i == 1 {
+			w.must(&RetryExecution{Exec: id})
+		}
+		attempt = w.mustPoll("pay")
+		wantWorkerInput(t, attempt.Input, c.want)
+		e, _ := w.a.find(id)
+		if list := e.trace.list(); (list[len(list)-1].Verb == "discard") != (i == 2) {
+			t.Errorf("change %d: got the trace %+v, want a discard only for the corrected field", i, list)
+		}
+	}
+	w.must(&UpgradeExecution{Exec: id, Version: 3})
+	w.failLease(attempt, false)
+	if got := w.execution(id).Reason; !strings.Contains(got, "has a secret") {
+		t.Fatalf("got the reason %q, want a refused merge", got)
+	}
+	w.must(&RetryExecution{Exec: id})
+	wantWorkerInput(t, w.mustPoll("pay").Input, `{"body":{"to":"carol","n":2},"token":"SECRET"}`)
 }

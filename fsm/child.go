@@ -42,6 +42,9 @@ func (s *State) startChild(r *run, t *task, n *def.Node) {
 		s.releaseCall(t)
 		return
 	}
+	if s.failForLostChild(r, t) {
+		return
+	}
 	x := &execution{
 		input: args.input, parent: t.id, corr: r.e.corr, priority: int8(args.priority),
 		domains: args.domains, createdBy: r.e.createdBy, depth: r.e.depth + 1, idempotencyKey: args.key,
@@ -56,6 +59,7 @@ func (s *State) startChild(r *run, t *task, n *def.Node) {
 	s.markCompensable(r.e, t, x)
 	s.identify(x, s.childWork(r.e, t))
 	s.identifyByKey(x, p.compiled.Name, args.strategy, r.e)
+	s.inheritIdentity(r.e, t, x, args.shown)
 	t.input = raw(args.shown)
 	c := s.addChild(p, x, t, r.e.origin(t.id.Serial))
 	if s.releaseCallWhenBegun(t, c.id); !c.delayed() {

@@ -77,7 +77,7 @@
 // Each operation describes a change. The lifecycle table lists the ordered rules that check and apply it, and requires
 // a decision for every feature.
 //
-//	Files:        lifecycle*.go change*.go verbs.go retry.go child_retry.go rerun.go restart.go upgrade.go
+//	Files:        lifecycle*.go change*.go verbs.go retry.go child_*.go rerun.go restart.go upgrade.go
 //	              migration.go skip.go jump.go callbacks.go bulk.go revive*.go recount.go refill.go follow.go
 //	              preview.go intervention.go
 //	Entry points: lifecycleTable State.applyChange State.revive PreviewChange

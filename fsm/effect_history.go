@@ -78,7 +78,7 @@ func (h *effectHistory) failures(yield func(effects.Attempt) bool) {
 
 func (s *State) executionFacts(e *execution) effects.Execution {
 	x := effects.Execution{
-		Status: e.status, Reviving: e.sweep == sweepReviving, EarlierRounds: e.lineage().round > 0 && s.since(retriesResumeChildren),
+		Status: e.status, Reviving: e.sweep == sweepReviving, EarlierRounds: e.lineage().hasEarlierCalls() && s.since(retriesResumeChildren),
 		UndoStarted: e.undoStarted(), FailedCompensations: e.failedCompensations() > 0, RequestRead: e.requestLinks().read,
 	}
 	if f := e.function; f != nil {
@@ -89,8 +89,10 @@ func (s *State) executionFacts(e *execution) effects.Execution {
 }
 
 // undoStarted reports whether the server has started a compensation or the failure workflow of e.
-func (e *execution) undoStarted() bool {
-	return e.compensated() || e.failing || !e.linked().failureWorkflow.IsZero()
+func (e *execution) undoStarted() bool { return e.compensated() || e.startedFailureWorkflow() }
+
+func (e *execution) startedFailureWorkflow() bool {
+	return e.failing || !e.linked().failureWorkflow.IsZero()
 }
 
 func (f *fragment) facts() effects.Call {
@@ -100,6 +102,7 @@ func (f *fragment) facts() effects.Call {
 		Unstarted: c.unstarted || c.refused || c.reused, Shielded: c.shielded, UsesModel: c.isModelCall() || c.childUsedModel, Received: c.signal != 0,
 		Compensation: c.compensation, Targeted: c.compensatedKey != "", Undoes: c.undoes,
 		Strict: c.strict || c.strictChild, FirstFailure: c.firstFailure, AfterFailure: c.afterFailure,
+		Digest: c.digest, Key: c.recordedKey(), Repeats: c.options().repeats,
 		Declares: c.compensatedBy != "", Recorded: c.row != 0, Overridden: c.replaced,
 		ChildLeftEffects: c.childLeftEffects, ChildIntact: c.childIntact && c.childGeneration == 0,
 	}
@@ -120,5 +123,5 @@ func (s *State) dispatchFacts(e *execution, t *task) effects.Dispatch {
 }
 
 func (x *callRerun) facts() effects.Rerun {
-	return effects.Rerun{Call: x.id, Entry: x.entry, KeepsCall: x.completes}
+	return effects.Rerun{Call: x.id, Entry: x.entry, KeepsCall: x.completes, Marks: x.marks}
 }

@@ -217,7 +217,7 @@ func TestEntityCallIsReplacedByTheRetryOfItsParent(t *testing.T) {
 		parent.report(AdvanceFunction{Then: ThenFail, Cause: "a"})
 		w.must(setEntity("a", `{"n":1}`))
 		if res := w.do(&RetryExecution{Exec: parent.id}); paid {
-			wantRejected(t, res, Conflict, `runs "pay", "E.m" again with new`)
+			wantRejected(t, res, Conflict, `runs "E.m", "pay" again with the same`)
 		} else if w.next(`{"n":1}`).id == f.id {
 			t.Error("the retry resumed the failed call")
 		}
@@ -232,7 +232,7 @@ func TestRetryDoesNotRepeatAnUncertainStepOfAMethod(t *testing.T) {
 	f.record(localStep("pay"))
 	w.must(&TerminateExecution{Exec: f.id})
 	parent.report(AdvanceFunction{Then: ThenFail, Cause: "a"})
-	wantRejected(t, w.do(&RetryExecution{Exec: parent.id}), Conflict, `runs "pay", "E.m" again with new`)
+	wantRejected(t, w.do(&RetryExecution{Exec: parent.id}), Conflict, `runs "E.m", "pay" again with the same`)
 }
 
 func TestCompensationThatNeedsItsOwnLockFailsAtOnce(t *testing.T) {

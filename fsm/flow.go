@@ -305,7 +305,7 @@ func (s *State) recover(r *run, at **task) bool {
 		s.failTotal(r, t, tt)
 		return false
 	}
-	if t.status.Retriable() && retried(n.Kind) && s.hasAttemptLeft(r.e, t, n, tt) {
+	if t.status.Retriable() && retried(n.Kind) && s.hasAttemptLeft(r.e, t, n, tt) && !s.retryNeedsPlan(r.e, t) {
 		s.retryTask(r, t, n, tt)
 		return false
 	}

@@ -122,8 +122,8 @@ func RerunWarning(v View, past Past, c *RerunExecution) (string, error) {
 		return warning, nil
 	}
 	at := s.execOf(t)
-	x := s.newCallRerun(at, t, c.AsResult)
-	x.response = s.firstResponse(at, x)
+	x, _ := s.selectRerun(at, t, c)
+	x.discardsMessages = false // A discard that the caller has requested needs no warning.
 	if text := s.discardedApprovals(at, x); text != "" {
 		warning = join("the rerun discards ", text, ", so that an old approval cannot apply to a new action; ",
 			"send again whatever still applies; ", warning)

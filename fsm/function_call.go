@@ -159,6 +159,7 @@ type callInfo struct {
 	// strictChild means that the child or one of its descendants has made a strict call.
 	strictChild bool
 	keyRetired  bool // see retireStepKey
+	reordered   bool // see markKeptCall
 	// after is the highest journal number at the time of the call. The call may depend on these results.
 	after   uint32
 	version int32
@@ -225,6 +226,7 @@ func (c *callInfo) fields(f *store.Codec) {
 	store.Optional(f, 50, &c.reception, (*reception).fields)
 	f.Flag(80, &c.inline)
 	f.Flag(81, &c.childUsedModel)
+	f.Flag(98, &c.reordered)
 	branchFields(f, &c.branch)
 	f.Flag(105, &c.strict)
 	store.Num(f, 106, &c.firstFailure)
@@ -567,7 +569,7 @@ func (s *State) retryIfAllowed(r *run, t *task) bool {
 	}
 	tt := s.retrySettings(r.e, t, n)
 	switch {
-	case t.status.Retriable() && t.parkingRole() == noParking && !s.totalUsedUp(t, tt) && s.hasAttemptLeft(r.e, t, n, tt):
+	case t.status.Retriable() && t.parkingRole() == noParking && !s.totalUsedUp(t, tt) && s.hasAttemptLeft(r.e, t, n, tt) && !s.retryNeedsPlan(r.e, t):
 		s.retryTask(r, t, n, tt)
 	case s.mustParkCall(r.e, t, n, tt):
 		s.parkCall(r, t)

@@ -37,7 +37,7 @@ type RecordedCall struct {
 	CompensatedBy             string
 	ChangedArguments, Cleanup bool
 	// Retried means that a retry has withdrawn a failure of the call. AfterFailure means that the call may depend on such
-	// a failure, and Handler that the code need not make it again.
+	// a failure, and Handler that the code need not make it again. A rerun sets the first two as well; see markKeptCall.
 	Retried, AfterFailure, Handler bool
 	// Unvalidated means that the worker must accept or reject the result.
 	Unvalidated bool
@@ -114,7 +114,7 @@ func (s *State) journal(r *run, t *task) {
 func (s *State) recordedCall(e *execution, f *fragment, t *task) RecordedCall {
 	c := RecordedCall{
 		ID: f.id.Serial, Ref: t.ref, Name: f.call.name, Kind: f.call.kind, Digest: f.call.digest,
-		Retried: f.call.firstFailure != 0, AfterFailure: f.call.afterFailure, Handler: f.call.handler,
+		Retried: f.call.firstFailure != 0 || f.call.reordered, AfterFailure: f.call.afterFailure, Handler: f.call.handler,
 		Compensation: f.call.compensation, Entry: t.entry, Outcome: outcomeOf(e, &f.call, t),
 		CompensatedBy: f.call.compensatedBy, ChangedArguments: f.call.changedArguments, Cleanup: f.call.cleanup, Inline: f.call.inline,
 		Branch: f.call.branch.Path, Strict: f.call.strict || f.call.strictChild, Key: f.call.recordedKey(), Refused: f.call.refused,

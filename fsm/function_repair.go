@@ -80,6 +80,9 @@ type callRerun struct {
 	// keepsUnregistered and firstEffect are from effects.Partition.
 	keepsUnregistered bool
 	firstEffect       uint32
+	// marks is as in effects.Rerun, and marksBranches enables markKeptCall.
+	marks         *effects.Marks
+	marksBranches bool
 }
 
 func (x *callRerun) fields(f *store.Codec) {
@@ -92,6 +95,8 @@ func (x *callRerun) fields(f *store.Codec) {
 	store.Num(f, 22, &x.firstEffect)
 	f.Flag(80, &x.completes)
 	store.Num(f, 81, &x.response)
+	store.Optional(f, 98, &x.marks, retryMarkFields)
+	f.Flag(99, &x.marksBranches)
 	f.Flag(106, &x.discardsMessages)
 }
 
@@ -133,8 +138,8 @@ func (s *State) rerunFunctionAt(e *execution, t *task, rerun *RerunExecution) *e
 	if e.isFunctionTask(t) {
 		return s.repeatFromStart(e)
 	}
-	f, x, input := s.callOf(t), s.newCallRerun(e, t, rerun.AsResult), rerun.TaskInput
-	x.response, x.discardsMessages = s.firstResponse(e, x), rerun.DiscardMessages
+	f, input := s.callOf(t), rerun.TaskInput
+	x, _ := s.selectRerun(e, t, rerun)
 	if s.pendingCompensations(e) > 0 {
 		p := s.effectsOfRerun(e, x)
 		x.keepsUnregistered, x.firstEffect = p.KeepsUnregistered.Possible(), p.FirstDeleted
@@ -153,7 +158,7 @@ func (s *State) rerunFunctionAt(e *execution, t *task, rerun *RerunExecution) *e
 	return e
 }
 
-// newCallRerun returns the rerun from the call of t.
+// newCallRerun returns the rerun from the call of t, without the decisions of selectRerun.
 func (s *State) newCallRerun(e *execution, t *task, withResult bool) *callRerun {
 	f := s.callOf(t)
 	x := &callRerun{id: f.id.Serial, entry: s.newestAttempt(e, f).entry, keptEntries: s.entriesKeptByRerun(&f.call)}

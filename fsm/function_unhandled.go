@@ -1,6 +1,10 @@
 package fsm
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/pawlhq/pawl/fsm/internal/effects"
+)
 
 // maxUnhandled limits AdvanceFunction.Unhandled.
 const maxUnhandled = 1000
@@ -50,7 +54,10 @@ func (x *functionState) failedBy(t *task) bool {
 }
 
 // unhandledAfter reports whether t is an unhandled failure that followed the call of a rerun. It would fail the
-// function again, and each further rerun would repeat the later calls.
+// function again, and each further rerun would repeat the later calls. With known branches, the marks of the rerun decide instead.
 func (x *functionState) unhandledAfter(rerun *callRerun, t *task) bool {
+	if rerun != nil && rerun.marks != nil {
+		return rerun.marks.Has(t.node.fragment, effects.RunsAgain)
+	}
 	return rerun != nil && len(x.unhandled) > 0 && t.entry > rerun.entry && x.failedBy(t)
 }

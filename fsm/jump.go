@@ -148,7 +148,7 @@ func (s *State) jumpPhase(e *execution) {
 		s.leave(r)
 		return
 	}
-	r.as = &attempt{keep: v.given, edited: v.given, input: v.input}
+	r.as = &attempt{keep: v.given, edit: newInputEdit(v.given), input: v.input}
 	s.make(r, nodeRef{node: int32(v.target)}, 0, 0)
 	s.revived(r)
 }

@@ -158,6 +158,7 @@ var lifecycleTable = [opCount][]lifecycleRule{
 		{featCompensations, check(keepFailedCompensations)},
 		{core, check(findLatestPlan)},
 		{core, check(planRepair)},
+		{featMasks, check(keepMaskedFields)},
 		{core, update(replacePlan)},
 		{featDefaults, update(fillRepairDefaults)},
 		{core, update(replaceInput)},
@@ -168,7 +169,6 @@ var lifecycleTable = [opCount][]lifecycleRule{
 		{featChildren, check(reviveParent)},
 		{featLimits, delegated((*State).admitRevival)},
 		{featSchemas, unaffected("a restart cannot correct the input, so a stricter schema must not block it")},
-		{featMasks, unaffected(takesNoData)},
 		{featStreams, unaffected(keepsStream)},
 	},
 	opUpgrade: {
@@ -186,6 +186,7 @@ var lifecycleTable = [opCount][]lifecycleRule{
 		{core, check(planRepair)},
 		{core, update(finishUpgradePreview)}, // the rules above do not change State
 		{featFunctions, update(prepareUpgrade)},
+		{featMasks, check(keepMaskedFields)},
 		{core, update(replacePlan)},
 		{featSignals, update(discardUpgradeSignals)},
 		{featDefaults, update(fillUpgradeDefaults)},

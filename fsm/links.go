@@ -19,6 +19,7 @@ type links struct {
 
 	request   *requestLinks
 	uncertain *UncertainCalls
+	masks     *earlierMasks
 	lineage
 }
 
@@ -71,6 +72,8 @@ func (l *links) fields(f *store.Codec) {
 	store.Optional(f, 70, &l.options, (*startOptions).fields)
 	f.Flag(80, &l.usedModel)
 	store.Optional(f, 90, &l.toolCall, (*ToolCall).fields)
+	store.Num(f, 98, &l.predecessors)
+	store.Optional(f, 99, &l.masks, (*earlierMasks).fields)
 	f.Flag(106, &l.repairApproved)
 	store.Optional(f, 120, &l.uncertain, (*UncertainCalls).fields)
 	store.Num(f, 121, &l.firstInput)

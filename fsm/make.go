@@ -148,7 +148,7 @@ func (s *State) store(r *run, t *task) *task {
 // addTask makes a record that is open when it is made.
 func (s *State) addTask(r *run, t *task, n *def.Node) {
 	tt := s.typeOf(n)
-	failure := s.evaluateInput(r, t, n, tt)
+	failure := s.attemptInput(r, t, n, tt)
 	switch n.Kind {
 	case def.Join:
 		s.countMembers(r.e, t, n)
@@ -360,18 +360,19 @@ func (s *State) retryTask(r *run, old *task, n *def.Node, tt *def.TaskType) {
 	}
 	t.inheritCompensation(old.rareState().compensation)
 	t.takeCheckpoint(old)
-	s.markEditedInput(t, old.hasEditedInput())
+	s.markEditedInput(t, old.rareState().edit)
 	if r.e.function != nil { // the arguments of a call are no template
 		t.input, r.given = old.input, t.id.Serial
 	} else if r.e.isCompensation(old) {
 		s.leaveInput(r, t, n, old.input)
 	} else if first, ok := s.tasks.Get(TaskID{Exec: r.e.id, Serial: old.retriedOf}); ok && first.passedOn {
 		old.passedOn = true // the flow had gone on from it before a verb tried it again
+		s.markEditedInput(t, newInputEdit(old.hasEditedInput()))
 		s.leaveInput(r, t, n, old.input)
 	} else if old.hasEditedInput() {
 		s.leaveInput(r, t, n, old.input)
 	}
-	failure := s.evaluateInput(r, t, n, tt)
+	failure := s.attemptInput(r, t, n, tt)
 	if failure == "" && s.completeFromCache(r, t, n) {
 		return
 	}

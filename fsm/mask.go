@@ -5,6 +5,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/fsm/store"
 )
 
 // MaskedJSON is a payload in which masked fields and encrypted secrets are hidden. It is read only.
@@ -27,6 +28,9 @@ func (v View) masked(e *execution, payload []byte) MaskedJSON {
 // both now and at the time of the call.
 func (s *State) maskedFields(e *execution) []string {
 	names := s.maskedFieldsOfPlan(s.planOf(e))
+	if e.links != nil && e.links.masks != nil {
+		names = slices.Concat(names, e.links.masks.names)
+	}
 	if e.method != nil && len(e.method.masked) > 0 {
 		return slices.Concat(names, e.method.masked)
 	}
@@ -39,4 +43,30 @@ func (s *State) maskedFieldsOfPlan(p *def.Plan) []string {
 		return p.Masked
 	}
 	return slices.Concat(p.Masked, s.entityMasks(p.Entity))
+}
+
+// masksSurviveVersions is the State version from which keepMaskedFields applies.
+const masksSurviveVersions = Version18
+
+// maxEarlierMasks limits the names that repeated upgrades and restarts can add to an execution.
+const maxEarlierMasks = 10_000
+
+// earlierMasks holds the masked fields of the versions that an execution has left. It is immutable.
+type earlierMasks struct{ names []string }
+
+func (m *earlierMasks) fields(f *store.Codec) { store.Each(f, 1, &m.names, store.Str) }
+
+// keepMaskedFields keeps stored values hidden when an execution moves to a version that does not mask them.
+func keepMaskedFields(s *State, c *change) *Rejection {
+	if !s.since(masksSurviveVersions) || slices.Equal(s.maskedFieldsOfPlan(c.newPlan(s)), s.maskedFieldsOfPlan(s.planOf(c.e))) {
+		return nil
+	}
+	names := slices.Compact(slices.Sorted(slices.Values(s.maskedFields(c.e))))
+	if len(names) > maxEarlierMasks {
+		return reject(Exhausted, "cannot ", c.phrase(), " execution ", c.e.id.String(), ": its versions have more than ", itoa(maxEarlierMasks), " masked fields")
+	}
+	if len(names) > 0 {
+		s.link(c.e, func(l *links) { l.masks = &earlierMasks{names} })
+	}
+	return nil
 }

@@ -39,3 +39,23 @@ func TestArchiveDoesNotIndexSharedArgumentsThatAnEntityMasks(t *testing.T) {
 		}
 	}
 }
+
+func TestAnotherVersionRevealsNoMaskedField(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		w := newTwin(t)
+		w.restoreEvery = 1
+		w.define(workflowWith("w", `"version":1,"maskedFields":["pin"],`, plainStep("a")))
+		id := w.start("w", `{"pin":1,"card":2,"n":3}`)
+		for _, members := range []string{`"version":2,"maskedFields":["card"],`, `"version":3,`} {
+			if w.define(workflowWith("w", members, plainStep("a"))); restart {
+				w.must(&TerminateExecution{Exec: id})
+				w.must(&RestartExecution{Exec: id, Latest: true})
+			} else {
+				w.must(&UpgradeExecution{Exec: id})
+			}
+			if got, want := string(w.execution(id).Input), `{"pin":"***","card":"***","n":3}`; got != want {
+				t.Errorf("restart %t: got %s, want %s", restart, got, want)
+			}
+		}
+	}
+}

@@ -134,9 +134,27 @@ func (s *State) hasLaterAttempt(e *execution, t *task) bool {
 func (p *repairPlanner) add(action types.RepairAction, e *execution, t *task, confirm bool) {
 	s := p.s
 	p.Add(action, effects.Subject{
-		PlannedCall: types.PlannedCall{Ref: visibleRef(s, t), Task: t.id},
+		PlannedCall: types.PlannedCall{Ref: visibleRef(s, t), Task: t.id, Outcome: s.plannedOutcome(e, t)},
 		Name:        s.nodeOf(e, t.node).Name, Definition: s.planOf(e).Name, Strict: e.isCall(t) && s.callOf(t).facts().Strict,
 	}, confirm)
+}
+
+func (s *State) plannedOutcome(e *execution, t *task) types.PlannedOutcome {
+	switch {
+	case s.receivedMessage(e, t):
+		return 0
+	case t.status == TaskStatusCompleted:
+		return types.PlannedCompleted
+	}
+	switch d := s.dispatchFacts(e, t); {
+	case !d.Started && (t.open() || t.status == TaskStatusCanceled || s.isEffect(e, t)):
+		return types.PlannedNotStarted
+	case t.open(), t.status == TaskStatusCanceled, e.isCall(t) && s.callOf(t).call.isUncertain(UnknownOutcome):
+		return types.PlannedUnknown
+	case !d.Started, d.Pure, d.HasChild, t.status == TaskStatusFailedTerminal && !s.followsUnansweredAttempt(e, t):
+		return types.PlannedFailed
+	}
+	return types.PlannedUnknown
 }
 
 // keep lists a task that the repair does not change. It omits values, waits and control flow.
@@ -212,8 +230,10 @@ func (p *repairPlanner) continueStep(e *execution, t *task, mode revivalMode) {
 
 func (p *repairPlanner) rerunFunction(e *execution, c *change) {
 	s, undone := p.s, p.compensatedKeys(e)
-	x := s.newCallRerun(e, c.from, c.rerun().AsResult)
-	x.response, x.discardsMessages = s.firstResponse(e, x), c.rerun().DiscardMessages
+	x, note := s.selectRerun(e, c.from, c.rerun())
+	if note != "" {
+		p.Note(note)
+	}
 	p.eachTask(e, func(t *task) {
 		f := s.callOf(t)
 		replaced := f.id.Serial == x.id && len(c.taskInput) > 0
@@ -230,7 +250,7 @@ func (p *repairPlanner) rerunFunction(e *execution, c *change) {
 			p.resume(e, t, reviveRerun)
 		case !x.completesCallOf(t) && f.call.kind.HasEffect() && s.hasRetriableFailure(t):
 			p.keep(e, t)
-			p.Note("some kept calls have failed, so the function receives their errors again and may repeat its error handling")
+			p.Note("some kept calls have failed, so the function receives their errors again and may repeat its error handling (retry or rerun them afterwards)")
 		default:
 			p.keep(e, t)
 		}
@@ -241,17 +261,16 @@ func (p *repairPlanner) rerunWorkflow(e *execution, c *change) {
 	s, from, draft := p.s, c.from, *e
 	draft.revival = &revival{target: from.id.Serial, undone: s.following(e, from)}
 	newInput := len(c.input) > 0 && e.id == c.id
-	if newInput && len(c.taskInput) == 0 {
-		p.mixInputs(e, from)
-	}
+	mixes := newInput && len(c.taskInput) == 0 && p.mixInputs(types.RepairNewKey, e, from)
 	if !newInput && len(c.taskInput) > 0 && !from.child.IsZero() {
 		p.discardKeptSignals(e, s.signalPrefix(from))
 	}
 	p.eachTask(e, func(t *task) {
 		switch {
+		case mixes && t.ref == from.ref && t.loop == from.loop && t.iteration == from.iteration:
 		case t.id == from.id || s.follows(&draft, t):
 			p.repeat(e, t, nil)
-		case newInput && failedYet(t) && p.mixInputs(e, t):
+		case newInput && failedYet(t) && p.mixInputs(types.RepairSameKey, e, t):
 		default:
 			p.continueStep(e, t, reviveRerun)
 		}
@@ -260,11 +279,11 @@ func (p *repairPlanner) rerunWorkflow(e *execution, c *change) {
 
 // mixInputs lists a JSON step whose next attempt has its recorded input, while its retries read the execution's new
 // input. It reports whether t is such a step.
-func (p *repairPlanner) mixInputs(e *execution, t *task) bool {
-	if !p.s.isEffect(e, t) || !p.s.nodeOf(e, t.node).Kind.Leased() || t.hasEditedInput() {
+func (p *repairPlanner) mixInputs(action types.RepairAction, e *execution, t *task) bool {
+	if !p.s.isEffect(e, t) || !p.s.nodeOf(e, t.node).Kind.Leased() {
 		return false
 	}
-	p.add(types.RepairSameKey, e, t, true)
+	p.add(action, e, t, true)
 	p.Note("a step keeps its recorded input, but its retries read the new input, so both may be sent with one idempotency key (`rerun --task-input` changes all attempts)")
 	return true
 }
@@ -285,7 +304,10 @@ func (p *repairPlanner) rerunCompensation(e *execution, c *change) {
 
 func (p *repairPlanner) upgrade(e *execution, newInput bool) {
 	p.eachTask(e, func(t *task) {
-		if mixes := newInput && e.function == nil && t.open() && p.mixInputs(e, t); !mixes {
+		if t.open() && t.hasEditedInput() {
+			p.Note("a step has a corrected input, and its retries replace only the fields that the upgrade changes")
+		}
+		if mixes := newInput && e.function == nil && t.open() && p.mixInputs(types.RepairSameKey, e, t); !mixes {
 			p.keep(e, t)
 		}
 	})

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 var askFirst = Confirmation{RequireConfirmation: true}
@@ -93,6 +94,42 @@ func TestRerunRedeliversOrDiscardsMessages(t *testing.T) {
 		f.record(signalWait("ok"))
 		f.wantCalls("load completed 1", wait)
 	}
+}
+
+func TestPlanHasTheOutcomeOfEachCall(t *testing.T) {
+	f := newProtocol2Run(t)
+	f.signal("ok", `{}`)
+	f.record(signalWait("ok"))
+	f.completeCall(localStep("paid"))
+	f.failCall(localStep("declined"))
+	f.record(localStep("running"), payIn("queued"))
+	f.must(&TerminateExecution{Exec: f.id})
+	got := map[string]types.PlannedOutcome{}
+	for _, g := range f.dryPlan(&RestartExecution{Exec: f.id}).Groups {
+		got[g.Name] = g.Calls[0].Outcome
+	}
+	want := map[string]types.PlannedOutcome{
+		"ok": 0, "paid": types.PlannedCompleted, "declined": types.PlannedFailed, "running": types.PlannedUnknown, "queued": types.PlannedNotStarted,
+	}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestBulkRetryAdvisesNoRestartOfARepairedChild(t *testing.T) {
+	parent := newProtocol2Run(t)
+	child := parent.callPayingChild()
+	child.failAtStep(parent)
+	parent.must(&Bulk{Verb: BulkRetry, IDs: []ExecID{parent.id}})
+	parent.wantResumed(parent.id, child.id)
+	parent.complete(parent.mustPoll("ship"), `{}`)
+	for range 2 {
+		if f := parent.leaseChild(); f.id == child.id {
+			f.then(ThenReturn)
+		}
+	}
+	items := parent.must(&Bulk{Verb: BulkRetry, IDs: []ExecID{child.id}}).Items
+	wantRejected(t, Result{Rejection: items[0].Rejection}, NothingToRetry, "no further action is needed")
 }
 
 func TestDigestCoversTheRequest(t *testing.T) {
@@ -200,7 +237,7 @@ func TestPlansOfJSONWorkflows(t *testing.T) {
 	wantGroups(t, w.dryPlan(retry), "new! pay 1", "same mail 1", "new sub 1", "new ship 1")
 	wantGroups(t, w.dryPlan(&RetryExecution{Exec: parent.id, ResumeSubworkflows: true}), "same ship 1", "same mail 1", "keep pay 1")
 	wantGroups(t, w.dryPlan(&RestartExecution{Exec: child}), "new! pay 1", "new ship 1", "same mail 1")
-	wantGroups(t, w.dryPlan(&RerunExecution{Exec: child, Task: ship.Task, WorkflowInput: input}), "same! ship 1", "new ship 1", "same mail 1", "keep pay 1")
+	wantGroups(t, w.dryPlan(&RerunExecution{Exec: child, Task: ship.Task, WorkflowInput: input}), "new! ship 1", "same mail 1", "keep pay 1")
 	wantRejected(t, w.do(&RetryExecution{Exec: child, Steps: []string{"ship"}}), Conflict, "is a JSON workflow")
 
 	w.must(&RerunExecution{Exec: child, Task: ship.Task, TaskInput: input, Confirmation: askFirst})

@@ -37,8 +37,10 @@ func (p *repairPlanner) resume(e *execution, t *task, mode revivalMode) {
 		p.Incomplete = true
 	case !resumable || !s.mayHaveUndone(c):
 		p.resumeChild(e, t, c)
-	case !s.leftEffects(c), s.replaceableIfConfirmed(c) && p.approve(c):
+	case !s.leftEffects(c):
 		p.replaceChild(e, owner)
+	case s.replaceableIfConfirmed(c) && p.approve(c):
+		p.replaceApproved(e, owner, c, mode)
 	default:
 		p.keep(e, t)
 	}
@@ -95,7 +97,7 @@ func (p *repairPlanner) replaceChild(e *execution, t *task) {
 	if corrected {
 		p.Note(join("a new child replaces execution ", c.id.String(), " and discards its corrections (retry that execution to keep them)"))
 	}
-	deletedCalls := c.function != nil && c.lineage().round > 0 || c.linked().repeatedBelow != 0
+	deletedCalls := c.function != nil && c.lineage().hasEarlierCalls() || c.linked().repeatedBelow != 0
 	p.add(types.RepairNewKey, e, t, corrected || deletedCalls || c.requestLinks().read)
 	p.repeatAll(c)
 }

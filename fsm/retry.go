@@ -45,6 +45,9 @@ func (c *RetryExecution) do(machine Machine) (Result, *Rejection) {
 	return machine.(*State).applyCommand(c)
 }
 
+// noRetryableTasks is the message of Conductor's API for NothingToRetry.
+const noRetryableTasks = "There are no retryable tasks! Use restart if you want to attempt entire workflow execution again."
+
 func checkRetriable(s *State, c *change) *Rejection {
 	e := c.e
 	switch {
@@ -54,6 +57,8 @@ func checkRetriable(s *State, c *change) *Rejection {
 			inConductor("Workflow is still running.  status=", e.status.String())
 	case e.status == Completed && c.body.(*RetryExecution).selectsCalls():
 		return reject(NothingToRetry, "cannot retry calls of execution ", e.id.String(), ": it is COMPLETED, so its result is final; start a new execution for the failed work")
+	case e.status == Completed && e.lastRetried != 0 && s.since(Repairs): // The retry of its parent or child may have resumed it.
+		return reject(NothingToRetry, "execution ", e.id.String(), " was already repaired and has completed; no further action is needed").inConductor(noRetryableTasks)
 	case s.empty(e):
 		return reject(Conflict, "cannot retry execution ", e.id.String(), ": it ended before its first task; restart it instead").
 			inConductor("Workflow has not started yet")
@@ -61,7 +66,7 @@ func checkRetriable(s *State, c *change) *Rejection {
 	left := maxRetryScan
 	if !s.retriable(e, &left) {
 		return reject(NothingToRetry, "execution ", e.id.String(), " has no failed or canceled task to retry; restart it to run it again from the beginning").
-			inConductor("There are no retryable tasks! Use restart if you want to attempt entire workflow execution again.")
+			inConductor(noRetryableTasks)
 	}
 	return nil
 }

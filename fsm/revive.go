@@ -374,6 +374,7 @@ func failedYet(t *task) bool {
 func (s *State) mark(e *execution, t *task) {
 	if e.function != nil {
 		s.markCall(e, t)
+		s.markKeptCall(e, t)
 		return
 	}
 	if e.revival.mode == reviveRerun && e.revival.target < e.jumped && t.retried && t.status == TaskStatusCanceled {

@@ -267,7 +267,7 @@ type rareState struct {
 	items       *loopItems // DO_WHILE: nil unless it iterates over a list
 	limits      taskLimits // set only while the task is ready, leased or awaited
 	unblockedAt Millis     // lastBlocked at the last change of the limits
-	// reservations is never changed in place. It is a pointer so that this struct fits in 128 bytes.
+	// reservations is never changed in place. It is a pointer to keep this struct small.
 	reservations *[]reservation
 	// compensation is the number of the compensation that this attempt or an earlier one has recorded.
 	compensation uint32
@@ -276,13 +276,13 @@ type rareState struct {
 	// exactTimeout means that the attempt's delay does not extend its timeout.
 	exactTimeout bool
 	lost         bool // the attempt timed out because its short lease expired
-	editedInput  bool // see hasEditedInput
 	parking      parkingRole
 	progress     *progress
+	edit         *inputEdit
 }
 
 func (r *rareState) empty() bool {
-	return !r.lost && !r.editedInput && r.assigned == nil && r.superseded == nil && r.key == keyOrigin{} && r.items == nil && r.limits == "" && r.spared == sparing{} &&
+	return !r.lost && r.edit == nil && r.assigned == nil && r.superseded == nil && r.key == keyOrigin{} && r.items == nil && r.limits == "" && r.spared == sparing{} &&
 		r.compensation == 0 && r.stalls == 0 && r.parking == noParking && !r.exactTimeout && r.unblockedAt == 0 && r.progress == nil && r.reservations == nil
 }
 

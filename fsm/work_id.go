@@ -60,7 +60,12 @@ type lineage struct {
 	round uint32
 	// revivals also counts retries.
 	revivals uint32
+	// predecessors counts the replaced method calls that had the same identity; see inheritIdentity.
+	predecessors uint32
 }
+
+// hasEarlierCalls reports whether the work may include calls for which the execution has no record.
+func (l lineage) hasEarlierCalls() bool { return l.round > 0 || l.predecessors > 0 }
 
 func (e *execution) lineage() lineage {
 	if e.links == nil {

@@ -10,7 +10,8 @@ import (
 
 // Before retriesResumeChildren, the retry of a function starts its failed children again from the beginning. If all
 // effects of the earlier child still stand, the new child gets the same identity, so providers deduplicate them. If they
-// were all undone, it is new work. In any other case the retry is refused. In later versions, a new child is always new work.
+// were all undone, it is new work. In any other case the retry is refused. In later versions, a new child is new work,
+// except in child_replacement.go.
 
 // calledChildWork returns the identity of the child that an attempt of a function's call is about to start.
 func (s *State) calledChildWork(e *execution, t *task) WorkID {
@@ -28,7 +29,7 @@ func (s *State) calledChildWork(e *execution, t *task) WorkID {
 	}
 	// A terminated parent never learns how its child has ended, so assume the worst until noteChildEnd.
 	c.childIntact, c.childLeftEffects = false, c.kind == def.CallChild
-	return e.work().derive(workOfChild, s.idempotencyKey(t).String(), uint64(c.childGeneration))
+	return e.work().derive(workOfChild, s.idempotencyKey(t).String(), uint64(e.lineage().predecessors)<<32|uint64(c.childGeneration))
 }
 
 // noteChildEnd remembers whether the effects of a function's child stand, because the child may be archived before a retry.

@@ -84,7 +84,7 @@ func redactPlan(p *fsm.RepairPlan) *fsm.RepairPlan {
 		return nil
 	}
 	redacted := *p
-	redacted.Groups, redacted.Incomplete = nil, true
+	redacted.Groups, redacted.Notes, redacted.Incomplete = nil, nil, true
 	redacted.Summary = "listing the calls of a plan requires the permission " + string(access.ExecutionRead)
 	if p.NeedsConfirmation {
 		redacted.Summary = "the repair may repeat an effect or continue past an error handler; " + redacted.Summary
@@ -110,13 +110,16 @@ func wirePlan(p *fsm.RepairPlan) *apiv1.RepairPlan {
 	m := &apiv1.RepairPlan{
 		ExecutionId: p.Exec.String(), Digest: p.Digest, Summary: validText(p.Summary), NeedsConfirmation: p.NeedsConfirmation, Incomplete: p.Incomplete,
 	}
+	for _, note := range p.Notes {
+		m.Notes = append(m.Notes, validText(note))
+	}
 	for _, g := range p.Groups {
 		group := &apiv1.RepairGroup{
 			Action: apiv1.RepairGroup_Action(g.Action), Name: validText(g.Name), Definition: validText(g.Definition),
 			Count: g.Count, NeedsConfirmation: g.NeedsConfirmation, Strict: g.Strict,
 		}
 		for _, c := range g.Calls {
-			group.Calls = append(group.Calls, &apiv1.PlannedCall{Ref: validText(c.Ref), TaskId: taskIDText(c.Task)})
+			group.Calls = append(group.Calls, &apiv1.PlannedCall{Ref: validText(c.Ref), TaskId: taskIDText(c.Task), Outcome: apiv1.PlannedCall_Outcome(c.Outcome)})
 		}
 		m.Groups = append(m.Groups, group)
 	}

@@ -20,6 +20,7 @@ type RepairPlan struct {
 	Exec    ExecID
 	Digest  string
 	Summary string
+	Notes   []string // the parts of Summary that Groups does not express
 	// Groups starts with those that need confirmation. Incomplete means that they do not cover all calls.
 	Groups     []RepairGroup
 	Incomplete bool
@@ -41,9 +42,21 @@ type RepairGroup struct {
 
 // PlannedCall identifies a call by its reference name and its newest attempt.
 type PlannedCall struct {
-	Ref  string
-	Task TaskID
+	Ref     string
+	Task    TaskID
+	Outcome PlannedOutcome
 }
+
+// PlannedOutcome is the outcome of a call before a repair. The numbers are those of the API, and a message has 0.
+type PlannedOutcome uint8
+
+// The values of PlannedOutcome.
+const (
+	PlannedCompleted PlannedOutcome = 1 + iota
+	PlannedFailed
+	PlannedUnknown // the call was dispatched, and may have had its effect
+	PlannedNotStarted
+)
 
 // plannedOverhead is the approximate size of a group or a call in a response, without its names.
 const plannedOverhead = 44

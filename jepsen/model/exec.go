@@ -72,7 +72,7 @@ type Task struct {
 	Type      string
 	Reason    string
 	Input     map[string]any
-	edited    bool  // an operator has provided Input, so later attempts keep it
+	edit      *inputEdit
 	Of        *Task // the attempt that this one replaces
 	Child     *Exec // of a SUB_WORKFLOW
 	Started   *Exec // by a START_WORKFLOW

@@ -225,12 +225,13 @@ func (t *Task) awake() {
 func (e *Exec) attempt(t *Task) *Task {
 	t.retried = true
 	n := e.record(t.step, t.loop, t.Iteration, t.Retry+1)
-	if t.executed || t.edited { // what its input was made of may be another now
+	if evaluated := n.Input; t.executed || t.edit != nil { // what its input was made of may be another now
 		n.Input = copyOf(t.Input).(map[string]any)
+		n.inheritEdit(t, evaluated)
 		n.fresh()
 		e.recall(n)
 	}
-	n.Of, n.first, n.owed, n.edited = t, t.first, t.owed, t.edited
+	n.Of, n.first, n.owed = t, t.first, t.owed
 	return n
 }
 

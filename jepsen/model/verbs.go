@@ -319,10 +319,13 @@ func (e *Exec) rerunFrom(t *Task, input []byte) {
 		x.retried = x.retried && x.Seq < e.jumped || x.retried && slices.ContainsFunc(e.tasks, func(n *Task) bool { return n.Of == x })
 	}
 	if len(input) > 0 {
-		t.Input, t.edited = object(input), true
+		t.Input = object(input)
 	}
 	t.refresh()
 	t.reopenLoops()
+	if len(input) > 0 {
+		t.edit = e.newEdit(e.inputOf(t.step))
+	}
 	for _, x := range e.failed() {
 		x.openLoops()
 		switch {
@@ -428,7 +431,7 @@ func (w *World) Jump(e *Exec, ref string, input []byte) error {
 	}
 	e.make(s, nil)
 	if t := e.latest(ref); t != nil && len(input) > 0 {
-		t.Input, t.edited = object(input), true
+		t.Input, t.edit = object(input), e.newEdit(t.Input)
 	}
 	e.decide()
 	w.settle()

@@ -36,7 +36,7 @@ type Execution struct {
 	Reviving bool
 	// IgnoreReviving selects the rule of State versions before 18, by which a reviving function has left no effect.
 	IgnoreReviving bool
-	// EarlierRounds means that a restart, a rerun or a continuation has deleted calls.
+	// EarlierRounds means that a restart, a rerun or a continuation has deleted calls, or that a replaced method has made some.
 	EarlierRounds bool
 	// UndoStarted means that the server has started a compensation or a failure workflow.
 	UndoStarted bool
@@ -60,6 +60,10 @@ type Call struct {
 	Branch types.Branch
 	// Unseen counts the results up to After that the function had not received yet. It is 0 for an unknown branch.
 	Unseen uint32
+
+	Digest  uint64 // the hash of its arguments
+	Key     string // its step key
+	Repeats uint32 // the id of an earlier call whose idempotency key it shares, or 0
 
 	Unstarted bool // it never ran: it was canceled when it was made, was refused, or reused a result
 	Shielded  bool // a cancellation does not interrupt it

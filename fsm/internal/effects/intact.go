@@ -42,3 +42,32 @@ func Intact(h History, failures iter.Seq[Attempt], passesID func(call uint32) bo
 	}
 	return s.finished(Yes)
 }
+
+// NothingUndone reports whether the records of a finished function show no call that may have undone one of its effects.
+// Unlike Intact, it ignores whether a new run would pass the same arguments.
+func NothingUndone(h History, limit int) Result {
+	x := h.Execution()
+	if x.Reviving || x.UndoStarted || x.FailedCompensations {
+		return Result{Answer: No}
+	}
+	var failures failureIndex
+	s, started := scan{limit: limit}, 0
+	for c := range h.Ascend(0) {
+		if !s.next(c.ID) {
+			break
+		}
+		if c.startedEffect() {
+			if started++; c.Compensation || failures.affects(c) {
+				return s.decided(No, c)
+			}
+		}
+		switch t := h.Attempt(c.ID); {
+		case t.Entry == 0 && !c.Kind.Immediate(): // The function may have dropped the call after any later result.
+			failures.add(c.Branch, c.After+1)
+		case c.Kind == def.CallCancellation, !t.Status.Successful():
+			failures.add(c.Branch, t.Entry)
+		}
+	}
+	// A function that has raised its own error may have undone its work first.
+	return s.finished(answerOf(x.Status != types.Failed || x.FailedByCall || started < 2))
+}

@@ -102,7 +102,7 @@ func (p *Plan) Finish(operation string, id types.ExecID) *types.RepairPlan {
 	confirm := p.Unsafe || p.Incomplete || len(p.groups) > 0 && p.groups[0].NeedsConfirmation
 	p.Hash(operation, id.Hi, id.Lo, bit(p.Incomplete))
 	return &types.RepairPlan{
-		Exec: id, Digest: hex.EncodeToString(p.sum[:digestBytes]), Summary: p.summary(operation),
+		Exec: id, Digest: hex.EncodeToString(p.sum[:digestBytes]), Summary: p.summary(operation), Notes: p.notes,
 		Groups: slices.Clone(p.groups[:min(len(p.groups), maxGroups)]), Incomplete: p.Incomplete || len(p.groups) > maxGroups,
 		NeedsConfirmation: confirm, Enforced: p.Unsafe || confirm && p.Strict,
 	}

@@ -8,12 +8,16 @@ type Rerun struct {
 	Entry uint32 // the journal number of that call's result
 	// KeepsCall means that the call receives a supplied result instead of running again.
 	KeepsCall bool
+	// Marks is from Select. If it is nil, every call that follows the result counts as dependent.
+	Marks *Marks
 }
 
 // Deletes reports whether the rerun deletes a call. It deletes each call that may depend on the replaced result.
 func (x Rerun) Deletes(c Call) bool {
-	return c.ID == x.Call && !x.KeepsCall || c.ID > x.Call && c.After >= x.Entry
+	return c.ID == x.Call && !x.KeepsCall || x.follows(c) && (x.Marks == nil || x.Marks.Has(c.ID, Deleted))
 }
+
+func (x Rerun) follows(c Call) bool { return c.ID > x.Call && c.After >= x.Entry }
 
 // Partition summarizes the dispatched effects that a rerun keeps and deletes.
 type Partition struct {
@@ -32,7 +36,7 @@ func (x Rerun) Partition(h History, limit int) (p Partition) {
 		if c.ID == 0 || !s.next(c.ID) {
 			break
 		}
-		if c.Kind == def.CallCompensation && !x.Deletes(c) {
+		if c.Kind == def.CallCompensation && !x.follows(c) { // A later one that is kept belongs to another branch.
 			lastRegistered = max(lastRegistered, c.After)
 		}
 		if !c.Kind.HasEffect() || c.Compensation {

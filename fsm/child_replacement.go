@@ -1,0 +1,91 @@
+package fsm
+
+import (
+	"bytes"
+
+	"github.com/pawlhq/pawl/fsm/internal/effects"
+	"github.com/pawlhq/pawl/fsm/types"
+)
+
+// The rules in this file keep a new child from repeating the effects of the child that it replaces.
+//
+// An entity method cannot resume, because its state may have changed. Its replacement therefore inherits its identity, so
+// equal steps get the same idempotency keys. The children of the replacement are new work, because the earlier
+// ones may have compensated.
+
+// replacementsAreGuarded is the State version from which these rules apply.
+const replacementsAreGuarded = Version18
+
+// keepsIdentity reports whether the confirmed replacement of the finished child c inherits its identity.
+func (s *State) keepsIdentity(c *execution) bool {
+	if !s.isMethod(c) || c.lineage().round > 0 || !s.since(replacementsAreGuarded) {
+		return false
+	}
+	r := effects.NothingUndone(s.historyOf(c), maxRetryScan)
+	s.spend(r.Rows / effects.RowsPerUnit)
+	return r.Answer == effects.Yes
+}
+
+// inheritIdentity applies keepsIdentity to x, the child that t is about to start. input is as in previousChild.
+func (s *State) inheritIdentity(e *execution, t *task, x *execution, input []byte) {
+	before := s.attemptWithChild(e, t)
+	c, ok := s.resumableChild(e, before)
+	if !ok || !c.linked().repairApproved || !s.keepsIdentity(c) {
+		return
+	}
+	if e.isCall(t) || bytes.Equal(before.input.bytes(), input) {
+		s.link(x, func(l *links) { l.work, l.predecessors = c.work(), c.lineage().predecessors+1 })
+	}
+	s.link(s.executions.Mut(s.changing(c)), func(l *links) { l.repairApproved = false })
+}
+
+// replaceApproved plans the replacement of c, a child that has left effects.
+func (p *repairPlanner) replaceApproved(e *execution, t *task, c *execution, mode revivalMode) {
+	remade := e.function == nil && mode != reviveRetry // State.remake deletes the task that refers to c.
+	if remade || !p.s.keepsIdentity(c) {
+		p.replaceChild(e, t)
+		return
+	}
+	p.add(types.RepairSameKey, e, t, true)
+	p.Note("a method runs again on its entity's current state, so a step gets a new idempotency key if other state, input or time changes its arguments " +
+		"(restart the method instead if one of its steps has undone another)")
+	p.eachTask(c, func(call *task) {
+		if isStepKind(p.s.callOf(call).call.kind) && p.s.isEffect(c, call) {
+			p.add(types.RepairSameKey, c, call, effects.Stands(call.facts(), p.s.dispatchFacts(c, call), false))
+		} else {
+			p.repeat(c, call, nil)
+		}
+	})
+}
+
+func (e *execution) isStrictFunction() bool { return e.function != nil && e.function.strict }
+
+// retryNeedsPlan reports whether the failed attempt t gets no automatic retry. That is so if the parent or the child is strict,
+// and the retry could start a new child that an operator would have to confirm.
+func (s *State) retryNeedsPlan(e *execution, t *task) bool {
+	c, ok := s.resumableChild(e, t)
+	if !ok || !e.isStrictFunction() && !c.isStrictFunction() || !s.since(replacementsAreGuarded) {
+		return false
+	}
+	if s.keepsPreviousChild(e, t) {
+		return false
+	}
+	p := repairPlanner{s: s, left: maxRetryScan}
+	p.replaceChild(e, t)
+	s.spend((maxRetryScan - p.left) / effects.RowsPerUnit)
+	return p.Finish("retry", e.id).NeedsConfirmation
+}
+
+// failForLostChild fails an attempt of a strict function if the child of an earlier attempt was deleted, and reports whether it did.
+func (s *State) failForLostChild(r *run, t *task) bool {
+	if !r.e.isStrictFunction() || s.isUndoTask(r.e, t) || !s.since(replacementsAreGuarded) {
+		return false
+	}
+	before := s.attemptWithChild(r.e, t)
+	if !s.lostChild(r.e, before) {
+		return false
+	}
+	t.child = before.child // so that an operator's retry is refused
+	s.failInline(r, t, TaskStatusFailedTerminal, join("the child ", lostChildReason(t)))
+	return true
+}

@@ -1,0 +1,89 @@
+package fsm
+
+import (
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/def"
+)
+
+func TestReplacedMethodKeepsItsKeysUnlessItMayHaveUndoneWork(t *testing.T) {
+	for end, same := range map[string]bool{"step": true, "handler": false, "own error": false} {
+		w := newEntityRig(newTwin(t))
+		w.a.valueSecret, w.b.valueSecret = "a", "a"
+		parent := protocol2Run{w.startFunction("f")}
+		parent.record(entityChild("a"))
+		keys, seeds, children := map[string]bool{}, map[WorkID]bool{}, map[WorkID]bool{}
+		for round := range 3 {
+			f := w.next(`{}`)
+			if round == 1 { // A replacement that fails early must pass the identity on.
+				f.failBy("")
+			} else {
+				pay := f.record(localStep("pay"))[0]
+				f.finish(pay, `{}`)
+				child := f.callPayingChild()
+				child.then(ThenReturn)
+				keys[pay.Key], seeds[f.lease.ValueSeed], children[child.lease.ValueSeed] = true, true, true
+				switch end {
+				case "step":
+					f.failAtStep()
+				case "handler":
+					f.failWithAlert()
+				default:
+					f.failBy("")
+				}
+			}
+			parent.failBy("a")
+			retry := &RetryExecution{Exec: parent.id}
+			plan := w.dryPlan(retry)
+			if same && round == 0 {
+				wantGroups(t, plan, "same! E.m 1", "same! pay 1", "new! f 1", "same ship 1")
+				wantPlanNote(t, plan, "other state")
+			}
+			retry.Confirm = plan.Digest
+			w.must(retry)
+			parent.resume()
+		}
+		if (len(keys) == 1) != same || (len(seeds) == 1) != same || len(children) != 2 {
+			t.Errorf("%s: got %d keys, %d seeds and %d children, want equal keys = %t and 2 children", end, len(keys), len(seeds), len(children), same)
+		}
+	}
+}
+
+func TestAutomaticRetryDoesNotRepeatAStrictPayment(t *testing.T) {
+	for name, want := range map[string]string{
+		"strict parent": "f failed 1", "strict child": "f failed 1", "deleted": "f failed 1", "not strict": "f open", "no effect": "f open", "resumable": "f open",
+	} {
+		t.Run(name, func(t *testing.T) {
+			parent := newProtocol2Run(t)
+			parent.taskType(`{"name":"f","retryCount":1,"retryDelaySeconds":1}`)
+			parent.report(AdvanceFunction{Calls: []Call{callNamed(def.CallChild, "f")}, Strict: name != "not strict" && name != "strict child"})
+			child := parent.leaseChild()
+			if name != "no effect" {
+				child.completeCall(localStep("pay"))
+			}
+			if name == "resumable" || name == "deleted" {
+				child.failAtStep()
+			} else {
+				child.report(AdvanceFunction{Then: ThenFail, Strict: name == "strict child"})
+			}
+			if name == "deleted" {
+				parent.must(&DeleteExecution{Exec: child.id})
+			}
+			parent.tick(2000)
+			parent.wantCalls(want)
+		})
+	}
+}
+
+func TestJSONParentDoesNotRepeatAStrictPayment(t *testing.T) {
+	f := newProtocol2Run(t)
+	f.taskType(`{"name":"sub","retryCount":1,"retryDelaySeconds":0}`)
+	f.define(workflow("p", stepWith("sub", `"type":"SUB_WORKFLOW","subWorkflowParam":{"name":"f"}`)))
+	id := f.start("p", `{}`)
+	child := f.leaseChild()
+	child.completeCall(localStep("pay"))
+	child.report(AdvanceFunction{Then: ThenFail, Strict: true})
+	if got := f.execution(id).Status; got != Failed {
+		t.Errorf("got %s, want FAILED", got)
+	}
+}
