@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/pawlhq/pawl/cluster/clock"
+	"github.com/pawlhq/pawl/cluster/raftadapter"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/internal/syncx"
 )
@@ -383,11 +384,13 @@ func (p *Proposer) Run(ctx context.Context) error {
 // hand gives entries to raft, one at a time: raft takes one when it has written the
 // one before, which is the pace of everything here.
 func (p *Proposer) hand(ctx context.Context) {
+	stopped := make(chan struct{})
+	defer close(stopped)
 	for {
 		select {
 		case f := <-p.ready:
 			future := p.raft.Apply(f.data, 0)
-			p.wg.Go(func() { p.answered(f, future.Error()) })
+			p.wg.Go(func() { p.answered(f, raftadapter.Await(future, stopped)) })
 		case <-ctx.Done():
 			return
 		}
