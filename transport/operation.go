@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"connectrpc.com/connect"
@@ -130,6 +131,16 @@ func serviceOf[T any](build func(T, ...connect.HandlerOption) (string, http.Hand
 	}
 }
 
+// lazyHandler builds the handler at its first request. A service has one handler for each set of limits, and building
+// all of them would be the most expensive part of starting an empty node.
+func (build service) lazyHandler(options ...connect.HandlerOption) http.Handler {
+	handler := sync.OnceValue(func() http.Handler {
+		_, h := build(options...)
+		return h
+	})
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handler().ServeHTTP(w, r) })
+}
+
 // addProcedures gives the row of every RPC in the API's descriptors a handler with the row's limits.
 func (rt *router) addProcedures(services []service, common []connect.HandlerOption) {
 	type variant struct {
@@ -153,7 +164,7 @@ func (rt *router) addProcedures(services []service, common []connect.HandlerOpti
 			panic("transport: " + op.name + " has no service in Server.services")
 		}
 		if built[key] == nil {
-			_, built[key] = byPrefix[prefix](append(slices.Clip(common), connect.WithReadMaxBytes(op.maxBytes), connect.WithCompressMinBytes(compressMin))...)
+			built[key] = byPrefix[prefix].lazyHandler(append(slices.Clip(common), connect.WithReadMaxBytes(op.maxBytes), connect.WithCompressMinBytes(compressMin))...)
 		}
 		op.handler = built[key]
 	}

@@ -71,7 +71,7 @@ func (a *API) springInfo(*call) (any, error) {
 
 func (a *API) version(*call) (any, error) { return plain(a.deps.Version), nil }
 
-func (a *API) apiDocs(*call) (any, error) { return Payload(a.document), nil }
+func (a *API) apiDocs(*call) (any, error) { return Payload(a.document()), nil }
 
 func (a *API) config(*call) (any, error) {
 	return map[string]any{"version": a.deps.Version, "node": a.deps.Node(), "lateTaskUpdates": a.late.Load()}, nil

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -34,7 +35,7 @@ type API struct {
 	deps     Deps
 	routes   []route
 	tree     *tree
-	document []byte
+	document func() []byte // builds the OpenAPI document on first use
 	// late counts reports on tasks that had ended already, or whose lease was over.
 	late   atomic.Int64
 	polled polled
@@ -44,7 +45,7 @@ type API struct {
 func New(d Deps) *API {
 	a := &API{deps: d, routes: table()}
 	a.tree = newTree(a.routes)
-	a.document = openAPI(a.routes, d.Version)
+	a.document = sync.OnceValue(func() []byte { return openAPI(a.routes, d.Version) })
 	return a
 }
 
