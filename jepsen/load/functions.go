@@ -136,6 +136,9 @@ func (b *Bench) functions(ctx context.Context, out *Figures) (err error) {
 
 // compare runs JSON, the function twice, and JSON again, so that a drift of the machine's speed affects both alike.
 func (b *Bench) compare(ctx context.Context, steps, inFlight int) (_ Comparison, err error) {
+	if b.Brief && steps == manySteps { // Even the shortest run completes every execution that is in flight.
+		inFlight = usualLoad
+	}
 	fmt.Fprintf(b.Talk, "%d steps, %d in flight, four times for %d s\n", steps, inFlight, b.Seconds)
 	workflow, source := sequence(steps)
 	if err := b.client.Apply(ctx, source); err != nil {
