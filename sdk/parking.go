@@ -52,9 +52,9 @@ func (c *Client) ResumeAsNewWork(ctx context.Context, calls ParkedCalls) (int, e
 	return c.resolveParked(ctx, calls, &apiv1.ResolveParkedRequest{Action: apiv1.ResolveParkedRequest_RESUME, NewWork: true})
 }
 
-// CompleteAsSameWork is like CompleteParked, but gives a possible repeat the result of the call with the reference
-// name earlier. If that call has not completed, the step runs with its arguments and idempotency key.
-// It requires call.Execution and call.Call.
+// CompleteAsSameWork is like CompleteParked, but gives a possible repeat the result or error of the call with the
+// reference name earlier. If that call is held for a retry, it runs first.
+// CompleteAsSameWork requires call.Execution and call.Call.
 func (c *Client) CompleteAsSameWork(ctx context.Context, call ParkedCalls, earlier string) (int, error) {
 	return c.resolveParked(ctx, call, &apiv1.ResolveParkedRequest{Action: apiv1.ResolveParkedRequest_COMPLETE, SameAs: earlier})
 }

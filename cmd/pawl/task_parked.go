@@ -27,7 +27,7 @@ func newTaskParked(g *globals) *cobra.Command {
 		}),
 		newParkedAction(g, apiv1.ResolveParkedRequest_COMPLETE, "completed", &cobra.Command{
 			Use: "complete", Short: "Complete parked calls with a result",
-			Long:    "Complete parked calls with a result. The steps do not run. Write a value that\nis not an object as {\"result\": VALUE}.\n\nIf a call repeats the work of an earlier call, --same-as gives it that result.\nIf the earlier call has not completed, the step runs with the earlier arguments\nand idempotency key.",
+			Long:    "Complete parked calls with a result. The steps do not run. Write a value that\nis not an object as {\"result\": VALUE}.\n\nIf a call repeats the work of an earlier call, --same-as gives it the result\nor error of that call. If that call is held for a retry, it runs first.",
 			Example: "  pawl task parked complete --execution 3f-05c2-a71 --call charge --result '{\"paid\":true}'\n  pawl task parked complete --execution 3f-05c2-a71 --call pay__2 --same-as pay",
 		}))
 }

@@ -84,6 +84,6 @@ func printPossibleRepeat(cmd *cobra.Command, parked, earlier *apiv1.Task) {
 	if earlier.Status == apiv1.Task_COMPLETED {
 		fmt.Fprintln(out, "If it is the same work, use the earlier result:\n  "+h.lines[1])
 	} else if earlier.Id != "" {
-		fmt.Fprintln(out, "If it is the same work, run it with the earlier arguments and idempotency key:\n  "+h.lines[1])
+		fmt.Fprintln(out, "If it is the same work, use the earlier call's result or error:\n  "+h.lines[1])
 	}
 }

@@ -81,7 +81,7 @@ export function repeatActions(task: Task): Action[] {
     {
       ...answer(({ earlier }) => ({ action: 'COMPLETE', sameAs: earlier })),
       label: 'Treat as same work',
-      says: 'The call returns the result of the earlier call. If that call has not completed, the step runs with the earlier arguments and idempotency key.',
+      says: 'The call does not run, and gets the result or error of the earlier call. If the earlier call is held for a retry, it runs first.',
       fields: {
         earlier: { label: 'Earlier call', initial: mayRepeat, hint: 'A call of this step that followed the failure.' },
         reason: reasonField,
