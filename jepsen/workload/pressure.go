@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
@@ -76,7 +77,7 @@ func concurrently(n int, do func(i int) error) error {
 
 // prepare starts the targets, and checks that the cluster accepts every source while it has memory.
 func (f *flood) prepare(ctx context.Context) (err error) {
-	for _, name := range []string{pressureCalls, pressureInbox, pressureSmall} {
+	for _, name := range []string{pressureCalls, pressureInbox, pressureSmall, pressurePark} {
 		if _, err := f.Functions().Register(ctx, &apiv1.RegisterFunctionRequest{Name: name, Version: 1}); err != nil {
 			return err
 		}
@@ -136,11 +137,26 @@ func (f *flood) startTargets(ctx context.Context, s *source) ([]target, error) {
 			_, err = f.Executions().Pause(ctx, &apiv1.PauseExecutionRequest{ExecutionId: e.ID})
 		case s.target == pressureSaga:
 			err = f.end(ctx, e)
+		case s.target == pressurePark:
+			err = f.awaitParked(ctx, e.ID)
 		case s.target == pressureHook:
 			targets[i].callback, err = callbackPath(ctx, e.ID)
 		}
 		return err
 	})
+}
+
+// awaitParked waits until an execution has a parked call.
+func (f *flood) awaitParked(ctx context.Context, id string) error {
+	ctx, cancel := context.WithTimeout(ctx, endWithin)
+	defer cancel()
+	for Pause(ctx, 20*time.Millisecond) == nil {
+		got, err := f.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id})
+		if err != nil || got.Execution.ParkedCalls > 0 {
+			return err
+		}
+	}
+	return errors.New("execution " + id + " has no parked call")
 }
 
 func (f *flood) started(t target) {
@@ -224,7 +240,7 @@ func (f *flood) complete(ctx context.Context, t target) error {
 	if t.definition == pressureSaga {
 		return f.end(ctx, e)
 	}
-	if t.definition == pressureHold {
+	if t.definition == pressureHold || t.definition == pressurePark {
 		if err := e.Terminate(ctx, "the run is over"); !errors.Is(err, pawl.ErrConflict) {
 			return err
 		}

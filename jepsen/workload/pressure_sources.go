@@ -43,6 +43,7 @@ const (
 	pressureJob   = "pressure_job"   // runs a script and a schema check on the leader after a signal
 	pressureDesk  = "pressure_desk"  // answers its kept requests after a signal
 	pressureHook  = "pressure_hook"  // waits for a callback
+	pressurePark  = "pressure_park"  // has a parked call, and then waits until it is terminated
 	pressureStore = "pressure_store" // an entity type with large states
 )
 
@@ -94,6 +95,7 @@ var sources = []source{
 		body: `"name":"pressure_store.put","input":` + strconv.Quote(`{"entityKey":"$N","n":$N,"pad":"$PAD"}`)},
 	{commands: "SetEntity", path: "EntityService/Set", body: `"type":"pressure_store","key":"$N","state":` + padded, kib: 200, entity: true},
 	{commands: "CompleteCallback", path: "$CALLBACK", body: paddedObject, kib: 240, target: pressureHook},
+	{commands: "ResolveParked", path: "TaskService/ResolveParked", body: onTarget + `"action":"COMPLETE","ref":"pressure_outage","result":` + padded, kib: 240, target: pressurePark},
 	{commands: "PublishEvent", path: "EventService/Publish", body: `"event":"conductor:pressure","messageId":"$N","payload":` + padded, kib: 200},
 	{commands: "RunSchedule", path: "ScheduleService/Run", body: `"name":"pressure"`},
 	{commands: "PutDefinition", path: "DefinitionService/Apply", body: named(`"version":1,"description":"$PAD","tasks":[` + gateTask + `]`), kib: 120,
@@ -139,6 +141,7 @@ var pressureHandlers = []string{
 
 var pressureDocuments = []string{
 	`{"name":"pressure_result","retryCount":3,"retryDelaySeconds":0}`,
+	`{"name":"pressure_outage","retryCount":0,"park":true}`,
 	`{"name":"pressure_gate","version":1,"tasks":[` + gateTask + `],"outputParameters":{"n":"${workflow.input.n}"}}`,
 	`{"name":"pressure_hold","version":1,"tasks":[` + holdTask + `],"outputParameters":{"n":0}}`,
 	`{"name":"pressure_hold","version":2,"tasks":[` + holdTask + `],"outputParameters":{"n":0}}`,
@@ -177,6 +180,13 @@ func handlePressure(w *pawl.Worker) {
 		}
 		return in, nil
 	})
+	outage := pawl.NewStep("pressure_outage", func(context.Context, struct{}) (paddedState, error) {
+		return paddedState{}, errors.New("a planned failure")
+	})
+	w.Add(outage, pawl.NewFunction(pressurePark, func(c *pawl.Context, _ struct{}) (struct{}, error) {
+		outage.Must(c, struct{}{})
+		return pawl.WaitFor[struct{}](c, "gate")
+	}))
 	w.Add(echo, pawl.NewFunction(pressureInbox, readInbox))
 	for name, kib := range map[string]int{pressureCalls: 120, pressureSmall: 1} {
 		w.Add(pawl.NewFunction(name, func(c *pawl.Context, _ struct{}) (int, error) {

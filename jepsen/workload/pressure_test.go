@@ -11,8 +11,6 @@ import (
 var exemptCommands = map[string]string{
 	"AdmitMember": "only a node that joins the cluster causes it",
 	"AcceptLoss":  "a node proposes it only after all copies of some archived history are lost",
-
-	"ResolveParked": "it stores a result only once for each open call, like CompleteTask, and has the same admission class",
 }
 
 func TestPressureCoversEveryCommandThatGrowsState(t *testing.T) {
