@@ -253,6 +253,9 @@ func (s *State) refuseBulkRetry(id ExecID) *Rejection {
 func (s *State) unusedResult(e *execution) string {
 	for c, p := e, s.parentOf(e); p != nil && s.since(retriesResumeChildren); c, p = p, s.parentOf(p) {
 		t, ok := s.findTask(c.parent)
+		if ok && t.parkingRole() == heldAttempt && t.status != TaskStatusCompleted {
+			return join("function ", p.id.String(), " resumes execution ", e.id.String(), " only if its code reaches that call, so running it now may repeat an effect")
+		}
 		if ok && (t.open() || s.isUndoTask(p, t)) {
 			break
 		}

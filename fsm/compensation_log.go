@@ -161,7 +161,7 @@ func (s *State) mayHaveEffect(e *execution, t *task) bool {
 		return true
 	case t.last != 0 && (!n.Kind.Leased() || !s.since(undoneWorkIsGuarded)): // a rerun keeps last from the task that it replaces
 		return true
-	case n.Cache != nil && !t.unfenced, n.Called != 0 && s.callOf(t).call.reused:
+	case n.Cache != nil && !t.unfenced, n.Called != 0 && (s.callOf(t).call.reused || s.callOf(t).call.repeat().prevented()):
 		return false
 	default:
 		return t.status == TaskStatusCompleted || n.Kind == def.Call && t.output.size() > 0

@@ -99,9 +99,9 @@ func (f *fragment) facts() effects.Call {
 	c := &f.call
 	return effects.Call{
 		ID: f.id.Serial, After: c.after, Name: c.name, Kind: c.kind, Branch: c.branch, Unseen: c.unseen,
-		Unstarted: c.unstarted || c.refused || c.reused, Shielded: c.shielded, UsesModel: c.isModelCall() || c.childUsedModel, Received: c.signal != 0,
+		Unstarted: c.unstarted || c.refused || c.reused || c.repeat().prevented(), Shielded: c.shielded, UsesModel: c.isModelCall() || c.childUsedModel, Received: c.signal != 0,
 		Compensation: c.compensation, Targeted: c.compensatedKey != "", Undoes: c.undoes,
-		Strict: c.strict || c.strictChild, FirstFailure: c.firstFailure, AfterFailure: c.afterFailure,
+		Strict: c.strict || c.strictChild, FirstFailure: c.firstFailure, AfterFailure: c.afterFailure, PossibleRepeat: c.repeat().decision != 0,
 		Digest: c.digest, Key: c.recordedKey(), Repeats: c.options().repeats,
 		Declares: c.compensatedBy != "", Recorded: c.row != 0, Overridden: c.replaced,
 		ChildLeftEffects: c.childLeftEffects, ChildIntact: c.childIntact && c.childGeneration == 0,

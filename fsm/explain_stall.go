@@ -1,6 +1,6 @@
 package fsm
 
-// stalled explains a stalled task. It reports whether the task is parked or waits for its next retry, which needs no further
+// stalled explains a stalled task. It reports whether the task is inactive or waits for its next retry, which needs no further
 // explanation. Reason.Until is set only for a retry. The quick retries after a code mismatch do not count, nor does
 // a stopping function, because both may continue without a deployment.
 func (x *explainer) stalled(e *execution, t *task) (inBackoff bool) {
@@ -8,6 +8,13 @@ func (x *explainer) stalled(e *execution, t *task) (inBackoff bool) {
 	switch {
 	case t.isParkedCall():
 		x.parkedCall(e, t)
+		return true
+	case t.isHeld():
+		x.say(WhyHeld, "The retry of this call is held until a worker replays the function and its code reaches the call. Otherwise the call does not run again.")
+		return true
+	case t.isLinked():
+		original := x.s.originalOf(e, t)
+		x.add(Reason{Kind: WhyCalls, Count: 1, Of: []TaskID{original.id}, Text: join("The call is the same work as ", quote(original.ref), ", and waits for its outcome.")})
 		return true
 	case x.s.stalled.Has(t.id):
 	case e.isFunctionTask(t) && t.inRetryDelay() && x.s.taskAt(e, t.retriedOf).status == TaskStatusFailed: // from before Stalls
@@ -35,6 +42,10 @@ func (x *explainer) stalled(e *execution, t *task) (inBackoff bool) {
 
 // parkedCall explains a parked call. It is the only stall with Reason.Names, which has the call's reference name.
 func (x *explainer) parkedCall(e *execution, t *task) {
+	if x.s.parkedClassOf(t) != parkedFailure {
+		x.add(Reason{Kind: WhyStalled, Names: []string{t.ref}, Text: join("The function is stalled at a parked call. ", t.reason)})
+		return
+	}
 	selection := join(" --execution ", e.id.String(), " --call ", quote(t.ref))
 	advice := join("Run it again with `pawl task parked resume", selection, "`, or use `fail` or `complete`.")
 	if x.s.taskAt(e, t.retriedOf).parkingRole() == unusableResult {

@@ -51,6 +51,8 @@ type functionState struct {
 	fairLocal uint32
 	// dropped counts the attempts that stayed open after their drop and that the flow has not finished.
 	dropped uint32
+	// heldFrom is a lower bound for the serials of the held attempts, or 0 if there are none.
+	heldFrom uint32
 	// stop is set while the function is stopping. stopped stays set afterwards, and stopAnnounced means that it has a record.
 	stop                   *functionStop
 	stopped, stopAnnounced bool
@@ -88,6 +90,7 @@ func (x *functionState) fields(f *store.Codec) {
 	store.Each(f, 42, &x.unhandled, store.Num)
 	f.Flag(43, &x.workerCompensated)
 	f.Flag(44, &x.strict)
+	store.Num(f, 90, &x.heldFrom)
 	store.Num(f, 120, &x.rules)
 	f.Flag(121, &x.rulesDiffer)
 	f.Flag(122, &x.strictCalls)

@@ -262,6 +262,7 @@ func (c *AdvanceFunction) do(machine Machine) (Result, *Rejection) {
 
 // changeCalls applies Drops, Interrupts and Notes.
 func (s *State) changeCalls(r *run, c *AdvanceFunction) *Rejection {
+	s.releaseDetached(r, c)
 	for _, ref := range c.Drops {
 		if rej := s.dropCall(r, ref); rej != nil {
 			return rej
@@ -331,6 +332,9 @@ func (s *State) afterAdvance(e *execution, c *AdvanceFunction) (released bool, r
 		}
 		if !waits {
 			return false, reject(Conflict, "cannot suspend the function: it has no open call that would wake it")
+		}
+		if rej := s.refuseUnreleasableWait(e, c); rej != nil {
+			return false, rej
 		}
 		s.suspend(fn)
 		return true, nil

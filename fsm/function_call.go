@@ -66,6 +66,10 @@ type Call struct {
 	Branch Branch
 	// Strict means that the function must stall instead of guessing which work the call is.
 	Strict bool
+	// MayRepeat is the reference name of an unused call that may be the same work. The new call is then parked.
+	MayRepeat string
+	// MovedValue means that such a call may have received a UUID that an earlier call has used.
+	MovedValue bool
 }
 
 // StartsExecution reports whether the call starts a child or a detached execution.
@@ -95,6 +99,8 @@ func (c *Call) fields(f *store.Codec) {
 	f.Flag(45, &c.Rejects)
 	f.Flag(46, &c.Validated)
 	f.Flag(80, &c.Inline)
+	store.Str(f, 90, &c.MayRepeat)
+	f.Flag(91, &c.MovedValue)
 	branchFields(f, &c.Branch)
 	f.Flag(105, &c.Strict)
 	store.Str(f, 120, &c.Repeats)
@@ -124,7 +130,7 @@ func (c *Call) validate() *Rejection {
 	}
 	return first(checkName("calls.ref", c.Ref, true), checkName("calls.name", c.Name, true), checkObject("calls.input", c.Input),
 		checkName("calls.compensated_by", c.CompensatedBy, false), checkName("calls.replaces", c.Replaces, false), c.validateDelta(), c.validateOptions(), c.validateReception(),
-		c.validateInline(), c.validateBranch(), c.validateKeyOptions())
+		c.validateInline(), c.validateBranch(), c.validateKeyOptions(), c.validateMayRepeat())
 }
 
 func reservedStep(name string) bool { return strings.HasPrefix(name, "$") || def.IsBuiltIn(name) }
@@ -296,7 +302,7 @@ func (s *State) recordCalls(r *run, fn *task, report *AdvanceFunction) ([]CallRe
 			if x := s.callOf(t).call; x.kind != c.Kind || x.name != c.Name || x.digest != c.Digest {
 				return nil, reject(Conflict, "the reference name ", quote(c.Ref), " belongs to another call, ", quote(x.name))
 			}
-		} else if rej := first(s.admitCall(r.e, c), s.admitDelta(r.e, c.Delta), s.admitStepKey(r.e, c)); rej != nil {
+		} else if rej := first(s.admitCall(r.e, c), s.admitDelta(r.e, c.Delta), s.admitStepKey(r.e, c), s.admitPossibleRepeat(r.e, c)); rej != nil {
 			return nil, rej
 		} else {
 			t = s.makeCall(r, c, after, fn, report)
@@ -361,7 +367,7 @@ func (s *State) makeCall(r *run, c *Call, after uint32, fn *task, report *Advanc
 		return s.completeImmediate(r, t, c.Kind)
 	case s.interruptsNewCall(r.e, c, report):
 		return s.interruptNewCall(r, t)
-	case c.hasStepKey() && s.reuseResult(r, t):
+	case s.parksNewCall(r, c, t), c.hasStepKey() && s.reuseResult(r, t):
 		return t
 	case c.Local && c.Domain == "" && c.Kind == def.CallStep && s.leaseLocally(r, t, n, fn, report.StepLease):
 		return t
@@ -391,7 +397,7 @@ func (s *State) newReportedCall(r *run, c *Call, after uint32, report *AdvanceFu
 	if c.Strict && c.Kind.HasEffect() {
 		s.noteStrictCall(r.e)
 	}
-	if c.Key == "" && s.callOf(t).call.options().repeats != 0 && !s.interruptsNewCall(r.e, c, report) {
+	if c.Key == "" && s.callOf(t).call.options().repeats != 0 && !c.isPossibleRepeat() && !s.interruptsNewCall(r.e, c, report) {
 		s.markUncertain(r.e, t, AssumedRetry)
 	}
 	return t, n
@@ -517,6 +523,8 @@ func (s *State) dropCall(r *run, ref string) *Rejection {
 	if rej != nil {
 		return rej
 	}
+	s.dropLink(r, t)
+	t = s.taskAt(r.e, t.id.Serial)
 	if s.noteOutcome(r.e, t, false); s.dropEffect(r, t) {
 		return nil
 	}
@@ -549,11 +557,11 @@ func (s *State) finishCall(r *run, t *task) {
 		return
 	case x.stop != nil && x.stop.failedTask == t.id.Serial: // its timeout has stopped the function
 		x.cause = t.id.Serial
-		s.journal(r, t)
+		s.journalWithLinked(r, t)
 		return
 	}
 	if !s.retryIfAllowed(r, t) {
-		s.journal(r, t)
+		s.journalWithLinked(r, t)
 		return
 	}
 	if next := s.taskAt(r.e, r.e.nextSerial-1); s.mustInterrupt(r.e, next) {

@@ -66,6 +66,7 @@ func (s *State) registerCompensation(e *execution, t *task, c *Call) {
 	}
 	if c.Replaces != "" {
 		declaring, _ := s.latestOf(e, c.Replaces)
+		declaring = s.originalOf(e, declaring)
 		for _, f := range s.callsSharingKey(s.callOf(declaring)) {
 			s.dropRowOf(e, f)
 			s.fragments.Mut(f).call.replaced = true

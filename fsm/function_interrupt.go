@@ -96,7 +96,7 @@ func (s *State) interruptible(e *execution, t *task) bool {
 	case c.compensation:
 		return false
 	case c.detached() && x.protocol2:
-		return x.stop != nil && x.stop.forced
+		return x.stop != nil && (x.stop.forced || t.isInactive())
 	default:
 		return x.stop != nil || c.interrupted || c.dropped || t.node.fragment < x.cancelBelow && !c.shielded
 	}
@@ -105,16 +105,17 @@ func (s *State) interruptible(e *execution, t *task) bool {
 // leasedToWorker reports whether a worker is running the attempt.
 func (t *task) leasedToWorker() bool { return t.place == placeLeased && t.job == jobNone }
 
-// mustInterrupt reports whether t is an open attempt that no worker runs and that may not continue.
+// mustInterrupt reports whether t is an open attempt that no worker runs and that may not continue. A linked
+// attempt ends with its original instead.
 func (s *State) mustInterrupt(e *execution, t *task) bool {
-	return t.open() && !t.leasedToWorker() && s.interruptible(e, t) && !s.recoversOutcome(e, t)
+	return t.open() && !t.leasedToWorker() && !t.isLinked() && s.interruptible(e, t) && !s.recoversOutcome(e, t)
 }
 
 // recoversOutcome reports whether t repeats an attempt whose lease was lost. A first cancellation lets it run, because
 // the function can register a compensation only if it learns the outcome.
 func (s *State) recoversOutcome(e *execution, t *task) bool {
 	x, c := e.function, &s.callOf(t).call
-	if !x.protocol2 || x.stop != nil || x.repeats > 0 || c.dropped || c.compensatedBy != "" || t.last != 0 && !t.returned || t.isParkedCall() {
+	if !x.protocol2 || x.stop != nil || x.repeats > 0 || c.dropped || c.compensatedBy != "" || t.last != 0 && !t.returned || t.isInactive() {
 		return false
 	}
 	before, ok := s.tasks.Get(TaskID{Exec: e.id, Serial: t.retriedOf})
@@ -135,7 +136,7 @@ func (s *State) interruptCall(r *run, t *task, again bool) {
 		s.scratch.soon = append(s.scratch.soon, item{kind: itemCancel, exec: child.id, reason: r.e.cancelReason(), done: cancelAgain})
 	case runs:
 		s.cancelChild(t, r.e.cancelReason())
-	case (x.protocol2 || x.stop != nil) && child != nil && child.parent == t.id: // its result is still on the agenda
+	case (x.protocol2 || x.stop != nil) && child != nil && child.parent == t.id && (!t.isHeld() || child.status == Completed): // its result is still on the agenda
 		s.scratch.soon = append(s.scratch.soon, item{kind: itemReport, exec: child.id})
 	case x.stop != nil: // a paused execution would hold the result, and could not end
 		t = s.interrupt(r, t)
@@ -152,11 +153,18 @@ func (s *State) requestInterrupt(r *run, ref string) *Rejection {
 	if rej != nil {
 		return rej
 	}
+	if t.isLinked() {
+		t = s.originalOf(r.e, t)
+	}
+	s.interruptOnRequest(r, t)
+	return nil
+}
+
+func (s *State) interruptOnRequest(r *run, t *task) {
 	if f := s.callOf(t); !t.passedOn && !f.call.shielded && !f.call.interrupted {
 		s.fragments.Mut(f).call.interrupted = true
 		s.interruptCall(r, t, false)
 	}
-	return nil
 }
 
 // dropEffect marks a call of a protocol 2 function as dropped, and reports whether its attempt stays open. A running
@@ -176,7 +184,7 @@ func (s *State) dropEffect(r *run, t *task) (staysOpen bool) {
 	if t.status == TaskStatusCompleted {
 		s.fragments.Mut(f).call.discarded = true
 	}
-	staysOpen = t.open() && (t.leasedToWorker() || f.call.detached() || s.cancelChild(t, droppedReason))
+	staysOpen = t.open() && (t.leasedToWorker() || f.call.detached() && !t.isInactive() || s.cancelChild(t, droppedReason))
 	if staysOpen {
 		s.fragments.Mut(f).call.dropped = true
 		r.e.function.dropped++

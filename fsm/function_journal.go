@@ -39,6 +39,11 @@ type RecordedCall struct {
 	// Retried means that a retry has withdrawn a failure of the call. AfterFailure means that the call may depend on such
 	// a failure, and Handler that the code need not make it again. A rerun sets the first two as well; see markKeptCall.
 	Retried, AfterFailure, Handler bool
+	// Held means that the call runs only after NoteReached.
+	Held bool
+	// Undecided means that no operator has resolved this possible repeat. SameAs names the call whose outcome it gets.
+	Undecided bool
+	SameAs    string
 	// Unvalidated means that the worker must accept or reject the result.
 	Unvalidated bool
 	// UnknownOutcome means that the call has ended without a result, but may have had its effect.
@@ -119,9 +124,13 @@ func (s *State) recordedCall(e *execution, f *fragment, t *task) RecordedCall {
 		CompensatedBy: f.call.compensatedBy, ChangedArguments: f.call.changedArguments, Cleanup: f.call.cleanup, Inline: f.call.inline,
 		Branch: f.call.branch.Path, Strict: f.call.strict || f.call.strictChild, Key: f.call.recordedKey(), Refused: f.call.refused,
 	}
+	c.Held, c.Undecided, c.SameAs = c.Outcome == CallOpen && t.isHeld(), f.call.repeat().decision == repeatUndecided, f.call.repeat().sameAs
 	if c.Outcome != CallOpen {
 		c.Output, c.Reason = expr.OnlyEncrypted(t.output.bytes()), t.reason
 		c.Request, c.Unvalidated = f.call.received().request, f.call.unvalidated(t)
+		if c.SameAs != "" {
+			f = s.callOf(s.originalOf(e, t))
+		}
 		c.UnknownOutcome = c.Outcome != CallCompleted && f.call.isUncertain(UnknownOutcome)
 	}
 	return c

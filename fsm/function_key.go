@@ -76,7 +76,7 @@ func (s *State) admitStepKey(e *execution, c *Call) *Rejection {
 	switch f := s.repeatedCall(e, c); {
 	case c.Repeats != "" && s.namedByRepeats(e, c) == nil:
 		return badField("calls.repeats", "execution ", e.id.String(), " has no call ", quote(c.Repeats), " with the same kind, name and key")
-	case f != nil && f.call.digest != c.Digest:
+	case f != nil && f.call.digest != c.Digest && !c.isPossibleRepeat():
 		return reject(Conflict, "the call ", quote(c.Ref), " has the key of ", quote(s.taskAt(e, f.id.Serial).ref),
 			", but other arguments; give different work a different key")
 	}
@@ -85,27 +85,38 @@ func (s *State) admitStepKey(e *execution, c *Call) *Rejection {
 
 // reuseResult completes the first attempt of a keyed step if an earlier call has done its work, and reports whether it did.
 func (s *State) reuseResult(r *run, t *task) bool {
-	f := s.callOf(t)
-	previous, ok := s.fragments.Get(TaskID{Exec: r.e.id, Serial: f.call.options().repeats})
-	if !ok {
+	done := s.completedWithKey(r.e, s.callOf(t))
+	if done == nil {
 		return false
 	}
-	done := s.newestAttempt(r.e, previous)
-	if done.status != TaskStatusCompleted {
-		for _, other := range s.callsSharingKey(previous) {
-			if other.id != f.id && done.status != TaskStatusCompleted {
-				done = s.newestAttempt(r.e, other)
-			}
-		}
-	}
-	if done.status != TaskStatusCompleted {
-		return false
-	}
-	s.fragments.Mut(f).call.reused = true
-	s.spend(done.output.size() / payloadUnit)
-	t.status, t.start, t.output = TaskStatusInProgress, s.now, raw(done.output.given())
+	t.status, t.start = TaskStatusInProgress, s.now
 	t = s.store(r, t)
 	s.scope(r, t, 1)
-	s.emitTask(TaskCompleted, s.endTask(r, t, TaskStatusCompleted, join("the call did not run, because ", quote(done.ref), " has completed with its key")))
+	s.takeResult(r, t, done)
 	return true
+}
+
+// completedWithKey returns the completed attempt of another call that has done the work of the keyed step f, or nil.
+func (s *State) completedWithKey(e *execution, f *fragment) *task {
+	previous, ok := s.fragments.Get(TaskID{Exec: e.id, Serial: f.call.options().repeats})
+	if !ok {
+		return nil
+	}
+	if t := s.newestAttempt(e, previous); t.status == TaskStatusCompleted {
+		return t
+	}
+	for _, other := range s.callsSharingKey(previous) {
+		if other.id != f.id && s.newestAttempt(e, other).status == TaskStatusCompleted {
+			return s.newestAttempt(e, other)
+		}
+	}
+	return nil
+}
+
+// takeResult completes an attempt with the result of done. The caller must be allowed to change t.
+func (s *State) takeResult(r *run, t, done *task) {
+	s.fragments.Mut(s.callOf(t)).call.reused = true
+	s.spend(done.output.size() / payloadUnit)
+	t.output = raw(done.output.given())
+	s.emitTask(TaskCompleted, s.endTask(r, t, TaskStatusCompleted, join("the call did not run, because ", quote(done.ref), " has completed with its key")))
 }

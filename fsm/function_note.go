@@ -24,6 +24,7 @@ const (
 	NoteRejectedSignal                       // the signal does not fit its type, so the call waits again
 	NoteUnused                               // the code has not made the call
 	NoteAccepted                             // the request or callback fits its type
+	NoteReached                              // the code has made the held call
 )
 
 func (n *CallNote) fields(f *store.Codec) {
@@ -33,8 +34,8 @@ func (n *CallNote) fields(f *store.Codec) {
 }
 
 func (n *CallNote) validate() *Rejection {
-	if n.Kind < NoteChangedArguments || n.Kind > NoteAccepted {
-		return badField("notes.kind", "must be CHANGED_ARGUMENTS, CLEANUP, REJECTED_SIGNAL, UNUSED or ACCEPTED")
+	if n.Kind < NoteChangedArguments || n.Kind > NoteReached {
+		return badField("notes.kind", "must be CHANGED_ARGUMENTS, CLEANUP, REJECTED_SIGNAL, UNUSED, ACCEPTED or REACHED")
 	}
 	return first(checkName("notes.ref", n.Ref, true), checkText("notes.reason", n.Reason))
 }
@@ -51,6 +52,8 @@ func (s *State) applyNote(r *run, n *CallNote, known uint32) *Rejection {
 		s.rejectPayload(r, t, n.Reason, known)
 	case n.Kind == NoteRejectedSignal:
 		return s.rejectSignal(r, t, n.Reason, known)
+	case n.Kind == NoteReached:
+		s.releaseHeld(r, t)
 	case n.Kind == NoteUnused: // see noteSkippedResults
 	case n.Kind == NoteCleanup:
 		s.fragments.Mut(f).call.cleanup = true

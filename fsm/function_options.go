@@ -34,6 +34,7 @@ type callOptions struct {
 	repeats, repeatedBy uint32
 	// nextOccurrence is set together with repeats. It is the occurrence of the next equal call that is new work.
 	nextOccurrence uint32
+	repeat         possibleRepeat
 }
 
 func (o *callOptions) fields(f *store.Codec) {
@@ -44,6 +45,7 @@ func (o *callOptions) fields(f *store.Codec) {
 	f.Flag(5, &o.restricted)
 	store.Str(f, 6, &o.receiver)
 	execID(f, 7, &o.earlier)
+	o.repeat.fields(f)
 	store.Num(f, 120, &o.conflict)
 	store.Num(f, 121, &o.repeats)
 	store.Num(f, 122, &o.repeatedBy)

@@ -33,7 +33,8 @@ func functionFeature(hasSagaFields bool) *Feature {
 }
 
 func (c *AdvanceFunction) feature() *Feature {
-	if c.Strict || c.HasAnnotations() || slices.ContainsFunc(c.Calls, Call.usesKeyOptions) {
+	if c.Strict || c.HasAnnotations() || slices.ContainsFunc(c.Calls, Call.usesKeyOptions) || slices.ContainsFunc(c.Calls, Call.isPossibleRepeat) ||
+		slices.ContainsFunc(c.Notes, func(n CallNote) bool { return n.Kind == NoteReached }) {
 		return featureRepairs
 	}
 	if slices.ContainsFunc(c.Calls, Call.isInline) {
@@ -101,7 +102,7 @@ func (c *AdvanceFunction) validateProtocol() *Rejection {
 }
 
 func (c Call) needsProtocol2() bool {
-	return c.Kind == def.CallCompensation || c.Shielded || c.Interrupted || c.Inline || c.CompensatedBy != "" || c.usesInteraction()
+	return c.Kind == def.CallCompensation || c.Shielded || c.Interrupted || c.Inline || c.isPossibleRepeat() || c.CompensatedBy != "" || c.usesInteraction()
 }
 
 // isTrueGuard reports whether the call records that the execution follows newer code. A protocol 1 worker with the older

@@ -150,6 +150,9 @@ func (s *State) rerunFunctionAt(e *execution, t *task, rerun *RerunExecution) *e
 		x.again.Key, x.again.Domain, x.again.Millis = c.options().key, c.options().domain, s.remainingDelay(e, t)
 		x.again.Branch, x.again.Strict, x.again.Conflict = c.branch, c.strict, c.options().conflict
 		x.signal = c.signal
+		if c.repeat().prevented() {
+			x.again.MayRepeat = c.repeat().of
+		}
 	}
 	e = s.revive(e, reviveRerun, phaseDelete)
 	s.traceDiscardedApprovals(e, x)
@@ -238,6 +241,10 @@ func (s *State) callAgain(r *run) {
 
 // attemptAgain makes a new attempt of a function or a call, without a delay.
 func (s *State) attemptAgain(r *run, old *task) {
+	if s.mustHold(r.e, old) {
+		s.holdCall(r, old)
+		return
+	}
 	old = s.tasks.Mut(old)
 	t, n := s.successorOf(r, old)
 	switch {

@@ -84,6 +84,9 @@ func (s *State) supplyResult(r *run) {
 	v := r.e.revival
 	f := s.fragments.Mut(s.callOf(s.taskAt(r.e, v.call.id)))
 	f.call.interrupted, f.call.discarded = false, false
+	if f.call.repeat().prevented() {
+		s.decideRepeat(f, repeatCompleted, f.call.repeat().sameAs)
+	}
 	t, _ := s.successorOf(r, s.newestAttempt(r.e, f))
 	t.status, t.start, t.updated, t.end = TaskStatusCompleted, s.now, s.now, s.now
 	t.output, t.reason, t.unfenced = v.input, suppliedResultReason, true

@@ -127,6 +127,10 @@ func (s *State) analyzeRetry(e *execution, c retryChange) effects.Retry {
 		x := effects.Failure{Call: f.facts(), Unhandled: e.function.failedBy(t) || s.unhandledChild(e, t)}
 		_, selected := slices.BinarySearch(c.selected, t.id.Serial)
 		_, x.Selected = slices.BinarySearch(c.named, t.id.Serial)
+		if claimant := s.claimantOf(e, t); claimant != nil && !selected { // Only t can do the work of that call.
+			_, selected = slices.BinarySearch(c.selected, claimant.id.Serial)
+			selected = selected || e.function.failedBy(claimant)
+		}
 		if (x.Unhandled || selected) && s.hasRetriableFailure(t) {
 			x.Entry = t.entry
 		}

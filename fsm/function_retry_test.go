@@ -137,15 +137,14 @@ func TestRetrySelectsCaughtFailures(t *testing.T) {
 	wantRejected(t, f.do(&RetryExecution{Exec: f.id, Calls: []string{def.FunctionRef}}), Malformed, "has no call")
 	wantRejected(t, f.do(&RetryExecution{Exec: f.id, Steps: []string{"pay", "ship"}}), Malformed, `no failed call of "ship"`)
 	wantRejected(t, f.do(retry), Conflict, "`pawl execution retry "+f.id.String()+" --step pay --confirm ")
-	// The third call may be a further attempt at the first payment, so only its own name selects it.
-	wantGroups(t, f.dryPlan(retry), "after! pay 2", "same pay 1")
-	wantRejected(t, f.do(retry), Conflict, "may be its fallbacks")
-	retry.Calls = []string{"pay__3"}
+	wantRejected(t, f.do(retry), Conflict, "only if the code reaches it")
 	f.confirmEnforced(retry, "after! pay 2", "same pay 2")
 	f.wantMarks("pay retried", "pay__2 after", "pay__3 retried after")
-	f.wantQueuedKeys("pay", first, third)
+	f.wantQueuedKeys("pay", first) // The third call may be a further attempt at the first payment.
 
 	done := f.leaseChild()
+	done.reach("pay__3")
+	f.wantQueuedKeys("pay", third)
 	done.then(ThenReturn)
 	wantRejected(t, f.do(retry), NothingToRetry, "its result is final")
 }
@@ -161,7 +160,7 @@ func TestRetryDoesNotStartTheSecondPassOfABatch(t *testing.T) {
 		} else {
 			f.failBy("")
 		}
-		f.confirmEnforced(&RetryExecution{Exec: f.id, Steps: steps}, "after! other 1", "same pay 1")
+		f.confirmEnforced(&RetryExecution{Exec: f.id, Steps: steps}, "after! other 1", "same pay 1", "same other 1")
 		f.wantQueuedKeys("pay", key)
 		f.wantQueuedKeys("other")
 	}
@@ -182,8 +181,14 @@ func TestRetryDoesNotStartAFallback(t *testing.T) {
 			other.Branch.Known = fallback == "failed"
 			f.failCall(other)
 			f.failBy("other")
-			f.confirmEnforced(retry, "after! other 1", "same pay 1")
-			f.wantCalls("pay open", "other failed 2")
+			if other.Branch.Known {
+				f.confirmEnforced(retry, "after! other 1", "same pay 1", "same other 1")
+				f.wantHeld("other")
+			} else {
+				wantRejected(t, f.do(retry), Conflict, "may be its fallbacks")
+				f.confirmEnforced(retry, "after! other 1", "same pay 1")
+				f.wantCalls("pay open", "other failed 2")
+			}
 		}
 		f.wantQueuedKeys("pay", key)
 		f.wantQueuedKeys("other")

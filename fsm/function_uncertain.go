@@ -109,8 +109,9 @@ func (s *State) noteOutcome(e *execution, t *task, delivered bool) {
 	if succeeded && e.uncertainCalls().UnknownOutcomes == 0 || !e.isCall(t) || !s.since(uncertainCallsAreListed) {
 		return
 	}
+	t = s.attemptBeforeHold(e, t)
 	switch f := s.callOf(t); {
-	case !f.call.kind.HasEffect() || f.call.compensation:
+	case !f.call.kind.HasEffect() || f.call.compensation || f.call.repeat().prevented():
 	case succeeded:
 		for _, other := range s.callsSharingWork(e, f) {
 			s.clearUnknownOutcome(e, other)

@@ -105,7 +105,7 @@ func (s *State) listUnconfirmed(e *execution) {
 		if t.entry == 0 { // this includes a result that a pause has held
 			s.noteOutcome(e, t, false)
 		}
-		if f.call.kind == def.CallChild && !s.mayLeaveEffect(e, t) {
+		if f.call.kind == def.CallChild && !s.mayLeaveEffect(e, t) || f.call.repeat().prevented() || s.failedBeforeHold(e, t) || s.deliveredByLink(e, t) {
 			continue
 		}
 		list = expr.AppendString(append(list, `,{"taskReferenceName":`...), t.ref)

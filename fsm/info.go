@@ -124,6 +124,7 @@ type TaskInfo struct {
 	Branch           []BranchLevel // the path to the branch of a call; read only
 	Suspended        bool          // a function that waits for its calls without a worker
 	Parked           bool          // a call that waits for ResolveParked
+	MayRepeat        string        // Call.MayRepeat, while the call is parked because of it
 	// Checkpoint is nil if the attempt has none. Progressed is the time of the newest CheckpointTask.
 	Checkpoint MaskedJSON
 	Progressed Millis

@@ -16,7 +16,7 @@ func (s *State) execute(r *run, t *task) {
 		s.afterSwitch(r, t, n)
 		return
 	}
-	if s.spend(1); s.waitsForEarlierCall(t, n) {
+	if s.spend(1); t.isLinked() || s.waitsForEarlierCall(t, n) || t.isInactive() {
 		return
 	}
 	switch n.Kind {

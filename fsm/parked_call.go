@@ -24,6 +24,8 @@ const (
 	noParking      parkingRole = iota
 	unusableResult             // the body has returned a result that cannot be stored, so no retry may follow
 	parkedAttempt              // the attempt is parked, or has ended without being resumed
+	heldAttempt                // the attempt is held, or has ended without being released
+	linkedAttempt              // the attempt gets the outcome of another call
 )
 
 func (t *task) parkingFields(f *store.Codec) {
@@ -44,40 +46,69 @@ func (t *task) parkingRole() parkingRole {
 
 func (t *task) isParkedCall() bool { return t.parkingRole() == parkedAttempt && t.open() }
 
+// parkedClass separates the parked calls that one selection must not mix. The numbers are stored.
+type parkedClass uint8
+
+const (
+	parkedFailure parkedClass = iota
+	parkedRepeat
+	parkedKeyConflict // a possible repeat that cannot run as new work
+	parkedClasses
+)
+
+func (s *State) parkedClassOf(t *task) parkedClass {
+	switch x := s.callOf(t).call.repeat(); {
+	case !x.prevented():
+		return parkedFailure
+	case x.keyTaken:
+		return parkedKeyConflict
+	}
+	return parkedRepeat
+}
+
 // parkedCallKey indexes the parked attempts. Each has two rows: one with its step and definition, and one without.
 // Every selection is therefore one range of the table, which can be counted without a scan.
 type parkedCallKey struct {
 	step, definition string
 	task             TaskID
+	class            parkedClass
 }
 
 func compareParkedCalls(a, b parkedCallKey) int {
-	return cmp.Or(cmp.Compare(a.step, b.step), cmp.Compare(a.definition, b.definition), a.task.Compare(b.task))
+	return cmp.Or(cmp.Compare(a.class, b.class), cmp.Compare(a.step, b.step), cmp.Compare(a.definition, b.definition), a.task.Compare(b.task))
 }
 
-func (k *parkedCallKey) fields(f *store.Codec) {
-	store.Str(f, 1, &k.step)
-	store.Str(f, 2, &k.definition)
-	taskID(f, 3, &k.task)
-}
+func (k *parkedCallKey) fields(f *store.Codec) { parkedCallFields(f, k, new(uint64)) }
 
 // parkedCallFields stores a row. sequence is the value of State.nextTie when the call was parked.
 func parkedCallFields(f *store.Codec, k *parkedCallKey, sequence *uint64) {
-	k.fields(f)
+	store.Str(f, 1, &k.step)
+	store.Str(f, 2, &k.definition)
+	taskID(f, 3, &k.task)
 	store.Num(f, 4, sequence)
+	store.Num(f, 5, &k.class)
 }
 
 // parkedCallKeys returns the keys of a parked attempt that is listed as stalled.
 func (s *State) parkedCallKeys(t *task) [2]parkedCallKey {
 	definition, _ := s.stalled.Get(t.id)
-	return [...]parkedCallKey{{task: t.id}, {s.callOf(t).call.name, definition, t.id}}
+	class := s.parkedClassOf(t)
+	return [...]parkedCallKey{{task: t.id, class: class}, {s.callOf(t).call.name, definition, t.id, class}}
 }
 
 // parkedCallRange includes from and excludes to.
 type parkedCallRange struct{ from, to parkedCallKey }
 
 func parkedCallsOf(id ExecID, step, definition string) parkedCallRange {
-	return parkedCallRange{parkedCallKey{step, definition, TaskID{Exec: id}}, parkedCallKey{step, definition, TaskID{Exec: id, Serial: math.MaxUint32}}}
+	from := parkedCallKey{step: step, definition: definition, task: TaskID{Exec: id}}
+	to := from
+	to.task.Serial = math.MaxUint32
+	return parkedCallRange{from, to}
+}
+
+func (x parkedCallRange) inClass(class parkedClass) parkedCallRange {
+	x.from.class, x.to.class = class, class
+	return x
 }
 
 func (s *State) countParkedCalls(x parkedCallRange) int {
@@ -85,11 +116,14 @@ func (s *State) countParkedCalls(x parkedCallRange) int {
 }
 
 // parkedCallCount returns the number of parked calls of an execution.
-func (s *State) parkedCallCount(e *execution) int {
+func (s *State) parkedCallCount(e *execution) (calls int) {
 	if e.status.Terminal() {
 		return 0
 	}
-	return s.countParkedCalls(parkedCallsOf(e.id, "", ""))
+	for class := range parkedClasses {
+		calls += s.countParkedCalls(parkedCallsOf(e.id, "", "").inClass(class))
+	}
+	return calls
 }
 
 // failUnusableResult ends an attempt whose body has returned a result that cannot be stored.
@@ -122,12 +156,13 @@ func (t *task) refusedByBreaker() bool {
 // parkCall adds a parked attempt after a failed one.
 func (s *State) parkCall(r *run, failed *task) {
 	t, n := s.successorOf(r, failed)
-	r.given = 0
-	s.placeWorker(r, t, n, s.typeOf(n), 0, 0) // The queue decides which workers may read the task.
-	t.place, t.ready, t.reason = placeWaiting, 0, failed.reason
+	t.reason = failed.reason
+	s.listParkedCall(r, s.addInactive(r, t, n, parkedAttempt))
+}
+
+// listParkedCall marks an inactive attempt as parked and stalled. The caller must be allowed to change t.
+func (s *State) listParkedCall(r *run, t *task) {
 	t.changeRare(func(x *rareState) { x.parking, x.stalls = parkedAttempt, 1 })
-	t = s.store(r, t)
-	s.scope(r, t, 1)
 	s.stalled.Put(t.id, r.p.Name)
 	s.nextTie++
 	for _, k := range s.parkedCallKeys(t) {
@@ -145,16 +180,8 @@ func (s *State) unlistParkedCall(t *task) {
 
 // resumeParkedCall queues a parked attempt, and resets the call's retries and total timeout.
 func (s *State) resumeParkedCall(r *run, t *task) {
-	t = s.tasks.Mut(t)
-	s.clearStall(t)
-	s.leavePlace(t)
-	t.changeRare(func(x *rareState) { x.parking = noParking })
-	t.scheduled, t.firstScheduled = s.now, s.now
 	s.fragments.Mut(s.callOf(t)).call.resumedRetry = t.retry
-	n := s.nodeOf(r.e, t.node)
-	s.placeWorker(r, t, n, s.typeOf(n), 0, 0)
-	s.enterPlace(t)
-	s.emitTask(TaskReady, t)
+	s.activate(r, t)
 }
 
 // failParkedCall ends a parked attempt with the outcome of the previous attempt.
@@ -172,8 +199,8 @@ func (s *State) endParkedCall(r *run, t *task, status TaskStatus, output Data, r
 	t.output, t.unfenced, t.doneIndex = output, true, s.index
 	s.spend(output.size() / payloadUnit)
 	kind := endOfTask(status)
-	if status == TaskStatusTimedOut {
-		kind = TaskTimedOut
+	if status == TaskStatusTimedOut || status == TaskStatusCanceled {
+		kind = reportKind(status)
 	}
 	s.emitTask(kind, s.endTask(r, t, status, reason))
 }
@@ -193,9 +220,6 @@ func (s *State) verifyParkedCalls() error {
 		t, ok := s.tasks.Get(id)
 		if !ok || !t.isParkedCall() {
 			continue
-		}
-		if t.place != placeWaiting || t.due.at != 0 || t.limits() != "" || t.last != 0 {
-			return broken(id.String(), ": is a parked call, but is queued or has a timer, a permit or a lease")
 		}
 		for _, k := range s.parkedCallKeys(t) {
 			if rows++; !s.parkedCalls.Has(k) {

@@ -47,6 +47,10 @@ type ResolveParked struct {
 	Ref              string
 	Result           []byte // a JSON object, for CompleteParked
 	Reason           string
+	// NewWork makes ResumeParked select the possible repeats instead of the other calls.
+	NewWork bool
+	// SameAs replaces Result for a possible repeat. It is the reference name of the call whose outcome it gets.
+	SameAs string
 }
 
 func (c *ResolveParked) payloads() payloadRefs { return payloadRefs{first: &c.Result} }
@@ -57,10 +61,13 @@ func (c *ResolveParked) auditTarget() string {
 	if !c.Exec.IsZero() {
 		filters = append(filters, c.Exec.String())
 	}
-	for _, f := range [...][2]string{{"definition ", c.Definition}, {"step ", c.Step}, {"call ", c.Ref}} {
+	for _, f := range [...][2]string{{"definition ", c.Definition}, {"step ", c.Step}, {"call ", c.Ref}, {"same as ", c.SameAs}} {
 		if f[1] != "" {
 			filters = append(filters, join(f[:]...))
 		}
+	}
+	if c.NewWork {
+		filters = append(filters, "as new work")
 	}
 	return strings.Join(filters, " ")
 }
@@ -73,6 +80,8 @@ func (c *ResolveParked) fields(f *store.Codec) {
 	store.Str(f, 5, &c.Ref)
 	f.Bytes(6, &c.Result)
 	store.Str(f, 7, &c.Reason)
+	f.Flag(8, &c.NewWork)
+	store.Str(f, 9, &c.SameAs)
 }
 
 func (c *ResolveParked) validate() *Rejection {
@@ -85,13 +94,13 @@ func (c *ResolveParked) validate() *Rejection {
 		return badField("step", "a step or an execution id is required")
 	case c.Action != CompleteParked && len(c.Result) > 0:
 		return badField("result", "is allowed only for the action COMPLETE")
-	case c.Action == CompleteParked && len(c.Result) == 0:
+	case c.Action == CompleteParked && len(c.Result) == 0 && c.SameAs == "":
 		return badField("result", "is required for the action COMPLETE, and must be a JSON object")
 	case c.Action == CompleteParked && c.Ref == AllParkedCalls && c.Step == "":
 		return badField("step", "is required to give several calls the same result")
 	}
 	return first(checkName("step", c.Step, false), checkName("definition", c.Definition, false), checkName("ref", c.Ref, false),
-		checkObject("result", c.Result), checkText("reason", c.Reason))
+		checkObject("result", c.Result), checkText("reason", c.Reason), c.validateDecision())
 }
 
 // namedCall returns the reference name of the only selected call, or "".
@@ -121,7 +130,7 @@ func (c *ResolveParked) do(machine Machine) (Result, *Rejection) {
 	}
 	res := Result{Exec: c.Exec, Version: int32(s.countParkedCalls(calls))} //nolint:gosec // all calls are in memory
 	s.resolveParkedCalls(parkedResolution{
-		action: c.Action, remaining: calls, newest: s.nextTie, result: raw(c.Result),
+		action: c.Action, remaining: calls, newest: s.nextTie, result: raw(c.Result), sameAs: c.SameAs,
 		intervention: Intervention{Verb: c.Action.operation(), Reason: cutAt(c.Reason, MaxInterventionReason), Ref: cmp.Or(c.namedCall(), c.Step), By: s.scratch.principal},
 	})
 	return res, nil
@@ -139,7 +148,7 @@ func (s *State) checkResolution(c *ResolveParked) (parkedCallRange, *Rejection) 
 		return parkedCallRange{}, featureRepairs.Unavailable()
 	}
 	calls, rej := s.selectParkedCalls(c)
-	if t, _, found := s.firstParkedCall(&calls); found && c.Action == CompleteParked {
+	if t, _, found := s.firstParkedCall(&calls); found && len(c.Result) > 0 {
 		rej = s.checkParkedResult(c, s.execOf(t), s.countParkedCalls(calls))
 	}
 	return calls, rej
@@ -168,12 +177,31 @@ func (s *State) selectParkedCalls(c *ResolveParked) (calls parkedCallRange, rej 
 	default:
 		calls = parkedCallsOf(e.id, c.Step, definition)
 	}
+	return s.narrowParkedCalls(c, e, calls)
+}
+
+// narrowParkedCalls applies Ref and NewWork to the calls of one execution. Only they select possible repeats.
+func (s *State) narrowParkedCalls(c *ResolveParked, e *execution, calls parkedCallRange) (parkedCallRange, *Rejection) {
 	if c.namedCall() == "" {
-		return calls, nil
+		if !c.NewWork {
+			return calls, nil
+		}
+		repeats, conflicts := calls.inClass(parkedRepeat), calls.inClass(parkedKeyConflict)
+		if t, _, found := s.firstParkedCall(&conflicts); found && s.countParkedCalls(repeats) == 0 {
+			return parkedCallRange{}, s.checkDecision(c, t)
+		}
+		return repeats, nil
 	}
-	serial, _ := s.latest.Get(latestKey{exec: e.id, ref: c.Ref})
-	if calls.from.task.Serial, calls.to.task.Serial = serial, serial+1; !s.parkedCalls.Has(calls.from) {
+	t, ok := s.latestOf(e, c.Ref)
+	if ok = ok && t.isParkedCall(); ok {
+		calls = calls.inClass(s.parkedClassOf(t))
+		calls.from.task.Serial, calls.to.task.Serial = t.id.Serial, t.id.Serial+1
+	}
+	if !ok || !s.parkedCalls.Has(calls.from) {
 		return parkedCallRange{}, reject(Conflict, "execution ", e.id.String(), " has no parked call ", quote(c.Ref), " that matches the request; see `pawl task parked list`")
+	}
+	if rej := s.checkDecision(c, t); rej != nil {
+		return parkedCallRange{}, rej
 	}
 	return calls, nil
 }
@@ -214,7 +242,7 @@ func (s *State) checkParkedResult(c *ResolveParked, e *execution, calls int) *Re
 func (s *State) parkedResultCheck(c *ResolveParked) (SchemaCheck, bool) {
 	calls, _ := s.selectParkedCalls(c)
 	t, _, found := s.firstParkedCall(&calls)
-	if !found || c.Action != CompleteParked {
+	if !found || len(c.Result) == 0 {
 		return SchemaCheck{}, false
 	}
 	return s.schemaCheck(s.typeOf(s.nodeOf(s.execOf(t), t.node)).OutputSchema, "result", raw(c.Result))
@@ -227,6 +255,7 @@ type parkedResolution struct {
 	// newest is the highest selected sequence number. It excludes a resumed call that is parked again.
 	newest       uint64
 	result       Data
+	sameAs       string
 	intervention Intervention
 	recordedIn   ExecID // the last execution that has received the intervention
 }
@@ -239,6 +268,7 @@ func (j *parkedResolution) fields(f *store.Codec) {
 	data(f, 5, &j.result)
 	f.Message(6, j.intervention.fields)
 	execID(f, 7, &j.recordedIn)
+	store.Str(f, 8, &j.sameAs)
 }
 
 // resolveParkedCalls resolves calls within the current budget, and leaves the others to the agenda. A fault pauses
@@ -273,10 +303,12 @@ func (s *State) resolveParkedCall(j *parkedResolution, t *task) {
 	}
 	r := s.enter(s.execOf(t))
 	switch {
+	case j.action != CompleteParked && s.mustInterrupt(r.e, t): // The background work of a cancellation has not reached the call yet.
+		s.interruptCall(r, t, false)
+	case s.parkedClassOf(t) != parkedFailure:
+		s.resolvePossibleRepeat(r, j, t)
 	case j.action == CompleteParked:
 		s.endParkedCall(r, t, TaskStatusCompleted, j.result, suppliedResultReason)
-	case s.mustInterrupt(r.e, t): // The background work of a cancellation has not reached the call yet.
-		s.interruptCall(r, t, false)
 	case j.action == FailParked:
 		s.failParkedCall(r, t)
 	default:

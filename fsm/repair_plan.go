@@ -146,6 +146,7 @@ func (s *State) plannedOutcome(e *execution, t *task) types.PlannedOutcome {
 	case t.status == TaskStatusCompleted:
 		return types.PlannedCompleted
 	}
+	t = s.attemptBeforeHold(e, t)
 	switch d := s.dispatchFacts(e, t); {
 	case !d.Started && (t.open() || t.status == TaskStatusCanceled || s.isEffect(e, t)):
 		return types.PlannedNotStarted
@@ -204,11 +205,14 @@ func (p *repairPlanner) retryFunction(e *execution, r effects.Retry) {
 			p.Note("some calls have no recorded branch, so upgrade any worker with an SDK of 0.4.0 or earlier first")
 		}
 		if handled && c.Kind.HasEffect() && !r.Has(c.ID, effects.Handler) && p.s.optionsOfTask(e, t).key == "" {
-			p.Note("the function may stall if it now calls one of the later steps with other arguments, because their calls have no keys")
+			p.Note("if the function now calls one of the later steps with other arguments, that call is parked until you decide whether it is new work")
 		}
 		switch {
 		case r.Has(c.ID, effects.Deleted), c.Kind == def.CallCancellation:
 		case r.Has(c.ID, effects.RunsAgain), p.s.isUnfinishedCall(t, 0):
+			if handled && c.Branch.Known {
+				p.Note("a call that followed another failure runs again only if the code reaches it")
+			}
 			p.resume(e, t, reviveRetry)
 		case len(r.Bits) == 0 && c.Kind.HasEffect() && p.s.hasRetriableFailure(t):
 			p.keep(e, t)

@@ -21,6 +21,12 @@ func (s *State) failedChild(e *execution, t *task) (*execution, bool) {
 // resume plans a task that gets another attempt. For its child, it follows State.reopen and State.inheritChild.
 func (p *repairPlanner) resume(e *execution, t *task, mode revivalMode) {
 	s := p.s
+	if x := s.optionsOfTask(e, t).repeat; x.prevented() {
+		if x.sameAs == "" {
+			p.Note("a possible repeat is parked again if the code reaches it")
+		}
+		return
+	}
 	owner := s.attemptWithChild(e, t)
 	c, found := s.find(owner.child)
 	_, resumable := s.resumableChild(e, owner)

@@ -470,7 +470,7 @@ func (s *State) retryChild(e *execution, i item) (again bool) {
 	t, ok := s.findTask(e.parent)
 	switch {
 	case e.gone || !e.status.Terminal() || e.status == Completed:
-	case !ok || t.child != e.id || s.execOf(t).over(t):
+	case !ok || t.child != e.id || t.isHeld() || s.execOf(t).over(t):
 	case e.sweep != sweepNone:
 		s.push(i)
 		return true

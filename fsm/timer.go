@@ -43,7 +43,7 @@ const (
 // deadlines lists the limits that hold for a record where it is, in the order in which
 // they are judged.
 func (s *State) deadlines(t *task, n *def.Node, tt *def.TaskType) (list [5]deadline, count int) {
-	if t.isParkedCall() {
+	if t.isInactive() {
 		return list, 0
 	}
 	earliest := s.earliestTimeout(t)

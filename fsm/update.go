@@ -122,11 +122,8 @@ func (s *State) updateTask(c *UpdateTask, own bool) (Result, *Rejection) {
 		return Result{}, reject(Conflict, "task ", t.id.String(), " cannot be updated: its execution is queued by a concurrency limit and has not started").
 			inVersion7("task ", t.id.String(), ": its execution waits for its quota and has not begun")
 	}
-	if rej := first(s.refuseOrdinaryResult(t), refuseRequestUpdate(t, s.nodeOf(e, t.node))); rej != nil {
+	if rej := first(s.refuseOrdinaryResult(t), refuseRequestUpdate(t, s.nodeOf(e, t.node)), s.refuseInactiveUpdate(t, c)); rej != nil {
 		return Result{}, rej
-	}
-	if t.isParkedCall() && (c.ExtendLease || c.Status == TaskStatusInProgress || c.Status == TaskStatusFailed) { // only a final outcome may end the wait
-		return Result{}, reject(Conflict, "task ", t.id.String(), " is parked; use `pawl task parked resume`, `fail` or `complete`")
 	}
 	if c.ExtendLease {
 		s.tasks.Mut(t).updated = s.now

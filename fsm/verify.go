@@ -209,7 +209,7 @@ func (s *State) verifyPlace(e *execution, t *task, n *def.Node) error {
 	if n.Kind == def.PullMessages && t.place == placeWaiting && !s.inbox.Has(pullKey(t.id)) && !s.toRun(e, t) {
 		return broken(id, ": waits for messages without a row in the inbox")
 	}
-	if n.Kind == def.AwaitWebhook && t.place == placeWaiting && !s.toRun(e, t) {
+	if n.Kind == def.AwaitWebhook && t.place == placeWaiting && !t.isInactive() && !s.toRun(e, t) {
 		if err := s.verifyHook(t); err != nil {
 			return err
 		}

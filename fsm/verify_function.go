@@ -74,5 +74,5 @@ func (s *State) verifyCall(e *execution, t *task) error {
 	case !t.open() && !t.passedOn && !t.retried && s.mayRun(e) && !e.compensating():
 		return broken(id, ": has ended without a journal entry")
 	}
-	return nil
+	return s.verifyInactive(e, t)
 }

@@ -266,7 +266,9 @@ func (v View) brief(e *execution, t *task) TaskInfo {
 		i.After, i.Entry, i.Compensation = c.after, t.entry, c.compensation
 		i.ChangedArguments, i.Branch, i.CallKey = c.changedArguments, c.branch.Path, c.options().key
 	}
-	i.Parked = t.isParkedCall() && !e.over(t)
+	if i.Parked = t.isParkedCall() && !e.over(t); i.Parked && stateOf(v).parkedClassOf(t) != parkedFailure {
+		i.MayRepeat = stateOf(v).callOf(t).call.repeat().of
+	}
 	i.Compensation = i.Compensation || e.isCompensation(t)
 	if evaluates(n.Kind) { // leases of internal jobs are hidden from clients
 		i.Lease, i.DoneLease = 0, 0

@@ -213,6 +213,7 @@ func task(t *fsm.TaskInfo) *apiv1.Task {
 		After:             t.After,
 		Entry:             t.Entry,
 		Parked:            t.Parked,
+		MayRepeat:         t.MayRepeat,
 		Suspended:         t.Suspended,
 		Compensation:      t.Compensation,
 		ChangedArguments:  t.ChangedArguments,

@@ -120,7 +120,7 @@ func advanceBody(task fsm.TaskID, lease fsm.Lease, r *apiv1.AdvanceReport, stepL
 		return nil, unknownValue("rules", rules.Descriptor())
 	}
 	for _, n := range r.GetNotes() {
-		if n.Kind < apiv1.CallNote_CHANGED_ARGUMENTS || n.Kind > apiv1.CallNote_ACCEPTED {
+		if n.Kind < apiv1.CallNote_CHANGED_ARGUMENTS || n.Kind > apiv1.CallNote_REACHED {
 			return nil, unknownValue("notes.kind", n.Kind.Descriptor())
 		}
 		c.Notes = append(c.Notes, fsm.CallNote{Ref: n.Ref, Kind: fsm.NoteKind(n.Kind), Reason: n.Reason})
@@ -172,6 +172,7 @@ func commandCall(x *apiv1.NewCall) (c fsm.Call, err error) {
 		Shielded: x.Shielded, Interrupted: x.Interrupted, CompensatedBy: x.CompensatedBy, Replaces: x.Replaces,
 		Key: x.Key, Domain: x.Domain, Child: x.Child, Rejects: x.Rejects, Validated: x.Validated, Inline: x.Inline,
 		Branch: commandBranch(x), Strict: x.Strict, Repeats: x.Repeats, Conflict: fsm.KeyConflict(x.Conflict),
+		MayRepeat: x.MayRepeat, MovedValue: x.MovedValue,
 	}
 	if x.Conflict < apiv1.NewCall_JOIN || x.Conflict > apiv1.NewCall_FAIL_IF_RUNNING {
 		return c, badField("calls.conflict", "must be JOIN, FAIL or FAIL_IF_RUNNING")
@@ -211,7 +212,7 @@ func wireJournal(task string, page *fsm.CallPage) *apiv1.Journal {
 func wireCall(c *fsm.RecordedCall) *apiv1.RecordedCall {
 	m := &apiv1.RecordedCall{
 		Id: c.ID, Ref: c.Ref, Kind: apiv1.CallKind(c.Kind), Name: c.Name, Digest: c.Digest, Entry: c.Entry,
-		Retried: c.Retried, AfterFailure: c.AfterFailure, Handler: c.Handler,
+		Retried: c.Retried, AfterFailure: c.AfterFailure, Handler: c.Handler, Held: c.Held, Undecided: c.Undecided, SameAs: c.SameAs,
 		Outcome: apiv1.RecordedCall_Outcome(c.Outcome), Reason: validText(c.Reason), Compensation: c.Compensation,
 		CompensatedBy: c.CompensatedBy, ChangedArguments: c.ChangedArguments, Cleanup: c.Cleanup, Unvalidated: c.Unvalidated, Inline: c.Inline,
 		Branch: wireBranch(c.Branch), Strict: c.Strict, Key: c.Key, UnknownOutcome: c.UnknownOutcome, Refused: c.Refused,

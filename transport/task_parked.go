@@ -18,6 +18,7 @@ var parkedActions = map[apiv1.ResolveParkedRequest_Action]fsm.ParkedAction{
 func (t *tasks) ResolveParked(ctx context.Context, req *apiv1.ResolveParkedRequest) (_ *apiv1.ResolveParkedResponse, err error) {
 	c := &fsm.ResolveParked{
 		Action: parkedActions[req.Action], Step: req.Step, Definition: req.Definition, Ref: req.Ref, Result: payload(req.Result), Reason: req.Reason,
+		NewWork: req.NewWork, SameAs: req.SameAs,
 	}
 	if req.ExecutionId != "" {
 		if c.Exec, err = execID("executionId", req.ExecutionId); err != nil {

@@ -89,6 +89,9 @@ type Call struct {
 	Retried          bool            `json:"retried,omitempty"`
 	AfterFailure     bool            `json:"afterFailure,omitempty"`
 	Handler          bool            `json:"handler,omitempty"`
+	Held             bool            `json:"held,omitempty"`
+	Undecided        bool            `json:"undecided,omitempty"`
+	SameAs           string          `json:"sameAs,omitempty"`
 	Request          string          `json:"request,omitempty"`
 	Input            json.RawMessage `json:"input,omitempty"`
 	Output           json.RawMessage `json:"output,omitempty"`

@@ -75,6 +75,8 @@ type Call struct {
 	FirstFailure uint32
 	// AfterFailure means that the call may depend on a failure that an earlier retry has withdrawn.
 	AfterFailure bool
+	// PossibleRepeat means that the call needs or has an operator's decision, which a retry must keep.
+	PossibleRepeat bool
 
 	// Compensation means that the call undoes earlier work. Targeted means that the record identifies that work.
 	Compensation, Targeted bool

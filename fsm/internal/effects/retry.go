@@ -58,7 +58,7 @@ func (m Marks) MayHaveHandled(c Call) bool {
 type Retry struct {
 	Marks
 	PassesHandler bool // MayHaveHandled is true for at least one call
-	// OmitsReaction means that a failure does not run again, because its call reacted to another failure.
+	// OmitsReaction means that a failure does not run again, because its call reacted to another failure and cannot be held.
 	OmitsReaction bool
 	Rows          int
 }
@@ -150,9 +150,11 @@ func (a *retryAnalysis) mark(c Call) {
 	if declared || inferred {
 		a.set(c.ID, Handler)
 	}
-	// The server starts a new attempt before the code asks for it. It must not start a refund or a fallback that way.
+	// The server holds an effect in a known branch. It starts any other call before the code asks for it, so it must omit a
+	// possible refund or fallback.
 	switch {
 	case !a.reacted(c) && !a.collected.affects(c), a.Has(c.ID, selected):
+	case c.PossibleRepeat, c.Branch.Known && c.Kind.HasEffect() && !a.unfinished(c.ID):
 	case !a.unfinished(c.ID):
 		a.OmitsReaction = a.OmitsReaction || a.Has(c.ID, RunsAgain)
 		a.Bits[c.ID-a.From] &^= byte(RunsAgain)

@@ -1443,8 +1443,8 @@ export type ResolveParkedRequest = Message<"pawl.api.v1.ResolveParkedRequest"> &
   newWork: boolean;
 
   /**
-   * COMPLETE, instead of result: the call that ref names is the same work as the completed call with this
-   * reference name, and gets its result. The named call must have Task.may_repeat.
+   * COMPLETE, instead of result: the call that ref names is the same work as the earlier call with this
+   * reference name, and gets its outcome. The named call must have Task.may_repeat.
    *
    * @generated from field: string same_as = 11;
    */

@@ -2477,8 +2477,8 @@ type ResolveParkedRequest struct {
 	// RESUME: select the calls that have Task.may_repeat, and run them as new work. It requires
 	// execution_id. Without it, RESUME never selects such a call.
 	NewWork bool `protobuf:"varint,10,opt,name=new_work,json=newWork,proto3" json:"new_work,omitempty"`
-	// COMPLETE, instead of result: the call that ref names is the same work as the completed call with this
-	// reference name, and gets its result. The named call must have Task.may_repeat.
+	// COMPLETE, instead of result: the call that ref names is the same work as the earlier call with this
+	// reference name, and gets its outcome. The named call must have Task.may_repeat.
 	SameAs        string `protobuf:"bytes,11,opt,name=same_as,json=sameAs,proto3" json:"same_as,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
