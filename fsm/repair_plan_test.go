@@ -256,7 +256,7 @@ func TestPlanWarnsAboutOtherItemsAndLoops(t *testing.T) {
 	f.failBy("")
 	for want, b := range map[string]Body{
 		"other batch items": &RerunExecution{Exec: f.id, Task: TaskID{Exec: f.id, Serial: f.recorded(failed.Ref).ID}},
-		"may stall":         &RetryExecution{Exec: f.id, Steps: []string{"pay"}},
+		"is parked until you decide":         &RetryExecution{Exec: f.id, Steps: []string{"pay"}},
 	} {
 		if got := f.dryPlan(b).Summary; !strings.Contains(got, want) {
 			t.Errorf("got the summary %q, want one with %q", got, want)
