@@ -255,8 +255,8 @@ func TestPlanWarnsAboutOtherItemsAndLoops(t *testing.T) {
 	f.completeCall(mainStep("mail", 0))
 	f.failBy("")
 	for want, b := range map[string]Body{
-		"other batch items": &RerunExecution{Exec: f.id, Task: TaskID{Exec: f.id, Serial: f.recorded(failed.Ref).ID}},
-		"is parked until you decide":         &RetryExecution{Exec: f.id, Steps: []string{"pay"}},
+		"other batch items":          &RerunExecution{Exec: f.id, Task: TaskID{Exec: f.id, Serial: f.recorded(failed.Ref).ID}},
+		"is parked until you decide": &RetryExecution{Exec: f.id, Steps: []string{"pay"}},
 	} {
 		if got := f.dryPlan(b).Summary; !strings.Contains(got, want) {
 			t.Errorf("got the summary %q, want one with %q", got, want)
