@@ -208,6 +208,22 @@ func TestOnlyAVerifiedRunReleasesAHeldCall(t *testing.T) {
 	})
 }
 
+func TestRetriedWinnerOfARaceRunsWithoutTheLoser(t *testing.T) {
+	bubble(t, func(t *testing.T, e *execution) {
+		body := func() {
+			winner, loser := e.spawn(e.script("a")), e.spawn(e.script("b"))
+			e.Wait(winner, loser)
+			e.Cancel(loser)
+		}
+		e.start(body)
+		e.fail("a")
+		e.run()
+		e.retry()
+		e.want(e.start(body), "")
+		e.want(e.complete("a"), "return")
+	})
+}
+
 func TestCallsRecordTheirBranches(t *testing.T) {
 	bubble(t, func(t *testing.T, e *execution) {
 		e.start(func() {

@@ -149,13 +149,15 @@ func (m *Machine) reopen() bool {
 	m.orphans = slices.DeleteFunc(m.orphans, func(f *Future) bool {
 		return f.ended > 0 || f.record.dropped || f.record.Outcome != apiv1.RecordedCall_DROPPED
 	})
-	i := slices.IndexFunc(m.orphans, func(f *Future) bool { return len(f.waiters) > 0 || f.polled && WaitsForMessage(f.call.Kind) })
+	i := slices.IndexFunc(m.orphans, func(f *Future) bool {
+		return (len(f.waiters) > 0 || f.polled && WaitsForMessage(f.call.Kind)) && (f.canBeRepeated() || !m.mayLoseAgain(f))
+	})
 	if i < 0 || m.draining {
 		return false
 	}
 	f := m.orphans[i]
 	m.orphans = slices.Delete(m.orphans, i, i+1)
-	if isEffect(f.call.Kind) || f.call.Kind == kindCallback {
+	if !f.canBeRepeated() {
 		m.mismatch(fmt.Sprintf("the function waits for %s, but an earlier run dropped that call; restore the earlier code, or rerun from that call", f.record.Ref))
 		return true
 	}
@@ -163,6 +165,8 @@ func (m *Machine) reopen() bool {
 	m.queueCall(f, f.record.Ref+againSuffix)
 	return true
 }
+
+func (f *Future) canBeRepeated() bool { return !isEffect(f.call.Kind) && f.call.Kind != kindCallback }
 
 // Cancel drops an open call or an unread signal, or stops a branch. The future of a branch ends when
 // its deferred functions have run. Cancel has no effect on a future whose result is final.

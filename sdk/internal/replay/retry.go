@@ -64,6 +64,19 @@ func (m *Machine) verifyNotReregistered(f *Future) string {
 	return ""
 }
 
+// mayLoseAgain reports whether a dropped call may have lost a race to a withdrawn failure, and its rival can still win.
+func (m *Machine) mayLoseAgain(f *Future) bool {
+	if !m.retriedInBranch || len(f.call.Branch) == 0 {
+		return false
+	}
+	for _, r := range m.open {
+		if r.future != nil && !WaitsForMessage(r.Kind) {
+			return true
+		}
+	}
+	return len(m.results) > 0
+}
+
 // release lets the server start a held call. The run must have passed verification.
 func (m *Machine) release(r *record) {
 	if r.Held && m.IsOpen(r.Ref) {

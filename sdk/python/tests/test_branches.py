@@ -208,3 +208,9 @@ def test_only_a_verified_run_releases_a_held_call() -> None:
     for body in (lambda: a(2), lambda: [pawl.spawn(a, 1), 1 / 0]):
         assert run.run(body).fault and not run.reports
     assert list(run.run(lambda: a(1)).reports[0].notes) == [CallNote(ref="a", kind=CallNote.REACHED)]
+
+
+def test_the_retried_winner_of_a_race_runs_without_the_loser() -> None:
+    run = Execution(lambda: pawl.race(lambda: a(), lambda: b()), strict=True).end("a", outcome=FAILED).run()
+    assert not withdraw(run, "a").run().fault
+    assert run.end("a", 1).run().returned(1)

@@ -194,3 +194,17 @@ test('only a verified run releases a held call', async () => {
   await story.replay(() => a(1))
   assert.deepEqual(story.last.notes, [{ ref: 'a', kind: Note.REACHED }])
 })
+
+test('the retried winner of a race runs without the loser', async () => {
+  const story = new Story(() =>
+    pawl.race(
+      () => a(0),
+      () => b(0),
+    ),
+  )
+  await story.replay()
+  await story.end(failed('a'))
+  update(story, ['a'], retried)
+  assert.equal(await story.replay(), '')
+  assert.equal(await story.end(['a', 1]), '{"result":1}')
+})

@@ -19,7 +19,7 @@ import { LostSignals } from './lost-signals.js'
 import { Matcher } from './matcher.js'
 import { Outbox } from './outbox.js'
 import { PossibleRepeats } from './possible-repeats.js'
-import { hasLost, inheritRaces, mayHaveLost, noteWait, observeRaces } from './races.js'
+import { hasLost, inheritRaces, mayHaveLost, mayLoseAgain, noteWait, observeRaces } from './races.js'
 import { againSuffix, causesWork, type Code, defaultsName, Records } from './records.js'
 import { Rejections } from './rejections.js'
 import { refusedJoin, RepeatedCalls } from './repeated-calls.js'
@@ -646,6 +646,7 @@ export class Machine {
       if (this.retries.resolve(slot) !== slot) continue
       if (mayHaveLost(slot) && this.journal.open.size + this.journal.undelivered.length > 0) continue
       if (isEffect(call.kind) || call.kind === CallKind.CALLBACK) {
+        if (mayLoseAgain(this)) continue
         const advice = 'restore the earlier code, or rerun from that call'
         this.stall(`the function waits for ${record.ref}, but an earlier run dropped that call; ${advice}`, 'mismatch')
         return true

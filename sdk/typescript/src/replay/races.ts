@@ -2,6 +2,7 @@
 // but not for these. A promise cannot see that it has lost, so this module wraps the two methods.
 // It also wraps Promise.allSettled, which would otherwise hide a cancellation, and Promise.all, which forms a batch.
 import { currentBranch, Slot } from './branch.js'
+import { isWait } from './journal.js'
 import type { Machine } from './machine.js'
 
 /** A race with ordinary promises among its contenders, such as those of async helpers. */
@@ -94,4 +95,11 @@ export function noteWait(slot: Slot): void {
 /** Makes the current path a contender in the races of a slot whose result it receives. */
 export function inheritRaces({ races, machine: { path } }: Slot): void {
   if (races.length > 0) path.races = [...new Set([...path.races, ...races])].filter((race) => race.pending > 0)
+}
+
+/** Reports whether a dropped call may have lost a race to a withdrawn failure, and its rival can still win. */
+export function mayLoseAgain({ records, journal }: Machine): boolean {
+  if (records.retried.length === 0) return false
+  for (const { slot, kind } of journal.open.values()) if (slot && !isWait(kind)) return true
+  return journal.undelivered.length > 0
 }

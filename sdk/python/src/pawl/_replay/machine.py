@@ -716,10 +716,18 @@ class Machine:
             if isinstance(item, Call) and item.kind not in INSTANT and not item.shielded:
                 item.interrupted = True
 
+    def _may_lose_again(self, promise: Promise) -> bool:
+        """Reports whether a dropped effect or callback may have lost a race to a retried call that can still win."""
+        call, journal = promise.call, self.journal
+        if call is None or not (call.address and self.matcher.possible_repeats.retried_in_branch):
+            return False
+        rivals = (record.future and record.kind not in MESSAGE_WAITS for record in journal.open.values())
+        return (call.kind in EFFECTS or call.kind == CALLBACK) and (bool(journal.results) or any(rivals))
+
     def _reopen(self) -> bool:
         """Handles a branch that waits for a call which an earlier run has dropped, and reports whether there is one."""
         self._orphans = [promise for promise in self._orphans if not promise.ended]
-        promise = next((p for p in self._orphans if p.waiters or p.callback), None)
+        promise = next((p for p in self._orphans if (p.waiters or p.callback) and not self._may_lose_again(p)), None)
         if promise is None or promise.call is None or promise.record is None:
             return False
         self._orphans.remove(promise)
