@@ -38,8 +38,8 @@ func assignDifferences(text []byte, programs []*program) error {
 	}
 	for n, c := range changes {
 		switch {
-		case !slices.Contains([]string{"accepted", "break", "race"}, c.Kind):
-			return fmt.Errorf("entry %d: kind is %q, want accepted, break or race", n+1, c.Kind)
+		case !slices.Contains([]string{"accepted", "addition", "break", "race"}, c.Kind):
+			return fmt.Errorf("entry %d: kind is %q, want accepted, addition, break or race", n+1, c.Kind)
 		case c.Change == "" || len(c.Failures) == 0:
 			return fmt.Errorf("entry %d: change and failures are required", n+1)
 		case c.Kind == "accepted" && c.Corrects == "":

@@ -2,6 +2,7 @@
 #
 # kind      break: a working program behaves differently, which is a known bug.
 #           accepted: the release gave a wrong result, which "corrects" describes.
+#           addition: the released test enumerates the API or compares whole responses, so it sees a new RPC or field.
 #           race: the released test has a race condition, so it may also pass.
 # change    The current behaviour.
 # failures  programs and test: the names that the suite prints.
@@ -130,7 +131,7 @@
   change: A function stalls if its own result is too large or not JSON.
   corrects: The execution failed without compensation, although all its steps had taken effect.
   failures:
-    - {programs: *conformance, test: BadFunctionResult, output: "cases_payload_test.go:53: wait for execution"}
+    - {programs: *conformance, test: BadFunctionResult, output: "cases_payload_test.go:53: the function has stalled"}
 
 - kind: accepted
   change: A function that fails waits until its canceled children have ended.
@@ -148,6 +149,22 @@
     - programs: [0.4.0 sdk/typescript/test/interaction.test.ts]
       test: invalid declarations and call options are refused with a fix
       output: Missing expected exception
+
+# Additions to the API
+
+- kind: addition
+  change: The API has new RPCs that name an execution.
+  failures:
+    - programs: &sdktest [0.3.0 sdk/sdktest, 0.4.0 sdk/sdktest]
+      test: TestArchivedCallsCoverEveryRouteAndRPCThatNamesAnExecution
+      output: has no call that matches TaskService/ResolveParked
+
+- kind: addition
+  change: The response to a repair has a plan, whose digest differs between executions.
+  failures:
+    - {programs: *sdktest, test: TestArchivedExecutionsAnswerLikeThoseInMemory/COMPLETED, output: '"digest"'}
+    - {programs: *sdktest, test: TestArchivedExecutionsAnswerLikeThoseInMemory/FAILED, output: '"digest"'}
+    - {programs: *sdktest, test: TestArchivedExecutionsAnswerLikeThoseInMemory/TERMINATED, output: '"digest"'}
 
 # Races in released tests
 

@@ -54,7 +54,7 @@ func TestFailuresMustMatchTheList(t *testing.T) {
 func TestInvalidEntriesAreRejected(t *testing.T) {
 	for _, c := range []struct{ from, to, want string }{
 		{"break", "accepted", "must name the wrong result"},
-		{"break", "other", "want accepted, break or race"},
+		{"break", "other", "want accepted, addition, break or race"},
 		{"a.py", "b.py", `programs contains "0.3.0 b.py"`},
 		{", output: stalled", "", "needs programs, test and output"},
 		{"output", "outptu", "outptu"},
