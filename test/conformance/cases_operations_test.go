@@ -4,6 +4,7 @@ package conformance_test
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -139,9 +140,13 @@ func casePause(r *run) {
 	check(r, x.Pause(r.ctx))
 	r.release("a")
 	x.signal("s", "3")
-	x.await(1, "step a * COMPLETED *")
+	r.until("step a to complete", func() bool { return x.task("a").GetStatus() == apiv1.Task_COMPLETED })
 	x.awaitUnloaded()
-	x.expectNow(echoes("a", 1, 2) + "PAUSED")
+	// The journal has the result only if the worker has sent it with "done". A worker may also send an ordinary
+	// report, for example after a failover. That result enters the journal when the execution is resumed.
+	if got := x.records(); !slices.Equal(got, []string{`step a {"arg":1} OPEN`, "PAUSED"}) {
+		r.compare(got, lines(echoes("a", 1, 2)+"PAUSED"))
+	}
 	check(r, x.Resume(r.ctx))
 	x.expect(echoes("a", 1, 2) + echoes("b", 2, 3) + `
 		signal s COMPLETED {"result":3}
@@ -183,7 +188,7 @@ func caseRetryArchived(r *run) {
 
 func (x *execution) awaitArchived() {
 	x.r.Helper()
-	var cursor string
+	cursor := x.r.startPosition // Earlier cases have archived thousands of tasks.
 	x.r.until("the execution to be archived", func() bool {
 		stream, err := x.r.client.Executions().Export(x.r.ctx, &apiv1.ExportExecutionsRequest{Behind: cursor})
 		if err != nil {

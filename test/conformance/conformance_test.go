@@ -116,7 +116,7 @@ func caseName(c func(*run)) string {
 
 func buildReference(t *testing.T) string {
 	path := filepath.Join(t.TempDir(), "program")
-	if out, err := exec.Command("go", "build", "-o", path, "./programs/go").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", path, "./programs/go").CombinedOutput(); err != nil {
 		t.Fatalf("build the Go program: %v\n%s", err, out)
 	}
 	return path

@@ -23,6 +23,8 @@ type run struct {
 	*suite
 	ctx  context.Context
 	name string
+	// startPosition is a log position before the first request of the case, or "" if no node has reported one.
+	startPosition string
 
 	// A case sets these fields before it starts an execution.
 	prefix  string
@@ -78,6 +80,9 @@ func (r *run) execute(t *testing.T, c func(*run)) {
 			r.describe()
 		}
 	}()
+	if status, err := r.client.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{}); err == nil {
+		r.startPosition = status.Position
+	}
 	c(r)
 	r.checkStarts()
 	check(r, r.missedFault())
