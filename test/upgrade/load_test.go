@@ -1,7 +1,10 @@
 package upgrade
 
 import (
+	"bytes"
 	"context"
+	"errors"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -119,13 +122,26 @@ func (l *load) orders(t *testing.T) (all [][]judge.Note) {
 	return all
 }
 
+// orderCounts returns the number of acknowledged starts of each running customer. It is polled, so it only counts lines.
+func (l *load) orderCounts(t *testing.T) (counts []int) {
+	t.Helper()
+	for _, book := range l.books[len(l.books)-len(l.running):] {
+		lines, err := os.ReadFile(book)
+		if !errors.Is(err, os.ErrNotExist) { // A customer creates its file after it has connected.
+			must(t, err)
+		}
+		counts = append(counts, bytes.Count(lines, []byte("\n")))
+	}
+	return counts
+}
+
 // more waits until each running customer has started n more orders, which shows that the cluster serves both versions.
 func (l *load) more(t *testing.T, n int) {
 	t.Helper()
-	before := l.orders(t)
+	before := l.orderCounts(t)
 	testwait.Until(t, "more orders", func() bool {
-		for i, now := range l.orders(t) {
-			if i >= len(l.books)-len(l.running) && len(now) < len(before[i])+n {
+		for i, now := range l.orderCounts(t) {
+			if now < before[i]+n {
 				return false
 			}
 		}
