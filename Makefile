@@ -7,6 +7,8 @@ STAMP = -X main.commit=$(COMMIT)
 COMMA = ,
 # Every go test command gets TEST_FLAGS. Lint runs vet, and CI adds -json to see the result of each test.
 TEST_FLAGS = -vet=off
+# Most tests retain little memory, so fewer garbage collections save about a tenth of their CPU time.
+TEST_ENV = GOGC=400
 
 .PHONY: help demo dev build test race lint generate check-generate zones sim spill-test planted upgrade bench fuzz chaos conductor-go conductor-python conductor-js conductor-java \
   conductor-go-packages conductor-python-packages conductor-js-packages conductor-java-packages conductor-go-build conductor-java-build
@@ -53,7 +55,7 @@ quick: ## lint and short tests for the uncommitted change; SINCE=main adds commi
 	@. .ci/env && $(GO) run ./cmd/quick -go '$(GO)' -since '$(SINCE)' $(if $(DEEP),-deep)
 
 test: test-build ## the short Go tests, which include a failover on three nodes
-	$(GO) test $(TEST_FLAGS) -short ./...
+	$(TEST_ENV) $(GO) test $(TEST_FLAGS) -short ./...
 
 test-all: test-long test-fsm test-compiling test-pages test-race ## the Go tests at full size, then with the race detector; needs git, curl and a C compiler
 
@@ -64,7 +66,7 @@ COMPILING_PAGES = ^Test(QuickStarts|Examples)Run$$
 # ship-alerts runs the test of the scrape configuration, which needs promtool.
 # CI sets LONG_TESTS and LONG_PACKAGES in the environment, to the tests that "make test" skipped or reduced.
 test-long: test-build test-tools
-	$(GO) test $(TEST_FLAGS) -timeout 20m -run "^($${LONG_TESTS:-.*})$$" -skip '$(COMPILING_PAGES)|ScrapeConfiguration' \
+	$(TEST_ENV) $(GO) test $(TEST_FLAGS) -timeout 20m -run "^($${LONG_TESTS:-.*})$$" -skip '$(COMPILING_PAGES)|ScrapeConfiguration' \
 	  $${LONG_PACKAGES:-$$($(GO) list ./... | grep -vxF "$$($(GO) list ./fsm $(COMPILING))")}
 
 # CI runs this target at the lowest priority, so its timeout is long.
@@ -72,7 +74,7 @@ test-fsm: ## the tests of the state machine at full size
 	$(GO) test $(TEST_FLAGS) -timeout 40m -run "^($${LONG_TESTS:-.*})$$" ./fsm
 
 test-compiling: test-build
-	$(GO) test $(TEST_FLAGS) $(COMPILING)
+	$(TEST_ENV) $(GO) test $(TEST_FLAGS) $(COMPILING)
 
 test-pages: test-build test-tools
 	$(GO) test $(TEST_FLAGS) -parallel 1 -run '$(COMPILING_PAGES)' ./cmd/pawl
@@ -182,7 +184,7 @@ s3-packages: $(SEAWEEDFS)/bin/weed
 $(SEAWEEDFS)/bin/weed:
 	micromamba create -y -q -p $(SEAWEEDFS) -c conda-forge seaweedfs
 
-# The cases start hundreds of Node processes, and each would parse the additional certificates.
+# Conformance and the ledger test start many Node processes, and each would parse the additional certificates.
 .PHONY: conformance conformance-packages
 conformance: program ## durable functions in every SDK, on real nodes; LANGUAGES=go needs only Go, MODES and CASES select less
 	env -u NODE_EXTRA_CA_CERTS $(GO) test $(TEST_FLAGS) -count=1 -timeout 1h -run Conformance ./test/conformance -args -pawl '$(CURDIR)/bin/pawl' \
@@ -192,7 +194,7 @@ conformance-packages: python-sdk-packages typescript-sdk-packages
 
 .PHONY: ledger
 ledger: program ## random programs and faults in every SDK, checked against a bank's ledger; LANGUAGES and SEEDS select less
-	$(GO) test $(TEST_FLAGS) -v -count=1 -timeout 1h -run '^TestLedger$$' ./test/ledger -args -pawl '$(CURDIR)/bin/pawl' \
+	env -u NODE_EXTRA_CA_CERTS $(GO) test $(TEST_FLAGS) -v -count=1 -timeout 1h -run '^TestLedger$$' ./test/ledger -args -pawl '$(CURDIR)/bin/pawl' \
 	  -languages '$(LANGUAGES)' -seeds '$(SEEDS)'
 
 spill-test: ## a node with a heap limit of 512 MiB holds 50,000 executions of 27 KB through a kill and a restore; needs 10 GB of disk

@@ -13,7 +13,7 @@ import (
 // The values of the results depend on the machine.
 func TestBenchTakesItsFigures(t *testing.T) {
 	seed.SkipIfShort(t)
-	got := runWithin(t, 5*time.Minute, nil, "", "bench", "-o", "json", "--nodes", "1", "--profile", "lan", "--seconds", "1",
+	got := runWithin(t, 5*time.Minute, nil, "", "bench", "-o", "json", "--nodes", "1", "--profile", "lan", "--brief", "--seconds", "50",
 		"--size", "50", "--soak", "1s", "--kills", "0", "--waiting", "0", "--timers", "0", "--flood=false")
 	var f load.Figures
 	if err := json.Unmarshal([]byte(got.out), &f); err != nil {

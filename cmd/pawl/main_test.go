@@ -33,6 +33,7 @@ func TestMain(m *testing.M) {
 			os.Unsetenv(name)
 		}
 	}
+	os.Unsetenv("GOGC") // The Makefile sets it for tests, but it would disable the heap tuning of the servers.
 	os.Setenv(asProgram, "1")
 	os.Setenv("PAWL_CONTEXT_FILE", filepath.Join(os.DevNull, "none")) // not the clusters of who runs the tests
 	os.Exit(m.Run())

@@ -30,7 +30,7 @@ CHAOS_FLAGS = $(CHAOS_SECURE) --seed $(CHAOS_SEED) --duration 20s --all-faults-w
 
 .PHONY: chaos chaos-outage chaos-safety chaos-build
 chaos-build:
-	$(GO) build -tags faults -ldflags='$(STAMP)' -o $(CHAOS_BINARY) ./cmd/pawl
+	$(GO) build -tags faults -ldflags='-w $(STAMP)' -o $(CHAOS_BINARY) ./cmd/pawl
 
 CHAOS_SUITE = @$(foreach run,$(subst +, ,$1),FLAGS_$(run)='$(CHAOS_FLAGS) $(or $(CHAOS_$(run)),$(error there is no chaos run "$(run)"))') \
   sh jepsen/chaos/suite.sh $(CHAOS_BINARY) $(CHAOS_REPORTS) $1
