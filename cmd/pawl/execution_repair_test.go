@@ -40,7 +40,7 @@ func newPayrollDesk(t *testing.T) (_ *desk, attempts *atomic.Int32) {
 func TestScriptConfirmsAPlanWithThePrintedCommand(t *testing.T) {
 	d, attempts := newPayrollDesk(t)
 	const retry = "execution retry $executionId --step pay"
-	if r := d.want(0, "execution retry $executionId --call pay --dry-run", "would be retried", "1 × pay", "!      1 × alert"); strings.Contains(r.out, "alert") {
+	if r := d.want(0, "execution retry $executionId --call pay --dry-run", "would be retried", "1 × pay: failed", "!      1 × alert: completed"); strings.Contains(r.out, "alert") {
 		t.Errorf("got %q on standard output, want the plan only on standard error", r.out)
 	}
 	d.want(0, "execution retry $executionId --dry-run", "Note: caught errors")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -54,4 +55,56 @@ func TestOperatorsResolveParkedCalls(t *testing.T) {
 	if got := runs.Load(); got != 5 {
 		t.Errorf("the step ran %d times, want 5", got)
 	}
+}
+
+func TestOperatorFindsFailedItemsAndResolvesPossibleRepeats(t *testing.T) {
+	type payment struct{ Person, Cents int }
+	d := newDesk(t)
+	var fixed atomic.Bool
+	pay := pawl.NewStep("pay", func(_ context.Context, p payment) (int, error) {
+		if p.Person > 2 && !fixed.Load() {
+			return 0, pawl.Terminal(errors.New("account closed"))
+		}
+		return p.Cents, nil
+	})
+	report := pawl.NewStep("report", func(_ context.Context, p payment) (int, error) { return p.Cents, nil })
+	w := pawl.NewWorker(d.cluster.Client)
+	w.Add(pay, report, pawl.NewFunction("payroll", func(c *pawl.Context, _ struct{}) ([]int, error) {
+		total := 0
+		reported, err := pawl.Each(c, []int{1, 2, 3, 4}, 1, func(c *pawl.Context, person int) (int, error) {
+			cents, _ := pay.Call(c, payment{person, 5})
+			total += cents
+			return report.Call(c, payment{person, cents})
+		})
+		if total < 20 {
+			return nil, pawl.Terminal(errors.New("some are unpaid"))
+		}
+		return reported, err
+	}))
+	d.cluster.Work(w)
+	d.until("definition list", "payroll")
+	d.document("execution start payroll")
+	d.until("execution get $executionId", "some are unpaid")
+	for flag, rows := range map[string]string{
+		"": `\n\$function .*\n(pay.*\nreport.*\n){4}$`,
+		" --by-item": `\nbatch of 4 items: 2 failed, 2 completed\n  item 3 .*"Person":3.* FAILED .*\n    pay__3 .*\n    report__3 .*\n` +
+			`  item 4 (.*\n){3}  item 1 .*\n  item 2 .* COMPLETED .*─\n$`,
+	} {
+		if got := d.want(0, "execution history $executionId --waterfall"+flag).out; !regexp.MustCompile(rows).MatchString(got) {
+			t.Errorf("got the waterfall\n%s\nwant %s", got, rows)
+		}
+	}
+
+	fixed.Store(true)
+	runPrinted := func(text, command string) {
+		d.want(0, regexp.MustCompile("\n  pawl (" + command + " .*)").FindStringSubmatch(text)[1])
+	}
+	runPrinted(d.want(exitRefused, "execution retry $executionId --step pay", "pay__3 (failed), pay__4 (failed)").errs, "execution retry")
+	d.want(exitUsage, "task parked resume --step report --new-work", "requires --execution")
+	d.want(exitUsage, "task parked complete --execution $executionId --same-as report__3", "requires --call")
+	d.until("task parked list", "report__5")
+	runPrinted(d.want(0, "task parked list", "may repeat report__3", `{"Person":3,"Cents":5}`, `{"Person":3,"Cents":0}`).errs, "task parked resume")
+	d.until("task parked list", "report__6")
+	runPrinted(d.want(0, "task parked list", "--same-as report__4").errs, "task parked complete")
+	d.until("execution get $executionId", "[5,5,5,0]")
 }
