@@ -1,4 +1,8 @@
-import { RepairGroup_Action as Action, type RepairPlan as Message } from './gen/repair_pb.js'
+import {
+  PlannedCall_Outcome as Outcome,
+  RepairGroup_Action as Action,
+  type RepairPlan as Message,
+} from './gen/repair_pb.js'
 
 /** The effects of a retry, rerun, restart or upgrade on an execution and its descendants. */
 export interface RepairPlan {
@@ -14,6 +18,8 @@ export interface RepairPlan {
   incomplete: boolean
   /** The plan as text. */
   summary: string
+  /** The warnings and advice that the groups do not express. The summary includes them. */
+  notes: string[]
 }
 
 /** The calls with one name that a repair treats in the same way. */
@@ -29,19 +35,33 @@ export interface RepairGroup {
   definition: string
   /** The number of calls. */
   count: number
-  /** The reference names of the first 20 calls. */
-  refs: string[]
+  /** The first 20 calls. */
+  calls: PlannedCall[]
   /** The group is a reason why the plan needs confirmation. */
   needsConfirmation: boolean
   /** The calls are strict. */
   strict: boolean
 }
 
+/** A call or a message in a plan. */
+export interface PlannedCall {
+  /** The reference name. */
+  ref: string
+  /** The id of the newest attempt. */
+  taskId: string
+  /** The outcome before the repair, or undefined for a message. An `UNKNOWN` call may have had its effect. */
+  outcome: 'COMPLETED' | 'FAILED' | 'UNKNOWN' | 'NOT_STARTED' | undefined
+}
+
 export function repairPlan(plan: Message): RepairPlan {
-  const { executionId, digest, needsConfirmation, incomplete, summary } = plan
-  const groups = plan.groups.map(({ action, name, definition, count, calls, needsConfirmation, strict }) => {
-    const refs = calls.map(({ ref }) => ref)
-    return { action: Action[action] as RepairGroup['action'], name, definition, count, refs, needsConfirmation, strict }
+  const { executionId, digest, needsConfirmation, incomplete, summary, notes } = plan
+  const groups = plan.groups.map((group) => {
+    const { name, definition, count, needsConfirmation, strict } = group
+    const action = Action[group.action] as RepairGroup['action']
+    const calls = group.calls.map(({ ref, taskId, outcome }) => {
+      return { ref, taskId, outcome: outcome ? (Outcome[outcome] as PlannedCall['outcome']) : undefined }
+    })
+    return { action, name, definition, count, calls, needsConfirmation, strict }
   })
-  return { executionId, digest, needsConfirmation, groups, incomplete, summary }
+  return { executionId, digest, needsConfirmation, groups, incomplete, summary, notes }
 }

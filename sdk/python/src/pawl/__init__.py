@@ -56,7 +56,7 @@ from pawl._errors import (
 from pawl._in_function import in_function, terminal_errors
 from pawl._inline import InlineStep, inline_step
 from pawl._parallel import each, race, select, spawn
-from pawl._plans import RepairGroup, RepairPlan
+from pawl._plans import PlannedCall, RepairGroup, RepairPlan
 from pawl._recording.outcome import Replay, ReplayCall
 from pawl._recording.player import replay
 from pawl._replay.future import Future
@@ -90,9 +90,9 @@ __all__ = [
     "Canceled", "Change", "Chunk", "Client", "ClusterError", "Conflict", "Cron", "Dropped", "Endpoint", "EntityRef",
     "Event", "Execution", "ExecutionFailed", "ExecutionInfo", "Failure", "Finding", "Function", "Future", "InlineStep",
     "LeaseLost", "Misconfigured", "NotFound", "Overloaded", "PawlError", "PayloadError", "PayloadKeys",
-    "PermissionDenied", "Remote", "RepairGroup", "RepairPlan", "Replay", "ReplayCall", "Request", "RequestType",
-    "Retries", "RetryAfter", "ScheduleInfo", "Sealed", "Signal", "Snooze", "Stall", "Step", "StepFailed", "Target",
-    "TaskInfo", "TaskLogHandler", "Terminal", "TimedOut", "Unauthenticated", "Unavailable", "UncertainCall",
+    "PermissionDenied", "PlannedCall", "Remote", "RepairGroup", "RepairPlan", "Replay", "ReplayCall", "Request",
+    "RequestType", "Retries", "RetryAfter", "ScheduleInfo", "Sealed", "Signal", "Snooze", "Stall", "Step", "StepFailed",
+    "Target", "TaskInfo", "TaskLogHandler", "Terminal", "TimedOut", "Unauthenticated", "Unavailable", "UncertainCall",
     "WaitReason", "Worker", "__version__", "after", "aio", "attempt", "callback", "canceled", "check", "checkpoint",
     "compensate", "context", "continue_with", "declared", "delete_entity", "each", "emit", "entity", "entity_key",
     "execution_id", "flush", "function", "in_function", "inline_step", "last_checkpoint", "now", "race", "random",

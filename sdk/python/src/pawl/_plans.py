@@ -7,6 +7,26 @@ from pawl.api.v1 import repair_pb2 as pb
 
 
 @dataclass(frozen=True)
+class PlannedCall:
+    """A call or a message in a plan.
+
+    Attributes:
+        ref: The reference name.
+        task_id: The id of the newest attempt.
+        outcome: COMPLETED, FAILED, UNKNOWN or NOT_STARTED before the repair, or None for a message. A call with an
+            unknown outcome may have had its effect.
+    """
+
+    ref: str
+    task_id: str
+    outcome: str | None
+
+    @classmethod
+    def _of(cls, call: pb.PlannedCall) -> Self:
+        return cls(call.ref, call.task_id, pb.PlannedCall.Outcome.Name(call.outcome) if call.outcome else None)
+
+
+@dataclass(frozen=True)
 class RepairGroup:
     """The calls with one name that a repair treats in the same way.
 
@@ -15,7 +35,7 @@ class RepairGroup:
         name: The name of the step, task type, child or message.
         definition: The function or workflow that has made the calls.
         count: The number of calls.
-        refs: The reference names of the first 20 calls.
+        calls: The first 20 calls.
         needs_confirmation: Whether the plan needs confirmation because of these calls.
         strict: Whether the calls are strict.
     """
@@ -24,14 +44,14 @@ class RepairGroup:
     name: str
     definition: str
     count: int
-    refs: tuple[str, ...]
+    calls: tuple[PlannedCall, ...]
     needs_confirmation: bool
     strict: bool
 
     @classmethod
     def _of(cls, group: pb.RepairGroup) -> Self:
-        action, refs = pb.RepairGroup.Action.Name(group.action), tuple(call.ref for call in group.calls)
-        return cls(action, group.name, group.definition, group.count, refs, group.needs_confirmation, group.strict)
+        action, calls = pb.RepairGroup.Action.Name(group.action), tuple(map(PlannedCall._of, group.calls))
+        return cls(action, group.name, group.definition, group.count, calls, group.needs_confirmation, group.strict)
 
 
 @dataclass(frozen=True)
@@ -45,6 +65,7 @@ class RepairPlan:
         summary: The plan in words.
         groups: At most 100 groups. Those that need confirmation come first.
         incomplete: Whether some calls are missing from the groups.
+        notes: The warnings and advice that the groups do not express. The summary includes them.
     """
 
     execution_id: str
@@ -53,6 +74,7 @@ class RepairPlan:
     summary: str
     groups: tuple[RepairGroup, ...]
     incomplete: bool
+    notes: tuple[str, ...]
 
     def __str__(self) -> str:
         return self.summary
@@ -60,4 +82,12 @@ class RepairPlan:
     @classmethod
     def _of(cls, plan: pb.RepairPlan) -> Self:
         groups = tuple(map(RepairGroup._of, plan.groups))
-        return cls(plan.execution_id, plan.digest, plan.needs_confirmation, plan.summary, groups, plan.incomplete)
+        return cls(
+            plan.execution_id,
+            plan.digest,
+            plan.needs_confirmation,
+            plan.summary,
+            groups,
+            plan.incomplete,
+            tuple(plan.notes),
+        )

@@ -319,7 +319,29 @@ export class Client {
    * @throws {@link PawlError} with the code `conflict` if several calls match and `call` is not `'*'`.
    */
   async completeParked(calls: ParkedCalls, result: unknown): Promise<number> {
-    return resolveParked(this, ParkedAction.COMPLETE, calls, encode(result))
+    return resolveParked(this, ParkedAction.COMPLETE, calls, { result: encode(result) })
+  }
+
+  /**
+   * Like {@link Client.resumeParked}, but runs possible repeats, which that method never selects.
+   *
+   * @remarks A possible repeat is parked after a retry, because it may be the same work as the call that its `mayRepeat`
+   * names. It gets its own idempotency key, so compare the arguments of both calls first.
+   */
+  async resumeAsNewWork(calls: ParkedCalls & Required<Pick<ParkedCalls, 'execution'>>): Promise<number> {
+    return resolveParked(this, ParkedAction.RESUME, calls, { newWork: true })
+  }
+
+  /**
+   * Like {@link Client.completeParked}, but gives a possible repeat the result or error of an earlier call.
+   *
+   * @param earlier - The reference name of the call that is the same work. If it is held for a retry, it runs first.
+   */
+  async completeAsSameWork(
+    call: ParkedCalls & Required<Pick<ParkedCalls, 'execution' | 'call'>>,
+    earlier: string,
+  ): Promise<number> {
+    return resolveParked(this, ParkedAction.COMPLETE, call, { sameAs: earlier })
   }
 
   /** Closes the connections. Open and later calls fail. */

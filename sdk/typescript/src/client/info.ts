@@ -91,6 +91,8 @@ export interface TaskInfo {
   reason: string
   /** The call waits for {@link Client.resumeParked}. */
   parked: boolean
+  /** For a possible repeat, the reference name of the earlier call. See {@link Client.resumeAsNewWork}. */
+  mayRepeat: string
   /** The name of the worker that received the task. */
   worker: string
   /** The stored input. */
@@ -131,7 +133,7 @@ export function executionInfo(e: Execution): ExecutionInfo {
 }
 
 export function taskInfo(t: Task): TaskInfo {
-  const { id, ref, name, kind, reason, worker, parked } = t
+  const { id, ref, name, kind, reason, worker, parked, mayRepeat } = t
   const payloads = { input: toObject(t.input), output: toObject(t.output) }
   return {
     id,
@@ -143,6 +145,7 @@ export function taskInfo(t: Task): TaskInfo {
     reason,
     worker,
     parked,
+    mayRepeat,
     ...payloads,
   }
 }

@@ -69,13 +69,18 @@ export interface ParkedCalls extends OperationOptions {
 }
 
 /** Resolves parked calls, and returns their number. */
-export async function resolveParked(client: Client, action: Action, calls: ParkedCalls, result = ''): Promise<number> {
+export async function resolveParked(
+  client: Client,
+  action: Action,
+  calls: ParkedCalls,
+  answer: { result?: string; newWork?: boolean; sameAs?: string } = {},
+): Promise<number> {
   refuseInFunction({ name: 'ResolveParked' })
   // A misspelled filter would select more calls.
   checkKeys(calls, ['step', 'definition', 'execution', 'call', 'dryRun', 'reason', 'signal'])
   await requireFeature(client.connection, 'repairs', calls)
   const { step, definition, execution: executionId, call: ref, dryRun, reason } = calls
-  const request = { action, step, definition, executionId, ref, result, dryRun, reason }
+  const request = { action, step, definition, executionId, ref, dryRun, reason, ...answer }
   return (await client.api.tasks.resolveParked(request, calls)).count
 }
 

@@ -272,6 +272,30 @@ class AsyncClient(_Connected):
         request.ref, request.reason, request.dry_run, request.result = call, reason, dry_run, encode_signal(result)
         return await resolve_parked(self._link, request)
 
+    async def resume_as_new_work(
+        self, *, execution: str, call: str = "", step: str = "", reason: str = "", dry_run: bool = False
+    ) -> int:
+        """Like `resume_parked`, but runs possible repeats, which that method never selects.
+
+        A possible repeat is parked after a retry, because it may be the same work as the call that its `may_repeat`
+        names. It gets its own idempotency key, so compare the arguments of both calls first.
+        """
+        request = ResolveParkedRequest(action="RESUME", new_work=True, step=step, execution_id=execution)
+        request.ref, request.reason, request.dry_run = call, reason, dry_run
+        return await resolve_parked(self._link, request)
+
+    async def complete_as_same_work(
+        self, earlier: str, *, execution: str, call: str, reason: str = "", dry_run: bool = False
+    ) -> int:
+        """Like `complete_parked`, but gives a possible repeat the result or error of an earlier call.
+
+        Args:
+            earlier: The reference name of the call that is the same work. If it is held for a retry, it runs first.
+        """
+        request = ResolveParkedRequest(action="COMPLETE", same_as=earlier, execution_id=execution)
+        request.ref, request.reason, request.dry_run = call, reason, dry_run
+        return await resolve_parked(self._link, request)
+
     async def apply(
         self,
         document: Mapping[str, Any] | Sequence[Mapping[str, Any]] | str | Path,
@@ -542,6 +566,8 @@ class Client(_Connected):
     resume_parked = blocking(AsyncClient.resume_parked)
     fail_parked = blocking(AsyncClient.fail_parked)
     complete_parked = blocking(AsyncClient.complete_parked)
+    resume_as_new_work = blocking(AsyncClient.resume_as_new_work)
+    complete_as_same_work = blocking(AsyncClient.complete_as_same_work)
     apply = blocking(AsyncClient.apply)
     put_schedule = blocking(AsyncClient.put_schedule)
     schedule = blocking(AsyncClient.schedule)

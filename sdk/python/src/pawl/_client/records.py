@@ -135,12 +135,15 @@ class TaskInfo:
     key: str = ""
     """The option key of a function's call."""
     parked: bool = False
+    may_repeat: str = ""
+    """For a possible repeat, the reference name of the earlier call. See `Client.resume_as_new_work`."""
 
     @classmethod
     def _of(cls, t: task_pb2.Task) -> Self:
         names = t.id, t.execution_id, t.ref, t.name, t.kind, task_status_name(t.status)
         times = time_of(t, "started"), time_of(t, "ended")
-        return cls(*names, t.retry + 1, t.reason, *times, object_of(t.input), object_of(t.output), t.key, t.parked)
+        payloads = object_of(t.input), object_of(t.output)
+        return cls(*names, t.retry + 1, t.reason, *times, *payloads, t.key, t.parked, t.may_repeat)
 
 
 @dataclass(frozen=True)
