@@ -24,6 +24,9 @@ var rulesByRelease = map[string]apiv1.FunctionRules{"0.3": rules03, "0.4": rules
 // The step option Strict also checks the types of a step, so still use it for steps that move money.
 func StrictFunction() FunctionOption { return func(f *functionCode) { f.strict = true } }
 
+// IsStrict reports whether f has the option StrictFunction. It returns false for a remote function.
+func (f *Function[In, Out]) IsStrict() bool { return f.code != nil && f.code.strict }
+
 // NewStrictEntity is like NewEntity, but all its methods have the option StrictFunction.
 func NewStrictEntity[S any](name string, opts ...EntityOption[S]) *Entity[S] {
 	e := NewEntity(name, opts...)

@@ -11,11 +11,16 @@ import (
 
 	"github.com/pawlhq/pawl/cmd/pawl/testcluster"
 	"github.com/pawlhq/pawl/fsm"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// defaultMaxRuns keeps an exploration within a few minutes.
-const defaultMaxRuns = 1000
+const (
+	// defaultMaxRuns keeps an exploration within a few minutes.
+	defaultMaxRuns = 1000
+	// maxTries limits the runs of one sequence. Its faults may need a particular order of parallel steps.
+	maxTries = 30
+)
 
 // Scenario describes the runs of Explore.
 type Scenario[In, Out any] struct {
@@ -37,6 +42,8 @@ type Scenario[In, Out any] struct {
 	MaxRuns int
 	// Faults makes Explore run only this sequence. Copy it from the message of a failed test.
 	Faults []string
+	// AllFaults adds the timeouts and retries, which a strict function always gets.
+	AllFaults bool
 }
 
 // Outcome is the result of one run of Explore.
@@ -60,10 +67,11 @@ type Outcome[Out any] struct {
 //
 // It includes the calls of children. Compensations only get crashes. Explore tries shorter sequences first, and
 // fails the test with the first one that stalls or that Check rejects. It resumes calls that a fault has parked.
-// It returns the number of runs. The last two faults end a sequence, and count neither in that number nor for MaxRuns.
+// It returns the number of runs. The last two faults require a strict function or AllFaults. They end a sequence, and
+// count neither in that number nor for MaxRuns.
 //
-// Before each run, Explore deletes the keyed executions that the previous run has started, which frees their keys. The
-// test fails if a fault does not occur, unless concurrent calls or a short timer can explain that.
+// Before each run, Explore deletes the keyed executions that the previous run has started, which frees their keys. If a
+// fault does not occur, Explore repeats the run with other delays, and fails the test after 30 tries.
 //
 // c must serve f and its steps with Serve, and must run no other execution meanwhile.
 func Explore[In, Out any](c *Cluster, f *pawl.Function[In, Out], s Scenario[In, Out]) (runs int) {
@@ -72,6 +80,7 @@ func Explore[In, Out any](c *Cluster, f *pawl.Function[In, Out], s Scenario[In, 
 		c.t.Fatal("sdktest: explore: Scenario.Check is required, and Depth and MaxRuns must not be negative")
 	}
 	limit := cmp.Or(s.MaxRuns, defaultMaxRuns)
+	s.AllFaults = s.AllFaults || f.IsStrict()
 	var x *injector
 	for queue := []sequence{{faults: s.Faults}}; len(queue) > 0; queue = queue[1:] {
 		faults := queue[0].faults
@@ -81,17 +90,24 @@ func Explore[In, Out any](c *Cluster, f *pawl.Function[In, Out], s Scenario[In, 
 				c.t.Fatalf("sdktest: explore %s: %d runs have passed, but more are needed; raise MaxRuns or lower Depth", f.Name, limit)
 			}
 		}
-		if x != nil {
-			c.skip("free the keys of "+f.Name, func(ctx context.Context, _ testcluster.Skipper) error { return c.freeKeys(ctx, x.root) })
+		for try := 0; try == 0 || try < maxTries && !x.complete() && !queue[0].shortWait; try++ {
+			if c.kit.explored != "" {
+				c.skip("free the keys of "+f.Name, func(ctx context.Context, _ testcluster.Skipper) error { return c.freeKeys(ctx, c.kit.explored) })
+			}
+			x = exploreOnce(c, f, s, faults, x.repetition(try))
+			c.kit.explored = x.root
 		}
-		x = exploreOnce(c, f, s, faults)
-		switch injected, _ := x.result(); {
-		case len(injected) < len(faults) && queue[0].dependsOnTiming:
-			c.t.Logf("sdktest: explore %s: of the faults %q, only %q occurred, because the calls depend on timing", f.Name, faults, injected)
-		case len(injected) < len(faults):
-			c.t.Fatalf("sdktest: explore %s: of the faults %q, only %q occurred; check their names, and reset all state in Setup", f.Name, faults, injected)
+		switch injected, next := x.result(); {
+		case !x.complete() && queue[0].shortWait:
+			c.t.Logf("sdktest: explore %s: of the faults %q, only %q occurred, because a wait is too short", f.Name, faults, injected)
+		case !x.complete():
+			c.t.Fatalf("sdktest: explore %s: of the faults %q, only %q occurred in the last of %d tries; check their names, reset all state in Setup, and mock random choices",
+				f.Name, faults, injected, maxTries)
 		case len(s.Faults) == 0 && !final:
-			queue = append(queue, x.successors(max(s.Depth, 1))...)
+			if len(faults) == 0 && !s.AllFaults && hasFault(next, timeoutDuring) {
+				c.t.Logf("sdktest: explore %s: a step can outlast its timer; set AllFaults to test that", f.Name)
+			}
+			queue = append(queue, x.successors(queue[0], max(s.Depth, 1), s.AllFaults)...)
 		}
 	}
 	return runs
@@ -99,20 +115,24 @@ func Explore[In, Out any](c *Cluster, f *pawl.Function[In, Out], s Scenario[In, 
 
 // sequence is a run that Explore has planned.
 type sequence struct {
-	faults          []string
-	dependsOnTiming bool // in the run that has found its last fault
+	faults    []string
+	shortWait bool // a fault is at a wait that may end before the kit sees it
 }
 
 func hasFault(faults []string, kind string) bool {
 	return slices.ContainsFunc(faults, func(fault string) bool { return strings.HasPrefix(fault, kind) })
 }
 
-// successors returns the sequences that follow from a finished run.
-func (x *injector) successors(depth int) (list []sequence) {
+// successors returns the sequences that follow from the finished run of parent. Without allFaults, they are those of
+// release 0.4, because its checks expect no timeouts or retries, and may count the runs for short waits.
+func (x *injector) successors(parent sequence, depth int, allFaults bool) (list []sequence) {
 	add := func(prefix []string, fault string) {
-		list = append(list, sequence{append(slices.Clip(prefix), fault), x.dependsOnTiming.Load()})
+		ref, _, _ := strings.Cut(strings.TrimPrefix(fault, cancelDuring), " #")
+		if short := x.shortWaits[ref]; allFaults && !short || !allFaults && !strings.HasPrefix(fault, timeoutDuring) {
+			list = append(list, sequence{append(slices.Clip(prefix), fault), parent.shortWait || short})
+		}
 	}
-	if last := len(x.planned) - 1; x.retryable {
+	if last := len(x.planned) - 1; x.retryable && allFaults {
 		if ref, ok := strings.CutPrefix(x.planned[last], failAfter); ok {
 			add(x.planned[:last], retryAfter+ref)
 		}
@@ -126,12 +146,12 @@ func (x *injector) successors(depth int) (list []sequence) {
 }
 
 // exploreOnce runs and checks one execution, and returns its injector.
-func exploreOnce[In, Out any](c *Cluster, f *pawl.Function[In, Out], s Scenario[In, Out], faults []string) *injector {
+func exploreOnce[In, Out any](c *Cluster, f *pawl.Function[In, Out], s Scenario[In, Out], faults []string, r repetition) *injector {
 	c.t.Helper()
 	if s.Setup != nil {
 		s.Setup()
 	}
-	x, passed := newInjector(c, faults, s.Signals), false
+	x, passed := newInjector(c, faults, r, s.Signals), false
 	x.requests, x.callbacks = maps.Clone(s.Requests), s.Callbacks
 	c.kit.injector.Store(x)
 	defer func() { // A stall, and a Check that calls t.Fatal, also end here.
@@ -175,6 +195,9 @@ func (x *injector) finish(ctx context.Context, skipper testcluster.Skipper) erro
 	for n := 0; n < len(x.planned) && errors.Is(err, testcluster.ErrStalled); n++ {
 		parked, failure := x.cluster.parkedCalls(ctx, x.root)
 		x.noteError(failure)
+		if i := slices.IndexFunc(parked, func(t *apiv1.Task) bool { return t.MayRepeat != "" }); i >= 0 {
+			return fmt.Errorf("%w: %s", testcluster.ErrStalled, parked[i].Reason)
+		}
 		x.slow.Clear()
 		for _, t := range parked {
 			_, failure = x.cluster.Client.ResumeParked(ctx, pawl.ParkedCalls{Execution: t.ExecutionId, Call: t.Ref})

@@ -27,6 +27,8 @@ type kit struct {
 	fail context.CancelCauseFunc
 
 	injector atomic.Pointer[injector] // set during a run of Explore
+	explored string                   // the execution of the last such run; only the test's goroutine uses it
+	awaited  sync.Map                 // the ids of the tasks that WaitParked has returned
 
 	mu      sync.Mutex
 	workers int            // started so far
@@ -123,6 +125,8 @@ func Serve(t testing.TB, opts ...Option) *Cluster {
 // terminated with the reason, so that every wait for it returns. The closure of an inline step always runs in a
 // separate replay, so the function never sees the changes that it makes to variables.
 //
+// A possible repeat counts as a stall, unless WaitParked returns it or the test resolves it within five seconds.
+//
 // These checks and CrashAfter also apply to the application's own workers, if they start after Serve and in this
 // process. While such a worker serves a step or function, the kit's worker does not, so steps get the application's
 // resources and middleware. Start it with Work, which waits for that handover. If the application starts it in the
@@ -146,6 +150,7 @@ func (c *Cluster) Serve(opts ...Option) {
 	var cancel context.CancelFunc
 	s.ctx, cancel = context.WithCancel(context.Background())
 	c.workers.setServing(s)
+	s.background.Go(s.watchRepeats)
 	c.t.Cleanup(func() {
 		c.workers.setServing(nil)
 		cancel()

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -25,6 +27,15 @@ const (
 	retryAfter    = "retry after "
 )
 
+const (
+	// shortTimer is the duration below which real time can end a wait before a fault takes effect.
+	shortTimer = 500 * time.Millisecond
+	// jitterPerTry is the growth of the maximum delay of a step with each repetition of a sequence.
+	jitterPerTry = 10 * time.Millisecond
+	// slowStepFactor lengthens the delay of one step, so that it loses a race even on a busy machine.
+	slowStepFactor = 5
+)
+
 var errInjected = pawl.Terminal(&pawl.Failure{Type: "InjectedFault", Message: "sdktest.Explore has injected this failure"})
 
 // injector injects the faults of one run of Explore, and collects the faults that could follow them.
@@ -35,25 +46,26 @@ type injector struct {
 	started chan struct{} // closed when root is set
 	running atomic.Int32  // attempts
 	slow    sync.Map      // slowCall by callID
-	// dependsOnTiming means that the run had concurrent calls or a short timer, so another run may make other calls.
-	dependsOnTiming atomic.Bool
+	repeats repetition
 
 	// Only the test's goroutine uses these fields.
 	signals, requests map[string][]any
 	callbacks         []any
 	waits             map[string]bool // the task ids of the waits that have been visited
+	shortWaits        map[string]bool // by reference name
 	retryable         bool            // an injected failure has ended the run, and a retry needs no confirmation
 
 	mu             sync.Mutex
 	visits         map[string]int // by reference name
+	random         *rand.Rand
 	injected, next []string
 	err            error // of the first request that failed
 }
 
-func newInjector(c *Cluster, faults []string, signals map[string][]any) *injector {
+func newInjector(c *Cluster, faults []string, r repetition, signals map[string][]any) *injector {
 	return &injector{
-		cluster: c, planned: faults, started: make(chan struct{}),
-		signals: maps.Clone(signals), waits: map[string]bool{}, visits: map[string]int{},
+		cluster: c, planned: faults, started: make(chan struct{}), repeats: r, random: rand.New(rand.NewPCG(uint64(r.try), 0)),
+		signals: maps.Clone(signals), waits: map[string]bool{}, shortWaits: map[string]bool{}, visits: map[string]int{},
 	}
 }
 
@@ -97,13 +109,15 @@ func (x *injector) runStep(a pawl.Attempt, run func() error, crash func()) error
 	kinds := []string{crashAfter, cancelDuring, failBefore, failAfter, retryAfter}
 	resp, err := x.cluster.Client.Tasks().Get(ctx, &apiv1.GetTaskRequest{TaskId: a.Task})
 	timeout := x.timeoutOf(ctx, resp.GetTask())
-	if timeout > 0 {
+	if timeout >= shortTimer {
 		kinds = append(kinds, timeoutDuring)
 	}
 	if x.noteError(err); resp.GetTask().GetCompensation() || x.compensates(ctx, a.Execution) {
 		kinds = kinds[:1]
 	}
-	switch x.visit(a.Ref, kinds...) {
+	kind := x.visit(a.Ref, kinds...)
+	time.Sleep(x.jitter(a.Ref, kind != ""))
+	switch kind {
 	case crashAfter:
 		defer crash()
 	case cancelDuring:
@@ -118,6 +132,44 @@ func (x *injector) runStep(a pawl.Attempt, run func() error, crash func()) error
 		return errInjected
 	}
 	return run()
+}
+
+// repetition identifies one run of a sequence.
+type repetition struct {
+	try   int      // the number of earlier runs
+	calls []string // the reference names in the first run
+}
+
+// repetition describes the run that follows that of x. x may be nil if try is 0.
+func (x *injector) repetition(try int) repetition {
+	if try == 0 {
+		return repetition{}
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if try == 1 {
+		return repetition{try, slices.Sorted(maps.Keys(x.visits))}
+	}
+	return repetition{try, x.repeats.calls}
+}
+
+// jitter returns the delay of a step in a repeated run that still lacks a fault. Odd tries delay the earlier faults, which
+// may prevent a parallel call. Even tries delay each step in turn, and the others briefly, so that races get other winners.
+func (x *injector) jitter(ref string, hasFault bool) time.Duration {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	try, calls := x.repeats.try, x.repeats.calls
+	limit := time.Duration(try) * jitterPerTry
+	switch {
+	case len(x.injected) == len(x.planned):
+	case try%2 == 0 && len(calls) > 1 && calls[try/2%len(calls)] == ref:
+		return slowStepFactor * limit
+	case try%2 == 0:
+		return time.Duration(float64(limit) * math.Pow(x.random.Float64(), 4))
+	case hasFault:
+		return limit
+	}
+	return 0
 }
 
 // visitWaits cancels the run or sends a payload at the first new wait of an execution or its children that
@@ -135,8 +187,8 @@ func (x *injector) visitWait(ctx context.Context, e *apiv1.Execution, t *apiv1.T
 		return false
 	}
 	if !x.waits[t.Id] {
-		if t.Due != nil && t.Due.AsTime().Sub(t.Scheduled.AsTime()) < patience { // Real time can end it before the workers are idle.
-			x.dependsOnTiming.Store(true)
+		if t.Due != nil && t.Due.AsTime().Sub(t.Scheduled.AsTime()) < shortTimer {
+			x.shortWaits[t.Ref] = true
 		}
 		if x.waits[t.Id] = true; !x.compensates(ctx, e.Id) && x.visit(t.Ref, cancelDuring) != "" {
 			x.cancel(ctx)
@@ -175,9 +227,6 @@ func (x *injector) beginMethod(execution, name string) {
 	<-x.started
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	if e, err := x.execution(execution).Info(ctx); err == nil {
-		x.concurrentCalls(ctx, e.ParentTaskId)
-	}
 	if !x.compensates(ctx, execution) && x.visit(name, cancelDuring) != "" {
 		x.cancel(ctx)
 	}
@@ -222,6 +271,12 @@ func (x *injector) awaitSteps() error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.err
+}
+
+// complete reports whether all planned faults have occurred.
+func (x *injector) complete() bool {
+	injected, _ := x.result()
+	return len(injected) == len(x.planned)
 }
 
 func (x *injector) result() (injected, next []string) {

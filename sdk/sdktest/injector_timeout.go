@@ -39,7 +39,7 @@ func (x *injector) timeoutOf(ctx context.Context, step *apiv1.Task) (timeout tim
 	return time.Duration(cmp.Or(limits.TimeoutSeconds, limits.TotalTimeoutSeconds)) * time.Second
 }
 
-// concurrentCalls returns the other open calls of a task's execution and its ancestors. If there are any, it sets dependsOnTiming.
+// concurrentCalls returns the other open calls of a task's execution and its ancestors.
 func (x *injector) concurrentCalls(ctx context.Context, task string) (open []*apiv1.Task) {
 	for task != "" {
 		resp, err := x.cluster.Client.Tasks().Get(ctx, &apiv1.GetTaskRequest{TaskId: task})
@@ -51,7 +51,6 @@ func (x *injector) concurrentCalls(ctx context.Context, task string) (open []*ap
 		for _, t := range tasks {
 			if t.Ended == nil && t.Id != task && t.Ref != "$function" {
 				open = append(open, t)
-				x.dependsOnTiming.Store(true)
 			}
 		}
 		task = e.GetParentTaskId()

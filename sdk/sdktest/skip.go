@@ -63,7 +63,8 @@ func Wait[Out any](c *Cluster, run *pawl.Execution[Out]) (out Out, err error) {
 
 // WaitParked skips time, as Wait does, until the execution or one of its children has a parked call and the workers
 // are idle. It returns the parked calls, and fails the test if there are none. Resolve them with Client.ResumeParked,
-// FailParked or CompleteParked, because Wait treats a parked call as a stall.
+// FailParked or CompleteParked, because Wait treats a parked call as a stall. For a possible repeat, use
+// ResumeAsNewWork or CompleteAsSameWork.
 func WaitParked[Out any](c *Cluster, run *pawl.Execution[Out]) (parked []*apiv1.Task) {
 	c.t.Helper()
 	c.skip("wait for a parked call of execution "+run.ID, func(ctx context.Context, s testcluster.Skipper) (err error) {
@@ -79,6 +80,9 @@ func WaitParked[Out any](c *Cluster, run *pawl.Execution[Out]) (parked []*apiv1.
 		}
 		return err
 	})
+	for _, t := range parked {
+		c.kit.awaited.Store(t.Id, true)
+	}
 	return parked
 }
 

@@ -45,10 +45,15 @@ func TestExploreTimesOutAndRetriesTheStepOfAKeyedChild(t *testing.T) {
 	child := pawl.NewFunction("payment", func(c *pawl.Context, cents int) (bool, error) { return pay.Call(c, cents) })
 	f := pawl.NewFunction("order", func(c *pawl.Context, cents int) (bool, error) { return child.WithKey("order").Call(c, cents) })
 	var got []string
-	runs := sdktest.Explore(serve(t, f, child, pay), f, sdktest.Scenario[int, bool]{MaxRuns: 5, Check: func(o sdktest.Outcome[bool]) error {
+	c, s := serve(t, f, child, pay), sdktest.Scenario[int, bool]{MaxRuns: 5, Check: func(o sdktest.Outcome[bool]) error {
 		got = append(got, fmt.Sprint(o.Faults, o.Output))
 		return nil
-	}})
+	}}
+	if runs := sdktest.Explore(c, f, s); len(got) != runs {
+		t.Errorf("got the runs %q, want no timeout or retry without AllFaults", got)
+	}
+	got, s.AllFaults = nil, true
+	runs := sdktest.Explore(c, f, s)
 	same(t, fmt.Sprintf("%d: %s", runs, strings.Join(got[3:], ", ")),
 		"5: [fail before pay] false, [fail after pay] false, [timeout during pay] false, [retry after pay] true")
 }
@@ -63,6 +68,63 @@ func TestExploreFailsIfAFaultDoesNotOccur(t *testing.T) {
 	})
 	s := sdktest.Scenario[int, string]{Setup: func() { runs.Add(1) }, Check: func(sdktest.Outcome[string]) error { return nil }}
 	wantFailure(t, func(t testing.TB) { sdktest.Explore(serve(t, f, echo), f, s) }, `["crash after echo"], only [] occurred`)
+}
+
+func TestExploreReachesAFaultThatNeedsAnotherWinnerOfARace(t *testing.T) {
+	t.Parallel()
+	var b bank
+	pay := pawl.NewStep("pay", b.pay)
+	f := pawl.NewFunction("order", func(c *pawl.Context, cents int) (bool, error) {
+		near := echo.Go(c, "near")
+		if pawl.Select(c, near, echo.Go(c, echo.Must(c, "far"))) == 0 {
+			return false, nil
+		}
+		return pay.Call(c, cents)
+	})
+	var last error
+	sdktest.Explore(serve(t, f, echo, pay), f, sdktest.Scenario[int, bool]{Faults: []string{"fail after pay"}, Check: func(o sdktest.Outcome[bool]) error {
+		last = o.Err
+		return nil
+	}})
+	same(t, outcome(0, last), "InjectedFault")
+}
+
+func TestPossibleRepeatFailsATestThatDoesNotResolveIt(t *testing.T) {
+	t.Parallel()
+	var attempts atomic.Int32
+	pay := pawl.NewStep("pay", func(context.Context, int) (int, error) {
+		if attempts.Add(1)%2 == 1 {
+			return 0, pawl.Terminal(errors.New("declined"))
+		}
+		return 1, nil
+	})
+	mail := pawl.NewStep("mail", func(_ context.Context, paid int) (int, error) { return paid, nil })
+	f := pawl.NewFunction("order", func(c *pawl.Context, cents int) (int, error) {
+		paid, _ := pay.Call(c, cents)
+		if sent := mail.Must(c, paid); paid > 0 {
+			return sent, nil
+		}
+		return 0, pawl.Terminal(errors.New("unpaid"))
+	}, pawl.StrictFunction())
+	repeat := func(c *sdktest.Cluster) *pawl.Execution[int] {
+		run := sdktest.Begin(c, f, 5)
+		c.Skip(0)
+		plan, err := run.PlanRetry(t.Context(), pawl.WithSteps("pay"))
+		if err := errors.Join(err, run.Retry(t.Context(), pawl.WithSteps("pay"), pawl.WithConfirmation(plan.GetDigest()))); err != nil {
+			t.Error(err)
+		}
+		c.Skip(time.Minute)
+		return run
+	}
+	c := serve(t, f, pay, mail)
+	run := repeat(c)
+	same(t, sdktest.WaitParked(c, run)[0].MayRepeat, "mail")
+	same(t, outcome(c.Client.ResumeAsNewWork(t.Context(), pawl.ParkedCalls{Execution: run.ID})), "1")
+	same(t, outcome(sdktest.Wait(c, run)), "1")
+	run = repeat(c)
+	same(t, outcome(c.Client.CompleteAsSameWork(t.Context(), pawl.ParkedCalls{Execution: run.ID, Call: "mail__2"}, "mail")), "1")
+	same(t, outcome(sdktest.Wait(c, run)), "0")
+	wantFailure(t, func(t testing.TB) { repeat(serve(t, f, pay, mail)) }, "ResumeAsNewWork")
 }
 
 func TestChildrenCanBeMocked(t *testing.T) {

@@ -160,11 +160,12 @@ def test_a_schedule_calls_a_method(shared_sandbox):
     assert client.execution(client.run_schedule("meter")).result() == 4
 
 
-def test_explore_does_not_fail_the_steps_of_a_compensating_method(shared_sandbox):
+def test_explore_does_not_fail_the_steps_of_a_compensating_method(shared_sandbox, monkeypatch):
     def check(run):
         assert len(pawl.ref(Shelf, run.execution.id).state().books) == (run.error is None)
 
     assert shared_sandbox.explore(shelve, check=check) == 6
+    monkeypatch.setattr("pawl._explore._MAX_TRIES", 2)
     with pytest.raises(SandboxError, match=r"only \['cancel during sleep'\] occurred"):
         shared_sandbox.explore(shelve, check=check, faults=["cancel during sleep", "fail before audit_shelf #2"])
 

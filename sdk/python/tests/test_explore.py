@@ -139,7 +139,8 @@ def test_stalls_and_endless_waits_fail_the_test(sandbox: Sandbox) -> None:
         sandbox.explore(buggy_handler, setup=charges.clear, check=balanced)
 
 
-def test_an_incomplete_exploration_fails_the_test(sandbox: Sandbox) -> None:
+def test_an_incomplete_exploration_fails_the_test(sandbox: Sandbox, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("pawl._explore._MAX_TRIES", 2)
     for options, message in [
         ({"max_runs": 2}, "raise max_runs"),
         ({"faults": ["crash after typo"]}, r"only \[\] occurred"),

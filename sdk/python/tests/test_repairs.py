@@ -83,6 +83,8 @@ def test_one_retry_repairs_a_batch(function: Any, option: bool) -> None:
     run = function.start(8, option)
     failure_of(run.result)
     broken.clear()
+    if function is payroll and option:
+        assert any("caught errors" in note for note in run.plan_retry().notes)
     run.retry(steps="pay" if function is payroll and option else ())
     run.result()
     assert paid() == list(range(8)) and sorted(mails) == [f"paid {n}" for n in range(8)]
@@ -107,6 +109,7 @@ def test_a_retry_past_a_handler_needs_confirmation(shared_sandbox: Sandbox) -> N
     broken.clear()
     plan = run.plan_retry()
     assert {(group.action, group.name) for group in plan.groups} == {("SAME_KEY", "pay"), ("AFTER_FAILURE", "mail")}
+    assert {c.ref: c.outcome for group in plan.groups for c in group.calls} == {"pay": "UNKNOWN", "mail": "COMPLETED"}
     assert run.plan_rerun(from_task="pay").needs_confirmation and run.plan_restart().needs_confirmation
     with pytest.raises(pawl.Conflict) as refusal:
         run.retry()
@@ -115,6 +118,47 @@ def test_a_retry_past_a_handler_needs_confirmation(shared_sandbox: Sandbox) -> N
     run.result()
     assert (paid(), mails) == ([1], ["alert", "receipt"])
     pawl.replay(run.record(), alerting, pay, mail).assert_same()
+
+
+@strict
+def reporting() -> None:
+    unpaid = 1
+    with contextlib.suppress(pawl.StepFailed):
+        unpaid -= pay(1)
+    mail(f"{unpaid} unpaid")
+    if unpaid:
+        raise pawl.Terminal("unpaid")
+
+
+def possible_repeat() -> pawl.Execution[None]:
+    broken.add(1)
+    run = reporting.start()
+    failure_of(run.result)
+    broken.clear()
+    run.retry(steps="pay", confirm=run.plan_retry(steps="pay").digest)
+    return run
+
+
+@pytest.mark.parametrize("is_new", [True, False])
+def test_a_possible_repeat_waits_for_a_decision(shared_sandbox: Sandbox, is_new: bool) -> None:
+    client, run = shared_sandbox.client, possible_repeat()
+    shared_sandbox.advance(3600)
+    with pytest.raises(SandboxError, match=r"(?s)mail__2.*resume_as_new_work"):
+        run.result()
+    assert [(task.ref, task.may_repeat) for task in run.tasks() if task.parked] == [("mail__2", "mail")]
+    if is_new:
+        client.resume_as_new_work(execution=run.id, step="mail")
+    else:
+        client.complete_as_same_work("mail", execution=run.id, call="mail__2")
+    run.result()
+    assert (paid(), mails) == ([1], ["1 unpaid", "0 unpaid"][: 1 + is_new])
+
+
+def test_an_ignored_possible_repeat_ends_a_wait_and_fails_the_test(shared_sandbox: Sandbox) -> None:
+    with pawl.Client(shared_sandbox.address) as client:  # Its waits do not skip time.
+        assert failure_of(client.execution(possible_repeat().id).result).status == "TERMINATED"
+    with pytest.raises(SandboxError, match="resume_as_new_work"):
+        shared_sandbox.advance()
 
 
 def _persist(races: bool, key: str) -> None:
@@ -133,7 +177,7 @@ def test_explore_finds_a_repeated_payment_after_a_timeout(shared_sandbox: Sandbo
     faults = ["timeout during pay" if races else "timeout during timed_pay"]
     options = {"setup": ledger.clear, "check": lambda _: len(ledger) <= 1}
     with pytest.raises(SandboxError, match=re.escape(f"faults={faults}")):
-        shared_sandbox.explore(persist, races, "", **options)
+        shared_sandbox.explore(persist, races, "", all_faults=True, **options)
     with pytest.raises(SandboxError, match="whose outcome is unknown"):
         shared_sandbox.explore(strict_persist, races, "", faults=faults, **options)
     shared_sandbox.explore(strict_persist, races, "order", faults=faults, **options)
@@ -177,6 +221,32 @@ pay_first = pawl.Function(lambda: count_payments() or pay(1), "pay_first")
 def test_explore_fails_if_a_fault_does_not_occur(shared_sandbox: Sandbox) -> None:
     with pytest.raises(SandboxError, match=r"\['crash after pay'\], only \[\] occurred"):
         shared_sandbox.explore(pay_first, check=lambda _: True)
+
+
+timed_payment = pawl.Function(lambda: timed_pay(1), "timed_payment")
+
+
+def test_explore_adds_no_timeout_or_retry_unless_the_function_is_strict(shared_sandbox: Sandbox) -> None:
+    outcomes: list[Outcome[int]] = []
+    assert shared_sandbox.explore(timed_payment, check=outcomes.append) == len(outcomes) == 5
+
+
+async def _quote(name: str) -> str:
+    return name
+
+
+quote = pawl.Step(_quote, "quote")
+
+
+@pawl.Function
+def fastest() -> None:
+    if pawl.race(lambda: quote("near"), lambda: quote(quote("far"))) == "far":
+        mail("far")
+
+
+def test_explore_reaches_a_fault_that_needs_another_winner_of_a_race(shared_sandbox: Sandbox) -> None:
+    assert shared_sandbox.explore(fastest, faults=["fail after mail"], check=lambda _: True) == 1
+    assert mails == ["far"]
 
 
 def test_parked_calls_are_resumed_failed_or_completed(shared_sandbox: Sandbox) -> None:

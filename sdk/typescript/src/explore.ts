@@ -1,21 +1,29 @@
 // Fault exploration for the test kit: a breadth-first search over sequences of injected faults.
+import { createHash } from 'node:crypto'
 import type { Client } from './client/client.js'
 import { type Execution, ExecutionFailed } from './client/execution.js'
 import { toDate } from './client/info.js'
 import type { Startable } from './declarations.js'
 import { messageOf, Snooze, Terminal } from './errors.js'
-import { type Task, Task_Status } from './gen/task_pb.js'
+import type { Task } from './gen/task_pb.js'
 import type { Logger } from './log.js'
 import { pause } from './rpc/backoff.js'
 import { PawlError } from './rpc/error.js'
+import { spec } from './spec.js'
 import type { StepRun } from './worker/step-run.js'
 
 /** Keeps an exploration within a few minutes. */
 const defaultMaxRuns = 1000
 /** Limits the real time of one run. It equals the sandbox's limit for a skip. */
 const runMillis = 30_000
-/** A sequence runs up to this many times until all its faults occur, because parallel steps can end in any order. */
-const maxTries = 5
+/** Limits the runs of one sequence. Its faults may need a particular order of parallel steps. */
+const maxTries = 30
+/** The growth of the maximum delay of a step with each repetition of a sequence. */
+const jitterMillis = 10
+/** Lengthens the delay of one step, so that it loses a race even on a busy machine. */
+const slowStepFactor = 5
+/** Real time can end a shorter wait before a fault takes effect. */
+const shortTimerMillis = 500
 /** A slow step ends this long after its timer, so that the function sees the timer first. */
 const timerMarginMillis = 2000
 
@@ -53,6 +61,8 @@ export interface ExploreOptions<Out> {
   maxRuns?: number
   /** Runs only this sequence. Copy it from the message of a failed test. */
   faults?: readonly string[]
+  /** Adds the timeouts and retries, which a strict function always gets. */
+  allFaults?: boolean
 }
 
 /** The operations of the test kit that an exploration uses. */
@@ -60,6 +70,8 @@ export interface Harness<Out> {
   client: Client
   logger: Logger
   target: Startable<never, Out>
+  /** The executions with an idempotency key that the last run of any exploration has started. */
+  keyed: string[]
   start(): Promise<Execution<Out>>
   /** Advances the clock, waits until the worker is idle, and returns the cluster time in milliseconds. */
   skip(millis: number): Promise<number>
@@ -73,41 +85,63 @@ export async function explore<Out>(harness: Harness<Out>, options: ExploreOption
   if (!(depth >= 1 && maxRuns >= 1))
     throw new TypeError(`depth is ${depth} and maxRuns is ${maxRuns}; both must be at least 1`)
   const queue = [only ?? []]
-  let injector: Injector<Out> | undefined
-  let parallel = false
-  let raced = false
+  // The default sequences are those of release 0.4. Its checks expect no timeouts or retries, and may count the runs
+  // for short waits.
+  const allFaults = options.allFaults || harness.target[spec]?.strict
+  const shortWaits = new Set<string>()
   let runs = 0
   for (const [index, faults] of queue.entries()) {
     const counts = only || !faults.some((name) => /^(timeout during|retry after) /.test(name))
     if (counts && ++runs > maxRuns)
       throw new Error(`explore: ${maxRuns} runs have passed, but more are needed; raise maxRuns or lower depth`)
+    const optional = faults.some((name) => shortWaits.has(name))
+    let injector: Injector<Out>
     let tries = 0
+    let calls: string[] = [] // of the first run
     do {
-      await injector?.freeKeys()
-      injector = await runAndCheck(harness, faults, options)
-      parallel ||= injector.parallel
-      raced ||= faults.length === 0 && injector.droppedCall
-    } while (injector.injected.length < faults.length && parallel && ++tries < maxTries)
+      await freeKeys(harness)
+      const slow = calls.length > 1 ? calls[Math.floor(tries / 2) % calls.length] : undefined
+      injector = await runAndCheck(harness, faults, options, tries, slow)
+      if (tries === 0) calls = [...injector.visits.keys()].sort()
+    } while (injector.injected.length < faults.length && !optional && ++tries < maxTries)
     if (injector.injected.length < faults.length) {
       const problem = `explore: of the faults ${JSON.stringify(faults)}, only ${JSON.stringify(injector.injected)} occurred`
-      // A race can have another winner, a short timer can fire early, and one fault can prevent a parallel call.
-      const dependsOnTiming = parallel && (raced || faults.length > 1 || !counts)
-      if (!only && dependsOnTiming) harness.logger.warn(problem)
-      else throw new Error(`${problem}; make the same calls in every run, and reset your services in setup`)
-    } else if (!only) {
+      const advice = 'check their names, reset all state in setup, and mock random choices'
+      if (!optional) throw new Error(`${problem} in the last of ${maxTries} tries; ${advice}`)
+      harness.logger.warn(`${problem}, because a wait is too short`)
+    } else if (!only && counts) {
       const last = faults.at(-1)
-      if (counts && last?.startsWith('fail after') && (await injector.canRetry())) {
+      const timeouts = new Set(injector.candidates.filter((name) => name.startsWith('timeout during')))
+      if (!allFaults) {
+        for (const name of injector.shortWaits) shortWaits.add(name)
+        if (!last && timeouts.size > 0)
+          harness.logger.warn('explore: a step can outlast its timer; set allFaults to test that')
+      } else if (last?.startsWith('fail after') && (await injector.canRetry())) {
         queue.splice(index + 1, 0, faults.with(-1, last.replace('fail', 'retry')))
       }
-      if (counts && faults.length < depth) for (const fault of injector.candidates) queue.push([...faults, fault])
+      const omitted = allFaults ? injector.shortWaits : timeouts
+      for (const name of injector.candidates)
+        if (faults.length < depth && !omitted.has(name)) queue.push([...faults, name])
     }
   }
   return runs
 }
 
-async function runAndCheck<Out>(harness: Harness<Out>, faults: readonly string[], options: ExploreOptions<Out>) {
+/** Deletes the keyed executions of the last run. The next run would otherwise join them, and skip their faults. */
+async function freeKeys<Out>({ client, keyed }: Harness<Out>): Promise<void> {
+  const errors = await client.bulk('delete', keyed.splice(0), { force: true })
+  for (const error of errors.values()) if (error.code !== 'not_found') throw error
+}
+
+async function runAndCheck<Out>(
+  harness: Harness<Out>,
+  faults: readonly string[],
+  options: ExploreOptions<Out>,
+  tries: number,
+  slow: string | undefined,
+) {
   const { setup, check } = options
-  const injector = new Injector(harness, faults, scriptOf(options), options.depth ?? 1)
+  const injector = new Injector(harness, faults, scriptOf(options), options.depth ?? 1, tries, slow)
   try {
     await setup?.()
     if ((await check(await injector.run())) === false) throw new Error('check returned false')
@@ -143,19 +177,15 @@ function scriptPath({ kind, name }: Task): string | undefined {
 export class Injector<Out> {
   readonly injected: string[] = []
   readonly candidates: string[] = []
-  /** The run has had parallel steps, or a step beside a timer. */
-  parallel = false
-  /** A call was canceled. In a run without faults, it has lost a race. */
-  droppedCall = false
+  /** The candidates at waits that may end before the kit sees them. */
+  readonly shortWaits = new Set<string>()
   /** The outcomes of the attempts that wait for a timer, by task id. */
   private readonly delayed = new Map<string, Promise<unknown>>()
-  /** The executions with an idempotency key that the run has started. */
-  private readonly keyed: string[] = []
   /** The number of times that the run has resumed parked calls. */
   private resumes = 0
   /** A "retry after" fault has failed a step, and the execution has not been retried yet. */
   private retryDue = false
-  private readonly visits = new Map<string, number>()
+  readonly visits = new Map<string, number>()
   private readonly visitedWaits = new Set<string>()
   /** A promise, because a step can start before the start request returns. */
   private root: Promise<Execution<Out>> | undefined
@@ -166,6 +196,10 @@ export class Injector<Out> {
     private readonly planned: readonly string[],
     private readonly script: Map<string, unknown[]>,
     private readonly depth: number,
+    /** The number of earlier runs of this sequence. */
+    private readonly tries: number,
+    /** The reference name of the call to delay most. */
+    private readonly slow: string | undefined,
   ) {}
 
   /** Starts an execution, and returns when it and its steps have ended. */
@@ -209,12 +243,6 @@ export class Injector<Out> {
     }
   }
 
-  /** Deletes the keyed executions of the run. The next run would otherwise join them, and skip their faults. */
-  async freeKeys(): Promise<void> {
-    const errors = await this.harness.client.bulk('delete', this.keyed, { force: true })
-    for (const error of errors.values()) if (error.code !== 'not_found') throw error
-  }
-
   /** Runs one attempt with its fault. crash kills the worker of the attempt. */
   async runStep(step: StepRun, body: () => unknown, crash: () => void): Promise<unknown> {
     const { taskId, ref } = step.task
@@ -226,8 +254,8 @@ export class Injector<Out> {
       const { task } = await this.harness.client.api.tasks.get({ taskId })
       const delay = task?.compensation ? undefined : await this.timeUntilTimer(step)
       const kinds: FaultKind[] = task?.compensation ? ['crash after'] : [...faultKinds, 'retry after']
-      kind = this.visit(ref, delay === undefined ? kinds : [...kinds, 'timeout during'])
-      this.parallel ||= this.runningSteps > 1 || Boolean(task?.branch.length) || delay !== undefined
+      kind = this.visit(ref, (delay ?? 0) < shortTimerMillis ? kinds : [...kinds, 'timeout during'])
+      if (this.tries > 0) await pause(this.jitter(ref, kind !== undefined))
       this.retryDue ||= kind === 'retry after'
       if (kind === 'cancel during') await this.cancel()
       if (!kind || kind === 'cancel during' || kind === 'crash after') return await body()
@@ -250,6 +278,21 @@ export class Injector<Out> {
     if (this.visit(name, ['cancel during'])) await this.cancel()
   }
 
+  /**
+   * Returns the delay of a step in a repeated run that still lacks a fault. Odd tries delay the earlier faults, which may
+   * prevent a parallel call. Even tries delay each step in turn, and the others briefly, to change a race's winner.
+   */
+  private jitter(ref: string, hasFault: boolean): number {
+    if (this.injected.length === this.planned.length) return 0
+    const random =
+      createHash('sha256')
+        .update(JSON.stringify([this.tries, ...this.visits]))
+        .digest()
+        .readUInt8() / 255
+    const factor = ref === this.slow ? slowStepFactor : random ** 4
+    return this.tries * jitterMillis * (this.tries % 2 ? Number(hasFault) : factor)
+  }
+
   /** Returns the milliseconds until the step's timeout or the next timer of the run, if the run needs to know them. */
   private async timeUntilTimer({ task, target, now }: StepRun): Promise<number | undefined> {
     const collects = this.planned.length < this.depth && this.injected.length === this.planned.length
@@ -267,12 +310,13 @@ export class Injector<Out> {
 
   private async findKeyed(root: Execution<Out>): Promise<void> {
     const start = Number((await root.get()).created)
-    for await (const { id, key } of this.harness.client.search(`startTime > ${start - 1}`)) if (key) this.keyed.push(id)
+    for await (const { id, key } of this.harness.client.search(`startTime > ${start - 1}`))
+      if (key) this.harness.keyed.push(id)
   }
 
   /** Resumes the parked calls once for each injected fault, and reports whether it did. */
   private async resumeParked(tasks: Task[]): Promise<boolean> {
-    const parked = tasks.filter((task) => task.parked)
+    const parked = tasks.filter((task) => task.parked && !task.mayRepeat)
     if (parked.length === 0 || this.resumes++ >= this.injected.length) return false
     for (const { executionId, ref } of parked)
       await this.harness.client.resumeParked({ execution: executionId, call: ref })
@@ -280,7 +324,7 @@ export class Injector<Out> {
   }
 
   /** Returns the kind of fault to inject into a call, if any. */
-  private visit(ref: string, kinds: readonly FaultKind[]): FaultKind | undefined {
+  private visit(ref: string, kinds: readonly FaultKind[], short = false): FaultKind | undefined {
     // Retries and children repeat reference names, so later visits get a number.
     const visits = (this.visits.get(ref) ?? 0) + 1
     this.visits.set(ref, visits)
@@ -288,6 +332,7 @@ export class Injector<Out> {
     if (this.injected.length === this.planned.length) {
       // A retry becomes a candidate only after the same failure has ended a run.
       this.candidates.push(...kinds.filter((kind) => kind !== 'retry after').map(name))
+      if (short) this.shortWaits.add(name('cancel during'))
     }
     const kind = kinds.find((kind) => this.planned.includes(name(kind)))
     if (kind) this.injected.push(name(kind))
@@ -336,7 +381,6 @@ export class Injector<Out> {
       const page = await executions.get({ executionId, tasks: true, pageBySize: true, firstSerial })
       for (const task of page.tasks)
         if (!task.ended) open.push(task, ...(task.childId ? await this.openTasks(task.childId) : []))
-      this.droppedCall ||= page.tasks.some(({ status }) => status === Task_Status.CANCELED)
       firstSerial = page.nextSerial
     }
     return open
@@ -348,7 +392,8 @@ export class Injector<Out> {
       const { id, ref } = task
       const path = scriptPath(task)
       if (!path) continue
-      const cancels = !this.visitedWaits.has(id) && this.visit(ref, ['cancel during'])
+      const short = task.due && Number(toDate(task.due)) - Number(toDate(task.scheduled)) < shortTimerMillis
+      const cancels = !this.visitedWaits.has(id) && this.visit(ref, ['cancel during'], short)
       this.visitedWaits.add(id)
       const payloads = this.script.get(path) ?? []
       if (!cancels && payloads.length === 0) continue

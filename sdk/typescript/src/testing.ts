@@ -6,6 +6,7 @@ import type { Fn, Startable, Step } from './declarations.js'
 import { type Duration, toMillis } from './duration.js'
 import { explore, type ExploreOptions, type Harness, ignoreEnded, type Injector } from './explore.js'
 import type { InlineStep } from './inline-step.js'
+import { RepeatWatcher } from './kit-repeats.js'
 import { KitWorkers } from './kit-workers.js'
 import { requireFeature } from './rpc/features.js'
 import { noCredentials, openSandboxes, type Sandbox } from './sandboxes.js'
@@ -76,6 +77,7 @@ export class Kit {
   /** A client of the kit's cluster. Its waits do not skip time. */
   readonly client: Client
   private readonly workers: KitWorkers
+  private readonly repeats: RepeatWatcher
   /** The kit's entry in openSandboxes. */
   private readonly entry: Sandbox
   private readonly mocks = new Map<string, Spec['body']>()
@@ -85,6 +87,7 @@ export class Kit {
   private background: Promise<unknown> = Promise.resolve()
   /** Set during a run of explore. */
   private injector: Injector<unknown> | undefined
+  private readonly exploredKeys: string[] = []
   private closed = false
 
   /** @internal */
@@ -107,6 +110,7 @@ export class Kit {
       hooks: (crash) => this.hooks(crash),
       join: (worker, queues) => this.workers.join(worker, queues),
     }
+    this.repeats = new RepeatWatcher(this.client, (id, reason) => this.stalled(id, reason))
     openSandboxes.add(this.entry)
   }
 
@@ -152,7 +156,7 @@ export class Kit {
   }
 
   /**
-   * Runs a function without a fault, and then once for each possible crash, cancellation, failure and slow step. It
+   * Runs a function without a fault, and then once for each possible crash, cancellation and failure. It
    * returns the number of runs, or throws with the shortest sequence of faults that stalls the function or fails the
    * check. The kit must run no other execution meanwhile. Between runs, it deletes the keyed executions of the last run.
    */
@@ -165,6 +169,7 @@ export class Kit {
       client: this.client,
       logger: this.options.logger ?? console,
       target,
+      keyed: this.exploredKeys,
       start: () => this.start(target, input),
       skip: async (millis) => Date.parse((await this.skip({ by: `${millis}ms` })).time ?? ''),
       setInjector: (injector) => (this.injector = injector),
@@ -225,6 +230,7 @@ export class Kit {
     openSandboxes.delete(this.entry)
     await this.background
     await this.workers.close()
+    await this.repeats.close()
     this.client.close()
     await this.sandbox.stop()
     for (const step of this.crashes) this.problems.push(`the crash after ${step} never happened`)
@@ -259,16 +265,6 @@ export class Kit {
       this.injector ? this.injector.runStep(step, body, crash) : body()
     const beforeMethod = (name: string) =>
       this.injector?.beforeMethod(name).catch((error: Error) => void this.problems.push(error.message))
-    const stalled = (id: string, reason: string) => {
-      this.problems.push(`execution ${id} stalled: ${reason}`)
-      if (!this.closed)
-        this.track(
-          this.client
-            .execution(id)
-            .terminate({ reason: `stalled: ${reason}` })
-            .catch(ignoreEnded),
-        )
-    }
     return {
       eagerReplay: checkReplay,
       checkReplay,
@@ -278,8 +274,15 @@ export class Kit {
       runStep,
       beforeMethod,
       stepEnded,
-      stalled,
+      stalled: (id, reason) => this.stalled(id, reason),
     }
+  }
+
+  /** Fails the test, and terminates the execution so that every wait for it returns. */
+  private stalled(id: string, reason: string): void {
+    this.problems.push(`execution ${id} stalled: ${reason}`)
+    const execution = this.client.execution(id)
+    if (!this.closed) this.track(execution.terminate({ reason: `stalled: ${reason}` }).catch(ignoreEnded))
   }
 
   private track(work: Promise<unknown>): void {
@@ -302,7 +305,7 @@ export class Kit {
       signal,
     })
     const body = (await response.json()) as ControlResponse
-    if (!response.ok) throw new Error(body.message)
+    if (!response.ok) throw new Error(await this.repeats.explain(body.message ?? ''))
     return body
   }
 

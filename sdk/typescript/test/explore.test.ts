@@ -129,7 +129,10 @@ const keyedParent = pawl.fn('keyed_parent', () => careless.options({ key: 'order
 
 test('a step that outlasts its timer exposes a second payment', async (t) => {
   const kit = await testKit(t, { logger })
-  await assert.rejects(kit.explore(paysTwice, undefined, balanced), /\["timeout during charge"\].*200/s)
+  await assert.rejects(
+    kit.explore(paysTwice, undefined, { ...balanced, allFaults: true }),
+    /\["timeout during charge"\].*200/s,
+  )
   await assert.rejects(
     kit.explore(catchesTimeout, undefined, { ...balanced, faults: ['timeout during limited'] }),
     /200 !== 100/,
@@ -154,9 +157,26 @@ test('each run has fresh keys, and a fault that does not occur fails the test', 
   const kit = await testKit(t, { logger })
   const calls = kit.mock(chargeWithoutRefund, () => null)
   assert.equal(await kit.explore(keyedParent, undefined, { check: () => true }), 5)
-  assert.equal(calls.length, 7) // The crash and the uncounted retry run the step twice, and "fail before" skips it.
+  assert.equal(calls.length, 5) // The crash runs the step twice, and "fail before" skips it.
+  await kit.explore(keyedParent, undefined, { check: () => true, faults: ['fail before charge_without_refund'] })
   const check = () => kit.mock(careless, () => null)
   await assert.rejects(kit.explore(careless, undefined, { check }), /only \[\] occurred/)
+})
+
+const quote = pawl.step('quote', (name: string) => name)
+const fastest = pawl.fn('fastest', async () => {
+  const far = async () => quote(await quote('far'))
+  if ((await pawl.race(() => quote('near'), far)) === 'far') await chargeWithoutRefund(100)
+})
+
+test('a fault that needs another winner of a race occurs', async (t) => {
+  const kit = await testKit(t, { logger })
+  await kit.explore(fastest, undefined, {
+    ...balanced,
+    faults: ['fail after charge_without_refund'],
+    check: () => true,
+  })
+  assert.equal(total(), 100)
 })
 
 test('a child can be mocked, and a mock that cannot apply fails the test', async (t) => {

@@ -92,6 +92,8 @@ test('a retry of caught failures needs a confirmation of their handlers', async 
   const selection = { steps: ['lookup', 'pay'] }
   const { digest, groups } = await run.planRetry(selection)
   assert.deepEqual([groups[0]?.action, groups[0]?.name, groups[0]?.count], ['AFTER_FAILURE', 'mail', 4])
+  assert.equal(groups[0]?.calls[0]?.outcome, 'COMPLETED')
+  assert.match((await run.planRetry()).notes.join(), /caught errors/)
   await assert.rejects(run.retry(selection), (error: pawl.PawlError) => error.plan?.digest === digest)
   assert.equal((await kit.client.bulk('retry', [run.id], { ...selection, confirm: { [run.id]: digest } })).size, 0)
   await run.result()
@@ -221,4 +223,32 @@ test('an execution keeps the rules under which it started', async (t) => {
   await kit.advance('2h')
   assert.deepEqual(paid(), [2])
   assert.equal(logger.lines.filter((line) => line.includes('leaves_child ends while its child')).length, 2)
+})
+
+test('a possible repeat waits for a decision, and fails a test that ignores it', async (t) => {
+  const reporting = pawl.fn('reporting', { strict: true }, async () => {
+    const count = await pay({ person: 1 }).catch(() => 0)
+    const sent = await mail(`${count} paid`)
+    if (!count) throw new pawl.Terminal('unpaid')
+    return sent
+  })
+  const own = await testKit(t, { logger, serve: [reporting, pay, mail] })
+  async function repeat(): Promise<pawl.Execution<string>> {
+    down.pay.add(1)
+    const run = await own.start(reporting, undefined)
+    await assert.rejects(run.result(), /unpaid/)
+    recover()
+    await run.retry({ steps: ['pay'], confirm: (await run.planRetry({ steps: ['pay'] })).digest })
+    await own.advance('1h')
+    return run
+  }
+  const fresh = await repeat()
+  await assert.rejects(fresh.result(), /mail__2.*resumeAsNewWork/s)
+  await own.client.resumeAsNewWork({ execution: fresh.id })
+  assert.equal(await fresh.result(), '1 paid')
+  const same = await repeat()
+  await own.client.completeAsSameWork({ execution: same.id, call: 'mail__2' }, 'mail')
+  assert.equal(await same.result(), '0 paid')
+  await repeat()
+  await assert.rejects(own.close(), /stalled.*resumeAsNewWork/s)
 })

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import inspect
 import logging
+import random
 import threading
 import time
 from collections import Counter, deque
@@ -35,6 +36,17 @@ _CRASH, _CANCEL, _FAIL_BEFORE, _FAIL_AFTER = _KINDS = "crash after", "cancel dur
 _TIMEOUT, _RETRY = _EXTRA_KINDS = "timeout during", "retry after"
 # A step with more retries than this eventually gets its result.
 _MAX_TIMEOUTS = 20
+# Limits the runs of one sequence. Its faults may need a particular order of parallel steps.
+_MAX_TRIES = 30
+# The growth of the maximum delay of a step with each repetition of a sequence.
+_JITTER_SECONDS = 0.01
+# Lengthens the delay of one step, so that it loses a race even on a busy machine.
+_SLOW_STEP_FACTOR = 5
+# Real time can end a shorter wait before a fault takes effect.
+_SHORT_TIMER_SECONDS = 0.5
+
+# Runs and checks a sequence of faults, given the number of its earlier runs and the call to delay most.
+_Run = Callable[[list[str], int, str], "Injector"]
 
 # The payloads to send, by the task kind and the name of their wait.
 Script = dict[tuple[str, str], Sequence[Any]]
@@ -79,40 +91,61 @@ def keyed_executions(client: Client) -> set[str]:
     return {execution.id for execution in client.search('key != ""') if execution.key}
 
 
-def search(run: Callable[[list[str]], Injector], depth: int, max_runs: int, only: Sequence[str] | None) -> int:
-    """Calls run for each sequence of faults, shortest first, and returns the number of runs."""
+def search(run: _Run, depth: int, max_runs: int, only: Sequence[str] | None, all_faults: bool) -> int:
+    """Calls run for each sequence of faults, shortest first, and returns the number of runs.
+
+    Without all_faults, the sequences are those of release 0.4. Its checks expect no timeouts or retries, and may count
+    the runs for short waits.
+    """
     if depth < 1 or max_runs < 1:
         raise ValueError(f"depth is {depth} and max_runs is {max_runs}; both must be at least 1")
     if isinstance(only, str):
         raise TypeError(f"faults is a string; pass a list, such as [{only!r}]")
     queue, runs = deque([list(only or ())]), 0
+    short_waits: set[str] = set()
     while queue:
         faults = queue.popleft()
         counts = only is not None or not any(fault.startswith(_EXTRA_KINDS) for fault in faults)
         if counts and runs == max_runs:
             raise SandboxError(f"explore: {runs} runs have passed, but more are needed; raise max_runs or lower depth")
         runs += counts
-        sequence = f"the shortest failing sequence is faults={faults}" if faults else "the run without a fault failed"
-        try:
-            injector = run(faults)
-        except Exception as error:
-            raise SandboxError(f"explore: {sequence}\n{type(error).__name__}: {error}") from error
-        except BaseException as error:  # pytest.fail and pytest.raises do not raise an Exception.
-            error.add_note(f"explore: {sequence}")
-            raise
+        is_optional = not short_waits.isdisjoint(faults)
+        injector = _run_sequence(run, faults, 1 if is_optional else _MAX_TRIES)
         if len(injector.injected) < len(faults):
             problem = f"explore: of the faults {faults}, only {injector.injected} occurred"
-            if only is not None:
-                raise SandboxError(problem)
-            if not injector.depends_on_timing():
-                raise SandboxError(f"{problem}; the runs make different calls, so reset all state in setup")
-            log.warning(problem)
-        elif only is None:
-            if faults and faults[-1].startswith(_FAIL_AFTER) and counts and injector.can_retry():
+            if not is_optional:
+                advice = "check their names, reset all state in setup, and mock random choices"
+                raise SandboxError(f"{problem} in the last of {_MAX_TRIES} tries; {advice}")
+            log.warning("%s, because a wait is too short", problem)
+        elif only is None and counts:
+            short = {fault for fault in injector.candidates if fault.partition(" #")[0] in injector.short_waits}
+            timeouts = {fault for fault in injector.candidates if fault.startswith(_TIMEOUT)}
+            if not all_faults:
+                short_waits |= short
+                if timeouts and not faults:
+                    log.warning("explore: a step can outlast its timer; set all_faults to test that")
+            elif faults and faults[-1].startswith(_FAIL_AFTER) and injector.can_retry():
                 queue.appendleft([*faults[:-1], _RETRY + faults[-1].removeprefix(_FAIL_AFTER)])
-            # One extra fault for each sequence keeps the uncounted runs proportional to the counted ones.
-            queue.extend([*faults, f] for f in injector.candidates if counts or not f.startswith(_TIMEOUT))
+            queue.extend([*faults, f] for f in injector.candidates if f not in (short if all_faults else timeouts))
     return runs
+
+
+def _run_sequence(run: _Run, faults: list[str], max_tries: int) -> Injector:
+    """Repeats a sequence until all its faults occur, and returns the injector of the last run."""
+    sequence = f"the shortest failing sequence is faults={faults}" if faults else "the run without a fault failed"
+    calls: list[str] = []  # of the first run
+    try:
+        for tries in range(max_tries):
+            injector = run(faults, tries, calls[tries // 2 % len(calls)] if len(calls) > 1 else "")
+            calls = calls or sorted(injector._visits)
+            if len(injector.injected) == len(faults):
+                break
+    except Exception as error:
+        raise SandboxError(f"explore: {sequence}\n{type(error).__name__}: {error}") from error
+    except BaseException as error:  # pytest.fail and pytest.raises do not raise an Exception.
+        error.add_note(f"explore: {sequence}")
+        raise
+    return injector
 
 
 @dataclass
@@ -135,9 +168,12 @@ class Injector:
         timeout: float,
         limits: Mapping[str, int],
         collects: bool,
+        tries: int,
+        slow: str,
     ) -> None:
         """limits has the declared timeout of each step in seconds. Without collects, candidates stays empty."""
         self._limits, self._collects = limits, collects
+        self._tries, self._slow, self._random = tries, slow, random.Random(tries)
         self._late: dict[tuple[str, str], _LateResult] = {}  # by execution id and reference name
         self._disturbed: set[tuple[str, str]] = set()  # the calls that have lost an attempt to a fault
         self._client, self._planned, self._timeout = client, faults, timeout
@@ -151,18 +187,19 @@ class Injector:
         self._running_steps = 0
         self.injected: list[str] = []
         self.candidates: list[str] = []
+        self.short_waits: set[str] = set()  # their cancellations, without the number of the visit
 
     def finish(self, execution: Execution[T], skip: Callable[[timedelta], datetime]) -> Outcome[T]:
         """Runs an execution to its end. skip advances the clock, waits for the worker, and returns the time."""
         self._root.set_result(execution)
         try:
             self._skip_timers(execution, skip)
-            for fault in self.injected:
+            for fault in tuple(self.injected):
                 if fault.startswith(_RETRY) and self.can_retry():
                     execution.retry("explore has injected this retry")
                     self._skip_timers(execution, skip)
-                elif fault.startswith(_RETRY) and len(self._planned) == 1 and execution.info().ended:
-                    self.injected.clear()
+                elif fault.startswith(_RETRY) and execution.info().ended:
+                    self.injected.remove(fault)
             output, error = execution.result(), None
         except ExecutionFailed as failure:
             output, error = None, failure
@@ -185,16 +222,6 @@ class Injector:
                 raise
             return False
 
-    def depends_on_timing(self) -> bool:
-        """Reports whether a short timer or parallel branches can explain why a fault did not occur."""
-        tasks = list(self._tasks(self._root.result().id, only_open=False))
-        missing = {fault.split(" ", 2)[2].partition(" #")[0] for fault in self._planned if fault not in self.injected}
-        unseen = {task.ref for task in tasks if task.kind in _WAITS and task.id not in self._visited_waits}
-        needs_timer = any(fault.startswith(_TIMEOUT) for fault in self._planned)
-        if unseen and (needs_timer or unseen & missing):
-            return True
-        return any(task.branch and (len(self._planned) > 1 or task.status != Task.COMPLETED) for task in tasks)
-
     def run_step(self, body: Callable[[], Any]) -> Any:
         """Runs the current attempt with its fault. It returns a coroutine if the body does."""
         step = attempt()
@@ -206,12 +233,37 @@ class Injector:
             with fault:
                 return self._delay(step, await result)
 
+        def run(stack: ExitStack) -> Any:
+            stack.enter_context(self._inject(step, kind))
+            result = body()
+            return complete(result, stack.pop_all()) if inspect.iscoroutine(result) else self._delay(step, result)
+
+        async def run_later(stack: ExitStack) -> Any:
+            with stack:
+                await asyncio.sleep(jitter)
+                result = run(stack)
+                return await result if inspect.iscoroutine(result) else result
+
         with ExitStack() as stack:
             self._count_step(1)
             stack.callback(self._count_step, -1)
-            stack.enter_context(self._inject(step))
-            result = body()
-            return complete(result, stack.pop_all()) if inspect.iscoroutine(result) else self._delay(step, result)
+            kind = self._choose_fault(step)
+            if jitter := self._jitter(step.ref, kind is not None):
+                if asyncio._get_running_loop():
+                    return run_later(stack.pop_all())
+                time.sleep(jitter)
+            return run(stack)
+
+    def _jitter(self, ref: str, has_fault: bool) -> float:
+        """Returns the seconds by which a step is delayed in a repeated run that still lacks a fault.
+
+        Odd tries delay the earlier faults, which may prevent a parallel call. Even tries delay each step in turn, and
+        the others briefly, so that races get other winners.
+        """
+        if len(self.injected) == len(self._planned):
+            return 0
+        factor = _SLOW_STEP_FACTOR if ref == self._slow else self._random.random() ** 4
+        return self._tries * _JITTER_SECONDS * (has_fault if self._tries % 2 else factor)
 
     def _delay(self, step: Attempt, value: Any) -> Any:
         """Returns the result of a step, unless the attempt must outlast its timer. Snoozing lets the sandbox skip."""
@@ -243,20 +295,23 @@ class Injector:
             self._running_steps += change
             self._lock.notify_all()
 
-    @contextmanager
-    def _inject(self, step: Attempt) -> Iterator[None]:
+    def _choose_fault(self, step: Attempt) -> str | None:
         task = run_to_end(self._client._link.call(GetTaskRequest(task_id=step.task_id))).task
         kinds: list[str] = [_CRASH]
         seconds = 0.0
         if not task.compensation and not self._is_compensating(task):
             is_planned = any(fault.startswith(f"{_TIMEOUT} {step.ref}") for fault in self._planned)
             seconds = self._time_limit(task) if self._collects or is_planned else 0
-            kinds = [*_KINDS, _RETRY, *([_TIMEOUT] if seconds else [])]
+            kinds = [*_KINDS, _RETRY, *([_TIMEOUT] if seconds >= _SHORT_TIMER_SECONDS else [])]
         kind = self._visit(step.ref, kinds)
         if kind in (_CRASH, _TIMEOUT):
             self._disturbed.add((step.execution_id, step.ref))
         if kind == _TIMEOUT:
             self._late[step.execution_id, step.ref] = _LateResult(seconds + 1, set())
+        return kind
+
+    @contextmanager
+    def _inject(self, step: Attempt, kind: str | None) -> Iterator[None]:
         if kind in (_FAIL_BEFORE, _FAIL_AFTER, _RETRY):
             if kind != _FAIL_BEFORE:
                 with suppress(Exception):
@@ -321,22 +376,25 @@ class Injector:
         self._late.pop(call, None)
         return self._client.resume_parked(execution=task.execution_id, call=task.ref) > 0
 
-    def _tasks(self, execution_id: str, only_open: bool = True) -> Iterator[Task]:
+    def _tasks(self, execution_id: str) -> Iterator[Task]:
         request = GetExecutionRequest(execution_id=execution_id, tasks=True, page_by_size=True, first_serial=1)
         while request.first_serial:
             page = run_to_end(self._client._link.call(request))
             for task in page.tasks:
-                if only_open and task.HasField("ended"):
+                if task.HasField("ended"):
                     continue
                 yield task
                 if task.child_id:
-                    yield from self._tasks(task.child_id, only_open)
+                    yield from self._tasks(task.child_id)
             request.first_serial = page.next_serial
 
     def _visit_wait(self, task: Task) -> bool:
         """Cancels the run or sends a scripted payload if the wait requires it, and reports whether it did."""
         if task.id not in self._visited_waits:
             self._visited_waits.add(task.id)
+            seconds = (task.due.ToDatetime() - task.scheduled.ToDatetime()).total_seconds()
+            if task.HasField("due") and seconds < _SHORT_TIMER_SECONDS:
+                self.short_waits.add(f"{_CANCEL} {task.ref}")
             if self._visit(task.ref, [_CANCEL]):
                 self._cancel()
                 return True

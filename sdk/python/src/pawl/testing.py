@@ -26,6 +26,7 @@ from pawl._errors import ClusterError, Conflict, NotFound
 from pawl._explore import Injector, Outcome, SandboxError, keyed_executions, script_of, search
 from pawl._mocks import Mock, unused_mock_problem
 from pawl._payload import Signature, to_json
+from pawl._repeats import RepeatWatcher
 from pawl._replay.invocation import Code
 from pawl._replay.records import CHILD, PROTOCOL
 from pawl._resources import ResourceOption
@@ -196,6 +197,7 @@ class Sandbox:
         self._worker._client = self.client
         self._outer_launch, Worker._launch_in_sandbox = Worker._launch_in_sandbox, self._launch
         self._direct_calls.__enter__()
+        self._repeats = RepeatWatcher(self.client, self._on_stall)
         try:
             run_to_end(self.client._link.require("skipped_time"))
         except BaseException as error:
@@ -208,6 +210,7 @@ class Sandbox:
         try:
             if error is None and not self._stalls:
                 self._verify_mocks()
+                self._repeats.report_all()
         finally:
             self._close()
         if error is None:
@@ -223,6 +226,7 @@ class Sandbox:
                 raise SandboxError(f"the mock of {name} never applied, because {problem}")
 
     def _close(self) -> None:
+        self._repeats.stop()
         with self._lock:
             self._closed = True
             for service in self._services():
@@ -299,9 +303,10 @@ class Sandbox:
         depth: int = 1,
         max_runs: int = 1000,
         faults: Sequence[str] | None = None,
+        all_faults: bool = False,
         **kwargs: Any,
     ) -> int:
-        """Runs a function without a fault, and then once for each crash, cancellation, failure, timeout and retry.
+        """Runs a function without a fault, and then once for each crash, cancellation and failure.
 
         It returns the number of runs, or raises SandboxError with the shortest sequence of faults that stalls the
         function, fails the check or does not occur. Runs with a timeout or a retry do not count, also for max_runs.
@@ -318,19 +323,21 @@ class Sandbox:
             depth: The maximum number of faults in one run.
             max_runs: The test fails if it needs more runs.
             faults: Runs only this sequence. Copy it from the message of a failed test.
+            all_faults: Adds the timeouts and retries, which a strict function always gets.
         """
         script = script_of(signals or {}, requests or {}, callbacks)
 
         steps = [item for item in reversed(self._known()) if isinstance(item, Step)]
         limits = {s.name: s._defaults.timeout_seconds or s._defaults.total_timeout_seconds for s in steps}
 
-        def run(sequence: list[str]) -> Injector:
+        def run(sequence: list[str], tries: int, slow: str) -> Injector:
             while self._explored_keys:
                 with suppress(NotFound):
                     self.client.execution(self._explored_keys.pop()).delete(force=True)
             _require_synchronous("setup", setup())
             existing, collects = keyed_executions(self.client), faults is None and len(sequence) < depth
-            injector = self._injector = Injector(self.client, sequence, script, self._timeout, limits, collects)
+            injector = Injector(self.client, sequence, script, self._timeout, limits, collects, tries, slow)
+            self._injector = injector
             try:
                 outcome = injector.finish(self.start(target, *args, **kwargs), self._skip_by)
             finally:
@@ -340,7 +347,10 @@ class Sandbox:
                 raise AssertionError("check returned False")
             return injector
 
-        return search(run, depth, max_runs, faults)
+        name = getattr(target, "name", target)
+        functions = [target] if isinstance(target, Function) else [f for f in self._known() if f.name == name]
+        is_strict = any(isinstance(function, Function) and function.strict for function in functions)
+        return search(run, depth, max_runs, faults, all_faults or is_strict)
 
     def mock(self, step: Target[..., Any] | str, *results: Any) -> Mock:
         """Replaces a step or a child in every worker of the sandbox, and returns a `Mock` that records the calls.
@@ -567,7 +577,7 @@ class Sandbox:
         finally:
             connection.close()
         if response.status != 200:
-            raise SandboxError(body["message"])
+            raise SandboxError(self._repeats.explain(body["message"]))
         return body
 
 
