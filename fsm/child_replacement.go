@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/pawlhq/pawl/fsm/internal/effects"
 	"github.com/pawlhq/pawl/fsm/types"
@@ -16,21 +17,25 @@ import (
 // replacementsAreGuarded is the State version from which these rules apply.
 const replacementsAreGuarded = Version18
 
-// keepsIdentity reports whether the confirmed replacement of the finished child c inherits its identity.
-func (s *State) keepsIdentity(c *execution) bool {
+// keepsIdentity reports whether the confirmed replacement of the finished child c inherits its identity. It also returns
+// the ascending ids of the calls that may have handled an error, which the plan must name.
+func (s *State) keepsIdentity(c *execution) (handlers []uint32, keeps bool) {
 	if !s.isMethod(c) || c.lineage().round > 0 || !s.since(replacementsAreGuarded) {
-		return false
+		return nil, false
 	}
-	r := effects.NothingUndone(s.historyOf(c), maxRetryScan)
+	r := effects.NothingUndone(s.historyOf(c), maxRetryScan, func(call effects.Call) { handlers = append(handlers, call.ID) })
 	s.spend(r.Rows / effects.RowsPerUnit)
-	return r.Answer == effects.Yes
+	return handlers, r.Answer == effects.Yes
 }
 
 // inheritIdentity applies keepsIdentity to x, the child that t is about to start. input is as in previousChild.
 func (s *State) inheritIdentity(e *execution, t *task, x *execution, input []byte) {
 	before := s.attemptWithChild(e, t)
 	c, ok := s.resumableChild(e, before)
-	if !ok || !c.linked().repairApproved || !s.keepsIdentity(c) {
+	if !ok || !c.linked().repairApproved {
+		return
+	}
+	if _, keeps := s.keepsIdentity(c); !keeps {
 		return
 	}
 	if e.isCall(t) || bytes.Equal(before.input.bytes(), input) {
@@ -42,7 +47,8 @@ func (s *State) inheritIdentity(e *execution, t *task, x *execution, input []byt
 // replaceApproved plans the replacement of c, a child that has left effects.
 func (p *repairPlanner) replaceApproved(e *execution, t *task, c *execution, mode revivalMode) {
 	remade := e.function == nil && mode != reviveRetry // State.remake deletes the task that refers to c.
-	if remade || !p.s.keepsIdentity(c) {
+	handlers, keeps := p.s.keepsIdentity(c)
+	if remade || !keeps {
 		p.replaceChild(e, t)
 		return
 	}
@@ -50,6 +56,9 @@ func (p *repairPlanner) replaceApproved(e *execution, t *task, c *execution, mod
 	p.Note("a method runs again on its entity's current state, so a step gets a new idempotency key if other state, input or time changes its arguments " +
 		"(restart the method instead if one of its steps has undone another)")
 	p.eachTask(c, func(call *task) {
+		if _, found := slices.BinarySearch(handlers, call.node.fragment); found {
+			p.add(types.RepairAfterFailure, c, call, true)
+		}
 		if isStepKind(p.s.callOf(call).call.kind) && p.s.isEffect(c, call) {
 			p.add(types.RepairSameKey, c, call, effects.Stands(call.facts(), p.s.dispatchFacts(c, call), false))
 		} else {

@@ -1,13 +1,15 @@
 package fsm
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 func TestReplacedMethodKeepsItsKeysUnlessItMayHaveUndoneWork(t *testing.T) {
-	for end, same := range map[string]bool{"step": true, "handler": false, "own error": false} {
+	for end, same := range map[string]bool{"step": true, "handler": true, "own error": false} {
 		w := newEntityRig(newTwin(t))
 		w.a.valueSecret, w.b.valueSecret = "a", "a"
 		parent := protocol2Run{w.startFunction("f")}
@@ -35,7 +37,10 @@ func TestReplacedMethodKeepsItsKeysUnlessItMayHaveUndoneWork(t *testing.T) {
 			parent.failBy("a")
 			retry := &RetryExecution{Exec: parent.id}
 			plan := w.dryPlan(retry)
-			if same && round == 0 {
+			if end == "handler" && round == 0 && !slices.ContainsFunc(plan.Groups, func(g types.RepairGroup) bool { return g.Action == types.RepairAfterFailure }) {
+				t.Errorf("got the plan %q, want it to name the error handler", plan.Summary)
+			}
+			if end == "step" && round == 0 {
 				wantGroups(t, plan, "same! E.m 1", "same! pay 1", "new! f 1", "same ship 1")
 				wantPlanNote(t, plan, "other state")
 			}

@@ -339,7 +339,11 @@ func (s *State) admitCall(e *execution, c *Call) *Rejection {
 
 // makeCall makes the first attempt of a call. fn is the leased function, which only a local call needs.
 func (s *State) makeCall(r *run, c *Call, after uint32, fn *task, report *AdvanceFunction) *task {
+	c, corrected := s.applyCorrections(r.e, c)
 	t, n := s.newReportedCall(r, c, after, report)
+	if corrected {
+		s.markCorrected(r.e, t)
+	}
 	if c.recordsCompensation() {
 		r.e.mutSaga()
 		r.e.function.pinned = true

@@ -46,6 +46,20 @@ func (s *State) holdCall(r *run, old *task) {
 	}
 }
 
+// holdUnusedRepeat holds a possible repeat that new code no longer makes, so that an operator cannot run both it and its replacement.
+func (s *State) holdUnusedRepeat(r *run, t *task) {
+	if !t.isParkedCall() || s.parkedClassOf(t) == parkedFailure {
+		return
+	}
+	t = s.tasks.Mut(t)
+	s.clearStall(t)
+	s.releaseCall(t)
+	t.reason = heldReason
+	t.changeRare(func(x *rareState) { x.parking = heldAttempt })
+	r.e.function.heldFrom = min(cmp.Or(r.e.function.heldFrom, t.id.Serial), t.id.Serial)
+	s.emitTask(TaskProgressed, t)
+}
+
 // releaseHeld applies NoteReached. It ignores an attempt that is not held.
 func (s *State) releaseHeld(r *run, t *task) {
 	switch x := s.callOf(t).call.repeat(); {
@@ -92,7 +106,7 @@ func (s *State) startUnlessDone(r *run, t *task) {
 
 // attemptBeforeHold returns t, or the last earlier attempt that was not held if t has never started.
 func (s *State) attemptBeforeHold(e *execution, t *task) *task {
-	for t.parkingRole() == heldAttempt && t.status != TaskStatusCompleted {
+	for t.parkingRole() == heldAttempt && t.status != TaskStatusCompleted && t.retriedOf != 0 {
 		t = s.taskAt(e, t.retriedOf)
 	}
 	return t

@@ -54,7 +54,8 @@ func (s *State) applyNote(r *run, n *CallNote, known uint32) *Rejection {
 		return s.rejectSignal(r, t, n.Reason, known)
 	case n.Kind == NoteReached:
 		s.releaseHeld(r, t)
-	case n.Kind == NoteUnused: // see noteSkippedResults
+	case n.Kind == NoteUnused: // see also noteSkippedResults
+		s.holdUnusedRepeat(r, t)
 	case n.Kind == NoteCleanup:
 		s.fragments.Mut(f).call.cleanup = true
 	case !f.call.changedArguments:

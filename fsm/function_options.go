@@ -35,6 +35,7 @@ type callOptions struct {
 	// nextOccurrence is set together with repeats. It is the occurrence of the next equal call that is new work.
 	nextOccurrence uint32
 	repeat         possibleRepeat
+	corrected      bool // see markCorrected
 }
 
 func (o *callOptions) fields(f *store.Codec) {
@@ -46,6 +47,7 @@ func (o *callOptions) fields(f *store.Codec) {
 	store.Str(f, 6, &o.receiver)
 	execID(f, 7, &o.earlier)
 	o.repeat.fields(f)
+	f.Flag(96, &o.corrected)
 	store.Num(f, 120, &o.conflict)
 	store.Num(f, 121, &o.repeats)
 	store.Num(f, 122, &o.repeatedBy)

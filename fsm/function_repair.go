@@ -226,7 +226,8 @@ func (s *State) callAgain(r *run) {
 	c := *v.call.again
 	if c.Kind != def.CallSignal {
 		c.Input = v.input.given()
-		s.makeCall(r, &c, r.e.function.entries, nil, &AdvanceFunction{})
+		t := s.makeCall(r, &c, r.e.function.entries, nil, &AdvanceFunction{})
+		s.markCorrected(r.e, t)
 		return
 	}
 	// With the number 0, the wait takes the new payload before any kept signal. The call then records a real

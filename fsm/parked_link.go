@@ -6,6 +6,8 @@ package fsm
 
 func (t *task) isLinked() bool { return t.parkingRole() == linkedAttempt && t.open() }
 
+func (c *callInfo) canBeOriginal() bool { return c.afterFailure || c.options().corrected }
+
 // checkOriginal rejects a call whose outcome the parked attempt t cannot get.
 func (s *State) checkOriginal(t *task, ref string) *Rejection {
 	e := s.execOf(t)
@@ -15,7 +17,7 @@ func (s *State) checkOriginal(t *task, ref string) *Rejection {
 	}
 	own, c := &s.callOf(t).call, &s.callOf(original).call
 	switch claimant := s.claimantOf(e, original); {
-	case !c.afterFailure || original.id == t.id || (c.name != own.name || c.kind != own.kind) && ref != own.repeat().of:
+	case !c.canBeOriginal() || original.id == t.id || (c.name != own.name || c.kind != own.kind) && ref != own.repeat().of:
 		return badField("same_as", "must be another call of ", quote(own.name), " that followed a retried failure, such as ", quote(own.repeat().of))
 	case claimant != nil && (claimant.status == TaskStatusCompleted || !claimant.passedOn):
 		return reject(Conflict, "the call ", quote(claimant.ref), " is already the same work as ", quote(ref))
@@ -62,7 +64,7 @@ func (s *State) linkToOriginal(r *run, t *task, ref string) {
 	original, ok := s.latestOf(r.e, ref)
 	if ok {
 		other := s.claimantOf(r.e, original)
-		ok = s.callOf(original).call.afterFailure && s.providesOutcome(r.e, original) && (other == nil || !other.isLinked())
+		ok = s.callOf(original).call.canBeOriginal() && s.providesOutcome(r.e, original) && (other == nil || !other.isLinked())
 	}
 	if !ok {
 		s.decideRepeat(s.callOf(t), repeatUndecided, "")

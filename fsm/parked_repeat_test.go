@@ -43,6 +43,18 @@ func (f protocol2Run) wantDecision(outcome CallOutcome, undecided bool, sameAs s
 	}
 }
 
+func TestPossibleRepeatCannotRunWhileTheCodeOmitsIt(t *testing.T) {
+	f, _ := newRepeatRun(t, localStep("pay"), "completed")
+	omits := AdvanceFunction{Notes: []CallNote{{Ref: "pay__2", Kind: NoteUnused}}}
+	f.report(omits)
+	f.wantResolved(0, f.asNewWork())
+	f.reach("pay__2")
+	f.wantParkedCalls(1)
+	f.report(omits)
+	f.then(ThenReturn)
+	f.wantQueuedKeys("pay")
+}
+
 func TestPossibleRepeatRunsOnlyAsNewWork(t *testing.T) {
 	f, key := newRepeatRun(t, localStep("pay"), "completed")
 	id, _ := f.a.View().NewestTask(f.id, "pay__2")

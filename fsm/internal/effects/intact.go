@@ -43,9 +43,9 @@ func Intact(h History, failures iter.Seq[Attempt], passesID func(call uint32) bo
 	return s.finished(Yes)
 }
 
-// NothingUndone reports whether the records of a finished function show no call that may have undone one of its effects.
-// Unlike Intact, it ignores whether a new run would pass the same arguments.
-func NothingUndone(h History, limit int) Result {
+// NothingUndone reports whether only an error handler can have undone an effect of a finished function. It passes each
+// possible handler to visit. Unlike Intact, it ignores whether a new run would pass the same arguments.
+func NothingUndone(h History, limit int, visit func(Call)) Result {
 	x := h.Execution()
 	if x.Reviving || x.UndoStarted || x.FailedCompensations {
 		return Result{Answer: No}
@@ -57,8 +57,11 @@ func NothingUndone(h History, limit int) Result {
 			break
 		}
 		if c.startedEffect() {
-			if started++; c.Compensation || failures.affects(c) {
+			if started++; c.Compensation {
 				return s.decided(No, c)
+			}
+			if failures.affects(c) {
+				visit(c)
 			}
 		}
 		switch t := h.Attempt(c.ID); {

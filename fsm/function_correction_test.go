@@ -1,0 +1,52 @@
+package fsm
+
+import "testing"
+
+// newCorrectedRun returns a function whose call pay has failed again after an operator had corrected it.
+func newCorrectedRun(t *testing.T, pay Call) protocol2Run {
+	f := newProtocol2Run(t)
+	f.failStep(f.record(pay)[0], true)
+	f.failBy("pay")
+	id, _ := f.a.View().NewestTask(f.id, "pay")
+	f.must(&RerunExecution{Exec: f.id, Task: id, TaskInput: []byte(`{"to":"new"}`)})
+	l := f.mustPoll("pay")
+	f.must(&FailTask{Task: l.Task, Lease: l.Lease, Terminal: true})
+	f.resume()
+	return f
+}
+
+func TestCallWithTheSameKeyGetsTheCorrectedInput(t *testing.T) {
+	pay := inMainBranch(localStep("pay"))
+	pay.Key, pay.Input = "k", []byte(`{"to":"old"}`)
+	f := newCorrectedRun(t, pay)
+	for _, ref := range []string{"pay__2", "pay__3"} {
+		pay.Ref, pay.Repeats = ref, pay.Ref
+		f.record(pay)
+		l := f.mustPoll("pay")
+		if got := string(l.Input); got != `{"to":"new"}` {
+			t.Errorf("%s has the input %s, want the correction", ref, got)
+		}
+		f.must(&FailTask{Task: l.Task, Lease: l.Lease, Terminal: true})
+	}
+}
+
+func TestEqualStrictCallAfterAFailedCorrectionIsParked(t *testing.T) {
+	pay := inMainBranch(localStep("pay"))
+	pay.Strict = true
+	f := newCorrectedRun(t, pay)
+	pay.Ref = "pay__2"
+	f.record(pay)
+	f.wantParkedCalls(1)
+	f.must(f.asSameWork("pay__2", "pay"))
+	f.failBy("pay__2")
+
+	id, _ := f.a.View().NewestTask(f.id, "pay")
+	plan := f.dryPlan(&RerunExecution{Exec: f.id, Task: id})
+	if wantPlanNote(t, plan, "discards the corrected input"); !plan.NeedsConfirmation {
+		t.Error("a rerun discards the correction without confirmation")
+	}
+	f.retryAndLease()
+	if got := string(f.mustPoll("pay").Input); got != `{"to":"new"}` {
+		t.Errorf("the retry has the input %s, want the correction", got)
+	}
+}
