@@ -161,6 +161,7 @@ func TestCallsAfterARetriedFailure(t *testing.T) {
 		{"other arguments than a handler", "a b:1", "a b:2", "b__2", true},
 		{"new key", "a b:1", "a b:2#k", "b__2?b", false},
 		{"other key", "a b:1#j", "a b:2#k", "b__2", false},
+		{"shifted key", "a b:1#j b:2#k", "a b:1#k", "b__3?b", false},
 		{"same key", "a b:1#k", "a b:2#k", "b__2?b", true},
 		{"other key after a moved UUID", "a uuid b:1$#j", "a uuid b:0$#k", "b__2?b", false},
 	} {

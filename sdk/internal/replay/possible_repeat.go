@@ -3,6 +3,8 @@ package replay
 import (
 	"cmp"
 	"slices"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
 // A retry can change the arguments of a later call, such as a total, or add a call before the recorded ones, such as the
@@ -88,7 +90,7 @@ func (m *Machine) markPossibleRepeat(f *Future) {
 			continue
 		}
 		if hasStepKey(call) {
-			call.MayRepeat = cmp.Or(g.unusedWithKey(call.Key), call.MayRepeat)
+			call.MayRepeat = cmp.Or(m.equalCandidate(g, call), g.unusedWithKey(call.Key), call.MayRepeat)
 		}
 		if len(call.Branch) == 0 || !m.retriedInBranch { // A retry cannot move a call out of the main branch.
 			call.MayRepeat = cmp.Or(call.MayRepeat, find(&g.inMain))
@@ -96,6 +98,16 @@ func (m *Machine) markPossibleRepeat(f *Future) {
 		call.MayRepeat = cmp.Or(call.MayRepeat, find(&g.inBranches))
 	}
 	call.MovedValue = moved && call.MayRepeat != ""
+}
+
+// equalCandidate returns a candidate of the call's branch that has its arguments. Its key may have shifted, like a counter.
+func (m *Machine) equalCandidate(g *optionalGroup, call *apiv1.NewCall) string {
+	for _, r := range g.inBranch(pathKey(call.Branch)).records {
+		if r.Digest == call.Digest && m.candidateByRef[r.Ref] != nil {
+			return r.Ref
+		}
+	}
+	return ""
 }
 
 func (g *optionalGroup) unusedWithKey(key string) string {

@@ -214,3 +214,9 @@ def test_the_retried_winner_of_a_race_runs_without_the_loser() -> None:
     run = Execution(lambda: pawl.race(lambda: a(), lambda: b()), strict=True).end("a", outcome=FAILED).run()
     assert not withdraw(run, "a").run().fault
     assert run.end("a", 1).run().returned(1)
+
+
+def test_a_call_whose_key_has_shifted_may_repeat_the_equal_record() -> None:
+    run = Execution(lambda: [a(), b.options(key="1")("y"), b.options(key="2")("z")]).end("a").run().end("b").run()
+    withdraw(run.end("b__2"), *run.records).end("a").run(lambda: [a(), b.options(key="2")("y")])
+    assert run.calls["b__3"].may_repeat == "b"

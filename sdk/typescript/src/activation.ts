@@ -221,7 +221,9 @@ export class Activation extends Machine {
     if (ending.case === 'continue') {
       this.signals.dropUnread()
       for (const record of journal.open.values()) this.drop(record)
-    } else if (ending.case !== 'return') {
+    } else if (ending.case === 'return') {
+      this.repeatedCalls.dropRepeatedLosers()
+    } else {
       await settlement.settle()
     }
     if (ending.case === 'fail' && this.cause) {

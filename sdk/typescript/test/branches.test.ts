@@ -208,3 +208,23 @@ test('the retried winner of a race runs without the loser', async () => {
   assert.equal(await story.replay(), '')
   assert.equal(await story.end(['a', 1]), '{"result":1}')
 })
+
+test('a call whose key has shifted may repeat the equal record', async () => {
+  const story = new Story(async () => [
+    await a(0),
+    await b.options({ key: '1' })('y'),
+    await b.options({ key: '2' })('z'),
+  ])
+  await story.replay()
+  for (const ref of ['a', 'b', 'b__2']) await story.end([ref, 0])
+  update(story, ['b', 'b__2'], { afterFailure: true })
+  assert.equal(await story.replay(async () => [await a(0), await b.options({ key: '2' })('y')]), 'b__3?b')
+})
+
+test('a return reports the completed loser of a native race that the code has repeated', async () => {
+  const pay = async () => [await a(0)]
+  const story = new Story(() => Promise.race([pay(), pawl.sleep(1)]).then(pay))
+  await story.replay()
+  await story.end(['sleep', {}])
+  assert.equal(await story.end(['a', 1], ['a__2', 2]), '-a {"result":[2]}')
+})

@@ -40,7 +40,11 @@ export class PossibleRepeats {
     // A retry cannot move a call out of the main branch. Older SDKs record no branches at all.
     const skipsMain = inBranch(call) && this.machine.records.retried.some(inBranch)
     const key = stepKey(call)
+    // A record with equal arguments comes first, because its key may have shifted, like a counter.
+    const isEqual = (r: Loaded) =>
+      r.digest === call.digest && pathKey(r.branch) === pathKey(call.branch) && isCandidate(r)
     const record =
+      (key ? index.find(call.branch, isEqual) : undefined) ??
       group.unusedWithKey(key) ??
       index.find(call.branch, (r) => (!key || !r.key || moved) && isCandidate(r) && (!skipsMain || inBranch(r)))
     if (record) Object.assign(call, { mayRepeat: record.ref, movedValue: moved })

@@ -1,4 +1,4 @@
-import { CallKind } from '../gen/function_pb.js'
+import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import type { NewCall } from '../work-stream/messages.js'
 import type { Call } from './branch.js'
 import { inDifferentItems } from './branch-path.js'
@@ -17,6 +17,9 @@ export class RepeatedCalls {
   private readonly abandoned = new WeakSet<Call>()
   /** The signatures of the dropped steps and tasks. */
   private readonly dropped = new Set<string>()
+  /** The steps that completed after they had lost a native race, and the newest serial of each signature. */
+  private readonly lateLosers: Call[] = []
+  private readonly newest = new Map<string, number>()
   /** Until this is set, no outcome can be unknown, and a new call needs no search. */
   private mayBeUnknown = false
 
@@ -34,6 +37,7 @@ export class RepeatedCalls {
     } else if (this.dropped.size > 0 && this.dropped.has(signature(call))) {
       this.noteAssumedRetry(call)
     }
+    if (this.mayBeUnknown && isStepOrTask(call.kind) && !call.key) this.newest.set(signature(call), slot.serial)
     if (!this.machine.config.strict || !call.strict) return undefined
     const equal = this.unresolved.get(signature(call)) ?? new Set<Call>()
     const needsKey = this.mayBeUnknown && !call.key && !call.interrupted && !isLoaded(record)
@@ -67,11 +71,21 @@ export class RepeatedCalls {
 
   /** Must be called before the code receives the result of a call. */
   delivered(slot: Call): void {
+    if (this.mayBeUnknown && isStepOrTask(slot.call.kind) && mayHaveLost(slot)) this.lateLosers.push(slot)
     const equal = this.unresolved.size > 0 && this.unresolved.get(signature(slot.call))
     if (!equal) return
     if (!hasLost(slot) && mayHaveLost(slot)) this.abandoned.add(slot)
     if (slot.record.unknownOutcome || mayHaveLost(slot)) this.mayBeUnknown = true
     else if (equal.delete(slot) && equal.size === 0) this.unresolved.delete(signature(slot.call))
+  }
+
+  /** Before a return, drops each completed loser that the code has repeated, so that the server lists it as uncertain. */
+  dropRepeatedLosers(): void {
+    const undelivered = this.machine.journal.undelivered.flatMap(({ slot }) => slot ?? [])
+    for (const { call, record, serial } of [...this.lateLosers, ...undelivered]) {
+      const repeat = this.newest.get(signature(call))
+      if (repeat && repeat > serial && record.outcome === Outcome.COMPLETED) this.machine.drop(record)
+    }
   }
 
   private isUnknown(slot: Call): boolean {

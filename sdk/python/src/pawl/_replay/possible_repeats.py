@@ -18,6 +18,7 @@ class PossibleRepeats:
         self._dropped = dropped
         # The effects that followed a failure and did not handle it, by name, kind, and whether they have a key.
         self._candidates: dict[tuple[str, int, bool], deque[Record]] = {}
+        self._keyed: dict[tuple[str, int, Address], list[Record]] = {}  # those with a key, by name, digest and branch
         # Each UUID is paired with the next effect of its branch, which has probably received it.
         self._uuids: dict[Address, deque[tuple[Record, Record]]] = {}
         self._unpaired: dict[Address, Record] = {}
@@ -32,12 +33,17 @@ class PossibleRepeats:
         may_have_run = record.outcome != DROPPED or record.unknown_outcome
         if may_have_run and not record.handler and record.name not in self._dropped:
             self._candidates.setdefault((*work_of(record), bool(record.key)), deque()).append(record)
+            if record.key:
+                self._keyed.setdefault((record.name, record.digest, record.address), []).append(record)
             if value is not None:
                 self._uuids.setdefault(record.address, deque()).append((value, record))
 
     def mark(self, effects: Iterable[Call]) -> None:
         """Sets may_repeat on each new effect that may be an unused record with other arguments."""
         for call in effects if self._candidates else ():
+            # A record with equal arguments comes first, because its key may have shifted, like a counter.
+            equal = self._keyed.get((call.name, call.digest, call.address), ())
+            call.may_repeat = next((r.ref for r in equal if not self._is_used(r)), call.may_repeat)
             moved, record = self._uuid_has_moved(call.address), self._find(call, keyed=False)
             if moved or not (call.key and call.kind in KEYED):  # Otherwise a record with another key is other work.
                 record = older(record, self._find(call, keyed=True))
