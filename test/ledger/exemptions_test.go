@@ -90,6 +90,14 @@ func (s scenario) waitWasInterrupted(id string, x *apiv1.Execution) bool {
 	return stopped && (s.has("timeout") || s.program.inside(id, concurrent))
 }
 
+// methodMayRepeat reports whether the new call of a failed method may give a payment a new key, provided that the plan
+// names it. The method's children are new work, and a terminal error means that a step has had no effect.
+func (e *evidence) methodMayRepeat(p *payment) bool {
+	return slices.ContainsFunc(e.ancestry(p.Execution), func(x *apiv1.GetExecutionResponse) bool {
+		return x.Execution.Definition == walletMethod && !e.completed(x.Execution.Id) && (x.Execution.Id != p.Execution || p.denied)
+	})
+}
+
 // mayReplace reports whether an operation may repeat the calls of an execution, provided that its plan names them.
 // A retry replaces only an unsuccessful child that cannot be resumed.
 func (e *evidence) mayReplace(op operation, id string) bool {
@@ -127,14 +135,17 @@ func (e *evidence) joinedOtherWork(n *node) bool {
 	return !e.strict && sharesKey(n) && e.executions[e.root].Execution.DifferentInputs > 0
 }
 
-// keyedChildLostRace reports whether a repeat has canceled its child. The second call joins that child, and fails.
-func (e *evidence) keyedChildLostRace() bool {
+// lostKeyedChildren counts the children that a repeat has canceled. The second call joins such a child, and fails.
+func (e *evidence) lostKeyedChildren() (count int) {
 	for child := range e.parents {
-		if e.executions[child].GetExecution().GetStatus() == apiv1.Execution_TERMINATED {
-			return len(e.program.find(is("repeat"))) > 0
+		canceled := slices.ContainsFunc(e.executions[e.parents[child]].GetTasks(), func(t *apiv1.Task) bool {
+			return t.ChildId == child && t.Status == apiv1.Task_CANCELED
+		})
+		if canceled && len(e.program.find(is("repeat"))) > 0 {
+			count++
 		}
 	}
-	return false
+	return count
 }
 
 // mayNeedKeys reports whether a function may stall until its calls have keys.
@@ -152,6 +163,19 @@ func (e *evidence) mayNeedKeys() bool {
 // mayAskAboutRepeats reports whether a retry has continued past calls that a new call could repeat with other arguments.
 func (e *evidence) mayAskAboutRepeats() bool {
 	return len(e.afterFailure) > 0 && len(e.program.find(is("try", "handle"))) > 0
+}
+
+// allowedRecoveries returns the number of retries that may be necessary to complete an execution.
+func (e *evidence) allowedRecoveries() int {
+	count := max(1, e.lostKeyedChildren()) // A later item can lose its own race after the retry.
+	// Code that awaits async helpers one by one sees only one error. If the others have passed through a handler, the SDK
+	// cannot tell that they were thrown again.
+	for _, n := range e.program.find(is("each")) {
+		if e.sharesBranches && n.Form%6 == 4 && len(n.find(is("try", "handle"))) > 0 {
+			count *= n.N
+		}
+	}
+	return count
 }
 
 // breakerWasOpen reports whether a recovery may have started before the circuit breaker had closed.

@@ -225,7 +225,7 @@ func (g *generator) addUnsafeEdit(s *scenario) {
 
 func (g *generator) addParkedCalls(s *scenario) {
 	p := g.transfer([]string{"park-resume", "park-complete", "park-fail"}[s.seed%3])
-	if p.bank == "park-complete" && g.oneIn(2) {
+	if p.bank == "park-complete" && s.seed%4 == 1 {
 		p.bank = "unusable"
 	} else {
 		p.Step = pick(g, "park", "park_by_type")

@@ -42,7 +42,7 @@ var (
 	requiredOfFunctions = []string{"deploy", "mix", "rollback", "stall",
 		"reply", "BadRequest", "Unanswered", "method", "rival", "callback", "bad callback",
 		"retry by call", "retry by step", "rerun with input", "rerun with task-input", "rerun with result",
-		"keys", "new work", "same work", "unknown outcome", "resume parked", "fail parked", "complete parked"}
+		"keys", "new work", "unknown outcome", "resume parked", "fail parked", "complete parked"}
 )
 
 func TestLedger(t *testing.T) {

@@ -26,6 +26,8 @@ type evidence struct {
 	account
 	root       string
 	executions map[string]*apiv1.GetExecutionResponse
+	// sharesBranches is set for TypeScript, whose forms 3 to 5 run async helpers in the enclosing branch.
+	sharesBranches bool
 	// parents maps the id of each child to that of its caller.
 	parents map[string]string
 	// taken counts the actions that the cluster has accepted, and the notable outcomes.
@@ -106,7 +108,7 @@ func (e *evidence) checkStatus() *violation {
 	x := e.executions[e.root].Execution
 	hasCause := map[apiv1.Execution_Status]bool{
 		apiv1.Execution_COMPLETED:  true,
-		apiv1.Execution_FAILED:     e.declined || e.fault == "breaker" || e.keyedChildLostRace(),
+		apiv1.Execution_FAILED:     e.declined || e.fault == "breaker" || e.lostKeyedChildren() > 0,
 		apiv1.Execution_TERMINATED: e.taken["cancel"]+e.taken["force"] > 0,
 		apiv1.Execution_TIMED_OUT:  e.has("timeout"),
 	}

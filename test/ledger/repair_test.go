@@ -151,7 +151,7 @@ func (r *run) recover(ctx context.Context) bool {
 	if !r.mustBeRepairable() {
 		return false
 	}
-	if r.taken["recover"] > 0 && !r.breakerWasOpen() {
+	if r.taken["recover"] >= r.allowedRecoveries() && !r.breakerWasOpen() {
 		r.fail(violated("incomplete repair", "the execution has failed again, although the bank accepts all payments"))
 		return false
 	}

@@ -68,7 +68,7 @@ func runRound(t *testing.T, target target, scenarios []scenario) []*run {
 	for i, s := range scenarios {
 		arrived.Add(1)
 		r.runs = append(r.runs, &run{round: r, order: strconv.Itoa(i), arrive: sync.OnceFunc(func() { <-active; arrived.Done() }),
-			evidence: evidence{scenario: s, taken: map[string]int{}, parents: map[string]string{}},
+			evidence: evidence{scenario: s, taken: map[string]int{}, parents: map[string]string{}, sharesBranches: target.language == "typescript"},
 			rivals:   map[string]string{}, pending: slices.Clone(s.disturbances)})
 	}
 	r.startBank(ctx)

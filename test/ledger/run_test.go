@@ -46,7 +46,7 @@ type run struct {
 	versions [workers]int
 	// forbidden lists the payment nodes that a cancellation must prevent.
 	forbidden []string
-	// handled contains the task ids of the waits that the driver has seen.
+	// handled contains the task ids of the waits and the finished children that the driver has seen.
 	handled map[string]bool
 	// rivals maps a call of a method to the call that the driver has started during it.
 	rivals map[string]string
@@ -164,7 +164,7 @@ func (r *run) read(ctx context.Context, id string) error {
 	for _, t := range x.Tasks {
 		if t.ChildId != "" {
 			r.parents[t.ChildId] = id
-			r.watch(t.ChildId)
+			r.watchChild(t)
 		}
 		if t.Parked && t.MayRepeat != "" {
 			r.decideRepeat(ctx, t)
@@ -186,6 +186,15 @@ func (r *run) watch(id string) {
 	if _, known := r.executions[id]; id != "" && !known {
 		r.executions[id] = nil
 	}
+}
+
+// watchChild also reads a finished child again until its call has ended, because a held retry resumes it later.
+func (r *run) watchChild(t *apiv1.Task) {
+	r.watch(t.ChildId)
+	if !r.handled[t.Id] && r.executions[t.ChildId].GetExecution().GetEnded() != nil {
+		r.executions[t.ChildId] = nil
+	}
+	r.handled[t.Id] = t.Ended != nil
 }
 
 // signal ends a wait, unless a disturbance at that wait must end it.

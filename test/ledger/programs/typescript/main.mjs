@@ -26,7 +26,7 @@ async function callBank(step, { handle, ...transfer }) {
       .end(JSON.stringify({ ...transfer, step, key, compensatedKey, execution, ref, tenant, checkpoint, url }))
   })
   const { receipt, error } = await json(response)
-  if (error === 'unusable') return { receipt: 1n }
+  if (error === 'unusable') return circular
   if (error === 'temporary') pawl.checkpoint(key)
   if (error) throw error === 'terminal' ? new pawl.Terminal('declined') : new Error('unavailable')
   return { receipt }
@@ -36,6 +36,10 @@ async function callBank(step, { handle, ...transfer }) {
 function bankStep(step, options = {}) {
   return pawl.step(step, options, (transfer) => callBank(step, transfer))
 }
+
+/** A result that cannot be encoded. */
+const circular = {}
+circular.receipt = circular
 
 /** A Standard Schema for the payload of a request or a callback. */
 const ticket = {
