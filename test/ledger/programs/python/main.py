@@ -66,7 +66,9 @@ STEPS = {
     "book": bank_step("book", compensation=bank_step("unbook")),
 }
 STEPS |= {
-    f"{name}_inline": pawl.inline_step(f"{name}_inline", Json, strict=step.strict, compensation=step.compensation)
+    f"{name}_inline": pawl.inline_step(
+        f"{name}_inline", Json, strict=step.strict or None, compensation=step.compensation
+    )
     for name, step in STEPS.items()
 }
 DROPPED = list(STEPS)
