@@ -32,6 +32,7 @@ var unmaskedFields = map[string]string{
 	"AdvanceFunction.Calls.CompensatedBy": callName,
 	"AdvanceFunction.Calls.Replaces":      callName,
 	"AdvanceFunction.Calls.Repeats":       callName,
+	"AdvanceFunction.Calls.MayRepeat":     callName,
 	"AdvanceFunction.Calls.Key":           callName,
 	"AdvanceFunction.Calls.Domain":        callName,
 	"AdvanceFunction.Unhandled":           callName,
