@@ -92,3 +92,18 @@ func TestJSONParentDoesNotRepeatAStrictPayment(t *testing.T) {
 		t.Errorf("got %s, want FAILED", got)
 	}
 }
+
+func TestChildThatFailsAfterAnEffectHasAnUnknownOutcome(t *testing.T) {
+	for _, paid := range []bool{false, true} {
+		parent := newProtocol2Run(t)
+		parent.report(AdvanceFunction{Calls: []Call{callNamed(def.CallChild, "f")}, Strict: true})
+		child := parent.leaseChild()
+		if paid {
+			child.completeCall(localStep("pay"))
+		}
+		child.failBy("")
+		if page, _ := parent.a.View().Calls(CallQuery{Exec: parent.id}); page.Calls[0].UnknownOutcome != paid {
+			t.Errorf("got %+v, want UnknownOutcome = %t", page.Calls[0], paid)
+		}
+	}
+}

@@ -79,3 +79,9 @@ func (s *State) correctedCall(e *execution, c *Call) *fragment {
 	}
 	return nil
 }
+
+// joinsOnlyEqualInput reports whether the key of a strict child would make the server refuse a corrected input.
+func (s *State) joinsOnlyEqualInput(e *execution, t *task) bool {
+	o := s.optionsOfTask(e, t)
+	return o.key != "" && o.conflict != ConflictFailIfRunning && !t.child.IsZero() && s.callOf(t).call.strict
+}

@@ -1,6 +1,10 @@
 package fsm
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/def"
+)
 
 // newCorrectedRun returns a function whose call pay has failed again after an operator had corrected it.
 func newCorrectedRun(t *testing.T, pay Call) protocol2Run {
@@ -41,12 +45,24 @@ func TestEqualStrictCallAfterAFailedCorrectionIsParked(t *testing.T) {
 	f.failBy("pay__2")
 
 	id, _ := f.a.View().NewestTask(f.id, "pay")
-	plan := f.dryPlan(&RerunExecution{Exec: f.id, Task: id})
-	if wantPlanNote(t, plan, "discards the corrected input"); !plan.NeedsConfirmation {
-		t.Error("a rerun discards the correction without confirmation")
+	for _, repair := range []Body{&RerunExecution{Exec: f.id, Task: id}, &RestartExecution{Exec: f.id}} {
+		plan := f.dryPlan(repair)
+		if wantPlanNote(t, plan, "discards the corrected input"); !plan.NeedsConfirmation {
+			t.Errorf("%T discards the correction without confirmation", repair)
+		}
 	}
 	f.retryAndLease()
 	if got := string(f.mustPoll("pay").Input); got != `{"to":"new"}` {
 		t.Errorf("the retry has the input %s, want the correction", got)
 	}
+}
+
+func TestStrictKeyedChildIsCorrectedInTheChild(t *testing.T) {
+	f, call := newProtocol2Run(t), callNamed(def.CallChild, "f")
+	call.Key, call.Strict = "k", true
+	f.record(call)
+	f.leaseChild().failAtStep()
+	f.failBy("f")
+	id, _ := f.a.View().NewestTask(f.id, "f")
+	wantRejected(t, f.do(&RerunExecution{Exec: f.id, Task: id, TaskInput: []byte(`{"to":"new"}`)}), Malformed, "rerun that execution")
 }

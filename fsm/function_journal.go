@@ -131,7 +131,7 @@ func (s *State) recordedCall(e *execution, f *fragment, t *task) RecordedCall {
 		if c.SameAs != "" {
 			f = s.callOf(s.originalOf(e, t))
 		}
-		c.UnknownOutcome = c.Outcome != CallCompleted && f.call.isUncertain(UnknownOutcome)
+		c.UnknownOutcome = c.Outcome != CallCompleted && (f.call.isUncertain(UnknownOutcome) || f.call.options().partlyDone)
 	}
 	return c
 }

@@ -36,6 +36,8 @@ type callOptions struct {
 	nextOccurrence uint32
 	repeat         possibleRepeat
 	corrected      bool // see markCorrected
+	// partlyDone means that the child of a strict function has failed after an effect, which an equal call would repeat.
+	partlyDone bool
 }
 
 func (o *callOptions) fields(f *store.Codec) {
@@ -48,6 +50,7 @@ func (o *callOptions) fields(f *store.Codec) {
 	execID(f, 7, &o.earlier)
 	o.repeat.fields(f)
 	f.Flag(96, &o.corrected)
+	f.Flag(97, &o.partlyDone)
 	store.Num(f, 120, &o.conflict)
 	store.Num(f, 121, &o.repeats)
 	store.Num(f, 122, &o.repeatedBy)

@@ -115,6 +115,9 @@ func (s *State) refuseFunctionRerun(t *task, c *RerunExecution) *Rejection {
 		return badField("task_input", "is not allowed for task ", t.id.String(), ", which has no arguments of its own")
 	case len(input) > 0 && !c.AsResult && s.isInlineStep(e, t):
 		return badField("task_input", "is not allowed for the inline step ", quote(t.ref), ", whose closure does not read it; rerun it without an input, or with a result")
+	case len(input) > 0 && !c.AsResult && s.joinsOnlyEqualInput(e, t):
+		return badField("task_input", "is not allowed for the strict call ", quote(t.ref), ", because its key belongs to execution ", t.child.String(),
+			"; rerun that execution from the call that needs the correction, and then retry this one")
 	}
 	return nil
 }

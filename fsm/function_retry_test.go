@@ -309,3 +309,16 @@ func TestLargeBatchHasACompletePlan(t *testing.T) {
 	drain()
 	f.wantQueuedKeys("pay", keys...)
 }
+
+func TestRetryOfAFallbackAfterAnUnknownOutcomeNeedsConfirmation(t *testing.T) {
+	for _, declined := range []bool{false, true} {
+		f := newProtocol2Run(t)
+		f.taskType(`{"name":"pay","retryCount":0}`)
+		f.failStep(f.record(inMainBranch(localStep("pay")))[0], declined)
+		f.failCall(mainStep("fallback", 1))
+		f.failBy("fallback")
+		if plan := f.dryPlan(&RetryExecution{Exec: f.id}); plan.NeedsConfirmation == declined {
+			t.Errorf("got the plan %+v with declined = %t", plan, declined)
+		}
+	}
+}

@@ -201,9 +201,6 @@ func (p *repairPlanner) retryFunction(e *execution, r effects.Retry) {
 		if handled && p.s.callOf(t).call.isUncertain(UnknownOutcome) {
 			p.Note("a call that followed the failure has an unknown outcome, so it may already have done the work (see `pawl execution get`)")
 		}
-		if x := &p.s.callOf(t).call; (x.dropped || x.discarded) && x.isUncertain(UnknownOutcome) && len(r.Bits) > 0 {
-			p.Note("a call that the function has abandoned, such as the loser of a race, may already have done the work (see `pawl execution get`)")
-		}
 		if handled && !c.Branch.Known {
 			p.Note("some calls have no recorded branch, so upgrade any worker with an SDK of 0.4.0 or earlier first")
 		}
@@ -220,6 +217,9 @@ func (p *repairPlanner) retryFunction(e *execution, r effects.Retry) {
 		case len(r.Bits) == 0 && c.Kind.HasEffect() && p.s.hasRetriableFailure(t):
 			p.keep(e, t)
 			p.Note("caught errors are retried only with `--step` or `--call`")
+		case !handled && len(r.Bits) > 0 && p.s.callOf(t).call.isUncertain(UnknownOutcome) && p.s.optionsOfTask(e, t).repeatedBy == 0:
+			p.add(types.RepairKeep, e, t, true)
+			p.Note("a kept call has an unknown outcome, so it may already have done the work of a retried fallback (select a failed one with `--call` to repeat it with its key)")
 		case !handled:
 			p.keep(e, t)
 		}
@@ -249,8 +249,7 @@ func (p *repairPlanner) rerunFunction(e *execution, c *change) {
 		case x.deletes(f) && f.call.signal != 0 && !replaced && !x.discardsMessageOf(f):
 			p.add(types.RepairRedeliver, e, t, true)
 		case x.deletes(f) && f.call.options().corrected && !replaced:
-			p.Note("the rerun discards the corrected input of a call, so the code's own arguments apply again (a retry keeps the correction)")
-			p.add(types.RepairNewKey, e, t, true)
+			p.discardCorrection(e, t)
 		case x.deletes(f):
 			if s.isEffect(e, t) && f.call.branch.IndependentOf(s.callOf(c.from).call.branch, x.entry) {
 				p.Note("the rerun also repeats calls of other batch items or branches, which a retry would keep")

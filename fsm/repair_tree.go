@@ -116,7 +116,19 @@ func (i Intervention) isCorrection() bool {
 // repeatAll plans an execution whose work starts again from the beginning.
 func (p *repairPlanner) repeatAll(e *execution) {
 	undone := p.compensatedKeys(e)
-	p.eachTask(e, func(t *task) { p.repeat(e, t, undone) })
+	p.eachTask(e, func(t *task) {
+		if t.hasEditedInput() || p.s.optionsOfTask(e, t).corrected {
+			p.discardCorrection(e, t)
+		} else {
+			p.repeat(e, t, undone)
+		}
+	})
+}
+
+// discardCorrection plans a task that becomes new work without the input that an operator has provided.
+func (p *repairPlanner) discardCorrection(e *execution, t *task) {
+	p.Note("it discards the corrected input of a call, so the original arguments apply again (rerun with `--task-input` or `--input` to correct them)")
+	p.add(types.RepairNewKey, e, t, true)
 }
 
 // repeat plans a task that becomes new work. undone is the result of compensatedKeys.

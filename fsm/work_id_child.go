@@ -37,6 +37,11 @@ func (s *State) noteChildEnd(e *execution, t *task, child *execution) {
 	if e.isCall(t) && s.since(KeysSurviveRestores) {
 		c := &s.fragments.Mut(s.callOf(t)).call
 		c.childIntact, c.childLeftEffects = s.effectsStand(child), s.leftEffects(child)
+		o := c.options()
+		if partly := e.function.strict && c.childLeftEffects && child.function != nil && child.status != Completed; partly != o.partlyDone {
+			o.partlyDone = partly
+			c.optional = o.orNil()
+		}
 	}
 }
 

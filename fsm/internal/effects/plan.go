@@ -65,7 +65,7 @@ func (p *Plan) Hash(text string, numbers ...uint64) {
 	p.sum = sha256.Sum256(append(b, text...))
 }
 
-// Add records an action, and whether it needs confirmation. The digest omits kept calls, because a running execution
+// Add records an action, and whether it needs confirmation. The digest omits other kept calls, because a running execution
 // keeps adding them.
 func (p *Plan) Add(action types.RepairAction, x Subject, confirm bool) {
 	k := groupKey{action, x.Name, x.Definition, confirm, x.Strict}
@@ -81,7 +81,7 @@ func (p *Plan) Add(action types.RepairAction, x Subject, confirm bool) {
 	if g.Count++; len(g.Calls) < maxGroupCalls {
 		g.Calls = append(g.Calls, x.PlannedCall)
 	}
-	if action != types.RepairKeep {
+	if action != types.RepairKeep || confirm {
 		p.Hash(x.Ref, uint64(action), bit(confirm), x.Task.Exec.Hi, x.Task.Exec.Lo, uint64(x.Task.Serial))
 	}
 }

@@ -108,6 +108,10 @@ func (m *Machine) verifyPlace(f *Future) string {
 		return fmt.Sprintf("the function passes a callback handle to %s with other arguments than the recorded call %s, so the handle "+
 			"may have gone to another recipient; restore the order and the arguments, or guard the change with Since", f.call.Name, r.Ref)
 	}
+	if m.isStrict(f) && r.Held {
+		return fmt.Sprintf("the function makes the retried call %s with other arguments; to send the new ones, terminate the execution and rerun it "+
+			"from that call; to send the recorded ones, guard the change with Since", r.Ref)
+	}
 	if m.isStrict(f) {
 		return fmt.Sprintf("the function calls the strict step %s with other arguments than the recorded call %s; restore the arguments, "+
 			"guard the change with Since, or add Dropped(%q) to the function if the recorded call was removed", f.call.Name, r.Ref, r.Name)

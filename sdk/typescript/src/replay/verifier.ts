@@ -121,6 +121,12 @@ export class Verifier {
         'handle may have gone to another recipient; restore the order and the arguments, or guard the change with pawl.since'
       )
     }
+    if (options.strict && record.held) {
+      return (
+        `the function makes the retried call ${record.ref} with other arguments; to send the new ones, terminate the execution ` +
+        'and rerun it from that call; to send the recorded ones, guard the change with pawl.since'
+      )
+    }
     if (options.strict) {
       return (
         `the function calls the strict ${startsExecution(call.kind) ? 'child' : 'step'} ${call.name} with other arguments than the recorded call ${record.ref}; ` +
