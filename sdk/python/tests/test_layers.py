@@ -21,7 +21,7 @@ LAYERS = [
     "_trigger_metadata",
     "_replay _sealed _tools _transport _triggers",
     "_client _set_order",
-    "_targets",
+    "_repeats _targets",
     "_endpoints",
     "_calls _worker",
     "_callbacks _entities _explore _in_function _inline _mocks _parallel _recording _requests _step_environment",
