@@ -107,3 +107,25 @@ func TestChildThatFailsAfterAnEffectHasAnUnknownOutcome(t *testing.T) {
 		}
 	}
 }
+
+func TestRetryResumesAKeyedChildThatARetryLoopHasJoined(t *testing.T) {
+	for _, strict := range []bool{false, true} {
+		parent, call := newProtocol2Run(t), inMainBranch(callNamed(def.CallChild, "f"))
+		call.Key = "k"
+		parent.record(call)
+		child := parent.leaseChild()
+		child.failAtStep()
+		call.Ref = "f__2"
+		parent.record(call)
+		parent.report(AdvanceFunction{Then: ThenFail, Cause: "f__2", Strict: strict})
+		retry := &RetryExecution{Exec: parent.id}
+		retry.Confirm = parent.dryPlan(retry).Digest
+		if parent.must(retry); strict {
+			parent.resume()
+			parent.reach("f__2")
+		}
+		if x, _ := parent.a.View().Execution(child.id); x.Status != Running {
+			t.Errorf("the child is %s with strict = %t, want it to run again", x.Status, strict)
+		}
+	}
+}

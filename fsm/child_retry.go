@@ -20,18 +20,18 @@ func (s *State) resumableChild(e *execution, t *task) (*execution, bool) {
 		return nil, false
 	}
 	c, ok := s.find(t.child)
-	return c, ok && (c.parent == t.id || s.joinedCanceledChild(e, t, c)) &&
+	return c, ok && (c.parent == t.id || s.joinedOwnChild(e, t, c)) &&
 		(e.function != nil || c.function != nil || c.requestLinks().read) && !s.isUndoTask(e, t)
 }
 
-// joinedCanceledChild reports whether t has failed because it joined, by its key, a child that the same function had
-// canceled by dropping an earlier call. That child keeps the key, so a retry can succeed only by resuming it.
-func (s *State) joinedCanceledChild(e *execution, t *task, c *execution) bool {
-	if !s.since(Repairs) || !e.isCall(t) || t.open() || c.parent.Exec != e.id || c.status != Terminated {
+// joinedOwnChild reports whether t has failed because it joined, by its key, the child of an earlier call that has failed or
+// that the same function has dropped. That child keeps the key, so a retry can succeed only by resuming it.
+func (s *State) joinedOwnChild(e *execution, t *task, c *execution) bool {
+	if !s.since(Repairs) || !e.isCall(t) || t.open() || c.parent.Exec != e.id || !c.status.Terminal() || c.status == Completed {
 		return false
 	}
 	first, ok := s.findTask(c.parent)
-	return ok && !first.open() && s.callOf(first).call.dropped && !s.mayHaveUndone(c)
+	return ok && !first.open() && !first.retried && (s.callOf(first).call.dropped || first.entry != 0 && first.entry <= s.callOf(t).call.after) && !s.mayHaveUndone(c)
 }
 
 // mayHaveUndone reports whether a child that has ended without success may have undone some of its work.

@@ -83,6 +83,8 @@ type callRerun struct {
 	// marks is as in effects.Rerun, and marksBranches enables markKeptCall.
 	marks         *effects.Marks
 	marksBranches bool
+	// canceledAt is the journal number of the first cancellation that the rerun withdraws after a clean-up, or 0.
+	canceledAt uint32
 }
 
 func (x *callRerun) fields(f *store.Codec) {
@@ -97,6 +99,7 @@ func (x *callRerun) fields(f *store.Codec) {
 	store.Num(f, 81, &x.response)
 	store.Optional(f, 98, &x.marks, retryMarkFields)
 	f.Flag(99, &x.marksBranches)
+	store.Num(f, 100, &x.canceledAt)
 	f.Flag(106, &x.discardsMessages)
 }
 

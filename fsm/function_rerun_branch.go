@@ -29,8 +29,20 @@ func (s *State) selectRerun(e *execution, t *task, c *RerunExecution) (x *callRe
 			x.marks = &r.Marks
 		}
 	}
+	if x.marksBranches {
+		for _, cancellation := range s.handledCancellations(e) {
+			if x.canceledAt == 0 && cancellation.Entry > x.keptEntries {
+				x.canceledAt = cancellation.Entry
+			}
+		}
+	}
 	x.response = s.firstResponse(e, x)
 	return x, note
+}
+
+// mayBeCleanup reports whether a kept effect may have handled a cancellation that the rerun withdraws.
+func (x *callRerun) mayBeCleanup(f *fragment) bool {
+	return x.canceledAt != 0 && f.call.after >= x.canceledAt && f.call.kind.HasEffect() && !f.call.unstarted && f.id.Serial != x.id
 }
 
 // unhandledFailures returns the failed calls that have ended a function.
@@ -52,6 +64,10 @@ func (s *State) markKeptCall(e *execution, t *task) {
 		return
 	}
 	f := s.callOf(t)
+	if x.mayBeCleanup(f) {
+		f = s.fragments.Mut(f)
+		f.call.afterFailure = true
+	}
 	if len(f.call.branch.Path) == 0 || f.id.Serial < x.id && !e.function.unhandledAfter(x, t) {
 		return
 	}

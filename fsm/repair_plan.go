@@ -244,6 +244,9 @@ func (p *repairPlanner) rerunFunction(e *execution, c *change) {
 	p.eachTask(e, func(t *task) {
 		f := s.callOf(t)
 		replaced := f.id.Serial == x.id && len(c.taskInput) > 0
+		if replaced && !x.completes && f.call.strict {
+			p.Note("only this call is corrected, so a fallback or a later step still gets the code's own arguments (correct the code or `--input` to change those too)")
+		}
 		switch {
 		case f.call.compensation:
 		case x.deletes(f) && f.call.signal != 0 && !replaced && !x.discardsMessageOf(f):
@@ -257,6 +260,8 @@ func (p *repairPlanner) rerunFunction(e *execution, c *change) {
 			p.repeat(e, t, undone)
 		case !x.completesCallOf(t) && (s.isUnfinishedCall(t, x.keptEntries) || e.function.unhandledAfter(x, t)):
 			p.resume(e, t, reviveRerun)
+		case x.mayBeCleanup(f):
+			p.add(types.RepairAfterFailure, e, t, true)
 		case !x.completesCallOf(t) && f.call.kind.HasEffect() && s.hasRetriableFailure(t):
 			p.keep(e, t)
 			p.Note("some kept calls have failed, so the function receives their errors again and may repeat its error handling (retry or rerun them afterwards)")

@@ -26,7 +26,7 @@ var planHeadings = map[apiv1.RepairGroup_Action]string{
 	apiv1.RepairGroup_KEEP:          "Kept, and not run again",
 	apiv1.RepairGroup_SAME_KEY:      "Run again with the recorded arguments and the same idempotency key",
 	apiv1.RepairGroup_NEW_KEY:       "Run again with a new idempotency key",
-	apiv1.RepairGroup_AFTER_FAILURE: "Called after the failure; neither undone nor run again",
+	apiv1.RepairGroup_AFTER_FAILURE: "Called after the failure; not undone",
 	apiv1.RepairGroup_REDELIVER:     "Messages that are delivered again",
 	apiv1.RepairGroup_DISCARD:       "Messages that are discarded",
 }

@@ -45,7 +45,9 @@ func (m *Machine) verifyKey(f *Future) string {
 	}
 	for key := range f.namesakes {
 		if g := m.groups[key]; g != nil {
-			if r := g.withKey(f.call.Key).records.firstUnused(); r != nil {
+			if r := g.withKey(f.call.Key).records.firstUnused(); r != nil && r.Held {
+				return changedRetry(r)
+			} else if r != nil {
 				return reusedKey(f.call, r.Ref)
 			}
 		}

@@ -77,6 +77,11 @@ func (m *Machine) mayLoseAgain(f *Future) bool {
 	return len(m.results) > 0
 }
 
+func changedRetry(r *record) string {
+	return fmt.Sprintf("the function makes the retried call %s with other arguments; to send the new ones, terminate the execution and rerun it "+
+		"from that call; to send the recorded ones, guard the change with Since", r.Ref)
+}
+
 // release lets the server start a held call. The run must have passed verification.
 func (m *Machine) release(r *record) {
 	if r.Held && m.IsOpen(r.Ref) {

@@ -109,8 +109,7 @@ func (m *Machine) verifyPlace(f *Future) string {
 			"may have gone to another recipient; restore the order and the arguments, or guard the change with Since", f.call.Name, r.Ref)
 	}
 	if m.isStrict(f) && r.Held {
-		return fmt.Sprintf("the function makes the retried call %s with other arguments; to send the new ones, terminate the execution and rerun it "+
-			"from that call; to send the recorded ones, guard the change with Since", r.Ref)
+		return changedRetry(r)
 	}
 	if m.isStrict(f) {
 		return fmt.Sprintf("the function calls the strict step %s with other arguments than the recorded call %s; restore the arguments, "+

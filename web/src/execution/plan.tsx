@@ -17,7 +17,7 @@ const actions: Partial<Record<RepairGroupAction, [string, Tone, IconName, string
   ],
   NEW_KEY: ['Run again with a new idempotency key', 'active', 'loop', 'This may repeat an effect, such as a payment.'],
   AFTER_FAILURE: [
-    'Called after the failure; neither undone nor run again',
+    'Called after the failure; not undone',
     'quiet',
     'done',
     'These calls may be error handlers. Do not confirm if they have undone earlier work, or done the failed work in another way.',

@@ -3,7 +3,7 @@ import type { NewCall } from '../work-stream/messages.js'
 import type { Call } from './branch.js'
 import { type CallRecord, isInstant, stepKey } from './journal.js'
 import { type Group, isOrdered, isRemoved, type Loaded, older, type Records, skipRemoved } from './records.js'
-import { reusedKey } from './repeated-calls.js'
+import { changedRetry, reusedKey } from './repeated-calls.js'
 
 const uuids = /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/g
 
@@ -47,7 +47,8 @@ export class Matcher {
       candidate = older(candidate, this.byPlace(group, call.kind))
       taken = older(taken, group.taken.get(call.digest)?.[0])
     }
-    if (same && stepKey(call) && same.digest !== call.digest) return reusedKey(call, same)
+    if (same && stepKey(call) && same.digest !== call.digest)
+      return same.held ? changedRetry(same) : reusedKey(call, same)
     if (taken?.slot && older(same, taken) === taken && isRevocable(taken.slot)) {
       taken.slot.byPlace = false
       taken.group.taken.get(call.digest)?.shift()

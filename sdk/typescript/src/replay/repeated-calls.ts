@@ -113,3 +113,11 @@ export function refusedJoin({ name, ref, reason }: CallRecord): string {
     `{ ifExists: 'fail-if-running' } to start again after that execution, or { strict: false } to join it (${reason})`
   )
 }
+
+/** Returns the reason for a stall at a held call whose arguments have changed. */
+export function changedRetry({ ref }: CallRecord): string {
+  return (
+    `the function makes the retried call ${ref} with other arguments; to send the new ones, terminate the execution ` +
+    'and rerun it from that call; to send the recorded ones, guard the change with pawl.since'
+  )
+}

@@ -16,6 +16,7 @@ import {
   replyPrefix,
   skipRemoved,
 } from './records.js'
+import { changedRetry } from './repeated-calls.js'
 
 /** A call, with the progress of the replay when it was made. */
 interface CallSite {
@@ -121,12 +122,7 @@ export class Verifier {
         'handle may have gone to another recipient; restore the order and the arguments, or guard the change with pawl.since'
       )
     }
-    if (options.strict && record.held) {
-      return (
-        `the function makes the retried call ${record.ref} with other arguments; to send the new ones, terminate the execution ` +
-        'and rerun it from that call; to send the recorded ones, guard the change with pawl.since'
-      )
-    }
+    if (options.strict && record.held) return changedRetry(record)
     if (options.strict) {
       return (
         `the function calls the strict ${startsExecution(call.kind) ? 'child' : 'step'} ${call.name} with other arguments than the recorded call ${record.ref}; ` +

@@ -15,6 +15,7 @@ from pawl._replay.records import (
     is_ordered,
     older,
 )
+from pawl._replay.repeats import changed_retry
 
 
 def _needs_address(call: Call | Record) -> bool:
@@ -64,6 +65,8 @@ class ExactIndex:
         # If the key was deployed after the first of two calls, only the second record has it.
         keyed, unkeyed = (_find(self._by_key, call, (key, call.digest)) for key in (call.key, ""))
         if (record := older(keyed, unkeyed)) is None and (changed := _find(self._by_key, call, call.key)):
+            if changed.held and not changed.after_failure:
+                raise Stall(changed_retry(changed))
             if not changed.after_failure:
                 raise Stall(
                     f"the function calls {call.name} with the key of the recorded call {changed.ref}, but with other "

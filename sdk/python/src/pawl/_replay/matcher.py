@@ -39,6 +39,7 @@ from pawl._replay.records import (
     is_ordered,
     older,
 )
+from pawl._replay.repeats import changed_retry
 from pawl._replay.replies import Replies
 from pawl._replay.skipped import SkippedRecords
 from pawl.api.v1.function_pb2 import RecordedCall
@@ -340,11 +341,7 @@ class Matcher:
         # A tool's arguments come from a recorded model response, which pawl.check reads with masked values.
         masked = MASKED_VALUE in call.input and _TOOL_STEP.fullmatch(call.name)
         if call.strict and record.held and not masked:
-            raise Stall(
-                f"the function makes the retried call {record.ref} with other arguments; to send the new ones, "
-                "terminate the execution and rerun it from that call; to send the recorded ones, guard the change "
-                "with pawl.since"
-            )
+            raise Stall(changed_retry(record))
         if call.strict and not masked:
             noun = "child" if _class_of(call.kind) == CHILD else "step"
             raise Stall(

@@ -53,6 +53,14 @@ def ambiguous_repeat(call: Call, earlier: Record) -> str:
     return f"the strict function repeats {earlier.ref}, whose outcome is unknown; {remedy}"
 
 
+def changed_retry(record: Record) -> str:
+    """Returns the reason for a stall at a held call whose arguments have changed."""
+    return (
+        f"the function makes the retried call {record.ref} with other arguments; to send the new ones, terminate the "
+        "execution and rerun it from that call; to send the recorded ones, guard the change with pawl.since"
+    )
+
+
 def refused_join(record: Record) -> str:
     """Returns the reason for a stall after the server has refused to join an execution."""
     return (
