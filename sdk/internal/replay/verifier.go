@@ -17,6 +17,7 @@ type verifier struct {
 
 	// These fields describe the calls that have been visited.
 	lastOrdered   *record
+	firstAdded    *record // the first new call that is not instant
 	highestRecord *record // the loaded, ordered record with the highest place
 	highestChange *record // the same among the records that were used by place
 	doubtfulValue *record // a value whose call is followed by another call than its record
@@ -77,7 +78,9 @@ func (m *Machine) verifyCall(site callSite, later []callSite) (reason string) {
 	ordered := r.ordered()
 	switch {
 	case r.place == 0:
-		reason = m.verifyNew(site)
+		if reason = m.verifyNew(site); m.firstAdded == nil && !isInstant(r.Kind) {
+			m.firstAdded = r
+		}
 	case ordered && m.highestChange != nil && r.place < m.highestChange.place:
 		reason = movedAndChanged(m.highestChange, "it now precedes "+r.Ref)
 	case f.byPlace:
@@ -150,6 +153,8 @@ func (m *Machine) verifyValue(r *record, later []callSite) string {
 	switch previous := skipRemoved(r.previous, backward); {
 	case r.place < placeOf(m.highestRecord):
 		evidence = "was made before " + m.highestRecord.Ref
+	case r.Name == "uuid" && m.firstAdded != nil && !m.firstAdded.unsent && r.following != nil && r.following.future == nil:
+		evidence = "was made before " + m.firstAdded.Ref // The next replay would load that call, and stall for the reason above.
 	case previous != nil && previous.future == nil && r.following != nil && r.following.future == nil:
 		evidence = "was made after " + previous.Ref
 	default:

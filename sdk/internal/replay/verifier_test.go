@@ -180,3 +180,14 @@ func TestCancellationWhosePushWasLostIsRead(t *testing.T) {
 		e.want(e.run(), "c!")
 	})
 }
+
+func TestLoadedRunDoesNotReuseTheUUIDOfARemovedCall(t *testing.T) {
+	bubble(t, func(t *testing.T, e *execution) {
+		e.start(e.script("uuid a:$"))
+		e.record("a")
+		e.want(e.start(e.script("b uuid c:$")), "b")
+		e.want(e.complete("b"), "stall: was made before b")
+		e.dropped = []string{"uuid"}
+		e.want(e.start(e.script("b uuid c:$")), "uuid__2 c")
+	})
+}

@@ -10,6 +10,8 @@ from recorded import Execution, a, b, undo
 
 import pawl
 from pawl._replay.foreign_threads import watch_threads
+from pawl._replay.order import Order
+from pawl._replay.records import STEP, VALUE, Call, Promise, Record
 from pawl.api.v1.function_pb2 import RecordedCall
 
 go = partial(pawl.wait_for, "go")
@@ -175,3 +177,12 @@ def test_the_clock_of_the_loop_advances_with_timers():
             await asyncio.sleep(1)
 
     assert Execution(body).end("sleep").run().end("sleep__2").run().returned(None)
+
+
+def test_a_call_that_the_run_has_sent_passes_the_uuid_of_a_removed_call():
+    order, value = Order(()), Record("uuid", VALUE, "uuid", future=Promise())
+    for record in (value, Record("a", STEP, "a")):
+        order.load(record)
+    order.add(Call(STEP, "b"))
+    order.use(value, by_place=False)
+    assert "at another place" in order.problem()

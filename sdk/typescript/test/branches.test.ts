@@ -228,3 +228,11 @@ test('a return reports the completed loser of a native race that the code has re
   await story.end(['sleep', {}])
   assert.equal(await story.end(['a', 1], ['a__2', 2]), '-a {"result":[2]}')
 })
+
+test('a loaded run does not reuse the UUID of a removed call', async () => {
+  const story = new Story(() => a(pawl.uuid()))
+  await story.replay()
+  await story.end(['a', 0])
+  assert.equal(await story.replay(() => b(0).then(() => c(pawl.uuid()))), 'b')
+  assert.match(await story.end(['b', 0]), /^stall: .*was made before b/)
+})

@@ -1,6 +1,6 @@
 import { CallKind, CallNote_Kind as Note } from '../gen/function_pb.js'
 import type { Call } from './branch.js'
-import { type CallRecord, isEffect, startsExecution } from './journal.js'
+import { type CallRecord, isEffect, isInstant, startsExecution } from './journal.js'
 import type { Machine } from './machine.js'
 import {
   addDropped,
@@ -42,6 +42,8 @@ const otherForm: Partial<Record<CallKind, CallKind>> = {
 export class Verifier {
   private sites: CallSite[] = []
   private lastOrdered: CallRecord | undefined
+  /** The first new call that is not instant. */
+  private firstAdded: CallRecord | undefined
   /** The visited, ordered record with the highest place. */
   private highest: Loaded | undefined
   /** The same among the records that were matched by place. */
@@ -102,6 +104,7 @@ export class Verifier {
     let reason
     if (!isLoaded(record)) {
       reason = this.verifyNew(site)
+      if (!isInstant(record.kind)) this.firstAdded ??= record
     } else if (ordered && this.highestChange && record.place < this.highestChange.place) {
       reason = movedAndChanged(this.highestChange, `it now precedes ${record.ref}`)
     } else if (slot.byPlace) {
@@ -154,8 +157,11 @@ export class Verifier {
     const user = record.following?.slot
     if (user && !user.byPlace && user.serial > slot.serial) return undefined
     const previous = skipRemoved(record.previous, 'previous')
+    // The next replay would load a call that this run has sent, so that call has passed the value too.
+    const sent = record.name === 'uuid' && !this.firstAdded?.unsent && this.firstAdded
     let evidence
     if (this.highest && record.place < this.highest.place) evidence = `before ${this.highest.ref}`
+    else if (sent && record.following && !user) evidence = `before ${sent.ref}`
     else if (previous && !previous.slot && record.following && !user) evidence = `after ${previous.ref}`
     else return undefined
     return (

@@ -17,6 +17,7 @@ class Order:
         self._last = -1  # the place of the record that was used last
         self._highest = -1  # the highest place of a used record that is not a value
         self._added = ""  # the name of the previous call, if it was new
+        self._first_added: Call | None = None  # the first new call that is not a value
         self._value: Record | None = None  # the previous call, if it was a recorded value
         self._doubtful: dict[str, Record] = {}  # values whose next call has changed, by name
         self._guesses: list[Record] = []  # the records that were matched by place, in ascending order
@@ -63,6 +64,8 @@ class Order:
             return
         self._follow_value(None)
         self._added = call.name
+        if self._first_added is None and call.kind != VALUE:
+            self._first_added = call
         if call.kind == VALUE and self._unused and (value := self._doubtful.get(call.name)):
             self._problem = self._problem or (
                 f"the function has an added call of pawl.{call.name}, so the recorded value {value.ref} may have gone "
@@ -95,9 +98,10 @@ class Order:
             return
         self._doubtful[value.name] = value
         previous = self._records[max(value.place - 1, 0)]
-        if self.has_passed(value) or (
-            previous.future is None and previous.name not in self._dropped and self._skips(value)
-        ):
+        # The next replay would load a call that this run has sent, so that call has passed the value too.
+        follows_sent_call = value.name == "uuid" and self._first_added is not None and not self._first_added.queued
+        follows_gap = previous.future is None and previous.name not in self._dropped
+        if self.has_passed(value) or ((follows_sent_call or follows_gap) and self._skips(value)):
             self._problem = self._problem or (
                 f"the function calls pawl.{value.name} at another place than the recorded value {value.ref}; "
                 f'restore the order, or add dropped=["{value.name}"] to the function if you have removed that call'
