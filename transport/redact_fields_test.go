@@ -15,7 +15,7 @@ import (
 // call cannot.
 var callReferences = map[string]bool{
 	"advance.calls.replaces": true, "advance.drops": true, "advance.interrupts": true, "advance.notes.ref": true, "advance.fail.cause": true,
-	"advance.fail.unhandled": true, "advance.calls.repeats": true,
+	"advance.fail.unhandled": true, "advance.calls.repeats": true, "advance.calls.may_repeat": true,
 }
 
 // refusedFields are the fields in which a secret makes the report invalid.
