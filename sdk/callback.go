@@ -28,7 +28,7 @@ type Callback[T any] struct {
 // Get returns ErrTimedOut after a Timeout or Deadline, and ErrCanceled if the execution is canceled. By default, there
 // is no timeout. The URL expires with the timeout, with Cancel, and at the end of the function.
 func NewCallback[T any](c *Context, opts ...WaitOption) *Callback[T] {
-	call := &apiv1.NewCall{Kind: apiv1.CallKind_CALL_KIND_CALLBACK, Name: "callback", Key: recordedUUID(c, "callback.id")}
+	call := &apiv1.NewCall{Kind: apiv1.CallKind_CALL_KIND_CALLBACK, Name: "callback", Key: recordedUUID(c, replay.CallbackID)}
 	switch any((*T)(nil)).(type) {
 	case *any, *struct{}, *json.RawMessage:
 	default:

@@ -43,6 +43,8 @@ type Future struct {
 	seen     bool // the code has read the result
 	unwanted bool // Cancel was called, possibly after the future had ended
 
+	outOfReach *record // an equal optional record that the call has skipped, because it may belong to a later item
+
 	source   *Future // for a registration: the effect whose result preceded it
 	implicit bool    // registerDeclared has made this registration
 	paired   bool    // a registration has replaced the declared compensation of this step

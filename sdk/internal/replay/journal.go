@@ -169,7 +169,7 @@ func (m *Machine) deliverResult(f *Future) {
 	if f.record.Entry <= m.loadedEntries {
 		m.position = f.record.Entry
 	}
-	m.removeCandidate(f.record.SameAs)
+	m.claim(f.record.SameAs)
 	m.replaying = m.replaying && m.lastRequired.future == nil
 	m.finish(f)
 	if isEffect(f.call.Kind) {

@@ -145,8 +145,8 @@ func (m *Machine) use(f *Future, r *record) {
 	if r.group.counted {
 		m.expected--
 	}
-	if r.AfterFailure {
-		m.removeCandidate(r.Ref)
+	if r.pass(); r.AfterFailure {
+		m.useOptional(f, r)
 	}
 	f.scope.highest = max(f.scope.highest, r.place)
 	m.advanceCursor(r)

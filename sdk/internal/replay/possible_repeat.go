@@ -17,16 +17,11 @@ type candidates struct {
 
 // possibleRepeats indexes the optional records of all groups.
 type possibleRepeats struct {
-	candidateByRef map[string]*record
-	// uuids holds the optional UUIDs of each pathKey, oldest first.
-	uuids map[string]*uuidQueue
+	optionalByRef, candidateByRef map[string]*record
+	// users holds, by the pathKey of a branch, the user of each result that the branch has taken without identifying it.
+	users map[string][]*record
 	// retriedInBranch means that the records have paths, so one without a path belongs to the main branch.
 	retriedInBranch bool
-}
-
-// uuidQueue pairs each UUID with the next effect of its branch, which has probably received it.
-type uuidQueue struct {
-	values, users []*record
 }
 
 // candidatesOf returns the candidates in the main branch or in the other branches, whichever r belongs to.
@@ -37,37 +32,74 @@ func (g *optionalGroup) candidatesOf(r *record) *candidates {
 	return &g.inBranches
 }
 
-func (m *Machine) addCandidate(g *optionalGroup, r *record) {
-	if r.Kind == kindValue && r.Name == "uuid" {
-		q := ensure(&m.uuids, pathKey(r.Branch))
-		q.values = append(q.values, r)
-	}
-	if !isEffect(r.Kind) {
-		return
-	}
-	for q := m.uuids[pathKey(r.Branch)]; q != nil && len(q.users) < len(q.values); {
-		q.users = append(q.users, r)
-	}
-	if r.Handler || slices.Contains(m.config.Dropped, r.Name) {
-		return
-	}
-	if m.candidateByRef == nil {
-		m.candidateByRef = make(map[string]*record)
-	}
-	m.candidateByRef[r.Ref] = r
-	g.candidatesOf(r).all.add(r, r.Branch)
-	if r.Key == "" {
-		g.candidatesOf(r).unkeyed.add(r, r.Branch)
+// loadCandidates indexes the optional effects, and sets the user of each optional record.
+func (m *Machine) loadCandidates() {
+	m.optionalByRef, m.candidateByRef, m.users = make(map[string]*record), make(map[string]*record), make(map[string][]*record)
+	begun := make(map[string]bool) // the items that have a required record
+	unpaired := make(map[string][]*record)
+	for _, r := range m.loaded {
+		if !r.AfterFailure {
+			visitItems(r.Branch, func(_, item string) { begun[item] = true })
+			continue
+		}
+		path := pathKey(r.Branch)
+		if isEffect(r.Kind) {
+			for _, earlier := range unpaired[path] {
+				earlier.user = r
+			}
+			unpaired[path] = nil
+			m.addCandidate(r, stablePath(r.Branch, begun))
+		}
+		unpaired[path] = append(unpaired[path], r)
 	}
 }
 
-// removeCandidate notes that a call has used a record, or has received its result from an operator.
-func (m *Machine) removeCandidate(ref string) {
-	if r := m.candidateByRef[ref]; r != nil {
+// stablePath omits the items that began after the failure. The retry can change their list, and so their numbers.
+func stablePath(path []*apiv1.BranchLevel, begun map[string]bool) []*apiv1.BranchLevel {
+	for i, level := range path {
+		if level.Item != 0 && !begun[pathKey(path[:i+1])] {
+			return path[:i]
+		}
+	}
+	return path
+}
+
+func (m *Machine) addCandidate(r *record, path []*apiv1.BranchLevel) {
+	if m.optionalByRef[r.Ref] = r; r.Handler || slices.Contains(m.config.Dropped, r.Name) {
+		return
+	}
+	m.candidateByRef[r.Ref] = r
+	c := m.optional[groupKey{r.Name, r.Kind}].candidatesOf(r)
+	c.all.add(r, path)
+	if r.Key == "" {
+		c.unkeyed.add(r, path)
+	}
+}
+
+// useOptional notes that f has used an optional record.
+func (m *Machine) useOptional(f *Future, r *record) {
+	m.removeCandidate(r)
+	anonymous := r.Kind == kindValue && r.Name == "uuid" || WaitsForMessage(r.Kind) || isEffect(r.Kind) && r.Key == "" && !r.Retried
+	if anonymous && r.user != nil {
+		path := pathKey(f.call.Branch)
+		m.users[path] = append(m.users[path], r.user)
+	}
+}
+
+// claim notes that a call has received the result of a record from an operator. ref may be empty.
+func (m *Machine) claim(ref string) {
+	if r := m.optionalByRef[ref]; r != nil {
+		r.pass()
+		m.removeCandidate(r)
+	}
+}
+
+func (m *Machine) removeCandidate(r *record) {
+	if m.candidateByRef[r.Ref] != nil {
 		c := m.optional[groupKey{r.Name, r.Kind}].candidatesOf(r)
 		c.all.remove(r)
 		c.unkeyed.remove(r)
-		delete(m.candidateByRef, ref)
+		delete(m.candidateByRef, r.Ref)
 	}
 }
 
@@ -77,7 +109,11 @@ func (m *Machine) markPossibleRepeat(f *Future) {
 	if m.optional == nil || !isEffect(call.Kind) {
 		return
 	}
-	moved := m.uuidHasMoved(pathKey(call.Branch))
+	if r := f.outOfReach; r != nil && r.future == nil {
+		call.MayRepeat = r.Ref
+		return
+	}
+	moved := m.valueHasMoved(pathKey(call.Branch))
 	find := func(c *candidates) string {
 		if hasStepKey(call) && !moved { // A record with another key is other work.
 			return c.unkeyed.conflict(call.Branch)
@@ -119,14 +155,12 @@ func (g *optionalGroup) unusedWithKey(key string) string {
 	return ""
 }
 
-// uuidHasMoved reports whether a branch has taken a recorded UUID without making the call that followed it.
-func (m *Machine) uuidHasMoved(path string) bool {
-	q := m.uuids[path]
-	if q == nil {
-		return false
+// valueHasMoved reports whether a branch has taken a recorded result without making the call that followed it.
+func (m *Machine) valueHasMoved(path string) bool {
+	users := m.users[path]
+	for len(users) > 0 && m.candidateByRef[users[0].Ref] == nil {
+		users = users[1:]
 	}
-	for len(q.users) > 0 && m.candidateByRef[q.users[0].Ref] == nil {
-		q.values, q.users = q.values[1:], q.users[1:]
-	}
-	return len(q.users) > 0 && q.values[0].future != nil
+	m.users[path] = users
+	return len(users) > 0
 }

@@ -33,6 +33,8 @@ const (
 const (
 	// GuardPrefix starts the name of the value that records a change guard.
 	GuardPrefix = "since."
+	// CallbackID is the name of the value that identifies a callback's handle.
+	CallbackID = "callback.id"
 	// againSuffix marks the reference name of a wait that replaces a dropped one; see reopen.
 	againSuffix = "__again"
 )
@@ -49,6 +51,12 @@ type record struct {
 	place          int     // the position among the loaded records, from 1
 	previous, next *record // the nearest ordered records
 	following      *record // the nearest later record that is not instant
+
+	// These fields are set only after a retry.
+	gate     *record // must be passed before a call can use this record; see linkGates
+	passed   bool
+	callback *record // for a CallbackID: the callback that it identifies
+	user     *record // the next optional effect in the branch, which has probably received the result
 }
 
 // rank orders records by their results. A call without a result is last.
@@ -252,6 +260,10 @@ func (m *Machine) load(calls []*apiv1.RecordedCall) {
 	m.link()
 	for _, r := range m.loaded {
 		m.addToGroup(r)
+	}
+	if m.optional != nil {
+		m.linkGates()
+		m.loadCandidates()
 	}
 	m.size, m.replaying = len(calls), m.lastRequired != nil
 	m.loadSchedules()

@@ -19,7 +19,6 @@ type optionalGroup struct {
 func (m *Machine) addOptional(r *record) {
 	g := ensure(&m.optional, groupKey{r.Name, r.Kind})
 	r.group, g.removed, g.records = &g.group, true, append(g.records, r)
-	m.addCandidate(g, r)
 }
 
 // preferOptional returns the record that f must use: either ordinary, which may be nil, or an optional one. It prefers a
@@ -32,8 +31,8 @@ func (m *Machine) preferOptional(f *Future, ordinary *record) *record {
 	path := pathKey(f.call.Branch)
 	for i := -1; i < len(f.options.Was); i++ {
 		if g := m.optional[groupKey{f.name(i), f.call.Kind}]; g != nil {
-			if own = older(own, m.byIdentity(g.inBranch(path), f.call)); !needsSameBranch(f.call) {
-				foreign = older(foreign, m.byIdentity(&g.group, f.call))
+			if own = older(own, m.firstInReach(g.inBranch(path), f)); !needsSameBranch(f.call) {
+				foreign = older(foreign, m.firstInReach(&g.group, f))
 			}
 		}
 	}

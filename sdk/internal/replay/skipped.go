@@ -37,6 +37,24 @@ func (m *Machine) verifyNotSkipped(site callSite) string {
 	return ""
 }
 
+// verifyNotMovedInto checks that no effect is skipped before a held call or an open child, which may now do its work.
+func (m *Machine) verifyNotMovedInto(sites []callSite) string {
+	var f *Future
+	for _, site := range sites {
+		r := site.future.record
+		if m.config.Strict && (r.Held || r.Kind == kindChild) && m.IsOpen(r.Ref) && r.place > 0 && (f == nil || r.place > f.record.place) {
+			f = site.future
+		}
+	}
+	for i := 0; f != nil && i < len(m.effects) && m.effects[i].place < f.record.place; i++ {
+		if r := m.effects[i]; r.future == nil && !r.group.removed && r.Outcome != apiv1.RecordedCall_DROPPED && !m.mayReach(r, f.scope) {
+			return fmt.Sprintf("the strict function continues the unfinished call %s, but has skipped the recorded call %s, whose work may have moved into it; "+
+				"make this edit in a new version, or add Dropped(%q) to the function if the call was removed", f.record.Ref, r.Ref, r.Name)
+		}
+	}
+	return ""
+}
+
 // mayReach reports whether a branch that runs in parallel with the caller's scope may still use r.
 func (m *Machine) mayReach(r *record, caller *scope) bool {
 	if m.waiting == nil {

@@ -61,7 +61,7 @@ func (m *Machine) verify(succeeds bool) string {
 	if r := m.rejections.firstUnused(); r != nil {
 		return changedAnswer("no longer rejects", r, "a rejection")
 	}
-	if reason := m.verifyFailure(); reason != "" {
+	if reason := cmp.Or(m.verifyNotMovedInto(sites), m.verifyFailure()); reason != "" {
 		return reason
 	}
 	for _, site := range sites {

@@ -1,0 +1,75 @@
+package replay
+
+import (
+	"cmp"
+	"slices"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+// All items of an ordinary loop share one branch, so a repaired item could use the record of a later item's equal call.
+// The later item has called the retried step first. That record is a gate for the records that follow it.
+
+// linkGates sets the gate of each optional record.
+func (m *Machine) linkGates() {
+	retried := make(map[groupKey]bool)
+	var finished []*record
+	for _, r := range m.loaded {
+		if r.Retried && isEffect(r.Kind) {
+			retried[groupKey{r.Name, r.Kind}] = true
+		}
+		if r.Entry != 0 && (r.AfterFailure || r.Retried) {
+			finished = append(finished, r)
+		}
+	}
+	// The calls of an item that an earlier retry has repaired follow it only in the journal.
+	slices.SortFunc(finished, func(a, b *record) int { return cmp.Compare(a.Entry, b.Entry) })
+	markers := make(map[string]*record)
+	for _, r := range finished {
+		path := pathKey(r.Branch)
+		if !r.Retried && (isEffect(r.Kind) || WaitsForMessage(r.Kind)) {
+			r.gate = markers[path]
+		}
+		if retried[groupKey{r.Name, r.Kind}] && (r.Retried || !r.Handler) {
+			markers[path] = r
+		}
+	}
+	for i, r := range m.loaded[1:] {
+		if id := m.loaded[i]; r.Kind == kindCallback && id.Name == CallbackID && id.AfterFailure {
+			id.callback = r
+		}
+	}
+}
+
+// pass notes that the run has reached a record, which opens its gate and the gate that it is.
+func (r *record) pass() {
+	if r.passed = true; r.gate != nil {
+		r.gate.passed = true
+	}
+}
+
+// inReach reports whether an equal call may use an optional record.
+func (r *record) inReach(call *apiv1.NewCall) bool {
+	switch {
+	case r.callback != nil:
+		return r.callback.inReach(call)
+	case WaitsForMessage(r.Kind) && r.Handler && r.Outcome == apiv1.RecordedCall_COMPLETED: // Its message was meant for the handler.
+		return false
+	}
+	return r.gate == nil || r.gate.passed || isEffect(r.Kind) && r.Key != "" && r.Key == call.Key
+}
+
+// firstInReach is like byIdentity, but skips the records that are out of reach. It notes the oldest of them in f.
+func (m *Machine) firstInReach(g *group, f *Future) *record {
+	oldest := m.byIdentity(g, f.call)
+	if oldest == nil || oldest.inReach(f.call) {
+		return oldest
+	}
+	f.outOfReach = older(f.outOfReach, oldest)
+	for _, r := range g.records {
+		if r.future == nil && r.Digest == oldest.Digest && (r.Key == f.call.Key || r.Key == "" || !hasStepKey(f.call)) && r.inReach(f.call) {
+			return r
+		}
+	}
+	return nil
+}
