@@ -100,7 +100,7 @@ func NewMethod[S, In, Out any](e *Entity[S], name string, f func(*Context, *S, I
 	code := &functionCode{name: e.name + "." + name, version: 1, entity: e.name, strict: e.strict, location: declarationLocation()}
 	code.run = func(c *Context, input string) (string, error) {
 		var in In
-		if err := decodeMethodInput(c.entity, input, &in); err != nil {
+		if err := decodeMethodInput(c, input, &in); err != nil {
 			c.noteDecodeError("", err)
 			return "", err
 		}
@@ -204,14 +204,14 @@ func encodeMethodInput(key string, in any) (string, error) {
 	return encodeValue(members, false)
 }
 
-// decodeMethodInput reverses encodeMethodInput, and stores the key in run.
-func decodeMethodInput[In any](run *entityRun, input string, in *In) error {
-	members := parseObject(input)
+// decodeMethodInput reverses encodeMethodInput, and stores the key in c.entity.
+func decodeMethodInput[In any](c *Context, input string, in *In) error {
+	run, members := c.entity, parseObject(input)
 	if key := members[entityKeyField]; json.Unmarshal(key, &run.key) != nil {
 		run.key = string(key) // The server also accepts an integer.
 	}
 	delete(members, entityKeyField)
-	err := validate(func(text string, _ *In) error { return decodeInput(text, in) }, members.String())
+	err := validate(func(text string, _ *In) error { return decodeInput(text, c.rules, in) }, members.String())
 	switch {
 	case err == nil:
 		return nil

@@ -75,7 +75,7 @@ func NewFunction[In, Out any](name string, f func(*Context, In) (Out, error), op
 func functionBody[In, Out any](f func(*Context, In) (Out, error)) func(*Context, string) (string, error) {
 	return func(c *Context, input string) (string, error) {
 		var in In
-		if err := decodeInput(input, &in); err != nil {
+		if err := decodeInput(input, c.rules, &in); err != nil {
 			c.noteDecodeError("", err)
 			return "", &payloadError{err: fmt.Errorf("input: %w", err), input: true}
 		}

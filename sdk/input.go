@@ -4,6 +4,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
 // triggerMetadata lists the members that schedules and event handlers add to an input.
@@ -13,11 +15,11 @@ var triggerMetadata = []string{
 }
 
 // decodeInput decodes the input of a function or a method. It keeps the trigger metadata if T accepts it,
-// except that an interface type receives the value of a wrapped input.
-func decodeInput[T any](text string, into *T) error {
+// except that an interface type receives the value of a wrapped input. The rules of 0.3 do not have that exception.
+func decodeInput[T any](text string, rules apiv1.FunctionRules, into *T) error {
 	t := reflect.TypeFor[T]()
 	err := decodeReceived(text, into)
-	if err == nil && t.Kind() != reflect.Interface {
+	if err == nil && (t.Kind() != reflect.Interface || rules == rules03) {
 		return nil
 	}
 	stripped := withoutTriggerMetadata(text)

@@ -63,7 +63,8 @@ func (t DomainTask[In, Out]) NotStrict() DomainTask[In, Out] {
 // Rules selects the behaviour of a release for new executions. An execution keeps the rules under which it started.
 //   - "0.4" is the default. A return waits for the open children, and a call that equals a dropped call is its retry.
 //   - With "0.3", a return cancels the open children, and each call without a key is new work. A result that cannot be
-//     stored fails its call, and the reason of a failure omits the error's type.
+//     stored fails its call, and the reason of a failure omits the error's type. An input of an interface type
+//     receives the whole object from a trigger, including its metadata.
 //
 // Rules panics for any other value.
 func Rules(release string) FunctionOption {

@@ -119,7 +119,8 @@ export interface FunctionOptions<In = never> {
   strict?: boolean
   /**
    * The release whose rules apply to new executions. With `'0.3'`, a return cancels the open children, and every call
-   * without a key is new work. The default is `'0.4'`.
+   * without a key is new work. A step result that cannot be stored fails its call, and an input without a schema
+   * receives the whole object from a trigger. The default is `'0.4'`.
    */
   rules?: '0.3' | '0.4'
   /** The default is 1. Each version has its own definition and queue. */

@@ -753,7 +753,8 @@ def function(
             opt out. It also stalls if it repeats a call with an unknown outcome without a key, skips a recorded effect,
             joins an execution that has another input, or returns while a child is open.
         rules: The release whose rules new executions follow; "0.4" by default. Under "0.3", a return cancels the open
-            children, a call that equals a dropped call is new work, and the function's result has no type tags.
+            children, a call that equals a dropped call is new work, and the function's result has no type tags. A step
+            result that cannot be stored fails its call, and a trigger's input is unwrapped only if it does not fit.
 
     Raises:
         TypeError, ValueError: The body or an option is invalid.

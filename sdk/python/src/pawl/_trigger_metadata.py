@@ -15,13 +15,16 @@ _NAMES = (
 )
 
 
-def select_input(signature: Signature, text: str) -> str:
-    """Returns the input to decode. It omits the metadata if that would prevent unwrapping or fail validation."""
+def select_input(signature: Signature, text: str, *, prefer_whole: bool) -> str:
+    """Returns the input to decode. It omits the metadata if that would prevent unwrapping or fail validation.
+
+    With prefer_whole, it omits the metadata only if the whole input fails validation, as the rules of 0.3 require.
+    """
     if not any(name in text for name in _NAMES):
         return text
     stripped = join_object({name: value for name, value in split_object(text).items() if name not in _NAMES})
     try:
-        if signature.arguments(text):
+        if signature.arguments(text) or prefer_whole:
             return text
     except PayloadError:
         return stripped

@@ -13,7 +13,7 @@ from pydantic import PydanticUserError, RootModel
 from pawl._errors import PayloadError
 from pawl._payload import Decoder, Signature, decoder_of, digest, to_json
 from pawl._replay.branches import Branch
-from pawl._replay.records import MESSAGE_WAITS, VALUE, Call, Record
+from pawl._replay.records import MESSAGE_WAITS, RULES_0_3, VALUE, Call, Record
 from pawl._replay.validation import decode_message
 from pawl._trigger_metadata import select_input
 from pawl._values.defects import has_custom_code
@@ -25,7 +25,7 @@ _CONSTANT_FACTORIES = (None, list, dict, set, frozenset, tuple, str, int, float,
 
 def decode_input(branch: Branch, signature: Signature, text: str) -> dict[str, Any]:
     """Returns the arguments of a function."""
-    text = select_input(signature, text)
+    text = select_input(signature, text, prefer_whole=branch.machine.rules == RULES_0_3)
     arguments = signature.arguments(text)
     pin_defaults(branch, "$input", signature.input, text, arguments)
     return arguments

@@ -20,7 +20,7 @@ from pawl._replay.failures import failed_calls
 from pawl._replay.machine import CLEANUP_CALLS, Machine
 from pawl._replay.matcher import Declares, Matcher
 from pawl._replay.outbox import Ending
-from pawl._replay.records import CANCELED, COMPLETED, RULES, Promise, Record
+from pawl._replay.records import CANCELED, COMPLETED, RULES, RULES_0_3, Promise, Record
 from pawl._replay.settling import finish_effects, settle
 from pawl._threads import log
 from pawl._tracing import NO_TRACE, TraceContext, attach_trace
@@ -149,10 +149,10 @@ class Invocation:
             machine.enter(branch)
             return await self._conclude(branch, error)
         try:
-            ending = Ending("return", encode(value) if code.rules == "0.3" else code.signature.result.encode(value))
+            output = encode(value) if machine.rules == RULES_0_3 else code.signature.result.encode(value)
         except PayloadError as error:
             machine.abort(branch, f"the function's output: {error}")
-        ending = await self._succeed(branch, ending)
+        ending = await self._succeed(branch, Ending("return", output))
         return ending if state is None or ending.kind != "return" else await self._save_state(branch, state, ending)
 
     def _load_state(self, branch: Branch, cls: type) -> EntityState:

@@ -14,13 +14,13 @@ from pawl._replay.foreign_threads import watch_threads
 from pawl._replay.invocation import BLOCK_SECONDS, BLOCKED, Code, Invocation, silence_replays
 from pawl._replay.machine import Machine
 from pawl._replay.matcher import Declares
-from pawl._replay.records import CHILD
+from pawl._replay.records import CHILD, RULES_0_3
 from pawl._targets import declares
 from pawl._threads import log
 from pawl._trigger_metadata import select_input
 from pawl._worker.registration import Declaration, collect, expand
 from pawl.api.v1.execution_pb2 import GetExecutionRequest
-from pawl.api.v1.function_pb2 import ListCallsRequest
+from pawl.api.v1.function_pb2 import FunctionRules, ListCallsRequest
 
 _REJECTED_TOOL_CALL = re.compile(r"the agent now rejects the tool call ([^#,]+)")
 
@@ -91,7 +91,7 @@ def _replay(client: Client, code: Code, id: str, known_names: Declares, warnings
 
     # A method that waits for its entity has no state yet, so only its input can be checked.
     if code.entity is not None and not any(record.ref == ENTITY_RECORD for record in records):
-        return False, _input_problem(code, execution.input)
+        return False, _input_problem(code, execution.input, page.rules or code.selected_rules)
     invocation = Invocation(code, id, execution.input, records, known, known_names)
     invocation.context = freeze_context(execution.context)
     machine, idle, turns = invocation.machine, threading.Event(), -1
@@ -127,9 +127,10 @@ def _background_child(machine: Machine) -> str:
     return f"may return while its child {children[0].ref} is open"
 
 
-def _input_problem(method: Code, input: str) -> str:
+def _input_problem(method: Code, input: str, rules: FunctionRules) -> str:
     try:
-        method.signature.arguments(select_input(method.signature, split_key(input)[0]))
+        selected = select_input(method.signature, split_key(input)[0], prefer_whole=rules == RULES_0_3)
+        method.signature.arguments(selected)
     except Exception as error:  # A validator may raise anything.
         return f"the function fails: BadRequest: input: {message_of(error)}"
     return ""
