@@ -54,8 +54,11 @@ func inBothModes(t *testing.T, test func(t *testing.T, s *site), defs ...string)
 }
 
 // serve runs a worker until stop is called or the test ends.
-func (s *site) serve(ds ...pawl.Declaration) (stop func()) {
-	w := pawl.NewWorker(s.Client, s.opts...)
+func (s *site) serve(ds ...pawl.Declaration) (stop func()) { return s.serveWith(s.Client, ds...) }
+
+// serveWith is like serve, but the worker uses the given client.
+func (s *site) serveWith(client *pawl.Client, ds ...pawl.Declaration) (stop func()) {
+	w := pawl.NewWorker(client, s.opts...)
 	w.Add(ds...)
 	ctx, cancel := context.WithCancel(s.ctx)
 	done := make(chan error)

@@ -28,16 +28,18 @@ type bank struct {
 
 func newBank(s *site) *bank {
 	b := &bank{site: s, stop: func() {}}
-	record := func(ctx context.Context, text string) (string, error) {
-		a, _ := pawl.AttemptOf(ctx)
-		b.effects.LoadOrStore(a.IdempotencyKey, a.Step+":"+strings.Fields(text)[0])
-		if strings.HasSuffix(text, "!") && !b.fixed.Load() {
-			return "", errors.New("no response")
-		}
-		return text, nil
-	}
-	b.pay, b.mail = pawl.NewStep("pay", record, pawl.Retries(0), pawl.Strict()), pawl.NewStep("mail", record, pawl.Retries(0))
+	b.pay, b.mail = pawl.NewStep("pay", b.record, pawl.Retries(0), pawl.Strict()), pawl.NewStep("mail", b.record, pawl.Retries(0))
 	return b
+}
+
+// record is the body of the bank's steps.
+func (b *bank) record(ctx context.Context, text string) (string, error) {
+	a, _ := pawl.AttemptOf(ctx)
+	b.effects.LoadOrStore(a.IdempotencyKey, a.Step+":"+strings.Fields(text)[0])
+	if strings.HasSuffix(text, "!") && !b.fixed.Load() {
+		return "", errors.New("no response")
+	}
+	return text, nil
 }
 
 func function(name string, body func(*pawl.Context) error, opts ...pawl.FunctionOption) *pawl.Function[int, string] {
@@ -82,6 +84,22 @@ func (b *bank) wantPlan(err error, action apiv1.RepairGroup_Action, step string)
 		b.t.Fatalf("got %v, want a conflict whose plan has %v for %s", err, action, step)
 	}
 	return e.Plan
+}
+
+// wantGroup checks that a plan has an action for a name.
+func (b *bank) wantGroup(plan *pawl.RepairPlan, action apiv1.RepairGroup_Action, name string) {
+	b.t.Helper()
+	if !slices.ContainsFunc(plan.Groups, func(g *apiv1.RepairGroup) bool { return g.Action == action && g.Name == name }) {
+		b.t.Errorf("got the groups %v, want one with %v for %s", plan.Groups, action, name)
+	}
+}
+
+// fromCall returns the option that starts a rerun at the call with this reference name.
+func (b *bank) fromCall(e *pawl.Execution[string], ref string) pawl.VerbOption {
+	b.t.Helper()
+	var id string
+	b.until(e.ID, func(t *apiv1.Task) bool { id = t.Id; return t.Ref == ref })
+	return pawl.FromTask(id)
 }
 
 // payroll returns the numbers of n people, and the effects of paying and notifying each once.
@@ -226,4 +244,95 @@ func TestRetryOfAParentNamesThePaymentThatItsChildWouldRepeat(t *testing.T) {
 	b.must(confirmed[0].Err)
 	wantResult(b.site, e, "done")
 	b.wantEffects("pay:ada", "mail:ship", "mail:release", "pay:ada", "mail:ship")
+}
+
+func TestRerunThatDiscardsMessagesWaitsForANewApproval(t *testing.T) {
+	b := newBank(newSite(t, 1))
+	e := start(b.site, b.deploy(function("order", func(c *pawl.Context) error {
+		b.mail.Must(c, "proposal")
+		b.pay.Must(c, pawl.Receive[string](c, "approval").Must())
+		return nil
+	}, pawl.StrictFunction())), 0)
+	b.must(e.Signal(b.ctx, "approval", "ada"))
+	wantResult(b.site, e, "done")
+	from := b.fromCall(e, "mail")
+	b.wantPlan(e.Rerun(b.ctx, from), apiv1.RepairGroup_REDELIVER, "approval")
+	plan, err := e.PlanRerun(b.ctx, from, pawl.WithDiscardedMessages())
+	b.must(err)
+	b.wantGroup(plan, apiv1.RepairGroup_DISCARD, "approval")
+	b.must(e.Rerun(b.ctx, from, pawl.WithDiscardedMessages(), pawl.WithConfirmation(plan.Digest)))
+	b.Skip(0)
+	b.wantEffects("mail:proposal", "pay:ada", "mail:proposal")
+	b.must(e.Signal(b.ctx, "approval", "bob"))
+	wantResult(b.site, e, "done")
+	b.wantEffects("mail:proposal", "pay:ada", "mail:proposal", "pay:bob")
+}
+
+func TestPlanOfARestartNamesThePaymentThatItRepeats(t *testing.T) {
+	b := newBank(newSite(t, 1))
+	e := start(b.site, b.deploy(function("order", func(c *pawl.Context) error { b.pay.Must(c, "ada"); return nil }, pawl.StrictFunction())), 0)
+	wantResult(b.site, e, "done")
+	plan, err := e.PlanRestart(b.ctx)
+	b.must(err)
+	b.wantGroup(plan, apiv1.RepairGroup_NEW_KEY, "pay")
+	b.wantPlan(e.Restart(b.ctx), apiv1.RepairGroup_NEW_KEY, "pay")
+	b.Skip(0)
+	b.wantEffects("pay:ada")
+	b.must(e.Restart(b.ctx, pawl.WithConfirmation(plan.Digest)))
+	wantResult(b.site, e, "done")
+	b.wantEffects("pay:ada", "pay:ada")
+}
+
+func TestPlanOfAnUpgradeKeepsTheRecordedPayment(t *testing.T) {
+	b := newBank(newSite(t, 1))
+	version := func(n int) *pawl.Function[int, string] {
+		return function("order", func(c *pawl.Context) error {
+			b.pay.Must(c, "ada")
+			pawl.Receive[int](c, "go").Must()
+			b.mail.Must(c, fmt.Sprint("v", n))
+			return nil
+		}, pawl.StrictFunction(), pawl.Version(n))
+	}
+	e := start(b.site, b.deploy(version(1), version(2)), 0)
+	b.until(e.ID, hasRef("go"))
+	plan, err := e.PlanUpgrade(b.ctx, pawl.WithVersion(2))
+	b.must(err)
+	b.wantGroup(plan, apiv1.RepairGroup_KEEP, "pay")
+	if info, err := e.Info(b.ctx); info.GetVersion() != 1 || plan.NeedsConfirmation {
+		t.Errorf("got version %d, %v and the plan %v, want version 1 and a plan that needs no confirmation", info.GetVersion(), err, plan)
+	}
+	if err := e.Upgrade(b.ctx, pawl.WithVersion(2), pawl.WithInput(paint{1}), pawl.WithConfirmation(plan.Digest)); !errors.Is(err, pawl.ErrConflict) {
+		t.Errorf("got %v for the digest of another input, want a conflict", err)
+	}
+	b.must(e.Upgrade(b.ctx, pawl.WithVersion(2), pawl.WithConfirmation(plan.Digest)))
+	b.must(e.Signal(b.ctx, "go", 0))
+	wantResult(b.site, e, "done")
+	b.wantEffects("pay:ada", "mail:v2")
+}
+
+func TestRetryWithChangedArgumentsStallsAndRecommendsARerun(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"keyed", "unkeyed"} {
+		t.Run(name, func(t *testing.T) {
+			b := newBank(newSite(t, 1))
+			pay := b.pay
+			if name == "keyed" {
+				pay = pay.WithKey("order")
+			}
+			version := func(person string) *pawl.Function[int, string] {
+				return function("order", func(c *pawl.Context) error { pay.Must(c, person); return nil }, pawl.StrictFunction())
+			}
+			e := b.failOnce(version("ada !"))
+			b.deploy(version("bob"))
+			b.must(e.Retry(b.ctx))
+			wantStall(b.site, e, "makes the retried call pay with other arguments; to send the new ones, terminate the execution and rerun it")
+			b.wantEffects("pay:ada")
+			b.must(e.Terminate(b.ctx, "wrong recipient"))
+			from := b.fromCall(e, "pay")
+			plan := b.wantPlan(e.Rerun(b.ctx, from), apiv1.RepairGroup_NEW_KEY, "pay")
+			b.must(e.Rerun(b.ctx, from, pawl.WithConfirmation(plan.Digest)))
+			wantResult(b.site, e, "done")
+			b.wantEffects("pay:ada", "pay:bob")
+		})
+	}
 }

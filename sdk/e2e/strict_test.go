@@ -5,6 +5,8 @@ import (
 	"errors"
 	"log/slog"
 	"math"
+	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -20,6 +22,15 @@ func wantUncertain[Out any](s *site, e *pawl.Execution[Out], want apiv1.Uncertai
 	if calls, err := e.UncertainCalls(s.ctx); len(calls) != 1 || calls[0].Kind != want {
 		s.t.Errorf("got the uncertain calls %v and %v, want one with %v", calls, err, want)
 	}
+}
+
+// dialWithLog returns a new client and its log. Read the log only while the client is idle.
+func (s *site) dialWithLog() (*pawl.Client, *strings.Builder) {
+	s.t.Helper()
+	log := new(strings.Builder)
+	client, err := s.Dial(pawl.WithLogger(slog.New(slog.NewTextHandler(log, nil))))
+	s.must(err)
+	return client, log
 }
 
 func TestKeyEndsTheStallAfterAnUnknownOutcome(t *testing.T) {
@@ -108,6 +119,50 @@ func TestStepWithAnUnusableResultRunsOnce(t *testing.T) {
 	}
 }
 
+func TestRepeatAfterALostRaceIsReportedUnlessTheFunctionSelectsRules(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		opts               []pawl.FunctionOption
+		payments, warnings int
+	}{
+		"default": {nil, 1, 1},
+		"0.3":     {[]pawl.FunctionOption{pawl.Rules("0.3")}, 2, 0},
+		"0.4":     {[]pawl.FunctionOption{pawl.Rules("0.4")}, 1, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBank(newSite(t, 1))
+			b.pay = pawl.NewStep("pay", b.record, pawl.Retries(1), pawl.RetryDelay(time.Hour, time.Hour))
+			f := function("order", func(c *pawl.Context) error {
+				pawl.Race(c, func(c *pawl.Context) (string, error) { return b.pay.Call(c, "ada !") },
+					func(c *pawl.Context) (string, error) { return pawl.WaitFor[string](c, "impatient") })
+				b.pay.Must(c, "ada !")
+				return awaitGo(c)
+			}, c.opts...)
+			workerClient, workerLog := b.dialWithLog()
+			stop := b.serveWith(workerClient, f, b.pay)
+			e := start(b.site, f, 0)
+			b.until(e.ID, hasReason("no response"))
+			b.fixed.Store(true)
+			b.must(e.Signal(b.ctx, "impatient", ""))
+			b.until(e.ID, hasRef("go"))
+			checkClient, checkLog := b.dialWithLog()
+			if findings, err := pawl.Check(b.ctx, checkClient, "", f, b.pay); err != nil || len(findings) > 0 {
+				t.Errorf("got the findings %v and %v, want none", findings, err)
+			}
+			b.must(e.Signal(b.ctx, "go", 0))
+			wantResult(b.site, e, "done")
+			stop()
+			b.wantEffects(slices.Repeat([]string{"pay:ada"}, c.payments)...)
+			warning := regexp.MustCompile(`function=order .*repeats the dropped call pay`)
+			for source, log := range map[string]*strings.Builder{"the worker": workerLog, "Check": checkLog} {
+				if got := len(warning.FindAllString(log.String(), -1)); got != c.warnings {
+					t.Errorf("got %d warnings from %s, want %d; the log is %q", got, source, c.warnings, log)
+				}
+			}
+		})
+	}
+}
+
 func TestExecutionKeepsItsRulesForAnOpenChild(t *testing.T) {
 	b := newBank(newSite(t, 1))
 	b.opts = append(b.opts, pawl.WithKeepTime(0))
@@ -121,12 +176,10 @@ func TestExecutionKeepsItsRulesForAnOpenChild(t *testing.T) {
 	old := start(b.site, b.deploy(function("order", body, pawl.Rules("0.3")), expire), 0)
 	b.until(old.ID, hasRef("go"))
 	f := b.deploy(function("order", body), expire)
-	var log strings.Builder
-	client, err := b.Dial(pawl.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
-	b.must(err)
+	client, log := b.dialWithLog()
 	findings, err := pawl.Check(b.ctx, client, "", f, expire)
 	if err != nil || len(findings) > 0 || !strings.Contains(log.String(), "function=order") {
-		t.Errorf("got %v, %v and the log %q, want only a warning about order", findings, err, &log)
+		t.Errorf("got %v, %v and the log %q, want only a warning about order", findings, err, log)
 	}
 	finish(old)
 	b.wantEffects()

@@ -3,7 +3,10 @@
 import asyncio
 import contextlib
 import re
+from dataclasses import dataclass
+from datetime import datetime
 from typing import Any
+from zoneinfo import ZoneInfo
 
 import pytest
 from support import failure_of
@@ -310,3 +313,152 @@ def test_moving_a_strict_step_into_a_child_does_not_repeat_it(shared_sandbox: Sa
     with pytest.raises(SandboxError, match="has not used the recorded call strict_pay"):
         run.result()
     assert paid() == [5]
+
+
+slow_pay = pawl.Step(_pay, "slow_pay", retries=pawl.Retries(1, delay=3600, max_delay=3600))
+
+
+def _impatient() -> None:
+    pawl.race(lambda: slow_pay(1), lambda: pawl.wait_for("impatient"))
+    slow_pay(1)
+    pawl.wait_for("go")
+
+
+impatient = pawl.Function(_impatient, "impatient")
+impatient_03 = pawl.Function(_impatient, "impatient_03", rules="0.3")
+impatient_04 = pawl.Function(_impatient, "impatient_04", rules="0.4")
+
+
+@pytest.mark.parametrize(
+    ("function", "payments", "warnings"), [(impatient, 1, 1), (impatient_03, 2, 0), (impatient_04, 1, 0)]
+)
+def test_a_repeat_after_a_lost_race_is_reported_unless_the_function_selects_rules(
+    shared_sandbox: Sandbox, caplog: pytest.LogCaptureFixture, function: Any, payments: int, warnings: int
+) -> None:
+    warning = f"function {function.name} repeats the dropped call slow_pay"
+    broken.add(1)
+    run = function.start()
+    shared_sandbox.advance()
+    broken.clear()
+    run.signal("impatient")
+    shared_sandbox.advance()
+    assert caplog.text.count(warning) == warnings
+    assert pawl.check(function, slow_pay) == []
+    assert caplog.text.count(warning) == 2 * warnings
+    run.signal("go")
+    run.result()
+    assert paid() == [1] * payments
+
+
+def actions(plan: pawl.RepairPlan) -> set[tuple[str, str]]:
+    return {(group.action, group.name) for group in plan.groups}
+
+
+@strict
+def approved_payment() -> None:
+    mail("proposal")
+    pay(pawl.wait_for("approval", int))
+
+
+def test_a_rerun_that_discards_messages_waits_for_a_new_approval(shared_sandbox: Sandbox) -> None:
+    run = approved_payment.start()
+    run.signal("approval", 1)
+    run.result()
+    assert ("REDELIVER", "approval") in actions(run.plan_rerun(from_task="mail"))
+    plan = run.plan_rerun(from_task="mail", discard_messages=True)
+    assert ("DISCARD", "approval") in actions(plan)
+    run.rerun(from_task="mail", discard_messages=True, confirm=plan.digest)
+    shared_sandbox.advance()
+    assert (paid(), mails) == ([1], ["proposal", "proposal"])
+    run.signal("approval", 2)
+    run.result()
+    assert paid() == [1, 2]
+
+
+def _versioned(version: int) -> Any:
+    return pawl.Function(lambda: [pay(1), pawl.wait_for("go"), mail(f"v{version}")], "versioned", version, strict=True)
+
+
+version_1, version_2 = _versioned(1), _versioned(2)
+
+
+def test_the_plan_of_an_upgrade_keeps_the_recorded_payment(shared_sandbox: Sandbox) -> None:
+    run = version_1.start()
+    shared_sandbox.advance()
+    plan = run.plan_upgrade(2)
+    assert ("KEEP", "pay") in actions(plan) and not plan.needs_confirmation
+    assert run.info().version == 1
+    with pytest.raises(pawl.Conflict):
+        run.upgrade(version=2, input={"other": 1}, confirm=plan.digest)
+    run.upgrade(version=2, confirm=plan.digest)
+    run.signal("go")
+    run.result()
+    assert (paid(), mails) == ([1], ["v2"])
+
+
+@strict
+def redirected(key: str) -> None:
+    pay.options(key=key)(1 if broken else 2)  # The end of the outage simulates a deployment that changes the argument.
+
+
+@pytest.mark.parametrize("key", ["order", ""])
+def test_a_retry_with_changed_arguments_stalls_and_recommends_a_rerun(key: str) -> None:
+    broken.add(1)
+    run = redirected.start(key)
+    failure_of(run.result)
+    broken.clear()
+    run.retry()
+    with pytest.raises(SandboxError, match=r"retried call pay with other arguments; to send the new ones, .* rerun it"):
+        run.result()
+    assert (paid(), run.info().status) == ([1], "TERMINATED")  # The sandbox terminates a stalled execution.
+    run.rerun(from_task="pay", confirm=run.plan_rerun(from_task="pay").digest)
+    run.result()
+    assert paid() == [1, 2]
+
+
+@pawl.entity(strict=True)
+@dataclass
+class Wallet:
+    def withdraw(self, key: str) -> None:
+        for _ in range(2):
+            with contextlib.suppress(pawl.StepFailed):
+                pay.options(key=key)(1)
+
+
+def test_a_strict_entity_needs_a_key_to_repeat_a_call_with_an_unknown_outcome() -> None:
+    broken.add(1)
+    with pytest.raises(SandboxError, match="repeats pay, whose outcome is unknown"):
+        pawl.ref(Wallet, "ada").withdraw.run("")
+    assert paid() == [1]
+    ledger.clear()
+    pawl.ref(Wallet, "bob").withdraw.run("order")
+    assert paid() == [1]
+
+
+retried_mail = pawl.Step(_mail, "retried_mail", retries=3)
+notify_03 = pawl.Function(lambda: retried_mail("unusable"), "notify_03", rules="0.3")
+
+
+def test_an_unusable_result_fails_its_call_under_the_rules_of_0_3() -> None:
+    assert re.match("retried_mail failed: .*not JSON", failure_of(notify_03.run).message)
+    assert mails == ["unusable"]
+
+
+def _meeting(hour: int = 0) -> datetime:
+    pawl.wait_for("go")
+    return datetime(2026, 1, 1, hour, tzinfo=ZoneInfo("Europe/Paris"))
+
+
+meeting_03, meeting_04 = (pawl.Function(_meeting, "meeting", n, rules=r) for n, r in ((1, "0.3"), (2, "0.4")))
+
+
+@pytest.mark.parametrize(("old", "new"), [(meeting_03, meeting_04), (meeting_04, meeting_03)])
+def test_inputs_and_results_follow_the_rules_of_the_execution(shared_sandbox: Sandbox, old: Any, new: Any) -> None:
+    run = shared_sandbox.client.start(pawl.workflow("meeting", version=old.version), result=9, _scheduledTime=1)
+    shared_sandbox.advance()
+    run.upgrade(version=new.version)
+    run.signal("go")
+    shared_sandbox.client.execution(run.id).result()
+    output = run.info().output
+    hour = datetime.fromisoformat(output["result"]).hour
+    assert (hour, "pawl.types" in output) == ((0, False) if old is meeting_03 else (9, True))

@@ -48,6 +48,10 @@ async function stallOf(run: pawl.Execution<unknown>): Promise<string> {
   return (await run.get()).stallReason
 }
 
+function actionOn({ groups }: pawl.RepairPlan, name: string): string | undefined {
+  return groups.find((group) => group.name === name)?.action
+}
+
 test('one retry repairs a batch, and pays each person once', async (t) => {
   const batches = {
     each: () => pawl.each(people, salary, { limit: 3 }),
@@ -251,4 +255,146 @@ test('a possible repeat waits for a decision, and fails a test that ignores it',
   assert.equal(await same.result(), '0 paid')
   await repeat()
   await assert.rejects(own.close(), /stalled.*resumeAsNewWork/s)
+})
+
+test('a repeat after a lost race is reported unless the function selects rules', async (t) => {
+  const slowPay = pawl.step('slow_pay', { retries: { count: 1, delay: '1h', maxDelay: '1h' } }, transfer)
+  const attempt = () => slowPay({ person: 1 })
+  const races = {
+    durable: () => pawl.race(attempt, () => pawl.waitFor('impatient')),
+    native: () => Promise.race([attempt(), pawl.waitFor('impatient')]),
+  }
+  const cases = [
+    { rules: undefined, payments: [1], warnings: 1 },
+    { rules: '0.3', payments: [1, 1], warnings: 0 },
+    { rules: '0.4', payments: [1], warnings: 0 },
+  ] as const
+  for (const [form, race] of Object.entries(races)) {
+    for (const [index, { rules, payments, warnings }] of cases.entries()) {
+      const name = `impatient_${form}_${index}`
+      const impatient = pawl.fn(name, { rules }, async () => {
+        await race()
+        await attempt()
+        await pawl.waitFor('go')
+      })
+      const [workerLog, checkLog] = [recorder(), recorder()]
+      const worker = work(t, { serve: [impatient, slowPay], logger: workerLog })
+      ledger.clear()
+      down.pay.add(1)
+      const run = await kit.start(impatient, undefined)
+      await kit.advance(0)
+      recover()
+      await run.signal('impatient')
+      await kit.advance(0)
+      assert.deepEqual(await pawl.check({ serve: [impatient, slowPay], logger: checkLog }), [], name)
+      await run.signal('go')
+      await run.result()
+      await worker.stop()
+      assert.deepEqual(paid(), payments, name)
+      for (const { lines } of [workerLog, checkLog]) {
+        assert.equal(lines.filter((line) => line.includes(`${name} calls slow_pay again`)).length, warnings, name)
+      }
+    }
+  }
+})
+
+test('a rerun that discards messages waits for a new approval', async (t) => {
+  const approved = pawl.fn('approved', { strict: true }, async () => {
+    await lookup(0)
+    await pay({ person: await pawl.waitFor<number>('approval') })
+  })
+  work(t, { serve: [approved] })
+  const run = await kit.start(approved, undefined)
+  await run.signal('approval', 1)
+  await run.result()
+  assert.equal(actionOn(await run.planRerun({ from: 'lookup' }), 'approval'), 'REDELIVER')
+  const options = { from: 'lookup', discardMessages: true }
+  const plan = await run.planRerun(options)
+  assert.equal(actionOn(plan, 'approval'), 'DISCARD')
+  await run.rerun({ ...options, confirm: plan.digest })
+  await kit.advance(0)
+  assert.deepEqual(paid(), [1])
+  await run.signal('approval', 2)
+  await run.result()
+  assert.deepEqual(paid(), [1, 2])
+})
+
+test('the plan of an upgrade keeps the recorded payment', async (t) => {
+  const declare = (version: number) =>
+    pawl.fn('versioned', { strict: true, version }, async () => {
+      await pay({ person: 0 })
+      await pawl.waitFor('go')
+      await pay({ person: version })
+    })
+  const first = declare(1)
+  await work(t, { serve: [first, declare(2)] }).ready
+  const run = await kit.start(first, undefined)
+  await kit.advance(0)
+  const plan = await run.planUpgrade({ version: 2 })
+  assert.deepEqual([actionOn(plan, 'pay'), plan.needsConfirmation, (await run.get()).version], ['KEEP', false, 1])
+  await assert.rejects(run.upgrade({ version: 2, input: { other: 1 }, confirm: plan.digest }), { code: 'conflict' })
+  await run.upgrade({ version: 2, confirm: plan.digest })
+  await run.signal('go')
+  await run.result()
+  assert.deepEqual(paid(), [0, 2])
+})
+
+test('a retry with changed arguments stalls and recommends a rerun', async (t) => {
+  for (const key of ['order', undefined]) {
+    const version = (person: number) => pawl.fn('redirected', { strict: true }, () => pay.options({ key })({ person }))
+    const old = work(t, { serve: [version(1)] })
+    ledger.clear()
+    down.pay.add(1)
+    const run = await kit.start(version(1), undefined)
+    await assert.rejects(run.result(), pawl.ExecutionFailed)
+    await old.stop()
+    recover()
+    const current = work(t, { serve: [version(2)], hooks })
+    await run.retry()
+    assert.match(await stallOf(run), /retried call pay with other arguments; to send the new ones, .* rerun it/)
+    assert.deepEqual(paid(), [1])
+    await run.terminate()
+    await run.rerun({ from: 'pay', confirm: (await run.planRerun({ from: 'pay' })).digest })
+    await run.result()
+    assert.deepEqual(paid(), [1, 2])
+    await current.stop()
+  }
+})
+
+test('a strict entity needs a key to repeat a call with an unknown outcome', async (t) => {
+  const wallet = pawl.entity(
+    'Wallet',
+    {},
+    {
+      async withdraw(_, { key }: { key?: string }) {
+        const attempt = () => pay.options({ key })({ person: 1 })
+        return attempt().catch(() => attempt().catch(() => 0))
+      },
+    },
+    { strict: true },
+  )
+  work(t, { serve: [wallet] })
+  down.pay.add(1)
+  await assert.rejects(kit.run(wallet('ada').withdraw, {}), /stalled: .*outcome of pay is unknown/)
+  assert.deepEqual(paid(), [1])
+  ledger.clear()
+  await kit.run(wallet('bob').withdraw, { key: 'order' })
+  assert.deepEqual(paid(), [1])
+})
+
+test('an unusable result fails its call under the rules of 0.3', async (t) => {
+  let runs = 0
+  const measure = pawl.step('measure', { retries: 3 }, () => ++runs / 0)
+  const measuring = pawl.fn('measuring', { rules: '0.3' }, () => measure())
+  work(t, { serve: [measuring, measure] })
+  await assert.rejects(kit.run(measuring, undefined), { status: 'FAILED', reason: /measure failed: .*Infinity/ })
+  assert.equal(runs, 1)
+})
+
+test('the rules of 0.3 keep the whole input from a trigger', async (t) => {
+  const input = { result: 2, _scheduledTime: 1 }
+  const old = pawl.fn('echo_03', { rules: '0.3' }, (received: unknown) => [received])
+  const current = pawl.fn('echo_04', (received: unknown) => [received])
+  work(t, { serve: [old, current] })
+  assert.deepEqual([await kit.run(old, input), await kit.run(current, input)], [[input], [2]])
 })
