@@ -66,9 +66,10 @@ func (e *Execution[Out]) Retry(ctx context.Context, opts ...VerbOption) error {
 	return e.did("retry", e.repair(ctx, RetryVerb, opts))
 }
 
-// Rerun runs a finished execution again from its first step. With FromTask, it starts at that task
-// and discards later tasks. It also accepts WithTaskInput, WithInput, WithNewCorrelation and WithDiscardedMessages, and
-// returns ErrConflict if the execution is running. See also RepairPlan.
+// Rerun runs a finished execution again from its first step. With FromTask, it repeats that task and the later tasks.
+// In a function, other batch items and independent branches usually keep their results; PlanRerun lists the repeated
+// calls. Rerun also accepts WithTaskInput, WithInput, WithNewCorrelation and WithDiscardedMessages, and returns
+// ErrConflict if the execution is running. See also RepairPlan.
 func (e *Execution[Out]) Rerun(ctx context.Context, opts ...VerbOption) error {
 	return e.did("rerun", e.repair(ctx, RerunVerb, opts))
 }

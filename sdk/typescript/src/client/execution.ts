@@ -283,7 +283,8 @@ export class Execution<Out = JsonObject> {
   }
 
   /**
-   * Runs a finished execution again from one of its tasks, and discards the later tasks.
+   * Runs a finished execution again from one of its tasks, and repeats the later tasks. In a function, other batch
+   * items and independent branches usually keep their results; {@link Execution.planRerun} lists the repeated calls.
    *
    * @throws {@link PawlError} with the code `conflict` if the plan lacks a required confirmation, or if the execution
    * is running. The code is `not_found` if it has no such task.

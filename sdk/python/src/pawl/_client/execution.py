@@ -314,7 +314,10 @@ class AsyncExecution(Generic[T]):
         confirm: str = "",
         require_confirmation: bool = False,
     ) -> None:
-        """Runs a finished execution again from one of its tasks, and discards the later tasks.
+        """Runs a finished execution again from one of its tasks, and repeats the later tasks.
+
+        In a function, other batch items and independent branches usually keep their results. `plan_rerun` lists the
+        repeated calls.
 
         Args:
             reason: A note for the execution's history.
