@@ -29,6 +29,7 @@ type difference struct {
 func assignDifferences(text []byte, programs []*program) error {
 	var changes []struct {
 		Kind, Change, Corrects string
+		Conflict, Option       string
 		Failures               []difference
 	}
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
@@ -44,6 +45,8 @@ func assignDifferences(text []byte, programs []*program) error {
 			return fmt.Errorf("entry %d: change and failures are required", n+1)
 		case c.Kind == "accepted" && c.Corrects == "":
 			return fmt.Errorf("entry %d: an accepted difference must name the wrong result in corrects", n+1)
+		case c.Kind == "break" && (c.Conflict == "" || c.Option == ""):
+			return fmt.Errorf("entry %d: a break needs conflict and option", n+1)
 		}
 		for _, d := range c.Failures {
 			d.kind = c.Kind

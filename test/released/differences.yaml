@@ -1,20 +1,24 @@
 # Every expected failure of a released program. README.md explains the suite.
 #
-# kind      break: a working program behaves differently, which is a known bug.
+# kind      break: 0.3.0 and 0.4.0 contradict each other. Restoring the default of 0.3.0 would break a program of 0.4.0.
 #           accepted: the release gave a wrong result, which "corrects" describes.
 #           addition: the released test enumerates the API or compares whole responses, so it sees a new RPC or field.
 #           race: the released test has a race condition, so it may also pass.
 # change    The current behaviour.
+# conflict  For a break: the behaviour of 0.4.0 that prevents restoring the default of 0.3.0.
+# option    For a break: the option that restores the behaviour of 0.3.0, or "None".
 # failures  programs and test: the names that the suite prints.
 #           output: text that the failure must contain.
 #           hangs: the Go test never ends, so it runs separately with a short timeout.
 
-# Known breaks
+# Contradictions between 0.3.0 and 0.4.0
 
 - kind: break
-  change: >-
-    If the result of a step is not JSON or too large, its call is parked, unless the function selects the rules of 0.3.
-    0.3.0 failed the step.
+  change: If the result of a step is not JSON or too large, its call is parked. 0.3.0 failed the step.
+  conflict: >-
+    In 0.4.0, the call stayed open, and the execution continued after a fix. A failed call would run that program's
+    error handlers and compensations.
+  option: The function option rules="0.3".
   failures:
     - {programs: [0.3.0 sdk/e2e], test: TestLargeAndBadPayloads, output: context deadline exceeded; want grow failed}
     - programs: &conformance
@@ -26,18 +30,24 @@
 
 - kind: break
   change: A function that returns waits for its open children, so they have their effects. 0.3.0 canceled them.
+  conflict: A program of 0.4.0 can start a child and return. Canceling that child would lose its effects.
+  option: The function option rules="0.3".
   failures:
     - {programs: &python [0.3.0 manual/python/test_manual.py], test: test_a_return_cancels_an_open_child, output: "AssertionError: the paid order was voided"}
     - {programs: &typescript [0.3.0 manual/typescript/manual.test.ts], test: a return cancels an open child, output: the paid order was voided}
     - {programs: &go [0.3.0 manual/go/functions], test: TestReturnCancelsAnOpenChild, output: the paid order was voided}
 
 - kind: break
-  change: A Python result with a named time zone has the additional key pawl.types, unless its function sets rules="0.3".
+  change: A Python result with a named time zone has the additional key pawl.types.
+  conflict: A Python caller of 0.4.0 needs that key to restore the named time zone, instead of a fixed offset.
+  option: The function option rules="0.3".
   failures:
     - {programs: *python, test: test_a_result_with_a_time_zone_has_only_its_own_fields, output: pawl.types}
 
 - kind: break
   change: 'An untyped parameter receives VALUE instead of {"result": VALUE} from a trigger.'
+  conflict: A function of 0.4.0 expects VALUE, both from a trigger and from a direct call.
+  option: The function option rules="0.3". docs/strict.md lists its effect in each SDK.
   failures:
     - programs: *typescript
       test: a scheduled function receives an input with the key result as an object
@@ -45,16 +55,22 @@
 
 - kind: break
   change: Go's RemoteStep is variadic, so it has a different function type.
+  conflict: Programs of 0.4.0 pass step options to RemoteStep, and Go has no overloading.
+  option: None. Ordinary calls still compile. Wrap RemoteStep in a function literal to get the old type.
   failures:
     - {programs: [0.3.0 manual/go/remotestep], test: compile, output: cannot use pawl.RemoteStep}
 
 - kind: break
   change: Go's ExecutionError has more fields, so an unkeyed literal does not compile.
+  conflict: Programs of 0.4.0 read the fields Type, Message and Data.
+  option: None. Name the fields in the literal.
   failures:
     - {programs: [0.3.0 manual/go/executionerror], test: compile, output: too few values in struct literal}
 
 - kind: break
   change: A failure reason includes the type of the error.
+  conflict: Programs of 0.4.0 match reasons that include the type, as the Go and TypeScript tests of that release do.
+  option: 'In Go, Rules("0.3") restores the reason of a failed function. Python and TypeScript have no option.'
   failures:
     - {programs: [0.3.0 sdk/e2e], test: TestFailureAndCancellationCompensate/plain, output: "FAILED: charge failed: Declined: no funds; want"}
     - {programs: [0.3.0 sdk/e2e], test: TestFailureAndCancellationCompensate/replayed, output: "FAILED: charge failed: Declined: no funds; want"}
@@ -62,6 +78,8 @@
 
 - kind: break
   change: The abort signal of a TypeScript step that loses a race has a different message.
+  conflict: A TypeScript test of 0.4.0 compares the abort reason with "the function no longer waits for the step".
+  option: None.
   failures:
     - programs: [0.3.0 sdk/typescript/test/worker.test.ts]
       test: a step gets an abort signal when it loses a race, and at the drain timeout
@@ -69,6 +87,10 @@
 
 - kind: break
   change: A second cancellation interrupts a function that has caught the first one. In 0.3.0, its clean-up continued.
+  conflict: >-
+    In 0.4.0, a function that has caught a cancellation can be canceled again. If Pawl ignored the second request,
+    that function would keep waiting.
+  option: None. Shield the clean-up to protect it from a second cancellation.
   failures:
     - {programs: *conformance, test: CaughtCancellation, output: signal go CANCELED}
 
@@ -76,16 +98,22 @@
   change: >-
     A stalled function that uses up its retryCount is compensated, so a retry is refused.
     In 0.3.0, it failed without compensation, and a retry continued it.
+  conflict: A program of 0.4.0 relies on its compensations to undo its steps after such a failure.
+  option: None. Without a retryCount, the function stays stalled, and continues after a fix.
   failures:
     - {programs: *conformance, test: RetryAfterStall, output: have undone its steps}
 
 - kind: break
   change: The replay check also reports a call whose arguments have changed. 0.3.0 reported only stalls and new calls.
+  conflict: A deployment check of 0.4.0 relies on that finding to detect a call that would get the result of other arguments.
+  option: None.
   failures:
     - {programs: *conformance, test: F18Deployments, output: "cases_deployment_test.go:89: the check has found"}
 
 - kind: break
   change: The output of a failed Python or TypeScript step has the additional field error.stack. Only an exact comparison breaks.
+  conflict: Programs of 0.4.0 read error.stack, as a Python test of that release does.
+  option: None.
   failures:
     - programs: &withStacks [0.3.0 jepsen/conformance/programs/python, 0.3.0 jepsen/conformance/programs/typescript]
       test: EachAfterError

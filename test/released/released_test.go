@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-const knownBreak = `[{kind: break, change: It stalls., failures: [{programs: [0.3.0 a.py], test: pay, output: stalled}]}]`
+const breakEntry = `[{kind: break, change: It stalls., conflict: It must stall., option: None.,
+  failures: [{programs: [0.3.0 a.py], test: pay, output: stalled}]}]`
 
 func newProgram(t *testing.T, version, source string) *program {
 	r := &release{version: version, root: t.TempDir(), dir: t.TempDir(), files: map[string]string{"a.py": source, "helper.py": "helper"}}
@@ -42,7 +43,7 @@ func TestFailuresMustMatchTheList(t *testing.T) {
 		{"race", []result{{"pay", true, "paid twice"}}, "without the listed output"},
 	} {
 		p := newProgram(t, "0.3.0", "")
-		if err := assignDifferences([]byte(strings.Replace(knownBreak, "break", c.kind, 1)), []*program{p}); err != nil {
+		if err := assignDifferences([]byte(strings.Replace(breakEntry, "break", c.kind, 1)), []*program{p}); err != nil {
 			t.Fatal(err)
 		}
 		if got := fmt.Sprint(p.verify(c.results)); !strings.Contains(got, c.want) {
@@ -55,11 +56,13 @@ func TestInvalidEntriesAreRejected(t *testing.T) {
 	for _, c := range []struct{ from, to, want string }{
 		{"break", "accepted", "must name the wrong result"},
 		{"break", "other", "want accepted, addition, break or race"},
+		{"conflict: It must stall., ", "", "a break needs conflict and option"},
+		{"option: None.,", "", "a break needs conflict and option"},
 		{"a.py", "b.py", `programs contains "0.3.0 b.py"`},
 		{", output: stalled", "", "needs programs, test and output"},
 		{"output", "outptu", "outptu"},
 	} {
-		err := assignDifferences([]byte(strings.Replace(knownBreak, c.from, c.to, 1)), []*program{newProgram(t, "0.3.0", "")})
+		err := assignDifferences([]byte(strings.Replace(breakEntry, c.from, c.to, 1)), []*program{newProgram(t, "0.3.0", "")})
 		if !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("got %v, want %s", err, c.want)
 		}
