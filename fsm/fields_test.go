@@ -131,6 +131,13 @@ func TestTaskFitsItsSizeClass(t *testing.T) {
 	}
 }
 
+// Every task that a policy limits has a rareState, and the size class after 128 is 144.
+func TestRareStateFitsItsSizeClass(t *testing.T) {
+	if got := unsafe.Sizeof(rareState{}); got > 128 {
+		t.Errorf("got %d bytes, want at most 128", got)
+	}
+}
+
 // Go adds a header of 8 bytes, and the size class after 640 is 704.
 func TestExecutionFitsItsSizeClass(t *testing.T) {
 	if got := unsafe.Sizeof(execution{}); got > 632 {

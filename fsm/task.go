@@ -251,7 +251,7 @@ func (t *task) structure(f *store.Codec) {
 	}
 	if r := t.rare; r != nil {
 		store.Optional(f, 81, &r.assigned, (*assignment).fields)
-		store.Each(f, 82, &r.superseded, store.Str)
+		r.supersededFields(f)
 	}
 	store.Num(f, 83, &t.entry)
 	f.Flag(84, &t.suspended)
@@ -259,15 +259,15 @@ func (t *task) structure(f *store.Codec) {
 }
 
 // rareState holds the fields that few tasks have, so that a task stays within its allocation size class.
-// It is never changed in place.
+// It is never changed in place. Every task that a policy limits has one, so its lists are pointers, which keeps it within 128 bytes.
 type rareState struct {
 	assigned    *assignment // HUMAN: as the last verb left it, nil before one
-	superseded  []string    // workers that had the task before a rerun and never reported on it
+	superseded  *[]string   // workers that had the task before a rerun and never reported on it
 	key         keyOrigin
 	items       *loopItems // DO_WHILE: nil unless it iterates over a list
 	limits      taskLimits // set only while the task is ready, leased or awaited
 	unblockedAt Millis     // lastBlocked at the last change of the limits
-	// reservations is never changed in place. It is a pointer to keep this struct small.
+	// reservations is never changed in place.
 	reservations *[]reservation
 	// compensation is the number of the compensation that this attempt or an earlier one has recorded.
 	compensation uint32
