@@ -52,7 +52,7 @@ func (s *State) keyPreventsStart(c *StartExecution, archive Outside) bool {
 	return !holder.IsZero() || !archive.Holder.IsZero() || !certain && archive.Key == 0 && s.since(oneKeyRule)
 }
 
-// Awaits reports whether an open task is waiting for a signal, a message or a task update.
+// Awaits reports whether an open task is waiting for a signal, a message, a request or a task update.
 func (v View) Awaits(b Body) bool {
 	s := stateOf(v)
 	switch c := b.(type) {
@@ -64,6 +64,8 @@ func (v View) Awaits(b Body) bool {
 		}
 		_, rej := s.signaled(c)
 		return rej == nil
+	case *StartExecution:
+		return s.awaitsRequest(c)
 	case *PushMessage:
 		return s.signalWaits(c.Exec) > 0
 	case *UpdateTask:
@@ -71,6 +73,28 @@ func (v View) Awaits(b Body) bool {
 		return rej == nil && t.open() && c.Status.Terminal()
 	}
 	return false
+}
+
+// awaitsRequest reports whether c starts a request that an open wait of its target takes immediately.
+func (s *State) awaitsRequest(c *StartExecution) bool {
+	d, ok := s.lookup(c.Name, c.Version)
+	if !ok || len(c.Definition) > 0 || c.Delay != 0 {
+		return false
+	}
+	p, _ := s.plans.Get(d.plan)
+	if p.compiled.RequestTo == "" {
+		return false
+	}
+	in, rej := parseRequestInput(p.compiled, withInputTemplate(p.compiled.InputDefaults, raw(c.Input)).bytes())
+	if rej != nil {
+		return false
+	}
+	target, ok := s.addressedExecution(p.compiled, &in)
+	if !ok {
+		return false
+	}
+	_, waits := s.firstInboxWait(target, requestNamed(p.compiled.RequestName()))
+	return waits
 }
 
 // IsFromWorker reports whether a task update, log lines or a checkpoint can only change a task that a worker has leased.

@@ -29,3 +29,25 @@ func TestOnlyUpdatesOfLeasedTasksCountAsFromAWorker(t *testing.T) {
 		t.Errorf("finished task: got %t for a repeated result and %t for log lines, want true and false", update, logs)
 	}
 }
+
+func TestOnlyARequestForAnOpenWaitIsAwaited(t *testing.T) {
+	c := startCart(newTwin(t))
+	check := func(name string, start *StartExecution, want bool) {
+		t.Helper()
+		if got := c.a.View().Awaits(start); got != want {
+			t.Errorf("%s: got %t, want %t", name, got, want)
+		}
+	}
+	check("before the wait", addRequest(1), false)
+	c.receive("add")
+	check("by key", addRequest(1), true)
+	check("by id", &StartExecution{Name: "cart.add", Input: []byte(`{"id":"` + c.id.String() + `"}`)}, true)
+	check("with start", &StartExecution{Name: "cart.add", Input: []byte(`{"key":"k","start":{}}`)}, true)
+	check("new target", &StartExecution{Name: "cart.add", Input: []byte(`{"key":"other","start":{}}`)}, false)
+	check("other name", &StartExecution{Name: "cart.peek", Input: []byte(`{"key":"k"}`)}, false)
+	check("delayed", &StartExecution{Name: "cart.add", Input: []byte(`{"key":"k"}`), Delay: 1}, false)
+	check("malformed", &StartExecution{Name: "cart.add", Input: []byte(`{"key":`)}, false)
+	check("ordinary start", &StartExecution{Name: "cart", Input: []byte(`{"key":"k"}`)}, false)
+	c.send(1)
+	check("after the wait", addRequest(2), false)
+}
