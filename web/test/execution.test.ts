@@ -82,7 +82,12 @@ test('every verb does what it says, and leaves its reason', async ({ page, pawl,
   pawl.shell(await copiedCommand(page.getByRole('dialog')))
   await page.keyboard.press('Escape')
   await link(page, 'Close').click()
-  await act(page, 'Restart', { Reason: 'ten' })
+  await button(page, 'Restart').click()
+  await fill(dialog, { Reason: 'ten' })
+  await expect(dialog).toContainText('discards the corrected input')
+  await dialog.getByLabel('Confirm this plan').check()
+  await button(dialog, 'Restart').click()
+  await expect(dialog).toBeHidden()
   await expect(card(page, 'Trace').locator('.remark')).toHaveText([
     'ten',
     `Ada's "$HOME"`,

@@ -109,7 +109,7 @@ export function rerun(execution: Execution, { id: taskId, executionId, ref, inpu
     label: 'Rerun from here',
     subject: `(${ref})`,
     operation: 'Execution.Rerun',
-    says: 'This step runs again. Later tasks are discarded and also run again. Earlier tasks are kept.',
+    says: 'This step runs again, and so do the later tasks that may depend on it. Earlier tasks are kept.',
     fields: {
       input: { label: 'Input', kind: 'code', initial },
       ...(execution.function && { discard: discardField }),
@@ -135,7 +135,7 @@ export function rerunWithResult({ id: taskId, executionId, ref, status, output =
     label: 'Rerun with result',
     subject: `(${ref})`,
     operation: 'Execution.Rerun',
-    says: 'This call returns the result below, and does not run again. Later calls are discarded, and run again with new idempotency keys.',
+    says: 'This call returns the result below, and does not run again. Later calls that may depend on it run again with new idempotency keys.',
     fields: { result: { ...payloadField, label: 'Result', initial }, discard: discardField, reason: reasonField },
     command: ({ result, discard, reason }) =>
       command('execution rerun', [executionId], {
