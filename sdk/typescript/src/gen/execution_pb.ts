@@ -3765,8 +3765,9 @@ export const ExecutionService: GenService<{
     output: typeof RestartExecutionResponseSchema;
   },
   /**
-   * Retry schedules a new attempt for each failed or canceled step of a finished execution. Errors:
-   * conflict if it is running, nothing_to_retry, busy.
+   * Retry schedules a new attempt for each failed or canceled step of a finished execution. In a
+   * function, an attempt may be held until the code reaches its call. Errors: conflict if it is
+   * running, nothing_to_retry, busy.
    *
    * @generated from rpc pawl.api.v1.ExecutionService.Retry
    */
@@ -3777,8 +3778,8 @@ export const ExecutionService: GenService<{
   },
   /**
    * Rerun runs a finished execution again from one of its tasks, or from a task of one of its
-   * sub-workflows. Later tasks are discarded. Without a task, it starts at the first step. Errors:
-   * conflict if it is running, busy.
+   * sub-workflows. Later tasks are discarded, except a function's calls that are independent of it.
+   * Without a task, it starts at the first step. Errors: conflict if it is running, busy.
    *
    * @generated from rpc pawl.api.v1.ExecutionService.Rerun
    */

@@ -969,7 +969,7 @@ export type NewCall = Message<"pawl.api.v1.NewCall"> & {
   mayRepeat: string;
 
   /**
-   * With may_repeat: the call may have taken a time, UUID or random number that belongs to that record.
+   * With may_repeat: the call may have received a UUID, a signal or a result that belongs to another call.
    *
    * @generated from field: bool moved_value = 31;
    */
@@ -2027,7 +2027,8 @@ export enum FunctionRules {
   UNSPECIFIED = 0,
 
   /**
-   * A return cancels the open children, and every call without a key is new work.
+   * A return cancels the open children, every call without a key is new work, and a result that
+   * cannot be stored fails its call.
    *
    * @generated from enum value: FUNCTION_RULES_V0_3 = 1;
    */

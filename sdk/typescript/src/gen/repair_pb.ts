@@ -27,7 +27,8 @@ export type RepairPlan = Message<"pawl.api.v1.RepairPlan"> & {
   digest: string;
 
   /**
-   * The repair may repeat an effect, or continues past an error handler.
+   * The repair may repeat an effect, continues past an error handler, discards a correction, or may
+   * run the fallback of a call whose outcome is unknown.
    *
    * @generated from field: bool needs_confirmation = 2;
    */

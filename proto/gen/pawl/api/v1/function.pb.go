@@ -129,7 +129,8 @@ type FunctionRules int32
 
 const (
 	FunctionRules_FUNCTION_RULES_UNSPECIFIED FunctionRules = 0
-	// A return cancels the open children, and every call without a key is new work.
+	// A return cancels the open children, every call without a key is new work, and a result that
+	// cannot be stored fails its call.
 	FunctionRules_FUNCTION_RULES_V0_3 FunctionRules = 1
 	// A return waits for the open children, and a call that equals a dropped call is its retry.
 	FunctionRules_FUNCTION_RULES_V0_4 FunctionRules = 2
@@ -1854,7 +1855,7 @@ type NewCall struct {
 	// For an effect after a retry: the reference name of an unused record that may be the same work. The
 	// server parks the call before its first dispatch.
 	MayRepeat string `protobuf:"bytes,30,opt,name=may_repeat,json=mayRepeat,proto3" json:"may_repeat,omitempty"`
-	// With may_repeat: the call may have taken a time, UUID or random number that belongs to that record.
+	// With may_repeat: the call may have received a UUID, a signal or a result that belongs to another call.
 	MovedValue    bool `protobuf:"varint,31,opt,name=moved_value,json=movedValue,proto3" json:"moved_value,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

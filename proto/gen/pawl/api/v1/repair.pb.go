@@ -150,7 +150,8 @@ type RepairPlan struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Identifies the operation and its effects. Pass it as confirm to accept exactly this plan.
 	Digest string `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`
-	// The repair may repeat an effect, or continues past an error handler.
+	// The repair may repeat an effect, continues past an error handler, discards a correction, or may
+	// run the fallback of a call whose outcome is unknown.
 	NeedsConfirmation bool `protobuf:"varint,2,opt,name=needs_confirmation,json=needsConfirmation,proto3" json:"needs_confirmation,omitempty"`
 	// Those that need confirmation come first; at most 100.
 	Groups []*RepairGroup `protobuf:"bytes,3,rep,name=groups,proto3" json:"groups,omitempty"`

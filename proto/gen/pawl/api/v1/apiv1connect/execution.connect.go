@@ -171,12 +171,13 @@ type ExecutionServiceClient interface {
 	// Restart runs a finished execution again from its first step, with the same id and input. Errors:
 	// conflict if it is running, not_restartable, busy.
 	Restart(context.Context, *v1.RestartExecutionRequest) (*v1.RestartExecutionResponse, error)
-	// Retry schedules a new attempt for each failed or canceled step of a finished execution. Errors:
-	// conflict if it is running, nothing_to_retry, busy.
+	// Retry schedules a new attempt for each failed or canceled step of a finished execution. In a
+	// function, an attempt may be held until the code reaches its call. Errors: conflict if it is
+	// running, nothing_to_retry, busy.
 	Retry(context.Context, *v1.RetryExecutionRequest) (*v1.RetryExecutionResponse, error)
 	// Rerun runs a finished execution again from one of its tasks, or from a task of one of its
-	// sub-workflows. Later tasks are discarded. Without a task, it starts at the first step. Errors:
-	// conflict if it is running, busy.
+	// sub-workflows. Later tasks are discarded, except a function's calls that are independent of it.
+	// Without a task, it starts at the first step. Errors: conflict if it is running, busy.
 	Rerun(context.Context, *v1.RerunExecutionRequest) (*v1.RerunExecutionResponse, error)
 	// Skip marks a step that a running execution has not reached yet as skipped. Errors: conflict if
 	// the execution is not running, has no such step or has already reached it; busy.
@@ -788,12 +789,13 @@ type ExecutionServiceHandler interface {
 	// Restart runs a finished execution again from its first step, with the same id and input. Errors:
 	// conflict if it is running, not_restartable, busy.
 	Restart(context.Context, *v1.RestartExecutionRequest) (*v1.RestartExecutionResponse, error)
-	// Retry schedules a new attempt for each failed or canceled step of a finished execution. Errors:
-	// conflict if it is running, nothing_to_retry, busy.
+	// Retry schedules a new attempt for each failed or canceled step of a finished execution. In a
+	// function, an attempt may be held until the code reaches its call. Errors: conflict if it is
+	// running, nothing_to_retry, busy.
 	Retry(context.Context, *v1.RetryExecutionRequest) (*v1.RetryExecutionResponse, error)
 	// Rerun runs a finished execution again from one of its tasks, or from a task of one of its
-	// sub-workflows. Later tasks are discarded. Without a task, it starts at the first step. Errors:
-	// conflict if it is running, busy.
+	// sub-workflows. Later tasks are discarded, except a function's calls that are independent of it.
+	// Without a task, it starts at the first step. Errors: conflict if it is running, busy.
 	Rerun(context.Context, *v1.RerunExecutionRequest) (*v1.RerunExecutionResponse, error)
 	// Skip marks a step that a running execution has not reached yet as skipped. Errors: conflict if
 	// the execution is not running, has no such step or has already reached it; busy.
