@@ -31,6 +31,12 @@ func (s *State) startChild(r *run, t *task, n *def.Node) {
 	if args.key != "" && !s.since(oneKeyRule) && s.waitsForKey(t, startKey{name: p.compiled.Name, key: args.key}, FailExisting) {
 		return
 	}
+	if c, ok := s.find(args.join); ok && args.resumes {
+		s.inheritStrictCalls(r.e, t, c)
+		s.adoptChild(r.e, t, c)
+		s.releaseCall(t)
+		return
+	}
 	if !args.join.IsZero() {
 		s.releaseCall(t)
 		s.joinExecution(r, t, &args)
@@ -91,6 +97,7 @@ type childArgs struct {
 	domains  []Domain
 	key      string // idempotency key
 	join     ExecID // the execution that has the key, when that is to be waited for
+	resumes  bool   // that execution has failed, and the task takes it over
 	lookUp   bool   // the holder of the key must be looked up in the archive, and loaded, first
 	strategy Strategy
 	terminal bool // the failure must not be retried

@@ -55,6 +55,10 @@ func (p *repairPlanner) replaceApproved(e *execution, t *task, c *execution, mod
 	p.add(types.RepairSameKey, e, t, true)
 	p.Note("a method runs again on its entity's current state, so a step gets a new idempotency key if other state, input or time changes its arguments " +
 		"(restart the method instead if one of its steps has undone another)")
+	if len(handlers) > 0 {
+		p.Note("a step whose error the method has caught runs again, and may succeed in addition to its fallback " +
+			"(to avoid that, finish the work yourself, and rerun the caller from the method's call with `--result`)")
+	}
 	p.eachTask(c, func(call *task) {
 		if _, found := slices.BinarySearch(handlers, call.node.fragment); found {
 			p.add(types.RepairAfterFailure, c, call, true)

@@ -129,3 +129,95 @@ func TestRetryResumesAKeyedChildThatARetryLoopHasJoined(t *testing.T) {
 		}
 	}
 }
+
+// restartWithKeyedChild restarts a function whose keyed child has failed after a payment, and repeats the call.
+func restartWithKeyedChild(t *testing.T, pay Call, input string) (parent, child protocol2Run) {
+	parent, call := newProtocol2Run(t), inMainBranch(callNamed(def.CallChild, "f"))
+	call.Key, call.Input = "k", []byte(`{"n":1}`)
+	parent.record(call)
+	child = parent.leaseChild()
+	child.completeCall(pay)
+	if child.failAtStep(); pay.CompensatedBy != "" {
+		child.complete(child.mustPoll("undo"), `{}`)
+	}
+	parent.failBy("f")
+	wantPlanNote(t, parent.must(&RestartExecution{Exec: parent.id}).Plan, "resumes that child")
+	parent.resume()
+	call.Input = []byte(input)
+	parent.record(call)
+	parent.settle()
+	return parent, child
+}
+
+func TestRestartResumesTheKeyedChildOfTheEarlierRun(t *testing.T) {
+	parent, child := restartWithKeyedChild(t, localStep("pay"), `{"n":1}`)
+	child.resume()
+	child.complete(child.mustPoll("ship"), `{}`)
+	child.wantQueuedKeys("pay")
+	child.then(ThenReturn)
+	parent.wantCalls("f completed 1")
+}
+
+func TestRestartReplacesAKeyedChildThatHasCompensated(t *testing.T) {
+	pay := localStep("pay")
+	pay.CompensatedBy = "undo"
+	parent, child := restartWithKeyedChild(t, pay, `{"n":1}`)
+	if next := parent.leaseChild(); next.id == child.id {
+		t.Error("got the compensated child, want a new one")
+	}
+}
+
+func TestRestartDoesNotResumeAKeyedChildWithAnotherInput(t *testing.T) {
+	_, child := restartWithKeyedChild(t, localStep("pay"), `{"n":2}`)
+	if got := child.execution(child.id).Status; got != Failed {
+		t.Errorf("got %s, want FAILED", got)
+	}
+}
+
+func TestPlanNamesAFailedChildOfAnotherParent(t *testing.T) {
+	first, call := newProtocol2Run(t), callNamed(def.CallChild, "f")
+	call.Key = "k"
+	first.record(call)
+	child := first.leaseChild()
+	child.failAtStep(first)
+	second := protocol2Run{first.startFunction("f")}
+	second.record(call)
+	second.failBy("f")
+	wantPlanNote(t, second.dryPlan(&RetryExecution{Exec: second.id}), child.id.String())
+}
+
+// failMethodAfterFallback returns a failed caller of a method that has paid with its second provider.
+func failMethodAfterFallback(w entityRig) protocol2Run {
+	parent := protocol2Run{w.startFunction("f")}
+	parent.record(entityChild("a"))
+	method := w.next(`{}`)
+	method.failCall(mainStep("pay", 0))
+	method.completeCall(mainStep("fallback", 1))
+	method.failAtStep()
+	parent.failBy("a")
+	return parent
+}
+
+func TestFailedMethodAcceptsAResultInsteadOfRunningAgain(t *testing.T) {
+	w := newEntityRig(newTwin(t))
+	parent := failMethodAfterFallback(w)
+	wantPlanNote(t, parent.dryPlan(&RetryExecution{Exec: parent.id}), "in addition to its fallback")
+	rerun := parent.correction("a", `{"result":1}`)
+	rerun.AsResult = true
+	w.must(rerun)
+	w.settle()
+	parent.wantCalls(`a completed 2 {"result":1}`)
+	w.wantQueuedKeys("E.m.v1")
+}
+
+func TestSecondRetryOfAMethodNamesTheEffectsOfItsFirstCall(t *testing.T) {
+	w := newEntityRig(newTwin(t))
+	parent := failMethodAfterFallback(w)
+	parent.retryAndLease()
+	w.next(`{}`).failBy("")
+	parent.failBy("a")
+	plan := parent.dryPlan(&RetryExecution{Exec: parent.id})
+	if wantPlanNote(t, plan, "an earlier retry has replaced"); !plan.NeedsConfirmation {
+		t.Error("the plan needs no confirmation")
+	}
+}

@@ -34,6 +34,14 @@ func (s *State) joinedOwnChild(e *execution, t *task, c *execution) bool {
 	return ok && !first.open() && !first.retried && (s.callOf(first).call.dropped || first.entry != 0 && first.entry <= s.callOf(t).call.after) && !s.mayHaveUndone(c)
 }
 
+// isFormerChild reports whether c is an unsuccessful child with the input of t, whose own call a restart or a rerun of e has
+// deleted. Nothing else can repair that child, and joining it would only deliver its old error.
+func (s *State) isFormerChild(e, c *execution, t *task) bool {
+	_, called := s.findTask(c.parent)
+	return s.since(Repairs) && !called && c.parent.Exec == e.id && c.parent.Serial < e.linked().repeatedBelow &&
+		c.status.Terminal() && c.status != Completed && !c.requestLinks().read && s.startedWith(c, t.input.bytes())
+}
+
 // mayHaveUndone reports whether a child that has ended without success may have undone some of its work.
 func (s *State) mayHaveUndone(c *execution) bool {
 	return c.undoStarted() || s.refuseUndoneFunction(c, true) != nil
@@ -178,6 +186,8 @@ func (s *State) inheritChild(r *run, old, t *task) {
 	case ok && !s.replaceable(c):
 		r.batch = withoutSerial(r.batch, t.id.Serial)
 		s.adoptChild(r.e, t, c)
+	case ok && c.linked().repairApproved:
+		s.fragments.Mut(s.callOf(t)).call.replacedEffects = true
 	}
 }
 

@@ -53,6 +53,8 @@ type functionState struct {
 	dropped uint32
 	// heldFrom is a lower bound for the serials of the held attempts, or 0 if there are none.
 	heldFrom uint32
+	// overdueFrom is the first serial of the repair that has resumed an overdue sleep, or 0 if no sleep is overdue.
+	overdueFrom uint32
 	// corrections is never changed in place. It may refer to deleted calls.
 	corrections []correction
 	// stop is set while the function is stopping. stopped stays set afterwards, and stopAnnounced means that it has a record.
@@ -94,6 +96,7 @@ func (x *functionState) fields(f *store.Codec) {
 	f.Flag(44, &x.strict)
 	store.Num(f, 90, &x.heldFrom)
 	store.List(f, 91, &x.corrections, (*correction).fields)
+	store.Num(f, 92, &x.overdueFrom)
 	store.Num(f, 120, &x.rules)
 	f.Flag(121, &x.rulesDiffer)
 	f.Flag(122, &x.strictCalls)

@@ -250,7 +250,9 @@ func (c *AdvanceFunction) do(machine Machine) (Result, *Rejection) {
 		return Result{}, rej
 	}
 	s.leave(r)
-	res.Advance.Entries = e.function.entries
+	if res.Advance.Entries = e.function.entries; !c.Partial && e.function.entries == c.delivered() {
+		s.fireOverdueSleeps(e, true)
+	}
 	if after := s.taskAt(e, c.Task.Serial); !after.open() { // a stop was waiting only for this report
 		after = s.tasks.Mut(after)
 		after.doneLease, after.doneIndex, res.Advance.Released = c.Lease, s.index, true

@@ -68,7 +68,7 @@ type Call struct {
 	Strict bool
 	// MayRepeat is the reference name of an unused call that may be the same work. The new call is then parked.
 	MayRepeat string
-	// MovedValue means that such a call may have received a UUID that an earlier call has used.
+	// MovedValue means that such a call may have received a UUID or a result that belongs to another call.
 	MovedValue bool
 }
 
@@ -152,6 +152,8 @@ type callInfo struct {
 	discarded bool
 	// childLeftEffects means that the last child may have an effect that no compensation has undone.
 	childLeftEffects bool
+	// replacedEffects means that a confirmed plan has replaced an earlier child with such an effect.
+	replacedEffects bool
 	// childUsedModel means that the result of a child may depend on a model.
 	childUsedModel bool
 	// childIntact and childGeneration decide the identity of the next child; see calledChildWork.
@@ -245,6 +247,7 @@ func (c *callInfo) fields(f *store.Codec) {
 	f.Flag(123, &c.strictChild)
 	store.Num(f, 124, &c.unseen)
 	f.Flag(125, &c.keyRetired)
+	f.Flag(126, &c.replacedEffects)
 }
 
 // callOf returns the fragment of the call that t is an attempt of.

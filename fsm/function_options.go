@@ -168,6 +168,9 @@ func (s *State) resolveChildKey(e *execution, t *task, p *def.Plan, a *childArgs
 		return callConflict, join("execution ", holder.String(), " has this key, but one of the two is a job and the other a workflow; use another key")
 	case !x.status.Terminal() && s.waitsFor(holder, e.id):
 		return callDeadlock, join("execution ", holder.String(), " has this key, and is the caller or waits for it")
+	case s.isFormerChild(e, x, t) && !s.mayHaveUndone(x):
+		a.join, a.resumes = holder, true
+	case s.isFormerChild(e, x, t) && s.replaceable(x): // a new child takes the key
 	default:
 		if a.join = holder; !own {
 			return s.checkJoin(e, t, x, t.input.bytes())

@@ -257,11 +257,8 @@ func (s *State) attemptAgain(r *run, old *task) {
 	switch {
 	case r.e.isFunctionTask(t):
 		r.e.function.retryBase = t.retry
-	case n.Kind == def.Wait && old.status == TaskStatusTimedOut, n.Called == def.CallCallback && old.ready != 0: // it gets its full timeout again
-		t.ready = s.now + max(1, old.ready-old.scheduled)
-		t.input = untilInput(t.ready)
-	case n.Kind == def.Wait:
-		t.ready = old.ready
+	case n.Kind == def.Wait, n.Called == def.CallCallback && old.ready != 0:
+		s.resumeWait(r.e, t, old, n.Called)
 	}
 	s.addCall(r, t, n)
 	s.inheritChild(r, old, s.taskAt(r.e, t.id.Serial))

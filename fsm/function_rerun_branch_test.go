@@ -170,3 +170,19 @@ func TestRerunInABatchRegistersEachCompensationOnce(t *testing.T) {
 	f.failBy("")
 	f.wantUndone("1", "2")
 }
+
+// Without the cancellation, the code no longer makes its clean-up calls. An unmarked record would stall it.
+func TestRerunMakesTheCleanUpOfAWithdrawnCancellationOptional(t *testing.T) {
+	f, unlock := newProtocol2Run(t), distinctStep("unlock", 2)
+	pay := f.record(distinctStep("pay", 1))[0]
+	f.completeCall(distinctStep("lock", 2))
+	f.cancel()
+	unlock.Shielded = true
+	f.completeCall(unlock)
+	f.finish(pay, `{}`)
+	f.then(ThenCanceled)
+	rerun := f.correction("pay__1", `{"n":1}`)
+	rerun.Confirm = f.dryPlan(rerun).Digest
+	f.must(rerun)
+	f.wantMarks("lock__2 retried", "unlock__2 retried after")
+}

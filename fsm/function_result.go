@@ -51,7 +51,7 @@ func (s *State) refuseResult(c *RerunExecution, t *task) *Rejection {
 	switch call, last := &f.call, s.newestAttempt(e, f); {
 	case call.compensation:
 		return refuse("it is a compensation")
-	case call.kind != def.CallStep && call.kind != def.CallTask && call.kind != def.CallSignal:
+	case call.kind != def.CallStep && call.kind != def.CallTask && call.kind != def.CallSignal && !s.isFailedMethodCall(call, last):
 		return refuse("only steps, tasks and signal waits accept a result")
 	case call.kind == def.CallSignal:
 	case call.dropped || last.passedOn && last.entry == 0:
@@ -63,6 +63,14 @@ func (s *State) refuseResult(c *RerunExecution, t *task) *Rejection {
 		return refuse(`a masked field has the placeholder "***"; provide its real value`)
 	}
 	return nil
+}
+
+// isFailedMethodCall reports whether last is the failed attempt of a call of an entity's method. A method cannot resume, so
+// a supplied result is the only repair that runs none of its steps again.
+func (s *State) isFailedMethodCall(call *callInfo, last *task) bool {
+	c, found := s.find(last.child)
+	return s.since(Repairs) && call.kind == def.CallChild && call.compensatedBy == "" && s.isMethodName(call.name) &&
+		last.status != TaskStatusCompleted && (!found || c.status.Terminal() && c.status != Completed)
 }
 
 // resultCheck returns the schema check of a rerun's result.

@@ -121,12 +121,12 @@ func (x possibleRepeat) question(t *task) string {
 	selection := join(" --execution ", t.id.Exec.String(), " --call ", shellWord(t.ref))
 	warning, otherwise := "", join("run `pawl task parked resume", selection, " --new-work`")
 	if x.movedValue {
-		warning = ", and may have received a UUID that an earlier call has used"
+		warning = ", and may have received a UUID, a signal or a result that belongs to another call"
 	}
 	if x.keyTaken {
 		otherwise = "give it another step key in the code, and then terminate and retry the execution"
 	}
-	return join(quote(t.ref), " may repeat ", quote(x.of), " with other arguments or another key", warning, ". If it is the same work, run `pawl task parked complete",
+	return join(quote(t.ref), " may repeat ", quote(x.of), warning, ". If it is the same work, run `pawl task parked complete",
 		selection, " --same-as ", shellWord(x.of), "`. Otherwise ", otherwise, ".")
 }
 

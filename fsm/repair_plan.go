@@ -201,6 +201,9 @@ func (p *repairPlanner) retryFunction(e *execution, r effects.Retry) {
 		if handled && p.s.callOf(t).call.isUncertain(UnknownOutcome) {
 			p.Note("a call that followed the failure has an unknown outcome, so it may already have done the work (see `pawl execution get`)")
 		}
+		if handled && p.s.receivedMessage(e, t) && len(c.Branch.Path) > 0 {
+			p.Note("a signal or a request stays with the position of its item or branch, so another item receives it if the retry changes the list")
+		}
 		if handled && !c.Branch.Known {
 			p.Note("some calls have no recorded branch, so upgrade any worker with an SDK of 0.4.0 or earlier first")
 		}
@@ -244,6 +247,9 @@ func (p *repairPlanner) rerunFunction(e *execution, c *change) {
 	p.eachTask(e, func(t *task) {
 		f := s.callOf(t)
 		replaced := f.id.Serial == x.id && len(c.taskInput) > 0
+		if f.id.Serial == x.id && f.call.dropped {
+			p.Note("the call has lost a race, and loses it again if the winner is kept (rerun from the call before the race instead, with its old result as `--result`)")
+		}
 		if replaced && !x.completes && f.call.strict {
 			p.Note("only this call is corrected, so a fallback or a later step still gets the code's own arguments (correct the code or `--input` to change those too)")
 		}

@@ -27,9 +27,20 @@ func (p *repairPlanner) resume(e *execution, t *task, mode revivalMode) {
 		}
 		return
 	}
+	if e.isCall(t) && t.status != TaskStatusTimedOut && s.hasExpired(e, t) {
+		p.noteExpiredWait(e, t)
+	}
 	owner := s.attemptWithChild(e, t)
 	c, found := s.find(owner.child)
 	_, resumable := s.resumableChild(e, owner)
+	if e.isCall(t) && s.callOf(t).call.replacedEffects {
+		p.add(types.RepairNewKey, e, t, true)
+		p.Note("an earlier retry has replaced a child or a method that had left effects, and this retry can repeat those that its replacement has not reached " +
+			"(see the earlier attempts of the call)")
+	}
+	if found && !resumable && c.parent != owner.id && c.status.Terminal() && c.status != Completed {
+		p.Note(join("a call joins execution ", c.id.String(), " by its key, and gets its error again (first retry that execution or its parent)"))
+	}
 	switch {
 	case owner.child.IsZero(), found && c.parent != owner.id && !resumable: // the latter has joined an execution by its key
 		p.add(types.RepairSameKey, e, t, false)
@@ -49,6 +60,16 @@ func (p *repairPlanner) resume(e *execution, t *task, mode revivalMode) {
 		p.replaceApproved(e, owner, c, mode)
 	default:
 		p.keep(e, t)
+	}
+}
+
+// noteExpiredWait follows State.resumeWait.
+func (p *repairPlanner) noteExpiredWait(e *execution, t *task) {
+	switch kind := p.s.callOf(t).call.kind; {
+	case kind == def.CallSleep:
+		p.Note("a timer has expired in the meantime, and fires when the repeated calls have ended")
+	case kind != def.CallCallback && !e.function.strict:
+		p.Note("the deadline of a wait has passed, so it times out immediately, and its fallback can run beside the repeated calls")
 	}
 }
 
@@ -141,7 +162,7 @@ func (p *repairPlanner) repeat(e *execution, t *task, undone map[string]bool) {
 		return
 	}
 	if o := s.optionsOfTask(e, t); !t.child.IsZero() && o.key != "" && o.conflict == ConflictJoin {
-		p.Note("a child that is called with its old key does not run again, because the call joins the earlier execution (repair that execution itself)")
+		p.Note("if the code calls a child with its old key and input, it gets the earlier result, or resumes that child with its idempotency keys if it has failed without undoing its work")
 	}
 	compensated := len(undone) > 0 && undone[s.idempotencyKey(t).String()] ||
 		e.function == nil && e.compensated() && e.failedCompensations() == 0 && t.rareState().compensation != 0

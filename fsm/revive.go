@@ -242,6 +242,7 @@ func (s *State) revived(r *run) {
 	}
 	if e.function != nil && !r.stop {
 		e.function.cause, e.function.unhandled = 0, nil
+		s.fireOverdueSleeps(e, false)
 	}
 	if !r.stop {
 		s.hold(r) // with what the phases before have held: passes look at all of it

@@ -49,7 +49,7 @@ func (m *Machine) verifyNotMovedInto(sites []callSite) string {
 	for i := 0; f != nil && i < len(m.effects) && m.effects[i].place < f.record.place; i++ {
 		if r := m.effects[i]; r.future == nil && !r.group.removed && r.Outcome != apiv1.RecordedCall_DROPPED && !m.mayReach(r, f.scope) {
 			return fmt.Sprintf("the strict function continues the unfinished call %s, but has skipped the recorded call %s, whose work may have moved into it; "+
-				"make this edit in a new version, or add Dropped(%q) to the function if the call was removed", f.record.Ref, r.Ref, r.Name)
+				"give the changed child a new name and guard its call with Since, or add Dropped(%q) to the function if the call was removed", f.record.Ref, r.Ref, r.Name)
 		}
 	}
 	return ""
