@@ -220,3 +220,18 @@ def test_a_call_whose_key_has_shifted_may_repeat_the_equal_record() -> None:
     run = Execution(lambda: [a(), b.options(key="1")("y"), b.options(key="2")("z")]).end("a").run().end("b").run()
     withdraw(run.end("b__2"), *run.records).end("a").run(lambda: [a(), b.options(key="2")("y")])
     assert run.calls["b__3"].may_repeat == "b"
+
+
+def test_a_skipped_pair_of_calls_does_not_hide_a_later_moved_value() -> None:
+    run = Execution(lambda: [a(), undo(pawl.uuid()), b.options(key="y")(a("hold"))])
+    run.end("a").run().end("undo").run().end("a__2").run().end("b")
+    withdraw(run, *run.records).end("a").run(lambda: [a(), b.options(key="x")(a("hold"))])
+    assert (run.calls["b__2"].may_repeat, run.calls["b__2"].moved_value) == ("b", True)
+
+
+def test_an_open_child_does_not_stall_while_a_parallel_branch_can_reach_an_older_record() -> None:
+    child = pawl.workflow("child")
+    run = Execution(lambda: [pawl.spawn(lambda: a()), pawl.wait_for("go"), child()], strict=True)
+    run.end("a").end("go").run()
+    assert not run.run(lambda: [pawl.spawn(lambda: [pawl.sleep(1), a()]), pawl.wait_for("go"), child()]).fault
+    assert "older recorded call a," in run.run(lambda: [pawl.wait_for("go"), child()]).fault

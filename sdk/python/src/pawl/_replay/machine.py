@@ -696,7 +696,7 @@ class Machine:
         if record.kind in EFFECTS:
             self.unread[record] = promise
             if record.same_as:
-                self.matcher.possible_repeats.claimed.add(record.same_as)
+                self.matcher.claim(record.same_as)
             if record.unknown_outcome and self.strict:
                 self._repeats.add_unknown(promise)
         elif record.kind == SLEEP and record.outcome == COMPLETED:

@@ -11,6 +11,7 @@ from pawl._replay.exact import ExactIndex
 from pawl._replay.journal import Journal
 from pawl._replay.order import Order
 from pawl._replay.possible_repeats import PossibleRepeats
+from pawl._replay.reach import Reach
 from pawl._replay.records import (
     AGAIN,
     APPROVAL_PREFIX,
@@ -107,7 +108,9 @@ class Matcher:
         self.changed_registration = False  # A registration was matched by place.
         self.replies = Replies(dropped)
         self.skipped = SkippedRecords()
-        self.exact = ExactIndex(self.loaded, dropped)
+        self._reach = Reach()
+        self._repaired = False  # A loaded record has followed a retried failure.
+        self.exact = ExactIndex(self.loaded, dropped, self._reach)
         self.possible_repeats = PossibleRepeats(dropped)
         self._refused: dict[tuple[str, int, int], Record] = {}  # by name, kind and digest
         self._callback_ids: set[str] = set()  # of this run's handles
@@ -152,6 +155,12 @@ class Matcher:
                 journal.arrive(record.entry)
             self.loaded_entries = max(self.loaded_entries, record.entry)
         self._strays.sort(key=_rank)
+        if self._repaired:
+            self._reach.load(self.loaded)
+            self.possible_repeats.load(self.loaded)
+            for record in self.loaded:
+                if record.after_failure:
+                    self.exact.add_after_failure(record)
 
     def _add(self, record: Record, cleanup: bool) -> None:
         prefix = _prefix(record)
@@ -166,8 +175,7 @@ class Matcher:
             if record.retried and record.address:
                 self.possible_repeats.retried_in_branch = True
             if record.after_failure:
-                self.exact.add_after_failure(record)
-                self.possible_repeats.add(record)
+                self._repaired = True
                 return
         self._index(record)
         if not record.compensation and record.name.removeprefix("reply.") not in self._dropped:
@@ -201,6 +209,11 @@ class Matcher:
         if self._refused and call.strict and not call.conflict:
             return self._refused.get((call.name, call.kind, call.digest))
         return None
+
+    def claim(self, ref: str) -> None:
+        """Notes that an operator has given the result of a record to a delivered call."""
+        self.possible_repeats.claimed.add(ref)
+        self._reach.claim(ref)
 
     def unused_effects(self) -> list[Record]:
         """Returns the recorded steps, tasks and children that this run has not called, oldest first."""
@@ -237,7 +250,10 @@ class Matcher:
         if call.key and call.kind in KEYED:
             same, oldest = self.exact.with_key(call), None
         else:
-            same = self.exact.in_same_item(call) or self.exact.prefer_after_failure(call, same)
+            same = self.exact.prefer_after_failure(call, self.exact.in_same_item(call) or same)
+        if self._repaired and same is not None:
+            self._reach.use(same, has_key=bool(call.key) and call.key == same.key)
+            self.possible_repeats.use(same, call)
         if same is not None and same.after_failure:
             self.skipped.use(same, call)
             return same

@@ -89,6 +89,7 @@ class Call:
     repeats: str = ""  # the previous call with the same step key
     may_repeat: str = ""  # an unused record that may be the same work; see PossibleRepeats
     moved_value: bool = False
+    out_of_reach: str = ""  # an equal record that probably belongs to a later item; see Reach
     scope: Scope | None = None  # None if the branch is unknown
     joined: bool = False
     seen_failure: int = 0

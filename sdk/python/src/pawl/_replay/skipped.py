@@ -3,7 +3,7 @@
 import sys
 from collections.abc import Collection, Sequence
 
-from pawl._replay.records import CHILDREN, DROPPED, EFFECTS, INSTANT, REPLY, STEP, Call, Record, Stall
+from pawl._replay.records import CHILD, CHILDREN, DROPPED, EFFECTS, INSTANT, OPEN, REPLY, STEP, Call, Record, Stall
 from pawl._replay.scope import Address, Scope, encloses
 
 
@@ -17,6 +17,7 @@ class SkippedRecords:
         self.open_batches: set[Address] = set()  # those that may start more items
         self._unused: list[Record] = []  # may still contain used records
         self._protected: list[Record] = []  # the effects among them that new code must not skip
+        self._resumed: list[tuple[Record, Call]] = []  # the held calls and open children since the last verification
         self._scopes: dict[Address, Scope] = {}
         self._reached: dict[Address, int] = {}  # the highest id of a used record in each branch
         self._forked: dict[Address, int] = {}  # the last position at which each branch has opened a used branch
@@ -36,6 +37,8 @@ class SkippedRecords:
 
     def use(self, record: Record, call: Call) -> None:
         """Notes the progress of a branch. An error handler does not show that the code has passed earlier calls."""
+        if self.strict_function and (record.held or (record.kind == CHILD and record.outcome == OPEN)):
+            self._resumed.append((record, call))
         if call.kind in INSTANT or (call.handles_error and not call.handler):
             return
         self._reached[record.address] = max(self._reached.get(record.address, 0), record.id)
@@ -44,12 +47,14 @@ class SkippedRecords:
             self._forked[parent] = max(self._forked.get(parent, 0), level.opened_after)
 
     def verify(self, effects: Sequence[Call], last_id: int) -> None:
-        """Raises Stall unless the run may send its new effects and its failure."""
-        if effects and self._protected:
+        """Raises Stall unless the run may send its new effects and its failure, and continue its open calls."""
+        resumed, self._resumed = self._resumed, []
+        if (effects or resumed) and self._protected:
             self._protected = [record for record in self._protected if record.future is None]
             for record in self._protected:
                 if record.id <= last_id:
                     self._verify_effects(record, effects)
+                    self._verify_resumed(record, resumed)
         if self.failure:
             self._unused = [record for record in self._unused if record.future is None]
             for record in self._unused:
@@ -73,6 +78,19 @@ class SkippedRecords:
                     f"{subject} makes the new call {call.ref}, but has not used the recorded call {record.ref}, whose "
                     f'effect it may repeat; guard the change with pawl.since, or add dropped=["{record.name}"] to the '
                     "function if both should take effect"
+                )
+
+    def _verify_resumed(self, skipped: Record, resumed: Sequence[tuple[Record, Call]]) -> None:
+        """Raises Stall if the work of a skipped record may have moved into a later call that has not finished."""
+        waiting = self._waiting_branch(skipped)
+        passed = self._reached.get(waiting, 0) > skipped.id
+        for record, call in resumed:
+            moved = call.kind in CHILDREN or (skipped.kind in CHILDREN and bool(call.strict))
+            if skipped.id < record.id and (encloses(waiting, call.address) or (moved and passed)):
+                raise Stall(
+                    f"the strict function continues {record.ref}, but has not used the older recorded call "
+                    f"{skipped.ref}, whose effect it may repeat; guard the change with pawl.since, or add "
+                    f'dropped=["{skipped.name}"] to the function if its work has not moved into {record.name}'
                 )
 
     def _waiting_branch(self, record: Record) -> Address:
