@@ -10,13 +10,13 @@ import (
 // All items of an ordinary loop share one branch, so a repaired item could use the record of a later item's equal call.
 // The later item has called the retried step first. That record is a gate for the records that follow it.
 
-// linkGates sets the gate of each optional record.
+// linkGates sets the gate of each optional record, and finds the messages that an error handler has consumed.
 func (m *Machine) linkGates() {
-	retried := make(map[groupKey]bool)
+	retried, retriedKeys := make(map[groupKey]bool), make(map[stepKey]bool)
 	var finished []*record
 	for _, r := range m.loaded {
 		if r.Retried && isEffect(r.Kind) {
-			retried[groupKey{r.Name, r.Kind}] = true
+			retried[groupKey{r.Name, r.Kind}], retriedKeys[stepKey{r.Name, r.Key}] = true, r.Key != ""
 		}
 		if r.Entry != 0 && (r.AfterFailure || r.Retried) {
 			finished = append(finished, r)
@@ -24,14 +24,16 @@ func (m *Machine) linkGates() {
 	}
 	// The calls of an item that an earlier retry has repaired follow it only in the journal.
 	slices.SortFunc(finished, func(a, b *record) int { return cmp.Compare(a.Entry, b.Entry) })
-	markers := make(map[string]*record)
+	markers := make(map[string][]*record)
 	for _, r := range finished {
 		path := pathKey(r.Branch)
 		if !r.Retried && (isEffect(r.Kind) || WaitsForMessage(r.Kind)) {
-			r.gate = markers[path]
+			r.gate = newestMarker(markers, path, r)
+			// A wait that was open at the retry has received its message afterwards.
+			r.consumed = r.Handler && WaitsForMessage(r.Kind) && r.Outcome == apiv1.RecordedCall_COMPLETED && (r.gate == nil || !r.gate.Retried)
 		}
-		if retried[groupKey{r.Name, r.Kind}] && (r.Retried || !r.Handler) {
-			markers[path] = r
+		if retried[groupKey{r.Name, r.Kind}] && (r.Retried || !r.Handler && !retriedKeys[stepKey{r.Name, r.Key}]) {
+			markers[path] = append(markers[path], r)
 		}
 	}
 	for i, r := range m.loaded[1:] {
@@ -39,6 +41,18 @@ func (m *Machine) linkGates() {
 			id.callback = r
 		}
 	}
+}
+
+// newestMarker returns the last marker that was called before r, in the innermost branch of its path that has one, or nil.
+func newestMarker(markers map[string][]*record, path string, r *record) *record {
+	for end := len(path); end >= 0; end -= levelBytes {
+		for _, marker := range slices.Backward(markers[path[:end]]) {
+			if marker.place < r.place {
+				return marker
+			}
+		}
+	}
+	return nil
 }
 
 // pass notes that the run has reached a record, which opens its gate and the gate that it is.
@@ -53,7 +67,7 @@ func (r *record) inReach(call *apiv1.NewCall) bool {
 	switch {
 	case r.callback != nil:
 		return r.callback.inReach(call)
-	case WaitsForMessage(r.Kind) && r.Handler && r.Outcome == apiv1.RecordedCall_COMPLETED: // Its message was meant for the handler.
+	case r.consumed:
 		return false
 	}
 	return r.gate == nil || r.gate.passed || isEffect(r.Kind) && r.Key != "" && r.Key == call.Key

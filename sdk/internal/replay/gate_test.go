@@ -146,3 +146,44 @@ func TestStrictFunctionStallsIfAStepMayHaveMovedIntoItsOpenChild(t *testing.T) {
 		e.want(e.start(e.script("child")), "")
 	})
 }
+
+func TestGateCoversTheBranchesOfAnItem(t *testing.T) {
+	bubble(t, func(t *testing.T, e *execution) {
+		body := e.loop(2, func() (result string) {
+			e.Wait(e.spawn(func() { result = e.approve() }))
+			return result
+		})
+		e.start(body)
+		e.finishOpenCalls("0")
+		e.retry()
+		e.start(body)
+		e.want(e.complete("a"), "go__2")
+	})
+}
+
+func TestLaterItemIsNoGateForAnUnawaitedCall(t *testing.T) {
+	bubble(t, func(t *testing.T, e *execution) {
+		body := e.script("a:0 a:1 &b a:2")
+		e.start(body)
+		e.fail("a")
+		e.run()
+		e.complete("a__2")
+		e.record("a__3")
+		e.record("b")
+		e.retry()
+		e.start(body)
+		e.want(e.complete("a"), "return")
+	})
+}
+
+func TestHandlerWaitThatWasOpenKeepsItsSignal(t *testing.T) {
+	bubble(t, func(t *testing.T, e *execution) {
+		e.runToSignal("a go")
+		e.find("a").Outcome, e.find("go").Handler = apiv1.RecordedCall_FAILED, true
+		e.retry()
+		e.start(e.script("a go b"))
+		e.complete("a")
+		e.want(e.complete("go"), "b")
+		e.want(e.start(e.script("a go b")), "")
+	})
+}

@@ -79,7 +79,7 @@ func (m *Machine) addCandidate(r *record, path []*apiv1.BranchLevel) {
 // useOptional notes that f has used an optional record.
 func (m *Machine) useOptional(f *Future, r *record) {
 	m.removeCandidate(r)
-	anonymous := r.Kind == kindValue && r.Name == "uuid" || WaitsForMessage(r.Kind) || isEffect(r.Kind) && r.Key == "" && !r.Retried
+	anonymous := r.Kind == kindValue && r.Name == "uuid" || WaitsForMessage(r.Kind) || isEffect(r.Kind) && r.Key == "" && !r.Retried && !r.Handler
 	if anonymous && r.user != nil {
 		path := pathKey(f.call.Branch)
 		m.users[path] = append(m.users[path], r.user)

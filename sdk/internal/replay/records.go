@@ -55,6 +55,7 @@ type record struct {
 	// These fields are set only after a retry.
 	gate     *record // must be passed before a call can use this record; see linkGates
 	passed   bool
+	consumed bool    // the wait has received a message for an error handler
 	callback *record // for a CallbackID: the callback that it identifies
 	user     *record // the next optional effect in the branch, which has probably received the result
 }
