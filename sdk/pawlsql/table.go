@@ -5,9 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
-	"time"
 
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/internal/txcontext"
@@ -15,7 +13,8 @@ import (
 
 // All SDKs share this table. The result is NULL while the step runs, and empty if a compensation has blocked the key.
 const (
-	createTable = `CREATE TABLE IF NOT EXISTS pawl_steps (key TEXT PRIMARY KEY, result TEXT, created TIMESTAMPTZ NOT NULL DEFAULT CURRENT_TIMESTAMP)`
+	createTable = `CREATE TABLE pawl_steps (key TEXT PRIMARY KEY, result TEXT, created TIMESTAMPTZ NOT NULL DEFAULT CURRENT_TIMESTAMP)`
+	createIndex = `CREATE INDEX IF NOT EXISTS pawl_steps_created ON pawl_steps (created)`
 	insertKey   = `INSERT INTO %s (key, result) VALUES ($1, $2) ON CONFLICT (key) DO NOTHING`
 	// An UPDATE would take predicate locks, which make unrelated serializable steps conflict.
 	storeResult = `INSERT INTO %s (key, result) VALUES ($1, $2) ON CONFLICT (key) DO UPDATE SET result = excluded.result`
@@ -27,33 +26,45 @@ var (
 	errBlocked = pawl.Terminal(errors.New("the call cannot commit, because its compensation has already run"))
 )
 
-// Install creates the table pawl_steps if it does not exist. Several processes may call it at the same time.
+// Install creates the table pawl_steps if it does not exist, and checks that the role has the privileges that steps
+// need. If the table is in the search_path, Install runs no DDL. Several processes may call it at the same time.
 func Install(ctx context.Context, db *sql.DB) error {
-	// In PostgreSQL, the loser of two concurrent CREATE TABLE IF NOT EXISTS statements gets a duplicate error.
-	lostRace := func(err error) bool {
-		return isConflict(err) || slices.Contains([]string{"23505", "42P07", "42710"}, sqlState(err))
-	}
-	return retry(ctx, lostRace, func() error {
-		if _, err := db.ExecContext(ctx, createTable); err != nil {
-			return fmt.Errorf("create pawl_steps: %w", err)
+	return retry(ctx, isConflict, func() error {
+		t, err := findExistingTable(ctx, db)
+		if err != nil {
+			return err
 		}
-		return nil
+		// Even CREATE TABLE IF NOT EXISTS would need the CREATE privilege.
+		if t.name != "" {
+			return t.require(stepPrivileges...)
+		}
+		// This error does not matter if another process has created the table.
+		createErr := create(ctx, db)
+		if t, err = findExistingTable(ctx, db); err != nil {
+			return err
+		}
+		if t.name != "" || createErr == nil {
+			return t.require(stepPrivileges...)
+		}
+		if t.postgres {
+			return fmt.Errorf("%w (CREATE TABLE failed: %w)", t.require(), createErr)
+		}
+		return fmt.Errorf("create pawl_steps: %w", createErr)
 	})
 }
 
-// Prune deletes the keys that are older than olderThan, and returns their number. A call whose key was deleted can
-// commit again, so olderThan must exceed the duration of the longest execution plus the retention period.
-func Prune(ctx context.Context, db *sql.DB, olderThan time.Duration) (int64, error) {
-	if olderThan <= 0 {
-		return 0, fmt.Errorf("prune pawl_steps: olderThan is %s; it must be positive", olderThan)
-	}
-	// PostgreSQL parses this literal as a time, and SQLite compares it as text.
-	cutoff := time.Now().Add(-olderThan).UTC().Format(time.DateTime)
-	result, err := db.ExecContext(ctx, "DELETE FROM pawl_steps WHERE created < '"+cutoff+"+00'")
+func create(ctx context.Context, db *sql.DB) error {
+	tx, err := db.BeginTx(ctx, nil)
 	if err != nil {
-		return 0, fmt.Errorf("prune pawl_steps: %w", err)
+		return err
 	}
-	return result.RowsAffected()
+	defer func() { _ = tx.Rollback() }() // It fails only if the transaction or the connection has already ended.
+	for _, statement := range []string{createTable, createIndex} {
+		if _, err := tx.ExecContext(ctx, statement); err != nil {
+			return err
+		}
+	}
+	return tx.Commit()
 }
 
 // Committed reports whether the call that this compensation undoes has committed. If it has not, Committed blocks
@@ -62,12 +73,22 @@ func Prune(ctx context.Context, db *sql.DB, olderThan time.Duration) (int64, err
 //
 // Only a transactional step stores its key. Committed therefore returns a terminal error instead of false unless the
 // program declares such a step with this compensation, and no other kind of step with it.
+//
+// Committed uses the transaction's initial role. Do not run other statements on tx concurrently with it.
 func Committed(ctx context.Context, tx Tx) (bool, error) {
 	attempt, _ := pawl.AttemptOf(ctx)
 	if attempt.CompensatedKey == "" {
 		return false, pawl.Terminal(errors.New("pawlsql.Committed works only in a compensation that is declared with pawl.CompensatedBy"))
 	}
-	_, stored, err := claim(ctx, tx, attempt.CompensatedKey, sql.NullString{Valid: true})
+	t := table{name: "pawl_steps"}
+	if step, ok := tx.(stepTx); ok {
+		t = step.table
+	}
+	var stored string
+	err := t.withInitialRole(ctx, tx, func() (err error) {
+		_, stored, err = claim(ctx, tx, t.name, attempt.CompensatedKey, sql.NullString{Valid: true})
+		return err
+	})
 	if err != nil || stored != "" {
 		return stored != "", err
 	}
@@ -84,7 +105,14 @@ func runOnce(ctx context.Context, db DB, key string, body func(Tx) (string, erro
 		return "", fmt.Errorf("begin the transaction: %w", err)
 	}
 	defer func() { _ = tx.Rollback() }() // It fails only if the transaction or the connection has already ended.
-	claimed, stored, err := claim(ctx, tx, key, sql.NullString{})
+	t, err := findTable(ctx, tx)
+	if err != nil {
+		return "", err
+	}
+	if err := t.require(stepPrivileges...); err != nil {
+		return "", err
+	}
+	claimed, stored, err := claim(ctx, tx, t.name, key, sql.NullString{})
 	if err != nil || stored != "" {
 		return stored, err
 	}
@@ -95,11 +123,7 @@ func runOnce(ctx context.Context, db DB, key string, body func(Tx) (string, erro
 	if _, err := tx.ExecContext(ctx, "SAVEPOINT pawl_step"); err != nil {
 		return "", fmt.Errorf("create a savepoint: %w", err)
 	}
-	table, err := findTable(ctx, tx)
-	if err != nil {
-		return "", fmt.Errorf("find the schema of pawl_steps: %w", err)
-	}
-	result, err := body(stepTx{tx, table})
+	result, err := body(stepTx{tx, t})
 	if err != nil {
 		return "", err
 	}
@@ -109,7 +133,11 @@ func runOnce(ctx context.Context, db DB, key string, body func(Tx) (string, erro
 		}
 		return "", fmt.Errorf("release the savepoint: %w", err)
 	}
-	if _, err := tx.ExecContext(ctx, fmt.Sprintf(storeResult, table), key, result); err != nil {
+	err = t.withInitialRole(ctx, tx, func() error {
+		_, err := tx.ExecContext(ctx, fmt.Sprintf(storeResult, t.name), key, result)
+		return err
+	})
+	if err != nil {
 		return "", fmt.Errorf("store the result: %w", err)
 	}
 	if err := tx.Commit(); err != nil {
@@ -119,11 +147,7 @@ func runOnce(ctx context.Context, db DB, key string, body func(Tx) (string, erro
 }
 
 // claim inserts a key, or returns its stored result. It waits while another open transaction holds the key.
-func claim(ctx context.Context, tx Tx, key string, result sql.NullString) (claimed bool, stored string, err error) {
-	table := "pawl_steps"
-	if step, ok := tx.(stepTx); ok {
-		table = step.table
-	}
+func claim(ctx context.Context, tx Tx, table, key string, result sql.NullString) (claimed bool, stored string, err error) {
 	inserted, err := tx.ExecContext(ctx, fmt.Sprintf(insertKey, table), key, result)
 	if err != nil && isConflict(err) {
 		return false, "", fmt.Errorf("insert into pawl_steps (with SQLite, set busy_timeout): %w", err)
@@ -147,15 +171,5 @@ func claim(ctx context.Context, tx Tx, key string, result sql.NullString) (claim
 // The body may change search_path, so later statements use the qualified name of the table.
 type stepTx struct {
 	Tx
-	table string
-}
-
-// findTable returns the name of pawl_steps, which includes the schema in PostgreSQL.
-func findTable(ctx context.Context, tx Tx) (name string, err error) {
-	// database/sql does not report the dialect. SQLite treats an unknown type as numeric, so this cast returns 0.
-	if err := tx.QueryRowContext(ctx, "SELECT CAST('pawl_steps' AS regclass)").Scan(&name); err != nil || name == "0" {
-		return "pawl_steps", err
-	}
-	err = tx.QueryRowContext(ctx, "SELECT relnamespace::regnamespace || '.pawl_steps' AS name FROM pg_class WHERE oid = 'pawl_steps'::regclass").Scan(&name)
-	return name, err
+	table table
 }
