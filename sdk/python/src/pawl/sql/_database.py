@@ -14,7 +14,7 @@ from sqlalchemy import Engine, SingletonThreadPool, StaticPool
 from sqlalchemy.orm import Session
 
 from pawl._targets import Step
-from pawl.sql import _call, _lease, _table
+from pawl.sql import _call, _lease, _prune, _table
 
 if TYPE_CHECKING:  # The import needs greenlet, which a sync application may not have.
     from sqlalchemy.ext.asyncio import AsyncEngine, AsyncSession
@@ -86,18 +86,27 @@ class Database:
         return declared
 
     def install(self) -> None:
-        """Creates the table pawl_steps if it does not exist. Several processes may call it at the same time."""
+        """Creates the table pawl_steps if it does not exist. Several processes may call it at the same time.
+
+        If the table is in the search_path, no DDL runs, so the role does not need the CREATE privilege.
+
+        Raises:
+            PawlError: The role lacks a privilege that steps need.
+            sqlalchemy.exc.DBAPIError: The table is missing and cannot be created.
+        """
         with self._engine.connect() as connection:
             _table.install(connection)
 
     def prune(self, older_than: timedelta) -> int:
         """Deletes old keys, and returns their number. A call whose key was deleted can commit again.
 
+        Each transaction deletes at most 1,000 keys.
+
         Args:
             older_than: The minimum age. It must exceed the duration of the longest execution plus the retention period.
         """
-        with self._engine.begin() as connection:
-            return _table.prune(connection, older_than)
+        with self._engine.connect() as connection:
+            return _prune.prune(connection, older_than)
 
     def committed(self, tx: Session) -> bool:
         """Reports whether the call that this compensation undoes has committed.
@@ -166,8 +175,8 @@ class AsyncDatabase:
 
     async def prune(self, older_than: timedelta) -> int:
         """Like `Database.prune`."""
-        async with self._engine.begin() as connection:
-            return await connection.run_sync(_table.prune, older_than)
+        async with self._engine.connect() as connection:
+            return await connection.run_sync(_prune.prune, older_than)
 
     async def committed(self, tx: AsyncSession) -> bool:
         """Like `Database.committed`."""

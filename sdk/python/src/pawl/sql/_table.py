@@ -2,37 +2,26 @@
 
 import random
 from collections.abc import Iterator
-from datetime import UTC, datetime, timedelta
 
-from sqlalchemy import Connection, TextClause, text
+from sqlalchemy import Connection, text
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.orm import Session
 
 from pawl._errors import Terminal
 from pawl._targets import compensated_steps
 from pawl._worker.attempt import attempt
-from pawl.sql import _lease
+from pawl.sql import _catalog, _lease
 
-# All SDKs share this table. The result is NULL while the step runs, and empty if a compensation has blocked the key.
-_CREATE = text(
-    "CREATE TABLE IF NOT EXISTS pawl_steps"
-    " (key TEXT PRIMARY KEY, result TEXT, created TIMESTAMPTZ NOT NULL DEFAULT CURRENT_TIMESTAMP)"
-)
-_INSERT = "INSERT INTO {} (key, result) VALUES (:key, :result) ON CONFLICT (key)"
+_INSERT = "INSERT INTO {table} (key, result) VALUES (:key, :result) ON CONFLICT (key)"
 _CLAIM = f"{_INSERT} DO NOTHING"
 # An UPDATE would take predicate locks, which make unrelated serializable steps conflict.
 _STORE = f"{_INSERT} DO UPDATE SET result = excluded.result"
-_READ = "SELECT result FROM {} WHERE key = :key"
-# The body may change search_path, so later statements use the qualified name of the table.
-_FIND = text(
-    "SELECT relnamespace::regnamespace || '.pawl_steps' AS name FROM pg_class WHERE oid = 'pawl_steps'::regclass"
-)
+_READ = "SELECT result FROM {table} WHERE key = :key"
 
 _MAX_RETRIES = 10  # The delays add up to at most a second. The step's own retries handle longer contention.
 _MAX_CAUSES = 16
 _CONFLICTS = {"40001", "40P01", "SQLITE_BUSY", "SQLITE_BUSY_RECOVERY", "SQLITE_BUSY_SNAPSHOT"}
 _MISSING_SAVEPOINT = {"25P01", "3B001", "SQLITE_ERROR"}
-_INSTALL_LOCK = int.from_bytes(b"pawlstep")
 _ENDED = "the step ended its own transaction, so its writes may be incomplete; remove COMMIT and ROLLBACK from the step"
 
 
@@ -55,30 +44,21 @@ def configure(connection: Connection, isolation: str | None = None) -> None:
 
 def install(connection: Connection) -> None:
     configure(connection)
-    if connection.dialect.name == "postgresql":  # Concurrent CREATE TABLE IF NOT EXISTS statements can fail.
-        connection.exec_driver_sql(f"SELECT pg_advisory_xact_lock({_INSTALL_LOCK})")
-    connection.execute(_CREATE)
-    connection.commit()
-
-
-def prune(connection: Connection, older_than: timedelta) -> int:
-    if not isinstance(older_than, timedelta) or older_than <= timedelta():
-        raise ValueError(f"older_than is {older_than!r}; it must be a positive timedelta")
-    # PostgreSQL parses this literal as a time, and SQLite compares it as text.
-    cutoff = f"'{datetime.now(UTC) - older_than:%Y-%m-%d %H:%M:%S}+00'"
-    return connection.exec_driver_sql(f"DELETE FROM pawl_steps WHERE created < {cutoff}").rowcount
+    _catalog.install(connection)
 
 
 def begin(tx: Session, key: str) -> str | None:
     """Returns the stored result of a key, or None if the body must run."""
-    if (stored := _claim(tx, key, None)) == "":
+    # SQLite has no lookup, because a transaction that has read cannot wait for the write lock.
+    table = _catalog.find(tx.connection()) if tx.connection().dialect.name == "postgresql" else _catalog.Table()
+    table.require(*_catalog.STEP_PRIVILEGES)
+    tx.info["pawl_steps"] = table
+    if (stored := _claim(tx.connection(), table, key, None)) == "":
         raise Terminal("the call cannot commit, because its compensation has already run")
     if stored is None:
         if getattr(tx.connection().connection.driver_connection, "in_transaction", None) is False:
             tx.execute(text("DELETE FROM pawl_steps WHERE key = :key"), {"key": key})
             raise Terminal("the SQLite connection is in autocommit mode; remove autocommit from connect_args")
-        if tx.connection().dialect.name == "postgresql":
-            tx.info["pawl_steps"] = tx.scalar(_FIND)
         tx.execute(text("SAVEPOINT pawl_step"))  # It disappears if the body runs COMMIT or ROLLBACK.
     return stored
 
@@ -90,7 +70,9 @@ def commit(tx: Session, key: str, result: str) -> None:
         if _MISSING_SAVEPOINT.isdisjoint(_codes(error)):
             raise
         raise Terminal(_ENDED) from None
-    tx.execute(_qualified(tx, _STORE), {"key": key, "result": result})
+    connection, table = tx.connection(), _table_of(tx)
+    with table.initial_role(connection):
+        connection.execute(table.statement(_STORE), {"key": key, "result": result})
     _lease.check()
     Session.commit(tx)
 
@@ -98,8 +80,10 @@ def commit(tx: Session, key: str, result: str) -> None:
 def committed(tx: Session) -> bool:
     if not (key := attempt().compensated_key):
         raise Terminal("committed works only in a compensation that is declared on its step")
-    if _claim(tx, key, ""):
-        return True
+    connection, table = tx.connection(), _table_of(tx)
+    with table.initial_role(connection):
+        if _claim(connection, table, key, ""):
+            return True
     # A missing key proves a rollback only if the step writes its key.
     steps = compensated_steps.get(attempt().step, {})
     if plain := [name for name, step in steps.items() if not step._transactional]:
@@ -111,17 +95,23 @@ def committed(tx: Session) -> bool:
     return False
 
 
-def _claim(tx: Session, key: str, result: str | None) -> str | None:
+def _claim(connection: Connection, table: _catalog.Table, key: str, result: str | None) -> str | None:
     """Inserts a key, or returns its stored result. It waits while another open transaction holds the key."""
-    if tx.connection().execute(_qualified(tx, _CLAIM), {"key": key, "result": result}).rowcount == 1:
-        return None
-    if (stored := tx.execute(_qualified(tx, _READ), {"key": key}).scalar_one()) is None:
+    try:
+        if connection.execute(table.statement(_CLAIM), {"key": key, "result": result}).rowcount == 1:
+            return None
+    except DBAPIError as error:
+        if "no such table: pawl_steps" in str(error.orig):
+            error.add_detail(table.explain_absence())
+        raise
+    if (stored := connection.execute(table.statement(_READ), {"key": key}).scalar_one()) is None:
         raise Terminal(_ENDED)
     return str(stored)
 
 
-def _qualified(tx: Session, statement: str) -> TextClause:
-    return text(statement.format(tx.info.get("pawl_steps", "pawl_steps")))
+def _table_of(tx: Session) -> _catalog.Table:
+    table: _catalog.Table = tx.info.get("pawl_steps", _catalog.Table())
+    return table
 
 
 def retry_delay(error: Exception, retries: int) -> float | None:
