@@ -7,38 +7,39 @@ import { type Duration, toMillis } from './duration.js'
 import { messageOf, Terminal } from './errors.js'
 import { parse, stringify } from './json.js'
 import { decode, encode, type Schema } from './payload.js'
+import {
+  findTable,
+  install,
+  prune,
+  type Queryable,
+  requirePrivileges,
+  stepPrivileges,
+  type Table,
+} from './postgres-table.js'
 import { type Declaration, spec, stepsUndoneBy } from './spec.js'
 import { currentStep } from './step-scope.js'
 import type { InputOf, MustBeJson, OutputOf, Result } from './types.js'
 import { validated } from './validation.js'
 import { CodeMismatch } from './worker/step-run.js'
 
-// All SDKs share this table. The result is NULL while the step runs, and empty if a compensation has blocked the key.
-const createTable = `CREATE TABLE IF NOT EXISTS pawl_steps
-  (key TEXT PRIMARY KEY, result TEXT, created TIMESTAMPTZ NOT NULL DEFAULT CURRENT_TIMESTAMP)`
+export type { Queryable }
+
 const insert = (table: string) => `INSERT INTO ${table} (key, result) VALUES ($1, $2) ON CONFLICT (key)`
-// The body may change search_path, so later statements use the qualified name of the table.
-const findTable = `SELECT relnamespace::regnamespace || '.pawl_steps' AS name
-  FROM pg_class WHERE oid = 'pawl_steps'::regclass`
-const tables = new WeakMap<Queryable, string>()
+const setLocalRole = `SELECT set_config('role', $1, true)`
+/** The open transaction of each tx that a body has received. */
+const transactions = new WeakMap<Queryable, Transaction>()
 
 /** The delays between retries add up to at most a second. The step's own retries handle longer contention. */
 const maxRetries = 10
 const maxCauses = 16
 /** The SQLSTATE codes of a serialization failure and a deadlock. */
 const conflicts = ['40001', '40P01']
-/** The loser of two concurrent CREATE TABLE IF NOT EXISTS statements gets one of these codes. */
-const duplicates = ['23505', '42P07', '42710']
 const missingSavepoint = ['25P01', '3B001']
 const isolationLevels = ['READ COMMITTED', 'REPEATABLE READ', 'SERIALIZABLE'] as const
 const transactionControl = /^\s*(begin|start|commit|end|abort|rollback(?!(\s+\w+)?\s+to\b))\b/i
+const overlapped = 'the step has changed its role, so it must await committed before it runs another query or returns'
 const ended =
   'the step ended its own transaction, so its writes may be incomplete; remove COMMIT and ROLLBACK from the step'
-
-/** The query method of a pg pool or client. */
-export interface Queryable {
-  query(text: string, values?: unknown[]): Promise<{ rowCount: number | null; rows: Record<string, unknown>[] }>
-}
 
 /** The methods of pg.Pool that the SDK uses. */
 export interface Pool extends Queryable {
@@ -91,11 +92,15 @@ export interface Database<Tx> {
     options: TransactionOptions,
     body: ((tx: Tx, input: In) => Out) & MustBeJson<In> & MustBeJson<Awaited<Out>>,
   ): Step<In, Result<Awaited<Out>>>
-  /** Creates the table pawl_steps if it does not exist. Several processes may call it at the same time. */
+  /**
+   * Creates the table pawl_steps if it does not exist, and checks that the role has the privileges that steps need. If
+   * the table is in the search_path, no DDL runs. Several processes may call it at the same time.
+   */
   install(): Promise<void>
   /**
    * Deletes the keys that are older than olderThan, and returns their number. A call whose key was deleted can commit
-   * again, so olderThan must exceed the duration of the longest execution plus the retention period.
+   * again, so olderThan must exceed the duration of the longest execution plus the retention period. Each transaction
+   * deletes at most 1,000 keys.
    */
   prune(olderThan: Duration): Promise<number>
   /**
@@ -105,6 +110,13 @@ export interface Database<Tx> {
    * @throws `Terminal` if no commit is recorded and the call may belong to a step that is not transactional.
    */
   committed(tx: Tx): Promise<boolean>
+}
+
+interface Transaction {
+  client: Queryable
+  table: Table
+  /** True while the SDK has replaced the body's role with the initial one. */
+  roleSwitched: boolean
 }
 
 type Body = (tx: Queryable, input: unknown) => unknown
@@ -119,19 +131,20 @@ export function database<P extends Pool>(pool: P): Database<Pick<P, 'query'>> {
     rest.length === 1 ? declareStep(pool, name, {}, ...rest) : declareStep(pool, name, ...rest)
   return {
     step: declare as Database<Pick<P, 'query'>>['step'],
-    async install() {
-      await retry(duplicates, () => pool.query(createTable))
-    },
+    install: () => install(pool),
     async prune(olderThan) {
       const millis = toMillis(olderThan)
       if (millis <= 0) throw new RangeError(`olderThan is ${olderThan}; it must be positive`)
-      const query = 'DELETE FROM pawl_steps WHERE created < now() - make_interval(secs => $1)'
-      return (await pool.query(query, [millis / 1000])).rowCount ?? 0
+      return prune(pool, millis / 1000)
     },
     async committed(tx) {
       const key = attempt().compensatedKey
       if (!key) throw new Terminal('committed works only in a compensation that is declared on its step')
-      if (await claim(tx, key, '')) return true
+      const open = transactions.get(tx)
+      const stored = open
+        ? withInitialRole(open, () => claim(open.client, open.table.name, key, ''))
+        : claim(tx, 'pawl_steps', key, '')
+      if (await stored) return true
       checkUndoesTransactions(attempt().step)
       return false
     },
@@ -231,34 +244,61 @@ async function transaction<T>(
 
 /** Runs the body and stores its result, unless the key already has a result. */
 async function runOnce(client: Queryable, key: string, body: (tx: Queryable) => Promise<string>): Promise<string> {
-  const stored = await claim(client, key, null)
+  const table = await findTable(client)
+  requirePrivileges(table, stepPrivileges)
+  const stored = await claim(client, table.name, key, null)
   if (stored === '') throw new Terminal('the call cannot commit, because its compensation has already run')
   if (stored) return stored
   // The savepoint disappears if the body runs COMMIT or ROLLBACK in a form that transactionControl does not match.
   await client.query('SAVEPOINT pawl_step')
   let running = true
-  const query = (...args: Parameters<Queryable['query']>) => {
+  const whileRunning = (...args: Parameters<Queryable['query']>) => {
     if (!running) throw new TypeError('the transaction has ended; await every query before the step returns')
-    if (transactionControl.test((args[0] as { text?: string }).text ?? args[0])) {
-      throw new Terminal('a transactional step cannot begin, commit or roll back; return or throw instead')
-    }
     return client.query(...args)
   }
+  const open: Transaction = { client: { query: whileRunning }, table, roleSwitched: false }
+  const query = (...args: Parameters<Queryable['query']>) => {
+    if (running && open.roleSwitched) throw new TypeError(overlapped)
+    if (running && transactionControl.test((args[0] as { text?: string }).text ?? args[0])) {
+      throw new Terminal('a transactional step cannot begin, commit or roll back; return or throw instead')
+    }
+    return whileRunning(...args)
+  }
   const tx = { query }
-  const table = String((await client.query(findTable)).rows[0]?.name)
-  tables.set(tx, table)
+  transactions.set(tx, open)
   const result = await body(tx).finally(() => (running = false))
+  if (open.roleSwitched) throw new TypeError(overlapped)
   await client.query('RELEASE SAVEPOINT pawl_step').catch((error: unknown) => {
     throw hasCode(error, missingSavepoint) ? new Terminal(ended) : error
   })
   // An UPDATE would take predicate locks, which make unrelated serializable steps conflict.
-  await client.query(`${insert(table)} DO UPDATE SET result = excluded.result`, [key, result])
+  const store = `${insert(table.name)} DO UPDATE SET result = excluded.result`
+  await withInitialRole({ ...open, client }, () => client.query(store, [key, result]))
+  return result
+}
+
+/**
+ * Calls run under the role that found the table. It then restores the role that the body has set, because later
+ * statements and deferred triggers must not gain the worker's privileges.
+ */
+async function withInitialRole<T>(open: Transaction, run: () => Promise<T>): Promise<T> {
+  const { client, table } = open
+  const role = (await client.query(`SELECT current_setting('role') AS role`)).rows[0]?.role
+  if (role === table.role) return run()
+  if (open.roleSwitched) throw new TypeError(overlapped)
+  open.roleSwitched = true
+  const restore = () => client.query(setLocalRole, [role]).finally(() => (open.roleSwitched = false))
+  await client.query(setLocalRole, [table.role])
+  const result = await run().catch(async (error: unknown) => {
+    await restore().catch(() => {}) // An aborted transaction refuses this and every later statement.
+    throw error
+  })
+  await restore()
   return result
 }
 
 /** Inserts a key, or returns its stored result. It waits while another open transaction holds the key. */
-async function claim(tx: Queryable, key: string, result: string | null): Promise<string | undefined> {
-  const table = tables.get(tx) ?? 'pawl_steps'
+async function claim(tx: Queryable, table: string, key: string, result: string | null): Promise<string | undefined> {
   if ((await tx.query(`${insert(table)} DO NOTHING`, [key, result])).rowCount === 1) return undefined
   const [row] = (await tx.query(`SELECT result FROM ${table} WHERE key = $1`, [key])).rows
   if (!row) throw new Error('the stored result was deleted from pawl_steps')
