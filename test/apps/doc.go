@@ -18,6 +18,10 @@
 //	checkpoint         Saves a checkpoint value.
 //	heartbeat          Reports progress, and fails if the body can read the checkpoint that middleware saved.
 //	recurse            Calls the step book.
+//	committed          Fails unless the compensated call has committed.
+//	overlap            Runs queries while it calls committed. Only TypeScript has it.
 //	commit             Commits with the usual API of the library. Go has none.
 //	fail               Returns an error.
+//
+// With the argument "install", a worker exits after it has installed the table.
 package apps

@@ -20,11 +20,6 @@ import (
 func TestTransactionalSteps(t *testing.T) {
 	t.Parallel()
 	server := startPostgres(t)
-	commands := map[string][]string{
-		"go":         {"../../bin/transactions-worker"},
-		"python":     {installed(t, "python"), "programs/python/worker.py"},
-		"typescript": {"node", "programs/typescript/dist/worker.js"},
-	}
 	for _, name := range []string{"go postgresql", "go sqlite", "typescript postgresql",
 		"python postgresql+psycopg", "python postgresql+asyncpg", "python sqlite", "python sqlite+aiosqlite"} {
 		t.Run(name, func(t *testing.T) {
@@ -39,7 +34,7 @@ func TestTransactionalSteps(t *testing.T) {
 			}
 			execute(t, s.db, "CREATE TABLE entries (execution TEXT)")
 			s.client, address = startPawl(t)
-			s.newWorker = func() { s.worker = startWorker(t, commands[language], url, address) }
+			s.newWorker = func() { s.worker = startWorker(t, workerCommand(t, language), url, address) }
 			s.newWorker()
 
 			s.failuresRollBack()
@@ -48,6 +43,7 @@ func TestTransactionalSteps(t *testing.T) {
 			s.compensationSeesTheOutcome()
 			s.checkpointValuesAreRefused()
 			s.pruneDeletesOnlyOldKeys()
+			s.pruneDeletesSeveralBatches()
 			if s.postgres {
 				s.serializationFailuresAreRetried()
 				s.lostLeaseRollsBack()
@@ -58,6 +54,14 @@ func TestTransactionalSteps(t *testing.T) {
 			s.overlappingAttemptsCommitOnce()
 		})
 	}
+}
+
+func workerCommand(t *testing.T, language string) []string {
+	return map[string][]string{
+		"go":         {"../../bin/transactions-worker"},
+		"python":     {installed(t, "python"), "programs/python/worker.py"},
+		"typescript": {"node", "programs/typescript/dist/worker.js"},
+	}[language]
 }
 
 func (s *scenario) failuresRollBack() {
@@ -173,6 +177,27 @@ func (s *scenario) pruneDeletesOnlyOldKeys() {
 	}
 }
 
+func (s *scenario) pruneDeletesSeveralBatches() {
+	s.pruneManyKeys()
+	execute(s.T, s.db, "DROP INDEX pawl_steps_created") // Release 0.4.0 did not create it.
+	s.pruneManyKeys()
+}
+
+// pruneManyKeys inserts 2,500 old keys between as many recent ones, and checks that prune deletes only the old ones.
+func (s *scenario) pruneManyKeys() {
+	s.Helper()
+	execute(s.T, s.db, "DELETE FROM pawl_steps")
+	const insert = `WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < 2500) INSERT INTO pawl_steps `
+	execute(s.T, s.db, insert+"SELECT n || ' old', 'old', '2020-01-01 00:00:00+00' FROM numbers")
+	execute(s.T, s.db, insert+"SELECT n || ' recent', 'recent', CURRENT_TIMESTAMP FROM numbers")
+	e := s.job("prune")
+	s.next(e).expect("returned").resume()
+	s.wantResult(e, "2500", 0)
+	if old, recent := count(s.T, s.db, "pawl_steps WHERE result = 'old'"), count(s.T, s.db, "pawl_steps WHERE result = 'recent'"); old != 0 || recent != 2500 {
+		s.Fatalf("%d old and %d recent keys remain, want 0 and 2500", old, recent)
+	}
+}
+
 func (s *scenario) serializationFailuresAreRetried() {
 	// Write skew: both steps read the table before either commits.
 	const read = "sql SELECT count(*) FROM entries"
@@ -269,6 +294,13 @@ func TestGoStepOutsideAWorker(t *testing.T) {
 		if got, err := step.Call(t.Context(), none{}); got != want || err != nil {
 			t.Fatalf("got %d (%v), want %d", got, err, want)
 		}
+	}
+}
+
+func TestGoNamesTheFixForAMissingSQLiteTable(t *testing.T) {
+	db := open(t, "sqlite", filepath.Join(t.TempDir(), "test.db"))
+	if _, err := pawlsql.Prune(t.Context(), db, time.Hour); err == nil || !strings.Contains(err.Error(), "call pawlsql.Install") {
+		t.Fatalf("got %v, want an error that names pawlsql.Install", err)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"math"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,6 +35,9 @@ func main() {
 	db, err := sql.Open(driver, source)
 	check(err)
 	check(pawlsql.Install(ctx, db))
+	if slices.Contains(os.Args, "install") {
+		return
+	}
 
 	body := func(ctx context.Context, tx pawlsql.Tx, _ none) (any, error) { return interpret(ctx, tx, "begin") }
 	book = pawlsql.NewStep(db, "book", body, pawl.Was("old_book"))
@@ -82,6 +86,10 @@ func interpret(ctx context.Context, tx pawlsql.Tx, event string) (any, error) {
 				return nil, errors.New("found a checkpoint")
 			}
 			check(pawl.Checkpoint(ctx, nil))
+		case "committed":
+			if committed, err := pawlsql.Committed(ctx, tx); !committed {
+				return nil, errors.Join(errors.New("the call has not committed"), err)
+			}
 		case "invalid":
 			return math.NaN(), nil
 		case "recurse":

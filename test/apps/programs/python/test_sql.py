@@ -4,12 +4,14 @@ import os
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from datetime import timedelta
 from decimal import Decimal
 from pathlib import Path
 from typing import assert_type
 
 import pytest
 from sqlalchemy import Engine, create_engine, event, select, text
+from sqlalchemy.exc import DBAPIError
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
 import pawl
@@ -95,6 +97,19 @@ def test_sqlite_retries_while_busy_and_refuses_autocommit(tmp_path: Path) -> Non
     event.listen(engine, "begin", lambda c: setattr(c.connection.driver_connection, "isolation_level", None))
     with pytest.raises(pawl.Terminal, match="autocommit"):
         book()
+
+
+def test_missing_sqlite_table_names_the_fix(tmp_path: Path) -> None:
+    db = Database(create_engine(f"sqlite:///{tmp_path}/test.db"))
+
+    @db.step
+    def uninstalled(tx: Session) -> None:
+        pytest.fail("the body ran")
+
+    with pytest.raises(DBAPIError, match=r"call install\(\)"):
+        uninstalled()
+    with pytest.raises(pawl.PawlError, match=r"call install\(\)"):
+        db.prune(timedelta(days=1))
 
 
 def test_wrong_declarations_name_the_line_and_the_fix(tmp_path: Path) -> None:

@@ -3,6 +3,7 @@
 import asyncio
 import json
 import os
+import sys
 import urllib.request
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
@@ -10,7 +11,7 @@ from datetime import timedelta
 from typing import Any
 
 from sqlalchemy import create_engine, make_url, text
-from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
+from sqlalchemy.ext.asyncio import AsyncSession, async_session, create_async_engine
 from sqlalchemy.orm import Session
 from sqlalchemy.util import await_only
 
@@ -60,6 +61,9 @@ def interpret(tx: Session, event: str) -> Any:
             case ["heartbeat"]:
                 pawl.checkpoint()
                 assert pawl.last_checkpoint() is None, "found a checkpoint"
+            case ["committed"]:
+                committed = await_only(db.committed(async_session(tx))) if ASYNC else db.committed(tx)
+                assert committed, "the call has not committed"
             case ["invalid"]:
                 return float("nan")
             case ["recurse"]:
@@ -112,6 +116,8 @@ def saga() -> Any:
 
 async def main() -> None:
     await call(db.install)
+    if "install" in sys.argv:
+        return
     async with pawl.Worker(middleware=[observe]):
         await asyncio.Event().wait()
 

@@ -7,6 +7,7 @@ import pg from 'pg'
 const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL })
 const db = database(pool)
 await Promise.all([db.install(), db.install(), db.install()])
+if (process.argv.includes('install')) process.exit()
 
 async function report(event: string): Promise<string> {
   const url = `${process.env.SCRIPT_URL}/${pawl.attempt().executionId}`
@@ -19,6 +20,9 @@ async function interpret(tx: Pick<pg.Pool, 'query'>, event: string): Promise<unk
     if (command === 'sql') await tx.query(argument)
     else if (command === 'ignore') await tx.query(argument).catch(() => {})
     else if (command === 'return') return pawl.parseJson(argument)
+    else if (command === 'committed') assert.ok(await db.committed(tx), 'the call has not committed')
+    else if (command === 'overlap')
+      await Promise.all([db.committed(tx), tx.query('SELECT 1').then(() => tx.query('SELECT 2'))])
     else if (command === 'invalid') return NaN
     else if (command === 'recurse') return book()
     else if (command === 'commit') await tx.query({ text: 'COMMIT' })
