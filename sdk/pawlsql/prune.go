@@ -46,12 +46,16 @@ func prune(ctx context.Context, db *sql.DB, isOld string) (int64, error) {
 	if indexes == 0 {
 		return pruneByKey(ctx, db, t.name, isOld)
 	}
-	return pruneByAge(ctx, db, t.name, isOld)
+	return pruneByAge(ctx, db, t, isOld)
 }
 
 // pruneByAge reads only the old rows, through the index pawl_steps_created.
-func pruneByAge(ctx context.Context, db *sql.DB, table, isOld string) (total int64, err error) {
-	statement := fmt.Sprintf("DELETE FROM %[1]s WHERE key IN (SELECT key FROM %[1]s WHERE %s ORDER BY created LIMIT %d)", table, isOld, pruneBatch)
+func pruneByAge(ctx context.Context, db *sql.DB, t table, isOld string) (total int64, err error) {
+	oldest := fmt.Sprintf("SELECT key FROM %s WHERE %s ORDER BY created LIMIT %d", t.name, isOld, pruneBatch)
+	statement := fmt.Sprintf("DELETE FROM %s WHERE key IN (%s)", t.name, oldest)
+	if t.postgres { // With IN, PostgreSQL may scan the whole table for a hash join.
+		statement = fmt.Sprintf("DELETE FROM %s WHERE key = ANY (ARRAY(%s))", t.name, oldest)
+	}
 	for {
 		deleted, err := rowsAffected(db.ExecContext(ctx, statement))
 		if total += deleted; err != nil || deleted == 0 {

@@ -94,7 +94,7 @@ func (r *restricted) installFollowsTheSearchPath() {
 	const schema = `"Pawl :data 100%"` // Drivers must not treat parts of this name as placeholders.
 	r.execute("CREATE SCHEMA own AUTHORIZATION worker; CREATE SCHEMA " + schema)
 	r.execute(strings.ReplaceAll(r.manual("CREATE TABLE"), "public", schema))
-	r.setDefault("search_path = own, " + schema + ", public")
+	r.execute("ALTER ROLE worker IN DATABASE " + r.login.Path[1:] + " SET search_path = own, " + schema + ", public")
 	r.wantStepAndPrune()
 	if got := count(r.T, r.db, "pg_tables WHERE tablename = 'pawl_steps'"); got != 1 {
 		r.Fatalf("got %d tables with the name pawl_steps, want 1", got)
@@ -178,10 +178,11 @@ func (r *restricted) pruneIsBoundedAndIndexed() {
 		END $$;
 		CREATE TRIGGER record_delete AFTER DELETE ON pawl_steps REFERENCING OLD TABLE AS deleted
 			FOR EACH STATEMENT WHEN (current_user = 'worker') EXECUTE FUNCTION record_delete()`)
-	r.setDefault("enable_seqscan = off") // The table is so small that the planner would ignore a usable index.
+	r.execute("ALTER TABLE pawl_steps SET (autovacuum_enabled = false)") // Query plans must not depend on timing.
 	r.startWithCreatePrivilege()
 	prune := func() {
-		r.pruneManyKeys()
+		r.Helper()
+		r.pruneManyKeys(50_000) // In a small table, the planner would ignore a usable index.
 		if got := count(r.T, r.db, "(SELECT FROM deletes GROUP BY xid HAVING sum(size) > 1000) AS large"); got != 0 {
 			r.Fatalf("%d transactions deleted more than 1000 rows, want none", got)
 		}
@@ -212,12 +213,6 @@ func (r *restricted) manual(prefix string) string {
 func (r *restricted) execute(statements string) {
 	r.Helper()
 	execute(r.T, r.db, statements)
-}
-
-// setDefault changes a setting for the worker's future connections.
-func (r *restricted) setDefault(setting string) {
-	r.Helper()
-	r.execute("ALTER ROLE worker IN DATABASE " + r.login.Path[1:] + " SET " + setting)
 }
 
 // startWithCreatePrivilege starts a worker that may create tables, so that a case does not depend on the lookup in install.

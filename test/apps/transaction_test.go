@@ -178,23 +178,24 @@ func (s *scenario) pruneDeletesOnlyOldKeys() {
 }
 
 func (s *scenario) pruneDeletesSeveralBatches() {
-	s.pruneManyKeys()
+	s.pruneManyKeys(2500)
 	execute(s.T, s.db, "DROP INDEX pawl_steps_created") // Release 0.4.0 did not create it.
-	s.pruneManyKeys()
+	s.pruneManyKeys(2500)
 }
 
-// pruneManyKeys inserts 2,500 old keys between as many recent ones, and checks that prune deletes only the old ones.
-func (s *scenario) pruneManyKeys() {
+// pruneManyKeys inserts 2,500 old keys between recent ones, and checks that prune deletes only the old ones.
+func (s *scenario) pruneManyKeys(recent int) {
 	s.Helper()
 	execute(s.T, s.db, "DELETE FROM pawl_steps")
-	const insert = `WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < 2500) INSERT INTO pawl_steps `
-	execute(s.T, s.db, insert+"SELECT n || ' old', 'old', '2020-01-01 00:00:00+00' FROM numbers")
-	execute(s.T, s.db, insert+"SELECT n || ' recent', 'recent', CURRENT_TIMESTAMP FROM numbers")
+	const insert = `WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < $1) INSERT INTO pawl_steps `
+	execute(s.T, s.db, insert+"SELECT n || ' old', 'old', '2020-01-01 00:00:00+00' FROM numbers", 2500)
+	execute(s.T, s.db, insert+"SELECT n || ' recent', 'recent', CURRENT_TIMESTAMP FROM numbers", recent)
+	execute(s.T, s.db, "ANALYZE pawl_steps")
 	e := s.job("prune")
 	s.next(e).expect("returned").resume()
 	s.wantResult(e, "2500", 0)
-	if old, recent := count(s.T, s.db, "pawl_steps WHERE result = 'old'"), count(s.T, s.db, "pawl_steps WHERE result = 'recent'"); old != 0 || recent != 2500 {
-		s.Fatalf("%d old and %d recent keys remain, want 0 and 2500", old, recent)
+	if old, kept := count(s.T, s.db, "pawl_steps WHERE result = 'old'"), count(s.T, s.db, "pawl_steps WHERE result = 'recent'"); old != 0 || kept != recent {
+		s.Fatalf("%d old and %d recent keys remain, want 0 and %d", old, kept, recent)
 	}
 }
 

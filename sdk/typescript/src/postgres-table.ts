@@ -94,7 +94,8 @@ export async function prune(pool: Queryable, seconds: number): Promise<number> {
 async function pruneByAge(pool: Queryable, table: string, cutoff: unknown): Promise<number> {
   const oldest = `SELECT key FROM ${table} WHERE created < to_timestamp($1) ORDER BY created LIMIT ${pruneBatch}`
   for (let total = 0; ;) {
-    const { rowCount } = await pool.query(`DELETE FROM ${table} WHERE key IN (${oldest})`, [cutoff])
+    // With IN, PostgreSQL may scan the whole table for a hash join.
+    const { rowCount } = await pool.query(`DELETE FROM ${table} WHERE key = ANY (ARRAY(${oldest}))`, [cutoff])
     if (!rowCount) return total
     total += rowCount
   }

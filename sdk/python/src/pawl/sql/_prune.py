@@ -33,7 +33,9 @@ def prune(connection: Connection, older_than: timedelta) -> int:
 def _by_age(connection: Connection, table: _catalog.Table, is_old: str) -> Iterator[int]:
     """Reads only the old rows, through the index pawl_steps_created."""
     oldest = f"SELECT key FROM {{table}} WHERE {is_old} ORDER BY created LIMIT {_BATCH}"
-    delete = table.statement(f"DELETE FROM {{table}} WHERE key IN ({oldest})")
+    # With IN, PostgreSQL may scan the whole table for a hash join.
+    in_batch = f"key = ANY (ARRAY({oldest}))" if table.postgres else f"key IN ({oldest})"
+    delete = table.statement(f"DELETE FROM {{table}} WHERE {in_batch}")
     while deleted := connection.execute(delete).rowcount:
         connection.commit()
         yield deleted
