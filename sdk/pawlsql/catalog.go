@@ -66,6 +66,9 @@ func findExistingTable(ctx context.Context, db *sql.DB) (table, error) {
 	return t, nil
 }
 
+// isForeign reports whether the role has no privileges on the table, which may then belong to another application.
+func (t table) isForeign() bool { return t.denied == "SELECT INSERT UPDATE DELETE" }
+
 // require returns an error that states the fix, unless the table exists and the role has these privileges.
 func (t table) require(privileges ...string) error {
 	if t.name == "" && !t.postgres {

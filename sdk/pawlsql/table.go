@@ -35,7 +35,7 @@ func Install(ctx context.Context, db *sql.DB) error {
 			return err
 		}
 		// Even CREATE TABLE IF NOT EXISTS would need the CREATE privilege.
-		if t.name != "" {
+		if t.name != "" && !t.isForeign() {
 			return t.require(stepPrivileges...)
 		}
 		// This error does not matter if another process has created the table.

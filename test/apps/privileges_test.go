@@ -29,6 +29,7 @@ func TestRestrictedRole(t *testing.T) {
 		{"manual has the minimal grants", (*restricted).manualHasTheMinimalGrants},
 		{"install creates the table of the manual", (*restricted).installCreatesTheTableOfTheManual},
 		{"install follows the search path", (*restricted).installFollowsTheSearchPath},
+		{"install ignores a foreign table", (*restricted).installIgnoresAForeignTable},
 		{"step checks the table before its body", (*restricted).stepChecksTheTableBeforeItsBody},
 		{"body may change the role", (*restricted).bodyMayChangeTheRole},
 		{"prune is bounded and indexed", (*restricted).pruneIsBoundedAndIndexed},
@@ -98,6 +99,15 @@ func (r *restricted) installFollowsTheSearchPath() {
 	r.wantStepAndPrune()
 	if got := count(r.T, r.db, "pg_tables WHERE tablename = 'pawl_steps'"); got != 1 {
 		r.Fatalf("got %d tables with the name pawl_steps, want 1", got)
+	}
+}
+
+func (r *restricted) installIgnoresAForeignTable() {
+	r.execute(releasedTable)
+	r.execute("CREATE SCHEMA worker AUTHORIZATION worker") // The default search_path starts with this schema.
+	r.install()
+	if got := count(r.T, r.db, "pg_tables WHERE tablename = 'pawl_steps' AND schemaname = 'worker'"); got != 1 {
+		r.Fatalf("got %d tables in the worker's schema, want 1", got)
 	}
 }
 

@@ -67,7 +67,8 @@ function explainAbsence({ searchPath, grantee }: Table): string {
 /** Creates the table only if it is missing, because even CREATE TABLE IF NOT EXISTS needs the CREATE privilege. */
 export async function install(pool: Queryable): Promise<void> {
   const table = await findTable(pool)
-  if (table.name) return requirePrivileges(table, stepPrivileges)
+  // A table on which the role has no privileges may belong to another application.
+  if (table.name && table.denied !== 'SELECT INSERT UPDATE DELETE') return requirePrivileges(table, stepPrivileges)
   try {
     await pool.query(createTable)
   } catch (cause) {

@@ -10,6 +10,7 @@ from sqlalchemy.exc import DBAPIError
 from pawl._errors import PawlError
 
 STEP_PRIVILEGES = ("SELECT", "INSERT", "UPDATE")
+_ALL_PRIVILEGES = "SELECT INSERT UPDATE DELETE"
 
 # All SDKs share this table. The result is NULL while the step runs, and empty if a compensation has blocked the key.
 _CREATE_TABLE = text(
@@ -95,7 +96,7 @@ def install(connection: Connection) -> None:
     """Creates the table only if it is missing, because even CREATE TABLE IF NOT EXISTS needs the CREATE privilege."""
     table = find(connection)
     connection.rollback()
-    if not table.name:
+    if not table.name or table.denied == _ALL_PRIVILEGES:  # Such a table may belong to another application.
         try:
             _create(connection, table)
         except DBAPIError as error:
