@@ -195,6 +195,16 @@ test('only a verified run releases a held call', async () => {
   assert.deepEqual(story.last.notes, [{ ref: 'a', kind: Note.REACHED }])
 })
 
+test('a strict function does not release a held call after it has skipped an effect', async () => {
+  const story = new Story(() => a(0).then(() => b(0)))
+  story.options = { strict: true }
+  await story.replay()
+  await story.end(['a', 0])
+  update(story, ['b'], { held: true })
+  assert.match(await story.replay(() => b(0)), /^stall: .*has not used the earlier call a/)
+  assert.deepEqual(story.last.notes, [])
+})
+
 test('the retried winner of a race runs without the loser', async () => {
   const story = new Story(() =>
     pawl.race(

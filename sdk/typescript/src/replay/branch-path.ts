@@ -33,21 +33,28 @@ export class BranchIndex<Record extends { branch?: BranchPath; slot?: unknown }>
   /** The subtrees by branch id and item number. */
   private readonly children = new Map<number, Map<number, BranchIndex<Record>>>()
 
-  constructor(records: readonly Record[] = []) {
-    for (const record of records) if (!record.slot) this.add(record, 0)
+  constructor(records: readonly Record[] = [], pathOf = (record: Record) => record.branch) {
+    for (const record of records) if (!record.slot) this.add(record, pathOf(record), 0)
   }
 
-  /** Returns an unused record that matches, and that is not in another item of a batch on the path. */
-  find(path: BranchPath = [], matches: (record: Record) => boolean): Record | undefined {
+  /**
+   * Returns an unused record that matches, and that is not in another item of a batch on the path. It permanently
+   * removes the expired records that it visits.
+   */
+  find(
+    path: BranchPath = [],
+    matches: (record: Record) => boolean,
+    isExpired?: (record: Record) => boolean,
+  ): Record | undefined {
     for (const record of this.records) {
-      if (record.slot) this.records.delete(record)
+      if (record.slot || isExpired?.(record)) this.records.delete(record)
       else if (matches(record)) return record
     }
     const [level, ...rest] = path
     for (const [id, items] of this.children) {
       for (const item of level?.id === id && level.item > 0 ? [0, level.item] : items.keys()) {
         const child = items.get(item)
-        const found = child?.find(level?.id === id && level.item === item ? rest : [], matches)
+        const found = child?.find(level?.id === id && level.item === item ? rest : [], matches, isExpired)
         if (found) return found
         if (child?.records.size === 0 && child.children.size === 0) items.delete(item)
       }
@@ -56,12 +63,12 @@ export class BranchIndex<Record extends { branch?: BranchPath; slot?: unknown }>
     return undefined
   }
 
-  private add(record: Record, depth: number): void {
-    const level = record.branch?.[depth]
+  private add(record: Record, path: BranchPath, depth: number): void {
+    const level = path?.[depth]
     if (!level) return void this.records.add(record)
     const items = this.children.get(level.id) ?? new Map<number, BranchIndex<Record>>()
     const child = items.get(level.item) ?? new BranchIndex<Record>()
     this.children.set(level.id, items.set(level.item, child))
-    child.add(record, depth + 1)
+    child.add(record, path, depth + 1)
   }
 }

@@ -1,7 +1,8 @@
 import { CallKind } from '../gen/function_pb.js'
 import type { NewCall } from '../work-stream/messages.js'
 import type { Call } from './branch.js'
-import { type CallRecord, isInstant, stepKey } from './journal.js'
+import { type CallRecord, isEffect, isInstant, stepKey } from './journal.js'
+import { Reach } from './reach.js'
 import { type Group, isOrdered, isRemoved, type Loaded, older, type Records, skipRemoved } from './records.js'
 import { changedRetry, reusedKey } from './repeated-calls.js'
 
@@ -9,6 +10,7 @@ const uuids = /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/g
 
 /** Finds the record of each call that a replay makes. A match by place is provisional until the Verifier accepts it. */
 export class Matcher {
+  readonly reach: Reach
   /** Describes the first difference between the code and the records that does not stall the function. */
   change = ''
   /** The entry of the loaded result that was delivered last. */
@@ -22,7 +24,9 @@ export class Matcher {
   /** The ids of the callback handles that this run has created. */
   private readonly handles = new Set<string | undefined>()
 
-  constructor(private readonly records: Records) {}
+  constructor(private readonly records: Records) {
+    this.reach = new Reach(records.loaded, records.retried)
+  }
 
   /** Reports whether the execution has recorded calls that this run has not reached yet. */
   get past(): boolean {
@@ -38,12 +42,14 @@ export class Matcher {
   match(slot: Call): Loaded | string | undefined {
     const { call, options } = slot
     if (call.kind === CallKind.CALLBACK) this.handles.add(call.key)
-    let same, candidate, taken
+    let same, outOfReach, candidate, taken
     for (const name of [call.name, ...(options.was ?? [])]) {
       const group = this.records.group(call.kind, name)
       if (!group) continue
       this.declare(group, call.kind)
-      same = older(same, this.byDigest(group, call))
+      const equal = this.byDigest(group, call)
+      if (equal && this.isOutOfReach(equal, call)) outOfReach = older(outOfReach, equal)
+      else same = older(same, equal)
       candidate = older(candidate, this.byPlace(group, call.kind))
       taken = older(taken, group.taken.get(call.digest)?.[0])
     }
@@ -61,7 +67,8 @@ export class Matcher {
         `${call.name} with other arguments has used that record; guard the added call with pawl.since`
       )
     }
-    if (!candidate || options.exact || stepKey(call) || stepKey(candidate)) return undefined
+    if (outOfReach && isEffect(call.kind)) call.mayRepeat = outOfReach.ref
+    if (outOfReach || !candidate || options.exact || stepKey(call) || stepKey(candidate)) return undefined
     if (call.kind !== CallKind.STATE) {
       const list = candidate.group.taken.get(candidate.digest) ?? []
       candidate.group.taken.set(candidate.digest, list)
@@ -81,6 +88,7 @@ export class Matcher {
   }
 
   delivered(record: CallRecord): void {
+    this.reach.delivered(record)
     if (record.entry <= this.records.highestEntry) this.position = record.entry
   }
 
@@ -96,8 +104,12 @@ export class Matcher {
   private byDigest(group: Group, call: NewCall): Loaded | undefined {
     const skipsPassed = group.removed && call.kind === CallKind.VALUE && isOrdered(call)
     return skipsPassed
-      ? older(group.unpassed.firstUnused(this.highest), group.findAfterFailure(call))
-      : group.find(call)
+      ? older(group.unpassed.firstUnused(this.highest), group.findAfterFailure(call, this.reach))
+      : group.find(call, this.reach)
+  }
+
+  private isOutOfReach(record: Loaded, call: NewCall): boolean {
+    return this.reach.excludes(record) && !(stepKey(call) && stepKey(call) === stepKey(record))
   }
 
   /** Returns the record that a call with other arguments may use. */
@@ -112,6 +124,7 @@ export class Matcher {
   }
 
   private use(record: Loaded): Loaded {
+    if (record.afterFailure) this.reach.advance(record.ref)
     if (record.group.counted && !record.slot && !record.afterFailure) this.records.expected--
     if (isOrdered(record)) {
       this.cursor = record

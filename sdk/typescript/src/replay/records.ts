@@ -3,6 +3,7 @@ import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js
 import { digest } from '../payload.js'
 import { pathKey } from './branch-path.js'
 import { type CallRecord, isDetached, isEffect, isInstant, type Journal, stepKey } from './journal.js'
+import type { Reach } from './reach.js'
 
 /** Marks the reference name of a wait that replaces a dropped one. */
 export const againSuffix = '__again'
@@ -47,10 +48,14 @@ export class RecordList {
   readonly records: Loaded[] = []
   private start = 0
 
-  /** Returns the oldest unused record at or after a place. The place must not decrease between calls. */
-  firstUnused(place = 0): Loaded | undefined {
+  /**
+   * Returns the oldest unused record at or after a place. The place must not decrease between calls, and an expired
+   * record is skipped permanently.
+   */
+  firstUnused(place = 0, isExpired?: (record: Loaded) => boolean): Loaded | undefined {
     let record
-    while ((record = this.records[this.start]) && (record.slot || record.place < place)) this.start++
+    while ((record = this.records[this.start]) && (record.slot || record.place < place || isExpired?.(record)))
+      this.start++
     return record
   }
 }
@@ -77,28 +82,33 @@ export class Group extends RecordList {
   private byKey: Map<string, RecordList> | undefined
   private bySignature: Map<string, RecordList> | undefined
 
-  /** Returns the unused record that has the call's key or arguments. */
-  find(call: Identified): Loaded | undefined {
-    if (stepKey(call)) return this.withKey(stepKey(call), call.digest)
+  /** Returns the unused record that has the call's key or arguments. It is out of reach only if no other one fits. */
+  find(call: Identified, reach?: Reach): Loaded | undefined {
+    if (stepKey(call)) return this.withKey(stepKey(call), call.digest, reach)
     const ordinary = this.withDigest(call.digest)
-    const dependent = this.findAfterFailure(call)
-    if (!ordinary || !dependent) return ordinary ?? dependent
+    const dependent = this.findAfterFailure(call, reach)
+    if (!ordinary || !dependent || reach?.excludes(dependent)) return ordinary ?? dependent
     const inBranch = ({ branch }: Loaded) => pathKey(branch) === pathKey(call.branch)
     if (inBranch(ordinary) === inBranch(dependent)) return older(ordinary, dependent)
     return inBranch(ordinary) ? ordinary : dependent
   }
 
-  findAfterFailure(call: Identified): Loaded | undefined {
+  findAfterFailure(call: Identified, reach?: Reach): Loaded | undefined {
     if (this.afterFailure.length === 0) return undefined
     if (!this.bySignature) {
       this.bySignature = new Map()
       for (const record of this.afterFailure) {
-        for (const signature of signaturesOf(record)) addTo(this.bySignature, signature, record)
+        const prefix = record.undecided ? '?' : ''
+        for (const signature of signaturesOf(record)) addTo(this.bySignature, prefix + signature, record)
       }
     }
-    return signaturesOf(call)
-      .map((signature) => this.bySignature?.get(signature)?.firstUnused())
-      .find(Boolean)
+    for (const signature of signaturesOf(call)) {
+      const decided = this.bySignature.get(signature)?.firstUnused(0, reach?.isSpent)
+      const undecided = this.bySignature.get(`?${signature}`)?.firstUnused()
+      const record = decided && reach?.excludes(decided) ? (undecided ?? decided) : older(decided, undecided)
+      if (record) return record
+    }
+    return undefined
   }
 
   withDigest(digest: bigint): Loaded | undefined {
@@ -120,10 +130,12 @@ export class Group extends RecordList {
    * An equal record without a key also matches, because the key may have been deployed after the call. If no record is
    * equal, it returns a required record with the key, which is a mismatch.
    */
-  private withKey(key: string, digest: bigint): Loaded | undefined {
+  private withKey(key: string, digest: bigint, reach?: Reach): Loaded | undefined {
     const equal = (withKey: string) => this.keyIndex().get(`${digest} ${withKey}`)?.firstUnused()
     const changed = this.unusedWithKey(key)
-    return older(equal(key), equal('')) ?? (changed?.afterFailure ? undefined : changed)
+    const unkeyed = equal('')
+    const record = unkeyed && reach?.excludes(unkeyed) ? (equal(key) ?? unkeyed) : older(equal(key), unkeyed)
+    return record ?? (changed?.afterFailure ? undefined : changed)
   }
 
   private keyIndex(): Map<string, RecordList> {
@@ -368,7 +380,8 @@ export function rank(record: CallRecord): number {
   return record.entry || Number.MAX_SAFE_INTEGER
 }
 
-function addTo<Key>(lists: Map<Key, RecordList>, key: Key, record: Loaded): void {
+/** Appends a record to the list with this key, and creates that list if necessary. */
+export function addTo<Key>(lists: Map<Key, RecordList>, key: Key, record: Loaded): void {
   const list = lists.get(key) ?? new RecordList()
   lists.set(key, list)
   list.records.push(record)

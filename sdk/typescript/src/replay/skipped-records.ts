@@ -1,11 +1,11 @@
-import { RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
+import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import type { Call } from './branch.js'
 import { BranchIndex, pathKey } from './branch-path.js'
 import { isEffect, isInstant, isStepOrTask, startsExecution } from './journal.js'
 import type { Machine } from './machine.js'
 import { addDropped, type Group, isRemoved, type Loaded, rank } from './records.js'
 
-/** Finds the unused records that forbid a new effect or a failure. Each check returns the reason for a stall. */
+/** Finds the unused records that forbid an effect or a failure. Each check returns the reason for a stall. */
 export class SkippedRecords {
   private effects: BranchIndex<Loaded> | undefined
   /** Set from the function's failure until the next verification. */
@@ -15,13 +15,8 @@ export class SkippedRecords {
 
   /** Checks that a new effect cannot repeat a strict call. position is the entry that preceded the effect. */
   checkStrict({ call }: Call, position: number): string | undefined {
-    const { records, config, branches } = this.machine
-    const isStrict = ({ kind, name, strict }: Loaded) =>
-      config.strict || strict || (isStepOrTask(kind) && config.declaresStrict?.(name))
-    this.effects ??= new BranchIndex(
-      records.loaded.filter((record) => isSkipped(record) && isEffect(record.kind) && isStrict(record)),
-    )
-    const record = this.effects.find(call.branch, (record) => {
+    const { config, branches } = this.machine
+    const record = this.strictEffects().find(call.branch, (record) => {
       // The work may have moved into a child, or out of one.
       if (startsExecution(call.kind) || (startsExecution(record.kind) && call.strict)) return true
       return (config.strict || rank(record) > position) && !branches.runsInParallel(record.branch, call.branch)
@@ -30,6 +25,22 @@ export class SkippedRecords {
       record &&
       `the function makes the new call ${call.ref}, but has not used the recorded strict call ${record.ref}, whose effect it ` +
         `may repeat; guard the change with pawl.since, or ${addDropped(record)} if both calls should run`
+    )
+  }
+
+  /** Checks that the work of a skipped effect cannot have moved into a held call or an open child. */
+  checkUnfinished({ call }: Call, used: Loaded): string | undefined {
+    const { config, branches } = this.machine
+    const unfinished = used.held || (used.kind === CallKind.CHILD && used.outcome === Outcome.OPEN)
+    if (!unfinished || !config.strict || config.stopAt) return undefined
+    const record = this.strictEffects().find(
+      call.branch,
+      ({ place, branch }) => place < used.place && !branches.runsInParallel(branch, call.branch),
+    )
+    return (
+      record &&
+      `the function continues the unfinished call ${used.ref}, but has not used the earlier call ${record.ref}, whose work ` +
+        `may have moved into it; guard the change with pawl.since, or ${addDropped(record)} if that call was removed`
     )
   }
 
@@ -71,6 +82,15 @@ export class SkippedRecords {
         `with pawl.since, ${addDropped(record)} if that call was removed, ` +
         `or use \`pawl execution cancel --force\` to end the execution: ${failure?.reason}`
     )
+  }
+
+  private strictEffects(): BranchIndex<Loaded> {
+    const { records, config } = this.machine
+    const isStrict = ({ kind, name, strict }: Loaded) =>
+      config.strict || strict || (isStepOrTask(kind) && config.declaresStrict?.(name))
+    return (this.effects ??= new BranchIndex(
+      records.loaded.filter((record) => isSkipped(record) && isEffect(record.kind) && isStrict(record)),
+    ))
   }
 }
 

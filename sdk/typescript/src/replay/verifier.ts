@@ -25,6 +25,8 @@ interface CallSite {
   /** Like position, but it includes the results that arrived during the run. */
   received: number
   afterEnd: boolean
+  /** The run had delivered the result of a retried call. */
+  repaired: boolean
 }
 
 /** Maps a kind to the kind that runs the same work in another way. */
@@ -57,7 +59,14 @@ export class Verifier {
   /** Adds a call before it is matched. */
   add(slot: Call): void {
     const { matcher, records, branches } = this.machine
-    this.sites.push({ slot, position: matcher.position, received: branches.position, afterEnd: records.reachedEnd })
+    const { position, reach } = matcher
+    this.sites.push({
+      slot,
+      position,
+      received: branches.position,
+      afterEnd: records.reachedEnd,
+      repaired: reach.repaired,
+    })
   }
 
   /** Returns the reason why the code does not fit the records. succeeds is set before a return or a continue. */
@@ -111,6 +120,10 @@ export class Verifier {
       reason = this.verifyPlace(slot, record)
     } else if (ordered && record.kind === CallKind.VALUE) {
       reason = this.verifyValue(slot, record, index)
+    }
+    if (isLoaded(record)) {
+      if (record.afterFailure) this.machine.possibleRepeats.noteUse(slot.call, record, site.repaired)
+      reason ??= this.machine.skippedRecords.checkUnfinished(slot, record)
     }
     if (ordered) this.lastOrdered = record
     if (ordered && isLoaded(record) && record.place > (this.highest?.place ?? 0)) this.highest = record
