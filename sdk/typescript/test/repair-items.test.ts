@@ -56,9 +56,10 @@ async function signal(run: Run, value: unknown): Promise<void> {
   await kit.advance(0)
 }
 
-async function retry(run: Run, steps = ['verify']): Promise<void> {
+async function retry(run: Run, steps = ['verify'], failing: string[] = []): Promise<void> {
   await assert.rejects(run.result(), pawl.ExecutionFailed)
   down.clear()
+  for (const effect of failing) down.add(effect)
   await run.retry({ steps, confirm: (await run.planRetry({ steps })).digest })
   await kit.advance(0)
 }
@@ -142,6 +143,37 @@ test('a repaired item takes neither the equal call nor the approval of the next 
     assert.deepEqual(effects('pay'), ['pay ann 2 for ann', 'pay bob 1 for bob'])
     assert.equal(effects('reserve').length, 2)
   }
+})
+
+test('a repaired item does not take the approval from the race of the next item', async (t) => {
+  const item = async (person: string) => {
+    await verify(person)
+    const approval = await pawl.race(
+      () => pawl.waitFor<string>('approval'),
+      () => pawl.sleep('1d'),
+    )
+    await payOnce(person, JSON.stringify(approval))
+  }
+  const run = await start(t, ['verify ann'], loop(item))
+  await signal(run, 'for bob')
+  await retry(run)
+  await resumeRepeats(run)
+  assert.deepEqual(effects('pay ann'), [])
+})
+
+test('an item keeps its approval in a second retry', async (t) => {
+  const item = async (person: string) => {
+    await verify(person)
+    await payOnce(person, await pawl.waitFor<string>('approval'))
+  }
+  const run = await start(t, ['verify ann', 'verify cy'], loop(item, ['ann', 'bob', 'cy', 'di']))
+  for (const value of ['b', 'd']) await signal(run, value)
+  await retry(run, ['verify'], ['verify ann'])
+  await signal(run, 'c')
+  await retry(run)
+  await signal(run, 'a')
+  await run.result()
+  assert.deepEqual(effects('pay'), ['pay ann a', 'pay bob b', 'pay cy c', 'pay di d'])
 })
 
 test('each repaired item runs its own closure of an inline step', async (t) => {

@@ -124,7 +124,7 @@ export class Matcher {
   }
 
   private use(record: Loaded): Loaded {
-    if (record.afterFailure) this.reach.advance(record.ref)
+    if (record.afterFailure || record.retried) this.reach.advance(record.ref)
     if (record.group.counted && !record.slot && !record.afterFailure) this.records.expected--
     if (isOrdered(record)) {
       this.cursor = record

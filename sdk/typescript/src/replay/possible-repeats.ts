@@ -33,7 +33,7 @@ export class PossibleRepeats {
   /** Notes that a call has used a record with afterFailure. repaired is Reach.repaired at the time of the call. */
   noteUse(call: NewCall, record: Loaded, repaired: boolean): void {
     const { kind, name } = record
-    const isResult = isWait(kind) || (isEffect(kind) && !stepKey(record) && !record.retried)
+    const isResult = isWait(kind) || (isEffect(kind) && !stepKey(record) && !record.retried && !record.handler)
     if (kind === CallKind.VALUE ? name !== 'uuid' : !isResult || !repaired) return
     const receiver = (this.nextEffects ??= this.linkEffects()).get(record)
     if (!receiver || !mayHaveRun(receiver)) return

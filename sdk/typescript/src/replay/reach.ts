@@ -1,12 +1,7 @@
 import { CallKind } from '../gen/function_pb.js'
 import { pathKey } from './branch-path.js'
-import { type CallRecord, holdsSignal, isEffect, isWait } from './journal.js'
+import { type CallRecord, holdsSignal, isEffect, isWait, stepKey } from './journal.js'
 import type { Loaded } from './records.js'
-
-/** The highest place among the effects and waits after a failure that the replay has used in one path. */
-interface Progress {
-  place: number
-}
 
 /**
  * Prevents repaired code from using the records of an error handler, or of a later item of a loop.
@@ -19,29 +14,39 @@ export class Reach {
   repaired = false
   /** The highest entry that the run has delivered. */
   private position = 0
-  /** The place of the nearest earlier marker, or 0, by reference name. */
-  private readonly guards = new Map<string, { marker: number; place: number; progress: Progress }>()
+  /** The reference name of the marker that the run must pass before it uses a record, by the record's reference name. */
+  private readonly gates = new Map<string, string>()
+  private readonly passed = new Set<string>()
 
   constructor(loaded: readonly Loaded[], retried: readonly Loaded[]) {
-    const retriedGroups = new Set(retried.map(({ group }) => group))
-    const paths = new Map<string, { marker: number; progress: Progress }>()
-    for (const record of retried.length > 0 ? loaded : []) {
-      const { kind, place } = record
-      // Other records prove no progress: a repaired item may take any time or sleep, and its own records come last.
-      if (!record.afterFailure || record.undecided || !(isEffect(kind) || isWait(kind) || isCallbackId(record)))
-        continue
-      const key = pathKey(record.branch)
-      const path = paths.get(key) ?? { marker: 0, progress: { place: 0 } }
-      paths.set(key, path)
-      this.guards.set(record.ref, { ...path, place })
-      if (isEffect(kind) && !record.retried && !record.handler && retriedGroups.has(record.group)) path.marker = place
+    if (retried.length === 0) return
+    const groups = new Set(retried.map(({ group }) => group))
+    const keys = new Set(retried.filter(stepKey).map(({ name, key }) => `${name}\n${key}`))
+    const markers = new Map<string, Loaded[]>()
+    // The calls of an item that an earlier retry has repaired follow it only in the journal.
+    const finished = loaded
+      .filter((r) => r.entry > 0 && (r.afterFailure || r.retried))
+      .sort((a, b) => a.entry - b.entry)
+    for (const record of finished) {
+      const { kind, branch } = record
+      const gate = !record.retried && (isEffect(kind) || isWait(kind)) && newestMarker(markers, record)
+      if (gate) this.gates.set(record.ref, gate.ref)
+      const isOtherItem = !record.handler && !keys.has(`${record.name}\n${record.key}`)
+      if (!isEffect(kind) || !groups.has(record.group) || !(record.retried || isOtherItem)) continue
+      const list = markers.get(pathKey(branch)) ?? []
+      markers.set(pathKey(branch), list)
+      list.push(record)
+    }
+    for (const [i, record] of loaded.entries()) {
+      const gate = isCallbackId(record) && this.gates.get(loaded[i + 1]?.ref ?? '')
+      if (gate) this.gates.set(record.ref, gate)
     }
   }
 
   /** Reports whether a record may belong to a later item of a loop. */
   excludes({ ref }: Loaded): boolean {
-    const guard = this.repaired && this.guards.get(ref)
-    return guard ? guard.progress.place < guard.marker : false
+    const gate = this.repaired && this.gates.get(ref)
+    return gate ? !this.passed.has(gate) : false
   }
 
   /** Reports whether a record is the message or the callback of an error handler. Once true, it stays true. */
@@ -54,8 +59,7 @@ export class Reach {
 
   /** Notes that a call has used a record, or has received its result. */
   advance(ref: string): void {
-    const guard = this.guards.get(ref)
-    if (guard) guard.progress.place = Math.max(guard.progress.place, guard.place)
+    this.passed.add(ref).add(this.gates.get(ref) ?? ref)
   }
 
   delivered({ entry, retried = false, sameAs }: CallRecord): void {
@@ -63,6 +67,15 @@ export class Reach {
     this.repaired ||= retried
     if (sameAs) this.advance(sameAs)
   }
+}
+
+/** Returns the last marker that was called before a record, in the innermost branch of its path that has one. */
+function newestMarker(markers: ReadonlyMap<string, Loaded[]>, { branch = [], place }: Loaded): Loaded | undefined {
+  for (let depth = branch.length; depth >= 0; depth--) {
+    const marker = markers.get(pathKey(branch.slice(0, depth)))?.findLast((marker) => marker.place < place)
+    if (marker) return marker
+  }
+  return undefined
 }
 
 function isCallbackId({ kind, name }: CallRecord): boolean {

@@ -58,6 +58,13 @@ export class RecordList {
       this.start++
     return record
   }
+
+  /** Returns the oldest unused record that is within reach, or else the oldest unused one. */
+  firstInReach(reach: Reach | undefined): Loaded | undefined {
+    const oldest = this.firstUnused(0, reach?.isSpent)
+    if (!oldest || !reach?.excludes(oldest)) return oldest
+    return this.records.find((record) => !record.slot && !reach.isSpent(record) && !reach.excludes(record)) ?? oldest
+  }
 }
 
 /** The loaded records of one kind and name. */
@@ -98,14 +105,11 @@ export class Group extends RecordList {
     if (!this.bySignature) {
       this.bySignature = new Map()
       for (const record of this.afterFailure) {
-        const prefix = record.undecided ? '?' : ''
-        for (const signature of signaturesOf(record)) addTo(this.bySignature, prefix + signature, record)
+        for (const signature of signaturesOf(record)) addTo(this.bySignature, signature, record)
       }
     }
     for (const signature of signaturesOf(call)) {
-      const decided = this.bySignature.get(signature)?.firstUnused(0, reach?.isSpent)
-      const undecided = this.bySignature.get(`?${signature}`)?.firstUnused()
-      const record = decided && reach?.excludes(decided) ? (undecided ?? decided) : older(decided, undecided)
+      const record = this.bySignature.get(signature)?.firstInReach(reach)
       if (record) return record
     }
     return undefined
