@@ -128,7 +128,11 @@ func dev(cmd *cobra.Command, g *globals, f devFlags) error {
 		f.example = f.command == nil && !g.json() && onTerminal(cmd.OutOrStdout())
 	}
 	began := time.Now()
-	ctx, cancel := context.WithCancel(cmd.Context())
+	// After its terminal has closed, a development cluster would only block its ports. A shell may send
+	// SIGHUP twice, so the handler stays until the shutdown is complete.
+	inTerminal, release := untilHangup(cmd.Context())
+	defer release()
+	ctx, cancel := context.WithCancel(inTerminal)
 	defer cancel()
 	var nodes *testcluster.Dev
 	var ready atomic.Bool

@@ -32,6 +32,8 @@ Under a supervisor such as Kubernetes, add --auto-join and give every node the
 same --join. A node with an empty data directory then replaces its predecessor
 without a token, and "pawl cluster resize" changes the number of nodes.
 
+SIGTERM and SIGINT stop the node. It ignores SIGHUP.
+
 Exit codes:
   0    requested shutdown
   64   invalid configuration
@@ -133,6 +135,7 @@ func serve(ctx context.Context, cmd *cobra.Command, cfg server.Config) error {
 	if err != nil {
 		return err
 	}
+	defer surviveHangup(log)()
 	if cfg.Data == "" {
 		log.Warn("no --data: this node keeps all data in memory and loses it on exit; set a data directory to persist it")
 	}
