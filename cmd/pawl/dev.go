@@ -114,6 +114,7 @@ func dev(cmd *cobra.Command, g *globals, f devFlags) error {
 	if err != nil {
 		return &usageError{err}
 	}
+	server.FindSuspectVariables(os.Environ()).Warn(log)
 	var removeKeys func()
 	f.keys, removeKeys, err = devKeyDirectory(f)
 	defer removeKeys()

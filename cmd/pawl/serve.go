@@ -53,6 +53,9 @@ A supervisor may restart the node on 70 to 73 and on 137.`,
 			if err != nil {
 				return err
 			}
+			if err := checkConfig(cmd, cfg, file != ""); err != nil {
+				return err
+			}
 			return serve(cmd.Context(), cmd, cfg)
 		},
 	}
@@ -123,7 +126,23 @@ func loadConfig(flags *pflag.FlagSet, file string) (server.Config, error) {
 			}
 		}
 	}
-	return cfg, cfg.Check()
+	return cfg, nil
+}
+
+// checkConfig validates the settings. It first warns about suspect variables, because one may explain the error.
+func checkConfig(cmd *cobra.Command, cfg server.Config, hasFile bool) error {
+	log, err := newLog(cmd, cfg.LogLevel, cfg.LogFormat)
+	if err != nil {
+		return err
+	}
+	suspects := server.FindSuspectVariables(os.Environ())
+	suspects.Warn(log)
+	if cfg.Data == "" && !cmd.Flags().Changed("data") {
+		if err := suspects.CheckInMemory(hasFile); err != nil {
+			return err
+		}
+	}
+	return cfg.Check()
 }
 
 const noKeysWarning = "no --keys: anyone who can reach this node has full access, and its data is not encrypted; " +
