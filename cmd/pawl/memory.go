@@ -86,12 +86,19 @@ func tuneMemory(ctx context.Context, log *slog.Logger) (loaded func()) {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		limit := currentHeapLimit()
 		debug.SetMemoryLimit(limit)
-		if limit < smallHeap {
-			log.Warn("the memory limit leaves little for the heap; `ulimit -v` also counts up to 2 GiB of reserved addresses", "heap_mib", limit>>20)
-		}
+		warnAboutHeapLimit(log, limit)
 		go followLimit(ctx, currentHeapLimit, debug.SetMemoryLimit)
 	}
 	return loaded
+}
+
+func warnAboutHeapLimit(log *slog.Logger, limit int64) {
+	switch {
+	case limit == math.MaxInt64:
+		log.Warn("failed to detect the size of the memory, so admission control cannot limit its use; set GOMEMLIMIT")
+	case limit < smallHeap:
+		log.Warn("the memory limit leaves little for the heap; `ulimit -v` also counts up to 2 GiB of reserved addresses", "heap_mib", limit>>20)
+	}
 }
 
 // limitOfflineCommand gives the commands that load State the heap limit of a node, so that they spill as a node does.
@@ -179,9 +186,14 @@ func memory(root fs.FS) int64 {
 	least := groupMemory(root)
 	if kb := kilobytes(root, "proc/meminfo", "MemTotal:"); kb > 0 {
 		least = min(least, kb<<10)
+	} else if size := physicalMemory(); size > 0 {
+		least = min(least, size)
 	}
 	return least
 }
+
+// physicalMemory is the fallback for a system without /proc, such as macOS. Tests replace it.
+var physicalMemory = platform.PhysicalMemory
 
 // hierarchy is one tree of control groups, as it is mounted here.
 type hierarchy struct {

@@ -2,7 +2,9 @@ package main
 
 import (
 	"fmt"
+	"log/slog"
 	"math"
+	"strings"
 	"testing"
 	"testing/fstest"
 	"testing/synctest"
@@ -150,5 +152,27 @@ func TestChildrenGetTheMemoryThatTheHeapLeaves(t *testing.T) {
 	}
 	if got := childMemory(fstest.MapFS{}, math.MaxInt64); got != 0 {
 		t.Errorf("a system that tells nothing: got %d, want 0", got)
+	}
+}
+
+func TestMemoryIsDetectedWithoutProcFiles(t *testing.T) {
+	original := physicalMemory
+	defer func() { physicalMemory = original }()
+	physicalMemory = func() int64 { return 8 << 30 }
+	if got, want := heapLimit(fstest.MapFS{}, math.MaxInt64, 0), int64(6<<30); got != want {
+		t.Errorf("got a heap limit of %d MiB, want %d", got>>20, want>>20)
+	}
+	if got, want := childMemory(fstest.MapFS{}, 6<<30), int64(2<<30); got != want {
+		t.Errorf("got %d MiB for scripts, want %d", got>>20, want>>20)
+	}
+}
+
+func TestNodeWarnsAboutAnUnknownOrSmallHeapLimit(t *testing.T) {
+	for limit, want := range map[int64]string{math.MaxInt64: "set GOMEMLIMIT", leastHeap: "leaves little", 1 << 30: ""} {
+		var log strings.Builder
+		warnAboutHeapLimit(slog.New(slog.NewTextHandler(&log, nil)), limit)
+		if got := log.String(); !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("limit %d: got %q, want %q", limit, got, want)
+		}
 	}
 }
