@@ -41,7 +41,7 @@ var floors = map[string][]string{
 	"cluster/wal":      {"cluster/datakey", "cluster/disk", "cluster/guard"},
 	"cluster/stable":   {"cluster/disk", "cluster/guard"},
 	"cluster/snap":     {"cluster/datakey", "cluster/disk", "cluster/guard"},
-	"cluster/peer":     {"internal/keyring", "cluster/disk", "cluster/guard", "fsm/types"},
+	"cluster/peer":     {"internal/connlimit", "internal/keyring", "cluster/disk", "cluster/guard", "fsm/types"},
 	"cluster/gossip":   {"internal/keyring", "cluster/disk", "cluster/guard", "fsm/types"},
 	"cluster/spill":    {"cluster/datakey", "cluster/disk", "cluster/guard", "fsm"},
 	"cluster/history":  {"cluster/wire", "cluster/datakey", "cluster/disk", "cluster/guard", "fsm/types"},
@@ -53,10 +53,11 @@ var floors = map[string][]string{
 	"builtin/web":      {"internal/charset"},
 	"builtin/broker":   {"fsm/def", "builtin/web"},
 	"builtin":          {"internal/pipeline", "internal/keyring", "fsm/access", "internal/redact", "fsm", "fsm/def", "fsm/expr", "meter", "builtin/cron", "builtin/web", "builtin/broker"},
-	"transport":        {"transport/callresult", "transport/mcpserver", "transport/rawjson", "transport/recordingenc", "internal/recording", "internal/pipeline", "internal/keyring", "fsm/access", "internal/redact", "internal/charset", "meter", "transport/document", "transport/conductor", "transport/trial", "transport/oidc", "fsm", "fsm/def", "fsm/expr", "proto/gen"},
+	"transport":        {"internal/connlimit", "transport/callresult", "transport/mcpserver", "transport/rawjson", "transport/recordingenc", "internal/recording", "internal/pipeline", "internal/keyring", "fsm/access", "internal/redact", "internal/charset", "meter", "transport/document", "transport/conductor", "transport/trial", "transport/oidc", "fsm", "fsm/def", "fsm/expr", "proto/gen"},
 
 	"fsm/internal/effects": {"fsm/def", "fsm/types"},
 
+	"internal/connlimit":  nil,
 	"internal/pipeline":   {"fsm"},
 	"internal/recording":  nil,
 	"cluster/journal":     {"fsm"},
@@ -133,7 +134,7 @@ var floors = map[string][]string{
 
 	"cmd/pawl/shop":   {"sdk", "proto/gen"},
 	"cmd/pawl/ports":  nil,
-	"cmd/pawl/server": {"internal/pipeline", "internal/tracing", "cluster/journal", "internal/keyring", "fsm/access", "cluster/archive", "cluster/clock", "internal/charset", "meter", "fsm", "fsm/def", "backup", "backup/store", "cluster", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "scheduler", "builtin", "builtin/web", "builtin/broker", "transport", "transport/conductor", "transport/document"},
+	"cmd/pawl/server": {"internal/connlimit", "internal/pipeline", "internal/tracing", "cluster/journal", "internal/keyring", "fsm/access", "cluster/archive", "cluster/clock", "internal/charset", "meter", "fsm", "fsm/def", "backup", "backup/store", "cluster", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "scheduler", "builtin", "builtin/web", "builtin/broker", "transport", "transport/conductor", "transport/document"},
 	"cmd/pawl/doctor": {"internal/keyring", "fsm/access", "backup", "cmd/pawl/server", "cluster/disk", "cluster/guard", "fsm/def", "meter", "proto/gen"},
 	"cmd/pawl":        {"internal/recording", "internal/keyring", "fsm/access", "backup", "backup/store", "internal/charset", "docs", "web", "cmd/pawl/scaffold", "cmd/pawl/supervisor", "cmd/pawl/doctor", "cmd/pawl/testcluster", "cmd/pawl/shop", "jepsen/inject", "cmd/pawl/server", "cmd/pawl/ports", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "builtin", "sdk", "proto/gen", "fsm", "fsm/def", "fsm/expr", "fsm/query", "fsm/search", "cluster/guard", "transport/document", "transport/oidc"},
 }

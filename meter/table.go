@@ -83,6 +83,10 @@ var (
 	Slots       = figure(Gauge, "pawl_worker_slots", "Worker slots: open on this node, leased to this node's workers, being returned, and known to and offered by the leader.", "kind")
 	Builtin     = figure(Durations, "pawl_builtin_seconds", "Duration of built-in tasks that this node ran, such as HTTP calls and scripts, by kind and outcome.", "kind", "outcome")
 
+	PortConnections     = figure(Gauge, "pawl_port_connections", "Connections that count towards the limit of a port: `client`, `metrics`, `debug` or `peer`. The peer port counts only handshakes.", "port")
+	PortConnectionLimit = figure(Gauge, "pawl_port_connections_limit", "The connection limit of a port.", "port")
+	PortDrops           = figure(Counter, "pawl_port_drops_total", "Connections that a port closed at its limit (`unauthenticated`, `idle`), and requests or connections that it refused (`busy`).", "port", "reason")
+
 	CertificateExpiry   = figure(Gauge, "pawl_tls_expiry_timestamp_seconds", "When the TLS certificate of this node (`server`) and the built-in CA (`ca`) expire, in seconds since 1970.", "certificate")
 	CertificateLifetime = figure(Gauge, "pawl_tls_lifetime_seconds", "The length of the validity period of the TLS certificate of this node (`server`).", "certificate")
 	AccessDenials       = figure(Counter, "pawl_access_denials_total", "Calls that this node refused for a credential, a permission or a rate limit, by reason.", "reason")

@@ -14,6 +14,7 @@ import (
 	"connectrpc.com/connect"
 	"connectrpc.com/grpchealth"
 
+	"github.com/pawlhq/pawl/internal/connlimit"
 	"github.com/pawlhq/pawl/meter"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	"github.com/pawlhq/pawl/transport/conductor"
@@ -105,7 +106,7 @@ func New(d Deps) *Server {
 	s.rest = s.conductor()
 	s.router = newRouter(operationTable(), s.rest)
 	s.routes()
-	s.handler = s.resolved(s.guard(s.pinned(s.admitted(s.bodies(s.reads.metered(s.dispatch()))))))
+	s.handler = s.resolved(s.guard(s.pinned(s.admitted(s.holdConnection(s.bodies(s.reads.metered(s.dispatch())))))))
 	return s
 }
 
@@ -256,6 +257,7 @@ func newHTTP(ctx context.Context, h http.Handler, log *slog.Logger) *http.Server
 		MaxHeaderBytes:    maxHeader,
 		IdleTimeout:       idleTime,
 		BaseContext:       func(net.Listener) context.Context { return ctx },
+		ConnContext:       connlimit.NewContext,
 		HTTP2: &http.HTTP2Config{
 			SendPingTimeout:               pingAfter,
 			PingTimeout:                   pingTime,

@@ -26,13 +26,19 @@ type Starting struct {
 	served chan struct{}
 }
 
+// DeadlineListener is a listener whose Accept can be interrupted without closing it, such as a *net.TCPListener.
+type DeadlineListener interface {
+	net.Listener
+	SetDeadline(time.Time) error
+}
+
 // handOver bounds how long the answers under way may take when the node takes over.
 const handOver = 200 * time.Millisecond
 
 // AnswerStarting answers calls on ln until Close, which leaves ln open. waits tells what the
 // start waits for, and is called by any goroutine. metrics answers requests for the metrics. It is nil
 // on a node with a cluster key, which refuses anonymous scrapers and sends the others only its version and readiness.
-func AnswerStarting(ln *net.TCPListener, tls TLS, version string, log *slog.Logger, waits func() string, metrics http.Handler) *Starting {
+func AnswerStarting(ln DeadlineListener, tls TLS, version string, log *slog.Logger, waits func() string, metrics http.Handler) *Starting {
 	node := &Server{draining: make(chan struct{}), deps: Deps{
 		Cluster: alone(ln.Addr().String()), Version: version, Log: log, TLS: tls,
 		Checks: []Check{{Name: "cluster", Run: func(context.Context) error { return errors.New(waits()) }}},
@@ -58,7 +64,7 @@ func (s *Starting) Close() {
 	_ = s.server.Shutdown(ctx) // what is not done by then is cut off
 	_ = s.server.Close()
 	<-s.served
-	_ = s.ln.TCPListener.SetDeadline(time.Time{}) // it only fails when the listener is closed
+	_ = s.ln.SetDeadline(time.Time{}) // it only fails when the listener is closed
 }
 
 // stateless are the paths of Conductor's API that tell of the node alone.
@@ -98,11 +104,11 @@ func (s *Server) starting(waits func() string, metrics http.Handler) http.Handle
 }
 
 // lent is a listener that outlives the server that closes it.
-type lent struct{ *net.TCPListener }
+type lent struct{ DeadlineListener }
 
 // Accept gives the next connection, or net.ErrClosed after Close.
 func (l *lent) Accept() (net.Conn, error) {
-	c, err := l.TCPListener.Accept()
+	c, err := l.DeadlineListener.Accept()
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return nil, net.ErrClosed
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/fsm/types"
+	"github.com/pawlhq/pawl/internal/connlimit"
 )
 
 const (
@@ -42,19 +43,19 @@ func (n *Net) accept() error {
 			n.pause(acceptPause)
 			continue
 		}
-		select {
-		case n.greeting <- struct{}{}:
+		if counted := n.handshakes.Add(raw); counted != nil {
 			n.wg.Go(func() {
-				defer func() { <-n.greeting }()
+				defer counted.Detach() // maxConns limits the connections that complete the handshake.
 				if err := n.serve(raw); err != nil {
 					n.log.Debug("connection rejected", "from", raw.RemoteAddr(), "err", err)
 				}
 			})
-		default:
-			raw.Close()
 		}
 	}
 }
+
+// HandshakeStats describes the accepted connections that have not completed their handshake.
+func (n *Net) HandshakeStats() connlimit.Stats { return n.handshakes.Stats() }
 
 func (n *Net) pause(d time.Duration) {
 	select {

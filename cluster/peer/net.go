@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm/types"
+	"github.com/pawlhq/pawl/internal/connlimit"
 	"github.com/pawlhq/pawl/internal/keyring"
 	"github.com/pawlhq/pawl/internal/syncx"
 )
@@ -28,7 +29,7 @@ const (
 	defaultHeartbeat = 500 * time.Millisecond
 	// handshakeTimeout bounds the accepting side of a handshake.
 	handshakeTimeout = 5 * time.Second
-	// maxHandshakes bounds the accepted connections that proved nothing yet.
+	// maxHandshakes bounds the accepted connections that proved nothing yet. A new one replaces the oldest.
 	maxHandshakes = 64
 	// maxConns bounds the connections with one peer, of all classes: raft pools
 	// three a class and has one for each pipeline and snapshot.
@@ -110,14 +111,14 @@ type Net struct {
 	wg   sync.WaitGroup // everything that runs; joined by Run
 
 	handlers [256]atomic.Pointer[handler]
-	running  atomic.Int32  // handlers that run now
-	calls    sync.Pool     // of *call
-	greeting chan struct{} // one entry for each handshake under way
+	running  atomic.Int32 // handlers that run now
+	calls    sync.Pool    // of *call
 	onUp     []func(types.NodeID)
 	onDown   []func(types.NodeID)
 	onDead   []func(types.NodeID)
 	doubted  doubt
 
+	handshakes  *connlimit.Limiter
 	keyRequired atomic.Bool
 	mismatches  mismatches
 
@@ -145,7 +146,7 @@ func New(cfg Config) (*Net, error) {
 	cfg = cfg.withDefaults()
 	n := &Net{
 		self: cfg.Identity.Node, book: cfg.Book, log: cfg.Log, heartbeat: cfg.Heartbeat, cfg: cfg,
-		greeting: make(chan struct{}, maxHandshakes), id: cfg.Identity, cert: cert,
+		handshakes: connlimit.New("peer", maxHandshakes, cfg.Log), id: cfg.Identity, cert: cert,
 		conns: make(map[*conn]struct{}), streams: make(map[Class]*Stream),
 	}
 	n.calls.New = newCall

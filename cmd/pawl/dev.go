@@ -231,6 +231,7 @@ func devConfigs(f devFlags) ([]server.Config, error) {
 			c.Listen = net.JoinHostPort(host, "0")
 		}
 		c.Expect, c.Join, c.Gossip = f.nodes, strings.Join(peers, ","), false
+		c.MaxConnections = server.SharedMaxConnections(f.nodes)
 		c.TracingEnvironment(os.LookupEnv)
 		if err := c.Set("trace_url", os.Getenv("PAWL_TRACE_URL"), "environment PAWL_TRACE_URL"); err != nil {
 			return nil, &usageError{err}

@@ -91,6 +91,7 @@ func serverFlags(f *pflag.FlagSet, d *server.Config) {
 	f.IntVar(&d.RequestRateLimit, "request-rate-limit", d.RequestRateLimit, "maximum requests per second for each caller on this node, excluding task reports; 0 means no limit (PAWL_REQUEST_RATE_LIMIT)")
 	f.IntVar(&d.StartRateLimit, "start-rate-limit", d.StartRateLimit, "maximum execution starts per second for each caller on this node; 0 means no limit (PAWL_START_RATE_LIMIT)")
 	f.IntVar(&d.AuthFailureLimit, "auth-failure-limit", d.AuthFailureLimit, "maximum number of different invalid credentials per minute from one address; 0 means no limit (PAWL_AUTH_FAILURE_LIMIT)")
+	f.IntVar(&d.MaxConnections, "max-connections", d.MaxConnections, "maximum number of connections to the client port, at least 16; 0 derives it from the file descriptor limit (PAWL_MAX_CONNECTIONS)")
 	f.StringVar(&d.LogLevel, "log-level", d.LogLevel, "log level: debug, info, warn or error (PAWL_LOG_LEVEL)")
 	f.StringVar(&d.LogFormat, "log-format", d.LogFormat, "log format: text or json (PAWL_LOG_FORMAT)")
 	f.StringVar(&d.Drain, "drain", d.Drain, "time to keep serving after SIGTERM while /readyz fails, up to 10m; a second signal ends it (PAWL_DRAIN)")

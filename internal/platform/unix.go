@@ -110,6 +110,16 @@ func AddressSpace() int64 {
 	return int64(l.Cur)
 }
 
+// DescriptorLimit returns the number of files and sockets that this process may have open, or math.MaxInt32 if
+// there is no limit. The Go runtime has already raised the soft limit to the hard limit.
+func DescriptorLimit() int {
+	var l syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l); err != nil {
+		return math.MaxInt32
+	}
+	return int(min(l.Cur, math.MaxInt32))
+}
+
 // ProcessorTime returns the CPU time that this process has used, or 0 if it is unavailable.
 func ProcessorTime() time.Duration {
 	var u syscall.Rusage

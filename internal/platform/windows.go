@@ -80,6 +80,9 @@ func Kill(pid int) error {
 // AddressSpace returns math.MaxInt64, because Windows has no "ulimit -v".
 func AddressSpace() int64 { return math.MaxInt64 }
 
+// DescriptorLimit returns math.MaxInt32, because Windows has no "ulimit -n".
+func DescriptorLimit() int { return math.MaxInt32 }
+
 // ProcessorTime returns the CPU time that this process has used, or 0 if it is unavailable.
 func ProcessorTime() time.Duration {
 	var began, ended, kernel, user windows.Filetime

@@ -142,6 +142,9 @@ func (c *peekedConn) Read(p []byte) (int, error) {
 	return n, nil
 }
 
+// NetConn returns the wrapped connection, as tls.Conn does.
+func (c *peekedConn) NetConn() net.Conn { return c.Conn }
+
 // CloseWrite lets net/http deliver an error response to a client that is still sending its request.
 func (c *peekedConn) CloseWrite() error {
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {

@@ -79,6 +79,8 @@ type Config struct {
 	RequestRateLimit int `yaml:"request_rate_limit"`
 	StartRateLimit   int `yaml:"start_rate_limit"`
 	AuthFailureLimit int `yaml:"auth_failure_limit"`
+	// MaxConnections limits the connections of the client port. 0 derives the limit from the descriptor limit.
+	MaxConnections int `yaml:"max_connections"`
 	// LogLevel is debug, info, warn or error.
 	LogLevel string `yaml:"log_level"`
 	// LogFormat is text or json.
@@ -314,7 +316,7 @@ func EditDistance(a, b string) int {
 // Check says what is wrong with c as a whole.
 func (c *Config) Check() error {
 	bad := c.bad
-	if err := cmp.Or(c.checkListeners(), c.checkJoinToken(), c.checkSupervision(), c.checkTraceURL()); err != nil {
+	if err := cmp.Or(c.checkListeners(), c.checkJoinToken(), c.checkSupervision(), c.checkTraceURL(), c.checkMaxConnections()); err != nil {
 		return err
 	}
 	if _, _, err := net.SplitHostPort(c.PeerAdvertise); c.PeerAdvertise != "" && err != nil {

@@ -8,11 +8,12 @@ import (
 	"net/http/pprof"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/connlimit"
 	"github.com/pawlhq/pawl/internal/platform"
 )
 
 // serveDebug serves profiles on a loopback address until ctx ends.
-func serveDebug(ctx context.Context, addr string) error {
+func serveDebug(ctx context.Context, addr string, limit *connlimit.Limiter) error {
 	ln, err := platform.Listen(addr, nil)
 	if err != nil {
 		return fmt.Errorf("listen for profiles: %w", err)
@@ -24,7 +25,7 @@ func serveDebug(ctx context.Context, addr string) error {
 	mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
 	srv := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}
 	context.AfterFunc(ctx, func() { _ = srv.Close() })
-	if err := srv.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
+	if err := srv.Serve(limit.Listen(ln)); !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("serve profiles: %w", err)
 	}
 	return nil

@@ -10,7 +10,7 @@ import (
 // figures gives what the parts of the node count.
 func (n *Node) figures() []meter.Sample {
 	c := n.sched.Counts()
-	return slices.Concat(cluster.Figures(n.parts), n.uploader.Metrics(), n.work.Figures(), n.tls.metrics(), n.spans.Metrics(), []meter.Sample{
+	return slices.Concat(cluster.Figures(n.parts), n.uploader.Metrics(), n.work.Figures(), n.tls.metrics(), n.spans.Metrics(), n.connectionMetrics(), []meter.Sample{
 		meter.Slots.Is(float64(c.Slots), "open"),
 		meter.Slots.Is(float64(c.Held), "leased"),
 		meter.Slots.Is(float64(c.Returning), "returning"),

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/connlimit"
 	"github.com/pawlhq/pawl/internal/platform"
 	"github.com/pawlhq/pawl/transport"
 )
@@ -31,7 +32,7 @@ func (n *Node) openMetrics(cfg Config) (http.Handler, error) {
 	}
 	starting := transport.StartingMetrics(hosts, n.version, n.tls.metrics)
 	if cfg.MetricsListen != "" {
-		if n.metricsPort, err = listenForMetrics(cfg.MetricsListen, starting); err != nil {
+		if n.metricsPort, err = listenForMetrics(cfg.MetricsListen, n.limits.metrics, starting); err != nil {
 			return nil, fmt.Errorf("metrics_listen: %w", err)
 		}
 	}
@@ -41,7 +42,7 @@ func (n *Node) openMetrics(cfg Config) (http.Handler, error) {
 	return starting, nil
 }
 
-func listenForMetrics(address string, starting http.Handler) (*metricsPort, error) {
+func listenForMetrics(address string, limit *connlimit.Limiter, starting http.Handler) (*metricsPort, error) {
 	ln, err := platform.Listen(address, nil)
 	if err != nil {
 		return nil, err
@@ -55,7 +56,7 @@ func listenForMetrics(address string, starting http.Handler) (*metricsPort, erro
 	})}
 	go func() {
 		defer close(p.done)
-		p.err = p.server.Serve(ln)
+		p.err = p.server.Serve(limit.Listen(ln))
 	}()
 	return p, nil
 }

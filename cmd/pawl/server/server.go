@@ -115,6 +115,7 @@ type Node struct {
 	calls  *http.Client // of steps
 	api    *transport.Server
 	ln     net.Listener
+	limits connectionLimits
 	tls    clientTLS
 	// started ends what answers on ln until Run serves there.
 	started  func()
@@ -171,6 +172,7 @@ func Open(ctx context.Context, cfg Config, opts Options) (*Node, error) {
 	n := &Node{killed: make(chan struct{}), log: opts.Log, debug: cfg.DebugListen, version: opts.Version}
 	n.drain, _ = cfg.drainPeriod() // checked before
 	n.skipDrain = opts.SkipDrain
+	n.limits = newConnectionLimits(cfg, opts.Log)
 	var err error
 	if n.clusterKeys, err = cfg.ClusterKeys(); err != nil {
 		return nil, err
@@ -197,8 +199,11 @@ func Open(ctx context.Context, cfg Config, opts Options) (*Node, error) {
 			n.metricsPort.close()
 			return nil, fmt.Errorf("listen for clients: %w", err)
 		}
-		ln = own
-		started = transport.AnswerStarting(own.TCPListener, n.tls.TLS, opts.Version, opts.Log, n.publicProgress(what), earlyMetrics).Close
+		limited := n.limits.client.Listen(own)
+		ln = limited
+		started = transport.AnswerStarting(limited, n.tls.TLS, opts.Version, opts.Log, n.publicProgress(what), earlyMetrics).Close
+	} else {
+		ln = n.limits.client.Listen(ln)
 	}
 	telling, told := context.WithCancel(ctx)
 	defer told()
@@ -466,7 +471,7 @@ func (n *Node) Run(ctx context.Context) error {
 	saved := n.save(inner)
 	if n.debug != "" {
 		running.Go(func() {
-			if err := serveDebug(inner, n.debug); err != nil {
+			if err := serveDebug(inner, n.debug, n.limits.debug); err != nil {
 				n.log.Warn("profiling endpoint failed", "err", err)
 			}
 		})

@@ -1,0 +1,37 @@
+package connlimit
+
+import (
+	"errors"
+	"net"
+	"time"
+)
+
+// Listener is a net.Listener that passes each connection to Limiter.Add.
+type Listener struct {
+	net.Listener
+	limiter *Limiter
+}
+
+// Listen limits the connections of inner. Closing the result closes inner.
+func (l *Limiter) Listen(inner net.Listener) *Listener { return &Listener{inner, l} }
+
+// Accept returns the next connection that the limiter keeps, as a *Conn.
+func (l *Listener) Accept() (net.Conn, error) {
+	for {
+		raw, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		if c := l.limiter.Add(raw); c != nil {
+			return c, nil
+		}
+	}
+}
+
+// SetDeadline sets the deadline of Accept. It returns errors.ErrUnsupported if the inner listener has no deadlines.
+func (l *Listener) SetDeadline(t time.Time) error {
+	if inner, ok := l.Listener.(interface{ SetDeadline(time.Time) error }); ok {
+		return inner.SetDeadline(t)
+	}
+	return errors.ErrUnsupported
+}
