@@ -14,10 +14,12 @@ from pydantic import BaseModel, PydanticUserError, RootModel
 from pawl._calls import invocation_of
 from pawl._client.client import AsyncClient, Client, default_async_client, default_client
 from pawl._endpoints import Endpoint, MethodEndpoint
+from pawl._envelope import remove_member
 from pawl._errors import PayloadError
 from pawl._payload import decoder_of
 from pawl._replay.branches import current_branch
 from pawl._replay.entity_state import ENTITY_KEY, decode_state
+from pawl._replay.entity_version import VERSION_KEY, Migrate, StateVersion
 from pawl._replay.invocation import Code, Invocation
 from pawl._targets import Function, Rules, _declare, declared_entities, remote_function
 from pawl._threads import run_to_end
@@ -74,11 +76,13 @@ class EntityRef(Generic[E]):
     def state(self, *, client: Client | None = None) -> E:
         """Returns the committed state without using a worker. A key without a state has the defaults.
 
+        An older state is migrated for the caller, but not stored. A reference by name returns the stored fields.
+
         Args:
             client: The client to use. The default comes from the environment.
 
         Raises:
-            PayloadError: The state does not fit the class, for example because a field is masked.
+            PayloadError: The state has a newer version or does not fit the class, for example because it is masked.
             NotFound: No worker has registered the entity.
             RuntimeError: The caller is a durable function, which must call a method instead.
         """
@@ -92,8 +96,13 @@ class EntityRef(Generic[E]):
         await link.require("interaction")
         await link.hook(link.before_start)
         response = await link.call(GetEntityRequest(type=self._name, key=self._key))
+        method, stored = next(iter(self._methods.values()), None), response.entity.state
         try:
-            state: E = decode_state(self._class, response.entity.state)
+            if isinstance(method, _MethodFunction):
+                text, _ = method._state_version.upgrade(stored)
+            else:
+                text, _ = remove_member(stored, VERSION_KEY)
+            state: E = decode_state(self._class, text)
         except PayloadError as error:
             raise PayloadError(f"state of {self._name} {self._key}: {error}") from None
         return state
@@ -111,7 +120,9 @@ class _MethodFunction(Function[..., Any, Any]):
         dropped: Iterable[str],
         strict: bool,
         rules: Rules | None,
+        state_version: StateVersion,
     ) -> None:
+        self._state_version = state_version
         self._class, self._entity, self._unbound = cls, entity, getattr(cls, method)
         super().__init__(
             MethodType(self._unbound, cls), f"{entity}.{method}", version, dropped, strict=strict, rules=rules
@@ -131,7 +142,8 @@ class _MethodFunction(Function[..., Any, Any]):
                 decoder_of(self._class).encode(decode_state(self._class, "{}"), must_fit=True)
             except (NameError, PydanticUserError) as error:
                 raise TypeError(f"its fields must have JSON types: {str(error).split('. ')[0]}") from None
-        return dataclasses.replace(super()._code(), body=self._unbound, entity=self._class)
+        code = super()._code()
+        return dataclasses.replace(code, body=self._unbound, entity=self._class, state_version=self._state_version)
 
 
 @overload
@@ -145,6 +157,8 @@ def entity(
     tools: str | Iterable[str] = (),
     strict: bool = False,
     rules: Rules | None = None,
+    state_version: int = 1,
+    migrate: Migrate | None = None,
 ) -> Callable[[type[E]], type[E]]: ...
 def entity(
     cls: type | None = None,
@@ -156,6 +170,8 @@ def entity(
     tools: str | Iterable[str] = (),
     strict: bool = False,
     rules: Rules | None = None,
+    state_version: int = 1,
+    migrate: Migrate | None = None,
 ) -> Any:
     """Declares an entity. Its fields are the state of one key, and its public methods are durable functions.
 
@@ -170,6 +186,11 @@ def entity(
         tools: The names of the methods to offer as MCP tools. Their docstrings are the descriptions.
         strict: Whether all methods are strict, as in `pawl.function`.
         rules: The release whose rules the methods follow, as in `pawl.function`.
+        state_version: The version of the fields, which is stored with the state. A worker leaves a call to other
+            workers if the state has a higher version.
+        migrate: Gets the JSON object of an older state and its version, and returns the object for `state_version`.
+            It must be deterministic. Its result commits with the next call that completes, and an exception stalls
+            the call. It does not run for a new key.
 
     Raises:
         TypeError, ValueError: The class or an option is invalid.
@@ -180,12 +201,13 @@ def entity(
     if not isinstance(tools, Iterable):
         raise TypeError(f"{origin}: tools is {tools!r}; use a list of method names")
     offered = (tools,) if isinstance(tools, str) else tuple(tools)
+    versioning = StateVersion(state_version, migrate)
 
     def decorate(cls: type) -> type:
-        if problem := _class_problem(cls):
+        if problem := _class_problem(cls) or versioning.problem():
             raise TypeError(f"{origin}: {problem}")
         methods = {
-            m: _MethodFunction(cls, name or cls.__name__, m, version, removed, strict, rules)
+            m: _MethodFunction(cls, name or cls.__name__, m, version, removed, strict, rules, versioning)
             for m in _public_methods(cls)
         }
         for method in offered:

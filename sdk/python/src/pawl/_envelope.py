@@ -7,7 +7,8 @@ from typing import Any
 
 from pawl._errors import PayloadError
 from pawl._payload import Decoder, _sole_result, to_json
-from pawl._values.tags import TAGS_KEY
+from pawl._values.comparison import _key_text
+from pawl._values.tags import TAGS_KEY, Number
 
 _NEXT_KEY = re.compile(r'\s*[{,]\s*("(?:[^"\\]|\\.)*")\s*:\s*')
 _parser = json.JSONDecoder(parse_int=str)  # Python refuses to convert very long integers.
@@ -45,3 +46,12 @@ def decode_unwrapped(decoder: Decoder, text: str, tags: str) -> Any:
     if not isinstance(parsed := json.loads(tags or "{}"), dict):
         raise PayloadError(f"field {TAGS_KEY}: the value must be an object")
     return decoder._convert(text, parsed)
+
+
+def _exact_json(data: Any) -> str:
+    """Like to_json, but a Number keeps its digits."""
+    if isinstance(data, dict):
+        return join_object({key if type(key) is str else _key_text(key): _exact_json(v) for key, v in data.items()})
+    if isinstance(data, list):
+        return f"[{','.join(map(_exact_json, data))}]"
+    return data.digits if isinstance(data, Number) else to_json(data)

@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Any
 
 from pawl._context import freeze_context
+from pawl._envelope import _exact_json
 from pawl._payload import digest
-from pawl._replay.entity_state import _exact_json
 from pawl._replay.records import RULES
 from pawl._values.tags import TAGS_KEY, Number
 from pawl.api.v1.call_pb2 import BranchLevel

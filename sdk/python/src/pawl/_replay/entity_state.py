@@ -2,33 +2,40 @@
 
 import json
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from typing import Any
 
 from pydantic import RootModel
 
-from pawl._envelope import decode_unwrapped, join_object, remove_member, unwrap
+from pawl._envelope import _exact_json, decode_unwrapped, remove_member, split_object, unwrap
 from pawl._errors import PayloadError, Terminal
 from pawl._payload import MAX_PAYLOAD, decoder_of, size_of, to_json
 from pawl._replay.branches import Branch
 from pawl._replay.defaults import pin_defaults
+from pawl._replay.entity_attributes import BOUND_PREFIX, Attributes, bounds_of, restore_bounds
+from pawl._replay.entity_version import StateVersion
 from pawl._values.shape import is_record, shape_of
-from pawl._values.tags import TAGS_KEY, Number, pointer
+from pawl._values.tags import TAGS_KEY, Number, computed_keys, pointer
 
 # The input field that selects the entity, and the name of the record that holds its state.
 ENTITY_KEY = "entityKey"
 ENTITY_RECORD = "$entity"
+_MAX_NAMES = 20  # of fields in one message
 
 
 class EntityState:
     """The instance on which one run of a method operates."""
 
-    def __init__(self, branch: Branch, cls: type, stored: str) -> None:
+    def __init__(self, branch: Branch, cls: type, version: StateVersion, stored: str) -> None:
+        stored, migrated = version.upgrade(stored)
+        self._version, self._stored = version, stored
         self.instance = decode_state(cls, stored)
         pin_defaults(branch, ENTITY_RECORD, decoder_of(cls), stored, self.instance)
         # A generated default, such as an id, counts as a change. Otherwise each call would see a different value.
-        self._initial = "" if ENTITY_RECORD in branch.machine.defaults else self._encode_known()
+        changed = migrated or ENTITY_RECORD in branch.machine.defaults
+        self._initial = None if changed else (self._encode_known(), bounds_of(self.instance))
         self._attributes = set(getattr(self.instance, "__dict__", ()))
+        self._unstored = Attributes(self.instance)
         data = json.loads(stored, parse_float=Number)
         tags = data.pop(TAGS_KEY, {})
         # The dict holds each instance, so that its id is not reused.
@@ -48,28 +55,79 @@ class EntityState:
                 raise PayloadError(f"self.{name} would not be stored; declare it as a field of {cls.__name__}")
         if (size := size_of(to_json(self.instance))) > MAX_PAYLOAD // 2:  # The report might not reach the server.
             raise Terminal(f"the entity's state has {size} bytes; at most 256 KiB are allowed", type="TooLarge")
-        if (payload := self._encode_known()) == self._initial:
+        payload, bounds = self._encode_known(), bounds_of(self.instance)
+        if (payload, bounds) == self._initial:
+            self._unstored.verify(self.instance, lambda: decode_state(cls, self._stored))
             return ""
-        text, tags = unwrap(payload)
-        if self._unknown or tags:
-            data = json.loads(text, parse_float=Number)
-            for record, members in list(_records(self.instance, data)):
-                if id(record) in self._unknown:
-                    members.update(self._unknown[id(record)][1] | members)
-            if all_tags := self._unknown_tags | json.loads(tags or "{}"):
-                data[TAGS_KEY] = all_tags
-            text = _exact_json(data)
-        decode_state(cls, text)  # An invalid state would stall every later call.
-        return text
+        known, own_tags = unwrap(payload)
+        tags = self._unknown_tags | bounds | json.loads(own_tags or "{}")
+        names = list(dict.fromkeys(name for _, fields in self._unknown.values() for name in fields))
+        text = self._merge(known, tags, names)
+        following = decode_state(cls, text)  # An invalid state would stall every later call.
+        if names:
+            self._refuse_overwrite(known, tags, names, following)
+        self._unstored.verify(self.instance, lambda: following)
+        return self._version.stamp(text)
 
     def _encode_known(self) -> str:
         return decoder_of(type(self.instance)).encode(self.instance)
+
+    def _merge(self, known: str, tags: dict[str, Any], names: Collection[str]) -> str:
+        """Adds the tags, and the unknown fields that have these names, to the JSON of the instance."""
+        if not names and not tags:
+            return known
+        data, selected = json.loads(known, parse_float=Number), set(names)
+        for record, members in list(_records(self.instance, data)):
+            _, unknown = self._unknown.get(id(record), (None, {}))
+            members.update({name: item for name, item in unknown.items() if name in selected} | members)
+        if tags:
+            data[TAGS_KEY] = tags
+        return _exact_json(data)
+
+    def _refuse_overwrite(self, known: str, tags: dict[str, Any], names: list[str], following: Any) -> None:
+        """Raises PayloadError if a validator reads a preserved field, and would undo the method's change with it."""
+
+        def reload(kept: list[str]) -> dict[str, str]:
+            return split_object(to_json(decode_state(type(self.instance), self._merge(known, tags, kept))))
+
+        if (seen := to_json(following)) == to_json(self.instance):
+            return
+        expected = reload([])  # It differs from the instance if a validator normalizes a value.
+        if changed := [field for field, text in split_object(seen).items() if text != expected.get(field)]:
+            suspects = names[:_MAX_NAMES]
+            source = next((name for name in suspects if reload([name]) != expected), ", ".join(suspects))
+            raise PayloadError(
+                f"field {changed[0]}: the next call would overwrite it, because the class reads the old stored field "
+                f"{source}; raise state_version, and move the conversion into migrate"
+            )
 
 
 def decode_state(cls: type, stored: str) -> Any:
     """Returns a new instance with the stored fields, and with defaults for the others."""
     text, tags = remove_member(stored, TAGS_KEY) if TAGS_KEY in stored else (stored, "")
-    return decode_unwrapped(decoder_of(cls), text or "{}", tags)
+    bounds = {}
+    if BOUND_PREFIX in tags and isinstance(parsed := json.loads(tags), dict):
+        bounds = {path: tag for path, tag in parsed.items() if str(tag).startswith(BOUND_PREFIX)}
+        tags = to_json({path: tag for path, tag in parsed.items() if path not in bounds})
+    instance = decode_unwrapped(decoder_of(cls), text or "{}", tags)
+    restore_bounds(instance, bounds)
+    return instance
+
+
+def unknown_names(instance: Any, stored: str) -> tuple[list[str], list[str]]:
+    """Returns the stored fields that the classes lack, and the fields of the same objects that got their defaults."""
+    data = json.loads(stored)
+    data.pop(TAGS_KEY, None)
+    unknown: set[str] = set()
+    missing: set[str] = set()
+    for record, members in _records(instance, data):
+        member = shape_of(type(record)).members[0]
+        if names := _unknown_fields(record, members).keys() - computed_keys(member):
+            unknown |= names
+            assigned = getattr(record, "model_fields_set", ())  # A validator may have converted the old field.
+            absent = (f for f in member.fields if members.keys().isdisjoint((*f.input_keys, f.output_key)))
+            missing.update(f.name for f in absent if f.name not in assigned and not f.info.exclude)
+    return sorted(unknown)[:_MAX_NAMES], sorted(missing)[:_MAX_NAMES]
 
 
 def split_key(input: str) -> tuple[str, str]:
@@ -103,11 +161,3 @@ def _unknown_fields(record: Any, members: dict[str, Any]) -> dict[str, Any]:
     known = {key for f in shape_of(type(record)).members[0].fields for key in (*f.input_keys, f.output_key)}
     known.update(getattr(record, "__pydantic_extra__", None) or ())
     return {key: item for key, item in members.items() if key not in known}
-
-
-def _exact_json(data: Any) -> str:
-    if isinstance(data, dict):
-        return join_object({key: _exact_json(item) for key, item in data.items()})
-    if isinstance(data, list):
-        return f"[{','.join(map(_exact_json, data))}]"
-    return data.digits if isinstance(data, Number) else to_json(data)

@@ -16,6 +16,7 @@ from pawl._payload import Signature, encode, explain, shorten
 from pawl._replay.branches import Branch, Stop
 from pawl._replay.defaults import decode_input
 from pawl._replay.entity_state import ENTITY_RECORD, EntityState, split_key
+from pawl._replay.entity_version import FIRST_VERSION, StateVersion
 from pawl._replay.failures import failed_calls
 from pawl._replay.machine import CLEANUP_CALLS, Machine
 from pawl._replay.matcher import Declares, Matcher
@@ -55,6 +56,7 @@ class Code:
     strict: bool = False
     rules: str | None = None
     strict_steps: Collection[str] = ()  # the names of the strict steps that the worker serves
+    state_version: StateVersion = FIRST_VERSION
 
     @property
     def selected_rules(self) -> FunctionRules:
@@ -159,7 +161,7 @@ class Invocation:
         if not self._stored_state:
             self.machine.abort(branch, f"{self.code.name} was not started as an entity's method", mismatch=True)
         try:
-            return EntityState(branch, cls, self._stored_state)
+            return EntityState(branch, cls, self.code.state_version, self._stored_state)
         except Exception as error:  # A validator may raise anything.
             problem = str(error) if isinstance(error, PayloadError) else explain(error)
             self.machine.abort(branch, f"the entity's state does not fit its class: {problem}", mismatch=True)

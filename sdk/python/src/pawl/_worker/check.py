@@ -3,6 +3,7 @@
 import contextlib
 import re
 import threading
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 from pawl._client.client import Client, default_client
@@ -18,28 +19,33 @@ from pawl._replay.records import CHILD, RULES_0_3
 from pawl._targets import declares
 from pawl._threads import log
 from pawl._trigger_metadata import select_input
+from pawl._worker.check_entities import check_states, opts_in, registered_entities
 from pawl._worker.registration import Declaration, collect, expand
 from pawl.api.v1.execution_pb2 import GetExecutionRequest
 from pawl.api.v1.function_pb2 import FunctionRules, ListCallsRequest
 
 _REJECTED_TOOL_CALL = re.compile(r"the agent now rejects the tool call ([^#,]+)")
+_UNDECLARED_METHOD = "the method is not declared, so this call would block its key; keep the method, or cancel the call"
 
 
 @dataclass(frozen=True)
 class Finding:
-    """An open execution that the checked code would not continue unchanged."""
+    """An open execution that the checked code would not continue unchanged, or a problem of stored entity states."""
 
     execution_id: str
+    """Empty for stored states. The reason then names a key."""
     function: str
+    """For stored states, the entity type."""
     stalls: bool
     """If false, a call has changed arguments, or the execution would make a new call or fail at a past point.
 
-    It is also false if a masked tool argument prevents the check.
+    It is also false if a masked tool argument prevents the check, or if a stored field seems to be renamed.
     """
     reason: str
 
     def __str__(self) -> str:
-        return f"{self.function} {self.execution_id} {'stalls' if self.stalls else 'changes'}: {self.reason}"
+        subject = f"{self.function} {self.execution_id}".rstrip()
+        return f"{subject} {'stalls' if self.stalls else 'changes'}: {self.reason}"
 
 
 def check(*declarations: Declaration | type, query: str = "", client: Client | None = None) -> list[Finding]:
@@ -47,6 +53,9 @@ def check(*declarations: Declaration | type, query: str = "", client: Client | N
 
     It runs no step and changes nothing, so CI can call it before a deployment. It also logs a warning for each
     function that needs the option `rules` or `strict`.
+
+    For each entity type, it reads up to 10,000 stored states, and the open calls of methods that are not declared.
+    A problem that a working deployment can have is a warning, unless the entity is strict or has a state version.
 
     Args:
         *declarations: The steps, functions and entity classes. The default is all that are declared.
@@ -64,9 +73,8 @@ def check(*declarations: Declaration | type, query: str = "", client: Client | N
     watch_threads()
     client, findings = client or default_client(), []
     for name in sorted({code.name for code in functions.values()}):
-        conditions = f"workflowType = {to_json(name)} AND status IN (RUNNING, PAUSED)"
         warnings: list[str] = []
-        for found in client.search(f"{conditions} AND ({query})" if query else conditions):
+        for found in client.search(_open_executions(name, query)):
             stalls, reason = True, f"version {found.version} of the function is not declared"
             if code := functions.get(f"{name}.v{found.version}"):
                 reason = ""
@@ -76,7 +84,26 @@ def check(*declarations: Declaration | type, query: str = "", client: Client | N
                 findings.append(Finding(found.id, name, stalls, reason))
         if warnings:
             log.warning("%s", warnings[0])
-    return findings
+    return [*findings, *_check_entities(client, list(functions.values()), query)]
+
+
+def _open_executions(name: str, query: str) -> str:
+    conditions = f"workflowType = {to_json(name)} AND status IN (RUNNING, PAUSED)"
+    return f"{conditions} AND ({query})" if query else conditions
+
+
+def _check_entities(client: Client, functions: list[Code], query: str) -> Iterator[Finding]:
+    declared = {code.name for code in functions}
+    for entity, code in registered_entities(client, functions):
+        for stalls, reason in check_states(client, entity, code):
+            yield Finding("", entity.name, stalls, reason)
+        for name in sorted({f"{entity.name}.{method}" for method in entity.methods} - declared):
+            for found in client.search(_open_executions(name, query)):
+                finding = Finding(found.id, name, True, _UNDECLARED_METHOD)
+                if not opts_in(code):  # Another program may serve the method.
+                    log.warning("%s", finding)
+                    break
+                yield finding
 
 
 def _replay(client: Client, code: Code, id: str, known_names: Declares, warnings: list[str]) -> tuple[bool, str]:
