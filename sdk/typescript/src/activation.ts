@@ -1,6 +1,7 @@
 import type { RequestContext } from './context.js'
 import { decodeRecorded, inputSource } from './defaults.js'
 import { EntityState } from './entity-state.js'
+import { NewerState } from './entity-version.js'
 import {
   BadSignal,
   CallError,
@@ -154,8 +155,9 @@ export class Activation extends Machine {
         this.entityState = new EntityState(this.target.entity, state)
         await this.entityState.check()
       } catch (error) {
-        const advice = 'fix the code, or terminate the call and use `pawl entity set`'
-        return void this.stall(`stored entity state: ${messageOf(error)}; ${advice}`, 'mismatch')
+        const advice =
+          error instanceof NewerState ? '' : '; fix the code, or terminate the call and use `pawl entity set`'
+        return void this.stall(`stored entity state: ${messageOf(error)}${advice}`, 'mismatch')
       }
     }
     try {

@@ -1,4 +1,5 @@
 import { Activation, type History } from './activation.js'
+import { checkStates, optsIn } from './check-entities.js'
 import { type Client, defaultClient } from './client/client.js'
 import type { ExecutionInfo } from './client/info.js'
 import { withTraceOf } from './errors.js'
@@ -11,15 +12,15 @@ import { PawlError } from './rpc/error.js'
 import { requireNode } from './runtime.js'
 import { Catalog, type Declaration, queueOf } from './spec.js'
 
-/** An open execution that the checked code would not continue unchanged. */
+/** An open execution that the checked code would not continue unchanged, or a problem of stored entity states. */
 export interface Finding {
-  /** The id of the open execution. */
+  /** The id of the open execution. It is empty for stored states, and the reason then names a key. */
   executionId: string
-  /** The name of its function. */
+  /** The name of its function, or the entity type of the stored states. */
   function: string
   /**
    * If false, the execution would make a new call, change arguments or fail at a point that it has passed.
-   * It is also false if a masked tool argument prevents the check.
+   * It is also false if a masked tool argument prevents the check, or if a stored field seems to be renamed.
    */
   stalls: boolean
   /** Describes the difference between the code and the recorded calls. */
@@ -34,14 +35,20 @@ export interface CheckOptions extends CallOptions {
   serve?: readonly Declaration[]
   /** The default is a shared client that the environment configures. */
   client?: Client
-  /** Receives a warning for each function that should set `strict` or `rules`. The default is the console. */
+  /**
+   * Receives a warning for each function that should set `strict` or `rules`, and the warnings about entities.
+   * The default is the console.
+   */
   logger?: Logger
 }
 
 /**
  * Replays open executions against the declared functions. It runs no step and changes nothing.
  *
- * @returns One finding for each affected execution.
+ * For each entity type, it reads up to 10,000 stored states, and the open calls of methods that are not declared.
+ * A problem that a working deployment can have is a warning, unless the entity is strict or has a state version.
+ *
+ * @returns One finding for each affected execution, and for each problem of stored states.
  * @throws `TypeError` if no function is declared.
  * @throws {@link PawlError} if the executions cannot be read.
  */
@@ -52,9 +59,8 @@ export async function check(options: CheckOptions = {}): Promise<Finding[]> {
   if (catalog.functions.length === 0) throw new TypeError('no function is declared')
   const findings: Finding[] = []
   for (const name of new Set(catalog.functions.map((target) => target.name))) {
-    const open = `workflowType = ${JSON.stringify(name)} AND status IN (RUNNING, PAUSED)`
     let warning: string | undefined
-    for await (const execution of client.search(query ? `${open} AND (${query})` : open, { signal })) {
+    for await (const execution of client.search(openExecutions(name, query), { signal })) {
       try {
         const [stalls, reason] = await replay(client, catalog, execution, { signal }, (text) => (warning ??= text))
         if (reason) findings.push({ executionId: execution.id, function: name, stalls, reason })
@@ -64,7 +70,53 @@ export async function check(options: CheckOptions = {}): Promise<Finding[]> {
     }
     if (warning) logger.warn(`pawl: ${warning}`)
   }
+  const warn = (message: string) => logger.warn(`pawl: ${message}`)
+  try {
+    for await (const finding of checkEntities(client, catalog, options, warn)) findings.push(finding)
+  } catch (error) {
+    if (!(error instanceof PawlError && unreadable.includes(error.code))) throw error
+    warn(`check cannot read entities: ${error.message}`)
+  }
   return findings
+}
+
+/** The codes with which a restricted token or an older server refuses to list entities. */
+const unreadable: readonly string[] = ['permission_denied', 'unimplemented', 'not_found']
+
+function openExecutions(name: string, query: string | undefined): string {
+  const open = `workflowType = ${JSON.stringify(name)} AND status IN (RUNNING, PAUSED)`
+  return query ? `${open} AND (${query})` : open
+}
+
+async function* checkEntities(
+  client: Client,
+  { functions }: Catalog,
+  { query, signal }: CheckOptions,
+  warn: (message: string) => void,
+): AsyncGenerator<Finding> {
+  const byVersion = [...functions].sort((a, b) => a.version - b.version)
+  const newest = new Map(byVersion.flatMap(({ entity }) => (entity ? [[entity.type, entity] as const] : [])))
+  if (newest.size === 0) return
+  const { types } = await client.api.entities.types({}, { signal })
+  for (const { name: type, methods } of types) {
+    const entity = newest.get(type)
+    if (!entity) continue
+    for (const found of await checkStates(client, entity, { signal }, warn)) {
+      yield { executionId: '', function: type, ...found }
+    }
+    for (const name of methods.map((method) => `${type}.${method}`)) {
+      if (functions.some((target) => target.name === name)) continue
+      for await (const { id } of client.search(openExecutions(name, query), { signal })) {
+        const reason =
+          'the method is not declared, so this call would block its key; keep the method, or cancel the call'
+        if (!optsIn(entity)) {
+          warn(`${name} ${id} stalls: ${reason}`) // Another program may serve the method.
+          break
+        }
+        yield { executionId: id, function: name, stalls: true, reason }
+      }
+    }
+  }
 }
 
 async function replay(

@@ -1,19 +1,21 @@
 // Loads, checks and encodes the state of an entity for one run of a method.
+import { stamp, type StateVersion, upgrade } from './entity-version.js'
 import { Terminal } from './errors.js'
 import { atPath, parse, PayloadError } from './json.js'
 import { decode, encodeObject, isObject, maxPayload, type Schema } from './payload.js'
 
 /** Describes the entity to which a method belongs. */
-export interface EntitySpec {
+export interface EntitySpec extends StateVersion {
   type: string
   /** The default state as JSON, so that each run parses its own copy. */
   defaults: string
   schema?: Schema | undefined
+  strict?: boolean | undefined
 }
 
-/** Parses a stored state. It adds the defaults of missing top-level fields, and keeps unknown fields. */
-export function withDefaults({ defaults }: EntitySpec, stored: string): Record<string, unknown> {
-  return { ...(parse(defaults) as object), ...(parse(stored || '{}') as object) }
+/** Adds the defaults of missing top-level fields to a state, and keeps unknown fields. */
+export function withDefaults({ defaults }: EntitySpec, state: object): Record<string, unknown> {
+  return { ...(parse(defaults) as object), ...state }
 }
 
 /** The state that a method changes in place. */
@@ -21,12 +23,15 @@ export class EntityState {
   readonly value: Record<string, unknown>
   deleted = false
   private readonly initial: string
+  private readonly migrated: boolean
 
   constructor(
     private readonly entity: EntitySpec,
     stored: string,
   ) {
-    this.value = withDefaults(entity, stored)
+    const { state, migrated } = upgrade(entity, stored)
+    this.value = withDefaults(entity, state)
+    this.migrated = migrated
     this.initial = encodeObject(this.value)
   }
 
@@ -41,7 +46,7 @@ export class EntityState {
   async commit(output: string): Promise<{ entityState?: string; deleteEntity?: boolean }> {
     if (this.deleted) return { deleteEntity: true }
     const entityState = encodeObject(this.value)
-    if (entityState === this.initial) return {}
+    if (entityState === this.initial && !this.migrated) return {}
     // The server enforces the limit of a state, but it would refuse a report of this size.
     const size = Buffer.byteLength(entityState) + Buffer.byteLength(output)
     if (size > maxPayload) {
@@ -49,7 +54,17 @@ export class EntityState {
       throw new Terminal(`the entity's state and the result have ${size} bytes; ${limits}`, { type: 'TooLarge' })
     }
     await this.check(entityState)
-    return { entityState }
+    if (this.entity.strict) this.refuseDeletedDefaults()
+    return { entityState: stamp(this.entity, entityState) }
+  }
+
+  /** Throws if the method has deleted a field that the next call would get from the defaults. */
+  private refuseDeletedDefaults(): void {
+    for (const [key, fallback] of Object.entries(parse(this.entity.defaults) as object)) {
+      if (this.value[key] !== undefined || fallback === null) continue
+      // A PayloadError would count as the caller's bad input, and fail the call.
+      throw new Error(atPath([key], 'the next call would get its default again; assign null or another value'))
+    }
   }
 }
 

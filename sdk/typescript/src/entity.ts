@@ -4,6 +4,7 @@ import { activation } from './calls.js'
 import { type Client, defaultClient } from './client/client.js'
 import { create, describe, type Fn, type FunctionOptions } from './declarations.js'
 import { type EntitySpec, type EntityState, withDefaults } from './entity-state.js'
+import { checkStateVersion, upgrade } from './entity-version.js'
 import { parse, PayloadError } from './json.js'
 import { encode, encodeObject, isObject, type Schema } from './payload.js'
 import type { CallOptions } from './rpc/connection.js'
@@ -31,6 +32,17 @@ export interface EntityOptions extends Pick<FunctionOptions, 'strict' | 'rules'>
    * Without a schema, each field must be null or have the JSON type of its default.
    */
   schema?: Schema
+  /**
+   * The version of the fields, which is stored with the state. The default is 1. A worker leaves a call to other
+   * workers if the state has a higher version.
+   */
+  stateVersion?: number
+  /**
+   * Gets the JSON object of an older state and its version, and returns the object for `stateVersion`. It must be
+   * synchronous and deterministic. Its result commits with the next call that completes, and an exception stalls the
+   * call. It does not run for a new key.
+   */
+  migrate?: (state: Record<string, Untyped>, version: number) => object
 }
 
 /** An entity type. List it in the `serve` option to serve all of its methods. */
@@ -48,7 +60,9 @@ export interface Entity<State, Methods> extends Declaration {
 export interface EntityHandle<State> {
   /**
    * Returns the committed state, or the defaults if none is stored. It needs no worker, and does not wait for the lock.
+   * It migrates an older state without storing the result.
    *
+   * @throws `TypeError` if the state has a newer version, or if `migrate` fails.
    * @throws {@link PawlError} with the code `not_found` if the entity type is not registered.
    * @throws `TypeError` inside a durable function, which must call a method instead.
    */
@@ -100,7 +114,8 @@ export function entity<State extends object, Methods extends Record<string, Defi
 export function entity(type: string, defaults: object, methods: object, options: EntityOptions = {}): unknown {
   return validated(entity, `entity ${type}`, () => {
     checkType(type)
-    checkKeys(options, ['schema', 'strict', 'rules'])
+    checkKeys(options, ['schema', 'strict', 'rules', 'stateVersion', 'migrate'])
+    checkStateVersion(options)
     checkSchema('schema', options.schema)
     if (!isObject(defaults) || '~standard' in defaults) {
       throw new TypeError('the second argument must be the default state, such as { cents: 0 }')
@@ -108,9 +123,9 @@ export function entity(type: string, defaults: object, methods: object, options:
     if (!isObject(methods) || Object.keys(methods).length === 0) {
       throw new TypeError('the third argument must be an object with at least one method')
     }
-    const owner = { type, defaults: encodeObject(defaults), schema: options.schema }
+    const { schema, strict, rules, stateVersion = 1, migrate } = options
+    const owner = { type, defaults: encodeObject(defaults), schema, strict, stateVersion, migrate }
     const location = callerOf(entity)
-    const { strict, rules } = options
     const specs = new Map(
       Object.keys(methods).map((name) => [name, { ...localMethod(owner, methods, name), location, strict, rules }]),
     )
@@ -152,7 +167,8 @@ export function method(options: object, body: unknown): unknown {
 }
 
 /**
- * Refers to an entity type that another program serves. Its `state` method adds no defaults.
+ * Refers to an entity type that another program serves. Its `state` method returns the stored fields of any version,
+ * and adds no defaults.
  *
  * @throws `TypeError` if the name is empty.
  * @example
@@ -223,7 +239,7 @@ function createHandle<Handle>(owner: EntitySpec, key: string, lookUp: (name: str
   const handle: EntityHandle<unknown> = {
     async state({ client = defaultClient(), signal } = {}) {
       const { entity } = await client.api.entities.get({ type, key }, { signal })
-      return withDefaults(owner, entity?.state ?? '')
+      return withDefaults(owner, upgrade(owner, entity?.state ?? '').state)
     },
   }
   const get = (_: object, name: string | symbol) => {
