@@ -8,16 +8,19 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk/internal/replay"
 )
 
-// Finding is an open execution that the checked code would not continue unchanged.
+// Finding is an open execution that the checked code would not continue unchanged, or a problem of stored entity
+// states. For stored states, Execution is empty, Function is the entity type, and Reason names a key.
 type Finding struct {
 	Execution, Function string
 	// Stalls reports that the execution would stall. Otherwise it would make a call at a point that it
 	// has already passed, use a record that has other arguments, reject a signal, or fail.
+	// It is also false if a stored field seems to be renamed.
 	Stalls bool
 	Reason string
 }
@@ -28,7 +31,7 @@ func (f Finding) String() string {
 	if f.Stalls {
 		effect = "stalls"
 	}
-	return fmt.Sprintf("%s %s %s: %s", f.Function, f.Execution, effect, f.Reason)
+	return fmt.Sprintf("%s %s: %s", strings.TrimSpace(f.Function+" "+f.Execution), effect, f.Reason)
 }
 
 // Check replays open executions against the functions among ds, or against all declared functions if
@@ -37,6 +40,9 @@ func (f Finding) String() string {
 //
 // An open execution of a version that ds lacks is a finding. Masked fields are hidden from the replay.
 // The client's logger gets a warning for each function whose behaviour depends on Rules, but that does not select any.
+//
+// For each entity type, Check reads up to 10,000 stored states, and the open calls of methods that are not declared.
+// A problem that a working deployment can have is a warning, unless the entity is strict or has a state version.
 func Check(ctx context.Context, c *Client, query string, ds ...Declaration) ([]Finding, error) {
 	if len(ds) == 0 {
 		ds = Declared()
@@ -54,12 +60,9 @@ func Check(ctx context.Context, c *Client, query string, ds ...Declaration) ([]F
 	if len(names) == 0 {
 		return nil, errors.New("check: no function is declared")
 	}
-	if query != "" {
-		query = " AND " + query
-	}
 	var findings []Finding
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		for e, err := range c.Search(ctx, Search{Query: "workflowType = " + strconv.Quote(name) + " AND status IN (RUNNING, PAUSED)" + query}) {
+		for e, err := range c.Search(ctx, openExecutions(name, query)) {
 			if err != nil {
 				return findings, fmt.Errorf("check: %w", err)
 			}
@@ -72,7 +75,18 @@ func Check(ctx context.Context, c *Client, query string, ds ...Declaration) ([]F
 			}
 		}
 	}
-	return findings, nil
+	stored, err := w.checkEntities(ctx, query)
+	if err != nil {
+		err = fmt.Errorf("check: %w", err)
+	}
+	return append(findings, stored...), err
+}
+
+func openExecutions(name, query string) Search {
+	if query != "" {
+		query = " AND " + query
+	}
+	return Search{Query: "workflowType = " + strconv.Quote(name) + " AND status IN (RUNNING, PAUSED)" + query}
 }
 
 // check replays one execution. The finding has no reason if the replay matches.

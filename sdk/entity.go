@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk/internal/replay"
@@ -27,9 +28,9 @@ var errReservedField = errors.New("the input has the reserved field " + entityKe
 // Entity is a type of durable state, with one value of S for each key. The methods of one key run one at a time, in
 // the order of their starts. It is safe for concurrent use.
 type Entity[S any] struct {
-	name     string
-	defaults jsonObject // the fields of the initial state that differ from the zero value
-	strict   bool
+	name   string
+	format stateFormat
+	strict bool
 }
 
 // EntityOption configures an Entity.
@@ -40,8 +41,8 @@ type EntityOption[S any] func(initial *S)
 func InitialState[S any](state S) EntityOption[S] { return func(initial *S) { *initial = state } }
 
 // NewEntity declares an entity type, typically as a package variable. S is a struct with at most 256 KiB of JSON.
-// Stored fields that S lacks are preserved, except inside a list element that a method changes. A stored state that
-// does not fit S stalls the call.
+// Stored fields that S lacks are preserved, also in the elements of lists. A stored state that does not fit S stalls
+// the call. To rename or convert a field, use Entity.WithStateVersion.
 //
 // name has 1 to 64 letters, digits, underscores and hyphens. NewEntity panics with the file and line of the
 // declaration if name is invalid, or if S has a field that JSON cannot carry, such as an unexported one.
@@ -57,14 +58,15 @@ func NewEntity[S any](name string, opts ...EntityOption[S]) *Entity[S] {
 	if err != nil {
 		panic(fmt.Sprintf("pawl: %s: entity %q: %v", declarationLocation(), name, err))
 	}
-	return &Entity[S]{name: name, defaults: defaults}
+	return &Entity[S]{name: name, format: stateFormat{goType: reflect.TypeFor[S](), defaults: defaults, methods: new(sync.Map)}}
 }
 
 // Name returns the name of the entity type.
 func (e *Entity[S]) Name() string { return e.name }
 
 // State returns the committed state of an entity, or the initial state if none is stored. It needs no worker, and does
-// not wait for a running method. It returns ErrNotFound if no method has been registered.
+// not wait for a running method. It returns ErrNotFound if no method has been registered. It migrates an older state
+// without storing the result, and returns an error for a newer one.
 //
 // State panics in a function, because a replay would read another state. Call a method there.
 func (e *Entity[S]) State(ctx context.Context, c *Client, key string) (state S, err error) {
@@ -75,8 +77,12 @@ func (e *Entity[S]) State(ctx context.Context, c *Client, key string) (state S, 
 	if err = c.require(ctx, featureInteraction); err == nil {
 		resp, err = c.entities.Get(ctx, &apiv1.GetEntityRequest{Type: e.name, Key: key})
 	}
+	var text string
 	if err == nil {
-		err = decodeState(resp.Entity.GetState(), e.defaults, &state)
+		text, _, err = e.format.upgrade(resp.Entity.GetState())
+	}
+	if err == nil {
+		err = decodeState(text, e.format.defaults, &state)
 	}
 	if err != nil {
 		return state, fmt.Errorf("read the state of %s: %w", e.name, err)
@@ -97,7 +103,7 @@ type Method[In, Out any] struct{ callee callee }
 //
 // NewMethod panics with the file and line of the declaration if the name, the input type or an option is invalid.
 func NewMethod[S, In, Out any](e *Entity[S], name string, f func(*Context, *S, In) (Out, error), opts ...FunctionOption) *Method[In, Out] {
-	code := &functionCode{name: e.name + "." + name, version: 1, entity: e.name, strict: e.strict, location: declarationLocation()}
+	code := &functionCode{name: e.name + "." + name, version: 1, entity: e.name, state: &e.format, strict: e.strict, location: declarationLocation()}
 	code.run = func(c *Context, input string) (string, error) {
 		var in In
 		if err := decodeMethodInput(c, input, &in); err != nil {
@@ -105,9 +111,9 @@ func NewMethod[S, In, Out any](e *Entity[S], name string, f func(*Context, *S, I
 			return "", err
 		}
 		state := new(S)
-		if err := c.entity.load(e.defaults, state); err != nil {
+		if err := c.entity.load(code.state, state); err != nil {
 			c.noteDecodeError(entityRef, err)
-			c.machine.Mismatch(fmt.Sprintf("the state of %s does not fit its type: %v; change the type, or cancel the call and run `pawl entity set`", e.name, err))
+			c.machine.Mismatch(fmt.Sprintf("the state of %s does not fit its type: %v", e.name, err))
 		}
 		return encodeOutput(f(c, state, in))
 	}
@@ -121,6 +127,7 @@ func NewMethod[S, In, Out any](e *Entity[S], name string, f func(*Context, *S, I
 	prepareTool[In, Out](code.tool, code.name, schema.Arguments)
 	m := &Method[In, Out]{callee{name: code.name, version: code.version, code: code, entity: e.name}}
 	declared.add(m)
+	e.format.methods.Store(name, true)
 	return m
 }
 
@@ -129,6 +136,7 @@ func NewMethod[S, In, Out any](e *Entity[S], name string, f func(*Context, *S, I
 func RemoteMethod[In, Out, S any](e *Entity[S], name string) *Method[In, Out] {
 	m := &Method[In, Out]{callee{name: e.name + "." + name, entity: e.name}}
 	declared.addRemote(remoteName{name: m.Name(), function: true})
+	e.format.methods.Store(name, true)
 	return m
 }
 

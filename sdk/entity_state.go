@@ -16,22 +16,30 @@ import (
 type entityRun struct {
 	key     string
 	fresh   bool   // the method had made no call before this run
-	stored  string // the state on the server, which may have unknown fields
+	stored  string // the state on the server, which may have unknown fields; load migrates it
 	before  string // the JSON of value before the method ran
 	value   any    // the pointer that the method receives
 	deleted bool
+
+	migrated bool // the server has an older version of the state
+	slots    []listSlot
 }
 
 // load decodes the stored state into a pointer to a zero value.
-func (e *entityRun) load(defaults jsonObject, into any) (err error) {
+func (e *entityRun) load(format *stateFormat, into any) (err error) {
 	if e.stored == "" {
 		return errors.New("the server has not sent a state")
 	}
-	if err := decodeState(e.stored, defaults, into); err != nil {
+	if e.stored, e.migrated, err = format.upgrade(e.stored); err != nil {
 		return err
 	}
+	if err := decodeState(e.stored, format.defaults, into); err != nil {
+		return fmt.Errorf("%w; change the type, migrate the state, or cancel the call and run `pawl entity set`", err)
+	}
 	e.value = into
-	e.before, err = object(into)
+	if e.before, err = object(into); e.before != e.stored && strings.Contains(e.before, "[{") {
+		e.slots = listSlots(into)
+	}
 	return err
 }
 
@@ -48,8 +56,12 @@ func (c *Context) addEntityState(result *apiv1.ReturnFunction) {
 	if err != nil {
 		c.machine.Stall("state of " + c.code.entity + ": " + err.Error())
 	}
-	if after != e.before {
-		result.EntityState = mergeJSON(e.stored, e.before, after)
+	if after != e.before || e.migrated {
+		merged := editsOf(e.slots).mergeJSON(e.stored, e.before, after)
+		if err := c.code.state.verify(after, merged); err != nil {
+			c.machine.Stall("state of " + c.code.entity + ": " + err.Error())
+		}
+		result.EntityState = c.code.state.stamp(merged)
 	}
 }
 
@@ -93,24 +105,24 @@ func decodeState(stored string, defaults jsonObject, into any) error {
 
 // mergeJSON returns after, together with the parts of stored that the Go type has dropped. before is the result of
 // decoding stored and encoding it again. stored and before are empty if the value did not exist.
-func mergeJSON(stored, before, after string) string {
+func (edits elementEdits) mergeJSON(stored, before, after string) string {
 	switch {
 	case stored == "", before == "", stored == before:
 		return after
 	case before == after:
 		return stored
 	case after[0] == '{' && before[0] == '{':
-		return mergeObjects(parseObject(stored), parseObject(before), parseObject(after)).String()
+		return edits.mergeObjects(parseObject(stored), parseObject(before), parseObject(after)).String()
 	case after[0] == '[' && before[0] == '[':
-		return mergeLists(parseList(stored), parseList(before), parseList(after))
+		return edits.mergeLists(parseList(stored), parseList(before), parseList(after))
 	}
 	return after
 }
 
-func mergeObjects(stored, before, after jsonObject) jsonObject {
+func (edits elementEdits) mergeObjects(stored, before, after jsonObject) jsonObject {
 	merged := make(jsonObject, len(after))
 	for name, value := range after {
-		merged[name] = json.RawMessage(mergeJSON(string(stored[name]), string(before[name]), string(value)))
+		merged[name] = json.RawMessage(edits.mergeJSON(string(stored[name]), string(before[name]), string(value)))
 	}
 	for name, value := range stored {
 		if !before.hasFold(name) && !after.hasFold(name) {
@@ -120,17 +132,11 @@ func mergeObjects(stored, before, after jsonObject) jsonObject {
 	return merged
 }
 
-// mergeLists keeps the stored form of each unchanged element, even if the element has moved.
-func mergeLists(stored, before, after []json.RawMessage) string {
-	originals := make(map[string][]json.RawMessage, len(before))
+// mergeLists keeps the unknown fields of each element, even if the element has moved or changed.
+func (edits elementEdits) mergeLists(stored, before, after []json.RawMessage) string {
 	if len(stored) == len(before) {
-		for i, element := range before {
-			originals[string(element)] = append(originals[string(element)], stored[i])
-		}
-	}
-	for i, element := range after {
-		if list := originals[string(element)]; len(list) > 0 {
-			after[i], originals[string(element)] = list[0], list[1:]
+		for i, j := range edits.origins(before, after) {
+			after[i] = json.RawMessage(edits.mergeJSON(string(stored[j]), string(before[j]), string(after[i])))
 		}
 	}
 	text, _ := marshal(after) // The elements are valid JSON.

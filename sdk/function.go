@@ -21,7 +21,8 @@ type Function[In, Out any] struct {
 type functionCode struct {
 	name       string
 	version    int
-	entity     string // the entity type, if the function is a method
+	entity     string       // the entity type, if the function is a method
+	state      *stateFormat // nil unless the function is a method
 	dropped    []string
 	triggers   []trigger
 	location   string                 // of the declaration, as FILE:LINE
