@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"strings"
 
@@ -23,7 +24,8 @@ func newEntitySet(g *globals) *cobra.Command {
 		Use: "set TYPE KEY", Short: "Replace the state of an entity",
 		Long: `Replace the whole state of an entity. The change is refused while a call holds
 the lock, and if a masked field has the placeholder "***". Use --if-revision
-so that you do not overwrite a call that completed after you read the state.`,
+so that you do not overwrite a call that completed after you read the state.
+If the current state has the member "pawl.version", the new one needs it too.`,
 		Example: "  pawl entity set Account a-1 --state '{\"cents\":500}' --if-revision 17", Args: wantArgs(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if !cmd.Flag("state").Changed {
@@ -34,6 +36,12 @@ so that you do not overwrite a call that completed after you read the state.`,
 			}
 			req.Type, req.Key, req.IfRevision = args[0], args[1], expectedRevision(cmd)
 			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				// The permission to set a state does not include reading it, so a failed read skips this check.
+				if current, err := c.Entities().Get(ctx, &apiv1.GetEntityRequest{Type: req.Type, Key: req.Key}); err == nil {
+					if err := requireStateVersion(current.Entity.GetState(), req.State); err != nil {
+						return err
+					}
+				}
 				res, err := c.Entities().Set(ctx, req)
 				if err != nil {
 					return err
@@ -46,6 +54,20 @@ so that you do not overwrite a call that completed after you read the state.`,
 	c.Flags().Uint64("if-revision", 0, ifRevisionUsage)
 	c.Flags().StringVar(&req.RequestId, "request-id", "", requestIDUsage)
 	return withDryRun(c)
+}
+
+// requireStateVersion refuses to replace a versioned state with one that has no version. Workers would treat the
+// new state as version 1, and migrate it again.
+func requireStateVersion(current, next string) error {
+	versionOf := func(state string) json.RawMessage {
+		var members map[string]json.RawMessage
+		_ = json.Unmarshal([]byte(state), &members) // The server validates the state.
+		return members["pawl.version"]
+	}
+	if version := versionOf(current); version != nil && versionOf(next) == nil {
+		return usagef(`state: add "pawl.version": %s if it has the current fields, or "pawl.version": 1 if workers must migrate it`, version)
+	}
+	return nil
 }
 
 func newEntityDelete(g *globals) *cobra.Command {
@@ -100,6 +122,9 @@ func wouldSetEntity(ctx context.Context, c *pawl.Client, r *apiv1.SetEntityReque
 	}
 	e, err := changeableEntity(ctx, c, r.Type, r.Key, r.IfRevision)
 	if err != nil {
+		return "", err
+	}
+	if err := requireStateVersion(e.State, r.State); err != nil {
 		return "", err
 	}
 	effect := fmt.Sprintf("replace revision %d of entity %s %q", e.Revision, e.Type, e.Key)

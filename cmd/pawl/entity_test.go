@@ -55,7 +55,10 @@ func TestEntities(t *testing.T) {
 	d.until("entity list", "add, hold")
 	c.checkCommands(d)
 	c.checkCommits(t)
-	d.document(`entity set Counter b --state '{"n":40}'`)
+	d.document(`entity set Counter b --state '{"n":1,"pawl.version":2}'`)
+	d.want(2, `entity set Counter b --state '{"n":40}'`, `add "pawl.version": 2`)
+	d.want(2, `entity set Counter b --state '{"n":40}' --dry-run`, `add "pawl.version": 2`)
+	d.document(`entity set Counter b --state '{"n":40,"pawl.version":1}'`)
 	c.KillLeader()
 	d.want(0, `entity call Counter b add -i '{"n":2}'`, `{"result":42}`)
 }
