@@ -58,6 +58,20 @@ var transfer = pawl.NewFunction("transfer", func(c *pawl.Context, in payment) (i
 	return deposit.On(in.To).CompensatedBy(withdraw).Call(c, in.Amount)
 }, pawl.StrictFunction())
 
+var wallet = pawl.NewStrictEntity[money]("Wallet").WithStateVersion(2, migrateWallet)
+
+func migrateWallet(state map[string]any, version int) (map[string]any, error) {
+	if version < 2 {
+		state["cents"] = state["balance"] // Numbers arrive as json.Number.
+		delete(state, "balance")
+	}
+	return state, nil
+}
+
+var readWallet = pawl.NewMethod(wallet, "read", func(_ *pawl.Context, state *money, _ struct{}) (int, error) {
+	return state.Cents, nil
+})
+
 type decision struct {
 	Approved bool `json:"approved"`
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
@@ -44,6 +45,14 @@ func TestCartRepliesOnceAndRejects(t *testing.T) {
 	_, err := addItem.ToKey("ada").Run(ctx, client, "caviar")
 	if failed, ok := errors.AsType[*pawl.ExecutionError](err); !ok || failed.Type != "SoldOut" {
 		t.Errorf("got %v, want SoldOut", err)
+	}
+}
+
+func TestWalletIsMigrated(t *testing.T) {
+	ctx, client := t.Context(), serve(t, sdktest.Only(readWallet)).Client
+	must(client.Entities().Set(ctx, &apiv1.SetEntityRequest{Type: "Wallet", Key: "ada", State: `{"balance":100}`}))
+	if cents, err := readWallet.On("ada").Run(ctx, client, struct{}{}); cents != 100 {
+		t.Errorf("got %d and %v, want 100", cents, err)
 	}
 }
 

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import timedelta
+from typing import Any
 
 from services import bank, complete, locks, report, send_link, warehouse
 
@@ -120,6 +121,21 @@ def transfer(sender: str, receiver: str, cents: int) -> None:
     source, target = pawl.ref(Account, sender), pawl.ref(Account, receiver)
     source.withdraw.options(compensation=source.deposit)(cents)
     target.deposit.options(compensation=target.withdraw)(cents)
+
+
+def migrate_wallet(state: dict[str, Any], version: int) -> dict[str, Any]:
+    if version < 2:
+        state["cents"] = state.pop("balance", 0)
+    return state
+
+
+@pawl.entity(strict=True, state_version=2, migrate=migrate_wallet)
+@dataclass
+class Wallet:
+    cents: int = 0
+
+    def read(self) -> int:
+        return self.cents
 
 
 @dataclass

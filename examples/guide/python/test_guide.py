@@ -5,6 +5,7 @@ import pytest
 from guide import (
     Account,
     Catalog,
+    Wallet,
     add_item,
     charge,
     checkout,
@@ -24,6 +25,7 @@ from guide import (
 from services import bank, locks, reported, warehouse
 
 import pawl
+from pawl.api.v1.entity_pb2 import SetEntityRequest
 from pawl.testing import Outcome, Sandbox
 
 pytestmark = pytest.mark.pawl(resources=[Catalog({})])
@@ -105,6 +107,12 @@ def test_transfer_moves_only_available_money(pawl_sandbox: Sandbox) -> None:
     with pytest.raises(pawl.ExecutionFailed, match="insufficient funds"):
         transfer.run("ada", "bob", 300)
     assert (account.state().cents, pawl.ref(Account, "bob").state().cents) == (200, 300)
+
+
+def test_wallet_is_migrated(pawl_sandbox: Sandbox) -> None:
+    pawl_sandbox.serve()
+    pawl_sandbox.client.call(SetEntityRequest(type="Wallet", key="ada", state='{"balance":100}'))
+    assert pawl.ref(Wallet, "ada").read.run() == 100
 
 
 def test_early_callback_is_received(pawl_sandbox: Sandbox) -> None:

@@ -20,6 +20,7 @@ import {
   review,
   shipped,
   transfer,
+  wallet,
 } from './guide.js'
 import { bank, Catalog, locks, reported, warehouse } from './services.js'
 
@@ -112,6 +113,11 @@ test('requests, entities, callbacks and domains', async (t) => {
     await kit.run(transfer, { from: 'ada', to: 'bob', cents: 300 })
     await assert.rejects(kit.run(transfer, { from: 'ada', to: 'bob', cents: 300 }), /insufficient funds/)
     assert.deepEqual([await account('ada').state(), await account('bob').state()], [{ cents: 200 }, { cents: 300 }])
+  })
+
+  await t.test('a wallet is migrated', async () => {
+    await kit.client.api.entities.set({ type: 'Wallet', key: 'ada', state: '{"balance":100}' })
+    assert.equal(await wallet('ada').read.run(), 100)
   })
 
   await t.test('an early callback is received', async () => assert.equal(await review.run(), true))

@@ -81,6 +81,13 @@ export const transfer = pawl.fn('transfer', { strict: true }, async (input: Tran
   await target.deposit.options({ compensation: target.withdraw })({ cents: input.cents })
 })
 
+export const wallet = pawl.entity(
+  'Wallet',
+  { cents: 0 },
+  { read: (state) => state.cents },
+  { strict: true, stateVersion: 2, migrate: ({ balance = 0, ...others }) => ({ ...others, cents: balance }) },
+)
+
 const askReviewer = pawl.step('ask_reviewer', async (answer: pawl.CallbackHandle) => {
   await sendLink(await pawl.callbackUrl(answer))
 })
