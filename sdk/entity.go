@@ -41,8 +41,8 @@ type EntityOption[S any] func(initial *S)
 func InitialState[S any](state S) EntityOption[S] { return func(initial *S) { *initial = state } }
 
 // NewEntity declares an entity type, typically as a package variable. S is a struct with at most 256 KiB of JSON.
-// Stored fields that S lacks are preserved, also in the elements of lists. A stored state that does not fit S stalls
-// the call. To rename or convert a field, use Entity.WithStateVersion.
+// Stored fields that S lacks are preserved, except in a changed list element that has no id. A stored state that
+// does not fit S stalls the call. To rename or convert a field, use Entity.WithStateVersion.
 //
 // name has 1 to 64 letters, digits, underscores and hyphens. NewEntity panics with the file and line of the
 // declaration if name is invalid, or if S has a field that JSON cannot carry, such as an unexported one.

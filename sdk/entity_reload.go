@@ -15,8 +15,9 @@ const maxFieldNames = 20
 
 // verify returns an error if the next call would not see the state that a method has left. after is the JSON of that
 // state, and merged also has the unknown fields. As for payloads in Python, an UnmarshalJSON method may normalize a
-// value if a second normalization changes nothing.
-func (f *stateFormat) verify(after, merged string) error {
+// value if a second normalization changes nothing. Only with exact does a rounded integer count, because released
+// programs may tolerate it.
+func (f *stateFormat) verify(after, merged string, exact bool) error {
 	seen, err := f.reload(merged)
 	if err != nil {
 		return fmt.Errorf("the next call could not decode it: %w; make MarshalJSON and UnmarshalJSON agree", err)
@@ -40,7 +41,7 @@ func (f *stateFormat) verify(after, merged string) error {
 				path, listNames(differences(after, merged)))
 		case drifting[path] != nil:
 			return fmt.Errorf("field %s: each call would change it, because UnmarshalJSON converts its own output; move the conversion into Entity.WithStateVersion", path)
-		case changed[path].losesDigits():
+		case exact && changed[path].losesDigits():
 			return fmt.Errorf("field %s: the next call would get a float64 with fewer digits; declare an integer type instead of any", path)
 		}
 	}

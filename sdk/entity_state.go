@@ -22,7 +22,6 @@ type entityRun struct {
 	deleted bool
 
 	migrated bool // the server has an older version of the state
-	slots    []listSlot
 }
 
 // load decodes the stored state into a pointer to a zero value.
@@ -37,9 +36,7 @@ func (e *entityRun) load(format *stateFormat, into any) (err error) {
 		return fmt.Errorf("%w; change the type, migrate the state, or cancel the call and run `pawl entity set`", err)
 	}
 	e.value = into
-	if e.before, err = object(into); e.before != e.stored && strings.Contains(e.before, "[{") {
-		e.slots = listSlots(into)
-	}
+	e.before, err = object(into)
 	return err
 }
 
@@ -57,8 +54,8 @@ func (c *Context) addEntityState(result *apiv1.ReturnFunction) {
 		c.machine.Stall("state of " + c.code.entity + ": " + err.Error())
 	}
 	if after != e.before || e.migrated {
-		merged := editsOf(e.slots).mergeJSON(e.stored, e.before, after)
-		if err := c.code.state.verify(after, merged); err != nil {
+		merged := mergeJSON(e.stored, e.before, after)
+		if err := c.code.state.verify(after, merged, c.code.optsIn()); err != nil {
 			c.machine.Stall("state of " + c.code.entity + ": " + err.Error())
 		}
 		result.EntityState = c.code.state.stamp(merged)
@@ -105,24 +102,24 @@ func decodeState(stored string, defaults jsonObject, into any) error {
 
 // mergeJSON returns after, together with the parts of stored that the Go type has dropped. before is the result of
 // decoding stored and encoding it again. stored and before are empty if the value did not exist.
-func (edits elementEdits) mergeJSON(stored, before, after string) string {
+func mergeJSON(stored, before, after string) string {
 	switch {
 	case stored == "", before == "", stored == before:
 		return after
 	case before == after:
 		return stored
 	case after[0] == '{' && before[0] == '{':
-		return edits.mergeObjects(parseObject(stored), parseObject(before), parseObject(after)).String()
+		return mergeObjects(parseObject(stored), parseObject(before), parseObject(after)).String()
 	case after[0] == '[' && before[0] == '[':
-		return edits.mergeLists(parseList(stored), parseList(before), parseList(after))
+		return mergeLists(parseList(stored), parseList(before), parseList(after))
 	}
 	return after
 }
 
-func (edits elementEdits) mergeObjects(stored, before, after jsonObject) jsonObject {
+func mergeObjects(stored, before, after jsonObject) jsonObject {
 	merged := make(jsonObject, len(after))
 	for name, value := range after {
-		merged[name] = json.RawMessage(edits.mergeJSON(string(stored[name]), string(before[name]), string(value)))
+		merged[name] = json.RawMessage(mergeJSON(string(stored[name]), string(before[name]), string(value)))
 	}
 	for name, value := range stored {
 		if !before.hasFold(name) && !after.hasFold(name) {
@@ -132,11 +129,11 @@ func (edits elementEdits) mergeObjects(stored, before, after jsonObject) jsonObj
 	return merged
 }
 
-// mergeLists keeps the unknown fields of each element, even if the element has moved or changed.
-func (edits elementEdits) mergeLists(stored, before, after []json.RawMessage) string {
+// mergeLists keeps the unknown fields of each element, even if the element has moved, or has changed but kept its id.
+func mergeLists(stored, before, after []json.RawMessage) string {
 	if len(stored) == len(before) {
-		for i, j := range edits.origins(before, after) {
-			after[i] = json.RawMessage(edits.mergeJSON(string(stored[j]), string(before[j]), string(after[i])))
+		for i, j := range originsOf(before, after) {
+			after[i] = json.RawMessage(mergeJSON(string(stored[j]), string(before[j]), string(after[i])))
 		}
 	}
 	text, _ := marshal(after) // The elements are valid JSON.

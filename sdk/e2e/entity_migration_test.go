@@ -204,26 +204,25 @@ func TestDecoderCannotUndoAChangeWithAnOldField(t *testing.T) {
 func TestUnknownFieldsSurviveChangesToAList(t *testing.T) {
 	type line struct {
 		Qty int    `json:"qty"`
-		SKU string `json:"sku"`
+		SKU string `json:"id"`
 	}
 	type lines struct {
 		Lines []line `json:"lines"`
 		Extra any    `json:"extra,omitempty"`
 	}
-	const a, b = `{"note":"A","qty":1,"sku":"a"}`, `{"note":"B","qty":2,"sku":"b"}`
+	const a, b = `{"id":"a","note":"A","qty":1}`, `{"id":"b","note":"B","qty":2}`
 	tests := []struct {
 		edit func(*lines)
 		want string
 	}{
-		{func(s *lines) { s.Lines[0].Qty++; s.Lines[1].Qty++ }, `{"note":"A","qty":2,"sku":"a"},{"note":"B","qty":3,"sku":"b"}`},
-		{func(s *lines) { s.Lines[0].SKU = "c" }, `{"note":"A","qty":1,"sku":"c"},` + b},
-		{func(s *lines) { s.Lines = slices.Delete(s.Lines, 0, 1); s.Lines[0].Qty = 1 }, `{"note":"B","qty":1,"sku":"b"}`},
-		{func(s *lines) { s.Lines[1].Qty = 5; slices.Reverse(s.Lines) }, `{"note":"B","qty":5,"sku":"b"},` + a},
-		{func(s *lines) { s.Lines = append(slices.Delete(s.Lines, 0, 1), line{1, "c"}) }, b + `,{"qty":1,"sku":"c"}`},
-		{func(s *lines) { s.Lines = []line{{1, "c"}, {2, "d"}} }, `{"qty":1,"sku":"c"},{"qty":2,"sku":"d"}`},
+		{func(s *lines) { s.Lines[0].Qty++; s.Lines[1].Qty++ }, `{"id":"a","note":"A","qty":2},{"id":"b","note":"B","qty":3}`},
+		{func(s *lines) { s.Lines = slices.Delete(s.Lines, 0, 1); s.Lines[0].Qty = 1 }, `{"id":"b","note":"B","qty":1}`},
+		{func(s *lines) { s.Lines[1].Qty = 5; slices.Reverse(s.Lines) }, `{"id":"b","note":"B","qty":5},` + a},
+		{func(s *lines) { s.Lines = append(slices.Delete(s.Lines, 0, 1), line{1, "c"}) }, b + `,{"qty":1,"id":"c"}`},
+		{func(s *lines) { s.Lines = []line{{1, "c"}, {2, "d"}} }, `{"qty":1,"id":"c"},{"qty":2,"id":"d"}`},
 	}
 	s := newSite(t, 1)
-	edit := pawl.NewMethod(pawl.NewEntity[lines]("Purse"), "edit", func(_ *pawl.Context, state *lines, i int) (int, error) {
+	edit := pawl.NewMethod(pawl.NewStrictEntity[lines]("Purse"), "edit", func(_ *pawl.Context, state *lines, i int) (int, error) {
 		if i < 0 {
 			state.Extra = int64(1<<53 + 1)
 		} else {

@@ -205,7 +205,7 @@ def test_a_changed_private_attribute_stalls_unless_it_is_derived(serve: Callable
     class Line(BaseModel):
         _notes: list[str] = []
 
-    @pawl.entity
+    @pawl.entity(strict=True)
     class Inbox(BaseModel):
         ids: list[str] = []
         lines: list[Line] = []
@@ -243,8 +243,23 @@ def test_a_changed_private_attribute_stalls_unless_it_is_derived(serve: Callable
         pawl.ref(Inbox, "b").see.run("x")
 
 
-def test_a_dataclass_keeps_a_bound_and_stalls_for_other_attributes(serve: Callable[[type], Sandbox]) -> None:
+def test_a_private_cache_only_causes_a_warning_unless_the_entity_is_strict(
+    serve: Callable[[type], Sandbox], caplog: pytest.LogCaptureFixture
+) -> None:
     @pawl.entity
+    class Prices(BaseModel):
+        _cache: dict[str, int] = {}
+
+        def price(self, sku: str) -> int:
+            return self._cache.setdefault(sku, len(sku))
+
+    serve(Prices)
+    assert [pawl.ref(Prices, "a").price.run(sku) for sku in ("a", "bc")] == [1, 2]
+    assert caplog.text.count("entity Prices: field _cache: the method changed") == 1
+
+
+def test_a_dataclass_keeps_a_bound_and_stalls_for_other_attributes(serve: Callable[[type], Sandbox]) -> None:
+    @pawl.entity(strict=True)
     @dataclass
     class Recent:
         items: deque[int] = field(default_factory=lambda: deque(maxlen=2))

@@ -2,7 +2,8 @@
 
 import json
 from collections import deque
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
+from functools import lru_cache
 from typing import Any
 
 from pydantic import RootModel
@@ -14,6 +15,7 @@ from pawl._replay.branches import Branch
 from pawl._replay.defaults import pin_defaults
 from pawl._replay.entity_attributes import BOUND_PREFIX, Attributes, bounds_of, restore_bounds
 from pawl._replay.entity_version import StateVersion
+from pawl._threads import log
 from pawl._values.shape import is_record, shape_of
 from pawl._values.tags import TAGS_KEY, Number, computed_keys, pointer
 
@@ -21,6 +23,7 @@ from pawl._values.tags import TAGS_KEY, Number, computed_keys, pointer
 ENTITY_KEY = "entityKey"
 ENTITY_RECORD = "$entity"
 _MAX_NAMES = 20  # of fields in one message
+_MAX_WARNINGS = 256  # A process remembers this many, and does not log them again.
 
 
 class EntityState:
@@ -36,6 +39,7 @@ class EntityState:
         self._initial = None if changed else (self._encode_known(), bounds_of(self.instance))
         self._attributes = set(getattr(self.instance, "__dict__", ()))
         self._unstored = Attributes(self.instance)
+        self._exact = branch.machine.strict or version.number > 1
         data = json.loads(stored, parse_float=Number)
         tags = data.pop(TAGS_KEY, {})
         # The dict holds each instance, so that its id is not reused.
@@ -57,7 +61,7 @@ class EntityState:
             raise Terminal(f"the entity's state has {size} bytes; at most 256 KiB are allowed", type="TooLarge")
         payload, bounds = self._encode_known(), bounds_of(self.instance)
         if (payload, bounds) == self._initial:
-            self._unstored.verify(self.instance, lambda: decode_state(cls, self._stored))
+            self._verify_attributes(lambda: decode_state(cls, self._stored))
             return ""
         known, own_tags = unwrap(payload)
         tags = self._unknown_tags | bounds | json.loads(own_tags or "{}")
@@ -66,8 +70,16 @@ class EntityState:
         following = decode_state(cls, text)  # An invalid state would stall every later call.
         if names:
             self._refuse_overwrite(known, tags, names, following)
-        self._unstored.verify(self.instance, lambda: following)
+        self._verify_attributes(lambda: following)
         return self._version.stamp(text)
+
+    def _verify_attributes(self, reload: Callable[[], Any]) -> None:
+        try:
+            self._unstored.verify(self.instance, reload)
+        except PayloadError as error:
+            if self._exact:
+                raise
+            _warn_once(type(self.instance).__name__, str(error))  # A released program may keep a cache there.
 
     def _encode_known(self) -> str:
         return decoder_of(type(self.instance)).encode(self.instance)
@@ -100,6 +112,11 @@ class EntityState:
                 f"field {changed[0]}: the next call would overwrite it, because the class reads the old stored field "
                 f"{source}; raise state_version, and move the conversion into migrate"
             )
+
+
+@lru_cache(maxsize=_MAX_WARNINGS)
+def _warn_once(entity: str, problem: str) -> None:
+    log.warning("entity %s: %s", entity, problem)
 
 
 def decode_state(cls: type, stored: str) -> Any:
