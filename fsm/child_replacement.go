@@ -53,7 +53,7 @@ func (p *repairPlanner) replaceApproved(e *execution, t *task, c *execution, mod
 		return
 	}
 	p.add(types.RepairSameKey, e, t, true)
-	p.Note("a method runs again on its entity's current state, so a step gets a new idempotency key if other state, input or time changes its arguments " +
+	p.Note("a method runs again on its entity's current state, so a step without a step key gets a new idempotency key if other state, input or time changes its arguments " +
 		"(restart the method instead if one of its steps has undone another)")
 	if len(handlers) > 0 {
 		p.Note("a step whose error the method has caught runs again, and may succeed in addition to its fallback " +
@@ -64,6 +64,9 @@ func (p *repairPlanner) replaceApproved(e *execution, t *task, c *execution, mod
 			p.add(types.RepairAfterFailure, c, call, true)
 		}
 		if isStepKind(p.s.callOf(call).call.kind) && p.s.isEffect(c, call) {
+			if p.s.optionsOfTask(c, call).key != "" {
+				p.Note("a step with a step key keeps its idempotency key even if its arguments change, so its provider may ignore the new ones")
+			}
 			p.add(types.RepairSameKey, c, call, effects.Stands(call.facts(), p.s.dispatchFacts(c, call), false))
 		} else {
 			p.repeat(c, call, nil)

@@ -221,3 +221,41 @@ func TestSecondRetryOfAMethodNamesTheEffectsOfItsFirstCall(t *testing.T) {
 		t.Error("the plan needs no confirmation")
 	}
 }
+
+func TestPartlyUndoneKeyedChildCanBeRestartedAfterItsParent(t *testing.T) {
+	parent, call, debit := newProtocol2Run(t), callNamed(def.CallChild, "f"), localStep("debit")
+	call.Key, debit.CompensatedBy = "k", "undo"
+	parent.record(call)
+	child := parent.leaseChild()
+	child.completeCall(debit)
+	child.completeCall(localStep("pay"))
+	child.failAtStep()
+	child.complete(child.mustPoll("undo"), `{}`)
+	parent.failBy("f")
+	parent.must(&RestartExecution{Exec: parent.id})
+	parent.resume()
+	parent.record(call)
+	parent.failBy("f")
+
+	restart := &RestartExecution{Exec: child.id}
+	plan := child.dryPlan(restart)
+	if restart.Confirm = plan.Digest; !plan.NeedsConfirmation {
+		t.Error("the restart repeats a payment without confirmation")
+	}
+	child.must(restart)
+	child.resume()
+	child.then(ThenReturn)
+	parent.retryAndLease()
+	parent.wantCalls("f completed 2")
+}
+
+func TestPlanWarnsAboutTheTimersOfALaterBatch(t *testing.T) {
+	f := newProtocol2Run(t)
+	f.failCall(mainStep("verify", 0))
+	sleep := callInItem(callNamed(def.CallSleep, "sleep"), 1)
+	sleep.Millis, sleep.Branch.Path[0].OpenedAfter = 1, 1
+	f.record(sleep)
+	f.tick(1)
+	f.failBy("")
+	wantPlanNote(t, f.dryPlan(&RetryExecution{Exec: f.id, Steps: []string{"verify"}}), "expired timers by position")
+}

@@ -297,6 +297,9 @@ func (s *State) noteRepeat(e *execution) {
 // refuseReplacedChild rejects running a child again after its parent p has repeated its work with another child.
 func (s *State) refuseReplacedChild(child, p *execution) *Rejection {
 	replaced := child.parent.Serial < p.linked().repeatedBelow // a continuation deletes tasks too, but repeats nothing
+	if holder, _ := s.keys.Get(startKey{name: s.planOf(child).Name, key: child.indexedKey()}); holder == child.id && p.function != nil && s.since(Repairs) {
+		replaced = false // A new call with its key joins it.
+	}
 	if t, ok := s.findTask(child.parent); ok {
 		replaced = (t.retried || t.child != child.id) && !s.isUndoTask(p, t)
 	}

@@ -39,7 +39,7 @@ func (p *repairPlanner) resume(e *execution, t *task, mode revivalMode) {
 			"(see the earlier attempts of the call)")
 	}
 	if found && !resumable && c.parent != owner.id && c.status.Terminal() && c.status != Completed {
-		p.Note(join("a call joins execution ", c.id.String(), " by its key, and gets its error again (first retry that execution or its parent)"))
+		p.Note(join("a call joins execution ", c.id.String(), " by its key, and gets its error again (first repair that execution, or retry the parent that has started it)"))
 	}
 	switch {
 	case owner.child.IsZero(), found && c.parent != owner.id && !resumable: // the latter has joined an execution by its key

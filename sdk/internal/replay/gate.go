@@ -27,7 +27,7 @@ func (m *Machine) linkGates() {
 	markers := make(map[string][]*record)
 	for _, r := range finished {
 		path := pathKey(r.Branch)
-		if !r.Retried && (isEffect(r.Kind) || WaitsForMessage(r.Kind)) {
+		if !r.Retried && !isInstant(r.Kind) {
 			r.gate = newestMarker(markers, path, r)
 			// A wait that was open at the retry has received its message afterwards.
 			r.consumed = r.Handler && WaitsForMessage(r.Kind) && r.Outcome == apiv1.RecordedCall_COMPLETED && (r.gate == nil || !r.gate.Retried)
@@ -86,4 +86,22 @@ func (m *Machine) firstInReach(g *group, f *Future) *record {
 		}
 	}
 	return nil
+}
+
+// inShiftedBranch returns the record of a sleep or a wait in a branch that a loop's item has opened, or nil. The branches of
+// a repaired item renumber those of the later items, so only the gate identifies such a record.
+func (m *Machine) inShiftedBranch(g *optionalGroup, f *Future) (found *record) {
+	if f.call.Kind != kindSleep && !readsInbox(f.call.Kind) {
+		return nil
+	}
+	for depth := range f.call.Branch {
+		inLoop := g.part(&g.byLoop, pathKey(f.call.Branch[:depth]), func(r *record) string {
+			if r.gate == nil || len(r.gate.Branch) == len(r.Branch) {
+				return "none"
+			}
+			return pathKey(r.gate.Branch)
+		})
+		found = older(found, m.firstInReach(inLoop, f))
+	}
+	return found
 }

@@ -187,3 +187,31 @@ func TestHandlerWaitThatWasOpenKeepsItsSignal(t *testing.T) {
 		e.want(e.start(e.script("a go b")), "")
 	})
 }
+
+func TestRepairedItemGetsItsOwnTimer(t *testing.T) {
+	for _, inBranch := range []bool{false, true} {
+		bubble(t, func(t *testing.T, e *execution) {
+			body := func() {
+				for i := range 3 {
+					if _, err := e.try("a", fmt.Sprint(i)); err != nil {
+						continue
+					}
+					if sleep := e.script("sleep"); inBranch {
+						e.Wait(e.spawn(sleep))
+					} else {
+						sleep()
+					}
+					e.script(fmt.Sprint("c:", i, "#", i))()
+				}
+			}
+			e.start(body)
+			e.finishOpenCalls("0")
+			e.retry()
+			e.start(body)
+			e.want(e.complete("a"), "sleep__3")
+			e.want(e.complete("sleep__3"), "c__3")
+			e.want(e.complete("c__3"), "return")
+			e.want(e.start(body), "return")
+		})
+	}
+}

@@ -14,6 +14,7 @@ import (
 type optionalGroup struct {
 	group
 	inMain, inBranches candidates
+	byLoop             map[string]*group // built on first use; see inShiftedBranch
 }
 
 func (m *Machine) addOptional(r *record) {
@@ -31,6 +32,7 @@ func (m *Machine) preferOptional(f *Future, ordinary *record) *record {
 	path := pathKey(f.call.Branch)
 	for i := -1; i < len(f.options.Was); i++ {
 		if g := m.optional[groupKey{f.name(i), f.call.Kind}]; g != nil {
+			own = older(own, m.inShiftedBranch(g, f))
 			if own = older(own, m.firstInReach(g.inBranch(path), f)); !needsSameBranch(f.call) {
 				foreign = older(foreign, m.firstInReach(&g.group, f))
 			}

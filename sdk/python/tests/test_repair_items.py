@@ -225,7 +225,7 @@ def test_a_repaired_item_does_not_take_an_approval_from_a_race_of_the_next_item(
     operator.signal("bob")
     operator.retry()
     assert effects("pay") == [("bob", "bob")]
-    operator.signal("ann", "bob")  # The second race now has another path, so its wait is new as well.
+    operator.signal("ann")
     operator.finish()
     assert effects("pay") == [("ann", "ann"), ("bob", "bob")]
 
@@ -408,3 +408,23 @@ def test_a_retried_call_stays_held_if_the_code_skips_an_older_effect(operator: O
     with pytest.raises(SandboxError, match="has not used the older recorded call pay"):
         operator.retry()
         operator.run.result()
+
+
+@pytest.mark.parametrize("in_race", [False, True])
+def test_a_repaired_item_gets_its_own_timer(operator: Operator, in_race: bool) -> None:
+    def item(person: str) -> None:
+        verify(person)
+        if in_race:
+            pawl.race(lambda: pawl.wait_for(f"veto {person}"), lambda: pawl.sleep(3600))
+        else:
+            pawl.sleep(3600)
+        pay.options(key=person)(person)
+
+    operator.start(loop(item), "ann")
+    operator.sandbox.advance(7200)
+    operator.retry()
+    assert effects("pay") == [("bob", ""), ("cy", "")]
+    operator.sandbox.advance(3600)
+    assert operator.run.info().status == "COMPLETED"
+    assert effects("pay") == [("ann", ""), ("bob", ""), ("cy", "")]
+    operator.finish()

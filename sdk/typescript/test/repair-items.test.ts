@@ -161,6 +161,24 @@ test('a repaired item does not take the approval from the race of the next item'
   assert.deepEqual(effects('pay ann'), [])
 })
 
+test('a repaired item gets its own timer', async (t) => {
+  for (const inRace of [false, true]) {
+    const item = async (person: string) => {
+      await verify(person)
+      const sleep = () => pawl.sleep('1h')
+      await (inRace ? pawl.race(() => pawl.waitFor(`veto ${person}`), sleep) : sleep())
+      await payOnce(person)
+    }
+    const run = await start(t, ['verify ann'], loop(item, ['ann', 'bob', 'cy']))
+    await kit.advance('2h')
+    await retry(run)
+    assert.deepEqual(effects('pay'), ['pay bob', 'pay cy'])
+    await kit.advance('1h')
+    await run.result()
+    assert.deepEqual(effects('pay'), ['pay ann', 'pay bob', 'pay cy'])
+  }
+})
+
 test('an item keeps its approval in a second retry', async (t) => {
   const item = async (person: string) => {
     await verify(person)

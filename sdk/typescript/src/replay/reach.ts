@@ -1,6 +1,6 @@
 import { CallKind } from '../gen/function_pb.js'
 import { pathKey } from './branch-path.js'
-import { type CallRecord, holdsSignal, isEffect, isWait, stepKey } from './journal.js'
+import { type CallRecord, holdsSignal, isEffect, isInstant, stepKey } from './journal.js'
 import type { Loaded } from './records.js'
 
 /**
@@ -17,6 +17,8 @@ export class Reach {
   /** The reference name of the marker that the run must pass before it uses a record, by the record's reference name. */
   private readonly gates = new Map<string, string>()
   private readonly passed = new Set<string>()
+  /** For a record in a branch that a loop's item has opened, the path key of that loop. */
+  readonly loops = new Map<Loaded, string>()
 
   constructor(loaded: readonly Loaded[], retried: readonly Loaded[]) {
     if (retried.length === 0) return
@@ -29,8 +31,9 @@ export class Reach {
       .sort((a, b) => a.entry - b.entry)
     for (const record of finished) {
       const { kind, branch } = record
-      const gate = !record.retried && (isEffect(kind) || isWait(kind)) && newestMarker(markers, record)
+      const gate = !record.retried && !isInstant(kind) && newestMarker(markers, record)
       if (gate) this.gates.set(record.ref, gate.ref)
+      if (gate && pathKey(gate.branch) !== pathKey(branch)) this.loops.set(record, pathKey(gate.branch))
       const isOtherItem = !record.handler && !keys.has(`${record.name}\n${record.key}`)
       if (!isEffect(kind) || !groups.has(record.group) || !(record.retried || isOtherItem)) continue
       const list = markers.get(pathKey(branch)) ?? []

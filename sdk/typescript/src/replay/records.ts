@@ -106,7 +106,14 @@ export class Group extends RecordList {
       this.bySignature = new Map()
       for (const record of this.afterFailure) {
         for (const signature of signaturesOf(record)) addTo(this.bySignature, signature, record)
+        const loop = mayShift(record) ? reach?.loops.get(record) : undefined
+        if (loop !== undefined) addTo(this.bySignature, `${record.digest} loop ${loop}`, record)
       }
+    }
+    for (let depth = reach?.repaired && mayShift(call) ? (call.branch?.length ?? 0) : 0; depth > 0; depth--) {
+      const loop = pathKey(call.branch?.slice(0, depth - 1))
+      const record = this.bySignature.get(`${call.digest} loop ${loop}`)?.firstInReach(reach)
+      if (record && !reach?.excludes(record)) return record
     }
     for (const signature of signaturesOf(call)) {
       const record = this.bySignature.get(signature)?.firstInReach(reach)
@@ -369,6 +376,11 @@ function classOf(kind: CallKind): CallKind {
 }
 
 /** Returns the index keys for matching after a retry, best first. A call without arguments must stay in its branch. */
+/** Reports whether a call may use a record of another branch, because a repaired item has renumbered the branches. */
+function mayShift({ kind }: Identified): boolean {
+  return kind === CallKind.SLEEP || kind === CallKind.SIGNAL || kind === CallKind.REQUEST
+}
+
 function signaturesOf({ kind, name, digest, branch }: Identified): string[] {
   const inBranch = `${digest} ${pathKey(branch)}`
   const needsBranch = kind === CallKind.SLEEP || (digest === 0n && !name.startsWith(guardPrefix))

@@ -5,6 +5,7 @@ from collections.abc import Collection, Hashable, Iterable
 
 from pawl._replay.reach import TIERS, Reach
 from pawl._replay.records import (
+    INBOX_WAITS,
     KEYED,
     MESSAGE_WAITS,
     SLEEP,
@@ -24,6 +25,11 @@ def _needs_address(call: Call | Record) -> bool:
     return call.kind == SLEEP or call.kind in MESSAGE_WAITS or (call.kind == VALUE and is_ordered(call))
 
 
+def _may_shift(call: Call | Record) -> bool:
+    """Reports whether the call may use a record of another branch, because a repaired item has renumbered them."""
+    return call.kind == SLEEP or call.kind in INBOX_WAITS
+
+
 class ExactIndex:
     """Indexes of the loaded records. Each is built at its first use, so an ordinary replay does not pay for it."""
 
@@ -37,6 +43,8 @@ class ExactIndex:
         identities: list[Hashable] = [record.digest, (record.digest, record.address)]
         if record.kind in KEYED and not record.key:
             identities.append(("", record.digest))
+        if _may_shift(record) and (loop := self._reach.loop_of(record)) is not None:
+            identities.append(("loop", record.digest, loop))
         for tier in self._reach.tiers_of(record):
             for identity in identities:
                 self._after_failure.setdefault((record.name, record.kind, tier, identity), deque()).append(record)
@@ -46,6 +54,8 @@ class ExactIndex:
         if not self._after_failure:
             return ordinary
         own = self._within_reach(call, (call.digest, call.address))
+        for depth in range(len(call.address)) if _may_shift(call) else ():
+            own = older(own, self._within_reach(call, ("loop", call.digest, call.address[:depth])))
         if ordinary is not None and ordinary.address == call.address:
             return older(ordinary, own)
         if own is not None or _needs_address(call):

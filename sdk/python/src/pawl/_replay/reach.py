@@ -15,6 +15,7 @@ from pawl._replay.records import (
     INBOX_WAITS,
     MESSAGE_WAITS,
     OPEN,
+    SLEEP,
     VALUE,
     Record,
     work_of,
@@ -31,7 +32,7 @@ def _is_callback(record: Record) -> bool:
 
 def _is_restricted(record: Record) -> bool:
     """Reports whether a marker can put the record out of reach. An undecided call was made after the last retry."""
-    has_kind = record.kind in EFFECTS or record.kind in MESSAGE_WAITS or _is_callback(record)
+    has_kind = record.kind in EFFECTS or record.kind in MESSAGE_WAITS or record.kind == SLEEP or _is_callback(record)
     return has_kind and record.after_failure and not record.undecided
 
 
@@ -106,6 +107,11 @@ class Reach:
             return (UNRESTRICTED,)
         resumed = record.outcome == OPEN and not record.retried and not _is_callback(record)
         return (BEFORE_REPAIR, AFTER_REPAIR) if resumed else (BEFORE_REPAIR,)
+
+    def loop_of(self, record: Record) -> Address | None:
+        """Returns the branch of the loop whose item has opened the branch of a record, if there is one."""
+        marker = self._markers.get(record) or self._predecessors.get(record)
+        return marker.address if marker is not None and marker.address != record.address else None
 
     def is_spent(self, record: Record) -> bool:
         """Reports whether a handler's wait has received its message before the retried call got its new result."""
