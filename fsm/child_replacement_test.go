@@ -249,13 +249,13 @@ func TestPartlyUndoneKeyedChildCanBeRestartedAfterItsParent(t *testing.T) {
 	parent.wantCalls("f completed 2")
 }
 
-func TestPlanWarnsAboutTheTimersOfALaterBatch(t *testing.T) {
+func TestPlanWarnsAboutKeptTimers(t *testing.T) {
 	f := newProtocol2Run(t)
 	f.failCall(mainStep("verify", 0))
-	sleep := callInItem(callNamed(def.CallSleep, "sleep"), 1)
-	sleep.Millis, sleep.Branch.Path[0].OpenedAfter = 1, 1
+	sleep := inMainBranch(callNamed(def.CallSleep, "sleep"))
+	sleep.Millis = 1
 	f.record(sleep)
 	f.tick(1)
 	f.failBy("")
-	wantPlanNote(t, f.dryPlan(&RetryExecution{Exec: f.id, Steps: []string{"verify"}}), "expired timers by position")
+	wantPlanNote(t, f.dryPlan(&RetryExecution{Exec: f.id, Steps: []string{"verify"}}), "expired timers are matched by position")
 }

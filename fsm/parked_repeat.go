@@ -122,6 +122,7 @@ func (x possibleRepeat) question(t *task) string {
 	warning, otherwise := "", join("run `pawl task parked resume", selection, " --new-work`")
 	if x.movedValue {
 		warning = ", and may have received a UUID, a signal or a result that belongs to another call"
+		otherwise = join(otherwise, " if its arguments are right, or do the work yourself and complete it with `--result`")
 	}
 	if x.keyTaken {
 		otherwise = "give it another step key in the code, and then terminate and retry the execution"

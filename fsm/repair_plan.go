@@ -201,8 +201,9 @@ func (p *repairPlanner) retryFunction(e *execution, r effects.Retry) {
 		if handled && p.s.callOf(t).call.isUncertain(UnknownOutcome) {
 			p.Note("a call that followed the failure has an unknown outcome, so it may already have done the work (see `pawl execution get`)")
 		}
-		if r.Has(c.ID, effects.AfterFailure) && !c.Kind.HasEffect() && !c.Kind.Immediate() && t.status == TaskStatusCompleted && inBatch(c) {
-			p.Note("a batch that followed the failure keeps its signals and expired timers by position, so other items get them if the retry changes its list")
+		if waits := c.Kind == def.CallSleep || c.Kind.Receives(); waits && t.status == TaskStatusCompleted && r.Has(c.ID, effects.AfterFailure) && !r.Has(c.ID, effects.Handler) {
+			p.Note("signals and expired timers are matched by position, so if the retry adds an item to a later loop or batch, it gets those of another item " +
+				"(start a new execution for the failed item instead)")
 		}
 		if handled && !c.Branch.Known {
 			p.Note("some calls have no recorded branch, so upgrade any worker with an SDK of 0.4.0 or earlier first")
@@ -227,11 +228,6 @@ func (p *repairPlanner) retryFunction(e *execution, r effects.Retry) {
 			p.keep(e, t)
 		}
 	})
-}
-
-// inBatch reports whether a call belongs to an item of a batch.
-func inBatch(c effects.Call) bool {
-	return slices.ContainsFunc(c.Branch.Path, func(l types.BranchLevel) bool { return l.Item != 0 })
 }
 
 // continueStep plans a JSON step that the repair does not delete.
