@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/internal/effects"
 	"github.com/pawlhq/pawl/fsm/types"
 )
@@ -59,11 +60,17 @@ func (p *repairPlanner) replaceApproved(e *execution, t *task, c *execution, mod
 		p.Note("a step whose error the method has caught runs again, and may succeed in addition to its fallback " +
 			"(to avoid that, finish the work yourself, and rerun the caller from the method's call with `--result`)")
 	}
+	shuffled := false // Concurrent branches take the method's UUIDs in the order in which they happen to run.
 	p.eachTask(c, func(call *task) {
+		if x := &p.s.callOf(call).call; x.kind == def.CallValue && (x.name == "uuid" || x.name == "random") && len(x.branch.Path) > 0 {
+			shuffled = true
+			p.Note("the method's concurrent branches may swap their UUIDs and random numbers, which gives the later steps new idempotency keys " +
+				"(to run nothing again, finish the work yourself, and rerun the caller from the method's call with `--result`)")
+		}
 		if _, found := slices.BinarySearch(handlers, call.node.fragment); found {
 			p.add(types.RepairAfterFailure, c, call, true)
 		}
-		if isStepKind(p.s.callOf(call).call.kind) && p.s.isEffect(c, call) {
+		if isStepKind(p.s.callOf(call).call.kind) && p.s.isEffect(c, call) && !shuffled {
 			if p.s.optionsOfTask(c, call).key != "" {
 				p.Note("a step with a step key keeps its idempotency key even if its arguments change, so its provider may ignore the new ones")
 			}

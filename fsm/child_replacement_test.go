@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm/def"
@@ -258,4 +259,19 @@ func TestPlanWarnsAboutKeptTimers(t *testing.T) {
 	f.tick(1)
 	f.failBy("")
 	wantPlanNote(t, f.dryPlan(&RetryExecution{Exec: f.id, Steps: []string{"verify"}}), "expired timers are matched by position")
+}
+
+func TestPlanOfAMethodDoesNotTrustTheUUIDsOfItsBranches(t *testing.T) {
+	w := newEntityRig(newTwin(t))
+	parent := protocol2Run{w.startFunction("f")}
+	parent.record(entityChild("a"))
+	method := w.next(`{}`)
+	method.completeCall(distinctStep("load", 1))
+	method.record(callInItem(callNamed(def.CallValue, "uuid"), 1))
+	method.completeCall(distinctStep("pay", 1))
+	method.failAtStep()
+	parent.failBy("a")
+	if got, want := parent.dryPlan(&RetryExecution{Exec: parent.id}).Summary, `runs "pay", "ship" again with new`; !strings.Contains(got, want) {
+		t.Errorf("got the summary %q, want one with %q", got, want)
+	}
 }

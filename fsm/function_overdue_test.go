@@ -72,3 +72,14 @@ func TestOnlyAStrictFunctionGetsAnExpiredTimeoutAgain(t *testing.T) {
 		f.wantWaitOpenAfter(4000, false)
 	}
 }
+
+func TestRetryOfACaughtFailureDeletesTheUnfinishedSleepsAfterIt(t *testing.T) {
+	f, sleep := newProtocol2Run(t), inMainBranch(callNamed(def.CallSleep, "wait"))
+	f.failCall(mainStep("pay", 0))
+	sleep.Millis = 4000
+	f.record(sleep)
+	f.report(AdvanceFunction{Interrupts: []string{"wait"}})
+	f.failBy("")
+	f.retryAndLease("pay")
+	f.wantCalls("pay open")
+}

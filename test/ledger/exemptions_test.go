@@ -91,10 +91,12 @@ func (s scenario) waitWasInterrupted(id string, x *apiv1.Execution) bool {
 }
 
 // methodMayRepeat reports whether the new call of a failed method may give a payment a new key, provided that the plan
-// names it. The method's children are new work, and a terminal error means that a step has had no effect.
+// names it. The method's children are new work, and a terminal error means that a step has had no effect. Concurrent branches
+// can swap their UUIDs.
 func (e *evidence) methodMayRepeat(p *payment) bool {
+	changed := p.denied || p.node.UUID && e.program.inside(p.node.ID, concurrent)
 	return slices.ContainsFunc(e.ancestry(p.Execution), func(x *apiv1.GetExecutionResponse) bool {
-		return x.Execution.Definition == walletMethod && !e.completed(x.Execution.Id) && (x.Execution.Id != p.Execution || p.denied)
+		return x.Execution.Definition == walletMethod && !e.completed(x.Execution.Id) && (x.Execution.Id != p.Execution || changed)
 	})
 }
 
@@ -178,7 +180,14 @@ func (e *evidence) allowedRecoveries() int {
 	return count
 }
 
-// breakerWasOpen reports whether a recovery may have started before the circuit breaker had closed.
+// breakerWasOpen reports whether a recovery may have started before the circuit breaker had closed. A lost reply
+// opens it again.
 func (e *evidence) breakerWasOpen() bool {
-	return e.taken["breaker"] > 0 && e.taken["recover"] <= int(2*breakerOpenTime/pollInterval)
+	openings := 1
+	for _, p := range e.payments {
+		if p.replyLost {
+			openings++
+		}
+	}
+	return e.taken["breaker"] > 0 && e.taken["recover"] <= openings*int(2*breakerOpenTime/pollInterval)
 }

@@ -27,7 +27,7 @@ const (
 	RunsAgain    Mark = 1 << iota // the call's failure is withdrawn, and it gets a new attempt
 	AfterFailure                  // the call may depend on a withdrawn failure
 	Handler                       // the code need not make the call again
-	Deleted                       // the call is part of an error handler, and was never dispatched
+	Deleted                       // the call is an undispatched part of an error handler, or an unfinished sleep
 	selected
 )
 
@@ -153,6 +153,8 @@ func (a *retryAnalysis) mark(c Call) {
 	// The server holds an effect in a known branch. It starts any other call before the code asks for it, so it must omit a
 	// possible refund or fallback.
 	switch {
+	case c.Kind == def.CallSleep && a.collected.affects(c) && a.unfinished(c.ID) && a.h.Attempt(c.ID).ID == c.ID:
+		a.set(c.ID, Deleted) // A repaired item could take this timer of a later item. The code starts a new one.
 	case !a.reacted(c) && !a.collected.affects(c), a.Has(c.ID, selected):
 	case c.PossibleRepeat, c.Branch.Known && c.Kind.HasEffect() && !a.unfinished(c.ID):
 	case !a.unfinished(c.ID):
