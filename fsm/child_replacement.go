@@ -54,7 +54,7 @@ func (p *repairPlanner) replaceApproved(e *execution, t *task, c *execution, mod
 		return
 	}
 	p.add(types.RepairSameKey, e, t, true)
-	p.Note("a method runs again on its entity's current state, so a step without a step key gets a new idempotency key if other state, input or time changes its arguments " +
+	p.Note("a method runs again on its entity's current state, so a step gets a new idempotency key if other state, input or time changes its step key or its arguments " +
 		"(restart the method instead if one of its steps has undone another)")
 	if len(handlers) > 0 {
 		p.Note("a step whose error the method has caught runs again, and may succeed in addition to its fallback " +
@@ -72,7 +72,7 @@ func (p *repairPlanner) replaceApproved(e *execution, t *task, c *execution, mod
 		}
 		if isStepKind(p.s.callOf(call).call.kind) && p.s.isEffect(c, call) && !shuffled {
 			if p.s.optionsOfTask(c, call).key != "" {
-				p.Note("a step with a step key keeps its idempotency key even if its arguments change, so its provider may ignore the new ones")
+				p.Note("a step whose step key is unchanged keeps its idempotency key even if its arguments change, so its provider may ignore the new ones")
 			}
 			p.add(types.RepairSameKey, c, call, effects.Stands(call.facts(), p.s.dispatchFacts(c, call), false))
 		} else {

@@ -73,13 +73,15 @@ func TestOnlyAStrictFunctionGetsAnExpiredTimeoutAgain(t *testing.T) {
 	}
 }
 
-func TestRetryOfACaughtFailureDeletesTheUnfinishedSleepsAfterIt(t *testing.T) {
-	f, sleep := newProtocol2Run(t), inMainBranch(callNamed(def.CallSleep, "wait"))
-	f.failCall(mainStep("pay", 0))
-	sleep.Millis = 4000
-	f.record(sleep)
-	f.report(AdvanceFunction{Interrupts: []string{"wait"}})
-	f.failBy("")
-	f.retryAndLease("pay")
-	f.wantCalls("pay open")
+func TestRetryDeletesTheUnfinishedSleepsThatFollowedItsFailure(t *testing.T) {
+	for cause, steps := range map[string][]string{"": {"pay"}, "pay": nil} {
+		f, sleep := newProtocol2Run(t), inMainBranch(callNamed(def.CallSleep, "wait"))
+		f.failCall(mainStep("pay", 0))
+		sleep.Millis, sleep.Branch.SeenFailure = 4000, 1
+		f.record(sleep)
+		f.report(AdvanceFunction{Interrupts: []string{"wait"}})
+		f.failBy(cause)
+		f.retryAndLease(steps...)
+		f.wantCalls("pay open")
+	}
 }

@@ -39,7 +39,11 @@ func (p *repairPlanner) resume(e *execution, t *task, mode revivalMode) {
 			"(see the earlier attempts of the call)")
 	}
 	if found && !resumable && c.parent != owner.id && c.status.Terminal() && c.status != Completed {
-		p.Note(join("a call joins execution ", c.id.String(), " by its key, and gets its error again (first repair that execution, or retry the parent that has started it)"))
+		advice := "first repair that execution, or retry the call that has started it"
+		if s.isMethod(c) {
+			advice = "retry the call that has started it, or finish the work yourself and rerun from this call with `--result`"
+		}
+		p.Note(join("a call joins execution ", c.id.String(), " by its key, and gets its error again (", advice, ")"))
 	}
 	switch {
 	case owner.child.IsZero(), found && c.parent != owner.id && !resumable: // the latter has joined an execution by its key
@@ -162,7 +166,8 @@ func (p *repairPlanner) repeat(e *execution, t *task, undone map[string]bool) {
 		return
 	}
 	if o := s.optionsOfTask(e, t); !t.child.IsZero() && o.key != "" && o.conflict == ConflictJoin {
-		p.Note("if the code calls a child with its old key and input, it gets the earlier result, or resumes that child with its idempotency keys if it has failed without undoing its work")
+		p.Note("if the code calls a child with its old key and input, it gets the earlier result, or resumes that child with its idempotency keys if it has failed without undoing its work " +
+			"(a failed method cannot resume, so retry its caller instead)")
 	}
 	compensated := len(undone) > 0 && undone[s.idempotencyKey(t).String()] ||
 		e.function == nil && e.compensated() && e.failedCompensations() == 0 && t.rareState().compensation != 0

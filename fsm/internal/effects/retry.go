@@ -153,8 +153,8 @@ func (a *retryAnalysis) mark(c Call) {
 	// The server holds an effect in a known branch. It starts any other call before the code asks for it, so it must omit a
 	// possible refund or fallback.
 	switch {
-	case c.Kind == def.CallSleep && a.collected.affects(c) && a.unfinished(c.ID) && a.h.Attempt(c.ID).ID == c.ID:
-		a.set(c.ID, Deleted) // A repaired item could take this timer of a later item. The code starts a new one.
+	case c.Kind == def.CallSleep && (a.reacted(c) || a.collected.affects(c)) && a.unfinished(c.ID) && a.h.Attempt(c.ID).ID == c.ID:
+		a.set(c.ID, Deleted) // Repaired code could take this timer of a handler or a later item. The code starts a new one.
 	case !a.reacted(c) && !a.collected.affects(c), a.Has(c.ID, selected):
 	case c.PossibleRepeat, c.Branch.Known && c.Kind.HasEffect() && !a.unfinished(c.ID):
 	case !a.unfinished(c.ID):
