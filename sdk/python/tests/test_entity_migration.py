@@ -15,6 +15,7 @@ from pydantic import BaseModel, PrivateAttr, model_validator
 from support import DEADLINE, eventually
 
 import pawl
+from pawl import _targets
 from pawl.api.v1.entity_pb2 import GetEntityRequest, SetEntityRequest
 from pawl.testing import Sandbox, SandboxError
 
@@ -76,6 +77,12 @@ def stored(client: pawl.Client, entity: str, key: str) -> Any:
 
 def await_stall(call: pawl.Execution[Any], caplog: pytest.LogCaptureFixture, reason: str) -> None:
     eventually(lambda: call.info().stalled and reason in caplog.text)
+
+
+@pytest.fixture(autouse=True)
+def temporary_declarations(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Deletes the competing versions of each entity, because later tests serve all declarations of the process."""
+    monkeypatch.setattr(_targets, "_declared", dict(_targets._declared))
 
 
 @pytest.fixture
