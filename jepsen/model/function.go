@@ -59,10 +59,11 @@ type Call struct {
 	NewCall
 	Newest *Attempt
 
-	after         int  // the journal's length when the call was made
-	interruptible bool // it was made before the cancellation, and is no compensation
-	stopped       bool // a stop has canceled it
-	unstarted     bool // it was made during a stop
+	after         int   // the journal's length when the call was made
+	interruptible bool  // it was made before the cancellation, and is no compensation
+	stopped       bool  // a stop has canceled it
+	unstarted     bool  // it was made during a stop
+	firstDeadline int64 // of a wait's first attempt
 	signal        *Signal
 	children      []*Function // of all attempts
 }

@@ -148,6 +148,8 @@ func (f *Function) revive(again func()) {
 		a.inheritChild(old.Child)
 		if a.lostBefore, a.deadline = old.lost, old.deadline; old.deadline != 0 && old.Result == "TIMED_OUT" {
 			a.deadline = f.world.Now + max(1, old.deadline-old.created)
+		} else if a.overdue() {
+			a.deadline = f.world.Now + max(1, a.Call.Millis)
 		}
 		if old.Call == nil && again != nil {
 			again()
@@ -156,4 +158,22 @@ func (f *Function) revive(again func()) {
 	f.Status, f.retryBase, f.cause = "RUNNING", f.Own.Retry, nil
 	f.canceled, f.interrupted, f.wakeOnResume = false, false, false
 	f.deliver()
+	f.fireOverdueSleeps()
+}
+
+// overdue reports whether the attempt is an open sleep whose first deadline has passed.
+func (a *Attempt) overdue() bool {
+	return a.Result == "" && a.Call != nil && a.Call.Kind == "SLEEP" && a.Call.firstDeadline <= a.Function.world.Now
+}
+
+// fireOverdueSleeps makes the overdue sleeps due, unless a step or a child is open.
+func (f *Function) fireOverdueSleeps() {
+	if slices.ContainsFunc(f.Calls, func(c *Call) bool { return c.Newest.Result == "" && (c.Kind == "STEP" || c.Kind == "CHILD") }) {
+		return
+	}
+	for _, c := range f.Calls {
+		if c.Newest.overdue() {
+			c.Newest.deadline = f.world.Now
+		}
+	}
 }

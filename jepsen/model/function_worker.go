@@ -153,6 +153,9 @@ func (l *Lease) Advance(p Progress) (local []*Lease, err error) {
 		f.drop(f.Find(ref))
 	}
 	f.world.settle()
+	if p.Known == f.Entries {
+		f.fireOverdueSleeps()
+	}
 	f.then(p)
 	return local, nil
 }
@@ -207,6 +210,7 @@ func (f *Function) call(x NewCall, dropped bool) *Call {
 	a := f.newAttempt(c, 0)
 	if x.Kind == "SLEEP" || x.Kind == "SIGNAL" && x.Millis > 0 {
 		a.deadline = f.world.Now + x.Millis
+		c.firstDeadline = a.deadline
 	}
 	switch {
 	case x.Kind == "VALUE":
