@@ -63,6 +63,8 @@ type stream struct {
 	open    map[uint64]struct{} // ungranted slots
 	leases  map[fsm.TaskID]*holding
 
+	suspended *suspension // nil while the worker responds
+
 	// sink takes leases; a poll's has room for all its slots.
 	sink  chan fsm.Leased
 	pump  *pump // of a stream that is no poll
@@ -188,6 +190,10 @@ func (h *host) credit(id fsm.StreamID, n int) {
 	if st == nil || st.once || st.done {
 		return
 	}
+	if st.suspended != nil {
+		st.suspended.credit += max(n, 0)
+		return
+	}
 	n = min(n, MaxStreamSlots-len(st.open)-st.pump.len(), MaxSlots-len(h.slots))
 	if n <= 0 {
 		return
@@ -260,19 +266,11 @@ func (h *host) finishLocked(st *stream) {
 	if st.told && !st.closing {
 		h.out.closed = append(h.out.closed, st.id)
 	}
-	for _, n := range slices.Sorted(maps.Keys(st.open)) {
-		delete(h.slots, n)
-		if l, ok := h.in.late[n]; ok {
-			delete(h.in.late, n)
-			h.returnLocked(l)
-		}
-	}
+	h.withdrawSlotsLocked(st)
 	delete(h.streams, st.id)
 	h.bytes -= st.bytes
-	for _, q := range st.queues {
-		if d := h.domains[q]; d != nil {
-			d.streams--
-		}
+	if st.suspended == nil {
+		h.leaveDomainsLocked(st)
 	}
 	h.held.orphan(st)
 	if st.pump == nil {
@@ -282,6 +280,25 @@ func (h *host) finishLocked(st *stream) {
 	}
 	for _, l := range st.pump.end() {
 		h.returnLocked(l)
+	}
+}
+
+// withdrawSlotsLocked unregisters the open slots of a stream, so that any lease for them is returned.
+func (h *host) withdrawSlotsLocked(st *stream) {
+	for _, n := range slices.Sorted(maps.Keys(st.open)) {
+		delete(h.slots, n)
+		if l, ok := h.in.late[n]; ok {
+			delete(h.in.late, n)
+			h.returnLocked(l)
+		}
+	}
+}
+
+func (h *host) leaveDomainsLocked(st *stream) {
+	for _, q := range st.queues {
+		if d := h.domains[q]; d != nil {
+			d.streams--
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/pawlhq/pawl/fsm"
@@ -16,6 +17,7 @@ type pump struct {
 	mu    sync.Mutex
 	queue []fsm.Leased // bounded by the slots of the stream
 	room  []fsm.Leased // where queue begins anew when it is empty
+	head  fsm.Leased   // the lease that run is sending, or the zero value
 }
 
 func newPump() *pump {
@@ -44,6 +46,22 @@ func (p *pump) len() int {
 // end stops the pump and gives what it has not begun to hand over.
 func (p *pump) end() []fsm.Leased {
 	close(p.stop)
+	return p.takeQueue()
+}
+
+// undelivered returns a copy of the leases that the sink has not received.
+func (p *pump) undelivered() []fsm.Leased {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	all := slices.Clone(p.queue)
+	if p.head.Lease != 0 {
+		all = append(all, p.head)
+	}
+	return all
+}
+
+// takeQueue removes and returns the leases that run has not begun to send.
+func (p *pump) takeQueue() []fsm.Leased {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	q := p.queue
@@ -55,10 +73,11 @@ func (p *pump) pop() (l fsm.Leased, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.queue) == 0 {
+		p.head = fsm.Leased{}
 		return l, false
 	}
 	l, p.queue[0] = p.queue[0], fsm.Leased{}
-	p.queue = p.queue[1:]
+	p.head, p.queue = l, p.queue[1:]
 	return l, true
 }
 

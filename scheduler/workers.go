@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -27,7 +28,7 @@ type Worker struct {
 	Polls  bool          // the worker has no stream
 	Free   int           // free slots
 	Rate   float64       // tasks per second that were recently dispatched to the worker
-	Silent time.Duration // since its last poll ended; 0 while a stream or poll is open
+	Silent time.Duration // since its last poll ended, or its suspended stream last sent data; otherwise 0
 }
 
 type pollerKey struct {
@@ -58,7 +59,7 @@ func (h *host) workers(now time.Time) map[string]*Worker {
 	all := map[string]*Worker{}
 	named := func(name string) *Worker {
 		if all[name] == nil {
-			all[name] = &Worker{Name: name, Polls: true, Silent: pollerKept}
+			all[name] = &Worker{Name: name, Polls: true, Silent: math.MaxInt64}
 		}
 		return all[name]
 	}
@@ -66,11 +67,15 @@ func (h *host) workers(now time.Time) map[string]*Worker {
 	defer h.mu.Unlock()
 	for k, p := range h.pollers {
 		w := named(k.worker)
-		w.Queues, w.Rate, w.Silent = append(w.Queues, k.queue), w.Rate+p.handed.rate(now), min(w.Silent, max(0, now.Sub(p.seen)))
+		w.Queues, w.Rate, w.Silent = append(w.Queues, k.queue), w.Rate+p.handed.rate(now), min(w.Silent, pollerKept, max(0, now.Sub(p.seen)))
 	}
 	for _, st := range h.streams {
 		w := named(st.worker)
-		w.Queues, w.Silent = append(w.Queues, st.queues...), 0
+		var silent time.Duration
+		if st.suspended != nil {
+			silent = max(0, now.Sub(st.suspended.seen))
+		}
+		w.Queues, w.Silent = append(w.Queues, st.queues...), min(w.Silent, silent)
 		if !st.closing {
 			w.Free += len(st.open)
 		}

@@ -39,7 +39,10 @@ func (s *Server) bodies(next http.Handler) http.Handler {
 			from.start()
 		}
 		if stream || inFrames(r) {
-			bounded.Body = &framedBody{from: from, stream: stream, most: op.maxBytes}
+			framed := &framedBody{from: from, stream: stream, most: op.maxBytes}
+			if bounded.Body = framed; stream {
+				bounded = bounded.WithContext(context.WithValue(bounded.Context(), streamActivityKey{}, &framed.activity))
+			}
 			next.ServeHTTP(w, bounded)
 			return
 		}

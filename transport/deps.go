@@ -37,6 +37,11 @@ type Parking interface {
 	Park(ctx context.Context, s fsm.SlotSpec) (fsm.StreamID, <-chan fsm.Leased, error)
 	// Credit opens n more slots of a stream. A stream that is gone is ignored.
 	Credit(stream fsm.StreamID, n int)
+	// Suspend withdraws the slots of a stream whose worker was last heard at seen, and Resume reopens them.
+	Suspend(stream fsm.StreamID, seen time.Time)
+	Resume(stream fsm.StreamID)
+	// Undelivered returns the leases of a stream that have not been received from its channel.
+	Undelivered(stream fsm.StreamID) []fsm.Leased
 	// Held tells which leases workers had when these streams of theirs began. Others that
 	// earlier streams of their names had, on any node, are given back. v is linearizable and
 	// younger than the streams.
@@ -153,7 +158,7 @@ type Worker struct {
 	Polls      bool          // it has no stream
 	Free       int           // slots
 	Rate       float64       // tasks a second that it was handed lately
-	Silent     time.Duration // since its last poll ended; 0 while a stream or poll is open
+	Silent     time.Duration // since its last poll ended, or its suspended stream last sent data; otherwise 0
 }
 
 // Events is a cursor over the entries that this node applies.

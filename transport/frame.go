@@ -8,6 +8,10 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
+// progressBytes is how much of a stream's message must be transferred within each time limit. With a limit for the
+// whole message, a large result or input would never cross a slow link.
+const progressBytes = 256 << 10
+
 // framedBody is a body of messages, in the framing of gRPC: a byte of flags and four of
 // length before each. A client may take its time between messages, and not within one.
 type framedBody struct {
@@ -15,15 +19,32 @@ type framedBody struct {
 	stream bool // of many messages, with any time between them
 	most   int  // bytes of a message
 
-	prefix [5]byte
-	head   []byte // of prefix, not handed on yet
-	left   int    // of the message
-	timed  bool   // its rest is bounded in time
+	prefix      [5]byte
+	head        []byte // of prefix, not handed on yet
+	left        int    // of the message
+	timed       bool   // its rest is bounded in time
+	size        int    // of the message
+	leftAtStart int    // the value of left when the current time limit started
+
+	activity streamActivity
 }
 
 func (b *framedBody) Close() error { return b.from.Close() }
 
 func (b *framedBody) Read(p []byte) (int, error) {
+	b.activity.reading.Store(true)
+	defer b.activity.reading.Store(false)
+	n, err := b.read(p)
+	if n > 0 {
+		b.activity.received.Store(true)
+		if b.size >= uploadBytes {
+			b.activity.uploaded.Store(true)
+		}
+	}
+	return n, err
+}
+
+func (b *framedBody) read(p []byte) (int, error) {
 	if len(b.head) == 0 && b.left == 0 {
 		if err := b.next(); err != nil {
 			return 0, err
@@ -38,8 +59,8 @@ func (b *framedBody) Read(p []byte) (int, error) {
 	b.left -= n
 	switch {
 	case !b.stream || err != nil:
-	case b.left > 0 && !b.timed: // most messages come at once, and need no clock
-		b.timed = true
+	case b.left > 0 && (!b.timed || b.leftAtStart-b.left >= progressBytes): // most messages come at once, and need no clock
+		b.timed, b.leftAtStart = true, b.left
 		b.from.start()
 	case b.left == 0 && b.timed:
 		b.timed = false
@@ -68,7 +89,7 @@ func (b *framedBody) next() error {
 		return changeError(&fsm.Rejection{Code: fsm.TooLarge, Message: "the message has " + strconv.FormatInt(size, 10) +
 			" bytes; at most " + strconv.Itoa(b.most) + " are allowed"})
 	}
-	b.head, b.left = b.prefix[:], int(size)
+	b.head, b.left, b.size = b.prefix[:], int(size), int(size)
 	return nil
 }
 

@@ -194,6 +194,15 @@ func (g *gate) Park(ctx context.Context, spec fsm.SlotSpec) (fsm.StreamID, <-cha
 // Credit implements Parking.
 func (g *gate) Credit(stream fsm.StreamID, n int) { g.parking.Credit(stream, n) }
 
+// Suspend implements Parking.
+func (g *gate) Suspend(stream fsm.StreamID, seen time.Time) { g.parking.Suspend(stream, seen) }
+
+// Resume implements Parking.
+func (g *gate) Resume(stream fsm.StreamID) { g.parking.Resume(stream) }
+
+// Undelivered implements Parking.
+func (g *gate) Undelivered(stream fsm.StreamID) []fsm.Leased { return g.parking.Undelivered(stream) }
+
 // Held implements Parking.
 func (g *gate) Held(streams map[fsm.StreamID][]fsm.Lease, v fsm.View) { g.parking.Held(streams, v) }
 

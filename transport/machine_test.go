@@ -35,6 +35,8 @@ type machine struct {
 	after func(time.Duration) <-chan time.Time
 	// now, when set, is the cluster time between entries.
 	now func() fsm.Millis
+	// started, when set, makes the time of entries follow the clock.
+	started time.Time
 	// readFail, when set, answers linearizable reads.
 	readFail error
 	// lapped counts how often all cursors were overtaken.
@@ -54,7 +56,11 @@ type parking struct {
 	spec    fsm.SlotSpec
 	free    []uint64
 	leases  chan fsm.Leased
+	grants  []fsm.Leased // all that were sent to leases
 	granted bool
+
+	suspended bool
+	withheld  int // slots
 }
 
 var testNode = fsm.NodeID{1}
@@ -112,6 +118,9 @@ func (m *machine) applyLocked(c *fsm.Command) fsm.Outcome {
 func (m *machine) entryLocked(e *fsm.Entry) *fsm.Applied {
 	index := m.state.Index() + 1
 	e.Time, e.Work = fsm.Millis(1_000_000_000+index), fsm.MaxWork
+	if !m.started.IsZero() {
+		e.Time = fsm.Millis(1_000_000_000 + time.Since(m.started).Milliseconds())
+	}
 	for id, p := range m.parked {
 		for _, slot := range p.free {
 			q := p.spec.Queues[0]
@@ -149,7 +158,7 @@ func (m *machine) grantLocked(g fsm.Leased) {
 	id := fsm.StreamID(g.Slot.Boot)
 	p := m.parked[id]
 	p.free = slices.DeleteFunc(p.free, func(n uint64) bool { return n == g.Slot.N })
-	p.granted = true
+	p.granted, p.grants = true, append(p.grants, g)
 	p.leases <- g
 }
 
@@ -193,6 +202,10 @@ func (m *machine) closeLocked(id fsm.StreamID) {
 }
 
 func (m *machine) openLocked(p *parking, n int) {
+	if p.suspended {
+		p.withheld += n
+		return
+	}
 	for range n {
 		m.slots++
 		p.free = append(p.free, m.slots)
@@ -209,6 +222,35 @@ func (m *machine) Credit(id fsm.StreamID, n int) {
 	if p := m.parked[id]; p != nil {
 		m.openLocked(p, n)
 	}
+}
+
+// Suspend withdraws the slots of a stream.
+func (m *machine) Suspend(id fsm.StreamID, _ time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if p := m.parked[id]; p != nil {
+		p.suspended, p.withheld, p.free = true, len(p.free), nil
+	}
+}
+
+// Resume reopens them.
+func (m *machine) Resume(id fsm.StreamID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if p := m.parked[id]; p != nil {
+		p.suspended = false
+		m.openLocked(p, p.withheld)
+	}
+}
+
+// Undelivered returns the leases in the channel of a stream.
+func (m *machine) Undelivered(id fsm.StreamID) []fsm.Leased {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if p := m.parked[id]; p != nil {
+		return slices.Clone(p.grants[len(p.grants)-len(p.leases):])
+	}
+	return nil
 }
 
 // Held remembers what workers said they hold.

@@ -23,11 +23,16 @@ func pace(w http.ResponseWriter) *paced {
 	return p
 }
 
-// Write sends p, or fails when the client has read nothing for long.
-func (p *paced) Write(b []byte) (int, error) {
-	p.late.Reset(readTime)
+// Write sends b. It fails if the client takes more than readTime for progressBytes.
+func (p *paced) Write(b []byte) (written int, err error) {
 	defer p.late.Stop()
-	return p.ResponseWriter.Write(b)
+	for {
+		p.late.Reset(readTime)
+		n, err := p.ResponseWriter.Write(b[written:min(len(b), written+progressBytes)])
+		if written += n; err != nil || written == len(b) {
+			return written, err
+		}
+	}
 }
 
 // Flush sends what is left.

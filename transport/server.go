@@ -30,10 +30,8 @@ const (
 	headerTime = 10 * time.Second
 	// bodyTime bounds how long a client may take to send what is no stream.
 	bodyTime = 30 * time.Second
-	// pingAfter is how long an HTTP/2 connection may be silent before its client is asked for a
-	// sign of life, and pingTime how long that may take. A client that an answer reaches
-	// slowly is not silent: it says how far it has read. The network itself may take many
-	// minutes to tell of one that is gone, and its worker would be leased tasks all the while.
+	// pingAfter is how long an HTTP/2 connection may be silent before the node sends a ping. The node closes
+	// the connection after another pingTime of silence. TCP may take many minutes to detect a dead client.
 	pingAfter = time.Second
 	pingTime  = 3 * time.Second
 	// idleTime closes connections without requests. It exceeds the 600 seconds for which Google Cloud's load
@@ -46,7 +44,8 @@ const (
 	// Receive windows: a batch of reports has to fit without a round trip.
 	streamWindow     = 4 << 20
 	connectionWindow = 16 << 20
-	frameSize        = 256 << 10
+	// frameSize is small, because a handler sees no byte of a frame until all of it has arrived.
+	frameSize = 32 << 10
 	// compressFrom is the size from which unary answers are compressed for clients
 	// that take it; below, it costs more than it saves.
 	compressFrom = 16 << 10
@@ -215,6 +214,7 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	defer stopCalls()
 	server := newHTTP(calls, s.handling.count(s.closeAfterAnnouncement(s.requireTLS(s.handler))), s.deps.Log)
 	server.ConnState = s.connected
+	ln = withKeepalive(server, ln)
 	failed := make(chan error, 1)
 	var running sync.WaitGroup
 	running.Go(func() { failed <- server.Serve(s.deps.TLS.listen(ln)) })

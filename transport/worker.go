@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -46,6 +47,10 @@ type workStream struct {
 	feed   *journalFeed
 	reader sync.WaitGroup // of answerReads
 
+	session   *workerSession
+	probe     chan struct{} // makes the writer ask a silent worker to reconnect
+	heartbeat atomic.Bool   // a heartbeat is unanswered
+
 	// The writer's own.
 	answers  []reportAnswer
 	batch    []fsm.Leased
@@ -65,6 +70,9 @@ type reportAnswer struct {
 	// The responses to the reports of a function.
 	advance *apiv1.AdvanceResult
 	journal *apiv1.Journal
+	// The execution and the receipts of an advance, which identify the leases of its local steps.
+	exec     fsm.ExecID
+	receipts []fsm.CallReceipt
 }
 
 // Work connects a worker until either side ends the stream.
@@ -84,7 +92,8 @@ func (w *workers) Work(ctx context.Context, conn *workConn) error {
 	defer cancel()
 	parked, leave := context.WithCancel(ctx)
 	defer leave()
-	ws := &workStream{s: w.s, conn: conn, box: newOutbox[reportAnswer](), worker: spec.Worker, lease: spec.Lease, leave: leave}
+	ws := &workStream{s: w.s, conn: conn, box: newOutbox[reportAnswer](), worker: spec.Worker, lease: spec.Lease, leave: leave,
+		session: newWorkerSession(first.Hello), probe: make(chan struct{}, 1)}
 	if ws.id, ws.leases, err = w.s.gate.Park(parked, spec); err != nil {
 		return changeError(w.s.noted(err))
 	}
@@ -122,7 +131,7 @@ func helloSpec(first *apiv1.WorkRequest) (fsm.SlotSpec, error) {
 		return fsm.SlotSpec{}, badField("hello.held", "at most 1000 in one message")
 	}
 	lease, err := leaseRequest(h)
-	if err != nil {
+	if err = cmp.Or(err, checkHeartbeat(h)); err != nil {
 		return fsm.SlotSpec{}, err
 	}
 	spec := fsm.SlotSpec{Worker: h.Worker, Number: h.Stream, Credit: int(first.Credit), Lease: lease}
@@ -143,6 +152,7 @@ func ignoreEOF(err error) error {
 
 // read takes messages until the client closes its side, which gives nil.
 func (ws *workStream) read(ctx context.Context, first *apiv1.WorkRequest) error {
+	defer ws.watchLiveness(ctx, first.Hello)()
 	held := make([]*apiv1.Report, len(first.Hello.Held))
 	leases := make([]fsm.Lease, len(held))
 	for i, h := range first.Hello.Held {
@@ -160,6 +170,10 @@ func (ws *workStream) read(ctx context.Context, first *apiv1.WorkRequest) error 
 	for {
 		if err := ws.report(ctx, msg.Reports); err != nil {
 			return err
+		}
+		if ws.session.received(msg); msg.Heartbeat != nil {
+			ws.heartbeat.Store(true)
+			token(ws.box.wake)
 		}
 		if msg, err = ws.conn.Receive(); err != nil {
 			return ignoreEOF(err)
@@ -197,6 +211,7 @@ func (ws *workStream) report(ctx context.Context, reports []*apiv1.Report) error
 	}
 	var batch renewals
 	reports = slices.DeleteFunc(reports, batch.add)
+	ws.session.confirm(batch.items)
 	ws.renew(ctx, batch) // first, because another report may end one of these leases
 	for _, r := range reports {
 		if _, reads := r.What.(*apiv1.Report_Read); reads {
@@ -217,7 +232,8 @@ func (ws *workStream) report(ctx context.Context, reports []*apiv1.Report) error
 		answer := func(out fsm.Outcome, err error) {
 			a := reportAnswer{call: call, at: out.Position, err: err}
 			if x := out.Result.Advance; x != nil && err == nil {
-				a.advance = wireAdvance(out.Result.Exec, x)
+				a.advance, a.exec, a.receipts = wireAdvance(out.Result.Exec, x), out.Result.Exec, x.Receipts
+				ws.session.grantLocal(&a)
 			}
 			ws.box.put(a, true)
 		}
@@ -286,6 +302,8 @@ func (ws *workStream) write(ctx, parked context.Context) {
 			}
 			goElsewhere = &apiv1.GoElsewhere{Reason: "the worker has a newer stream"}
 		case <-ws.box.wake:
+		case <-ws.probe:
+			goElsewhere = &apiv1.GoElsewhere{Reason: "the worker did not renew a lease", LeaderAddress: ws.s.deps.Cluster.LeaderAddr()}
 		case <-draining:
 			draining, adrift, goElsewhere = nil, nil, ws.s.elsewhere()
 			ws.leave()
@@ -297,7 +315,8 @@ func (ws *workStream) write(ctx, parked context.Context) {
 		}
 		ws.gather(leases)
 		done := ws.fill(ctx, goElsewhere)
-		if len(ws.msg.Tasks)+len(ws.msg.Results)+len(ws.msg.Journals) > 0 || ws.msg.JournalsDropped || goElsewhere != nil {
+		if ws.heartbeat.Swap(false) || len(ws.msg.Tasks)+len(ws.msg.Results)+len(ws.msg.Journals) > 0 || ws.msg.JournalsDropped || goElsewhere != nil {
+			ws.session.sending(ws.batch, ws.answers, proto.Size(&ws.msg))
 			if err := ws.conn.Send(&ws.msg); err != nil {
 				ws.s.handBack(ws.batch)
 				return

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"slices"
 
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -20,7 +21,7 @@ func leaseRequest(h *apiv1.Hello) (fsm.LeaseRequest, error) {
 
 // renewals collects the lease renewals of one message, so that they cost one command.
 type renewals struct {
-	calls []uint64
+	calls []uint64 // nil for the node's own renewals, which get no response
 	items []fsm.Extension
 }
 
@@ -29,13 +30,24 @@ func (r *renewals) add(report *apiv1.Report) bool {
 	if _, renews := report.What.(*apiv1.Report_Extend); !renews {
 		return false
 	}
-	id, err := taskID("taskId", report.TaskId)
-	item := fsm.Extension{Task: id, Lease: fsm.Lease(report.Lease)}
-	if err != nil || fsm.Validate(proposal{body: &fsm.ExtendLeases{Items: []fsm.Extension{item}}}.unstamped()) != nil {
-		return false
+	item, ok := validExtension(report.TaskId, report.Lease)
+	if ok {
+		r.calls, r.items = append(r.calls, report.Call), append(r.items, item)
 	}
-	r.calls, r.items = append(r.calls, report.Call), append(r.items, item)
-	return true
+	return ok
+}
+
+func validExtension(task string, lease uint64) (fsm.Extension, bool) {
+	id, err := taskID("taskId", task)
+	item := fsm.Extension{Task: id, Lease: fsm.Lease(lease)}
+	return item, err == nil && fsm.Validate(proposal{body: &fsm.ExtendLeases{Items: []fsm.Extension{item}}}.unstamped()) == nil
+}
+
+// renewLate renews leases on the worker's behalf, and with the worker's permissions.
+func (ws *workStream) renewLate(ctx context.Context, late []fsm.Extension) {
+	for items := range slices.Chunk(late, fsm.MaxExtensions) {
+		ws.renew(ctx, renewals{items: items})
+	}
 }
 
 // renew proposes the collected renewals, and answers each one with its own result.
@@ -45,12 +57,12 @@ func (ws *workStream) renew(ctx context.Context, r renewals) {
 		return
 	}
 	answerAll := func(out fsm.Outcome, err error) {
-		for i, call := range r.calls {
-			a := reportAnswer{call: call, at: out.Position, err: err, notice: out.Result.Notice(i)}
+		for i := range r.items {
+			a := reportAnswer{at: out.Position, err: err, notice: out.Result.Notice(i)}
 			if items := out.Result.Items; i < len(items) && items[i].Rejection != nil {
 				a.err = items[i].Rejection
 			}
-			ws.box.put(a, true)
+			ws.renewed(r, i, a)
 		}
 	}
 	ws.s.async(ctx, proposal{body: &fsm.ExtendLeases{Items: r.items}}, func(out fsm.Outcome, err error) {
@@ -65,10 +77,25 @@ func (ws *workStream) renew(ctx context.Context, r renewals) {
 
 // renewEach proposes one command for each renewal.
 func (ws *workStream) renewEach(ctx context.Context, r renewals) {
-	for i, call := range r.calls {
+	for i := range r.items {
 		ws.s.async(ctx, proposal{body: &fsm.ExtendLeases{Items: r.items[i : i+1]}}, func(out fsm.Outcome, err error) {
-			ws.box.put(reportAnswer{call: call, at: out.Position, err: err, notice: out.Result.Notice(0)}, true)
+			ws.renewed(r, i, reportAnswer{at: out.Position, err: err, notice: out.Result.Notice(0)})
 		})
+	}
+}
+
+// renewed handles the result of one renewal.
+func (ws *workStream) renewed(r renewals, i int, a reportAnswer) {
+	if a.err != nil {
+		if code := Describe(a.err).Code; code == fsm.StaleLease || code == fsm.NotFound || isDenied(a.err) {
+			ws.session.drop(r.items[i])
+		} else {
+			ws.session.retryRenewal(r.items[i])
+		}
+	}
+	if r.calls != nil {
+		a.call = r.calls[i]
+		ws.box.put(a, true)
 	}
 }
 

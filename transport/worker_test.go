@@ -326,6 +326,7 @@ func TestWorkerStreamRefusesWhatIsMalformed(t *testing.T) {
 		"no queues":      {[]*apiv1.WorkRequest{{Hello: &apiv1.Hello{}}}, "hello.queues"},
 		"server's queue": {[]*apiv1.WorkRequest{{Hello: &apiv1.Hello{Queues: []string{"a", "$script"}}}}, "hello.queues"},
 		"empty queue":    {[]*apiv1.WorkRequest{{Hello: &apiv1.Hello{Queues: []string{""}}}}, "hello.queues"},
+		"heartbeat":      {[]*apiv1.WorkRequest{{Hello: &apiv1.Hello{Queues: []string{"a"}, HeartbeatMillis: 99}}}, "hello.heartbeatMillis"},
 		"credit":         {[]*apiv1.WorkRequest{{Hello: good.Hello, Credit: -1}}, "credit"},
 		"more credit":    {[]*apiv1.WorkRequest{{Hello: good.Hello, Credit: maxCredit}, {Credit: 1}}, "credit"},
 		"negative":       {[]*apiv1.WorkRequest{good, {Credit: -1}}, "credit"},

@@ -30,7 +30,7 @@ func (w *workers) List(ctx context.Context, _ *apiv1.ListWorkersRequest) (*apiv1
 	resp, leases, now := &apiv1.ListWorkersResponse{Unreached: unreached}, w.leases(), time.Now()
 	var m *apiv1.Worker
 	for _, x := range all {
-		if x.Silent > pollerShown && leases[x.Name] == 0 {
+		if x.Polls && x.Silent > pollerShown && leases[x.Name] == 0 {
 			continue
 		}
 		if name := validText(x.Name); m == nil || m.Name != name {

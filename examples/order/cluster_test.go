@@ -254,6 +254,11 @@ func (c *cluster) Credit(id fsm.StreamID, n int) {
 // Held is not looked at: nothing here guesses which leases are abandoned.
 func (c *cluster) Held(map[fsm.StreamID][]fsm.Lease, fsm.View) {}
 
+// The workers of these tests always respond.
+func (c *cluster) Suspend(fsm.StreamID, time.Time)       {}
+func (c *cluster) Resume(fsm.StreamID)                   {}
+func (c *cluster) Undelivered(fsm.StreamID) []fsm.Leased { return nil }
+
 // Linearizable gives the newest view.
 func (c *cluster) Linearizable(context.Context) (fsm.View, error) {
 	c.mu.Lock()

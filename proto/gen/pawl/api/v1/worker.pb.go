@@ -126,7 +126,8 @@ type Worker struct {
 	Leased int32 `protobuf:"varint,6,opt,name=leased,proto3" json:"leased,omitempty"`
 	// Tasks dispatched per second, over the last 10 seconds.
 	Rate float64 `protobuf:"fixed64,7,opt,name=rate,proto3" json:"rate,omitempty"`
-	// When the worker last had an open stream or poll.
+	// When the worker last had an open stream or poll. For a worker that has stopped responding, it is
+	// the time of its last data.
 	Seen          *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=seen,proto3" json:"seen,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -226,7 +227,9 @@ type WorkRequest struct {
 	// outstanding.
 	Credit int32 `protobuf:"varint,2,opt,name=credit,proto3" json:"credit,omitempty"`
 	// At most 1,000 per message. The server stops reading while 10,000 reports are unanswered.
-	Reports       []*Report `protobuf:"bytes,3,rep,name=reports,proto3" json:"reports,omitempty"`
+	Reports []*Report `protobuf:"bytes,3,rep,name=reports,proto3" json:"reports,omitempty"`
+	// The node answers each heartbeat with a response, which may be empty.
+	Heartbeat     *Heartbeat `protobuf:"bytes,4,opt,name=heartbeat,proto3" json:"heartbeat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -282,6 +285,69 @@ func (x *WorkRequest) GetReports() []*Report {
 	return nil
 }
 
+func (x *WorkRequest) GetHeartbeat() *Heartbeat {
+	if x != nil {
+		return x.Heartbeat
+	}
+	return nil
+}
+
+// Heartbeat states which leases a worker holds. It causes no log entry.
+type Heartbeat struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of responses on this stream that the worker has handled.
+	Received uint64 `protobuf:"varint,1,opt,name=received,proto3" json:"received,omitempty"`
+	// All leases that the worker holds, including those whose result is not acknowledged. The node
+	// stops renewing the other leases from those responses and from earlier streams.
+	Leases        []uint64 `protobuf:"varint,2,rep,packed,name=leases,proto3" json:"leases,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Heartbeat) Reset() {
+	*x = Heartbeat{}
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Heartbeat) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Heartbeat) ProtoMessage() {}
+
+func (x *Heartbeat) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
+func (*Heartbeat) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Heartbeat) GetReceived() uint64 {
+	if x != nil {
+		return x.Received
+	}
+	return 0
+}
+
+func (x *Heartbeat) GetLeases() []uint64 {
+	if x != nil {
+		return x.Leases
+	}
+	return nil
+}
+
 // Hello identifies a worker.
 type Hello struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -309,13 +375,19 @@ type Hello struct {
 	LeaseOverrides bool `protobuf:"varint,7,opt,name=lease_overrides,json=leaseOverrides,proto3" json:"lease_overrides,omitempty"`
 	// The version of the function protocol, if the worker runs functions. Workers of version 1 send 0.
 	FunctionProtocol uint32 `protobuf:"varint,8,opt,name=function_protocol,json=functionProtocol,proto3" json:"function_protocol,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The interval of the worker's heartbeats, from 100 to 60,000; 0 if it sends none. After six
+	// intervals without any bytes, the worker gets no tasks until it sends something.
+	HeartbeatMillis int64 `protobuf:"varint,9,opt,name=heartbeat_millis,json=heartbeatMillis,proto3" json:"heartbeat_millis,omitempty"`
+	// The leases of local steps that the worker still holds. The node keeps them alive, but sends no
+	// result for them.
+	Local         []*HeldLease `protobuf:"bytes,10,rep,name=local,proto3" json:"local,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -327,7 +399,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -340,7 +412,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{4}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Hello) GetWorker() string {
@@ -399,18 +471,34 @@ func (x *Hello) GetFunctionProtocol() uint32 {
 	return 0
 }
 
+func (x *Hello) GetHeartbeatMillis() int64 {
+	if x != nil {
+		return x.HeartbeatMillis
+	}
+	return 0
+}
+
+func (x *Hello) GetLocal() []*HeldLease {
+	if x != nil {
+		return x.Local
+	}
+	return nil
+}
+
 type HeldLease struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Call          uint64                 `protobuf:"varint,1,opt,name=call,proto3" json:"call,omitempty"`
-	TaskId        string                 `protobuf:"bytes,2,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
-	Lease         uint64                 `protobuf:"varint,3,opt,name=lease,proto3" json:"lease,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Call   uint64                 `protobuf:"varint,1,opt,name=call,proto3" json:"call,omitempty"`
+	TaskId string                 `protobuf:"bytes,2,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	Lease  uint64                 `protobuf:"varint,3,opt,name=lease,proto3" json:"lease,omitempty"`
+	// The response_millis with which the lease was granted; 0 if unknown.
+	ResponseMillis int64 `protobuf:"varint,4,opt,name=response_millis,json=responseMillis,proto3" json:"response_millis,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *HeldLease) Reset() {
 	*x = HeldLease{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -422,7 +510,7 @@ func (x *HeldLease) String() string {
 func (*HeldLease) ProtoMessage() {}
 
 func (x *HeldLease) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -435,7 +523,7 @@ func (x *HeldLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldLease.ProtoReflect.Descriptor instead.
 func (*HeldLease) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{5}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *HeldLease) GetCall() uint64 {
@@ -455,6 +543,13 @@ func (x *HeldLease) GetTaskId() string {
 func (x *HeldLease) GetLease() uint64 {
 	if x != nil {
 		return x.Lease
+	}
+	return 0
+}
+
+func (x *HeldLease) GetResponseMillis() int64 {
+	if x != nil {
+		return x.ResponseMillis
 	}
 	return 0
 }
@@ -482,7 +577,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -494,7 +589,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -507,7 +602,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{6}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Report) GetCall() uint64 {
@@ -659,7 +754,7 @@ type CompleteReport struct {
 
 func (x *CompleteReport) Reset() {
 	*x = CompleteReport{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -671,7 +766,7 @@ func (x *CompleteReport) String() string {
 func (*CompleteReport) ProtoMessage() {}
 
 func (x *CompleteReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -684,7 +779,7 @@ func (x *CompleteReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteReport.ProtoReflect.Descriptor instead.
 func (*CompleteReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{7}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CompleteReport) GetOutput() string {
@@ -715,7 +810,7 @@ type FailReport struct {
 
 func (x *FailReport) Reset() {
 	*x = FailReport{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -727,7 +822,7 @@ func (x *FailReport) String() string {
 func (*FailReport) ProtoMessage() {}
 
 func (x *FailReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -740,7 +835,7 @@ func (x *FailReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailReport.ProtoReflect.Descriptor instead.
 func (*FailReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{8}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FailReport) GetReason() string {
@@ -797,7 +892,7 @@ type ProgressReport struct {
 
 func (x *ProgressReport) Reset() {
 	*x = ProgressReport{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -809,7 +904,7 @@ func (x *ProgressReport) String() string {
 func (*ProgressReport) ProtoMessage() {}
 
 func (x *ProgressReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -822,7 +917,7 @@ func (x *ProgressReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressReport.ProtoReflect.Descriptor instead.
 func (*ProgressReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{9}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ProgressReport) GetOutput() string {
@@ -848,7 +943,7 @@ type ExtendReport struct {
 
 func (x *ExtendReport) Reset() {
 	*x = ExtendReport{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -860,7 +955,7 @@ func (x *ExtendReport) String() string {
 func (*ExtendReport) ProtoMessage() {}
 
 func (x *ExtendReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -873,7 +968,7 @@ func (x *ExtendReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtendReport.ProtoReflect.Descriptor instead.
 func (*ExtendReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{10}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{11}
 }
 
 // ReturnReport returns a task that the worker has not started. The task keeps its place in the
@@ -886,7 +981,7 @@ type ReturnReport struct {
 
 func (x *ReturnReport) Reset() {
 	*x = ReturnReport{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -898,7 +993,7 @@ func (x *ReturnReport) String() string {
 func (*ReturnReport) ProtoMessage() {}
 
 func (x *ReturnReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -911,14 +1006,14 @@ func (x *ReturnReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnReport.ProtoReflect.Descriptor instead.
 func (*ReturnReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{11}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{12}
 }
 
 type WorkResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Tasks   []*LeasedTask          `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty"`
 	Results []*ReportResult        `protobuf:"bytes,2,rep,name=results,proto3" json:"results,omitempty"`
-	// No more tasks will arrive on this stream; reconnect to another node.
+	// The node has stopped dispatching to this stream. Close it, and reconnect to another node.
 	GoElsewhere *GoElsewhere `protobuf:"bytes,3,opt,name=go_elsewhere,json=goElsewhere,proto3" json:"go_elsewhere,omitempty"`
 	// Calls that have ended while this worker held the lease of their function. A result may be left
 	// out, repeated or early. The worker reads the calls if entries shows that it lacks one.
@@ -934,7 +1029,7 @@ type WorkResponse struct {
 
 func (x *WorkResponse) Reset() {
 	*x = WorkResponse{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -946,7 +1041,7 @@ func (x *WorkResponse) String() string {
 func (*WorkResponse) ProtoMessage() {}
 
 func (x *WorkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -959,7 +1054,7 @@ func (x *WorkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkResponse.ProtoReflect.Descriptor instead.
 func (*WorkResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{12}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *WorkResponse) GetTasks() []*LeasedTask {
@@ -1027,7 +1122,7 @@ type ReportResult struct {
 
 func (x *ReportResult) Reset() {
 	*x = ReportResult{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1039,7 +1134,7 @@ func (x *ReportResult) String() string {
 func (*ReportResult) ProtoMessage() {}
 
 func (x *ReportResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1052,7 +1147,7 @@ func (x *ReportResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportResult.ProtoReflect.Descriptor instead.
 func (*ReportResult) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{13}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReportResult) GetCall() uint64 {
@@ -1121,11 +1216,15 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	"\x04free\x18\x05 \x01(\x05R\x04free\x12\x16\n" +
 	"\x06leased\x18\x06 \x01(\x05R\x06leased\x12\x12\n" +
 	"\x04rate\x18\a \x01(\x01R\x04rate\x12.\n" +
-	"\x04seen\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\x04seen\"~\n" +
+	"\x04seen\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\x04seen\"\xb4\x01\n" +
 	"\vWorkRequest\x12(\n" +
 	"\x05hello\x18\x01 \x01(\v2\x12.pawl.api.v1.HelloR\x05hello\x12\x16\n" +
 	"\x06credit\x18\x02 \x01(\x05R\x06credit\x12-\n" +
-	"\areports\x18\x03 \x03(\v2\x13.pawl.api.v1.ReportR\areports\"\x99\x02\n" +
+	"\areports\x18\x03 \x03(\v2\x13.pawl.api.v1.ReportR\areports\x124\n" +
+	"\theartbeat\x18\x04 \x01(\v2\x16.pawl.api.v1.HeartbeatR\theartbeat\"?\n" +
+	"\tHeartbeat\x12\x1a\n" +
+	"\breceived\x18\x01 \x01(\x04R\breceived\x12\x16\n" +
+	"\x06leases\x18\x02 \x03(\x04R\x06leases\"\xf2\x02\n" +
 	"\x05Hello\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\tR\x06worker\x12\x16\n" +
 	"\x06queues\x18\x02 \x03(\tR\x06queues\x12*\n" +
@@ -1134,11 +1233,15 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	"\x06stream\x18\x05 \x01(\x04R\x06stream\x12!\n" +
 	"\flease_millis\x18\x06 \x01(\x03R\vleaseMillis\x12'\n" +
 	"\x0flease_overrides\x18\a \x01(\bR\x0eleaseOverrides\x12+\n" +
-	"\x11function_protocol\x18\b \x01(\rR\x10functionProtocol\"N\n" +
+	"\x11function_protocol\x18\b \x01(\rR\x10functionProtocol\x12)\n" +
+	"\x10heartbeat_millis\x18\t \x01(\x03R\x0fheartbeatMillis\x12,\n" +
+	"\x05local\x18\n" +
+	" \x03(\v2\x16.pawl.api.v1.HeldLeaseR\x05local\"w\n" +
 	"\tHeldLease\x12\x12\n" +
 	"\x04call\x18\x01 \x01(\x04R\x04call\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x14\n" +
-	"\x05lease\x18\x03 \x01(\x04R\x05lease\"\xc9\x03\n" +
+	"\x05lease\x18\x03 \x01(\x04R\x05lease\x12'\n" +
+	"\x0fresponse_millis\x18\x04 \x01(\x03R\x0eresponseMillis\"\xc9\x03\n" +
 	"\x06Report\x12\x12\n" +
 	"\x04call\x18\x01 \x01(\x04R\x04call\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x14\n" +
@@ -1198,60 +1301,63 @@ func file_pawl_api_v1_worker_proto_rawDescGZIP() []byte {
 	return file_pawl_api_v1_worker_proto_rawDescData
 }
 
-var file_pawl_api_v1_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_pawl_api_v1_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_pawl_api_v1_worker_proto_goTypes = []any{
 	(*ListWorkersRequest)(nil),    // 0: pawl.api.v1.ListWorkersRequest
 	(*ListWorkersResponse)(nil),   // 1: pawl.api.v1.ListWorkersResponse
 	(*Worker)(nil),                // 2: pawl.api.v1.Worker
 	(*WorkRequest)(nil),           // 3: pawl.api.v1.WorkRequest
-	(*Hello)(nil),                 // 4: pawl.api.v1.Hello
-	(*HeldLease)(nil),             // 5: pawl.api.v1.HeldLease
-	(*Report)(nil),                // 6: pawl.api.v1.Report
-	(*CompleteReport)(nil),        // 7: pawl.api.v1.CompleteReport
-	(*FailReport)(nil),            // 8: pawl.api.v1.FailReport
-	(*ProgressReport)(nil),        // 9: pawl.api.v1.ProgressReport
-	(*ExtendReport)(nil),          // 10: pawl.api.v1.ExtendReport
-	(*ReturnReport)(nil),          // 11: pawl.api.v1.ReturnReport
-	(*WorkResponse)(nil),          // 12: pawl.api.v1.WorkResponse
-	(*ReportResult)(nil),          // 13: pawl.api.v1.ReportResult
-	(*timestamppb.Timestamp)(nil), // 14: google.protobuf.Timestamp
-	(*AdvanceReport)(nil),         // 15: pawl.api.v1.AdvanceReport
-	(*ReadReport)(nil),            // 16: pawl.api.v1.ReadReport
-	(*LeasedTask)(nil),            // 17: pawl.api.v1.LeasedTask
-	(*GoElsewhere)(nil),           // 18: pawl.api.v1.GoElsewhere
-	(*Journal)(nil),               // 19: pawl.api.v1.Journal
-	(*ErrorDetail)(nil),           // 20: pawl.api.v1.ErrorDetail
-	(*AdvanceResult)(nil),         // 21: pawl.api.v1.AdvanceResult
+	(*Heartbeat)(nil),             // 4: pawl.api.v1.Heartbeat
+	(*Hello)(nil),                 // 5: pawl.api.v1.Hello
+	(*HeldLease)(nil),             // 6: pawl.api.v1.HeldLease
+	(*Report)(nil),                // 7: pawl.api.v1.Report
+	(*CompleteReport)(nil),        // 8: pawl.api.v1.CompleteReport
+	(*FailReport)(nil),            // 9: pawl.api.v1.FailReport
+	(*ProgressReport)(nil),        // 10: pawl.api.v1.ProgressReport
+	(*ExtendReport)(nil),          // 11: pawl.api.v1.ExtendReport
+	(*ReturnReport)(nil),          // 12: pawl.api.v1.ReturnReport
+	(*WorkResponse)(nil),          // 13: pawl.api.v1.WorkResponse
+	(*ReportResult)(nil),          // 14: pawl.api.v1.ReportResult
+	(*timestamppb.Timestamp)(nil), // 15: google.protobuf.Timestamp
+	(*AdvanceReport)(nil),         // 16: pawl.api.v1.AdvanceReport
+	(*ReadReport)(nil),            // 17: pawl.api.v1.ReadReport
+	(*LeasedTask)(nil),            // 18: pawl.api.v1.LeasedTask
+	(*GoElsewhere)(nil),           // 19: pawl.api.v1.GoElsewhere
+	(*Journal)(nil),               // 20: pawl.api.v1.Journal
+	(*ErrorDetail)(nil),           // 21: pawl.api.v1.ErrorDetail
+	(*AdvanceResult)(nil),         // 22: pawl.api.v1.AdvanceResult
 }
 var file_pawl_api_v1_worker_proto_depIdxs = []int32{
 	2,  // 0: pawl.api.v1.ListWorkersResponse.workers:type_name -> pawl.api.v1.Worker
-	14, // 1: pawl.api.v1.Worker.seen:type_name -> google.protobuf.Timestamp
-	4,  // 2: pawl.api.v1.WorkRequest.hello:type_name -> pawl.api.v1.Hello
-	6,  // 3: pawl.api.v1.WorkRequest.reports:type_name -> pawl.api.v1.Report
-	5,  // 4: pawl.api.v1.Hello.held:type_name -> pawl.api.v1.HeldLease
-	7,  // 5: pawl.api.v1.Report.complete:type_name -> pawl.api.v1.CompleteReport
-	8,  // 6: pawl.api.v1.Report.fail:type_name -> pawl.api.v1.FailReport
-	9,  // 7: pawl.api.v1.Report.progress:type_name -> pawl.api.v1.ProgressReport
-	10, // 8: pawl.api.v1.Report.extend:type_name -> pawl.api.v1.ExtendReport
-	11, // 9: pawl.api.v1.Report.return:type_name -> pawl.api.v1.ReturnReport
-	15, // 10: pawl.api.v1.Report.advance:type_name -> pawl.api.v1.AdvanceReport
-	16, // 11: pawl.api.v1.Report.read:type_name -> pawl.api.v1.ReadReport
-	17, // 12: pawl.api.v1.WorkResponse.tasks:type_name -> pawl.api.v1.LeasedTask
-	13, // 13: pawl.api.v1.WorkResponse.results:type_name -> pawl.api.v1.ReportResult
-	18, // 14: pawl.api.v1.WorkResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	19, // 15: pawl.api.v1.WorkResponse.journals:type_name -> pawl.api.v1.Journal
-	20, // 16: pawl.api.v1.ReportResult.error:type_name -> pawl.api.v1.ErrorDetail
-	21, // 17: pawl.api.v1.ReportResult.advance:type_name -> pawl.api.v1.AdvanceResult
-	19, // 18: pawl.api.v1.ReportResult.journal:type_name -> pawl.api.v1.Journal
-	3,  // 19: pawl.api.v1.WorkerService.Work:input_type -> pawl.api.v1.WorkRequest
-	0,  // 20: pawl.api.v1.WorkerService.List:input_type -> pawl.api.v1.ListWorkersRequest
-	12, // 21: pawl.api.v1.WorkerService.Work:output_type -> pawl.api.v1.WorkResponse
-	1,  // 22: pawl.api.v1.WorkerService.List:output_type -> pawl.api.v1.ListWorkersResponse
-	21, // [21:23] is the sub-list for method output_type
-	19, // [19:21] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	15, // 1: pawl.api.v1.Worker.seen:type_name -> google.protobuf.Timestamp
+	5,  // 2: pawl.api.v1.WorkRequest.hello:type_name -> pawl.api.v1.Hello
+	7,  // 3: pawl.api.v1.WorkRequest.reports:type_name -> pawl.api.v1.Report
+	4,  // 4: pawl.api.v1.WorkRequest.heartbeat:type_name -> pawl.api.v1.Heartbeat
+	6,  // 5: pawl.api.v1.Hello.held:type_name -> pawl.api.v1.HeldLease
+	6,  // 6: pawl.api.v1.Hello.local:type_name -> pawl.api.v1.HeldLease
+	8,  // 7: pawl.api.v1.Report.complete:type_name -> pawl.api.v1.CompleteReport
+	9,  // 8: pawl.api.v1.Report.fail:type_name -> pawl.api.v1.FailReport
+	10, // 9: pawl.api.v1.Report.progress:type_name -> pawl.api.v1.ProgressReport
+	11, // 10: pawl.api.v1.Report.extend:type_name -> pawl.api.v1.ExtendReport
+	12, // 11: pawl.api.v1.Report.return:type_name -> pawl.api.v1.ReturnReport
+	16, // 12: pawl.api.v1.Report.advance:type_name -> pawl.api.v1.AdvanceReport
+	17, // 13: pawl.api.v1.Report.read:type_name -> pawl.api.v1.ReadReport
+	18, // 14: pawl.api.v1.WorkResponse.tasks:type_name -> pawl.api.v1.LeasedTask
+	14, // 15: pawl.api.v1.WorkResponse.results:type_name -> pawl.api.v1.ReportResult
+	19, // 16: pawl.api.v1.WorkResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	20, // 17: pawl.api.v1.WorkResponse.journals:type_name -> pawl.api.v1.Journal
+	21, // 18: pawl.api.v1.ReportResult.error:type_name -> pawl.api.v1.ErrorDetail
+	22, // 19: pawl.api.v1.ReportResult.advance:type_name -> pawl.api.v1.AdvanceResult
+	20, // 20: pawl.api.v1.ReportResult.journal:type_name -> pawl.api.v1.Journal
+	3,  // 21: pawl.api.v1.WorkerService.Work:input_type -> pawl.api.v1.WorkRequest
+	0,  // 22: pawl.api.v1.WorkerService.List:input_type -> pawl.api.v1.ListWorkersRequest
+	13, // 23: pawl.api.v1.WorkerService.Work:output_type -> pawl.api.v1.WorkResponse
+	1,  // 24: pawl.api.v1.WorkerService.List:output_type -> pawl.api.v1.ListWorkersResponse
+	23, // [23:25] is the sub-list for method output_type
+	21, // [21:23] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_worker_proto_init() }
@@ -1262,7 +1368,7 @@ func file_pawl_api_v1_worker_proto_init() {
 	file_pawl_api_v1_common_proto_init()
 	file_pawl_api_v1_function_proto_init()
 	file_pawl_api_v1_task_proto_init()
-	file_pawl_api_v1_worker_proto_msgTypes[6].OneofWrappers = []any{
+	file_pawl_api_v1_worker_proto_msgTypes[7].OneofWrappers = []any{
 		(*Report_Complete)(nil),
 		(*Report_Fail)(nil),
 		(*Report_Progress)(nil),
@@ -1277,7 +1383,7 @@ func file_pawl_api_v1_worker_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_worker_proto_rawDesc), len(file_pawl_api_v1_worker_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -50,6 +50,9 @@ type WorkerServiceClient interface {
 	// continues. Leases fence reports, so it is safe to send a report again. Tasks that the server
 	// could not send return to their queue.
 	//
+	// While a worker that declares heartbeats sends any bytes, the node keeps its leases alive. For
+	// other workers, uploads extend a lease by up to two minutes.
+	//
 	// When the worker closes its side, the server answers the remaining reports and then closes the
 	// stream.
 	//
@@ -120,6 +123,9 @@ type WorkerServiceHandler interface {
 	// Leases outlive the stream. After a disconnect, the worker opens a new stream to any node and
 	// continues. Leases fence reports, so it is safe to send a report again. Tasks that the server
 	// could not send return to their queue.
+	//
+	// While a worker that declares heartbeats sends any bytes, the node keeps its leases alive. For
+	// other workers, uploads extend a lease by up to two minutes.
 	//
 	// When the worker closes its side, the server answers the remaining reports and then closes the
 	// stream.

@@ -1,0 +1,137 @@
+package transport
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/pawlhq/pawl/fsm"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+// A worker's renewals share a stream with its results, so they can arrive late. The node therefore watches the bytes
+// of each stream. While bytes arrive, it renews the leases whose renewals are late. When they stop, it suspends dispatch.
+
+const (
+	// livenessTick is the interval between two checks of a stream. It is well below the shortest lease.
+	livenessTick = 200 * time.Millisecond
+	// missedHeartbeats is the number of silent heartbeat intervals after which a worker gets no more tasks.
+	missedHeartbeats = 6
+	// The range of Hello.heartbeat_millis.
+	minHeartbeatMillis, maxHeartbeatMillis = 100, 60_000
+	// uploadBytes is the size from which a message counts as an upload that may delay renewals.
+	uploadBytes = 8 << 10
+)
+
+// streamActivity records the reads of a request stream. A framedBody writes it, and a liveness reads it.
+type streamActivity struct {
+	received atomic.Bool // bytes have arrived since the last check
+	uploaded atomic.Bool // some of them belong to a message of at least uploadBytes
+	reading  atomic.Bool // the node is waiting for bytes
+}
+
+type streamActivityKey struct{}
+
+// liveness checks one worker stream. One goroutine owns it.
+type liveness struct {
+	ws        *workStream
+	activity  *streamActivity
+	heartbeat time.Duration // 0 if the worker sends none
+	// reconnects is set for a worker that manages its leases across streams, as all SDKs do.
+	reconnects bool
+
+	seen time.Time // when bytes last arrived
+	// silence is counted in ticks. A frozen node misses its ticks, so its own pause does not count against the worker.
+	silence   time.Duration
+	overdue   bool // a lease has reached its deadline during this silence
+	suspended bool
+}
+
+func checkHeartbeat(h *apiv1.Hello) error {
+	if ms := h.HeartbeatMillis; ms != 0 && (ms < minHeartbeatMillis || ms > maxHeartbeatMillis) {
+		return badField("hello.heartbeatMillis", "must be 0, or from 100 to 60000")
+	}
+	return nil
+}
+
+// watchLiveness checks the stream until stop is called.
+func (ws *workStream) watchLiveness(ctx context.Context, h *apiv1.Hello) (stop func()) {
+	l := &liveness{ws: ws, activity: ctx.Value(streamActivityKey{}).(*streamActivity), seen: time.Now(),
+		heartbeat: time.Duration(h.HeartbeatMillis) * time.Millisecond, reconnects: h.ReturnOthers}
+	ctx, cancel := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		ticker := time.NewTicker(livenessTick)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-ticker.C:
+				l.check(ctx, time.Now())
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	return func() {
+		cancel()
+		watcher.Wait()
+	}
+}
+
+func (l *liveness) check(ctx context.Context, now time.Time) {
+	ws := l.ws
+	if err := l.dropEndedLeases(); err != nil {
+		ws.s.deps.Log.Debug("failed to check a worker's leases", "worker", ws.worker, "err", err)
+	}
+	alive, uploading := l.activity.received.Swap(false), l.activity.uploaded.Swap(false)
+	if alive {
+		l.seen = now
+	} else if !l.activity.reading.Load() && now.Sub(l.seen) < maxUnconfirmed { // The node itself delays the worker's bytes.
+		alive, uploading = true, true
+	}
+	if alive {
+		l.silence, l.overdue = 0, false
+	} else {
+		l.silence += livenessTick
+		l.overdue = l.overdue || (l.heartbeat > 0 || l.reconnects) && ws.session.expiresInSilence(now, l.silence)
+	}
+	// Without heartbeats, the node cannot tell a dropped task from a late renewal. Only an upload explains the delay.
+	if uploading || alive && l.heartbeat > 0 {
+		ws.renewLate(ctx, ws.session.takeLate(now, ws.s.gate.Undelivered(ws.id)))
+	}
+	silent := l.heartbeat > 0 && l.silence >= missedHeartbeats*l.heartbeat
+	l.setSuspended(silent || l.overdue || ws.session.isStalled())
+}
+
+func (l *liveness) dropEndedLeases() (err error) {
+	defer fsm.CatchLost(&err)
+	leases := l.ws.session.all()
+	if len(leases) == 0 {
+		return nil
+	}
+	v, _ := l.ws.s.gate.Stale()
+	for _, x := range leases {
+		if !v.Runs(x.Task, x.Lease) {
+			l.ws.session.drop(x)
+		}
+	}
+	return nil
+}
+
+func (l *liveness) setSuspended(suspended bool) {
+	if suspended == l.suspended {
+		return
+	}
+	ws := l.ws
+	if l.suspended = suspended; !suspended {
+		ws.s.gate.Resume(ws.id)
+		ws.s.deps.Log.Info("worker is responding again", "worker", ws.worker)
+		return
+	}
+	ws.s.gate.Suspend(ws.id, l.seen)
+	ws.s.deps.Log.Warn("worker is not responding; suspending dispatch", "worker", ws.worker)
+	if l.heartbeat == 0 { // The worker may be idle and healthy, and would then never send anything.
+		token(ws.probe)
+	}
+}
