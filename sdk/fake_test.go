@@ -294,11 +294,12 @@ func bubble(t *testing.T, test func(t *testing.T)) {
 // desk is the node's side of workers' streams: it hands out tasks, answers reports and
 // remembers what it heard.
 type desk struct {
-	mu      sync.Mutex
-	streams int
-	hellos  []*apiv1.Hello
-	credit  []int32 // by message with credit
-	reports []*apiv1.Report
+	mu        sync.Mutex
+	streams   int
+	hellos    []*apiv1.Hello
+	credit    []int32 // by message with credit
+	reports   []*apiv1.Report
+	heartbeat *apiv1.Heartbeat // the newest one
 	// answer says how a report is answered: nil for done, silent for not at all.
 	answer func(r *apiv1.Report) *apiv1.ErrorDetail
 	// push has messages for the worker.
@@ -366,6 +367,9 @@ func (d *desk) hear(m *apiv1.WorkRequest) []*apiv1.ReportResult {
 			reports = append(reports, &apiv1.Report{Call: h.Call, TaskId: h.TaskId, Lease: h.Lease,
 				What: &apiv1.Report_Extend{Extend: &apiv1.ExtendReport{}}})
 		}
+	}
+	if m.Heartbeat != nil {
+		d.heartbeat = m.Heartbeat
 	}
 	if m.Credit > 0 {
 		d.credit = append(d.credit, m.Credit)

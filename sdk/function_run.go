@@ -30,7 +30,8 @@ type functionRun struct {
 
 	// Guarded by the mutex of the lane.
 	inbox   runEvents
-	waiting *list.Element // in lane.waiting
+	waiting *list.Element    // in lane.waiting
+	granted map[uint64]grant // the leases of local steps, until their result is acknowledged or has its own report
 
 	context *Context // nil while the records are read
 	earlier *Context // the run that the next replay is compared with

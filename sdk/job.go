@@ -38,6 +38,7 @@ type job struct {
 	dropped   bool          // its function no longer waits for the result
 	revoked   bool          // an orphaned step whose lease has ended, so it cannot report
 	confirmed chan struct{} // set while the start waits for a renewal; see confirmLeaseLocked
+	late      bool          // its lease may have expired before the lane received it
 	orphaned  bool          // a local step whose function has been released
 }
 
@@ -134,8 +135,11 @@ type report struct {
 	sent   bool // unanswered on this stream
 	pause  backoff
 
-	firstSent, lastSent time.Time
-	interruptions       int // the streams that ended while this large report was unanswered
+	holdsSlot  bool // counted in lane.results
+	uncredited bool // counted in lane.uncredited
+
+	firstSent     time.Time
+	interruptions int // the streams that ended while this large report was unanswered
 }
 
 // isRequest reports whether a functionRun or an inline step waits for the response.

@@ -64,14 +64,16 @@ type lane struct {
 	open     int                // room that the node may still use on this stream
 	leaving  bool               // takes nothing new
 
-	busy    int                     // slots in use, at most concurrency
-	backlog []*job                  // jobs that wait for a slot
-	locals  int                     // jobs that are local steps
-	runs    map[string]*functionRun // by task id
-	waiting list.List               // the runs that wait without a local step, oldest first
-	renewer *time.Timer
-	renewAt time.Time // zero if renewer is not running
-	freeze  freezeDetector
+	busy       int                     // slots in use, at most concurrency
+	results    int                     // step results that keep a slot until they are acknowledged; busy does not include them
+	uncredited int                     // those of them that have not been sent on this stream
+	backlog    []*job                  // jobs that wait for a slot
+	locals     int                     // jobs that are local steps
+	runs       map[string]*functionRun // by task id
+	waiting    list.List               // the runs that wait without a local step, oldest first
+	renewer    *time.Timer
+	renewAt    time.Time // zero if renewer is not running
+	freeze     freezeDetector
 }
 
 func newLane(w *Worker, concurrency int) *lane {
@@ -245,6 +247,7 @@ func (l *lane) hello() *apiv1.WorkRequest {
 	h := &apiv1.Hello{
 		Worker: l.name, Stream: l.streams, Queues: l.queues, ReturnOthers: true, FunctionProtocol: l.protocol,
 		LeaseMillis: l.worker.options.lease.Milliseconds(), LeaseOverrides: l.worker.options.leaseOverrides,
+		HeartbeatMillis: heartbeatInterval.Milliseconds(),
 	}
 	l.markStaleLocked()
 	l.queue = l.queue[:0]
@@ -268,9 +271,10 @@ func (l *lane) hello() *apiv1.WorkRequest {
 			continue
 		}
 		r.sent = true
-		h.Held = append(h.Held, &apiv1.HeldLease{Call: r.call, TaskId: j.task.TaskId, Lease: j.task.Lease})
+		h.Held = append(h.Held, heldLease(j.task, r.call))
 	}
-	l.open = 0
+	l.listLocalLocked(h)
+	l.open, l.uncredited = 0, l.results
 	msg := &apiv1.WorkRequest{Hello: h, Credit: l.creditLocked()}
 	token(l.wake)
 	return msg
@@ -284,7 +288,7 @@ func (l *lane) resendLocked(r *report) {
 				"raise the limit (client_max_body_size in nginx)", "task", r.body.TaskId)
 		}
 	}
-	r.sent, r.queued = false, false
+	r.sent, r.queued, r.uncredited = false, false, r.holdsSlot
 	if r.interruptions >= maxInterruptions {
 		l.laterLocked(r, largeReportDelay)
 	} else {
@@ -292,13 +296,14 @@ func (l *lane) resendLocked(r *report) {
 	}
 }
 
-// roomLocked is the room that has not been announced.
+// roomLocked returns the credit that the lane could grant. The credit for a result's slot travels with the result, so
+// one commit can store the result and dispatch the next task. That task waits in the backlog for the acknowledgement.
 func (l *lane) roomLocked() int {
 	if l.leaving {
 		return 0
 	}
 	dispatched := len(l.jobs) - l.locals + l.verdicts
-	return max(min(l.concurrency-l.busy-len(l.backlog), maxLeases-dispatched)-l.open, 0)
+	return max(min(l.concurrency-l.busy-l.uncredited-len(l.backlog), maxLeases-dispatched)-l.open, 0)
 }
 
 // creditLocked announces that room.
@@ -325,6 +330,10 @@ func (l *lane) dropLocked(r *report) {
 	if r.endsDispatch() {
 		l.verdicts--
 	}
+	if r.holdsSlot {
+		l.results--
+		l.releaseLocked(0)
+	}
 }
 
 func (l *lane) queueLocked(r *report) {
@@ -332,7 +341,11 @@ func (l *lane) queueLocked(r *report) {
 		return
 	}
 	r.queued = true
-	l.queue = append(l.queue, r)
+	if r.extends() { // A renewal must not wait for the upload of results.
+		l.queue = slices.Insert(l.queue, 0, r)
+	} else {
+		l.queue = append(l.queue, r)
+	}
 	token(l.wake)
 }
 
@@ -343,14 +356,17 @@ func (l *lane) next() *apiv1.WorkRequest {
 	if len(l.queue) == 0 && l.roomLocked()*creditPart <= l.open || l.worker.killed.Load() {
 		return nil
 	}
-	msg := &apiv1.WorkRequest{Credit: l.creditLocked()}
+	msg := new(apiv1.WorkRequest)
 	size, n, now := 0, 0, time.Now()
 	for _, r := range l.queue {
 		if n == maxBatch || size > batchBytes {
 			break
 		}
 		n++
-		r.queued, r.sent, r.lastSent = false, true, now
+		if r.uncredited {
+			l.uncredited--
+		}
+		r.queued, r.sent, r.uncredited = false, true, false
 		if r.firstSent.IsZero() {
 			r.firstSent = now
 		}
@@ -358,6 +374,7 @@ func (l *lane) next() *apiv1.WorkRequest {
 		msg.Reports = append(msg.Reports, r.body)
 	}
 	l.queue = slices.Delete(l.queue, 0, n)
+	msg.Credit = l.creditLocked()
 	return msg
 }
 
@@ -370,7 +387,7 @@ func (l *lane) answered(res *apiv1.ReportResult) (c Completion, tell bool) {
 		return Completion{}, false
 	}
 	outcome := outcomeOf(res.Error)
-	if outcome == "" || r.isRequest() && r.leasesTooOld(res) {
+	if outcome == "" {
 		l.laterLocked(r, time.Duration(res.Error.GetRetryAfterMillis())*time.Millisecond)
 		return Completion{}, false
 	}
@@ -380,6 +397,7 @@ func (l *lane) answered(res *apiv1.ReportResult) (c Completion, tell bool) {
 		return Completion{}, false
 	}
 	if r.isRequest() {
+		r.job.run.trackGrantsLocked(r.body.GetAdvance(), res.Advance)
 		r.job.run.inbox.answer = res
 		token(r.job.run.wake)
 		return Completion{}, false
@@ -441,6 +459,10 @@ type workStream struct {
 	conn      *connect.BidiStreamForClientSimple[apiv1.WorkRequest, apiv1.WorkResponse]
 	ended     chan error    // gets the error of the stream's end
 	elsewhere chan struct{} // closed when the node is about to stop
+
+	received     atomic.Uint64 // responses that have been handled
+	heartbeat    *time.Timer   // sets heartbeatDue
+	heartbeatDue atomic.Bool
 }
 
 // send says hello and sends whatever there is to say, at once when the stream is idle
@@ -450,6 +472,11 @@ func (s *workStream) send(ctx context.Context) error {
 	if s.conn.Send(l.hello()) != nil {
 		return late(s.ended) // Receive has the reason
 	}
+	s.heartbeat = time.AfterFunc(heartbeatInterval, func() {
+		s.heartbeatDue.Store(true)
+		token(l.wake)
+	})
+	defer s.heartbeat.Stop()
 	for {
 		select {
 		case <-l.wake:
@@ -462,7 +489,7 @@ func (s *workStream) send(ctx context.Context) error {
 			return s.close()
 		}
 		runtime.Gosched() // handlers that end together share a message
-		for msg := l.next(); msg != nil; msg = l.next() {
+		for msg := s.next(); msg != nil; msg = s.next() {
 			if s.conn.Send(msg) != nil {
 				return late(s.ended)
 			}
@@ -499,6 +526,7 @@ func (s *workStream) receive() error {
 		for _, t := range msg.Tasks {
 			l.begin(t)
 		}
+		s.received.Add(1)
 		token(l.wake)
 		if msg.GoElsewhere != nil && !leaving {
 			leaving = true

@@ -52,10 +52,10 @@ func (l *lane) watchForFreezes() (stop func()) {
 	}
 }
 
-// confirmLeaseLocked renews the lease of j if it may have expired during a freeze. It returns a channel that is closed
-// if the lease is still valid, or nil if j can start at once.
+// confirmLeaseLocked renews the lease of j if it may have expired during a freeze or in transit. It returns a channel
+// that is closed if the lease is still valid, or nil if j can start at once.
 func (l *lane) confirmLeaseLocked(j *job) <-chan struct{} {
-	if j.renewal() == 0 || !l.freeze.check(time.Now()) {
+	if j.renewal() == 0 || !j.late && !l.freeze.check(time.Now()) {
 		return nil
 	}
 	j.confirmed = make(chan struct{})
@@ -72,7 +72,7 @@ func (j *job) awaitConfirmation(confirmed <-chan struct{}) bool {
 	}
 	select {
 	case <-confirmed:
-		return true
+		return j.ctx.Err() == nil
 	case <-j.ctx.Done():
 		return false
 	}

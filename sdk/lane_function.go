@@ -64,7 +64,7 @@ func (l *lane) sendRequest(r *functionRun, body *apiv1.Report, locals int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.stopWaitingLocked(r)
-	slots := min(max(locals, min(r.slots, 1)), r.slots+l.concurrency-l.busy)
+	slots := min(max(locals, min(r.slots, 1)), max(r.slots+l.freeSlotsLocked(), 0))
 	if l.leaving || len(l.backlog) > 0 { // Tasks in the backlog have waited longer.
 		slots = 0
 	}
@@ -73,6 +73,9 @@ func (l *lane) sendRequest(r *functionRun, body *apiv1.Report, locals int) {
 		if call.Local = call.Local && free > 0; call.Local {
 			free--
 		}
+	}
+	if body.GetAdvance().GetDone() != nil { // The step's result keeps its slot.
+		slots = max(slots, min(r.slots, 1))
 	}
 	l.setSlotsLocked(r, slots)
 	r.request = l.reportLocked(r.job, body)
@@ -141,6 +144,7 @@ func (l *lane) startStep(r *functionRun, call *apiv1.NewCall, receipt *apiv1.Cal
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.locals++
+	j.late = time.Since(since).Milliseconds() >= min(receipt.ResponseMillis, cmp.Or(t.ResponseMillis, receipt.ResponseMillis))
 	l.holdLocked(j, since)
 	l.startLocked(j)
 }
@@ -176,8 +180,15 @@ func (l *lane) reportStep(s stepEnd) {
 }
 
 func (l *lane) reportStepLocked(s stepEnd) {
+	if caller := s.job.caller; caller != nil {
+		delete(caller.granted, s.job.task.Lease)
+	}
 	if s.report != nil && !s.job.revoked {
-		l.queueLocked(l.reportLocked(s.job, s.report))
+		r := l.reportLocked(s.job, s.report)
+		r.holdsSlot, r.uncredited = true, true
+		l.results++
+		l.uncredited++
+		l.queueLocked(r)
 	}
 }
 
@@ -209,21 +220,4 @@ func (l *lane) closeRun(r *functionRun) {
 	}
 	delete(l.jobs, r.job)
 	l.releaseLocked(r.slots + len(r.inbox.steps))
-}
-
-// leasesTooOld reports whether an advance was answered so late that its leases may have expired, for
-// example because the process was frozen. The worker must then start no step on the strength of that answer.
-func (r *report) leasesTooOld(res *apiv1.ReportResult) bool {
-	for _, receipt := range res.Advance.GetCalls() {
-		if receipt.TaskId == "" {
-			continue
-		}
-		age := time.Since(r.lastSent).Milliseconds()
-		for _, millis := range [...]int64{receipt.ResponseMillis, r.job.task.ResponseMillis} {
-			if millis > 0 && age >= millis {
-				return true
-			}
-		}
-	}
-	return false
 }

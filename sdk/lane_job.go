@@ -2,6 +2,7 @@ package pawl
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -25,7 +26,7 @@ func (l *lane) begin(t *apiv1.LeasedTask) {
 		return
 	}
 	l.holdLocked(j, time.Now())
-	if l.busy == l.concurrency {
+	if l.freeSlotsLocked() <= 0 {
 		l.backlog = append(l.backlog, j)
 		return
 	}
@@ -77,12 +78,14 @@ func (l *lane) startLocked(j *job) {
 		}()
 		if j.awaitConfirmation(confirmed) {
 			body = j.execute(j.ctx)
+		} else if l.isDropped(j) || errors.Is(context.Cause(j.ctx), errDrained) { // The lease may still be valid.
+			body = &apiv1.Report{TaskId: j.task.TaskId, Lease: j.task.Lease, What: handBack(0)}
 		}
 		returned = true
 	}()
 }
 
-// finish reports the result of a job and frees its slot. A local step passes both to its function.
+// finish reports the result of a job, which takes over its slot. A local step passes both to its function.
 func (l *lane) finish(j *job, body *apiv1.Report) {
 	if j.closure != nil {
 		j.closure.owner.unload()
@@ -111,10 +114,13 @@ func (l *lane) isDropped(j *job) bool {
 	return j.dropped
 }
 
+// freeSlotsLocked is negative for a moment if a function has reported a local step, but still has that step's slot.
+func (l *lane) freeSlotsLocked() int { return l.concurrency - l.busy - l.results }
+
 // releaseLocked frees slots. The backlog gets them first.
 func (l *lane) releaseLocked(slots int) {
 	l.busy -= slots
-	for len(l.backlog) > 0 && l.busy < l.concurrency {
+	for len(l.backlog) > 0 && l.freeSlotsLocked() > 0 {
 		j := l.backlog[0]
 		l.backlog[0], l.backlog = nil, l.backlog[1:]
 		l.busy++
@@ -172,16 +178,16 @@ func (l *lane) renewedLocked(j *job, res *apiv1.ReportResult) {
 		l.loseLocked(j)
 		return
 	}
-	if j.confirmed != nil {
-		close(j.confirmed)
-		j.confirmed = nil
-	}
 	if res.CancelRequested {
 		j.requestCancel()
 	}
 	if res.Dropped {
 		j.dropped = true
 		j.cancel(ErrLeaseLost)
+	}
+	if j.confirmed != nil {
+		close(j.confirmed)
+		j.confirmed = nil
 	}
 }
 

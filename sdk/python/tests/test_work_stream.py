@@ -4,9 +4,11 @@ import asyncio
 from contextlib import closing
 from types import SimpleNamespace
 
-from pawl._worker.job import Job
+import pytest
+
+from pawl._worker.job import Job, StepCode
 from pawl._worker.work_stream import Options, WorkStream
-from pawl.api.v1.worker_pb2 import CompleteReport, WorkRequest
+from pawl.api.v1.worker_pb2 import CompleteReport, WorkRequest, WorkResponse
 
 
 class ManualLoop(asyncio.SelectorEventLoop):
@@ -22,7 +24,7 @@ class ManualLoop(asyncio.SelectorEventLoop):
 
 def test_a_repeatedly_interrupted_large_report_lets_other_reports_pass(caplog):
     sent = []
-    stream = SimpleNamespace(send=lambda data: sent.append(WorkRequest.FromString(data)))
+    stream = SimpleNamespace(congested=False, send=lambda data: sent.append(WorkRequest.FromString(data)))
 
     def reports() -> list[str]:
         return [report.task_id for request in sent for report in request.reports]
@@ -42,3 +44,54 @@ def test_a_repeatedly_interrupted_large_report_lets_other_reports_pass(caplog):
         loop.advance(2)
         assert reports() == ["small", "large"]
     assert caplog.text.count("a large report for task large was interrupted repeatedly") == 1
+
+
+@pytest.fixture
+def rig(monkeypatch):
+    """A connected work stream with one slot. Its steps only record their start."""
+    with closing(ManualLoop()) as loop:
+        sent, started = [], []
+        monkeypatch.setattr("pawl._worker.work_stream.start_step", lambda _, job, code: started.append(job))
+        stream = SimpleNamespace(congested=False, send=lambda data: sent.append(WorkRequest.FromString(data)))
+        channel = SimpleNamespace(engine=SimpleNamespace(loop=loop, post=loop.call_soon))
+        steps = {"pay": StepCode("pay", None, None, False)}
+        work = WorkStream(channel, Options("worker", "", 1, None, False, None), steps, {}, None)
+        work.attach(stream)
+        yield SimpleNamespace(loop=loop, work=work, stream=stream, sent=sent, started=started)
+
+
+def dispatch(lease: int) -> WorkResponse:
+    return WorkResponse(tasks=[{"task_id": f"t{lease}", "type": "pay", "lease": lease, "response_millis": 3_600_000}])
+
+
+def test_a_result_keeps_its_slot_and_its_lease_until_it_is_acknowledged(rig):
+    rig.stream.congested = True
+    rig.work.receive(dispatch(7))
+    rig.work.finish(rig.started[0], CompleteReport(output="{}"))
+    rig.loop.advance(0.5)
+    assert len(rig.sent) == 1
+    rig.stream.congested = False
+    rig.stream.on_writable()
+    rig.loop.advance(0)
+    [_, result] = rig.sent
+    assert (result.credit, result.heartbeat.received, result.heartbeat.leases) == (1, 1, [7])
+    rig.work.receive(dispatch(8))
+    assert len(rig.started) == 1
+    rig.work.receive(WorkResponse(results=[{"call": result.reports[0].call}]))
+    assert len(rig.started) == 2
+    rig.loop.advance(0.5)
+    assert (rig.sent[-1].heartbeat.received, rig.sent[-1].heartbeat.leases) == (3, [8])
+
+
+@pytest.mark.parametrize(
+    ("result", "starts"), [({}, 1), ({"dropped": True}, 0), ({"error": {"code": "stale_lease"}}, 0)]
+)
+def test_a_step_starts_after_a_freeze_only_if_a_renewal_confirms_its_lease(rig, result, starts):
+    rig.loop.now += 20
+    rig.work.receive(dispatch(7))
+    rig.loop.advance(0)
+    [renewal] = [report for request in rig.sent for report in request.reports]
+    assert not rig.started
+    rig.work.receive(WorkResponse(results=[{"call": renewal.call, **result}]))
+    rig.loop.advance(0)
+    assert len(rig.started) == len(rig.work.jobs) == starts

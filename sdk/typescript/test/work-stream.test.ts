@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { create } from '@bufbuild/protobuf'
-import { WorkResponseSchema } from '../dist/esm/gen/worker_pb.js'
+import { type WorkRequest, WorkRequestSchema, WorkResponseSchema } from '../dist/esm/gen/worker_pb.js'
 import type { Command, WorkStreamConfig, WorkStreamEvent } from '../dist/esm/work-stream/messages.js'
 import { WorkStream } from '../dist/esm/work-stream/work-stream.js'
 
@@ -17,6 +17,7 @@ test('other reports pass a large report that was interrupted on two streams', (t
         sent.held.push(...(hello?.held ?? []).map(({ taskId }) => taskId))
         sent.reports.push(...reports.map(({ taskId }) => taskId))
       },
+      congested: () => false,
       close() {},
     })
     return sent
@@ -37,4 +38,33 @@ test('other reports pass a large report that was interrupted on two streams', (t
   }
   const warnings = events.flatMap((event) => (event.type === 'warning' ? event.message : []))
   assert.match(warnings.join('\n'), /^a large report for task large was interrupted repeatedly.*$/)
+})
+
+test('results wait for the link, and keep their slots and leases until they are acknowledged', (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout', 'setInterval'] })
+  const events: WorkStreamEvent[] = []
+  const sent: WorkRequest[] = []
+  let allowed = 2
+  const stream = new WorkStream({ leaseMillis: 1000 } as WorkStreamConfig, (posted) => events.push(...posted))
+  const send = (message: object) => void sent.push(create(WorkRequestSchema, message))
+  const last = () => {
+    const { credit, reports, heartbeat } = sent.at(-1) as WorkRequest
+    return [credit, reports.map(({ lease }) => lease), heartbeat?.received, heartbeat?.leases]
+  }
+  const acknowledged = () => events.filter(({ type }) => type === 'acknowledged').length
+  stream.attach({ send, congested: () => sent.length >= allowed, close() {} })
+  stream.receive(create(WorkResponseSchema, { tasks: [7n, 8n, 9n].map((lease) => ({ taskId: `t${lease}`, lease })) }))
+  const verdict = { case: 'complete', value: { output: 'x'.repeat(2 << 20) } } as const
+  const results = [1, 2].map((handle): Command => ({ type: 'release', handle, verdict, holdsSlot: true }))
+  stream.execute({ capacity: 5, commands: results })
+  assert.deepEqual(last(), [1, [7n], undefined, undefined])
+  t.mock.timers.tick(500)
+  allowed = Infinity
+  stream.execute({ capacity: 5, commands: [{ type: 'renew', handle: 3 }] })
+  assert.deepEqual(last(), [1, [9n, 8n], 1n, [7n, 8n, 9n]])
+  assert.equal(acknowledged(), 0)
+  stream.receive(create(WorkResponseSchema, { results: [{ call: 1n }] }))
+  assert.equal(acknowledged(), 1)
+  t.mock.timers.tick(500)
+  assert.deepEqual(last(), [0, [], 2n, [8n, 9n]])
 })

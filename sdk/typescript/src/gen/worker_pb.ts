@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file pawl/api/v1/worker.proto.
  */
 export const file_pawl_api_v1_worker: GenFile = /*@__PURE__*/
-  fileDesc("ChhwYXdsL2FwaS92MS93b3JrZXIucHJvdG8SC3Bhd2wuYXBpLnYxIhQKEkxpc3RXb3JrZXJzUmVxdWVzdCJOChNMaXN0V29ya2Vyc1Jlc3BvbnNlEiQKB3dvcmtlcnMYASADKAsyEy5wYXdsLmFwaS52MS5Xb3JrZXISEQoJdW5yZWFjaGVkGAIgAygJIpkBCgZXb3JrZXISDAoEbmFtZRgBIAEoCRIMCgRub2RlGAIgASgJEg4KBnF1ZXVlcxgDIAMoCRINCgVwb2xscxgEIAEoCBIMCgRmcmVlGAUgASgFEg4KBmxlYXNlZBgGIAEoBRIMCgRyYXRlGAcgASgBEigKBHNlZW4YCCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wImYKC1dvcmtSZXF1ZXN0EiEKBWhlbGxvGAEgASgLMhIucGF3bC5hcGkudjEuSGVsbG8SDgoGY3JlZGl0GAIgASgFEiQKB3JlcG9ydHMYAyADKAsyEy5wYXdsLmFwaS52MS5SZXBvcnQivgEKBUhlbGxvEg4KBndvcmtlchgBIAEoCRIOCgZxdWV1ZXMYAiADKAkSJAoEaGVsZBgDIAMoCzIWLnBhd2wuYXBpLnYxLkhlbGRMZWFzZRIVCg1yZXR1cm5fb3RoZXJzGAQgASgIEg4KBnN0cmVhbRgFIAEoBBIUCgxsZWFzZV9taWxsaXMYBiABKAMSFwoPbGVhc2Vfb3ZlcnJpZGVzGAcgASgIEhkKEWZ1bmN0aW9uX3Byb3RvY29sGAggASgNIjkKCUhlbGRMZWFzZRIMCgRjYWxsGAEgASgEEg8KB3Rhc2tfaWQYAiABKAkSDQoFbGVhc2UYAyABKAQi+wIKBlJlcG9ydBIMCgRjYWxsGAEgASgEEg8KB3Rhc2tfaWQYAiABKAkSDQoFbGVhc2UYAyABKAQSLwoIY29tcGxldGUYBCABKAsyGy5wYXdsLmFwaS52MS5Db21wbGV0ZVJlcG9ydEgAEicKBGZhaWwYBSABKAsyFy5wYXdsLmFwaS52MS5GYWlsUmVwb3J0SAASLwoIcHJvZ3Jlc3MYBiABKAsyGy5wYXdsLmFwaS52MS5Qcm9ncmVzc1JlcG9ydEgAEisKBmV4dGVuZBgHIAEoCzIZLnBhd2wuYXBpLnYxLkV4dGVuZFJlcG9ydEgAEisKBnJldHVybhgIIAEoCzIZLnBhd2wuYXBpLnYxLlJldHVyblJlcG9ydEgAEi0KB2FkdmFuY2UYCSABKAsyGi5wYXdsLmFwaS52MS5BZHZhbmNlUmVwb3J0SAASJwoEcmVhZBgKIAEoCzIXLnBhd2wuYXBpLnYxLlJlYWRSZXBvcnRIAEIGCgR3aGF0IiAKDkNvbXBsZXRlUmVwb3J0Eg4KBm91dHB1dBgBIAEoCSKKAQoKRmFpbFJlcG9ydBIOCgZyZWFzb24YASABKAkSEAoIdGVybWluYWwYAiABKAgSDgoGb3V0cHV0GAMgASgJEhoKEnJldHJ5X2FmdGVyX21pbGxpcxgEIAEoAxIVCg1jb2RlX21pc21hdGNoGAUgASgIEhcKD3VudXNhYmxlX3Jlc3VsdBgGIAEoCCI6Cg5Qcm9ncmVzc1JlcG9ydBIOCgZvdXRwdXQYASABKAkSGAoQY2FsbGJhY2tfc2Vjb25kcxgCIAEoBSIOCgxFeHRlbmRSZXBvcnQiDgoMUmV0dXJuUmVwb3J0IuwBCgxXb3JrUmVzcG9uc2USJgoFdGFza3MYASADKAsyFy5wYXdsLmFwaS52MS5MZWFzZWRUYXNrEioKB3Jlc3VsdHMYAiADKAsyGS5wYXdsLmFwaS52MS5SZXBvcnRSZXN1bHQSLgoMZ29fZWxzZXdoZXJlGAMgASgLMhgucGF3bC5hcGkudjEuR29FbHNld2hlcmUSJgoIam91cm5hbHMYBCADKAsyFC5wYXdsLmFwaS52MS5Kb3VybmFsEhgKEGpvdXJuYWxzX2Ryb3BwZWQYBSABKAgSFgoOc2tpcHBlZF9taWxsaXMYBiABKAMi1gEKDFJlcG9ydFJlc3VsdBIMCgRjYWxsGAEgASgEEhAKCHBvc2l0aW9uGAIgASgJEicKBWVycm9yGAMgASgLMhgucGF3bC5hcGkudjEuRXJyb3JEZXRhaWwSKwoHYWR2YW5jZRgEIAEoCzIaLnBhd2wuYXBpLnYxLkFkdmFuY2VSZXN1bHQSJQoHam91cm5hbBgFIAEoCzIULnBhd2wuYXBpLnYxLkpvdXJuYWwSGAoQY2FuY2VsX3JlcXVlc3RlZBgGIAEoCBIPCgdkcm9wcGVkGAcgASgIMqABCg1Xb3JrZXJTZXJ2aWNlEj8KBFdvcmsSGC5wYXdsLmFwaS52MS5Xb3JrUmVxdWVzdBoZLnBhd2wuYXBpLnYxLldvcmtSZXNwb25zZSgBMAESTgoETGlzdBIfLnBhd2wuYXBpLnYxLkxpc3RXb3JrZXJzUmVxdWVzdBogLnBhd2wuYXBpLnYxLkxpc3RXb3JrZXJzUmVzcG9uc2UiA5ACAUI0WjJnaXRodWIuY29tL3Bhd2xocS9wYXdsL3Byb3RvL2dlbi9wYXdsL2FwaS92MTthcGl2MWIGcHJvdG8z", [file_google_protobuf_timestamp, file_pawl_api_v1_common, file_pawl_api_v1_function, file_pawl_api_v1_task]);
+  fileDesc("ChhwYXdsL2FwaS92MS93b3JrZXIucHJvdG8SC3Bhd2wuYXBpLnYxIhQKEkxpc3RXb3JrZXJzUmVxdWVzdCJOChNMaXN0V29ya2Vyc1Jlc3BvbnNlEiQKB3dvcmtlcnMYASADKAsyEy5wYXdsLmFwaS52MS5Xb3JrZXISEQoJdW5yZWFjaGVkGAIgAygJIpkBCgZXb3JrZXISDAoEbmFtZRgBIAEoCRIMCgRub2RlGAIgASgJEg4KBnF1ZXVlcxgDIAMoCRINCgVwb2xscxgEIAEoCBIMCgRmcmVlGAUgASgFEg4KBmxlYXNlZBgGIAEoBRIMCgRyYXRlGAcgASgBEigKBHNlZW4YCCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIpEBCgtXb3JrUmVxdWVzdBIhCgVoZWxsbxgBIAEoCzISLnBhd2wuYXBpLnYxLkhlbGxvEg4KBmNyZWRpdBgCIAEoBRIkCgdyZXBvcnRzGAMgAygLMhMucGF3bC5hcGkudjEuUmVwb3J0EikKCWhlYXJ0YmVhdBgEIAEoCzIWLnBhd2wuYXBpLnYxLkhlYXJ0YmVhdCItCglIZWFydGJlYXQSEAoIcmVjZWl2ZWQYASABKAQSDgoGbGVhc2VzGAIgAygEIv8BCgVIZWxsbxIOCgZ3b3JrZXIYASABKAkSDgoGcXVldWVzGAIgAygJEiQKBGhlbGQYAyADKAsyFi5wYXdsLmFwaS52MS5IZWxkTGVhc2USFQoNcmV0dXJuX290aGVycxgEIAEoCBIOCgZzdHJlYW0YBSABKAQSFAoMbGVhc2VfbWlsbGlzGAYgASgDEhcKD2xlYXNlX292ZXJyaWRlcxgHIAEoCBIZChFmdW5jdGlvbl9wcm90b2NvbBgIIAEoDRIYChBoZWFydGJlYXRfbWlsbGlzGAkgASgDEiUKBWxvY2FsGAogAygLMhYucGF3bC5hcGkudjEuSGVsZExlYXNlIlIKCUhlbGRMZWFzZRIMCgRjYWxsGAEgASgEEg8KB3Rhc2tfaWQYAiABKAkSDQoFbGVhc2UYAyABKAQSFwoPcmVzcG9uc2VfbWlsbGlzGAQgASgDIvsCCgZSZXBvcnQSDAoEY2FsbBgBIAEoBBIPCgd0YXNrX2lkGAIgASgJEg0KBWxlYXNlGAMgASgEEi8KCGNvbXBsZXRlGAQgASgLMhsucGF3bC5hcGkudjEuQ29tcGxldGVSZXBvcnRIABInCgRmYWlsGAUgASgLMhcucGF3bC5hcGkudjEuRmFpbFJlcG9ydEgAEi8KCHByb2dyZXNzGAYgASgLMhsucGF3bC5hcGkudjEuUHJvZ3Jlc3NSZXBvcnRIABIrCgZleHRlbmQYByABKAsyGS5wYXdsLmFwaS52MS5FeHRlbmRSZXBvcnRIABIrCgZyZXR1cm4YCCABKAsyGS5wYXdsLmFwaS52MS5SZXR1cm5SZXBvcnRIABItCgdhZHZhbmNlGAkgASgLMhoucGF3bC5hcGkudjEuQWR2YW5jZVJlcG9ydEgAEicKBHJlYWQYCiABKAsyFy5wYXdsLmFwaS52MS5SZWFkUmVwb3J0SABCBgoEd2hhdCIgCg5Db21wbGV0ZVJlcG9ydBIOCgZvdXRwdXQYASABKAkiigEKCkZhaWxSZXBvcnQSDgoGcmVhc29uGAEgASgJEhAKCHRlcm1pbmFsGAIgASgIEg4KBm91dHB1dBgDIAEoCRIaChJyZXRyeV9hZnRlcl9taWxsaXMYBCABKAMSFQoNY29kZV9taXNtYXRjaBgFIAEoCBIXCg91bnVzYWJsZV9yZXN1bHQYBiABKAgiOgoOUHJvZ3Jlc3NSZXBvcnQSDgoGb3V0cHV0GAEgASgJEhgKEGNhbGxiYWNrX3NlY29uZHMYAiABKAUiDgoMRXh0ZW5kUmVwb3J0Ig4KDFJldHVyblJlcG9ydCLsAQoMV29ya1Jlc3BvbnNlEiYKBXRhc2tzGAEgAygLMhcucGF3bC5hcGkudjEuTGVhc2VkVGFzaxIqCgdyZXN1bHRzGAIgAygLMhkucGF3bC5hcGkudjEuUmVwb3J0UmVzdWx0Ei4KDGdvX2Vsc2V3aGVyZRgDIAEoCzIYLnBhd2wuYXBpLnYxLkdvRWxzZXdoZXJlEiYKCGpvdXJuYWxzGAQgAygLMhQucGF3bC5hcGkudjEuSm91cm5hbBIYChBqb3VybmFsc19kcm9wcGVkGAUgASgIEhYKDnNraXBwZWRfbWlsbGlzGAYgASgDItYBCgxSZXBvcnRSZXN1bHQSDAoEY2FsbBgBIAEoBBIQCghwb3NpdGlvbhgCIAEoCRInCgVlcnJvchgDIAEoCzIYLnBhd2wuYXBpLnYxLkVycm9yRGV0YWlsEisKB2FkdmFuY2UYBCABKAsyGi5wYXdsLmFwaS52MS5BZHZhbmNlUmVzdWx0EiUKB2pvdXJuYWwYBSABKAsyFC5wYXdsLmFwaS52MS5Kb3VybmFsEhgKEGNhbmNlbF9yZXF1ZXN0ZWQYBiABKAgSDwoHZHJvcHBlZBgHIAEoCDKgAQoNV29ya2VyU2VydmljZRI/CgRXb3JrEhgucGF3bC5hcGkudjEuV29ya1JlcXVlc3QaGS5wYXdsLmFwaS52MS5Xb3JrUmVzcG9uc2UoATABEk4KBExpc3QSHy5wYXdsLmFwaS52MS5MaXN0V29ya2Vyc1JlcXVlc3QaIC5wYXdsLmFwaS52MS5MaXN0V29ya2Vyc1Jlc3BvbnNlIgOQAgFCNFoyZ2l0aHViLmNvbS9wYXdsaHEvcGF3bC9wcm90by9nZW4vcGF3bC9hcGkvdjE7YXBpdjFiBnByb3RvMw", [file_google_protobuf_timestamp, file_pawl_api_v1_common, file_pawl_api_v1_function, file_pawl_api_v1_task]);
 
 /**
  * @generated from message pawl.api.v1.ListWorkersRequest
@@ -109,7 +109,8 @@ export type Worker = Message<"pawl.api.v1.Worker"> & {
   rate: number;
 
   /**
-   * When the worker last had an open stream or poll.
+   * When the worker last had an open stream or poll. For a worker that has stopped responding, it is
+   * the time of its last data.
    *
    * @generated from field: google.protobuf.Timestamp seen = 8;
    */
@@ -148,6 +149,13 @@ export type WorkRequest = Message<"pawl.api.v1.WorkRequest"> & {
    * @generated from field: repeated pawl.api.v1.Report reports = 3;
    */
   reports: Report[];
+
+  /**
+   * The node answers each heartbeat with a response, which may be empty.
+   *
+   * @generated from field: pawl.api.v1.Heartbeat heartbeat = 4;
+   */
+  heartbeat?: Heartbeat | undefined;
 };
 
 /**
@@ -156,6 +164,35 @@ export type WorkRequest = Message<"pawl.api.v1.WorkRequest"> & {
  */
 export const WorkRequestSchema: GenMessage<WorkRequest> = /*@__PURE__*/
   messageDesc(file_pawl_api_v1_worker, 3);
+
+/**
+ * Heartbeat states which leases a worker holds. It causes no log entry.
+ *
+ * @generated from message pawl.api.v1.Heartbeat
+ */
+export type Heartbeat = Message<"pawl.api.v1.Heartbeat"> & {
+  /**
+   * The number of responses on this stream that the worker has handled.
+   *
+   * @generated from field: uint64 received = 1;
+   */
+  received: bigint;
+
+  /**
+   * All leases that the worker holds, including those whose result is not acknowledged. The node
+   * stops renewing the other leases from those responses and from earlier streams.
+   *
+   * @generated from field: repeated uint64 leases = 2;
+   */
+  leases: bigint[];
+};
+
+/**
+ * Describes the message pawl.api.v1.Heartbeat.
+ * Use `create(HeartbeatSchema)` to create a new message.
+ */
+export const HeartbeatSchema: GenMessage<Heartbeat> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_worker, 4);
 
 /**
  * Hello identifies a worker.
@@ -226,6 +263,22 @@ export type Hello = Message<"pawl.api.v1.Hello"> & {
    * @generated from field: uint32 function_protocol = 8;
    */
   functionProtocol: number;
+
+  /**
+   * The interval of the worker's heartbeats, from 100 to 60,000; 0 if it sends none. After six
+   * intervals without any bytes, the worker gets no tasks until it sends something.
+   *
+   * @generated from field: int64 heartbeat_millis = 9;
+   */
+  heartbeatMillis: bigint;
+
+  /**
+   * The leases of local steps that the worker still holds. The node keeps them alive, but sends no
+   * result for them.
+   *
+   * @generated from field: repeated pawl.api.v1.HeldLease local = 10;
+   */
+  local: HeldLease[];
 };
 
 /**
@@ -233,7 +286,7 @@ export type Hello = Message<"pawl.api.v1.Hello"> & {
  * Use `create(HelloSchema)` to create a new message.
  */
 export const HelloSchema: GenMessage<Hello> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 4);
+  messageDesc(file_pawl_api_v1_worker, 5);
 
 /**
  * @generated from message pawl.api.v1.HeldLease
@@ -253,6 +306,13 @@ export type HeldLease = Message<"pawl.api.v1.HeldLease"> & {
    * @generated from field: uint64 lease = 3;
    */
   lease: bigint;
+
+  /**
+   * The response_millis with which the lease was granted; 0 if unknown.
+   *
+   * @generated from field: int64 response_millis = 4;
+   */
+  responseMillis: bigint;
 };
 
 /**
@@ -260,7 +320,7 @@ export type HeldLease = Message<"pawl.api.v1.HeldLease"> & {
  * Use `create(HeldLeaseSchema)` to create a new message.
  */
 export const HeldLeaseSchema: GenMessage<HeldLease> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 5);
+  messageDesc(file_pawl_api_v1_worker, 6);
 
 /**
  * Report is a worker's update for one leased task.
@@ -340,7 +400,7 @@ export type Report = Message<"pawl.api.v1.Report"> & {
  * Use `create(ReportSchema)` to create a new message.
  */
 export const ReportSchema: GenMessage<Report> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 6);
+  messageDesc(file_pawl_api_v1_worker, 7);
 
 /**
  * CompleteReport completes the task.
@@ -361,7 +421,7 @@ export type CompleteReport = Message<"pawl.api.v1.CompleteReport"> & {
  * Use `create(CompleteReportSchema)` to create a new message.
  */
 export const CompleteReportSchema: GenMessage<CompleteReport> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 7);
+  messageDesc(file_pawl_api_v1_worker, 8);
 
 /**
  * FailReport fails the task. The task is retried if its task type allows that and terminal is not
@@ -414,7 +474,7 @@ export type FailReport = Message<"pawl.api.v1.FailReport"> & {
  * Use `create(FailReportSchema)` to create a new message.
  */
 export const FailReportSchema: GenMessage<FailReport> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 8);
+  messageDesc(file_pawl_api_v1_worker, 9);
 
 /**
  * ProgressReport releases the lease and stores partial output. The same attempt becomes ready
@@ -439,7 +499,7 @@ export type ProgressReport = Message<"pawl.api.v1.ProgressReport"> & {
  * Use `create(ProgressReportSchema)` to create a new message.
  */
 export const ProgressReportSchema: GenMessage<ProgressReport> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 9);
+  messageDesc(file_pawl_api_v1_worker, 10);
 
 /**
  * ExtendReport renews the lease, which restarts the response timeout.
@@ -454,7 +514,7 @@ export type ExtendReport = Message<"pawl.api.v1.ExtendReport"> & {
  * Use `create(ExtendReportSchema)` to create a new message.
  */
 export const ExtendReportSchema: GenMessage<ExtendReport> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 10);
+  messageDesc(file_pawl_api_v1_worker, 11);
 
 /**
  * ReturnReport returns a task that the worker has not started. The task keeps its place in the
@@ -470,7 +530,7 @@ export type ReturnReport = Message<"pawl.api.v1.ReturnReport"> & {
  * Use `create(ReturnReportSchema)` to create a new message.
  */
 export const ReturnReportSchema: GenMessage<ReturnReport> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 11);
+  messageDesc(file_pawl_api_v1_worker, 12);
 
 /**
  * @generated from message pawl.api.v1.WorkResponse
@@ -487,7 +547,7 @@ export type WorkResponse = Message<"pawl.api.v1.WorkResponse"> & {
   results: ReportResult[];
 
   /**
-   * No more tasks will arrive on this stream; reconnect to another node.
+   * The node has stopped dispatching to this stream. Close it, and reconnect to another node.
    *
    * @generated from field: pawl.api.v1.GoElsewhere go_elsewhere = 3;
    */
@@ -522,7 +582,7 @@ export type WorkResponse = Message<"pawl.api.v1.WorkResponse"> & {
  * Use `create(WorkResponseSchema)` to create a new message.
  */
 export const WorkResponseSchema: GenMessage<WorkResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 12);
+  messageDesc(file_pawl_api_v1_worker, 13);
 
 /**
  * ReportResult is the response to a report or a held lease.
@@ -583,7 +643,7 @@ export type ReportResult = Message<"pawl.api.v1.ReportResult"> & {
  * Use `create(ReportResultSchema)` to create a new message.
  */
 export const ReportResultSchema: GenMessage<ReportResult> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 13);
+  messageDesc(file_pawl_api_v1_worker, 14);
 
 /**
  * WorkerService dispatches tasks to workers.
@@ -600,6 +660,9 @@ export const WorkerService: GenService<{
    * Leases outlive the stream. After a disconnect, the worker opens a new stream to any node and
    * continues. Leases fence reports, so it is safe to send a report again. Tasks that the server
    * could not send return to their queue.
+   *
+   * While a worker that declares heartbeats sends any bytes, the node keeps its leases alive. For
+   * other workers, uploads extend a lease by up to two minutes.
    *
    * When the worker closes its side, the server answers the remaining reports and then closes the
    * stream.

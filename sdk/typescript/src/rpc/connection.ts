@@ -22,6 +22,7 @@ const statusMillis = 15_000
 const headerMillis = 10_000
 const maxTimerMillis = 2 ** 31 - 1
 const leastBytesPerMilli = 64
+const sendBufferBytes = 1 << 20
 /** An outage is logged after this time, and then at the second interval. */
 const firstWarningMillis = 2000
 const warningMillis = 30_000
@@ -41,6 +42,8 @@ export type Method<I extends DescMessage, O extends DescMessage> = DescMethod & 
 /** One stream to one node. Its owner opens another one when it ends. */
 export interface Stream<I extends DescMessage> {
   send(message: MessageInitShape<I>): void
+  /** Reports whether the send buffer is full. If it is, writable is called once it has space again. */
+  congested(writable: () => void): boolean
   /** Closes the sending side. The node then answers the remaining requests and ends the stream. */
   end(): void
   abort(): void
@@ -188,11 +191,24 @@ export class Connection {
     const limit = Math.min(Math.max(headerMillis, this.settings.keepaliveMillis), maxTimerMillis)
     const checkHeaders = () => responded() || timeOut(`no response headers within ${limit / 1000} seconds`)
     const timer = slowStreams.has(method.name) ? undefined : setTimeout(checkHeaders, limit)
+    let buffered = 0
+    let waiter: (() => void) | undefined
+    const written = (bytes: number) => {
+      buffered -= bytes
+      if (!waiter || buffered > sendBufferBytes) return
+      setImmediate(waiter)
+      waiter = undefined
+    }
     return {
       send: (message) => {
         const bytes = frame(toBinary(method.input, create<I>(method.input, message)))
-        if (method.methodKind === 'bidi_streaming') sender.write(bytes)
-        else sender.end(bytes)
+        if (method.methodKind !== 'bidi_streaming') return sender.end(bytes)
+        buffered += bytes.length
+        sender.write(bytes, () => written(bytes.length))
+      },
+      congested: (writable) => {
+        if (buffered > sendBufferBytes) waiter = writable
+        return buffered > sendBufferBytes
       },
       end: () => sender.end(),
       abort: () => sender.abort(new PawlError('canceled', 'the stream was closed', false)),

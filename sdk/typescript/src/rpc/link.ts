@@ -26,7 +26,8 @@ export interface Receiver {
 
 /** The sending side of one HTTP request. */
 export interface Sender {
-  write(chunk: Uint8Array): void
+  /** Calls written when the chunk has left the send buffer of this process. */
+  write(chunk: Uint8Array, written?: () => void): void
   end(chunk?: Uint8Array): void
   /** Ends the request, and passes the error to its receiver. */
   abort(error: PawlError): void
@@ -239,9 +240,9 @@ function createSender(
 ): Sender {
   const writable = () => !body.writableEnded && !body.destroyed
   return {
-    write(chunk) {
+    write(chunk, written) {
       count?.(chunk.length)
-      if (writable()) body.write(chunk)
+      if (writable()) body.write(chunk, written)
     },
     end(chunk) {
       count?.(chunk?.length ?? 0)

@@ -145,8 +145,8 @@ export const handBack: Verdict = { case: 'progress', value: { callbackSeconds: 0
 export type Command =
   | { type: 'advance'; handle: number; advance: Advance }
   | { type: 'read'; handle: number; from: number; aboveEntry: number; functionLease?: bigint | undefined }
-  /** Ends the renewals of a lease. */
-  | { type: 'release'; handle: number; verdict: Verdict | undefined }
+  /** Ends a lease. With holdsSlot, an acknowledged event follows when the cluster has answered the verdict. */
+  | { type: 'release'; handle: number; verdict: Verdict | undefined; holdsSlot?: boolean }
   /** Checks at once whether a lease still exists. The response is a renewed or a lost event. */
   | { type: 'renew'; handle: number }
   /** The worker takes no more tasks. */
@@ -154,7 +154,7 @@ export type Command =
 
 export interface Commands {
   commands: Command[]
-  /** The number of tasks that the worker has received so far, plus its free slots. */
+  /** The number of tasks that the worker has received so far, plus the slots that are free or hold a result. */
   capacity: number
 }
 
@@ -187,6 +187,10 @@ export type WorkStreamEvent =
   | { type: 'task'; task: Task }
   /** The response to a renew command, or to any renewal that has one of these flags. */
   | { type: 'renewed'; handle: number; cancelRequested: boolean; dropped: boolean }
+  /** The result of a step no longer needs its slot. */
+  | { type: 'acknowledged' }
+  /** The lease of a local step may have expired in transit. This event precedes the step's receipt. */
+  | { type: 'late'; handle: number }
   /** The functions are registered, and the stream is open. */
   | { type: 'ready' }
   /** The id of the cluster that dispatches the tasks. */

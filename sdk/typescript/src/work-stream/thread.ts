@@ -85,7 +85,7 @@ async function serve(): Promise<PawlError | undefined> {
   if (workStream.drained.aborted) return undefined
   workStream.drained.addEventListener('abort', close)
   post([{ type: 'cluster', id: connection.cluster }])
-  workStream.attach({ send: stream.send, close })
+  workStream.attach({ send: stream.send, congested: stream.congested, close })
   const error = await stream.ended
   workStream.drained.removeEventListener('abort', close)
   workStream.streamEnded()

@@ -16,6 +16,8 @@ const batchBytes = 1 << 20
 const creditFraction = 16
 /** The interval of the check for due renewals. The shortest lease is one second. */
 const renewalCheckMillis = 100
+/** A node stops dispatching after six silent intervals. */
+const heartbeatMillis = 500
 /** A proxy's body limit can cut every stream that carries a large report, so other reports get a head start. */
 const largeReportBytes = 512 << 10
 const largeReportDelayMillis = 3000
@@ -47,7 +49,8 @@ interface Report {
   /** The step that an advance completes. */
   done?: Lease | undefined
   firstSent: number
-  lastSent: number
+  /** The report is the result of a step, which keeps its slot until the response arrives. */
+  holdsSlot?: boolean
   /** The number of streams on which the report was sent since its last response. */
   unanswered: number
   warned?: boolean
@@ -56,6 +59,8 @@ interface Report {
 
 export interface RpcStream {
   send(message: Request): void
+  /** Reports whether the send buffer is full. If it is, writable is called once it has space again. */
+  congested(writable: () => void): boolean
   /** Closes the sending side. The node may still dispatch tasks until it has ended the stream. */
   close(): void
 }
@@ -69,6 +74,13 @@ export class WorkStream {
   private readonly dispatched = new Map<string, Lease>()
   private readonly reports = new Map<number, Report>()
   private readonly queue = new Set<Report>()
+  /** Queued renewals, which must not wait for the upload of results. */
+  private readonly renewals = new Set<Report>()
+  /**
+   * Results that have not been sent on this stream. The credit for a result's slot travels with the result, so one
+   * commit can store the result and dispatch the next task. That task waits in the backlog for the acknowledgement.
+   */
+  private readonly uncredited = new Set<Report>()
   private events: WorkStreamEvent[] = []
   private stream: RpcStream | undefined
   private lastHandle = 0
@@ -80,6 +92,9 @@ export class WorkStream {
   private listed = 0
   /** The credit that the node has on this stream. */
   private credit = 0
+  /** The responses on this stream. */
+  private responses = 0
+  private heartbeatDue = false
   private leaving = false
 
   constructor(
@@ -87,13 +102,19 @@ export class WorkStream {
     private readonly post: (events: WorkStreamEvent[]) => void,
   ) {
     setInterval(() => this.renewDue(), renewalCheckMillis)
+    setInterval(() => {
+      this.heartbeatDue = true
+      this.flush()
+    }, heartbeatMillis)
   }
 
   /** Starts to use a new stream. It lists the leases, and sends all unanswered reports again. */
   attach(connected: RpcStream): void {
     this.stream = connected
     this.streams++
+    this.responses = 0
     this.queue.clear()
+    this.renewals.clear()
     for (const [call, report] of this.reports) {
       if (report.what.case === 'extend') this.reports.delete(call)
       else this.resend(report)
@@ -103,14 +124,18 @@ export class WorkStream {
       if (lease.local && lease.released) continue
       const report = this.renew(lease)
       if (lease.local) continue
-      this.queue.delete(report)
-      held.push({ call: report.call, taskId: lease.taskId, lease: lease.lease })
+      this.renewals.delete(report)
+      held.push(heldLease(lease, report.call))
     }
+    const local = [...this.leases.values()].filter((lease) => lease.local).map((lease) => heldLease(lease))
     const { name: worker, queues, leaseMillis, leaseOverrides } = this.config
     const stream = BigInt(this.streams)
     const hello = { worker, queues, held, stream, returnOthers: true, leaseMillis: BigInt(leaseMillis), leaseOverrides }
     this.credit = this.spareCredit()
-    connected.send({ hello: { ...hello, functionProtocol: protocol }, credit: this.credit })
+    connected.send({
+      hello: { ...hello, local, functionProtocol: protocol, heartbeatMillis: BigInt(heartbeatMillis) },
+      credit: this.credit,
+    })
     this.events.push({ type: this.streams === 1 ? 'ready' : 'stale' })
     this.flush()
   }
@@ -136,6 +161,7 @@ export class WorkStream {
 
   /** Handles a message of the node. */
   receive(message: WorkResponse): void {
+    this.responses++
     if (message.skippedMillis) this.events.push({ type: 'skipped', millis: Number(message.skippedMillis) })
     for (const result of message.results) this.answered(result)
     for (const { taskId, entries, calls } of message.journals) {
@@ -154,7 +180,10 @@ export class WorkStream {
       return
     }
     const lease = this.leases.get(command.handle)
-    if (!lease) return
+    if (!lease) {
+      if (command.type === 'release' && command.holdsSlot) this.events.push({ type: 'acknowledged' })
+      return
+    }
     if (command.type === 'advance') {
       this.advance(lease, command.advance)
     } else if (command.type === 'read') {
@@ -164,7 +193,9 @@ export class WorkStream {
       lease.awaitedRenewal = this.renew(lease).call
     } else if (command.verdict) {
       lease.released = true
-      this.report(lease, command.verdict, payloadBytes(command.verdict))
+      const report = this.report(lease, command.verdict, payloadBytes(command.verdict))
+      report.holdsSlot = command.holdsSlot ?? false
+      if (report.holdsSlot) this.uncredited.add(report)
     } else {
       this.remove(lease)
     }
@@ -232,10 +263,15 @@ export class WorkStream {
 
   private report(lease: Lease, what: Body, bytes: number): Report {
     const call = BigInt(++this.lastCall)
-    const report = { call, lease, what, bytes, done: undefined, firstSent: 0, lastSent: 0, unanswered: 0 }
+    const report = { call, lease, what, bytes, done: undefined, firstSent: 0, unanswered: 0 }
     this.reports.set(this.lastCall, report)
-    this.queue.add(report)
+    this.enqueue(report)
     return report
+  }
+
+  private enqueue(report: Report): void {
+    if (report.what.case === 'extend') this.renewals.add(report)
+    else this.queue.add(report)
   }
 
   private renew(lease: Lease): Report {
@@ -261,10 +297,9 @@ export class WorkStream {
     const { handle } = lease
     const stale = error?.code === 'stale_lease' || error?.code === 'not_found'
     const request = what.case === 'advance' || what.case === 'read'
-    if (error ? !stale && mustRepeat(error) : advance && tooLate(report, advance)) {
-      return this.repeat(report, Number(error?.retryAfterMillis ?? 0))
-    }
+    if (error && !stale && mustRepeat(error)) return this.repeat(report, Number(error.retryAfterMillis))
     this.reports.delete(Number(call))
+    if (report.holdsSlot) this.events.push({ type: 'acknowledged' })
     if (what.case === 'extend') {
       lease.renewing = false
       const awaited = lease.awaitedRenewal !== undefined && call >= lease.awaitedRenewal
@@ -292,7 +327,9 @@ export class WorkStream {
     const receipts = calls.map((receipt): Receipt => {
       const { id, taskId, lease, idempotencyKey, traceparent } = receipt
       if (!taskId) return { id }
-      const { handle } = this.hold(receipt, report.firstSent, true)
+      const { handle, millis } = this.hold(receipt, report.firstSent, true)
+      const age = performance.now() - report.firstSent
+      if (age >= Math.min(millis, report.lease.millis)) this.events.push({ type: 'late', handle })
       return { id, local: { handle, taskId, lease, idempotencyKey, traceparent } }
     })
     this.events.push({ type: 'advanced', handle: report.lease.handle, entries, released, receipts })
@@ -316,6 +353,7 @@ export class WorkStream {
 
   /** Queues a report for a new stream. A large report that was interrupted twice is delayed instead. */
   private resend(report: Report): void {
+    if (report.holdsSlot) this.uncredited.add(report)
     if (report.unanswered < 2 || !isLarge(report)) return void this.queue.add(report)
     this.repeat(report, largeReportDelayMillis)
     if (report.warned) return
@@ -332,39 +370,53 @@ export class WorkStream {
     report.backoff ??= new Backoff(20, 1000)
     setTimeout(() => {
       if (streams !== this.streams) return // A new stream has sent it already.
-      this.queue.add(report)
+      this.enqueue(report)
       this.flush()
     }, report.backoff.next(atLeast))
   }
 
   private spareCredit(): number {
     if (this.leaving) return 0
-    return Math.max(Math.min(this.capacity - this.received, maxBatch - this.listed) - this.credit, 0)
+    const free = this.capacity - this.received - this.uncredited.size
+    return Math.max(Math.min(free, maxBatch - this.listed) - this.credit, 0)
   }
 
-  private flush(): void {
+  private readonly flush = (): void => {
     if (this.events.length > 0) {
       this.post(this.events)
       this.events = []
     }
-    while (this.stream && (this.queue.size > 0 || this.spareCredit() * creditFraction > this.credit)) {
+    // Reports are encoded only as fast as the link takes them. Encoding all at once would keep the stream silent.
+    while (this.stream && this.hasMessage() && !this.stream.congested(this.flush)) {
+      const reports = this.takeBatch()
       const credit = this.spareCredit()
       this.credit += credit
-      this.stream.send({ credit, reports: this.takeBatch() })
+      this.stream.send({ credit, reports, heartbeat: this.takeHeartbeat() })
     }
     if (this.leaving && this.leases.size + this.credit === 0) this.drain.abort()
+  }
+
+  private hasMessage(): boolean {
+    const reports = this.queue.size + this.renewals.size
+    return reports > 0 || this.heartbeatDue || this.spareCredit() * creditFraction > this.credit
+  }
+
+  private takeHeartbeat() {
+    if (!this.heartbeatDue) return undefined
+    this.heartbeatDue = false
+    return { received: BigInt(this.responses), leases: Array.from(this.leases.values(), ({ lease }) => lease) }
   }
 
   private takeBatch(): Request['reports'] {
     const batch = []
     const now = performance.now()
     let bytes = 0
-    for (const report of this.queue) {
+    for (const report of [...this.renewals, ...this.queue]) {
       if (batch.length === maxBatch || bytes > batchBytes) break
-      this.queue.delete(report)
+      if (!this.queue.delete(report)) this.renewals.delete(report)
       bytes += report.bytes
       report.firstSent ||= now
-      report.lastSent = now
+      this.uncredited.delete(report)
       report.unanswered++
       batch.push({ call: report.call, taskId: report.lease.taskId, lease: report.lease.lease, what: report.what })
     }
@@ -388,8 +440,6 @@ function mustRepeat(error: ErrorDetail): boolean {
   return error.code === 'unauthenticated' || !error.definite || fromDetail(error).temporary
 }
 
-/** Reports whether the leases of an advance may have expired, for example because the process was frozen. */
-function tooLate(report: Report, { calls }: AdvanceResult): boolean {
-  const age = performance.now() - report.lastSent
-  return calls.some((c) => c.taskId && age >= Math.min(Number(c.responseMillis) || Infinity, report.lease.millis))
+function heldLease({ taskId, lease, millis }: Lease, call = 0n) {
+  return { call, taskId, lease, responseMillis: BigInt(millis === Infinity ? 0 : millis) }
 }

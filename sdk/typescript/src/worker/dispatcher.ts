@@ -68,11 +68,15 @@ export class Dispatcher {
   private readonly pauses = new PauseDetector()
   /** Steps that start when a renewal has confirmed their lease. */
   private readonly unconfirmed = new Set<StepRun>()
+  /** The handles of local steps whose leases need such a confirmation. */
+  private readonly late = new Set<number>()
   /** The names of the functions for which warnOfRules has logged a warning. */
   private readonly warned = new Set<string>()
   private commands: Command[] = []
   private skippedMillis = 0
   private busy = 0
+  /** Step results, which keep a slot until they are acknowledged. busy does not include them. */
+  private results = 0
   private received = 0
   private sentCapacity = 0
   private ticking = false
@@ -99,6 +103,11 @@ export class Dispatcher {
       this.received++
       this.backlog.set(event.task.handle, event.task)
       this.release(0)
+    } else if (event.type === 'acknowledged') {
+      this.results--
+      if (this.backlog.size > 0) this.release(0)
+    } else if (event.type === 'late') {
+      this.late.add(event.handle)
     } else if (event.type === 'stale') {
       for (const run of this.runs.values()) run.markStale()
     } else if (event.type === 'skipped') {
@@ -109,7 +118,9 @@ export class Dispatcher {
       const step = this.steps.get(event.handle)
       if (event.cancelRequested) step?.requestCancel()
       if (event.dropped) step?.drop()
-      if (step && this.unconfirmed.delete(step)) this.startStep(step, true)
+      if (!step || !this.unconfirmed.delete(step)) return
+      if (event.dropped) this.stepEnded(step, handBack)
+      else this.startStep(step, true)
     } else if ('handle' in event) {
       const { handle } = event
       const run = this.runs.get(handle)
@@ -146,6 +157,7 @@ export class Dispatcher {
   }
 
   send(command: Command): void {
+    if (command.type === 'release') this.late.delete(command.handle)
     this.commands.push(command)
     this.flushSoon()
   }
@@ -166,11 +178,12 @@ export class Dispatcher {
   }
 
   /** Gives a function slots for its next local steps, and returns their number. */
-  reserve(run: FunctionRun, wanted: number): number {
+  reserve(run: FunctionRun, wanted: number, hasResult = false): number {
     this.waiting.delete(run)
-    const available = this.leaving || this.backlog.size > 0 ? 0 : run.slots + this.options.concurrency - this.busy
-    const slots = Math.min(Math.max(wanted, Math.min(run.slots, 1)), available)
-    this.setSlots(run, slots)
+    const available = this.leaving || this.backlog.size > 0 ? 0 : Math.max(run.slots + this.freeSlots(), 0)
+    const own = Math.min(run.slots, 1)
+    const slots = Math.min(Math.max(wanted, own), available)
+    this.setSlots(run, hasResult ? Math.max(slots, own) : slots) // A step's result keeps its slot.
     return slots
   }
 
@@ -206,7 +219,8 @@ export class Dispatcher {
   }
 
   report({ task, lost }: StepRun, verdict: Verdict): void {
-    this.send({ type: 'release', handle: task.handle, verdict: lost ? undefined : verdict })
+    if (!lost) this.results++
+    this.send({ type: 'release', handle: task.handle, verdict: lost ? undefined : verdict, holdsSlot: !lost })
   }
 
   closed(run: FunctionRun, verdict: Verdict | undefined): void {
@@ -227,12 +241,17 @@ export class Dispatcher {
     if (freed !== 0) this.release(freed)
   }
 
+  /** Is negative for a moment if a function has reported a local step, but still has that step's slot. */
+  private freeSlots(): number {
+    return this.options.concurrency - this.busy - this.results
+  }
+
   /** Frees slots. The backlog gets them first. */
   private release(slots: number): void {
     this.busy -= slots
     for (const [handle, task] of this.backlog) {
       const target = this.leaving ? undefined : this.catalog.queues.get(task.type)
-      if (target && this.busy >= this.options.concurrency) break
+      if (target && this.freeSlots() <= 0) break
       this.backlog.delete(handle)
       if (target) this.start(task, target)
       else this.send({ type: 'release', handle, verdict: { case: 'return', value: {} } })
@@ -259,7 +278,7 @@ export class Dispatcher {
     // The step may block, so the other events of this message are handled first.
     queueMicrotask(() => {
       if (this.killed) return
-      if (confirmed || !this.pauses.recentlyPaused()) return step.start()
+      if (confirmed || !(this.late.delete(handle) || this.pauses.recentlyPaused())) return step.start()
       this.unconfirmed.add(step)
       this.send({ type: 'renew', handle })
     })

@@ -296,7 +296,8 @@ export class FunctionRun {
       advance.ending = { case: 'suspend', value: {} }
       this.triedToSuspend = this.evicted
     }
-    for (const call of locals.slice(0, dispatcher.reserve(this, locals.length))) call.local = true
+    const slots = dispatcher.reserve(this, locals.length, advance.done !== undefined)
+    for (const call of locals.slice(0, slots)) call.local = true
     this.advance = advance
     dispatcher.send({ type: 'advance', handle: this.task.handle, advance })
   }

@@ -99,6 +99,7 @@ class Stream:
         self.headers: dict[bytes, bytes] = {}
         self.ended: asyncio.Future[ClusterError | None] = asyncio.get_running_loop().create_future()
         self.paused = False  # The reader is slow, so the stream grants no more window.
+        self.on_writable: Callable[[], None] | None = None  # is called when the node has granted more window
         self._connection = connection
         self._on_message = on_message
         self._framed = framed
@@ -106,6 +107,11 @@ class Stream:
         self._unacknowledged = 0
         self._unsent: deque[memoryview] = deque()
         self._closing = False
+
+    @property
+    def congested(self) -> bool:
+        """Whether earlier messages wait for the flow control window."""
+        return bool(self._unsent)
 
     def send(self, message: bytes, last: bool = False) -> None:
         if not self.ended.done() and not self._closing:
@@ -284,6 +290,7 @@ class Connection(asyncio.Protocol):
     def finish(self, stream: Stream, error: ClusterError | None) -> None:
         if self._streams.pop(stream.id, None) is None:
             return
+        stream.on_writable = None
         if error is not None and error.code == "wrong_cluster":
             error._development_cluster = stream.development_cluster()
         if not stream.ended.done():
@@ -338,7 +345,10 @@ class Connection(asyncio.Protocol):
                 stream.receive(event.data, event.flow_controlled_length)
         elif isinstance(event, events.WindowUpdated | events.RemoteSettingsChanged):
             for waiting in list(self._streams.values()):
-                self.pump(waiting)
+                if waiting.congested:
+                    self.pump(waiting)
+                    if waiting.on_writable is not None:
+                        waiting.on_writable()
         elif isinstance(event, events.ConnectionTerminated):
             self._handle_goaway(event)
         elif stream is None:

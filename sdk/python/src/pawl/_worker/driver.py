@@ -91,6 +91,10 @@ class Driver:
         self._ended.append((job, verdict))
         self.pump()
 
+    def held_steps(self) -> list[Job]:
+        """Returns the local steps whose results are neither acknowledged nor in a report of their own."""
+        return [*self.steps.values(), *([self._done[0]] if self._done is not None else [])]
+
     def tick(self, now: float, interval: float) -> None:
         if self._running and self._machine is not None:
             turns = self._machine.turns
@@ -336,7 +340,7 @@ class Driver:
         if suspend:
             advance.suspend.SetInParent()
             self._suspended = self.evicted
-        for index in local[: self._work_stream.reserve(self, len(local))]:
+        for index in local[: self._work_stream.reserve(self, len(local), has_result=self._done is not None)]:
             advance.calls[index].local = True
         self.request = self._work_stream.send(self.job, report, self)
 

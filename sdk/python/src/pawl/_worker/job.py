@@ -72,6 +72,7 @@ class Job:
     driver: Driver | None = None  # set when a function has started
     renew_at: float = math.inf
     renewing: bool = False
+    unconfirmed: bool = False  # The step starts when a renewal has confirmed its lease.
     lost: bool = False  # Nobody accepts the result.
     task: asyncio.Task[None] | None = None  # of an async def step
     release: Callable[[], object] | None = None  # lets the function unload after its closure has ended

@@ -32,7 +32,16 @@ from pawl._worker.middleware import Middleware
 from pawl._worker.stall import Stall
 from pawl._worker.step_log import StepLog
 from pawl.api.v1.task_pb2 import LeasedTask
-from pawl.api.v1.worker_pb2 import FailReport, Hello, ProgressReport, Report, ReportResult, WorkRequest, WorkResponse
+from pawl.api.v1.worker_pb2 import (
+    FailReport,
+    HeldLease,
+    Hello,
+    ProgressReport,
+    Report,
+    ReportResult,
+    WorkRequest,
+    WorkResponse,
+)
 
 # All dispatched tasks must fit into a Hello, because a node revokes the leases that are missing there.
 MAX_LEASES = 1000
@@ -41,6 +50,9 @@ _MAX_BATCH_BYTES = 1 << 20
 # Credit gets a message of its own only if it exceeds this fraction of the outstanding credit.
 _CREDIT_FRACTION = 16
 _TICK_SECONDS = 0.1
+_HEARTBEAT_SECONDS = 0.5  # A node stops dispatching after six silent intervals.
+_FREEZE_SECONDS = 1.0  # No lease is shorter.
+_THAW_SECONDS = 5.0  # enough to read the messages that were buffered during a freeze
 # A proxy with a body limit cuts each stream at a large report. Delaying that report lets the others pass.
 _LARGE_REPORT_BYTES = 512 << 10
 _MAX_INTERRUPTIONS = 2
@@ -91,7 +103,6 @@ class Pending:
     delayed: asyncio.TimerHandle | None = None
     backoff: Backoff | None = None
     first_sent: float = 0
-    last_sent: float = 0
     unanswered_sends: int = 0
     warned: bool = False
 
@@ -128,7 +139,13 @@ class WorkStream:
         self._waiting: dict[Driver, None] = {}  # functions that wait without a local step, oldest first
         self._backlog: deque[Job] = deque()  # jobs that wait for a slot
         self._calls = self._streams = 0
-        self._busy = 0  # slots in use
+        self._busy = 0  # slots in use, besides those of results
+        self._results: set[Pending] = set()  # step results, which keep a slot until they are acknowledged
+        self._uncredited: set[Pending] = set()  # those of them that have not been sent on this stream
+        self._received = 0  # responses on this stream
+        self._heartbeat: asyncio.TimerHandle | None = None
+        self._heartbeat_due = False
+        self._awake_at, self._thawed_at = math.inf, -math.inf
         self._locals = 0  # jobs that are local steps
         self._verdicts = 0  # pending reports that end the lease of a dispatched task
         self._credit = 0  # granted on this stream, and not used yet
@@ -153,6 +170,8 @@ class WorkStream:
             lease_millis=15_000 if lease is None else round(lease * 1000),
             lease_overrides=bool(lease),
             function_protocol=PROTOCOL if self.functions else 0,
+            heartbeat_millis=round(_HEARTBEAT_SECONDS * 1000),
+            local=[_held_lease(job) for job in self._held() if job.caller is not None],
         )
         self._queue.clear()
         holders = list(self.jobs)
@@ -167,10 +186,13 @@ class WorkStream:
         for job in holders:
             pending = self._renewal(job)
             if job.caller is None:
-                hello.held.add(call=pending.report.call, task_id=job.attempt.task_id, lease=job.attempt.lease)
+                hello.held.append(_held_lease(job, pending.report.call))
             else:  # Local steps may not fit into the Hello, and nodes never revoke them.
                 self._enqueue(pending)
-        self.stream, self._credit = stream, 0
+        self.stream, self._credit, self._received, self._uncredited = stream, 0, 0, set(self._results)
+        stream.on_writable = self._wake
+        if self._heartbeat is None:
+            self._beat()
         stream.send(WorkRequest(hello=hello, credit=self._grant()).SerializeToString())
         for driver in list(self._drivers.values()):
             driver.stale = True
@@ -179,6 +201,7 @@ class WorkStream:
     def receive(self, response: WorkResponse) -> None:
         if self.killed:
             return
+        self._received += 1
         self._skipped_millis = response.skipped_millis
         for result in response.results:
             if (pending := self.pending.get(result.call)) is not None:
@@ -205,23 +228,58 @@ class WorkStream:
             self.drained.set()
         if self.stream is None or self.killed:
             return
-        now = time.monotonic()
-        while self._queue or self._room() * _CREDIT_FRACTION > self._credit:
-            request, count = bytearray(WorkRequest(credit=self._grant()).SerializeToString()), 0
-            while self._queue and len(request) < _MAX_BATCH_BYTES and count < _MAX_BATCH:
-                pending = self._queue.popleft()
-                pending.queued, pending.first_sent, pending.last_sent = False, pending.first_sent or now, now
-                _append_report(request, pending.report)
-                pending.unanswered_sends += 1
-                count += 1
-            self.stream.send(bytes(request))
+        # Reports are encoded only as fast as the link takes them, so renewals and heartbeats can overtake the queue.
+        while not self.stream.congested and (
+            self._queue or self._heartbeat_due or self._room() * _CREDIT_FRACTION > self._credit
+        ):
+            self.stream.send(self._next_request())
+
+    def _next_request(self) -> bytes:
+        now, reports, count = time.monotonic(), bytearray(), 0
+        while self._queue and len(reports) < _MAX_BATCH_BYTES and count < _MAX_BATCH:
+            pending = self._queue.popleft()
+            pending.queued, pending.first_sent = False, pending.first_sent or now
+            _append_report(reports, pending.report)
+            self._uncredited.discard(pending)
+            pending.unanswered_sends += 1
+            count += 1
+        request = WorkRequest(credit=self._grant())
+        if self._heartbeat_due:
+            self._heartbeat_due = False
+            request.heartbeat.received = self._received
+            request.heartbeat.leases.extend(job.attempt.lease for job in self._held())
+        return request.SerializeToString() + reports
+
+    def _held(self) -> set[Job]:
+        """Returns the jobs whose leases the node must keep alive, including those with an unacknowledged result."""
+        held = {*self.jobs, *(pending.job for pending in self.pending.values() if not pending.renews)}
+        return held.union(*(job.driver.held_steps() for job in self.jobs if job.driver is not None))
+
+    def _beat(self) -> None:
+        self._heartbeat = self.engine.loop.call_later(_HEARTBEAT_SECONDS, self._beat)
+        self._heartbeat_due = True
+        self._recently_frozen()
+        self._wake()
+
+    def _recently_frozen(self) -> bool:
+        """Detects gaps in the running time of the process, during which the leases of received tasks may expire."""
+        now = self.engine.loop.time()
+        if now - self._awake_at >= _FREEZE_SECONDS:
+            self._thawed_at = now
+        self._awake_at = now
+        return now - self._thawed_at < _THAW_SECONDS
 
     def _room(self) -> int:
-        """Returns the credit that the work stream could grant."""
+        """Returns the credit that the work stream could grant.
+
+        The credit for a result's slot travels with the result, so one commit can store the result and dispatch the next
+        task. That task waits in the backlog for the acknowledgement.
+        """
         if self.leaving:
             return 0
         dispatched = len(self.jobs) - self._locals + self._verdicts
-        free = min(self.options.concurrency - self._busy - len(self._backlog), MAX_LEASES - dispatched)
+        taken = self._busy + len(self._uncredited) + len(self._backlog)
+        free = min(self.options.concurrency - taken, MAX_LEASES - dispatched)
         return max(free - self._credit, 0)
 
     def _grant(self) -> int:
@@ -238,7 +296,10 @@ class WorkStream:
 
     def report(self, job: Job, verdict: Verdict) -> None:
         if not job.lost:
-            self.send(job, job.report(verdict))
+            pending = self.send(job, job.report(verdict))
+            if isinstance(job.code, StepCode):
+                self._results.add(pending)
+                self._uncredited.add(pending)
 
     def _number(self, pending: Pending) -> Pending:
         self._calls += 1
@@ -252,13 +313,20 @@ class WorkStream:
             self._verdicts -= pending.ends_dispatch
         if pending.delayed is not None:
             pending.delayed.cancel()
+        if pending in self._results:
+            self._results.remove(pending)
+            self._uncredited.discard(pending)
+            self._release(0)
 
     def _enqueue(self, pending: Pending) -> None:
         if pending.delayed is not None:
             pending.delayed.cancel()
         if not pending.queued:
             pending.queued = True
-            self._queue.append(pending)
+            if pending.renews:
+                self._queue.appendleft(pending)
+            else:
+                self._queue.append(pending)
             self._wake()
 
     def _resend(self, pending: Pending) -> None:
@@ -288,13 +356,14 @@ class WorkStream:
         pending.unanswered_sends = 0
         error = from_detail(result.error) if result.HasField("error") else None
         stale = isinstance(error, LeaseLost | NotFound)
-        if error is None:
-            again = driver is not None and _leases_too_old(pending, result)
-        else:  # The next stream may have a new token.
-            again = not stale and (error.temporary or not error.definite or isinstance(error, Unauthenticated))
-        if again:
+        # The next stream may have a new token.
+        if (
+            error is not None
+            and not stale
+            and (error.temporary or not error.definite or isinstance(error, Unauthenticated))
+        ):
             pending.backoff = pending.backoff or Backoff(0.02, 1)
-            delay = pending.backoff.next(error.retry_after if error else 0)
+            delay = pending.backoff.next(error.retry_after)
             pending.delayed = self.engine.loop.call_later(delay, self._enqueue, pending)
             return
         self._forget(pending)
@@ -309,6 +378,9 @@ class WorkStream:
                 job.stop(lost=True)
                 if job.driver is not None:
                     job.driver.pump()
+            if job.unconfirmed:
+                job.unconfirmed = False
+                self._start(job, confirmed=True)
         elif error is not None and pending.report.HasField("complete"):
             step, text = job.attempt.step, "the result of step %s in task %s was rejected: %s"
             self.step_log.warn(step, text, step, job.attempt.task_id, error)
@@ -343,10 +415,12 @@ class WorkStream:
         """Runs a step in a slot of its function. The lease was granted no earlier than since."""
         self._locals += 1
         self._hold(job, since)
-        self._start(job)
+        assert job.caller is not None
+        shortest = min(job.lease_seconds, job.caller.job.lease_seconds or math.inf)
+        self._start(job, late=time.monotonic() - since >= shortest)
 
     def finish(self, job: Job, verdict: Verdict) -> None:
-        """Reports the result of a step and frees its slot. A local step passes both to its function."""
+        """Reports the result of a step, which takes over its slot. A local step passes both to its function."""
         if (release := job.release) is not None:
             job.release = job.attempt._closure = None
             release()
@@ -384,9 +458,14 @@ class WorkStream:
             self._ticking = True
             self.engine.loop.call_later(_TICK_SECONDS, self._tick)
 
-    def _start(self, job: Job) -> None:
-        if job.lost:
+    def _start(self, job: Job, late: bool = False, confirmed: bool = False) -> None:
+        """Runs a job that has a slot. If the lease of a step may have expired, a renewal must confirm it first."""
+        doubtful = not confirmed and job.lease_seconds and (late or self._recently_frozen())
+        if job.lost or (confirmed and job.attempt.stopping):
             self.engine.post(self.finish, job, ProgressReport())
+        elif isinstance(job.code, StepCode) and doubtful:
+            job.unconfirmed = True
+            self.renew(job)
         elif isinstance(job.code, StepCode):
             code = self.options.intercept(job.code)
             if (code.inline or job.inline) and not code.mocked and job.attempt._closure is None:
@@ -399,9 +478,13 @@ class WorkStream:
             )
             job.driver.start()
 
+    def _free_slots(self) -> int:
+        """Is negative for a moment if a function has reported a local step, but still has that step's slot."""
+        return self.options.concurrency - self._busy - len(self._results)
+
     def _release(self, slots: int) -> None:
         self._busy -= slots
-        while self._backlog and self._busy < self.options.concurrency:
+        while self._backlog and self._free_slots() > 0:
             self._busy += 1
             self._start(self._backlog.popleft())
         self._wake()
@@ -424,12 +507,14 @@ class WorkStream:
         """Returns the driver of an execution whose function is loaded."""
         return next((d for d in self._drivers.values() if d.job.attempt.execution_id == execution_id), None)
 
-    def reserve(self, driver: Driver, steps: int) -> int:
+    def reserve(self, driver: Driver, steps: int, has_result: bool = False) -> int:
         """Takes slots for the local steps of a request, and returns their number. Tasks in the backlog come first."""
         self._waiting.pop(driver, None)
-        slots = min(max(steps, min(driver.slots, 1)), driver.slots + self.options.concurrency - self._busy)
-        self._set_slots(driver, 0 if self.leaving or self._backlog else slots)
-        return min(driver.slots, steps)
+        own = min(driver.slots, 1)
+        available = 0 if self.leaving or self._backlog else max(driver.slots + self._free_slots(), 0)
+        slots = min(max(steps, own), available)
+        self._set_slots(driver, max(slots, own) if has_result else slots)  # A step's result keeps its slot.
+        return min(slots, steps)
 
     def rest(self, driver: Driver) -> None:
         """Frees the slots of a function that waits. If too many functions wait, it evicts the oldest."""
@@ -491,6 +576,8 @@ class WorkStream:
     def kill(self) -> None:
         """Stops as a crash does: the work stream sends nothing more, and its leases expire."""
         self.killed = self.leaving = True
+        if self._heartbeat is not None:
+            self._heartbeat.cancel()
         self._backlog.clear()
         self.abandon()
         for pending in list(self.pending.values()):
@@ -512,10 +599,6 @@ def _append_report(request: bytearray, report: Report) -> None:
     request += data
 
 
-def _leases_too_old(pending: Pending, result: ReportResult) -> bool:
-    """Reports whether the leases in a response may have expired, for example because the process was frozen."""
-    age = time.monotonic() - pending.last_sent
-    return age > 0.5 and any(
-        receipt.task_id and (0 < receipt.response_millis / 1000 <= age or 0 < pending.job.lease_seconds <= age)
-        for receipt in result.advance.calls
-    )
+def _held_lease(job: Job, call: int = 0) -> HeldLease:
+    millis = round(job.lease_seconds * 1000)
+    return HeldLease(call=call, task_id=job.attempt.task_id, lease=job.attempt.lease, response_millis=millis)

@@ -42,17 +42,27 @@ class Worker(_message.Message):
     def __init__(self, name: _Optional[str] = ..., node: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., polls: bool = ..., free: _Optional[int] = ..., leased: _Optional[int] = ..., rate: _Optional[float] = ..., seen: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class WorkRequest(_message.Message):
-    __slots__ = ("hello", "credit", "reports")
+    __slots__ = ("hello", "credit", "reports", "heartbeat")
     HELLO_FIELD_NUMBER: _ClassVar[int]
     CREDIT_FIELD_NUMBER: _ClassVar[int]
     REPORTS_FIELD_NUMBER: _ClassVar[int]
+    HEARTBEAT_FIELD_NUMBER: _ClassVar[int]
     hello: Hello
     credit: int
     reports: _containers.RepeatedCompositeFieldContainer[Report]
-    def __init__(self, hello: _Optional[_Union[Hello, _Mapping]] = ..., credit: _Optional[int] = ..., reports: _Optional[_Iterable[_Union[Report, _Mapping]]] = ...) -> None: ...
+    heartbeat: Heartbeat
+    def __init__(self, hello: _Optional[_Union[Hello, _Mapping]] = ..., credit: _Optional[int] = ..., reports: _Optional[_Iterable[_Union[Report, _Mapping]]] = ..., heartbeat: _Optional[_Union[Heartbeat, _Mapping]] = ...) -> None: ...
+
+class Heartbeat(_message.Message):
+    __slots__ = ("received", "leases")
+    RECEIVED_FIELD_NUMBER: _ClassVar[int]
+    LEASES_FIELD_NUMBER: _ClassVar[int]
+    received: int
+    leases: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, received: _Optional[int] = ..., leases: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class Hello(_message.Message):
-    __slots__ = ("worker", "queues", "held", "return_others", "stream", "lease_millis", "lease_overrides", "function_protocol")
+    __slots__ = ("worker", "queues", "held", "return_others", "stream", "lease_millis", "lease_overrides", "function_protocol", "heartbeat_millis", "local")
     WORKER_FIELD_NUMBER: _ClassVar[int]
     QUEUES_FIELD_NUMBER: _ClassVar[int]
     HELD_FIELD_NUMBER: _ClassVar[int]
@@ -61,6 +71,8 @@ class Hello(_message.Message):
     LEASE_MILLIS_FIELD_NUMBER: _ClassVar[int]
     LEASE_OVERRIDES_FIELD_NUMBER: _ClassVar[int]
     FUNCTION_PROTOCOL_FIELD_NUMBER: _ClassVar[int]
+    HEARTBEAT_MILLIS_FIELD_NUMBER: _ClassVar[int]
+    LOCAL_FIELD_NUMBER: _ClassVar[int]
     worker: str
     queues: _containers.RepeatedScalarFieldContainer[str]
     held: _containers.RepeatedCompositeFieldContainer[HeldLease]
@@ -69,17 +81,21 @@ class Hello(_message.Message):
     lease_millis: int
     lease_overrides: bool
     function_protocol: int
-    def __init__(self, worker: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., held: _Optional[_Iterable[_Union[HeldLease, _Mapping]]] = ..., return_others: bool = ..., stream: _Optional[int] = ..., lease_millis: _Optional[int] = ..., lease_overrides: bool = ..., function_protocol: _Optional[int] = ...) -> None: ...
+    heartbeat_millis: int
+    local: _containers.RepeatedCompositeFieldContainer[HeldLease]
+    def __init__(self, worker: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., held: _Optional[_Iterable[_Union[HeldLease, _Mapping]]] = ..., return_others: bool = ..., stream: _Optional[int] = ..., lease_millis: _Optional[int] = ..., lease_overrides: bool = ..., function_protocol: _Optional[int] = ..., heartbeat_millis: _Optional[int] = ..., local: _Optional[_Iterable[_Union[HeldLease, _Mapping]]] = ...) -> None: ...
 
 class HeldLease(_message.Message):
-    __slots__ = ("call", "task_id", "lease")
+    __slots__ = ("call", "task_id", "lease", "response_millis")
     CALL_FIELD_NUMBER: _ClassVar[int]
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     LEASE_FIELD_NUMBER: _ClassVar[int]
+    RESPONSE_MILLIS_FIELD_NUMBER: _ClassVar[int]
     call: int
     task_id: str
     lease: int
-    def __init__(self, call: _Optional[int] = ..., task_id: _Optional[str] = ..., lease: _Optional[int] = ...) -> None: ...
+    response_millis: int
+    def __init__(self, call: _Optional[int] = ..., task_id: _Optional[str] = ..., lease: _Optional[int] = ..., response_millis: _Optional[int] = ...) -> None: ...
 
 class Report(_message.Message):
     __slots__ = ("call", "task_id", "lease", "complete", "fail", "progress", "extend", "advance", "read")
