@@ -114,14 +114,15 @@ var floors = map[string][]string{
 	"jepsen/inject":   {"cluster/disk", "cluster/guard"},
 	"jepsen/workload": {"jepsen/judge", "sdk", "proto/gen"},
 
-	"test/conformance": {"jepsen/fleet", "sdk", "proto/gen"},
-	"test/proxy":       {"jepsen/fleet", "sdk", "proto/gen"},
+	"test/nginxtest":   {"cmd/pawl/ports", "internal/testlog", "jepsen/fleet"},
+	"test/conformance": {"test/nginxtest", "jepsen/fleet", "sdk", "proto/gen"},
+	"test/proxy":       {"test/nginxtest", "jepsen/fleet", "sdk", "proto/gen"},
 	"test/apps":        {"sdk"},
 	"test/ledger":      {"jepsen/fleet", "sdk", "proto/gen"},
 	"test/release":     {"jepsen/fleet", "jepsen/judge", "jepsen/orders", "examples/order", "cmd/pawl/ports", "internal/keyring", "meter", "sdk", "proto/gen"},
 	"test/peers":       {"jepsen/fleet", "cmd/pawl/ports", "sdk", "proto/gen"},
 
-	"jepsen/chaos": {"fsm/access", "internal/keyring", "sdk", "jepsen/inject", "jepsen/workload", "jepsen/fleet", "jepsen/judge", "jepsen/nemesis", "jepsen/orders", "cmd/pawl/server", "proto/gen"},
+	"jepsen/chaos": {"internal/testlog", "fsm/access", "internal/keyring", "sdk", "jepsen/inject", "jepsen/workload", "jepsen/fleet", "jepsen/judge", "jepsen/nemesis", "jepsen/orders", "cmd/pawl/server", "proto/gen"},
 	"tools":        nil,
 	"cmd/zonegen":  nil,
 

@@ -51,7 +51,18 @@ type chaosFlags struct {
 
 func newChaos(g *globals) *cobra.Command {
 	return group("chaos", "Inject faults into a test cluster and check its guarantees", "  pawl chaos run", nil,
-		newChaosRun(g), newChaosCheck(g), newChaosDoctor(g), newChaosClean(g))
+		newChaosRun(g), newChaosCheck(g), newChaosDoctor(g), newChaosClean(g), newChaosWorker())
+}
+
+// newChaosWorker is the worker process that a run starts for a worker fault.
+func newChaosWorker() *cobra.Command {
+	return &cobra.Command{
+		Use: "worker NAME LEDGER", Short: "Run the worker of a worker fault (internal)", Hidden: true,
+		Example: "  pawl chaos worker trial1 trial1.ledger", Args: wantArgs(2, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return chaos.ServeTrial(cmd.Context(), args[0], args[1])
+		},
+	}
 }
 
 // servedWithin is the time within which the healthy nodes must serve a client again.

@@ -102,6 +102,8 @@ type Struck struct {
 	// Silence is the longest time without an acknowledgement to any client or worker, from the start of the fault
 	// until the nodes recovered.
 	Silence int64 `json:"longest_silence_ms"`
+	// Trial is set if the fault affected a dedicated worker.
+	Trial *TrialResult `json:"trial,omitempty"`
 }
 
 // Lasted returns the duration of the fault in milliseconds.
@@ -254,11 +256,11 @@ func (r *Run) start(ctx context.Context) error {
 	return nil
 }
 
-// omitWorkers removes the worker faults if no worker runs as a separate process.
+// omitWorkers removes the faults that need the worker process of a workload, if there is none.
 func (r *Run) omitWorkers() error {
 	requested := len(r.Faults)
 	if r.Orders == nil && r.Worker == nil {
-		r.Faults = slices.DeleteFunc(slices.Clone(r.Faults), func(name string) bool { return find(name).worker })
+		r.Faults = slices.DeleteFunc(slices.Clone(r.Faults), func(name string) bool { return find(name).worker && find(name).trial == nil })
 	}
 	if len(r.Faults) == 0 {
 		return errors.New("no fault applies: worker faults need the orders workload or --worker")
@@ -354,6 +356,9 @@ func (r *Run) watchLeaders(ctx context.Context) {
 
 // hit injects a fault for its duration, and waits until the nodes serve again.
 func (r *Run) hit(ctx context.Context, b plannedFault) error {
+	if b.trial != nil {
+		return r.runTrial(ctx, b.kind)
+	}
 	if err := workload.Pause(ctx, b.after); err != nil {
 		return err
 	}

@@ -1,7 +1,7 @@
 # The runs of "make chaos". CHAOS_RUNS=disks selects one. TestMakeChaosRequiresEveryFaultAndWorkload checks their coverage.
 # Runs that are joined with + mostly wait, so they run at the same time.
 CHAOS_SAFETY_RUNS = leases+history volumes processes network disks pressure
-CHAOS_RUNS = outage $(CHAOS_SAFETY_RUNS)
+CHAOS_RUNS = outage $(CHAOS_SAFETY_RUNS) workers
 # The seed chooses the order, the targets and the overlaps of the faults. Every seed injects every fault, and 0 is a random seed.
 CHAOS_SEED ?= $(patsubst new,0,$(or $(PAWL_SEED),1))
 CHAOS_BINARY = bin/pawl-faults
@@ -20,6 +20,8 @@ CHAOS_network = $(CHAOS_LOAD) --nemesis cut,deaf,mute,away,link,flap,reset,slow,
 CHAOS_disks = $(CHAOS_LOAD),history --nemesis disk-slow,disk-hang,disk-fail,disk-full,disk-torn,power,power-all,clock-ahead,clock-behind,clock-drift
 # This run sends a fixed amount of data, so it can outlast its faults. It creates accounts, so it ignores SECURE=0.
 CHAOS_pressure = --secure --patience 1m --leader-only --nemesis kill --workload pressure
+# Each of these faults has its own worker, load and check.
+CHAOS_workers = --pace 200ms --patience 15s --nemesis worker-narrow,worker-cpu,worker-freeze --workload keys
 # Without --pace, a faster machine writes a longer log, so rebuilds take no less time and nodes use more memory.
 CHAOS_LOAD = --pace 200ms --patience 15s --workload orders,signals,registers,families,effects,limits,rates,keys,schedules,messages,verbs,rest,lists,functions,sagas,bank,tenants,breakers,bursts$(if $(CHAOS_SECURE),$(COMMA)access)
 
@@ -28,7 +30,7 @@ CHAOS_SECURE = $(if $(filter 0,$(SECURE)),,--secure)
 # Rebuilds take longer late in a run, so the time for all faults depends on their order.
 CHAOS_FLAGS = $(CHAOS_SECURE) --seed $(CHAOS_SEED) --duration 20s --all-faults-within 5m --memory 1s --footprint 1024
 
-.PHONY: chaos chaos-outage chaos-safety chaos-build
+.PHONY: chaos chaos-outage chaos-safety chaos-workers chaos-build
 chaos-build:
 	$(GO) build -tags faults -ldflags='-w $(STAMP)' -o $(CHAOS_BINARY) ./cmd/pawl
 
@@ -40,6 +42,9 @@ chaos: chaos-build ## inject every fault into real servers, and require a valid 
 
 chaos-outage: chaos-build ## only the chaos run that checks the outage bound; needs an idle machine
 	$(call CHAOS_SUITE,outage)
+
+chaos-workers: chaos-build ## only the chaos run with slow and frozen workers
+	$(call CHAOS_SUITE,workers)
 
 chaos-safety: chaos-build ## all other chaos runs
 	$(call CHAOS_SUITE,$(CHAOS_SAFETY_RUNS))

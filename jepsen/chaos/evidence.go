@@ -76,6 +76,7 @@ func (e *Evidence) promises() (found []workload.Finding, orders *judge.Verdict, 
 		}
 		found = append(append(found, more...), e.waits(e.History))
 	}
+	found = append(found, e.trialFindings()...)
 	if e.Memory > 0 && e.Footprint > 0 {
 		found = append(found, e.footprint())
 	}

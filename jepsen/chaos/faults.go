@@ -30,6 +30,8 @@ type kind struct {
 	duration time.Duration
 	// worker is set if the fault affects the workers instead of a node.
 	worker bool
+	// trial, if set, replaces do and the probe. It injects the fault into a dedicated worker, and runs only on request.
+	trial func(t *trial, ctx context.Context) error
 	// order is the order for package inject. It needs a server that was built with the tag "faults".
 	order string
 	// fastMaintenance is set if the servers must compact their logs early, which also needs such a build.
@@ -45,7 +47,7 @@ type kind struct {
 }
 
 // kinds lists all faults in display order.
-var kinds = slices.Concat(processes, losses, archiveFaults, inProcessFaults, wires)
+var kinds = slices.Concat(processes, losses, archiveFaults, inProcessFaults, wires, trialFaults)
 
 var processes = []kind{
 	{name: "kill", what: "killed", many: true, do: killNode},
@@ -132,6 +134,9 @@ var wires = []kind{
 // needsBuild reports whether the fault needs a program that was built with the tag "faults".
 func (k *kind) needsBuild() bool { return k.order != "" || k.fastMaintenance }
 
+// exclusive reports whether no other fault may overlap with this one.
+func (k *kind) exclusive() bool { return k.loss || k.everyNode || k.trial != nil }
+
 // begin starts the fault on one node and returns a function that ends it.
 func (k *kind) begin(r *Run, p *fleet.Node) (heal func() error, err error) {
 	if k.order == "" {
@@ -216,7 +221,7 @@ func Kinds(inside bool) []string {
 // DefaultKinds returns the Kinds that a run injects unless the user selects others.
 // It also omits the fault that needs a run of its own.
 func DefaultKinds(inside bool) []string {
-	return slices.DeleteFunc(Kinds(inside), func(name string) bool { return find(name).everyNode || name == volumesFault })
+	return slices.DeleteFunc(Kinds(inside), func(name string) bool { return find(name).everyNode || find(name).trial != nil || name == volumesFault })
 }
 
 // Canonical returns the name under which reports list the fault with the given alias.
@@ -235,7 +240,9 @@ func About(inside bool) string {
 	var b strings.Builder
 	for _, k := range kinds {
 		who := "a node is "
-		if k.worker {
+		if k.trial != nil {
+			who = "a worker is "
+		} else if k.worker {
 			who = "workers are "
 		} else if k.everyNode {
 			who = "all nodes are "

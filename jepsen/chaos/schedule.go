@@ -52,7 +52,7 @@ func (s *schedule) drawTargets(all []*fleet.Node, leader *fleet.Node) []plannedF
 		return []plannedFault{s.take(nodes[:len(nodes)/2+1], leader)}
 	}
 	first := s.take(nodes[:1], leader)
-	if chance >= 4 || first.worker || first.loss || first.everyNode || s.peek().loss || s.peek().everyNode {
+	if chance >= 4 || first.worker || first.exclusive() || s.peek().exclusive() {
 		return []plannedFault{first}
 	}
 	second := s.take(nodes[1:2], leader)

@@ -17,7 +17,7 @@ func TestScheduleDrawsEveryFaultBeforeItRepeatsOne(t *testing.T) {
 			faults := s.draw(nodes, nodes[1])
 			for _, f := range faults {
 				drawn = append(drawn, f.name)
-				if len(faults) > 1 && (f.loss || f.everyNode || s.leaderOnly) {
+				if len(faults) > 1 && (f.loss || f.everyNode || f.trial != nil || s.leaderOnly) {
 					t.Errorf("seed %d: %s overlaps with another fault", seed, f.name)
 				}
 				if f.everyNode && (len(f.nodes) != len(nodes) || f.long != f.duration || f.long < shortest) {

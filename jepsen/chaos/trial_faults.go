@@ -1,0 +1,152 @@
+package chaos
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/pawlhq/pawl/internal/platform"
+	"github.com/pawlhq/pawl/jepsen/fleet"
+	"github.com/pawlhq/pawl/jepsen/judge"
+	"github.com/pawlhq/pawl/jepsen/nemesis"
+	"github.com/pawlhq/pawl/jepsen/workload"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+const (
+	// busyTime is the duration of a fault that slows a worker down. It is twice the default lease of a step.
+	busyTime = 20 * time.Second
+	// paymentSeconds is the duration of the step without retries, which runs throughout such a fault.
+	paymentSeconds = int(busyTime / time.Second)
+
+	// narrowRate is 4 Mbit/s in bytes per second. At this rate, narrowResults results take busyTime to upload.
+	narrowRate    = 500_000
+	narrowResults = 20
+
+	// A throttled worker runs for cpuQuota in each cpuPeriod, as under a container's CPU limit.
+	cpuQuota, cpuPeriod = 2 * time.Millisecond, 200 * time.Millisecond
+	// throttledResults fills all slots of the worker.
+	throttledResults = 64
+
+	// queuedPayments start after a frozen worker was lost. The cluster gets dispatchTime to dispatch them by mistake.
+	queuedPayments = 10
+	dispatchTime   = 3 * time.Second
+)
+
+// trialFaults are the faults on a worker's side of its connection.
+var trialFaults = []kind{
+	{name: "worker-narrow", what: "limited to 4 Mbit/s while uploading large results", worker: true, trial: (*trial).narrowLink},
+	{name: "worker-cpu", what: "limited to 1% of the CPU time while uploading large results", worker: true, trial: (*trial).throttleCPU},
+	{name: "worker-freeze", what: "frozen behind an HTTP/2 proxy until a lease expires", worker: true, trial: (*trial).freezeBehindProxy},
+}
+
+func (t *trial) narrowLink(ctx context.Context) error {
+	const cluster = "cluster"
+	network := nemesis.New()
+	defer network.Close()
+	var links []string
+	for _, p := range t.run.Fleet.Nodes {
+		link, err := network.Wire(workersName, cluster, p.Client)
+		if err != nil {
+			return err
+		}
+		links = append(links, link)
+	}
+	return t.uploadDuring(ctx, links, narrowResults, func(busy context.Context) bool {
+		each(network, workersName, []string{cluster}, nemesis.Fault{Rate: narrowRate})
+		<-busy.Done()
+		network.Heal()
+		return network.Struck(workersName) > 0
+	})
+}
+
+// throttleCPU stops and resumes the worker, because a control group would need privileges.
+func (t *trial) throttleCPU(ctx context.Context) error {
+	return t.uploadDuring(ctx, t.run.Fleet.Addresses(), throttledResults, func(busy context.Context) (confirmed bool) {
+		for p := t.worker.Process; busy.Err() == nil; {
+			_ = p.Signal(platform.Freeze) // If the worker has exited, its executions do not complete.
+			time.Sleep(cpuPeriod - cpuQuota)
+			confirmed = confirmed || fleet.Frozen(p.Pid)
+			_ = p.Signal(platform.Thaw)
+			time.Sleep(cpuQuota)
+		}
+		return confirmed
+	})
+}
+
+// uploadDuring runs a payment and a batch of large results. The fault must last until its context ends, and report whether it took effect.
+func (t *trial) uploadDuring(ctx context.Context, addresses []string, results int, fault func(busy context.Context) bool) error {
+	payment, err := t.startWorker(ctx, addresses...)
+	if err != nil {
+		return err
+	}
+	t.executions = append(t.executions, payment)
+	t.fault.Began = time.Now().UnixMilli()
+	busy, cancel := context.WithTimeout(ctx, busyTime)
+	defer cancel()
+	confirmed := make(chan bool)
+	go func() { confirmed <- fault(busy) }()
+	err = t.start(ctx, t.code.batch, results)
+	if t.fault.Confirmed = <-confirmed; err != nil {
+		return err
+	}
+	return t.finish(ctx)
+}
+
+// freezeBehindProxy starts executions after the frozen worker has lost a lease. No other worker serves their queue.
+func (t *trial) freezeBehindProxy(ctx context.Context) error {
+	nodes := t.run.Fleet.Nodes
+	address, stop, err := nemesis.ServeHTTP2Proxy(nodes[len(t.run.struck)%len(nodes)].Client)
+	if err != nil {
+		return err
+	}
+	defer stop()
+	payment, err := t.startWorker(ctx, "http://"+address)
+	if err != nil {
+		return err
+	}
+	t.fault.Began = time.Now().UnixMilli()
+	if err := errors.Join(t.worker.Process.Signal(platform.Freeze), t.awaitTimeout(ctx, payment)); err != nil {
+		return err
+	}
+	if err := t.queuePayments(ctx); err != nil {
+		return err
+	}
+	t.fault.Confirmed = fleet.Frozen(t.worker.Process.Pid)
+	return errors.Join(t.worker.Process.Signal(platform.Thaw), t.finish(ctx))
+}
+
+// awaitTimeout waits until a task of the execution times out. It records a failure if none does.
+func (t *trial) awaitTimeout(ctx context.Context, e *pawl.Execution[int]) (err error) {
+	waiting, cancel := context.WithTimeout(ctx, trialWait)
+	defer cancel()
+	if !await(waiting, func() (found bool) {
+		found, err = t.hasTask(ctx, e, func(task judge.SeenTask) bool { return task.Status == "TIMED_OUT" })
+		return found || err != nil
+	}) {
+		t.result.Failures = append(t.result.Failures, fmt.Sprintf("the frozen worker kept its lease in execution %s for %s", e.ID, trialWait))
+	}
+	return err
+}
+
+// queuePayments starts payments, and records which of them the cluster dispatches.
+func (t *trial) queuePayments(ctx context.Context) error {
+	for range queuedPayments {
+		if err := t.start(ctx, t.code.payment, 0); err != nil {
+			return err
+		}
+	}
+	if err := workload.Pause(ctx, dispatchTime); err != nil {
+		return err
+	}
+	t.result.Dispatched = map[string]bool{}
+	for _, e := range t.executions {
+		dispatched, err := t.hasTask(ctx, e, func(task judge.SeenTask) bool { return task.Polls > 0 })
+		if err != nil {
+			return err
+		}
+		t.result.Dispatched[e.ID] = dispatched
+	}
+	return nil
+}
