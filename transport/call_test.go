@@ -102,7 +102,7 @@ func TestCallOptionsNeedPermissionsForTheirRealTargets(t *testing.T) {
 		}
 	}
 	expect(&apiv1.NewCall{Kind: step, Name: "pay", Domain: "h1"}, "")
-	expect(&apiv1.NewCall{Kind: step, Name: "pay", Domain: "h2"}, `may not call "pay"`)
+	expect(&apiv1.NewCall{Kind: step, Name: "pay", Domain: "h2"}, `may not call "pay": its worker lacks task.work for the queue "h2:pay"`)
 	expect(&apiv1.NewCall{Kind: step, Name: "pay", Domain: "h1", CompensatedBy: "undo"}, `may not call "undo"`)
 	expect(&apiv1.NewCall{Kind: child, Name: "f", CompensatedBy: "f"}, "")
 	expect(&apiv1.NewCall{Kind: child, Name: "f", CompensatedBy: "undo"}, `may not call "undo"`)

@@ -49,6 +49,9 @@ func (g *gate) checkCalls(req *request, rs *access.Rules, calls []fsm.Call) erro
 			continue
 		}
 		if err := g.evaluate(req, rs, &startExecution, prefix+c.Name); err != nil {
+			if queue != "" {
+				err = fmt.Errorf("its worker lacks task.work for the queue %q, and %w", queue, err)
+			}
 			return fmt.Errorf("the function may not call %q: %w", c.Name, err)
 		}
 	}
