@@ -190,6 +190,11 @@ conformance: program ## durable functions in every SDK, on real nodes; LANGUAGES
 	env -u NODE_EXTRA_CA_CERTS $(GO) test $(TEST_FLAGS) -count=1 -timeout 1h -run Conformance ./test/conformance -args -pawl '$(CURDIR)/bin/pawl' \
 	  -languages '$(LANGUAGES)' -modes '$(MODES)' -cases '$(CASES)'
 
+.PHONY: conformance-production
+conformance-production: nginx-packages program ## the same with TLS, restricted tokens and nginx
+	env -u NODE_EXTRA_CA_CERTS $(GO) test $(TEST_FLAGS) -count=1 -timeout 1h -run ProductionSetting ./test/conformance -args -pawl '$(CURDIR)/bin/pawl' \
+	  -nginx '$(NGINX)' -languages '$(LANGUAGES)' -modes '$(MODES)' -cases '$(CASES)'
+
 conformance-packages: python-sdk-packages typescript-sdk-packages
 
 .PHONY: ledger
@@ -227,12 +232,17 @@ fuzz-list:
 NGINX ?= $(or $(shell command -v nginx),/usr/sbin/nginx)
 TRAEFIK ?= $(CURDIR)/bin/traefik/bin/traefik
 
-.PHONY: proxy-test proxy-packages
+.PHONY: proxy-test upload-test proxy-packages nginx-packages
 proxy-test: proxy-packages chromium-packages program python-sdk-build typescript-sdk-build ## the SDKs, the CLI and a browser behind nginx and Traefik; needs Python, Node, and micromamba or TRAEFIK=PATH
 	$(GO) test $(TEST_FLAGS) -count=1 -parallel 4 -run RealProxies ./sdk/e2e -args -pawl '$(CURDIR)/bin/pawl' -nginx '$(NGINX)' -traefik '$(TRAEFIK)'
-	$(GO) test $(TEST_FLAGS) -count=1 ./test/proxy -args -pawl '$(CURDIR)/bin/pawl' -nginx '$(NGINX)' -chromium '$(or $(CHROMIUM),chromium)'
+	$(GO) test $(TEST_FLAGS) -count=1 -run Nginx ./test/proxy -args -pawl '$(CURDIR)/bin/pawl' -nginx '$(NGINX)' -chromium '$(or $(CHROMIUM),chromium)'
 
-proxy-packages: $(TRAEFIK)
+upload-test: program python-sdk-build typescript-sdk-build ## a worker in each SDK uploads 64 results of 2 MB at 50 Mbit/s; needs Python and Node
+	$(GO) test $(TEST_FLAGS) -count=1 -run NarrowLink ./test/proxy -args -pawl '$(CURDIR)/bin/pawl'
+
+proxy-packages: $(TRAEFIK) nginx-packages
+
+nginx-packages:
 	test -x '$(NGINX)' || { $(APT_INSTALL) nginx-light; } >/dev/null
 
 $(CURDIR)/bin/traefik/bin/traefik:

@@ -47,6 +47,7 @@ func caseStepDefaults(r *run) {
 // Triggers start their function, and a deployment that removes the last of them stops the runs.
 func caseTriggers(r *run) {
 	r.isolate()
+	r.changesTriggers = true
 	event, report := r.prefix+"orders", r.prefix+"report"
 	input := func(result string) map[string]string { return map[string]string{"test": r.name, "script": result} }
 	publish := func(result string) {

@@ -140,7 +140,7 @@ func casePolledTask(r *run) {
 	requests := 0
 	r.until("the task to complete", func() bool {
 		requests++
-		base := "http://" + r.addresses[requests%len(r.addresses)] + "/api/tasks"
+		base := r.baseURL(requests) + "/api/tasks"
 		var task struct {
 			TaskID, WorkflowInstanceID string
 			InputData                  json.RawMessage
@@ -161,7 +161,7 @@ func (r *run) request(method, url, body string) []byte {
 	req, err := http.NewRequestWithContext(r.ctx, method, url, strings.NewReader(body))
 	check(r, err)
 	req.Header.Set("Content-Type", "application/json")
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := r.doHTTP(req)
 	if err != nil {
 		return nil
 	}

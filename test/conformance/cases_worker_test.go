@@ -85,7 +85,7 @@ func caseWorkerOnFollower(r *run) {
 	r.isolate()
 	leader, err := r.processes.Leader(r.ctx)
 	check(r, err)
-	follower := r.addresses[(slices.Index(r.addresses, leader.Front)+1)%len(r.addresses)]
+	follower := r.addresses[(slices.Index(r.processes.Nodes, leader)+1)%len(r.addresses)]
 	r.deploy(code{Functions: basicCode.Functions, Steps: basicCode.Steps, proxy: follower})
 	r.repeats = true
 	r.replyWith("a", func(s start) string { return firstRuns(s, 1, `["error","busy"]`, `{"result":1}`) })
@@ -299,7 +299,7 @@ func caseF31Stream(r *run) {
 	x := r.start(`["step","a",1]`)
 	var got string
 	for cursor, more := uint64(0), true; more; cursor++ {
-		client := dial(r.ctx, r.T, pawl.WithAddresses(r.addresses[cursor%3]), pawl.WithDiscovery(false))
+		client := r.dial(r.ctx, r.T, pawl.WithAddresses(r.addresses[cursor%3]), pawl.WithDiscovery(false))
 		more = false
 		for chunk, err := range (pawl.Definition[any, any]{}).Execution(client, x.ID).Stream(r.ctx, cursor) {
 			check(r, err)

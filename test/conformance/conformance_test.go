@@ -45,6 +45,11 @@ func TestConformance(t *testing.T) {
 	if *serverBinary == "" {
 		t.Skip(`run "make conformance"`)
 	}
+	runSuites(t, startProcesses)
+}
+
+// runSuites runs the selected cases on a new cluster for each language and mode.
+func runSuites(t *testing.T, startCluster func(*testing.T) cluster) {
 	selected := selectCases(t, *casePattern)
 	reference := buildReference(t)
 	modes := choose(t, *modeList, []string{string(plain), string(replay), string(faults)})
@@ -57,7 +62,7 @@ func TestConformance(t *testing.T) {
 			var all sync.WaitGroup
 			for _, m := range modes {
 				all.Go(func() {
-					t.Run(m, func(t *testing.T) { newSuite(t, mode(m), p, startProcesses(t)).runCases(selected) })
+					t.Run(m, func(t *testing.T) { newSuite(t, mode(m), p, startCluster(t)).runCases(selected) })
 				})
 			}
 			all.Wait()

@@ -127,7 +127,7 @@ func (r *run) fetch(method, url, key, body string) (res httpResponse) {
 		if key != "" {
 			req.Header.Set("Idempotency-Key", key)
 		}
-		got, err := http.DefaultClient.Do(req)
+		got, err := r.doHTTP(req)
 		if err != nil {
 			return false
 		}
@@ -136,7 +136,8 @@ func (r *run) fetch(method, url, key, body string) (res httpResponse) {
 		res = httpResponse{got.StatusCode, got.Header, strings.TrimSpace(string(text))}
 		// A full inbox also has the status 429, and the case must see that response.
 		overloaded := res.status == http.StatusTooManyRequests && strings.Contains(res.body, "overloaded: ")
-		return err == nil && !overloaded && res.status != http.StatusServiceUnavailable && res.status != http.StatusGatewayTimeout
+		nodeDown := r.nginx != nil && res.status == http.StatusBadGateway
+		return err == nil && !overloaded && !nodeDown && res.status != http.StatusServiceUnavailable && res.status != http.StatusGatewayTimeout
 	})
 	return res
 }
@@ -144,14 +145,14 @@ func (r *run) fetch(method, url, key, body string) (res httpResponse) {
 // callOverHTTP posts to /call. The name may be followed by a query.
 func (r *run) callOverHTTP(name, key, input string) httpResponse {
 	r.Helper()
-	return r.fetch(http.MethodPost, "http://"+r.addresses[0]+"/call/"+r.prefix+name, r.name+key, r.qualify(input))
+	return r.fetch(http.MethodPost, r.baseURL(0)+"/call/"+r.prefix+name, r.name+key, r.qualify(input))
 }
 
 // follow waits until a call over HTTP has ended.
 func (r *run) follow(res httpResponse) httpResponse {
 	r.Helper()
 	for res.status == http.StatusAccepted {
-		res = r.fetch(http.MethodGet, "http://"+r.addresses[0]+res.header.Get("Location"), "", "")
+		res = r.fetch(http.MethodGet, r.baseURL(0)+res.header.Get("Location"), "", "")
 	}
 	return res
 }

@@ -4,6 +4,7 @@ package conformance_test
 
 import (
 	"bytes"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -33,12 +34,13 @@ func (r *run) startLossyProxy() *lossyProxy {
 	p := &lossyProxy{}
 	protocols := new(http.Protocols)
 	protocols.SetUnencryptedHTTP2(true)
-	transport := &http.Transport{Protocols: protocols, DisableCompression: true}
+	protocols.SetHTTP2(r.nginx != nil)
+	transport := &http.Transport{Protocols: protocols, DisableCompression: true, TLSClientConfig: &tls.Config{RootCAs: r.roots}}
 	var requests atomic.Int32
 	server := httptest.NewUnstartedServer(&httputil.ReverseProxy{
 		Transport: transport, FlushInterval: -1, ErrorLog: log.New(io.Discard, "", 0),
 		Rewrite: func(req *httputil.ProxyRequest) {
-			req.Out.URL.Scheme, req.Out.URL.Host = "http", r.addresses[int(requests.Add(1))%len(r.addresses)]
+			req.Out.URL.Scheme, req.Out.URL.Host = r.scheme(), r.addresses[int(requests.Add(1))%len(r.addresses)]
 			// If a node dies before its response headers, the transport closes the body and waits for its pending read.
 			// ReverseProxy's own body ignores that close, so the stream of an idle worker would never fail.
 			if req.Out.Body != nil {
@@ -62,7 +64,7 @@ func (r *run) startLossyProxy() *lossyProxy {
 		server.Close()
 		transport.CloseIdleConnections()
 	})
-	p.address = server.Listener.Addr().String()
+	p.address = server.URL
 	return p
 }
 

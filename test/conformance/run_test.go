@@ -32,6 +32,8 @@ type run struct {
 	spared  bool // see spareWorkers
 	repeats bool // steps may start again in every mode
 
+	changesTriggers bool // the workers need the permission to create and delete triggers
+
 	// sharesKey maps the reference name of a call to that of the earlier call whose work it repeats.
 	sharesKey map[string]string
 

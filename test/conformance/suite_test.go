@@ -64,7 +64,7 @@ func newSuite(t *testing.T, m mode, p programs, c cluster) *suite {
 	s := &suite{t: t, mode: m, seed: seed.Of(t), programs: p, cluster: c}
 	ctx, cancel := context.WithTimeout(t.Context(), *deadline)
 	defer cancel()
-	s.client = dial(ctx, t, pawl.WithAddresses(c.addresses...))
+	s.client = c.dial(ctx, t, pawl.WithAddresses(c.addresses...))
 
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /steps/{worker}", s.serveStep)

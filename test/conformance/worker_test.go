@@ -132,10 +132,16 @@ func (r *run) launch(c code) *worker {
 	if c.reference {
 		w.command = r.reference
 	}
+	if r.nginx != nil {
+		c.proxy = cmp.Or(c.proxy, "https://"+r.nginx.Address)
+	}
 	w.env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "PAWL_") }),
 		"CONFORMANCE="+r.configuration(c, w.id), "PAWL_ADDR="+cmp.Or(c.proxy, strings.Join(r.addresses, ",")))
 	if c.proxy != "" {
 		w.env = append(w.env, "PAWL_DISCOVERY=false")
+	}
+	if r.nginx != nil {
+		w.env = append(w.env, "PAWL_CA_FILE="+r.nginx.CAFile, "PAWL_TOKEN="+r.issueToken(c, w.id))
 	}
 	check(r, w.start())
 	r.Cleanup(w.kill)

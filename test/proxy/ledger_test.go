@@ -24,7 +24,7 @@ type ledger struct {
 	failure error
 }
 
-func newLedger() *ledger {
+func newLedger(phases ...string) *ledger {
 	l := &ledger{begun: map[string]chan struct{}{}, injected: map[string]chan struct{}{}, entries: map[string][]string{}}
 	for _, phase := range phases {
 		l.begun[phase], l.injected[phase] = make(chan struct{}), make(chan struct{})

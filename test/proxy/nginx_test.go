@@ -1,10 +1,7 @@
 package proxy
 
 import (
-	"crypto/x509"
-	"encoding/pem"
 	"fmt"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -15,6 +12,7 @@ import (
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
+	"github.com/pawlhq/pawl/test/nginxtest"
 )
 
 // nginxConfig leaves all protocol versions, limits and timeouts at their defaults. Each client has its own
@@ -57,13 +55,10 @@ func startNginx(t *testing.T, l *ledger, f *fleet.Fleet, token, site string) *ng
 		n.addresses[client] = free[i]
 		values = append(values, "{"+client+"}", free[i])
 	}
-	example := manualExample(t, "proxies.md", "nginx")
-	example = regexp.MustCompile(`listen \d+`).ReplaceAllString(example, "listen {manual}")
-	example = regexp.MustCompile(`://[^;]+`).ReplaceAllString(example, "://{node}")
-	example = strings.NewReplacer("/etc/nginx/pawl-ca.pem", f.CAFile(), "/etc/nginx", "{dir}").Replace(example)
+	example := nginxtest.ServerBlock(t, f, n.dir, n.addresses["manual"], f.Nodes[0].Client)
 	config := strings.NewReplacer(values...).Replace(fmt.Sprintf(nginxConfig, example))
 	check(t, os.WriteFile(n.path("nginx.conf"), []byte(config), 0o600))
-	n.writeCertificate(t)
+	nginxtest.WriteCertificate(t, n.dir)
 	n.master = startProcess(t, l, nil, *nginxBinary, "-e", "stderr", "-p", n.dir, "-c", n.path("nginx.conf"))
 	t.Cleanup(func() {
 		if text, err := os.ReadFile(n.path("error.log")); err == nil && t.Failed() {
@@ -75,16 +70,6 @@ func startNginx(t *testing.T, l *ledger, f *fleet.Fleet, token, site string) *ng
 }
 
 func (n *nginx) path(name string) string { return filepath.Join(n.dir, name) }
-
-// writeCertificate writes the loopback certificate of package httptest.
-func (n *nginx) writeCertificate(t *testing.T) {
-	s := httptest.NewTLSServer(nil)
-	s.Close()
-	key, err := x509.MarshalPKCS8PrivateKey(s.TLS.Certificates[0].PrivateKey)
-	check(t, err)
-	check(t, os.WriteFile(n.path("pawl.key"), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), 0o600))
-	check(t, os.WriteFile(n.path("pawl.crt"), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}), 0o600))
-}
 
 func (n *nginx) reload(t *testing.T) {
 	check(t, n.master.Signal(syscall.SIGHUP))

@@ -18,6 +18,7 @@ import (
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/test/nginxtest"
 )
 
 var (
@@ -85,17 +86,23 @@ func TestSDKsAndEventSourceBehindNginx(t *testing.T) {
 	}
 }
 
-func deploy(t *testing.T) *deployment {
+// newSecureNode returns a fleet of one node, which is not started yet.
+func newSecureNode(t *testing.T) *fleet.Fleet {
 	f, err := fleet.New(testlog.Dir(t), 1, "lan")
 	check(t, err)
 	f.Program, f.Nodes[0].Program = *pawlBinary, *pawlBinary
 	check(t, f.Secure())
-	f.Set("--allow-hosts", "pawl.example.org") // nginx only compares this name with the certificate.
 	t.Cleanup(f.Stop)
+	return f
+}
+
+func deploy(t *testing.T) *deployment {
+	f := newSecureNode(t)
+	f.Set("--allow-hosts", nginxtest.CertificateName)
 	check(t, f.Start(t.Context()))
-	d := &deployment{fleet: f, ledger: newLedger()}
-	d.account, err = f.NewAccount(t.Context(), "programs", "admin")
+	account, err := f.NewAccount(t.Context(), "programs", "admin")
 	check(t, err)
+	d := &deployment{fleet: f, account: account, ledger: newLedger(phases...)}
 
 	mux, example := http.NewServeMux(), manualExample(t, "streams.md", "js")
 	site := httptest.NewServer(mux)
