@@ -52,7 +52,7 @@ func Start(t testing.TB, binary string, f *fleet.Fleet) *Proxy {
 			nodes = nodes[i-1 : i]
 		}
 		hosts = append(hosts, upstream)
-		servers += upstreamBlock(upstream, nodes) + ServerBlock(t, f, dir, address, upstream)
+		servers += upstreamBlock(t, upstream, nodes) + ServerBlock(t, f, dir, address, upstream)
 	}
 	f.Set("--allow-hosts", strings.Join(hosts, ","))
 	check(t, os.WriteFile(filepath.Join(dir, "nginx.conf"), fmt.Appendf(nil, mainConfig, servers), 0o600))
@@ -63,12 +63,7 @@ func Start(t testing.TB, binary string, f *fleet.Fleet) *Proxy {
 
 // ServerBlock returns the manual's server block with the given addresses. It uses the files that WriteCertificate writes to dir.
 func ServerBlock(t testing.TB, f *fleet.Fleet, dir, listen, upstream string) string {
-	page, err := os.ReadFile("../../docs/proxies.md")
-	check(t, err)
-	block := regexp.MustCompile(`(?ms)^server \{$.*?^\}$`).FindString(string(page))
-	if block == "" {
-		t.Fatal("proxies.md has no nginx server block")
-	}
+	block := manualBlock(t, "server")
 	block = regexp.MustCompile(`listen \d+`).ReplaceAllString(block, "listen "+listen)
 	block = regexp.MustCompile(`://[^;]+`).ReplaceAllString(block, "://"+upstream)
 	return strings.NewReplacer("/etc/nginx/pawl-ca.pem", f.CAFile(), "/etc/nginx", dir).Replace(block)
@@ -86,12 +81,24 @@ func WriteCertificate(t testing.TB, dir string) string {
 	return path
 }
 
-func upstreamBlock(name string, nodes []*fleet.Node) string {
-	block := "\nupstream " + name + " { "
+// upstreamBlock returns the manual's upstream block with the given name and nodes.
+func upstreamBlock(t testing.TB, name string, nodes []*fleet.Node) string {
+	var servers string
 	for _, n := range nodes {
-		block += "server " + n.Client + "; "
+		servers += "server " + n.Client + "${parameters};"
 	}
-	return block + "keepalive 16; }\n"
+	block := strings.Replace(manualBlock(t, "upstream pawl"), "pawl", name, 1)
+	return regexp.MustCompile(`(?:\s*server [\d.:]+(?P<parameters>[^;]*);)+`).ReplaceAllString(block, servers)
+}
+
+func manualBlock(t testing.TB, directive string) string {
+	page, err := os.ReadFile("../../docs/proxies.md")
+	check(t, err)
+	block := regexp.MustCompile(`(?ms)^` + directive + ` \{$.*?^\}\n`).Find(page)
+	if block == nil {
+		t.Fatalf("proxies.md has no nginx block %q", directive)
+	}
+	return string(block)
 }
 
 func run(t testing.TB, binary, dir string) {
