@@ -89,7 +89,7 @@ func classOf(c *fsm.Command, s *shortage) admissionClass {
 		return classOutput
 	case *fsm.UpdateTask, *fsm.AppendLogs: // They need no lease, so only State shows whether a worker sent them.
 		return classInput
-	case *fsm.PublishEvent: // An event handler may complete a waiting task.
+	case *fsm.PublishEvent: // An event handler may keep a signal for a later wait.
 		if !s.disk {
 			return classInput
 		}

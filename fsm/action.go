@@ -156,15 +156,9 @@ func (s *State) reportByMessage(d *delivery, q *request, status TaskStatus) ([]b
 	if q.failure != "" {
 		return nil, reject(Malformed, q.failure)
 	}
-	var err error
-	if task != "" {
-		c.Ref = ""
-		c.Task, err = ParseID(task)
-	} else {
-		c.Exec, err = ParseExecID(workflow)
-	}
+	addressed := q.addressTask(c)
 	none := noted("error", join("No task found with taskId: ", cut(task), ", reference name: ", cut(c.Ref), ", workflowId: ", cut(workflow)))
-	if err != nil || c.Task.IsZero() && c.Ref == "" {
+	if !addressed {
 		return none, nil
 	}
 	if rej := c.validate(); rej != nil {
@@ -182,6 +176,19 @@ func (s *State) reportByMessage(d *delivery, q *request, status TaskStatus) ([]b
 		return expr.SetKey(noted("workflowId", res.Exec.String()), "kept", []byte("true")), nil
 	}
 	return expr.SetKey(noted("workflowId", res.Exec.String()), "taskId", expr.AppendString(nil, res.Task.String())), nil
+}
+
+// addressTask copies the task that an action names into c, and reports whether that name is valid.
+func (q *request) addressTask(c *UpdateTask) bool {
+	var err error
+	if task := q.text("taskId"); task != "" {
+		c.Ref = ""
+		c.Task, err = ParseID(task)
+	} else {
+		c.Ref = q.text("taskRefName")
+		c.Exec, err = ParseExecID(q.text("workflowId"))
+	}
+	return err == nil && (!c.Task.IsZero() || c.Ref != "")
 }
 
 // lacksKeyValue reports whether a message lacks a value of the action's idempotency key. A key such as "order-null"

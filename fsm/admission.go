@@ -52,11 +52,18 @@ func (s *State) keyPreventsStart(c *StartExecution, archive Outside) bool {
 	return !holder.IsZero() || !archive.Holder.IsZero() || !certain && archive.Key == 0 && s.since(oneKeyRule)
 }
 
-// Awaits reports whether an open task is waiting for a signal, a message, a request or a task update.
+// Awaits reports whether an open task is waiting for a signal, a message, a request, an event or a task update.
 func (v View) Awaits(b Body) bool {
 	s := stateOf(v)
 	switch c := b.(type) {
+	case *PublishEvent:
+		return v.awaitsEvent(c)
 	case *Signal:
+		if c.Ref == "" { // Conductor's routes first try without a name, even if the receiver is a function.
+			if _, _, waits := v.SignalTarget(c.Exec); waits {
+				return true
+			}
+		}
 		if e, ok := s.find(c.Exec); ok && e.function != nil {
 			_, waits := s.firstSignalWait(e, c.Ref)
 			callback, named := s.callbackNamed(e, c.Ref)

@@ -1,6 +1,10 @@
 package fsm
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/def"
+)
 
 func TestOnlyUpdatesOfLeasedTasksCountAsFromAWorker(t *testing.T) {
 	w := newTwin(t)
@@ -50,4 +54,43 @@ func TestOnlyARequestForAnOpenWaitIsAwaited(t *testing.T) {
 	check("ordinary start", &StartExecution{Name: "cart", Input: []byte(`{"key":"k"}`)}, false)
 	c.send(1)
 	check("after the wait", addRequest(2), false)
+}
+
+func TestOnlyAnEventThatEndsAnOpenTaskIsAwaited(t *testing.T) {
+	w := newTwin(t)
+	w.define(`{"name":"w","tasks":[{"name":"hook","taskReferenceName":"hook","type":"WAIT_FOR_WEBHOOK","inputParameters":{"matches":{"$['order']":7}}},
+		{"name":"approve","taskReferenceName":"approve","type":"HUMAN"}]}`)
+	w.must(&PutHandler{Source: []byte(`{"name":"h","event":"conductor:approval","active":true,"condition":"$.ok == true",
+		"actions":[{"action":"complete_task","complete_task":{"workflowId":"${id}","taskRefName":"approve"}}]}`)})
+	id := w.start("w", `{}`).String()
+	for i, c := range []struct {
+		event, payload string
+		want           bool
+	}{
+		{"conductor:approval", `{"ok":true,"id":"` + id + `"}`, false},
+		{"webhook:shop", `{"order":8}`, false},
+		{"webhook:shop", `{"order":`, false},
+		{"conductor:shop", `{"order":7}`, false},
+		{"webhook:shop", `{"order":7}`, true},
+		{"webhook:shop", `{"order":7}`, false},
+		{"conductor:approval", `{"ok":false,"id":"` + id + `"}`, false},
+		{"conductor:approval", `{"ok":true}`, false},
+		{"conductor:approval", `{"ok":true,"id":"` + id + `"}`, true},
+		{"conductor:approval", `{"ok":true,"id":"` + id + `"}`, false},
+	} {
+		event := &PublishEvent{Event: c.event, ID: itoa(int64(i)), Payload: []byte(c.payload)}
+		if got := w.a.View().Awaits(event); got != c.want {
+			t.Errorf("event %d, %s: got %t, want %t", i, c.payload, got, c.want)
+		}
+		w.must(event)
+	}
+}
+
+func TestUnnamedSignalForAWaitingFunctionIsAwaited(t *testing.T) {
+	f := newProtocol2Run(t)
+	before := f.a.View().Awaits(&Signal{Exec: f.id})
+	f.record(Call{Ref: "approval", Kind: def.CallSignal, Name: "approval"})
+	if during := f.a.View().Awaits(&Signal{Exec: f.id}); before || !during {
+		t.Errorf("got %t before the wait and %t during it, want false and true", before, during)
+	}
 }

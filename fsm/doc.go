@@ -17,7 +17,7 @@
 // changes nothing. Work that exceeds the budget of an entry continues from the agenda.
 //
 //	Files:        apply*.go entry.go command*.go validate.go payload.go reject.go request.go answerlist.go
-//	              admission.go agenda.go event.go border.go dryrun.go
+//	              admission*.go agenda.go event.go border.go dryrun.go
 //	Tables:       agenda answers requests requestAges uploads
 //	Entry points: State.Apply commands Validate State.runAgenda DryRun
 //
@@ -33,7 +33,7 @@
 //
 // # Cluster membership
 //
-//	Files:        member.go cluster_size.go term.go outage.go
+//	Files:        member.go cluster_size.go term.go outage*.go
 //	Tables:       members tokens
 //	Entry points: AdmitMember BeginTerm RaiseIncarnation
 //
