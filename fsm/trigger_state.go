@@ -23,6 +23,7 @@ type TriggerInfo struct {
 	Trigger
 	State   TriggerState
 	Removed bool // the code no longer declares it
+	Foreign bool // a document with its name existed before the code declared it
 }
 
 // Triggers returns the triggers of a function, ordered by name.
@@ -31,7 +32,7 @@ func (v View) Triggers(function string) (list []TriggerInfo) {
 		if k.function != function {
 			break
 		}
-		list = append(list, TriggerInfo{Trigger{k.name, k.kind, t.source.raw}, stateOf(v).triggerState(k, t), t.removed})
+		list = append(list, TriggerInfo{Trigger{k.name, k.kind, t.source.raw}, stateOf(v).triggerState(k, t), t.removed, t.foreign})
 	}
 	return list
 }

@@ -50,6 +50,17 @@ func TestOnlyChangedTriggersNeedAPermission(t *testing.T) {
 	s.expect(t, developer, registerCall, withTriggers(), 200, "OUTDATED")
 }
 
+func TestTriggerWithTheNameOfAManualScheduleReportsTheConflict(t *testing.T) {
+	s := serveEnforced(t)
+	token := s.account("developer", access.RoleDeveloper)
+	s.expect(t, token, registerCall, withTriggers(), 200)
+	s.commit(&fsm.PutSchedule{Source: []byte(`{"name":"report.nightly","cronExpression":"0 5 * * *","startWorkflowRequest":{"name":"report"}}`)})
+	s.expect(t, token, registerCall, withTriggers(nightlyTrigger), 200, "another schedule already had that name", "triggers report --reset nightly")
+	if got := s.expect(t, token, registerCall, withTriggers(), 200); strings.Contains(got, "delete the") {
+		t.Errorf("got %s, want no advice to delete the manual schedule", got)
+	}
+}
+
 func TestKeyOfATriggerDiscardsOnlyDuplicates(t *testing.T) {
 	s := serveEnforced(t)
 	token := s.account("developer", access.RoleDeveloper)

@@ -160,9 +160,12 @@ func (f *functions) cronDenial(ctx context.Context, function string) string {
 
 func triggerWarning(function string, t fsm.TriggerInfo) string {
 	name, change := function+"."+t.Name, strings.ToLower(apiv1.Declaration_State(t.State).String())
-	switch {
-	case t.State == fsm.TriggerActive:
+	switch nameTaken := t.Foreign && t.State == fsm.TriggerEdited; {
+	case t.State == fsm.TriggerActive, nameTaken && t.Removed:
 		return ""
+	case nameTaken:
+		return fmt.Sprintf("trigger %s is not in effect, because another %s already had that name; rename the trigger to keep both, "+
+			"or overwrite the %[2]s with `pawl definition triggers %s --reset %s`", name, t.Kind.Shape(), function, t.Name)
 	case t.Removed:
 		return fmt.Sprintf("trigger %s is no longer in the code, but remains because an operator has %s it; delete the %s to remove it", name, change, t.Kind.Shape())
 	case t.State == fsm.TriggerPaused:
