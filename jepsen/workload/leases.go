@@ -29,17 +29,17 @@ func (c *client) paySlowly(ctx context.Context, task string) (struct{}, error) {
 }
 
 // leases runs steps with a short lease, a response timeout and an attempt timeout on a worker that no fault stops.
+// Its first client acts as a dead worker.
 var leases = kind{
 	name: LeasesKind, about: "run long steps on a worker that stays healthy",
-	promise: "No step of a healthy worker times out",
-	documents: []string{
+	documents: append([]string{
 		`{"name":"chaos_lease_short"}`,
 		`{"name":"chaos_lease_timed","responseTimeoutSeconds":10,"timeoutSeconds":15,"timeoutPolicy":"RETRY","retryDelaySeconds":0}`,
 		`{"name":"chaos_leases","version":1,"tasks":[{"name":"fork","taskReferenceName":"fork","type":"FORK_JOIN","forkTasks":[
 			[{"name":"chaos_lease_short","taskReferenceName":"short"}],[{"name":"chaos_lease_timed","taskReferenceName":"timed"}]]},
 			{"name":"join","taskReferenceName":"join","type":"JOIN","joinOn":["short","timed"]}]}`,
-	},
-	clients: 4,
+	}, abandonedDocuments...),
+	clients: 5,
 	serve: func(ctx, _ context.Context, c *client) error {
 		w := pawl.NewWorker(c.Client, pawl.WithConcurrency(32))
 		w.Add(c.payments())
@@ -54,38 +54,47 @@ var leases = kind{
 		return err
 	},
 	turn: func(ctx context.Context, c *client) error {
+		if c.index == 0 {
+			return c.abandonLease(ctx)
+		}
 		e, err := c.start(ctx, []string{"chaos_leases", "chaos_payment"}[c.index%2], struct{}{})
 		if err != nil {
 			return err
 		}
 		return c.end(ctx, e)
 	},
-	judge: func(h *History) Finding {
-		var f Finding
-		received := map[string]bool{} // a task that a dying node never delivered has no worker to renew it
-		for _, o := range h.Ops {
-			received[o.Value] = o.Do == doEffect
-		}
-		for id, s := range h.first() {
-			for _, t := range s.Tasks {
-				if !received[t.ID] {
-					continue
-				}
-				if f.Checked++; t.Status == "TIMED_OUT" {
-					f.broken("step %s of execution %s timed out after %d ms", t.Ref, id, t.Ended-t.Started)
-				}
+	checks: []check{
+		{"No step of a healthy worker times out", checkHealthyLeases, timeOutAllTasks},
+		{"The task of a dead worker times out within a bounded time", checkAbandonedLeases, delayAbandonedLease},
+	},
+}
+
+func checkHealthyLeases(h *History) Finding {
+	var f Finding
+	received := map[string]bool{} // a task that a dying node never delivered has no worker to renew it
+	for _, o := range h.Ops {
+		received[o.Value] = o.Do == doEffect
+	}
+	for id, s := range h.first() {
+		for _, t := range s.Tasks {
+			if !received[t.ID] {
+				continue
+			}
+			if f.Checked++; t.Status == "TIMED_OUT" {
+				f.broken("step %s of execution %s timed out after %d ms", t.Ref, id, t.Ended-t.Started)
 			}
 		}
-		return f
-	},
-	lie: func(h *History) bool {
-		for i := range h.Seen {
-			tasks := slices.Clone(h.Seen[i].Tasks)
-			for j := range tasks {
-				tasks[j].Status = "TIMED_OUT"
-			}
-			h.Seen[i].Tasks = tasks
+	}
+	return f
+}
+
+func timeOutAllTasks(h *History) bool {
+	for i := range h.Seen {
+		tasks := slices.Clone(h.Seen[i].Tasks)
+		for j := range tasks {
+			tasks[j].Status = "TIMED_OUT"
 		}
-		return len(h.Seen) > 0
-	},
+		h.Seen[i].Tasks = tasks
+	}
+	return len(h.Seen) > 0
 }

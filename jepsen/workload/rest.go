@@ -42,14 +42,7 @@ var rest = kind{
 			if err := c.work(ctx); err != nil {
 				return err
 			}
-			b, err := c.call(ctx, http.MethodGet, "/api/workflow/"+id+"?includeTasks=false", nil)
-			if err != nil {
-				return err
-			}
-			var e struct {
-				Status string `json:"status"`
-			}
-			if err := json.Unmarshal(b, &e); err != nil || e.Status != "RUNNING" {
+			if running, err := c.isRunning(ctx, id); err != nil || !running {
 				return err
 			}
 		}
