@@ -152,6 +152,7 @@ func (l *Leadership) seen(done []landed) {
 		}
 		if l.term != 0 && a.term == l.term && a.nonce == l.nonce && l.opened == 0 {
 			l.opened = a.index
+			l.proposer.outages.termBegan()
 			if l.restarted && a.applied != nil && a.applied.Begun != nil {
 				l.proposer.outages.waited(time.Duration(a.applied.Begun.SinceLastEntry) * time.Millisecond)
 			}
@@ -176,7 +177,7 @@ func (l *Leadership) Run(ctx context.Context) error {
 	var last, led fsm.NodeID
 	term := l.raft.CurrentTerm()
 	for {
-		l.proposer.outages.beat()
+		l.proposer.watchOutages(ctx)
 		l.step(ctx)
 		l.watch()
 		if now := l.raft.CurrentTerm(); now > term {

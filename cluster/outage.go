@@ -21,20 +21,23 @@ type outageDetector struct {
 	mu       sync.Mutex
 	lastBeat time.Time // zero until the node runs
 	latest   fsm.Outage
+	reported bool // an entry has included latest
 }
 
-// beat records that the process is running. Call it several times within stallLimit.
-func (d *outageDetector) beat() {
+// beat records that the process is running, and reports whether it was frozen. Call it several times within stallLimit.
+func (d *outageDetector) beat() (frozen bool) {
 	d.mu.Lock()
 	last := d.lastBeat
 	d.mu.Unlock()
 	now := time.Now()
 	if !last.IsZero() {
+		frozen = now.Sub(last) > stallLimit
 		d.waited(now.Sub(last))
 	}
 	d.mu.Lock()
 	d.lastBeat = now // only now, so that a concurrent call sees either the gap or its outage
 	d.mu.Unlock()
+	return frozen
 }
 
 // waited records an outage that lasted until now, if the delay exceeds stallLimit.
@@ -44,13 +47,26 @@ func (d *outageDetector) waited(delay time.Duration) {
 	}
 }
 
-// record records an outage that lasted until now. It never shortens the current grace period.
+// record records an outage that lasted until now. It never shortens a grace period that no entry has reported.
 func (d *outageDetector) record(length time.Duration) {
 	now := d.clock.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	remaining := d.latest.End + d.latest.Length - now
-	d.latest = fsm.Outage{End: now, Length: min(fsm.MaxGap, max(remaining, fsm.Millis(length.Milliseconds())))}
+	millis := fsm.Millis(length.Milliseconds())
+	if !d.reported {
+		millis = max(millis, d.latest.End+d.latest.Length-now)
+	}
+	d.latest, d.reported = fsm.Outage{End: now, Length: min(fsm.MaxGap, millis)}, false
+}
+
+// termBegan deletes an outage that the first entry of a term has reported. State limits that report to the time
+// without entries, and a repeat would undo the limit.
+func (d *outageDetector) termBegan() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.reported {
+		d.latest = fsm.Outage{}
+	}
 }
 
 // at returns the outage whose grace period covers the time of a new entry, or the zero value. Every such entry
@@ -62,6 +78,7 @@ func (d *outageDetector) at(entry fsm.Millis) fsm.Outage {
 	if entry >= d.latest.GraceEnd() {
 		return fsm.Outage{}
 	}
+	d.reported = true
 	return d.latest
 }
 

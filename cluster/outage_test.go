@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -74,6 +76,64 @@ func TestRestartWithoutASnapshotReportsItsOutage(t *testing.T) {
 		c.mustPropose(c.leader(), "after")
 		if got := n.p.Proposer.outages.at(n.p.Clock.Now()); got.Length < 30_000 {
 			t.Errorf("got %+v, want an outage of 30 s", got)
+		}
+	})
+}
+
+func TestLaterStallReportsOnlyItsOwnLength(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		defer r.stop()
+		for _, want := range []time.Duration{40 * time.Second, 2 * time.Second} {
+			r.run(time.Second)
+			time.Sleep(want)
+			r.p.outages.beat()
+			r.p.outages.record(0) // must not replace a stall that no entry has reported
+			if got := r.p.outages.at(r.p.clock.Now()).Length; got != fsm.Millis(want.Milliseconds()) {
+				t.Errorf("got %d ms, want %s", got, want)
+			}
+		}
+	})
+}
+
+func TestOutagesAreCountedAndLoggedOncePerMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var m outageMonitor
+		var out strings.Builder
+		log := slog.New(slog.NewTextHandler(&out, nil))
+		for range 15 {
+			m.applied(&fsm.Applied{GraceEnd: 5_000, Outage: &fsm.OutageReport{Separate: true, Added: 1_200}}, 0, log)
+			early := m.needsEntry(0)
+			if time.Sleep(5 * time.Second); early || m.needsEntry(5_000) || !m.needsEntry(4_999) {
+				t.Error("want an entry only after an idle second within the grace period")
+			}
+		}
+		if lines := strings.Count(out.String(), "\n"); lines != 2 || m.stalls != (outageCount{15, 18 * time.Second}) {
+			t.Errorf("got %d lines and %+v, want 2 lines and 15 stalls of 18 s in total", lines, m.stalls)
+		}
+	})
+}
+
+// The node is elected before it replays its log, so its own estimate starts at the snapshot.
+func TestOldSnapshotDoesNotLengthenAnOutage(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		defer c.stopAll()
+		n := c.leader()
+		c.mustPropose(n, "old")
+		c.snapshots()
+		time.Sleep(2 * time.Minute)
+		c.mustPropose(n, "recent")
+		n.kill(disk.KeepAll)
+		time.Sleep(6 * time.Second)
+		n.restart()
+		c.mustPropose(c.leader(), "after")
+		m := &n.p.Proposer.outageMonitor
+		m.mu.Lock()
+		got := m.elections.length
+		m.mu.Unlock()
+		if got < 6*time.Second || got > 10*time.Second {
+			t.Errorf("got an outage of %s, want 6 s plus the election", got)
 		}
 	})
 }

@@ -55,7 +55,8 @@ type Proposer struct {
 	async        byteBudget // the commands of ProposeAsync, whose request bodies no longer count
 	loadShedder  loadShedder
 
-	outages outageDetector
+	outages       outageDetector
+	outageMonitor outageMonitor
 	// since reports whether this node has applied a State version.
 	since func(fsm.Version) bool
 	// knows reports whether the cluster has reached a version, even if this node has not yet.
@@ -69,8 +70,9 @@ type Proposer struct {
 	eventCounters eventCounters
 
 	mu         sync.Mutex
-	term       uint64 // that is open here; 0 while none is
-	paused     bool   // a hand-over is under way
+	term       uint64    // that is open here; 0 while none is
+	paused     bool      // a hand-over is under way
+	pausedAt   time.Time // the latest call of pause
 	urgent     queue
 	normal     queue
 	tick       bool // an entry without commands is wanted
@@ -534,9 +536,13 @@ func (p *Proposer) close() {
 
 // pause stops filling entries, so that what is under way drains before a hand-over.
 func (p *Proposer) pause(on bool) {
-	p.outages.record(0) // renewals wait too
 	p.mu.Lock()
-	p.paused = on
+	var length time.Duration
+	if p.paused {
+		length = time.Since(p.pausedAt)
+	}
+	p.outages.record(length) // renewals wait too
+	p.paused, p.pausedAt = on, time.Now()
 	p.mu.Unlock()
 	syncx.Notify(p.wake)
 }

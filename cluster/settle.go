@@ -152,6 +152,9 @@ func (p *Proposer) applied(done []landed) {
 
 // landed ends an entry that was applied.
 func (p *Proposer) landed(seq uint64, a *fsm.Applied) {
+	if a != nil {
+		p.outageMonitor.applied(a, p.clock.Now(), p.log)
+	}
 	p.mu.Lock()
 	if a != nil && len(a.Results) > 0 {
 		p.affords = affordable(a)

@@ -72,14 +72,14 @@ func (s *State) begin(index uint64, e *Entry) {
 	for _, p := range e.Polls {
 		s.recordPoll(p)
 	}
-	if e.Outage.End != 0 {
-		s.beginGrace(e.Outage)
+	var term *BeginTerm
+	if len(e.Commands) > 0 && e.Commands[0].malformed == nil {
+		term, _ = e.Commands[0].Body.(*BeginTerm)
 	}
-	if len(e.Commands) > 0 { // before the timers that the outage made late
-		if c, ok := e.Commands[0].Body.(*BeginTerm); ok && e.Commands[0].malformed == nil {
-			s.beginGrace(Outage{End: s.now, Length: c.Gap})
-			s.seedIDs(c.Seed)
-		}
+	s.applyOutage(e.Outage, term) // before the timers that the outage made late
+	s.out.GraceEnd = s.leaseGraceEnd()
+	if term != nil {
+		s.seedIDs(term.Seed)
 	}
 	o := s.currentOffsets()
 	s.scratch.answers.counter, s.scratch.answers.ordinal = o.counter, o.ordinal

@@ -181,6 +181,10 @@ type Applied struct {
 	// Unplanned says that a schedule has begun to ask for its next times, or does so again.
 	Unplanned bool
 	Begun     *TermBegun // set when the entry opened a term
+	// Outage is set if the entry recorded an outage.
+	Outage *OutageReport
+	// GraceEnd is the end of the last grace period, or 0 if no task was leased during the latest outage.
+	GraceEnd Millis
 	// Left has the executions that left State with the entry, to be kept from now on. Of those in
 	// Back, what was kept before holds no more: they are in State again, or deleted.
 	Left []*Left

@@ -91,7 +91,7 @@ func (s *State) lastRevoked(e *execution) (last revokedLease) {
 		return last
 	}
 	for _, l := range e.saga.revoked {
-		if l.expires = max(l.expires, s.graceEnd()); l.expires > last.expires {
+		if l.expires = s.afterGrace(l.expires); l.expires > last.expires {
 			last = l
 		}
 	}

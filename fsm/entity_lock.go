@@ -247,16 +247,18 @@ func (s *State) lateReport(id TaskID, lease Lease, rej *Rejection) (Result, *Rej
 }
 
 // fireEntity handles a timer of ownerEntity.
-func (s *State) fireEntity(o owner) {
+func (s *State) fireEntity(fired dueKey, o owner) {
 	switch k := (entityLeaseKey{entityID(o.limit), o.task}); {
 	case o.task.Serial == 0:
 		e, _ := s.executions.Get(o.task.Exec)
 		s.entityQueues.Put(e.method.queueKey(), queuedCall{exec: e.id})
 		s.suspectEntityDeadlock(e)
-	case s.graceEnd() > s.now: // the worker could not learn of the revocation during the outage
-		s.blockEntity(k, s.graceEnd())
 	default:
-		s.unblockEntity(k)
+		if next, postponed := s.postponeTimer(fired, o); postponed { // the worker could not learn of the revocation during an outage
+			s.entityLeases.Put(k, next)
+		} else {
+			s.unblockEntity(k)
+		}
 	}
 }
 

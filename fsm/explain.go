@@ -213,6 +213,9 @@ func (x *explainer) limit(e *execution, t *task) (at Millis, what string) {
 	default:
 		what = "The total timeout for all attempts expires"
 	}
+	if first.postponed {
+		what = join("An outage of the cluster has postponed the deadline. ", what)
+	}
 	return max(first.at, t.due.at), what // a limit that became shorter is noticed when its timer fires
 }
 

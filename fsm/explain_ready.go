@@ -24,7 +24,7 @@ func (x *explainer) job(t *task) {
 		x.ready(t)
 		return
 	}
-	r.Until = max(t.granted+ownLease, x.s.noExpiryBefore, x.s.earliestTimeout(t))
+	r.Until = x.s.postponeTask(t, deadline{at: max(t.granted+ownLease, x.s.noExpiryBefore), what: dueLease})
 	r.Text = join("Node ", t.holder.Node.String(), " is running the ", what, " (attempt ", itoa(int64(t.grants)), " of ", itoa(maxTries),
 		"). The attempt times out", x.in(r.Until), ".")
 	x.add(r)

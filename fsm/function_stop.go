@@ -116,10 +116,9 @@ func (s *State) startGrace(e *execution, fn *task) {
 }
 
 // endGrace continues a stop without the function's code. A paused function gets a new grace period when it is resumed.
-func (s *State) endGrace(e *execution) {
-	if at := s.graceEnd(); at > s.now { // an outage may have held up the code
-		e.due = s.nextDue(at)
-		s.due.Put(e.due, owner{kind: ownerExecution, task: TaskID{Exec: e.id}})
+func (s *State) endGrace(e *execution, k dueKey, o owner) {
+	if next, postponed := s.postponeTimer(k, o); postponed { // an outage may have held up the code
+		e.due = next
 		return
 	}
 	r := s.enter(e)

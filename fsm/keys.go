@@ -101,6 +101,7 @@ func dueFields(f *store.Codec, k *dueKey, o *owner) {
 	store.Num(f, 3, &o.kind)
 	taskID(f, 4, &o.task)
 	store.Str(f, 5, &o.limit)
+	store.Num(f, 20, &o.postponedMillis)
 }
 
 func compareStart(a, b startKey) int {

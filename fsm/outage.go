@@ -32,7 +32,33 @@ func (o *Outage) fields(f *store.Codec) {
 	store.Signed(f, 7, &o.Length)
 }
 
-// beginGrace starts the grace period after an outage. Repeating it for the same outage changes nothing.
+// OutageReport describes the outage that an entry has recorded.
+type OutageReport struct {
+	Election bool
+	Separate bool   // it is not a continuation of the previous outage
+	Added    Millis // the part of its length that no earlier entry has reported
+}
+
+// applyOutage records the outage or the election that an entry reports. term is nil unless the entry begins a term.
+func (s *State) applyOutage(o Outage, term *BeginTerm) {
+	switch {
+	case !s.since(graceIsBounded):
+		if o.End != 0 {
+			s.beginGrace(o)
+		}
+		if term != nil {
+			s.beginGrace(Outage{End: s.now, Length: term.Gap})
+		}
+	case term != nil:
+		// A new leader can overestimate the outage. After a restart, it measures from its snapshot, because it has not
+		// replayed its log yet. It may also have been frozen as a follower while the cluster was available.
+		s.recordOutage(Outage{End: s.now, Length: min(max(term.Gap, o.Length), s.scratch.elapsed)}, true)
+	case o.End != 0:
+		s.recordOutage(o, false)
+	}
+}
+
+// beginGrace extends the single grace period that all tasks share before graceIsBounded. It is idempotent.
 func (s *State) beginGrace(o Outage) {
 	end := min(o.End, s.now)
 	if s.since(ShortLeases) {
@@ -43,7 +69,7 @@ func (s *State) beginGrace(o Outage) {
 	}
 }
 
-// graceEnd returns the end of the latest grace period, or 0 before OutagesSpareWorkers.
+// graceEnd returns the end of the shared grace period, or 0 before OutagesSpareWorkers.
 func (s *State) graceEnd() Millis {
 	if !s.since(OutagesSpareWorkers) {
 		return 0
@@ -51,8 +77,8 @@ func (s *State) graceEnd() Millis {
 	return max(s.noExpiryBefore, s.noShortExpiryBefore)
 }
 
-// earliestTimeout returns the time before which a task must not time out, because the latest outage may have held
-// up its worker. It returns 0 for a task that was queued or started after that outage, or that needs no worker.
+// earliestTimeout returns the end of the shared grace period. It returns 0 for a task that was queued or started
+// after the outage, or that needs no worker.
 func (s *State) earliestTimeout(t *task) Millis {
 	outageEnd := s.noShortExpiryBefore - minGrace
 	if t.place == placeLeased && t.start < outageEnd || t.place == placeReady && t.scheduled < outageEnd {

@@ -47,7 +47,7 @@ type scalars struct {
 	nextItem    uint64
 	nextRequest uint64
 	nextMessage uint64
-	// noExpiryBefore protects leases that nobody could extend during an outage.
+	// noExpiryBefore protects leases that nobody could extend during an outage before graceIsBounded.
 	noExpiryBefore Millis
 	ownSinks       uint32 // plans that name a sink for what happens to their executions
 	// raised is the entry that raised State from version 1, 0 when it has never been at that.
@@ -69,7 +69,9 @@ type scalars struct {
 	dispatchPaused bool
 	// access is nil until the cluster requires its key.
 	access *accessSettings
-	// noShortExpiryBefore is minGrace after the end of the latest outage.
+	// grace is nil until the first outage from graceIsBounded on.
+	grace *graceState
+	// noShortExpiryBefore is minGrace after the end of the latest outage before graceIsBounded.
 	noShortExpiryBefore Millis
 	scopeRevision       uint32            // the newest scope.revision
 	openSweep           *openSweep        // nil unless one is running
@@ -276,6 +278,7 @@ func (s *scalars) fields(f *store.Codec) {
 	f.Flag(51, &s.dispatchPaused)
 	store.Optional(f, 113, &s.parkedResolution, (*parkedResolution).fields)
 	store.Optional(f, 120, &s.keyHistory, (*keyHistory).fields)
+	store.Optional(f, 130, &s.grace, (*graceState).fields)
 }
 
 // planOf is the compiled plan of an execution.

@@ -6,7 +6,7 @@ import "github.com/pawlhq/pawl/fsm/store"
 type BeginTerm struct {
 	Node NodeID
 	Boot uint32
-	Gap  Millis // how long nobody led, at most MaxGap
+	Gap  Millis // the estimated time without a leader, at most MaxGap; 0 if it is unknown
 	// Seed is a random number for the ids of the cluster, or 0 before IDsAreSeeded. It takes effect
 	// before the timers of the entry fire, because they can start executions.
 	Seed uint64
@@ -28,7 +28,9 @@ func (c *BeginTerm) validate() *Rejection {
 
 func (c *BeginTerm) do(machine Machine) (Result, *Rejection) {
 	s := machine.(*State)
-	s.beginGrace(Outage{End: s.now, Length: c.Gap})
+	if !s.since(graceIsBounded) {
+		s.beginGrace(Outage{End: s.now, Length: c.Gap})
+	}
 	s.out.Begun = &TermBegun{Node: c.Node, Boot: c.Boot, SinceLastEntry: s.scratch.elapsed}
 	s.emit(Event{Kind: TermBegan})
 	return Result{}, nil

@@ -4,9 +4,10 @@ import "github.com/pawlhq/pawl/fsm/def"
 
 // owner is whose time a row of due is.
 type owner struct {
-	kind  ownerKind
-	task  TaskID // serial 0 for an execution
-	limit string // the limitKey, or the name of the schedule or policy
+	kind            ownerKind
+	postponedMillis uint32 // the delay that postponeTimer has added
+	task            TaskID // serial 0 for an execution
+	limit           string // the limitKey, or the name of the schedule or policy
 }
 
 // ownerKind numbers are stored.
@@ -22,8 +23,9 @@ const (
 
 // deadline is one time limit of a record.
 type deadline struct {
-	at   Millis
-	what deadlineKind
+	at        Millis
+	what      deadlineKind
+	postponed bool // by a grace period
 }
 
 type deadlineKind uint8
@@ -46,9 +48,9 @@ func (s *State) deadlines(t *task, n *def.Node, tt *def.TaskType) (list [5]deadl
 	if t.isInactive() {
 		return list, 0
 	}
-	earliest := s.earliestTimeout(t)
 	add := func(at Millis, what deadlineKind) {
-		list[count] = deadline{at: max(at, earliest), what: what}
+		effective := s.postponeTask(t, deadline{at: at, what: what})
+		list[count] = deadline{at: effective, what: what, postponed: effective > at}
 		count++
 	}
 	enforced := tt.TimeoutPolicy != def.AlertOnly
@@ -267,7 +269,7 @@ func (s *State) fire(k dueKey, o owner) {
 		s.fireLimit(k, limitKey(o.limit))
 		return
 	case ownerEntity:
-		s.fireEntity(o)
+		s.fireEntity(k, o)
 		return
 	case ownerPolicy:
 		s.firePolicy(o.limit)
@@ -277,7 +279,7 @@ func (s *State) fire(k dueKey, o owner) {
 		return
 	case ownerExecution:
 		if e, ok := s.executions.Get(o.task.Exec); ok {
-			s.fireExecution(s.executions.Mut(e))
+			s.fireExecution(s.executions.Mut(e), k, o)
 		}
 		return
 	}
@@ -427,14 +429,14 @@ func policyName(p def.TimeoutPolicy) string {
 }
 
 // fireExecution ends an execution whose time is up, paused or not.
-func (s *State) fireExecution(e *execution) {
+func (s *State) fireExecution(e *execution, k dueKey, o owner) {
 	e.due = dueKey{}
 	if e.delayed() {
 		s.endStartDelay(e)
 		return
 	}
 	if e.stopping() {
-		s.endGrace(e)
+		s.endGrace(e, k, o)
 		return
 	}
 	if e.compensating() {

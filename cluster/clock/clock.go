@@ -170,7 +170,8 @@ func (c *Clock) Known(voters []fsm.NodeID) int {
 
 // Lead begins a term, and may step the time forward once. It returns the estimated time without a leader, at most
 // fsm.MaxGap. The estimate is the time since the last entry or, if that is shorter, since the last contact with a
-// leader, because an idle cluster has no entries.
+// leader, because an idle cluster has no entries. It is 0 only if no entry is known. It is too high on a node that
+// has not replayed its log yet, so the state machine limits it to the time since the previous entry.
 func (c *Clock) Lead(voters []fsm.NodeID, heard time.Time) (gap fsm.Millis) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -199,7 +200,7 @@ func (c *Clock) Lead(voters []fsm.NodeID, heard time.Time) (gap fsm.Millis) {
 	if !heard.IsZero() {
 		gap = min(gap, fsm.Millis(time.Since(heard).Milliseconds()))
 	}
-	return max(0, gap)
+	return max(1, gap)
 }
 
 // Resign ends a term.

@@ -93,6 +93,13 @@ var availabilityAlerts = []alert{{
 	check:   "Look for restarts, packet loss, CPU throttling, and slow `log_write` operations in `pawl_storage_seconds`. A leader exits if its disk stalls.",
 	fix:     "Repair or replace the affected machine, and remove CPU limits. On a network with high latency, choose a slower [`profile`](settings.md).",
 }, {
+	name: "PawlLeaderStalling", wait: "15m",
+	query:   `sum by (job) (rate(pawl_outages_total{cause="stall"}[5m])) > 0`,
+	summary: "The leader keeps stalling.",
+	meaning: "The leader repeatedly freezes, takes more than a second to commit, or refuses the reports of workers. Each stall postpones the timeouts of dead workers' tasks.",
+	check:   "`pawl_outage_seconds_total` shows the lost time. Look for CPU throttling, swapping, and slow `log_write` operations in `pawl_storage_seconds`.",
+	fix:     "Use faster disks, remove CPU limits, or reduce the load. See [Cluster outages](workers.md#cluster-outages).",
+}, {
 	name: "PawlReplicationLag", wait: "15m",
 	query:   "max by (job, node) (pawl_member_lag_entries and pawl_member_alive == 1) > 10000",
 	summary: "Member {{ $labels.node }} is more than 10,000 log entries behind.",

@@ -69,6 +69,15 @@ groups:
           description: Leadership is unstable, and each failover pauses writes. A rolling upgrade causes at most about one election for each node.
           runbook_url: https://github.com/pawlhq/pawl/blob/main/docs/alerts.md#pawlfrequentelections
           summary: The cluster had more than 10 leader elections in 30 minutes.
+      - alert: PawlLeaderStalling
+        expr: sum by (job) (rate(pawl_outages_total{job="pawl", cause="stall"}[5m])) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          description: The leader repeatedly freezes, takes more than a second to commit, or refuses the reports of workers. Each stall postpones the timeouts of dead workers' tasks.
+          runbook_url: https://github.com/pawlhq/pawl/blob/main/docs/alerts.md#pawlleaderstalling
+          summary: The leader keeps stalling.
       - alert: PawlReplicationLag
         expr: max by (job, node) (pawl_member_lag_entries{job="pawl"} and pawl_member_alive{job="pawl"} == 1) > 10000
         for: 15m

@@ -26,7 +26,7 @@ type ledger struct {
 	leasedOf map[fsm.ExecID][]fsm.TaskID
 	inUse    map[string]int // leased tasks by type
 	slots    map[fsm.Slot]fsm.Lease
-	spared   fsm.Millis // no lease may expire earlier, because workers could not extend it
+	previous fsm.Millis // time of the previous entry
 
 	// Responses to clients and workers.
 	starts  []string // correlation ids of the requested starts
@@ -42,13 +42,15 @@ type ledger struct {
 
 // taskRecord is the ledger's state for one task attempt.
 type taskRecord struct {
-	lease     fsm.Lease // the newest lease
-	kind      string    // type whose limit it uses while it is leased
-	notBefore fsm.Millis
-	pause     bool
-	timedOut  bool
-	response  fsm.Millis
-	alive     fsm.Millis // time of the last heartbeat
+	lease       fsm.Lease // the newest lease
+	kind        string    // type whose limit it uses while it is leased
+	notBefore   fsm.Millis
+	pause       bool
+	timedOut    bool
+	response    fsm.Millis
+	alive       fsm.Millis // time of the last heartbeat
+	spared      fsm.Millis // sparedLease may not expire earlier, because its worker could not extend it
+	sparedLease fsm.Lease
 }
 
 // limits holds the concurrency limits by task type.
@@ -87,9 +89,10 @@ func (l *ledger) applied(n *node, e *fsm.Entry, b fsm.Batch) {
 	}
 	if len(e.Commands) > 0 {
 		if c, ok := e.Commands[0].Body.(*fsm.BeginTerm); ok && c.Gap > 1000 {
-			l.spared = max(l.spared, b.Time+c.Gap)
+			l.spare(b.Time, min(c.Gap, b.Time-l.previous))
 		}
 	}
+	l.previous = b.Time
 	if l.w.sc.archives() {
 		l.w.history.applied(n.state.View(), e, b)
 	}
@@ -119,6 +122,18 @@ func (l *ledger) extended(e *fsm.Entry, now fsm.Millis) {
 			if t := l.tasks[o.Task]; t != nil && t.lease == o.Lease {
 				t.alive = now
 			}
+		}
+	}
+}
+
+// spare records a grace period for the leases whose deadline had not passed when an outage began.
+func (l *ledger) spare(end, length fsm.Millis) {
+	for _, t := range l.tasks {
+		if t.lease != t.sparedLease {
+			t.spared, t.sparedLease = 0, t.lease
+		}
+		if t.alive+t.response > end-length {
+			t.spared = max(t.spared, end+length)
 		}
 	}
 }
@@ -154,8 +169,8 @@ func (l *ledger) event(e *fsm.Event, now fsm.Millis) {
 		if t := l.tasks[id]; t != nil && t.response > 0 && now < t.alive+t.response {
 			l.w.fail("the lease of task %v ran out after %d ms, not %d", id, now-t.alive, t.response)
 		}
-		if now < l.spared {
-			l.w.fail("the lease of task %v ran out %d ms early: nobody led for a while", id, l.spared-now)
+		if t := l.tasks[id]; t.lease == t.sparedLease && now < t.spared {
+			l.w.fail("the lease of task %v ran out %d ms early: nobody led for a while", id, t.spared-now)
 		}
 		l.free(id)
 	case fsm.TaskCompleted:

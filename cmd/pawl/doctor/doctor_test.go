@@ -36,6 +36,7 @@ func TestMetricsOfANodeRevealItsProblems(t *testing.T) {
 	}
 	text, err := meter.Text([]meter.Sample{
 		meter.ClockOffset.Is(-3), meter.Storage.Took(&disk, "log_write"), meter.LeaderChanges.Is(1000), meter.SnapshotFailures.Is(2),
+		meter.Outages.Is(1000, "stall"),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -47,7 +48,7 @@ func TestMetricsOfANodeRevealItsProblems(t *testing.T) {
 	r := &Report{}
 	r.examine(n)
 	expect(t, r, "broken a: the key of x is missing", "warning a: the disk has 3 MiB free", "warning a: the node's clock differs from the other nodes by 3s", "warning a: the node's disk write latency is 100 ms",
-		"warning a: the node saw 1000 leader changes", "warning a: 2 snapshots failed")
+		"warning a: the node saw 1000 leader changes", "warning a: the node stalled 1000 times", "warning a: 2 snapshots failed")
 	sound := &Report{}
 	sound.examine(&node{addr: "a", metrics: meter.Reading{}})
 	expect(t, sound)

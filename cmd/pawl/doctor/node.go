@@ -163,6 +163,8 @@ const (
 	fewWrites = 100
 	// unsteady is the rate of leader changes per hour that indicates a problem, once there are more than some.
 	unsteady, some = 1, 3
+	// fewStalls is the number of stalls that never causes a warning.
+	fewStalls = 10
 )
 
 // examine adds the findings for a node that responds.
@@ -199,6 +201,10 @@ func (r *Report) examine(n *node) {
 	if changes := f.Value(meter.LeaderChanges); changes > some && changes > unsteady*up.Hours() {
 		r.add(Warning, n.addr, fmt.Sprintf("the node saw %.0f leader changes in %s", changes, up.Round(time.Minute)),
 			"check the disk and network latency (docs/metrics.md), or use --profile wan")
+	}
+	if stalls := f.Value(meter.Outages, "stall"); stalls > fewStalls && stalls > unsteady*up.Hours() {
+		r.add(Warning, n.addr, fmt.Sprintf("the node stalled %.0f times as the leader in %s, and each outage postponed task timeouts", stalls, up.Round(time.Minute)),
+			"docs/alerts.md#pawlleaderstalling")
 	}
 	if lacks := f.Value(meter.HistoryHoles); lacks > 0 && n.self().GetHistory() == nil { // release 0.2.0 has no such check
 		r.add(Warning, n.addr, fmt.Sprintf("the node is missing the archived executions of %.0f log entries", lacks), "the node copies them from the nodes that have them; its log shows the progress")

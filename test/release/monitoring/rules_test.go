@@ -65,6 +65,7 @@ var alertCases = map[string]alertCase{
 		fires: func(s *simulation) { s.count(allNodes, "pawl_raft_term", onset, end, 1) },
 		quiet: func(s *simulation) { s.count(allNodes, "pawl_raft_term", onset, onset+10, 1) },
 	},
+	"PawlLeaderStalling":    sustained(`pawl_outages_total{cause="stall"}`, 1),
 	"PawlReplicationLag":    gauge(member("pawl_member_lag_entries", 3), 10_001, 10_000),
 	"PawlUpgradeUnfinished": lastingValue(120, allNodes, member("pawl_member_supported_state_version", 3), 13),
 	"PawlClockSkew":         gauge("pawl_clock_offset_seconds", -1.5, -0.9),

@@ -1,0 +1,156 @@
+package fsm
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/pawlhq/pawl/jepsen/model"
+	"github.com/pawlhq/pawl/jepsen/seed"
+)
+
+// outage skips a period without entries, and reports it as an election or a stall.
+func (w *twin) outage(length Millis, election bool) {
+	w.t.Helper()
+	if w.now += length; election {
+		w.must(&BeginTerm{Node: testNode, Boot: 1, Gap: min(length, MaxGap)})
+	} else {
+		w.apply(&Entry{Work: MaxWork, Outage: Outage{End: w.now, Length: min(length, MaxGap)}})
+	}
+}
+
+func (w *twin) holdsLease(l Leased) bool {
+	got, _ := w.a.View().Task(l.Task)
+	return got.Status == TaskStatusInProgress
+}
+
+func TestRepeatedOutagesPostponeATimeoutByABoundedTime(t *testing.T) {
+	for name, c := range map[string]struct {
+		election  bool
+		available Millis // between two outages
+		survives  int    // outages before the last one
+		remaining Millis // after the last one
+	}{
+		"stalls":                          {false, 3_800, 1, 1_200},
+		"elections":                       {true, 3_800, 2, 3_400},
+		"elections before a reconnection": {true, 2_000, maxGracePauses, minGrace},
+		"elections that form one outage":  {true, 900, 100, minGrace},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newTwin(t)
+			startPayment(w, `,"responseTimeoutSeconds":2,"timeoutSeconds":3`)
+			l := w.mustPoll("pay")
+			for range c.survives {
+				w.outage(1_200, c.election)
+				w.tick(c.available)
+			}
+			w.outage(1_200, c.election)
+			if got := w.explain(l.Task.Exec).Reasons[0].Text; !strings.Contains(got, "outage") {
+				t.Errorf("got %q, want a mention of the outage", got)
+			}
+			w.wantExpiryAfter(l, c.remaining)
+		})
+	}
+}
+
+func TestSlowCommitsExpireOnlyTheLeaseOfADeadWorker(t *testing.T) {
+	w := newTwin(t)
+	startPayment(w, `,"responseTimeoutSeconds":1`)
+	w.start("bill", `{}`)
+	dead, healthy := w.mustPoll("pay"), w.mustPoll("pay")
+	for i := range 200 { // The commits overlap, so the cluster never counts as available.
+		w.now += 500
+		w.apply(&Entry{Work: MaxWork, Outage: Outage{End: w.now, Length: 1_200}})
+		if i%20 == 0 {
+			w.must(&ExtendLeases{Items: []Extension{{healthy.Task, healthy.Lease}}})
+		}
+	}
+	if w.holdsLease(dead) || !w.holdsLease(healthy) {
+		t.Errorf("got %t for the dead worker and %t for the healthy one, want false and true", w.holdsLease(dead), w.holdsLease(healthy))
+	}
+}
+
+func TestGraceDoesNotCoverALaterLease(t *testing.T) {
+	forEachOutage(t, func(t *testing.T, outage func(*twin) Millis) {
+		w := newTwin(t)
+		startPayment(w, `,"responseTimeoutSeconds":3`)
+		earlier := w.mustPoll("pay")
+		w.must(&ReturnLease{Task: earlier.Task, Lease: earlier.Lease})
+		outage(w)
+		w.wantExpiryAfter(w.mustPoll("pay"), 3_000)
+		w.start("bill", `{}`)
+		w.wantExpiryAfter(w.pollShort("pay", LeaseRequest{Millis: 1_000, Overrides: true}), 1_000)
+	})
+}
+
+func TestElectionOutageStartsAfterThePreviousEntry(t *testing.T) {
+	for version, want := range map[Version]Millis{graceIsBounded - 1: MaxGap, graceIsBounded: 6_000} {
+		w := newTwin(t)
+		w.a.version, w.b.version = version, version
+		startPayment(w, `,"responseTimeoutSeconds":3`)
+		l := w.mustPoll("pay")
+		w.now += 6_000
+		w.must(&BeginTerm{Node: testNode, Boot: 1, Gap: MaxGap})
+		w.wantExpiryAfter(l, want)
+	}
+}
+
+func TestUnderestimatedElectionDoesNotUseUpAGracePeriod(t *testing.T) {
+	w := newTwin(t)
+	startPayment(w, `,"responseTimeoutSeconds":1`)
+	l := w.mustPoll("pay")
+	w.outage(1_200, false)
+	w.now += 4_900
+	w.must(&BeginTerm{Node: testNode, Boot: 1, Gap: 100})
+	w.wantExpiryAfter(l, minGrace)
+}
+
+func TestRepeatedStallsPostponeACompensationByABoundedTime(t *testing.T) {
+	check := func(w *twin, undone string) {
+		t.Helper()
+		w.outage(7_200_000, false)
+		for range MaxGap / 4_000 {
+			w.wantUndone()
+			w.outage(1_200, false)
+			w.tick(4_000)
+		}
+		w.wantUndone(undone)
+	}
+	f := newProtocol2Run(t)
+	pay := f.record(undoOf("first"), localStep("pay"))[1]
+	f.then(ThenSuspend)
+	f.force()
+	f.finish(pay, `{}`)
+	check(f.twin, "first")
+
+	g := startSaga(t, workflow("s", stepWithUndo("slow", `"taskDefinition":{"timeoutSeconds":5}`, "")))
+	g.mustPoll("slow")
+	g.tick(6000)
+	check(g.twin, "null")
+}
+
+func TestGracePeriodsAgreeWithModel(t *testing.T) {
+	for run := range seed.Runs(t, 10) {
+		r, w := rand.New(rand.NewPCG(seed.Of(t), run)), newTwin(t)
+		startPayment(w, `,"retryCount":0`)
+		type lease struct {
+			Leased
+			granted Millis
+		}
+		var leases []lease
+		var outages model.Outages
+		for range 50 {
+			leases = append(leases, lease{w.pollShort("pay", LeaseRequest{Millis: 1_000 + r.Uint32N(9_000)}), w.now})
+			w.start("bill", `{}`)
+			w.tick(mergeWithin + Millis(r.Uint64N(1+run%5*1_500)))
+			for _, l := range leases {
+				if want := Millis(outages.Expiry(int64(l.granted), int64(l.granted+l.ResponseMillis))); w.holdsLease(l.Leased) != (w.now < want) {
+					t.Fatalf("at %d: the lease from %d is held: %t, want its expiry at %d after %v", w.now, l.granted, w.holdsLease(l.Leased), want, outages)
+				}
+			}
+			length, election := 1+Millis(r.IntN(1<<r.IntN(16))), r.IntN(4) > 0
+			outages = append(outages, model.Outage{Start: int64(w.now), End: int64(w.now + length), Election: election})
+			w.outage(length, election)
+		}
+	}
+}
