@@ -228,6 +228,8 @@ func (s *State) doItem(i item) (again bool) {
 
 func (s *State) doSweep(e *execution, i item) (again bool) {
 	switch i.kind {
+	case itemFlushOutbox:
+		return s.flushOutbox(e, i)
 	case itemRevive:
 		return s.reviveMore(e, i)
 	case itemRetry:

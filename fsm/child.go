@@ -288,6 +288,7 @@ func (s *State) hear(t *task, c *execution) {
 	r := s.enter(e)
 	t = s.tasks.Mut(t)
 	s.noteChildEnd(r.e, t, c)
+	s.receiveMethodOutcome(r.e, t, c)
 	s.inheritModelUse(r.e, t, c)
 	s.inheritStrictCalls(r.e, t, c)
 	status, reason := TaskStatusCompleted, ""

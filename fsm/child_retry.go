@@ -238,6 +238,7 @@ func (s *State) adoptChild(e *execution, t *task, c *execution) {
 	switch {
 	case !c.status.Terminal():
 		s.countChild(c)
+		s.withdrawDeferredCancel(c)
 	case c.status == Completed:
 		s.push(item{kind: itemReport, exec: c.id})
 	default:

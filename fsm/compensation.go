@@ -323,11 +323,12 @@ func (s *State) addToOutput(e *execution, key string, list []byte) {
 }
 
 // cancelOrphan lets a function, or a child with compensations, compensate after its parent has stopped waiting for it,
-// and reports whether it does. The parent's cleanup does not wait for that. Only the termination of an ancestor skips it.
+// and reports whether it does. The parent's cleanup does not wait for that. Only the termination of an ancestor skips it,
+// unless e is a method that must finish.
 func (s *State) cancelOrphan(e *execution, reason string) bool {
 	compensates := s.hasCompensations(e) || e.compensating() || s.drains(e) ||
 		e.function != nil && s.since(orphanedFunctionsAreCanceled) && !e.unclaimedRun()
-	if !compensates || s.parentWasTerminated(e) {
+	if !compensates || s.parentWasTerminated(e) && !s.mustFinish(e) {
 		return false
 	}
 	s.releaseParent(s.executions.Mut(e))

@@ -219,13 +219,15 @@ func (s *State) setFailureList(e *execution, elements []byte) {
 }
 
 // withoutFailureList returns an execution's output without the list of failed compensations.
-func withoutFailureList(output Data) Data {
+func withoutFailureList(output Data) Data { return withoutOutputMember(output, failedCompensationsKey) }
+
+func withoutOutputMember(output Data, name string) Data {
 	if output.kind != dataRaw {
 		return output
 	}
 	out := []byte{'{'}
 	for key, value := range expr.Members(output.bytes()) {
-		if key == failedCompensationsKey {
+		if key == name {
 			continue
 		}
 		if len(out) > 1 {

@@ -112,10 +112,11 @@
 // # Entities
 //
 // Each call of a method is an execution. It waits for the entity's lock, and commits the new state when it completes.
+// A strict method commits its detached calls with that state, and defers a cancellation after an irreversible effect.
 //
 //	Files:        entity*.go
 //	Tables:       entities entityTypes entityQueues entityLeases
-//	Entry points: State.recordEntityState State.storeEntity SetEntity View.Entity
+//	Entry points: State.recordEntityState State.storeEntity State.mustFinish State.flushOutbox SetEntity View.Entity
 //
 // # Signals, requests and callbacks
 //

@@ -79,7 +79,7 @@ func (h *effectHistory) failures(yield func(effects.Attempt) bool) {
 func (s *State) executionFacts(e *execution) effects.Execution {
 	x := effects.Execution{
 		Status: e.status, Reviving: e.sweep == sweepReviving, EarlierRounds: e.lineage().hasEarlierCalls() && s.since(retriesResumeChildren),
-		UndoStarted: e.undoStarted(), FailedCompensations: e.failedCompensations() > 0, RequestRead: e.requestLinks().read,
+		UndoStarted: e.undoStarted(), FailedCompensations: e.failedCompensations() > 0, Request: e.function == nil && s.planOf(e).RequestTo != "", RequestRead: e.requestLinks().read,
 	}
 	if f := e.function; f != nil {
 		x.Function, x.Protocol2, x.FailedByCall = true, f.protocol2, f.cause != 0
@@ -99,7 +99,8 @@ func (f *fragment) facts() effects.Call {
 	c := &f.call
 	return effects.Call{
 		ID: f.id.Serial, After: c.after, Name: c.name, Kind: c.kind, Branch: c.branch, Unseen: c.unseen,
-		Unstarted: c.unstarted || c.refused || c.reused || c.repeat().prevented(), Shielded: c.shielded, UsesModel: c.isModelCall() || c.childUsedModel, Received: c.signal != 0,
+		Unstarted: c.unstarted || c.refused || c.reused || c.repeat().prevented() || c.options().staged, Staged: c.options().staged,
+		Shielded: c.shielded, UsesModel: c.isModelCall() || c.childUsedModel, Received: c.signal != 0,
 		Compensation: c.compensation, Targeted: c.compensatedKey != "", Undoes: c.undoes,
 		Strict: c.strict || c.strictChild, FirstFailure: c.firstFailure, AfterFailure: c.afterFailure, PossibleRepeat: c.repeat().decision != 0,
 		Digest: c.digest, Key: c.recordedKey(), Repeats: c.options().repeats,

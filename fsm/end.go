@@ -242,6 +242,10 @@ func (s *State) lastTask(e *execution) (*task, bool) {
 
 // swept tells the parent's sweep, if it waits, that nothing of this execution is left to do.
 func (s *State) swept(e *execution) {
+	if e.hasStagedCalls() { // flushOutbox continues the cleanup.
+		e.sweep = sweepClosing
+		return
+	}
 	cleanedUp := e.sweep != sweepNone
 	if e.sweep = sweepNone; cleanedUp {
 		s.reportFailures(e)

@@ -21,6 +21,9 @@ type methodCall struct {
 	// masked has the masked fields of the entity type, so that an archived call does not depend on other definitions.
 	// It is nil if the method masks all of them itself.
 	masked []string
+	// deferredCancel is the reason of a cancellation that the call has not received; see mustFinish.
+	deferredCancel string
+	outbox         methodOutbox
 }
 
 func (m *methodCall) fields(f *store.Codec) {
@@ -31,6 +34,10 @@ func (m *methodCall) fields(f *store.Codec) {
 	f.Flag(5, &m.deletes)
 	data(f, 6, &m.state)
 	store.Each(f, 7, &m.masked, store.Str)
+	store.Str(f, 20, &m.deferredCancel)
+	store.Num(f, 21, &m.outbox.from)
+	store.Num(f, 22, &m.outbox.messages)
+	store.Num(f, 23, &m.outbox.retries)
 }
 
 // isMethod reports whether e is the call of a method. Unlike e.method, it includes calls that have joined no queue.
@@ -171,7 +178,7 @@ func (e *execution) stageEntityChange(c *AdvanceFunction) (failure report, faile
 }
 
 // endMethod commits or discards the change of a call that has just ended. A holder keeps the lock until its cleanup
-// has revoked the leases of its steps.
+// has revoked the leases of its steps, and its outbox is empty.
 func (s *State) endMethod(e *execution) {
 	m := e.method
 	switch {
@@ -185,7 +192,8 @@ func (s *State) endMethod(e *execution) {
 	case m.state.kind != dataNone:
 		s.storeEntity(m.entity, m.state)
 	}
-	m.state, m.deletes = Data{}, false
+	m.state, m.deletes, m.deferredCancel = Data{}, false, ""
+	s.flushOutboxSoon(e)
 }
 
 // refuseMethodRepair rejects an operation that would replay a finished call on its outdated state.

@@ -60,9 +60,12 @@ func (s *State) holderAbove(e *execution) (holder *execution, possible bool) {
 }
 
 // repeatEntitySearch sets a timer for another search. By then, the children outside the cycle may have finished.
-func (s *State) repeatEntitySearch(e *execution) {
+func (s *State) repeatEntitySearch(e *execution) { s.armCallTimer(e, deadlockRetry) }
+
+// armCallTimer sets the timer of a queued call, unless it is set.
+func (s *State) armCallTimer(e *execution, delay Millis) {
 	if c, _ := s.entityQueues.Get(e.method.queueKey()); c.search.at == 0 {
-		c.search = s.nextDue(s.now + deadlockRetry)
+		c.search = s.nextDue(s.now + delay)
 		s.due.Put(c.search, owner{kind: ownerEntity, task: TaskID{Exec: e.id}})
 		s.entityQueues.Put(e.method.queueKey(), c)
 	}

@@ -31,7 +31,7 @@ type entityQueueKey struct {
 
 type queuedCall struct {
 	exec   ExecID
-	search dueKey // the timer that repeats an incomplete deadlock search, or zero
+	search dueKey // the timer that repeats an incomplete deadlock search or a delivery from the outbox, or zero
 }
 
 func compareEntityQueue(a, b entityQueueKey) int {
@@ -135,6 +135,8 @@ func (s *State) awaitEntity(e *execution) {
 	if holder, ok := s.lockHolder(e.method.entity); ok && s.queuedBefore(e.method.queueKey()) == 1 {
 		if fn, ok := s.functionTask(holder); ok && fn.place == placeLeased {
 			s.out.Hints = append(s.out.Hints, LeaseHint{Task: fn.id, Hints: s.hints(e, s.planOf(e).Reach)})
+		} else if ok && s.nextWorkerCheck(holder, fn) != 0 { // It has no timer if it became ready in an earlier State version.
+			s.arm(s.tasks.Mut(fn))
 		}
 	}
 }
@@ -253,6 +255,7 @@ func (s *State) fireEntity(fired dueKey, o owner) {
 		e, _ := s.executions.Get(o.task.Exec)
 		s.entityQueues.Put(e.method.queueKey(), queuedCall{exec: e.id})
 		s.suspectEntityDeadlock(e)
+		s.flushOutboxSoon(e)
 	default:
 		if next, postponed := s.postponeTimer(fired, o); postponed { // the worker could not learn of the revocation during an outage
 			s.entityLeases.Put(k, next)

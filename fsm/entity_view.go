@@ -163,6 +163,8 @@ func (s *State) holderStatus(holder *execution) string {
 		return " and has a parked call; see `pawl task parked list`"
 	case stalled:
 		return " and is stalled; fix its code, or cancel it with --force"
+	case holder.status.Terminal() && holder.hasStagedCalls():
+		return " until its detached calls are delivered or discarded"
 	case holder.compensating():
 		return " and is compensating"
 	}

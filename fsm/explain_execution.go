@@ -31,6 +31,9 @@ func (x *explainer) notes(e *execution) {
 	x.keptSignals(e)
 	if e.function != nil && e.canceled() {
 		x.say(WhyCanceling, "The execution was canceled. It ends after its running steps and its compensations.")
+	} else if e.hasDeferredCancel() && !e.canceling() {
+		x.say(WhyCanceling, "The cancellation is deferred, because this strict method has an effect without a compensation. ",
+			"The method finishes unless it waits for a timer or a message. `pawl execution cancel --force` interrupts it.")
 	}
 	l := e.linked()
 	switch {

@@ -250,6 +250,7 @@ func (c *AdvanceFunction) do(machine Machine) (Result, *Rejection) {
 		return Result{}, rej
 	}
 	s.leave(r)
+	s.recheckDeferredCancel(e)
 	if res.Advance.Entries = e.function.entries; !c.Partial && e.function.entries == c.delivered() {
 		s.fireOverdueSleeps(e, true)
 	}

@@ -126,6 +126,9 @@ func (s *State) beginCancel(e *execution, reason string, how ending) {
 		s.leave(r)
 		return
 	}
+	if s.deferCancel(e, reason) {
+		return
+	}
 	e = s.executions.Mut(e)
 	e.updated = s.now
 	if e.canceling() {

@@ -130,7 +130,7 @@ func (s *State) interruptCall(r *run, t *task, again bool) {
 	x := r.e.function
 	child, runs := s.runsBelow(t)
 	switch {
-	case runs && x.stop != nil && x.stop.forced:
+	case runs && x.stop != nil && x.stop.forced && (x.stop.status != Failed || !s.mustFinish(child)):
 		s.scratch.soon = append(s.scratch.soon, item{kind: itemForce, exec: child.id, reason: r.e.cancelReason()})
 	case runs && again:
 		s.scratch.soon = append(s.scratch.soon, item{kind: itemCancel, exec: child.id, reason: r.e.cancelReason(), done: cancelAgain})

@@ -37,7 +37,13 @@ func (s *State) checkJoin(e *execution, t *task, holder *execution, input []byte
 	f := s.callOf(t)
 	switch {
 	case f.call.options().conflict != ConflictJoin:
+		if holder.options().stagedBy.Exec != e.id {
+			s.claimStaged(holder)
+		}
 		return callAlreadyExists, join("an execution with this idempotency key exists: ", holder.id.String())
+	case f.call.strict && holder.id == e.id && s.repeatsUsedTimer(e, t, holder):
+		s.fragments.Mut(f).call.refused = true
+		return callConflict, "the calling execution has this key itself, so the call would start nothing; omit the key, or include a counter in it"
 	case !s.since(joinsCompareInputs) || s.startedWith(holder, input):
 	case f.call.strict:
 		s.fragments.Mut(f).call.refused = true
@@ -45,6 +51,9 @@ func (s *State) checkJoin(e *execution, t *task, holder *execution, input []byte
 			"use a key that identifies the work, or set the call's conflict option")
 	default:
 		s.markUncertain(s.executions.Mut(e), t, DifferentInput)
+	}
+	if s.repeatsUsedTimer(e, t, holder) {
+		s.listUndelivered(t)
 	}
 	return "", ""
 }

@@ -38,6 +38,8 @@ type callOptions struct {
 	corrected      bool // see markCorrected
 	// partlyDone means that the child of a strict function has failed after an effect, which an equal call would repeat.
 	partlyDone bool
+	// staged means that the strict method has not committed this detached call. It stays set if the call is discarded.
+	staged bool
 }
 
 func (o *callOptions) fields(f *store.Codec) {
@@ -55,6 +57,7 @@ func (o *callOptions) fields(f *store.Codec) {
 	store.Num(f, 121, &o.repeats)
 	store.Num(f, 122, &o.repeatedBy)
 	store.Num(f, 123, &o.nextOccurrence)
+	f.Flag(130, &o.staged)
 }
 
 // orNil returns the stored form of the options.

@@ -179,7 +179,7 @@ func (s *State) addressedExecution(p *def.Plan, in *requestInput) (*execution, b
 
 // requestOverflow returns the reason why a target cannot accept another request of a size, or "".
 func (s *State) requestOverflow(target *execution, name string, size int) string {
-	if s.pendingCount(target.id) >= MaxPendingRequests {
+	if s.pendingCount(target.id) >= MaxPendingRequests && !s.scratch.committing {
 		return join("execution ", target.id.String(), " has reached the limit of ", itoa(MaxPendingRequests), " unanswered requests")
 	}
 	if _, waits := s.firstInboxWait(target, requestNamed(name)); waits {
@@ -277,6 +277,9 @@ func (s *State) findOrStartTarget(id TaskID, in *requestInput) (ExecID, *request
 	if !ok || target.status.Terminal() {
 		return ExecID{}, &requestError{typ: requestNotRunning,
 			message: join("function ", quote(p.RequestTo), " has no open execution with the key or id ", quote(cmp.Or(in.key, in.id.String())))}
+	}
+	if target.isStaged() && s.isInTree(e.id, target.options().stagedBy.Exec) {
+		return ExecID{}, &requestError{typ: callDeadlock, message: "the target begins only when the calling method completes; detach the request too"}
 	}
 	return target.id, nil
 }

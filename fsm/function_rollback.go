@@ -21,15 +21,14 @@ func (q Queue) HasFunctionVersion() bool {
 // servedLowerVersion returns the highest lower version that has workers, if the queue of a function's task has none.
 // Otherwise it returns 0.
 func (s *State) servedLowerVersion(e *execution, t *task) int32 {
-	polled := func(q *queue) bool { return q.seen != 0 && s.now-q.seen <= activeFor }
 	q, ok := s.queues.Get(t.queue)
-	if !ok || !e.isFunctionTask(t) || q.leased > 0 || polled(q) {
+	if !ok || !e.isFunctionTask(t) || q.leased > 0 || s.recentlyPolled(q) {
 		return 0
 	}
 	own := s.planOf(e)
 	domain, _ := strings.CutSuffix(string(q.name), def.FunctionQueue(own.Name, own.Version))
 	for p := range s.functionVersions(own.Name, maxScannedVersions) {
-		if other, ok := s.findQueue(Queue(join(domain, def.FunctionQueue(p.Name, p.Version)))); ok && p.Version < own.Version && polled(other) {
+		if other, ok := s.findQueue(Queue(join(domain, def.FunctionQueue(p.Name, p.Version)))); ok && p.Version < own.Version && s.recentlyPolled(other) {
 			return p.Version
 		}
 	}

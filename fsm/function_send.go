@@ -81,13 +81,12 @@ func (s *State) admitSend(c *Call) *Rejection {
 
 // sendSignal executes an attempt of a SEND call.
 func (s *State) sendSignal(t *task) {
-	call, q := &s.callOf(t).call, request{in: t.input.bytes()}
-	c := &Signal{Exec: s.receiverOf(q.in), Ref: call.name, Key: call.options().key, Output: q.object("payload")}
+	c, deliver := s.signalOfCall(t)
 	if _, found := s.find(c.Exec); !found && c.Key != "" && !c.Exec.IsZero() && s.fetches(t) { // it may be a duplicate
 		return
 	}
 	s.spend(len(c.Output) / payloadUnit)
-	rej, fault := s.guarded(func() *Rejection { return s.deliverSent(c, call.options(), &q) })
+	rej, fault := s.sendOrStage(t, c, deliver)
 	switch t, _ = s.tasks.Get(t.id); {
 	case fault:
 		s.acted(t.id, nil, internalError().Message)
@@ -103,6 +102,13 @@ func (s *State) sendSignal(t *task) {
 	default:
 		s.acted(t.id, nil, s.tasks.Mut(t).setCallError(callNotRunning, rej.Message))
 	}
+}
+
+// signalOfCall returns the signal of a SEND call for its current receiver, and a function that delivers it.
+func (s *State) signalOfCall(t *task) (c *Signal, deliver func() *Rejection) {
+	call, q := &s.callOf(t).call, request{in: t.input.bytes()}
+	c = &Signal{Exec: s.receiverOf(q.in), Ref: call.name, Key: call.options().key, Output: q.object("payload")}
+	return c, func() *Rejection { return s.deliverSent(c, call.options(), &q) }
 }
 
 func (s *State) deliverSent(c *Signal, o callOptions, q *request) *Rejection {

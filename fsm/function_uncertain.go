@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/internal/effects"
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
@@ -23,12 +24,25 @@ const (
 	DifferentInput                        // it has joined an execution with the same key and another input
 )
 
+// These values of Uncertainty have no flag in the call.
+const (
+	RemainingEffect Uncertainty = 10 + iota // a method made it and did not complete, so the entity's state does not reflect it
+	Undelivered                             // it is a detached call that has completed without reaching its target or setting its timer
+)
+
 // UncertainCall is a call whose effect a person should check.
 type UncertainCall struct {
 	Kind      Uncertainty
 	ID        uint32 // the serial of the first attempt
 	Ref, Name string
 	Key       string // the idempotency key of a step, or the key of a child
+	// Exec and Outcome are set for a RemainingEffect. Exec is the method that made the call.
+	Exec    ExecID
+	Outcome effects.Outcome
+}
+
+func (c UncertainCall) sameCall(other UncertainCall) bool {
+	return c.Kind == other.Kind && c.Exec == other.Exec && c.ID == other.ID
 }
 
 func (c *UncertainCall) fields(f *store.Codec) {
@@ -37,11 +51,14 @@ func (c *UncertainCall) fields(f *store.Codec) {
 	store.Str(f, 3, &c.Ref)
 	store.Str(f, 4, &c.Name)
 	store.Str(f, 5, &c.Key)
+	execID(f, 10, &c.Exec)
+	store.Num(f, 11, &c.Outcome)
 }
 
 // UncertainCalls summarizes the uncertain calls of an execution. It is read only.
 type UncertainCalls struct {
 	UnknownOutcomes, AssumedRetries, DifferentInputs uint32
+	RemainingEffects, UndeliveredCalls               uint32
 	// Newest has at most 100 calls, oldest first.
 	Newest []UncertainCall
 }
@@ -51,6 +68,22 @@ func (u *UncertainCalls) fields(f *store.Codec) {
 	store.Num(f, 2, &u.AssumedRetries)
 	store.Num(f, 3, &u.DifferentInputs)
 	store.List(f, 4, &u.Newest, (*UncertainCall).fields)
+	store.Num(f, 10, &u.RemainingEffects)
+	store.Num(f, 11, &u.UndeliveredCalls)
+}
+
+func (u *UncertainCalls) counter(kind Uncertainty) *uint32 {
+	switch kind {
+	case UnknownOutcome:
+		return &u.UnknownOutcomes
+	case AssumedRetry:
+		return &u.AssumedRetries
+	case RemainingEffect:
+		return &u.RemainingEffects
+	case Undelivered:
+		return &u.UndeliveredCalls
+	}
+	return &u.DifferentInputs
 }
 
 func (e *execution) uncertainCalls() UncertainCalls {
@@ -69,21 +102,38 @@ func (s *State) markUncertain(e *execution, t *task, kind Uncertainty) {
 		return
 	}
 	s.fragments.Mut(f).call.uncertain |= 1 << kind
+	s.listUncertain(e, s.uncertainCall(t, kind))
+}
+
+func (s *State) uncertainCall(t *task, kind Uncertainty) UncertainCall {
+	f := s.callOf(t)
 	c := UncertainCall{Kind: kind, ID: f.id.Serial, Ref: t.ref, Name: f.call.name, Key: f.call.options().key}
 	if isStepKind(f.call.kind) {
 		c.Key = s.idempotencyKey(t).String()
 	}
+	return c
+}
+
+// listUncertain counts and lists up to maxListedCalls calls. The caller may change e.
+func (s *State) listUncertain(e *execution, calls ...UncertainCall) {
 	u := e.uncertainCalls()
-	switch kind {
-	case UnknownOutcome:
-		u.UnknownOutcomes++
-	case AssumedRetry:
-		u.AssumedRetries++
-	case DifferentInput:
-		u.DifferentInputs++
+	for _, c := range calls {
+		*u.counter(c.Kind)++
 	}
-	u.Newest = append(slices.Clone(u.Newest[max(0, len(u.Newest)+1-maxListedCalls):]), c)
-	s.link(e, func(l *links) { l.uncertain = &u })
+	u.Newest = slices.Concat(u.Newest[max(0, len(u.Newest)+len(calls)-maxListedCalls):], calls)
+	s.storeUncertain(e, u)
+}
+
+// unlistUncertain reverts listUncertain for the selected calls that are still listed. The caller may change e.
+func (s *State) unlistUncertain(e *execution, selected func(UncertainCall) bool) {
+	u := e.uncertainCalls()
+	for _, c := range u.Newest {
+		if selected(c) {
+			*u.counter(c.Kind)--
+		}
+	}
+	u.Newest = slices.DeleteFunc(slices.Clone(u.Newest), selected)
+	s.storeUncertain(e, u)
 }
 
 // clearUnknownOutcome reverts markUncertain for a call whose outcome is now known. The caller may change e.
@@ -95,8 +145,12 @@ func (s *State) clearUnknownOutcome(e *execution, f *fragment) {
 	u := e.uncertainCalls()
 	u.UnknownOutcomes--
 	u.Newest = slices.DeleteFunc(slices.Clone(u.Newest), func(c UncertainCall) bool { return c.Kind == UnknownOutcome && c.ID == f.id.Serial })
+	s.storeUncertain(e, u)
+}
+
+func (s *State) storeUncertain(e *execution, u UncertainCalls) {
 	s.link(e, func(l *links) {
-		if l.uncertain = &u; u.UnknownOutcomes+u.AssumedRetries+u.DifferentInputs == 0 {
+		if l.uncertain = &u; u.UnknownOutcomes+u.AssumedRetries+u.DifferentInputs+u.RemainingEffects+u.UndeliveredCalls == 0 {
 			l.uncertain = nil
 		}
 	})
@@ -142,7 +196,7 @@ func (s *State) hasUnseenEffect(e *execution, f *fragment, t *task) bool {
 	}
 	// The target of a request may act on it without replying.
 	child, ok := s.find(t.child)
-	return t.status == TaskStatusCompleted || ok && (child.uncertainCalls().UnknownOutcomes > 0 || d.RequestRead && child.status != Failed)
+	return t.status == TaskStatusCompleted || ok && (child.uncertainCalls().UnknownOutcomes > 0 || d.RequestRead && child.status != Failed || s.mustFinish(child))
 }
 
 // settledByOtherCall reports whether the function has received the result of the work of f through another call.

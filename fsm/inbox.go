@@ -246,6 +246,7 @@ func (c *PushMessage) do(machine Machine) (Result, *Rejection) {
 // fullInbox says why an execution cannot keep another message of a size.
 func (s *State) fullInbox(e *execution, size int) string {
 	switch {
+	case s.scratch.committing && e.function != nil && e.received < 1<<32-1 && e.inboxBytes < 1<<31: // The counters must not overflow.
 	case s.messages(e.id)+s.keptSignals(e.id) >= MaxMessages:
 		return join("execution ", e.id.String(), " has reached the limit of ", itoa(MaxMessages), " unread messages")
 	case int(e.inboxBytes)+size > MaxMessageBytes:

@@ -81,7 +81,9 @@ func (s *State) joinExecution(r *run, t *task, args *childArgs) {
 		s.scratch.soon = append(s.scratch.soon, item{kind: itemJoined, exec: t.id.Exec, serial: t.id.Serial})
 		return
 	}
-	s.executions.Mut(x).joiners = append(waiting, t.id)
+	x = s.executions.Mut(x)
+	x.joiners = append(waiting, t.id)
+	s.claimStaged(x)
 	s.suspectDeadlockAbove(r.e.id)
 	s.suspectEntityDeadlock(r.e)
 }

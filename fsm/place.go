@@ -183,7 +183,7 @@ func (s *State) queueFor(e *execution, n *def.Node, tt *def.TaskType, callDomain
 		}
 		name := Queue(join(first, ":", base, suffix))
 		q, known := s.findQueue(name)
-		if rest == "" || known && q.seen != 0 && s.now-q.seen <= activeFor {
+		if rest == "" || known && s.recentlyPolled(q) {
 			return s.internQueue(name, n.Name).id
 		}
 	}
@@ -231,6 +231,8 @@ func trimBlanks(s string) string {
 	}
 	return s
 }
+
+func (s *State) recentlyPolled(q *queue) bool { return q.seen != 0 && s.now-q.seen <= activeFor }
 
 // markSeen notes that a worker polled the queue of a domain or a function.
 func (s *State) markSeen(name Queue) {
@@ -415,6 +417,7 @@ func (s *State) grant(e *execution, t *task, o Offer) {
 		ValueSeed: s.valueSeed(e, t), Checkpoint: t.progress().checkpoint.given(), RequestContext: e.requestContext(),
 	})
 	if e.method != nil && e.isFunctionTask(t) {
+		s.clearUnservedStall(t)
 		s.completeMethodLease(e, &s.out.Grants[len(s.out.Grants)-1])
 	}
 }

@@ -120,7 +120,7 @@ func (s *State) refusedByQuota(p *plan, e *execution) string {
 	if e.delayed() { // endStartDelay checks the limit
 		return ""
 	}
-	if s.since(uniformAdmission) && (e.undoes || !e.linked().failed.IsZero()) { // no caller could repeat the start
+	if s.since(uniformAdmission) && (e.undoes || !e.linked().failed.IsZero() || s.scratch.committing) { // no caller could repeat the start
 		return ""
 	}
 	if policy := s.startPolicy(p.compiled.Name); policy != nil {

@@ -14,12 +14,13 @@ import (
 
 func TestRandomEntityCallsAreExclusiveOrderedAndFinish(t *testing.T) {
 	first, runs, seen := seed.Of(t), seed.Runs(t, 20), map[string]int{}
-	for i := range runs {
+	for i := range runs + runs/2 {
 		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
 			m := &entityModel{entityRig: newEntityRig(newTwin(t)), r: rand.New(rand.NewPCG(first+i, 0)), seen: seen,
 				keys: map[ExecID]string{}, queues: map[string][]ExecID{}, states: map[string]string{}, returned: map[ExecID]string{}, committed: map[ExecID]bool{}}
 			m.must(&SetStay{For: MaxStay}) // The model has no archive in which to look up keys.
 			m.restoreEvery, m.told = 97, m.observe
+			m.strict = i >= runs
 			for range 200 {
 				m.submit(m.randomCommand())
 			}
@@ -45,6 +46,8 @@ type entityModel struct {
 	states   map[string]string
 	returned map[ExecID]string
 	leases   []modelLease
+	// strict methods detach calls that join the queue later than they start. model.Method predicts that order instead.
+	strict bool
 	// committed holds the completed calls. Such a call completes again after a repair, but does not change the state.
 	committed map[ExecID]bool
 }
@@ -104,7 +107,7 @@ func (m *entityModel) observe(out *Applied) {
 
 func (m *entityModel) checkLease(l Leased) {
 	key := m.keys[l.Task.Exec]
-	if first := m.queues[key][0]; first != l.Task.Exec {
+	if first := m.queues[key][0]; first != l.Task.Exec && !m.strict {
 		m.t.Fatalf("index %d: got a lease for %s, want the earlier call %s", m.index, l.Task, first)
 	}
 	if want := cmp.Or(m.states[key], `{}`); !l.Step && !l.Replay && string(l.EntityState) != want {
@@ -152,7 +155,7 @@ func (m *entityModel) report(choice int) Body {
 		return &CompleteTask{Task: l.Task, Lease: l.Lease}
 	}
 	page, _ := m.a.View().Calls(CallQuery{Exec: l.Task.Exec})
-	c := &AdvanceFunction{Task: l.Task, Lease: l.Lease, Protocol: 2, Known: page.Entries}
+	c := &AdvanceFunction{Task: l.Task, Lease: l.Lease, Protocol: 2, Known: page.Entries, Strict: m.strict}
 	open := slices.IndexFunc(page.Calls, func(c RecordedCall) bool { return c.Outcome == CallOpen })
 	switch {
 	case choice == 3:
@@ -164,6 +167,9 @@ func (m *entityModel) report(choice int) Body {
 		detached.Kind = def.CallStart
 		keyed := child
 		keyed.Key = fmt.Sprint(m.index / 40)
+		if m.strict && m.r.IntN(2) == 0 {
+			detached.Key, step.CompensatedBy = keyed.Key, ""
+		}
 		if m.r.IntN(3) == 0 {
 			child.CompensatedBy = "E.m"
 		}

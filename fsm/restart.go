@@ -16,7 +16,7 @@ func (s *State) again(id ExecID, verb string) (*execution, *Rejection) {
 		return nil, reject(Conflict, "cannot ", verb, " execution ", e.id.String(), ": it is still ", e.status.String(), advice).
 			inConductor("Workflow: ", s.named(e), ".", e.status.String(), " is not in terminal state, unable to ", verb, ".")
 	}
-	if rej := refuseReadRequest(e, verb); rej != nil {
+	if rej := first(refuseReadRequest(e, verb), refuseStaged(e, verb)); rej != nil {
 		return nil, rej
 	}
 	return s.settleFailure(s.changing(e)), nil

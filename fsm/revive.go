@@ -354,7 +354,9 @@ func (s *State) openAgain(e *execution, t *task, retry uint32) {
 		s.waits.Put(t.id, none{})
 	}
 	if c, runs := s.runsBelow(t); runs {
+		c = s.executions.Mut(c)
 		s.countChild(c)
+		s.withdrawDeferredCancel(c)
 	}
 	s.emitTask(TaskReopened, t)
 	s.unsettle(e, t)

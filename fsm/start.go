@@ -152,7 +152,7 @@ func (s *State) start(c *StartExecution, proven bool, startedBy string, origin t
 // startFor starts an execution on behalf of the task of caller with the given serial.
 func (s *State) startFor(caller *execution, serial uint32, c *StartExecution, work WorkID, undoes bool) (Result, *Rejection) {
 	return s.applyChange(change{op: opStart, start: startChange{
-		request: c, caller: caller, startedBy: caller.startedBy, origin: caller.origin(serial), work: work, undoes: undoes,
+		request: c, caller: caller, callerTask: serial, startedBy: caller.startedBy, origin: caller.origin(serial), work: work, undoes: undoes,
 	}})
 }
 

@@ -24,7 +24,9 @@ func (s *State) delayStart(e *execution, delay Millis) {
 }
 
 func (s *State) armStartDelay(e *execution) {
-	s.disarmExecution(e)
+	if s.disarmExecution(e); e.isStaged() {
+		return
+	}
 	e.due = s.nextDue(max(s.now, e.options().beginAt))
 	s.due.Put(e.due, owner{kind: ownerExecution, task: TaskID{Exec: e.id}})
 }
@@ -37,9 +39,10 @@ func (s *State) clearStartDelay(e *execution) {
 	}
 }
 
-// endStartDelay begins a delayed execution that the caller may change. A paused one begins when it is resumed.
+// endStartDelay begins a delayed execution that the caller may change. A paused one begins when it is resumed, and
+// a staged one when its method commits.
 func (s *State) endStartDelay(e *execution) {
-	if e.status == Paused {
+	if e.status == Paused || e.isStaged() {
 		s.disarmExecution(e)
 		s.delayStart(e, 0)
 		return
@@ -79,15 +82,17 @@ func refusedWhileDelayed(e *execution, operation string) *Rejection {
 
 func (x *explainer) startDelay(e *execution) {
 	r := Reason{Kind: WhyStartDelay, Text: "The start delay has ended. The execution begins as soon as it can run."}
-	if at := e.options().beginAt; at > x.s.now {
+	if method := e.options().stagedBy.Exec; e.isStaged() {
+		r.Of, r.Text = []TaskID{{Exec: method}}, join("A strict method has detached this execution. It can begin when call ", method.String(), " completes, and is discarded otherwise.")
+	} else if at := e.options().beginAt; at > x.s.now {
 		r.Until, r.Text = at, join("The execution's start delay ends", x.in(at), ". `pawl execution reset-callbacks` ends the delay now.")
 	}
 	x.add(r)
 }
 
 func (s *State) verifyStartDelay(e *execution) error {
-	if e.delayed() && (e.nextSerial != 1 || e.quotaState != quotaNone || e.status == Running && e.due.at == 0) {
+	if e.delayed() && (e.nextSerial != 1 || e.quotaState != quotaNone || e.status == Running && e.due.at == 0 && !e.isStaged()) {
 		return broken("is delayed, but has a task, a permit or no timer")
 	}
-	return nil
+	return s.verifyStaged(e)
 }

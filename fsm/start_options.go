@@ -10,6 +10,8 @@ type startOptions struct {
 	// beginAt is the end of the start delay. delayed stays set until the execution begins.
 	beginAt Millis
 	delayed bool
+	// stagedBy is the uncommitted call of the strict method that has detached the execution; see entity_outbox.go.
+	stagedBy TaskID
 	// caller is the row of callOrder that is released when the execution begins or ends.
 	caller callOrderKey
 	// compensable means that the parent's call declares a compensation for this child.
@@ -32,6 +34,7 @@ func (o *startOptions) fields(f *store.Codec) {
 	f.Flag(7, &o.undoPending)
 	data(f, 8, &o.signalKeys)
 	f.Flag(9, &o.compensable)
+	taskID(f, 30, &o.stagedBy)
 }
 
 func (e *execution) options() startOptions {
@@ -46,7 +49,7 @@ func (s *State) changeOptions(e *execution, change func(*startOptions)) {
 	o := e.options()
 	change(&o)
 	s.link(e, func(l *links) {
-		if l.options = &o; o.keyScope == "" && o.beginAt == 0 && o.caller.task.IsZero() && !o.compensable && o.signalKeys.size() == 0 {
+		if l.options = &o; o.keyScope == "" && o.beginAt == 0 && o.stagedBy.IsZero() && o.caller.task.IsZero() && !o.compensable && o.signalKeys.size() == 0 {
 			l.options = nil
 		}
 	})

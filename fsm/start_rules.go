@@ -9,14 +9,15 @@ import (
 // startChange holds the fields of a change that only opStart and opStartChild use. Until insertExecution, the change's
 // execution is a draft that is in no table.
 type startChange struct {
-	request   *StartExecution // nil for opStartChild
-	compiled  *def.Plan
-	origin    traceOrigin
-	work      WorkID
-	caller    *execution // the execution whose task or request asks for the start, or nil
-	startedBy string
-	proven    bool // a client has sent the start, so its command carries the result of the schema check
-	undoes    bool
+	request    *StartExecution // nil for opStartChild
+	compiled   *def.Plan
+	origin     traceOrigin
+	work       WorkID
+	caller     *execution // the execution whose task or request asks for the start, or nil
+	callerTask uint32     // the serial of that task
+	startedBy  string
+	proven     bool // a client has sent the start, so its command carries the result of the schema check
+	undoes     bool
 }
 
 func findStartPlan(s *State, c *change) (rej *Rejection) {
@@ -32,6 +33,9 @@ func resolveStartKey(s *State, c *change) *Rejection {
 	}
 	old, rej := s.holderForStart(s.startKeyFor(x.compiled, req.Key, req.Input), req.Strategy, x.proven)
 	if rej != nil || old.IsZero() {
+		return rej
+	}
+	if rej := s.claimStagedKey(x, old); rej != nil {
 		return rej
 	}
 	res, rej, reusable := s.existing(req, x.compiled, old)

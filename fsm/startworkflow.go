@@ -28,6 +28,9 @@ func (s *State) startByTask(e *execution, t *task) {
 	var out []byte
 	if failure == "" {
 		out = append(expr.AppendString([]byte(`{"workflowId":`), res.Exec.String()), '}')
+		if s.stagesCall(e, t) {
+			s.stageCall(t)
+		}
 	}
 	s.acted(t.id, out, failure)
 }

@@ -114,6 +114,8 @@ type scratch struct {
 	proof    Proof // this and the next are of the command at hand
 	outside  Outside
 	fetched  bool // what the step at hand names has been looked for outside of State
+	// committing is set while a method delivers a committed call, which a full inbox or a limit must not reject.
+	committing bool
 	// holders is the evidence about idempotency keys that came with the command at hand, as of holdersAt.
 	holders   []KeyHolder
 	holdersAt uint64

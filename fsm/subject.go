@@ -41,6 +41,10 @@ func (x executionSubject) Value(f search.Field) search.Value {
 		return search.Value{Num: int64(e.uncertainCalls().UnknownOutcomes)}
 	case search.AssumedRetries:
 		return search.Value{Num: int64(e.uncertainCalls().AssumedRetries)}
+	case search.RemainingEffects:
+		return search.Value{Num: int64(e.uncertainCalls().RemainingEffects)}
+	case search.UndeliveredCalls:
+		return search.Value{Num: int64(e.uncertainCalls().UndeliveredCalls)}
 	case search.DifferentInputs:
 		return search.Value{Num: int64(e.uncertainCalls().DifferentInputs)}
 	case search.FailedCompensations:

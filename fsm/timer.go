@@ -130,7 +130,7 @@ func (s *State) arm(t *task) {
 	}
 	n := s.nodeOf(e, t.node)
 	list, count := s.deadlines(t, n, s.typeOf(n))
-	var first Millis
+	first := s.nextWorkerCheck(e, t)
 	for _, d := range list[:count] {
 		if first == 0 || d.at < first {
 			first = d.at
@@ -316,6 +316,7 @@ func (s *State) fire(k dueKey, o owner) {
 		}
 		return
 	}
+	s.checkMethodWorkers(e, t)
 	s.arm(t)
 }
 

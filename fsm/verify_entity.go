@@ -39,6 +39,8 @@ func (s *State) verifyMethod(e *execution) error {
 		return broken("is missing from the queue of its entity")
 	case e.status.Terminal() && (m.turn != 0 && e.sweep == sweepNone || m.deletes || m.state.size() > 0):
 		return broken("has ended, and still has a position in a queue or an uncommitted state")
+	case e.hasStagedCalls() && !m.holds:
+		return broken("has released its lock before its outbox was empty")
 	case e.waitsForEntity() && e.openAll > 0 && e.parkedTask == 0:
 		return broken("has open tasks without the lock of its entity")
 	case m.holds && e.parkedTask != 0 && s.mayRun(e) && !s.hasItem(e, itemAdmit):

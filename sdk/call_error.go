@@ -38,6 +38,7 @@ type CallError struct {
 	kind    apiv1.CallKind
 	outcome apiv1.RecordedCall_Outcome
 	entry   uint32
+	effects effectList
 	// seenFailure is the entry of the newest failure that the code had received when it made the call.
 	seenFailure uint32
 	// unhandled lists the failed calls whose errors Each has discarded in favour of this one.
@@ -47,6 +48,7 @@ type CallError struct {
 func newCallError(f *replay.Future) *CallError {
 	r := f.Result()
 	e := &CallError{Ref: r.Ref, Name: r.Name, Message: r.Reason, kind: r.Kind, outcome: r.Outcome, entry: r.Entry, seenFailure: f.SeenFailure()}
+	e.effects = effectsIn(r.Output)
 	switch r.Outcome {
 	case apiv1.RecordedCall_TIMED_OUT:
 		e.Type = "TimedOut"

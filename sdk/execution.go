@@ -83,6 +83,8 @@ type ExecutionError struct {
 	// Type, Message and Data describe the error of a failed function, method or request; see Failure. Data is JSON.
 	// Each is empty if the execution has not reported it.
 	Type, Message, Data string
+
+	effects effectList
 }
 
 func newExecutionError(id string, x *apiv1.Execution) *ExecutionError {
@@ -90,13 +92,13 @@ func newExecutionError(id string, x *apiv1.Execution) *ExecutionError {
 	_ = json.Unmarshal([]byte(x.Output), &output) // A JSON workflow can have any output.
 	return &ExecutionError{
 		Execution: id, Status: Status(x.Status.String()), Task: x.FailedTaskId, Reason: x.Reason,
-		Type: output.Error.Type, Message: output.Error.Message, Data: string(output.Error.Data),
+		Type: output.Error.Type, Message: output.Error.Message, Data: string(output.Error.Data), effects: effectsIn(x.Output),
 	}
 }
 
-// Error returns the execution's status and reason.
+// Error returns the execution's status and reason, and names the remaining effects.
 func (e *ExecutionError) Error() string {
-	return fmt.Sprintf("execution %s: %s: %s", e.Execution, e.Status, e.Reason)
+	return fmt.Sprintf("execution %s: %s: %s%s", e.Execution, e.Status, e.Reason, e.effects.suffix())
 }
 
 // StartOption configures a start.

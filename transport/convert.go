@@ -147,6 +147,8 @@ func execution(x *fsm.ExecutionInfo) *apiv1.Execution {
 		UnknownOutcomes:      int32(x.Uncertain.UnknownOutcomes),
 		AssumedRetries:       int32(x.Uncertain.AssumedRetries),
 		DifferentInputs:      int32(x.Uncertain.DifferentInputs),
+		RemainingEffects:     int32(x.Uncertain.RemainingEffects),
+		UndeliveredCalls:     int32(x.Uncertain.UndeliveredCalls),
 		UncertainCalls:       wireUncertainCalls(x),
 		Compensating:         x.Compensating,
 		Compensated:          x.Compensated,

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -229,7 +230,8 @@ func wireCall(c *fsm.RecordedCall) *apiv1.RecordedCall {
 func wireUncertainCalls(x *fsm.ExecutionInfo) (list []*apiv1.UncertainCall) {
 	for _, c := range x.Uncertain.Newest {
 		list = append(list, &apiv1.UncertainCall{
-			Kind: apiv1.UncertainCall_Kind(c.Kind), Ref: c.Ref, Name: c.Name, TaskId: fsm.TaskID{Exec: x.ID, Serial: c.ID}.String(), IdempotencyKey: c.Key,
+			Kind: apiv1.UncertainCall_Kind(c.Kind), Ref: c.Ref, Name: c.Name, TaskId: fsm.TaskID{Exec: cmp.Or(c.Exec, x.ID), Serial: c.ID}.String(),
+			IdempotencyKey: c.Key, Outcome: apiv1.UncertainCall_Outcome(c.Outcome),
 		})
 	}
 	return list

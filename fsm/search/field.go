@@ -66,6 +66,8 @@ const (
 	UnknownOutcomes
 	AssumedRetries
 	DifferentInputs
+	RemainingEffects
+	UndeliveredCalls
 )
 
 // isTime reports whether the values of a field are times.
@@ -92,6 +94,7 @@ var Executions = []Named{
 	{"parentWorkflowId", Parent, OfText}, {"classifier", Classifier, OfText}, {"key", Key, OfText},
 	{"stalled", Stalled, OfText}, {"parkedCalls", ParkedCalls, OfNumber}, {"failedCompensations", FailedCompensations, OfNumber},
 	{"unknownOutcomes", UnknownOutcomes, OfNumber}, {"assumedRetries", AssumedRetries, OfNumber}, {"differentInputs", DifferentInputs, OfNumber},
+	{"remainingEffects", RemainingEffects, OfNumber}, {"undeliveredCalls", UndeliveredCalls, OfNumber},
 	{"def", WorkflowType, OfText}, {"started", Start, OfNumber}, {"ended", End, OfNumber},
 }
 

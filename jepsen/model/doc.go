@@ -19,6 +19,7 @@
 // [Functions] is a separate model of durable functions. It also covers their leases, limits,
 // signals and cancellation. [Dispatcher] is a separate model of policies, which chooses each lease by scanning.
 // [Outages] is a separate model of grace periods, which computes an expiry from the complete history.
+// [Method] models the cancellation, the detached calls and the remaining effects of an entity's method.
 //
 // [Random] writes definitions in this language. Nothing here may be used by
 // several goroutines at once.

@@ -42,8 +42,8 @@ type Execution struct {
 	UndoStarted bool
 	// FailedCompensations means that a compensation failed or did not run.
 	FailedCompensations bool
-	// RequestRead means that the execution is a request that its target has read.
-	RequestRead bool
+	// Request means that the execution is a request, and RequestRead that its target has read it.
+	Request, RequestRead bool
 	// FailedByCall means that the function failed because it did not handle the error of a call.
 	FailedByCall bool
 	// CompensationsFrom is the lowest id that a compensation can have. It is 0 if no record provides a bound.
@@ -65,7 +65,8 @@ type Call struct {
 	Key     string // its step key
 	Repeats uint32 // the id of an earlier call whose idempotency key it shares, or 0
 
-	Unstarted bool // it never ran: it was canceled when it was made, was refused, or reused a result
+	Unstarted bool // it never ran: it was canceled when it was made, was refused, reused a result, or is staged
+	Staged    bool // it is a detached call that its method has not committed
 	Shielded  bool // a cancellation does not interrupt it
 	UsesModel bool // its result may depend on a language model
 	Received  bool // it has taken a signal or a request from the inbox

@@ -68,7 +68,7 @@ func (w *treeWalk) call(h History, c Call) Answer {
 	switch {
 	case c.Kind == def.CallChild && c.Declares && h.Attempt(c.ID).Status != types.TaskStatusCompleted:
 		return w.child(h, c) // The declared compensation covers only a completed child.
-	case !c.Kind.HasEffect(), c.Compensation, c.Declares:
+	case !c.Kind.HasEffect(), c.Compensation, c.Declares, c.Staged:
 		return No
 	}
 	if a := w.child(h, c); a.Possible() {

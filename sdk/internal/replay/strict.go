@@ -104,7 +104,7 @@ func (m *Machine) checkIntent(f *Future) {
 }
 
 func refusedJoin(r *record) string {
-	return fmt.Sprintf("the key of the strict call %s belongs to an execution with another input; "+
+	return fmt.Sprintf("the key of the strict call %s belongs to an execution with another input, or to the caller itself; "+
 		"use another key for this call only, WithKeyFreeAtEnd to start new work, or NotStrict to accept that execution's result (%s)", r.Ref, r.Reason)
 }
 

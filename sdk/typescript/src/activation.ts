@@ -27,6 +27,7 @@ import {
 import type { Ending } from './work-stream/messages.js'
 import type { Logger } from './log.js'
 import { chain, decode, encode } from './payload.js'
+import { remainingEffectsIn } from './remaining-effects.js'
 import { scope } from './replay/branch.js'
 import { type CallRecord, isWait } from './replay/journal.js'
 import { type FaultKind, Machine, type MachineConfig } from './replay/machine.js'
@@ -276,10 +277,11 @@ function failure(error: unknown): Ending {
 /** Throws the error of a call that has not completed. */
 export function checkOutcome({ outcome, kind, ref, reason, output }: CallRecord): void {
   if (outcome === Outcome.COMPLETED) return
-  if (outcome === Outcome.CANCELED) throw new Canceled(ref, 'was canceled', reason, { type: 'Canceled' })
+  const effects = remainingEffectsIn(output)
+  if (outcome === Outcome.CANCELED) throw new Canceled(ref, 'was canceled', reason, { type: 'Canceled' }, effects)
   if (outcome === Outcome.TIMED_OUT) {
-    throw new (isWait(kind) ? TimedOut : StepFailed)(ref, 'timed out', reason, { type: 'TimedOut' })
+    throw new (isWait(kind) ? TimedOut : StepFailed)(ref, 'timed out', reason, { type: 'TimedOut' }, effects)
   }
   const { message, ...details } = parseError(output, reason)
-  throw new StepFailed(ref, 'failed', message, details)
+  throw new StepFailed(ref, 'failed', message, details, effects)
 }

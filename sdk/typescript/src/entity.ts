@@ -25,8 +25,8 @@ export interface Method<State, In, Out> {
 /** Options of {@link method}, besides the `input` and `output` schemas. */
 export type MethodOptions = Pick<FunctionOptions, 'version' | 'dropped' | 'tool'>
 
-/** Options of {@link entity}. `strict` and `rules` apply to all methods. */
-export interface EntityOptions extends Pick<FunctionOptions, 'strict' | 'rules'> {
+/** Options of {@link entity}. `strict`, `rules` and `version` apply to all methods. A method can override `version`. */
+export interface EntityOptions extends Pick<FunctionOptions, 'strict' | 'rules' | 'version'> {
   /**
    * Checks the state before and after each call. It does not convert the state, so unknown fields are preserved.
    * Without a schema, each field must be null or have the JSON type of its default.
@@ -114,7 +114,7 @@ export function entity<State extends object, Methods extends Record<string, Defi
 export function entity(type: string, defaults: object, methods: object, options: EntityOptions = {}): unknown {
   return validated(entity, `entity ${type}`, () => {
     checkType(type)
-    checkKeys(options, ['schema', 'strict', 'rules', 'stateVersion', 'migrate'])
+    checkKeys(options, ['schema', 'strict', 'rules', 'version', 'stateVersion', 'migrate'])
     checkStateVersion(options)
     checkSchema('schema', options.schema)
     if (!isObject(defaults) || '~standard' in defaults) {
@@ -123,11 +123,14 @@ export function entity(type: string, defaults: object, methods: object, options:
     if (!isObject(methods) || Object.keys(methods).length === 0) {
       throw new TypeError('the third argument must be an object with at least one method')
     }
-    const { schema, strict, rules, stateVersion = 1, migrate } = options
+    const { schema, strict, rules, version, stateVersion = 1, migrate } = options
     const owner = { type, defaults: encodeObject(defaults), schema, strict, stateVersion, migrate }
     const location = callerOf(entity)
     const specs = new Map(
-      Object.keys(methods).map((name) => [name, { ...localMethod(owner, methods, name), location, strict, rules }]),
+      Object.keys(methods).map((name) => [
+        name,
+        { ...localMethod(owner, methods, name, version), location, strict, rules },
+      ]),
     )
     const handle = (key: string) => createHandle(owner, key, (name) => specs.get(name))
     const target: Spec = { ...describe('function', type, { strict, rules }), location, methods: [...specs.values()] }
@@ -214,13 +217,13 @@ function checkType(type: unknown): void {
   if (typeof type !== 'string' || !type) throw new TypeError('the first argument must be the name of the entity type')
 }
 
-function localMethod(owner: EntitySpec, methods: Record<string, unknown>, name: string): Spec {
+function localMethod(owner: EntitySpec, methods: Record<string, unknown>, name: string, version?: number): Spec {
   const definition = methods[name]
   const { options, body } = isObject(definition) ? definition : { options: {}, body: definition }
   checkShortName('method', name)
   if (reservedNames.includes(name)) throw new TypeError(`the method name ${name} is reserved; rename the method`)
   if (typeof body !== 'function') throw new TypeError(`${name} must be a function, or a result of pawl.method`)
-  const target = describe('function', `${owner.type}.${name}`, options as MethodOptions)
+  const target = describe('function', `${owner.type}.${name}`, { version, ...(options as MethodOptions) })
   return {
     ...target,
     version: target.version || 1,

@@ -2,6 +2,7 @@ import { inspect } from 'node:util'
 import { type Duration, toMillis } from './duration.js'
 import { parse, stringify } from './json.js'
 import { isObject } from './payload.js'
+import type { RemainingEffect } from './remaining-effects.js'
 import { formatStack } from './stack.js'
 
 /** The limit for the data of an error, because every failed attempt stores it. */
@@ -92,6 +93,8 @@ export class CallError extends Failure {
     readonly outcome: 'failed' | 'timed out' | 'was canceled',
     message: string,
     options: FailureOptions,
+    /** The effects of the unsuccessful entity methods among the child and its descendants. */
+    readonly remainingEffects: RemainingEffect[] = [],
   ) {
     super(message, options)
   }

@@ -1,5 +1,5 @@
 // Lists the calls whose effects Pawl cannot verify.
-import type { Execution, UncertainCallKind } from '../api/types'
+import type { Execution, UncertainCallKind, UncertainCallOutcome } from '../api/types'
 import { count, plural, sum } from '../format'
 import { taskHref } from '../search/links'
 import { Notice } from '../ui/status'
@@ -10,15 +10,30 @@ const explanations: Partial<Record<UncertainCallKind, string>> = {
   UNKNOWN_OUTCOME: 'The outcome is unknown, so the call may have had its effect.',
   ASSUMED_RETRY: 'Pawl treated the call as a retry of an earlier, equal call, and reused its idempotency key.',
   DIFFERENT_INPUT: 'The call joined an execution with the same key and a different input. Its own input was not used.',
+  REMAINING_EFFECT: 'An entity method made the call and did not commit its state.',
+  UNDELIVERED: 'The call had no effect, because its target was unavailable or its key was already used.',
+}
+
+const outcomes: Partial<Record<UncertainCallOutcome, string>> = {
+  COMPLETED: ' The effect remains.',
+  UNKNOWN: ' The call may have had its effect.',
+  POSSIBLY_UNDONE: ' A registered compensation may have undone it.',
 }
 
 export function UncertainCalls({ execution }: { execution: Execution }) {
   const { uncertainCalls = [], unknownOutcomes, assumedRetries, differentInputs } = execution
-  const total = sum([unknownOutcomes, assumedRetries, differentInputs])
+  const total = sum([
+    unknownOutcomes,
+    assumedRetries,
+    differentInputs,
+    execution.remainingEffects,
+    execution.undeliveredCalls,
+  ])
   if (!total) return null
-  const lines = uncertainCalls.map(({ kind, ref, taskId, idempotencyKey }) => (
+  const lines = uncertainCalls.map(({ kind, outcome, ref, taskId, idempotencyKey }) => (
     <li>
-      <a href={taskHref(taskId)}>{ref}</a>: {explanations[kind!]}{' '}
+      <a href={taskHref(taskId)}>{ref}</a>: {explanations[kind!]}
+      {outcomes[outcome!]}{' '}
       {idempotencyKey && (
         <small>
           Idempotency key: <span class="mono">{idempotencyKey}</span>

@@ -38,6 +38,8 @@ export const executionFields = (definitions: string[]): Vocabulary => ({
   unknownOutcomes: [],
   assumedRetries: [],
   differentInputs: [],
+  remainingEffects: [],
+  undeliveredCalls: [],
 })
 
 export const taskFields = (definitions: string[]): Vocabulary => ({

@@ -26,6 +26,7 @@ from pawl._client.client import AsyncClient, Client
 from pawl._client.execution import AsyncExecution, Execution
 from pawl._client.records import Change, Chunk, ExecutionInfo, ScheduleInfo, TaskInfo, UncertainCall, WaitReason
 from pawl._context import context
+from pawl._effects import RemainingEffect
 from pawl._endpoints import Endpoint
 from pawl._entities import EntityRef, delete_entity, entity, entity_key, ref
 from pawl._errors import (
@@ -90,7 +91,8 @@ __all__ = [
     "Canceled", "Change", "Chunk", "Client", "ClusterError", "Conflict", "Cron", "Dropped", "Endpoint", "EntityRef",
     "Event", "Execution", "ExecutionFailed", "ExecutionInfo", "Failure", "Finding", "Function", "Future", "InlineStep",
     "LeaseLost", "Misconfigured", "NotFound", "Overloaded", "PawlError", "PayloadError", "PayloadKeys",
-    "PermissionDenied", "PlannedCall", "Remote", "RepairGroup", "RepairPlan", "Replay", "ReplayCall", "Request",
+    "PermissionDenied", "PlannedCall", "RemainingEffect",
+    "Remote", "RepairGroup", "RepairPlan", "Replay", "ReplayCall", "Request",
     "RequestType", "Retries", "RetryAfter", "ScheduleInfo", "Sealed", "Signal", "Snooze", "Stall", "Step", "StepFailed",
     "Target", "TaskInfo", "TaskLogHandler", "Terminal", "TimedOut", "Unauthenticated", "Unavailable", "UncertainCall",
     "WaitReason", "Worker", "__version__", "after", "aio", "attempt", "callback", "canceled", "check", "checkpoint",

@@ -3,6 +3,7 @@
 from datetime import timedelta
 from typing import Any
 
+from pawl._effects import RemainingEffect
 from pawl._plans import RepairPlan
 from pawl.api.v1.common_pb2 import ErrorDetail
 
@@ -71,8 +72,10 @@ class CallError(PawlError):
         type: The type of the original error, such as "KeyError".
         message: The message of the original error.
         data: The data of a `Failure`, or None.
+        remaining_effects: The effects of the unsuccessful entity methods among the child and its descendants.
     """
 
+    remaining_effects: tuple[RemainingEffect, ...] = ()
     _outcome = "failed"
     _entry = 0  # the position of the failure in the journal
 
@@ -138,7 +141,10 @@ class ExecutionFailed(PawlError):
     """An execution ended as FAILED, TIMED_OUT or TERMINATED.
 
     `type`, `message` and `data` describe the error of a function or a method, or the rejection of a request.
+    `remaining_effects` has the effects of the unsuccessful entity methods among the execution and its descendants.
     """
+
+    remaining_effects: tuple[RemainingEffect, ...] = ()
 
     def __init__(
         self, execution_id: str, status: str, reason: str, type: str = "", data: Any = None, message: str = ""
@@ -152,7 +158,9 @@ class ExecutionFailed(PawlError):
         self.data = data
 
     def __str__(self) -> str:
-        return f"execution {self.execution_id}: {self.status}: {self.reason}"
+        text = f"execution {self.execution_id}: {self.status}: {self.reason}"
+        refs = ", ".join(effect.ref for effect in self.remaining_effects)
+        return f"{text} (remaining effects: {refs})" if refs else text
 
 
 class ClusterError(PawlError):

@@ -2,6 +2,7 @@ import { writeFile } from 'node:fs/promises'
 import { parseError } from '../errors.js'
 import { Execution_Status, type RetryExecutionResponse, type WaitExecutionResponse } from '../gen/execution_pb.js'
 import { decode, encode, encodeObject, type Format } from '../payload.js'
+import { type RemainingEffect, remainingEffectsIn } from '../remaining-effects.js'
 import { type RepairPlan, repairPlan } from '../repair-plan.js'
 import { Backoff, pause } from '../rpc/backoff.js'
 import type { CallOptions } from '../rpc/connection.js'
@@ -27,6 +28,8 @@ export class ExecutionFailed extends Error {
   readonly errorMessage: string
   /** The JSON details of the error or rejection, if it has any. */
   readonly data: unknown
+  /** The effects of the unsuccessful entity methods among the execution and its descendants. */
+  readonly remainingEffects: RemainingEffect[]
 
   constructor(
     /** The id of the execution. */
@@ -38,7 +41,10 @@ export class ExecutionFailed extends Error {
     /** The stored output of the execution, as JSON. */
     output = '',
   ) {
-    super(`execution ${executionId}: ${status}: ${reason}`)
+    const effects = remainingEffectsIn(output)
+    const refs = effects.map(({ ref }) => ref).join(', ')
+    super(`execution ${executionId}: ${status}: ${reason}${refs && ` (remaining effects: ${refs})`}`)
+    this.remainingEffects = effects
     const { type, message, data } = parseError(output, reason)
     this.type = type
     this.errorMessage = message

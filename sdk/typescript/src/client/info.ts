@@ -43,7 +43,7 @@ export interface ExecutionInfo {
   assumedRetries: number
   /** The number of calls that have joined an execution with another input. */
   differentInputs: number
-  /** The newest 100 calls of these three kinds. The list is empty in search results. */
+  /** The newest 100 uncertain calls of all kinds. The list is empty in search results. */
   uncertainCalls: UncertainCall[]
   /** The request context. It is empty in search results. */
   context: Record<string, string>
@@ -61,7 +61,7 @@ export interface ExecutionInfo {
 
 /** A call whose effect a person should check. */
 export interface UncertainCall {
-  /** `UNKNOWN_OUTCOME`, `ASSUMED_RETRY` or `DIFFERENT_INPUT`. See the counts in {@link ExecutionInfo}. */
+  /** `UNKNOWN_OUTCOME`, `ASSUMED_RETRY`, `DIFFERENT_INPUT`, `REMAINING_EFFECT` or `UNDELIVERED`. */
   kind: Exclude<keyof typeof UncertainCall_Kind, 'KIND_UNSPECIFIED'>
   /** The reference name of the call. */
   ref: string

@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file pawl/api/v1/call.proto.
  */
 export const file_pawl_api_v1_call: GenFile = /*@__PURE__*/
-  fileDesc("ChZwYXdsL2FwaS92MS9jYWxsLnByb3RvEgtwYXdsLmFwaS52MSJjCgtCcmFuY2hMZXZlbBIKCgJpZBgBIAEoDRIUCgxvcGVuZWRfYWZ0ZXIYAiABKA0SDAoEaXRlbRgDIAEoDRINCgVpdGVtcxgEIAEoDRIVCg1zdGFydGVkX2FmdGVyGAUgASgNIt4BCg1VbmNlcnRhaW5DYWxsEi0KBGtpbmQYASABKA4yHy5wYXdsLmFwaS52MS5VbmNlcnRhaW5DYWxsLktpbmQSCwoDcmVmGAIgASgJEgwKBG5hbWUYAyABKAkSDwoHdGFza19pZBgEIAEoCRIXCg9pZGVtcG90ZW5jeV9rZXkYBSABKAkiWQoES2luZBIUChBLSU5EX1VOU1BFQ0lGSUVEEAASEwoPVU5LTk9XTl9PVVRDT01FEAESEQoNQVNTVU1FRF9SRVRSWRACEhMKD0RJRkZFUkVOVF9JTlBVVBADQjRaMmdpdGh1Yi5jb20vcGF3bGhxL3Bhd2wvcHJvdG8vZ2VuL3Bhd2wvYXBpL3YxO2FwaXYxYgZwcm90bzM");
+  fileDesc("ChZwYXdsL2FwaS92MS9jYWxsLnByb3RvEgtwYXdsLmFwaS52MSJjCgtCcmFuY2hMZXZlbBIKCgJpZBgBIAEoDRIUCgxvcGVuZWRfYWZ0ZXIYAiABKA0SDAoEaXRlbRgDIAEoDRINCgVpdGVtcxgEIAEoDRIVCg1zdGFydGVkX2FmdGVyGAUgASgNIpADCg1VbmNlcnRhaW5DYWxsEi0KBGtpbmQYASABKA4yHy5wYXdsLmFwaS52MS5VbmNlcnRhaW5DYWxsLktpbmQSCwoDcmVmGAIgASgJEgwKBG5hbWUYAyABKAkSDwoHdGFza19pZBgEIAEoCRIXCg9pZGVtcG90ZW5jeV9rZXkYBSABKAkSMwoHb3V0Y29tZRgKIAEoDjIiLnBhd2wuYXBpLnYxLlVuY2VydGFpbkNhbGwuT3V0Y29tZSKAAQoES2luZBIUChBLSU5EX1VOU1BFQ0lGSUVEEAASEwoPVU5LTk9XTl9PVVRDT01FEAESEQoNQVNTVU1FRF9SRVRSWRACEhMKD0RJRkZFUkVOVF9JTlBVVBADEhQKEFJFTUFJTklOR19FRkZFQ1QQChIPCgtVTkRFTElWRVJFRBALIlMKB091dGNvbWUSFwoTT1VUQ09NRV9VTlNQRUNJRklFRBAAEg0KCUNPTVBMRVRFRBABEgsKB1VOS05PV04QAhITCg9QT1NTSUJMWV9VTkRPTkUQA0I0WjJnaXRodWIuY29tL3Bhd2xocS9wYXdsL3Byb3RvL2dlbi9wYXdsL2FwaS92MTthcGl2MWIGcHJvdG8z");
 
 /**
  * BranchLevel is one level of the path from a function's main branch to the branch that made a call.
@@ -93,6 +93,13 @@ export type UncertainCall = Message<"pawl.api.v1.UncertainCall"> & {
    * @generated from field: string idempotency_key = 5;
    */
   idempotencyKey: string;
+
+  /**
+   * Set only for REMAINING_EFFECT.
+   *
+   * @generated from field: pawl.api.v1.UncertainCall.Outcome outcome = 10;
+   */
+  outcome: UncertainCall_Outcome;
 };
 
 /**
@@ -131,6 +138,21 @@ export enum UncertainCall_Kind {
    * @generated from enum value: DIFFERENT_INPUT = 3;
    */
   DIFFERENT_INPUT = 3,
+
+  /**
+   * An entity's method made the call and did not complete, so the entity's state does not reflect the call. The method
+   * and its ancestors list it, and task_id belongs to the method.
+   *
+   * @generated from enum value: REMAINING_EFFECT = 10;
+   */
+  REMAINING_EFFECT = 10,
+
+  /**
+   * The detached call has completed, but did not reach its target or set no timer.
+   *
+   * @generated from enum value: UNDELIVERED = 11;
+   */
+  UNDELIVERED = 11,
 }
 
 /**
@@ -138,4 +160,39 @@ export enum UncertainCall_Kind {
  */
 export const UncertainCall_KindSchema: GenEnum<UncertainCall_Kind> = /*@__PURE__*/
   enumDesc(file_pawl_api_v1_call, 1, 0);
+
+/**
+ * @generated from enum pawl.api.v1.UncertainCall.Outcome
+ */
+export enum UncertainCall_Outcome {
+  /**
+   * @generated from enum value: OUTCOME_UNSPECIFIED = 0;
+   */
+  OUTCOME_UNSPECIFIED = 0,
+
+  /**
+   * @generated from enum value: COMPLETED = 1;
+   */
+  COMPLETED = 1,
+
+  /**
+   * The call was dispatched, and had not completed when the method ended.
+   *
+   * @generated from enum value: UNKNOWN = 2;
+   */
+  UNKNOWN = 2,
+
+  /**
+   * A registered compensation has run, but a registration does not identify the call that it undoes.
+   *
+   * @generated from enum value: POSSIBLY_UNDONE = 3;
+   */
+  POSSIBLY_UNDONE = 3,
+}
+
+/**
+ * Describes the enum pawl.api.v1.UncertainCall.Outcome.
+ */
+export const UncertainCall_OutcomeSchema: GenEnum<UncertainCall_Outcome> = /*@__PURE__*/
+  enumDesc(file_pawl_api_v1_call, 1, 1);
 

@@ -109,7 +109,8 @@ export function reusedKey({ name }: NewCall, { ref }: { ref: string }): string {
 /** Returns the reason for a stall after the server has refused to join an execution. */
 export function refusedJoin({ name, ref, reason }: CallRecord): string {
   return (
-    `the key of the strict call ${ref} belongs to an execution of ${name} with another input; use another key for this call only, ` +
+    `the key of the strict call ${ref} belongs to an execution of ${name} with another input, or to the caller itself; ` +
+    'use another key for this call only, ' +
     `{ ifExists: 'fail-if-running' } to start again after that execution, or { strict: false } to join it (${reason})`
   )
 }

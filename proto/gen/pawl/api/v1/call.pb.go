@@ -31,21 +31,30 @@ const (
 	UncertainCall_ASSUMED_RETRY UncertainCall_Kind = 2
 	// The call has joined an execution that has the same key and another input.
 	UncertainCall_DIFFERENT_INPUT UncertainCall_Kind = 3
+	// An entity's method made the call and did not complete, so the entity's state does not reflect the call. The method
+	// and its ancestors list it, and task_id belongs to the method.
+	UncertainCall_REMAINING_EFFECT UncertainCall_Kind = 10
+	// The detached call has completed, but did not reach its target or set no timer.
+	UncertainCall_UNDELIVERED UncertainCall_Kind = 11
 )
 
 // Enum value maps for UncertainCall_Kind.
 var (
 	UncertainCall_Kind_name = map[int32]string{
-		0: "KIND_UNSPECIFIED",
-		1: "UNKNOWN_OUTCOME",
-		2: "ASSUMED_RETRY",
-		3: "DIFFERENT_INPUT",
+		0:  "KIND_UNSPECIFIED",
+		1:  "UNKNOWN_OUTCOME",
+		2:  "ASSUMED_RETRY",
+		3:  "DIFFERENT_INPUT",
+		10: "REMAINING_EFFECT",
+		11: "UNDELIVERED",
 	}
 	UncertainCall_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
 		"UNKNOWN_OUTCOME":  1,
 		"ASSUMED_RETRY":    2,
 		"DIFFERENT_INPUT":  3,
+		"REMAINING_EFFECT": 10,
+		"UNDELIVERED":      11,
 	}
 )
 
@@ -74,6 +83,60 @@ func (x UncertainCall_Kind) Number() protoreflect.EnumNumber {
 // Deprecated: Use UncertainCall_Kind.Descriptor instead.
 func (UncertainCall_Kind) EnumDescriptor() ([]byte, []int) {
 	return file_pawl_api_v1_call_proto_rawDescGZIP(), []int{1, 0}
+}
+
+type UncertainCall_Outcome int32
+
+const (
+	UncertainCall_OUTCOME_UNSPECIFIED UncertainCall_Outcome = 0
+	UncertainCall_COMPLETED           UncertainCall_Outcome = 1
+	// The call was dispatched, and had not completed when the method ended.
+	UncertainCall_UNKNOWN UncertainCall_Outcome = 2
+	// A registered compensation has run, but a registration does not identify the call that it undoes.
+	UncertainCall_POSSIBLY_UNDONE UncertainCall_Outcome = 3
+)
+
+// Enum value maps for UncertainCall_Outcome.
+var (
+	UncertainCall_Outcome_name = map[int32]string{
+		0: "OUTCOME_UNSPECIFIED",
+		1: "COMPLETED",
+		2: "UNKNOWN",
+		3: "POSSIBLY_UNDONE",
+	}
+	UncertainCall_Outcome_value = map[string]int32{
+		"OUTCOME_UNSPECIFIED": 0,
+		"COMPLETED":           1,
+		"UNKNOWN":             2,
+		"POSSIBLY_UNDONE":     3,
+	}
+)
+
+func (x UncertainCall_Outcome) Enum() *UncertainCall_Outcome {
+	p := new(UncertainCall_Outcome)
+	*p = x
+	return p
+}
+
+func (x UncertainCall_Outcome) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (UncertainCall_Outcome) Descriptor() protoreflect.EnumDescriptor {
+	return file_pawl_api_v1_call_proto_enumTypes[1].Descriptor()
+}
+
+func (UncertainCall_Outcome) Type() protoreflect.EnumType {
+	return &file_pawl_api_v1_call_proto_enumTypes[1]
+}
+
+func (x UncertainCall_Outcome) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use UncertainCall_Outcome.Descriptor instead.
+func (UncertainCall_Outcome) EnumDescriptor() ([]byte, []int) {
+	return file_pawl_api_v1_call_proto_rawDescGZIP(), []int{1, 1}
 }
 
 // BranchLevel is one level of the path from a function's main branch to the branch that made a call.
@@ -167,8 +230,10 @@ type UncertainCall struct {
 	// The task no longer exists if the function has since continued with new input or was restarted.
 	TaskId         string `protobuf:"bytes,4,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
 	IdempotencyKey string `protobuf:"bytes,5,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Set only for REMAINING_EFFECT.
+	Outcome       UncertainCall_Outcome `protobuf:"varint,10,opt,name=outcome,proto3,enum=pawl.api.v1.UncertainCall_Outcome" json:"outcome,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UncertainCall) Reset() {
@@ -236,6 +301,13 @@ func (x *UncertainCall) GetIdempotencyKey() string {
 	return ""
 }
 
+func (x *UncertainCall) GetOutcome() UncertainCall_Outcome {
+	if x != nil {
+		return x.Outcome
+	}
+	return UncertainCall_OUTCOME_UNSPECIFIED
+}
+
 var File_pawl_api_v1_call_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_call_proto_rawDesc = "" +
@@ -246,18 +318,28 @@ const file_pawl_api_v1_call_proto_rawDesc = "" +
 	"\fopened_after\x18\x02 \x01(\rR\vopenedAfter\x12\x12\n" +
 	"\x04item\x18\x03 \x01(\rR\x04item\x12\x14\n" +
 	"\x05items\x18\x04 \x01(\rR\x05items\x12#\n" +
-	"\rstarted_after\x18\x05 \x01(\rR\fstartedAfter\"\x87\x02\n" +
+	"\rstarted_after\x18\x05 \x01(\rR\fstartedAfter\"\xc2\x03\n" +
 	"\rUncertainCall\x123\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1f.pawl.api.v1.UncertainCall.KindR\x04kind\x12\x10\n" +
 	"\x03ref\x18\x02 \x01(\tR\x03ref\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x17\n" +
 	"\atask_id\x18\x04 \x01(\tR\x06taskId\x12'\n" +
-	"\x0fidempotency_key\x18\x05 \x01(\tR\x0eidempotencyKey\"Y\n" +
+	"\x0fidempotency_key\x18\x05 \x01(\tR\x0eidempotencyKey\x12<\n" +
+	"\aoutcome\x18\n" +
+	" \x01(\x0e2\".pawl.api.v1.UncertainCall.OutcomeR\aoutcome\"\x80\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fUNKNOWN_OUTCOME\x10\x01\x12\x11\n" +
 	"\rASSUMED_RETRY\x10\x02\x12\x13\n" +
-	"\x0fDIFFERENT_INPUT\x10\x03B4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3"
+	"\x0fDIFFERENT_INPUT\x10\x03\x12\x14\n" +
+	"\x10REMAINING_EFFECT\x10\n" +
+	"\x12\x0f\n" +
+	"\vUNDELIVERED\x10\v\"S\n" +
+	"\aOutcome\x12\x17\n" +
+	"\x13OUTCOME_UNSPECIFIED\x10\x00\x12\r\n" +
+	"\tCOMPLETED\x10\x01\x12\v\n" +
+	"\aUNKNOWN\x10\x02\x12\x13\n" +
+	"\x0fPOSSIBLY_UNDONE\x10\x03B4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3"
 
 var (
 	file_pawl_api_v1_call_proto_rawDescOnce sync.Once
@@ -271,20 +353,22 @@ func file_pawl_api_v1_call_proto_rawDescGZIP() []byte {
 	return file_pawl_api_v1_call_proto_rawDescData
 }
 
-var file_pawl_api_v1_call_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_pawl_api_v1_call_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_pawl_api_v1_call_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
 var file_pawl_api_v1_call_proto_goTypes = []any{
-	(UncertainCall_Kind)(0), // 0: pawl.api.v1.UncertainCall.Kind
-	(*BranchLevel)(nil),     // 1: pawl.api.v1.BranchLevel
-	(*UncertainCall)(nil),   // 2: pawl.api.v1.UncertainCall
+	(UncertainCall_Kind)(0),    // 0: pawl.api.v1.UncertainCall.Kind
+	(UncertainCall_Outcome)(0), // 1: pawl.api.v1.UncertainCall.Outcome
+	(*BranchLevel)(nil),        // 2: pawl.api.v1.BranchLevel
+	(*UncertainCall)(nil),      // 3: pawl.api.v1.UncertainCall
 }
 var file_pawl_api_v1_call_proto_depIdxs = []int32{
 	0, // 0: pawl.api.v1.UncertainCall.kind:type_name -> pawl.api.v1.UncertainCall.Kind
-	1, // [1:1] is the sub-list for method output_type
-	1, // [1:1] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	1, // 1: pawl.api.v1.UncertainCall.outcome:type_name -> pawl.api.v1.UncertainCall.Outcome
+	2, // [2:2] is the sub-list for method output_type
+	2, // [2:2] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_call_proto_init() }
@@ -297,7 +381,7 @@ func file_pawl_api_v1_call_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_call_proto_rawDesc), len(file_pawl_api_v1_call_proto_rawDesc)),
-			NumEnums:      1,
+			NumEnums:      2,
 			NumMessages:   2,
 			NumExtensions: 0,
 			NumServices:   0,

@@ -311,9 +311,11 @@ type Execution struct {
 	// The number of parked calls. An execution with such a call is also stalled.
 	ParkedCalls int32 `protobuf:"varint,47,opt,name=parked_calls,json=parkedCalls,proto3" json:"parked_calls,omitempty"`
 	// The number of calls of each UncertainCall.Kind.
-	UnknownOutcomes int32 `protobuf:"varint,48,opt,name=unknown_outcomes,json=unknownOutcomes,proto3" json:"unknown_outcomes,omitempty"`
-	AssumedRetries  int32 `protobuf:"varint,49,opt,name=assumed_retries,json=assumedRetries,proto3" json:"assumed_retries,omitempty"`
-	DifferentInputs int32 `protobuf:"varint,50,opt,name=different_inputs,json=differentInputs,proto3" json:"different_inputs,omitempty"`
+	UnknownOutcomes  int32 `protobuf:"varint,48,opt,name=unknown_outcomes,json=unknownOutcomes,proto3" json:"unknown_outcomes,omitempty"`
+	AssumedRetries   int32 `protobuf:"varint,49,opt,name=assumed_retries,json=assumedRetries,proto3" json:"assumed_retries,omitempty"`
+	DifferentInputs  int32 `protobuf:"varint,50,opt,name=different_inputs,json=differentInputs,proto3" json:"different_inputs,omitempty"`
+	RemainingEffects int32 `protobuf:"varint,60,opt,name=remaining_effects,json=remainingEffects,proto3" json:"remaining_effects,omitempty"`
+	UndeliveredCalls int32 `protobuf:"varint,61,opt,name=undelivered_calls,json=undeliveredCalls,proto3" json:"undelivered_calls,omitempty"`
 	// The newest 100 of those calls. It is empty in lists.
 	UncertainCalls []*UncertainCall `protobuf:"bytes,51,rep,name=uncertain_calls,json=uncertainCalls,proto3" json:"uncertain_calls,omitempty"`
 	unknownFields  protoimpl.UnknownFields
@@ -682,6 +684,20 @@ func (x *Execution) GetAssumedRetries() int32 {
 func (x *Execution) GetDifferentInputs() int32 {
 	if x != nil {
 		return x.DifferentInputs
+	}
+	return 0
+}
+
+func (x *Execution) GetRemainingEffects() int32 {
+	if x != nil {
+		return x.RemainingEffects
+	}
+	return 0
+}
+
+func (x *Execution) GetUndeliveredCalls() int32 {
+	if x != nil {
+		return x.UndeliveredCalls
 	}
 	return 0
 }
@@ -6267,7 +6283,7 @@ var File_pawl_api_v1_execution_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/repair.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\xe8\x0f\n" +
+	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/repair.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\xc2\x10\n" +
 	"\tExecution\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -6326,7 +6342,9 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\fparked_calls\x18/ \x01(\x05R\vparkedCalls\x12)\n" +
 	"\x10unknown_outcomes\x180 \x01(\x05R\x0funknownOutcomes\x12'\n" +
 	"\x0fassumed_retries\x181 \x01(\x05R\x0eassumedRetries\x12)\n" +
-	"\x10different_inputs\x182 \x01(\x05R\x0fdifferentInputs\x12C\n" +
+	"\x10different_inputs\x182 \x01(\x05R\x0fdifferentInputs\x12+\n" +
+	"\x11remaining_effects\x18< \x01(\x05R\x10remainingEffects\x12+\n" +
+	"\x11undelivered_calls\x18= \x01(\x05R\x10undeliveredCalls\x12C\n" +
 	"\x0funcertain_calls\x183 \x03(\v2\x1a.pawl.api.v1.UncertainCallR\x0euncertainCalls\x1a:\n" +
 	"\fContextEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

@@ -26,6 +26,7 @@ from pawl._client.records import (
 )
 from pawl._client.repairs import Repair, retry_request, send_repair
 from pawl._duration import Duration, to_seconds
+from pawl._effects import remaining_effects
 from pawl._errors import ClusterError, ExecutionFailed, PayloadError, cluster_error
 from pawl._payload import Decoder, decoder_of, encode, encode_object, encode_signal, error_details
 from pawl._plans import RepairPlan
@@ -530,7 +531,9 @@ class AsyncExecution(Generic[T]):
     def _outcome(self, end: pb.Execution | pb.SessionEnded) -> T:
         if end.status != pb.Execution.COMPLETED:
             kind, message, data = error_details(end.output)
-            raise ExecutionFailed(self.id, status_name(end.status), end.reason, kind, data, message)
+            failure = ExecutionFailed(self.id, status_name(end.status), end.reason, kind, data, message)
+            failure.remaining_effects = remaining_effects(end.output)
+            raise failure
         try:
             value: T = self._result.decode(end.output)
         except PayloadError as error:

@@ -31,7 +31,7 @@ class UncertainCall:
     """A call whose effect a person should check.
 
     Attributes:
-        kind: UNKNOWN_OUTCOME, ASSUMED_RETRY or DIFFERENT_INPUT.
+        kind: UNKNOWN_OUTCOME, ASSUMED_RETRY, DIFFERENT_INPUT, REMAINING_EFFECT or UNDELIVERED.
         ref: The reference name of the call.
         name: The name of the step, task type or child.
         task_id: The call's task. It no longer exists after `continue_with` or a restart.
@@ -87,7 +87,7 @@ class ExecutionInfo:
     different_inputs: int = 0
     """The number of calls that joined an execution with another input."""
     uncertain_calls: tuple[UncertainCall, ...] = ()
-    """The newest 100 calls of those three kinds. It is empty in search results."""
+    """The newest 100 uncertain calls of all kinds. It is empty in search results."""
 
     @classmethod
     def _of(cls, x: execution_pb2.Execution) -> Self:

@@ -64,7 +64,8 @@ def changed_retry(record: Record) -> str:
 def refused_join(record: Record) -> str:
     """Returns the reason for a stall after the server has refused to join an execution."""
     return (
-        f"the key of the strict call {record.ref} belongs to an execution with another input; "
+        f"the key of the strict call {record.ref} belongs to an execution with another input, "
+        "or to the caller itself; "
         "use another key for this call only, or set "
         f'on_conflict="fail_if_running" to start a new execution, or strict=False to join that one ({record.reason})'
     )

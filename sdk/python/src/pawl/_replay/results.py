@@ -4,6 +4,7 @@ import hashlib
 from uuid import UUID
 
 from pawl._duration import Duration, to_millis
+from pawl._effects import remaining_effects
 from pawl._errors import CallError, Canceled, StepFailed, StepTimedOut, TimedOut
 from pawl._payload import digest, encode, error_details
 from pawl._replay.records import CALLBACK_ID, CANCELED, EFFECTS, MESSAGE_WAITS, REPLY, SLEEP, TIMED_OUT, Call, Record
@@ -23,6 +24,7 @@ def reply_call(wait: Record, text: str, rejects: bool = False) -> Call:
 def call_error(record: Record) -> CallError:
     error = _error_of(record)
     error._entry = record.entry
+    error.remaining_effects = remaining_effects(record.output)
     return error
 
 

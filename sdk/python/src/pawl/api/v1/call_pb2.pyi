@@ -20,25 +20,41 @@ class BranchLevel(_message.Message):
     def __init__(self, id: _Optional[int] = ..., opened_after: _Optional[int] = ..., item: _Optional[int] = ..., items: _Optional[int] = ..., started_after: _Optional[int] = ...) -> None: ...
 
 class UncertainCall(_message.Message):
-    __slots__ = ("kind", "ref", "name", "task_id", "idempotency_key")
+    __slots__ = ("kind", "ref", "name", "task_id", "idempotency_key", "outcome")
     class Kind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         KIND_UNSPECIFIED: _ClassVar[UncertainCall.Kind]
         UNKNOWN_OUTCOME: _ClassVar[UncertainCall.Kind]
         ASSUMED_RETRY: _ClassVar[UncertainCall.Kind]
         DIFFERENT_INPUT: _ClassVar[UncertainCall.Kind]
+        REMAINING_EFFECT: _ClassVar[UncertainCall.Kind]
+        UNDELIVERED: _ClassVar[UncertainCall.Kind]
     KIND_UNSPECIFIED: UncertainCall.Kind
     UNKNOWN_OUTCOME: UncertainCall.Kind
     ASSUMED_RETRY: UncertainCall.Kind
     DIFFERENT_INPUT: UncertainCall.Kind
+    REMAINING_EFFECT: UncertainCall.Kind
+    UNDELIVERED: UncertainCall.Kind
+    class Outcome(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        OUTCOME_UNSPECIFIED: _ClassVar[UncertainCall.Outcome]
+        COMPLETED: _ClassVar[UncertainCall.Outcome]
+        UNKNOWN: _ClassVar[UncertainCall.Outcome]
+        POSSIBLY_UNDONE: _ClassVar[UncertainCall.Outcome]
+    OUTCOME_UNSPECIFIED: UncertainCall.Outcome
+    COMPLETED: UncertainCall.Outcome
+    UNKNOWN: UncertainCall.Outcome
+    POSSIBLY_UNDONE: UncertainCall.Outcome
     KIND_FIELD_NUMBER: _ClassVar[int]
     REF_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
+    OUTCOME_FIELD_NUMBER: _ClassVar[int]
     kind: UncertainCall.Kind
     ref: str
     name: str
     task_id: str
     idempotency_key: str
-    def __init__(self, kind: _Optional[_Union[UncertainCall.Kind, str]] = ..., ref: _Optional[str] = ..., name: _Optional[str] = ..., task_id: _Optional[str] = ..., idempotency_key: _Optional[str] = ...) -> None: ...
+    outcome: UncertainCall.Outcome
+    def __init__(self, kind: _Optional[_Union[UncertainCall.Kind, str]] = ..., ref: _Optional[str] = ..., name: _Optional[str] = ..., task_id: _Optional[str] = ..., idempotency_key: _Optional[str] = ..., outcome: _Optional[_Union[UncertainCall.Outcome, str]] = ...) -> None: ...
