@@ -254,8 +254,8 @@ func TestSilentWorkerGetsNoWorkUntilItSendsSomething(t *testing.T) {
 		r.pass(7 * time.Second)
 		r.wantStatus(task, apiv1.Task_TIMED_OUT)
 		r.beat(testHeartbeat, true)
-		if retry := r.receive().Tasks[0]; retry.Retry != 1 {
-			r.t.Errorf("got %v, want the retry", retry)
+		if tasks := r.receive().Tasks; len(tasks) != 1 || tasks[0].Retry != 1 {
+			r.t.Errorf("got %v, want the retry", tasks)
 		}
 		r.wantFree(2)
 	})
