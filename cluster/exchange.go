@@ -315,6 +315,9 @@ const (
 	bitPlans   // the same holds for the plans of repairs
 )
 
+// mismatchShift places Result.Mismatch above the 16 bits of the group, because no flag bit is left. Older nodes ignore it.
+const mismatchShift = 16
+
 func writeResult(w *wire.Writer, o fsm.Outcome) {
 	res := &o.Result
 	var bits byte
@@ -344,7 +347,7 @@ func writeResult(w *wire.Writer, o fsm.Outcome) {
 	}
 	w.Byte(bits)
 	w.Byte(o.Position.Incarnation)
-	w.Uint(uint64(o.Position.Group))
+	w.Uint(uint64(o.Position.Group) | uint64(res.Mismatch)<<mismatchShift)
 	w.Uint(o.Position.Index)
 	w.Exec(res.Exec)
 	w.Task(res.Task)
@@ -415,11 +418,12 @@ func writeOptional[T any](w *wire.Writer, v *T) {
 }
 
 func readResult(r *wire.Reader) fsm.Outcome {
-	bits := r.Byte()
+	bits, incarnation, group := r.Byte(), r.Byte(), r.Uint()
 	o := fsm.Outcome{
-		Position: fsm.Position{Incarnation: r.Byte(), Group: uint16(r.Uint()), Index: r.Uint()},
+		Position: fsm.Position{Incarnation: incarnation, Group: uint16(group), Index: r.Uint()},
 		Result:   fsm.Result{Exec: r.Exec(), Task: r.Task(), Version: int32(r.Int()), Index: r.Uint()},
 	}
+	o.Result.Mismatch = fsm.BodyMismatch(group >> mismatchShift)
 	o.Result.Repeated, o.Result.Ignored = bits&bitRepeated != 0, bits&bitIgnored != 0
 	if bits&bitRejected != 0 {
 		o.Result.Rejection = readOptional[fsm.Rejection](r)

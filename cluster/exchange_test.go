@@ -47,7 +47,7 @@ func TestOutcomeCrossesNodesWhole(t *testing.T) {
 		Position: fsm.Position{Incarnation: 1, Group: 2, Index: 3},
 		Result: fsm.Result{
 			Exec: fsm.ExecID{Hi: 1, Lo: 2}, Task: fsm.TaskID{Exec: fsm.ExecID{Hi: 3, Lo: 4}, Serial: 5},
-			Version: -6, Repeated: true, Ignored: true, Index: 7,
+			Version: -6, Repeated: true, Ignored: true, Index: 7, Mismatch: fsm.MismatchRefused,
 			Notices: []fsm.LeaseNotice{{CancelRequested: true}, {Dropped: true}},
 			Advance: &fsm.Advanced{Entries: 12, Released: true, Receipts: []fsm.CallReceipt{{ID: 13}, {ID: 14, Lease: 15, ResponseMillis: 16, Key: "k"}}},
 			Items:   []fsm.BulkItem{{Exec: fsm.ExecID{Hi: 8, Lo: 9}, Plan: &fsm.RepairPlan{Digest: "item"}}, {Exec: fsm.ExecID{Hi: 10, Lo: 11}, Rejection: stale}},

@@ -29,6 +29,9 @@ type Outside struct {
 	LeftAt     Micros
 	Definition string
 	Status     Status
+
+	// Differs is the result of DiffersFromHolder.
+	Differs bool
 }
 
 // KeyEvidence returns the evidence that, as of the View, holder is the newest archived execution with a

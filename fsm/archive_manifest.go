@@ -65,7 +65,7 @@ type archivedCopy struct {
 
 func (s *State) copyOf(e *execution, index uint64) archivedCopy {
 	c := archivedCopy{exec: e.id, index: index, at: e.retainFrom, definition: s.planOf(e).Name, status: e.status}
-	if e.idempotencyKey != "" {
+	if e.holdsKey() {
 		c.keyTerm = KeyTerm(c.definition, e.indexedKey())
 	}
 	return c

@@ -18,7 +18,7 @@ func (l *Left) chunkedTerms(v View, e *execution) (list []uint64, tooMany bool) 
 		e.output = Data{}
 	}
 	terms.Add(executionSubject{v: v, e: e}, search.Executions)
-	if e.idempotencyKey != "" {
+	if e.holdsKey() {
 		terms.AddValue(search.StartKey, startKeyText(l.plans[0].Name, e.indexedKey()))
 	}
 	shared := sharedTerms{pages: &argumentReader{exec: e.id, load: stateOf(v).pages.Get}, masked: stateOf(v).maskedFields(e)}

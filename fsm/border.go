@@ -255,7 +255,9 @@ type Result struct {
 	Version  int32  // version of a definition that was registered; StartExecution: see StartWarning
 	Repeated bool   // the call had been answered before: Index is that of the first answer
 	Ignored  bool   // a late report that changed nothing, answered with success
-	Index    uint64 // index at which the answer became true
+	// Mismatch is set for a start, a signal or a callback that repeats a key with another body; see Refusal.
+	Mismatch BodyMismatch `json:",omitempty"`
+	Index    uint64       // index at which the answer became true
 	// Items answers each execution of a Bulk, in the order of its ids, and each item of an ExtendLeases
 	// that has several.
 	Items []BulkItem

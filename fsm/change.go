@@ -186,6 +186,7 @@ func fillRepairDefaults(s *State, c *change) {
 // replaceInput is the only function that replaces the input of an execution.
 func replaceInput(s *State, c *change) {
 	if len(c.input) > 0 || c.op == opContinue { // a function may continue without an input
+		s.noteSentInput(c.e)
 		s.noteFirstInput(c)
 		c.e.input = raw(c.input)
 	}

@@ -56,6 +56,7 @@ func (s *State) startChild(r *run, t *task, n *def.Node) {
 		domains: args.domains, createdBy: r.e.createdBy, depth: r.e.depth + 1, idempotencyKey: args.key,
 		begun: r.e.begun, turn: r.e.turn, startedBy: r.e.startedBy, undoes: s.isUndoWork(r.e, t),
 	}
+	s.pinReusableKey(x, args.strategy)
 	s.setRequestContext(x, r.e.requestContext())
 	s.setStartOptions(x, p, s.remainingDelay(r.e, t))
 	if why := s.refusedByQuota(p, x); why != "" {

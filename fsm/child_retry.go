@@ -48,8 +48,11 @@ func (s *State) mayHaveUndone(c *execution) bool {
 }
 
 // replaceable reports whether a child cannot be resumed, and has left no effect that a new child would repeat
-// without confirmation.
+// without confirmation. A child with a released key is replaced too, because another execution may have that key now.
 func (s *State) replaceable(c *execution) bool {
+	if c.hasReleasedKey() {
+		return true
+	}
 	return c.status.Terminal() && c.status != Completed && s.mayHaveUndone(c) && (c.linked().repairApproved || !s.leftEffects(c))
 }
 

@@ -93,6 +93,7 @@ func (s *State) beginMethod(r *run) {
 func (s *State) failMethod(r *run, errorType, message string) {
 	failure := methodFailure(errorType, message)
 	output := raw(failure.output)
+	s.noteRefusal(r.e.id)
 	s.end(r, Failed, failure.reason, ending{output: &output, fixed: true})
 }
 

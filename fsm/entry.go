@@ -119,6 +119,7 @@ func (c *Command) fields(f *store.Codec) {
 	store.Num(f, 14, &c.Outside.Status)
 	c.Stamp.fields(f)
 	store.Optional(f, 21, &c.Caller, (*SpanContext).fields)
+	f.Flag(150, &c.Outside.Differs)
 }
 
 // kindField tells the kind of the body, and makes one of it.

@@ -213,6 +213,7 @@ type RegisterFunction struct {
 	Entity   string // the entity type, if the function is a method
 	Requests []RequestDeclaration
 	Tool     *ToolDeclaration // nil leaves the declaration unchanged
+	Strict   bool
 }
 
 // maxFunctionName leaves space for the version in the name of the function's queue.
@@ -225,6 +226,7 @@ func (c *RegisterFunction) fields(f *store.Codec) {
 	store.List(f, 50, &c.Requests, (*RequestDeclaration).fields)
 	store.Str(f, 60, &c.Entity)
 	store.Optional(f, 90, &c.Tool, (*ToolDeclaration).fields)
+	f.Flag(150, &c.Strict)
 }
 
 func (c *RegisterFunction) validate() *Rejection {
@@ -243,6 +245,7 @@ func (c *RegisterFunction) do(machine Machine) (Result, *Rejection) {
 	if rej != nil {
 		return Result{}, rej
 	}
+	s.registerStrictness(c)
 	if rej := s.registerRequests(c); rej != nil {
 		return res, rej
 	}

@@ -51,6 +51,8 @@ type AdvanceFunction struct {
 	// Rules and Strict are the options of the function's code.
 	Rules  FunctionRules
 	Strict bool
+	// InputRejected means, with ThenFail, that the function's body has not run because its input does not fit.
+	InputRejected bool
 }
 
 // StepResult is the successful result of a step, with the step's own lease.
@@ -141,6 +143,7 @@ func (c *AdvanceFunction) fields(f *store.Codec) {
 	f.Flag(44, &c.DeleteEntity)
 	store.Num(f, 45, &c.Rules)
 	f.Flag(46, &c.Strict)
+	f.Flag(150, &c.InputRejected)
 }
 
 func (x *StepResult) fields(f *store.Codec) {
@@ -350,6 +353,9 @@ func (s *State) afterAdvance(e *execution, c *AdvanceFunction) (released bool, r
 	case ThenFail:
 		end.status, end.reason = TaskStatusFailedTerminal, c.Reason
 		s.noteUnhandled(e, c)
+		if c.InputRejected && !s.needsReplay(e) {
+			s.noteRefusal(e.id)
+		}
 	case ThenCanceled:
 		end.status, end.reason = TaskStatusCanceled, cancelText(e.function.cancelReason)
 	}

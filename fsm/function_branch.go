@@ -54,7 +54,7 @@ func (c *Call) validateBranch() *Rejection {
 
 // HasAnnotations reports whether the report has fields that an SDK sends without checking for the State version Repairs.
 func (c *AdvanceFunction) HasAnnotations() bool {
-	return c.Rules != RulesUnspecified || slices.ContainsFunc(c.Calls, Call.hasAnnotations)
+	return c.Rules != RulesUnspecified || c.InputRejected || slices.ContainsFunc(c.Calls, Call.hasAnnotations)
 }
 
 func (c Call) hasAnnotations() bool {
@@ -64,7 +64,7 @@ func (c Call) hasAnnotations() bool {
 
 // OmitAnnotations removes those fields, so that older nodes can read the report. Its calls then have unknown branches.
 func (c *AdvanceFunction) OmitAnnotations() {
-	c.Rules = RulesUnspecified
+	c.Rules, c.InputRejected = RulesUnspecified, false
 	for i := range c.Calls {
 		c.Calls[i].Branch, c.Calls[i].Strict = Branch{}, false
 	}

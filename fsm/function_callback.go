@@ -85,6 +85,18 @@ func (c *IssueCallback) do(machine Machine) (Result, *Rejection) {
 	return res, nil
 }
 
+// CallbackToken returns the 16 secret bytes of the URL that c asks for. All attempts of all steps get the same token, so
+// a retry sends the same request to its provider. It returns nil if State has no secret or no such callback.
+func (v View) CallbackToken(c *IssueCallback) []byte {
+	s := stateOf(v)
+	if e, found := s.find(c.Task.Exec); found && s.valueSecret != "" {
+		if t, ok := s.callbackNamed(e, c.Ref); ok {
+			return WorkID{}.derive(0, join("callback token", s.valueSecret, s.callOf(t).id.String(), c.Handle)).Bytes()
+		}
+	}
+	return nil
+}
+
 // callbackNamed returns the newest attempt of the callback with a reference name.
 func (s *State) callbackNamed(e *execution, ref string) (*task, bool) {
 	t, ok := s.latestOf(e, ref)
@@ -92,7 +104,7 @@ func (s *State) callbackNamed(e *execution, ref string) (*task, bool) {
 }
 
 // CompleteCallback gives an open callback its body. The token is the sender's only credential. The command is rejected
-// with Conflict unless the callback's state is CallbackOpen.
+// with Conflict unless the callback is open, or is completed with another body. The latter sets Result.Mismatch.
 type CompleteCallback struct {
 	Task      TaskID // as returned by IssueCallback
 	TokenHash string
@@ -125,11 +137,23 @@ func (c *CompleteCallback) do(machine Machine) (Result, *Rejection) {
 	if !s.since(Interaction) {
 		return Result{}, featureInteraction.Unavailable()
 	}
+	if _, found := s.find(c.Task.Exec); !found && s.since(repeatsCompareBodies) { // the node then loads it from the archive
+		return Result{}, noExecution(c.Task.Exec)
+	}
 	t, ok := s.callbackWithToken(c)
 	if !ok {
 		return Result{}, reject(Conflict, "no callback has this token")
 	}
+	if e := s.execOf(t); s.since(repeatsCompareBodies) && s.callbackState(t) == CallbackCompleted && !t.hasCallbackBody(c.Body) {
+		s.spend((len(c.Body) + t.output.size()) / payloadUnit)
+		repeat := UncertainCall{ID: c.Task.Serial, Ref: t.ref, Name: s.callOf(t).call.name}
+		return Result{Exec: e.id, Ignored: true, Mismatch: s.noteMismatch(e, repeat, s.hasStrictReceiver(e))}, nil
+	}
 	return s.completeCallback(t, c.Body)
+}
+
+func (t *task) hasCallbackBody(body []byte) bool {
+	return t.output.size() > 0 && (bytes.Equal(t.output.bytes(), body) || comparableInput(t.output) == comparableInput(raw(body)))
 }
 
 // callbackWithToken returns the newest attempt of the callback that c names, if the token is valid.
@@ -189,6 +213,10 @@ type CallbackInfo struct {
 	State CallbackState
 	// HasBody means that the callback holds this body.
 	HasBody bool
+	// Strict means that the function is strict.
+	Strict bool
+	// ListsRepeat means that a CompleteCallback would add this body to the execution's list of repeats.
+	ListsRepeat bool
 	// Problem is the reason for which a worker has recently rejected this body, or "".
 	Problem string
 }
@@ -201,7 +229,10 @@ func (v View) Callback(c *CompleteCallback) CallbackInfo {
 		return CallbackInfo{}
 	}
 	body := raw(kept(c.Body)).bytes()
-	info, hash := CallbackInfo{State: s.callbackState(t), HasBody: bytes.Equal(t.output.given(), body)}, store.HashPayload(body)
+	e, hash := s.execOf(t), store.HashPayload(body)
+	info := CallbackInfo{State: s.callbackState(t), HasBody: t.hasCallbackBody(body), Strict: s.hasStrictReceiver(e)}
+	info.ListsRepeat = s.since(repeatsCompareBodies) && info.State == CallbackCompleted && !info.HasBody &&
+		!slices.ContainsFunc(e.uncertainCalls().Newest, func(x UncertainCall) bool { return x.ID == c.Task.Serial && x.Exec.IsZero() })
 	for _, x := range s.callOf(t).call.reception.rejections {
 		if x.hash == hash {
 			info.Problem = x.reason
@@ -224,6 +255,9 @@ func (s *State) dropCallback(r *run, t *task) *task {
 	}
 	s.changeReception(t, func(x *reception) { x.dropped, x.droppedAt = true, r.e.function.entries })
 	if t.status == TaskStatusCompleted {
+		if s.since(uncertainCallsAreListed) {
+			s.listUncertain(r.e, s.uncertainCall(t, UnreadCallback))
+		}
 		t = s.tasks.Mut(t)
 		t.status, t.reason, t.entry = TaskStatusCanceled, droppedReason, 0
 		s.bad.Put(t.id, none{})
@@ -249,6 +283,7 @@ func (s *State) reopenCallback(r *run, t *task) bool {
 		return false
 	}
 	s.changeReception(t, func(x *reception) { x.dropped, x.droppedAt = false, 0 })
+	s.unlistUncertain(r.e, s.uncertainCall(t, UnreadCallback).sameCall)
 	s.attemptAgain(r, t)
 	if t.output.size() > 0 { // its sender has received an acknowledgement, and will not send it again
 		s.completeInline(r, s.taskAt(r.e, r.e.nextSerial-1), t.output.given())

@@ -56,7 +56,7 @@ func TestCallbackTokensNeedTheHandleAndALease(t *testing.T) {
 	wantRejected(t, c.do(&CompleteCallback{Task: c.post.Task, TokenHash: "x"}), Conflict, "no callback")
 	policyRig{c.twin}.wantWhy(c.id, WhyCallbackURL, "100 URLs were issued")
 	c.signal("callback", `{"manual":1}`)
-	wantRejected(t, c.do(c.post), Conflict, "is not waiting")
+	c.wantBodyMismatch(c.post, MismatchIgnored)
 	wantRejected(t, c.do(&Signal{Exec: c.id, Ref: "callback"}), Conflict, "is not waiting")
 	c.wantCalls(`callback completed 2 {"manual":1}`, "submit completed 1")
 }

@@ -97,7 +97,7 @@ func (e *execution) unclaimedRun() bool {
 // mustBeReplaced reports whether a child has started to undo its steps. A retry of its parent then starts a new child.
 func (s *State) mustBeReplaced(child *execution) bool {
 	return child.compensating() || child.compensated() || s.isMethod(child) && child.status.Terminal() && child.status != Completed ||
-		child.canceling() && child.status != Completed && s.since(orphanedFunctionsAreCanceled)
+		child.canceling() && child.status != Completed && s.since(orphanedFunctionsAreCanceled) || child.hasReleasedKey()
 }
 
 // cancelReason returns the reason that a canceling execution gives to its tasks and children.

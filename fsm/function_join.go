@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"bytes"
+
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/store"
@@ -58,11 +60,19 @@ func (s *State) checkJoin(e *execution, t *task, holder *execution, input []byte
 	return "", ""
 }
 
-// startedWith reports whether a start with this input would have given e the input of its first round.
+// startedWith is hasFirstInput for a command, whose work budget it spends.
 func (s *State) startedWith(e *execution, input []byte) bool {
 	s.spend((len(input) + e.input.size()) / payloadUnit)
+	return s.hasFirstInput(e, input)
+}
+
+// hasFirstInput reports whether a start with this input would have given e the input of its first round.
+func (s *State) hasFirstInput(e *execution, input []byte) bool {
 	first := e.linked().firstInput
 	if first == 0 {
+		if len(input) == e.input.size() && bytes.Equal(input, e.input.bytes()) {
+			return true
+		}
 		first = comparableInput(e.input)
 	}
 	given := raw(input)
@@ -87,9 +97,10 @@ func (s *State) noteFirstInput(c *change) {
 }
 
 // comparableInput returns a hash that is never 0, and that ignores formatting and the order of members. It also ignores
-// the values of secrets, because their ciphertexts differ between reports.
+// the values of secrets, because their ciphertexts differ between reports, and the type hints that only Python sends.
 func comparableInput(input Data) uint64 {
-	return store.HashPayload(trimFractions(expr.AppendAlike(nil, expr.HideEncrypted(input.bytes())))) | 1
+	text := expr.SetKey(expr.HideEncrypted(input.bytes()), "pawl.types", []byte("null"))
+	return store.HashPayload(trimFractions(expr.AppendAlike(nil, text))) | 1
 }
 
 // trimFractions removes the trailing zeros of the fractions in a JSON object, in place. Python writes 5.0 where Go writes 5.

@@ -123,6 +123,9 @@ func TestKeysOfMethodsAndRequestsAreScopedOnEveryPath(t *testing.T) {
 		start := func(scope, key string) ExecID {
 			return f.propose(f.past, &StartExecution{Name: name, Key: key, Strategy: ReturnExisting, Input: []byte(input(scope))}).Exec
 		}
+		for _, target := range []string{"a", "b", "ak"} { // A request without a target would release its key.
+			f.must(&StartExecution{Name: "cart", Key: target})
+		}
 		a, b, ambiguous := start("a", "kk"), start("b", "kk"), start("ak", "k")
 		if a == b || a == ambiguous || f.execution(a).Key != "kk" {
 			t.Fatalf("%s: got %s, %s and %s, and the key %q", name, a, b, ambiguous, f.execution(a).Key)

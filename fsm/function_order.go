@@ -95,7 +95,7 @@ func (s *State) executionTarget(definition, key, id string) uint64 {
 	}
 	parsed, _ := ParseExecID(id)
 	if e, ok := s.find(parsed); ok && e.idempotencyKey != "" {
-		return targetHash(s.planOf(e).Name, e.indexedKey())
+		return targetHash(s.planOf(e).Name, e.keyInScope())
 	}
 	return targetHash("", parsed.String())
 }

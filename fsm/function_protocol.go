@@ -61,6 +61,9 @@ func (c Call) usesInteraction() bool {
 }
 
 func (c *RegisterFunction) feature() *Feature {
+	if c.Strict {
+		return featureRepairs
+	}
 	if c.declaresTools() {
 		return featureTools
 	}

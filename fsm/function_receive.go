@@ -157,6 +157,7 @@ func (s *State) answerRequests(e *execution, c *AdvanceFunction) *Rejection {
 		case !ok || !e.isCall(t) || !s.awaitsVerdict(t, c.Known) || slices.Contains(c.Drops, n.Ref):
 		case n.Kind == NoteAccepted:
 			s.changeReception(t, func(x *reception) { x.accepted = true })
+			s.pinKey(s.callOf(t).call.reception.request.Exec)
 		default:
 			if p, pending := s.pendingRequests.Get(messageKey(e.id, s.callOf(t).call.signal)); pending {
 				s.failRequest(p.task, requestError{typ: requestBad, message: cut(n.Reason)})

@@ -272,6 +272,7 @@ func (s *State) findOrStartTarget(id TaskID, in *requestInput) (ExecID, *request
 		} else if rej != nil {
 			return ExecID{}, &requestError{typ: requestNotRunning, message: rej.Message}
 		}
+		s.pinKey(id.Exec) // A repeat must not start the function a second time.
 		target, ok = s.addressedExecution(p, in)
 	}
 	if !ok || target.status.Terminal() {

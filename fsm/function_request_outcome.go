@@ -32,6 +32,9 @@ func readText(read bool) string {
 }
 
 func (s *State) failRequest(id TaskID, x requestError) {
+	if !x.read {
+		s.noteRefusal(id.Exec)
+	}
 	s.finishRequest(id, x.output(), x.reason(), x.read)
 }
 

@@ -47,10 +47,13 @@ func (s *State) unservedVersion(id ExecID) int32 {
 	return s.planOf(e).Version
 }
 
-// StartWarning returns the warning for the result of a start whose version has no worker. It returns "" for other
-// results and commands.
+// StartWarning returns the warning for the result of a start whose version has no worker, or whose input was ignored.
+// It returns "" for other results and commands.
 func StartWarning(b Body, res Result) string {
 	c, ok := b.(*StartExecution)
+	if ok && res.Mismatch == MismatchIgnored {
+		return join("this input was ignored, because execution ", res.Exec.String(), " has the same key and another input")
+	}
 	if !ok || res.Version == 0 {
 		return ""
 	}

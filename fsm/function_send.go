@@ -86,6 +86,10 @@ func (s *State) sendSignal(t *task) {
 		return
 	}
 	s.spend(len(c.Output) / payloadUnit)
+	if res, _ := s.repeatSignal(c); res.Mismatch == MismatchRefused {
+		s.acted(t.id, nil, s.tasks.Mut(t).setCallError(callAlreadyExists, res.Refusal().Message))
+		return
+	}
 	rej, fault := s.sendOrStage(t, c, deliver)
 	switch t, _ = s.tasks.Get(t.id); {
 	case fault:
@@ -108,15 +112,22 @@ func (s *State) sendSignal(t *task) {
 func (s *State) signalOfCall(t *task) (c *Signal, deliver func() *Rejection) {
 	call, q := &s.callOf(t).call, request{in: t.input.bytes()}
 	c = &Signal{Exec: s.receiverOf(q.in), Ref: call.name, Key: call.options().key, Output: q.object("payload")}
-	return c, func() *Rejection { return s.deliverSent(c, call.options(), &q) }
+	return c, func() *Rejection {
+		res, duplicate := s.repeatSignal(c)
+		if !duplicate {
+			return s.deliverSent(c, call.options(), &q)
+		}
+		if res.Mismatch != 0 {
+			s.markUncertain(s.executions.Mut(s.execOf(t)), t, DifferentInput)
+		}
+		return nil
+	}
 }
 
 func (s *State) deliverSent(c *Signal, o callOptions, q *request) *Rejection {
 	e, found := s.find(c.Exec)
 	definition := q.text("definition")
 	switch {
-	case s.isDuplicateSignal(c):
-		return nil
 	case !found, e.status.Terminal(), definition != "" && definition != s.planOf(e).Name, o.restricted && (e.function == nil || s.planOf(e).Name != o.receiver):
 		if id := q.text("id"); id != "" {
 			return notFound("execution ", quote(cut(id)), " is not running")

@@ -22,6 +22,9 @@ const (
 	UnknownOutcome Uncertainty = 1 + iota // it was dispatched, and the function received neither its result nor its terminal error
 	AssumedRetry                          // it has no key, and got the idempotency key of an earlier, equal call
 	DifferentInput                        // it has joined an execution with the same key and another input
+	IgnoredRepeat                         // a sender has repeated a message to this execution with another body
+	RefusedRepeat                         // as IgnoredRepeat, but the sender got an error
+	UnreadCallback                        // the function has dropped a callback that had a body
 )
 
 // These values of Uncertainty have no flag in the call.
@@ -33,7 +36,7 @@ const (
 // UncertainCall is a call whose effect a person should check.
 type UncertainCall struct {
 	Kind      Uncertainty
-	ID        uint32 // the serial of the first attempt
+	ID        uint32 // the serial of the first attempt, or 0 for a repeated start or signal
 	Ref, Name string
 	Key       string // the idempotency key of a step, or the key of a child
 	// Exec and Outcome are set for a RemainingEffect. Exec is the method that made the call.
@@ -76,6 +79,8 @@ func (u *UncertainCalls) counter(kind Uncertainty) *uint32 {
 	switch kind {
 	case UnknownOutcome:
 		return &u.UnknownOutcomes
+	case UnreadCallback: // it is only listed
+		return new(uint32)
 	case AssumedRetry:
 		return &u.AssumedRetries
 	case RemainingEffect:
@@ -150,7 +155,7 @@ func (s *State) clearUnknownOutcome(e *execution, f *fragment) {
 
 func (s *State) storeUncertain(e *execution, u UncertainCalls) {
 	s.link(e, func(l *links) {
-		if l.uncertain = &u; u.UnknownOutcomes+u.AssumedRetries+u.DifferentInputs+u.RemainingEffects+u.UndeliveredCalls == 0 {
+		if l.uncertain = &u; u.UnknownOutcomes+u.AssumedRetries+u.DifferentInputs+u.RemainingEffects+u.UndeliveredCalls == 0 && len(u.Newest) == 0 {
 			l.uncertain = nil
 		}
 	})

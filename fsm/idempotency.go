@@ -12,6 +12,7 @@ import (
 //     started execution that has it, in State or in the archive.
 //   - A start asks holderOf, and applies its strategy to the holder.
 //   - A finished execution cannot run again while another execution with its key runs.
+//   - A refused execution no longer has its key; see idempotency_release.go.
 //
 // Several executions have one key only after FAIL_ON_RUNNING or a retried SUB_WORKFLOW task. The table
 // keys has one of those in State, a running one if there is any, and sharedKeys has the others.
@@ -47,7 +48,7 @@ func sharedKeyFields(f *store.Codec, k *sharedKey, _ *none) {
 }
 
 func (s *State) keyOf(e *execution) startKey {
-	return startKey{name: s.planOf(e).Name, key: e.indexedKey()}
+	return startKey{name: s.planOf(e).Name, key: e.keyInScope()}
 }
 
 // holderOf returns the holder of a key, zero if the key is free. The rejection is Unsearched: the
@@ -95,7 +96,7 @@ func (s *State) newestSharing(key startKey) (ExecID, bool) {
 
 // indexKey lets an execution in State be found by its key. The caller may change e.
 func (s *State) indexKey(e *execution) {
-	if e.idempotencyKey == "" {
+	if !e.holdsKey() {
 		return
 	}
 	key := s.keyOf(e)
@@ -116,7 +117,7 @@ func (s *State) indexKey(e *execution) {
 
 // unindexKey is the reverse of indexKey.
 func (s *State) unindexKey(e *execution) {
-	if e.idempotencyKey == "" {
+	if !e.holdsKey() {
 		return
 	}
 	key := s.keyOf(e)
@@ -136,6 +137,9 @@ func (s *State) keyConflict(e *execution) *Rejection {
 	if e.idempotencyKey == "" || !s.since(oneKeyRule) {
 		return nil
 	}
+	if e.hasReleasedKey() {
+		return s.releasedKeyConflict(e)
+	}
 	id, _ := s.keys.Get(s.keyOf(e))
 	if other, ok := s.find(id); !ok || id == e.id || other.status.Terminal() {
 		return nil
@@ -149,6 +153,9 @@ func (s *State) keyConflict(e *execution) *Rejection {
 // KeyEvidence. It returns false if the outcome of the command does not depend on the archive.
 func (v View) KeyToLookUp(b Body) (StartKey, bool) {
 	s := stateOf(v)
+	if key, ok := s.releasedKeyOf(b); ok {
+		return StartKey{Definition: key.name, Key: key.key}, s.lastLeft != 0
+	}
 	start, _ := b.(*StartExecution)
 	if run, ok := b.(*RunSchedule); ok && s.since(oneKeyRule) {
 		if x, found := s.schedules.Get(run.Name); found {

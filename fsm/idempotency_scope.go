@@ -38,8 +38,18 @@ func scopedKey(scope, key string) string {
 	return join("\x00", itoa(int64(len(scope))), ":", scope, key)
 }
 
-// indexedKey returns the scoped idempotency key of an execution, or "".
-func (e *execution) indexedKey() string { return scopedKey(e.options().keyScope, e.idempotencyKey) }
+// keyInScope returns the scoped idempotency key of an execution, or "".
+func (e *execution) keyInScope() string { return scopedKey(e.options().keyScope, e.idempotencyKey) }
+
+func (e *execution) holdsKey() bool { return e.idempotencyKey != "" && !e.hasReleasedKey() }
+
+// indexedKey is keyInScope, but returns "" for a released key.
+func (e *execution) indexedKey() string {
+	if !e.holdsKey() {
+		return ""
+	}
+	return e.keyInScope()
+}
 
 // startKeyFor returns the scoped key for a start of a plan.
 func (s *State) startKeyFor(p *def.Plan, key string, input []byte) startKey {
@@ -92,6 +102,16 @@ func (v View) FindByKey(definition, key, scope string, past Past) (ExecID, error
 		return ExecID{}, notFound("no execution of ", quote(definition), " has the key ", quote(key))
 	}
 	return holder, nil
+}
+
+// KeyIsUsed reports whether an execution in State or in past, which may be nil, has the key of a start.
+func (v View) KeyIsUsed(c *StartExecution, past Past) (bool, error) {
+	key := stateOf(v).startKeyOf(c)
+	if holder, certain := stateOf(v).holderInState(key, ReturnExisting); certain || !holder.IsZero() || past == nil {
+		return !holder.IsZero(), nil
+	}
+	holder, err := NewestArchived(past, StartKey{Definition: key.name, Key: key.key})
+	return !holder.IsZero(), err
 }
 
 // NewestArchived returns the newest archived execution with a key, or the zero id.

@@ -133,6 +133,7 @@ func (x *answerRest) fields(f *store.Codec) {
 	store.Num(f, 6, &x.version)
 	f.Flag(7, &x.ignored)
 	f.Bytes(8, &x.refused)
+	store.Num(f, 150, &x.mismatch)
 }
 
 func compareRequestAge(a, b requestAge) int { return cmp.Compare(a.n, b.n) }

@@ -78,6 +78,7 @@ var lifecycleTable = [opCount][]lifecycleRule{
 		{featLimits, updateExecution((*State).unparkToCompensate)},
 		{featFunctions | featCompensations, update(stopBeforeEnd)},
 		{featLimits | featDelays, update(storeOutcome)},
+		{featKeys, updateExecution((*State).releaseRefusedKey)},
 		{featEntities, updateExecution((*State).endMethod)},
 		{featCompensations, updateExecution((*State).settleUndoRow)},
 		{featFunctions, updateExecution((*State).releaseCaller)},

@@ -10,6 +10,7 @@ type links struct {
 	startLinks
 	failureLinks
 	roundLinks
+	keyLinks
 
 	// usedModel means that this execution, or a descendant whose result it has received, has called a model.
 	usedModel bool
@@ -77,6 +78,7 @@ func (l *links) fields(f *store.Codec) {
 	f.Flag(106, &l.repairApproved)
 	store.Optional(f, 120, &l.uncertain, (*UncertainCalls).fields)
 	store.Num(f, 121, &l.firstInput)
+	l.keyLinks.fields(f)
 }
 
 // linked returns a copy of the links of an execution.

@@ -38,7 +38,7 @@ func (p *repairPlanner) resume(e *execution, t *task, mode revivalMode) {
 		p.Note("an earlier retry has replaced a child or a method that had left effects, and this retry can repeat those that its replacement has not reached " +
 			"(see the earlier attempts of the call)")
 	}
-	if found && !resumable && c.parent != owner.id && c.status.Terminal() && c.status != Completed {
+	if found && !resumable && c.parent != owner.id && c.status.Terminal() && c.status != Completed && !c.hasReleasedKey() {
 		advice := "first repair that execution, or retry the call that has started it"
 		if s.isMethod(c) {
 			advice = "retry the call that has started it, or finish the work yourself and rerun from this call with `--result`"

@@ -23,10 +23,11 @@ type answer struct {
 }
 
 type answerRest struct {
-	task    TaskID
-	version int32
-	ignored bool
-	refused []byte // Bulk: the executions that were refused, and why; a repair: its repairReceipt
+	task     TaskID
+	version  int32
+	ignored  bool
+	mismatch BodyMismatch
+	refused  []byte // Bulk: the executions that were refused, and why; a repair: its repairReceipt
 }
 
 func (a *answer) more() (x answerRest) {
@@ -43,7 +44,7 @@ func (a *answer) setMore(x answerRest) {
 	if x.task.Exec == a.exec && x.task.Serial != 0 {
 		a.serial, x.task = x.task.Serial, TaskID{}
 	}
-	if !x.task.IsZero() || x.version != 0 || x.ignored || len(x.refused) > 0 {
+	if !x.task.IsZero() || x.version != 0 || x.ignored || x.mismatch != 0 || len(x.refused) > 0 {
 		own := x
 		a.rest = &own
 	}
@@ -102,7 +103,7 @@ func (s *State) repeated(c *Command) (Result, *Rejection, bool) {
 	}
 	x := a.more()
 	return Result{Exec: a.exec, Task: x.task, Version: x.version, Ignored: x.ignored, Index: a.index, Repeated: true,
-		Items: itemsOf(c.Body, x.refused), Plan: plan}, nil, true
+		Items: itemsOf(c.Body, x.refused), Plan: plan, Mismatch: x.mismatch}, nil, true
 }
 
 func (s *State) remember(c *Command, res Result) {
@@ -117,7 +118,7 @@ func (s *State) remember(c *Command, res Result) {
 		index = s.index
 	}
 	a := answer{content: s.contentOf(c), index: index, exec: res.Exec}
-	a.setMore(answerRest{task: res.Task, version: res.Version, ignored: res.Ignored, refused: s.answerDetails(c.Body, res)})
+	a.setMore(answerRest{task: res.Task, version: res.Version, ignored: res.Ignored, mismatch: res.Mismatch, refused: s.answerDetails(c.Body, res)})
 	s.nextRequest++
 	if !s.since(Version6) {
 		s.requests.Put(c.RequestID, a)

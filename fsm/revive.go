@@ -92,7 +92,7 @@ func (s *State) revive(e *execution, mode revivalMode, phase revivalPhase) *exec
 	s.countChild(e)
 	s.countUnresolved(e)
 	if e.retainFrom = 0; s.since(oneKeyRule) && s.keyConflict(e) == nil {
-		s.indexKey(e)
+		s.reclaimKey(e)
 	}
 	e.updated, e.endTime, e.endIndex = s.now, 0, 0
 	e.reason, e.failedTask, e.output, e.ended, e.before = "", 0, Data{}, false, 0

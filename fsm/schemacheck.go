@@ -339,10 +339,11 @@ func (c *AnswerSchemaCheck) do(machine Machine) (Result, *Rejection) {
 	switch {
 	case c.Proof.Fault != "":
 		how := ending{output: &q.payload, fixed: true}
+		r := s.enter(e)
 		if !q.output {
 			how.output = &Data{}
+			s.noteRefusal(e.id)
 		}
-		r := s.enter(e)
 		s.end(r, Failed, c.Proof.Fault, how)
 		s.leave(r)
 	case q.output:

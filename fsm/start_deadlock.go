@@ -81,6 +81,9 @@ func (s *State) breakDeadlock(k limitKey) {
 	case s.lenderOf(e) != e.linked().permit.lender: // it can borrow from another ancestor
 		s.requeue(e)
 	default:
+		if e.parkedTask == 1 { // it has had no other task
+			s.noteRefusal(e.id)
+		}
 		r := s.enter(e)
 		s.end(r, Failed, deadlockReason(cycle), ending{})
 		s.leave(r)

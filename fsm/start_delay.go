@@ -54,6 +54,7 @@ func (s *State) endStartDelay(e *execution) {
 	p, _ := s.plans.Get(e.plan)
 	if why := s.refusedByQuota(p, e); why != "" {
 		r, output := s.enter(e), callErrorOutput(callExhausted, why)
+		s.noteRefusal(e.id)
 		s.end(r, Failed, join(callExhausted, ": ", why), ending{output: &output, fixed: true})
 		s.leave(r)
 		return

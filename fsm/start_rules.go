@@ -35,10 +35,13 @@ func resolveStartKey(s *State, c *change) *Rejection {
 	if rej != nil || old.IsZero() {
 		return rej
 	}
-	if rej := s.claimStagedKey(x, old); rej != nil {
-		return rej
-	}
 	res, rej, reusable := s.existing(req, x.compiled, old)
+	if res.Repeated && x.proven {
+		res.Mismatch, rej = s.compareRepeatedStart(req, old)
+	}
+	if res.Mismatch != MismatchRefused { // A refusal is not rolled back, so it must not begin a staged execution.
+		rej = first(s.claimStagedKey(x, old), rej)
+	}
 	c.result, c.done = res, !reusable
 	return rej
 }
@@ -86,6 +89,7 @@ func checkStartProof(s *State, c *change) *Rejection {
 func setStartContext(s *State, c *change) {
 	s.identify(c.e, c.start.work)
 	s.identifyByKey(c.e, c.start.compiled.Name, c.start.request.Strategy, c.start.caller)
+	s.pinReusableKey(c.e, c.start.request.Strategy)
 	s.setRequestContext(c.e, c.start.request.Context)
 	s.setToolCall(c.e, c.start.request.Tool)
 }

@@ -353,6 +353,7 @@ type definition struct {
 	plan             planID
 	created, updated Millis
 	tool             *ToolDeclaration // never changed in place
+	strict           bool             // as in the most recent RegisterFunction
 }
 
 func (d *definition) Key() definitionKey { return definitionKey{name: d.name, version: d.version} }
@@ -363,6 +364,7 @@ func (d *definition) Fields(f *store.Codec) {
 	store.Signed(f, 4, &d.created)
 	store.Signed(f, 5, &d.updated)
 	store.Optional(f, 90, &d.tool, (*ToolDeclaration).fields)
+	f.Flag(150, &d.strict)
 }
 
 // taskType is a registered task type.

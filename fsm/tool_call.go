@@ -6,7 +6,7 @@ import "github.com/pawlhq/pawl/fsm/store"
 type ToolCall struct {
 	// Token is the random part of the task id. It grants nothing without the caller's credential.
 	Token string
-	// Caller and Arguments are digests. A repeated call must match both.
+	// Caller and Arguments are digests. A repeated call must match Caller, and either Arguments or View.SentWith.
 	Caller, Arguments string
 }
 

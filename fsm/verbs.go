@@ -189,7 +189,7 @@ type Signal struct {
 	Status TaskStatus // 0 or Completed, Failed, FailedTerminal
 	Output []byte
 	Reason string
-	// Key deduplicates the signals with one Ref. A duplicate changes nothing, and sets Result.Ignored.
+	// Key deduplicates the signals with one Ref. A duplicate is not delivered, and sets Result.Ignored.
 	Key string
 }
 
@@ -227,11 +227,11 @@ func (c *Signal) validate() *Rejection {
 
 func (c *Signal) do(machine Machine) (Result, *Rejection) {
 	s := machine.(*State)
-	switch {
-	case c.Key != "" && !s.since(Interaction):
+	if c.Key != "" && !s.since(Interaction) {
 		return Result{}, featureInteraction.Unavailable()
-	case s.isDuplicateSignal(c):
-		return Result{Exec: c.Exec, Ignored: true}, nil
+	}
+	if res, duplicate := s.repeatSignal(c); duplicate {
+		return res, nil
 	}
 	return s.acceptSignal(c, true)
 }

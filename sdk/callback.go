@@ -5,11 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"sync"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk/internal/replay"
+	"github.com/pawlhq/pawl/sdk/internal/schema"
 )
 
 // localCallbackURL is the URL of all callbacks under WithLocalAttempt. Its host is reserved, and never resolves.
@@ -23,7 +25,8 @@ type Callback[T any] struct {
 }
 
 // NewCallback opens a callback, whose result is the body of the first POST that fits T. Any other body gets the status
-// 400, and the URL stays valid. With T = struct{}, the body is ignored.
+// 400, and the URL stays valid. With T = struct{}, the body is ignored. In a strict function, the body must have every
+// field of T that is not a pointer and has neither omitempty nor omitzero.
 //
 // Get returns ErrTimedOut after a Timeout or Deadline, and ErrCanceled if the execution is canceled. By default, there
 // is no timeout. The URL expires with the timeout, with Cancel, and at the end of the function.
@@ -34,11 +37,27 @@ func NewCallback[T any](c *Context, opts ...WaitOption) *Callback[T] {
 	default:
 		call.Validated = true
 	}
-	callback := &Callback[T]{Future: waitForMessage[T](c, call, &replay.Options{Validate: validateValue[T]}, opts)}
+	delivery := &replay.Options{Validate: validateValue[T]}
+	if c.code != nil && c.code.strict {
+		delivery.Validate = validateRequired[T]
+	}
+	callback := &Callback[T]{Future: waitForMessage[T](c, call, delivery, opts)}
 	if callback.inner != nil {
 		callback.Handle = CallbackHandle{Ref: callback.inner.Result().Ref, ID: call.Key}
 	}
 	return callback
+}
+
+// validateRequired also rejects missing fields. Otherwise any object, such as a handshake, would decode as a zero T.
+func validateRequired[T any](text string) error {
+	if err := validateValue[T](text); err != nil {
+		return err
+	}
+	t := reflect.TypeFor[T]()
+	if path := schema.MissingField(t, []byte(unwrap(text, t))); path != "" {
+		return fmt.Errorf("%s: is required", path)
+	}
+	return nil
 }
 
 // CallbackHandle identifies a Callback in the input of a step. Unlike the URL, it is not a secret.
@@ -47,8 +66,8 @@ type CallbackHandle struct {
 	ID  string `json:"id"`
 }
 
-// URL returns a URL that completes the callback. Call it in a step of the execution that created the callback. Each
-// attempt gets its own URL, and those of earlier attempts stay valid. It is safe for concurrent use.
+// URL returns a URL that completes the callback. Call it in a step of the execution that created the callback. Every
+// attempt gets the same URL. It is safe for concurrent use.
 //
 // Anyone who has the URL can complete the callback, so the step must send it instead of returning it. The worker
 // masks its token in the step's result and error. URL returns ErrNoTask outside a step, and ErrConflict if the server

@@ -224,6 +224,7 @@ func decodeMethodInput[In any](c *Context, input string, in *In) error {
 	case err == nil:
 		return nil
 	case run.fresh:
+		run.inputRejected = true
 		return Terminal(&Failure{Type: "BadRequest", Message: "input: " + err.Error()})
 	}
 	return &payloadError{err: fmt.Errorf("input: %w", err), input: true}

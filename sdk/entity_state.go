@@ -21,7 +21,8 @@ type entityRun struct {
 	value   any    // the pointer that the method receives
 	deleted bool
 
-	migrated bool // the server has an older version of the state
+	migrated      bool // the server has an older version of the state
+	inputRejected bool // the method has not run, because its input does not fit
 }
 
 // load decodes the stored state into a pointer to a zero value.

@@ -175,10 +175,17 @@ func startExecution[Out any](ctx context.Context, c *Client, req *apiv1.StartExe
 	if err != nil {
 		return nil, fmt.Errorf("start %s: %w", req.Name, err)
 	}
+	c.warnOfIgnoredInput(resp.DifferentInput, resp.ExecutionId)
 	return &Execution[Out]{
 		ID: resp.ExecutionId, At: Position(resp.Position), Existing: resp.Existing,
 		client: c, wrapped: wrapped, generation: c.nodes.generation(),
 	}, nil
+}
+
+func (c *Client) warnOfIgnoredInput(ignored bool, execution string) {
+	if ignored {
+		c.log.Warn("input was ignored, because its key was first used with another input", "execution", execution)
+	}
 }
 
 func startRequest(name string, version int, input string, opts []StartOption) *apiv1.StartExecutionRequest {
@@ -302,6 +309,7 @@ func (e *Execution[Out]) SignalWithKey(ctx context.Context, ref, key string, pay
 	if err != nil {
 		return false, fmt.Errorf("signal execution %s: %w", e.ID, err)
 	}
+	e.client.warnOfIgnoredInput(resp.DifferentInput, e.ID)
 	return resp.Duplicate, nil
 }
 

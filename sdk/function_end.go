@@ -101,6 +101,7 @@ func (c *Context) endWithError(body *replay.Future, fresh bool) *apiv1.AdvanceRe
 	}
 	m.Fail(body)
 	fail := &apiv1.FailFunction{Reason: failureReason(err), Output: describeError(err).output()}
+	fail.InputRejected = payload != nil && payload.input || c.entity != nil && c.entity.inputRejected
 	if c.rules == rules03 {
 		fail.Reason = validText(shorten(err.Error()))
 	}

@@ -197,7 +197,7 @@ func (c *Client) register(ctx context.Context, f *functionCode, protocol uint32,
 	defer cancel()
 	req := &apiv1.RegisterFunctionRequest{
 		Name: f.name, Version: int32(f.version), Protocol: protocol, Triggers: triggers, Requests: declared.requestsOf(f.name), Entity: f.entity,
-		Tool: f.tool,
+		Tool: f.tool, Strict: f.strict,
 	}
 	if resolveTools(req) {
 		if err := c.require(ctx, featureTools); err != nil {

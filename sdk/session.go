@@ -400,6 +400,7 @@ func (s *Session) startedLocked(m *apiv1.SessionStarted) {
 		s.refusedLocked(p, fromDetail(m.Error, nil))
 		return
 	}
+	s.client.warnOfIgnoredInput(m.DifferentInput, m.ExecutionId)
 	p.isStarted = true
 	p.begun = Started{ID: m.ExecutionId, At: Position(m.Position), Existing: m.Existing}
 	close(p.started)

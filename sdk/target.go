@@ -116,6 +116,7 @@ func (t Target[In, Out]) Run(ctx context.Context, c *Client, in In, opts ...Star
 	resp, err := startOrRegister(ctx, c, t.code, func() (*apiv1.StartAndWaitResponse, error) {
 		return c.executions.StartAndWait(ctx, &apiv1.StartAndWaitRequest{Start: req, TimeoutMillis: int32(waitTime / time.Millisecond)})
 	})
+	c.warnOfIgnoredInput(resp.GetDifferentInput(), resp.GetExecutionId())
 	if err != nil {
 		return out, fmt.Errorf("run %s: %w", t.name, err)
 	}

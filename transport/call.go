@@ -41,12 +41,21 @@ type callParameters struct {
 func (s *Server) serveCall(w http.ResponseWriter, r *http.Request) {
 	ctx, name := r.Context(), r.PathValue("name")
 	start, wait, err := startOfCall(r)
+	if err == nil {
+		err = s.unquoteKey(ctx, start)
+	}
 	if err != nil {
-		s.refuse(w, r, err)
+		s.refuse(w, r, s.noted(err))
 		return
 	}
 	requestID, _ := RequestID(rand.Text()) // lets the node repeat the start after a leader change
 	out, err := s.propose(ctx, byREST, proposal{id: requestID, body: start})
+	if out.Result.Mismatch != 0 {
+		w.Header().Set(repeatedHeader, differentBody)
+		w.Header().Set(executionHeader, out.Result.Exec.String())
+	} else if out.Result.Repeated && start.Key != "" {
+		w.Header().Set(repeatedHeader, sameBody)
+	}
 	if err != nil {
 		s.refuse(w, r, s.noted(clientFields(err)))
 		return

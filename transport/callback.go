@@ -33,9 +33,14 @@ type callbackResponse struct {
 	message string
 }
 
+const otherResponse = "This link has already been used with another response, and the first response stands."
+
 var (
 	callbackCompleted = callbackResponse{http.StatusNoContent, "Your response has been recorded."}
 	callbackRepeated  = callbackResponse{http.StatusNoContent, "This link has already been used, and the first response stands."}
+	callbackIgnored   = callbackResponse{http.StatusNoContent, otherResponse}
+	callbackRefused   = callbackResponse{http.StatusConflict, otherResponse}
+	callbackUnread    = callbackResponse{http.StatusGone, "This link has expired: your response was received, but the execution stopped waiting without reading it."}
 	callbackReceived  = callbackResponse{http.StatusAccepted, "Your response has been received. The result of its validation is not available."}
 	callbackGone      = callbackResponse{http.StatusGone, "This link has expired: the execution no longer waits for it."}
 	callbackBusy      = callbackResponse{http.StatusServiceUnavailable, "Your response was not recorded, because the callback is busy. Try again shortly."}
@@ -44,7 +49,7 @@ var (
 		"Pass the callback's handle to the step that sends the URL, instead of returning the URL from a step."}
 )
 
-// IssueCallback returns a new URL for a callback. Only the hash of its token enters the log.
+// IssueCallback returns the URL of a callback. Only the hash of its token enters the log.
 func (t *tasks) IssueCallback(ctx context.Context, req *apiv1.IssueCallbackRequest) (*apiv1.IssueCallbackResponse, error) {
 	id, err := taskID("taskId", req.TaskId)
 	if err != nil {
@@ -54,10 +59,19 @@ func (t *tasks) IssueCallback(ctx context.Context, req *apiv1.IssueCallbackReque
 		return nil, changeError(&fsm.Rejection{Code: fsm.Conflict,
 			Message: "this node cannot create callback URLs; start every node with --public-url, such as https://pawl.example.org"})
 	}
-	var random [callbackTokenBytes]byte
-	_, _ = rand.Read(random[:]) // It never fails.
-	token := hex.EncodeToString(random[:])
-	out, err := t.s.change(ctx, "", &fsm.IssueCallback{Task: id, Lease: fsm.Lease(req.Lease), Ref: req.Ref, Handle: req.Id, TokenHash: hashCallbackToken(token)})
+	v, err := t.s.view(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	c := &fsm.IssueCallback{Task: id, Lease: fsm.Lease(req.Lease), Ref: req.Ref, Handle: req.Id}
+	secret := v.CallbackToken(c)
+	if secret == nil {
+		secret = make([]byte, callbackTokenBytes)
+		_, _ = rand.Read(secret) // It never fails.
+	}
+	token := hex.EncodeToString(secret)
+	c.TokenHash = hashCallbackToken(token)
+	out, err := t.s.change(ctx, "", c) // It checks the permission and the lease.
 	if err != nil {
 		return nil, err
 	}
@@ -79,8 +93,13 @@ func (s *Server) serveCallback(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Retry-After", f.RetrySeconds())
 		}
 	}
-	if res == callbackBusy {
+	switch res {
+	case callbackBusy:
 		w.Header().Set("Retry-After", "1")
+	case callbackRepeated:
+		w.Header().Set(repeatedHeader, sameBody)
+	case callbackIgnored, callbackRefused:
+		w.Header().Set(repeatedHeader, differentBody)
 	}
 	writeCallbackResponse(w, r, res)
 }
@@ -94,22 +113,31 @@ func (s *Server) handleCallback(r *http.Request) (callbackResponse, error) {
 	case id.Serial == 0 || len(token) != 2*callbackTokenBytes:
 		return callbackNotFound, nil
 	}
-	body, err := callbackBody(r)
-	if err != nil {
-		return callbackResponse{}, err
-	}
 	v, err := s.gate.Linearizable(r.Context())
 	if err != nil {
 		return callbackResponse{}, err
 	}
-	c := &fsm.CompleteCallback{Task: id, TokenHash: hashCallbackToken(token), Body: withoutCallbackTokens(id.Exec, body)}
+	c := &fsm.CompleteCallback{Task: id, TokenHash: hashCallbackToken(token)}
+	var info fsm.CallbackInfo
+	if r.URL.RawQuery != "" && r.Method == http.MethodPost {
+		if info, err = s.readCallback(r.Context(), v, c); err != nil {
+			return callbackResponse{}, err
+		}
+	}
+	body, err := callbackBody(r, info.Strict)
+	if err != nil {
+		return callbackResponse{}, err
+	}
+	c.Body = withoutCallbackTokens(id.Exec, body)
 	if r.Method == http.MethodPost {
 		return s.postCallback(r.Context(), v, c)
 	}
-	info, err := s.readCallback(r.Context(), v, c)
+	info, err = s.readCallback(r.Context(), v, c)
 	res, final := callbackOutcome(info, false)
 	if !final {
 		res = callbackResponse{http.StatusOK, string(body)}
+	} else if res == callbackRefused { // A GET sends nothing that could be refused.
+		res = callbackIgnored
 	}
 	return res, err
 }
@@ -129,6 +157,9 @@ func (s *Server) postCallback(ctx context.Context, v fsm.View, c *fsm.CompleteCa
 		info, err := s.readCallback(ctx, v, c)
 		stored = stored || info.State == fsm.CallbackUnvalidated && info.HasBody
 		res, final := callbackOutcome(info, stored)
+		if info.ListsRepeat && !stored {
+			s.listRepeat(ctx, c)
+		}
 		if err != nil || final {
 			return res, err
 		}
@@ -136,10 +167,10 @@ func (s *Server) postCallback(ctx context.Context, v fsm.View, c *fsm.CompleteCa
 		if info.State == fsm.CallbackOpen {
 			// The sender has no subject: the token authorises the command. After a conflict, another sender was faster.
 			out, err := s.propose(ctx, byConnect, proposal{body: c, internal: true})
-			if rej := new(fsm.Rejection); err != nil && (!errors.As(err, &rej) || rej.Code != fsm.Conflict) {
+			if rej := new(fsm.Rejection); err != nil && !out.Result.Ignored && (!errors.As(err, &rej) || rej.Code != fsm.Conflict) {
 				return res, err
 			}
-			at, stored = out.Position, err == nil
+			at, stored = out.Position, err == nil && !out.Result.Ignored
 		} else {
 			select {
 			case <-ctx.Done():
@@ -155,6 +186,13 @@ func (s *Server) postCallback(ctx context.Context, v fsm.View, c *fsm.CompleteCa
 	}
 }
 
+// listRepeat records on the execution that a completed callback has received another body. The response does not depend on it.
+func (s *Server) listRepeat(ctx context.Context, c *fsm.CompleteCallback) {
+	if out, err := s.propose(ctx, byConnect, proposal{body: c, internal: true}); err != nil && !out.Result.Ignored {
+		s.deps.Log.Warn("failed to record a repeated callback with another body", "task", c.Task.String(), "err", err)
+	}
+}
+
 // callbackOutcome returns the response for the state of a callback, and whether waiting can no longer change it. stored
 // means that the callback has held the sender's body during this HTTP request.
 func callbackOutcome(info fsm.CallbackInfo, stored bool) (_ callbackResponse, final bool) {
@@ -165,12 +203,18 @@ func callbackOutcome(info fsm.CallbackInfo, stored bool) (_ callbackResponse, fi
 		return callbackNotFound, true
 	case stored && !info.HasBody:
 		return callbackResponse{http.StatusBadRequest, "The body was rejected: " + cmp.Or(info.Problem, "it does not fit the type of the callback")}, true
+	case info.State == fsm.CallbackGone && info.HasBody:
+		return callbackUnread, true
 	case info.State == fsm.CallbackGone:
 		return callbackGone, true
 	case info.State == fsm.CallbackCompleted && stored:
 		return callbackCompleted, true
-	case info.State == fsm.CallbackCompleted:
+	case info.State == fsm.CallbackCompleted && info.HasBody:
 		return callbackRepeated, true
+	case info.State == fsm.CallbackCompleted && info.Strict:
+		return callbackRefused, true
+	case info.State == fsm.CallbackCompleted:
+		return callbackIgnored, true
 	case stored:
 		return callbackReceived, false
 	}

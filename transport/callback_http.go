@@ -5,42 +5,80 @@ import (
 	"fmt"
 	"html"
 	"io"
+	"maps"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/pawlhq/pawl/fsm/expr"
 )
 
 // callbackBody returns the payload of a request to a callback URL, encoded like that of a signal. If the request has
-// no body, the payload is its query.
-func callbackBody(r *http.Request) ([]byte, error) {
+// no body, the payload is its query. Otherwise the query is ignored, unless withQuery is set.
+func callbackBody(r *http.Request, withQuery bool) ([]byte, error) {
 	body, err := io.ReadAll(r.Body) // limitBody has bounded it
 	if err != nil {
 		return nil, bodyError(err)
 	}
-	field, mustBeJSON := "body", strings.Contains(strings.ToLower(r.Header.Get("Content-Type")), "json")
-	switch query := r.URL.Query(); {
-	case len(body) > 0:
-		if body, err = delivered(r.Header, body); err != nil {
-			return nil, err
-		}
-	case query.Has("json"):
-		field, mustBeJSON, body = "json", true, []byte(query.Get("json"))
-	default:
-		f := form{}
-		f.readPairs(r.URL.RawQuery, "text/plain")
-		body = f.document()
+	if len(body) == 0 {
+		body, err = queryValue(r.URL)
+	} else if body, err = bodyValue(r.Header, body); err == nil && withQuery {
+		body, err = addQuery(body, r.URL)
 	}
-	if err := expr.Check(body); err != nil && mustBeJSON {
-		return nil, badField(field, "must be valid JSON: "+err.Error())
-	} else if err != nil {
-		body = expr.AppendString(nil, validText(string(body)))
+	if err != nil {
+		return nil, err
 	}
-	body = bytes.TrimSpace(body)
 	if _, hasResult := expr.Get(body, "result"); expr.KindOf(body) != expr.Map || hasResult && expr.Count(body) == 1 {
 		body = fmt.Appendf(nil, `{"result":%s}`, body)
 	}
 	return body, nil
+}
+
+func bodyValue(h http.Header, body []byte) ([]byte, error) {
+	body, err := delivered(h, body)
+	if err != nil {
+		return nil, err
+	}
+	return jsonOrText("body", body, strings.Contains(strings.ToLower(h.Get("Content-Type")), "json"))
+}
+
+func queryValue(u *url.URL) ([]byte, error) {
+	if query := u.Query(); query.Has("json") {
+		return jsonOrText("json", []byte(query.Get("json")), true)
+	}
+	f := form{}
+	f.readPairs(u.RawQuery, "text/plain")
+	return jsonOrText("query", f.document(), false)
+}
+
+func jsonOrText(field string, text []byte, mustBeJSON bool) ([]byte, error) {
+	if err := expr.Check(text); err != nil && mustBeJSON {
+		return nil, badField(field, "must be valid JSON: "+err.Error())
+	} else if err != nil {
+		return expr.AppendString(nil, validText(string(text))), nil
+	}
+	return bytes.TrimSpace(text), nil
+}
+
+// addQuery adds the query parameters to a body. A body that is not an object becomes the member "result".
+func addQuery(body []byte, u *url.URL) ([]byte, error) {
+	query, err := queryValue(u)
+	if err != nil {
+		return nil, err
+	}
+	if expr.KindOf(query) != expr.Map {
+		return nil, badField("query", "must describe a JSON object if the request has a body")
+	}
+	if expr.KindOf(body) != expr.Map {
+		body = fmt.Appendf(nil, `{"result":%s}`, body)
+	}
+	parameters := maps.Collect(expr.Members(expr.AppendAlike(nil, query)))
+	for name, value := range expr.Members(body) {
+		if other, ok := parameters[name]; ok && !bytes.Equal(other, expr.AppendAlike(nil, value)) {
+			return nil, badField("query", fmt.Sprintf("the parameter %.64q has another value in the body; rename the parameter", name))
+		}
+	}
+	return expr.Merge(body, query), nil
 }
 
 const callbackPage = `<!doctype html>

@@ -78,7 +78,7 @@ func (s *callbackSite) decide(note apiv1.CallNote_Kind) {
 	s.worker.mustAdvance(&apiv1.AdvanceReport{Known: s.worker.nextPush().Entry, Notes: []*apiv1.CallNote{{Ref: "callback", Kind: note, Reason: "ok: is required"}}})
 }
 
-func TestOnlyTheFirstPostToACallbackCommits(t *testing.T) {
+func TestCallbackCommitsOnlyItsFirstBodyAndItsFirstMismatch(t *testing.T) {
 	s := serveCallbackSite(t, false)
 	before := s.commits()
 	task, _, _ := strings.Cut(s.path, ".")
@@ -89,11 +89,17 @@ func TestOnlyTheFirstPostToACallbackCommits(t *testing.T) {
 	s.want(400, "body: must be valid JSON", "POST", s.path, "{", "Content-Type", "application/json")
 	s.want(413, "", "POST", s.path, strings.Repeat("x", fsm.MaxRequestPayload+1))
 	s.want(200, "has been recorded", "POST", s.path+"?ok=yes", "", "Accept", "text/html", "Content-Type", "application/x-www-form-urlencoded", "Origin", "null")
-	s.want(204, "", "POST", s.path, `{"ok":"no"}`)
+	s.want(204, "", "POST", s.path, `{ "ok": "yes" }`)
 	if got := s.worker.nextPush(); got.Output != `{"ok":"yes"}` || got.Unvalidated || s.commits() != before+1 {
 		t.Errorf("got %v after %d commits, want the first body after 1", got, s.commits()-before)
 	}
 	id, _ := fsm.ParseExecID(s.worker.task.ExecutionId)
+	s.want(204, "", "POST", s.path, `{"ok":"no"}`)
+	s.want(200, "with another response", "POST", s.path+"?ok=maybe", "", "Accept", "text/html", "Content-Type", "application/x-www-form-urlencoded")
+	v, _ := s.Stale()
+	if x, _ := v.Execution(id); x.Uncertain.DifferentInputs != 1 || s.commits() != before+2 {
+		t.Errorf("got %+v after %d commits, want one listed repeat after 2", x.Uncertain, s.commits()-before)
+	}
 	s.lapAndArchive(id)
 	s.want(204, "", "POST", s.path, `{}`)
 	s.want(200, "already been used", "GET", s.path, "")
@@ -110,7 +116,7 @@ func TestPostToAValidatedCallbackReportsTheDecision(t *testing.T) {
 	s.decide(apiv1.CallNote_REJECTED_SIGNAL)
 	s.postAndDecide(`{"ok":1}`, apiv1.CallNote_ACCEPTED, 204, "")
 	s.worker.mustAdvance(&apiv1.AdvanceReport{Drops: []string{"callback"}})
-	s.want(410, "expired", "POST", s.path, `{"ok":1}`)
+	s.want(410, "expired: your response was received", "POST", s.path, `{"ok":1}`)
 }
 
 func TestCallbackTokenNeverEntersTheLog(t *testing.T) {
@@ -137,7 +143,7 @@ func TestCallbackBodyIsEncodedLikeASignal(t *testing.T) {
 	} {
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/?"+c.query, strings.NewReader(c.body))
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-		if got, err := callbackBody(r); string(got) != c.want {
+		if got, err := callbackBody(r, false); string(got) != c.want {
 			t.Errorf("query %q and body %q: got %s (%v), want %s", c.query, c.body, got, err, c.want)
 		}
 	}

@@ -64,10 +64,11 @@ func (x *executions) Start(ctx context.Context, req *apiv1.StartExecutionRequest
 		return nil, err
 	}
 	return &apiv1.StartExecutionResponse{
-		ExecutionId: out.Result.Exec.String(),
-		Position:    out.Position.String(),
-		Existing:    out.Result.Repeated,
-		Warnings:    x.s.startWarnings(body, out.Result),
+		ExecutionId:    out.Result.Exec.String(),
+		Position:       out.Position.String(),
+		Existing:       out.Result.Repeated,
+		DifferentInput: out.Result.Mismatch != 0,
+		Warnings:       x.s.startWarnings(body, out.Result),
 	}, nil
 }
 

@@ -24,7 +24,7 @@ func (f *functions) Register(ctx context.Context, req *apiv1.RegisterFunctionReq
 		return nil, changeError(f.s.noted(err))
 	}
 	register := &fsm.RegisterFunction{Name: req.Name, Entity: req.Entity, Version: req.Version, Protocol: commandProtocol(req.Protocol),
-		Requests: declaredRequests(req)}
+		Requests: declaredRequests(req), Strict: req.Strict}
 	if err := f.declareTools(ctx, req, register); err != nil {
 		return nil, changeError(f.s.noted(err))
 	}
@@ -149,7 +149,7 @@ func advanceBody(task fsm.TaskID, lease fsm.Lease, r *apiv1.AdvanceReport, stepL
 		c.Then, c.Payload = fsm.ThenReturn, payload(then.Return.GetOutput())
 		c.EntityState, c.DeleteEntity = payload(then.Return.GetEntityState()), then.Return.GetDeleteEntity()
 	case *apiv1.AdvanceReport_Fail:
-		c.Then, c.Payload = fsm.ThenFail, payload(then.Fail.GetOutput())
+		c.Then, c.Payload, c.InputRejected = fsm.ThenFail, payload(then.Fail.GetOutput()), then.Fail.GetInputRejected()
 		c.Reason, c.Cause, c.Unhandled = then.Fail.GetReason(), then.Fail.GetCause(), then.Fail.GetUnhandled()
 	case *apiv1.AdvanceReport_Canceled:
 		c.Then = fsm.ThenCanceled
@@ -229,8 +229,12 @@ func wireCall(c *fsm.RecordedCall) *apiv1.RecordedCall {
 
 func wireUncertainCalls(x *fsm.ExecutionInfo) (list []*apiv1.UncertainCall) {
 	for _, c := range x.Uncertain.Newest {
+		task := ""
+		if c.ID != 0 {
+			task = fsm.TaskID{Exec: cmp.Or(c.Exec, x.ID), Serial: c.ID}.String()
+		}
 		list = append(list, &apiv1.UncertainCall{
-			Kind: apiv1.UncertainCall_Kind(c.Kind), Ref: c.Ref, Name: c.Name, TaskId: fsm.TaskID{Exec: cmp.Or(c.Exec, x.ID), Serial: c.ID}.String(),
+			Kind: apiv1.UncertainCall_Kind(c.Kind), Ref: c.Ref, Name: c.Name, TaskId: task,
 			IdempotencyKey: c.Key, Outcome: apiv1.UncertainCall_Outcome(c.Outcome),
 		})
 	}

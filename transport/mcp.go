@@ -74,15 +74,7 @@ func (s *Server) challenge(r *http.Request) string {
 // mcpNode implements the interfaces of mcpserver.Deps.
 type mcpNode struct{ s *Server }
 
-func (n mcpNode) View(ctx context.Context) (v fsm.View, err error) {
-	ctx, cancel := context.WithTimeout(ctx, defaultDeadline)
-	defer cancel()
-	_, err = n.s.repeat(ctx, byREST, func() (_ fsm.Outcome, err error) {
-		v, err = n.s.gate.Linearizable(ctx)
-		return fsm.Outcome{}, err
-	})
-	return v, err
-}
+func (n mcpNode) View(ctx context.Context) (fsm.View, error) { return n.s.retriedView(ctx) }
 
 func (n mcpNode) Validate(ctx context.Context, schema *def.Schema, value []byte) ([]fsm.Problem, error) {
 	ctx, cancel := context.WithTimeout(ctx, scriptsWithin)
@@ -130,7 +122,12 @@ func (n mcpNode) Read(ctx context.Context, id fsm.ExecID, accept func(fsm.ToolCa
 		return nil, err
 	}
 	info, _ := v.Execution(id)
-	return &mcpserver.Call{ID: id, Identity: identity, Wrapped: info.Function || info.RequestFunction != "", Execution: execution(&info)}, info.OutputError()
+	sentWith := func(input []byte) (_ bool, err error) {
+		defer fsm.CatchLost(&err)
+		return v.SentWith(id, input), nil
+	}
+	return &mcpserver.Call{ID: id, Identity: identity, Wrapped: info.Function || info.RequestFunction != "",
+		Execution: execution(&info), SentWith: sentWith}, info.OutputError()
 }
 
 func (n mcpNode) Await(ctx context.Context, definition string, id fsm.ExecID, wait fsm.Millis) (finished *apiv1.Execution) {

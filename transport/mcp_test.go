@@ -161,6 +161,10 @@ func TestMCPHandlesAndKeysBelongToTheirCaller(t *testing.T) {
 	handle := ada.call("pay", arguments, "ok", "RUNNING")
 	id := executionOfHandle(handle)
 	ada.call("pay", `{"cents":6,"idempotencyKey":"1"}`, "isError", "other arguments")
+	ada.call("pay", `{"cents":5.0,"idempotencyKey":"1"}`, "ok", handle)
+	if x, _ := s.latest().Execution(id); x.Uncertain.DifferentInputs != 1 {
+		t.Errorf("got %+v, want one listed repeat", x.Uncertain)
+	}
 	bob.call("pay", arguments, "isError", "another caller")
 	for _, tool := range []string{def.ResultTool, def.CancelTool} {
 		bob.call(tool, byHandle(handle), "isError", "belongs to another caller")

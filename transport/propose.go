@@ -106,10 +106,12 @@ func (s *Server) propose(ctx context.Context, by caller, p proposal) (fsm.Outcom
 	return out, s.withoutSuggestion(ctx, err)
 }
 
-// refused makes a rejection an error.
+// refused converts a rejection, or the refusal of a repeat, to an error.
 func refused(out fsm.Outcome, err error) (fsm.Outcome, error) {
 	if err == nil && out.Result.Rejection != nil {
 		err = out.Result.Rejection
+	} else if rej := out.Result.Refusal(); err == nil && rej != nil {
+		err = rej
 	}
 	return out, err
 }

@@ -44,6 +44,7 @@ type sessionAnswer struct {
 	// wait asks the writer to watch the execution that was started.
 	wait     bool
 	existing bool
+	differs  bool
 	// definition is the argument of gate.requireResult for the end of the execution.
 	definition string
 }
@@ -152,7 +153,7 @@ func (ss *session) start(ctx context.Context, st *apiv1.SessionStart) {
 				return
 			}
 			ss.box.put(sessionAnswer{
-				call: call, exec: out.Result.Exec, at: out.Position, existing: out.Result.Repeated, wait: wait,
+				call: call, exec: out.Result.Exec, at: out.Position, existing: out.Result.Repeated, differs: out.Result.Mismatch != 0, wait: wait,
 				definition: startedDefinition(body),
 			}, !wait)
 		})
@@ -279,7 +280,7 @@ func (ss *session) fill(ctx context.Context, goElsewhere bool) (done bool) {
 }
 
 func (ss *session) fillStarted(m *apiv1.SessionStarted, a *sessionAnswer) {
-	m.Call, m.ExecutionId, m.Position, m.Existing, m.Error = a.call, "", "", a.existing, nil
+	m.Call, m.ExecutionId, m.Position, m.Existing, m.DifferentInput, m.Error = a.call, "", "", a.existing, a.differs, nil
 	if a.err != nil {
 		m.Error = ss.s.refused(a.err)
 		return

@@ -52,7 +52,7 @@ func (x *executions) StartAndWait(ctx context.Context, req *apiv1.StartAndWaitRe
 		resp = &apiv1.WaitExecutionResponse{Position: out.Position.String()}
 	}
 	return &apiv1.StartAndWaitResponse{
-		ExecutionId: out.Result.Exec.String(), Existing: out.Result.Repeated,
+		ExecutionId: out.Result.Exec.String(), Existing: out.Result.Repeated, DifferentInput: out.Result.Mismatch != 0,
 		Ended: resp.Ended, Execution: resp.Execution, Reached: resp.Reached, Position: resp.Position,
 		Warnings: x.s.startWarnings(body, out.Result),
 	}, nil

@@ -25,7 +25,7 @@ func (x *executions) Signal(ctx context.Context, req *apiv1.SignalExecutionReque
 	}
 	return &apiv1.SignalExecutionResponse{
 		TaskId: taskIDText(out.Result.Task), Position: out.Position.String(),
-		Kept: out.Result.Task.IsZero() && !out.Result.Ignored, Duplicate: out.Result.Ignored,
+		Kept: out.Result.Task.IsZero() && !out.Result.Ignored, Duplicate: out.Result.Ignored, DifferentInput: out.Result.Mismatch != 0,
 	}, nil
 }
 

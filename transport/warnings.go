@@ -68,7 +68,9 @@ func (s *Server) compensationWarnings(ctx context.Context, by caller, body fsm.B
 // startWarnings returns the warnings for a start that has succeeded.
 func (s *Server) startWarnings(c *fsm.StartExecution, res fsm.Result) []*apiv1.Problem {
 	found := s.definitionWarnings(c.Definition)
-	if text := fsm.StartWarning(c, res); text != "" {
+	if text := fsm.StartWarning(c, res); res.Mismatch != 0 {
+		found = append(found, def.Problem{Path: "input", Message: text})
+	} else if text != "" {
 		found = append(found, def.Problem{Path: "version", Message: text})
 	}
 	return wireProblems(found)

@@ -175,8 +175,11 @@ func (l *Loader) withKeyEvidence(ctx context.Context, c *fsm.Command, mayBlock b
 		return &next, err
 	}
 	k, err := l.archive.Past(ctx, v).Kept(next.Outside.Holder)
+	if err == nil && k != nil {
+		next.Outside.Differs, err = v.DiffersFromHolder(c.Body, k)
+	}
 	switch {
-	case err != nil || k == nil || !fsm.MixesJobAndWorkflow(c.Body, k):
+	case err != nil || k == nil || !next.Outside.Differs && !fsm.MixesJobAndWorkflow(c.Body, k):
 		return &next, err
 	case !mayBlock:
 		return nil, pipeline.ErrWouldBlock

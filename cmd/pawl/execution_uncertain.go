@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -13,7 +14,10 @@ const maxShownUncertain = 10
 var uncertaintyTexts = map[apiv1.UncertainCall_Kind]string{
 	apiv1.UncertainCall_UNKNOWN_OUTCOME:  "may have had its effect, but the function did not receive its result",
 	apiv1.UncertainCall_ASSUMED_RETRY:    "was treated as a retry of an earlier, equal call",
-	apiv1.UncertainCall_DIFFERENT_INPUT:  "joined an execution that was started with another input",
+	apiv1.UncertainCall_DIFFERENT_INPUT:  "used a key that belongs to another input",
+	apiv1.UncertainCall_IGNORED_REPEAT:   "was sent again with another body, which was ignored",
+	apiv1.UncertainCall_REFUSED_REPEAT:   "was sent again with another body, which was refused",
+	apiv1.UncertainCall_UNREAD_CALLBACK:  "received a body that the function did not read",
 	apiv1.UncertainCall_REMAINING_EFFECT: "was called by a method that did not commit its state",
 	apiv1.UncertainCall_UNDELIVERED:      "had no effect, because its target was unavailable or its key was already used",
 }
@@ -28,7 +32,7 @@ var effectOutcomeTexts = map[apiv1.UncertainCall_Outcome]string{
 func uncertainCallsText(e *apiv1.Execution) string {
 	var lines []string
 	for _, c := range e.UncertainCalls[max(0, len(e.UncertainCalls)-maxShownUncertain):] {
-		line := c.Ref + " " + uncertaintyTexts[c.Kind] + effectOutcomeTexts[c.Outcome]
+		line := cmp.Or(c.Ref, c.Name, "a signal") + " " + uncertaintyTexts[c.Kind] + effectOutcomeTexts[c.Outcome]
 		if c.IdempotencyKey != "" {
 			line += " (key " + keyText(c.IdempotencyKey) + ")"
 		}

@@ -101,7 +101,7 @@ func TestLinkDecidesOnceAndExpires(t *testing.T) {
 		post(url, `{"decision":7}`, http.StatusBadRequest)
 		if decision != "" {
 			post(url+"?decision="+decision, "", http.StatusNoContent)
-			late = http.StatusNoContent
+			late = map[string]int{"approve": http.StatusNoContent, "reject": http.StatusConflict}[decision]
 		}
 		if got, err := sdktest.Wait(c, run); got != want || err != nil {
 			t.Errorf("got %q and %v, want %q", got, err, want)

@@ -20,6 +20,7 @@
 // signals and cancellation. [Dispatcher] is a separate model of policies, which chooses each lease by scanning.
 // [Outages] is a separate model of grace periods, which computes an expiry from the complete history.
 // [Method] models the cancellation, the detached calls and the remaining effects of an entity's method.
+// [Keys] is a separate model of the idempotency keys of requests.
 //
 // [Random] writes definitions in this language. Nothing here may be used by
 // several goroutines at once.

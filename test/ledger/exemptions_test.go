@@ -134,7 +134,9 @@ func (e *evidence) repeatedByCode(p *payment) bool {
 
 // joinedOtherWork reports whether a function that is not strict has joined a child with another input, and shows that.
 func (e *evidence) joinedOtherWork(n *node) bool {
-	return !e.strict && sharesKey(n) && e.executions[e.root].Execution.DifferentInputs > 0
+	return !e.strict && sharesKey(n) && slices.ContainsFunc(e.executions[e.root].Execution.UncertainCalls, func(c *apiv1.UncertainCall) bool {
+		return c.Kind == apiv1.UncertainCall_DIFFERENT_INPUT
+	})
 }
 
 // lostKeyedChildren counts the children that a repeat has canceled. The second call joins such a child, and fails.

@@ -41,6 +41,7 @@ func (s *Server) callTool(ctx context.Context, client clientOptions, p *mcp.Call
 		s.deps.Errors.CountRefusal(f.Code)
 		return errorResult(f.Message), nil
 	}
+	call.SentWith = nil // Its View must not stay in memory during the wait.
 	if !call.status().Terminal() && client.wait > 0 {
 		// A failed wait is not an error, because the start is committed and the client needs its handle.
 		call.Execution = cmp.Or(s.deps.Engine.Await(ctx, call.Execution.Definition, call.ID, client.wait), call.Execution)
@@ -173,6 +174,8 @@ func (s *Server) startCall(ctx context.Context, start *fsm.StartExecution, plan 
 	start.Tool = new(s.identifyCall(ctx, rand.Text(), arguments))
 	out, err := s.deps.Engine.Start(ctx, start)
 	switch {
+	case out.Result.Mismatch != 0:
+		return nil, keyReused()
 	case err != nil && s.deps.Errors.Describe(err).Definite:
 		return nil, err
 	case err != nil:
@@ -186,11 +189,21 @@ func (s *Server) startCall(ctx context.Context, start *fsm.StartExecution, plan 
 	if err != nil {
 		return nil, s.unknownStart(err, start.Key)
 	}
-	if first == nil || first.Identity != s.identifyCall(ctx, first.Identity.Token, arguments) {
-		return nil, &fsm.Rejection{Code: fsm.AlreadyExists, Message: "The tool did not run, because this idempotencyKey was used with other arguments or by another caller. " +
-			"Repeat the original arguments to get the first result, or use a new key for a new action."}
+	if first == nil {
+		return nil, keyReused()
+	}
+	// The digest covers an execution whose original input was replaced under an earlier State version.
+	if same, err := first.SentWith(start.Input); err != nil {
+		return nil, s.unknownStart(err, start.Key)
+	} else if !same && first.Identity != s.identifyCall(ctx, first.Identity.Token, arguments) {
+		return nil, keyReused()
 	}
 	return first, nil
+}
+
+func keyReused() error {
+	return &fsm.Rejection{Code: fsm.AlreadyExists, Message: "The tool did not run, because this idempotencyKey was used with other arguments or by another caller. " +
+		"Repeat the original arguments to get the first result, or use a new key for a new action."}
 }
 
 // unknownStart returns the error for a start that may have been committed.

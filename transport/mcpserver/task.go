@@ -35,6 +35,8 @@ type Call struct {
 	Identity  fsm.ToolCall
 	Wrapped   bool // an SDK has encoded the output
 	Execution *apiv1.Execution
+	// SentWith is fsm.View.SentWith for the execution. Engine.Read sets it.
+	SentWith func(input []byte) (bool, error)
 }
 
 // taskParams holds the parameters of all task methods.

@@ -148,7 +148,8 @@ export class Activation extends Machine {
       // With records, the input has fitted before, so the new code is wrong.
       const reason = `input: ${messageOf(error)}`
       if (this.records.loaded.length > 0) return void this.stall(reason, 'mismatch')
-      return this.target.entity ? badRequest(reason) : failure(new Error(reason))
+      const { value } = this.target.entity ? badRequest(reason) : failure(new Error(reason))
+      return { case: 'fail', value: { ...value, inputRejected: true } }
     }
     if (this.target.entity) {
       try {
@@ -263,11 +264,13 @@ function isDataError(error: unknown): boolean {
   return error instanceof TypeError || error instanceof RangeError || error instanceof SyntaxError
 }
 
-function badRequest(message: string): Ending {
+type FailedEnding = Extract<Ending, { case: 'fail' }>
+
+function badRequest(message: string): FailedEnding {
   return failure(new Terminal(message, { type: 'BadRequest' }))
 }
 
-function failure(error: unknown): Ending {
+function failure(error: unknown): FailedEnding {
   return {
     case: 'fail',
     value: { reason: reasonOf(error), output: describeError(error, false), cause: '', unhandled: [] },

@@ -56,7 +56,7 @@ export function callback<T = unknown>(options: CallbackOptions<T> = {}): Callbac
 
 /**
  * Returns a URL that completes a callback of the step's execution. Anyone who has the URL can use it, so Pawl masks
- * it in the step's result. Each attempt gets its own URL, and those of earlier attempts stay valid.
+ * it in the step's result. Each attempt gets the same URL.
  *
  * @throws {@link Terminal} if the handle is invalid or belongs to another execution.
  * @throws {@link PawlError} with the code `conflict` if the server has no `--public-url`.

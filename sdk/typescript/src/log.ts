@@ -27,3 +27,10 @@ export function warner(logger: Logger): (message: string) => void {
     if (count <= warningsPerSecond) logger.warn(`pawl: ${message}`)
   }
 }
+
+/** Reports a start or a signal that has repeated a key with another input. */
+export function warnOfIgnoredInput(logger: Logger, executionId: string): void {
+  logger.warn(
+    `pawl: execution ${executionId}: the input was ignored, because its key was first used with another input`,
+  )
+}

@@ -159,12 +159,13 @@ export class Catalog {
       steps: [...this.queues].flatMap(([name, { kind, location, defaults }]) =>
         kind === 'step' ? { name, location, defaults } : [],
       ),
-      functions: this.functions.map(({ name, version, location, entity, tool, triggers = [] }) => ({
+      functions: this.functions.map(({ name, version, location, entity, tool, strict, triggers = [] }) => ({
         name,
         version,
         location,
         entity: entity?.type,
         tool,
+        strict,
         requests: requestsOf(name),
         triggers: withTriggers ? triggers : undefined,
       })),

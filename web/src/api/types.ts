@@ -207,7 +207,7 @@ export interface SetAuditSinkRequest { sink?: string; requestId?: string; dryRun
 export interface SetAuditSinkResponse { position?: string; }
 export interface BranchLevel { id?: number; openedAfter?: number; item?: number; items?: number; startedAfter?: number; }
 export interface UncertainCall { kind?: UncertainCallKind; ref?: string; name?: string; taskId?: string; idempotencyKey?: string; outcome?: UncertainCallOutcome; }
-export type UncertainCallKind = 'KIND_UNSPECIFIED' | 'UNKNOWN_OUTCOME' | 'ASSUMED_RETRY' | 'DIFFERENT_INPUT' | 'REMAINING_EFFECT' | 'UNDELIVERED'
+export type UncertainCallKind = 'KIND_UNSPECIFIED' | 'UNKNOWN_OUTCOME' | 'ASSUMED_RETRY' | 'DIFFERENT_INPUT' | 'IGNORED_REPEAT' | 'REFUSED_REPEAT' | 'UNREAD_CALLBACK' | 'REMAINING_EFFECT' | 'UNDELIVERED'
 export type UncertainCallOutcome = 'OUTCOME_UNSPECIFIED' | 'COMPLETED' | 'UNKNOWN' | 'POSSIBLY_UNDONE'
 export interface RepairPlan { digest?: string; needsConfirmation?: boolean; groups?: RepairGroup[]; incomplete?: boolean; summary?: string; executionId?: string; notes?: string[]; }
 export interface RepairGroup { action?: RepairGroupAction; name?: string; definition?: string; count?: number; calls?: PlannedCall[]; needsConfirmation?: boolean; strict?: boolean; }
@@ -285,7 +285,7 @@ export type ExecutionStatus = 'STATUS_UNSPECIFIED' | 'RUNNING' | 'PAUSED' | 'COM
 export interface UnreadMessage { id?: string; received?: string; body?: string; name?: string; requestExecutionId?: string; }
 export interface StartExecutionRequest { name?: string; version?: number; input?: string; key?: string; strategy?: StartExecutionRequestStrategy; correlation?: string; priority?: number; taskToDomain?: Record<string, string>; definition?: string; createdBy?: string; requestId?: string; job?: boolean; traceparent?: string; tracestate?: string; context?: Record<string, string>; delayMillis?: string; }
 export type StartExecutionRequestStrategy = 'FAIL' | 'RETURN_EXISTING' | 'FAIL_ON_RUNNING'
-export interface StartExecutionResponse { executionId?: string; position?: string; existing?: boolean; warnings?: Problem[]; }
+export interface StartExecutionResponse { executionId?: string; position?: string; existing?: boolean; warnings?: Problem[]; differentInput?: boolean; }
 export interface GetExecutionRequest { executionId?: string; tasks?: boolean; firstSerial?: number; taskLimit?: number; read?: Read; messages?: boolean; pageBySize?: boolean; }
 export interface GetExecutionResponse { execution?: Execution; tasks?: Task[]; nextSerial?: number; position?: string; unreadMessages?: UnreadMessage[]; }
 export interface FindExecutionRequest { definition?: string; key?: string; scope?: string; read?: Read; }
@@ -295,12 +295,12 @@ export interface ListExecutionsResponse { executions?: Execution[]; next?: strin
 export interface WaitExecutionRequest { executionId?: string; timeoutMillis?: number; atLeast?: string; untilRefs?: string[]; }
 export interface WaitExecutionResponse { ended?: boolean; execution?: Execution; position?: string; reached?: Task; }
 export interface StartAndWaitRequest { start?: StartExecutionRequest; timeoutMillis?: number; untilRefs?: string[]; requestId?: string; }
-export interface StartAndWaitResponse { executionId?: string; existing?: boolean; ended?: boolean; execution?: Execution; reached?: Task; position?: string; warnings?: Problem[]; }
+export interface StartAndWaitResponse { executionId?: string; existing?: boolean; ended?: boolean; execution?: Execution; reached?: Task; position?: string; warnings?: Problem[]; differentInput?: boolean; }
 export interface WatchExecutionRequest { executionId?: string; atLeast?: string; }
 export interface WatchExecutionResponse { execution?: Execution; tasks?: Task[]; more?: boolean; changes?: ExecutionChange[]; position?: string; gap?: boolean; ended?: boolean; goElsewhere?: GoElsewhere; }
 export interface ExecutionChange { kind?: string; time?: string; status?: ExecutionStatus; taskId?: string; ref?: string; taskStatus?: TaskStatus; retry?: number; retries?: boolean; delayMillis?: string; queue?: string; reason?: string; }
 export interface SignalExecutionRequest { executionId?: string; ref?: string; status?: TaskStatus; output?: string; reason?: string; requestId?: string; key?: string; }
-export interface SignalExecutionResponse { taskId?: string; position?: string; kept?: boolean; duplicate?: boolean; }
+export interface SignalExecutionResponse { taskId?: string; position?: string; kept?: boolean; duplicate?: boolean; differentInput?: boolean; }
 export interface PushMessageRequest { executionId?: string; body?: string; requestId?: string; }
 export interface PushMessageResponse { messageId?: string; position?: string; }
 export interface PauseExecutionRequest { executionId?: string; requestId?: string; reason?: string; }
@@ -352,7 +352,7 @@ export interface SessionRequest { starts?: SessionStart[]; waits?: SessionWait[]
 export interface SessionStart { call?: string; start?: StartExecutionRequest; wait?: boolean; }
 export interface SessionWait { call?: string; executionId?: string; }
 export interface SessionResponse { started?: SessionStarted[]; ended?: SessionEnded[]; goElsewhere?: GoElsewhere; }
-export interface SessionStarted { call?: string; executionId?: string; position?: string; existing?: boolean; error?: ErrorDetail; }
+export interface SessionStarted { call?: string; executionId?: string; position?: string; existing?: boolean; error?: ErrorDetail; differentInput?: boolean; }
 export interface SessionEnded { call?: string; executionId?: string; status?: ExecutionStatus; output?: string; reason?: string; position?: string; error?: ErrorDetail; }
 export interface ExportExecutionsRequest { behind?: string; }
 export interface ExportExecutionsResponse { data?: string; next?: string; left?: string; }
@@ -442,7 +442,7 @@ export interface DeleteWebhookRequest { name?: string; requestId?: string; }
 export interface DeleteWebhookResponse { position?: string; }
 export type CallKind = 'CALL_KIND_UNSPECIFIED' | 'CALL_KIND_STEP' | 'CALL_KIND_TASK' | 'CALL_KIND_CHILD' | 'CALL_KIND_START' | 'CALL_KIND_SLEEP' | 'CALL_KIND_SIGNAL' | 'CALL_KIND_VALUE' | 'CALL_KIND_STATE' | 'CALL_KIND_COMPENSATION' | 'CALL_KIND_CANCELLATION' | 'CALL_KIND_REQUEST' | 'CALL_KIND_REPLY' | 'CALL_KIND_CALLBACK' | 'CALL_KIND_SEND'
 export type FunctionRules = 'FUNCTION_RULES_UNSPECIFIED' | 'FUNCTION_RULES_V0_3' | 'FUNCTION_RULES_V0_4'
-export interface RegisterFunctionRequest { name?: string; version?: number; protocol?: number; triggers?: TriggerList; requests?: RequestDeclaration[]; entity?: string; tool?: ToolDeclaration; }
+export interface RegisterFunctionRequest { name?: string; version?: number; protocol?: number; triggers?: TriggerList; requests?: RequestDeclaration[]; entity?: string; tool?: ToolDeclaration; strict?: boolean; }
 export interface ToolDeclaration { enabled?: boolean; description?: string; inputSchema?: string; outputSchema?: string; }
 export interface RequestDeclaration { name?: string; starts?: boolean; tool?: ToolDeclaration; }
 export interface RegisterFunctionResponse { existing?: boolean; position?: string; protocol?: number; triggers?: Declaration[]; }
@@ -475,7 +475,7 @@ export type CallNoteKind = 'KIND_UNSPECIFIED' | 'CHANGED_ARGUMENTS' | 'CLEANUP' 
 export interface StepResult { taskId?: string; lease?: string; output?: string; }
 export interface SuspendFunction { }
 export interface ReturnFunction { output?: string; entityState?: string; deleteEntity?: boolean; }
-export interface FailFunction { reason?: string; output?: string; cause?: string; unhandled?: string[]; }
+export interface FailFunction { reason?: string; output?: string; cause?: string; unhandled?: string[]; inputRejected?: boolean; }
 export interface CancelFunction { }
 export interface ContinueFunction { input?: string; compensations?: ContinueFunctionCompensations; }
 export type ContinueFunctionCompensations = 'HOLD' | 'KEEP' | 'DISCARD'

@@ -10,6 +10,9 @@ const explanations: Partial<Record<UncertainCallKind, string>> = {
   UNKNOWN_OUTCOME: 'The outcome is unknown, so the call may have had its effect.',
   ASSUMED_RETRY: 'Pawl treated the call as a retry of an earlier, equal call, and reused its idempotency key.',
   DIFFERENT_INPUT: 'The call joined an execution with the same key and a different input. Its own input was not used.',
+  IGNORED_REPEAT: 'A sender repeated this message with a different body, which was ignored.',
+  REFUSED_REPEAT: 'A sender repeated this message with a different body, and received an error.',
+  UNREAD_CALLBACK: 'The callback received a body, but the function stopped waiting without reading it.',
   REMAINING_EFFECT: 'An entity method made the call and did not commit its state.',
   UNDELIVERED: 'The call had no effect, because its target was unavailable or its key was already used.',
 }
@@ -28,11 +31,12 @@ export function UncertainCalls({ execution }: { execution: Execution }) {
     differentInputs,
     execution.remainingEffects,
     execution.undeliveredCalls,
+    uncertainCalls.filter(({ kind }) => kind === 'UNREAD_CALLBACK').length,
   ])
   if (!total) return null
-  const lines = uncertainCalls.map(({ kind, outcome, ref, taskId, idempotencyKey }) => (
+  const lines = uncertainCalls.map(({ kind, outcome, ref, name, taskId, idempotencyKey }) => (
     <li>
-      <a href={taskHref(taskId)}>{ref}</a>: {explanations[kind!]}
+      {taskId ? <a href={taskHref(taskId)}>{ref}</a> : name || 'Signal'}: {explanations[kind!]}
       {outcomes[outcome!]}{' '}
       {idempotencyKey && (
         <small>

@@ -13,6 +13,6 @@ def test_the_first_valid_answer_decides(pawl_sandbox: Sandbox) -> None:
 
     assert pawl_sandbox.post_callback(urls["Ada"], {"decision": "maybe"}) == 400
     assert pawl_sandbox.post_callback(urls["Ada"], Answer("approve")) == 204
-    assert pawl_sandbox.post_callback(urls["Ada"], Answer("reject")) == 204
+    assert pawl_sandbox.post_callback(urls["Ada"], Answer("reject")) == 409
     assert (answered.result(), ignored.result()) == ("approved", "expired")
     assert pawl_sandbox.post_callback(urls["Bob"], Answer("approve")) == 410

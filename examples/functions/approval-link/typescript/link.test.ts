@@ -16,7 +16,7 @@ test('the first valid answer decides, and a link expires after three days', asyn
   assert.match(await (await fetch(no)).text(), /<button/) // Opening a link changes nothing.
   assert.equal(await post(yes.replace('=approve', '=maybe')), 400)
   assert.equal(await post(yes), 204)
-  assert.equal(await post(no), 204)
+  assert.equal(await post(no), 409)
   assert.equal(await execution.result(), 'approved')
 
   assert.equal(await kit.run(approveByLink, purchase), 'expired')

@@ -35,7 +35,7 @@ class Callback:
         """In a step of the same execution, returns a URL that completes the callback with a POST.
 
         The URL is a credential. Send it from this step, because Pawl masks it in the step's result. Each attempt gets
-        its own URL, and those of earlier attempts stay valid. In a `StepEnvironment`, the URL is a placeholder.
+        the same URL. In a `StepEnvironment`, the URL is a placeholder.
 
         Raises:
             LookupError: The caller is not a step.

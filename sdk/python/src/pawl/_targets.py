@@ -538,7 +538,7 @@ class Function(_Declaration[P, T], Generic[P, R, T]):
         return result
 
     def _registration(self) -> RegisterFunctionRequest:
-        request = RegisterFunctionRequest(name=self.name, version=self.version, entity=self._entity)
+        request = RegisterFunctionRequest(name=self.name, version=self.version, entity=self._entity, strict=self.strict)
         for name, starts in sorted(declared_requests.get(self.name, {}).items()):
             request.requests.add(name=name, starts=starts)
         if request.entity or request.requests:

@@ -287,7 +287,8 @@ class Sandbox:
         if (parts := urlsplit(url)).netloc not in self.address.split(","):
             raise ValueError(f"the callback URL has the host {parts.netloc!r}, but the sandbox is at {self.address}")
         with closing(http.client.HTTPConnection(parts.netloc, timeout=self._timeout)) as connection:
-            connection.request("POST", parts.path, to_json(payload).encode(), {"Content-Type": "application/json"})
+            path = f"{parts.path}?{parts.query}"
+            connection.request("POST", path, to_json(payload).encode(), {"Content-Type": "application/json"})
             return connection.getresponse().status
 
     def explore(

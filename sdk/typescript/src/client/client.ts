@@ -5,7 +5,7 @@ import { type Duration, toMillis } from '../duration.js'
 import { BulkExecutionsRequest_Verb as Verb, StartExecutionRequest_Strategy as Strategy } from '../gen/execution_pb.js'
 import { ResolveParkedRequest_Action as ParkedAction } from '../gen/task_pb.js'
 import { stringify } from '../json.js'
-import { type Logger, warner } from '../log.js'
+import { type Logger, warner, warnOfIgnoredInput } from '../log.js'
 import { encode, encodeInput, encodeObject, type Format } from '../payload.js'
 import { currentBranch } from '../replay/branch.js'
 import { type CallOptions, Connection } from '../rpc/connection.js'
@@ -142,7 +142,7 @@ export class Client {
     this.connection = new Connection(settingsFor(options), warner(this.logger), true)
     this.api = createApi(this.connection)
     this.schedules = new Schedules(this.api)
-    this.session = new Session(this.connection)
+    this.session = new Session(this.connection, (id) => warnOfIgnoredInput(this.logger, id))
   }
 
   /**
@@ -163,6 +163,7 @@ export class Client {
     if (request.context) await requireFeature(this.connection, 'request_context', options)
     if (request.delayMillis) await requireFeature(this.connection, 'interaction', options)
     const started = await this.registering(target, options, () => this.api.executions.start(request, options))
+    if (started.differentInput) warnOfIgnoredInput(this.logger, started.executionId)
     return new Execution(this, started.executionId, formatOf(target), started.position, started.existing)
   }
 
@@ -358,11 +359,13 @@ export class Client {
       const { requestTo } = specOf(target)
       const fn = requestTo ? declaredFunction(requestTo) : specOf(target)
       if (fn?.kind !== 'function' || !fn.body) throw error
-      const { name, version, entity } = fn
+      const { name, version, entity, strict } = fn
       const requests = requestsOf(name).map(({ name, starts }) => ({ name, starts })) // Only workers declare tools.
       const interaction = (entity || requestTo) && { protocol, entity: entity?.type, requests }
       if (interaction) await requireFeature(this.connection, 'interaction', options)
-      await this.api.functions.register({ name, version, ...interaction }, options).catch(() => Promise.reject(error))
+      await this.api.functions
+        .register({ name, version, strict, ...interaction }, options)
+        .catch(() => Promise.reject(error))
       return start()
     }
   }

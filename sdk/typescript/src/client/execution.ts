@@ -1,6 +1,7 @@
 import { writeFile } from 'node:fs/promises'
 import { parseError } from '../errors.js'
 import { Execution_Status, type RetryExecutionResponse, type WaitExecutionResponse } from '../gen/execution_pb.js'
+import { warnOfIgnoredInput } from '../log.js'
 import { decode, encode, encodeObject, type Format } from '../payload.js'
 import { type RemainingEffect, remainingEffectsIn } from '../remaining-effects.js'
 import { type RepairPlan, repairPlan } from '../repair-plan.js'
@@ -142,7 +143,8 @@ export class Execution<Out = JsonObject> {
     const output = payload === undefined && !typed ? '{}' : encode(payload, !typed && this.format.foreign)
     if (typed && signal.schema) await decode(output, signal)
     if (key) await requireFeature(this.client.connection, 'interaction', options)
-    await this.api.signal({ executionId: this.id, ref: typed ? signal.name : signal, output, key }, options)
+    const request = { executionId: this.id, ref: typed ? signal.name : signal, output, key }
+    if ((await this.api.signal(request, options)).differentInput) warnOfIgnoredInput(this.client.logger, this.id)
   }
 
   /**

@@ -61,7 +61,7 @@ export interface ExecutionInfo {
 
 /** A call whose effect a person should check. */
 export interface UncertainCall {
-  /** `UNKNOWN_OUTCOME`, `ASSUMED_RETRY`, `DIFFERENT_INPUT`, `REMAINING_EFFECT` or `UNDELIVERED`. */
+  /** The reason, such as `UNKNOWN_OUTCOME` or `IGNORED_REPEAT`. See the counts in {@link ExecutionInfo}. */
   kind: Exclude<keyof typeof UncertainCall_Kind, 'KIND_UNSPECIFIED'>
   /** The reference name of the call. */
   ref: string

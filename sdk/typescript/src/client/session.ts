@@ -38,7 +38,10 @@ export class Session {
   private lastCall = 0
   private linger: NodeJS.Timeout | undefined
 
-  constructor(private readonly connection: Connection) {}
+  constructor(
+    private readonly connection: Connection,
+    private readonly onIgnoredInput: (executionId: string) => void,
+  ) {}
 
   /** Resolves when the execution has ended. It rejects with no_streams if the path does not support HTTP/2. */
   run(start: StartRequest, signal: AbortSignal | undefined): Promise<SessionEnded> {
@@ -115,7 +118,8 @@ export class Session {
   }
 
   private receive({ started, ended, goElsewhere }: SessionResponse): void {
-    for (const { call, executionId, error } of started) {
+    for (const { call, executionId, differentInput, error } of started) {
+      if (differentInput && !error) this.onIgnoredInput(executionId)
       const pending = this.calls.get(Number(call))
       if (error) this.refused(Number(call), error)
       else if (pending) pending.executionId = executionId

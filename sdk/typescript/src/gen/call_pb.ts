@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file pawl/api/v1/call.proto.
  */
 export const file_pawl_api_v1_call: GenFile = /*@__PURE__*/
-  fileDesc("ChZwYXdsL2FwaS92MS9jYWxsLnByb3RvEgtwYXdsLmFwaS52MSJjCgtCcmFuY2hMZXZlbBIKCgJpZBgBIAEoDRIUCgxvcGVuZWRfYWZ0ZXIYAiABKA0SDAoEaXRlbRgDIAEoDRINCgVpdGVtcxgEIAEoDRIVCg1zdGFydGVkX2FmdGVyGAUgASgNIpADCg1VbmNlcnRhaW5DYWxsEi0KBGtpbmQYASABKA4yHy5wYXdsLmFwaS52MS5VbmNlcnRhaW5DYWxsLktpbmQSCwoDcmVmGAIgASgJEgwKBG5hbWUYAyABKAkSDwoHdGFza19pZBgEIAEoCRIXCg9pZGVtcG90ZW5jeV9rZXkYBSABKAkSMwoHb3V0Y29tZRgKIAEoDjIiLnBhd2wuYXBpLnYxLlVuY2VydGFpbkNhbGwuT3V0Y29tZSKAAQoES2luZBIUChBLSU5EX1VOU1BFQ0lGSUVEEAASEwoPVU5LTk9XTl9PVVRDT01FEAESEQoNQVNTVU1FRF9SRVRSWRACEhMKD0RJRkZFUkVOVF9JTlBVVBADEhQKEFJFTUFJTklOR19FRkZFQ1QQChIPCgtVTkRFTElWRVJFRBALIlMKB091dGNvbWUSFwoTT1VUQ09NRV9VTlNQRUNJRklFRBAAEg0KCUNPTVBMRVRFRBABEgsKB1VOS05PV04QAhITCg9QT1NTSUJMWV9VTkRPTkUQA0I0WjJnaXRodWIuY29tL3Bhd2xocS9wYXdsL3Byb3RvL2dlbi9wYXdsL2FwaS92MTthcGl2MWIGcHJvdG8z");
+  fileDesc("ChZwYXdsL2FwaS92MS9jYWxsLnByb3RvEgtwYXdsLmFwaS52MSJjCgtCcmFuY2hMZXZlbBIKCgJpZBgBIAEoDRIUCgxvcGVuZWRfYWZ0ZXIYAiABKA0SDAoEaXRlbRgDIAEoDRINCgVpdGVtcxgEIAEoDRIVCg1zdGFydGVkX2FmdGVyGAUgASgNIs0DCg1VbmNlcnRhaW5DYWxsEi0KBGtpbmQYASABKA4yHy5wYXdsLmFwaS52MS5VbmNlcnRhaW5DYWxsLktpbmQSCwoDcmVmGAIgASgJEgwKBG5hbWUYAyABKAkSDwoHdGFza19pZBgEIAEoCRIXCg9pZGVtcG90ZW5jeV9rZXkYBSABKAkSMwoHb3V0Y29tZRgKIAEoDjIiLnBhd2wuYXBpLnYxLlVuY2VydGFpbkNhbGwuT3V0Y29tZSK9AQoES2luZBIUChBLSU5EX1VOU1BFQ0lGSUVEEAASEwoPVU5LTk9XTl9PVVRDT01FEAESEQoNQVNTVU1FRF9SRVRSWRACEhMKD0RJRkZFUkVOVF9JTlBVVBADEhIKDklHTk9SRURfUkVQRUFUEAQSEgoOUkVGVVNFRF9SRVBFQVQQBRITCg9VTlJFQURfQ0FMTEJBQ0sQBhIUChBSRU1BSU5JTkdfRUZGRUNUEAoSDwoLVU5ERUxJVkVSRUQQCyJTCgdPdXRjb21lEhcKE09VVENPTUVfVU5TUEVDSUZJRUQQABINCglDT01QTEVURUQQARILCgdVTktOT1dOEAISEwoPUE9TU0lCTFlfVU5ET05FEANCNFoyZ2l0aHViLmNvbS9wYXdsaHEvcGF3bC9wcm90by9nZW4vcGF3bC9hcGkvdjE7YXBpdjFiBnByb3RvMw");
 
 /**
  * BranchLevel is one level of the path from a function's main branch to the branch that made a call.
@@ -138,6 +138,28 @@ export enum UncertainCall_Kind {
    * @generated from enum value: DIFFERENT_INPUT = 3;
    */
   DIFFERENT_INPUT = 3,
+
+  /**
+   * A sender has repeated a start, a signal or a callback with another body, and got a success.
+   * Only a callback has a ref and a task.
+   *
+   * @generated from enum value: IGNORED_REPEAT = 4;
+   */
+  IGNORED_REPEAT = 4,
+
+  /**
+   * Like IGNORED_REPEAT, but the sender got an error.
+   *
+   * @generated from enum value: REFUSED_REPEAT = 5;
+   */
+  REFUSED_REPEAT = 5,
+
+  /**
+   * The callback has received a body, but the function stopped waiting without reading it.
+   *
+   * @generated from enum value: UNREAD_CALLBACK = 6;
+   */
+  UNREAD_CALLBACK = 6,
 
   /**
    * An entity's method made the call and did not complete, so the entity's state does not reflect the call. The method

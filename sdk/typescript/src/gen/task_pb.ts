@@ -1628,7 +1628,7 @@ export const TaskService: GenService<{
     output: typeof CheckpointTaskResponseSchema;
   },
   /**
-   * IssueCallback returns a new URL that completes a callback of the leased task's execution.
+   * IssueCallback returns the URL that completes a callback of the leased task's execution.
    * Errors: stale_lease; not_found if the handle belongs to another execution; exhausted after 100
    * URLs; conflict if the node has no public URL.
    *

@@ -39,6 +39,7 @@ export interface StepRegistration {
 }
 
 export interface FunctionRegistration {
+  strict?: boolean | undefined
   name: string
   version: number
   location?: string
@@ -100,7 +101,10 @@ export type NewCall = Pick<WireCall, 'ref' | 'kind' | 'name' | 'digest' | 'input
 export type Ending =
   | { case: 'suspend' | 'canceled'; value: Record<string, never> }
   | { case: 'return'; value: { output: string; entityState?: string; deleteEntity?: boolean } }
-  | { case: 'fail'; value: { reason: string; output: string; cause: string; unhandled: string[] } }
+  | {
+      case: 'fail'
+      value: { reason: string; output: string; cause: string; unhandled: string[]; inputRejected?: boolean }
+    }
   | { case: 'continue'; value: { input: string; compensations: ContinueFunction_Compensations } }
 
 export interface Note {

@@ -46,11 +46,11 @@ async function registerSteps(connection: Connection, steps: StepRegistration[], 
 }
 
 async function registerFunction(connection: Connection, target: FunctionRegistration, options: CallOptions) {
-  const { name, version, triggers, entity, tool = noTool, location } = target
+  const { name, version, triggers, entity, strict, tool = noTool, location } = target
   const requests = target.requests?.map((request) => ({ ...request, tool: request.tool ?? noTool }))
   const request = { name, version, protocol, entity, requests, tool, triggers: triggers && { triggers: [...triggers] } }
   try {
-    const response = await connection.call(FunctionService.method.register, request, options)
+    const response = await connection.call(FunctionService.method.register, { ...request, strict }, options)
     if (response.protocol >= protocol) return response.triggers
     const problem = `the cluster does not support version ${protocol} of the function protocol`
     throw new PawlError('unimplemented', `${problem}; upgrade the servers first`)

@@ -31,6 +31,13 @@ const (
 	UncertainCall_ASSUMED_RETRY UncertainCall_Kind = 2
 	// The call has joined an execution that has the same key and another input.
 	UncertainCall_DIFFERENT_INPUT UncertainCall_Kind = 3
+	// A sender has repeated a start, a signal or a callback with another body, and got a success.
+	// Only a callback has a ref and a task.
+	UncertainCall_IGNORED_REPEAT UncertainCall_Kind = 4
+	// Like IGNORED_REPEAT, but the sender got an error.
+	UncertainCall_REFUSED_REPEAT UncertainCall_Kind = 5
+	// The callback has received a body, but the function stopped waiting without reading it.
+	UncertainCall_UNREAD_CALLBACK UncertainCall_Kind = 6
 	// An entity's method made the call and did not complete, so the entity's state does not reflect the call. The method
 	// and its ancestors list it, and task_id belongs to the method.
 	UncertainCall_REMAINING_EFFECT UncertainCall_Kind = 10
@@ -45,6 +52,9 @@ var (
 		1:  "UNKNOWN_OUTCOME",
 		2:  "ASSUMED_RETRY",
 		3:  "DIFFERENT_INPUT",
+		4:  "IGNORED_REPEAT",
+		5:  "REFUSED_REPEAT",
+		6:  "UNREAD_CALLBACK",
 		10: "REMAINING_EFFECT",
 		11: "UNDELIVERED",
 	}
@@ -53,6 +63,9 @@ var (
 		"UNKNOWN_OUTCOME":  1,
 		"ASSUMED_RETRY":    2,
 		"DIFFERENT_INPUT":  3,
+		"IGNORED_REPEAT":   4,
+		"REFUSED_REPEAT":   5,
+		"UNREAD_CALLBACK":  6,
 		"REMAINING_EFFECT": 10,
 		"UNDELIVERED":      11,
 	}
@@ -318,7 +331,7 @@ const file_pawl_api_v1_call_proto_rawDesc = "" +
 	"\fopened_after\x18\x02 \x01(\rR\vopenedAfter\x12\x12\n" +
 	"\x04item\x18\x03 \x01(\rR\x04item\x12\x14\n" +
 	"\x05items\x18\x04 \x01(\rR\x05items\x12#\n" +
-	"\rstarted_after\x18\x05 \x01(\rR\fstartedAfter\"\xc2\x03\n" +
+	"\rstarted_after\x18\x05 \x01(\rR\fstartedAfter\"\xff\x03\n" +
 	"\rUncertainCall\x123\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1f.pawl.api.v1.UncertainCall.KindR\x04kind\x12\x10\n" +
 	"\x03ref\x18\x02 \x01(\tR\x03ref\x12\x12\n" +
@@ -326,12 +339,15 @@ const file_pawl_api_v1_call_proto_rawDesc = "" +
 	"\atask_id\x18\x04 \x01(\tR\x06taskId\x12'\n" +
 	"\x0fidempotency_key\x18\x05 \x01(\tR\x0eidempotencyKey\x12<\n" +
 	"\aoutcome\x18\n" +
-	" \x01(\x0e2\".pawl.api.v1.UncertainCall.OutcomeR\aoutcome\"\x80\x01\n" +
+	" \x01(\x0e2\".pawl.api.v1.UncertainCall.OutcomeR\aoutcome\"\xbd\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fUNKNOWN_OUTCOME\x10\x01\x12\x11\n" +
 	"\rASSUMED_RETRY\x10\x02\x12\x13\n" +
-	"\x0fDIFFERENT_INPUT\x10\x03\x12\x14\n" +
+	"\x0fDIFFERENT_INPUT\x10\x03\x12\x12\n" +
+	"\x0eIGNORED_REPEAT\x10\x04\x12\x12\n" +
+	"\x0eREFUSED_REPEAT\x10\x05\x12\x13\n" +
+	"\x0fUNREAD_CALLBACK\x10\x06\x12\x14\n" +
 	"\x10REMAINING_EFFECT\x10\n" +
 	"\x12\x0f\n" +
 	"\vUNDELIVERED\x10\v\"S\n" +

@@ -310,7 +310,7 @@ type Execution struct {
 	RequestTargetId string `protobuf:"bytes,46,opt,name=request_target_id,json=requestTargetId,proto3" json:"request_target_id,omitempty"`
 	// The number of parked calls. An execution with such a call is also stalled.
 	ParkedCalls int32 `protobuf:"varint,47,opt,name=parked_calls,json=parkedCalls,proto3" json:"parked_calls,omitempty"`
-	// The number of calls of each UncertainCall.Kind.
+	// The number of calls by UncertainCall.Kind. different_inputs includes ignored and refused repeats.
 	UnknownOutcomes  int32 `protobuf:"varint,48,opt,name=unknown_outcomes,json=unknownOutcomes,proto3" json:"unknown_outcomes,omitempty"`
 	AssumedRetries   int32 `protobuf:"varint,49,opt,name=assumed_retries,json=assumedRetries,proto3" json:"assumed_retries,omitempty"`
 	DifferentInputs  int32 `protobuf:"varint,50,opt,name=different_inputs,json=differentInputs,proto3" json:"different_inputs,omitempty"`
@@ -979,9 +979,12 @@ type StartExecutionResponse struct {
 	// The execution already existed, because the key or the request_id had been used before.
 	Existing bool `protobuf:"varint,3,opt,name=existing,proto3" json:"existing,omitempty"`
 	// Probable mistakes in an inline definition, as in ApplyDefinitionResponse.
-	Warnings      []*Problem `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Warnings []*Problem `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// The key was first used with another input, and this input was ignored. A strict function fails
+	// the call with already_exists instead.
+	DifferentInput bool `protobuf:"varint,15,opt,name=different_input,json=differentInput,proto3" json:"different_input,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *StartExecutionResponse) Reset() {
@@ -1040,6 +1043,13 @@ func (x *StartExecutionResponse) GetWarnings() []*Problem {
 		return x.Warnings
 	}
 	return nil
+}
+
+func (x *StartExecutionResponse) GetDifferentInput() bool {
+	if x != nil {
+		return x.DifferentInput
+	}
+	return false
 }
 
 type GetExecutionRequest struct {
@@ -1834,9 +1844,12 @@ type StartAndWaitResponse struct {
 	Reached   *Task      `protobuf:"bytes,5,opt,name=reached,proto3" json:"reached,omitempty"`
 	Position  string     `protobuf:"bytes,6,opt,name=position,proto3" json:"position,omitempty"`
 	// As in StartExecutionResponse.
-	Warnings      []*Problem `protobuf:"bytes,7,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Warnings []*Problem `protobuf:"bytes,7,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// The key was first used with another input, and this input was ignored. A strict function fails
+	// the call with already_exists instead.
+	DifferentInput bool `protobuf:"varint,15,opt,name=different_input,json=differentInput,proto3" json:"different_input,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *StartAndWaitResponse) Reset() {
@@ -1916,6 +1929,13 @@ func (x *StartAndWaitResponse) GetWarnings() []*Problem {
 		return x.Warnings
 	}
 	return nil
+}
+
+func (x *StartAndWaitResponse) GetDifferentInput() bool {
+	if x != nil {
+		return x.DifferentInput
+	}
+	return false
 }
 
 type WatchExecutionRequest struct {
@@ -2324,9 +2344,12 @@ type SignalExecutionResponse struct {
 	// Nothing waits for the signal yet, so the execution keeps it.
 	Kept bool `protobuf:"varint,3,opt,name=kept,proto3" json:"kept,omitempty"`
 	// The key had been used before, so nothing has changed.
-	Duplicate     bool `protobuf:"varint,4,opt,name=duplicate,proto3" json:"duplicate,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Duplicate bool `protobuf:"varint,4,opt,name=duplicate,proto3" json:"duplicate,omitempty"`
+	// The key was first used with another input, and this input was ignored. A strict function fails
+	// the call with already_exists instead.
+	DifferentInput bool `protobuf:"varint,15,opt,name=different_input,json=differentInput,proto3" json:"different_input,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SignalExecutionResponse) Reset() {
@@ -2383,6 +2406,13 @@ func (x *SignalExecutionResponse) GetKept() bool {
 func (x *SignalExecutionResponse) GetDuplicate() bool {
 	if x != nil {
 		return x.Duplicate
+	}
+	return false
+}
+
+func (x *SignalExecutionResponse) GetDifferentInput() bool {
+	if x != nil {
+		return x.DifferentInput
 	}
 	return false
 }
@@ -6005,9 +6035,12 @@ type SessionStarted struct {
 	Position    string                 `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
 	Existing    bool                   `protobuf:"varint,4,opt,name=existing,proto3" json:"existing,omitempty"`
 	// Set if the start failed. No SessionEnded follows in that case.
-	Error         *ErrorDetail `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Error *ErrorDetail `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	// The key was first used with another input, and this input was ignored. A strict function fails
+	// the call with already_exists instead.
+	DifferentInput bool `protobuf:"varint,15,opt,name=different_input,json=differentInput,proto3" json:"different_input,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SessionStarted) Reset() {
@@ -6073,6 +6106,13 @@ func (x *SessionStarted) GetError() *ErrorDetail {
 		return x.Error
 	}
 	return nil
+}
+
+func (x *SessionStarted) GetDifferentInput() bool {
+	if x != nil {
+		return x.DifferentInput
+	}
+	return false
 }
 
 // SessionEnded is the response to a wait, or to a start with wait.
@@ -6399,12 +6439,13 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\bStrategy\x12\b\n" +
 	"\x04FAIL\x10\x00\x12\x13\n" +
 	"\x0fRETURN_EXISTING\x10\x01\x12\x13\n" +
-	"\x0fFAIL_ON_RUNNING\x10\x02\"\xa5\x01\n" +
+	"\x0fFAIL_ON_RUNNING\x10\x02\"\xce\x01\n" +
 	"\x16StartExecutionResponse\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\tR\bposition\x12\x1a\n" +
 	"\bexisting\x18\x03 \x01(\bR\bexisting\x120\n" +
-	"\bwarnings\x18\x04 \x03(\v2\x14.pawl.api.v1.ProblemR\bwarnings\"\xf5\x01\n" +
+	"\bwarnings\x18\x04 \x03(\v2\x14.pawl.api.v1.ProblemR\bwarnings\x12'\n" +
+	"\x0fdifferent_input\x18\x0f \x01(\bR\x0edifferentInput\"\xf5\x01\n" +
 	"\x13GetExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x14\n" +
 	"\x05tasks\x18\x02 \x01(\bR\x05tasks\x12!\n" +
@@ -6481,7 +6522,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
 	"until_refs\x18\x03 \x03(\tR\tuntilRefs\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x04 \x01(\tR\trequestId\"\x9c\x02\n" +
+	"request_id\x18\x04 \x01(\tR\trequestId\"\xc5\x02\n" +
 	"\x14StartAndWaitResponse\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1a\n" +
 	"\bexisting\x18\x02 \x01(\bR\bexisting\x12\x14\n" +
@@ -6489,7 +6530,8 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\texecution\x18\x04 \x01(\v2\x16.pawl.api.v1.ExecutionR\texecution\x12+\n" +
 	"\areached\x18\x05 \x01(\v2\x11.pawl.api.v1.TaskR\areached\x12\x1a\n" +
 	"\bposition\x18\x06 \x01(\tR\bposition\x120\n" +
-	"\bwarnings\x18\a \x03(\v2\x14.pawl.api.v1.ProblemR\bwarnings\"U\n" +
+	"\bwarnings\x18\a \x03(\v2\x14.pawl.api.v1.ProblemR\bwarnings\x12'\n" +
+	"\x0fdifferent_input\x18\x0f \x01(\bR\x0edifferentInput\"U\n" +
 	"\x15WatchExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x19\n" +
 	"\bat_least\x18\x02 \x01(\tR\aatLeast\"\xc4\x02\n" +
@@ -6524,12 +6566,13 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x06 \x01(\tR\trequestId\x12\x10\n" +
-	"\x03key\x18\a \x01(\tR\x03key\"\x80\x01\n" +
+	"\x03key\x18\a \x01(\tR\x03key\"\xa9\x01\n" +
 	"\x17SignalExecutionResponse\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\tR\bposition\x12\x12\n" +
 	"\x04kept\x18\x03 \x01(\bR\x04kept\x12\x1c\n" +
-	"\tduplicate\x18\x04 \x01(\bR\tduplicate\"j\n" +
+	"\tduplicate\x18\x04 \x01(\bR\tduplicate\x12'\n" +
+	"\x0fdifferent_input\x18\x0f \x01(\bR\x0edifferentInput\"j\n" +
 	"\x12PushMessageRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x12\n" +
 	"\x04body\x18\x02 \x01(\tR\x04body\x12\x1d\n" +
@@ -6843,13 +6886,14 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x0fSessionResponse\x125\n" +
 	"\astarted\x18\x01 \x03(\v2\x1b.pawl.api.v1.SessionStartedR\astarted\x12/\n" +
 	"\x05ended\x18\x02 \x03(\v2\x19.pawl.api.v1.SessionEndedR\x05ended\x12;\n" +
-	"\fgo_elsewhere\x18\x03 \x01(\v2\x18.pawl.api.v1.GoElsewhereR\vgoElsewhere\"\xaf\x01\n" +
+	"\fgo_elsewhere\x18\x03 \x01(\v2\x18.pawl.api.v1.GoElsewhereR\vgoElsewhere\"\xd8\x01\n" +
 	"\x0eSessionStarted\x12\x12\n" +
 	"\x04call\x18\x01 \x01(\x04R\x04call\x12!\n" +
 	"\fexecution_id\x18\x02 \x01(\tR\vexecutionId\x12\x1a\n" +
 	"\bposition\x18\x03 \x01(\tR\bposition\x12\x1a\n" +
 	"\bexisting\x18\x04 \x01(\bR\bexisting\x12.\n" +
-	"\x05error\x18\x05 \x01(\v2\x18.pawl.api.v1.ErrorDetailR\x05error\"\xf8\x01\n" +
+	"\x05error\x18\x05 \x01(\v2\x18.pawl.api.v1.ErrorDetailR\x05error\x12'\n" +
+	"\x0fdifferent_input\x18\x0f \x01(\bR\x0edifferentInput\"\xf8\x01\n" +
 	"\fSessionEnded\x12\x12\n" +
 	"\x04call\x18\x01 \x01(\x04R\x04call\x12!\n" +
 	"\fexecution_id\x18\x02 \x01(\tR\vexecutionId\x125\n" +

@@ -549,7 +549,10 @@ type RegisterFunctionRequest struct {
 	// The entity type, if the function is one of its methods. The name is then TYPE.METHOD.
 	Entity string `protobuf:"bytes,6,opt,name=entity,proto3" json:"entity,omitempty"`
 	// Whether the function is an MCP tool. If it is unset, that does not change.
-	Tool          *ToolDeclaration `protobuf:"bytes,7,opt,name=tool,proto3" json:"tool,omitempty"`
+	Tool *ToolDeclaration `protobuf:"bytes,7,opt,name=tool,proto3" json:"tool,omitempty"`
+	// The function is strict, so it refuses a repeated key with another input. The most recent
+	// registration of a version applies.
+	Strict        bool `protobuf:"varint,15,opt,name=strict,proto3" json:"strict,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -631,6 +634,13 @@ func (x *RegisterFunctionRequest) GetTool() *ToolDeclaration {
 		return x.Tool
 	}
 	return nil
+}
+
+func (x *RegisterFunctionRequest) GetStrict() bool {
+	if x != nil {
+		return x.Strict
+	}
+	return false
 }
 
 // ToolDeclaration is the default description of an MCP tool. An operator's edit overrides it.
@@ -3016,7 +3026,9 @@ type FailFunction struct {
 	Cause string `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`
 	// The reference names of other failed calls whose errors no code has handled, such as further items
 	// of the same batch; at most 1,000. A retry repeats them too.
-	Unhandled     []string `protobuf:"bytes,4,rep,name=unhandled,proto3" json:"unhandled,omitempty"`
+	Unhandled []string `protobuf:"bytes,4,rep,name=unhandled,proto3" json:"unhandled,omitempty"`
+	// The input does not fit its type, so the body has not run. This releases the idempotency key.
+	InputRejected bool `protobuf:"varint,15,opt,name=input_rejected,json=inputRejected,proto3" json:"input_rejected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3077,6 +3089,13 @@ func (x *FailFunction) GetUnhandled() []string {
 		return x.Unhandled
 	}
 	return nil
+}
+
+func (x *FailFunction) GetInputRejected() bool {
+	if x != nil {
+		return x.InputRejected
+	}
+	return false
 }
 
 type CancelFunction struct {
@@ -3400,7 +3419,7 @@ var File_pawl_api_v1_function_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\n" +
-	"\x1apawl/api/v1/function.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\"\xa0\x02\n" +
+	"\x1apawl/api/v1/function.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\"\xb8\x02\n" +
 	"\x17RegisterFunctionRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x12\x1a\n" +
@@ -3408,7 +3427,8 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\btriggers\x18\x04 \x01(\v2\x18.pawl.api.v1.TriggerListR\btriggers\x12;\n" +
 	"\brequests\x18\x05 \x03(\v2\x1f.pawl.api.v1.RequestDeclarationR\brequests\x12\x16\n" +
 	"\x06entity\x18\x06 \x01(\tR\x06entity\x120\n" +
-	"\x04tool\x18\a \x01(\v2\x1c.pawl.api.v1.ToolDeclarationR\x04tool\"\x95\x01\n" +
+	"\x04tool\x18\a \x01(\v2\x1c.pawl.api.v1.ToolDeclarationR\x04tool\x12\x16\n" +
+	"\x06strict\x18\x0f \x01(\bR\x06strict\"\x95\x01\n" +
 	"\x0fToolDeclaration\x12\x18\n" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12!\n" +
@@ -3642,12 +3662,13 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x0eReturnFunction\x12\x16\n" +
 	"\x06output\x18\x01 \x01(\tR\x06output\x12!\n" +
 	"\fentity_state\x18\x02 \x01(\tR\ventityState\x12#\n" +
-	"\rdelete_entity\x18\x03 \x01(\bR\fdeleteEntity\"r\n" +
+	"\rdelete_entity\x18\x03 \x01(\bR\fdeleteEntity\"\x99\x01\n" +
 	"\fFailFunction\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x16\n" +
 	"\x06output\x18\x02 \x01(\tR\x06output\x12\x14\n" +
 	"\x05cause\x18\x03 \x01(\tR\x05cause\x12\x1c\n" +
-	"\tunhandled\x18\x04 \x03(\tR\tunhandled\"\x10\n" +
+	"\tunhandled\x18\x04 \x03(\tR\tunhandled\x12%\n" +
+	"\x0einput_rejected\x18\x0f \x01(\bR\rinputRejected\"\x10\n" +
 	"\x0eCancelFunction\"\xad\x01\n" +
 	"\x10ContinueFunction\x12\x14\n" +
 	"\x05input\x18\x01 \x01(\tR\x05input\x12Q\n" +

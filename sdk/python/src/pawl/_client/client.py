@@ -12,7 +12,7 @@ from typing import Any, Literal, ParamSpec, Self, TypeVar, overload
 from google.protobuf.message import Message
 
 from pawl._client.blocking import blocking, iterating
-from pawl._client.execution import AsyncExecution, Execution
+from pawl._client.execution import AsyncExecution, Execution, warn_of_ignored_input
 from pawl._client.link import Link
 from pawl._client.records import ExecutionInfo, ScheduleInfo, TaskInfo
 from pawl._client.repairs import require_bulk_options, resolve_parked
@@ -468,6 +468,8 @@ class AsyncClient(_Connected):
                 raise
             request.request_id = ""  # The cluster may remember the rejection.
             response = await self._link.call(request)
+        if response.different_input:
+            warn_of_ignored_input(response.execution_id)
         existing = response.existing and bool(request.key)
         return AsyncExecution(
             self._link, response.execution_id, target._result, target._wraps, response.position, existing

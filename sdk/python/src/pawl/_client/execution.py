@@ -30,7 +30,7 @@ from pawl._effects import remaining_effects
 from pawl._errors import ClusterError, ExecutionFailed, PayloadError, cluster_error
 from pawl._payload import Decoder, decoder_of, encode, encode_object, encode_signal, error_details
 from pawl._plans import RepairPlan
-from pawl._threads import run_to_end
+from pawl._threads import log, run_to_end
 from pawl._transport.nodes import Backoff
 from pawl.api.v1 import execution_pb2 as pb
 from pawl.api.v1.stream_pb2 import StreamExecutionRequest
@@ -122,7 +122,9 @@ class AsyncExecution(Generic[T]):
             output = encode_signal(payload) if self._wraps else encode(payload, wrap_all=False)
         if key:
             await self._link.require("interaction")
-        await self._link.call(pb.SignalExecutionRequest(execution_id=self.id, ref=name, output=output, key=key))
+        request = pb.SignalExecutionRequest(execution_id=self.id, ref=name, output=output, key=key)
+        if (await self._link.call(request)).different_input:
+            warn_of_ignored_input(self.id)
 
     async def info(self) -> ExecutionInfo:
         """Returns the status and the payloads."""
@@ -562,6 +564,10 @@ class AsyncExecution(Generic[T]):
                 raise TimeoutError(f"execution {self.id} is still open after the timeout")
             if time.monotonic() - began < _POLL_SECONDS / 2:  # A node that is shutting down responds at once.
                 await self._link.sleep(backoff.next())
+
+
+def warn_of_ignored_input(execution_id: str) -> None:
+    log.warning("execution %s: the input was ignored, because its key was first used with another input", execution_id)
 
 
 def _changes(message: pb.WatchExecutionResponse, seen: dict[str, int]) -> Iterator[Change]:

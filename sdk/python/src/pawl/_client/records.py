@@ -31,7 +31,8 @@ class UncertainCall:
     """A call whose effect a person should check.
 
     Attributes:
-        kind: UNKNOWN_OUTCOME, ASSUMED_RETRY, DIFFERENT_INPUT, REMAINING_EFFECT or UNDELIVERED.
+        kind: UNKNOWN_OUTCOME, ASSUMED_RETRY, DIFFERENT_INPUT, IGNORED_REPEAT, REFUSED_REPEAT, UNREAD_CALLBACK,
+            REMAINING_EFFECT or UNDELIVERED.
         ref: The reference name of the call.
         name: The name of the step, task type or child.
         task_id: The call's task. It no longer exists after `continue_with` or a restart.

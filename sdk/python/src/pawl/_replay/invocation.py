@@ -135,11 +135,11 @@ class Invocation:
             arguments = decode_input(branch, code.signature, input)
         except PayloadError as error:
             if self._fresh:
-                return _failure(Terminal(f"input: {error}", type="BadRequest" if is_method else ""))
+                return _rejected_input(Terminal(f"input: {error}", type="BadRequest" if is_method else ""))
             machine.abort(branch, f"the recorded input does not fit the function's parameters: {error}")
         except Exception as error:  # A validator has a bug.
             if self._fresh and is_method:  # A stall would block all other callers of the entity.
-                return _failure(Terminal(f"input: {explain(error)}", type="BadRequest"))
+                return _rejected_input(Terminal(f"input: {explain(error)}", type="BadRequest"))
             machine.abort(branch, f"the validation of the input raised {explain(error)}", error=error)
         state = None if code.entity is None else self._load_state(branch, code.entity)
         body = code.body if state is None else functools.partial(code.body, state.instance)
@@ -257,6 +257,12 @@ def _is_given_up(promise: Promise) -> bool:
 
 def _failure(error: BaseException) -> Ending:
     return Ending("fail", error_output(error, stack=False), error_reason(error, causes=False))
+
+
+def _rejected_input(error: Terminal) -> Ending:
+    ending = _failure(error)
+    ending.input_rejected = True
+    return ending
 
 
 _filtering = False

@@ -28,6 +28,7 @@ class Ending:
     unhandled: tuple[str, ...] = ()  # the failed calls besides the cause
     entity_state: str = ""
     deletes_entity: bool = False
+    input_rejected: bool = False
 
     @property
     def size(self) -> int:
@@ -43,6 +44,7 @@ class Ending:
         if self.kind == "fail":
             then.reason, then.cause = self.reason, self.cause
             then.unhandled.extend(self.unhandled)
+            then.input_rejected = self.input_rejected
         elif self.entity_state or self.deletes_entity:
             then.entity_state, then.delete_entity = self.entity_state, self.deletes_entity
 

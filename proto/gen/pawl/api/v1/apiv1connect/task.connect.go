@@ -95,7 +95,7 @@ type TaskServiceClient interface {
 	// restarts its progress timeout. It does not renew the lease. Errors: stale_lease; conflict if some
 	// nodes do not support checkpoints yet.
 	Checkpoint(context.Context, *v1.CheckpointTaskRequest) (*v1.CheckpointTaskResponse, error)
-	// IssueCallback returns a new URL that completes a callback of the leased task's execution.
+	// IssueCallback returns the URL that completes a callback of the leased task's execution.
 	// Errors: stale_lease; not_found if the handle belongs to another execution; exhausted after 100
 	// URLs; conflict if the node has no public URL.
 	IssueCallback(context.Context, *v1.IssueCallbackRequest) (*v1.IssueCallbackResponse, error)
@@ -371,7 +371,7 @@ type TaskServiceHandler interface {
 	// restarts its progress timeout. It does not renew the lease. Errors: stale_lease; conflict if some
 	// nodes do not support checkpoints yet.
 	Checkpoint(context.Context, *v1.CheckpointTaskRequest) (*v1.CheckpointTaskResponse, error)
-	// IssueCallback returns a new URL that completes a callback of the leased task's execution.
+	// IssueCallback returns the URL that completes a callback of the leased task's execution.
 	// Errors: stale_lease; not_found if the handle belongs to another execution; exhausted after 100
 	// URLs; conflict if the node has no public URL.
 	IssueCallback(context.Context, *v1.IssueCallbackRequest) (*v1.IssueCallbackResponse, error)

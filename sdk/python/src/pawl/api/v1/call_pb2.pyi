@@ -27,12 +27,18 @@ class UncertainCall(_message.Message):
         UNKNOWN_OUTCOME: _ClassVar[UncertainCall.Kind]
         ASSUMED_RETRY: _ClassVar[UncertainCall.Kind]
         DIFFERENT_INPUT: _ClassVar[UncertainCall.Kind]
+        IGNORED_REPEAT: _ClassVar[UncertainCall.Kind]
+        REFUSED_REPEAT: _ClassVar[UncertainCall.Kind]
+        UNREAD_CALLBACK: _ClassVar[UncertainCall.Kind]
         REMAINING_EFFECT: _ClassVar[UncertainCall.Kind]
         UNDELIVERED: _ClassVar[UncertainCall.Kind]
     KIND_UNSPECIFIED: UncertainCall.Kind
     UNKNOWN_OUTCOME: UncertainCall.Kind
     ASSUMED_RETRY: UncertainCall.Kind
     DIFFERENT_INPUT: UncertainCall.Kind
+    IGNORED_REPEAT: UncertainCall.Kind
+    REFUSED_REPEAT: UncertainCall.Kind
+    UNREAD_CALLBACK: UncertainCall.Kind
     REMAINING_EFFECT: UncertainCall.Kind
     UNDELIVERED: UncertainCall.Kind
     class Outcome(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):

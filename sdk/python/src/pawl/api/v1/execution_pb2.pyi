@@ -214,16 +214,18 @@ class StartExecutionRequest(_message.Message):
     def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., input: _Optional[str] = ..., key: _Optional[str] = ..., strategy: _Optional[_Union[StartExecutionRequest.Strategy, str]] = ..., correlation: _Optional[str] = ..., priority: _Optional[int] = ..., task_to_domain: _Optional[_Mapping[str, str]] = ..., definition: _Optional[str] = ..., created_by: _Optional[str] = ..., request_id: _Optional[str] = ..., job: bool = ..., traceparent: _Optional[str] = ..., tracestate: _Optional[str] = ..., context: _Optional[_Mapping[str, str]] = ..., delay_millis: _Optional[int] = ...) -> None: ...
 
 class StartExecutionResponse(_message.Message):
-    __slots__ = ("execution_id", "position", "existing", "warnings")
+    __slots__ = ("execution_id", "position", "existing", "warnings", "different_input")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     EXISTING_FIELD_NUMBER: _ClassVar[int]
     WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    DIFFERENT_INPUT_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     position: str
     existing: bool
     warnings: _containers.RepeatedCompositeFieldContainer[_common_pb2.Problem]
-    def __init__(self, execution_id: _Optional[str] = ..., position: _Optional[str] = ..., existing: bool = ..., warnings: _Optional[_Iterable[_Union[_common_pb2.Problem, _Mapping]]] = ...) -> None: ...
+    different_input: bool
+    def __init__(self, execution_id: _Optional[str] = ..., position: _Optional[str] = ..., existing: bool = ..., warnings: _Optional[_Iterable[_Union[_common_pb2.Problem, _Mapping]]] = ..., different_input: bool = ...) -> None: ...
 
 class GetExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "tasks", "first_serial", "task_limit", "read", "messages", "page_by_size")
@@ -371,7 +373,7 @@ class StartAndWaitRequest(_message.Message):
     def __init__(self, start: _Optional[_Union[StartExecutionRequest, _Mapping]] = ..., timeout_millis: _Optional[int] = ..., until_refs: _Optional[_Iterable[str]] = ..., request_id: _Optional[str] = ...) -> None: ...
 
 class StartAndWaitResponse(_message.Message):
-    __slots__ = ("execution_id", "existing", "ended", "execution", "reached", "position", "warnings")
+    __slots__ = ("execution_id", "existing", "ended", "execution", "reached", "position", "warnings", "different_input")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     EXISTING_FIELD_NUMBER: _ClassVar[int]
     ENDED_FIELD_NUMBER: _ClassVar[int]
@@ -379,6 +381,7 @@ class StartAndWaitResponse(_message.Message):
     REACHED_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    DIFFERENT_INPUT_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     existing: bool
     ended: bool
@@ -386,7 +389,8 @@ class StartAndWaitResponse(_message.Message):
     reached: _task_pb2.Task
     position: str
     warnings: _containers.RepeatedCompositeFieldContainer[_common_pb2.Problem]
-    def __init__(self, execution_id: _Optional[str] = ..., existing: bool = ..., ended: bool = ..., execution: _Optional[_Union[Execution, _Mapping]] = ..., reached: _Optional[_Union[_task_pb2.Task, _Mapping]] = ..., position: _Optional[str] = ..., warnings: _Optional[_Iterable[_Union[_common_pb2.Problem, _Mapping]]] = ...) -> None: ...
+    different_input: bool
+    def __init__(self, execution_id: _Optional[str] = ..., existing: bool = ..., ended: bool = ..., execution: _Optional[_Union[Execution, _Mapping]] = ..., reached: _Optional[_Union[_task_pb2.Task, _Mapping]] = ..., position: _Optional[str] = ..., warnings: _Optional[_Iterable[_Union[_common_pb2.Problem, _Mapping]]] = ..., different_input: bool = ...) -> None: ...
 
 class WatchExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "at_least")
@@ -461,16 +465,18 @@ class SignalExecutionRequest(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., ref: _Optional[str] = ..., status: _Optional[_Union[_task_pb2.Task.Status, str]] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., request_id: _Optional[str] = ..., key: _Optional[str] = ...) -> None: ...
 
 class SignalExecutionResponse(_message.Message):
-    __slots__ = ("task_id", "position", "kept", "duplicate")
+    __slots__ = ("task_id", "position", "kept", "duplicate", "different_input")
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     KEPT_FIELD_NUMBER: _ClassVar[int]
     DUPLICATE_FIELD_NUMBER: _ClassVar[int]
+    DIFFERENT_INPUT_FIELD_NUMBER: _ClassVar[int]
     task_id: str
     position: str
     kept: bool
     duplicate: bool
-    def __init__(self, task_id: _Optional[str] = ..., position: _Optional[str] = ..., kept: bool = ..., duplicate: bool = ...) -> None: ...
+    different_input: bool
+    def __init__(self, task_id: _Optional[str] = ..., position: _Optional[str] = ..., kept: bool = ..., duplicate: bool = ..., different_input: bool = ...) -> None: ...
 
 class PushMessageRequest(_message.Message):
     __slots__ = ("execution_id", "body", "request_id")
@@ -1135,18 +1141,20 @@ class SessionResponse(_message.Message):
     def __init__(self, started: _Optional[_Iterable[_Union[SessionStarted, _Mapping]]] = ..., ended: _Optional[_Iterable[_Union[SessionEnded, _Mapping]]] = ..., go_elsewhere: _Optional[_Union[_common_pb2.GoElsewhere, _Mapping]] = ...) -> None: ...
 
 class SessionStarted(_message.Message):
-    __slots__ = ("call", "execution_id", "position", "existing", "error")
+    __slots__ = ("call", "execution_id", "position", "existing", "error", "different_input")
     CALL_FIELD_NUMBER: _ClassVar[int]
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     EXISTING_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
+    DIFFERENT_INPUT_FIELD_NUMBER: _ClassVar[int]
     call: int
     execution_id: str
     position: str
     existing: bool
     error: _common_pb2.ErrorDetail
-    def __init__(self, call: _Optional[int] = ..., execution_id: _Optional[str] = ..., position: _Optional[str] = ..., existing: bool = ..., error: _Optional[_Union[_common_pb2.ErrorDetail, _Mapping]] = ...) -> None: ...
+    different_input: bool
+    def __init__(self, call: _Optional[int] = ..., execution_id: _Optional[str] = ..., position: _Optional[str] = ..., existing: bool = ..., error: _Optional[_Union[_common_pb2.ErrorDetail, _Mapping]] = ..., different_input: bool = ...) -> None: ...
 
 class SessionEnded(_message.Message):
     __slots__ = ("call", "execution_id", "status", "output", "reason", "position", "error")

@@ -52,7 +52,7 @@ FUNCTION_RULES_V0_3: FunctionRules
 FUNCTION_RULES_V0_4: FunctionRules
 
 class RegisterFunctionRequest(_message.Message):
-    __slots__ = ("name", "version", "protocol", "triggers", "requests", "entity", "tool")
+    __slots__ = ("name", "version", "protocol", "triggers", "requests", "entity", "tool", "strict")
     NAME_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     PROTOCOL_FIELD_NUMBER: _ClassVar[int]
@@ -60,6 +60,7 @@ class RegisterFunctionRequest(_message.Message):
     REQUESTS_FIELD_NUMBER: _ClassVar[int]
     ENTITY_FIELD_NUMBER: _ClassVar[int]
     TOOL_FIELD_NUMBER: _ClassVar[int]
+    STRICT_FIELD_NUMBER: _ClassVar[int]
     name: str
     version: int
     protocol: int
@@ -67,7 +68,8 @@ class RegisterFunctionRequest(_message.Message):
     requests: _containers.RepeatedCompositeFieldContainer[RequestDeclaration]
     entity: str
     tool: ToolDeclaration
-    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., protocol: _Optional[int] = ..., triggers: _Optional[_Union[TriggerList, _Mapping]] = ..., requests: _Optional[_Iterable[_Union[RequestDeclaration, _Mapping]]] = ..., entity: _Optional[str] = ..., tool: _Optional[_Union[ToolDeclaration, _Mapping]] = ...) -> None: ...
+    strict: bool
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., protocol: _Optional[int] = ..., triggers: _Optional[_Union[TriggerList, _Mapping]] = ..., requests: _Optional[_Iterable[_Union[RequestDeclaration, _Mapping]]] = ..., entity: _Optional[str] = ..., tool: _Optional[_Union[ToolDeclaration, _Mapping]] = ..., strict: bool = ...) -> None: ...
 
 class ToolDeclaration(_message.Message):
     __slots__ = ("enabled", "description", "input_schema", "output_schema")
@@ -533,16 +535,18 @@ class ReturnFunction(_message.Message):
     def __init__(self, output: _Optional[str] = ..., entity_state: _Optional[str] = ..., delete_entity: bool = ...) -> None: ...
 
 class FailFunction(_message.Message):
-    __slots__ = ("reason", "output", "cause", "unhandled")
+    __slots__ = ("reason", "output", "cause", "unhandled", "input_rejected")
     REASON_FIELD_NUMBER: _ClassVar[int]
     OUTPUT_FIELD_NUMBER: _ClassVar[int]
     CAUSE_FIELD_NUMBER: _ClassVar[int]
     UNHANDLED_FIELD_NUMBER: _ClassVar[int]
+    INPUT_REJECTED_FIELD_NUMBER: _ClassVar[int]
     reason: str
     output: str
     cause: str
     unhandled: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, reason: _Optional[str] = ..., output: _Optional[str] = ..., cause: _Optional[str] = ..., unhandled: _Optional[_Iterable[str]] = ...) -> None: ...
+    input_rejected: bool
+    def __init__(self, reason: _Optional[str] = ..., output: _Optional[str] = ..., cause: _Optional[str] = ..., unhandled: _Optional[_Iterable[str]] = ..., input_rejected: bool = ...) -> None: ...
 
 class CancelFunction(_message.Message):
     __slots__ = ()

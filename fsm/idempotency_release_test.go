@@ -1,0 +1,73 @@
+package fsm
+
+import (
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/def"
+)
+
+func (w *twin) wantKeyKept(start *StartExecution, want bool) {
+	w.t.Helper()
+	if got := w.must(start); got.Repeated != want {
+		w.t.Errorf("got %+v, want Repeated to be %t", got, want)
+	}
+}
+
+func TestRequestThatMayHaveHadAnEffectKeepsItsKey(t *testing.T) {
+	for _, returned := range []bool{false, true} {
+		c := startCart(newTwin(t))
+		request := repeatableStart("cart.add", "read", `{"key":"k"}`)
+		c.must(request)
+		if c.receive("add"); returned {
+			c.report(AdvanceFunction{Notes: noteOn("add", NoteAccepted)})
+			c.report(AdvanceFunction{Drops: []string{"add"}})
+		}
+		c.must(&TerminateExecution{Exec: c.id})
+		c.wantKeyKept(request, true)
+
+		starter := repeatableStart("cart.add", "starter", `{"key":"k","start":{}}`)
+		c.must(starter)
+		leaseCart(c.twin).report(AdvanceFunction{Then: ThenFail})
+		c.wantKeyKept(starter, true)
+	}
+}
+
+func TestDeadlockedMethodReleasesItsKey(t *testing.T) {
+	w := newEntityRig(newTwin(t))
+	call := entityChild("a")
+	call.Key = "k"
+	w.hold("a").report(AdvanceFunction{Calls: []Call{call}})
+	w.wantKeyKept(repeatableStart("E.m", "k", string(call.Input)), false)
+}
+
+func TestRejectedInputReleasesItsKeyOnlyBeforeAnyWork(t *testing.T) {
+	rejected := AdvanceFunction{Then: ThenFail, InputRejected: true}
+	for _, name := range []string{"f", "E.m"} {
+		w := newEntityRig(newTwin(t))
+		start, queue := repeatableStart(name, "k", `{"entityKey":"a"}`), Queue(name+".v1")
+		refused := w.must(start).Exec
+		w.leaseFrom(queue).report(rejected)
+		w.wantKeyKept(start, false)
+		f := w.leaseFrom(queue)
+		f.report(AdvanceFunction{Then: ThenFail, Reason: "BadRequest: from the code"})
+		w.wantKeyKept(start, true)
+		wantRejected(t, w.do(&RestartExecution{Exec: refused}), AlreadyExists, "now has its idempotency key")
+		w.must(&RestartExecution{Exec: f.id})
+		w.leaseFrom(queue).report(rejected)
+		w.wantKeyKept(start, true)
+	}
+}
+
+func TestRetryOfASenderJoinsTheRequestThatHasTakenItsKey(t *testing.T) {
+	f := newCallerRun(t)
+	request := repeatableStart("cart.add", "click", `{"key":"k"}`)
+	f.record(Call{Kind: def.CallChild, Ref: "add", Name: request.Name, Key: request.Key, Input: request.Input})
+	f.wantResult("add", CallFailed, "NotRunning")
+	f.report(AdvanceFunction{Then: ThenFail, Cause: "add"})
+	c := startCart(f.twin)
+	id := f.must(request).Exec
+	c.receive("add")
+	c.report(AdvanceFunction{Calls: replyTo(id, `{"result":7}`)})
+	f.must(&RetryExecution{Exec: f.id})
+	f.wantResult("add", CallCompleted, "7")
+}
