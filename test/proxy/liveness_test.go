@@ -75,7 +75,7 @@ func TestFrozenWorkerBehindNginxGetsNoWorkUntilItResumes(t *testing.T) {
 		interrupted := s.start("payment", paymentInput{heldEntry})
 		s.ledger.await(t, heldEntry)
 		check(t, frozen.Signal(platform.Freeze))
-		testwait.Until(t, "the loss of the worker", func() bool { return slices.ContainsFunc(s.tasks(interrupted), retriedOrTimedOut) })
+		testwait.Until(t, "the loss of the worker", func() bool { return slices.ContainsFunc(s.firstTasks(interrupted), retriedOrTimedOut) })
 
 		// Until the second worker connects, only the frozen worker could receive these executions.
 		var payments []*pawl.Execution[any]
@@ -161,17 +161,12 @@ func (s *scenario) wait(e *pawl.Execution[any]) any {
 	return output.Result
 }
 
-func (s *scenario) tasks(e *pawl.Execution[any]) (tasks []*apiv1.Task) {
+// firstTasks returns the first attempts of the function and of its first step. All tasks of a batch would have 128 MB.
+func (s *scenario) firstTasks(e *pawl.Execution[any]) []*apiv1.Task {
 	s.t.Helper()
-	req := &apiv1.GetExecutionRequest{ExecutionId: e.ID, Tasks: true}
-	for {
-		res, err := s.client.Executions().Get(s.t.Context(), req)
-		check(s.t, err)
-		tasks = append(tasks, res.Tasks...)
-		if req.FirstSerial = res.NextSerial; res.NextSerial == 0 {
-			return tasks
-		}
-	}
+	res, err := s.client.Executions().Get(s.t.Context(), &apiv1.GetExecutionRequest{ExecutionId: e.ID, Tasks: true, TaskLimit: 2})
+	check(s.t, err)
+	return res.Tasks
 }
 
 func retriedOrTimedOut(task *apiv1.Task) bool {
@@ -180,7 +175,7 @@ func retriedOrTimedOut(task *apiv1.Task) bool {
 
 func (s *scenario) expectNoRetry(e *pawl.Execution[any]) {
 	s.t.Helper()
-	for _, task := range s.tasks(e) {
+	for _, task := range s.firstTasks(e) {
 		if retriedOrTimedOut(task) {
 			s.t.Fatalf("attempt %d of %s is %s (%s), want one attempt without a timeout", task.Retry+1, task.Ref, task.Status, task.Reason)
 		}
