@@ -124,7 +124,7 @@
 // to a function and waits for the reply.
 //
 //	Files:        inbox.go signal_*.go blocked.go function_signal.go function_send.go function_receive.go
-//	              function_request*.go function_callback.go
+//	              function_request*.go function_callback.go function_arrival.go
 //	Tables:       inbox waits pendingRequests
 //	Entry points: Signal PushMessage State.reply State.finishRequest CompleteCallback
 //

@@ -69,9 +69,7 @@ func (s *State) advance(r *run) {
 		case len(r.fin) > 0:
 			// What is made and ends at once has a higher serial: it is for the next pass.
 			for left := len(r.fin); left > 0 && !r.stop && s.scratch.steps > 0; left-- {
-				t := s.taskAt(r.e, r.fin[0])
-				r.fin = r.fin[:copy(r.fin, r.fin[1:])]
-				s.continueFrom(r, t)
+				s.continueFrom(r, s.takeFinished(r))
 			}
 		case len(r.joins) > 0:
 			s.each(r, &r.joins, s.closeJoin)

@@ -41,6 +41,8 @@ type functionState struct {
 	strictCalls bool
 	// droppedEffects means that the function has dropped an effect in a known branch.
 	droppedEffects bool
+	// reorderedResults means that a call has received NoteReordered.
+	reorderedResults bool
 	// workerSaga is the id of the first compensation that a protocol 1 worker called before a protocol 2 worker took over.
 	workerSaga uint32
 	// workerCompensated means that a worker has called a compensation itself. A rerun may have deleted that call.
@@ -101,6 +103,7 @@ func (x *functionState) fields(f *store.Codec) {
 	f.Flag(121, &x.rulesDiffer)
 	f.Flag(122, &x.strictCalls)
 	f.Flag(123, &x.droppedEffects)
+	f.Flag(140, &x.reorderedResults)
 }
 
 // newFunctionState returns the initial state for an execution of a plan, or nil if the plan is no function.

@@ -253,6 +253,7 @@ func (c *AdvanceFunction) do(machine Machine) (Result, *Rejection) {
 		return Result{}, rej
 	}
 	s.leave(r)
+	s.journalReceivedMessages(e, c)
 	s.recheckDeferredCancel(e)
 	if res.Advance.Entries = e.function.entries; !c.Partial && e.function.entries == c.delivered() {
 		s.fireOverdueSleeps(e, true)
@@ -280,7 +281,7 @@ func (s *State) changeCalls(r *run, c *AdvanceFunction) *Rejection {
 		}
 	}
 	for i := range c.Notes {
-		if rej := s.applyNote(r, &c.Notes[i], c.Known); rej != nil {
+		if rej := s.applyNote(r, &c.Notes[i], c); rej != nil {
 			return rej
 		}
 	}

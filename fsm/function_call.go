@@ -195,6 +195,8 @@ type callInfo struct {
 	row uint32
 	// resumedRetry is the retry count of the parked attempt that was last resumed. Only later attempts use retries.
 	resumedRetry uint32
+	// deliverAt is from NoteReordered. It applies only to the result with the journal number deliverAtFor.
+	deliverAt, deliverAtFor uint32
 	// undoes and compensatedKey are set for a compensation that the server runs; see compensationCall.source and key.
 	undoes         uint32
 	compensatedKey string
@@ -248,6 +250,8 @@ func (c *callInfo) fields(f *store.Codec) {
 	store.Num(f, 124, &c.unseen)
 	f.Flag(125, &c.keyRetired)
 	f.Flag(126, &c.replacedEffects)
+	store.Num(f, 140, &c.deliverAt)
+	store.Num(f, 141, &c.deliverAtFor)
 }
 
 // callOf returns the fragment of the call that t is an attempt of.

@@ -55,6 +55,8 @@ type RecordedCall struct {
 	Request TaskID
 	Branch  []BranchLevel // read only
 	Strict  bool
+	// Arrival is the inbox number of the received message, and DeliverAt is from NoteReordered. Both may be 0.
+	Arrival, DeliverAt uint32
 }
 
 // CallResult is a new journal entry of a function that is leased to a worker.
@@ -83,6 +85,8 @@ type CallQuery struct {
 	Masked     bool   // hide the definition's maskedFields and the encrypted references; see also DecryptCalls
 	// Protocol is that of the worker which will replay the calls, or 0 for any other reader.
 	Protocol uint32
+	// OrderedInbox means that the worker follows RecordedCall.DeliverAt.
+	OrderedInbox bool
 }
 
 const (
@@ -128,6 +132,12 @@ func (s *State) recordedCall(e *execution, f *fragment, t *task) RecordedCall {
 	if c.Outcome != CallOpen {
 		c.Output, c.Reason = expr.OnlyEncrypted(t.output.bytes()), t.reason
 		c.Request, c.Unvalidated = f.call.received().request, f.call.unvalidated(t)
+		if c.Outcome == CallCompleted && (s.since(inboxIsOrdered) || e.function.reorderedResults) {
+			c.Arrival = f.call.signal
+		}
+		if f.call.deliverAtFor == t.entry {
+			c.DeliverAt = f.call.deliverAt
+		}
 		if c.SameAs != "" {
 			f = s.callOf(s.originalOf(e, t))
 		}
@@ -190,7 +200,7 @@ func (v View) Calls(q CallQuery) (CallPage, *Rejection) {
 	case e.sweep == sweepReviving && !e.revivalQueued(): // the journal is complete only after the sweep
 		return CallPage{}, busy(e)
 	}
-	if rej := refuseOldProtocol(e, q.Protocol); rej != nil && q.Protocol != 0 {
+	if rej := first(refuseOldProtocol(e, q.Protocol), refuseUnorderedReplay(e, q)); rej != nil && q.Protocol != 0 {
 		return CallPage{}, rej
 	}
 	page, size, scanned := CallPage{Entries: e.function.entries, Rules: s.knownRules(e)}, 0, 0

@@ -12,6 +12,8 @@ type CallNote struct {
 	Ref    string
 	Kind   NoteKind
 	Reason string // NoteRejectedSignal: the field and the problem
+	// DeliverAt is the journal number at which a result with NoteReordered is delivered.
+	DeliverAt uint32
 }
 
 // NoteKind is the kind of a CallNote. The numbers are stored.
@@ -25,23 +27,25 @@ const (
 	NoteUnused                               // the code has not made the call
 	NoteAccepted                             // the request or callback fits its type
 	NoteReached                              // the code has made the held call
+	NoteReordered                            // the SDK has changed the delivery of the result to keep messages in arrival order
 )
 
 func (n *CallNote) fields(f *store.Codec) {
 	store.Str(f, 1, &n.Ref)
 	store.Num(f, 2, &n.Kind)
 	store.Str(f, 3, &n.Reason)
+	store.Num(f, 10, &n.DeliverAt)
 }
 
 func (n *CallNote) validate() *Rejection {
-	if n.Kind < NoteChangedArguments || n.Kind > NoteReached {
-		return badField("notes.kind", "must be CHANGED_ARGUMENTS, CLEANUP, REJECTED_SIGNAL, UNUSED, ACCEPTED or REACHED")
+	if n.Kind < NoteChangedArguments || n.Kind > NoteReordered {
+		return badField("notes.kind", "must be CHANGED_ARGUMENTS, CLEANUP, REJECTED_SIGNAL, UNUSED, ACCEPTED, REACHED or REORDERED")
 	}
 	return first(checkName("notes.ref", n.Ref, true), checkText("notes.reason", n.Reason))
 }
 
-// applyNote applies a note of a report whose worker has the results up to the journal number known.
-func (s *State) applyNote(r *run, n *CallNote, known uint32) *Rejection {
+// applyNote applies one note of a report.
+func (s *State) applyNote(r *run, n *CallNote, report *AdvanceFunction) *Rejection {
 	t, rej := s.callNamed(r.e, "notes.ref", n.Ref)
 	if rej != nil {
 		return rej
@@ -49,9 +53,11 @@ func (s *State) applyNote(r *run, n *CallNote, known uint32) *Rejection {
 	switch x, f := r.e.function, s.callOf(t); {
 	case n.Kind == NoteAccepted: // see answerRequests
 	case n.Kind == NoteRejectedSignal && (f.call.kind == def.CallRequest || f.call.kind == def.CallCallback):
-		s.rejectPayload(r, t, n.Reason, known)
+		s.rejectPayload(r, t, n.Reason, report.Known)
 	case n.Kind == NoteRejectedSignal:
-		return s.rejectSignal(r, t, n.Reason, known)
+		return s.rejectSignal(r, t, n.Reason, report.Known)
+	case n.Kind == NoteReordered:
+		return s.reorderResult(r.e, t, n.DeliverAt, report.delivered())
 	case n.Kind == NoteReached:
 		s.releaseHeld(r, t)
 	case n.Kind == NoteUnused: // see also noteSkippedResults

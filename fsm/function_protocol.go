@@ -34,7 +34,7 @@ func functionFeature(hasSagaFields bool) *Feature {
 
 func (c *AdvanceFunction) feature() *Feature {
 	if c.Strict || c.HasAnnotations() || slices.ContainsFunc(c.Calls, Call.usesKeyOptions) || slices.ContainsFunc(c.Calls, Call.isPossibleRepeat) ||
-		slices.ContainsFunc(c.Notes, func(n CallNote) bool { return n.Kind == NoteReached }) {
+		slices.ContainsFunc(c.Notes, func(n CallNote) bool { return n.Kind >= NoteReached || n.DeliverAt != 0 }) {
 		return featureRepairs
 	}
 	if slices.ContainsFunc(c.Calls, Call.isInline) {

@@ -295,7 +295,7 @@ func TestSignalsAreTakenByNameInOrder(t *testing.T) {
 	f.tick(1000)
 	f.signal("c", `{"late":1}`)
 	f.call(signalWait("c__3"))
-	f.wantCalls(`b completed 1 {"n":1}`, `a completed 2 {"n":0}`, `a__2 completed 3 {"n":2}`, "c open", "c__2 timed-out 4", `c__3 completed 5 {"late":1}`)
+	f.wantCalls(`b completed 2 {"n":1}`, `a completed 1 {"n":0}`, `a__2 completed 3 {"n":2}`, "c open", "c__2 timed-out 4", `c__3 completed 5 {"late":1}`)
 	wantRejected(t, f.do(&Signal{Exec: f.id}), Malformed, "by name")
 	wantRejected(t, f.do(&PushMessage{Exec: f.id}), Conflict, "send a signal")
 	wantRejected(t, f.do(&SkipTask{Exec: f.id, Ref: "a"}), Conflict, "its code decides")

@@ -22,6 +22,7 @@ type Recording struct {
 	Input, Output, Variables, Context RecordedPayload
 	Entries                           uint32 // the highest journal number
 	Rules                             FunctionRules
+	Reordered                         bool // a replay must follow RecordedCall.DeliverAt
 	Interventions                     []Intervention
 	MaskedFields                      []string // including the inherited ones
 
@@ -64,7 +65,7 @@ func (v View) Recording(id ExecID, inherited ...string) (*Recording, *Rejection)
 	r.Input, r.Context = r.payload(e.input.bytes()), r.payload(raw([]byte(e.requestContext())).bytes())
 	r.Output, r.Variables = r.redacted(stateOf(v).render(e, e.output)), r.redacted(e.variables.bytes())
 	if e.function != nil {
-		r.Entries, r.Rules = e.function.entries, stateOf(v).knownRules(e)
+		r.Entries, r.Rules, r.Reordered = e.function.entries, stateOf(v).knownRules(e), e.function.reorderedResults
 	}
 	return r, nil
 }

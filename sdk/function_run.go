@@ -194,6 +194,7 @@ func (r *functionRun) proceed() time.Time {
 		return time.Time{}
 	}
 	r.notifySteps()
+	r.unchecked = r.unchecked && !m.Holding() // A replay would not stop at the same point.
 	switch {
 	case m.Pending() || r.done != nil:
 		r.advance(false)
@@ -305,7 +306,7 @@ func (r *functionRun) advance(suspend bool) {
 		}
 	}
 	delivered := r.reported <= m.Known() && m.Horizon() == m.Known() // Results may arrive between the parts of a long queue.
-	if !suspend && locals == 0 && len(r.steps) == 0 && !m.Pending() && !r.unchecked && delivered {
+	if !suspend && locals == 0 && len(r.steps) == 0 && !m.Pending() && !r.unchecked && delivered && !m.Holding() {
 		suspend = m.Waits() && (r.keep == 0 || r.sleepsLong())
 	}
 	if suspend {
@@ -374,6 +375,7 @@ func (r *functionRun) advanced(request *report, res *apiv1.ReportResult) {
 	}
 	r.reported = max(r.reported, result.GetEntries())
 	r.over = result.GetReleased()
+	r.context.machine.Reported(result.GetEntries())
 	for i, receipt := range result.GetCalls() {
 		r.context.machine.Recorded(a.Calls[i].Ref, receipt.Id)
 		if receipt.TaskId != "" && a.Calls[i].Local {
@@ -405,7 +407,8 @@ func (r *functionRun) read(from, aboveEntry uint32) {
 }
 
 func (r *functionRun) readPage(from, aboveEntry uint32) {
-	r.lane.sendRequest(r, &apiv1.Report{What: &apiv1.Report_Read{Read: &apiv1.ReadReport{From: from, AboveEntry: aboveEntry, Protocol: replay.Protocol}}}, 0)
+	read := &apiv1.ReadReport{From: from, AboveEntry: aboveEntry, Protocol: replay.Protocol, OrderedInbox: true}
+	r.lane.sendRequest(r, &apiv1.Report{What: &apiv1.Report_Read{Read: read}}, 0)
 }
 
 func (r *functionRun) receivePage(read *apiv1.ReadReport, page *apiv1.Journal) {

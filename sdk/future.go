@@ -174,6 +174,7 @@ func decodeResult[T any](c *Context, f *replay.Future) (T, error) {
 }
 
 // Select waits until one of the futures has ended, and returns the index of the one that ended first.
+// Among signals and requests, it selects the one that arrived first.
 // It cancels nothing, but a signal wait that has lost does not take the signal of a later wait.
 func Select(c *Context, futures ...Awaitable) int {
 	if c.machine.Enter() != nil {
@@ -197,10 +198,6 @@ func Spawn[T any](c *Context, f func(*Context) (T, error)) *Future[T] {
 	if c.machine.Enter() != nil {
 		return &Future[T]{c: c}
 	}
-	return spawn(c, f)
-}
-
-func spawn[T any](c *Context, f func(*Context) (T, error)) *Future[T] {
 	return &Future[T]{c: c, branch: true, inner: c.machine.Spawn(func() (any, error) { return f(c) })}
 }
 
@@ -248,7 +245,11 @@ func Race[T any](c *Context, branches ...func(*Context) (T, error)) (winner int,
 	}
 	inner := make([]*replay.Future, len(branches))
 	for i, f := range branches {
-		inner[i] = spawn(c, f).inner
+		inner[i] = c.machine.Spawn(func() (any, error) {
+			value, err := f(c)
+			c.machine.EndAlternative()
+			return value, err
+		})
 	}
 	winner = c.machine.Wait(inner...)
 	for _, f := range slices.Backward(inner) {

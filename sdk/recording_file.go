@@ -17,7 +17,7 @@ import (
 
 const (
 	recordingFormat  = "pawl.recording"
-	recordingVersion = 1
+	recordingVersion = 2
 	// maxShownValue limits the characters of a value in the description of a difference.
 	maxShownValue = 200
 )
@@ -50,7 +50,7 @@ type recording struct {
 }
 
 type recordingCall struct {
-	ID, Entry                           uint32
+	ID, Entry, Arrival, DeliverAt       uint32
 	Ref, Kind, Name, Outcome            string
 	Reason, Key, CompensatedBy, Request string
 	Digest                              uint64 `json:",string"`
@@ -142,7 +142,7 @@ func (c *recordingCall) record() (*apiv1.RecordedCall, error) {
 		Output: string(c.Output), Reason: c.Reason, CompensatedBy: c.CompensatedBy, Request: c.Request,
 		Compensation: c.Compensation, Cleanup: c.Cleanup, Unvalidated: c.Unvalidated,
 		Strict: c.Strict, UnknownOutcome: c.UnknownOutcome, Refused: c.Refused, Retried: c.Retried, AfterFailure: c.AfterFailure, Handler: c.Handler,
-		Undecided: c.Undecided, SameAs: c.SameAs,
+		Undecided: c.Undecided, SameAs: c.SameAs, Arrival: c.Arrival, DeliverAt: c.DeliverAt,
 	}
 	if keyIsSeparate(kind) {
 		r.Key = c.Key

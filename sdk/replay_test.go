@@ -75,7 +75,7 @@ func TestReplayReportsDifferencesAndInvalidFiles(t *testing.T) {
 		{`"output":{"id":"1"`, `"output":{"text":"shipped"`, "does not make the recorded call a.tool"},
 		{`{"text":"shipped"}`, `{}`, "makes the new call a.model__3"},
 		{`"found"`, `7`, "the function stalls: the recorded result of a.tool does not fit"},
-		{`"formatVersion":1,`, `"formatVersion":2,"masked":7,`, "reads only up to 1"},
+		{`"formatVersion":1,`, `"formatVersion":3,"masked":7,`, "reads only up to 2"},
 		{`pawl.recording`, `other`, "not a recording"},
 		{`}]}`, ``, "not a valid recording"},
 		{`"function":true`, `"function":false`, "pawl definition test"},

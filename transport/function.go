@@ -121,10 +121,10 @@ func advanceBody(task fsm.TaskID, lease fsm.Lease, r *apiv1.AdvanceReport, stepL
 		return nil, unknownValue("rules", rules.Descriptor())
 	}
 	for _, n := range r.GetNotes() {
-		if n.Kind < apiv1.CallNote_CHANGED_ARGUMENTS || n.Kind > apiv1.CallNote_REACHED {
+		if n.Kind < apiv1.CallNote_CHANGED_ARGUMENTS || n.Kind > apiv1.CallNote_REORDERED {
 			return nil, unknownValue("notes.kind", n.Kind.Descriptor())
 		}
-		c.Notes = append(c.Notes, fsm.CallNote{Ref: n.Ref, Kind: fsm.NoteKind(n.Kind), Reason: n.Reason})
+		c.Notes = append(c.Notes, fsm.CallNote{Ref: n.Ref, Kind: fsm.NoteKind(n.Kind), Reason: n.Reason, DeliverAt: n.DeliverAt})
 	}
 	if d := r.GetDone(); d != nil {
 		id, err := taskID("done.taskId", d.TaskId)
@@ -214,6 +214,7 @@ func wireCall(c *fsm.RecordedCall) *apiv1.RecordedCall {
 	m := &apiv1.RecordedCall{
 		Id: c.ID, Ref: c.Ref, Kind: apiv1.CallKind(c.Kind), Name: c.Name, Digest: c.Digest, Entry: c.Entry,
 		Retried: c.Retried, AfterFailure: c.AfterFailure, Handler: c.Handler, Held: c.Held, Undecided: c.Undecided, SameAs: c.SameAs,
+		Arrival: c.Arrival, DeliverAt: c.DeliverAt,
 		Outcome: apiv1.RecordedCall_Outcome(c.Outcome), Reason: validText(c.Reason), Compensation: c.Compensation,
 		CompensatedBy: c.CompensatedBy, ChangedArguments: c.ChangedArguments, Cleanup: c.Cleanup, Unvalidated: c.Unvalidated, Inline: c.Inline,
 		Branch: wireBranch(c.Branch), Strict: c.Strict, Key: c.Key, UnknownOutcome: c.UnknownOutcome, Refused: c.Refused,

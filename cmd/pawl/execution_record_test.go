@@ -57,7 +57,7 @@ func TestRecordingsAndRerunsWithAResult(t *testing.T) {
 	d.until("execution get $executionId", `output      {"n":4}`)
 	for text, want := range map[string]string{
 		d.want(0, "execution record $executionId").out: "recording of a function", recordedWorkflow: "not a recording",
-		`{"format":"pawl.recording","calls":{},"formatVersion":2}`: "upgrade Pawl", `{"format":"pawl.recording"`: "not a valid recording",
+		`{"format":"pawl.recording","calls":{},"formatVersion":3}`: "upgrade Pawl", `{"format":"pawl.recording"`: "not a valid recording",
 	} {
 		save("run", text)
 		d.want(exitUsage, test, want)

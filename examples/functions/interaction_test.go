@@ -49,6 +49,24 @@ func TestCartAnswersEveryItemEvenDuringTheCheckout(t *testing.T) {
 	wantErrorType(t, err, "NotRunning")
 }
 
+func TestCheckoutDoesNotOvertakeABacklog(t *testing.T) {
+	ctx, c := t.Context(), serve(t)
+	items := []cart.Item{{SKU: "tea", Count: 1}, {SKU: "cup", Count: 2}, {SKU: "pot", Count: 3}, {SKU: "jar", Count: 4}}
+	run := sdktest.Begin(c, cart.Cart, cart.Shopper{Customer: "Ada"})
+	errs := []error{run.Pause(ctx)}
+	for _, item := range items {
+		_, err := cart.AddItem.ToID(run.ID).Start(ctx, c.Client, item)
+		errs = append(errs, err)
+	}
+	order, err := cart.Checkout.ToID(run.ID).Start(ctx, c.Client, struct{}{})
+	if err := errors.Join(append(errs, err, run.Resume(ctx))...); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := sdktest.Wait(c, order); !slices.Equal(got, items) || err != nil {
+		t.Errorf("got the order %v and %v, want %v", got, err, items)
+	}
+}
+
 func TestTransferConservesMoneyUnderFailuresAndCancellations(t *testing.T) {
 	c := serve(t)
 	order := transfer.Order{Source: "ada", Target: "bob", Cents: 10}

@@ -9,10 +9,12 @@ import (
 	"time"
 )
 
-// Format and Version identify a recording. A new member does not need a new version, because readers ignore it.
+// Format and Version identify a recording. A new member needs a new version only if readers must not ignore it.
 const (
 	Format  = "pawl.recording"
-	Version = 1
+	Version = 2
+	// BaseVersion is written unless a call has deliverAt, so that older readers accept all other recordings.
+	BaseVersion = 1
 )
 
 // MaxChildren bounds the descendants in one recording, because the server keeps their ids in memory.
@@ -92,6 +94,8 @@ type Call struct {
 	Held             bool            `json:"held,omitempty"`
 	Undecided        bool            `json:"undecided,omitempty"`
 	SameAs           string          `json:"sameAs,omitempty"`
+	Arrival          uint32          `json:"arrival,omitempty"`
+	DeliverAt        uint32          `json:"deliverAt,omitempty"`
 	Request          string          `json:"request,omitempty"`
 	Input            json.RawMessage `json:"input,omitempty"`
 	Output           json.RawMessage `json:"output,omitempty"`

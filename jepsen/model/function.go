@@ -220,11 +220,30 @@ func (f *Function) step() bool {
 	}
 	for _, a := range attempts {
 		if a.Result != "" && !a.final {
-			f.finish(a)
+			f.finish(oldestSignalFirst(a, attempts))
 			return true
 		}
 	}
 	return f.continueStop()
+}
+
+// oldestSignalFirst returns the attempt to finish instead of a. Waits that have ended together finish in the order in
+// which their signals arrived.
+func oldestSignalFirst(a *Attempt, attempts []*Attempt) *Attempt {
+	for _, other := range attempts {
+		if !other.final && other.arrival() != 0 && other.arrival() < a.arrival() {
+			a = other
+		}
+	}
+	return a
+}
+
+// arrival returns the number of the signal that the attempt has received, or 0.
+func (a *Attempt) arrival() int {
+	if a.Call == nil || a.Call.signal == nil {
+		return 0
+	}
+	return a.Call.signal.number
 }
 
 // followChild ends an attempt whose child has ended.

@@ -91,7 +91,11 @@ func (e *encoder) file(root *fsm.Recording, load Loader) (err error) {
 func (e *encoder) execution(r *fsm.Recording) {
 	x := &r.Execution
 	e.hasMasked, e.masks = false, r.MaskedFields
-	e.write(`{"format":"` + recording.Format + `","formatVersion":` + strconv.Itoa(recording.Version))
+	version := recording.BaseVersion
+	if r.Reordered {
+		version = recording.Version
+	}
+	e.write(`{"format":"` + recording.Format + `","formatVersion":` + strconv.Itoa(version))
 	e.member("recorded", recordedTime(e.now))
 	e.member("execution", recording.Execution{
 		ID: x.ID.String(), Name: x.Definition, Version: x.Version, Function: x.Function, Status: x.Status.String(), Reason: x.Reason, Key: x.Key,
@@ -128,7 +132,7 @@ func (e *encoder) call(x fsm.RecordingCall) bool {
 		Inline: c.Inline, Compensation: c.Compensation, CompensatedBy: c.CompensatedBy, ChangedArguments: c.ChangedArguments,
 		Cleanup: c.Cleanup, Unvalidated: c.Unvalidated, Request: idText(c.Request),
 		Strict: c.Strict, UnknownOutcome: c.UnknownOutcome, Refused: c.Refused, Retried: c.Retried, AfterFailure: c.AfterFailure, Handler: c.Handler,
-		Held: c.Held, Undecided: c.Undecided, SameAs: c.SameAs,
+		Held: c.Held, Undecided: c.Undecided, SameAs: c.SameAs, Arrival: c.Arrival, DeliverAt: c.DeliverAt,
 		Input: e.payload(x.Input), Output: e.payload(x.Output),
 	}
 	for _, level := range c.Branch {

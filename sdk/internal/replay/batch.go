@@ -166,7 +166,7 @@ func (m *Machine) startItem() bool {
 			if due == nil && x.running < x.limit && (result == nil || x.schedule.retriesEnded()) {
 				due = x
 			}
-		case start.place < earliest.place && (result == nil || start.after < result.Entry):
+		case start.place < earliest.place && (result == nil || start.after < result.deliveryEntry()):
 			due, earliest = x, *start
 		}
 	}

@@ -95,7 +95,7 @@ func (m *Machine) Wait(futures ...*Future) int {
 				m.unwind()
 			}
 		}
-		if winner := firstEnded(candidates); winner != nil {
+		if winner := m.firstReady(candidates); winner != nil {
 			for _, f := range futures {
 				if f != winner {
 					m.lose(f)
@@ -138,6 +138,7 @@ func (m *Machine) read(f *Future) {
 	m.noteInterruption(b, f)
 	m.noteOutcome(f)
 	b.scope.receive(f)
+	b.future.lastRead = cmp.Or(f.orderRecord(), b.future.lastRead)
 	switch other := f.branch; {
 	case f.Dropped:
 	case other != nil:
@@ -252,6 +253,11 @@ func (m *Machine) finish(f *Future) {
 	if f.record == nil || !f.record.holdsSignal() {
 		f.disown()
 	}
+	m.wakeWaiters(f)
+}
+
+func (m *Machine) wakeWaiters(f *Future) {
+	m.trackEnd(f)
 	waiters := f.waiters
 	f.waiters = nil
 	for _, b := range waiters {

@@ -49,6 +49,9 @@ type Future struct {
 	implicit bool    // registerDeclared has made this registration
 	paired   bool    // a registration has replaced the declared compensation of this step
 
+	lastRead *record // for a branch: the result that it has read last
+	taken    bool    // a wait has returned this future; see arrivals
+
 	replied bool // for a request wait: the request has been answered in this run
 
 	// These fields are for signal waits.
@@ -86,6 +89,7 @@ func (m *Machine) Call(call *apiv1.NewCall, options *Options) *Future {
 	}
 	m.checkIntent(f)
 	m.noteUndeclared(f)
+	m.trackWait(f)
 	if readsInbox(call.Kind) && m.newestWait[f.key()] != nil {
 		m.newestWait[f.key()] = f
 	}
@@ -165,6 +169,7 @@ func (m *Machine) reopen() bool {
 	}
 	delete(m.trace, f.record.Ref)
 	m.queueCall(f, f.record.Ref+againSuffix)
+	m.trackWait(f)
 	return true
 }
 
@@ -196,7 +201,7 @@ func (m *Machine) dropCall(f *Future) {
 	m.drop(f.record)
 	f.Dropped = true
 	m.markUnknown(f)
-	if f.ended == 0 {
+	if f.ended == 0 || len(f.waiters) > 0 {
 		m.finish(f)
 	}
 	f.disown()

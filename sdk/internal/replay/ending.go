@@ -48,6 +48,7 @@ func (m *Machine) Join(body *Future) bool {
 // for the losers of a Select. Other branches continue until they wait for a timer or a signal. Drain returns
 // false if the function must end as canceled, because a cancellation has prevented one of these effects.
 func (m *Machine) Drain(body *Future) bool {
+	m.stopOrdering()
 	m.draining, m.drainFailed = true, body.branch.lastCanceled
 	for m.yield(); m.halt.ended == 0; m.yield() {
 		wanted, lost := m.applyChildRules(m.openEffects(m.root, false))
@@ -107,6 +108,7 @@ func (m *Machine) countLateWait() {
 // Settle prepares the end of a failed or canceled function. It interrupts the open calls, and waits for running
 // effects so that their branches can register compensations. Branches stop at their next unshielded call.
 func (m *Machine) Settle() {
+	m.stopOrdering()
 	m.draining = false
 	for _, r := range m.withheld {
 		m.queueResult(r)

@@ -31,7 +31,7 @@ func (j *journal) Update(calls []*apiv1.RecordedCall) {
 			continue
 		}
 		if r := j.open[c.Ref]; r != nil {
-			r.Id, r.Outcome, r.Entry, r.Output, r.Reason = c.Id, c.Outcome, c.Entry, c.Output, c.Reason
+			r.Id, r.Outcome, r.Entry, r.Output, r.Reason, r.Arrival = c.Id, c.Outcome, c.Entry, c.Output, c.Reason, c.Arrival
 			r.Request, r.Unvalidated, r.UnknownOutcome, r.Refused, r.SameAs = c.Request, c.Unvalidated, c.UnknownOutcome, c.Refused, c.SameAs
 			j.close(r)
 		} else if c.Kind == kindCancellation {
@@ -132,7 +132,7 @@ func (j *journal) closeGap() {
 	}
 }
 
-// deliver ends the future of the result with the lowest entry, and reports whether there was one.
+// deliver ends the future of the next result, and reports whether there was one.
 func (m *Machine) deliver() bool {
 	for r := m.nextResult(); r != nil; r = m.nextResult() {
 		heap.Pop(&m.results)
@@ -148,7 +148,8 @@ func (m *Machine) deliver() bool {
 		default:
 			m.deliverResult(r.future)
 		}
-		m.deliveredID, m.received = max(m.deliveredID, r.Id), max(m.received, r.Entry)
+		m.deliveredID, m.received = max(m.deliveredID, r.Id), max(m.received, r.deliveryEntry())
+		m.trackDelivery(r)
 		return true
 	}
 	return false
@@ -181,11 +182,11 @@ func (m *Machine) deliverResult(f *Future) {
 	}
 }
 
-// resultHeap orders results by entry.
+// resultHeap orders results for delivery.
 type resultHeap []*record
 
 func (h resultHeap) Len() int           { return len(h) }
-func (h resultHeap) Less(i, j int) bool { return h[i].Entry < h[j].Entry }
+func (h resultHeap) Less(i, j int) bool { return h[i].order() < h[j].order() }
 func (h resultHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
 func (h *resultHeap) Push(r any)        { *h = append(*h, r.(*record)) }
 

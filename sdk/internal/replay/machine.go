@@ -59,6 +59,7 @@ type Machine struct {
 	cancellation
 	ending
 	signals
+	arrivals
 	ambiguities
 	keyed      map[stepKey]*keyedCall
 	undeclared map[string][]*Future // by compensation; see noteUndeclared
@@ -120,7 +121,7 @@ func (m *Machine) runUntil(limit uint32) bool {
 	if m.stopping.Load() {
 		return false
 	}
-	m.ran = limit
+	m.ran, m.unreported = limit, false
 	b := m.next()
 	if b == nil {
 		return false
@@ -226,16 +227,16 @@ func (m *Machine) next() *branch {
 		if b := m.popRunnable(); b != nil {
 			return b
 		}
-		if !m.paused() && (m.startItem() || m.deliver() || m.reopen()) {
+		if !m.paused() && m.orderMessages() && (m.resumeDeferred() || m.startItem() || m.deliver() || m.reopen()) {
 			continue
 		}
-		m.replaying = false
+		m.replaying, m.caughtUp = false, true
 		switch reason := m.verify(false); {
 		case reason != "":
 			m.mismatch(reason)
 		case m.paused():
 			return nil
-		case len(m.open)+len(m.results) > 0:
+		case len(m.open)+len(m.results) > 0, m.holding:
 			m.releaseLostWaits()
 			return nil
 		case !m.breakDeadlock():

@@ -46,7 +46,7 @@ func (m *Machine) Take(done *apiv1.StepResult) *apiv1.AdvanceReport {
 	m.notesDue = false
 	taken, size := m.fill(report)
 	clear(m.outbox[:taken])
-	if report.Partial = m.salvaged || taken < len(m.outbox); report.Partial {
+	if report.Partial = m.salvaged || m.holding || taken < len(m.outbox); report.Partial {
 		m.outbox = m.outbox[taken:]
 		return report
 	}
@@ -59,7 +59,7 @@ func (m *Machine) Take(done *apiv1.StepResult) *apiv1.AdvanceReport {
 
 // isUrgent reports whether a note must not wait for a later report.
 func isUrgent(note *apiv1.CallNote) bool {
-	return note.Kind == apiv1.CallNote_ACCEPTED || note.Kind == apiv1.CallNote_REJECTED_SIGNAL || isRelease(note)
+	return note.Kind == apiv1.CallNote_ACCEPTED || note.Kind == apiv1.CallNote_REJECTED_SIGNAL || note.Kind == apiv1.CallNote_REORDERED || isRelease(note)
 }
 
 // unusedNotes names the newest effects that the code has not called. The server lists them as unconfirmed if no

@@ -45,6 +45,8 @@ type record struct {
 	future  *Future // nil until the function makes the call in this run
 	dropped bool    // by this run
 	unsent  bool    // the call is in the outbox
+	// orderFixed means that a wait has returned the result without yielding, so it must not be reordered.
+	orderFixed bool
 
 	// The remaining fields are set for records that were loaded before the run.
 	group          *group
@@ -206,6 +208,7 @@ type index struct {
 	loadedEntries uint32    // the highest entry among them
 	firstOrdered  *record
 	lastRequired  *record // the newest record that is not optional
+	lastKept      *record // the newest record that is neither optional nor removed
 	lastAwaited   *record // the newest record that is neither instant nor removed
 	expected      int     // unused records that the code can still call
 
@@ -309,7 +312,7 @@ func (m *Machine) addToGroup(r *record) {
 	if g.removed {
 		return
 	}
-	if g.counted {
+	if m.lastKept = r; g.counted {
 		m.expected++
 	}
 	if (isEffect(r.Kind) || r.Kind == kindRegistration) && r.Outcome != apiv1.RecordedCall_DROPPED {

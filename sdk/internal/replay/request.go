@@ -63,6 +63,7 @@ func (m *Machine) validate(r *record) bool {
 		m.notes = append(m.notes, &apiv1.CallNote{Ref: r.Ref, Kind: apiv1.CallNote_REJECTED_SIGNAL, Reason: err.Error()})
 		r.Outcome, r.Entry, r.Output, r.Request = apiv1.RecordedCall_OPEN, 0, "", ""
 		m.open[r.Ref], m.notesDue = r, true
+		r.Arrival, r.DeliverAt, m.unreported = 0, 0, true
 		return false
 	}
 	m.notes = append(m.notes, &apiv1.CallNote{Ref: r.Ref, Kind: apiv1.CallNote_ACCEPTED})

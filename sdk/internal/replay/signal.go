@@ -1,6 +1,7 @@
 package replay
 
 import (
+	"container/heap"
 	"slices"
 	"strings"
 
@@ -33,7 +34,7 @@ func (m *Machine) lose(f *Future) {
 // releaseLostWaits drops each lost wait that would take the signal of a newer wait. Otherwise a loop that calls
 // Receive in every round would lose signals. If the code waits for the older future later, reopen makes its call again.
 func (m *Machine) releaseLostWaits() {
-	if len(m.lostWaits) == 0 || len(m.results) > 0 || !m.reachedEnd() {
+	if len(m.lostWaits) == 0 || len(m.results) > 0 && !m.holding || !m.reachedEnd() {
 		return
 	}
 	m.lostWaits = slices.DeleteFunc(m.lostWaits, func(f *Future) bool {
@@ -51,6 +52,11 @@ func (m *Machine) releaseLostWaits() {
 		}
 		m.outbox = slices.Insert(m.outbox, i, operation{drop: r})
 		delete(m.open, r.Ref)
+		if i := slices.Index(m.results, r); i >= 0 {
+			heap.Remove(&m.results, i)
+		}
+		delete(m.inboxWaits, f)
+		r.Arrival, r.DeliverAt, f.taken = 0, 0, false
 		r.Outcome, r.Entry, f.ended = apiv1.RecordedCall_DROPPED, 0, 0
 		m.noteOrphan(f)
 		return true

@@ -252,7 +252,9 @@ export async function race<Bodies extends [() => unknown, ...(() => unknown)[]] 
 ): Promise<Awaited<ReturnType<Bodies[number]>>> {
   const run = activation('pawl.race')
   if (bodies.length === 0) throw new TypeError('pawl.race needs at least one branch')
-  const branches = bodies.map((body) => checkBody('pawl.race', body)).map((body) => run.spawn(body))
+  const branches = bodies
+    .map((body) => checkBody('pawl.race', body))
+    .map((body) => run.spawn(body, { alternative: true }))
   const winner = (await run.wait(branches, true)) as number
   for (const branch of branches.toReversed()) branch.cancel()
   for (const branch of branches) await run.wait([branch], true)

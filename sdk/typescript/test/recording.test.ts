@@ -174,7 +174,7 @@ test("breakAt pauses a debugger with the function's frame on the stack", async (
 
 test('invalid recordings and options are refused', async () => {
   const edited = (members: object) => Buffer.from(JSON.stringify({ ...contentOf(completed), ...members }))
-  await assert.rejects(replay(edited({ formatVersion: 2 })), /formatVersion is 2.*upgrade/)
+  await assert.rejects(replay(edited({ formatVersion: 3 })), /formatVersion is 3.*upgrade/)
   await assert.rejects(replay(edited({ format: 'other' })), /not a recording/)
   await assert.rejects(replay(edited({ calls: [{ ref: 'a', name: 'a', kind: 'NEW' }] })), /calls\[0\].kind/)
   await assert.rejects(replay(completed.subarray(0, 100)), /read the recording: .*JSON/)

@@ -465,13 +465,13 @@ export interface ListCallsRequest { executionId?: string; from?: number; read?: 
 export interface ListCallsResponse { journal?: Journal; position?: string; }
 export interface NewCall { ref?: string; kind?: CallKind; name?: string; digest?: string; input?: string; local?: boolean; compensation?: boolean; version?: number; millis?: string; until?: string; shielded?: boolean; compensatedBy?: string; interrupted?: boolean; replaces?: string; key?: string; domain?: string; request?: string; rejects?: boolean; child?: boolean; validated?: boolean; inline?: boolean; branch?: BranchLevel[]; branchKnown?: boolean; joined?: boolean; seenFailure?: number; handler?: boolean; strict?: boolean; repeats?: string; conflict?: NewCallKeyConflict; mayRepeat?: string; movedValue?: boolean; }
 export type NewCallKeyConflict = 'JOIN' | 'FAIL' | 'FAIL_IF_RUNNING'
-export interface RecordedCall { id?: number; ref?: string; kind?: CallKind; name?: string; digest?: string; outcome?: RecordedCallOutcome; entry?: number; output?: string; reason?: string; compensation?: boolean; compensatedBy?: string; changedArguments?: boolean; cleanup?: boolean; request?: string; unvalidated?: boolean; inline?: boolean; branch?: BranchLevel[]; strict?: boolean; key?: string; unknownOutcome?: boolean; retried?: boolean; afterFailure?: boolean; handler?: boolean; refused?: boolean; held?: boolean; undecided?: boolean; sameAs?: string; }
+export interface RecordedCall { id?: number; ref?: string; kind?: CallKind; name?: string; digest?: string; outcome?: RecordedCallOutcome; entry?: number; output?: string; reason?: string; compensation?: boolean; compensatedBy?: string; changedArguments?: boolean; cleanup?: boolean; request?: string; unvalidated?: boolean; inline?: boolean; branch?: BranchLevel[]; strict?: boolean; key?: string; unknownOutcome?: boolean; retried?: boolean; afterFailure?: boolean; handler?: boolean; refused?: boolean; held?: boolean; undecided?: boolean; sameAs?: string; arrival?: number; deliverAt?: number; }
 export type RecordedCallOutcome = 'OPEN' | 'COMPLETED' | 'FAILED' | 'TIMED_OUT' | 'CANCELED' | 'DROPPED'
 export interface Journal { taskId?: string; entries?: number; calls?: RecordedCall[]; next?: number; caller?: InlineCaller; rules?: FunctionRules; }
 export interface InlineCaller { name?: string; version?: number; input?: string; valueSeed?: string; loaded?: boolean; }
 export interface AdvanceReport { known?: number; done?: StepResult; calls?: NewCall[]; drops?: string[]; suspend?: SuspendFunction; return?: ReturnFunction; fail?: FailFunction; canceled?: CancelFunction; continue?: ContinueFunction; protocol?: number; interrupts?: string[]; notes?: CallNote[]; partial?: boolean; rules?: FunctionRules; strict?: boolean; }
-export interface CallNote { ref?: string; kind?: CallNoteKind; reason?: string; }
-export type CallNoteKind = 'KIND_UNSPECIFIED' | 'CHANGED_ARGUMENTS' | 'CLEANUP' | 'REJECTED_SIGNAL' | 'UNUSED' | 'ACCEPTED' | 'REACHED'
+export interface CallNote { ref?: string; kind?: CallNoteKind; reason?: string; deliverAt?: number; }
+export type CallNoteKind = 'KIND_UNSPECIFIED' | 'CHANGED_ARGUMENTS' | 'CLEANUP' | 'REJECTED_SIGNAL' | 'UNUSED' | 'ACCEPTED' | 'REACHED' | 'REORDERED'
 export interface StepResult { taskId?: string; lease?: string; output?: string; }
 export interface SuspendFunction { }
 export interface ReturnFunction { output?: string; entityState?: string; deleteEntity?: boolean; }
@@ -481,7 +481,7 @@ export interface ContinueFunction { input?: string; compensations?: ContinueFunc
 export type ContinueFunctionCompensations = 'HOLD' | 'KEEP' | 'DISCARD'
 export interface AdvanceResult { entries?: number; released?: boolean; calls?: CallReceipt[]; }
 export interface CallReceipt { id?: number; taskId?: string; lease?: string; responseMillis?: string; idempotencyKey?: string; traceparent?: string; }
-export interface ReadReport { from?: number; aboveEntry?: number; protocol?: number; functionLease?: string; }
+export interface ReadReport { from?: number; aboveEntry?: number; protocol?: number; functionLease?: string; orderedInbox?: boolean; }
 export interface HumanTask { task?: Task; definition?: string; title?: string; assignee?: string; escalates?: string; nextAssignee?: string; overdue?: boolean; schema?: string; due?: string; problems?: Problem[]; }
 export interface ListHumanTasksRequest { assignee?: string; limit?: number; cursor?: string; read?: Read; }
 export interface ListHumanTasksResponse { tasks?: HumanTask[]; next?: string; position?: string; }

@@ -19,3 +19,15 @@ def test_every_item_gets_a_reply_even_during_the_checkout(pawl_sandbox: Sandbox)
     assert order.result() == [Item("tea", 2)]
     assert late.result() == 1
     assert checkout.to(key="ada").run(None) == [Item("pot", 1)]
+
+
+@pytest.mark.pawl(cart, place_order)
+def test_the_checkout_does_not_overtake_a_backlog(pawl_sandbox: Sandbox) -> None:
+    items = [Item("tea", count) for count in range(1, 5)]
+    run = cart.start("Ada")
+    run.pause()
+    for item in items:
+        add_item.to(id=run.id).start(item)
+    order = checkout.to(id=run.id).start(None)
+    run.resume()
+    assert order.result() == items

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { testKit } from '@pawlhq/sdk/testing'
-import { addItem, checkout, placeOrder } from './cart.js'
+import { addItem, cart, checkout, placeOrder } from './cart.js'
 
 const pen = { sku: 'pen', count: 2 }
 const ink = { sku: 'ink', count: 1 }
@@ -22,4 +22,16 @@ test('a cart answers every request, including one that arrives during the checko
 
   await kit.advance('2 days')
   await assert.rejects(kit.run(close, undefined), { type: 'NotRunning' })
+})
+
+test('the checkout orders exactly the items of a backlog that precede it', async (t) => {
+  await testKit(t)
+  const run = await cart.start({ customer: 'ada' })
+  const add = addItem.to({ id: run.id })
+  await run.pause()
+  for (const item of [pen, ink, pen]) await add.start(item)
+  const order = await checkout.to({ id: run.id }).start(undefined)
+  await add.start(ink)
+  await run.resume()
+  assert.deepEqual(await order.result(), [pen, ink, pen])
 })

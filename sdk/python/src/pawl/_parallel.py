@@ -35,7 +35,12 @@ async def _apply(branch: Branch, work: Any, args: tuple[Any, ...], kwargs: dict[
 
 
 def _body(work: Any) -> Body:
-    return lambda branch: _apply(branch, work, (), {})
+    async def alternative(branch: Branch) -> Any:
+        result = await _apply(branch, work, (), {})
+        await branch.machine.end_alternative(branch)
+        return result
+
+    return alternative
 
 
 @overload
@@ -161,7 +166,10 @@ def _mark_losers(alternatives: Iterable[Any]) -> None:
 
 
 def select(*futures: F) -> F:
-    """Waits until one of the futures has ended, and returns the one that ended first. It cancels nothing."""
+    """Waits until one of the futures has ended, and returns the one that ended first. It cancels nothing.
+
+    Among signals and requests, it returns the one that arrived first.
+    """
     branch = enter("pawl.select")
     if not futures:
         raise TypeError("pawl.select needs at least one future")

@@ -11,7 +11,7 @@ import type { CallRecord } from '../replay/journal.js'
 import { ruleVersions } from '../spec.js'
 import { checkChoice } from '../validation.js'
 
-const formatVersion = 1
+const formatVersion = 2
 /** The optional fields that have the same form in a file and in a record. */
 const optionalFields = [
   'compensation',
@@ -28,6 +28,8 @@ const optionalFields = [
   'refused',
   'undecided',
   'sameAs',
+  'arrival',
+  'deliverAt',
 ] as const
 const emptyLevel: Level = { id: 0, openedAfter: 0, item: 0, items: 0, startedAfter: 0 }
 

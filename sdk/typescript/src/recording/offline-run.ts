@@ -55,6 +55,7 @@ export class OfflineRun extends Activation {
     }
     super(target, history, { declares, declaresStrict, unverified: simulation }, logger)
     this.simulation = simulation
+    this.arrivals.offline = true
     this.diverged = changed.has('') || changed.has(entityRef)
   }
 

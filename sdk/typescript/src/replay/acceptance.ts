@@ -31,6 +31,8 @@ export class Acceptance {
     const { outbox, journal } = this.machine
     outbox.sendNote({ ref: record.ref, kind: CallNote_Kind.REJECTED_SIGNAL, reason: messageOf(error) })
     Object.assign(record, { outcome: Outcome.OPEN, entry: 0, output: '', request: '', unvalidated: false })
+    record.arrival = record.deliverAt = 0
+    this.machine.arrivals.unreported = true
     journal.open.set(record.ref, record)
   }
 

@@ -1,6 +1,7 @@
 import type { Batch } from './batch.js'
 import { type BranchPath, pathKey } from './branch-path.js'
 import type { Origin } from './branch-tracker.js'
+import { deliveryEntry } from './journal.js'
 import type { Machine } from './machine.js'
 import type { Loaded } from './records.js'
 
@@ -51,7 +52,7 @@ export class BatchScheduler {
     const place = (batch: Batch) => batch.nextStart?.place ?? Infinity
     let first: Batch | undefined
     for (const batch of this.batches) {
-      if (!batch.ready || (result && result.entry <= (batch.nextStart?.position ?? Infinity))) continue
+      if (!batch.ready || (result && deliveryEntry(result) <= (batch.nextStart?.position ?? Infinity))) continue
       if (!first || place(batch) < place(first)) first = batch
     }
     branches.position = Math.max(branches.position, first?.nextStart?.position ?? 0)

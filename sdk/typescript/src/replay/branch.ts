@@ -120,6 +120,10 @@ export class Slot<T = unknown> implements Future<T> {
   /** The number of waits for this slot so far, and the number of native races that it has lost. */
   waitCount = 0
   losses = 0
+  /** A wait has returned this slot; see Arrivals. */
+  taken = false
+  /** For a branch: the result that it has read last. */
+  lastRead: CallRecord | undefined
   /** If a cancellation has ended the slot: the number of cancellations that had been delivered by then. */
   canceledBy = 0
   /** The races and the awareness of the code that created the slot. */
@@ -210,8 +214,10 @@ export function preventUnhandledRejections(): void {
   if (watching) return
   watching = true
   v8.promiseHooks.onSettled((promise) => {
+    const branch = currentBranch()
+    branch?.machine.arrivals.trackSettled(promise)
     // Node looks for unhandled rejections after it has run the pending ticks.
-    if (currentBranch() && settled.push(promise) === 1) process.nextTick(() => scope.run(undefined, markHandled))
+    if (branch && settled.push(promise) === 1) process.nextTick(() => scope.run(undefined, markHandled))
   })
 }
 

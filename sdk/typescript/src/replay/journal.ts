@@ -14,6 +14,23 @@ export interface CallRecord
   dropped?: boolean
   /** The call is in the outbox. */
   unsent?: boolean
+  /** A wait has returned the result without yielding, so it must not be reordered. */
+  orderFixed?: boolean
+}
+
+/** The fields that determine when a result is delivered. */
+export interface Order {
+  entry: number
+  deliverAt?: number | undefined
+  arrival?: number | undefined
+}
+
+export function deliveryEntry({ deliverAt, entry }: Order): number {
+  return deliverAt || entry
+}
+
+export function compareOrder(a: Order, b: Order): number {
+  return deliveryEntry(a) - deliveryEntry(b) || (a.arrival ?? 0) - (b.arrival ?? 0)
 }
 
 /** Reports whether repeating a call of this kind can be observed outside the execution. */
@@ -85,7 +102,7 @@ export class Journal {
       if (entry <= this.known || this.ahead.has(entry)) continue
       const record = this.open.get(ref)
       const result = { id, entry, outcome, output, reason, request, unvalidated, unknownOutcome, refused, sameAs }
-      if (record) this.close(Object.assign(record, result))
+      if (record) this.close(Object.assign(record, result, { arrival: call.arrival }))
       else if (call.kind === CallKind.CANCELLATION) this.push(call)
       this.arrive(entry)
     }
@@ -133,13 +150,27 @@ export class Journal {
   push(record: CallRecord): void {
     const heap = this.results
     let i = heap.length
-    for (let parent; i > 0 && (parent = heap[(i - 1) >> 1]) && parent.entry > record.entry; i = (i - 1) >> 1) {
+    for (let parent; i > 0 && (parent = heap[(i - 1) >> 1]) && compareOrder(parent, record) > 0; i = (i - 1) >> 1) {
       heap[i] = parent
     }
     heap[i] = record
   }
 
-  /** Returns the result with the lowest entry, if that is at most limit. It skips dropped calls. */
+  /** Restores the heap after the order of a result has changed. */
+  sort(): void {
+    this.results.sort(compareOrder)
+  }
+
+  /** Removes an open call or an undelivered result. */
+  remove(record: CallRecord): void {
+    this.open.delete(record.ref)
+    const index = this.results.indexOf(record)
+    if (index < 0) return
+    this.results.splice(index, 1)
+    this.sort()
+  }
+
+  /** Returns the next result, if its entry is at most limit. It skips dropped calls. */
   peek(limit: number): CallRecord | undefined {
     while (this.results[0]?.dropped) this.pop()
     const first = this.results[0]
@@ -161,9 +192,10 @@ export class Journal {
     if (!last || heap.length === 0) return
     for (let i = 0; ;) {
       const left = 2 * i + 1
-      const lower = (heap[left + 1]?.entry ?? Infinity) < (heap[left]?.entry ?? Infinity) ? left + 1 : left
+      const right = heap[left + 1]
+      const lower = right && compareOrder(right, heap[left] as CallRecord) < 0 ? left + 1 : left
       const child = heap[lower]
-      if (!child || child.entry >= last.entry) {
+      if (!child || compareOrder(child, last) >= 0) {
         heap[i] = last
         return
       }

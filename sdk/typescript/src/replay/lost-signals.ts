@@ -32,9 +32,11 @@ export class LostSignals {
 
   /** Must be called in the turn in which a contender returns a value. */
   noteResult(promise: Promise<unknown>): void {
-    if (this.lastRead?.path !== this.machine.path || !this.losers.has(promise)) return
+    if (this.lastRead?.path !== this.machine.path) return
     const { slot } = this.lastRead
-    this.consumed.set(inboxName(slot.call), { slot, promise })
+    const name = inboxName(slot.call)
+    if (this.losers.has(promise)) this.consumed.set(name, { slot, promise })
+    else if (this.consumed.get(name)?.slot === slot) this.consumed.delete(name) // The wait has won a later race.
   }
 
   /** Returns the reason for a stall if a new wait has missed a signal. Waits that are already recorded never stall. */

@@ -6,6 +6,7 @@ import { parse } from '../json.js'
 import type { Ending, NewCall } from '../work-stream/messages.js'
 import { bindTrace } from '../tracing.js'
 import { Acceptance } from './acceptance.js'
+import { Arrivals } from './arrivals.js'
 import { BatchFailures } from './batch-failures.js'
 import { BatchScheduler } from './batch-scheduler.js'
 import { BlockScope, Branch, Call, type CallOptions, currentBranch, currentShield, type Path } from './branch.js'
@@ -14,7 +15,16 @@ import { BranchTracker, type Origin } from './branch-tracker.js'
 import { Cancellation } from './cancellation.js'
 import { CollectedErrors } from './collected-errors.js'
 import { Compensations } from './compensations.js'
-import { type CallRecord, holdsSignal, isEffect, isInstant, isWait, Journal } from './journal.js'
+import {
+  type CallRecord,
+  deliveryEntry,
+  holdsSignal,
+  isEffect,
+  isInstant,
+  isWait,
+  Journal,
+  usesInbox,
+} from './journal.js'
 import { LostSignals } from './lost-signals.js'
 import { Matcher } from './matcher.js'
 import { Outbox } from './outbox.js'
@@ -80,6 +90,7 @@ export class Machine {
   path: Path = { awareOf: 0, lastResult: undefined, badSignal: undefined, lateResults: 0, races: [] }
   created: Slot[] = []
   readonly acceptance: Acceptance = new Acceptance(this)
+  readonly arrivals: Arrivals = new Arrivals(this)
   readonly batchFailures = new BatchFailures()
   readonly batchScheduler: BatchScheduler = new BatchScheduler(this)
   readonly branches: BranchTracker = new BranchTracker(this)
@@ -159,7 +170,7 @@ export class Machine {
    */
   run(idle: (ran: boolean) => void, horizon?: number): void {
     this.idle = idle
-    this.ran = false
+    this.ran = this.arrivals.unreported = this.arrivals.holding = false
     this.repeating = horizon !== undefined
     this.horizon = horizon ?? this.journal.known
     this.turn()
@@ -234,7 +245,7 @@ export class Machine {
    */
   spawn<T>(
     body: () => T | PromiseLike<T>,
-    { tool = false, origin }: { tool?: boolean; origin?: Origin } = {},
+    { tool = false, alternative = false, origin }: { tool?: boolean; alternative?: boolean; origin?: Origin } = {},
   ): Branch<T> {
     const branch = new Branch<T>(this)
     if (this.stopped) return branch
@@ -244,7 +255,10 @@ export class Machine {
     const settle = (failed: boolean, value: unknown) => {
       this.branches.current() // The body may have ended with the outcome of another branch's promise.
       if (!origin) this.branches.closeBranch(own)
-      this.returned(branch, failed, value)
+      // An alternative of a race that has read no result is the default case of a poll, so deferred ones end first.
+      const yields = alternative && !failed && !branch.lastRead && this.arrivals.resumeAll()
+      if (yields) this.enqueue(() => this.returned(branch, failed, value))
+      else this.returned(branch, failed, value)
     }
     const start = bindTrace(async () => {
       try {
@@ -268,7 +282,7 @@ export class Machine {
       const origin = this.branches.current()
       const waiter = { branch: currentBranch(), origin, path: this.path, slots, resolve, reject, selects }
       for (const slot of slots) noteWait(slot)
-      const ended = slots.find((slot) => slot.ended > 0)
+      const ended = slots.find((slot) => slot.ended > 0 && (selects || !this.arrivals.defers(slot)))
       // Canceled gets a turn of its own, so that the other code of this turn does not become aware of it.
       if (ended && !selects && ended.canceledBy > this.path.awareOf) return this.enqueue(() => this.resume(waiter))
       if (ended) return this.resume(waiter)
@@ -341,6 +355,12 @@ export class Machine {
       this.retries.noteEnd(slot)
     }
     if (!(slot instanceof Call && holdsSignal(slot.record))) this.disown(slot)
+    this.wakeWaiters(slot)
+  }
+
+  /** Queues the waiters of a slot that has ended. */
+  wakeWaiters(slot: Slot): void {
+    this.arrivals.trackEnd(slot)
     for (const waiter of slot.waiters) {
       this.detach(waiter)
       // A cancellation before this turn must still interrupt the waiter.
@@ -404,6 +424,7 @@ export class Machine {
   private bind(slot: Call, record: CallRecord): void {
     slot.record = record
     record.slot = slot
+    this.arrivals.trackWait(slot)
     if (!isInstant(record.kind)) this.open.add(slot)
     if (record.kind !== CallKind.VALUE || record.name !== defaultsName) this.trace?.set(record.ref, { ...slot.call })
   }
@@ -427,6 +448,7 @@ export class Machine {
     }
     if (!instant) this.journal.open.set(ref, record)
     this.outbox.call(call, record)
+    this.arrivals.unreported ||= usesInbox(kind)
   }
 
   private adopt(slot: Slot): void {
@@ -453,11 +475,12 @@ export class Machine {
     }
   }
 
-  private resume({ origin, slots, selects, resolve, reject }: Waiter): void {
+  private resume({ branch, origin, slots, selects, resolve, reject }: Waiter): void {
     const first = slots.reduce((a, b) => (b.ended > 0 && (a.ended === 0 || b.ended < a.ended) ? b : a))
     inheritRaces(first)
     this.branches.receive(origin, first, selects)
     if (!hasLost(first)) this.read(first)
+    if (!hasLost(first)) this.arrivals.trackRead(first, branch)
     if (!selects) this.path.awareOf = Math.max(this.path.awareOf, first.canceledBy)
     if (first.canceledBy > 0 && !selects) this.collectedErrors.noteRead(first)
     if (first.failed) this.batchFailures.unread.delete(first)
@@ -563,6 +586,7 @@ export class Machine {
     if (!this.stopped) this.signals.releaseLostWaits()
     if (!this.stopped) this.retries.dropLosers()
     this.replays = this.repeating = false
+    this.arrivals.caughtUp = true
     this.idle = undefined
     idle(this.ran)
   }
@@ -573,7 +597,7 @@ export class Machine {
   }
 
   private get waitsForCall(): boolean {
-    return this.awaited.size > 0 || this.settlement.waiting || this.batchScheduler.pending
+    return this.awaited.size > 0 || this.settlement.waiting || this.batchScheduler.pending || this.arrivals.pending
   }
 
   /** Lets some code run, and reports whether there was any. It delivers a result only when all code waits. */
@@ -587,7 +611,10 @@ export class Machine {
       if (typeof timer === 'string') this.stall(timer)
       else if (timer > 0) this.watchdog = setTimeout(() => this.schedule(), timer)
       if (timer) return false
-      if (this.stopped || this.paused || !(this.batchScheduler.proceed() || this.deliver() || this.reopen()))
+      if (this.stopped || this.paused) return false
+      this.arrivals.orderMessages()
+      if (this.arrivals.holding) return false
+      if (!(this.arrivals.resumeDeferred() || this.batchScheduler.proceed() || this.deliver() || this.reopen()))
         return false
       this.ran = true
       if (this.converting || this.stopped) return true
@@ -600,7 +627,8 @@ export class Machine {
     const record = this.journal.next(this.horizon)
     if (!record) return false
     const { slot } = record
-    this.branches.position = Math.max(this.branches.position, record.entry)
+    this.branches.position = Math.max(this.branches.position, deliveryEntry(record))
+    this.arrivals.trackDelivery(record)
     this.branches.beginTurn(slot?.origin)
     if (record.refused) this.stallOnAmbiguity(refusedJoin(record))
     if (!slot) this.cancellation.deliver(record)

@@ -10,7 +10,12 @@ const maxOperations = 256
 /** The number of notes in a report that are reserved for unused records. */
 const maxUnused = 100
 const maxNotes = maxOperations - maxUnused
-const urgentNotes = [CallNote_Kind.ACCEPTED, CallNote_Kind.REJECTED_SIGNAL, CallNote_Kind.REACHED]
+const urgentNotes = [
+  CallNote_Kind.ACCEPTED,
+  CallNote_Kind.REJECTED_SIGNAL,
+  CallNote_Kind.REACHED,
+  CallNote_Kind.REORDERED,
+]
 
 type Operation = { record: CallRecord } & ({ type: 'call'; call: NewCall } | { type: 'drop' | 'interrupt' })
 

@@ -14,7 +14,7 @@ export interface NativeRace {
 
 let observing = false
 
-/** Wraps Promise.all, race, any and allSettled. Their results do not change, and only calls in a function are observed. */
+/** Wraps Promise.all, race, any and allSettled. Calls outside a function are not affected. */
 export function observeRaces(): void {
   if (observing) return
   observing = true
@@ -25,7 +25,7 @@ export function observeRaces(): void {
       const contenders = [...items]
       if (name === 'allSettled') machine.branches.labelBatch(contenders)
       const combine = () => {
-        const result = method.call(self, contenders)
+        const result = method.call(self, name === 'allSettled' ? contenders : machine.arrivals.orderRace(contenders))
         return name === 'allSettled' ? result : observe(machine, contenders, result)
       }
       return name === 'race' ? combine() : machine.collectedErrors.watch(name, contenders, combine)
@@ -49,6 +49,7 @@ function observe(machine: Machine, contenders: unknown[], result: Promise<unknow
   const race = { settled: false, pending: promises.length }
   if (promises.length > 0) machine.timers.noteRace()
   machine.repeatedCalls.noteRace()
+  machine.arrivals.trackRace(race)
   const pending = new Set(promises)
   for (const promise of promises) {
     const ended = (value?: unknown) => {
@@ -65,9 +66,9 @@ function observe(machine: Machine, contenders: unknown[], result: Promise<unknow
     for (const promise of pending) machine.lostSignals.noteLoss(promise)
     machine.path.races = machine.path.races.filter((other) => other !== race)
     for (const contender of contenders) {
-      if (!(contender instanceof Slot) || contender.ended > 0) continue
+      if (!(contender instanceof Slot) || (contender.ended > 0 && contender.waiters.length === 0)) continue
       contender.losses++
-      machine.retries.noteLoss(contender)
+      if (contender.ended === 0) machine.retries.noteLoss(contender)
     }
   }
   result.then(settled, settled)

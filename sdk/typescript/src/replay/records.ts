@@ -185,6 +185,8 @@ export class Records {
   private lastAwaited: Loaded | undefined
   /** The newest record that does not depend on a retried failure. */
   private newest: Loaded | undefined
+  /** The same, but without removed records. */
+  private lastKept: Loaded | undefined
   private effects: Loaded[] = []
   /** The joins that the server has refused, by name and digest. They take no part in matching. */
   private readonly refused = new Map<string, CallRecord>()
@@ -236,6 +238,11 @@ export class Records {
   /** Reports whether the run has used the newest record, or there is none. */
   get reachedNewest(): boolean {
     return !this.newest || this.newest.slot !== undefined
+  }
+
+  /** Like reachedNewest, but ignores removed records. */
+  get reachedLastKept(): boolean {
+    return !this.lastKept || this.lastKept.slot !== undefined
   }
 
   group(kind: CallKind, name: string): Group | undefined {
@@ -303,6 +310,7 @@ export class Records {
     group.records.push(record)
     if (kind === CallKind.VALUE || kind === CallKind.STATE) group.unpassed.records.push(record)
     if (group.removed) return
+    this.lastKept = record
     if (group.counted) this.expected++
     if (causesWork(kind) && record.outcome !== Outcome.DROPPED) {
       group.live.records.push(record)

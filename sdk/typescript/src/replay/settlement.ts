@@ -49,6 +49,7 @@ export class Settlement {
       canceledByReturn(slot) || (!isDetached(slot.call.kind) && !slot.shield?.running && mayHaveLost(slot))
     const wanted = (slot: Call) => mustFinish(slot) && !lost(slot)
     this.draining = true
+    machine.arrivals.close()
     await this.until(() => true)
     for (const slot of machine.open) this.checkOpenChild(slot)
     const busy = () => some(machine.open, wanted) || machine.batchScheduler.pending
@@ -94,6 +95,7 @@ export class Settlement {
   /** Interrupts the open calls, and makes all later ones throw Dropped. Shielded calls are exempt. */
   stopAll(): void {
     const { machine } = this
+    machine.arrivals.close()
     this.doomed = true
     this.draining = false
     for (const record of this.withheld.splice(0)) machine.journal.push(record)

@@ -40,8 +40,8 @@ export class Signals {
    * Promise.race would lose signals. If the code awaits the older wait later, the machine makes its call again.
    */
   releaseLostWaits(): void {
-    const { journal, records, outbox, orphans } = this.machine
-    if (this.newest.size === 0 || journal.undelivered.length > 0 || !records.reachedEnd) return
+    const { journal, records, outbox, orphans, arrivals } = this.machine
+    if (this.newest.size === 0 || (journal.undelivered.length > 0 && !arrivals.holding) || !records.reachedEnd) return
     for (const slot of [...this.unread].reverse()) {
       const { record } = slot
       const newer = this.newest.get(inboxName(record))
@@ -50,7 +50,8 @@ export class Signals {
       if (!mayHaveLost(slot)) continue
       // The signal must return to the inbox before the newer wait takes a later one.
       outbox.drop(record, newer.record)
-      journal.open.delete(record.ref)
+      journal.remove(record)
+      arrivals.withdraw(slot)
       record.outcome = Outcome.DROPPED
       record.entry = slot.ended = 0
       orphans.add(slot)

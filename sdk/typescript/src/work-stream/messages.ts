@@ -110,6 +110,7 @@ export type Ending =
 export interface Note {
   ref: string
   kind: CallNote_Kind
+  deliverAt?: number
   reason?: string
 }
 

@@ -188,7 +188,7 @@ export class WorkStream {
       this.advance(lease, command.advance)
     } else if (command.type === 'read') {
       const { from, aboveEntry, functionLease } = command
-      this.report(lease, { case: 'read', value: { from, aboveEntry, functionLease, protocol } }, 0)
+      this.report(lease, { case: 'read', value: { from, aboveEntry, functionLease, protocol, orderedInbox: true } }, 0)
     } else if (command.type === 'renew') {
       lease.awaitedRenewal = this.renew(lease).call
     } else if (command.verdict) {

@@ -162,6 +162,7 @@ export class FunctionRun {
         this.idleSince = undefined
         this.unchecked = this.dispatcher.options.hooks.eagerReplay ?? false
       }
+      this.unchecked &&= !code.arrivals.holding // A replay would not stop at the same point.
       this.dispatcher.warnOfRules(code)
       this.notifySteps(code)
       this.decide(code)
@@ -268,6 +269,7 @@ export class FunctionRun {
     if (feature) return void this.awaitFeature(feature)
     // A result that has arrived since the last run is not known to the code.
     const advance = outbox.take(code.horizon, done && { handle: done.step.task.handle, output: done.output })
+    advance.partial ||= code.arrivals.holding
     advance.strict = strict
     advance.rules = rulesOf(this.target)
     for (const { inline, name, domain } of advance.calls) {
@@ -318,6 +320,7 @@ export class FunctionRun {
   private advanced({ entries, released, receipts }: Extract<RunEvent, { type: 'advanced' }>): void {
     const { calls = [], drops = [] } = this.advance ?? {}
     this.advance = this.done = undefined
+    if (this.code) this.code.arrivals.reported = entries
     this.reported = Math.max(this.reported, entries)
     for (const [i, { id, local }] of receipts.entries()) {
       const call = calls[i]

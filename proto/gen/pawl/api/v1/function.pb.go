@@ -430,6 +430,8 @@ const (
 	CallNote_ACCEPTED CallNote_Kind = 5
 	// The code has made the held call, and the run has passed verification.
 	CallNote_REACHED CallNote_Kind = 6
+	// The result is delivered at deliver_at, and a wait for it yields even if the call has ended.
+	CallNote_REORDERED CallNote_Kind = 7
 )
 
 // Enum value maps for CallNote_Kind.
@@ -442,6 +444,7 @@ var (
 		4: "UNUSED",
 		5: "ACCEPTED",
 		6: "REACHED",
+		7: "REORDERED",
 	}
 	CallNote_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED":  0,
@@ -451,6 +454,7 @@ var (
 		"UNUSED":            4,
 		"ACCEPTED":          5,
 		"REACHED":           6,
+		"REORDERED":         7,
 	}
 )
 
@@ -2168,7 +2172,11 @@ type RecordedCall struct {
 	// The call was made with may_repeat, and no operator has resolved it yet. The code need not make it again.
 	Undecided bool `protobuf:"varint,26,opt,name=undecided,proto3" json:"undecided,omitempty"`
 	// An operator has declared the call to be the same work as the record with this reference name.
-	SameAs        string `protobuf:"bytes,27,opt,name=same_as,json=sameAs,proto3" json:"same_as,omitempty"`
+	SameAs string `protobuf:"bytes,27,opt,name=same_as,json=sameAs,proto3" json:"same_as,omitempty"`
+	// SIGNAL, REQUEST: the number of the received message among all messages of the execution, from 1.
+	Arrival uint32 `protobuf:"varint,40,opt,name=arrival,proto3" json:"arrival,omitempty"`
+	// From the note REORDERED. If it is not 0, it replaces entry in the order of delivery.
+	DeliverAt     uint32 `protobuf:"varint,41,opt,name=deliver_at,json=deliverAt,proto3" json:"deliver_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2390,6 +2398,20 @@ func (x *RecordedCall) GetSameAs() string {
 		return x.SameAs
 	}
 	return ""
+}
+
+func (x *RecordedCall) GetArrival() uint32 {
+	if x != nil {
+		return x.Arrival
+	}
+	return 0
+}
+
+func (x *RecordedCall) GetDeliverAt() uint32 {
+	if x != nil {
+		return x.DeliverAt
+	}
+	return 0
 }
 
 // Journal holds recorded calls of one execution.
@@ -2800,7 +2822,9 @@ type CallNote struct {
 	Ref   string                 `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
 	Kind  CallNote_Kind          `protobuf:"varint,2,opt,name=kind,proto3,enum=pawl.api.v1.CallNote_Kind" json:"kind,omitempty"`
 	// REJECTED_SIGNAL: the field and the problem.
-	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	// REORDERED: the call's own entry, or the lower entry of a newer message.
+	DeliverAt     uint32 `protobuf:"varint,10,opt,name=deliver_at,json=deliverAt,proto3" json:"deliver_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2854,6 +2878,13 @@ func (x *CallNote) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *CallNote) GetDeliverAt() uint32 {
+	if x != nil {
+		return x.DeliverAt
+	}
+	return 0
 }
 
 type StepResult struct {
@@ -3353,6 +3384,9 @@ type ReadReport struct {
 	Protocol uint32 `protobuf:"varint,3,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	// For an inline step: the lease with which this worker has the function loaded, or 0.
 	FunctionLease uint64 `protobuf:"varint,4,opt,name=function_lease,json=functionLease,proto3" json:"function_lease,omitempty"`
+	// The worker follows RecordedCall.deliver_at. Otherwise the read of an execution with a reordered
+	// result fails (conflict).
+	OrderedInbox  bool `protobuf:"varint,10,opt,name=ordered_inbox,json=orderedInbox,proto3" json:"ordered_inbox,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3413,6 +3447,13 @@ func (x *ReadReport) GetFunctionLease() uint64 {
 		return x.FunctionLease
 	}
 	return 0
+}
+
+func (x *ReadReport) GetOrderedInbox() bool {
+	if x != nil {
+		return x.OrderedInbox
+	}
+	return false
 }
 
 var File_pawl_api_v1_function_proto protoreflect.FileDescriptor
@@ -3568,7 +3609,7 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\vKeyConflict\x12\b\n" +
 	"\x04JOIN\x10\x00\x12\b\n" +
 	"\x04FAIL\x10\x01\x12\x13\n" +
-	"\x0fFAIL_IF_RUNNING\x10\x02\"\x8d\a\n" +
+	"\x0fFAIL_IF_RUNNING\x10\x02\"\xc6\a\n" +
 	"\fRecordedCall\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x10\n" +
 	"\x03ref\x18\x02 \x01(\tR\x03ref\x12)\n" +
@@ -3597,7 +3638,10 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\arefused\x18\x18 \x01(\bR\arefused\x12\x12\n" +
 	"\x04held\x18\x19 \x01(\bR\x04held\x12\x1c\n" +
 	"\tundecided\x18\x1a \x01(\bR\tundecided\x12\x17\n" +
-	"\asame_as\x18\x1b \x01(\tR\x06sameAs\"X\n" +
+	"\asame_as\x18\x1b \x01(\tR\x06sameAs\x12\x18\n" +
+	"\aarrival\x18( \x01(\rR\aarrival\x12\x1d\n" +
+	"\n" +
+	"deliver_at\x18) \x01(\rR\tdeliverAt\"X\n" +
 	"\aOutcome\x12\b\n" +
 	"\x04OPEN\x10\x00\x12\r\n" +
 	"\tCOMPLETED\x10\x01\x12\n" +
@@ -3639,11 +3683,14 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\apartial\x18\r \x01(\bR\apartial\x120\n" +
 	"\x05rules\x18\x0e \x01(\x0e2\x1a.pawl.api.v1.FunctionRulesR\x05rules\x12\x16\n" +
 	"\x06strict\x18\x0f \x01(\bR\x06strictB\x06\n" +
-	"\x04then\"\xe2\x01\n" +
+	"\x04then\"\x91\x02\n" +
 	"\bCallNote\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12.\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1a.pawl.api.v1.CallNote.KindR\x04kind\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"|\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x1d\n" +
+	"\n" +
+	"deliver_at\x18\n" +
+	" \x01(\rR\tdeliverAt\"\x8b\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11CHANGED_ARGUMENTS\x10\x01\x12\v\n" +
@@ -3652,7 +3699,8 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\n" +
 	"\x06UNUSED\x10\x04\x12\f\n" +
 	"\bACCEPTED\x10\x05\x12\v\n" +
-	"\aREACHED\x10\x06\"S\n" +
+	"\aREACHED\x10\x06\x12\r\n" +
+	"\tREORDERED\x10\a\"S\n" +
 	"\n" +
 	"StepResult\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x14\n" +
@@ -3687,14 +3735,16 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x05lease\x18\x03 \x01(\x04R\x05lease\x12'\n" +
 	"\x0fresponse_millis\x18\x04 \x01(\x03R\x0eresponseMillis\x12'\n" +
 	"\x0fidempotency_key\x18\x05 \x01(\tR\x0eidempotencyKey\x12 \n" +
-	"\vtraceparent\x18\x06 \x01(\tR\vtraceparent\"\x84\x01\n" +
+	"\vtraceparent\x18\x06 \x01(\tR\vtraceparent\"\xa9\x01\n" +
 	"\n" +
 	"ReadReport\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\rR\x04from\x12\x1f\n" +
 	"\vabove_entry\x18\x02 \x01(\rR\n" +
 	"aboveEntry\x12\x1a\n" +
 	"\bprotocol\x18\x03 \x01(\rR\bprotocol\x12%\n" +
-	"\x0efunction_lease\x18\x04 \x01(\x04R\rfunctionLease*\xdc\x02\n" +
+	"\x0efunction_lease\x18\x04 \x01(\x04R\rfunctionLease\x12#\n" +
+	"\rordered_inbox\x18\n" +
+	" \x01(\bR\forderedInbox*\xdc\x02\n" +
 	"\bCallKind\x12\x19\n" +
 	"\x15CALL_KIND_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eCALL_KIND_STEP\x10\x01\x12\x12\n" +

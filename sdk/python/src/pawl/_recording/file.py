@@ -15,7 +15,7 @@ from pawl._values.tags import TAGS_KEY, Number
 from pawl.api.v1.call_pb2 import BranchLevel
 from pawl.api.v1.function_pb2 import CallKind, RecordedCall
 
-_FORMAT, _FORMAT_VERSION = "pawl.recording", 1
+_FORMAT, _FORMAT_VERSION = "pawl.recording", 2
 _COPIED_FIELDS = [f for f in RecordedCall.DESCRIPTOR.fields if f.name not in ("kind", "digest", "output", "branch")]
 _MAX_QUOTED = 80  # characters of a value in a difference
 _MISSING = object()
@@ -70,8 +70,8 @@ def read_recording(source: Source, execution_id: str) -> Recording:
         raise ValueError(f"{name} is not a valid recording: {error}") from None
     if not isinstance(data, dict) or data.get("format") != _FORMAT:
         raise ValueError(f"{name} is not a recording; create one with `pawl execution record ID`")
-    if (version := data.get("formatVersion")) != _FORMAT_VERSION:
-        raise ValueError(f"{name} has formatVersion {version}, but this SDK reads only {_FORMAT_VERSION}; upgrade it")
+    if (version := data.get("formatVersion")) not in range(1, _FORMAT_VERSION + 1):
+        raise ValueError(f"{name} has formatVersion {version}, but this SDK reads up to {_FORMAT_VERSION}; upgrade it")
     try:
         candidates = (data, *data.get("children", ()))
         recording = next((Recording(c) for c in candidates if execution_id in ("", c["execution"]["id"])), None)

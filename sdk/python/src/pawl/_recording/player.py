@@ -148,6 +148,7 @@ class _Player:
         invocation = Invocation(code, recording.id, recording.input, calls, recording.entries, matcher)
         invocation.context, invocation.logs_replay = recording.context, True
         self._machine, self._idle = invocation.machine, threading.Event()
+        self._machine.arrivals.offline = True
         self._machine.rules = recording.rules or self._machine.rules
         self._machine.on_idle, matcher.pause = self._idle.set, self._pause
 
@@ -188,7 +189,7 @@ class _Player:
             result = run_live(step, call, record.ref, self._recording, resources)
         if self._recording.difference(record.ref, "output", result.output, record.output):
             self._matcher.live_result_changed = True
-        result.entry = record.entry or journal.known + 1
+        result.entry, result.deliver_at = record.entry or journal.known + 1, record.deliver_at
         record.take_result(result)
         journal.update([result])
 

@@ -93,6 +93,7 @@ class _Task(asyncio.Task[Any]):
     """A task that the function creates. It observes how the code and asyncio's combinators use its outcome."""
 
     branch: TaskBranch
+    deferred = False  # asyncio.wait may have listed the task as pending although it had finished.
 
     def __await__(self) -> Generator[Any, None, Any]:
         try:
@@ -106,6 +107,7 @@ class _Task(asyncio.Task[Any]):
     def _note_read(self) -> None:
         if self.done() and (reader := current_branch.get()) is not None:
             reader.read(self.branch.promise)
+            reader.machine.arrivals.take(self.branch.promise)
 
     def result(self) -> Any:
         self._note_read()
@@ -123,6 +125,8 @@ class _Task(asyncio.Task[Any]):
         return error
 
     def cancel(self, msg: Any = None) -> bool:
+        if self.deferred:
+            self.branch.machine.arrivals.discard(self.branch.promise)
         if not _called_from("anyio."):
             return self._cancel(msg)
         # AnyIO cancels tasks in the order of a set, which differs between runs. They must wake in creation order.
@@ -204,6 +208,38 @@ def _order_as_completed() -> None:
     asyncio.as_completed = as_completed
 
 
+@functools.cache
+def _order_wait() -> None:
+    """Makes asyncio.wait return its finished tasks in the arrival order of their messages.
+
+    It replaces the private function behind asyncio.wait, so that it also covers `from asyncio import wait`.
+    """
+    original = vars(asyncio.tasks)["_wait"]
+
+    async def wait(fs: Any, timeout: float | None, return_when: str, loop: Any) -> Any:
+        if not isinstance(loop, EventLoop) or return_when != asyncio.FIRST_COMPLETED:
+            return await original(fs, timeout, return_when, loop)
+        tasks = {f.branch.promise: f for f in fs if isinstance(f, _Task) and not f.branch.promise.callback}
+        deferred = loop.machine.arrivals.defer_among(loop.machine, list(tasks))
+        proxies = {tasks[promise]: loop.create_future() for promise in deferred}
+        for promise in deferred:
+            promise.callback = functools.partial(proxies[tasks[promise]].set_result, None)
+        try:
+            finished, _ = await original({proxies.get(f, f) for f in fs}, timeout, return_when, loop)
+        finally:
+            for promise in deferred:
+                promise.callback, promise.lost = None, True
+                tasks[promise].deferred = True
+        done = {f for f in fs if proxies.get(f, f) in finished}
+        for promise, task in tasks.items():
+            if task in done and (reader := current_branch.get()) is not None:
+                reader.scope.depend_on(task.branch.scope)
+                loop.machine.arrivals.take(promise)
+        return done, set(fs) - done
+
+    vars(asyncio.tasks)["_wait"] = wait
+
+
 class _Callback(asyncio.Handle):
     inline = True
     _loop: EventLoop
@@ -260,6 +296,7 @@ _Base: Any = asyncio.AbstractEventLoop
 class EventLoop(_Base):  # type: ignore[misc]
     def __init__(self, machine: Machine) -> None:
         _order_as_completed()
+        _order_wait()
         self.machine = machine
         self.group_is_failing = False  # The running callback is that of a TaskGroup with a failed task.
         self.wakeups: list[tuple[int, Runnable]] = []  # of the tasks that AnyIO has canceled, with their serials
@@ -298,6 +335,8 @@ class EventLoop(_Base):  # type: ignore[misc]
             if promise.dropped:
                 return
             if promise.record.outcome != CANCELED:
+                if not branch.promise.ended:
+                    branch.promise.last_read = promise.record
                 self.call_soon(callback, *args, context=context)
             elif args and isinstance(args[0], asyncio.Future) and not args[0].done():  # asyncio.sleep
                 args[0].set_exception(self.machine.observe(call_error(promise.record)))

@@ -126,6 +126,8 @@ class Future(Generic[T_co]):
         branch = self._enter()
         if branch.asynchronous and not self._promise.ended:
             self._machine.abort(branch, "an async def function must await a future instead of calling its result()")
+        if branch.asynchronous:
+            self._machine.arrivals.take(self._promise)  # This method cannot yield.
         return run_to_end(self._get())
 
     def __await__(self) -> Generator[Any, None, T_co]:

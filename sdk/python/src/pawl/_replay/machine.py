@@ -9,6 +9,7 @@ from heapq import heappop, heappush
 from typing import NoReturn
 
 from pawl._errors import CallError, Canceled
+from pawl._replay.arrivals import Arrivals
 from pawl._replay.batch import Schedule
 from pawl._replay.branches import Body, Branch, InlineBranch, Runnable, ThreadBranch
 from pawl._replay.event_loop import EventLoop, TaskBranch
@@ -70,6 +71,7 @@ class Machine:
         "_repeating",
         "_replaying",
         "_serial",
+        "arrivals",
         "branches",
         "cancellations",
         "clock",
@@ -119,6 +121,7 @@ class Machine:
         matcher.load(calls, self.journal)
         self.size = len(calls)  # the number of records, including calls that have not been sent
         self.schedule = Schedule(matcher.loaded)
+        self.arrivals = Arrivals(matcher.last_kept)
         self.strict = False
         self.rules = RULES_0_4
         self.rules_matter = ""  # describes something that the function does, and on which the releases differ
@@ -173,6 +176,7 @@ class Machine:
         With a horizon, the run repeats an earlier one, and counts as a replay throughout.
         """
         self._repeating = horizon is not None
+        self.arrivals.unreported = False
         self.horizon = self.journal.known if horizon is None else horizon
         return self._start()
 
@@ -288,6 +292,10 @@ class Machine:
         self._adopt(branch, promise)
         if instant:
             self._finish(promise)
+        elif call.kind in INBOX_WAITS and promise.record is not None and promise.record.outcome != DROPPED:
+            self.arrivals.track_wait(promise, call.queued)
+            if reason := self.arrivals.skipped_message(call):
+                self.abort(branch, reason)
         elif error is not None and call.kind in EFFECTS:
             vars(error).setdefault(CLEANUP_CALLS, []).append(promise.record)
         return promise
@@ -318,7 +326,7 @@ class Machine:
             self._orphans = [orphan for orphan in self._orphans if orphan is not revoked]
             self._make_new(revoked, revoked.call)
         elif record.entry:
-            heappush(self.journal.results, (record.entry, record))
+            heappush(self.journal.results, (record.deliver_at or record.entry, record))
         record.future = promise
         if record.held:  # Like a new call, the note is sent only if the run passes verification.
             self.outbox.append(CallNote(ref=record.ref, kind=CallNote.REACHED))
@@ -351,11 +359,9 @@ class Machine:
     async def wait(self, branch: Branch, *promises: Promise) -> Promise:
         """Waits until one of the promises has ended, and returns the one that ended first. Its result is then final."""
         while True:
-            winner = None
-            for promise in promises:
-                if promise.ended and (winner is None or promise.ended < winner.ended):
-                    winner = promise
-            if winner is not None:
+            if (winner := self.arrivals.first_ready(self, promises)) is not None:
+                if not winner.dropped:
+                    branch.promise.last_read = winner.record or winner.last_read or branch.promise.last_read
                 self.mark_read(branch, winner)
                 return winner
             branch.awaited = promises
@@ -447,7 +453,7 @@ class Machine:
             self._drop(promise.record)
             self._repeats.add_unknown(promise)
             promise.dropped = True
-            if not promise.ended:
+            if not promise.ended or promise.waiters:
                 self._finish(promise)
             promise.disown()
         elif (branch := promise.branch) is not None and not branch.canceled:
@@ -470,6 +476,11 @@ class Machine:
         """Continues when all other branches wait."""
         while self.runnable:
             await self._yield(current)
+
+    async def end_alternative(self, branch: Branch) -> None:
+        """Lets the deferred alternatives of a race end before the default case of a poll, which has read no result."""
+        if branch.promise.last_read is None and self.arrivals.resume_all():
+            await self._yield(branch)
 
     def drop_all(self) -> None:
         """Drops all open calls and unread signals without waking branches."""
@@ -581,12 +592,7 @@ class Machine:
         promise.ended = self._serial
         if promise.record is None or not promise.record.holds_message():
             promise.disown()
-        waiters, promise.waiters = promise.waiters, []
-        for branch in waiters:
-            branch.stop_waiting()
-            branch.wake()
-        if promise.callback is not None:
-            promise.callback()
+        self.arrivals.wake_waiters(promise)
 
     def _next(self) -> Runnable | None:
         """Returns the item that runs next. It delivers a result only when every branch waits."""
@@ -598,14 +604,23 @@ class Machine:
             elif self.stop_at is not None and self.stop_at.future is not None:
                 if self._verify():
                     return None
-            elif not (self._deliver() or (self._orphans and self._reopen()) or self._cancel_main()) and self._verify():
-                self._replaying = False
+            elif not self._proceed() and self._verify():
+                self._replaying, self.arrivals.newest = False, None
                 if self.lost_waits:
                     self._release_lost_waits()
-                if self.journal.open or self.journal.results:
+                if self.journal.open or self.journal.results or self.arrivals.holding:
                     return None
                 self.stall("deadlock: all branches wait for each other, and no call is open")
         return None if self.fault and self.pinned else self._next_to_unload()
+
+    def _proceed(self) -> bool:
+        """Makes progress while all branches wait, and reports whether that was possible."""
+        self.arrivals.order_messages(self)
+        if self.arrivals.holding:
+            return False
+        if self.arrivals.resume_deferred(self) or self._deliver():
+            return True
+        return (bool(self._orphans) and self._reopen()) or self._cancel_main()
 
     def _verify(self, returns: bool = False) -> bool:
         try:
@@ -640,6 +655,7 @@ class Machine:
                     continue
                 if not promise.waiters and promise.serial < newer.future.serial:
                     old.dropped = True
+                    self.arrivals.withdraw(promise)
                     self.journal.open.pop(old.ref, None)
                     self.outbox.insert(self.outbox.index(call), old)
                     promise.record, promise.ended = Record(old.ref, old.kind, old.name, outcome=DROPPED), 0
@@ -654,29 +670,31 @@ class Machine:
         return self.runnable.popleft() if self.runnable and self.branches else None
 
     def _deliver(self) -> bool:
-        """Ends the promise of the result with the lowest entry, or starts a due item. Reports whether it did."""
+        """Ends the promise of the next result, or starts a due item. Reports whether it did."""
         results = self.journal.results
         while results:
             entry, record = results[0]
             if self.schedule.active and self.schedule.start_recorded(entry):
                 return True
-            if entry > self.horizon and not record.dropped:
+            if record.entry > self.horizon and not record.dropped:
                 break
             if record.refused:
                 self.refuse_to_guess(refused_join(record))
                 return True
             if record.unvalidated and not record.dropped:
                 assert record.future and record.future.call and record.future.call.decoder
-                self.runnable.append(Validation(self.journal, self.outbox, record.future.call.decoder))
+                self.runnable.append(Validation(self.journal, self.outbox, self.arrivals, record.future.call.decoder))
                 return True
             heappop(results)
+            if self.arrivals.used and not record.dropped:
+                self.arrivals.track_delivery(record)
             if record.kind == CANCELLATION:
                 self._deliver_cancellation(record)
             if record.dropped or record.future is None:
                 continue
             self.received = max(self.received, entry)
-            if entry <= self.matcher.loaded_entries:
-                self.matcher.position = entry
+            if record.entry <= self.matcher.loaded_entries:
+                self.matcher.position = record.entry
             self._replaying = self._replaying and self.matcher.loaded[-1].future is None
             self.turns += 1
             self._note_delivery(record, record.future)
@@ -745,6 +763,8 @@ class Machine:
             self.trace[call.ref] = self.trace.pop(ref)
         promise.record = self._add(call)
         promise.record.future = promise
+        if call.kind in INBOX_WAITS:
+            self.arrivals.track_wait(promise, queued=True)
         return True
 
 

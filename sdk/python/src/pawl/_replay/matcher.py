@@ -99,6 +99,7 @@ class _Group:
 class Matcher:
     def __init__(self, declares: Declares, dropped: Collection[str]) -> None:
         self.loaded: list[Record] = []
+        self.last_kept: Record | None = None  # the newest record that is neither optional nor removed
         self._uncalled: list[Record] = []  # see unused_effects
         self.loaded_entries = 0  # the highest entry among the loaded records
         self.position = 0  # the entry of the loaded result that was delivered last
@@ -180,6 +181,7 @@ class Matcher:
         self._index(record)
         if not record.compensation and record.name.removeprefix("reply.") not in self._dropped:
             (self._cleanups.append if cleanup else self.skipped.load)(record)
+            self.last_kept = record
 
     def _index(self, record: Record) -> None:
         name = record.name

@@ -143,6 +143,9 @@ class Record:
     held: bool = False
     undecided: bool = False
     same_as: str = ""
+    arrival: int = 0
+    deliver_at: int = 0
+    order_fixed: bool = False  # A wait has returned the result without yielding, so it must not be reordered.
 
     @classmethod
     def load(cls, call: pb.RecordedCall) -> Record:
@@ -165,12 +168,21 @@ class Record:
 
     def take_result(self, call: pb.RecordedCall) -> None:
         self.outcome, self.entry, self.output, self.reason = call.outcome, call.entry, call.output, call.reason
+        self.arrival, self.deliver_at = call.arrival, call.deliver_at
         if self.outcome != COMPLETED:
             self.unknown_outcome, self.refused = call.unknown_outcome, call.refused
         else:
             self.same_as = call.same_as
         if self.kind in MESSAGE_WAITS or self.kind == REPLY:
             self.request, self.unvalidated = call.request, call.unvalidated and call.outcome == COMPLETED
+
+    @property
+    def order(self) -> tuple[int, int]:
+        """The key by which results are delivered."""
+        return self.deliver_at or self.entry, self.arrival
+
+    def __lt__(self, other: Record) -> bool:
+        return self.order < other.order
 
     def holds_message(self) -> bool:
         return self.kind in MESSAGE_WAITS and self.outcome == COMPLETED
@@ -213,12 +225,14 @@ class Promise:
         "dropped",
         "ended",
         "error",
+        "last_read",
         "lost",
         "opens_scope",
         "owner",
         "record",
         "scope",
         "serial",
+        "taken",
         "value",
         "waiters",
     )
@@ -233,6 +247,8 @@ class Promise:
         self.error: BaseException | None = None
         self.dropped = False
         self.lost = False  # The code has waited for several promises, and another one ended first.
+        self.taken = False  # A wait has returned this promise; see Arrivals.
+        self.last_read: Record | None = None  # for a branch: the result that it has read last
         self.serial = 0  # the order of creation
         self.ended = 0  # the order of ending; 0 while the promise is open
         self.owner: Branch | None = None  # cancels the promise when it is canceled; None once the result is final

@@ -67,6 +67,7 @@ def stop_loser(current: Branch, promise: Promise) -> None:
 async def settle(current: Branch) -> None:
     """Stops the other branches before a failure. They first get the results of their effects."""
     machine, unwound = current.machine, {current}
+    machine.arrivals.close()
     for branch in machine.branches:
         branch.doomed = branch is not current
     for promise in list(_open_effects(machine)):
@@ -121,6 +122,7 @@ def _must_finish(current: Branch, promise: Promise) -> bool:
 async def finish_effects(current: Branch) -> bool:
     """Waits for the effects that the code has not waited for. It reports whether a cancellation has skipped one."""
     machine, skipped = current.machine, False
+    machine.arrivals.close()
     for _ in range(_MAX_ROUNDS):
         await machine.run_others(current)
         effects = [p for p in _open_effects(machine) if _must_finish(current, p)]

@@ -8,6 +8,7 @@ from typing import Any
 from pawl._envelope import decode_unwrapped, split_object
 from pawl._errors import PayloadError
 from pawl._payload import Decoder, explain, shorten
+from pawl._replay.arrivals import Arrivals
 from pawl._replay.journal import Journal
 from pawl._replay.outbox import Queue
 from pawl._replay.records import OPEN, REQUEST, Record
@@ -21,6 +22,7 @@ class Validation:
 
     journal: Journal
     outbox: Queue
+    arrivals: Arrivals
     decoder: Decoder
     inline = True
 
@@ -35,6 +37,7 @@ class Validation:
             note.reason = shorten(str(error)) if isinstance(error, PayloadError) else explain(error)
             heappop(self.journal.results)
             record.outcome, record.entry, record.output, record.request = OPEN, 0, "", ""
+            record.arrival, record.deliver_at, self.arrivals.unreported = 0, 0, True
             self.journal.open[record.ref] = record
         self.outbox.appendleft(note)
 

@@ -61,6 +61,7 @@ class ClosureLookup:
     def _read(self, first: int, function_lease: int = 0) -> None:
         report = Report(task_id=self._job.attempt.task_id, lease=self._job.attempt.lease)
         report.read.protocol, report.read.function_lease = PROTOCOL, function_lease
+        report.read.ordered_inbox = True
         setattr(report.read, "from", first)
         self._work_stream.send(self._job, report, self)
 

@@ -240,6 +240,7 @@ class Driver:
                 replay = time.monotonic() - self._load_start
                 self._keep = min(max(_KEEP_FACTOR * replay, _MIN_KEEP_SECONDS), _MAX_KEEP_SECONDS)
             self._load_start = 0
+        self._unchecked &= not machine.arrivals.holding  # A replay would not stop at the same point.
         if machine.rules_matter and (warning := self._code.rules_warning(machine.rules_matter)):
             self._work_stream.step_log.warn_once(self._code.name, warning)
         if machine.features and (missing := machine.features - self._work_stream.channel.features):
@@ -321,7 +322,7 @@ class Driver:
             done, size = advance.done, size_of(output)
             done.task_id, done.lease, done.output = attempt.task_id, attempt.lease, output
         self._sent = outbox.fill(advance, machine.outbox, size, machine.ending)
-        if machine.fault:
+        if machine.fault or machine.arrivals.holding:
             advance.partial = True
         if not advance.partial:
             outbox.note_unused(advance, machine.matcher.unused_effects())
@@ -334,7 +335,7 @@ class Driver:
                 if c.kind == STEP and c.name in served and c.ref in journal.open and not (c.interrupted or c.domain)
                 if not c.may_repeat and (closures or c.closure is None)
             ]
-        delivered = self._reported <= journal.known == machine.horizon
+        delivered = self._reported <= journal.known == machine.horizon and not machine.arrivals.holding
         if delivered and not (suspend or local or self.steps or machine.pending or machine.fault or self._unchecked):
             suspend = bool(journal.open) and (self._keep == 0 or self._sleeps_long(machine))
         if suspend:
@@ -349,6 +350,7 @@ class Driver:
         outcome, calls, self._done = result.advance, self._sent, None
         assert self._machine is not None
         self._reported = max(self._reported, outcome.entries)
+        self._machine.arrivals.reported = outcome.entries
         for index, receipt in enumerate(outcome.calls):
             if (record := self._machine.journal.open.get(calls[index].ref)) is not None:
                 record.id = receipt.id
@@ -381,7 +383,7 @@ class Driver:
 
     def _read_page(self, first: int, above_entry: int) -> None:
         report = Report(task_id=self.job.attempt.task_id, lease=self.job.attempt.lease)
-        report.read.protocol, report.read.above_entry = PROTOCOL, above_entry
+        report.read.protocol, report.read.above_entry, report.read.ordered_inbox = PROTOCOL, above_entry, True
         setattr(report.read, "from", first)
         self._work_stream.reserve(self, 0)
         self.request = self._work_stream.send(self.job, report, self)

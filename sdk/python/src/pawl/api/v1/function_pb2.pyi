@@ -351,7 +351,7 @@ class NewCall(_message.Message):
     def __init__(self, ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., input: _Optional[str] = ..., local: bool = ..., compensation: bool = ..., version: _Optional[int] = ..., millis: _Optional[int] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., shielded: bool = ..., compensated_by: _Optional[str] = ..., interrupted: bool = ..., replaces: _Optional[str] = ..., key: _Optional[str] = ..., domain: _Optional[str] = ..., request: _Optional[str] = ..., rejects: bool = ..., child: bool = ..., validated: bool = ..., inline: bool = ..., branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., branch_known: bool = ..., joined: bool = ..., seen_failure: _Optional[int] = ..., handler: bool = ..., strict: bool = ..., repeats: _Optional[str] = ..., conflict: _Optional[_Union[NewCall.KeyConflict, str]] = ..., may_repeat: _Optional[str] = ..., moved_value: bool = ...) -> None: ...
 
 class RecordedCall(_message.Message):
-    __slots__ = ("id", "ref", "kind", "name", "digest", "outcome", "entry", "output", "reason", "compensation", "compensated_by", "changed_arguments", "cleanup", "request", "unvalidated", "inline", "branch", "strict", "key", "unknown_outcome", "retried", "after_failure", "handler", "refused", "held", "undecided", "same_as")
+    __slots__ = ("id", "ref", "kind", "name", "digest", "outcome", "entry", "output", "reason", "compensation", "compensated_by", "changed_arguments", "cleanup", "request", "unvalidated", "inline", "branch", "strict", "key", "unknown_outcome", "retried", "after_failure", "handler", "refused", "held", "undecided", "same_as", "arrival", "deliver_at")
     class Outcome(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         OPEN: _ClassVar[RecordedCall.Outcome]
@@ -393,6 +393,8 @@ class RecordedCall(_message.Message):
     HELD_FIELD_NUMBER: _ClassVar[int]
     UNDECIDED_FIELD_NUMBER: _ClassVar[int]
     SAME_AS_FIELD_NUMBER: _ClassVar[int]
+    ARRIVAL_FIELD_NUMBER: _ClassVar[int]
+    DELIVER_AT_FIELD_NUMBER: _ClassVar[int]
     id: int
     ref: str
     kind: CallKind
@@ -420,7 +422,9 @@ class RecordedCall(_message.Message):
     held: bool
     undecided: bool
     same_as: str
-    def __init__(self, id: _Optional[int] = ..., ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., outcome: _Optional[_Union[RecordedCall.Outcome, str]] = ..., entry: _Optional[int] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., compensation: bool = ..., compensated_by: _Optional[str] = ..., changed_arguments: bool = ..., cleanup: bool = ..., request: _Optional[str] = ..., unvalidated: bool = ..., inline: bool = ..., branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., strict: bool = ..., key: _Optional[str] = ..., unknown_outcome: bool = ..., retried: bool = ..., after_failure: bool = ..., handler: bool = ..., refused: bool = ..., held: bool = ..., undecided: bool = ..., same_as: _Optional[str] = ...) -> None: ...
+    arrival: int
+    deliver_at: int
+    def __init__(self, id: _Optional[int] = ..., ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., outcome: _Optional[_Union[RecordedCall.Outcome, str]] = ..., entry: _Optional[int] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., compensation: bool = ..., compensated_by: _Optional[str] = ..., changed_arguments: bool = ..., cleanup: bool = ..., request: _Optional[str] = ..., unvalidated: bool = ..., inline: bool = ..., branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., strict: bool = ..., key: _Optional[str] = ..., unknown_outcome: bool = ..., retried: bool = ..., after_failure: bool = ..., handler: bool = ..., refused: bool = ..., held: bool = ..., undecided: bool = ..., same_as: _Optional[str] = ..., arrival: _Optional[int] = ..., deliver_at: _Optional[int] = ...) -> None: ...
 
 class Journal(_message.Message):
     __slots__ = ("task_id", "entries", "calls", "next", "caller", "rules")
@@ -485,7 +489,7 @@ class AdvanceReport(_message.Message):
     def __init__(self, known: _Optional[int] = ..., done: _Optional[_Union[StepResult, _Mapping]] = ..., calls: _Optional[_Iterable[_Union[NewCall, _Mapping]]] = ..., drops: _Optional[_Iterable[str]] = ..., suspend: _Optional[_Union[SuspendFunction, _Mapping]] = ..., fail: _Optional[_Union[FailFunction, _Mapping]] = ..., canceled: _Optional[_Union[CancelFunction, _Mapping]] = ..., protocol: _Optional[int] = ..., interrupts: _Optional[_Iterable[str]] = ..., notes: _Optional[_Iterable[_Union[CallNote, _Mapping]]] = ..., partial: bool = ..., rules: _Optional[_Union[FunctionRules, str]] = ..., strict: bool = ..., **kwargs) -> None: ...
 
 class CallNote(_message.Message):
-    __slots__ = ("ref", "kind", "reason")
+    __slots__ = ("ref", "kind", "reason", "deliver_at")
     class Kind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         KIND_UNSPECIFIED: _ClassVar[CallNote.Kind]
@@ -495,6 +499,7 @@ class CallNote(_message.Message):
         UNUSED: _ClassVar[CallNote.Kind]
         ACCEPTED: _ClassVar[CallNote.Kind]
         REACHED: _ClassVar[CallNote.Kind]
+        REORDERED: _ClassVar[CallNote.Kind]
     KIND_UNSPECIFIED: CallNote.Kind
     CHANGED_ARGUMENTS: CallNote.Kind
     CLEANUP: CallNote.Kind
@@ -502,13 +507,16 @@ class CallNote(_message.Message):
     UNUSED: CallNote.Kind
     ACCEPTED: CallNote.Kind
     REACHED: CallNote.Kind
+    REORDERED: CallNote.Kind
     REF_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
+    DELIVER_AT_FIELD_NUMBER: _ClassVar[int]
     ref: str
     kind: CallNote.Kind
     reason: str
-    def __init__(self, ref: _Optional[str] = ..., kind: _Optional[_Union[CallNote.Kind, str]] = ..., reason: _Optional[str] = ...) -> None: ...
+    deliver_at: int
+    def __init__(self, ref: _Optional[str] = ..., kind: _Optional[_Union[CallNote.Kind, str]] = ..., reason: _Optional[str] = ..., deliver_at: _Optional[int] = ...) -> None: ...
 
 class StepResult(_message.Message):
     __slots__ = ("task_id", "lease", "output")
@@ -595,12 +603,14 @@ class CallReceipt(_message.Message):
     def __init__(self, id: _Optional[int] = ..., task_id: _Optional[str] = ..., lease: _Optional[int] = ..., response_millis: _Optional[int] = ..., idempotency_key: _Optional[str] = ..., traceparent: _Optional[str] = ...) -> None: ...
 
 class ReadReport(_message.Message):
-    __slots__ = ("above_entry", "protocol", "function_lease")
+    __slots__ = ("above_entry", "protocol", "function_lease", "ordered_inbox")
     FROM_FIELD_NUMBER: _ClassVar[int]
     ABOVE_ENTRY_FIELD_NUMBER: _ClassVar[int]
     PROTOCOL_FIELD_NUMBER: _ClassVar[int]
     FUNCTION_LEASE_FIELD_NUMBER: _ClassVar[int]
+    ORDERED_INBOX_FIELD_NUMBER: _ClassVar[int]
     above_entry: int
     protocol: int
     function_lease: int
-    def __init__(self, above_entry: _Optional[int] = ..., protocol: _Optional[int] = ..., function_lease: _Optional[int] = ..., **kwargs) -> None: ...
+    ordered_inbox: bool
+    def __init__(self, above_entry: _Optional[int] = ..., protocol: _Optional[int] = ..., function_lease: _Optional[int] = ..., ordered_inbox: bool = ..., **kwargs) -> None: ...
