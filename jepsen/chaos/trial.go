@@ -77,16 +77,21 @@ func (t *trial) startWorker(ctx context.Context, addresses ...string) (*pawl.Exe
 	if err := os.WriteFile(t.path(".pid"), fmt.Append(nil, c.Process.Pid), 0o600); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, trialWait)
-	defer cancel()
 	payment, err := t.code.payment.Start(ctx, t.client, paymentSeconds)
 	if err != nil {
 		return nil, fmt.Errorf("start a payment: %w", err)
 	}
-	if !await(ctx, func() bool { return t.countRuns() == nil && len(t.result.Runs) > 0 }) {
-		return nil, fmt.Errorf("the worker did not start its first step: %s", testlog.Tail(log.Name()))
+	return payment, t.awaitRuns(ctx, 1)
+}
+
+// awaitRuns waits until the worker has started the given number of steps.
+func (t *trial) awaitRuns(ctx context.Context, steps int) error {
+	ctx, cancel := context.WithTimeout(ctx, trialWait)
+	defer cancel()
+	if !await(ctx, func() bool { return t.countRuns() == nil && len(t.result.Runs) >= steps }) {
+		return fmt.Errorf("the worker started %d of %d steps: %s", len(t.result.Runs), steps, testlog.Tail(t.path(".log")))
 	}
-	return payment, nil
+	return nil
 }
 
 func (t *trial) stopWorker() {

@@ -22,12 +22,13 @@ const (
 
 	// narrowRate is 4 Mbit/s in bytes per second. At this rate, narrowResults results take busyTime to upload.
 	narrowRate    = 500_000
-	narrowResults = 20
+	narrowResults = 10
 
 	// A throttled worker runs for cpuQuota in each cpuPeriod, as under a container's CPU limit.
 	cpuQuota, cpuPeriod = 2 * time.Millisecond, 200 * time.Millisecond
-	// throttledResults fills all slots of the worker.
-	throttledResults = 64
+	// throttledResults nearly fills the slots of the worker. The SDK gets encodingTime to encode them.
+	throttledResults = 60
+	encodingTime     = time.Second
 
 	// queuedPayments start after a frozen worker was lost. The cluster gets dispatchTime to dispatch them by mistake.
 	queuedPayments = 10
@@ -42,9 +43,44 @@ var trialFaults = []kind{
 }
 
 func (t *trial) narrowLink(ctx context.Context) error {
-	const cluster = "cluster"
 	network := nemesis.New()
 	defer network.Close()
+	if err := t.startUpload(ctx, network, narrowResults); err != nil {
+		return err
+	}
+	err := workload.Pause(ctx, busyTime)
+	t.fault.Confirmed = network.Struck(workersName) > 0
+	network.Heal()
+	return errors.Join(err, t.finish(ctx))
+}
+
+// throttleCPU stops and resumes the worker, because a control group would need privileges.
+//
+// The narrow link holds the results back until the steps have ended. Steps that compete for so little CPU time could keep
+// the worker from sending anything for a whole lease, and the cluster would correctly declare it lost.
+func (t *trial) throttleCPU(ctx context.Context) error {
+	network := nemesis.New()
+	defer network.Close()
+	if err := t.startUpload(ctx, network, throttledResults); err != nil {
+		return err
+	}
+	if err := errors.Join(t.awaitRuns(ctx, 1+throttledResults), workload.Pause(ctx, encodingTime)); err != nil {
+		return err
+	}
+	network.Heal()
+	for p, began := t.worker.Process, time.Now(); ctx.Err() == nil && time.Since(began) < busyTime; {
+		_ = p.Signal(platform.Freeze) // If the worker has exited, its executions do not complete.
+		time.Sleep(cpuPeriod - cpuQuota)
+		t.fault.Confirmed = t.fault.Confirmed || fleet.Frozen(p.Pid)
+		_ = p.Signal(platform.Thaw)
+		time.Sleep(cpuQuota)
+	}
+	return t.finish(ctx)
+}
+
+// startUpload starts the worker with its payment, narrows its link, and starts a batch of large results.
+func (t *trial) startUpload(ctx context.Context, network *nemesis.Network, results int) error {
+	const cluster = "cluster"
 	var links []string
 	for _, p := range t.run.Fleet.Nodes {
 		link, err := network.Wire(workersName, cluster, p.Client)
@@ -53,45 +89,14 @@ func (t *trial) narrowLink(ctx context.Context) error {
 		}
 		links = append(links, link)
 	}
-	return t.uploadDuring(ctx, links, narrowResults, func(busy context.Context) bool {
-		each(network, workersName, []string{cluster}, nemesis.Fault{Rate: narrowRate})
-		<-busy.Done()
-		network.Heal()
-		return network.Struck(workersName) > 0
-	})
-}
-
-// throttleCPU stops and resumes the worker, because a control group would need privileges.
-func (t *trial) throttleCPU(ctx context.Context) error {
-	return t.uploadDuring(ctx, t.run.Fleet.Addresses(), throttledResults, func(busy context.Context) (confirmed bool) {
-		for p := t.worker.Process; busy.Err() == nil; {
-			_ = p.Signal(platform.Freeze) // If the worker has exited, its executions do not complete.
-			time.Sleep(cpuPeriod - cpuQuota)
-			confirmed = confirmed || fleet.Frozen(p.Pid)
-			_ = p.Signal(platform.Thaw)
-			time.Sleep(cpuQuota)
-		}
-		return confirmed
-	})
-}
-
-// uploadDuring runs a payment and a batch of large results. The fault must last until its context ends, and report whether it took effect.
-func (t *trial) uploadDuring(ctx context.Context, addresses []string, results int, fault func(busy context.Context) bool) error {
-	payment, err := t.startWorker(ctx, addresses...)
+	payment, err := t.startWorker(ctx, links...)
 	if err != nil {
 		return err
 	}
 	t.executions = append(t.executions, payment)
 	t.fault.Began = time.Now().UnixMilli()
-	busy, cancel := context.WithTimeout(ctx, busyTime)
-	defer cancel()
-	confirmed := make(chan bool)
-	go func() { confirmed <- fault(busy) }()
-	err = t.start(ctx, t.code.batch, results)
-	if t.fault.Confirmed = <-confirmed; err != nil {
-		return err
-	}
-	return t.finish(ctx)
+	each(network, workersName, []string{cluster}, nemesis.Fault{Rate: narrowRate})
+	return t.start(ctx, t.code.batch, results)
 }
 
 // freezeBehindProxy starts executions after the frozen worker has lost a lease. No other worker serves their queue.

@@ -12,7 +12,7 @@ import (
 )
 
 // resultSize is the size of a large result in bytes.
-const resultSize = 500_000
+const resultSize = 1_000_000
 
 // trialCode holds the functions and steps of a trial.
 type trialCode struct {
