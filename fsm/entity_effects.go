@@ -124,6 +124,13 @@ func (s *State) listUndelivered(t *task) {
 	s.listUncertain(s.executions.Mut(s.execOf(t)), s.uncertainCall(t, Undelivered))
 }
 
+// listDiscarded lists a discarded call, whose task still appears as completed. It never displaces a remaining effect.
+func (s *State) listDiscarded(t *task) {
+	if e := s.execOf(t); len(e.uncertainCalls().Newest) < maxListedCalls {
+		s.listUncertain(s.executions.Mut(e), s.uncertainCall(t, DiscardedCall))
+	}
+}
+
 // repeatsUsedTimer reports whether the detached start t sets no timer, because its key belongs to the calling execution, or
 // to a timer of a method that has already fired or was canceled.
 func (s *State) repeatsUsedTimer(e *execution, t *task, holder *execution) bool {

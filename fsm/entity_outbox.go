@@ -195,6 +195,7 @@ func (s *State) flushCall(e *execution, t *task) bool {
 		if owns {
 			s.discardStaged(x, e)
 		}
+		s.listDiscarded(t)
 		return true
 	}
 	s.scratch.committing = true

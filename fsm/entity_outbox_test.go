@@ -58,6 +58,9 @@ func TestFailedMethodDiscardsItsDetachedCalls(t *testing.T) {
 	f.wantNotReady("Account.deposit")
 	f.wantUnread(cart)
 	f.wantRemaining()
+	if got := f.execution(f.method.id).Uncertain.Newest; len(got) != 3 || got[2].Kind != DiscardedCall || got[2].Ref != deposit.Ref {
+		t.Errorf("got the listed calls %v, want 3 discarded calls", got)
+	}
 	wantRejected(t, f.do(&RestartExecution{Exec: id}), Conflict, "has not committed")
 
 	f.failBy(withdrawal)

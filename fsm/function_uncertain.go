@@ -31,6 +31,7 @@ const (
 const (
 	RemainingEffect Uncertainty = 10 + iota // a method made it and did not complete, so the entity's state does not reflect it
 	Undelivered                             // it is a detached call that has completed without reaching its target or setting its timer
+	DiscardedCall                           // a strict method detached it and did not complete
 )
 
 // UncertainCall is a call whose effect a person should check.
@@ -79,7 +80,7 @@ func (u *UncertainCalls) counter(kind Uncertainty) *uint32 {
 	switch kind {
 	case UnknownOutcome:
 		return &u.UnknownOutcomes
-	case UnreadCallback: // it is only listed
+	case UnreadCallback, DiscardedCall: // they are only listed
 		return new(uint32)
 	case AssumedRetry:
 		return &u.AssumedRetries

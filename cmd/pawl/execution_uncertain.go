@@ -20,6 +20,7 @@ var uncertaintyTexts = map[apiv1.UncertainCall_Kind]string{
 	apiv1.UncertainCall_UNREAD_CALLBACK:  "received a body that the function did not read",
 	apiv1.UncertainCall_REMAINING_EFFECT: "was called by a method that did not commit its state",
 	apiv1.UncertainCall_UNDELIVERED:      "had no effect, because its target was unavailable or its key was already used",
+	apiv1.UncertainCall_DISCARDED:        "was never delivered, because the method did not complete",
 }
 
 var effectOutcomeTexts = map[apiv1.UncertainCall_Outcome]string{

@@ -207,7 +207,7 @@ export interface SetAuditSinkRequest { sink?: string; requestId?: string; dryRun
 export interface SetAuditSinkResponse { position?: string; }
 export interface BranchLevel { id?: number; openedAfter?: number; item?: number; items?: number; startedAfter?: number; }
 export interface UncertainCall { kind?: UncertainCallKind; ref?: string; name?: string; taskId?: string; idempotencyKey?: string; outcome?: UncertainCallOutcome; }
-export type UncertainCallKind = 'KIND_UNSPECIFIED' | 'UNKNOWN_OUTCOME' | 'ASSUMED_RETRY' | 'DIFFERENT_INPUT' | 'IGNORED_REPEAT' | 'REFUSED_REPEAT' | 'UNREAD_CALLBACK' | 'REMAINING_EFFECT' | 'UNDELIVERED'
+export type UncertainCallKind = 'KIND_UNSPECIFIED' | 'UNKNOWN_OUTCOME' | 'ASSUMED_RETRY' | 'DIFFERENT_INPUT' | 'IGNORED_REPEAT' | 'REFUSED_REPEAT' | 'UNREAD_CALLBACK' | 'REMAINING_EFFECT' | 'UNDELIVERED' | 'DISCARDED'
 export type UncertainCallOutcome = 'OUTCOME_UNSPECIFIED' | 'COMPLETED' | 'UNKNOWN' | 'POSSIBLY_UNDONE'
 export interface RepairPlan { digest?: string; needsConfirmation?: boolean; groups?: RepairGroup[]; incomplete?: boolean; summary?: string; executionId?: string; notes?: string[]; }
 export interface RepairGroup { action?: RepairGroupAction; name?: string; definition?: string; count?: number; calls?: PlannedCall[]; needsConfirmation?: boolean; strict?: boolean; }

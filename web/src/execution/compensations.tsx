@@ -99,7 +99,14 @@ export function CompensationOutcome({ run: { execution = {} } }: { run: Inspecte
         </Notice>
       ) : (
         ended &&
-        compensated && <Notice tone="quiet">Compensations have run, so a retry is not possible. Use Restart.</Notice>
+        compensated && (
+          <Notice tone="quiet">
+            Compensations have run, so a retry is not possible.{' '}
+            {execution.remainingEffects
+              ? 'Restart can repeat the remaining effects, so undo them first.'
+              : 'Use Restart.'}
+          </Notice>
+        )
       )}
       {unconfirmed.length > 0 && (
         <Notice tone="warn">

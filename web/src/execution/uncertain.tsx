@@ -15,6 +15,7 @@ const explanations: Partial<Record<UncertainCallKind, string>> = {
   UNREAD_CALLBACK: 'The callback received a body, but the function stopped waiting without reading it.',
   REMAINING_EFFECT: 'An entity method made the call and did not commit its state.',
   UNDELIVERED: 'The call had no effect, because its target was unavailable or its key was already used.',
+  DISCARDED: 'The detached call was never delivered, because the method did not complete.',
 }
 
 const outcomes: Partial<Record<UncertainCallOutcome, string>> = {
@@ -31,7 +32,7 @@ export function UncertainCalls({ execution }: { execution: Execution }) {
     differentInputs,
     execution.remainingEffects,
     execution.undeliveredCalls,
-    uncertainCalls.filter(({ kind }) => kind === 'UNREAD_CALLBACK').length,
+    uncertainCalls.filter(({ kind }) => kind === 'UNREAD_CALLBACK' || kind === 'DISCARDED').length,
   ])
   if (!total) return null
   const lines = uncertainCalls.map(({ kind, outcome, ref, name, taskId, idempotencyKey }) => (

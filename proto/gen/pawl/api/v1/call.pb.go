@@ -43,6 +43,8 @@ const (
 	UncertainCall_REMAINING_EFFECT UncertainCall_Kind = 10
 	// The detached call has completed, but did not reach its target or set no timer.
 	UncertainCall_UNDELIVERED UncertainCall_Kind = 11
+	// A strict method detached the call and did not complete, so the call was never delivered.
+	UncertainCall_DISCARDED UncertainCall_Kind = 12
 )
 
 // Enum value maps for UncertainCall_Kind.
@@ -57,6 +59,7 @@ var (
 		6:  "UNREAD_CALLBACK",
 		10: "REMAINING_EFFECT",
 		11: "UNDELIVERED",
+		12: "DISCARDED",
 	}
 	UncertainCall_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
@@ -68,6 +71,7 @@ var (
 		"UNREAD_CALLBACK":  6,
 		"REMAINING_EFFECT": 10,
 		"UNDELIVERED":      11,
+		"DISCARDED":        12,
 	}
 )
 
@@ -331,7 +335,7 @@ const file_pawl_api_v1_call_proto_rawDesc = "" +
 	"\fopened_after\x18\x02 \x01(\rR\vopenedAfter\x12\x12\n" +
 	"\x04item\x18\x03 \x01(\rR\x04item\x12\x14\n" +
 	"\x05items\x18\x04 \x01(\rR\x05items\x12#\n" +
-	"\rstarted_after\x18\x05 \x01(\rR\fstartedAfter\"\xff\x03\n" +
+	"\rstarted_after\x18\x05 \x01(\rR\fstartedAfter\"\x8e\x04\n" +
 	"\rUncertainCall\x123\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1f.pawl.api.v1.UncertainCall.KindR\x04kind\x12\x10\n" +
 	"\x03ref\x18\x02 \x01(\tR\x03ref\x12\x12\n" +
@@ -339,7 +343,7 @@ const file_pawl_api_v1_call_proto_rawDesc = "" +
 	"\atask_id\x18\x04 \x01(\tR\x06taskId\x12'\n" +
 	"\x0fidempotency_key\x18\x05 \x01(\tR\x0eidempotencyKey\x12<\n" +
 	"\aoutcome\x18\n" +
-	" \x01(\x0e2\".pawl.api.v1.UncertainCall.OutcomeR\aoutcome\"\xbd\x01\n" +
+	" \x01(\x0e2\".pawl.api.v1.UncertainCall.OutcomeR\aoutcome\"\xcc\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fUNKNOWN_OUTCOME\x10\x01\x12\x11\n" +
@@ -350,7 +354,8 @@ const file_pawl_api_v1_call_proto_rawDesc = "" +
 	"\x0fUNREAD_CALLBACK\x10\x06\x12\x14\n" +
 	"\x10REMAINING_EFFECT\x10\n" +
 	"\x12\x0f\n" +
-	"\vUNDELIVERED\x10\v\"S\n" +
+	"\vUNDELIVERED\x10\v\x12\r\n" +
+	"\tDISCARDED\x10\f\"S\n" +
 	"\aOutcome\x12\x17\n" +
 	"\x13OUTCOME_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tCOMPLETED\x10\x01\x12\v\n" +

@@ -32,7 +32,7 @@ class UncertainCall:
 
     Attributes:
         kind: UNKNOWN_OUTCOME, ASSUMED_RETRY, DIFFERENT_INPUT, IGNORED_REPEAT, REFUSED_REPEAT, UNREAD_CALLBACK,
-            REMAINING_EFFECT or UNDELIVERED.
+            REMAINING_EFFECT, UNDELIVERED or DISCARDED.
         ref: The reference name of the call.
         name: The name of the step, task type or child.
         task_id: The call's task. It no longer exists after `continue_with` or a restart.

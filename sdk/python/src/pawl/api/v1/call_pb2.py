@@ -24,7 +24,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16pawl/api/v1/call.proto\x12\x0bpawl.api.v1\"c\n\x0b\x42ranchLevel\x12\n\n\x02id\x18\x01 \x01(\r\x12\x14\n\x0copened_after\x18\x02 \x01(\r\x12\x0c\n\x04item\x18\x03 \x01(\r\x12\r\n\x05items\x18\x04 \x01(\r\x12\x15\n\rstarted_after\x18\x05 \x01(\r\"\xcd\x03\n\rUncertainCall\x12-\n\x04kind\x18\x01 \x01(\x0e\x32\x1f.pawl.api.v1.UncertainCall.Kind\x12\x0b\n\x03ref\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x0f\n\x07task_id\x18\x04 \x01(\t\x12\x17\n\x0fidempotency_key\x18\x05 \x01(\t\x12\x33\n\x07outcome\x18\n \x01(\x0e\x32\".pawl.api.v1.UncertainCall.Outcome\"\xbd\x01\n\x04Kind\x12\x14\n\x10KIND_UNSPECIFIED\x10\x00\x12\x13\n\x0fUNKNOWN_OUTCOME\x10\x01\x12\x11\n\rASSUMED_RETRY\x10\x02\x12\x13\n\x0f\x44IFFERENT_INPUT\x10\x03\x12\x12\n\x0eIGNORED_REPEAT\x10\x04\x12\x12\n\x0eREFUSED_REPEAT\x10\x05\x12\x13\n\x0fUNREAD_CALLBACK\x10\x06\x12\x14\n\x10REMAINING_EFFECT\x10\n\x12\x0f\n\x0bUNDELIVERED\x10\x0b\"S\n\x07Outcome\x12\x17\n\x13OUTCOME_UNSPECIFIED\x10\x00\x12\r\n\tCOMPLETED\x10\x01\x12\x0b\n\x07UNKNOWN\x10\x02\x12\x13\n\x0fPOSSIBLY_UNDONE\x10\x03\x42\x34Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16pawl/api/v1/call.proto\x12\x0bpawl.api.v1\"c\n\x0b\x42ranchLevel\x12\n\n\x02id\x18\x01 \x01(\r\x12\x14\n\x0copened_after\x18\x02 \x01(\r\x12\x0c\n\x04item\x18\x03 \x01(\r\x12\r\n\x05items\x18\x04 \x01(\r\x12\x15\n\rstarted_after\x18\x05 \x01(\r\"\xdc\x03\n\rUncertainCall\x12-\n\x04kind\x18\x01 \x01(\x0e\x32\x1f.pawl.api.v1.UncertainCall.Kind\x12\x0b\n\x03ref\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x0f\n\x07task_id\x18\x04 \x01(\t\x12\x17\n\x0fidempotency_key\x18\x05 \x01(\t\x12\x33\n\x07outcome\x18\n \x01(\x0e\x32\".pawl.api.v1.UncertainCall.Outcome\"\xcc\x01\n\x04Kind\x12\x14\n\x10KIND_UNSPECIFIED\x10\x00\x12\x13\n\x0fUNKNOWN_OUTCOME\x10\x01\x12\x11\n\rASSUMED_RETRY\x10\x02\x12\x13\n\x0f\x44IFFERENT_INPUT\x10\x03\x12\x12\n\x0eIGNORED_REPEAT\x10\x04\x12\x12\n\x0eREFUSED_REPEAT\x10\x05\x12\x13\n\x0fUNREAD_CALLBACK\x10\x06\x12\x14\n\x10REMAINING_EFFECT\x10\n\x12\x0f\n\x0bUNDELIVERED\x10\x0b\x12\r\n\tDISCARDED\x10\x0c\"S\n\x07Outcome\x12\x17\n\x13OUTCOME_UNSPECIFIED\x10\x00\x12\r\n\tCOMPLETED\x10\x01\x12\x0b\n\x07UNKNOWN\x10\x02\x12\x13\n\x0fPOSSIBLY_UNDONE\x10\x03\x42\x34Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -35,9 +35,9 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_BRANCHLEVEL']._serialized_start=39
   _globals['_BRANCHLEVEL']._serialized_end=138
   _globals['_UNCERTAINCALL']._serialized_start=141
-  _globals['_UNCERTAINCALL']._serialized_end=602
+  _globals['_UNCERTAINCALL']._serialized_end=617
   _globals['_UNCERTAINCALL_KIND']._serialized_start=328
-  _globals['_UNCERTAINCALL_KIND']._serialized_end=517
-  _globals['_UNCERTAINCALL_OUTCOME']._serialized_start=519
-  _globals['_UNCERTAINCALL_OUTCOME']._serialized_end=602
+  _globals['_UNCERTAINCALL_KIND']._serialized_end=532
+  _globals['_UNCERTAINCALL_OUTCOME']._serialized_start=534
+  _globals['_UNCERTAINCALL_OUTCOME']._serialized_end=617
 # @@protoc_insertion_point(module_scope)

@@ -32,6 +32,7 @@ class UncertainCall(_message.Message):
         UNREAD_CALLBACK: _ClassVar[UncertainCall.Kind]
         REMAINING_EFFECT: _ClassVar[UncertainCall.Kind]
         UNDELIVERED: _ClassVar[UncertainCall.Kind]
+        DISCARDED: _ClassVar[UncertainCall.Kind]
     KIND_UNSPECIFIED: UncertainCall.Kind
     UNKNOWN_OUTCOME: UncertainCall.Kind
     ASSUMED_RETRY: UncertainCall.Kind
@@ -41,6 +42,7 @@ class UncertainCall(_message.Message):
     UNREAD_CALLBACK: UncertainCall.Kind
     REMAINING_EFFECT: UncertainCall.Kind
     UNDELIVERED: UncertainCall.Kind
+    DISCARDED: UncertainCall.Kind
     class Outcome(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         OUTCOME_UNSPECIFIED: _ClassVar[UncertainCall.Outcome]
