@@ -33,6 +33,11 @@ var (
 	serviceLink = regexp.MustCompile(`_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT_\d+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?)$`)
 	// pathSuffix matches the words that people append to the name of a variable that holds a path.
 	pathSuffix = regexp.MustCompile(`(DIR|DIRECTORY|FOLDER|PATH|FILE|ROOT|VOLUME)$`)
+	// otherNames matches the abbreviations and synonyms that people use for two variables, without separators.
+	otherNames = map[string]*regexp.Regexp{
+		dataVariable:   regexp.MustCompile(`^PAWL(DIR|DIRECTORY|(STORAGE|STORE|STATE|RAFT)(DIR|DIRECTORY|PATH)?)$`),
+		configVariable: regexp.MustCompile(`^PAWL(CONF|CFG|CNF|CONFIGURATION|SETTINGS)(DIR|FILE|PATH)?$`),
+	}
 	// afterName matches the end of a malformed name, which may be a value: an environment file turns the line
 	// "PAWL_CLUSTER_KEY: c2VjcmV0=" into one long name.
 	afterName = regexp.MustCompile(`(?s)[^\w-].*`)
@@ -121,12 +126,13 @@ func nearestVariable(name string, known []string) string {
 	return nearest(strings.ToUpper(name), known)
 }
 
-// misspells reports whether name differs from variable by at most one letter, or only in the order of its letters.
+// misspells reports whether name is in otherNames, or differs from variable by one letter or in the order of its letters.
 // It ignores case, separators and a suffix such as _DIR. The rule is narrow because a match can stop a node from
 // starting: PAWL_DATABASE_URL is not a misspelling of PAWL_DATA.
 func misspells(name, variable string) bool {
 	separators := strings.NewReplacer("_", "", "-", "", ".", "")
-	got, want := pathSuffix.ReplaceAllString(separators.Replace(strings.ToUpper(name)), ""), separators.Replace(variable)
+	name = separators.Replace(strings.ToUpper(name))
+	got, want := pathSuffix.ReplaceAllString(name, ""), separators.Replace(variable)
 	letters := func(s string) []byte { return slices.Sorted(slices.Values([]byte(s))) }
-	return EditDistance(got, want) <= 1 || slices.Equal(letters(got), letters(want))
+	return otherNames[variable].MatchString(name) || EditDistance(got, want) <= 1 || slices.Equal(letters(got), letters(want))
 }

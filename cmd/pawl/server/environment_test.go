@@ -67,6 +67,7 @@ func TestOnlyMistakesInTheDataDirectoryStopANodeInMemory(t *testing.T) {
 	}{
 		{"PAWL_DATA= PAWL_DAT=x PAWL_DAAT=x PAWL_DATAS=x PAWL_DATE=x pawl_data=x PAWL__DATA=x PAWL_DATADIR=x PAWL_DATA_DIR= PAWL_DATA_PATH=x", true, true},
 		{"PAWL_CONFIG= PAWL_CONFG=x PAWL_CONFIG_FILE=x", false, true},
+		{"PAWL_CONF=x PAWL_CFG=x PAWL_CONFIGURATION_FILE=x PAWL_DIR=x PAWL_STORAGE_PATH=x", false, true},
 		{"PAWL_CONFIG= PAWL_CONFG=x PAWL_CONFIG_FILE=x", true, false},
 		{"PAWL_DATABASE=x PAWL_DATABASE_URL=x PAWL_DATADOG=x PAWL_DB=x PAWL_PATH=x PAWL_BETA=x PAWL_BACKUP= PAWL_BACKUPS=x PAWL_DATA_PORT=x", false, false},
 	} {
