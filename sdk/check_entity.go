@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -29,6 +28,7 @@ const (
 	stateNewer stateProblemKind = iota
 	stateInvalid
 	stateRenamed
+	stateRenamedOrOmitted
 	stateUnknown
 	stateMasked
 )
@@ -143,8 +143,8 @@ func (w *Worker) checkStates(ctx context.Context, t *apiv1.EntityType, method *f
 		if others := len(keys[p]) - 1; others > 0 {
 			reason += fmt.Sprintf(" and %d more", others)
 		}
-		if reason += ": " + p.text; p.kind == stateNewer || p.kind <= stateRenamed && method.optsIn() || invalid == count {
-			findings = append(findings, Finding{Function: t.Name, Stalls: p.kind != stateRenamed, Reason: reason})
+		if reason += ": " + p.text; p.kind == stateNewer || p.kind <= stateRenamedOrOmitted && method.optsIn() || invalid == count {
+			findings = append(findings, Finding{Function: t.Name, Stalls: p.kind != stateRenamedOrOmitted, Reason: reason})
 		} else {
 			w.client.log.Warn("check found a problem in stored states", "entity", t.Name, "reason", reason)
 		}
@@ -168,81 +168,13 @@ func (f *stateFormat) problem(stored string) stateProblem {
 	case err != nil:
 		return stateProblem{stateInvalid, err.Error()}
 	}
-	state, _ := parseExact(text).(map[string]any)
-	delete(state, typeHintsKey)
-	names := fieldNames{unknown: make(map[string]bool), missing: make(map[string]bool)}
-	names.compare(f.goType, state)
-	switch unknown := "the code does not know the stored field " + listNames(names.unknown); {
+	switch names := f.compareFields(text); {
+	case names.suggestRename():
+		return stateProblem{stateRenamed, names.String()}
 	case len(names.missing) > 0:
-		return stateProblem{stateRenamed, unknown + ", and " + listNames(names.missing) +
-			" would get the default; if a field was renamed, convert the state with Entity.WithStateVersion"}
+		return stateProblem{stateRenamedOrOmitted, names.String()}
 	case len(names.unknown) > 0:
-		return stateProblem{stateUnknown, unknown + "; workers preserve it until migrate deletes it"}
+		return stateProblem{stateUnknown, names.String()}
 	}
 	return stateProblem{}
-}
-
-// fieldNames holds the stored fields that a type lacks, and the fields of the same objects that get their defaults.
-type fieldNames struct{ unknown, missing map[string]bool }
-
-func (n fieldNames) compare(t reflect.Type, data any) {
-	if decodesItself(t) {
-		return
-	}
-	members, _ := data.(map[string]any)
-	switch t.Kind() {
-	case reflect.Pointer:
-		n.compare(t.Elem(), data)
-	case reflect.Slice, reflect.Array:
-		elements, _ := data.([]any)
-		for _, element := range elements {
-			n.compare(t.Elem(), element)
-		}
-	case reflect.Map:
-		for _, member := range members {
-			n.compare(t.Elem(), member)
-		}
-	case reflect.Struct:
-		n.compareStruct(t, members)
-	}
-}
-
-func (n fieldNames) compareStruct(t reflect.Type, members map[string]any) {
-	unread, absent := maps.Clone(members), make(map[string]bool)
-	for _, field := range storedFields(t) {
-		absent[field.Name] = true
-		for name, member := range members {
-			if strings.EqualFold(name, field.Name) {
-				delete(unread, name)
-				delete(absent, field.Name)
-				n.compare(field.Type, member)
-			}
-		}
-	}
-	for name := range unread {
-		n.unknown[name] = true
-		maps.Copy(n.missing, absent)
-	}
-}
-
-// storedFields returns the fields that encoding/json reads, with their JSON names.
-func storedFields(t reflect.Type, outer ...reflect.Type) (fields []reflect.StructField) {
-	if slices.Contains(outer, t) { // A struct can embed a pointer to itself.
-		return nil
-	}
-	for field := range t.Fields() {
-		tag, inner := field.Tag.Get("json"), field.Type
-		if inner.Kind() == reflect.Pointer {
-			inner = inner.Elem()
-		}
-		switch name, _, _ := strings.Cut(tag, ","); {
-		case tag == "-":
-		case field.Anonymous && name == "" && inner.Kind() == reflect.Struct:
-			fields = append(fields, storedFields(inner, append(outer, t)...)...)
-		case field.IsExported(), field.Anonymous:
-			field.Name = cmp.Or(name, field.Name)
-			fields = append(fields, field)
-		}
-	}
-	return fields
 }

@@ -58,7 +58,7 @@ func NewEntity[S any](name string, opts ...EntityOption[S]) *Entity[S] {
 	if err != nil {
 		panic(fmt.Sprintf("pawl: %s: entity %q: %v", declarationLocation(), name, err))
 	}
-	return &Entity[S]{name: name, format: stateFormat{goType: reflect.TypeFor[S](), defaults: defaults, methods: new(sync.Map)}}
+	return &Entity[S]{name: name, format: stateFormat{goType: reflect.TypeFor[S](), defaults: defaults, methods: new(sync.Map), warning: new(sync.Once)}}
 }
 
 // Name returns the name of the entity type.
@@ -115,6 +115,7 @@ func NewMethod[S, In, Out any](e *Entity[S], name string, f func(*Context, *S, I
 			c.noteDecodeError(entityRef, err)
 			c.machine.Mismatch(fmt.Sprintf("the state of %s does not fit its type: %v", e.name, err))
 		}
+		c.checkRenamedFields()
 		return encodeOutput(f(c, state, in))
 	}
 	for _, opt := range opts {

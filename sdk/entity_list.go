@@ -60,6 +60,38 @@ func (m *listMatch) pairBy(identity func(index int, element json.RawMessage) str
 	}
 }
 
+// addDroppedFields adds the names of the members that mergeJSON would drop, because it cannot tell whether their list
+// element was changed or replaced. The other arguments are those of mergeJSON.
+func addDroppedFields(names map[string]bool, stored, before, after string) {
+	if stored == "" || before == "" || stored == before || before == after {
+		return
+	}
+	storedMembers, beforeMembers := parseObject(stored), parseObject(before)
+	for name, value := range parseObject(after) {
+		addDroppedFields(names, string(storedMembers[name]), string(beforeMembers[name]), string(value))
+	}
+	storedList, beforeList, afterList := parseList(stored), parseList(before), parseList(after)
+	if len(storedList) != len(beforeList) {
+		return
+	}
+	origins, kept, unpairedIDs := originsOf(beforeList, afterList), make(map[int]bool), make(map[string]bool)
+	for i, element := range afterList {
+		if j, paired := origins[i]; paired {
+			kept[j] = true
+			addDroppedFields(names, string(storedList[j]), string(beforeList[j]), string(element))
+		} else {
+			unpairedIDs[idOf(element)] = true
+		}
+	}
+	for j, element := range beforeList {
+		if !kept[j] && unpairedIDs[idOf(element)] {
+			for path := range differences(string(storedList[j]), string(element)) {
+				names[path[strings.LastIndex(path, ".")+1:]] = true
+			}
+		}
+	}
+}
+
 // idOf returns the JSON of an object's member "id" in any case, or "".
 func idOf(element json.RawMessage) string {
 	for name, value := range parseObject(string(element)) {

@@ -55,6 +55,7 @@ func (c *Context) addEntityState(result *apiv1.ReturnFunction) {
 		c.machine.Stall("state of " + c.code.entity + ": " + err.Error())
 	}
 	if after != e.before || e.migrated {
+		c.checkDroppedFields(after)
 		merged := mergeJSON(e.stored, e.before, after)
 		if err := c.code.state.verify(after, merged, c.code.optsIn()); err != nil {
 			c.machine.Stall("state of " + c.code.entity + ": " + err.Error())

@@ -25,6 +25,7 @@ type stateFormat struct {
 	migrate  func(state map[string]any, version int) (map[string]any, error)
 	// methods has the names from NewMethod and RemoteMethod as its keys. Check assumes that some worker serves them.
 	methods *sync.Map
+	warning *sync.Once // limits the log to one warning about lost fields
 }
 
 // WithStateVersion returns a copy of e whose states have a version, which is at least 2. Declare the methods on the

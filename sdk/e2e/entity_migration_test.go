@@ -267,3 +267,32 @@ func TestCheckAcceptsADeploymentThatWorks(t *testing.T) {
 	s.wantCheck(plain, nil, "broken", "stored field removed", "masked values")
 	s.wantCheck(withdrawal(pawl.NewStrictEntity[newPurse]("Purse")), broken)
 }
+
+func TestRenamedFieldStallsAStrictEntityUntilItIsMigrated(t *testing.T) {
+	s, withdraw := newSite(t, 1), withdrawal(pawl.NewStrictEntity[newPurse]("Purse"))
+	stop := s.servePurse(withdraw)
+	s.storePurse("a", `{"balance":100}`)
+	call := s.callPurse(withdraw, "a", 30)
+	wantStall(s, call, "stored field balance, and cents would get the default")
+	stop()
+	s.serve(withdrawal(migratedPurse()))
+	wantResult(s, call, "70")
+}
+
+func TestStrictEntityStallsBeforeAListElementLosesAField(t *testing.T) {
+	type purses struct {
+		List []newPurse `json:"list"`
+	}
+	s := newSite(t, 1)
+	edit := pawl.NewMethod(pawl.NewStrictEntity[purses]("Purse"), "edit", func(_ *pawl.Context, state *purses, i int) (int, error) {
+		if state.List[i].Cents--; state.List[i].Cents == 0 {
+			state.List = slices.Delete(state.List, i, i+1)
+		}
+		return len(state.List), nil
+	})
+	s.servePurse(edit)
+	s.storePurse("a", `{"list":[{"cents":5,"note":"A"},{"cents":1,"note":"B"},{"cents":9}]}`)
+	wantResult(s, s.callPurse(edit, "a", 2), "3")
+	wantResult(s, s.callPurse(edit, "a", 1), "2")
+	wantStall(s, s.callPurse(edit, "a", 0), "would lose the unknown field note")
+}

@@ -139,6 +139,23 @@ def test_an_open_call_is_migrated_and_old_code_leaves_the_state_to_new_code(
         assert call.result(DEADLINE) == 70
 
 
+def test_a_renamed_field_stalls_a_strict_entity_and_otherwise_logs_a_warning(
+    client: pawl.Client, caplog: pytest.LogCaptureFixture
+) -> None:
+    plain, strict = new_account("Renamed"), new_account("Renamed", strict=True)
+    reason = "stored field balance, and cents would get the default"
+    with pawl.Worker(plain, client=client):
+        client.run(pawl.ref(plain, "a").withdraw, 0)
+        store(client, "Renamed", "a", {"balance": 100})
+        assert client.run(pawl.ref(plain, "a").withdraw, 0) == 0 and reason in caplog.text
+    caplog.clear()
+    with pawl.Worker(strict, client=client):
+        call = client.start(pawl.ref(strict, "a").withdraw, 30)
+        await_stall(call, caplog, reason)
+    with pawl.Worker(new_account("Renamed", strict=True, state_version=2, migrate=rename), client=client):
+        assert call.result(DEADLINE) == 70
+
+
 def refuse(state: State, version: int) -> State:
     raise pawl.Terminal("no")
 
@@ -311,7 +328,7 @@ def test_check_reports_renamed_fields_and_removed_methods(
     assert pawl.check(new_account("Checked"), client=client) == []
     assert renamed in caplog.text and f"Checked.expire {timer.id} stalls" in caplog.text
     state, call = pawl.check(new_account("Checked", strict=True), client=client)
-    assert (state.function, state.execution_id, state.stalls) == ("Checked", "", False) and renamed in state.reason
+    assert (state.function, state.execution_id, state.stalls) == ("Checked", "", True) and renamed in state.reason
     assert (call.function, call.execution_id, call.stalls) == ("Checked.expire", timer.id, True)
     [call] = pawl.check(old_account("Checked", version=2), client=client)
     assert call.execution_id == timer.id and "version 1" in call.reason

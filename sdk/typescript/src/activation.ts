@@ -155,7 +155,8 @@ export class Activation extends Machine {
       try {
         if (state === undefined) throw new Error('the server has sent no state, so this execution is not a method call')
         this.entityState = new EntityState(this.target.entity, state)
-        await this.entityState.check()
+        const checked = await this.entityState.check()
+        this.entityState.reportRename(checked, (message) => scope.run(undefined, () => this.logger.warn(message)))
       } catch (error) {
         const advice =
           error instanceof NewerState ? '' : '; fix the code, or terminate the call and use `pawl entity set`'

@@ -1,6 +1,6 @@
 // Checks the stored states of entities against new code.
 import type { Client } from './client/client.js'
-import { type EntitySpec, EntityState } from './entity-state.js'
+import { absentFrom, describeNames, type EntitySpec, EntityState, optsIn } from './entity-state.js'
 import { NewerState, upgrade } from './entity-version.js'
 import { messageOf } from './errors.js'
 import { parse } from './json.js'
@@ -14,8 +14,6 @@ const maxStates = 10_000
 const pageSize = 1000
 /** The limit for each type, because a message may contain an index that differs in every state. */
 const maxProblems = 20
-/** The limit for the fields in one message. */
-const maxNames = 20
 
 /** The kinds of problems, from the most severe one. */
 const kinds = ['newer', 'invalid', 'renamed', 'unknown', 'masked'] as const
@@ -23,17 +21,14 @@ const kinds = ['newer', 'invalid', 'renamed', 'unknown', 'masked'] as const
 interface Problem {
   kind: (typeof kinds)[number]
   text: string
+  /** Set if a call would not stall. */
+  continues?: boolean
 }
 
 /** The stored fields that the code lacks, and the fields of the same objects that get their defaults. */
 interface FieldNames {
   unknown: Set<string>
   missing: Set<string>
-}
-
-/** Reports whether doubtful problems of an entity are findings. Otherwise the deployment may work despite them. */
-export function optsIn({ strict, stateVersion = 1 }: EntitySpec): boolean {
-  return strict === true || stateVersion > 1
 }
 
 /** Returns the findings for the stored states of a type, and passes their other problems to warn. */
@@ -64,10 +59,10 @@ export async function checkStates(
   const failing = optsIn(entity) || invalid === count ? ['newer', 'invalid', 'renamed'] : ['newer']
   const sorted = [...problems.values()].sort((a, b) => kinds.indexOf(a.kind) - kinds.indexOf(b.kind))
   const findings = []
-  for (const { kind, text, keys } of sorted.slice(0, maxProblems)) {
+  for (const { kind, text, keys, continues } of sorted.slice(0, maxProblems)) {
     const others = keys.length > 1 ? ` and ${keys.length - 1} more` : ''
     const reason = `the state of key ${JSON.stringify(keys[0])}${others}: ${text}`
-    if (failing.includes(kind)) findings.push({ stalls: kind !== 'renamed', reason })
+    if (failing.includes(kind)) findings.push({ stalls: !continues, reason })
     else warn(`entity ${entity.type}: ${reason}`)
   }
   return findings
@@ -75,9 +70,10 @@ export async function checkStates(
 
 async function problemOf(entity: EntitySpec, stored: string): Promise<Problem | undefined> {
   const names: FieldNames = { unknown: new Set(), missing: new Set() }
+  let continues: boolean
   try {
     const loaded = new EntityState(entity, stored)
-    await loaded.check()
+    continues = !loaded.suspectedRename(await loaded.check())
     const { state } = upgrade(entity, stored)
     delete state['pawl.types']
     if (entity.schema) {
@@ -96,12 +92,8 @@ async function problemOf(entity: EntitySpec, stored: string): Promise<Problem | 
     return { kind: 'masked', text: `check cannot read its masked values, which may cause this error: ${text}` }
   }
   if (names.unknown.size === 0) return undefined
-  const list = (set: Set<string>) => [...set].sort().slice(0, maxNames).join(', ')
-  const text = `the ${entity.schema ? 'schema omits' : 'defaults omit'} the stored field ${list(names.unknown)}`
-  if (names.missing.size === 0)
-    return { kind: 'unknown', text: `${text}; workers preserve it until migrate deletes it` }
-  const advice = 'if a field was renamed, raise stateVersion and convert the state in migrate'
-  return { kind: 'renamed', text: `${text}, and ${list(names.missing)} is not stored; ${advice}` }
+  const kind = names.missing.size === 0 ? 'unknown' : 'renamed'
+  return { kind, text: describeNames(entity, [...names.unknown], [...names.missing]), continues }
 }
 
 /** Compares a state with the output of its schema, which usually omits the fields that the schema does not declare. */
@@ -125,9 +117,4 @@ function addNames(stored: object, known: object, { unknown, missing }: FieldName
   const others = absentFrom(known, stored)
   for (const key of others) unknown.add(key)
   if (others.length > 0) for (const key of absentFrom(stored, known)) missing.add(key)
-}
-
-/** Returns the keys of source that target lacks. */
-function absentFrom(target: object, source: object): string[] {
-  return Object.keys(source).filter((key) => !Object.hasOwn(target, key))
 }

@@ -4,6 +4,11 @@ import { Terminal } from './errors.js'
 import { atPath, parse, PayloadError } from './json.js'
 import { decode, encodeObject, isObject, maxPayload, type Schema } from './payload.js'
 
+/** The limit for the fields in one message. */
+const maxNames = 20
+/** The entities for which this process has logged a suspected rename. */
+const warned = new WeakSet<EntitySpec>()
+
 /** Describes the entity to which a method belongs. */
 export interface EntitySpec extends StateVersion {
   type: string
@@ -11,6 +16,11 @@ export interface EntitySpec extends StateVersion {
   defaults: string
   schema?: Schema | undefined
   strict?: boolean | undefined
+}
+
+/** Reports whether doubtful problems of an entity are errors. Otherwise the deployment may work despite them. */
+export function optsIn({ strict, stateVersion = 1 }: EntitySpec): boolean {
+  return strict === true || stateVersion > 1
 }
 
 /** Adds the defaults of missing top-level fields to a state, and keeps unknown fields. */
@@ -24,6 +34,8 @@ export class EntityState {
   deleted = false
   private readonly initial: string
   private readonly migrated: boolean
+  /** The top-level fields that got their defaults. */
+  private readonly missing: string[]
 
   constructor(
     private readonly entity: EntitySpec,
@@ -32,19 +44,42 @@ export class EntityState {
     const { state, migrated } = upgrade(entity, stored)
     this.value = withDefaults(entity, state)
     this.migrated = migrated
+    this.missing = absentFrom(state, this.value)
     this.initial = encodeObject(this.value)
   }
 
-  /** Throws a PayloadError if a state does not fit the schema or, without one, the types of the defaults. */
-  async check(text = this.initial): Promise<void> {
+  /**
+   * Throws a PayloadError if a state does not fit the schema or, without one, the types of the defaults. It returns the
+   * output of the schema, if there is one.
+   */
+  async check(text = this.initial): Promise<unknown> {
     const { schema, defaults } = this.entity
-    if (schema) await decode(text, { schema, foreign: true })
-    else checkTypes(parse(text), parse(defaults), [])
+    if (schema) return await decode(text, { schema, foreign: true })
+    checkTypes(parse(text), parse(defaults), [])
+    return undefined
+  }
+
+  /** Describes the top-level fields if one is unknown and another got its default. checked is the result of check. */
+  suspectedRename(checked: unknown): string | undefined {
+    if (this.missing.length === 0) return undefined
+    const known = withDefaults(this.entity, { ...(isObject(checked) && checked), 'pawl.types': null })
+    const unknown = absentFrom(known, this.value)
+    return unknown.length > 0 ? describeNames(this.entity, unknown, this.missing) : undefined
+  }
+
+  /** Throws a PayloadError for a suspected rename in a strict or versioned entity. Any other entity warns once. */
+  reportRename(checked: unknown, warn: (message: string) => void): void {
+    const problem = this.suspectedRename(checked)
+    if (!problem || warned.has(this.entity)) return
+    if (optsIn(this.entity)) throw new PayloadError(problem)
+    warned.add(this.entity)
+    warn(`pawl: entity ${this.entity.type}: ${problem}`)
   }
 
   /** Returns the fields of ReturnFunction that commit the state together with an output. */
   async commit(output: string): Promise<{ entityState?: string; deleteEntity?: boolean }> {
     if (this.deleted) return { deleteEntity: true }
+    if (optsIn(this.entity)) this.refuseDeletedDefaults()
     const entityState = encodeObject(this.value)
     if (entityState === this.initial && !this.migrated) return {}
     // The server enforces the limit of a state, but it would refuse a report of this size.
@@ -54,18 +89,32 @@ export class EntityState {
       throw new Terminal(`the entity's state and the result have ${size} bytes; ${limits}`, { type: 'TooLarge' })
     }
     await this.check(entityState)
-    if (this.entity.strict) this.refuseDeletedDefaults()
     return { entityState: stamp(this.entity, entityState) }
   }
 
   /** Throws if the method has deleted a field that the next call would get from the defaults. */
   private refuseDeletedDefaults(): void {
     for (const [key, fallback] of Object.entries(parse(this.entity.defaults) as object)) {
-      if (this.value[key] !== undefined || fallback === null) continue
+      if (fallback === null) this.value[key] ??= null // A missing field could look like a rename.
+      if (this.value[key] !== undefined) continue
       // A PayloadError would count as the caller's bad input, and fail the call.
       throw new Error(atPath([key], 'the next call would get its default again; assign null or another value'))
     }
   }
+}
+
+/** Explains the stored fields that the code lacks, and the declared fields that are not stored. */
+export function describeNames({ schema }: EntitySpec, unknown: string[], missing: string[]): string {
+  const list = (names: string[]) => [...names].sort().slice(0, maxNames).join(', ')
+  const text = `the ${schema ? 'schema omits' : 'defaults omit'} the stored field ${list(unknown)}`
+  if (missing.length === 0) return `${text}; workers preserve it until migrate deletes it`
+  const advice = 'if a field was renamed, raise stateVersion and convert the state in migrate'
+  return `${text}, and ${list(missing)} is not stored; ${advice}, and otherwise declare both fields`
+}
+
+/** Returns the keys of source that target lacks. */
+export function absentFrom(target: object, source: object): string[] {
+  return Object.keys(source).filter((key) => !Object.hasOwn(target, key))
 }
 
 /** Compares the JSON types of a value and its default. Null and missing fields match every type. */

@@ -141,6 +141,19 @@ test('a strict method stalls if a deleted field would get its default again', as
   await call.terminate()
 })
 
+test('a renamed field stalls a strict entity, and otherwise logs a warning', async (t) => {
+  const [plain, strict, logger] = [newAccount('Lenient'), newAccount('Renamed', { strict: true }), recorder()]
+  const reason = /stored field balance, and cents is not stored/
+  const { hooks, stalled } = expectingStalls()
+  await work(t, { serve: [plain, strict], hooks, logger }).ready
+  for (const type of ['Lenient', 'Renamed']) await store(type, 'a', { balance: 100 })
+  assert.equal(await plain('a').withdraw.run(0), 0)
+  assert.match(logger.lines.join(), reason)
+  const call = await strict('a').withdraw.start(30)
+  await stalled(reason)
+  await call.terminate()
+})
+
 test('check reports renamed fields and removed methods', async (t) => {
   const before = oldAccount('Checked')
   assert.deepEqual(await pawl.check({ serve: [before] }), [])
@@ -158,7 +171,7 @@ test('check reports renamed fields and removed methods', async (t) => {
     assert.deepEqual(
       findings.map((f) => [f.function, f.executionId, f.stalls, renamed.test(f.reason)]),
       [
-        ['Checked', '', false, true],
+        ['Checked', '', true, true],
         ['Checked.expire', timer.id, true, false],
       ],
     )

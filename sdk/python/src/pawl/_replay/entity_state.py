@@ -50,6 +50,8 @@ class EntityState:
         }
         prefixes = tuple(pointer((key, "")) for key in _unknown_fields(self.instance, data))
         self._unknown_tags = {path: tag for path, tag in tags.items() if f"{path}/".startswith(prefixes)}
+        if self._unknown:
+            self._verify_names()
 
     def encode(self) -> str:
         """Returns the new state, or the empty string if it is unchanged. Raises PayloadError if it is invalid."""
@@ -77,9 +79,21 @@ class EntityState:
         try:
             self._unstored.verify(self.instance, reload)
         except PayloadError as error:
-            if self._exact:
-                raise
-            _warn_once(type(self.instance).__name__, str(error))  # A released program may keep a cache there.
+            self._report_loss(str(error))
+
+    def _verify_names(self) -> None:
+        """Reports a field that may have been renamed without a migration."""
+        unknown, missing = unknown_names(decode_state(type(self.instance), self._stored), self._stored)
+        if missing:
+            written = self._merge(unwrap(self._encode_known())[0], {}, unknown)
+            _, omitted = unknown_names(self.instance, written)  # A serializer may omit a field in every state.
+            if missing != omitted:
+                self._report_loss(describe_names(unknown, missing))
+
+    def _report_loss(self, problem: str) -> None:
+        if self._exact:
+            raise PayloadError(problem)
+        _warn_once(type(self.instance).__name__, problem)  # A released program may work despite the problem.
 
     def _encode_known(self) -> str:
         return decoder_of(type(self.instance)).encode(self.instance)
@@ -145,6 +159,17 @@ def unknown_names(instance: Any, stored: str) -> tuple[list[str], list[str]]:
             absent = (f for f in member.fields if members.keys().isdisjoint((*f.input_keys, f.output_key)))
             missing.update(f.name for f in absent if f.name not in assigned and not f.info.exclude)
     return sorted(unknown)[:_MAX_NAMES], sorted(missing)[:_MAX_NAMES]
+
+
+def describe_names(unknown: list[str], missing: list[str]) -> str:
+    """Explains a result of unknown_names."""
+    text = f"the code does not know the stored field {', '.join(unknown)}"
+    if not missing:
+        return f"{text}; workers preserve it until migrate deletes it"
+    return (
+        f"{text}, and {', '.join(missing)} would get the default; if a field was renamed, raise state_version and "
+        "convert the state in migrate, and otherwise declare both fields"
+    )
 
 
 def split_key(input: str) -> tuple[str, str]:

@@ -95,8 +95,8 @@ def _open_executions(name: str, query: str) -> str:
 def _check_entities(client: Client, functions: list[Code], query: str) -> Iterator[Finding]:
     declared = {code.name for code in functions}
     for entity, code in registered_entities(client, functions):
-        for stalls, reason in check_states(client, entity, code):
-            yield Finding("", entity.name, stalls, reason)
+        for reason in check_states(client, entity, code):
+            yield Finding("", entity.name, True, reason)
         for name in sorted({f"{entity.name}.{method}" for method in entity.methods} - declared):
             for found in client.search(_open_executions(name, query)):
                 finding = Finding(found.id, name, True, _UNDECLARED_METHOD)

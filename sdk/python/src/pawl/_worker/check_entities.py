@@ -7,7 +7,7 @@ from itertools import islice
 from pawl._client.client import Client
 from pawl._errors import ClusterError, PayloadError, PermissionDenied
 from pawl._payload import MASKED_VALUE, explain, to_json
-from pawl._replay.entity_state import decode_state, unknown_names
+from pawl._replay.entity_state import decode_state, describe_names, unknown_names
 from pawl._replay.entity_version import NewerState
 from pawl._replay.invocation import Code
 from pawl._threads import log
@@ -43,8 +43,8 @@ def opts_in(method: Code) -> bool:
     return method.strict or method.state_version.number > 1
 
 
-def check_states(client: Client, entity: EntityType, method: Code) -> list[tuple[bool, str]]:
-    """Returns the findings for stored states as pairs of `stalls` and the reason, and logs the other problems."""
+def check_states(client: Client, entity: EntityType, method: Code) -> list[str]:
+    """Returns the reasons why stored states would stall a call, and logs the other problems."""
     keys: dict[_Problem, list[str]] = {}
     count = invalid = 0
     try:
@@ -68,7 +68,7 @@ def check_states(client: Client, entity: EntityType, method: Code) -> list[tuple
         first, *others = keys[problem]
         reason = f"the state of key {to_json(first)}{f' and {len(others)} more' if others else ''}: {problem.text}"
         if problem.kind in failing:
-            findings.append((problem.kind != "renamed", reason))
+            findings.append(reason)
         else:
             log.warning("entity %s: %s", entity.name, reason)
     return findings
@@ -98,8 +98,4 @@ def _problem(method: Code, stored: str) -> _Problem | None:
         return _Problem("invalid", reason)
     if not unknown:
         return None
-    text = f"the code does not know the stored field {', '.join(unknown)}"
-    if missing:
-        advice = "if a field was renamed, raise state_version and convert the state in migrate"
-        return _Problem("renamed", f"{text}, and {', '.join(missing)} would get the default; {advice}")
-    return _Problem("unknown", f"{text}; workers preserve it until migrate deletes it")
+    return _Problem("renamed" if missing else "unknown", describe_names(unknown, missing))
