@@ -198,9 +198,9 @@ conformance-production: nginx-packages program ## the same with TLS, restricted 
 conformance-packages: python-sdk-packages typescript-sdk-packages
 
 .PHONY: ledger
-ledger: program ## random programs and faults in every SDK, checked against a bank's ledger; LANGUAGES and SEEDS select less
+ledger: program ## random programs and faults in every SDK, checked against a bank's ledger; LANGUAGES, FAMILIES and SEEDS select less
 	env -u NODE_EXTRA_CA_CERTS $(GO) test $(TEST_FLAGS) -v -count=1 -timeout 1h -run '^TestLedger$$' ./test/ledger -args -pawl '$(CURDIR)/bin/pawl' \
-	  -languages '$(LANGUAGES)' -seeds '$(SEEDS)'
+	  -languages '$(LANGUAGES)' -families '$(FAMILIES)' -seeds '$(SEEDS)'
 
 spill-test: ## a node with a heap limit of 512 MiB holds 50,000 executions of 27 KB through a kill and a restore; needs 10 GB of disk
 	SPILL_TEST=1 $(GO) test $(TEST_FLAGS) -count=1 -v -timeout 20m -run MoreOpenDataThanItsHeapLimit ./cmd/pawl

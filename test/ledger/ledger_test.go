@@ -22,6 +22,7 @@ var (
 	serverBinary = flag.String("pawl", "", "the pawl binary")
 	languageList = flag.String("languages", "", "go, python, typescript or json, separated by spaces or commas; all by default")
 	seedList     = flag.String("seeds", "", "seeds, separated by spaces or commas; by default, PAWL_RUNS seeds from PAWL_SEED")
+	familyList   = flag.String("families", "", "general, backlog, method or fields, separated by spaces or commas; by default, general and a sample of the others")
 	maxShrunk    = flag.Int("shrink", 2, "the number of failures to shrink in each language")
 	idleTimeout  = flag.Duration("idle", testwait.Timeout, "the time after which a scenario without progress fails")
 )
@@ -43,6 +44,7 @@ var (
 		"reply", "BadRequest", "Unanswered", "method", "rival", "callback", "bad callback",
 		"retry by call", "retry by step", "rerun with input", "rerun with task-input", "rerun with result",
 		"keys", "new work", "unknown outcome", "resume parked", "fail parked", "complete parked"}
+	requiredOfScripts = []string{"backlog while away", "lost race", "remaining effect", "release scaled"}
 )
 
 func TestLedger(t *testing.T) {
@@ -53,18 +55,14 @@ func TestLedger(t *testing.T) {
 	for _, language := range fields(cmp.Or(*languageList, "go python typescript json")) {
 		t.Run(language, func(t *testing.T) {
 			target := prepare(t, language, dir)
-			var scenarios []scenario
-			for _, s := range seeds {
-				scenarios = append(scenarios, generate(s, language == "json"))
-			}
-			runs := runAll(t, target, scenarios, true)
+			runs := runAll(t, target, chooseScenarios(t, language, seeds), true)
 			checkCoverage(t, language, runs)
 			var failures []*run
 			for _, r := range runs {
 				if r.err != nil {
-					t.Errorf("%s\nrepeat with: make ledger LANGUAGES=%s SEEDS=%d", r.report(), language, r.seed)
+					t.Errorf("%s\nrepeat with: make ledger LANGUAGES=%s FAMILIES=%s SEEDS=%d", r.report(), language, cmp.Or(r.family, "general"), r.seed)
 				}
-				if r.rule() != "" && len(failures) < *maxShrunk {
+				if r.rule() != "" && r.script == nil && len(failures) < *maxShrunk {
 					failures = append(failures, r)
 				}
 			}
@@ -92,6 +90,22 @@ func chooseSeeds(t *testing.T) (seeds []uint64) {
 	return seeds
 }
 
+func chooseScenarios(t *testing.T, language string, seeds []uint64) (scenarios []scenario) {
+	for _, family := range fields(cmp.Or(*familyList, "general method backlog fields")) {
+		for i, s := range seeds {
+			switch {
+			case family == "general":
+				scenarios = append(scenarios, generate(s, language == "json"))
+			case scriptFamilies[family].generate == nil:
+				t.Fatalf("the family is %q, want general, backlog, method or fields", family)
+			case language != "json" && (*familyList != "" || i < len(seeds)*scriptFamilies[family].sample/defaultSeeds):
+				scenarios = append(scenarios, generateScript(family, s))
+			}
+		}
+	}
+	return scenarios
+}
+
 // prepare builds the interpreter or the SDK of a language. The Go interpreter also serves the steps of JSON workflows.
 func prepare(t *testing.T, language, dir string) target {
 	switch language {
@@ -116,6 +130,9 @@ func runAll(t *testing.T, target target, scenarios []scenario, printLogs bool) (
 	byFault := map[string][]scenario{}
 	for _, s := range scenarios {
 		fault := cmp.Or(s.fault, "no-fault")
+		if s.script != nil {
+			fault = scripted
+		}
 		byFault[fault] = append(byFault[fault], s)
 	}
 	var rounds sync.WaitGroup
@@ -127,7 +144,11 @@ func runAll(t *testing.T, target target, scenarios []scenario, printLogs bool) (
 			rounds.Go(func() {
 				defer func() { <-slots }()
 				t.Run(fault, func(t *testing.T) {
-					finished := runRound(t, target, batch)
+					runBatch := runRound
+					if fault == scripted {
+						runBatch = runScripts
+					}
+					finished := runBatch(t, target, batch)
 					if printLogs && slices.ContainsFunc(finished, func(r *run) bool { return r.err != nil }) {
 						t.Fail()
 					}
@@ -144,10 +165,13 @@ func runAll(t *testing.T, target target, scenarios []scenario, printLogs bool) (
 }
 
 func checkCoverage(t *testing.T, language string, runs []*run) {
-	counts, payments := map[string]int{}, 0
+	counts, payments, general := map[string]int{}, 0, 0
 	for _, r := range runs {
 		payments += len(r.payments)
-		counts[r.executions[r.root].GetExecution().GetStatus().String()]++
+		if r.script == nil {
+			general++
+			counts[r.executions[r.root].GetExecution().GetStatus().String()]++
+		}
 		for name := range r.taken {
 			counts[name]++
 		}
@@ -157,8 +181,11 @@ func checkCoverage(t *testing.T, language string, runs []*run) {
 	if language != "json" {
 		names = slices.Concat(required, requiredOfFunctions)
 	}
+	if language != "json" && *familyList == "" {
+		names = append(names, requiredOfScripts...)
+	}
 	for _, name := range names {
-		if len(runs) >= defaultSeeds && counts[name] == 0 {
+		if general >= defaultSeeds && counts[name] == 0 {
 			t.Errorf("no scenario covered %q", name)
 		}
 	}

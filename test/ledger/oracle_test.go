@@ -58,6 +58,7 @@ type output struct {
 	}
 	Failed      []listing `json:"pawl.failed_compensations"`
 	Unconfirmed []listing `json:"pawl.unconfirmed_steps"`
+	Remaining   []listing `json:"pawl.remaining_effects"`
 }
 
 type listing struct{ TaskID, IdempotencyKey string }

@@ -52,6 +52,7 @@ type round struct {
 	client  *pawl.Client
 	bank    *httptest.Server
 	workers []*exec.Cmd
+	host    *host // only in a round of scripts
 	runs    []*run
 	// keys maps each idempotency key to the work that first used it.
 	keys sync.Map
@@ -67,9 +68,8 @@ func runRound(t *testing.T, target target, scenarios []scenario) []*run {
 	active := make(chan struct{}, maxActive)
 	for i, s := range scenarios {
 		arrived.Add(1)
-		r.runs = append(r.runs, &run{round: r, order: strconv.Itoa(i), arrive: sync.OnceFunc(func() { <-active; arrived.Done() }),
-			evidence: evidence{scenario: s, taken: map[string]int{}, parents: map[string]string{}, sharesBranches: target.language == "typescript"},
-			rivals:   map[string]string{}, pending: slices.Clone(s.disturbances)})
+		r.runs = append(r.runs, r.newRun(i, s))
+		r.runs[i].arrive = sync.OnceFunc(func() { <-active; arrived.Done() })
 	}
 	r.startBank(ctx)
 	r.startCluster(ctx, fault)
@@ -105,6 +105,11 @@ func runRound(t *testing.T, target target, scenarios []scenario) []*run {
 		}
 	}
 	return r.runs
+}
+
+func (r *round) newRun(order int, s scenario) *run {
+	return &run{round: r, order: strconv.Itoa(order), rivals: map[string]string{}, pending: slices.Clone(s.disturbances),
+		evidence: evidence{scenario: s, taken: map[string]int{}, parents: map[string]string{}, sharesBranches: r.language == "typescript"}}
 }
 
 func (r *round) startBank(ctx context.Context) {
@@ -168,8 +173,7 @@ func (r *round) configure(ctx context.Context, fault string) {
 		object{"name": "once", "retryCount": 0, "timeoutSeconds": stepTimeout.Seconds(), "responseTimeoutSeconds": stepTimeout.Seconds(), "timeoutPolicy": "RETRY"},
 		object{"name": "park_by_type", "park": true, "retryCount": 1, "retryDelaySeconds": 0, "timeoutPolicy": "RETRY"})
 	for _, name := range []string{"timed", "timed_async", "strict_timed", "strict_timed_async"} {
-		documents = append(documents, object{"name": name, "version": 1, "timeoutSeconds": timeLimit.Seconds(), "timeoutPolicy": "TIME_OUT_WF",
-			"tasks": []object{{"name": name + ".v1", "taskReferenceName": "$function", "type": "$function"}}})
+		documents = append(documents, timedDefinition(name))
 	}
 	if fault == "breaker" {
 		documents = append(documents, object{"policy": "bank", "taskTypes": steps, "key": "${input.order}",
@@ -177,6 +181,15 @@ func (r *round) configure(ctx context.Context, fault string) {
 	}
 	// A new cluster refuses functions until its leader knows the versions of all nodes.
 	testwait.NoError(r.t, "the definitions", func() error { return r.client.Apply(ctx, []byte(encode(documents))) })
+}
+
+// timedDefinition returns the definition of a function or a method with timeLimit.
+func timedDefinition(name string) object {
+	body := object{"name": name + ".v1", "taskReferenceName": "$function", "type": "$function"}
+	if entity, _, isMethod := strings.Cut(name, "."); isMethod {
+		body["pawl"] = object{"entity": entity}
+	}
+	return object{"name": name, "version": 1, "timeoutSeconds": timeLimit.Seconds(), "timeoutPolicy": "TIME_OUT_WF", "tasks": []object{body}}
 }
 
 // codeDir returns the directory with the programs that are deployed on a worker.

@@ -50,6 +50,9 @@ type run struct {
 	handled map[string]bool
 	// rivals maps a call of a method to the call that the driver has started during it.
 	rivals map[string]string
+	// held is the item whose payment gets no answer until released is closed.
+	held     string
+	released chan struct{}
 	// calls lists the bank's requests in order.
 	calls                         []call
 	started, progressed, deployed time.Time
@@ -262,6 +265,11 @@ func (r *run) serve(ctx context.Context, q request) response {
 	if p != nil {
 		p.inFlight++
 		defer func() { p.inFlight-- }()
+	}
+	if released := r.released; q.Item == r.held && !q.isRefund() {
+		r.mu.Unlock()
+		<-released
+		r.mu.Lock()
 	}
 	hangs := n.bank == "hang" && r.isFirst(p)
 	if actions := r.reach(ctx, point); len(actions) > 0 || n.bank == "slow" || hangs {

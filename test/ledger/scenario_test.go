@@ -23,6 +23,9 @@ type scenario struct {
 	strict, keyed bool
 	// json translates the program into a JSON workflow.
 	json bool
+	// script, if set, replaces the general driver and its disturbances. family is the name of its generator.
+	script script
+	family string
 }
 
 // disturbance is an action that the driver takes when the execution first reaches a point.
@@ -79,6 +82,9 @@ func (s scenario) String() string {
 	fmt.Fprintf(&b, "fault=%q async=%t dropped=%t strict=%t keyed=%t\n  %s", s.fault, s.async, s.dropped, s.strict, s.keyed, s.program)
 	for _, d := range s.disturbances {
 		fmt.Fprintf(&b, "\n  at %s: %s", d.at, d)
+	}
+	if s.script != nil {
+		fmt.Fprintf(&b, "\n  %s", s.script)
 	}
 	return b.String()
 }

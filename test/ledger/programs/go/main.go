@@ -69,6 +69,9 @@ var (
 )
 
 func main() {
+	if os.Getenv("LEDGER_HOST") != "" {
+		log.Fatal(host(context.Background()))
+	}
 	for prefix, opts := range map[string][]pawl.FunctionOption{"": nil, "strict_": {pawl.StrictFunction()}} {
 		declare(prefix+"plain", opts...)
 		declare(prefix+"timed", opts...)
