@@ -87,3 +87,21 @@ test('an unread message delays no poll, and lets no timer win', async (t) => {
   work(t, { serve: [polls] })
   assert.deepEqual(await send(await polls.start(), 'xabcd'), [1, 2, 3, 4])
 })
+
+test('a then chain that wins a later race does not cause the loss of other signals', async (t) => {
+  const mixed = pawl.fn('mixed', async () => {
+    const open = (name: string) => pawl.waitFor<number>(name).then((n) => n)
+    const [got, never] = [[] as number[], open('c')]
+    let kept = open('a')
+    while (got.length < 6) {
+      const n = await Promise.race([kept, pawl.waitFor<number>('b', { timeout: '1h' }), never])
+      got.push(n)
+      if (n < 1 || n > 3) continue
+      await pawl.sleep('1m')
+      kept = open('a')
+    }
+    return got
+  })
+  work(t, { serve: [mixed], hooks: { ...productionHooks, keepMillis: 0 } })
+  assert.deepEqual(await send(await mixed.start(), 'baaabb'), [0, 1, 2, 3, 4, 5])
+})

@@ -13,6 +13,8 @@ export interface NativeRace {
 }
 
 let observing = false
+/** The first race of each ordinary promise. That race has claimed the promise's calls. */
+const firstRaces = new WeakMap<Promise<unknown>, NativeRace>()
 
 /** Wraps Promise.all, race, any and allSettled. Calls outside a function are not affected. */
 export function observeRaces(): void {
@@ -51,7 +53,12 @@ function observe(machine: Machine, contenders: unknown[], result: Promise<unknow
   machine.repeatedCalls.noteRace()
   machine.arrivals.trackRace(race)
   const pending = new Set(promises)
+  // A promise can lose one race and win the next. The code after this race is then no loser of the earlier one.
+  const leaves = new Set<NativeRace>([race])
   for (const promise of promises) {
+    const first = firstRaces.get(promise)
+    if (!first) firstRaces.set(promise, race)
+    else if (first.settled && !machine.path.races.includes(first)) leaves.add(first)
     const ended = (value?: unknown) => {
       race.pending--
       pending.delete(promise)
@@ -64,7 +71,7 @@ function observe(machine: Machine, contenders: unknown[], result: Promise<unknow
   const settled = () => {
     race.settled = true
     for (const promise of pending) machine.lostSignals.noteLoss(promise)
-    machine.path.races = machine.path.races.filter((other) => other !== race)
+    machine.path.races = machine.path.races.filter((other) => !leaves.has(other))
     for (const contender of contenders) {
       if (!(contender instanceof Slot) || (contender.ended > 0 && contender.waiters.length === 0)) continue
       contender.losses++
