@@ -104,15 +104,22 @@ func (w *Worker) check(ctx context.Context, e *apiv1.Execution) (Finding, error)
 	if err != nil {
 		return finding, err
 	}
-	if h.function.entity != "" && past.entityState == "" { // The method has not begun, so its state is unknown.
-		return finding, nil
-	}
 	config := w.replayConfig()
 	config.DependsOnRules = w.rulesWarning(h, e.Id)
 	c := h.function.load(past, config, slog.New(slog.DiscardHandler))
 	defer c.unload()
 	m := c.machine
 	m.Run()
+	if h.function.entity != "" && past.entityState == "" {
+		// The call is delayed or queued and has no state, so the run has only decoded its input.
+		fail := m.Ending().GetFail()
+		if fail != nil && strings.Contains(past.input, `"***"`) {
+			w.client.log.Warn("check cannot read a masked input, which may cause this error", "execution", e.Id, "reason", fail.Reason)
+		} else if fail != nil {
+			finding.Stalls, finding.Reason = false, "the function fails: "+fail.Reason
+		}
+		return finding, nil
+	}
 	if finding.Reason = m.Fault(); finding.Reason != "" {
 		finding.Stalls = m.FaultKind() != replay.RejectedSignal
 		if cause := m.FaultCause(); cause.Panic != nil {

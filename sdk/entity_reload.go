@@ -1,7 +1,6 @@
 package pawl
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"reflect"
@@ -15,9 +14,8 @@ const maxFieldNames = 20
 
 // verify returns an error if the next call would not see the state that a method has left. after is the JSON of that
 // state, and merged also has the unknown fields. As for payloads in Python, an UnmarshalJSON method may normalize a
-// value if a second normalization changes nothing. Only with exact does a rounded integer count, because released
-// programs may tolerate it.
-func (f *stateFormat) verify(after, merged string, exact bool) error {
+// value if a second normalization changes nothing.
+func (f *stateFormat) verify(after, merged string) error {
 	seen, err := f.reload(merged)
 	if err != nil {
 		return fmt.Errorf("the next call could not decode it: %w; make MarshalJSON and UnmarshalJSON agree", err)
@@ -35,14 +33,12 @@ func (f *stateFormat) verify(after, merged string, exact bool) error {
 	changed := differences(after, seen)
 	for _, path := range slices.Sorted(maps.Keys(changed)) {
 		switch {
-		case generated[path] != nil:
-		case overwritten[path] != nil:
+		case generated[path]:
+		case overwritten[path]:
 			return fmt.Errorf("field %s: the next call would overwrite it, because UnmarshalJSON reads an old stored field (%s); move the conversion into Entity.WithStateVersion",
 				path, listNames(differences(after, merged)))
-		case drifting[path] != nil:
+		case drifting[path]:
 			return fmt.Errorf("field %s: each call would change it, because UnmarshalJSON converts its own output; move the conversion into Entity.WithStateVersion", path)
-		case exact && changed[path].losesDigits():
-			return fmt.Errorf("field %s: the next call would get a float64 with fewer digits; declare an integer type instead of any", path)
 		}
 	}
 	return nil
@@ -57,25 +53,14 @@ func (f *stateFormat) reload(state string) (string, error) {
 	return object(value)
 }
 
-// valueChange holds the two values that one path has in two JSON texts.
-type valueChange struct{ from, to any }
-
-func (c *valueChange) losesDigits() bool {
-	from, _ := c.from.(json.Number)
-	to, _ := c.to.(json.Number)
-	exact, err := from.Float64()
-	rounded, _ := to.Float64()
-	return err == nil && exact == rounded && exact != 0 && !strings.ContainsAny(string(from), ".eE")
-}
-
-// differences returns the innermost values that differ between two JSON texts, by their paths.
-func differences(from, to string) map[string]*valueChange {
-	found := make(map[string]*valueChange)
+// differences returns the paths of the innermost values that differ between two JSON texts.
+func differences(from, to string) map[string]bool {
+	found := make(map[string]bool)
 	addDifferences(found, "", parseExact(from), parseExact(to))
 	return found
 }
 
-func addDifferences(found map[string]*valueChange, path string, from, to any) {
+func addDifferences(found map[string]bool, path string, from, to any) {
 	fromObject, _ := from.(map[string]any)
 	toObject, _ := to.(map[string]any)
 	fromList, _ := from.([]any)
@@ -92,7 +77,7 @@ func addDifferences(found map[string]*valueChange, path string, from, to any) {
 			addDifferences(found, path+"."+strconv.Itoa(i), fromList[i], toList[i])
 		}
 	case !reflect.DeepEqual(from, to):
-		found[strings.TrimPrefix(path, ".")] = &valueChange{from, to}
+		found[strings.TrimPrefix(path, ".")] = true
 	}
 }
 

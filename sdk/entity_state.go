@@ -54,13 +54,18 @@ func (c *Context) addEntityState(result *apiv1.ReturnFunction) {
 	if err != nil {
 		c.machine.Stall("state of " + c.code.entity + ": " + err.Error())
 	}
+	next := e.stored
 	if after != e.before || e.migrated {
 		c.checkDroppedFields(after)
 		merged := mergeJSON(e.stored, e.before, after)
-		if err := c.code.state.verify(after, merged, c.code.optsIn()); err != nil {
+		if err := c.code.state.verify(after, merged); err != nil {
 			c.machine.Stall("state of " + c.code.entity + ": " + err.Error())
 		}
 		result.EntityState = c.code.state.stamp(merged)
+		next = merged
+	}
+	if problem := c.code.state.difference(e.value, next); problem != "" {
+		c.reportFieldLoss(problem)
 	}
 }
 

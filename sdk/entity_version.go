@@ -87,6 +87,10 @@ func (f *stateFormat) runMigration(stored string, version int) (text string, err
 	if text, err = object(state); err != nil {
 		return "", err
 	}
+	// A misspelled key yields nil. A nil slice or map is valid if migrate may have copied it from the stored state.
+	if path := lostNull(f.goType, parseExact(text), "", !strings.Contains(stored, "null")); path != "" {
+		return "", fmt.Errorf("field %s: nil would become the zero value, so return a value or omit the field", path)
+	}
 	members := parseObject(text) // The map may be shared, so it is not changed.
 	delete(members, stateVersionKey)
 	return members.String(), nil

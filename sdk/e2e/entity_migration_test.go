@@ -296,3 +296,29 @@ func TestStrictEntityStallsBeforeAListElementLosesAField(t *testing.T) {
 	wantResult(s, s.callPurse(edit, "a", 1), "2")
 	wantStall(s, s.callPurse(edit, "a", 0), "would lose the unknown field note")
 }
+
+func TestFieldThatIsNotStoredStallsOnlyAStrictEntity(t *testing.T) {
+	type counter struct {
+		Calls int `json:"-"`
+	}
+	count := func(_ *pawl.Context, state *counter, n int) (int, error) {
+		state.Calls += n
+		return state.Calls, nil
+	}
+	s, plain := newSite(t, 1), pawl.NewMethod(pawl.NewEntity[counter]("Purse"), "plain", count)
+	strict := pawl.NewMethod(pawl.NewStrictEntity[counter]("Purse"), "strict", count)
+	s.servePurse(plain, strict)
+	wantResult(s, s.callPurse(plain, "a", 1), "1")
+	wantStall(s, s.callPurse(strict, "a", 1), "field Calls")
+}
+
+func TestCheckReportsTheInputOfADelayedCall(t *testing.T) {
+	s, purse := newSite(t, 1), pawl.NewEntity[newPurse]("Purse")
+	before := withdrawal(purse)
+	s.servePurse(before)
+	timer, err := before.On("a").WithDelay(24*time.Hour).Start(s.ctx, s.Client, 5)
+	s.must(err)
+	s.wantCheck(before, nil)
+	changed := pawl.NewMethod(purse, "withdraw", func(*pawl.Context, *newPurse, string) (int, error) { return 0, nil })
+	s.wantCheck(changed, []string{timer.ID + " changes: the function fails"})
+}

@@ -2,11 +2,13 @@
 
 import functools
 import json
+import re
 import threading
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from datetime import datetime
+from decimal import Decimal
 from typing import Any
 from zoneinfo import ZoneInfo
 
@@ -295,7 +297,8 @@ def test_a_dataclass_keeps_a_bound_and_stalls_for_other_attributes(serve: Callab
 
         def add(self, item: int) -> list[list[int]]:
             self._temporary = [item]
-            self.items.append(item)
+            self.items.extend(self._temporary)
+            del self._temporary
             self.groups.setdefault(7, deque(maxlen=1)).append(item)
             return [list(self.items), list(self.groups[7])]
 
@@ -357,3 +360,52 @@ def test_check_accepts_a_deployment_that_works(client: pawl.Client, caplog: pyte
 def test_a_version_and_a_migration_are_declared_together(options: State) -> None:
     with pytest.raises(TypeError, match="state_version"):
         new_account("Invalid", **options)
+
+
+LOSSY_VALUES: list[tuple[str, Any, str]] = [
+    ("rate", Decimal("0.1"), "rate: .* float instead of Decimal"),
+    ("rate", 2**53 + 1, "rate: .* another value"),
+    ("counts", defaultdict(int), "counts: .* dict instead of defaultdict"),  # The JSON is unchanged.
+    ("groups", defaultdict(lambda: [1]), "groups: .* another default_factory"),
+    ("extra", (1, 2), "extra: .* list instead of tuple"),
+    ("extra", {7: 100}, "extra: .* key of type int"),
+    ("extra", {"a": [Decimal("1.10")]}, r"extra\.a\.0: .* str instead of Decimal"),
+    ("_seen", {"payment"}, "_seen: the method changed"),
+    ("_count", 3, "_count: the method changed"),
+]
+
+
+@pytest.mark.parametrize("strict", [True, False])
+def test_a_value_that_would_change_stalls_a_strict_entity_and_otherwise_logs_a_warning(
+    serve: Callable[[type], Sandbox], caplog: pytest.LogCaptureFixture, strict: bool
+) -> None:
+    @pawl.entity(strict=strict)
+    @dataclass
+    class Values:
+        rate: float = 0
+        extra: Any = None
+        counts: dict[str, int] = field(default_factory=dict)
+        groups: defaultdict[int, list[int]] = field(default_factory=lambda: defaultdict(list))
+        prices: set[tuple[str, Decimal]] = field(default_factory=set)
+        due: datetime | None = None
+
+        def harmless(self, prices: set[tuple[str, Decimal]]) -> None:
+            self.rate, self.extra, self._lock = 1, {"a": [1, 1.0, None]}, threading.Lock()
+            self.prices, self.due = prices, pawl.now().astimezone(ZoneInfo("Asia/Tokyo"))
+            self.groups[7].append(1)
+
+        def assign(self, index: int) -> None:
+            setattr(self, *LOSSY_VALUES[index][:2])
+
+    serve(Values)
+    for _ in range(2):
+        pawl.ref(Values, "a").harmless.run({("a", Decimal("1.10"))})
+    assert "entity Values" not in caplog.text
+    for index, (_, _, reason) in enumerate(LOSSY_VALUES):
+        assign = pawl.ref(Values, str(index)).assign
+        if strict:
+            with pytest.raises(SandboxError, match=f"field {reason}"):
+                assign.run(index)
+        else:
+            assign.run(index)
+            assert re.search(f"entity Values: field {reason}", caplog.text)

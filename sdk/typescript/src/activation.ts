@@ -242,7 +242,8 @@ export class Activation extends Machine {
   /** Returns the ending of a method. It runs after draining, because branches can change the state until then. */
   private async commit(state: EntityState, output: string): Promise<Ending> {
     try {
-      return { case: 'return', value: { output, ...(await state.commit(output)) } }
+      const warn = (message: string) => scope.run(undefined, () => this.logger.warn(message))
+      return { case: 'return', value: { output, ...(await state.commit(output, warn)) } }
     } catch (error) {
       if (!(error instanceof Terminal)) this.stall(`new entity state: ${messageOf(error)}`, 'bug', error)
       return failure(error) // A stalled run ignores its ending.

@@ -131,12 +131,19 @@ async function replay(
   if (!target) return [true, `version ${version} of the function is not declared`]
   const past = await history(client, id, options)
   const calls = past.calls.filter(({ ref }) => ref !== entityRef)
-  if (target.entity && calls.length === past.calls.length) return [false, ''] // The call still waits for the lock.
   const code = new Activation(target, past, { declares, declaresStrict }, silent)
   await new Promise((idle) => code.run(idle))
   code.unload()
   if (code.rulesWarning) warn(code.rulesWarning)
   const { fault, matcher, outbox } = code
+  if (target.entity && calls.length === past.calls.length) {
+    // The call is delayed or queued and has no state, so the run has only decoded its input.
+    if (outbox.ending?.case !== 'fail') return [false, '']
+    const { reason } = outbox.ending.value
+    if (!hasMask(past.input)) return [false, `the function fails: ${reason}`]
+    warn(`check cannot read the masked input of ${definition} ${id}, which may cause this error: ${reason}`)
+    return [false, '']
+  }
   if (fault?.endsWith(uncheckable)) return [false, fault]
   const masked = hasMask(past.input) || calls.some(({ output }) => hasMask(output))
   const hint = masked ? ' (check cannot read the masked values of this execution, which may cause this finding)' : ''

@@ -1,4 +1,5 @@
 // Loads, checks and encodes the state of an entity for one run of a method.
+import { stateDifference } from './entity-comparison.js'
 import { stamp, type StateVersion, upgrade } from './entity-version.js'
 import { Terminal } from './errors.js'
 import { atPath, parse, PayloadError } from './json.js'
@@ -6,8 +7,10 @@ import { decode, encodeObject, isObject, maxPayload, type Schema } from './paylo
 
 /** The limit for the fields in one message. */
 const maxNames = 20
-/** The entities for which this process has logged a suspected rename. */
-const warned = new WeakSet<EntitySpec>()
+/** The limit for the warnings about one entity type, because a message may contain a key that differs in every state. */
+const maxWarnings = 20
+/** The problems that this process has logged. */
+const warned = new WeakMap<EntitySpec, Set<string>>()
 
 /** Describes the entity to which a method belongs. */
 export interface EntitySpec extends StateVersion {
@@ -67,20 +70,22 @@ export class EntityState {
     return unknown.length > 0 ? describeNames(this.entity, unknown, this.missing) : undefined
   }
 
-  /** Throws a PayloadError for a suspected rename in a strict or versioned entity. Any other entity warns once. */
+  /** Throws for a suspected rename in a strict or versioned entity. Any other entity warns once. */
   reportRename(checked: unknown, warn: (message: string) => void): void {
     const problem = this.suspectedRename(checked)
-    if (!problem || warned.has(this.entity)) return
-    if (optsIn(this.entity)) throw new PayloadError(problem)
-    warned.add(this.entity)
-    warn(`pawl: entity ${this.entity.type}: ${problem}`)
+    if (problem) this.reportLoss(problem, warn)
   }
 
   /** Returns the fields of ReturnFunction that commit the state together with an output. */
-  async commit(output: string): Promise<{ entityState?: string; deleteEntity?: boolean }> {
+  async commit(
+    output: string,
+    warn: (message: string) => void,
+  ): Promise<{ entityState?: string; deleteEntity?: boolean }> {
     if (this.deleted) return { deleteEntity: true }
-    if (optsIn(this.entity)) this.refuseDeletedDefaults()
+    this.reportDeletedDefaults(warn)
     const entityState = encodeObject(this.value)
+    const difference = stateDifference(this.value, parse(entityState))
+    if (difference) this.reportLoss(difference, warn)
     if (entityState === this.initial && !this.migrated) return {}
     // The server enforces the limit of a state, but it would refuse a report of this size.
     const size = Buffer.byteLength(entityState) + Buffer.byteLength(output)
@@ -92,14 +97,26 @@ export class EntityState {
     return { entityState: stamp(this.entity, entityState) }
   }
 
-  /** Throws if the method has deleted a field that the next call would get from the defaults. */
-  private refuseDeletedDefaults(): void {
+  /** Reports a field that the method has deleted, and that the next call would get from the defaults. */
+  private reportDeletedDefaults(warn: (message: string) => void): void {
     for (const [key, fallback] of Object.entries(parse(this.entity.defaults) as object)) {
-      if (fallback === null) this.value[key] ??= null // A missing field could look like a rename.
       if (this.value[key] !== undefined) continue
-      // A PayloadError would count as the caller's bad input, and fail the call.
-      throw new Error(atPath([key], 'the next call would get its default again; assign null or another value'))
+      if (fallback !== null) {
+        this.reportLoss(atPath([key], 'the next call would get its default again; assign null or another value'), warn)
+      } else if (optsIn(this.entity)) {
+        this.value[key] = null // A missing field could look like a rename.
+      }
     }
+  }
+
+  /** Throws in a strict or versioned entity. Any other entity warns, because it may work despite the problem. */
+  private reportLoss(problem: string, warn: (message: string) => void): void {
+    // A PayloadError would count as the caller's bad input, and fail the call.
+    if (optsIn(this.entity)) throw new Error(problem)
+    const logged = warned.get(this.entity) ?? new Set<string>()
+    if (logged.has(problem) || logged.size >= maxWarnings) return
+    warned.set(this.entity, logged.add(problem))
+    warn(`pawl: entity ${this.entity.type}: ${problem}`)
   }
 }
 

@@ -1,4 +1,5 @@
 // The version of an entity's stored state, and the migration of older states. See docs/protocol.md.
+import { refuseUndefined } from './entity-comparison.js'
 import { messageOf } from './errors.js'
 import { parse, PayloadError } from './json.js'
 import { encodeObject, isObject } from './payload.js'
@@ -30,7 +31,10 @@ export function checkStateVersion({ stateVersion = 1, migrate }: StateVersion): 
 }
 
 /** Parses a stored state, and returns it in the current version without versionKey. It throws a PayloadError. */
-export function upgrade({ stateVersion, migrate }: StateVersion, stored: string): { state: State; migrated: boolean } {
+export function upgrade(
+  { stateVersion, migrate, defaults }: StateVersion & { defaults: string },
+  stored: string,
+): { state: State; migrated: boolean } {
   const whole = parse(stored || '{}') as State
   const { [versionKey]: version = 1, ...state } = whole
   // A new key starts with the defaults of the current version.
@@ -49,6 +53,7 @@ export function upgrade({ stateVersion, migrate }: StateVersion, stored: string)
     if (!isObject(result) || result instanceof Promise) throw new Error('it must return the new object synchronously')
     // The copy shares nothing with other calls, and has the values that a later call would read.
     const copy = parse(encodeObject(result)) as State
+    refuseUndefined(result, parse(stored), parse(defaults))
     delete copy[versionKey]
     return { state: copy, migrated: true }
   } catch (error) {

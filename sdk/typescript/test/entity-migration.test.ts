@@ -111,6 +111,8 @@ test('an open call is migrated, and old code leaves the state to new code', asyn
 const brokenMigrations: [string, () => object, RegExp][] = [
   ['Throws', () => assert.fail(new pawl.Terminal('no')), /migrate failed for version 1: no/],
   ['Async', () => Promise.reject(new Error('no')), /synchronously/],
+  ['Undefined', () => ({ cents: undefined }), /field cents: the value is undefined/],
+  ['Nested', () => ({ cents: 1, lots: [{ cents: undefined }] }), /field lots.0.cents: the value is undefined/],
   ['Misfits', () => ({ cents: 'many' }), /field cents/],
 ]
 for (const [type, migrate, reason] of brokenMigrations) {
@@ -200,4 +202,52 @@ test('a version and a migration are declared together', () => {
   for (const options of [{ stateVersion: 2 }, { migrate: () => ({}) }, { stateVersion: 0 }]) {
     assert.throws(() => newAccount('Invalid', options), /stateVersion/)
   }
+})
+
+test('a value that would change stalls a strict entity, and otherwise logs a warning', async (t) => {
+  class Money {
+    cents = 1
+  }
+  const values: Record<string, unknown> = {
+    bigint: 5n,
+    date: new Date(0),
+    instance: new Money(),
+    named: Object.assign([], { x: 5 }), // The JSON is unchanged.
+    sparse: new Array(1),
+    symbol: { [Symbol('x')]: 1 },
+    harmless: { optional: undefined, zero: -0, large: 2n ** 60n, map: Object.create(null), constructor: 1 },
+  }
+  const put = (state: { data: object }, key: string) => void Object.assign(state.data, { [key]: values[key] })
+  const strict = pawl.entity('Exact', { data: { named: [] } }, { put }, { strict: true })
+  const plain = pawl.entity('Inexact', { data: { named: [] } }, { put })
+  const [{ hooks, stalled }, logger] = [expectingStalls(), recorder()]
+  await work(t, { serve: [plain, strict], hooks, logger }).ready
+  await strict('a').put.run('harmless')
+  for (const key of Object.keys(values).slice(0, -1)) {
+    await plain(key).put.run(key)
+    assert.match(logger.lines.join(), new RegExp(`entity Inexact: field data.${key}`))
+    const call = await strict(key).put.start(key)
+    await stalled(new RegExp(`field data.${key}.*: the next call would`))
+    await call.terminate()
+  }
+})
+
+test('a migration can delete an old field with undefined', async (t) => {
+  const account = newAccount('Unset', { ...rename, migrate: (old) => ({ cents: old.balance, balance: undefined }) })
+  await work(t, { serve: [account] }).ready
+  await store('Unset', 'a', { balance: 100 })
+  assert.equal(await account('a').withdraw.run(30), 70)
+})
+
+test('check reports a delayed call whose input does not fit', async (t) => {
+  const declare = (input: z.ZodType<object, object>) =>
+    pawl.entity('Timer', {}, { tick: pawl.method({ input }, () => 0) })
+  const before = declare(z.object({ n: z.number(), step: z.number().default(1) }))
+  await work(t, { serve: [before] }).ready
+  const timer = await before('a').tick.start({ n: 1 }, { delay: '1 day' })
+  assert.deepEqual(await pawl.check({ serve: [before] }), [])
+  const [finding] = await pawl.check({ serve: [declare(z.object({ generation: z.number() }))] })
+  assert.deepEqual([finding?.executionId, finding?.stalls], [timer.id, false])
+  assert.match(finding?.reason ?? '', /the function fails: .*field generation/)
+  await timer.terminate()
 })

@@ -1,7 +1,9 @@
 """The parts of an entity's instance that its JSON omits: attributes that are not fields, and the bounds of deques."""
 
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
+from datetime import time, timedelta
+from types import SimpleNamespace
 from typing import Any
 
 from pydantic import RootModel
@@ -23,15 +25,15 @@ class Attributes:
         # The dict holds each record, so that its id is not reused.
         self._before = {id(item): (item, _attributes(item)) for _, item in parts(instance) if is_record(type(item))}
 
-    def verify(self, instance: Any, reload: Callable[[], Any]) -> None:
+    def verify(self, instance: Any, loaded: Any) -> None:
         """Raises PayloadError if the method has changed an attribute, and the next call would see another value.
 
-        reload returns the instance of the next call, which may compute the attribute from the fields.
+        loaded is the instance of the next call, which may compute the attribute from the fields.
         """
         reloaded: dict[Path, Any] = {}
         for path, record in parts(instance):
             for name, value in self._changes(record):
-                reloaded = reloaded or dict(parts(reload()))
+                reloaded = reloaded or dict(parts(loaded))
                 following = _attributes(reloaded.get(path)).get(name, MISSING)
                 # A new record has no snapshot, and its constructor may have generated the value.
                 generated = id(record) not in self._before and following not in (MISSING, [], {}, set())
@@ -46,8 +48,7 @@ class Attributes:
         for name, value in _attributes(record).items():
             declared = name in getattr(cls, "__private_attributes__", ())
             initial = before.get(name, MISSING if declared else _snapshot(getattr(cls, name, MISSING)))
-            # An attribute that only the method has created is a temporary variable.
-            if value != initial and (declared or initial is not MISSING):
+            if value != initial:
                 yield name, value
 
 
@@ -95,16 +96,18 @@ def _attributes(record: Any) -> dict[str, Any]:
 
 def _snapshot(value: Any, owners: tuple[int, ...] = ()) -> Any:
     """Returns a comparable copy of the data in a value, or MISSING if the value is not data."""
-    if isinstance(value, (*_DATA, bytes)):
+    if isinstance(value, (*_DATA, bytes, time, timedelta)):
         return "NaN" if isinstance(value, float) and value != value else value
     if id(value) in owners or len(owners) > _MAX_DEPTH:
         return MISSING
     owners = (*owners, id(value))
     if isinstance(value, set | frozenset):
         return set(value)
-    if isinstance(value, list | tuple | deque):
+    if isinstance(value, list | tuple | deque | bytearray):
         return [data for item in value if (data := _snapshot(item, owners)) is not MISSING]
-    if is_record(type(value)):
+    if isinstance(value, SimpleNamespace):
+        value = vars(value)
+    elif is_record(type(value)):
         value = {f.name: getattr(value, f.name, None) for f in shape_of(type(value)).members[0].fields}
     if isinstance(value, dict):
         return {key: data for key, item in value.items() if (data := _snapshot(item, owners)) is not MISSING}

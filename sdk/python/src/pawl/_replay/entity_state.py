@@ -2,7 +2,7 @@
 
 import json
 from collections import deque
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Collection, Iterator
 from functools import lru_cache
 from typing import Any
 
@@ -14,6 +14,7 @@ from pawl._payload import MAX_PAYLOAD, decoder_of, size_of, to_json
 from pawl._replay.branches import Branch
 from pawl._replay.defaults import pin_defaults
 from pawl._replay.entity_attributes import BOUND_PREFIX, Attributes, bounds_of, restore_bounds
+from pawl._replay.entity_comparison import state_difference
 from pawl._replay.entity_version import StateVersion
 from pawl._threads import log
 from pawl._values.shape import is_record, shape_of
@@ -63,7 +64,7 @@ class EntityState:
             raise Terminal(f"the entity's state has {size} bytes; at most 256 KiB are allowed", type="TooLarge")
         payload, bounds = self._encode_known(), bounds_of(self.instance)
         if (payload, bounds) == self._initial:
-            self._verify_attributes(lambda: decode_state(cls, self._stored))
+            self._verify_reload(decode_state(cls, self._stored))
             return ""
         known, own_tags = unwrap(payload)
         tags = self._unknown_tags | bounds | json.loads(own_tags or "{}")
@@ -72,12 +73,15 @@ class EntityState:
         following = decode_state(cls, text)  # An invalid state would stall every later call.
         if names:
             self._refuse_overwrite(known, tags, names, following)
-        self._verify_attributes(lambda: following)
+        self._verify_reload(following)
         return self._version.stamp(text)
 
-    def _verify_attributes(self, reload: Callable[[], Any]) -> None:
+    def _verify_reload(self, following: Any) -> None:
+        """Reports a difference between the instance and the one that the next call would get."""
+        if difference := state_difference(self.instance, following):
+            self._report_loss(difference)
         try:
-            self._unstored.verify(self.instance, reload)
+            self._unstored.verify(self.instance, following)
         except PayloadError as error:
             self._report_loss(str(error))
 
