@@ -31,6 +31,7 @@ var unmaskedResults = map[string]string{
 	"Notice.Payload":      "the definition's onStateChange sends these values explicitly",
 	"RecordedCall.Output": "a replay needs the real value, and other readers set CallQuery.Masked",
 	"StepInfo.Source":     "it is a definition, and View.Step masks the part that comes from a payload",
+	"View.CallbackToken":  "it is not a payload, and only the worker that holds a lease receives it",
 	"WorkID.Bytes":        "it is an id",
 	"ZoneRules.Data":      "it is time zone data",
 }
