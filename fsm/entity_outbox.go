@@ -14,8 +14,8 @@ import (
 const itemFlushOutbox itemKind = 161
 
 const (
-	// maxStagedMessages limits the signals and requests of one call, and therefore the amount by which it can overfill an inbox.
-	maxStagedMessages = MaxMessages
+	// MaxStagedMessages limits the signals and requests of one call, and therefore the amount by which it can overfill an inbox.
+	MaxStagedMessages = MaxMessages
 	// maxOutboxRetries limits the total wait for busy receivers to one minute, because the method still holds its lock.
 	maxOutboxRetries = uint32(60_000 / sendRetryDelay)
 )
@@ -50,12 +50,12 @@ func (s *State) setStaged(t *task, staged bool) {
 	c.optional = o.orNil()
 }
 
-// countStagedMessage counts a signal or a request against maxStagedMessages.
+// countStagedMessage counts a signal or a request against MaxStagedMessages.
 func (s *State) countStagedMessage(t *task) *Rejection {
 	box := &s.executions.Mut(s.execOf(t)).method.outbox
-	if box.messages == maxStagedMessages {
+	if box.messages == MaxStagedMessages {
 		return &Rejection{Code: Exhausted, RetryAfter: retryFullInbox,
-			Message: join("a strict method can send at most ", itoa(maxStagedMessages), " signals and detached requests; detach a function that sends them")}
+			Message: join("a strict method can send at most ", itoa(MaxStagedMessages), " signals and detached requests; detach a function that sends them")}
 	}
 	box.messages++
 	return nil

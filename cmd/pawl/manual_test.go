@@ -132,6 +132,8 @@ func TestPageOfLimitsHasThoseOfTheCode(t *testing.T) {
 		"Secret size":                                         spellBytes(fsm.MaxSetting),
 		"Backlog of a listener":                               spellCount(fsm.MaxNotices),
 
+		"Signals and detached requests per call of a strict method": spellCount(fsm.MaxStagedMessages),
+
 		"Tool name":                        spellBytes(def.MaxToolName),
 		"Tool description in code":         spellBytes(fsm.MaxToolDescription),
 		"Tool schema in code":              spellBytes(fsm.MaxToolSchema),
