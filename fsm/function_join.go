@@ -100,30 +100,7 @@ func (s *State) noteFirstInput(c *change) {
 // the values of secrets, because their ciphertexts differ between reports, and the type hints that only Python sends.
 func comparableInput(input Data) uint64 {
 	text := expr.SetKey(expr.HideEncrypted(input.bytes()), "pawl.types", []byte("null"))
-	return store.HashPayload(trimFractions(expr.AppendAlike(nil, text))) | 1
-}
-
-// trimFractions removes the trailing zeros of the fractions in a JSON object, in place. Python writes 5.0 where Go writes 5.
-func trimFractions(text []byte) []byte {
-	out := text[:0]
-	var quoted, escaped, fraction bool
-	for _, c := range text {
-		switch {
-		case quoted:
-			quoted, escaped = escaped || c != '"', !escaped && c == '\\'
-		case fraction && (c < '0' || c > '9'):
-			for out[len(out)-1] == '0' {
-				out = out[:len(out)-1]
-			}
-			if fraction = false; out[len(out)-1] == '.' {
-				out = out[:len(out)-1]
-			}
-		case !fraction:
-			quoted, fraction = c == '"', c == '.'
-		}
-		out = append(out, c)
-	}
-	return out
+	return store.HashPayload(expr.CanonicalNumbers(expr.AppendAlike(nil, text))) | 1
 }
 
 // checksDetachedJoin reports whether t is a detached start that needs the execution with its key, and not only its id.

@@ -35,6 +35,9 @@ func (s *State) failRequest(id TaskID, x requestError) {
 	if !x.read {
 		s.noteRefusal(id.Exec)
 	}
+	if e, _ := s.executions.Get(id.Exec); x.typ == requestBad && e.linked().keyPinned {
+		x.message = cut(join(x.message, "; this idempotency key stays used, so send the corrected request with a new key"))
+	}
 	s.finishRequest(id, x.output(), x.reason(), x.read)
 }
 

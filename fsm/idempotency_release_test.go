@@ -32,6 +32,15 @@ func TestRequestThatMayHaveHadAnEffectKeepsItsKey(t *testing.T) {
 	}
 }
 
+func TestInvalidRequestSaysThatItsKeyStaysUsed(t *testing.T) {
+	c := startCart(newTwin(t))
+	starter := c.must(repeatableStart("cart.add", "starter", `{"key":"other","start":{}}`)).Exec
+	started := leaseCart(c.twin)
+	started.receive("add")
+	started.report(AdvanceFunction{Notes: noteOn("add", NoteRejectedSignal)})
+	c.wantOutcome(starter, Failed, "with a new key")
+}
+
 func TestDeadlockedMethodReleasesItsKey(t *testing.T) {
 	w := newEntityRig(newTwin(t))
 	call := entityChild("a")

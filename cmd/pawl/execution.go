@@ -523,7 +523,7 @@ To complete a callback without its URL, pass its reference name to --ref.`,
 					return err
 				}
 				if res.DifferentInput {
-					printStartWarnings(cmd, []*apiv1.Problem{{Path: "payload", Message: "was ignored, because this key was first used with another payload"}})
+					printStartWarnings(cmd, []*apiv1.Problem{{Path: "payload", Message: "this payload was ignored, because its key was first used with another payload"}})
 				}
 				if res.Duplicate {
 					return done(g, cmd, res, "duplicate: the execution has already accepted a signal with this key")

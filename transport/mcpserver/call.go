@@ -190,7 +190,7 @@ func (s *Server) startCall(ctx context.Context, start *fsm.StartExecution, plan 
 		return nil, s.unknownStart(err, start.Key)
 	}
 	if first == nil {
-		return nil, keyReused()
+		return nil, keyOfAnotherCaller()
 	}
 	// The digest covers an execution whose original input was replaced under an earlier State version.
 	if same, err := first.SentWith(start.Input); err != nil {
@@ -204,6 +204,11 @@ func (s *Server) startCall(ctx context.Context, start *fsm.StartExecution, plan 
 func keyReused() error {
 	return &fsm.Rejection{Code: fsm.AlreadyExists, Message: "The tool did not run, because this idempotencyKey was used with other arguments or by another caller. " +
 		"Repeat the original arguments to get the first result, or use a new key for a new action."}
+}
+
+func keyOfAnotherCaller() error {
+	return &fsm.Rejection{Code: fsm.AlreadyExists, Message: "The tool did not run, because this idempotencyKey was used through another API or by another caller. " +
+		"That call may already have performed this action. Use a new key only for a different action."}
 }
 
 // unknownStart returns the error for a start that may have been committed.
