@@ -41,6 +41,7 @@ func (x *executions) Explain(ctx context.Context, req *apiv1.ExplainExecutionReq
 	for i := range whole.Reasons {
 		resp.Reasons = append(resp.Reasons, waitReason(&whole.Reasons[i]))
 	}
+	x.s.explainSilentWorkers(ctx, resp.Reasons)
 	return resp, nil
 }
 

@@ -58,6 +58,7 @@ func check(ctx context.Context, nodes []*node, discovery bool) *Report {
 		r.versions(best)
 		r.upgrade(best, nodes)
 		r.clusterKeys(best, nodes)
+		r.workers(ctx, best)
 		r.waiting(ctx, best)
 		r.policies(ctx, best)
 		r.executions(ctx, best)

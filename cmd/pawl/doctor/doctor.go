@@ -5,6 +5,7 @@ package doctor
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"connectrpc.com/connect"
 )
@@ -52,6 +53,14 @@ func (r *Report) add(l Level, node, what, fix string) {
 // addUnchecked reports a check that could not read its data. A missing permission is no problem of the cluster,
 // so it is only advice.
 func (r *Report) addUnchecked(n *node, subject string, err error, command string) {
+	if connect.CodeOf(err) == connect.CodeResourceExhausted && strings.Contains(err.Error(), "max_connections") {
+		f := Finding{Level: Warning, Node: n.addr, What: "the node is at its connection limit, so it rejects requests, and some checks could not run",
+			Fix: "raise --max-connections, or reduce the number of clients and long polls: docs/operations.md#connection-limits"}
+		if !slices.Contains(r.Findings, f) {
+			r.Findings = append(r.Findings, f)
+		}
+		return
+	}
 	what := "could not check the " + subject + ": " + err.Error()
 	if connect.CodeOf(err) != connect.CodePermissionDenied {
 		r.add(Warning, n.addr, what, command)

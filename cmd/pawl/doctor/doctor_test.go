@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"github.com/pawlhq/pawl/meter"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
@@ -135,4 +138,19 @@ func TestUnfinishedUpgradeIsFoundWhileAnOldBinaryLeads(t *testing.T) {
 		r.upgrade(nodes[2], nodes)
 		expect(t, r)
 	}
+}
+
+func TestSilentWorkerIsAWarning(t *testing.T) {
+	r, now := &Report{}, time.Now()
+	earlier := timestamppb.New(now.Add(-5 * time.Second))
+	r.silentWorkers([]*apiv1.Worker{{Name: "frozen", Queues: []string{"mail"}, Seen: earlier},
+		{Name: "busy", Seen: timestamppb.New(now)}, {Name: "poller", Polls: true, Seen: earlier}}, now)
+	expect(t, r, `warning : worker "frozen" has not responded for 5s, so it gets no tasks from mail`)
+}
+
+func TestConnectionLimitIsReportedOnce(t *testing.T) {
+	r, err := &Report{}, connect.NewError(connect.CodeResourceExhausted, errors.New("see the setting max_connections"))
+	r.addUnchecked(&node{addr: "a"}, "queues", err, "pawl queue list")
+	r.addUnchecked(&node{addr: "a"}, "policies", err, "pawl policy list")
+	expect(t, r, "warning a: the node is at its connection limit")
 }

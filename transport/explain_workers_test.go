@@ -1,0 +1,32 @@
+package transport
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pawlhq/pawl/fsm"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+type fixedWorkers struct {
+	Overview
+	all []Worker
+}
+
+func (f fixedWorkers) Workers(context.Context) ([]Worker, []string) { return f.all, nil }
+
+func TestExplanationNamesASilentWorker(t *testing.T) {
+	s := &Server{deps: Deps{Overview: fixedWorkers{all: []Worker{
+		{Name: "frozen", Queues: []fsm.Queue{"a", "b"}, Silent: 5 * time.Second},
+		{Name: "busy", Queues: []fsm.Queue{"b"}},
+		{Name: "stopped", Queues: []fsm.Queue{"a", "c"}, Polls: true, Silent: time.Minute},
+	}}}}
+	for queue, want := range map[string]string{"a": `Worker "frozen" serves "a", but has not responded for 5s`, "b": "unchanged", "c": "unchanged"} {
+		r := &apiv1.WaitReason{Kind: fsm.WhyNoWorker, Queue: queue, Text: "unchanged"}
+		if s.explainSilentWorkers(t.Context(), []*apiv1.WaitReason{r}); !strings.HasPrefix(r.Text, want) {
+			t.Errorf("queue %s: got %q, want %q", queue, r.Text, want)
+		}
+	}
+}
