@@ -15,8 +15,13 @@ const (
 	// keepaliveTick is the unit in which a connection's silence is counted. A frozen node misses its ticks, so its
 	// own pause does not count against the client.
 	keepaliveTick = 500 * time.Millisecond
-	// busyPingTime is how long a client that keeps sending may take to answer a ping.
-	busyPingTime = 2 * time.Minute
+	// busyPingTime is how long a client that keeps sending may take to answer a ping. It covers a full window at the
+	// lowest rate that progressBytes allows.
+	busyPingTime = 10 * time.Minute
+	// downloadRate, in bytes per second, is the slowest link on which a client can download without sending anything.
+	downloadRate = 128 << 10
+	// largeWrite exceeds the write buffer of net/http, so only a large response causes a write of this size.
+	largeWrite = 8 << 10
 )
 
 // withKeepalive makes server accept any bytes as the answer to an HTTP/2 ping, and returns the listener to serve.
@@ -38,6 +43,13 @@ func withKeepalive(server *http.Server, ln net.Listener) net.Listener {
 
 type keepaliveKey struct{}
 
+// keepConnectionOpen restarts the keepalive timeout of a request's connection.
+func keepConnectionOpen(ctx context.Context) {
+	if c, _ := ctx.Value(keepaliveKey{}).(*keepaliveConn); c != nil {
+		c.silentTicks.Store(0)
+	}
+}
+
 type keepaliveListener struct{ net.Listener }
 
 // Accept returns a *keepaliveConn.
@@ -49,14 +61,16 @@ func (l keepaliveListener) Accept() (net.Conn, error) {
 	return &keepaliveConn{Conn: conn}, nil
 }
 
-// keepaliveConn closes itself if it is watched and receives nothing for pingAfter plus pingTime.
+// keepaliveConn closes itself if it is watched and receives nothing for pingAfter plus pingTime. The time of a
+// download does not count, because the client cannot answer a ping before it has received the preceding data.
 type keepaliveConn struct {
 	net.Conn
 	silentTicks atomic.Int64
 
-	mu     sync.Mutex
-	timer  *time.Timer // nil until the connection is watched
-	closed bool
+	mu         sync.Mutex
+	timer      *time.Timer // nil until the connection is watched
+	closed     bool
+	downloaded time.Time // when the large writes will have reached the client
 }
 
 // findKeepalive returns the keepaliveConn below the TLS wrappers of conn, or nil.
@@ -76,6 +90,22 @@ func (c *keepaliveConn) Read(p []byte) (int, error) {
 		c.silentTicks.Store(0)
 	}
 	return n, err
+}
+
+func (c *keepaliveConn) Write(p []byte) (int, error) {
+	if len(p) >= largeWrite {
+		c.mu.Lock()
+		c.downloaded = downloadEnd(c.downloaded, time.Now(), len(p))
+		c.mu.Unlock()
+	}
+	return c.Conn.Write(p)
+}
+
+// downloadEnd estimates when bytes that are sent now will have arrived at downloadRate. previous is the estimate for
+// the earlier data, of which at most one flow control window is still in flight.
+func downloadEnd(previous, now time.Time, bytes int) time.Time {
+	backlog := min(max(previous.Sub(now), 0), streamWindow*time.Second/downloadRate)
+	return now.Add(backlog + time.Duration(bytes)*time.Second/downloadRate)
 }
 
 func (c *keepaliveConn) Close() error {
@@ -113,6 +143,9 @@ func (c *keepaliveConn) tick() {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if time.Now().Before(c.downloaded) {
+		c.silentTicks.Store(0)
+	}
 	if !c.closed {
 		c.timer.Reset(keepaliveTick)
 	}

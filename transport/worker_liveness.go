@@ -90,13 +90,20 @@ func (l *liveness) check(ctx context.Context, now time.Time) {
 	} else if !l.activity.reading.Load() && now.Sub(l.seen) < maxUnconfirmed { // The node itself delays the worker's bytes.
 		alive, uploading = true, true
 	}
+	if l.reconnects && ws.session.mayBeDownloading(now) && now.Sub(l.seen) < maxUnconfirmed {
+		alive, uploading = true, true
+	}
 	if alive {
 		l.silence, l.overdue = 0, false
 	} else {
 		l.silence += livenessTick
 		l.overdue = l.overdue || (l.heartbeat > 0 || l.reconnects) && ws.session.expiresInSilence(now, l.silence)
 	}
-	// Without heartbeats, the node cannot tell a dropped task from a late renewal. Only an upload explains the delay.
+	// A worker that is short of CPU time can send a late heartbeat much sooner than it can reconnect.
+	if l.heartbeat > 0 && !alive && l.silence < assumedLease && len(ws.session.all()) > 0 {
+		keepConnectionOpen(ctx)
+	}
+	// Without heartbeats, the node cannot tell a dropped task from a late renewal. Only a transfer explains the delay.
 	if uploading || alive && l.heartbeat > 0 {
 		ws.renewLate(ctx, ws.session.takeLate(now, ws.s.gate.Undelivered(ws.id)))
 	}

@@ -321,3 +321,36 @@ func TestConnectionStaysOpenWhileBytesArriveWithoutAPingResponse(t *testing.T) {
 		}
 	})
 }
+
+func TestReleasedSDKKeepsItsLeasesForTheTimeOfADownload(t *testing.T) {
+	for confirmed, want := range map[bool]apiv1.Task_Status{false: apiv1.Task_IN_PROGRESS, true: apiv1.Task_TIMED_OUT} {
+		withSession(t, func(r *sessionRig) {
+			r.connect(0)
+			input := `{"to":"` + strings.Repeat("x", 6*downloadRate) + `"}`
+			if _, err := r.c.executions.Start(r.t.Context(), &apiv1.StartExecutionRequest{Name: "greet", Input: input}); err != nil {
+				r.t.Fatal(err)
+			}
+			task := r.receive().Tasks[0]
+			if confirmed {
+				r.send(&apiv1.WorkRequest{Reports: []*apiv1.Report{{TaskId: task.TaskId, Lease: task.Lease, What: &apiv1.Report_Extend{}}}})
+			}
+			r.pass(12 * time.Second)
+			r.wantStatus(task, want)
+			r.pass(5 * time.Second)
+			r.wantStatus(task, apiv1.Task_TIMED_OUT)
+		})
+	}
+}
+
+func TestSilentConnectionStaysOpenForTheTimeOfADownload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client, server := net.Pipe()
+		conn, began := &keepaliveConn{Conn: server}, time.Now()
+		conn.watch()
+		go func() { _, _ = conn.Write(make([]byte, 10*downloadRate)) }()
+		_, _ = io.Copy(io.Discard, client)
+		if got, want := time.Since(began), 10*time.Second+pingAfter+pingTime; got != want {
+			t.Errorf("the connection was closed after %s, want %s", got, want)
+		}
+	})
+}

@@ -55,6 +55,7 @@ type delivery struct {
 	lastLarge      uint64    // the number of the last large response
 	since          time.Time // when the wait for the next acknowledgement began
 	stalled        bool
+	downloaded     time.Time // when the large responses will have reached a worker without heartbeats
 }
 
 func newWorkerSession(h *apiv1.Hello) *workerSession {
@@ -95,6 +96,7 @@ func (s *workerSession) sending(tasks []fsm.Leased, answers []reportAnswer, byte
 	}
 	if d.sent++; bytes > minLinkRate {
 		d.largest, d.lastLarge = max(d.largest, bytes), d.sent
+		d.downloaded = downloadEnd(d.downloaded, now, bytes)
 	}
 	for i := range tasks {
 		s.trackLocked(fsm.Extension{Task: tasks[i].Task, Lease: tasks[i].Lease}, tasks[i].ResponseMillis, d.sent, now)
@@ -159,6 +161,9 @@ func (s *workerSession) confirm(items []fsm.Extension) {
 	defer s.mu.Unlock()
 	for _, x := range items {
 		if l, known := s.leases[x]; known || len(s.leases) < maxAdopted {
+			if l.response != unsent && l.response >= s.delivery.lastLarge { // The worker has received all large responses.
+				s.delivery.downloaded = time.Time{}
+			}
 			now := time.Now()
 			l.renewed, l.confirmed = now, now
 			s.leases[x] = l
@@ -226,6 +231,14 @@ func (s *workerSession) expiresInSilence(now time.Time, silence time.Duration) b
 		}
 	}
 	return false
+}
+
+// mayBeDownloading reports whether a large response may still be in flight to a worker without heartbeats. Such a worker
+// is silent meanwhile, because it renews a lease only after it has received the task or the previous renewal's result.
+func (s *workerSession) mayBeDownloading(now time.Time) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.heartbeats && now.Before(s.delivery.downloaded)
 }
 
 // isStalled reports whether the worker's heartbeats show that it no longer receives responses.
