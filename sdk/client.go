@@ -23,8 +23,8 @@ import (
 const (
 	// defaultAddr is where a cluster on this machine listens.
 	defaultAddr = "127.0.0.1:8080"
-	// pingTime is above all that watchedConn waits, which knows more than the pings.
-	pingTime = time.Minute
+	// pingTime is long, because a ping can wait behind megabytes on a slow link. watchedConn detects a dead node.
+	pingTime = 10 * time.Minute
 	// idleTime closes connections that nobody uses, so that they are not kept alive.
 	idleTime = time.Minute
 	// Receive windows: a burst of tasks has to fit without a round trip.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"runtime"
 	"sync"
 	"time"
 )
@@ -23,6 +24,10 @@ const (
 	// leastRate is in bytes a second: over a slow link an answer comes only behind what is
 	// on its way there.
 	leastRate = 64 << 10
+	// largeTransfer exceeds the buffers of net/http, so only a large message causes a read or a write of this size.
+	largeTransfer = 8 << 10
+	// readerDelays is how often the reader may have to wait for a CPU before it sees a response.
+	readerDelays = 4
 )
 
 // silentError ends a connection whose node has stopped answering.
@@ -48,6 +53,7 @@ type watchedConn struct {
 	asked time.Time // of the first write that nothing was heard since; zero when there is none
 	sent  int       // bytes since then
 	heard bool      // ever
+	large bool      // the connection has carried a large message
 	timer *time.Timer
 	err   error // set once the node is given up
 }
@@ -81,6 +87,7 @@ func (w *watchedConn) Write(b []byte) (int, error) {
 		w.timer.Reset(w.timeoutLocked())
 	}
 	w.sent += len(b)
+	w.large = w.large || len(b) >= largeTransfer
 	w.mu.Unlock()
 	return w.Conn.Write(b)
 }
@@ -91,6 +98,7 @@ func (w *watchedConn) Read(b []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if n > 0 {
+		w.large = w.large || len(b) >= largeTransfer
 		// What a node says first may come late because it has just come back.
 		quickly := time.Since(w.asked) < patience/2
 		if !w.heard || quickly && w.limit > patience {
@@ -119,19 +127,28 @@ func (w *watchedConn) timeoutLocked() time.Duration {
 	return cmp.Or(w.nodes.keepalive.timeout, w.limit)
 }
 
-// look gives the node up when its time is over, else looks again then.
+// look closes the connection if it has timed out, and otherwise schedules the next check.
 func (w *watchedConn) look() {
+	// Go runs a timer before other runnable goroutines, so in a busy process the response may be unread in the socket.
+	// Yielding lets the reader run first, and measures the scheduling delay, which must not count against the node.
+	began := time.Now()
+	runtime.Gosched()
+	delay := time.Since(began)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.asked.IsZero() || w.err != nil {
 		return
 	}
 	silent := time.Since(w.asked)
-	if left := w.timeoutLocked() + time.Duration(w.sent)*time.Second/leastRate - silent; left > 0 {
+	timeout := w.timeoutLocked()<<w.nodes.keepaliveDoublings(w.host) + readerDelays*delay
+	if left := timeout + time.Duration(w.sent)*time.Second/leastRate - silent; left > 0 {
 		w.timer.Reset(left)
 		return
 	}
 	w.err = &silentError{w.host, silent}
 	w.nodes.silent(w.host, w.heard)
+	if w.heard && w.large {
+		w.nodes.transferTimedOut(w.host)
+	}
 	_ = w.Conn.Close() // whoever reads has the reason
 }

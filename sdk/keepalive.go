@@ -53,6 +53,44 @@ func (k keepalive) pingInterval() time.Duration {
 	return k.timeout / 4
 }
 
+const (
+	// toleratedTimeouts do not change the keepalive timeout, so failover from a dead node stays fast.
+	toleratedTimeouts = 2
+	// maxKeepaliveDoublings keeps the default timeout below the default lease.
+	maxKeepaliveDoublings = 2
+	// keepaliveReset is the time without a timeout after which the backoff ends.
+	keepaliveReset = 10 * time.Minute
+)
+
+// keepaliveBackoff raises the keepalive timeout of a node whose connections keep timing out, so that a long transfer can finish.
+type keepaliveBackoff struct {
+	timeouts int
+	last     time.Time
+}
+
+// transferTimedOut records the timeout of a connection that has carried large messages.
+func (ns *nodes) transferTimedOut(host string) {
+	ns.mu.Lock()
+	defer ns.mu.Unlock()
+	if n := ns.byHost[host]; n != nil {
+		if time.Since(n.keepalive.last) > keepaliveReset {
+			n.keepalive.timeouts = 0
+		}
+		n.keepalive = keepaliveBackoff{n.keepalive.timeouts + 1, time.Now()}
+	}
+}
+
+// keepaliveDoublings returns how often the keepalive timeout of a node is doubled.
+func (ns *nodes) keepaliveDoublings(host string) int {
+	ns.mu.Lock()
+	defer ns.mu.Unlock()
+	n := ns.byHost[host]
+	if n == nil || time.Since(n.keepalive.last) > keepaliveReset {
+		return 0
+	}
+	return min(max(n.keepalive.timeouts-toleratedTimeouts, 0), maxKeepaliveDoublings)
+}
+
 // sendWithHeaderTimeout applies headerTimeout to the streams whose headers a node sends immediately.
 // Unary calls have their own timeouts, and a backup or an export may take long to start.
 func (r *router) sendWithHeaderTimeout(req *http.Request, n *node) (*http.Response, error) {

@@ -1,6 +1,9 @@
 package pawl
 
 import (
+	"context"
+	"io"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -43,4 +46,27 @@ func TestInvalidKeepaliveTimeoutIsRejectedUnlessAnOptionOverridesIt(t *testing.T
 	if c, err := newClient([]Option{WithKeepaliveTimeout(0)}); err != nil || c.nodes.keepalive.pingInterval() != 0 {
 		t.Errorf("got %v, want a client without pings", err)
 	}
+}
+
+func TestRepeatedlyInterruptedTransferRaisesTheKeepaliveTimeout(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		ns := &nodes{byHost: map[string]*node{"a:1": {}}}
+		respondOnce := func(context.Context, string, string) (net.Conn, error) {
+			client, server := net.Pipe()
+			go func() { _, _ = server.Write([]byte{0}) }()
+			return client, nil
+		}
+		var got []int
+		for _, idle := range []time.Duration{0, 0, 0, 0, 0, 0, keepaliveReset} {
+			pass(idle)
+			conn, _ := ns.dialNode(t.Context(), respondOnce, "tcp", "a:1")
+			_, _ = io.CopyN(io.Discard, conn, 1)
+			began := time.Now()
+			_, _ = conn.Write(make([]byte, largeTransfer)) // It blocks until the timeout.
+			got = append(got, int(time.Since(began)/patience))
+		}
+		if want := []int{1, 1, 1, 2, 4, 4, 1}; !slices.Equal(got, want) {
+			t.Errorf("got the timeout factors %v, want %v", got, want)
+		}
+	})
 }

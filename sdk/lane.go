@@ -226,12 +226,13 @@ func (l *lane) serve(ctx context.Context) error {
 	// A node that does not read must not hold up the end.
 	unguard := context.AfterFunc(ctx, func() { time.AfterFunc(2*closeTime, cancel) })
 	defer unguard()
-	s := &workStream{lane: l, conn: conn, ended: make(chan error, 1), elsewhere: make(chan struct{})}
+	s := &workStream{lane: l, conn: conn, ended: make(chan error, 1), elsewhere: make(chan struct{}), sending: make(chan struct{}, 1)}
 	var receiver sync.WaitGroup
 	receiver.Go(func() { s.ended <- s.receive() })
 	err = s.send(ctx)
 	cancel()
 	receiver.Wait()
+	s.heartbeats.Wait()
 	if errors.Is(err, io.EOF) {
 		return nil
 	}
@@ -284,8 +285,8 @@ func (l *lane) hello() *apiv1.WorkRequest {
 func (l *lane) resendLocked(r *report) {
 	if r.sent && r.payloadBytes() > largeReport {
 		if r.interruptions++; r.interruptions == maxInterruptions {
-			r.job.handler.log.warn("a large report was interrupted repeatedly; if a proxy limits request bodies, "+
-				"raise the limit (client_max_body_size in nginx)", "task", r.body.TaskId)
+			r.job.handler.log.warn("a large report was interrupted repeatedly; the connection is unstable, "+
+				"or a proxy limits request bodies (client_max_body_size in nginx)", "task", r.body.TaskId)
 		}
 	}
 	r.sent, r.queued, r.uncredited = false, false, r.holdsSlot
@@ -453,7 +454,7 @@ func (l *lane) laterLocked(r *report, atLeast time.Duration) {
 	})
 }
 
-// workStream is one stream of a lane. One goroutine sends, one receives.
+// workStream is one stream of a lane. It has one goroutine each for reports, heartbeats and responses.
 type workStream struct {
 	lane      *lane
 	conn      *connect.BidiStreamForClientSimple[apiv1.WorkRequest, apiv1.WorkResponse]
@@ -461,7 +462,8 @@ type workStream struct {
 	elsewhere chan struct{} // closed when the node is about to stop
 
 	received     atomic.Uint64 // responses that have been handled
-	heartbeat    *time.Timer   // sets heartbeatDue
+	sending      chan struct{} // a semaphore for the sending side of conn
+	heartbeats   sync.WaitGroup
 	heartbeatDue atomic.Bool
 }
 
@@ -472,11 +474,9 @@ func (s *workStream) send(ctx context.Context) error {
 	if s.conn.Send(l.hello()) != nil {
 		return late(s.ended) // Receive has the reason
 	}
-	s.heartbeat = time.AfterFunc(heartbeatInterval, func() {
-		s.heartbeatDue.Store(true)
-		token(l.wake)
-	})
-	defer s.heartbeat.Stop()
+	done := make(chan struct{})
+	defer close(done)
+	s.heartbeats.Go(func() { s.sendHeartbeats(done) })
 	for {
 		select {
 		case <-l.wake:
@@ -489,10 +489,8 @@ func (s *workStream) send(ctx context.Context) error {
 			return s.close()
 		}
 		runtime.Gosched() // handlers that end together share a message
-		for msg := s.next(); msg != nil; msg = s.next() {
-			if s.conn.Send(msg) != nil {
-				return late(s.ended)
-			}
+		if s.flush() != nil {
+			return late(s.ended)
 		}
 		if l.idle() {
 			return s.close()
@@ -500,9 +498,25 @@ func (s *workStream) send(ctx context.Context) error {
 	}
 }
 
+// flush sends all queued messages.
+func (s *workStream) flush() error {
+	s.sending <- struct{}{}
+	defer func() { <-s.sending }()
+	for {
+		msg := s.withHeartbeat(s.lane.next())
+		if msg == nil {
+			return nil
+		}
+		if err := s.conn.Send(msg); err != nil {
+			return err
+		}
+	}
+}
+
 // close ends this side: the node sends no more tasks, answers what it has, and ends
 // its own.
 func (s *workStream) close() error {
+	s.sending <- struct{}{}   // It is never released, so no heartbeat follows.
 	_ = s.conn.CloseRequest() // a stream that is broken has ended as well
 	return late(s.ended)
 }

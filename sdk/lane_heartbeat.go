@@ -11,17 +11,39 @@ import (
 // heartbeatInterval is the time between two heartbeats. A node stops dispatching after six silent intervals.
 const heartbeatInterval = 500 * time.Millisecond
 
-// next returns the lane's next message, with a heartbeat if one is due. It returns nil if there is nothing to send.
-func (s *workStream) next() *apiv1.WorkRequest {
+// sendHeartbeats runs until done is closed. It writes to the stream itself, because Go prefers a goroutine that a
+// timer has woken. The goroutine for reports yields, so it waits until all CPU-bound steps have had a time slice.
+func (s *workStream) sendHeartbeats(done <-chan struct{}) {
+	ticker := time.NewTicker(heartbeatInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+		case <-done:
+			return
+		}
+		s.heartbeatDue.Store(true)
+		select {
+		case s.sending <- struct{}{}:
+			if msg := s.withHeartbeat(nil); msg != nil {
+				_ = s.conn.Send(msg) // Receive returns the error of a broken stream.
+			}
+			<-s.sending
+		default: // flush adds the heartbeat to its next message.
+			token(s.lane.wake)
+		}
+	}
+}
+
+// withHeartbeat adds a heartbeat to msg if one is due. It returns nil if msg is nil and no heartbeat is due.
+func (s *workStream) withHeartbeat(msg *apiv1.WorkRequest) *apiv1.WorkRequest {
 	l := s.lane
-	msg := l.next()
 	if l.worker.killed.Load() || !s.heartbeatDue.Swap(false) {
 		return msg
 	}
 	if msg == nil {
 		msg = new(apiv1.WorkRequest)
 	}
-	s.heartbeat.Reset(heartbeatInterval)
 	received := s.received.Load() // The list must include the leases of these responses, so it is read second.
 	l.mu.Lock()
 	defer l.mu.Unlock()

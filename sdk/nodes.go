@@ -42,6 +42,7 @@ type node struct {
 	patience  time.Duration // 0: the usual one
 	verified  bool          // it has reported the id of the client's cluster
 	foreign   string        // the id of another cluster that it reported last
+	keepalive keepaliveBackoff
 }
 
 // nodes knows the addresses of the cluster and which of them to ask.

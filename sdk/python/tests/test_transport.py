@@ -132,3 +132,11 @@ def test_keepalive_timeout_is_a_duration(monkeypatch):
         with pytest.raises(ValueError, match="PAWL_KEEPALIVE_TIMEOUT"):
             pawl.Client()
     assert pawl.Client(keepalive_timeout=0)._link.settings.keepalive_timeout == 0
+
+
+def test_repeated_timeouts_raise_the_keepalive_timeout_for_ten_minutes():
+    backoff, factors = http2.KeepaliveBackoff(), []
+    for now in (0, 0.1, 10, 20, 30, 40, 700):
+        backoff.timed_out(now)
+        factors.append(backoff.factor(now))
+    assert factors == [1, 1, 1, 2, 4, 4, 1]

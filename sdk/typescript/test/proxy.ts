@@ -64,7 +64,8 @@ export async function startProxy(t: TestContext, node: string) {
   return proxy
 }
 
-async function listen(server: net.Server): Promise<number> {
+/** Listens on a free loopback port, and returns the port. */
+export async function listen(server: net.Server): Promise<number> {
   await once(server.listen(0, '127.0.0.1'), 'listening')
   return (server.address() as net.AddressInfo).port
 }

@@ -3,6 +3,7 @@ import http2 from 'node:http2'
 import https from 'node:https'
 import type { Readable, Writable } from 'node:stream'
 import { fromNetwork, type PawlError } from './error.js'
+import { Probe } from './keepalive.js'
 import type { Node } from './nodes.js'
 import { defaultKeepaliveMillis, type TlsFiles } from './settings.js'
 
@@ -14,6 +15,8 @@ const pingFraction = 1 / 4
 const leastBytesPerTick = 13_000
 const idleMillis = 60_000
 const windowBytes = 4 << 20
+/** A blocked write must end within ten minutes. That is enough for a full window at the lowest rate that a node accepts. */
+const maxBlockedTicks = 600_000 / tickMillis
 
 export type Headers = Record<string, string | string[] | undefined>
 
@@ -46,7 +49,7 @@ export interface Link {
 
 export class Http2Link implements Link {
   private readonly session: http2.ClientHttp2Session
-  private readonly senders = new Set<Sender>()
+  private readonly senders = new Map<Sender, Writable>()
   private readonly timer = setInterval(() => this.tick(), tickMillis).unref()
   private readonly ticksUntilDead: number
   private failed = false
@@ -58,10 +61,12 @@ export class Http2Link implements Link {
   private sentBytes = 0
   private bytesRead = 0
   private pinging = false
+  private blockedTicks = 0
+  private probe: Probe | undefined
 
   constructor(
     private readonly node: Node,
-    tls: TlsFiles,
+    private readonly tls: TlsFiles,
     private readonly keepaliveMillis: number,
   ) {
     // The first tick can follow a response immediately, so it does not count.
@@ -96,7 +101,7 @@ export class Http2Link implements Link {
       finish,
       (bytes) => (this.sentBytes += bytes),
     )
-    if (this.senders.add(sender).size === 1) this.session.ref()
+    if (this.senders.set(sender, stream).size === 1) this.session.ref()
     const broken = (error: Error) => {
       // The server has not processed a refused stream, such as one that was sent just before a GOAWAY arrived.
       const refused =
@@ -135,13 +140,14 @@ export class Http2Link implements Link {
   }
 
   private heard(): void {
-    this.quietTicks = 0
+    this.quietTicks = this.blockedTicks = 0
     if (!this.responded) this.node.timeouts = 0
     this.responded = true
     this.sentBytes = 0
   }
 
   private tick(): void {
+    this.probeWhileBlocked()
     if (this.senders.size === 0) {
       this.quietTicks = 0
       if (!this.usable || ++this.idleTicks * tickMillis > idleMillis) this.close()
@@ -154,13 +160,32 @@ export class Http2Link implements Link {
     if (bytesRead > this.bytesRead) this.heard()
     this.bytesRead = bytesRead
     // A node that has never responded may be far away, so each new connection waits longer.
-    const limit = this.ticksUntilDead * 2 ** Math.min(this.node.timeouts, 3) + this.sentBytes / leastBytesPerTick
+    const factor = Math.max(2 ** Math.min(this.node.timeouts, 3), this.node.keepalive.factor())
+    const limit = this.ticksUntilDead * factor + this.sentBytes / leastBytesPerTick
     if (++this.quietTicks >= limit) {
       this.node.silent = true
-      if (!this.responded) this.node.timeouts++
+      if (this.responded) this.node.keepalive.timedOut()
+      else this.node.timeouts++
       this.fail(new Error(`no response for ${(this.quietTicks * tickMillis) / 1000} seconds`))
     } else if (this.keepaliveMillis > 0 && this.quietTicks >= this.ticksUntilDead * pingFraction) {
       this.ping()
+    }
+  }
+
+  /**
+   * Node.js does not read from an HTTP/2 socket while a write waits for space in the kernel's send buffer. During a slow
+   * upload, a healthy node therefore looks silent. Pings on a second connection distinguish it from a dead node.
+   */
+  private probeWhileBlocked(): void {
+    const quiet = this.responded && this.quietTicks > 0
+    if (!quiet && !this.probe) return
+    const blocked = [...this.senders.values()].some((stream) => stream.writableLength > 0)
+    if (blocked && ++this.blockedTicks <= maxBlockedTicks && !this.probe?.closed) {
+      this.probe ??= new Probe(this.node, this.tls, () => (this.quietTicks = 0))
+      this.probe.ping()
+    } else {
+      this.probe?.close()
+      this.probe = undefined
     }
   }
 
@@ -180,8 +205,9 @@ export class Http2Link implements Link {
     if (this.failed) return
     this.failed = true
     clearInterval(this.timer)
+    this.probe?.close()
     this.session.destroy()
-    for (const sender of this.senders) sender.abort(fromNetwork(this.node.host, error, this.connected))
+    for (const sender of this.senders.keys()) sender.abort(fromNetwork(this.node.host, error, this.connected))
   }
 }
 

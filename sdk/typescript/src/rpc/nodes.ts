@@ -1,5 +1,6 @@
 import { Backoff } from './backoff.js'
 import { PawlError } from './error.js'
+import { KeepaliveBackoff } from './keepalive.js'
 import type { Link } from './link.js'
 import type { Settings } from './settings.js'
 
@@ -25,6 +26,7 @@ export class Node {
   failedAt = 0
   downUntil = 0
   readonly backoff = new Backoff(250, 30_000)
+  readonly keepalive = new KeepaliveBackoff()
 
   constructor(
     readonly scheme: string,

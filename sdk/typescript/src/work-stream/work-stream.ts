@@ -360,7 +360,7 @@ export class WorkStream {
     report.warned = true
     const message =
       `a large report for task ${report.lease.taskId} was interrupted repeatedly; ` +
-      'if a proxy limits request bodies, raise the limit (client_max_body_size in nginx)'
+      'the connection is unstable, or a proxy limits request bodies (client_max_body_size in nginx)'
     this.events.push({ type: 'warning', message })
   }
 

@@ -10,6 +10,7 @@ import base64
 import json
 import math
 import ssl
+import time
 from collections import deque
 from collections.abc import Callable
 from typing import Any
@@ -208,10 +209,34 @@ class Download(Stream):
         return _error_from_response(host, 404 if status == 200 else status, body)  # An older node lacks the route.
 
 
+class KeepaliveBackoff:
+    """Raises the keepalive timeout of a node whose connections keep timing out, so that a long transfer can finish."""
+
+    _TOLERATED_TIMEOUTS = 2  # Failover from a dead node stays fast.
+    _MAX_DOUBLINGS = 2  # The default timeout must stay below the default lease.
+    _RESET_SECONDS = 600
+
+    def __init__(self) -> None:
+        self._timeouts, self._last = 0, -math.inf
+
+    def timed_out(self, now: float) -> None:
+        """Records a timeout. Connections that time out within a second count once."""
+        if now - self._last >= 1:
+            self._timeouts = 1 if now - self._last > self._RESET_SECONDS else self._timeouts + 1
+            self._last = now
+
+    def factor(self, now: float) -> int:
+        if now - self._last > self._RESET_SECONDS:
+            return 1
+        return 1 << min(max(self._timeouts - self._TOLERATED_TIMEOUTS, 0), self._MAX_DOUBLINGS)
+
+
 class Connection(asyncio.Protocol):
     """A connection that fails if its node is silent for keepalive_timeout seconds. A timeout of 0 turns pings off."""
 
-    def __init__(self, engine: Engine, host: str, secure: bool, keepalive_timeout: float) -> None:
+    def __init__(
+        self, engine: Engine, host: str, secure: bool, keepalive_timeout: float, backoff: KeepaliveBackoff
+    ) -> None:
         self.closed = False
         self.silent = False  # It was closed because the node did not respond.
         self._engine = engine
@@ -228,6 +253,7 @@ class Connection(asyncio.Protocol):
         self._unacknowledged = 0
         self._timer: asyncio.TimerHandle | None = None
         self._dead_ticks = math.ceil(keepalive_timeout / _TICK_SECONDS)
+        self._backoff = backoff
         self._ping_ticks = math.ceil(self._dead_ticks / 4)
         self._silent_ticks = 0
         self._bytes_since_heard = 0
@@ -384,8 +410,11 @@ class Connection(asyncio.Protocol):
         if self._silent_ticks == self._ping_ticks:
             self._h2.ping(bytes(8))
             self._flush()
-        if self._silent_ticks > self._dead_ticks + self._bytes_since_heard // _BYTES_PER_TICK:
+        dead_ticks = self._dead_ticks * self._backoff.factor(time.monotonic())
+        if self._silent_ticks > dead_ticks + self._bytes_since_heard // _BYTES_PER_TICK:
             self.silent = True
+            if self._heard:
+                self._backoff.timed_out(time.monotonic())
             self.close("unreachable", f"no response for {self._silent_ticks * _TICK_SECONDS:.1f} s")
         else:
             self._timer = self._engine.loop.call_later(_TICK_SECONDS, self._tick)

@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 
 from pawl._errors import ClusterError, cluster_error
 from pawl._threads import Engine
-from pawl._transport.http2 import NEEDS_HTTP2, Connection
+from pawl._transport.http2 import NEEDS_HTTP2, Connection, KeepaliveBackoff
 from pawl._transport.settings import Settings
 
 _MAX_NODES = 64
@@ -61,6 +61,7 @@ class Node:
         self.down_until = 0.0
         self.backoff = Backoff(0.25, 30)
         self.connections: list[Connection] = []
+        self._keepalive = KeepaliveBackoff()
         self._connecting = asyncio.Lock()
         self._connect_seconds = _FIRST_CONNECT_SECONDS
         self._failure: ClusterError | None = None  # of the last attempt to connect
@@ -94,7 +95,7 @@ class Node:
         try:
             async with asyncio.timeout(self._connect_seconds):
                 transport, connection = await engine.loop.create_connection(
-                    lambda: Connection(engine, self.host, self.secure, settings.keepalive_timeout),
+                    lambda: Connection(engine, self.host, self.secure, settings.keepalive_timeout, self._keepalive),
                     address.hostname or "",
                     address.port or (443 if self.secure else 80),
                     ssl=settings.tls() if self.secure else None,

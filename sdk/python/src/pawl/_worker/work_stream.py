@@ -341,7 +341,7 @@ class WorkStream:
             pending.warned = True
             log.warning(
                 "a large report for task %s was interrupted repeatedly; "
-                "if a proxy limits request bodies, raise the limit (client_max_body_size in nginx)",
+                "the connection is unstable, or a proxy limits request bodies (client_max_body_size in nginx)",
                 pending.report.task_id,
             )
 
