@@ -67,6 +67,7 @@ func (t *trial) startWorker(ctx context.Context, addresses ...string) (*pawl.Exe
 	defer log.Close()
 	c := exec.Command(t.run.Fleet.Program, "chaos", "worker", t.name, t.path(".ledger"))
 	c.Env = append(t.run.admin.Environment(), "PAWL_ADDR="+strings.Join(addresses, ","), "PAWL_DISCOVERY=false")
+	c.Env = append(c.Env, "GOMAXPROCS=2") // Go selects this value in a container with a small CPU limit.
 	c.Stdout, c.Stderr = log, log
 	platform.OwnGroup(c)
 	if err := c.Start(); err != nil {

@@ -24,8 +24,11 @@ const (
 	narrowRate    = 500_000
 	narrowResults = 10
 
-	// A throttled worker runs for cpuQuota in each cpuPeriod, as under a container's CPU limit.
-	cpuQuota, cpuPeriod = 2 * time.Millisecond, 200 * time.Millisecond
+	// A throttled worker runs for a quota in each period. With two threads, the second pair allows at most 0.4 CPUs.
+	uploadQuota, uploadPeriod   = 2 * time.Millisecond, 200 * time.Millisecond
+	computeQuota, computePeriod = 20 * time.Millisecond, 100 * time.Millisecond
+	// computingSteps and a payment nearly fill the slots of the worker.
+	computingSteps = 60
 	// throttledResults nearly fills the slots of the worker. The SDK gets encodingTime to encode them.
 	throttledResults = 60
 	encodingTime     = time.Second
@@ -38,7 +41,7 @@ const (
 // trialFaults are the faults on a worker's side of its connection.
 var trialFaults = []kind{
 	{name: "worker-narrow", what: "limited to 4 Mbit/s while uploading large results", worker: true, trial: (*trial).narrowLink},
-	{name: "worker-cpu", what: "limited to 1% of the CPU time while uploading large results", worker: true, trial: (*trial).throttleCPU},
+	{name: "worker-cpu", what: "throttled while it uploads large results and runs CPU-bound steps", worker: true, trial: (*trial).throttleCPU},
 	{name: "worker-freeze", what: "frozen behind an HTTP/2 proxy until a lease expires", worker: true, trial: (*trial).freezeBehindProxy},
 }
 
@@ -54,10 +57,8 @@ func (t *trial) narrowLink(ctx context.Context) error {
 	return errors.Join(err, t.finish(ctx))
 }
 
-// throttleCPU stops and resumes the worker, because a control group would need privileges.
-//
-// The narrow link holds the results back until the steps have ended. Steps that compete for so little CPU time could keep
-// the worker from sending anything for a whole lease, and the cluster would correctly declare it lost.
+// throttleCPU has two phases. First the worker uploads a backlog of results, which a narrow link has built up. Then it
+// runs CPU-bound steps, which compete with its heartbeats.
 func (t *trial) throttleCPU(ctx context.Context) error {
 	network := nemesis.New()
 	defer network.Close()
@@ -68,14 +69,27 @@ func (t *trial) throttleCPU(ctx context.Context) error {
 		return err
 	}
 	network.Heal()
+	t.throttle(ctx, uploadQuota, uploadPeriod)
+	if err := t.finish(ctx); err != nil || len(t.result.Failures) > 0 {
+		return err
+	}
+	started := len(t.result.Runs)
+	if err := errors.Join(t.start(ctx, t.code.payment, paymentSeconds), t.awaitRuns(ctx, started+1), t.start(ctx, t.code.computation, computingSteps)); err != nil {
+		return err
+	}
+	t.throttle(ctx, computeQuota, computePeriod)
+	return t.finish(ctx)
+}
+
+// throttle limits the worker's CPU time for busyTime. It uses signals, because a control group would need privileges.
+func (t *trial) throttle(ctx context.Context, quota, period time.Duration) {
 	for p, began := t.worker.Process, time.Now(); ctx.Err() == nil && time.Since(began) < busyTime; {
 		_ = p.Signal(platform.Freeze) // If the worker has exited, its executions do not complete.
-		time.Sleep(cpuPeriod - cpuQuota)
+		time.Sleep(period - quota)
 		t.fault.Confirmed = t.fault.Confirmed || fleet.Frozen(p.Pid)
 		_ = p.Signal(platform.Thaw)
-		time.Sleep(cpuQuota)
+		time.Sleep(quota)
 	}
-	return t.finish(ctx)
 }
 
 // startUpload starts the worker with its payment, narrows its link, and starts a batch of large results.

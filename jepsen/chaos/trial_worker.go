@@ -3,6 +3,7 @@ package chaos
 import (
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
 	"encoding/base64"
 	"time"
 
@@ -19,6 +20,9 @@ type trialCode struct {
 	// batch runs render the given number of times in parallel. Each result is large and random.
 	batch  *pawl.Function[int, int]
 	render *pawl.Step[int, []byte]
+	// computation does the same with compute, which is CPU-bound for busyTime.
+	computation *pawl.Function[int, int]
+	compute     *pawl.Step[int, []byte]
 	// payment runs pay, which takes the given number of seconds and has no retries.
 	payment *pawl.Function[int, int]
 	pay     *pawl.Step[int, int]
@@ -41,16 +45,29 @@ func newTrialCode(name string, ledger *judge.Ledger) (code trialCode) {
 		}
 		return seconds, workload.Pause(ctx, time.Duration(seconds)*time.Second)
 	}, pawl.Retries(0))
-	code.batch = pawl.NewFunction(name+"_batch", func(c *pawl.Context, count int) (int, error) {
+	code.compute = pawl.NewStep(name+"_compute", func(ctx context.Context, _ int) ([]byte, error) {
+		err := record(ctx)
+		var sum [sha256.Size]byte
+		for began := time.Now(); time.Since(began) < busyTime; {
+			sum = sha256.Sum256(sum[:])
+		}
+		return sum[:], err
+	})
+	code.batch, code.computation = newFanOut(name+"_batch", code.render), newFanOut(name+"_computation", code.compute)
+	code.payment = pawl.NewFunction(name+"_payment", func(c *pawl.Context, seconds int) (int, error) { return code.pay.Call(c, seconds) })
+	return code
+}
+
+// newFanOut declares a function that runs a step the given number of times in parallel.
+func newFanOut(name string, step *pawl.Step[int, []byte]) *pawl.Function[int, int] {
+	return pawl.NewFunction(name, func(c *pawl.Context, count int) (int, error) {
 		items := make([]int, count)
 		for i := range items {
 			items[i] = i
 		}
-		results, err := pawl.Each(c, items, 0, func(c *pawl.Context, item int) ([]byte, error) { return code.render.Call(c, item) })
+		results, err := pawl.Each(c, items, 0, func(c *pawl.Context, item int) ([]byte, error) { return step.Call(c, item) })
 		return len(results), err
 	})
-	code.payment = pawl.NewFunction(name+"_payment", func(c *pawl.Context, seconds int) (int, error) { return code.pay.Call(c, seconds) })
-	return code
 }
 
 // ServeTrial runs the dedicated worker of a worker fault until ctx ends. The worker uses the SDK's default settings and
@@ -67,6 +84,6 @@ func ServeTrial(ctx context.Context, name, ledgerFile string) error {
 	}
 	defer client.Close()
 	code, w := newTrialCode(name, ledger), pawl.NewWorker(client)
-	w.Add(code.batch, code.render, code.payment, code.pay)
+	w.Add(code.batch, code.render, code.computation, code.compute, code.payment, code.pay)
 	return w.Run(ctx)
 }
