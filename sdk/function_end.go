@@ -74,6 +74,7 @@ func (c *Context) conclude(body *replay.Future, fresh bool) *apiv1.AdvanceReport
 	if !m.Drain(body) || !m.Aware(body) {
 		return c.endCanceled()
 	}
+	m.CheckConsumedMessages()
 	m.DropAll()
 	return &apiv1.AdvanceReport{Then: &apiv1.AdvanceReport_Continue{Continue: &apiv1.ContinueFunction{
 		Input: input, Compensations: apiv1.ContinueFunction_Compensations(c.code.onContinue),

@@ -120,3 +120,35 @@ func TestUnreadMessageDelaysNoPollAndLetsNoTimerWin(t *testing.T) {
 	sendSignals(t, c, run, "xabcd")
 	same(t, outcome(sdktest.Wait(c, run)), "true 0 2 1")
 }
+
+func TestAbandonedWaitLeavesItsMessageToTheNextWait(t *testing.T) {
+	t.Parallel()
+	f := pawl.NewFunction("gives_up", func(c *pawl.Context, form string) (got []int, err error) {
+		kept := pawl.Receive[int](c, "a")
+		_, _, err = pawl.Race(c, func(*pawl.Context) (int, error) { return kept.Get() }, func(*pawl.Context) (int, error) { return 0, nil })
+		pawl.After(c, time.Hour).Must()
+		for round := range 6 {
+			waits := []*pawl.Future[int]{kept, pawl.Receive[int](c, "b")}
+			if form != "awaited again" || round != 3 {
+				waits[0] = pawl.Receive[int](c, "a")
+			}
+			if form == "awaited late" {
+				pawl.After(c, time.Minute).Must()
+			}
+			winner := pawl.Select(c, waits[0], waits[1])
+			if form == "polled" {
+				winner = slices.IndexFunc(waits, (*pawl.Future[int]).Ready)
+			}
+			got = append(got, waits[winner].Must())
+		}
+		return got, err
+	})
+	for _, c := range []*sdktest.Cluster{serve(t, f), sdktest.Serve(t, sdktest.Only(f), sdktest.WithoutReplay())} {
+		for _, form := range []string{"select", "polled", "awaited late", "awaited again"} {
+			run := sdktest.Begin(c, f, form)
+			sendSignals(t, c, run, "abbaab")
+			same(t, form+outcome(sdktest.Wait(c, run)), form+"[0 1 2 3 4 5]")
+			sdktest.AssertSame(t, sdktest.Record(c, run), pawl.ReplayOnly(f))
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"container/heap"
 	"slices"
+	"strings"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
@@ -165,6 +166,7 @@ func (m *Machine) reorder(r *record, entry uint32) {
 // orderMessages moves undelivered messages ahead of the newer ones that have overtaken them. It returns false if the
 // run must first obtain the immediate results of its new waits. All branches must be waiting.
 func (m *Machine) orderMessages() bool {
+	m.reopenResumedWaits()
 	m.holding, m.settledUpTo = false, m.takenUpTo
 	m.deferred = slices.DeleteFunc(m.deferred, func(f *Future) bool { return len(f.waiters) == 0 || f.orderRecord() == nil })
 	if len(m.inboxWaits) == 0 || !m.decidesOrder() || m.nextResult() == nil && len(m.deferred) == 0 {
@@ -184,6 +186,9 @@ func (m *Machine) orderMessages() bool {
 			continue
 		}
 		floor := m.highestSince(since)
+		if strings.HasSuffix(r.Ref, againSuffix) { // A replay has this record from the original call on.
+			floor = max(floor, f.minOrder)
+		}
 		i := slices.IndexFunc(rivals, func(x *record) bool {
 			return x.Arrival > r.Arrival && orderOf(x.deliveryEntry(), r.Arrival) >= floor
 		})

@@ -85,9 +85,7 @@ func (m *Machine) spawn(parent *branch, s *scope, body func() (any, error)) *Fut
 // Wait blocks the current branch until one of the futures has ended. It returns the index of the
 // future that ended first, whose result is then final.
 func (m *Machine) Wait(futures ...*Future) int {
-	for _, f := range futures {
-		f.lost = false
-	}
+	m.prepareWaits(futures)
 	for {
 		candidates := futures
 		if m.stopped(m.current) {
@@ -114,9 +112,10 @@ func (m *Machine) Wait(futures ...*Future) int {
 
 // Ready reports whether f has ended. If so, its result is final.
 func (m *Machine) Ready(f *Future) bool {
-	if f.polled, f.lost = true, f.ended == 0; f.ended > 0 {
+	if f.polledAt, f.lost = m.serial, f.ended == 0; f.ended > 0 {
 		m.read(f)
 	} else {
+		f.minOrder = m.highestSince(0)
 		m.noteAbandoned(f)
 	}
 	return f.ended > 0
@@ -390,6 +389,7 @@ func (m *Machine) exit(b *branch) {
 			m.unreadErrors[&b.future] = struct{}{}
 			m.noteFailure(&b.future)
 		}
+		m.trackConsumer(&b.future)
 		m.finish(&b.future)
 		if b.future.lost { // The branch has read the results of its calls, but its opener has not.
 			m.noteAbandoned(&b.future)

@@ -39,7 +39,6 @@ type Future struct {
 
 	byPlace  bool // the record has other arguments
 	lost     bool // the code has continued without this result, for example after a Select
-	polled   bool // the code has called Ready
 	seen     bool // the code has read the result
 	unwanted bool // Cancel was called, possibly after the future had ended
 
@@ -55,7 +54,10 @@ type Future struct {
 	replied bool // for a request wait: the request has been answered in this run
 
 	// These fields are for signal waits.
-	listed        bool    // it was added to lostWaits
+	listed        bool    // it is in lostWaits
+	gaveUp        bool    // a waiter has given up on it at least once
+	polledAt      uint64  // the machine's serial at the last call of Ready, or 0
+	minOrder      uint64  // the highest delivered order when the code last continued without this result
 	actedOn       bool    // the signal does not fit its type, and the code has made an effect since
 	reader        *branch // the first branch that saw the result
 	readerEffects int     // reader.effects at that time
@@ -156,7 +158,7 @@ func (m *Machine) reopen() bool {
 		return f.ended > 0 || f.record.dropped || f.record.Outcome != apiv1.RecordedCall_DROPPED
 	})
 	i := slices.IndexFunc(m.orphans, func(f *Future) bool {
-		return (len(f.waiters) > 0 || f.polled && WaitsForMessage(f.call.Kind)) && (f.canBeRepeated() || !m.mayLoseAgain(f))
+		return (len(f.waiters) > 0 || m.isPolled(f) && WaitsForMessage(f.call.Kind)) && (f.canBeRepeated() || !m.mayLoseAgain(f))
 	})
 	if i < 0 || m.draining {
 		return false
@@ -167,10 +169,15 @@ func (m *Machine) reopen() bool {
 		m.mismatch(fmt.Sprintf("the function waits for %s, but an earlier run dropped that call; restore the earlier code, or rerun from that call", f.record.Ref))
 		return true
 	}
+	m.callAgain(f)
+	return true
+}
+
+// callAgain replaces the dropped record of f with a new call.
+func (m *Machine) callAgain(f *Future) {
 	delete(m.trace, f.record.Ref)
 	m.queueCall(f, f.record.Ref+againSuffix)
 	m.trackWait(f)
-	return true
 }
 
 func (f *Future) canBeRepeated() bool { return !isEffect(f.call.Kind) && f.call.Kind != kindCallback }

@@ -120,3 +120,21 @@ func TestNewCodeCannotFailAtAPointThatWasPassed(t *testing.T) {
 		})
 	}
 }
+
+func TestStrictFunctionContinuesOnlyAfterReadingAConsumedMessage(t *testing.T) {
+	for reads, want := range map[bool]string{false: "stall: consumed the message s;", true: "return"} {
+		bubble(t, func(t *testing.T, e *execution) {
+			e.config.Strict = true
+			e.start(func() {
+				loser := e.Spawn(func() (any, error) { return e.Wait(e.signal("s")), nil })
+				e.Wait(loser, e.signal("go"))
+				if e.step("b", 0); reads {
+					e.Wait(loser)
+				}
+				e.CheckConsumedMessages()
+			})
+			e.complete("go", "s")
+			e.want(e.complete("b"), want)
+		})
+	}
+}

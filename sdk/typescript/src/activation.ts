@@ -224,7 +224,10 @@ export class Activation extends Machine {
     }
     if (ending.case === 'return' && this.entityState) ending = await this.commit(this.entityState, ending.value.output)
     if (ending.case === 'continue') {
+      this.lostSignals.checkContinue()
+      if (this.stopped) return ending
       this.signals.dropUnread()
+      this.signals.dropDiscarded()
       for (const record of journal.open.values()) this.drop(record)
     } else if (ending.case === 'return') {
       this.repeatedCalls.dropRepeatedLosers()

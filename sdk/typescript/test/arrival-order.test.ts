@@ -105,3 +105,45 @@ test('a then chain that wins a later race does not cause the loss of other signa
   work(t, { serve: [mixed], hooks: { ...productionHooks, keepMillis: 0 } })
   assert.deepEqual(await send(await mixed.start(), 'baaabb'), [0, 1, 2, 3, 4, 5])
 })
+
+async function giveUp(form: string): Promise<number[]> {
+  const receive = (name: string) => pawl.waitFor<number>(name, { timeout: '1 day' })
+  const [got, kept] = [[] as number[], receive('a')]
+  if (form.startsWith('all')) {
+    await Promise.all([kept, pawl.waitFor('c', { timeout: form === 'all, received' ? '30m' : 1 })]).catch(() => {})
+  } else {
+    await pawl.race(
+      () => kept,
+      () => pawl.sleep(1),
+    )
+  }
+  await pawl.sleep('1h')
+  while (got.length < 6) {
+    const [a, b] = [form === 'awaited again' && got.length === 3 ? kept : receive('a'), receive('b')]
+    if (form === 'awaited late') await pawl.sleep('1m')
+    got.push(
+      await (form === 'outer futures'
+        ? pawl.race(
+            () => a,
+            () => b,
+          )
+        : Promise.race([a, b])),
+    )
+  }
+  return got
+}
+
+for (const [mode, hooks] of Object.entries({ loaded: { ...productionHooks, keepMillis: 0 }, replayed: {} })) {
+  test(`an abandoned wait of a ${mode} function leaves its message to the next wait`, async (t) => {
+    const reader = pawl.fn(`gives_up_${mode}`, { strict: true }, giveUp)
+    work(t, { serve: [reader], hooks })
+    for (const form of ['outer futures', 'all, open', 'all, received', 'awaited late', 'awaited again']) {
+      await t.test(form, async () => {
+        const run = await reader.start(form)
+        assert.deepEqual(await send(run, 'abbaab'), [0, 1, 2, 3, 4, 5])
+        const replayed = await pawl.replay(await run.record(), { serve: [reader] })
+        replayed.assertSame()
+      })
+    }
+  })
+}

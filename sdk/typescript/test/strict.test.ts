@@ -143,3 +143,20 @@ test('invalid options name the allowed values', () => {
   assert.throws(() => a.options({ key: '' }), /non-empty string/)
   assert.throws(() => pawl.compensate(a.options({ key: 'x' }), 0), /cannot have the options key/)
 })
+
+test('a strict function continues only after reading a message that a loser has consumed', async () => {
+  for (const open of [() => pawl.waitFor('m').then(String), () => pawl.spawn(() => pawl.waitFor('m'))]) {
+    const body = (reads: boolean) => async () => {
+      const loser = open()
+      await Promise.race([loser, pawl.sleep(1)])
+      await b(0)
+      pawl.continueWith(reads ? await loser : 0)
+    }
+    const story = strictStory(body(false))
+    await story.replay()
+    await story.end(['sleep', {}])
+    assert.match(await story.end(['m', 1], ['b', 0]), /stall: .*consumed the message m;/)
+    await story.replay(body(true))
+    assert.equal(story.last.ending?.case, 'continue')
+  }
+})

@@ -9,7 +9,7 @@ from pawl._errors import Canceled
 from pawl._replay.batch import Batch
 from pawl._replay.branches import Body, Branch
 from pawl._replay.future import Future, enter, invoke, outcome, perform
-from pawl._replay.records import INBOX_WAITS, Promise
+from pawl._replay.records import Promise
 from pawl._replay.settling import stop_loser
 from pawl._targets import Target
 
@@ -161,8 +161,7 @@ def _mark_losers(alternatives: Iterable[Any]) -> None:
         if isinstance(future, Future) and not (promise := future._promise).lost:
             promise.lost = True
             future._machine.stop_awaiting(promise)
-            if promise.record is not None and promise.record.kind in INBOX_WAITS:
-                future._machine.lost_waits.append(promise)
+            future._machine.abandoned.add(future._machine, promise)
 
 
 def select(*futures: F) -> F:

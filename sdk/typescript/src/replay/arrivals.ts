@@ -54,13 +54,16 @@ export class Arrivals {
   trackWait(slot: Call): void {
     if (!usesInbox(slot.call.kind)) return
     this.used = true
-    if (slot.record.outcome !== Outcome.DROPPED) this.waits.set(slot, this.deliveries)
+    // A replay must not deliver the message of a reopened wait to its earlier waiters, so all deliveries count for it.
+    if (slot.record.outcome !== Outcome.DROPPED) this.waits.set(slot, slot.waitCount > 0 ? 0 : this.deliveries)
   }
 
   /** Resets a wait that was dropped, but that the code may await again. */
   withdraw(slot: Call): void {
     this.waits.delete(slot)
     slot.taken = false
+    const { arrival } = slot.record
+    if (arrival && arrival <= this.takenUpTo) this.takenUpTo = this.settledUpTo = arrival - 1
   }
 
   trackDelivery({ entry, deliverAt, arrival }: CallRecord): void {
@@ -166,7 +169,7 @@ export class Arrivals {
   }
 
   /** Reports whether the run may reorder results, because no recorded call depends on their order. */
-  private get decides(): boolean {
+  get decides(): boolean {
     return this.used && !this.offline && !this.closing && (this.caughtUp || this.machine.records.reachedLastKept)
   }
 

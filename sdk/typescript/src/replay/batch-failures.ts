@@ -30,12 +30,14 @@ export class BatchFailures {
   }
 
   /** Collects the errors that Promise.all discards. It must be called before the native method. */
-  watchAll(members: unknown[]): void {
+  watchAll(members: unknown[], onRejected: () => void): void {
     const outcomes: unknown[] = members.filter((member) => member instanceof Slot)
     let rejected = false
     const onError = (error: unknown) => {
-      if (!rejected) this.noteBatch(outcomes, error)
+      if (rejected) return
       rejected = true
+      this.noteBatch(outcomes, error)
+      onRejected()
     }
     // A handler on the combined promise would hide an unhandled cancellation from Rejections.
     for (const member of members) {

@@ -1,6 +1,7 @@
-import type { Call, Path } from './branch.js'
-import { inboxName } from './journal.js'
+import type { Branch, Call, Path } from './branch.js'
+import { holdsSignal, inboxName, usesInbox } from './journal.js'
 import type { Machine } from './machine.js'
+import { hasLost } from './races.js'
 import { onAwait } from './rejections.js'
 
 /**
@@ -12,6 +13,8 @@ export class LostSignals {
   private readonly losers = new WeakSet<Promise<unknown>>()
   /** The latest wait of each name whose signal has fulfilled a loser. */
   private readonly consumed = new Map<string, { slot: Call; promise: Promise<unknown> }>()
+  /** Losing branches that returned a value directly after reading a message. */
+  private branches: Branch[] = []
   private readonly waits: Call[] = []
   private lastRead: { slot: Call; path: Path } | undefined
 
@@ -37,6 +40,26 @@ export class LostSignals {
     const name = inboxName(slot.call)
     if (this.losers.has(promise)) this.consumed.set(name, { slot, promise })
     else if (this.consumed.get(name)?.slot === slot) this.consumed.delete(name) // The wait has won a later race.
+  }
+
+  noteBranchEnd(branch: Branch): void {
+    const { lastRead, value, failed } = branch
+    if (!this.machine.config.strict || failed || value === undefined || !lastRead) return
+    if (!usesInbox(lastRead.kind) || !holdsSignal(lastRead)) return
+    this.branches = [...this.branches.filter((other) => other.losses >= other.waitCount), branch]
+  }
+
+  /** Stalls a strict function that would lose the message of a race's loser if it continued. */
+  checkContinue(): void {
+    const chain = [...this.consumed.values()].find(
+      ({ slot, promise }) => usesInbox(slot.call.kind) && this.losers.has(promise),
+    )
+    const record = chain?.slot.record ?? this.branches.find(hasLost)?.lastRead
+    if (!record || !this.machine.config.strict) return
+    this.machine.stallOnAmbiguity(
+      'the strict function continues, but has not read the result of a branch, helper or then chain that consumed ' +
+        `the message ${record.ref}; await that result before continueWith, or use pawl.race`,
+    )
   }
 
   /** Returns the reason for a stall if a new wait has missed a signal. Waits that are already recorded never stall. */

@@ -281,6 +281,7 @@ export class Machine {
       slots = slots.map((slot) => this.retries.resolve(slot))
       const origin = this.branches.current()
       const waiter = { branch: currentBranch(), origin, path: this.path, slots, resolve, reject, selects }
+      for (const slot of slots) this.signals.prepareWait(slot)
       for (const slot of slots) noteWait(slot)
       const ended = slots.find((slot) => slot.ended > 0 && (selects || !this.arrivals.defers(slot)))
       // Canceled gets a turn of its own, so that the other code of this turn does not become aware of it.
@@ -379,6 +380,13 @@ export class Machine {
       action()
     })
     this.schedule()
+  }
+
+  /** Replaces the dropped record of a timer or a wait with a new call. */
+  callAgain(slot: Call): void {
+    this.trace?.delete(slot.record.ref)
+    this.add(slot, slot.record.ref + againSuffix)
+    this.signals.noteReopened(slot)
   }
 
   private inDroppedBranch(): boolean {
@@ -508,6 +516,7 @@ export class Machine {
   /** Ends a wait of a canceled branch. A cancellation of the execution does not interrupt its clean-up calls. */
   private unwind(waiter: Waiter): void {
     this.path.awareOf = this.cancellation.count
+    this.signals.noteInterrupted(waiter.slots)
     waiter.reject(new Dropped())
   }
 
@@ -527,6 +536,7 @@ export class Machine {
     }
     branch.owned.clear()
     this.finish(branch, failed, value)
+    this.lostSignals.noteBranchEnd(branch)
     this.schedule()
   }
 
@@ -605,6 +615,7 @@ export class Machine {
     while (this.head === this.runnable.length) {
       this.runnable = []
       this.head = 0
+      this.signals.abandonInterrupted()
       if (this.endUnwound() || this.settlement.proceed()) continue
       if (!this.waitsForCall) return false
       const timer = this.timers.check()
@@ -612,6 +623,7 @@ export class Machine {
       else if (timer > 0) this.watchdog = setTimeout(() => this.schedule(), timer)
       if (timer) return false
       if (this.stopped || this.paused) return false
+      this.signals.reopenResumed()
       this.arrivals.orderMessages()
       if (this.arrivals.holding) return false
       if (!(this.arrivals.resumeDeferred() || this.batchScheduler.proceed() || this.deliver() || this.reopen()))
@@ -679,8 +691,7 @@ export class Machine {
         this.stall(`the function waits for ${record.ref}, but an earlier run dropped that call; ${advice}`, 'mismatch')
         return true
       }
-      this.trace?.delete(record.ref)
-      this.add(slot, record.ref + againSuffix)
+      this.callAgain(slot)
       return true
     }
     return false

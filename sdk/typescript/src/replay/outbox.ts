@@ -67,7 +67,8 @@ export class Outbox {
   drop(record: CallRecord, before?: CallRecord): void {
     const { operations } = this
     const index = before?.unsent ? operations.findIndex((other) => other.record === before) : operations.length
-    operations.splice(index, 0, { type: 'drop', record })
+    const ownCall = operations.findIndex((other) => other.record === record)
+    operations.splice(Math.max(index, ownCall + 1), 0, { type: 'drop', record })
   }
 
   interrupt(record: CallRecord): void {

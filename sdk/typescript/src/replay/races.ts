@@ -41,7 +41,8 @@ function observeAll(method: (items: unknown) => Promise<unknown>, self: unknown,
   const machine = currentBranch()?.machine
   if (machine && Array.isArray(items)) {
     machine.branches.labelBatch(items)
-    machine.batchFailures.watchAll(items)
+    const unread = machine.signals.unreadAmong(items)
+    machine.batchFailures.watchAll(items, () => machine.signals.abandonAll(unread))
   }
   return method.call(self, items)
 }

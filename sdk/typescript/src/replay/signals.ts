@@ -1,10 +1,22 @@
 import { type BadSignal, messageOf } from '../errors.js'
-import { CallNote_Kind as Note, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
-import type { Call, Slot } from './branch.js'
+import { CallKind, CallNote_Kind as Note, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
+import { Call, type Slot } from './branch.js'
 import { holdsSignal, inboxName, usesInbox } from './journal.js'
 import type { Machine } from './machine.js'
-import { mayHaveLost } from './races.js'
+import { hasLost, mayHaveLost } from './races.js'
 import { againSuffix, isLoaded } from './records.js'
+
+/** A wait that was reopened this often is no longer released, because each reopening lengthens its reference name. */
+const maxReopenings = 8
+
+function isInboxWait(slot: unknown): slot is Call {
+  return slot instanceof Call && usesInbox(slot.call.kind)
+}
+
+function isReleasable({ record }: Call): boolean {
+  const active = !record.dropped && (record.outcome === Outcome.OPEN || holdsSignal(record))
+  return active && !record.ref.endsWith(againSuffix.repeat(maxReopenings))
+}
 
 /** Tracks the waits of a run, so that no signal or request is lost and a bad signal cannot block the function. */
 export class Signals {
@@ -12,6 +24,14 @@ export class Signals {
   private readonly unread = new Set<Call>()
   /** The newest wait of each name, until releaseLostWaits has handled it. */
   private readonly newest = new Map<string, Call>()
+  /** The serial of the newest wait of each name. */
+  private readonly serials = new Map<string, number>()
+  /** Waits whose signal only a rejected Promise.all has read. */
+  private readonly discarded = new Set<Call>()
+  /** Waits that a canceled branch has stopped awaiting. */
+  private readonly interrupted: Call[] = []
+  /** Dropped waits that the code has awaited again. */
+  private readonly resumed: Call[] = []
   private readonly bad = new WeakMap<BadSignal, Call>()
   /** Waits whose BadSignal was followed by an effect or a registration. */
   private readonly actedOn = new WeakSet<Slot>()
@@ -22,10 +42,12 @@ export class Signals {
     this.unread.add(slot)
     if (!usesInbox(slot.call.kind)) return
     this.machine.lostSignals.noteWait(slot)
+    this.serials.set(inboxName(slot.call), slot.serial)
     this.newest.set(inboxName(slot.call), slot)
   }
 
   delete(slot: Call): void {
+    this.discarded.delete(slot)
     if (!this.unread.delete(slot)) return
     if (this.newest.get(inboxName(slot.call)) === slot) this.newest.delete(inboxName(slot.call))
   }
@@ -40,23 +62,92 @@ export class Signals {
    * Promise.race would lose signals. If the code awaits the older wait later, the machine makes its call again.
    */
   releaseLostWaits(): void {
-    const { journal, records, outbox, orphans, arrivals } = this.machine
+    const { journal, records, arrivals } = this.machine
     if (this.newest.size === 0 || (journal.undelivered.length > 0 && !arrivals.holding) || !records.reachedEnd) return
-    for (const slot of [...this.unread].reverse()) {
-      const { record } = slot
-      const newer = this.newest.get(inboxName(record))
-      const holds = !record.dropped && (record.outcome === Outcome.OPEN || holdsSignal(record))
-      if (!holds || !newer?.waiters.length || mayHaveLost(newer) || record.ref.endsWith(againSuffix)) continue
-      if (!mayHaveLost(slot)) continue
-      // The signal must return to the inbox before the newer wait takes a later one.
-      outbox.drop(record, newer.record)
-      journal.remove(record)
-      arrivals.withdraw(slot)
-      record.outcome = Outcome.DROPPED
-      record.entry = slot.ended = 0
-      orphans.add(slot)
+    for (const slot of [...this.discarded, ...this.unread].reverse()) {
+      const newer = this.newest.get(inboxName(slot.record))
+      if (!isReleasable(slot) || !newer?.waiters.length || mayHaveLost(newer)) continue
+      if (slot.record.ref.endsWith(againSuffix) ? hasLost(slot) : mayHaveLost(slot)) this.release(slot, newer)
     }
     for (const [name, { waiters }] of this.newest) if (waiters.length > 0) this.newest.delete(name)
+  }
+
+  /** Returns the signals that a rejected Promise.all has discarded to the inbox. */
+  dropDiscarded(): void {
+    for (const { record } of this.discarded) this.machine.drop(record)
+  }
+
+  /** Returns the signal and request waits among items whose messages the code has not read. */
+  unreadAmong(items: unknown[]): Call[] {
+    return items.filter(isInboxWait).filter((slot) => this.unread.has(slot))
+  }
+
+  /** Notes that a Promise.all has rejected, so that it discards the results of its members. */
+  abandonAll(members: Call[]): void {
+    for (const slot of members) {
+      if (slot.failed) continue
+      if (this.unread.has(slot)) slot.losses++
+      else if (slot.call.kind === CallKind.SIGNAL && slot.waitCount === 1 && slot.losses === 0) {
+        slot.losses++
+        this.discarded.add(slot)
+      }
+    }
+  }
+
+  noteInterrupted(slots: Slot[]): void {
+    this.interrupted.push(...slots.filter(isInboxWait))
+  }
+
+  /** Marks the waits of canceled branches as lost. All code must be waiting, so that their native races have settled. */
+  abandonInterrupted(): void {
+    for (const slot of this.interrupted.splice(0)) if (slot.waiters.length === 0) slot.losses = slot.waitCount
+  }
+
+  /** Must be called before a wait for a slot is counted. */
+  prepareWait(slot: Slot): void {
+    if (!isInboxWait(slot) || slot.record.unsent) return
+    const superseded = slot.serial !== this.serials.get(inboxName(slot.call))
+    if (slot.waitCount === 0 && !superseded) this.transferMessage(slot)
+    else if (superseded && hasLost(slot) && slot.record.outcome === Outcome.DROPPED) this.resumed.push(slot)
+  }
+
+  /** Lets the released waits that the code awaits again compete with the undelivered messages. */
+  reopenResumed(): void {
+    const { machine } = this
+    if (this.resumed.length === 0 || !machine.arrivals.decides) return
+    for (const slot of this.resumed.splice(0).sort((a, b) => a.serial - b.serial)) {
+      if (machine.orphans.has(slot) && slot.waiters.length > 0 && !mayHaveLost(slot)) machine.callAgain(slot)
+    }
+  }
+
+  noteReopened(slot: Call): void {
+    if (usesInbox(slot.call.kind)) this.newest.set(inboxName(slot.call), slot)
+  }
+
+  /** Reopens a recorded wait that has missed a message because a lost wait holds it. */
+  private transferMessage(slot: Call): void {
+    const { machine } = this
+    if (!isReleasable(slot) || !machine.arrivals.decides || machine.cancellation.count > 0) return
+    const older = [...this.discarded, ...this.unread].filter(
+      (other) => other !== slot && isReleasable(other) && inboxName(other.call) === inboxName(slot.call),
+    )
+    const precedes = ({ record: { arrival } }: Call) => arrival && arrival < (slot.record.arrival || Infinity)
+    if (!older.some(precedes) || !older.every(hasLost)) return
+    for (const wait of [...older, slot]) this.release(wait, slot)
+    machine.callAgain(slot)
+  }
+
+  /** Drops a wait ahead of the call of a newer one. The code can still await the dropped wait. */
+  private release(slot: Call, newer: Call): void {
+    const { journal, outbox, orphans, arrivals } = this.machine
+    const { record } = slot
+    outbox.drop(record, newer.record)
+    journal.remove(record)
+    arrivals.withdraw(slot)
+    record.outcome = Outcome.DROPPED
+    record.entry = slot.ended = 0
+    if (this.discarded.delete(slot)) this.unread.add(slot)
+    orphans.add(slot)
   }
 
   /** Notes that the current path receives the error of a signal that does not fit its schema. */

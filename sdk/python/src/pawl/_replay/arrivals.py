@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from heapq import heapify, heappop
 from typing import TYPE_CHECKING
 
-from pawl._replay.records import CANCELLATION, Call, Promise, Record
+from pawl._replay.records import AGAIN, CANCELLATION, Call, Promise, Record
 from pawl.api.v1.function_pb2 import CallNote
 
 if TYPE_CHECKING:
@@ -46,7 +46,7 @@ class Arrivals:
         self.unreported = False  # A queued wait or rejection may receive a message immediately.
         self.reported = 0  # the highest entry after the last report
         self.holding = False  # A result is held back, so the function must run again before it is suspended.
-        self._waits: dict[Promise, int] = {}  # undelivered waits, with the number of deliveries before each
+        self.undelivered: dict[Promise, int] = {}  # inbox waits, with the number of deliveries before each
         self._contenders: dict[Promise, None] = {}  # messages and reordered results that no wait has returned
         self._deferred: dict[Promise, None] = {}  # These have ended, but their waiters resume in delivery order.
         self._peaks: list[tuple[int, tuple[int, int]]] = []  # deliveries with a higher order than all later ones
@@ -56,15 +56,22 @@ class Arrivals:
         self._settled_up_to = 0  # its value when all branches last waited, so that a race takes only one message
         self._closing = False
 
+    @property
+    def highest_order(self) -> tuple[int, int]:
+        """The highest order among the delivered results."""
+        return self._peaks[0][1] if self._peaks else (0, 0)
+
     def track_wait(self, promise: Promise, queued: bool) -> None:
-        self._waits[promise] = self._deliveries
+        self.undelivered[promise] = self._deliveries
         self.used = True
         self.unreported |= queued
 
     def withdraw(self, promise: Promise) -> None:
         """Resets a wait that was dropped, but that the code may await again."""
-        self._waits.pop(promise, None)
+        self.undelivered.pop(promise, None)
         promise.taken = False
+        if promise.record is not None and 0 < promise.record.arrival <= self._taken_up_to:
+            self._taken_up_to = self._settled_up_to = promise.record.arrival - 1
 
     def discard(self, task: Promise) -> None:
         """Notes that the code has canceled a finished task, which asyncio.wait had listed as pending."""
@@ -93,7 +100,7 @@ class Arrivals:
             self.take(promise)
         elif self.used and not promise.taken and (record := _source(promise)) and record.arrival:
             self._add_contender(promise)
-        self._waits.pop(promise, None)
+        self.undelivered.pop(promise, None)
         waiters, promise.waiters = promise.waiters, []
         for branch in waiters:
             branch.stop_waiting()
@@ -133,7 +140,7 @@ class Arrivals:
     def order_messages(self, machine: Machine) -> None:
         """Moves undelivered messages ahead of newer ones, or sets holding. All branches must be waiting."""
         self.holding, self._settled_up_to = False, self._taken_up_to
-        if not (self._waits and self._decides()):
+        if not (self.undelivered and self.decides()):
             return
         upcoming, results = _next_result(machine), machine.journal.results
         if upcoming is None and not self._awaited():
@@ -174,7 +181,7 @@ class Arrivals:
         self._closing = True
         self.resume_all()
 
-    def _decides(self) -> bool:
+    def decides(self) -> bool:
         """Reports whether the run may reorder results, because no recorded call depends on their order."""
         return not (self.offline or self._closing) and (self.newest is None or self.newest.future is not None)
 
@@ -192,7 +199,7 @@ class Arrivals:
         if not record.deliver_at:
             if not self._is_contested(record):
                 return False
-            if alone and not (machine.runnable or self._awaited() or any(wait.waiters for wait in self._waits)):
+            if alone and not (machine.runnable or self._awaited() or any(wait.waiters for wait in self.undelivered)):
                 return False
             self._reorder(machine, record, record.entry)
         self._add_contender(promise)
@@ -201,14 +208,14 @@ class Arrivals:
 
     def _is_contested(self, record: Record) -> bool:
         """Reports whether an older result may have to reach the code before this one."""
-        if not (self.used and self._decides()) or record.order_fixed or record.after_failure:
+        if not (self.used and self.decides()) or record.order_fixed or record.after_failure:
             return False
         older = (other for other in self._contending() if other < record)
         return self._may_overtake(record) or any(record.arrival or other.deliver_at for other in older)
 
     def _move_ahead(self, machine: Machine, rivals: list[Record]) -> bool:
         moved, newest = False, max(rival.arrival for rival in rivals)
-        for promise, since in self._waits.items():
+        for promise, since in self.undelivered.items():
             record = promise.record
             if record is None or not 0 < record.arrival < newest:
                 continue
@@ -216,6 +223,8 @@ class Arrivals:
                 continue
             # With a lower order, a replay would deliver the message earlier than this run.
             floor = next((order for delivery, order in self._peaks if delivery > since), (0, 0))
+            if promise.min_order and record.ref.endswith(AGAIN):  # A replay has this record from the original call on.
+                floor = max(floor, promise.min_order)
             for rival in rivals:
                 if rival.arrival > record.arrival and floor <= (rival.order[0], record.arrival) < record.order:
                     self._reorder(machine, record, rival.order[0])

@@ -49,6 +49,7 @@ class Branch:
         self.machine = machine
         self.promise = Promise(branch=self)
         self.owned: dict[Promise, None] = {}
+        self.last_awaited: Promise | None = None  # set if the latest wait was for a single signal or request
         self.awaited: tuple[Promise, ...] = ()
         self.started = False
         self.canceled = False
@@ -126,6 +127,7 @@ class Branch:
             self.scope.depend_on(source)
             source.lost &= not promise.opens_scope
         self.machine.unread_errors.pop(promise, None)
+        self.machine.abandoned.unread_branches.pop(promise, None)
 
     def receive(self, error: BaseException | None) -> None:
         """Notes that the code of this branch gets an exception."""

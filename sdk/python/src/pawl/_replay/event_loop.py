@@ -81,6 +81,10 @@ class TaskBranch(Branch):
         """Notes that a future wakes the task. Through a queue, an event or a lock, it depends on another branch."""
         if future is not self._parked:
             self.receive(getattr(future, "_exception", None))
+            if getattr(future, "_exception", None) is not None:
+                for child in getattr(future, "_children", ()):  # The future is that of a gather.
+                    if isinstance(child, _Task) and child.only_feeds_gather:
+                        child.abandon_wait()
             if (waker := current_branch.get()) is not None:
                 self.scope.depend_on(waker.scope)
 
@@ -94,6 +98,8 @@ class _Task(asyncio.Task[Any]):
 
     branch: TaskBranch
     deferred = False  # asyncio.wait may have listed the task as pending although it had finished.
+    wrapped: Promise | None = None  # the promise of the pawl.Future that asyncio has wrapped in this task
+    only_feeds_gather = False  # gather has created the task for a call or a future, so it runs no application code.
 
     def __await__(self) -> Generator[Any, None, Any]:
         try:
@@ -106,6 +112,7 @@ class _Task(asyncio.Task[Any]):
 
     def _note_read(self) -> None:
         if self.done() and (reader := current_branch.get()) is not None:
+            self.branch.promise.reads += 1
             reader.read(self.branch.promise)
             reader.machine.arrivals.take(self.branch.promise)
 
@@ -150,12 +157,29 @@ class _Task(asyncio.Task[Any]):
         gently = branch.in_failing_group or branch.shields > caller.shields
         return (gently and wind_down(branch)) or super().cancel(msg)
 
+    def abandon_wait(self) -> None:
+        """Leaves the message of the task unread, because its gather has failed and discards all results."""
+        self.only_feeds_gather, promise = False, self.branch.last_awaited
+        if promise is None or promise.call is None or self.cancelled():
+            return
+        if not self.done():
+            self.branch.stop_waiting()
+        elif super().exception() is None and not promise.call.replies_on_read:
+            promise.reads -= 1
+        self.branch.machine.abandoned.add(self.branch.machine, promise)
+
     def end_branch(self) -> None:
-        self.branch.promise.error = None if self.cancelled() else super().exception()
+        branch, machine = self.branch, self.branch.machine
+        branch.promise.error = None if self.cancelled() else super().exception()
         if self.cancelled():
-            for promise in list(self.branch.owned):
-                self.branch.machine.abandon_callback(self.branch, promise)
-        self.branch.machine.exit(self.branch)
+            for promise in list(branch.owned):
+                machine.abandon_callback(branch, promise)
+                machine.abandoned.add(machine, promise)
+            if self.wrapped is not None:  # The task may have been canceled before it began to wait.
+                machine.abandoned.add(machine, self.wrapped)
+        elif branch.promise.error is None:
+            machine.abandoned.track_result(branch.promise, super().result())
+        machine.exit(branch)
 
     def remove_done_callback(self, callback: Any, /) -> int:
         self.branch.promise.lost |= not self.done()  # asyncio.wait has returned without this task.
@@ -169,6 +193,15 @@ class _Task(asyncio.Task[Any]):
 def _receive(error: BaseException | None) -> None:
     if (branch := current_branch.get()) is not None:
         branch.receive(error)
+
+
+def _wrapped_promise(coro: Any) -> Promise | None:
+    """Returns the promise of a pawl.Future if the coroutine is its wrapper from asyncio.ensure_future."""
+    if getattr(coro, "__name__", "") != "_wrap_awaitable":
+        return None
+    frame = getattr(coro, "cr_frame", None) or coro.gi_frame
+    promise = getattr(frame.f_locals.get("awaitable"), "_promise", None)
+    return promise if isinstance(promise, Promise) else None
 
 
 def _called_from(*prefixes: str) -> bool:
@@ -371,7 +404,9 @@ class EventLoop(_Base):  # type: ignore[misc]
         branch.task = task = _Task(coro, loop=self, name=name, context=context)
         task.branch = branch
         task.add_done_callback(_Task.end_branch)
-        frame = _combinator()
+        frame, task.wrapped = _combinator(), _wrapped_promise(coro)
+        if frame is not None and frame.f_code is _GATHER:
+            task.only_feeds_gather = task.wrapped is not None or hasattr(coro, "is_pawl_call")
         shielded = frame is not None and frame.f_code is _SHIELD
         self.machine.attach(parent, branch, self._item(parent, frame) if parent and frame and not shielded else None)
         branch.shields += shielded

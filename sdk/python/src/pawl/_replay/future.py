@@ -29,6 +29,8 @@ def enter(operation: str) -> Branch:
 class _Awaited(Coroutine[Any, Any, Any]):
     """A call in an async def function. A missing await would skip the call, so it stalls the function."""
 
+    is_pawl_call = True
+
     def __init__(self, branch: Branch, name: str, coroutine: Coroutine[Any, Any, Any]) -> None:
         self._machine, self._name, self._coroutine, self._used = branch.machine, name, coroutine, False
         self._errors = self._machine.errors
@@ -139,6 +141,7 @@ class Future(Generic[T_co]):
         if self._promise.ended:
             self._machine.mark_read(branch, self._promise)
         else:
+            self._machine.abandoned.track_poll(self._machine, self._promise)
             self._machine.stop_awaiting(self._promise)
         return self._promise.ended > 0
 

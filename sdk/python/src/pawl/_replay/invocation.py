@@ -186,6 +186,8 @@ class Invocation:
             await settle(branch)
             return Ending("canceled")
         if continues:
+            machine.abandoned.before_continue(machine)
+            machine.enter(branch)
             machine.drop_all()
         return ending
 

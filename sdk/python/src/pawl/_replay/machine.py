@@ -9,6 +9,7 @@ from heapq import heappop, heappush
 from typing import NoReturn
 
 from pawl._errors import CallError, Canceled
+from pawl._replay.abandoned import AbandonedWaits
 from pawl._replay.arrivals import Arrivals
 from pawl._replay.batch import Schedule
 from pawl._replay.branches import Body, Branch, InlineBranch, Runnable, ThreadBranch
@@ -67,10 +68,10 @@ class Machine:
         "_delivered",
         "_evictions",
         "_loop",
-        "_orphans",
         "_repeating",
         "_replaying",
         "_serial",
+        "abandoned",
         "arrivals",
         "branches",
         "cancellations",
@@ -86,10 +87,10 @@ class Machine:
         "horizon",
         "input",
         "journal",
-        "lost_waits",
         "matcher",
         "mismatch",
         "on_idle",
+        "orphans",
         "outbox",
         "pinned",
         "replay_again",
@@ -146,7 +147,7 @@ class Machine:
         self.clock = 0.0  # the seconds that have passed on timers
         self.delivered_id = 0  # the highest id of a delivered result
         self.unread: dict[Record, Promise] = {}  # effects that have ended, and whose result no code has read
-        self.lost_waits: list[Promise] = []  # signal waits that have lost a select
+        self.abandoned = AbandonedWaits()
         self.horizon = 0  # the highest entry that the last run could deliver
         self.turns = 0  # counts waits, so that the driver can detect a blocked branch
         self.thread = 0  # the only thread that may make calls
@@ -156,7 +157,7 @@ class Machine:
         self.runnable: deque[Runnable] = deque()
         self._loop = EventLoop(self) if asynchronous else None
         self.branches: dict[Branch, None] = {}  # those that have not ended, oldest first
-        self._orphans: list[Promise] = []  # calls whose record was dropped by an earlier run
+        self.orphans: list[Promise] = []  # calls whose record was dropped by an earlier run
         self._delivered: Promise | None = None  # the effect whose result the running code reacts to
         self._repeats = Repeats()
         self._ambiguous = False  # The fault is a strict rule, so the calls before it are valid.
@@ -292,8 +293,10 @@ class Machine:
         self._adopt(branch, promise)
         if instant:
             self._finish(promise)
-        elif call.kind in INBOX_WAITS and promise.record is not None and promise.record.outcome != DROPPED:
-            self.arrivals.track_wait(promise, call.queued)
+        elif call.kind in INBOX_WAITS and promise.record is not None:
+            self.abandoned.newest[call.kind, call.name] = promise.serial
+            if promise.record.outcome != DROPPED:
+                self.arrivals.track_wait(promise, call.queued)
             if reason := self.arrivals.skipped_message(call):
                 self.abort(branch, reason)
         elif error is not None and call.kind in EFFECTS:
@@ -323,7 +326,7 @@ class Machine:
             self._make_new(promise, call, last_effect)
             return promise
         if (revoked := record.future) is not None and revoked.call is not None:
-            self._orphans = [orphan for orphan in self._orphans if orphan is not revoked]
+            self.orphans = [orphan for orphan in self.orphans if orphan is not revoked]
             self._make_new(revoked, revoked.call)
         elif record.entry:
             heappush(self.journal.results, (record.deliver_at or record.entry, record))
@@ -331,7 +334,7 @@ class Machine:
         if record.held:  # Like a new call, the note is sent only if the run passes verification.
             self.outbox.append(CallNote(ref=record.ref, kind=CallNote.REACHED))
         if record.outcome == DROPPED:
-            self._orphans.append(promise)
+            self.orphans.append(promise)
         if self.trace is not None:
             self.trace[record.ref] = call.digest
         return promise
@@ -358,19 +361,28 @@ class Machine:
 
     async def wait(self, branch: Branch, *promises: Promise) -> Promise:
         """Waits until one of the promises has ended, and returns the one that ended first. Its result is then final."""
-        while True:
-            if (winner := self.arrivals.first_ready(self, promises)) is not None:
-                if not winner.dropped:
-                    branch.promise.last_read = winner.record or winner.last_read or branch.promise.last_read
-                self.mark_read(branch, winner)
-                return winner
-            branch.awaited = promises
+        if self.abandoned.newest:  # Most functions never wait for a message.
+            self.abandoned.before_wait(self, promises)
+            branch.last_awaited = promises[0] if len(promises) == 1 and promises[0].reads_inbox else None
+        winner = None
+        try:
+            while (winner := self.arrivals.first_ready(self, promises)) is None:
+                branch.awaited = promises
+                for promise in promises:
+                    promise.waiters.append(branch)
+                await self._park(branch)
+        finally:
             for promise in promises:
-                promise.waiters.append(branch)
-            await self._park(branch)
+                if promise is not winner:
+                    self.abandoned.add(self, promise)
+        if not winner.dropped:
+            branch.promise.last_read = winner.record or winner.last_read or branch.promise.last_read
+        self.mark_read(branch, winner)
+        return winner
 
     def mark_read(self, branch: Branch, promise: Promise) -> None:
         """Makes the result of an ended promise final. Only an unread message still has an owner at this point."""
+        promise.reads += 1
         if promise.scope is not None:
             branch.scope.depend_on(promise.scope)
         if promise.owner is not None:
@@ -425,6 +437,7 @@ class Machine:
             self.skipped_work.add(error)
         self.unhandled_cancellation |= isinstance(error, Canceled)
         self._end_scope(branch, error)
+        self.abandoned.track_result(branch.promise, branch.promise.value)
         heir = branch.promise.owner
         for promise in branch.owned:
             promise.owner, promise.lost = heir, promise.lost or branch.promise.lost
@@ -606,8 +619,7 @@ class Machine:
                     return None
             elif not self._proceed() and self._verify():
                 self._replaying, self.arrivals.newest = False, None
-                if self.lost_waits:
-                    self._release_lost_waits()
+                self.abandoned.release(self)
                 if self.journal.open or self.journal.results or self.arrivals.holding:
                     return None
                 self.stall("deadlock: all branches wait for each other, and no call is open")
@@ -615,12 +627,15 @@ class Machine:
 
     def _proceed(self) -> bool:
         """Makes progress while all branches wait, and reports whether that was possible."""
+        if self.orphans and self.arrivals.decides():  # A reopened wait must compete with the undelivered messages.
+            for promise in self.abandoned.wanted_again():
+                self.call_again(promise)
         self.arrivals.order_messages(self)
         if self.arrivals.holding:
             return False
         if self.arrivals.resume_deferred(self) or self._deliver():
             return True
-        return (bool(self._orphans) and self._reopen()) or self._cancel_main()
+        return (bool(self.orphans) and self._reopen()) or self._cancel_main()
 
     def _verify(self, returns: bool = False) -> bool:
         try:
@@ -641,25 +656,6 @@ class Machine:
         if self.forced or not (unaware and isinstance(main, TaskBranch) and main.throw(error)):
             self.end(Ending("canceled"))
         return True
-
-    def _release_lost_waits(self) -> None:
-        """Drops a wait that has lost a select if it would take the signal of a newer wait. It can be awaited again."""
-        for call in [item for item in self.outbox if isinstance(item, Call) and item.kind in INBOX_WAITS]:
-            newer = self.journal.open.get(call.ref)
-            if newer is None or newer.future is None or not newer.future.waiters:
-                continue
-            self.lost_waits = [p for p in self.lost_waits if p.owner and p.record and p.record.outcome != DROPPED]
-            for promise in self.lost_waits:
-                old = promise.record
-                if old is None or (old.kind, old.name) != (call.kind, call.name):
-                    continue
-                if not promise.waiters and promise.serial < newer.future.serial:
-                    old.dropped = True
-                    self.arrivals.withdraw(promise)
-                    self.journal.open.pop(old.ref, None)
-                    self.outbox.insert(self.outbox.index(call), old)
-                    promise.record, promise.ended = Record(old.ref, old.kind, old.name, outcome=DROPPED), 0
-                    self._orphans.append(promise)
 
     def _next_to_unload(self) -> Runnable | None:
         while self.branches and self._evictions < _MAX_EVICTIONS and not (self._evictions and self.runnable):
@@ -744,11 +740,10 @@ class Machine:
 
     def _reopen(self) -> bool:
         """Handles a branch that waits for a call which an earlier run has dropped, and reports whether there is one."""
-        self._orphans = [promise for promise in self._orphans if not promise.ended]
-        promise = next((p for p in self._orphans if (p.waiters or p.callback) and not self._may_lose_again(p)), None)
+        self.orphans = [promise for promise in self.orphans if not promise.ended]
+        promise = next((p for p in self.orphans if (p.waiters or p.callback) and not self._may_lose_again(p)), None)
         if promise is None or promise.call is None or promise.record is None:
             return False
-        self._orphans.remove(promise)
         call, ref = promise.call, promise.record.ref
         if call.kind in EFFECTS or call.kind == CALLBACK:  # An effect may have happened, and a dropped URL is invalid.
             self.stall(
@@ -757,6 +752,14 @@ class Machine:
                 mismatch=True,
             )
             return True
+        self.call_again(promise)
+        return True
+
+    def call_again(self, promise: Promise) -> None:
+        """Replaces the dropped record of a sleep or an inbox wait with a new call."""
+        assert promise.call is not None and promise.record is not None
+        self.orphans.remove(promise)
+        call, ref = promise.call, promise.record.ref
         call.ref = ref + AGAIN
         call.interrupted = any(b.cancellations_seen < self.cancellations and not b.shields for b in promise.waiters)
         if self.trace is not None:
@@ -765,7 +768,6 @@ class Machine:
         promise.record.future = promise
         if call.kind in INBOX_WAITS:
             self.arrivals.track_wait(promise, queued=True)
-        return True
 
 
 def _ignore() -> None:

@@ -227,8 +227,11 @@ class Promise:
         "error",
         "last_read",
         "lost",
+        "min_order",
         "opens_scope",
         "owner",
+        "polled_after",
+        "reads",
         "record",
         "scope",
         "serial",
@@ -249,11 +252,19 @@ class Promise:
         self.lost = False  # The code has waited for several promises, and another one ended first.
         self.taken = False  # A wait has returned this promise; see Arrivals.
         self.last_read: Record | None = None  # for a branch: the result that it has read last
+        self.reads = 0  # the number of times that the code has obtained the result, or has seen that it is ready
+        # For an inbox wait: the highest delivered order when the code last continued without its result.
+        self.min_order: tuple[int, int] | None = None
+        self.polled_after = 0  # for an inbox wait: the serial of the newest wait for its name at the last poll
         self.serial = 0  # the order of creation
         self.ended = 0  # the order of ending; 0 while the promise is open
         self.owner: Branch | None = None  # cancels the promise when it is canceled; None once the result is final
         self.waiters: list[Branch] = []
         self.callback: Callable[[], object] | None = None
+
+    @property
+    def reads_inbox(self) -> bool:
+        return self.record is not None and self.record.kind in INBOX_WAITS
 
     def disown(self) -> None:
         if self.owner is not None:
