@@ -79,7 +79,7 @@ export class EntityState {
   /** Returns the fields of ReturnFunction that commit the state together with an output. */
   async commit(
     output: string,
-    warn: (message: string) => void,
+    warn: (message: string) => void = console.warn,
   ): Promise<{ entityState?: string; deleteEntity?: boolean }> {
     if (this.deleted) return { deleteEntity: true }
     this.reportDeletedDefaults(warn)
