@@ -90,6 +90,7 @@ func (m *Machine) Call(call *apiv1.NewCall, options *Options) *Future {
 		m.linkKey(f)
 	}
 	m.checkIntent(f)
+	m.checkSkippedMessage(f)
 	m.noteUndeclared(f)
 	m.trackWait(f)
 	if readsInbox(call.Kind) && m.newestWait[f.key()] != nil {

@@ -161,6 +161,16 @@ func (m *Machine) trackConsumer(f *Future) {
 	}
 }
 
+// checkSkippedMessage stalls a strict function whose new wait would skip the message of a losing branch.
+func (m *Machine) checkSkippedMessage(wait *Future) {
+	for _, f := range m.consumers {
+		if r := f.lastRead; f.lost && !f.seen && wait.record.unsent && r.Kind == wait.call.Kind && r.Name == wait.call.Name {
+			m.abort(Ambiguous, "the strict function waits for "+r.Name+" again, but a branch that lost a Select has consumed the message "+
+				r.Ref+"; pass that branch to the next Select, call Get on it first, or use Race")
+		}
+	}
+}
+
 // CheckConsumedMessages stalls a strict function that would lose the message of a losing branch if it continued.
 func (m *Machine) CheckConsumedMessages() {
 	for _, f := range m.consumers {

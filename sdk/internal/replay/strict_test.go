@@ -138,3 +138,21 @@ func TestStrictFunctionContinuesOnlyAfterReadingAConsumedMessage(t *testing.T) {
 		})
 	}
 }
+
+func TestStrictFunctionWaitsAgainOnlyAfterReadingAConsumedMessage(t *testing.T) {
+	for reads, want := range map[bool]string{false: "stall: waits for s again", true: "s__2"} {
+		bubble(t, func(t *testing.T, e *execution) {
+			e.config.Strict = true
+			e.start(func() {
+				loser := e.Spawn(func() (any, error) { return e.Wait(e.signal("s")), nil })
+				e.Wait(loser, e.signal("go"))
+				if e.step("b", 0); reads {
+					e.Wait(loser)
+				}
+				e.Wait(e.signal("s"))
+			})
+			e.complete("go", "s")
+			e.want(e.complete("b"), want)
+		})
+	}
+}

@@ -167,3 +167,22 @@ def test_canceling_a_task_that_has_its_message_stalls_instead_of_losing_it():
 
     with pytest.raises(SandboxError, match="waits for a again"), Sandbox(cancels_tasks) as sandbox:
         send(sandbox, sandbox.start(cancels_tasks), "ba").result()
+
+
+@pytest.mark.parametrize("form", ["cancel", "abandon", "spawn"])
+def test_a_strict_function_stalls_if_a_loser_consumes_its_message_during_the_handler(form):
+    @pawl.function(strict=True)
+    async def cancels_late() -> None:
+        await asyncio.sleep(3600)
+        while True:
+            if form == "spawn":
+                await pawl.aio.select(*(pawl.spawn(pawl.aio.wait_for, name) for name in "ab"))
+            else:
+                tasks = [asyncio.create_task(pawl.aio.wait_for(name)) for name in "ab"]
+                _, (pending,) = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+            await asyncio.sleep(60)
+            if form == "cancel":
+                pending.cancel()
+
+    with pytest.raises(SandboxError, match="waits for b again"), Sandbox(cancels_late) as sandbox:
+        send(sandbox, sandbox.start(cancels_late), "ab").result()

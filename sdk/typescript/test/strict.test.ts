@@ -160,3 +160,18 @@ test('a strict function continues only after reading a message that a loser has 
     assert.equal(story.last.ending?.case, 'continue')
   }
 })
+
+test('a strict function waits again only after reading a message that a losing branch has consumed', async () => {
+  const body = (reads: boolean) => async () => {
+    const loser = pawl.spawn(() => pawl.waitFor('m'))
+    await Promise.race([loser, pawl.sleep(1)])
+    await b(0)
+    if (reads) await loser
+    await pawl.waitFor('m')
+  }
+  const story = strictStory(body(false))
+  await story.replay()
+  await story.end(['sleep', {}])
+  assert.match(await story.end(['m', 1], ['b', 0]), /stall: .*has consumed m;/)
+  assert.match(await story.replay(body(true)), /m__2/)
+})

@@ -65,6 +65,15 @@ export class LostSignals {
   /** Returns the reason for a stall if a new wait has missed a signal. Waits that are already recorded never stall. */
   check(): string | undefined {
     for (const { call, record, serial } of this.waits.splice(0)) {
+      const skipped = this.branches.find(
+        (branch) => hasLost(branch) && branch.lastRead?.kind === call.kind && branch.lastRead.name === call.name,
+      )?.lastRead
+      if (skipped && record.unsent) {
+        return (
+          `the strict function waits for the ${inboxName(call)} again, but a branch that lost an earlier wait has ` +
+          `consumed ${skipped.ref}; pass that branch to the next wait, await it first, or use pawl.race`
+        )
+      }
       const lost = this.consumed.get(inboxName(call))
       if (!lost || serial <= lost.slot.serial) continue
       this.consumed.delete(inboxName(call))

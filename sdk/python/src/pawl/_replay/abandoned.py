@@ -48,10 +48,12 @@ class AbandonedWaits:
             promise.min_order = machine.arrivals.highest_order
             self._waits[promise] = None
 
-    def track_result(self, branch: Promise, value: object) -> None:
+    def track_result(self, machine: Machine, branch: Promise, value: object) -> None:
         record = branch.last_read
         if value is not None and record and record.kind in INBOX_WAITS and record.outcome == COMPLETED:
             self.unread_branches[branch] = record
+            if machine.strict and branch.lost:
+                machine.arrivals.discard(branch)
 
     def before_continue(self, machine: Machine) -> None:
         """Returns unread messages to the inbox. A strict function stalls if a losing branch has consumed one."""

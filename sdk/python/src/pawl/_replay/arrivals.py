@@ -74,18 +74,18 @@ class Arrivals:
             self._taken_up_to = self._settled_up_to = promise.record.arrival - 1
 
     def discard(self, task: Promise) -> None:
-        """Notes that the code has canceled a finished task, which asyncio.wait had listed as pending."""
-        if not task.taken and (record := _source(task)) and record.arrival:
+        """Notes that a task or a branch has consumed a message although the code had stopped waiting for it."""
+        if not task.taken and (record := task.last_read) and record.arrival:
             self._discarded[record.kind, record.name] = task
 
     def skipped_message(self, call: Call) -> str:
         """Returns the reason for a stall if a new wait would skip the message of a discarded task."""
         task = self._discarded.pop((call.kind, call.name), None)
-        if task is None or task.taken or not call.queued:
+        if task is None or task.taken or task.waiters or task.callback or not (call.queued and _source(task)):
             return ""
         return (
-            f"the function waits for {call.name} again, but has canceled a task that had already received that "
-            "message; pass the pending tasks to the next asyncio.wait, or read the result of each task that is done()"
+            f"the function waits for {call.name} again, but a task or branch that lost an earlier wait has consumed "
+            "such a message; pass the pending ones to the next wait, or first read the result of each that is done()"
         )
 
     def track_delivery(self, record: Record) -> None:

@@ -178,7 +178,7 @@ class _Task(asyncio.Task[Any]):
             if self.wrapped is not None:  # The task may have been canceled before it began to wait.
                 machine.abandoned.add(machine, self.wrapped)
         elif branch.promise.error is None:
-            machine.abandoned.track_result(branch.promise, super().result())
+            machine.abandoned.track_result(machine, branch.promise, super().result())
         machine.exit(branch)
 
     def remove_done_callback(self, callback: Any, /) -> int:

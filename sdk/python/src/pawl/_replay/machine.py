@@ -437,7 +437,7 @@ class Machine:
             self.skipped_work.add(error)
         self.unhandled_cancellation |= isinstance(error, Canceled)
         self._end_scope(branch, error)
-        self.abandoned.track_result(branch.promise, branch.promise.value)
+        self.abandoned.track_result(self, branch.promise, branch.promise.value)
         heir = branch.promise.owner
         for promise in branch.owned:
             promise.owner, promise.lost = heir, promise.lost or branch.promise.lost
