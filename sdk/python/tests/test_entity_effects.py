@@ -37,7 +37,7 @@ def till_receipt() -> None:
 
 @pawl.entity(strict=True)
 @dataclass
-class Till:
+class Purse:
     cents: int = 100
 
     def add(self, cents: int) -> int:
@@ -51,18 +51,18 @@ class Till:
 
     def transfer(self, fails: bool) -> None:
         self.cents -= 30
-        pawl.ref(Till, "target").add.detach(30)
+        pawl.ref(Purse, "target").add.detach(30)
         till_receipt()
         if fails:
             raise pawl.Terminal("declined")
 
     def tick(self) -> None:
-        pawl.ref(Till, pawl.entity_key()).tick.options(key="tick", delay=60).detach()
+        pawl.ref(Purse, pawl.entity_key()).tick.options(key="tick", delay=60).detach()
 
 
 @pawl.function(strict=True)
 def impatient_payer() -> int:
-    till = pawl.ref(Till, "race")
+    till = pawl.ref(Purse, "race")
     pawl.race(lambda: till.pay(), await_payout)
     release_payout()
     return int(till.add(0))
@@ -71,7 +71,7 @@ def impatient_payer() -> int:
 @pawl.function(strict=True)
 def failing_transfer() -> list[str]:
     try:
-        pawl.ref(Till, "source").transfer(True)
+        pawl.ref(Purse, "source").transfer(True)
     except pawl.StepFailed as error:
         return [f"{effect.name} {effect.outcome}" for effect in error.remaining_effects]
     return []
@@ -82,7 +82,7 @@ def test_a_method_finishes_after_it_has_lost_a_race():
 
 
 def test_a_failed_method_lists_its_step_and_sends_nothing():
-    source, target = pawl.ref(Till, "source"), pawl.ref(Till, "target")
+    source, target = pawl.ref(Purse, "source"), pawl.ref(Purse, "target")
     assert failing_transfer.run() == ["till_receipt COMPLETED"]
     assert "(remaining effects: till_receipt)" in str(failure_of(source.transfer.run, True))
     source.transfer.run(False)
@@ -91,4 +91,4 @@ def test_a_failed_method_lists_its_step_and_sends_nothing():
 
 def test_a_timer_with_a_constant_key_stalls():
     with pytest.raises(SandboxError, match="include a counter"):
-        pawl.ref(Till, "timer").tick.options(key="tick").run()
+        pawl.ref(Purse, "timer").tick.options(key="tick").run()
