@@ -376,6 +376,7 @@ function timestamp(time: Date): NonNullable<NewCall['until']> {
 }
 
 function checkBody<T>(caller: string, body: () => T): () => T {
+  if (Array.isArray(body)) throw new TypeError(`${caller} needs functions as separate arguments, not an array`)
   if (typeof body !== 'function') throw new TypeError(`${caller} needs functions, such as () => pawl.sleep('1m')`)
   return body
 }
