@@ -65,7 +65,7 @@ test('the tests of the quick start and the examples pass with node:test', async 
   assert.equal(files.length, 8)
   // One process runs all files, which is faster than one for each.
   const imports = files.map((file) => `await import('./dist/${file}')`).join('\n')
-  assert.match(await node('--test-reporter=tap', '--input-type=module', '-e', imports), /# pass 11\n# fail 0/)
+  assert.match(await node('--test-reporter=tap', '--input-type=module', '-e', imports), /# pass 12\n# fail 0/)
 })
 
 test('the kit works with Vitest', async () => {

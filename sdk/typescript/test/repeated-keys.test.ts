@@ -9,8 +9,7 @@ import { recorder } from './support.js'
 const strictEcho = pawl.fn('strict_echo', { strict: true }, (n: number) => n)
 const lenientEcho = pawl.fn('lenient_echo', { input: z.number() }, (n) => n)
 const keyed = { key: 'k', ifExists: 'return-existing' } as const
-const logger = recorder()
-const kit = await testKit(undefined, { logger })
+const kit = await testKit(undefined, { logger: recorder() })
 after(() => kit.close())
 
 test('a strict function refuses another input before it has run', async () => {
@@ -23,7 +22,7 @@ test('a strict function refuses another input before it has run', async () => {
 test('a rejected input leaves its key unused, and an ignored one is logged', async (t) => {
   await kit.run(lenientEcho, 0)
   await assert.rejects(kit.client.run('lenient_echo', { result: 'one' }, keyed), /input/)
-  const warn = t.mock.method(logger, 'warn', () => undefined)
+  const warn = t.mock.method(console, 'warn', () => undefined)
   assert.equal(await kit.client.run(lenientEcho, 1, keyed), 1)
   assert.equal(await kit.client.run(lenientEcho, 2, keyed), 1)
   assert.match(String(warn.mock.calls[0]?.arguments[0]), /the input was ignored/)
