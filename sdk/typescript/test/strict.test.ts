@@ -175,3 +175,17 @@ test('a strict function waits again only after reading a message that a losing b
   assert.match(await story.end(['m', 1], ['b', 0]), /stall: .*has consumed m;/)
   assert.match(await story.replay(body(true)), /m__2/)
 })
+
+test('a wait beside an unrelated race does not depend on the timer that lost it', async () => {
+  const racer = async () => {
+    await Promise.race([b(0).then(String), pawl.sleep('1h').then(String)])
+    return await pawl.waitFor('m')
+  }
+  const story = strictStory(() => Promise.all([pawl.waitFor('m').then(String), racer()]))
+  await story.replay()
+  await story.end(['b', 0])
+  await story.run() // The new wait follows the drop in a separate report.
+  assert.match(await story.end(['m__2', 1]), /m__again/)
+  await story.end(['m__again', 2])
+  assert.equal(story.last.ending?.case, 'return')
+})

@@ -29,7 +29,7 @@ import { LostSignals } from './lost-signals.js'
 import { Matcher } from './matcher.js'
 import { Outbox } from './outbox.js'
 import { PossibleRepeats } from './possible-repeats.js'
-import { hasLost, inheritRaces, mayHaveLost, mayLoseAgain, noteWait, observeRaces } from './races.js'
+import { hasLost, inheritRaces, isWronglyClaimed, mayHaveLost, mayLoseAgain, noteWait, observeRaces } from './races.js'
 import { againSuffix, causesWork, type Code, defaultsName, Records } from './records.js'
 import { Rejections } from './rejections.js'
 import { refusedJoin, RepeatedCalls } from './repeated-calls.js'
@@ -684,7 +684,8 @@ export class Machine {
       const { call, record } = slot
       if (slot.waiters.length === 0 || (this.settlement.draining && !slot.shield?.running)) continue
       if (this.retries.resolve(slot) !== slot) continue
-      if (mayHaveLost(slot) && this.journal.open.size + this.journal.undelivered.length > 0) continue
+      const busy = this.journal.open.size + this.journal.undelivered.length > 0
+      if (busy && mayHaveLost(slot) && !isWronglyClaimed(slot)) continue
       if (isEffect(call.kind) || call.kind === CallKind.CALLBACK) {
         if (mayLoseAgain(this)) continue
         const advice = 'restore the earlier code, or rerun from that call'

@@ -1,8 +1,9 @@
 // Finds the calls that have lost a Promise.race or a Promise.any. A function that returns waits for its open effects,
 // but not for these. A promise cannot see that it has lost, so this module wraps the two methods.
 // It also wraps Promise.allSettled, which would otherwise hide a cancellation, and Promise.all, which forms a batch.
-import { currentBranch, Slot } from './branch.js'
-import { isWait } from './journal.js'
+import { CallKind } from '../gen/function_pb.js'
+import { type Call, currentBranch, Slot } from './branch.js'
+import { isWait, usesInbox } from './journal.js'
 import type { Machine } from './machine.js'
 
 /** A race with ordinary promises among its contenders, such as those of async helpers. */
@@ -92,6 +93,21 @@ export function hasLost({ losses, waitCount }: Slot): boolean {
 export function mayHaveLost(slot: Slot): boolean {
   if (hasLost(slot) || (slot.waitCount > 0 && slot.races.some((race) => race.settled && race.pending > 0))) return true
   return slot.owner !== undefined && mayHaveLost(slot.owner)
+}
+
+/**
+ * Reports whether the function needs a released wait that only appears to have lost. A race also claims the calls of
+ * concurrent code that ran directly before it. That is evident if only losers are open, and they explain all pending contenders.
+ */
+export function isWronglyClaimed(slot: Call): boolean {
+  const { open, undelivered } = slot.machine.journal
+  if (!usesInbox(slot.call.kind) || hasLost(slot) || (slot.owner && mayHaveLost(slot.owner))) return false
+  const others = [...open.values()].flatMap((record) => record.slot ?? [])
+  if (undelivered.length > 0 || !others.every(mayHaveLost)) return false
+  const losers = others.filter(({ call, serial }) => call.kind === CallKind.SLEEP || serial > slot.serial)
+  return slot.races.every(
+    (race) => !race.settled || losers.filter((x) => x.races.includes(race)).length >= race.pending,
+  )
 }
 
 /** Counts a wait of the current path. If the path has won a race, it takes the slot out of that race. */
