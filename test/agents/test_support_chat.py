@@ -57,7 +57,8 @@ def test_a_refund_waits_for_the_link(sandbox, chats, capsys, decision, answer, p
     sandbox.advance(3600)
     email = capsys.readouterr().out
     assert "Refunded" not in email
-    assert sandbox.post_callback(re.search(r"Yes: (\S+)", email)[1], {"decision": decision}) == 204
+    link = re.search(rf"\S+\?decision={decision}", email)[0]
+    assert sandbox.post_callback(link, {"decision": decision}) == 204
     assert answer in request.result()
     assert capsys.readouterr().out.count("Refunded $42.00") == payments
 
