@@ -2,7 +2,7 @@
 #
 # kind      break: 0.3.0 and 0.4.0 contradict each other. Restoring the default of 0.3.0 would break a program of 0.4.0.
 #           accepted: the release gave a wrong result, which "corrects" describes.
-#           addition: the released test enumerates the API or compares whole responses, so it sees a new RPC or field.
+#           addition: the released test enumerates the API or compares whole responses, so it sees a new RPC, field or format version.
 #           race: the released test has a race condition, so it may also pass.
 # change    The current behaviour.
 # conflict  For a break: the behaviour of 0.4.0 that prevents restoring the default of 0.3.0.
@@ -179,6 +179,12 @@
       output: Missing expected exception
 
 # Additions to the API
+
+- kind: addition
+  change: The SDKs read recordings with formatVersion 2, which these tests use as an example of a future version.
+  failures:
+    - {programs: [0.4.0 sdk/python/tests/test_recordings.py], test: test_invalid_files_and_options_are_refused, output: DID NOT RAISE}
+    - {programs: [0.4.0 sdk/typescript/test/recording.test.ts], test: invalid recordings and options are refused, output: formatVersion is 2}
 
 - kind: addition
   change: The API has new RPCs that name an execution.
