@@ -25,8 +25,9 @@ import (
 // CertificateName is the name that the manual's configuration expects in a node's certificate. nginx does not resolve it.
 const CertificateName = "pawl.example.org"
 
-// mainConfig keeps all files in nginx's prefix directory, and leaves all timeouts at their defaults.
-const mainConfig = `daemon off; pid pid; error_log stderr notice; events { worker_connections 4096; }
+// mainConfig keeps all files in nginx's prefix directory, and leaves all timeouts at their defaults. Its single
+// process relays all traffic, so it gets a higher priority than the nodes and workers. Without root, nginx only logs an alert.
+const mainConfig = `daemon off; worker_priority -10; pid pid; error_log stderr notice; events { worker_connections 4096; }
 http {
   access_log off;
   client_body_temp_path b; proxy_temp_path p; fastcgi_temp_path f; uwsgi_temp_path u; scgi_temp_path s;
