@@ -26,7 +26,8 @@ func caseF16FrozenWorker(r *run) {
 	x := r.start(`["list", ["step","a",1], ["step","b",2], ["step","c",3]]`)
 	r.awaitStart("a")
 	check(r, frozen.cmd.Process.Signal(syscall.SIGSTOP))
-	r.until("the function's lease to expire", func() bool { return x.task("$function").Retry > 0 })
+	// The function has no lease if it was suspended before the freeze. Otherwise b starts only after that lease has expired.
+	r.until("a lease to expire", func() bool { return x.task("$function").Retry > 0 || x.task("a").Retry > 0 })
 	r.release("a")
 	r.launch(basicCode)
 	r.awaitStart("b")
