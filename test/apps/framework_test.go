@@ -76,7 +76,7 @@ func newApplication(t *testing.T, name string, environment ...string) *applicati
 	client, cluster := startPawl(t)
 	address := freeAddress(t)
 	_, port, _ := net.SplitHostPort(address)
-	return &application{t, name, address, port, append(environment, "PAWL_ADDR="+cluster, "PORT="+port), client}
+	return &application{t, name, address, port, append(environment, "PAWL_ADDR="+cluster, "CONDUCTOR_SERVER_URL=http://"+cluster+"/api", "PORT="+port), client}
 }
 
 func (a *application) start(command string, args ...string) *process {
