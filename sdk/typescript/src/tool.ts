@@ -51,7 +51,11 @@ export function requestTool({ tool, input, output }: Options): ToolRegistration 
       continue
     throw new TypeError(`tool.${option} must be a JSON Schema object; pass a validator as input or output instead`)
   }
-  const { description, inputSchema = toJsonSchema(input), outputSchema = toJsonSchema(output) } = tool
+  const {
+    description,
+    inputSchema = withoutUnknownKeys(toJsonSchema(input)),
+    outputSchema = toJsonSchema(output),
+  } = tool
   if (inputSchema instanceof Error) {
     throw new TypeError(`input cannot be converted to JSON Schema: ${inputSchema.message}; set tool.inputSchema`)
   }
@@ -68,6 +72,32 @@ function toJsonSchema(schema: Schema | undefined): object | Error | undefined {
   } catch (error) {
     return new Error(messageOf(error))
   }
+}
+
+/**
+ * Forbids undeclared properties, unless the schema allows them explicitly. A validator would drop a misspelled
+ * argument, and the tool would run with its default.
+ */
+function withoutUnknownKeys(root: object | Error | undefined): object | Error | undefined {
+  if (!root || root instanceof Error) return root
+  // A part of an intersection must accept the properties of the other parts, and any definition could be such a part.
+  const maps = JSON.stringify(root).includes('"allOf":') ? ['properties'] : ['properties', '$defs']
+  const close = (schema: unknown): unknown => {
+    if (Array.isArray(schema)) return schema.map(close)
+    if (!isObject(schema)) return schema
+    if (schema.allOf) return { unevaluatedProperties: false, ...schema }
+    const closed: JsonSchema = { ...schema }
+    for (const [keyword, value] of Object.entries(schema)) {
+      if (['items', 'prefixItems', 'anyOf', 'oneOf', 'additionalProperties'].includes(keyword)) {
+        closed[keyword] = close(value)
+      } else if (maps.includes(keyword) && isObject(value)) {
+        closed[keyword] = Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, close(inner)]))
+      }
+    }
+    if (schema.properties) closed.additionalProperties ??= false
+    return closed
+  }
+  return close(root) as object
 }
 
 /** Returns the schema of the stored input, in which a value that is not an object is wrapped. */
