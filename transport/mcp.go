@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"io"
 	"net/http"
-	"strconv"
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
@@ -57,16 +56,14 @@ func (s *Server) serveResourceMetadata(w http.ResponseWriter, r *http.Request) {
 		s.refuse(w, r, err)
 		return
 	}
-	mcpserver.ServeMetadata(w, r, rules)
+	mcpserver.MetadataFor(r, rules, s.deps.PublicURL).Serve(w)
 }
 
 // challenge returns the WWW-Authenticate header for a request without a valid credential.
 func (s *Server) challenge(r *http.Request) string {
 	const bearer = `Bearer realm="pawl"`
 	if r.URL.Path == mcpserver.Path {
-		if url := mcpserver.MetadataURL(r, s.gate.current().rules); url != "" {
-			return bearer + ", resource_metadata=" + strconv.Quote(url)
-		}
+		return bearer + mcpserver.MetadataFor(r, s.gate.current().rules, s.deps.PublicURL).ChallengeParameters()
 	}
 	return bearer
 }

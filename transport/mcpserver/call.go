@@ -22,13 +22,11 @@ import (
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/internal/mcpmeta"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/transport/callresult"
 	"github.com/pawlhq/pawl/transport/rawjson"
 )
-
-// executionMetaKey is the member of a result's _meta that has the id of the execution.
-const executionMetaKey = "pawl/executionId"
 
 // callTool serves tools/call. An error that a model can act on becomes a result with isError.
 func (s *Server) callTool(ctx context.Context, client clientOptions, p *mcp.CallToolParamsRaw) (mcp.Result, error) {
@@ -88,6 +86,9 @@ func (s *Server) resolveCall(ctx context.Context, p *mcp.CallToolParamsRaw) (*Ca
 		return nil, &fsm.Rejection{Code: fsm.Conflict, Message: "an operator must repair this tool: " + tool.Problem}
 	}
 	start, err := startOfTool(&tool, arguments)
+	if err == nil && start.Key == "" {
+		start.Key, err = clientKey(p.Meta)
+	}
 	if err == nil {
 		err = s.checkArguments(ctx, v, &tool, start.Input)
 	}
@@ -111,6 +112,16 @@ func startOfTool(tool *fsm.Tool, arguments []byte) (*fsm.StartExecution, error) 
 		return nil, badField("pawl.types", "is reserved for the SDKs")
 	}
 	return &fsm.StartExecution{Name: tool.Plan.Name, Version: tool.Plan.Version, Input: rawjson.Without(arguments, def.ToolKeyArgument), Key: key, Strategy: fsm.ReturnExisting}, nil
+}
+
+// clientKey returns the idempotency key that the client program has attached to a call, or "".
+func clientKey(meta mcp.Meta) (string, error) {
+	value := meta[mcpmeta.IdempotencyKey]
+	key, isText := value.(string)
+	if value != nil && !isText || len(key) > fsm.MaxName {
+		return "", badField("_meta."+mcpmeta.IdempotencyKey, fmt.Sprintf("must be a string of at most %d bytes", fsm.MaxName))
+	}
+	return key, nil
 }
 
 // misspelledKey returns another spelling of idempotencyKey that the arguments use and the tool's schema lacks, or "".
@@ -244,7 +255,10 @@ func (c *Call) result() *mcp.CallToolResult {
 		res = valueResult(rawjson.WithStrings([]byte("{}"), "status", status.String(), "handle", c.handle(), "message",
 			"The call has not finished. Do not repeat it. Pass the handle to "+def.ResultTool+" to wait for the result, or to "+def.CancelTool+" to cancel the call."))
 	}
-	res.Meta = mcp.Meta{executionMetaKey: c.ID.String()}
+	res.Meta = mcp.Meta{mcpmeta.ExecutionID: c.ID.String()}
+	if !c.status().Terminal() {
+		res.Meta[mcpmeta.Handle] = c.handle()
+	}
 	return res
 }
 

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"net/http"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/pawlhq/pawl/fsm/access"
 )
@@ -12,38 +14,60 @@ import (
 // identity provider that issues its token.
 const MetadataPath = "/.well-known/oauth-protected-resource" + Path
 
-// ServeMetadata responds with the metadata, or with 404 if no identity provider has the endpoint as an audience.
-func ServeMetadata(w http.ResponseWriter, r *http.Request, rs *access.Rules) {
-	resource := requestOrigin(r) + Path
-	issuers := issuersFor(rs, resource)
-	if len(issuers) == 0 {
-		http.Error(w, "no identity provider has the audience "+resource, http.StatusNotFound)
+// Metadata describes the endpoint as an OAuth protected resource.
+type Metadata struct {
+	Resource string `json:"resource"`
+	// Issuers lists the providers that accept Resource as an audience. Other providers, such as a Kubernetes cluster,
+	// could not log a client in, and are not made public.
+	Issuers []string `json:"authorization_servers"`
+	Scopes  []string `json:"scopes_supported,omitempty"`
+	Methods []string `json:"bearer_methods_supported"`
+}
+
+// MetadataFor returns the metadata for the URL of a request. If no provider has that audience, it uses the public URL,
+// because a proxy may have replaced the host.
+func MetadataFor(r *http.Request, rs *access.Rules, publicURL string) Metadata {
+	m := metadataAt(requestOrigin(r), rs)
+	if len(m.Issuers) == 0 && publicURL != "" {
+		return metadataAt(strings.TrimRight(publicURL, "/"), rs)
+	}
+	return m
+}
+
+func metadataAt(base string, rs *access.Rules) Metadata {
+	m := Metadata{Resource: base + Path, Methods: []string{"header"}}
+	for i := range rs.Providers {
+		if p := &rs.Providers[i]; slices.Contains(p.Audiences, m.Resource) {
+			if len(m.Issuers) == 0 { // Clients use the first provider, which could refuse the scopes of another.
+				m.Scopes = p.Scopes
+			}
+			m.Issuers = append(m.Issuers, p.Issuer)
+		}
+	}
+	return m
+}
+
+// Serve responds with the metadata, or with 404 if it has no issuer.
+func (m Metadata) Serve(w http.ResponseWriter) {
+	if len(m.Issuers) == 0 {
+		http.Error(w, "no identity provider has the audience "+m.Resource+"; add it to a provider, or set public_url if clients use another URL", http.StatusNotFound)
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
-	_ = json.NewEncoder(w).Encode(map[string]any{ // the client may have disconnected
-		"resource": resource, "authorization_servers": issuers, "bearer_methods_supported": []string{"header"},
-	})
+	_ = json.NewEncoder(w).Encode(m) // the client may have disconnected
 }
 
-// MetadataURL returns the URL of the metadata, or "" if no identity provider has the endpoint as an audience.
-func MetadataURL(r *http.Request, rs *access.Rules) string {
-	if len(issuersFor(rs, requestOrigin(r)+Path)) == 0 {
+// ChallengeParameters returns the text to append to a WWW-Authenticate header. It is empty without an issuer.
+func (m Metadata) ChallengeParameters() string {
+	if len(m.Issuers) == 0 {
 		return ""
 	}
-	return requestOrigin(r) + MetadataPath
-}
-
-// issuersFor returns the providers that accept a resource as an audience. An MCP client requests its token for that
-// audience. Other providers, such as a Kubernetes cluster, could not log it in, and are not made public.
-func issuersFor(rs *access.Rules, resource string) (issuers []string) {
-	for i := range rs.Providers {
-		if p := &rs.Providers[i]; slices.Contains(p.Audiences, resource) {
-			issuers = append(issuers, p.Issuer)
-		}
+	parameters := ", resource_metadata=" + strconv.Quote(strings.TrimSuffix(m.Resource, Path)+MetadataPath)
+	if len(m.Scopes) > 0 {
+		parameters += ", scope=" + strconv.Quote(strings.Join(m.Scopes, " "))
 	}
-	return issuers
+	return parameters
 }
 
 func requestOrigin(r *http.Request) string {

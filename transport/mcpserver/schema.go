@@ -184,6 +184,9 @@ func (r *refRewriter) schema(raw []byte) []byte {
 		}
 		out.Add(keyword, value)
 	}
+	if _, has := expr.Get(raw, "items"); !has && rawjson.String(raw, "type") == "array" {
+		out.Add("items", []byte("{}")) // Some clients reject an array without items, such as a tuple.
+	}
 	return out.Bytes()
 }
 

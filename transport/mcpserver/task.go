@@ -12,6 +12,7 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/internal/mcpmeta"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -137,7 +138,7 @@ func (c *Call) handle() string { return c.ID.String() + "." + c.Identity.Token }
 // "failed" for protocol errors.
 func (c *Call) task(resultType string) *taskResult {
 	t := &taskResult{TaskID: c.handle(), Status: "working", CreatedAt: c.Execution.Created.AsTime(), LastUpdatedAt: c.Execution.Updated.AsTime(), PollIntervalMs: taskPollMillis}
-	t.ResultType, t.Meta = resultType, mcp.Meta{executionMetaKey: c.ID.String()}
+	t.ResultType, t.Meta = resultType, mcp.Meta{mcpmeta.ExecutionID: c.ID.String()}
 	switch {
 	case c.status() == fsm.Terminated:
 		t.Status, t.StatusMessage = "cancelled", c.Execution.Reason

@@ -177,7 +177,6 @@ func (d *Document) validate() (problems []Problem) {
 	if p.ClientID == "" {
 		require(d.ClientSecret == nil || *d.ClientSecret == "", "client_secret", "requires client_id")
 		require(p.RedirectURL == "", "redirect_url", "requires client_id")
-		require(len(p.Scopes) == 0, "scopes", "requires client_id")
 	}
 	require(d.ClientSecret == nil || !strings.HasPrefix(*d.ClientSecret, "${"), "client_secret", "must be the secret itself, not a reference; Pawl stores it encrypted")
 	if p.RedirectURL != "" {
