@@ -57,6 +57,7 @@ func readChat(p prompts, i def.Integration, f *fields, single bool) (map[string]
 		c["messages"] = askedForJSON(f, p.conversation(f))
 		if tools := f.list("tools"); len(tools) > 0 {
 			c["tools"] = toolSpecs(tools)
+			f.flag("validateToolArguments", true) // rejects an invalid value before the request
 		}
 	}
 	return c, *f.wrong
@@ -262,7 +263,8 @@ func (c *content) UnmarshalJSON(raw []byte) error {
 type chatAnswer struct {
 	ID      string `json:"id"`
 	Choices []struct {
-		FinishReason string `json:"finish_reason"`
+		FinishReason string          `json:"finish_reason"`
+		Error        json.RawMessage `json:"error"`
 		Message      struct {
 			Content   content      `json:"content"`
 			Refusal   string       `json:"refusal"`
@@ -284,6 +286,9 @@ func (a *chatAnswer) output(f *fields) (map[string]any, error) {
 	out["finishReason"] = strings.ToUpper(cmp.Or(first.FinishReason, "stop"))
 	if a.ID != "" {
 		out["responseId"] = a.ID
+	}
+	if strings.EqualFold(first.FinishReason, "error") {
+		return out, &setback{why: "the model failed before it finished its response", said: complaint(first.Error)}
 	}
 	if r := first.Message.Reasoning; r != nil && *r != "" {
 		out["reasoning"] = *r

@@ -92,7 +92,7 @@ func FuzzMCPResponse(f *testing.F) {
 		if output, err := listTools(t.Context(), c); err == nil && !json.Valid(object(output)) {
 			t.Errorf("got the tools %s", object(output))
 		}
-		if output, err := callTool(t.Context(), c, "find", json.RawMessage(`{"q":1}`)); err == nil && !json.Valid(object(output)) {
+		if output, err := toolOutput(c.Call(t.Context(), "find", json.RawMessage(`{"q":1}`))); err == nil && !json.Valid(object(output)) {
 			t.Errorf("got the result %s", object(output))
 		}
 	})

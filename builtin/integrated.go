@@ -65,6 +65,9 @@ func (g *integrated) do(ctx context.Context, l fsm.Leased) (fsm.Body, bool) {
 	if ctx.Err() != nil {
 		return nil, false
 	}
+	if pending, ok := errors.AsType[*pendingCall](err); ok {
+		return pending.progress(v, l), true
+	}
 	m := redact.New(append(credentials(i), l.Secrets...))
 	if err != nil {
 		m = m.Strict()
@@ -116,7 +119,7 @@ func (g *integrated) integration(v fsm.View, name string) (def.Integration, erro
 
 // credentials are the values that an integration logs in with.
 func credentials(i def.Integration) []string {
-	all := append([]string{i.Configuration.Text("apiKey")}, i.Secrets...)
+	all := append([]string{strings.TrimSpace(i.Configuration.Text("apiKey"))}, i.Secrets...)
 	for name, value := range i.Configuration.Headers() {
 		if words := strings.Fields(value); len(words) > 0 && http.CanonicalHeaderKey(name) == "Authorization" {
 			all = append(all, words[len(words)-1])
@@ -136,11 +139,11 @@ func (g *integrated) request(i def.Integration, f *fields, path ...string) (web.
 		Connect: time.Duration(f.number("connectionTimeOut", int(web.ConnectTimeout/time.Millisecond), 1, maxTimeout)) * time.Millisecond,
 		Silence: time.Duration(f.number("readTimeOut", answerTimeout, 1, maxTimeout)) * time.Millisecond,
 	}
-	if key := i.Configuration.Text("apiKey"); key != "" {
+	if key := strings.TrimSpace(i.Configuration.Text("apiKey")); key != "" {
 		r.Header.Set("Authorization", "Bearer "+key)
 	}
 	for name, value := range i.Configuration.Headers() {
-		r.Header.Set(name, value)
+		r.Header.Set(name, strings.TrimSpace(value))
 	}
 	return r, nil
 }

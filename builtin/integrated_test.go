@@ -80,7 +80,7 @@ func TestStepsOfAnIntegrationNameOneOfItsType(t *testing.T) {
 		integration(`{"name":"lost","type":"llm","configuration":{"url":"http://127.0.0.1:1","model":"m"}}`),
 		integration(`{"name":"odd","type":"llm","configuration":{"url":"${workflow.secrets.none}","model":"m"}}`),
 		integration(`{"name":"tools","type":"mcp","configuration":{"url":"http://127.0.0.1:1"}}`))
-	k := Models(loopback(t), c)
+	k := Models(loopback(t), newPool(t, 0), c)
 	for name, x := range map[string]struct {
 		final  bool
 		reason string

@@ -14,9 +14,9 @@ import (
 
 // Models is the kind of steps that ask a model: LLM_CHAT_COMPLETE, LLM_TEXT_COMPLETE and
 // LLM_GENERATE_EMBEDDINGS. They go to integrations of type llm, which speak as OpenAI's
-// API does.
-func Models(client *http.Client, views Views) Kind {
-	m := &models{client: client}
+// API does. The pool validates the arguments of tool calls.
+func Models(client *http.Client, pool *Pool, views Views) Kind {
+	m := &models{client: client, pool: pool}
 	m.integrated = integrated{typ: "llm", field: "llmProvider", views: views, ask: m.answer}
 	return m.kind()
 }
@@ -24,6 +24,7 @@ func Models(client *http.Client, views Views) Kind {
 type models struct {
 	integrated
 	client *http.Client
+	pool   *Pool
 }
 
 func (m *models) answer(ctx context.Context, v fsm.View, i def.Integration, l fsm.Leased) (map[string]any, error) {
@@ -39,6 +40,9 @@ func (m *models) answer(ctx context.Context, v fsm.View, i def.Integration, l fs
 	var a chatAnswer
 	if err := m.post(ctx, i, f, l.Context, "chat/completions", c, &a); err != nil {
 		return nil, err
+	}
+	if err := m.checkToolCalls(ctx, &a, f); err != nil {
+		return a.Usage.output(), err
 	}
 	return a.output(f)
 }
@@ -125,6 +129,9 @@ func (m *models) post(ctx context.Context, i def.Integration, f *fields, trace f
 	}
 	if got.Status < 200 || got.Status > 299 {
 		return refusal(got.Status, got.Header, complaint(got.Body))
+	}
+	if body := readFields(got.Body); body.text("error") != "" && len(body.list("choices"))+len(body.list("data")) == 0 {
+		return &setback{why: "the provider returned an error", said: complaint(got.Body)}
 	}
 	if err := json.Unmarshal(got.Body, answer); err != nil {
 		return &setback{why: "the response is not a valid model response", said: string(got.Body)}

@@ -37,7 +37,7 @@ func newOracle(t *testing.T) *oracle {
 // models gives the kind, with an integration that is called m.
 func (o *oracle) models(t *testing.T, more ...fsm.Body) Kind {
 	t.Helper()
-	return Models(loopback(t), furnish(t, append(more, &fsm.PutSecret{Name: "key", Value: "sk-s3cret"},
+	return Models(loopback(t), newPool(t, 0), furnish(t, append(more, &fsm.PutSecret{Name: "key", Value: "sk-s3cret"},
 		integration(`{"name":"m","type":"llm","configuration":{"url":"`+o.URL+`/v1","apiKey":"${workflow.secrets.key}",
 			"model":"small","embeddingModel":"vectors","temperature":0.5,"maxTokens":99}}`))...))
 }
@@ -101,7 +101,7 @@ func TestPromptVariablesGoWhereTheDefinitionNamesThem(t *testing.T) {
 	l := fsm.Leased{Task: fsm.TaskID{Exec: found.Items[0].ID, Serial: 1}, Queue: "LLM_CHAT_COMPLETE"}
 	task, _ := c.view.Task(l.Task)
 	l.Input = task.Input
-	if _, done := Models(loopback(t), c).Do(t.Context(), l); !done {
+	if _, done := Models(loopback(t), newPool(t, 0), c).Do(t.Context(), l); !done {
 		t.Fatal("no answer")
 	}
 	want := []any{
@@ -154,7 +154,7 @@ func TestOptionsThatAModelRefusesAreLeftOut(t *testing.T) {
 		{map[string]string{"temperature": `{"error":{"message":"Invalid 'temperature': decimal above maximum value."}}`}, ""},
 	} {
 		p := newPicky(t, x.refuse)
-		k := Models(loopback(t), furnish(t, integration(`{"name":"m","type":"llm","configuration":{"url":"`+p.URL+`/v1","model":"small","temperature":0.5,"maxTokens":99}}`)))
+		k := Models(loopback(t), newPool(t, 0), furnish(t, integration(`{"name":"m","type":"llm","configuration":{"url":"`+p.URL+`/v1","model":"small","temperature":0.5,"maxTokens":99}}`)))
 		b := does(t, k, "LLM_CHAT_COMPLETE", `{"llmProvider":"m","userInput":"hi","topP":0.2}`)
 		if x.want == "" {
 			wantFailed(t, b, true, "decimal above maximum value")
@@ -209,7 +209,7 @@ func TestAnswersOfModelsBecomeWhatClientsOfConductorRead(t *testing.T) {
 		{`"content":"x","reasoning_content":"hm"`, ``, `"reasoning":"hm"`},
 		{`"tool_calls":[{"id":"c1","type":"function","function":{"name":"f","arguments":"{\"a\":1}"}}]`, `,"tools":[{"name":"f","type":"HTTP","integrationNames":{"X":"y"}}]`,
 			`"toolCalls":[{"inputParameters":{"a":1,"method":"f"},"integrationNames":{"X":"y"},"name":"f","taskReferenceName":"c1","type":"HTTP"}]`},
-		{`"tool_calls":[{"id":"c1","type":"function","function":{"name":"g","arguments":"half {"}}]`, ``,
+		{`"tool_calls":[{"id":"c1","type":"function","function":{"name":"g","arguments":""}}]`, `,"tools":[{"name":"g"}]`,
 			`"toolCalls":[{"inputParameters":{"method":"g"},"name":"g","taskReferenceName":"c1","type":"SIMPLE"}]`},
 	} {
 		o.Answer = `{"choices":[{"finish_reason":"tool_calls","message":{` + x.message + `}}]}`
@@ -301,6 +301,6 @@ func TestAModelMayTakeItsTimeButNotForEver(t *testing.T) {
 		<-r.Context().Done()
 	}))
 	defer s.Close()
-	k := Models(loopback(t), furnish(t, integration(`{"name":"m","type":"llm","configuration":{"url":"`+s.URL+`","model":"m"}}`)))
+	k := Models(loopback(t), newPool(t, 0), furnish(t, integration(`{"name":"m","type":"llm","configuration":{"url":"`+s.URL+`","model":"m"}}`)))
 	wantFailed(t, does(t, k, "LLM_CHAT_COMPLETE", `{"llmProvider":"m","userInput":"hi","readTimeOut":50}`), false, "readTimeOut: no response within 50 ms")
 }

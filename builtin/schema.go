@@ -170,7 +170,12 @@ func mismatches(e *jsonschema.ValidationError) []fsm.Problem {
 	var walk func(e *jsonschema.ValidationError)
 	walk = func(e *jsonschema.ValidationError) {
 		switch e.ErrorKind.(type) {
-		case *kind.AnyOf, *kind.OneOf, *kind.Not: // the parts say what was tried, not what is wrong
+		case *kind.AnyOf, *kind.OneOf:
+			if cause := unionCause(e); cause != nil {
+				walk(cause)
+				return
+			}
+		case *kind.Not: // the parts say what was tried, not what is wrong
 		default:
 			for _, cause := range e.Causes {
 				walk(cause)
@@ -188,6 +193,31 @@ func mismatches(e *jsonschema.ValidationError) []fsm.Problem {
 		return cmp.Or(strings.Compare(a.Path, b.Path), strings.Compare(a.Message, b.Message))
 	})
 	return list
+}
+
+// unionCause explains why a value matches no alternative of a union. It returns the error of the only alternative that
+// allows the value's type, or a type error if none does. It returns nil if several alternatives allow the type.
+func unionCause(e *jsonschema.ValidationError) *jsonschema.ValidationError {
+	var wrongType kind.Type
+	var others []*jsonschema.ValidationError
+	for _, cause := range e.Causes {
+		inner := cause
+		for len(inner.Causes) == 1 {
+			inner = inner.Causes[0]
+		}
+		if k, ok := inner.ErrorKind.(*kind.Type); ok && len(inner.InstanceLocation) == len(e.InstanceLocation) {
+			wrongType = kind.Type{Got: k.Got, Want: slices.Compact(append(wrongType.Want, k.Want...))}
+		} else {
+			others = append(others, cause)
+		}
+	}
+	switch {
+	case len(others) == 1:
+		return others[0]
+	case len(others) == 0 && len(e.Causes) > 0:
+		return &jsonschema.ValidationError{InstanceLocation: e.InstanceLocation, ErrorKind: &wrongType}
+	}
+	return nil
 }
 
 // spot writes the place of a value as definitions do: order.items[0].price.

@@ -23,7 +23,7 @@ func TestSchemaTellsWhereAndNotWhat(t *testing.T) {
 		`{"id":"s3cret","to":"S3CRET"}`:     `id: is string, allowed is integer|to: does not match the pattern ^[a-z]+$`,
 		`{"id":0,"to":"a","kind":"s3cret"}`: `id: breaks the rule minimum 1|kind: is not one of the allowed values "a",2`,
 		`{"id":1,"to":"a","items":[{"price":1},{"price":"s3cret"},{}]}`: `items: breaks the rule maxItems 2|items[1].price: is string, allowed is number`,
-		`{"id":1,"to":"a","one":7,"more":1}`:                            `: has more, which is not allowed|one: does not match exactly what oneOf allows`,
+		`{"id":1,"to":"a","one":7,"more":1}`:                            `: has more, which is not allowed|one: is number, allowed is string or null`,
 	} {
 		o, err := p.Evaluate(t.Context(), Job{Language: JSONSchema, Source: schema, Input: json.RawMessage(doc)})
 		var list []fsm.Problem
@@ -44,7 +44,7 @@ func TestSchemasReachNothingBeyondThemselves(t *testing.T) {
 	p := newPool(t, 0)
 	for source, want := range map[string]string{
 		`{"$schema":"http://json-schema.org/draft-07/schema#","type":"object"}`: "",
-		`{"type":"objekt"}`:                          "is not a valid JSON Schema: type: does not match",
+		`{"type":"objekt"}`:                          "is not a valid JSON Schema: type: is not one of",
 		`{"$ref":"http://127.0.0.1:1/x.json"}`:       "is not a valid JSON Schema: $ref to http://127.0.0.1:1/x.json: a reference must point into the schema itself",
 		`{"$ref":"file:///etc/passwd"}`:              "is not a valid JSON Schema: $ref to file:///etc/passwd",
 		`{"properties":{"a":{"$ref":"other.json"}}}`: "", // whoever registers it knows whether there is one

@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	"bytes"
 	"encoding/json"
 
 	"github.com/pawlhq/pawl/fsm/expr"
@@ -16,6 +17,16 @@ type modelsCall struct {
 	} `json:"function"`
 	// Extra is provider data that must be sent back unchanged, such as Gemini's thought signature.
 	Extra json.RawMessage `json:"extra_content,omitempty"`
+}
+
+// input returns the arguments as a JSON object, and whether they are valid. Some models send an empty string or null
+// for a tool without parameters.
+func (c *modelsCall) input() (_ []byte, valid bool) {
+	input := bytes.TrimSpace([]byte(c.Function.Arguments))
+	if expr.Check(input) != nil || expr.KindOf(input) != expr.Map {
+		return []byte("{}"), len(input) == 0 || string(input) == "null"
+	}
+	return input, true
 }
 
 // toolSpecs tells a model of tools. A list that LIST_MCP_TOOLS gave can be passed as it
@@ -45,10 +56,7 @@ func toolSpecs(tools []json.RawMessage) []any {
 func wantedCalls(calls []modelsCall, reasoning *string, tools []json.RawMessage) []any {
 	var all []any
 	for _, c := range calls {
-		input := json.RawMessage(c.Function.Arguments)
-		if expr.Check(input) != nil || expr.KindOf(input) != expr.Map {
-			input = json.RawMessage("{}")
-		}
+		input, _ := c.input() // checkToolCalls has rejected invalid arguments
 		call := map[string]any{"taskReferenceName": c.ID, "name": c.Function.Name, "type": "SIMPLE",
 			"inputParameters": json.RawMessage(expr.SetKey(input, "method", expr.AppendString(nil, c.Function.Name)))}
 		if c.Extra != nil {

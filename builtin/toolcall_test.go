@@ -2,6 +2,7 @@ package builtin
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -29,7 +30,7 @@ func TestToolCallsCarryReasoningBackToTheModel(t *testing.T) {
 		}
 	}))
 	defer model.Close()
-	k := Models(loopback(t), furnish(t, integration(`{"name":"m","type":"llm","configuration":{"url":"`+model.URL+`","model":"small"}}`)))
+	k := Models(loopback(t), newPool(t, 0), furnish(t, integration(`{"name":"m","type":"llm","configuration":{"url":"`+model.URL+`","model":"small"}}`)))
 	const input = `{"llmProvider":"m","tools":[{"name":"f"}],"messages":[{"role":"user","message":"Where?"}`
 	first := does(t, k, "LLM_CHAT_COMPLETE", input+`]}`)
 	wantDone(t, first, `"toolCalls"`)
@@ -38,4 +39,54 @@ func TestToolCallsCarryReasoningBackToTheModel(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantDone(t, does(t, k, "LLM_CHAT_COMPLETE", input+`,{"role":"tool_call","toolCalls":`+string(out.ToolCalls)+`}]}`), `"result":"Paris"`)
+}
+
+func TestOnlyValidToolCallsLeaveTheTask(t *testing.T) {
+	o := newOracle(t)
+	k := o.models(t)
+	const schema = `{"type":"object","properties":{"cents":{"type":"integer"}},"required":["cents"],"additionalProperties":false}`
+	const input = `{"llmProvider":"m","userInput":"hi","tools":[{"name":"ping"},{"name":"pay","inputSchema":` + schema + `},
+		{"type":"function","function":{"name":"tip","parameters":` + schema + `}},{"name":"dialect","inputSchema":{"type":"OBJECT"}}]`
+	for _, x := range []struct{ finish, tool, arguments, options, failure string }{
+		{"tool_calls", "pay", ` {"cents":5}`, "", ""},
+		{"tool_calls", "pay", `{"cents":5,"method":"pay"}`, "", ""},
+		{"tool_calls", "dialect", `{}`, "", ""},
+		{"tool_calls", "pay", `{}`, `,"validateToolArguments":false`, ""},
+		{"tool_calls", "pay", `{"cents":5`, `,"validateToolArguments":false`, "not a complete JSON object"},
+		{"tool_calls", "pay", ``, "", "arguments: lacks cents"},
+		{"tool_calls", "tip", `{"cents":"5"}`, "", "arguments.cents: is string"},
+		{"tool_calls", "ping", `{"method":"card"}`, "", "rename the parameter"},
+		{"tool_calls", "close_account", `{}`, "", "was not offered"},
+		{"length", "ping", ``, "", "raise maxTokens"},
+		{"error", "ping", `{}`, "", "before it finished"},
+	} {
+		o.Answer = fmt.Sprintf(`{"usage":{"total_tokens":33},"choices":[{"finish_reason":%q,"message":{"tool_calls":[
+			{"id":"c1","function":{"name":"ping"}},{"id":"c2","function":{"name":%q,"arguments":%q}}]}}]}`, x.finish, x.tool, x.arguments)
+		report := does(t, k, "LLM_CHAT_COMPLETE", input+x.options+"}")
+		if x.failure == "" {
+			wantDone(t, report, `"method":"`+x.tool+`"`)
+			continue
+		}
+		wantFailed(t, report, false, x.failure)
+		if failure, ok := report.(*fsm.FailTask); ok {
+			if out := readFields(failure.Output); out.text("toolCalls") != "" || out.text("tokenUsed") != "33" {
+				t.Errorf("%+v: got %s, want the usage and no calls", x, failure.Output)
+			}
+		}
+	}
+}
+
+func TestErrorWithStatus200KeepsItsMessage(t *testing.T) {
+	o := newOracle(t)
+	o.Answer = `{"error":{"message":"out of credit"}}`
+	wantFailed(t, does(t, o.models(t), "LLM_CHAT_COMPLETE", `{"llmProvider":"m","userInput":"hi"}`), false, "out of credit")
+}
+
+func TestCredentialsAreSentWithoutATrailingNewline(t *testing.T) {
+	model := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		io.WriteString(w, servertest.Said(r.Header.Get("Authorization")))
+	}))
+	defer model.Close()
+	views := furnish(t, integration(`{"name":"m","type":"llm","configuration":{"url":"`+model.URL+`","model":"small","apiKey":"sk-s3cret\n"}}`))
+	wantDone(t, does(t, Models(loopback(t), newPool(t, 0), views), "LLM_CHAT_COMPLETE", `{"llmProvider":"m","userInput":"hi"}`), `"result":"Bearer ***"`)
 }

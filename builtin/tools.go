@@ -28,7 +28,7 @@ type tools struct {
 	client *http.Client
 }
 
-func (t *tools) answer(ctx context.Context, _ fsm.View, i def.Integration, l fsm.Leased) (map[string]any, error) {
+func (t *tools) answer(ctx context.Context, v fsm.View, i def.Integration, l fsm.Leased) (map[string]any, error) {
 	f := readFields(l.Input)
 	r, err := t.request(i, f)
 	if err != nil {
@@ -49,7 +49,7 @@ func (t *tools) answer(ctx context.Context, _ fsm.View, i def.Integration, l fsm
 	} else {
 		name, arguments := readToolCall(f)
 		if *f.wrong == nil {
-			out, err = callTool(ctx, c, name, arguments)
+			out, err = toolOutput(callOrPoll(ctx, c, v, l, name, arguments))
 		}
 	}
 	if *f.wrong != nil {
@@ -113,10 +113,9 @@ func readToolCall(f *fields) (name string, arguments json.RawMessage) {
 	return name, object(others)
 }
 
-// callTool gives the result of a tool. One that says that the tool has failed is a
-// result too, from which a model or a later step can learn.
-func callTool(ctx context.Context, c *mcp.Client, name string, arguments json.RawMessage) (map[string]any, error) {
-	raw, err := c.Call(ctx, name, arguments)
+// toolOutput converts the outcome of a call. A result with isError also completes the task, so that a model or a later
+// step can react to it.
+func toolOutput(raw json.RawMessage, err error) (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}

@@ -31,8 +31,8 @@ func TestCallsSendTheContextOfTheirLease(t *testing.T) {
 	}{
 		{HTTP(calls, views), "$http", `{"uri":%q,"method":"GET"}`, exampleTraceparent + "vendor=1"},
 		{HTTP(calls, views), "$http", `{"uri":%q,"method":"GET","headers":{"traceparent":"own"}}`, "own"},
-		{Models(calls, views), "LLM_CHAT_COMPLETE", `{"llmProvider":"m","userInput":%q}`, exampleTraceparent + "vendor=1"},
-		{Models(calls, views), "LLM_GENERATE_EMBEDDINGS", `{"llmProvider":"m","text":%q}`, exampleTraceparent + "vendor=1"},
+		{Models(calls, newPool(t, 0), views), "LLM_CHAT_COMPLETE", `{"llmProvider":"m","userInput":%q}`, exampleTraceparent + "vendor=1"},
+		{Models(calls, newPool(t, 0), views), "LLM_GENERATE_EMBEDDINGS", `{"llmProvider":"m","text":%q}`, exampleTraceparent + "vendor=1"},
 		{Tools(calls, views), "LIST_MCP_TOOLS", `{"mcpServer":%q}`, exampleTraceparent + "vendor=1"},
 	} {
 		lease := fsm.Leased{Task: fsm.TaskID{Exec: someExec, Serial: 1}, Lease: 1, Queue: x.queue, Input: fmt.Appendf(nil, x.input, s.URL), Context: context}

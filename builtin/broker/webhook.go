@@ -131,9 +131,9 @@ func (w *webhook) request(ctx context.Context, method string, u *url.URL, body [
 		return nil, web.Cause(err)
 	}
 	for name, value := range w.of.Configuration.Headers() {
-		r.Header.Set(name, value)
+		r.Header.Set(name, strings.TrimSpace(value))
 	}
-	if key := w.of.Configuration.Text("apiKey"); key != "" {
+	if key := strings.TrimSpace(w.of.Configuration.Text("apiKey")); key != "" {
 		r.Header.Set("Authorization", "Bearer "+key)
 	}
 	return r, nil

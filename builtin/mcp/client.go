@@ -28,6 +28,8 @@ type Client struct {
 	// Request has the URL, the headers and the bounds of each call. MaxBody bounds a
 	// list of tools as a whole.
 	Request web.Request
+	// Meta is sent as the _meta of tool calls.
+	Meta map[string]any
 }
 
 // Error is what a server answered instead of a result.

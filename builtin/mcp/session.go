@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"net/http"
 	"slices"
 
@@ -71,7 +72,7 @@ func (s *session) listPage(ctx context.Context, cursor string) (json.RawMessage,
 
 // call sends exactly one tools/call request.
 func (s *session) call(ctx context.Context, tool string, arguments json.RawMessage) (json.RawMessage, error) {
-	if _, err := s.sdk.CallTool(ctx, &sdk.CallToolParams{Name: tool, Arguments: arguments}); err != nil {
+	if _, err := s.sdk.CallTool(ctx, &sdk.CallToolParams{Meta: maps.Clone(s.transport.client.Meta), Name: tool, Arguments: arguments}); err != nil {
 		return nil, web.Cause(err)
 	}
 	return s.transport.result, nil

@@ -58,7 +58,7 @@ func (w *world) ownWorker(queue fsm.Queue) (kind builtin.Kind, known bool) {
 	case "$http_poll":
 		return builtin.HTTPPoll(internet(), engine(w.t, w.patience), w), true
 	case "LLM_CHAT_COMPLETE", "LLM_TEXT_COMPLETE", "LLM_GENERATE_EMBEDDINGS":
-		return builtin.Models(internet(), w), true
+		return builtin.Models(internet(), engine(w.t, w.patience), w), true
 	case "LIST_MCP_TOOLS", "CALL_MCP_TOOL":
 		return builtin.Tools(internet(), w), true
 	case "$kafka":

@@ -340,7 +340,7 @@ func (n *Node) kinds(views builtin.Views, loader *archive.Loader, checker *built
 		builtin.HTTPPoll(n.calls, n.pool, views),
 		builtin.Sinks(n.broker, views, n.log),
 		builtin.KafkaPublish(n.broker, views, n.log),
-		builtin.Models(n.calls, views),
+		builtin.Models(n.calls, n.pool, views),
 		builtin.Tools(n.calls, views),
 		builtin.Recalls(loader, views, n.log),
 	}
