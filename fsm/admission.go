@@ -35,6 +35,9 @@ func (s *State) IsRepeat(c *Command) bool {
 	case *RegisterFunction:
 		_, exists := s.lookup(b.Name, b.Version)
 		return exists
+	case *RegisterBuild:
+		_, added, _ := b.mergeInto(s.codeOf(b.Build))
+		return added == ""
 	case *AppendChunks:
 		stored, _ := s.chunkCounts.Get(b.Task)
 		return b.Number+uint64(len(b.Chunks)) <= stored+1

@@ -186,6 +186,8 @@ func (s *State) doItem(i item) (again bool) {
 		return s.deliverMore(i)
 	case itemShareMasks:
 		return s.shareMoreMasks(i)
+	case itemCollectBuilds:
+		return s.collectBuilds(i)
 	case itemDormant:
 		return s.startOldStays(i)
 	}

@@ -86,6 +86,7 @@ func (s *State) begin(index uint64, e *Entry) {
 	s.expireRequests(len(e.Commands))
 	s.expireUploads()
 	s.expireOldSecrets()
+	s.scheduleBuildCollection()
 	s.forgetPublished(len(e.Commands))
 }
 
@@ -144,6 +145,7 @@ func (s *State) finish() *Applied {
 	s.note()
 	s.noteTouched()
 	s.dropOpen()
+	s.unindexDeletedQueues()
 	s.keepAnswers()
 	s.Settle()
 	s.showUnread(out.Left)

@@ -59,12 +59,14 @@ type namedQueue struct {
 	id    queueID
 	name  Queue
 	limit string
+	build string
 }
 
 func (q *namedQueue) fields(f *store.Codec) {
 	store.Num(f, 1, &q.id)
 	store.Str(f, 2, &q.name)
 	store.Str(f, 3, &q.limit)
+	store.Str(f, 150, &q.build)
 }
 
 // queuesTag is the field number of remains.queues. It lies between those of two tables, and field numbers must ascend.
@@ -125,7 +127,7 @@ func (s *State) nameQueue(r *remains, id queueID) {
 		}
 	}
 	if q, ok := s.queues.Get(id); ok {
-		r.queues = append(r.queues, namedQueue{id: id, name: q.name, limit: q.limit})
+		r.queues = append(r.queues, namedQueue{id: id, name: q.name, limit: q.limit, build: q.build})
 	}
 }
 

@@ -195,6 +195,8 @@ type Applied struct {
 	KeysPending bool
 	// AccessChanged says that View.AccessRules may have changed.
 	AccessChanged bool
+	// BuildsChanged says that a build may have been registered, promoted or deleted, or may have another waker.
+	BuildsChanged bool `json:",omitempty"`
 	// Audited says that the audit log may have new records.
 	Audited bool
 	// Spans are the entry's spans in the order of their numbers. The last one has the number TracingStatus.Made.

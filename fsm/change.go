@@ -16,6 +16,7 @@ type change struct {
 
 	// The new data. A zero value keeps the current data.
 	plan                                    planID
+	build                                   string
 	input, taskInput, taskOutput, variables []byte
 
 	start    startChange

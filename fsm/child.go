@@ -68,7 +68,7 @@ func (s *State) startChild(r *run, t *task, n *def.Node) {
 	s.identifyByKey(x, p.compiled.Name, args.strategy, r.e)
 	s.inheritIdentity(r.e, t, x, args.shown)
 	t.input = raw(args.shown)
-	c := s.addChild(p, x, t, r.e.origin(t.id.Serial))
+	c := s.addChild(p, args.anyVersion, x, t, r.e.origin(t.id.Serial))
 	if s.releaseCallWhenBegun(t, c.id); !c.delayed() {
 		s.scratch.soon = append(s.scratch.soon, item{kind: itemBegin, exec: c.id})
 	}
@@ -102,6 +102,8 @@ type childArgs struct {
 	lookUp   bool   // the holder of the key must be looked up in the archive, and loaded, first
 	strategy Strategy
 	terminal bool // the failure must not be retried
+	// anyVersion means that the step names no version.
+	anyVersion bool
 }
 
 // childArgs resolves definition and input of a child.
@@ -113,7 +115,7 @@ func (s *State) childArgs(r *run, t *task, n *def.Node) (*plan, childArgs, strin
 	if n.Called != 0 {
 		return s.childOfCall(r.e, t)
 	}
-	p, dynamic, failure := s.childPlan(r.e, t, n)
+	p, dynamic, failure := s.childPlan(r.e, t, n, &a)
 	if failure != "" {
 		return nil, a, failure
 	}
@@ -144,7 +146,7 @@ func (s *State) childArgs(r *run, t *task, n *def.Node) (*plan, childArgs, strin
 
 // childPlan finds what a child runs: the definition that the step brings along, whose
 // source is then given too, or a registered one.
-func (s *State) childPlan(e *execution, t *task, n *def.Node) (p *plan, dynamic []byte, failure string) {
+func (s *State) childPlan(e *execution, t *task, n *def.Node, a *childArgs) (p *plan, dynamic []byte, failure string) {
 	dynamic = n.SubInline
 	if n.SubDefinition != nil {
 		source, err := s.evaluate(e, t, n.SubDefinition)
@@ -171,6 +173,7 @@ func (s *State) childPlan(e *execution, t *task, n *def.Node) (p *plan, dynamic 
 		return nil, nil, noDefinitionText(text, v)
 	}
 	p, _ = s.plans.Get(d.plan)
+	a.anyVersion = v == 0
 	return p, nil, ""
 }
 

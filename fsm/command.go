@@ -178,6 +178,11 @@ var commands = [...]declaration{
 	161: {empty[DeleteEntity], featureInteraction, urgent, NoGrowth, noTasks, notMasked, audit{ofTarget, "entity.delete"}},
 
 	170: {empty[ResolveParked], featureRepairs, urgent, FinishesWork, noTasks, notMasked, audit{ofTarget, actionByFields}},
+
+	180: {empty[RegisterBuild], featureBuilds, normal, AddsMetadata, noTasks, notMasked, audit{ofTarget, "build.register"}},
+	181: {empty[PromoteBuild], featureBuilds, urgent, AddsMetadata, noTasks, notMasked, audit{ofTarget, "build.promote"}},
+	182: {empty[DeleteBuild], featureBuilds, normal, NoGrowth, noTasks, notMasked, audit{ofTarget, "build.delete"}},
+	183: {empty[SetBuildWaker], featureBuilds, urgent, NoGrowth, noTasks, notMasked, audit{ofTarget, "build.wake"}},
 }
 
 func empty[T any, B interface {

@@ -189,7 +189,7 @@ func (s *State) revokeLease(e *execution, t *task) {
 // leaseExpiry returns the time at which a lease expires without a renewal, or 0 if it has no such limit.
 func (s *State) leaseExpiry(e *execution, t *task) (at Millis) {
 	n := s.nodeOf(e, t.node)
-	list, length := s.deadlines(t, n, s.typeOf(n))
+	list, length := s.deadlines(t, n, s.typeOfTask(t, n))
 	for _, d := range list[:length] {
 		if (d.what == dueLease || d.what == dueShortLease || d.what == dueResponse) && (at == 0 || d.at < at) {
 			at = d.at

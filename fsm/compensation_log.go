@@ -129,6 +129,7 @@ func (s *State) addCompensation(e *execution, row recordedCompensation) uint32 {
 	e.bulky = e.bulky || row.size() > largePayload
 	s.compensations.Put(compensationKey{Exec: e.id, Serial: x.last}, row)
 	s.spend(1 + int(row.size())/payloadUnit)
+	s.retainBuildOfCompensation(e, &row)
 	return x.last
 }
 

@@ -19,7 +19,7 @@ func (s *State) isUndoWork(e *execution, t *task) bool {
 // retrySettings returns the task type that decides the retries of t. A sub-workflow keeps its ordinary defaults,
 // because each of its attempts repeats the steps that have already succeeded.
 func (s *State) retrySettings(e *execution, t *task, n *def.Node) *def.TaskType {
-	tt := s.typeOf(n)
+	tt := s.typeOfTask(t, n)
 	if t.status.Retriable() && n.Retries < 0 && n.Kind.Leased() && s.since(compensationsOutlastOutages) && s.isUndoTask(e, t) {
 		return tt.ForCompensation()
 	}

@@ -35,12 +35,15 @@ func (s *State) padded(name string) bool {
 	return s.since(Version2) && name != "" && trimBlanks(name) != name
 }
 
-// lookup finds a registered version; 0 means the highest.
+// lookup finds a registered version; 0 means the highest, or the default version if the cluster has builds.
 func (s *State) lookup(name string, version int32) (*definition, bool) {
 	if version > 0 {
 		return s.definitions.Get(definitionKey{name: name, version: version})
 	}
 	for k, d := range s.definitions.Before(definitionKey{name: name, version: 1<<31 - 1}) {
+		if k.name == name && s.hasBuilds() {
+			d = s.defaultVersion(d)
+		}
 		return d, k.name == name
 	}
 	return nil, false
@@ -212,6 +215,7 @@ func (s *State) hintOf(key definitionKey, reach []string) DefinitionHint {
 	for _, t := range reach {
 		h.Queues = append(h.Queues, Queue(t))
 	}
+	s.addBuildHints(&h)
 	return h
 }
 

@@ -99,6 +99,15 @@
 //	Tables:       callOrder stalled parkedCalls
 //	Entry points: RegisterFunction AdvanceFunction CancelExecution ResolveParked View.Calls View.Recording
 //
+// # Builds
+//
+// A function or a job stays on the build with which it began, and each build has its own queues and step options. A
+// promotion changes only the work that has not begun. A build is drained when no execution or task depends on it.
+//
+//	Files:        build*.go
+//	Tables:       applications builds buildCode owners buildWork
+//	Entry points: RegisterBuild PromoteBuild State.selectBuild State.buildOfTask State.moveToBuild State.collectBuilds
+//
 // # Compensations
 //
 // When an attempt ends, one row stores the step of its compensation and the evaluated input, independently of the plan

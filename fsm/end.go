@@ -344,6 +344,9 @@ func (s *State) cancel(e *execution, t *task) {
 		l.loops.open = count(l.loops.open, -1)
 	}
 	s.emitTask(TaskCanceled, t)
+	if s.hasCompensations(e) {
+		s.retainBuildOfAttempt(e, t)
+	}
 	s.recordCompensation(e, t)
 	s.noteOutcome(e, t, false)
 	if t.child.IsZero() {

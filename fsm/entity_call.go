@@ -81,6 +81,7 @@ func (s *State) beginMethod(r *run) {
 	case rej != nil:
 		s.failMethod(r, "BadRequest", rej.Message)
 	case r.e.method.holds:
+		s.pinRound(r)
 		s.make(r, nodeRef{node: r.p.First}, 0, 0)
 		s.recordEntityState(r)
 	default:

@@ -144,7 +144,7 @@ func (x *explainer) entityLock(e *execution) {
 	r := Reason{Kind: WhyEntity, Count: s.queuedBefore(e.method.queueKey())}
 	var cause string
 	if holder, ok := s.lockHolder(id); ok {
-		r.Of, cause = []TaskID{{Exec: holder.id}}, join("Execution ", holder.id.String(), " holds the lock", s.holderStatus(holder), ".")
+		r.Of, cause = []TaskID{{Exec: holder.id}}, join("Execution ", holder.id.String(), onBuild(holder), " holds the lock", s.holderStatus(holder), ".")
 	} else {
 		task, expires, _ := s.blockingLease(id)
 		r.Of = []TaskID{task}

@@ -190,7 +190,7 @@ func (x *explainer) limit(e *execution, t *task) (at Millis, what string) {
 		return 0, ""
 	}
 	n := x.s.nodeOf(e, t.node)
-	list, count := x.s.deadlines(t, n, x.s.typeOf(n))
+	list, count := x.s.deadlines(t, n, x.s.typeOfTask(t, n))
 	var first deadline
 	for _, d := range list[:count] {
 		if first.at == 0 || d.at < first.at {

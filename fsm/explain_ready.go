@@ -35,7 +35,7 @@ func (x *explainer) job(t *task) {
 func (x *explainer) ready(t *task) {
 	q, _ := x.s.queues.Get(t.queue)
 	if q.paused {
-		x.add(Reason{Kind: WhyQueuePaused, Queue: q.name, Text: join("Queue ", quote(string(q.name)), " is paused.")})
+		x.add(Reason{Kind: WhyQueuePaused, Queue: q.name, Text: pausedText(q)})
 	}
 	blocked := x.policies(t)
 	if t.limits().hasKey() {
@@ -50,7 +50,7 @@ func (x *explainer) ready(t *task) {
 	ahead := own + others
 	if ahead > 0 {
 		x.add(Reason{Kind: WhyBehind, Queue: q.name, Count: ahead, Text: join(plural(ahead, "task is", "tasks are"), " ahead of this one in queue ",
-			quote(string(q.name)), ". ", running(q), x.rollbackAdvice(t))})
+			quote(string(q.name)), ". ", running(q), x.rollbackAdvice(t), x.buildAdvice(q, t))})
 	}
 	if ahead > 0 || blocked || q.paused {
 		return
@@ -70,6 +70,8 @@ func (x *explainer) noWorker(q *queue, t *task) string {
 		text = join(text, " The server runs the task itself once an integration of type ", integration, " is enabled.")
 	case integration != "" || strings.HasPrefix(name, "$"):
 		text = join("The task is next in queue ", quote(name), ". The server runs it as soon as it has a free slot.")
+	case x.buildAdvice(q, t) != "":
+		return join(text, x.buildAdvice(q, t))
 	case x.s.nodeOf(x.s.execOf(t), t.node).InCode():
 		text = join(text, " Start ", serveAdvice, ".", x.rollbackAdvice(t))
 	default:

@@ -20,6 +20,7 @@ func (s *State) announceFailure(r *run) {
 		return
 	}
 	r.e.failing = true
+	s.indexBuildWork(r.e)
 	s.scratch.soon = append(s.scratch.soon, item{kind: itemFailure, exec: r.e.id})
 }
 
@@ -40,6 +41,7 @@ func (s *State) startFailure(e *execution) {
 	}
 	e = s.executions.Mut(e)
 	e.failing = false
+	s.indexBuildWork(e)
 	from := s.planOf(e)
 	value, err := s.evaluate(e, nil, from.FailureWorkflow)
 	name, isText := expr.Unquote(value)
@@ -68,7 +70,7 @@ func (s *State) startFailure(e *execution) {
 		return
 	}
 	s.identify(x, e.failureWork(name))
-	c := s.addChild(p, x, nil, e.origin(0))
+	c := s.addChild(p, from.FailureWorkflowVersion == 0, x, nil, e.origin(0))
 	s.link(e, func(l *links) { l.failureWorkflow, l.failureName, l.failureError = c.id, name, "" })
 	s.noteFailureWorkflow(e, c.id.String())
 	s.scratch.soon = append(s.scratch.soon, item{kind: itemBegin, exec: c.id})
@@ -79,6 +81,7 @@ func (s *State) noFailureWorkflow(e *execution) {
 	s.emit(Event{Kind: ExecutionFaulted, Exec: e.id})
 	e = s.executions.Mut(e)
 	e.failing = false
+	s.indexBuildWork(e)
 	s.link(e, func(l *links) { l.failureError = "an internal error occurred" })
 	if e.output.kind <= dataRaw { // else it may be what cannot be rendered
 		s.noteFailureWorkflow(e, join("Error workflow failed to start.  reason: ", s.wording("an internal error occurred", "the machine caught a fault of its own")))

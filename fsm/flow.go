@@ -52,6 +52,7 @@ func (s *State) leave(r *run) {
 	if !r.idle() && !r.e.status.Terminal() {
 		s.hold(r)
 	}
+	s.releaseBuilds(r.e)
 	r.reset()
 }
 
@@ -226,6 +227,7 @@ func (s *State) endTask(r *run, t *task, status TaskStatus, reason string) *task
 		s.bad.Put(t.id, none{})
 	}
 	r.fin = addSorted(r.fin, t.id.Serial)
+	s.retainBuildOfAttempt(r.e, t)
 	r.noteEnded(t)
 	return t
 }
@@ -298,7 +300,7 @@ func (s *State) passOn(r *run, t *task, n *def.Node) {
 func (s *State) recover(r *run, at **task) bool {
 	t := *at
 	n := s.nodeOf(r.e, t.node)
-	tt := s.typeOf(n)
+	tt := s.typeOfTask(t, n)
 	if s.totalUsedUp(t, tt) {
 		s.failTotal(r, t, tt)
 		return false

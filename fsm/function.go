@@ -249,6 +249,9 @@ func (c *RegisterFunction) do(machine Machine) (Result, *Rejection) {
 		return Result{}, rej
 	}
 	s.registerStrictness(c)
+	if s.notePlainRegistration(c); s.managingBuild(c.Name) != "" {
+		return res, s.addMissingRequests(c)
+	}
 	if rej := s.registerRequests(c); rej != nil {
 		return res, rej
 	}

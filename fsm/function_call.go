@@ -168,6 +168,8 @@ type callInfo struct {
 	strictChild bool
 	keyRetired  bool // see retireStepKey
 	reordered   bool // see markKeptCall
+	// offeredLocally is Call.Local. It is stored only for an execution without a build in a cluster that has builds.
+	offeredLocally bool
 	// after is the highest journal number at the time of the call. The call may depend on these results.
 	after   uint32
 	version int32
@@ -252,6 +254,7 @@ func (c *callInfo) fields(f *store.Codec) {
 	f.Flag(126, &c.replacedEffects)
 	store.Num(f, 140, &c.deliverAt)
 	store.Num(f, 141, &c.deliverAtFor)
+	f.Flag(150, &c.offeredLocally)
 }
 
 // callOf returns the fragment of the call that t is an attempt of.
@@ -319,7 +322,7 @@ func (s *State) recordCalls(r *run, fn *task, report *AdvanceFunction) ([]CallRe
 		if t.local && t.place == placeLeased && t.holder == fn.holder {
 			receipts[i].Lease, receipts[i].Key = t.lease, s.idempotencyKey(t).String()
 			receipts[i].Context = s.leaseContext(r.e, t)
-			receipts[i].ResponseMillis = t.renewalTime(s.typeOf(s.nodeOf(r.e, t.node)))
+			receipts[i].ResponseMillis = t.renewalTime(s.typeOfTask(t, s.nodeOf(r.e, t.node)))
 		}
 	}
 	return receipts, nil
@@ -394,6 +397,7 @@ func (s *State) newReportedCall(r *run, c *Call, after uint32, report *AdvanceFu
 		shielded: c.Shielded, inline: c.Inline, compensatedBy: c.CompensatedBy, optional: s.optionsOfCall(c), reception: newReception(c),
 		branch: c.Branch, strict: c.Strict,
 	}
+	info.offeredLocally = c.Local && c.Kind == def.CallStep && s.hasBuilds() && usesPlainQueues(r.e.build())
 	if c.Branch.Known {
 		info.unseen = after - min(after, report.delivered())
 	}
@@ -489,7 +493,7 @@ func (s *State) leaseLocally(r *run, t *task, n *def.Node, fn *task, lease Lease
 	if tt.InputSchema != nil || tt.OutputSchema != nil || len(tt.RuntimeMetadata) > 0 || s.scratch.leases >= maxLocalLeases {
 		return false
 	}
-	q, _ := s.queues.Get(s.queueFor(r.e, n, tt, ""))
+	q, _ := s.queues.Get(s.queueFor(r.e, t, n, tt))
 	own, _ := s.queues.Get(fn.queue)
 	domain := own.name[:strings.LastIndexByte(string(own.name), ':')+1]
 	switch {
@@ -606,7 +610,7 @@ func (s *State) childOfCall(e *execution, t *task) (*plan, childArgs, string) {
 		return nil, childArgs{}, s.notRegistered(c.name, c.version)
 	}
 	p, _ := s.plans.Get(d.plan)
-	a := childArgs{input: t.input, shown: t.input.given(), priority: int32(e.priority), domains: e.domains, key: c.options().key}
+	a := childArgs{input: t.input, shown: t.input.given(), priority: int32(e.priority), domains: e.domains, key: c.options().key, anyVersion: c.version == 0}
 	if c.compensatedBy != "" && s.planNamed(c.compensatedBy, 0) == nil {
 		return nil, a, join("the child was not started, because it could not be compensated: ", s.notRegistered(c.compensatedBy, 0))
 	}

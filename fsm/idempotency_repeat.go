@@ -50,7 +50,7 @@ func (s *State) hasStrictReceiver(e *execution) bool {
 		return false
 	}
 	d, ok := s.lookup(name, version)
-	return ok && d.strict || e.isStrictFunction()
+	return ok && s.declaresStrict(e, d) || e.isStrictFunction()
 }
 
 // noteMismatch lists a repeat with another body. It lists each key once, so that a sender's retries displace no other entry.

@@ -142,7 +142,7 @@ func (s *State) childKeyToLookUp(e *execution, t *task, n *def.Node) startKey {
 		c := &s.callOf(t).call
 		return s.startKeyOf(&StartExecution{Name: c.name, Version: c.version, Key: c.options().key, Input: t.input.bytes()})
 	}
-	p, _, failure := s.childPlan(e, t, n)
+	p, _, failure := s.childPlan(e, t, n, &childArgs{})
 	v, _ := s.evaluate(e, t, n.SubKey)
 	key, _ := expr.Unquote(v)
 	if failure != "" {

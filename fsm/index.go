@@ -41,6 +41,7 @@ func (s *State) moveStatus(e *execution, status Status) {
 		s.endPendingRevival(e, true)
 	case was.Terminal() && !status.Terminal():
 		s.rests(e, 0)
+		s.catchUpWithPromotions(e)
 		_ = s.joinEntityQueue(e) // beginMethod reports an invalid key
 		s.link(e, func(l *links) { l.supersededBy = ExecID{} })
 		if !s.since(uniformAdmission) {
@@ -50,6 +51,7 @@ func (s *State) moveStatus(e *execution, status Status) {
 	name := s.planOf(e).Name
 	s.byStatus.Drop(statusKey{status: e.status, name: name, created: e.created, exec: e.id})
 	e.status = status
+	s.indexBuildWork(e)
 	s.byStatus.Put(statusKey{status: e.status, name: name, created: e.created, exec: e.id}, none{})
 }
 

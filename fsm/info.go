@@ -61,6 +61,8 @@ type ExecutionInfo struct {
 	Context    RequestContext
 	// Source is the definition that it runs, as it was given.
 	Source []byte
+	// Build is the build of a function or a job, or "".
+	Build string `json:",omitempty"`
 	// Domains are as given at start, Event is what started it, Revived is when a verb last
 	// let it go on.
 	Domains []Domain
@@ -179,6 +181,7 @@ type TaskTypeInfo struct {
 // QueueInfo is the state of a queue.
 type QueueInfo struct {
 	Queue   Queue
+	Build   string `json:",omitempty"` // the build whose workers poll it, or ""
 	Type    string
 	Ready   int
 	Delayed int

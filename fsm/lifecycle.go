@@ -53,6 +53,7 @@ const (
 	featSchedules
 	featStreams
 	featTracing
+	featBuilds
 	featEnd
 
 	featFirst lifecycleFeature = 1
@@ -62,7 +63,7 @@ const (
 func (f lifecycleFeature) String() string {
 	return [...]string{
 		"schemas", "masks", "defaults", "functions", "children", "compensations", "entities", "requests", "signals",
-		"idempotency keys", "limits", "start delays", "failure workflows", "schedules", "streams", "tracing",
+		"idempotency keys", "limits", "start delays", "failure workflows", "schedules", "streams", "tracing", "builds",
 	}[bits.TrailingZeros32(uint32(f))]
 }
 

@@ -14,6 +14,7 @@ const featNewRound = featRevival | featFunctions | featCompensations | featDelay
 const (
 	takesNoData   = "the operation takes no new data"
 	keepsStream   = "the stream belongs to the execution, and keeps its chunks"
+	keepsBuilds   = "the execution keeps its builds, and new tasks are routed as usual"
 	keepsTrace    = "new tasks join the current trace"
 	keepsMessages = "the input does not change, so kept signals and unread messages stay valid"
 	staysOpen     = "the execution neither starts nor ends"
@@ -40,6 +41,7 @@ var lifecycleTable = [opCount][]lifecycleRule{
 		{featFunctions, update(initExecution)},
 		{featDefaults, update(fillDefaults)},
 		{core, update(replaceInput)},
+		{featBuilds, check(pinNewExecution)},
 		{featTracing, update(sampleStart)},
 		{core, update(insertExecution)},
 		{featEntities, update(queueMethodCall)},
@@ -58,6 +60,7 @@ var lifecycleTable = [opCount][]lifecycleRule{
 		{featFunctions, update(initExecution)},
 		{featDefaults, update(fillDefaults)},
 		{core, update(replaceInput)},
+		{featBuilds, check(pinNewExecution)},
 		{featTracing, update(sampleStart)},
 		{core, update(insertExecution)},
 		{featEntities, update(queueMethodCall)},
@@ -78,6 +81,7 @@ var lifecycleTable = [opCount][]lifecycleRule{
 		{featLimits, updateExecution((*State).unparkToCompensate)},
 		{featFunctions | featCompensations, update(stopBeforeEnd)},
 		{featLimits | featDelays, update(storeOutcome)},
+		{featBuilds, updateExecution((*State).countBuildOutcome)},
 		{featKeys, updateExecution((*State).releaseRefusedKey)},
 		{featEntities, updateExecution((*State).endMethod)},
 		{featCompensations, updateExecution((*State).settleUndoRow)},
@@ -106,12 +110,14 @@ var lifecycleTable = [opCount][]lifecycleRule{
 		{featFunctions | featChildren | featCompensations | featSignals | featStreams, delegated((*State).purge)},
 		{featEntities | featRequests | featLimits | featDelays | featSchedules | featTracing, unaffected("the execution ends first, which applies these rules")},
 		{featNewData, unaffected(takesNoData)},
+		{featBuilds, unaffected("a build does not count finished executions")},
 	},
 	opRetry: {
 		{core, check(findIdle)},
 		{featCompensations, check(refuseCompensated)},
 		{core, check(checkRetriable)},
 		{featChildren, check(selectFailedChild)},
+		{featBuilds, check(refuseDeletedBuild)},
 		{featFunctions | featEntities | featRequests | featChildren, check(refuseUnsafeRetry)},
 		{featFunctions | featChildren, check(selectCalls)},
 		{core, check(planRepair)},
@@ -130,6 +136,7 @@ var lifecycleTable = [opCount][]lifecycleRule{
 	opRerun: {
 		{featRequests | featFailureWorkflows, check(findFinished)},
 		{featChildren, check(findRerunTask)},
+		{featBuilds, check(refuseDeletedBuild)},
 		{featMasks, check(keepHiddenValues)},
 		{featFunctions, check(checkRerunResult)},
 		{core, check(planRepair)},
@@ -171,6 +178,7 @@ var lifecycleTable = [opCount][]lifecycleRule{
 		{featCompensations, check(refuseCompensable)},
 		{featChildren, check(reviveParent)},
 		{featLimits, delegated((*State).admitRevival)},
+		{featBuilds, delegated((*State).pinRound)},
 		{featSchemas, unaffected("a restart cannot correct the input, so a stricter schema must not block it")},
 		{featStreams, unaffected(keepsStream)},
 	},
@@ -182,6 +190,7 @@ var lifecycleTable = [opCount][]lifecycleRule{
 		{featRequests, check(refuseRequest)},
 		{featRequests, check(refuseRequestVersion)},
 		{featEntities, check(checkUpgradeEntity)},
+		{featBuilds, check(refuseUndeclaredVersion)},
 		{featMasks, check(keepHiddenValues)},
 		{featSchemas, check(checkSchema)},
 		{featLimits, update(saveLimitKey)},
@@ -214,6 +223,7 @@ var lifecycleTable = [opCount][]lifecycleRule{
 		{featEntities, unaffected(notAMethod)},
 		{featSignals, unaffected(keepsMessages)},
 		{featKeys | featFailureWorkflows | featSchedules, unaffected(staysOpen)},
+		{featBuilds, unaffected(keepsBuilds)},
 		{featStreams, unaffected(keepsStream)},
 		{featTracing, unaffected(keepsTrace)},
 	},
@@ -231,6 +241,7 @@ var lifecycleTable = [opCount][]lifecycleRule{
 		{featEntities, unaffected(notAMethod)},
 		{featSignals, unaffected(keepsMessages)},
 		{featKeys | featFailureWorkflows | featSchedules, unaffected(staysOpen)},
+		{featBuilds, unaffected(keepsBuilds)},
 		{featStreams, unaffected(keepsStream)},
 		{featTracing, unaffected(keepsTrace)},
 	},
@@ -242,9 +253,11 @@ var lifecycleTable = [opCount][]lifecycleRule{
 		{featFunctions | featChildren | featCompensations | featEntities | featRequests | featStreams | featTracing, unaffected("no task starts or ends")},
 		{featSignals, unaffected(keepsMessages)},
 		{featKeys | featLimits | featDelays | featFailureWorkflows | featSchedules, unaffected(staysOpen)},
+		{featBuilds, unaffected(keepsBuilds)},
 	},
 	opCompensate: {
 		{featRequests | featFailureWorkflows, check(findFinished)},
+		{featBuilds, check(refuseDeletedBuild)},
 		{core, update(makeMutable)},
 		{featCompensations, updateExecution((*State).adoptFailures)},
 		{featCompensations, updateExecution((*State).countUnresolved)},
@@ -263,8 +276,10 @@ var lifecycleTable = [opCount][]lifecycleRule{
 		{featFunctions, update(closeRound)},
 		{featNewRound, update(openRound)},
 		{core, update(replaceInput)},
+		{featBuilds, updateExecution((*State).endExplicitPin)},
 		{featRequests, delegated((*State).abandonRequest)},
 		{featLimits, delegated((*State).admit)},
+		{featBuilds, delegated((*State).pinRound)},
 		{featSchemas | featDefaults, unaffected("the input is the function's own state, so the next round must receive it unchanged")},
 		{featMasks, unaffected("the worker has the real values")},
 		{featSignals, unaffected("the next round receives the unread signals")},
@@ -273,6 +288,7 @@ var lifecycleTable = [opCount][]lifecycleRule{
 	opReviveParent: {
 		{featCompensations, check(checkParentCompensations)},
 		{featLimits, check(refuseQueued)},
+		{featBuilds, check(refuseDeletedBuild)},
 		{featChildren, update(reopenInOpenParent)},
 		{featFunctions, update(keepParentOutcome)},
 		{featRevival, update(beginParentRevival)},
@@ -289,6 +305,7 @@ var lifecycleTable = [opCount][]lifecycleRule{
 	},
 	opReviveChild: { // the caller does not roll back, so every check must precede the first update
 		{featKeys, check(refuseKeyConflict)},
+		{featBuilds, check(refuseDeletedBuild)},
 		{featFunctions | featCompensations | featEntities | featRequests | featFailureWorkflows, check(checkChildResumable)},
 		{featRevival, update(beginChildRevival)},
 		{featLimits, delegated((*State).admitRevival)},

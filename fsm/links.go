@@ -21,6 +21,7 @@ type links struct {
 	request   *requestLinks
 	uncertain *UncertainCalls
 	masks     *earlierMasks
+	pin       *buildPin
 	lineage
 }
 
@@ -79,6 +80,7 @@ func (l *links) fields(f *store.Codec) {
 	store.Optional(f, 120, &l.uncertain, (*UncertainCalls).fields)
 	store.Num(f, 121, &l.firstInput)
 	l.keyLinks.fields(f)
+	store.Optional(f, 159, &l.pin, (*buildPin).fields)
 }
 
 // linked returns a copy of the links of an execution.

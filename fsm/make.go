@@ -198,7 +198,7 @@ func (s *State) unregistered(n *def.Node) bool {
 // nobodys says whether no task type is known for a step.
 func (s *State) nobodys(n *def.Node) bool {
 	_, ok := s.taskTypes.Get(n.Name)
-	return !ok && n.Embedded == nil
+	return !ok && n.Embedded == nil && !s.owners.Has(codeName{name: n.Name, step: true})
 }
 
 // evaluateInput gives a new record its input. It returns why that cannot be, if so.
@@ -330,6 +330,11 @@ func (s *State) typeOf(n *def.Node) *def.TaskType {
 	if t, ok := s.taskTypes.Get(n.Name); ok {
 		return t.parsed.For(n)
 	}
+	return defaultType(n)
+}
+
+// defaultType returns the settings of a step that has no task type.
+func defaultType(n *def.Node) *def.TaskType {
 	switch {
 	case n.Type == def.StepType:
 		return def.DefaultStep

@@ -9,11 +9,13 @@ import (
 // itemOpenSweep continues the openSweep.
 const itemOpenSweep itemKind = 82
 
-// openSweep is the background job that applies changed policies and task types to open work. At most one runs, and
+// openSweep is the background job that applies changed policies, task types and builds to open work. At most one runs, and
 // another change restarts it. It is never changed in place.
 type openSweep struct {
 	phase sweepPhase
 	index uint64 // the entry of the latest change
+	// builds means that sweepBuilds must run before the tasks are visited.
+	builds bool
 	// The cursor of the current phase. It names the last row that was visited.
 	lease leaseKey
 	name  string // the workflow, or the task type as clients see it
@@ -40,6 +42,7 @@ func (w *openSweep) fields(f *store.Codec) {
 	store.Str(f, 6, &w.name)
 	store.Signed(f, 7, &w.at)
 	taskID(f, 8, &w.task)
+	f.Flag(150, &w.builds)
 }
 
 // beginSweep starts or restarts the job that calls revisit for every open task.
@@ -47,7 +50,7 @@ func (s *State) beginSweep() {
 	if s.openSweep == nil {
 		s.scratch.soon = append(s.scratch.soon, item{kind: itemOpenSweep})
 	}
-	s.openSweep = &openSweep{index: s.index}
+	s.openSweep = &openSweep{index: s.index, builds: s.sweepsBuilds()}
 }
 
 // faultedSweepsRestart is the State version from which applying an unchanged policy calls restartFaultedSweep.
@@ -81,7 +84,7 @@ func (s *State) sweepMore(i item) (again bool) {
 		}
 		if done {
 			s.endRecount(w.phase)
-			w = openSweep{phase: w.phase + 1, index: w.index}
+			w = openSweep{phase: w.phase + 1, index: w.index, builds: w.builds}
 		}
 	}
 	s.openSweep = nil
@@ -124,6 +127,10 @@ func (s *State) sweepLeases(w *openSweep) (done bool) {
 }
 
 func (s *State) sweepTasks(w *openSweep) (done bool) {
+	if w.builds {
+		s.sweepBuilds(w)
+		return false
+	}
 	if w.task.IsZero() && w.index == s.index {
 		s.revisitAll(s.unindexedTasks())
 	}
@@ -165,8 +172,9 @@ func (s *State) revisitAll(ids []TaskID) {
 	}
 }
 
-// revisit applies the current policies and task type to an open task.
+// revisit applies the current builds, policies and task type to an open task.
 func (s *State) revisit(t *task) {
+	t = s.followOwner(t)
 	if s.hasStaleLimits(t) {
 		t = s.tasks.Mut(t)
 		s.reassignLimits(t)

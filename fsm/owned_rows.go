@@ -33,7 +33,7 @@ func putTasks(s *State, e *execution, r *remains) {
 		if same, ok := s.queues.Get(q.id); ok && same.name == q.name {
 			queues[q.id] = q.id
 		} else {
-			queues[q.id] = s.internQueue(q.name, q.limit).id
+			queues[q.id] = s.assignQueue(s.internQueue(q.name, q.limit), q.build).id
 		}
 	}
 	for _, t := range r.tasks {

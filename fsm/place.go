@@ -13,7 +13,7 @@ const activeFor Millis = 10_000
 // placeWorker decides where a record that a worker does will wait.
 func (s *State) placeWorker(r *run, t *task, n *def.Node, tt *def.TaskType, delay int64, jitter Millis) {
 	t.status = TaskStatusScheduled
-	t.queue = s.queueFor(r.e, n, tt, s.optionsOfTask(r.e, t).domain)
+	t.queue = s.queueFor(r.e, t, n, tt)
 	t.place, t.ready = placeReady, s.now
 	if after := addSeconds(s.now, delay) + jitter; after > s.now {
 		t.place, t.ready = placeDelayed, after
@@ -152,12 +152,15 @@ func (s *State) internQueue(name Queue, limit string) *queue {
 	paused := s.dispatchPaused && !name.onlyComputes()
 	q := s.queues.Insert(&queue{id: s.nextQueue, name: name, limit: limit, paused: paused, pausedWithAll: paused})
 	s.queueIDs[name] = q.id
+	if build := name.buildPrefix(); s.buildCode.Has(build) {
+		return s.assignQueue(q, build)
+	}
 	return q
 }
 
-// queueFor picks the queue of a step: its type, in the first domain that workers have
-// asked for lately, or the last one named.
-func (s *State) queueFor(e *execution, n *def.Node, tt *def.TaskType, callDomain string) queueID {
+// queueFor selects the queue of a task. Of several domains, it uses the first that was recently polled, or else the last.
+// Without a domain, it uses the task's build. The caller may change e.
+func (s *State) queueFor(e *execution, t *task, n *def.Node, tt *def.TaskType) queueID {
 	base := n.Queue()
 	if n.Kind == def.Call { // for workers of the server itself
 		return s.internQueue(Queue(base), n.Name).id
@@ -169,8 +172,10 @@ func (s *State) queueFor(e *execution, n *def.Node, tt *def.TaskType, callDomain
 	if tt.Isolation != "" {
 		suffix = join(suffix, "-", tt.Isolation)
 	}
-	if callDomain != "" {
-		return s.internQueue(Queue(join(callDomain, ":", base, suffix)), n.Name).id
+	build := s.routeToBuild(e, t, n)
+	intern := func(name Queue, build string) queueID { return s.assignQueue(s.internQueue(name, n.Name), build).id }
+	if domain := s.optionsOfTask(e, t).domain; domain != "" {
+		return intern(s.queueInDomain(build, domain, base, suffix))
 	}
 	for rest := domainFor(e.domains, base); rest != ""; {
 		var first string
@@ -181,13 +186,13 @@ func (s *State) queueFor(e *execution, n *def.Node, tt *def.TaskType, callDomain
 		if first == "" {
 			continue
 		}
-		name := Queue(join(first, ":", base, suffix))
+		name, servedBy := s.queueInDomain(build, first, base, suffix)
 		q, known := s.findQueue(name)
 		if rest == "" || known && s.recentlyPolled(q) {
-			return s.internQueue(name, n.Name).id
+			return intern(name, servedBy)
 		}
 	}
-	return s.internQueue(Queue(join(base, suffix)), n.Name).id
+	return intern(inBuild(build, "", join(base, suffix)), build)
 }
 
 // noDomain says whether a name stands for the queue without a domain.
@@ -253,7 +258,7 @@ func (c *PauseQueue) fields(f *store.Codec) { store.Str(f, 1, &c.Queue) }
 func (c *PauseQueue) validate() *Rejection { return checkName("queue", string(c.Queue), true) }
 
 func (c *PauseQueue) do(machine Machine) (Result, *Rejection) {
-	return machine.(*State).setQueuePaused(c.Queue, true)
+	return machine.(*State).pauseWithBuilds(c.Queue, true)
 }
 
 // ResumeQueue undoes PauseQueue.
@@ -266,7 +271,7 @@ func (c *ResumeQueue) fields(f *store.Codec) { store.Str(f, 1, &c.Queue) }
 func (c *ResumeQueue) validate() *Rejection { return checkName("queue", string(c.Queue), true) }
 
 func (c *ResumeQueue) do(machine Machine) (Result, *Rejection) {
-	return machine.(*State).setQueuePaused(c.Queue, false)
+	return machine.(*State).pauseWithBuilds(c.Queue, false)
 }
 
 func (s *State) setQueuePaused(name Queue, paused bool) (Result, *Rejection) {
@@ -398,7 +403,7 @@ func (s *State) grant(e *execution, t *task, o Offer) {
 	contended := s.othersWait(t)
 	silence := s.startLease(e, t, o)
 	n, p := s.nodeOf(e, t.node), s.planOf(e)
-	tt, reach := s.typeOf(n), n.Reach
+	tt, reach := s.typeOfTask(t, n), n.Reach
 	if n.Called != 0 { // its end wakes the function
 		reach = p.Reach
 	}
@@ -436,7 +441,7 @@ func (s *State) startLease(e *execution, t *task, o Offer) (silence Millis) {
 	t.callback, t.worker, t.returned, t.suspended, t.local = 0, o.Worker, false, false, false
 	t.polls++
 	s.noteBegun(e, t)
-	tt := s.typeOf(s.nodeOf(e, t.node))
+	tt := s.typeOfTask(t, s.nodeOf(e, t.node))
 	s.keepResponseTimeout(t, tt)
 	s.restartProgress(e, t, tt)
 	silence = ownLease
@@ -485,7 +490,7 @@ func (s *State) hints(e *execution, reach []string) []Queue {
 	for _, taskType := range reach {
 		domain, _ := nextDomain(domainFor(e.domains, taskType))
 		if domain == "" || s.noDomain(domain) || ownQueue(taskType) {
-			out = append(out, Queue(taskType))
+			out = append(out, s.hintedQueue(e, taskType))
 		} else {
 			out = append(out, Queue(join(domain, ":", taskType)))
 		}

@@ -222,7 +222,7 @@ func (s *State) discardEffects() {
 // overTimeout reports whether a timeout of a task's type has passed.
 func (s *State) overTimeout(t *task) bool {
 	n := s.nodeOf(s.execOf(t), t.node)
-	list, count := s.deadlines(t, n, s.typeOf(n))
+	list, count := s.deadlines(t, n, s.typeOfTask(t, n))
 	return slices.ContainsFunc(list[:count], func(d deadline) bool {
 		return d.at <= s.now && (d.what == dueTotal || d.what == dueAttempt || d.what == duePoll || d.what == dueResponse || d.what == dueProgress)
 	})

@@ -324,6 +324,7 @@ func (s *State) makeFirst(r *run) {
 		return
 	}
 	if s.admit(r.e) {
+		s.pinRound(r)
 		s.make(r, nodeRef{node: r.p.First}, 0, 0)
 		return
 	}
@@ -356,6 +357,7 @@ func (s *State) unpark(r *run, t *task) {
 	if r.e.nextSerial == t.id.Serial+1 { // nothing was made behind it
 		r.e.nextSerial, r.e.nextSeq = t.id.Serial, t.seq
 	}
+	s.pinRound(r)
 	s.make(r, t.node, 0, 0)
 	s.recordEntityState(r)
 }

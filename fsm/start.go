@@ -29,6 +29,7 @@ type StartExecution struct {
 	Context     RequestContext
 	Delay       Millis    // the time between the creation of the execution and its first task
 	Tool        *ToolCall // set for the call of an MCP tool
+	Build       string    // pins a function or a job to this build instead of a promoted one
 }
 
 // Strategy says what a start with an idempotency key does when the key is taken.
@@ -51,6 +52,9 @@ func (c *StartExecution) payloads() payloadRefs { return payloadRefs{first: &c.I
 func (*StartExecution) acceptsTrace()           {}
 
 func (c *StartExecution) feature() *Feature {
+	if c.Build != "" {
+		return featureBuilds
+	}
 	if c.Tool != nil {
 		return featureTools
 	}
@@ -78,6 +82,7 @@ func (c *StartExecution) fields(f *store.Codec) {
 	store.Str(f, 12, &c.Context)
 	store.Signed(f, 70, &c.Delay)
 	store.Optional(f, 90, &c.Tool, (*ToolCall).fields)
+	store.Str(f, 150, &c.Build)
 }
 
 func (d *Domain) fields(f *store.Codec) {
@@ -113,6 +118,9 @@ func (c *StartExecution) validate() *Rejection {
 		if i > 0 && d.Type <= c.Domains[i-1].Type {
 			return badField("domains", "must be in ascending order without repeats")
 		}
+	}
+	if c.Build != "" {
+		return CheckBuildName("build", c.Build)
 	}
 	return nil
 }
@@ -249,9 +257,9 @@ func withInputTemplate(defaults []byte, input Data) Data {
 }
 
 // addChild creates a sub-workflow, the child of a function or a failure workflow from its draft. The caller begins it.
-// parent is nil for a failure workflow.
-func (s *State) addChild(p *plan, draft *execution, parent *task, origin traceOrigin) *execution {
-	res := s.mustApplyChange(change{op: opStartChild, e: draft, from: parent, plan: p.id, start: startChange{compiled: p.compiled, origin: origin}})
+// parent is nil for a failure workflow. anyVersion means that the caller has named no version.
+func (s *State) addChild(p *plan, anyVersion bool, draft *execution, parent *task, origin traceOrigin) *execution {
+	res := s.mustApplyChange(change{op: opStartChild, e: draft, from: parent, plan: p.id, start: startChange{compiled: p.compiled, origin: origin, anyVersion: anyVersion}})
 	e, _ := s.executions.Get(res.Exec)
 	return e
 }

@@ -18,6 +18,7 @@ type startChange struct {
 	startedBy  string
 	proven     bool // a client has sent the start, so its command carries the result of the schema check
 	undoes     bool
+	anyVersion bool // opStartChild: the caller has named no version
 }
 
 func findStartPlan(s *State, c *change) (rej *Rejection) {

@@ -42,7 +42,7 @@ func (v View) StepForWorker(id TaskID) (StepInfo, bool) {
 	}
 	e := stateOf(v).execOf(t)
 	n := stateOf(v).nodeOf(e, t.node)
-	tt := stateOf(v).typeOf(n)
+	tt := stateOf(v).typeOfTask(t, n)
 	i := StepInfo{
 		Source: stateOf(v).written(e, t, n), Type: tt.Source, Rate: tt.RateLimit, Isolation: tt.Isolation, Namespace: tt.Namespace,
 	}

@@ -77,6 +77,8 @@ func (x executionSubject) fact(f search.Field) search.Value {
 	case search.FailedNames:
 		_, names := x.v.failed(e)
 		return search.List(names)
+	case search.Build:
+		return search.Text(e.build())
 	case search.CreatedBy:
 		return search.Text(e.createdBy)
 	case search.Key:

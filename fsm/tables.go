@@ -107,6 +107,7 @@ type none struct{}
 type tables struct {
 	*store.Set
 	entityTables
+	buildTables
 
 	plans       *store.Records[planID, plan, *plan]
 	definitions *store.Records[definitionKey, definition, *definition]
@@ -317,6 +318,7 @@ func (t *tables) enter(set *store.Set) {
 	t.enterEntities(set)
 	store.AddRows(set, 120, &t.callOrder, compareCallOrder, callOrderFields)
 	store.AddRows(set, 125, &t.keyGenerations, cmp.Compare, keyGenerationFields)
+	t.enterBuilds(set)
 }
 
 // plan is the compiled form of a definition's bytes, shared by every registered
@@ -354,6 +356,8 @@ type definition struct {
 	created, updated Millis
 	tool             *ToolDeclaration // never changed in place
 	strict           bool             // as in the most recent RegisterFunction
+	// addedBy is the application whose build has added the version, until a worker without a build registers it.
+	addedBy string
 }
 
 func (d *definition) Key() definitionKey { return definitionKey{name: d.name, version: d.version} }
@@ -365,6 +369,7 @@ func (d *definition) Fields(f *store.Codec) {
 	store.Signed(f, 5, &d.updated)
 	store.Optional(f, 90, &d.tool, (*ToolDeclaration).fields)
 	f.Flag(150, &d.strict)
+	store.Str(f, 151, &d.addedBy)
 }
 
 // taskType is a registered task type.
@@ -400,6 +405,10 @@ type queue struct {
 	polled   Millis // the time of the latest Poll
 	// pausedWithAll means that PauseDispatch has paused the queue, and will resume it.
 	pausedWithAll bool
+	// pausedWithPlain means that the queue of a build is paused because its plain name is.
+	pausedWithPlain bool
+	build           string // the build whose workers poll it, or ""
+	orphaned        Millis // the time since which it has had neither a registered build nor work, or 0
 }
 
 func (q *queue) Key() queueID { return q.id }
@@ -417,6 +426,9 @@ func (q *queue) Fields(f *store.Codec) {
 	store.Num(f, 11, &q.nextLane)
 	store.Signed(f, 12, &q.polled)
 	f.Flag(30, &q.pausedWithAll)
+	store.Str(f, 150, &q.build)
+	f.Flag(151, &q.pausedWithPlain)
+	store.Signed(f, 152, &q.orphaned)
 }
 
 // detach gives a copy of a queue its own lanes.

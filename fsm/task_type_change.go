@@ -33,7 +33,7 @@ func (s *State) retimeOpenTasks(name string, before typeVariants, firstRecorded 
 	if !s.since(taskTypeChangesReachOpenWork) {
 		return
 	}
-	needed := firstRecorded
+	needed := firstRecorded || s.hasBuilds() // the options of a build may differ from both variants
 	for i, after := range s.typeVariants(name) {
 		needed = needed || timeoutsDiffer(before[i], after) || retryMayBeSooner(before[i], after)
 	}
@@ -72,9 +72,9 @@ func (s *State) retime(t *task) *task {
 	switch {
 	case n.Embedded != nil || e.over(t) || t.job != jobNone:
 	case t.place == placeLeased:
-		s.extendResponseTimeout(t, s.typeOf(n))
+		s.extendResponseTimeout(t, s.typeOfTask(t, n))
 	case t.inRetryDelay():
-		s.shortenRetryDelay(e, t, s.typeOf(n))
+		s.shortenRetryDelay(e, t, s.typeOfTask(t, n))
 	}
 	t, _ = s.tasks.Get(t.id)
 	return t

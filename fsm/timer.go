@@ -129,7 +129,7 @@ func (s *State) arm(t *task) {
 		return
 	}
 	n := s.nodeOf(e, t.node)
-	list, count := s.deadlines(t, n, s.typeOf(n))
+	list, count := s.deadlines(t, n, s.typeOfTask(t, n))
 	first := s.nextWorkerCheck(e, t)
 	for _, d := range list[:count] {
 		if first == 0 || d.at < first {
@@ -294,7 +294,7 @@ func (s *State) fire(k dueKey, o owner) {
 		return
 	}
 	n := s.nodeOf(e, t.node)
-	list, count := s.deadlines(t, n, s.typeOf(n))
+	list, count := s.deadlines(t, n, s.typeOfTask(t, n))
 	for _, d := range list[:count] {
 		if d.at > s.now {
 			continue
@@ -348,7 +348,7 @@ func (s *State) fireReady(e *execution, t *task, n *def.Node) {
 
 // timeOut ends a record whose limit has passed, and with some policies the execution.
 func (s *State) timeOut(e *execution, t *task, n *def.Node, what deadlineKind) {
-	tt := s.typeOf(n)
+	tt := s.typeOfTask(t, n)
 	reason := s.timeOutReason(t, n, tt, what)
 	if (what == dueResponse || what == dueShortLease) && s.outlastsRetries(e, t) {
 		s.requeueStalled(e, t, report{reason: reason}, false)

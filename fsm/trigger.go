@@ -141,7 +141,7 @@ func triggerFields(f *store.Codec, k *triggerKey, t *declaredTrigger) {
 
 // TriggerPlan describes the effect of a SetTriggers.
 type TriggerPlan struct {
-	// Outdated means that the command would be ignored, because its version is not the highest.
+	// Outdated means that the command would be ignored, because its version is not the highest or a build sets the triggers.
 	Outdated bool
 	// Kinds and Names identify the triggers that differ from the stored declarations.
 	Kinds TriggerKinds
@@ -170,7 +170,7 @@ type triggerChange struct {
 func (v View) PlanTriggers(c *SetTriggers) (plan TriggerPlan) {
 	s := stateOf(v)
 	highest, ok := s.lookup(c.Function, 0)
-	plan.Outdated = !ok || highest.version != c.Version
+	plan.Outdated = !ok || highest.version != c.Version || s.managingBuild(c.Function) != ""
 	plan.changes = s.triggerRemovals(c.Function, c.Triggers, maxRemovedTriggers)
 	for _, t := range c.Triggers {
 		if change, needed := s.triggerUpdate(triggerKey{c.Function, t.Name, t.Kind}, t.Source); needed {

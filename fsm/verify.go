@@ -80,7 +80,7 @@ func (s *State) verifyAll() error {
 	}
 	return cmp.Or(s.verifyQueues(), s.verifyRows(), s.verifyIndexes(), s.verifyPlans(), s.verifyDigest(), s.verifyBounds(), s.verifyUploads(),
 		s.verifySeeds(), s.verifyManifest(), s.verifySharedKeys(), s.verifyAccess(), s.verifyRevisions(), s.verifyPolicies(), s.verifyTracing(), s.verifyTools(), s.verifyReservations(),
-		s.verifyEqualCalls(), s.verifyKeyGenerations(), s.verifyCallOrder(), s.verifyStalls(), s.verifyTriggers(), s.verifyEntities(), s.verifyPendingRequests())
+		s.verifyEqualCalls(), s.verifyKeyGenerations(), s.verifyCallOrder(), s.verifyStalls(), s.verifyTriggers(), s.verifyEntities(), s.verifyPendingRequests(), s.verifyBuilds())
 }
 
 // recounted is what the records of an execution add up to.
@@ -97,7 +97,7 @@ type stepKey struct {
 
 func (s *State) verifyExecution(e *execution) error {
 	name := join("execution ", e.id.String(), ": ")
-	if err := cmp.Or(s.verifyTrace(e), s.verifySampling(e), s.verifyStartDelay(e)); err != nil {
+	if err := cmp.Or(s.verifyTrace(e), s.verifySampling(e), s.verifyStartDelay(e), s.verifyPin(e)); err != nil {
 		return broken(name, err.Error())
 	}
 	if e.sweep == sweepComing { // the steps of its records may come with a later part
@@ -221,7 +221,7 @@ func (s *State) verifyPlace(e *execution, t *task, n *def.Node) error {
 		if t.place == placeDelayed && e.status != Paused && !e.status.Terminal() && !e.stopped(t) {
 			return broken(id, ": is delayed and has no timer")
 		}
-		if _, count := s.deadlines(t, n, s.typeOf(n)); count > 0 && s.timersAreExact(n) && t.place != placeParked && e.status == Running && e.sweep == sweepNone && !e.over(t) {
+		if _, count := s.deadlines(t, n, s.typeOfTask(t, n)); count > 0 && s.timersAreExact(n) && t.place != placeParked && e.status == Running && e.sweep == sweepNone && !e.over(t) {
 			return broken(id, ": has a limit and no timer")
 		}
 		return nil
@@ -229,7 +229,7 @@ func (s *State) verifyPlace(e *execution, t *task, n *def.Node) error {
 	if o, ok := s.due.Get(t.due); !ok || o.task != t.id || !t.open() {
 		return broken(id, ": timer row does not match")
 	}
-	list, count := s.deadlines(t, n, s.typeOf(n))
+	list, count := s.deadlines(t, n, s.typeOfTask(t, n))
 	for _, d := range list[:count] {
 		if t.due.at <= d.at {
 			continue

@@ -114,7 +114,7 @@ func (v View) summary(e *execution) ExecutionInfo {
 		CreatedBy: e.createdBy, Key: e.idempotencyKey, Parent: e.parent, Tasks: v.records(e), Jobs: int(e.jobs),
 		Source: p.Source, Domains: e.domains, Event: e.event, Revived: e.lastRetried, StartedBy: e.startedBy,
 		Function: e.function != nil, Canceling: e.canceled(), Compensating: e.compensating() || e.stopping(), Compensated: e.compensated(),
-		FailedCompensations: e.failedCompensations(),
+		FailedCompensations: e.failedCompensations(), Build: e.build(),
 	}
 	if e.quota != "" {
 		i.Quota, i.Parked = stateOf(v).quotaKey(e), e.quotaState == quotaWaits
@@ -342,7 +342,7 @@ func (v View) Queue(name Queue) (QueueInfo, bool) {
 
 func (v View) queue(q *queue) QueueInfo {
 	i := QueueInfo{Queue: q.name, Type: q.limit, Ready: int(q.ready), Delayed: int(q.delayed), Leased: int(q.leased), Paused: q.paused,
-		Permits: stateOf(v).typePermits(q.limit).Free}
+		Permits: stateOf(v).typePermits(q.limit).Free, Build: q.build}
 	if q.ready > 0 && stateOf(v).leasable(q) == 0 {
 		i.Permits = 0
 	}

@@ -68,6 +68,7 @@ const (
 	DifferentInputs
 	RemainingEffects
 	UndeliveredCalls
+	Build
 )
 
 // isTime reports whether the values of a field are times.
@@ -94,7 +95,7 @@ var Executions = []Named{
 	{"parentWorkflowId", Parent, OfText}, {"classifier", Classifier, OfText}, {"key", Key, OfText},
 	{"stalled", Stalled, OfText}, {"parkedCalls", ParkedCalls, OfNumber}, {"failedCompensations", FailedCompensations, OfNumber},
 	{"unknownOutcomes", UnknownOutcomes, OfNumber}, {"assumedRetries", AssumedRetries, OfNumber}, {"differentInputs", DifferentInputs, OfNumber},
-	{"remainingEffects", RemainingEffects, OfNumber}, {"undeliveredCalls", UndeliveredCalls, OfNumber},
+	{"remainingEffects", RemainingEffects, OfNumber}, {"undeliveredCalls", UndeliveredCalls, OfNumber}, {"build", Build, OfText},
 	{"def", WorkflowType, OfText}, {"started", Start, OfNumber}, {"ended", End, OfNumber},
 }
 
