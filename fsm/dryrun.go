@@ -7,8 +7,8 @@ const (
 	maxDryRounds = 16
 )
 
-// DryRun returns the result that a valid Bulk, retry, rerun or restart would have as of a View. It applies the operation
-// to a copy, so the rejections are those of the real operation. Errors come from past, which may be nil.
+// DryRun returns the result that a valid Bulk, retry, rerun, restart or build command would have as of a View. It applies the
+// operation to a copy, so the rejections are those of the real operation. Errors come from past, which may be nil.
 func DryRun(v View, past Past, b Body) (Result, error) {
 	x := v.Shelf()
 	switch c := b.(type) {
@@ -17,6 +17,8 @@ func DryRun(v View, past Past, b Body) (Result, error) {
 			return Result{}, err
 		}
 		return x.tryBulk(*c), nil
+	case *RegisterBuild, *PromoteBuild, *DeleteBuild:
+		return x.try(c), nil
 	case *RetryExecution, *RerunExecution, *RestartExecution:
 		_, ids := Reopens(c)
 		if err := x.layFamilies(past, ids); err != nil {

@@ -48,6 +48,18 @@ var (
 	Late                = figure(Counter, "pawl_late_task_updates_total", "Task reports that this node rejected because they arrived too late.")
 )
 
+// The metrics of pinned builds.
+var (
+	_ = part("Builds", "Every node reports the whole cluster. Only builds with a share or with open work have series.")
+
+	BuildShare      = figure(Gauge, "pawl_build_share_percent", "Percentage of the application's new executions that the build receives.", "build")
+	BuildExecutions = figure(Gauge, "pawl_build_open_executions", "Open executions that are pinned to the build.", "build")
+	BuildTasks      = figure(Gauge, "pawl_build_open_tasks", "Open tasks in the build's queues.", "build")
+	BuildWorkers    = figure(Gauge, "pawl_build_workers", "Connected workers of the build.", "build")
+	BuildUnserved   = figure(Gauge, "pawl_build_unserved_queues", "Functions and steps of the build that no connected worker serves.", "build")
+	BuildFinished   = figure(Counter, "pawl_build_executions_ended_total", "Executions that finished on the build. The status is COMPLETED or FAILED, which includes timeouts.", "build", "status")
+)
+
 // The metrics of definitions.
 var (
 	_ = part("Definitions", "The leader counts these, so use `sum` over all nodes. See [Cardinality](#cardinality) for the values of `definition`.")

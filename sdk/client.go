@@ -48,6 +48,7 @@ type Client struct {
 	definitions  apiv1connect.DefinitionServiceClient
 	policies     apiv1connect.PolicyServiceClient
 	executions   apiv1connect.ExecutionServiceClient
+	builds       apiv1connect.BuildServiceClient
 	entities     apiv1connect.EntityServiceClient
 	functions    apiv1connect.FunctionServiceClient
 	tasks        apiv1connect.TaskServiceClient
@@ -203,6 +204,7 @@ func (c *Client) connect() {
 	c.definitions = apiv1connect.NewDefinitionServiceClient(via, base, opts)
 	c.executions = apiv1connect.NewExecutionServiceClient(via, base, opts)
 	c.functions = apiv1connect.NewFunctionServiceClient(via, base, opts)
+	c.builds = apiv1connect.NewBuildServiceClient(via, base, opts)
 	c.entities = apiv1connect.NewEntityServiceClient(via, base, opts)
 	c.tasks = apiv1connect.NewTaskServiceClient(via, base, opts)
 	c.workers = apiv1connect.NewWorkerServiceClient(via, base, opts)
@@ -241,6 +243,9 @@ func (c *Client) Executions() apiv1connect.ExecutionServiceClient { return c.exe
 
 // Functions returns the raw FunctionService client; see Definitions.
 func (c *Client) Functions() apiv1connect.FunctionServiceClient { return c.functions }
+
+// Builds returns the raw BuildService client; see Definitions.
+func (c *Client) Builds() apiv1connect.BuildServiceClient { return c.builds }
 
 // Entities returns the raw EntityService client; see Definitions.
 func (c *Client) Entities() apiv1connect.EntityServiceClient { return c.entities }

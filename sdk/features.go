@@ -14,6 +14,7 @@ import (
 
 // The optional features of a cluster.
 const (
+	featureBuilds         = "builds"
 	featureCheckpoints    = "checkpoints"
 	featureInlineSteps    = "inline_steps"
 	featureInteraction    = "interaction"
@@ -98,6 +99,11 @@ func needsInteraction(call *apiv1.NewCall) bool {
 
 // prepareStart adds the request context to a start, and checks that the cluster supports its options.
 func (c *Client) prepareStart(ctx context.Context, req *apiv1.StartExecutionRequest) error {
+	if req.Build != "" {
+		if err := c.require(ctx, featureBuilds); err != nil {
+			return err
+		}
+	}
 	if req.DelayMillis != 0 {
 		if err := c.require(ctx, featureInteraction); err != nil {
 			return err

@@ -92,7 +92,7 @@ func (l *lane) add(h *handler, domain string) {
 		l.protocol = replay.Protocol
 	}
 	l.queues = append(l.queues, h.queue(domain))
-	if extra := l.worker.options.stepDomain; h.step != nil && extra != "" && extra != domain {
+	if extra := l.worker.options.stepQueueDomain(); h.step != nil && extra != "" && extra != domain {
 		l.queues = append(l.queues, h.queue(extra))
 	}
 	slices.Sort(l.queues)
@@ -190,6 +190,9 @@ func (l *lane) keep(ctx context.Context) error {
 			pause.reset()
 		}
 		_ = sleep(ctx, pause.next(0)) // the loop looks at ctx
+		if err := l.worker.registerBuildAgain(ctx); err != nil && ctx.Err() == nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ var (
 
 // Register sends the functions, triggers and step defaults of ds to the cluster, without serving them. If ds is empty,
 // it sends all declarations. A worker does the same when it starts, so a deployment needs Register only if its workers
-// lack a permission.
+// lack a permission. If PAWL_BUILD is set, Register stores the declarations in that build; see WithBuild.
 //
 // Register returns ErrPermissionDenied if the client may not make a change, errors.ErrUnsupported if the cluster is too
 // old, and an *Error if a declaration is invalid. Earlier changes stay in effect, and it is safe to call Register again.
@@ -42,18 +42,32 @@ func Register(ctx context.Context, c *Client, ds ...Declaration) error {
 	if err := w.addAll(ds); err != nil {
 		return fmt.Errorf("register: %w", err)
 	}
-	return registration{client: c, explicit: true}.run(ctx, w.handlers)
+	if kit, err := w.findKit(ctx); err != nil {
+		return fmt.Errorf("register: %w", err)
+	} else if kit == nil {
+		w.options.useBuildFromEnvironment()
+	}
+	return registration{client: c, build: w.options.build, explicit: true}.run(ctx, w.handlers)
 }
 
 // registration sends the declarations of a program to the cluster.
 type registration struct {
 	client *Client
+	build  string
 	// explicit is set for Register, which fails on a missing permission or an outage. A worker warns or waits instead.
-	explicit     bool
-	skipTriggers bool
+	explicit      bool
+	skipTriggers  bool
+	hasStepDomain bool
+}
+
+func (w *Worker) registration() registration {
+	return registration{client: w.client, build: w.options.build, hasStepDomain: w.options.stepDomain != "", skipTriggers: w.settings.SkipTriggers}
 }
 
 func (r registration) run(ctx context.Context, handlers map[string]*handler) error {
+	if r.build != "" {
+		return r.retry(ctx, func(ctx context.Context) error { return r.sendBuild(ctx, handlers) })
+	}
 	var steps []*handler
 	var functions []*functionCode
 	for _, name := range slices.Sorted(maps.Keys(handlers)) {
@@ -93,7 +107,7 @@ func (r registration) retry(ctx context.Context, send func(context.Context) erro
 		case err == nil, ctx.Err() != nil, errors.Is(err, errors.ErrUnsupported):
 		case errors.Is(err, ErrConflict):
 			firstConflict = cmp.Or(firstConflict, time.Now())
-			again = time.Since(firstConflict) < enableTime
+			again = r.build == "" && time.Since(firstConflict) < enableTime // sendBuild has already waited for its feature.
 		case r.explicit:
 		case isDenial(err):
 			again = denied.tolerate(err)
@@ -195,10 +209,7 @@ func invalidIndex(err error, field string, length int) (i int, ok bool) {
 func (c *Client) register(ctx context.Context, f *functionCode, protocol uint32, triggers *apiv1.TriggerList) ([]*apiv1.Declaration, error) {
 	ctx, cancel := context.WithTimeout(ctx, registerTime)
 	defer cancel()
-	req := &apiv1.RegisterFunctionRequest{
-		Name: f.name, Version: int32(f.version), Protocol: protocol, Triggers: triggers, Requests: declared.requestsOf(f.name), Entity: f.entity,
-		Tool: f.tool, Strict: f.strict,
-	}
+	req := f.registerRequest(protocol, triggers)
 	if resolveTools(req) {
 		if err := c.require(ctx, featureTools); err != nil {
 			return nil, fmt.Errorf("register function %s: %w", f.name, err)
@@ -224,4 +235,11 @@ func (c *Client) register(ctx context.Context, f *functionCode, protocol uint32,
 		return nil, fmt.Errorf("register function %s: %w", f.name, err)
 	}
 	return resp.Triggers, nil
+}
+
+func (f *functionCode) registerRequest(protocol uint32, triggers *apiv1.TriggerList) *apiv1.RegisterFunctionRequest {
+	return &apiv1.RegisterFunctionRequest{
+		Name: f.name, Version: int32(f.version), Protocol: protocol, Triggers: triggers, Requests: declared.requestsOf(f.name), Entity: f.entity,
+		Tool: f.tool, Strict: f.strict,
+	}
 }

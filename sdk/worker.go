@@ -64,6 +64,8 @@ type workerOptions struct {
 	name        string
 	domain      string
 	stepDomain  string
+	build       string
+	buildIsSet  bool
 	concurrency int
 	drain       time.Duration
 	hook        func(Completion)
@@ -326,6 +328,7 @@ func (w *Worker) Run(ctx context.Context) error {
 	if kit != nil {
 		err = w.runInKit(ctx, kit)
 	} else if err == nil {
+		w.options.useBuildFromEnvironment()
 		err = w.serve(ctx)
 	}
 	for _, h := range w.handlers {
@@ -355,6 +358,9 @@ func (w *Worker) begin(stop context.CancelFunc) error {
 
 // serve runs the worker until ctx ends, and starts again after each restart of a development server.
 func (w *Worker) serve(ctx context.Context) error {
+	if err := w.options.checkBuild(); err != nil {
+		return err
+	}
 	handlers := w.servedHandlers()
 	names := slices.Sorted(maps.Keys(handlers))
 	for _, name := range names {
@@ -362,7 +368,7 @@ func (w *Worker) serve(ctx context.Context) error {
 			return err
 		}
 	}
-	w.client.log.Info("worker started", "types", names, "domain", w.options.domain, "worker", w.options.name)
+	w.client.log.Info("worker started", "types", names, "domain", w.options.domain, "worker", w.options.name, "build", w.options.build)
 	for {
 		g := w.client.nodes.generation()
 		err := w.serveGeneration(ctx, g, handlers)
@@ -379,7 +385,7 @@ func (w *Worker) serveGeneration(ctx context.Context, g generation, handlers map
 	if err != nil {
 		return err
 	}
-	err = registration{client: w.client, skipTriggers: w.settings.SkipTriggers}.run(ctx, handlers)
+	err = w.registration().run(ctx, handlers)
 	if err != nil && ctx.Err() == nil {
 		return err
 	}
@@ -411,7 +417,7 @@ func (w *Worker) lanes(handlers map[string]*handler) ([]*lane, error) {
 			l = newLane(w, h.concurrency)
 			lanes = append(lanes, l)
 		}
-		l.add(h, w.options.domain)
+		l.add(h, w.options.queueDomain())
 	}
 	if len(shared.queues) > maxQueues {
 		return nil, fmt.Errorf("%d task types share a stream; at most %d can", len(shared.queues), maxQueues)

@@ -30,7 +30,7 @@ func (w *Worker) runInKit(ctx context.Context, kit testhook.Kit) error {
 	var queues []string
 	for _, h := range w.handlers {
 		if h.step != nil || h.function != nil {
-			queues = append(queues, h.queue(w.options.domain))
+			queues = append(queues, h.queue(w.options.queueDomain()))
 		}
 	}
 	return kit.RunWorker(ctx, testhook.Worker{Queues: queues, Run: func(ctx context.Context, s testhook.Settings) error {
@@ -53,7 +53,7 @@ func (w *Worker) runInKit(ctx context.Context, kit testhook.Kit) error {
 func (w *Worker) servedHandlers() map[string]*handler {
 	served := maps.Clone(w.handlers)
 	maps.DeleteFunc(served, func(_ string, h *handler) bool {
-		if slices.Contains(w.settings.Omit, h.queue(w.options.domain)) {
+		if slices.Contains(w.settings.Omit, h.queue(w.options.queueDomain())) {
 			return true
 		}
 		if err := w.checkReceiver(h); err != nil && w.settings.OmitMethods {

@@ -136,6 +136,7 @@ func execution(x *fsm.ExecutionInfo) *apiv1.Execution {
 		RequestTargetId:      taskIDText(fsm.TaskID{Exec: x.RequestTarget}),
 		Entity:               x.Entity,
 		EntityKey:            validText(x.EntityKey),
+		Build:                x.Build,
 		Stalled:              x.Stalled,
 		ParkedCalls:          int32(x.ParkedCalls),
 		StallReason:          validText(x.StallReason),

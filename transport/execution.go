@@ -47,6 +47,7 @@ func startBody(req *apiv1.StartExecutionRequest) (*fsm.StartExecution, error) {
 		CreatedBy:   req.CreatedBy,
 		Context:     requestContext(req.Context),
 		Delay:       fsm.Millis(req.DelayMillis),
+		Build:       req.Build,
 	}, nil
 }
 

@@ -20,6 +20,7 @@ func (s *Server) figures() []meter.Sample {
 		meter.Connections.Is(float64(s.clients.Load()), "client"),
 		meter.Connections.Is(float64(s.waiters.watchers.count()), "watch"))
 	all = append(all, s.accessMetrics()...)
+	all = append(all, s.buildMetrics()...)
 	if s.deps.Figures != nil {
 		all = append(all, s.deps.Figures()...)
 	}

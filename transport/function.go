@@ -16,16 +16,8 @@ type functions struct{ s *Server }
 
 // Register creates the definition of a function, and sets its triggers.
 func (f *functions) Register(ctx context.Context, req *apiv1.RegisterFunctionRequest) (*apiv1.RegisterFunctionResponse, error) {
-	if problems := def.NameProblems(req.Name); len(problems) > 0 {
-		return nil, changeError(fsm.Invalid(problems))
-	}
-	triggers, err := f.triggerCommand(ctx, req)
+	register, triggers, err := f.registerCommands(ctx, req)
 	if err != nil {
-		return nil, changeError(f.s.noted(err))
-	}
-	register := &fsm.RegisterFunction{Name: req.Name, Entity: req.Entity, Version: req.Version, Protocol: commandProtocol(req.Protocol),
-		Requests: declaredRequests(req), Strict: req.Strict}
-	if err := f.declareTools(ctx, req, register); err != nil {
 		return nil, changeError(f.s.noted(err))
 	}
 	out, err := f.s.change(ctx, "", register)
@@ -46,6 +38,20 @@ func (f *functions) Register(ctx context.Context, req *apiv1.RegisterFunctionReq
 	return res, err
 }
 
+// registerCommands validates a registration. The second command is nil if the request has no list of triggers.
+func (f *functions) registerCommands(ctx context.Context, req *apiv1.RegisterFunctionRequest) (*fsm.RegisterFunction, *fsm.SetTriggers, error) {
+	if problems := def.NameProblems(req.Name); len(problems) > 0 {
+		return nil, nil, fsm.Invalid(problems)
+	}
+	triggers, err := f.triggerCommand(ctx, req)
+	if err != nil {
+		return nil, nil, err
+	}
+	register := &fsm.RegisterFunction{Name: req.Name, Entity: req.Entity, Version: req.Version, Protocol: commandProtocol(req.Protocol),
+		Requests: declaredRequests(req), Strict: req.Strict}
+	return register, triggers, f.declareTools(ctx, req, register)
+}
+
 func declaredRequests(req *apiv1.RegisterFunctionRequest) (list []fsm.RequestDeclaration) {
 	for _, d := range req.Requests {
 		list = append(list, fsm.RequestDeclaration{Name: d.GetName(), Starts: d.GetStarts()})
@@ -56,7 +62,7 @@ func declaredRequests(req *apiv1.RegisterFunctionRequest) (list []fsm.RequestDec
 // optionalFeatures has the State version from which all nodes support each feature. Skipped time and task logs do not
 // change State, but arrived in the same release as checkpoints.
 var optionalFeatures = map[string]fsm.Version{
-	"tools":       fsm.Tools,
+	"tools": fsm.Tools, "builds": fsm.Builds,
 	"checkpoints": fsm.Checkpoints, "request_context": fsm.RequestContexts, "skipped_time": fsm.Checkpoints,
 	"step_defaults": fsm.StepDefaults, "task_logs": fsm.Checkpoints, "triggers": fsm.Triggers, "interaction": fsm.Interaction,
 	"inline_steps": fsm.InlineSteps, "rerun_result": fsm.RerunResults, "repairs": fsm.Repairs,

@@ -21,19 +21,9 @@ func (f *functions) RegisterSteps(ctx context.Context, req *apiv1.RegisterStepsR
 	if len(req.Steps) > fsm.MaxQueuesPerWorker {
 		return nil, changeError(badField("steps", "may have at most "+strconv.Itoa(fsm.MaxQueuesPerWorker)+" entries"))
 	}
-	commands := make([]*fsm.SetStepDefaults, len(req.Steps))
-	for i, step := range req.Steps {
-		source, problems := stepSource(step)
-		for j, p := range problems {
-			problems[j] = def.Problem{Path: fmt.Sprintf("steps[%d].%s", i, p.Path), Message: fmt.Sprintf("%s (step %.255q)", p.Message, step.Name)}
-		}
-		if len(problems) > 0 {
-			return nil, changeError(fsm.Invalid(problems))
-		}
-		commands[i] = &fsm.SetStepDefaults{Name: step.Name, Source: source}
-		if err := fsm.Validate(proposal{body: commands[i]}.unstamped()); err != nil {
-			return nil, changeError(err)
-		}
+	commands, err := stepCommands(req.Steps)
+	if err != nil {
+		return nil, changeError(err)
 	}
 	v, err := f.s.view(ctx, nil)
 	if err != nil {
@@ -49,6 +39,25 @@ func (f *functions) RegisterSteps(ctx context.Context, req *apiv1.RegisterStepsR
 		}
 	}
 	return res, nil
+}
+
+// stepCommands validates the options of steps.
+func stepCommands(steps []*apiv1.StepDefaults) ([]*fsm.SetStepDefaults, error) {
+	commands := make([]*fsm.SetStepDefaults, len(steps))
+	for i, step := range steps {
+		source, problems := stepSource(step)
+		for j, p := range problems {
+			problems[j] = def.Problem{Path: fmt.Sprintf("steps[%d].%s", i, p.Path), Message: fmt.Sprintf("%s (step %.255q)", p.Message, step.Name)}
+		}
+		if len(problems) > 0 {
+			return nil, fsm.Invalid(problems)
+		}
+		commands[i] = &fsm.SetStepDefaults{Name: step.Name, Source: source}
+		if err := fsm.Validate(proposal{body: commands[i]}.unstamped()); err != nil {
+			return nil, err
+		}
+	}
+	return commands, nil
 }
 
 // registerStep applies the options of one step, and adds the outcome to res.
@@ -73,11 +82,19 @@ func (f *functions) registerStep(ctx context.Context, v fsm.View, c *fsm.SetStep
 		return err
 	case len(overridden) > 0:
 		d.State = apiv1.Declaration_EDITED
-		d.Warning = fmt.Sprintf("step %q does not use the %s from its code, because a task type with that name takes precedence; "+
-			"change the task type, or delete it and restart the worker", c.Name, strings.Join(overridden, ", "))
+		d.Warning = overrideWarning(c.Name, overridden)
 	}
 	res.Declarations = append(res.Declarations, d)
 	return nil
+}
+
+// overrideWarning names the options of a step that a task type overrides, or returns "" if there are none.
+func overrideWarning(step string, overridden []string) string {
+	if len(overridden) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("step %q does not use the %s from its code, because a task type with that name takes precedence; "+
+		"change the task type, or delete it and restart the worker", step, strings.Join(overridden, ", "))
 }
 
 // lostWorkerSeconds is the default lease of the SDKs, after which the server detects a lost worker.

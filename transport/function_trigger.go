@@ -119,6 +119,9 @@ func (f *functions) setTriggers(ctx context.Context, c *fsm.SetTriggers, res *ap
 	}
 	plan := v.PlanTriggers(c)
 	state, reason := apiv1.Declaration_OUTDATED, "only the highest version of the function sets its triggers"
+	if build := v.ManagingBuild(c.Function); build != "" {
+		reason = "build " + build + " is current, and this worker has no build; set PAWL_BUILD"
+	}
 	if c.MayChange = plan.Kinds; plan.Kinds != 0 && !plan.Outdated {
 		switch out, err := f.s.propose(ctx, byConnect, proposal{body: c}); {
 		case isDenied(err):

@@ -282,6 +282,8 @@ func commandRequirement(body fsm.Body) (q *requirement, name string) {
 		return &registerFunction, def.FunctionQueue(c.Name, c.Version)
 	case *fsm.SetStepDefaults:
 		return &registerFunction, c.Name
+	case *fsm.RegisterBuild:
+		return &registerFunction, "" // checkBuild checks the names
 	case *fsm.SetTriggers:
 		return triggerRequirement(c.MayChange), c.Function
 	case *fsm.PublishEvent:
@@ -310,7 +312,7 @@ func commandRequirement(body fsm.Body) (q *requirement, name string) {
 	case *fsm.PutDefinition, *fsm.DeleteDefinition, *fsm.PutTaskType, *fsm.DeleteTaskType, *fsm.PutSchema, *fsm.DeleteSchema,
 		*fsm.PutSchedule, *fsm.DeleteSchedule, *fsm.PutHandler, *fsm.DeleteHandler, *fsm.PutWebhook, *fsm.DeleteWebhook,
 		*fsm.PutIntegration, *fsm.DeleteIntegration, *fsm.PutListener, *fsm.DeleteListener, *fsm.ForgetNotices, *fsm.PutPolicy,
-		*fsm.DeletePolicy:
+		*fsm.DeletePolicy, *fsm.PromoteBuild, *fsm.DeleteBuild, *fsm.SetBuildWaker:
 		return &writeDefinition, ""
 	case *fsm.PutSecret, *fsm.DeleteSecret, *fsm.PutVariable, *fsm.DeleteVariable:
 		return &writeSecret, ""
@@ -348,6 +350,10 @@ func (g *gate) checkCommand(req *request, rs *access.Rules, body fsm.Body) error
 		}
 	case *fsm.AdvanceFunction:
 		if err := g.checkCalls(req, rs, c.Calls); err != nil {
+			return err
+		}
+	case *fsm.RegisterBuild:
+		if err := g.checkBuild(req, rs, c); err != nil {
 			return err
 		}
 	case *fsm.IssueToken:

@@ -76,7 +76,7 @@ var unrouted = operation{name: "unknown", requirement: public, limits: unaryCall
 // operationTable returns a new copy of the table.
 func operationTable() []operation {
 	return slices.Concat(publicOperations(), definitionOperations(), executionOperations(), repairOperations(),
-		taskOperations(), clusterOperations(), accessOperations())
+		taskOperations(), clusterOperations(), accessOperations(), buildOperations())
 }
 
 func rows(q requirement, l limits, names ...string) (list []operation) {
@@ -102,6 +102,14 @@ func publicOperations() []operation {
 		rows(public, unaryCall, "POST /webhooks/{name}", "POST /webhook/{name}", "POST /api/webhook/{name}"),
 		rows(public, unaryCall, callbackPost, callbackGet),
 		rows(public, unaryCall, mcpStreamRoute, resourceMetadataRoute),
+	)
+}
+
+func buildOperations() []operation {
+	return slices.Concat(
+		rows(registerFunction, unaryCall, rpc.BuildServiceRegisterProcedure),
+		rows(needs(access.DefinitionRead), unaryCall, rpc.BuildServiceListProcedure, rpc.BuildServiceGetProcedure),
+		rows(needs(access.DefinitionWrite), unaryCall, rpc.BuildServicePromoteProcedure, rpc.BuildServiceDeleteProcedure),
 	)
 }
 

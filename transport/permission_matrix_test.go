@@ -48,7 +48,7 @@ var admittedRoles = map[string]string{
 		DefinitionService Validate Get List GetTaskType ListTaskTypes History; SchemaService Get List Check; PolicyService List Get ListKeys
 		EventService GetHandler ListHandlers ListHandled ListWebhooks; IntegrationService Get List; ListenerService Get List
 		ScheduleService Get List Next Runs; SettingService ListSecrets ListVariables; RetentionService List; EntityService Types Get List
-		QueueService List Get; WorkerService List; HumanService List; TaskService List
+		QueueService List Get; WorkerService List; HumanService List; TaskService List; BuildService List Get
 		ExecutionService Get Find List Explain Inspect Watch Export Stream; GET /streams/{executionId}; GET /recordings/{executionId}; FunctionService Calls Triggers
 		GET /api/metadata/workflow; POST /api/metadata/workflow/validate; GET /api/metadata/workflow/latest-versions
 		GET /api/metadata/workflow/names; GET /api/metadata/workflow/names-and-versions; GET /api/metadata/workflow/{name}
@@ -77,7 +77,7 @@ var admittedRoles = map[string]string{
 	"publisher operator developer": `
 		EventService Publish; POST /api/event/handleIncomingEvent`,
 	"worker developer": `
-		WorkerService Work; TaskService Poll AppendChunks Checkpoint AppendLogs IssueCallback; FunctionService Register RegisterSteps
+		WorkerService Work; TaskService Poll AppendChunks Checkpoint AppendLogs IssueCallback; FunctionService Register RegisterSteps; BuildService Register
 		GET /api/tasks/poll/{taskType}; GET /api/tasks/poll/batch/{taskType}; POST /api/tasks/{taskId}/ack; GET /api/tasks/queue/{taskType}/{taskId}`,
 	"worker viewer operator developer": `
 		TaskService Get Logs; GET /api/tasks/{taskId}; GET /api/tasks/{taskId}/log`,
@@ -101,7 +101,7 @@ var admittedRoles = map[string]string{
 		GET PUT /api/scheduler/schedules/{name}/pause; GET PUT /api/scheduler/schedules/{name}/resume
 		PUT /api/scheduler/bulk/pause; PUT /api/scheduler/bulk/resume; GET /api/scheduler/admin/pause; GET /api/scheduler/admin/resume`,
 	"developer": `
-		DefinitionService Apply Test Delete DeleteTaskType Rollback; SchemaService Put Delete; ScheduleService Put Delete; PolicyService Delete
+		DefinitionService Apply Test Delete DeleteTaskType Rollback; SchemaService Put Delete; ScheduleService Put Delete; PolicyService Delete; BuildService Promote Delete
 		EventService PutHandler DeleteHandler PutWebhook DeleteWebhook; IntegrationService Put Delete Check; ListenerService Put Delete Drop
 		SettingService PutSecret DeleteSecret PutVariable DeleteVariable; ExecutionService Delete DeleteTree; RetentionService Set Remove Erase; EntityService Delete
 		POST PUT /api/metadata/workflow; DELETE /api/metadata/workflow/{name}/{version}; PUT DELETE /api/metadata/workflow/{name}/rate-limit

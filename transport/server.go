@@ -115,6 +115,7 @@ func (s *Server) services() []service {
 		serviceOf(apiv1connect.NewDefinitionServiceHandler)(&definitions{s}),
 		serviceOf(apiv1connect.NewPolicyServiceHandler)(&policies{s}),
 		serviceOf(apiv1connect.NewEntityServiceHandler)(&entities{s}),
+		serviceOf(apiv1connect.NewBuildServiceHandler)(&builds{s}),
 		serviceOf(apiv1connect.NewExecutionServiceHandler)(&executions{s}),
 		serviceOf(apiv1connect.NewTaskServiceHandler)(&tasks{s}),
 		serviceOf(apiv1connect.NewWorkerServiceHandler)(&workers{s}),

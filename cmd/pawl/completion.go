@@ -103,6 +103,8 @@ func argumentOffers(cmd *cobra.Command, word string) offers {
 		return fixedOffers(scaffold.Languages()...)
 	case "REF":
 		return fromCluster(refOffers)
+	case "BUILD":
+		return fromCluster(buildOffers)
 	case "NODE":
 		return fromCluster(nodeOffers)
 	case "QUEUE", "EVENT", "SINK", "ACCOUNT", "ROLE", "TOKEN":
@@ -153,6 +155,8 @@ func flagOffers(cmd *cobra.Command, name string) offers {
 		return fixedOffers(listingWords()...)
 	}
 	switch name {
+	case "build":
+		return fromCluster(buildOffers)
 	case "key":
 		if cmd.Annotations[lookupAnnotation] != "" {
 			return fromCluster(keyOffers)

@@ -23,7 +23,9 @@ func wouldStart(ctx context.Context, c *pawl.Client, r *apiv1.StartExecutionRequ
 		return "", err
 	}
 	effect := "start a job that runs the step " + r.Name
-	if !r.Job {
+	if r.Build != "" {
+		effect, err = wouldStartOnBuild(ctx, c, r)
+	} else if !r.Job {
 		var res *apiv1.GetDefinitionResponse
 		res, err = c.Definitions().Get(ctx, &apiv1.GetDefinitionRequest{Name: r.Name, Version: r.Version})
 		effect = fmt.Sprintf("start an execution of %s version %d", r.Name, res.GetDefinition().GetVersion())
@@ -44,6 +46,24 @@ func wouldStart(ctx context.Context, c *pawl.Client, r *apiv1.StartExecutionRequ
 	refusal := refusalf("already_exists", "an execution with this idempotency key exists: %s", holder.Id)
 	refusal.ExecutionID = holder.Id
 	return "", refusal
+}
+
+func wouldStartOnBuild(ctx context.Context, c *pawl.Client, r *apiv1.StartExecutionRequest) (string, error) {
+	res, err := c.Builds().Get(ctx, &apiv1.GetBuildRequest{Name: r.Build})
+	if err != nil {
+		return "", err
+	}
+	declared := slices.Contains(res.Build.Steps, r.Name)
+	if !r.Job {
+		declared = slices.ContainsFunc(res.Build.Functions, func(queue string) bool {
+			version, ok := strings.CutPrefix(queue, r.Name+".v")
+			return ok && strings.Trim(version, "0123456789") == "" && (r.Version == 0 || version == fmt.Sprint(r.Version))
+		})
+	}
+	if !declared {
+		return "", refusalf(string(fsm.Conflict), `build %s does not declare %s in the requested version; see "pawl build list -o json"`, r.Build, r.Name)
+	}
+	return "start " + r.Name + " on build " + r.Build, nil
 }
 
 // openWaits returns the wait reasons of an execution or one of its steps. It rejects a finished execution.

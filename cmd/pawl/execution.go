@@ -31,6 +31,7 @@ func newExecution(g *globals) *cobra.Command {
 type startFlags struct {
 	delay                                        time.Duration
 	input, key, strategy, correlation, requestID string
+	build                                        string
 	number, priority                             int32
 	domains, until, requestContext               []string
 	wait, job                                    bool
@@ -60,6 +61,7 @@ func newExecutionStart(g *globals) *cobra.Command {
 	c.Flags().StringArrayVar(&f.domains, "domain", nil, "route tasks of a type to the workers of a domain, as TYPE=DOMAIN; repeatable")
 	c.Flags().StringArrayVar(&f.requestContext, "request-context", nil, "entry of the request context, which all steps and children receive, as KEY=VALUE; repeatable")
 	c.Flags().DurationVar(&f.delay, "delay", 0, "create the execution now, and begin it after this time, such as 90s or 48h")
+	c.Flags().StringVar(&f.build, "build", "", "run on this build, as APPLICATION/ID, even if it is not promoted")
 	c.Flags().BoolVar(&f.job, "job", false, "run the step NAME on its own, without a definition")
 	c.Flags().BoolVar(&f.wait, "wait", false, "wait until the execution finishes, up to --timeout")
 	c.Flags().StringSliceVar(&f.until, "wait-for", nil, "wait until the first of these task reference names finishes")
@@ -98,7 +100,7 @@ func (f startFlags) request(cmd *cobra.Command, name string) (*apiv1.StartExecut
 	return &apiv1.StartExecutionRequest{
 		Name: name, Version: f.number, Input: input, Key: f.key, Strategy: apiv1.StartExecutionRequest_Strategy(strategy),
 		Correlation: f.correlation, Priority: f.priority, TaskToDomain: domains, RequestId: f.requestID, Job: f.job,
-		Traceparent: trace.Parent, Tracestate: trace.State, Context: requestContext,
+		Traceparent: trace.Parent, Tracestate: trace.State, Context: requestContext, Build: f.build,
 		DelayMillis: (f.delay + time.Millisecond - 1).Milliseconds(),
 	}, nil
 }
@@ -236,7 +238,7 @@ func printExecution(g *globals, cmd *cobra.Command, e *apiv1.Execution, reason s
 		unread = fmt.Sprintf("%d unread", e.UnreadMessageCount)
 	}
 	printFields(out, [][2]string{
-		{"reason", reason}, {"created", when(e.Created)}, {"begins", when(e.DelayedUntil)}, {"ended", when(e.Ended)}, {"key", e.Key}, {"correlation", e.Correlation},
+		{"build", e.Build}, {"reason", reason}, {"created", when(e.Created)}, {"begins", when(e.DelayedUntil)}, {"ended", when(e.Ended)}, {"key", e.Key}, {"correlation", e.Correlation},
 		{"started by", e.StartedBy}, {"parent", e.ParentTaskId}, {"failed", failed}, {"on failure", compensationText(e)}, {"compensates", e.FailedExecutionId},
 		{"target", e.RequestTargetId}, {"not undone", notUndoneText(e)}, {"context", requestContextText(e.Context)},
 		{"entity", calledEntity(e)}, {"policy", limitedBy(e)}, {"replaced by", e.SupersededBy}, {"trace", cmp.Or(e.TraceUrl, e.TraceId)},

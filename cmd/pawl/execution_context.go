@@ -30,6 +30,9 @@ func checkStartIsSupported(ctx context.Context, c *pawl.Client, req *apiv1.Start
 	if err := requireFeature(ctx, c, len(req.Context) > 0, "request_context", "request-context"); err != nil {
 		return err
 	}
+	if err := requireFeature(ctx, c, req.Build != "", "builds", "build"); err != nil {
+		return err
+	}
 	return requireFeature(ctx, c, req.DelayMillis != 0, "interaction", "delay")
 }
 

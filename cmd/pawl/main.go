@@ -69,7 +69,7 @@ For the codes 64 to 74, see "pawl server --help".`,
 		newDefinition(g), newExecution(g), newEntity(g), newTask(g), newHuman(g), newWorker(g), newQueue(g), newPolicy(g), newSchedule(g), newHandler(g), newListener(g),
 		newIntegration(g), newSchema(g), newSecret(g), newEnv(g), newImport(g), newCluster(g), newNode(g), newRetention(g), newBackup(g), newDoctor(g), newVersion(g), newEvalWorker(),
 	)
-	root.AddCommand(newContext(g), newReady(g), newNew(g), newMCP(g))
+	root.AddCommand(newContext(g), newReady(g), newNew(g), newMCP(g), newBuild(g))
 	root.AddCommand(newInit(g), newKeys(g))
 	root.AddCommand(newWhoAmI(g), newCan(g), newAccount(g), newToken(g), newRole(g), newGrant(g), newUngrant(g), newAccess(g), newAudit(g))
 	root.AddCommand(newLogin(g), newLogout(g), newProvider(g))

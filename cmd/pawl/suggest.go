@@ -34,7 +34,7 @@ func didYouMean(name string, names []string) string {
 // It returns any other error unchanged.
 func explainMissingDefinition(ctx context.Context, cmd *cobra.Command, c *pawl.Client, err error) error {
 	var remote *pawl.Error
-	if !errors.As(err, &remote) || remote.Code != "no_definition" && remote.Code != "not_found" ||
+	if !errors.As(err, &remote) || remote.Code != "no_definition" && remote.Code != "not_found" || flagText(cmd, "build") != "" ||
 		!slices.Contains([]string{"execution start", "execution request", "definition get", "definition delete"}, pathOf(cmd)) {
 		return err
 	}

@@ -257,11 +257,20 @@ var dataAlerts = []alert{{
 
 var workAlerts = []alert{{
 	name: "PawlQueueBacklog", wait: "10m",
-	query:   "max by (job, queue) (pawl_tasks_oldest_waiting_seconds) > 300",
+	// Without the build's prefix, a deployment neither duplicates the alert nor invalidates its silences.
+	// The label "source" keeps the series distinct until max combines them.
+	query:   `max by (job, queue) (label_replace(label_replace(pawl_tasks_oldest_waiting_seconds, "source", "$1", "queue", "(.+)"), "queue", "$1", "queue", "[^:/]+/[^:]+:(.+)")) > 300`,
 	summary: "A task in queue {{ $labels.queue }} has waited for more than 5 minutes.",
-	meaning: "The queue has too few workers or is paused, or a limit or a policy holds its tasks.",
+	meaning: "The queue has too few workers or is paused, or a limit or a policy holds its tasks. The alert combines the queues of all builds.",
 	check:   "Run `pawl queue list` and `pawl worker list`. `pawl execution why ID` explains why one execution waits.",
 	fix:     "Start more workers, resume the queue with `pawl queue resume`, or raise the limit of the [policy](policies.md).",
+}, {
+	name: "PawlBuildWithoutWorkers", wait: "10m",
+	query:   "min by (job, build) (pawl_build_unserved_queues) > 0\nand\nmax by (job, build) (pawl_build_open_executions + pawl_build_open_tasks) > 0",
+	summary: "Build {{ $labels.build }} has open work, but lacks workers.",
+	meaning: "A function or step of the build has no worker. Its executions wait, because they never fall back to other code.",
+	check:   "Run `pawl build list` and `pawl doctor`. A retry or a restore can give a drained build new work.",
+	fix:     "Start the build's workers again, or [move its executions](builds.md#old-builds). Run `pawl build wait` before you stop old workers.",
 }, {
 	// The wait is shorter than the range, so that a short batch of failures also fires the alert.
 	name: "PawlExecutionsFailing", wait: "5m",

@@ -83,7 +83,7 @@ func ServeTrial(ctx context.Context, name, ledgerFile string) error {
 		return err
 	}
 	defer client.Close()
-	code, w := newTrialCode(name, ledger), pawl.NewWorker(client)
+	code, w := newTrialCode(name, ledger), pawl.NewWorker(client, pawl.WithBuild(""))
 	w.Add(code.batch, code.render, code.computation, code.compute, code.payment, code.pay)
 	return w.Run(ctx)
 }

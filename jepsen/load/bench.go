@@ -288,7 +288,7 @@ func Work(ctx context.Context, addresses []string, functions bool) error {
 	}
 	defer c.Close()
 	// By default, the long function would stay in memory for up to a minute before each of its replays.
-	w := pawl.NewWorker(c, pawl.WithConcurrency(1024), pawl.WithKeepTime(time.Second))
+	w := pawl.NewWorker(c, pawl.WithBuild(""), pawl.WithConcurrency(1024), pawl.WithKeepTime(time.Second))
 	for _, name := range []string{"bench_1", "bench_2", "bench_3"} {
 		pawl.Handle(w, name, func(_ context.Context, t *pawl.Task[json.RawMessage]) (json.RawMessage, error) { return t.Input, nil })
 	}

@@ -38,7 +38,7 @@ func Serve(ctx context.Context, c *pawl.Client, ledger string, o order.Options, 
 			fail(err)
 		}
 	}
-	w := pawl.NewWorker(c, pawl.WithConcurrency(64), pawl.WithLeaseTime(leaseTime), pawl.WithCompletionHook(func(done pawl.Completion) {
+	w := pawl.NewWorker(c, pawl.WithBuild(""), pawl.WithConcurrency(64), pawl.WithLeaseTime(leaseTime), pawl.WithCompletionHook(func(done pawl.Completion) {
 		n := judge.Note{Task: done.Task, Execution: done.Execution, Type: done.Type, Lease: done.Lease}
 		switch {
 		case done.Outcome != pawl.Acknowledged:

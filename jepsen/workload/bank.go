@@ -37,7 +37,7 @@ func serveBank(ctx, load context.Context, c *client) error {
 	return concurrently(2, func(i int) (err error) {
 		random := rand.New(rand.NewPCG(c.run.Seed, uint64(i)))
 		for version := i; err == nil && ctx.Err() == nil; version++ {
-			w := pawl.NewWorker(c.Client, pawl.WithLeaseTime(workerLease))
+			w := pawl.NewWorker(c.Client, pawl.WithBuild(""), pawl.WithLeaseTime(workerLease))
 			w.Add(bankVersions()[version%2]...)
 			err = runUntilKilled(ctx, load, w, time.Duration(random.Int64N(int64(2*meanWorkerLife))))
 		}

@@ -73,7 +73,7 @@ func serveProviders(ctx, load context.Context, c *client) error {
 		providers[in.Key] = p
 		return p.calls <= tripFailures || time.Now().Before(p.upAt) && load.Err() == nil
 	}
-	w := pawl.NewWorker(c.Client, pawl.WithConcurrency(16), pawl.WithLeaseTime(2*workerLease))
+	w := pawl.NewWorker(c.Client, pawl.WithBuild(""), pawl.WithConcurrency(16), pawl.WithLeaseTime(2*workerLease))
 	pawl.Handle(w, "chaos_provider", func(ctx context.Context, t *pawl.Task[keyedInput]) (struct{}, error) {
 		if err := Pause(ctx, workTime); err != nil || !down(t.Input) {
 			return struct{}{}, err

@@ -74,7 +74,7 @@ func serveFunctions(ctx, load context.Context, c *client) error {
 		all.Go(func() {
 			random := rand.New(rand.NewPCG(c.run.Seed, uint64(i)))
 			for errs[i] == nil && ctx.Err() == nil {
-				w := pawl.NewWorker(c.Client, append(mode, hook, pawl.WithLeaseTime(workerLease))...)
+				w := pawl.NewWorker(c.Client, append(mode, hook, pawl.WithBuild(""), pawl.WithLeaseTime(workerLease))...)
 				w.Add(chaosDeclarations(c)...)
 				errs[i] = runUntilKilled(ctx, load, w, time.Duration(random.Int64N(int64(2*meanWorkerLife))))
 			}

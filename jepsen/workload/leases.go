@@ -41,7 +41,7 @@ var leases = kind{
 	}, abandonedDocuments...),
 	clients: 5,
 	serve: func(ctx, _ context.Context, c *client) error {
-		w := pawl.NewWorker(c.Client, pawl.WithConcurrency(32))
+		w := pawl.NewWorker(c.Client, pawl.WithBuild(""), pawl.WithConcurrency(32))
 		w.Add(c.payments())
 		for _, name := range []string{"chaos_lease_short", "chaos_lease_timed"} {
 			pawl.Handle(w, name, func(ctx context.Context, t *pawl.Task[struct{}]) (struct{}, error) { return c.paySlowly(ctx, t.ID) })

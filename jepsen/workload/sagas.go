@@ -88,7 +88,7 @@ func serveSagas(ctx, _ context.Context, c *client) error {
 	record := func(t *pawl.Task[input], prefix string) {
 		_ = c.op(Op{Do: doEffect, Of: t.Execution, Value: prefix + t.Input.Effect}, func(*Op) error { return nil })
 	}
-	w := pawl.NewWorker(c.Client, pawl.WithConcurrency(16))
+	w := pawl.NewWorker(c.Client, pawl.WithBuild(""), pawl.WithConcurrency(16))
 	pawl.Handle(w, "chaos_saga_do", func(ctx context.Context, t *pawl.Task[input]) (struct{}, error) {
 		if record(t, didPrefix); t.Input.Effect == "left" && t.Input.Plan == planFail {
 			return struct{}{}, pawl.Terminal(errors.New("a planned failure"))

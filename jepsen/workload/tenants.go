@@ -121,7 +121,7 @@ func (c *client) recordRevisions(ctx context.Context) error {
 // serveTenants runs a worker that is killed repeatedly, so that lost leases hold permits.
 func serveTenants(ctx, load context.Context, c *client) (err error) {
 	for random := rand.New(rand.NewPCG(c.run.Seed, tenantSlots)); err == nil && ctx.Err() == nil; {
-		w := pawl.NewWorker(c.Client, pawl.WithConcurrency(tenantSlots), pawl.WithLeaseTime(workerLease))
+		w := pawl.NewWorker(c.Client, pawl.WithBuild(""), pawl.WithConcurrency(tenantSlots), pawl.WithLeaseTime(workerLease))
 		for _, name := range []string{tenantTask, otherTenantTask} {
 			pawl.Handle(w, name, func(ctx context.Context, _ *pawl.Task[keyedInput]) (struct{}, error) {
 				return struct{}{}, Pause(ctx, 3*workTime)

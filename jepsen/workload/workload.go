@@ -135,7 +135,7 @@ func (r *Run) Drive(ctx, load context.Context) (*History, error) {
 	if err != nil {
 		return nil, err
 	}
-	w, works := pawl.NewWorker(c, pawl.WithConcurrency(32)), false
+	w, works := pawl.NewWorker(c, pawl.WithBuild(""), pawl.WithConcurrency(32)), false
 	for _, k := range chosen {
 		for _, d := range k.documents {
 			if err := c.Apply(ctx, []byte(d)); err != nil {

@@ -60,6 +60,7 @@ func check(ctx context.Context, nodes []*node, discovery bool) *Report {
 		r.clusterKeys(best, nodes)
 		r.workers(ctx, best)
 		r.waiting(ctx, best)
+		r.builds(ctx, best)
 		r.policies(ctx, best)
 		r.executions(ctx, best)
 		r.definitions(ctx, best)

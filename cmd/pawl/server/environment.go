@@ -18,7 +18,7 @@ const (
 // with the programs that read them. The names have no prefix.
 var otherVariables = []string{
 	// The CLI and the SDKs
-	"ADDR", "CA_FILE", "CLIENT_CERT_FILE", "CLIENT_KEY_FILE", "CONTEXT", "CONTEXT_FILE", "DISCOVERY", "KEEPALIVE_TIMEOUT",
+	"ADDR", "BUILD", "CA_FILE", "CLIENT_CERT_FILE", "CLIENT_KEY_FILE", "CONTEXT", "CONTEXT_FILE", "DISCOVERY", "KEEPALIVE_TIMEOUT",
 	"OUTPUT", "TIMEOUT", "TOKEN_FILE",
 	// The backup store
 	"S3_ADDRESSING_STYLE", "S3_INSTANCE_ROLE",

@@ -36,7 +36,7 @@ type task = pawl.Task[struct {
 }]
 
 func (s *Shop) worker() *pawl.Worker {
-	w := pawl.NewWorker(s.client, pawl.WithName("example_shop"), pawl.WithConcurrency(slots), pawl.WithDrainTimeout(drainTime))
+	w := pawl.NewWorker(s.client, pawl.WithBuild(""), pawl.WithName("example_shop"), pawl.WithConcurrency(slots), pawl.WithDrainTimeout(drainTime))
 	for _, step := range []struct {
 		name  string
 		takes time.Duration // the step may take up to twice as long

@@ -1,7 +1,9 @@
+import { resolveBuild } from './build.js'
 import { type Client, defaultClient } from './client/client.js'
 import { Declaration_State as State } from './gen/function_pb.js'
 import type { CallOptions } from './rpc/connection.js'
 import { PawlError } from './rpc/error.js'
+import { openSandboxes } from './sandboxes.js'
 import { Catalog, type Declaration } from './spec.js'
 import { sendRegistration } from './work-stream/registration.js'
 
@@ -11,6 +13,8 @@ export interface RegisterOptions extends CallOptions {
   serve?: readonly Declaration[]
   /** The default is a shared client that the environment configures. */
   client?: Client
+  /** Stores the declarations in this build. The default is `PAWL_BUILD`, except while a test kit is open. */
+  build?: string
 }
 
 /**
@@ -23,7 +27,8 @@ export interface RegisterOptions extends CallOptions {
  */
 export async function register(options: RegisterOptions = {}): Promise<string[]> {
   const { client = defaultClient(), serve, signal } = options
-  const states = await sendRegistration(client.connection, new Catalog(serve).registration(), { signal })
+  const build = resolveBuild(options, openSandboxes.size > 0)
+  const states = await sendRegistration(client.connection, { ...new Catalog(serve).registration(), build }, { signal })
   const denied = states.filter(({ state }) => state === State.DENIED)
   if (denied.length > 0) throw new PawlError('permission_denied', denied.map(({ warning }) => warning).join('; '))
   return states.flatMap(({ warning }) => warning || [])

@@ -116,7 +116,20 @@ var alertCases = map[string]alertCase{
 	"PawlBackupUnhealthy": lastingValue(10, 1, "pawl_backup_healthy", 0),
 	"PawlBackupMissing":   lastingValue(15, 1, "pawl_backup_age_seconds", missing),
 
-	"PawlQueueBacklog": gauge(`pawl_tasks_oldest_waiting_seconds{queue="charge"}`, 301, 300),
+	"PawlQueueBacklog": {
+		fires: func(s *simulation) {
+			for _, queue := range []string{"charge", "shop/a:charge", "shop/b:charge"} {
+				s.set(1, `pawl_tasks_oldest_waiting_seconds{queue="`+queue+`"}`, onset, end, 301)
+			}
+		},
+		quiet: func(s *simulation) { s.set(1, `pawl_tasks_oldest_waiting_seconds{queue="charge"}`, onset, end, 300) },
+	},
+	"PawlBuildWithoutWorkers": lasting(10, func(s *simulation, from, to int) {
+		s.set(allNodes, `pawl_build_open_executions{build="shop/a"}`, 0, end, 1)
+		s.set(allNodes, `pawl_build_open_tasks{build="shop/a"}`, 0, end, 0)
+		s.set(allNodes, `pawl_build_unserved_queues{build="shop/a"}`, 0, end, 0)
+		s.set(allNodes, `pawl_build_unserved_queues{build="shop/a"}`, from, to, 2)
+	}),
 	"PawlExecutionsFailing": {
 		fires: func(s *simulation) { s.count(1, ended("TIMED_OUT"), onset, end, 15) },
 		quiet: func(s *simulation) {

@@ -86,6 +86,7 @@ class Target(Startable[P, T]):
         domain: str | None = None,
         compensation: Target[..., Any] | None = None,
         strict: bool | None = None,
+        build: str = "",
     ) -> Self:
         """Returns a copy of the target with these options, which replace any earlier ones.
 
@@ -110,6 +111,7 @@ class Target(Startable[P, T]):
             compensation: A function, or a method of the same entity, that takes the same arguments. If the caller
                 fails or is canceled, the compensation runs if and only if this call has completed.
             strict: Whether this call is strict. It overrides the options of the step and of the calling function.
+            build: Run the execution on this build, such as "shop/4f2a", even if it is not promoted.
 
         Raises:
             ValueError: on_conflict is invalid, the domain is empty, or both key and compensation are set.
@@ -136,6 +138,7 @@ class Target(Startable[P, T]):
             created_by=created_by,
             context=dict(freeze_context(context or {})),
             delay_millis=to_millis(delay or 0),
+            build=build,
         )
         other._client_options = _client_options(self._kind, other._options, on_conflict)
         return other
@@ -284,7 +287,7 @@ def _client_options(kind: CallKind, options: StartExecutionRequest, on_conflict:
         "delay": options.delay_millis and kind != CHILD,
         "on_conflict": on_conflict not in (None, "return_existing") and kind != CHILD,
         "domains": options.task_to_domain,
-        **{name: getattr(options, name) for name in ("correlation", "priority", "created_by", "context")},
+        **{name: getattr(options, name) for name in ("correlation", "priority", "created_by", "context", "build")},
     }
     return tuple(name for name, value in given.items() if value)
 

@@ -185,8 +185,8 @@ class Sandbox:
         ready = self._server.ready()
         self.address, self._control_host = ready["addr"], urlsplit(ready["control"]).netloc
 
-        # The credentials of a real cluster must not apply to the sandbox.
-        names = ["ADDR", "TOKEN", "TOKEN_FILE", "CA_FILE", "CLIENT_CERT_FILE", "CLIENT_KEY_FILE"]
+        # The credentials and the build of a real cluster must not apply to the sandbox.
+        names = ["ADDR", "TOKEN", "TOKEN_FILE", "CA_FILE", "CLIENT_CERT_FILE", "CLIENT_KEY_FILE", "BUILD"]
         self._environment = {f"PAWL_{name}": os.environ.pop(f"PAWL_{name}", None) for name in names}
         os.environ["PAWL_ADDR"] = self.address
         _forget_default_clients()
@@ -424,7 +424,8 @@ class Sandbox:
         with self._lock:
             if self._closed:
                 return
-            programs = [s.program for s in self._services() if s is not self._own and not s.program.options.domain]
+            programs = [s.program for s in self._services() if s is not self._own]
+            programs = [p for p in programs if not p.options.domain and not p.options.build]
             taken = {queue for program in programs for queue in (*program.steps, *program.functions)}
             declarations = [item for item in self._served() if item.queue not in taken]
             mocks = {name: code for name, code in self._mocks.items() if name not in taken}
@@ -473,7 +474,9 @@ class Sandbox:
             if self._replay:
                 self._set_order.instrument(c.body for c in program.functions.values() if c.body is not _any_arguments)
             # An execution may start before the worker has connected, so the sandbox registers for it.
-            Registration(program.declarations, self._triggers).send_with(self.client)
+            Registration(
+                program.declarations, self._triggers, build=options.build, step_domain=options.step_domain
+            ).send_with(self.client)
             program.registration = Registration(())
             service = worker._launch(program, channel)
             if worker is not self._worker:

@@ -1,6 +1,7 @@
 import type { DescMessage, DescMethod, DescService, MessageInitShape, MessageShape } from '@bufbuild/protobuf'
 import { AccessService, ProviderService } from '../gen/access_pb.js'
 import { AuditService } from '../gen/audit_pb.js'
+import { BuildService } from '../gen/build_pb.js'
 import { ClusterService } from '../gen/cluster_pb.js'
 import { DefinitionService } from '../gen/definition_pb.js'
 import { EntityService } from '../gen/entity_pb.js'
@@ -24,6 +25,7 @@ import type { CallOptions, Connection, Method } from '../rpc/connection.js'
 interface Services {
   access: typeof AccessService
   audit: typeof AuditService
+  builds: typeof BuildService
   cluster: typeof ClusterService
   definitions: typeof DefinitionService
   entities: typeof EntityService
@@ -47,6 +49,7 @@ interface Services {
 const services: Services = {
   access: AccessService,
   audit: AuditService,
+  builds: BuildService,
   cluster: ClusterService,
   definitions: DefinitionService,
   entities: EntityService,

@@ -55,6 +55,8 @@ export interface StartOptions extends CallOptions {
   taskToDomain?: Record<string, string>
   /** A label for the creator, which is stored with the execution. */
   createdBy?: string
+  /** Runs the execution on this build, such as `shop/4f2a`, even if it is not promoted. */
+  build?: string
 }
 
 const strategies = {
@@ -161,6 +163,7 @@ export class Client {
   async start(target: Target, input: unknown, options: StartOptions = {}): Promise<Execution<unknown>> {
     const request = startRequest(target, input, options)
     if (request.context) await requireFeature(this.connection, 'request_context', options)
+    if (request.build) await requireFeature(this.connection, 'builds', options)
     if (request.delayMillis) await requireFeature(this.connection, 'interaction', options)
     const started = await this.registering(target, options, () => this.api.executions.start(request, options))
     if (started.differentInput) warnOfIgnoredInput(this.logger, started.executionId)
@@ -186,6 +189,7 @@ export class Client {
     if (session) {
       const request = startRequest(target, input, options)
       if (request.context) await requireFeature(this.connection, 'request_context', options)
+      if (request.build) await requireFeature(this.connection, 'builds', options)
       if (request.delayMillis) await requireFeature(this.connection, 'interaction', options)
       try {
         const ended = await this.registering(target, options, () =>
@@ -396,6 +400,7 @@ function startRequest(target: Target, value: unknown, options: StartOptions): St
     priority = 0,
     taskToDomain,
     createdBy,
+    build,
   } = options
   const strategy = strategies[ifExists] as Strategy | undefined
   if (strategy === undefined) throw new TypeError(`ifExists must be one of ${Object.keys(strategies).join(', ')}`)
@@ -404,9 +409,11 @@ function startRequest(target: Target, value: unknown, options: StartOptions): St
     throw new TypeError(`priority is ${inspect(priority)}, but must be an integer from 0 to 99`)
   }
   if (
-    ![key, correlation, createdBy, ...Object.values(taskToDomain ?? {})].every((v) => typeof (v ?? '') === 'string')
+    ![build, key, correlation, createdBy, ...Object.values(taskToDomain ?? {})].every(
+      (v) => typeof (v ?? '') === 'string',
+    )
   ) {
-    throw new TypeError('key, correlation, createdBy and the values of taskToDomain must be strings')
+    throw new TypeError('build, key, correlation, createdBy and the values of taskToDomain must be strings')
   }
   const input = address?.encode(value) ?? encodeInput(value, output.foreign)
   const entries = extendContext(options.context)
@@ -424,6 +431,7 @@ function startRequest(target: Target, value: unknown, options: StartOptions): St
     priority,
     taskToDomain,
     createdBy,
+    build,
   }
 }
 

@@ -27,6 +27,8 @@ export interface ExecutionInfo {
   key: string
   /** The correlation id of the start, or an empty string. */
   correlation: string
+  /** The build that the execution is pinned to, if it has one. */
+  build?: string
   /** The code of the function, or of one of its steps, cannot continue until it is fixed. */
   stalled: boolean
   /** The error that stalls the execution, or an empty string. */
@@ -124,6 +126,7 @@ export function executionInfo(e: Execution): ExecutionInfo {
     reason,
     key,
     correlation,
+    ...(e.build && { build: e.build }),
     context: e.context,
     ...health,
     ...{ unknownOutcomes, assumedRetries, differentInputs, uncertainCalls },

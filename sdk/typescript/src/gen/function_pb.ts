@@ -691,7 +691,7 @@ export const ListFeaturesRequestSchema: GenMessage<ListFeaturesRequest> = /*@__P
  */
 export type ListFeaturesResponse = Message<"pawl.api.v1.ListFeaturesResponse"> & {
   /**
-   * Any of checkpoints, inline_steps, interaction, repairs, request_context, rerun_result,
+   * Any of builds, checkpoints, inline_steps, interaction, repairs, request_context, rerun_result,
    * skipped_time, step_defaults, task_logs, tools and triggers.
    *
    * @generated from field: repeated string features = 1;

@@ -16,6 +16,7 @@ export type Feature =
   | 'rerun_result'
   | 'tools'
   | 'repairs'
+  | 'builds'
 
 const descriptions: Partial<Record<Feature, string>> = {
   interaction: ' (requests, entities, callbacks, delays and call options)',

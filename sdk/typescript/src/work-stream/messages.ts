@@ -27,6 +27,10 @@ export interface WorkStreamConfig {
 }
 
 export interface Registration {
+  /** If it is set, the declarations are stored in this build, and take effect at its promotion. */
+  build?: string
+  /** The worker also serves its steps in a step domain. */
+  hasStepDomain?: boolean
   /** All served steps. A step without defaults removes those that earlier code has declared. */
   steps: StepRegistration[]
   functions: FunctionRegistration[]

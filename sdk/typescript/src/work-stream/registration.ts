@@ -1,5 +1,7 @@
 // Sends a program's functions, step defaults and triggers to the cluster.
-import { type Declaration, FunctionService } from '../gen/function_pb.js'
+import { create } from '@bufbuild/protobuf'
+import { BuildService } from '../gen/build_pb.js'
+import { type Declaration, DeclarationSchema, FunctionService } from '../gen/function_pb.js'
 import type { CallOptions, Connection } from '../rpc/connection.js'
 import { PawlError } from '../rpc/error.js'
 import { requireFeature } from '../rpc/features.js'
@@ -13,9 +15,11 @@ const noTool = { enabled: false }
 /** Registers everything, and returns the state of each step and trigger. Repeating it is safe. */
 export async function sendRegistration(
   connection: Connection,
-  { steps, functions }: Registration,
+  registration: Registration,
   options: CallOptions,
 ): Promise<Declaration[]> {
+  if (registration.build) return registerBuild(connection, registration, options)
+  const { steps, functions } = registration
   if (steps.some(({ defaults }) => defaults)) await requireFeature(connection, 'step_defaults', options)
   if (steps.some(({ defaults }) => defaults?.park)) await requireFeature(connection, 'repairs', options)
   if (functions.some(({ triggers }) => triggers?.length)) await requireFeature(connection, 'triggers', options)
@@ -34,8 +38,31 @@ export async function sendRegistration(
   return states
 }
 
+async function registerBuild(connection: Connection, registration: Registration, options: CallOptions) {
+  const { build, steps, functions, hasStepDomain } = registration
+  const domainSteps = hasStepDomain ? steps.map(({ name }) => name) : []
+  const request = { name: build, steps: steps.map(stepMessage), functions: functions.map(functionMessage), domainSteps }
+  try {
+    await requireFeature(connection, 'builds', options)
+    const { warnings } = await connection.call(BuildService.method.register, request, options)
+    return warnings.map((warning) => create(DeclarationSchema, { warning }))
+  } catch (error) {
+    throw error instanceof PawlError ? withLocation(error, `register build ${build}`) : error
+  }
+}
+
+function stepMessage({ name, defaults }: StepRegistration) {
+  return { name, ...defaults }
+}
+
+function functionMessage(target: FunctionRegistration) {
+  const { name, version, triggers, entity, strict, tool = noTool } = target
+  const requests = target.requests?.map((request) => ({ ...request, tool: request.tool ?? noTool }))
+  return { name, version, protocol, entity, strict, requests, tool, triggers: triggers && { triggers: [...triggers] } }
+}
+
 async function registerSteps(connection: Connection, steps: StepRegistration[], options: CallOptions) {
-  const request = { steps: steps.map(({ name, defaults }) => ({ name, ...defaults })) }
+  const request = { steps: steps.map(stepMessage) }
   try {
     return (await connection.call(FunctionService.method.registerSteps, request, options)).declarations
   } catch (error) {
@@ -46,11 +73,9 @@ async function registerSteps(connection: Connection, steps: StepRegistration[], 
 }
 
 async function registerFunction(connection: Connection, target: FunctionRegistration, options: CallOptions) {
-  const { name, version, triggers, entity, strict, tool = noTool, location } = target
-  const requests = target.requests?.map((request) => ({ ...request, tool: request.tool ?? noTool }))
-  const request = { name, version, protocol, entity, requests, tool, triggers: triggers && { triggers: [...triggers] } }
+  const { name, requests, triggers, location } = target
   try {
-    const response = await connection.call(FunctionService.method.register, { ...request, strict }, options)
+    const response = await connection.call(FunctionService.method.register, functionMessage(target), options)
     if (response.protocol >= protocol) return response.triggers
     const problem = `the cluster does not support version ${protocol} of the function protocol`
     throw new PawlError('unimplemented', `${problem}; upgrade the servers first`)

@@ -59,6 +59,7 @@ async function run(): Promise<void> {
       failingSince = performance.now()
     }
     if (error) connection.noteOutage(failingSince, tolerate(error))
+    if (config.registration.build) registered = false // A cluster that was restored from a backup may lack the build.
     await pause(backoff.next())
   }
 }
@@ -100,7 +101,7 @@ function tolerate(error: unknown): PawlError {
     deniedAt ??= performance.now()
     if (!connection.credentials.renewable || performance.now() - deniedAt > credentialMillis) throw error
     connection.credentials.reload()
-  } else if (!registered && error.code === 'conflict') {
+  } else if (!registered && error.code === 'conflict' && !config.registration.build) {
     conflictAt ??= performance.now()
     if (performance.now() - conflictAt > enableMillis) throw error
   } else if (!registered && !error.temporary) {

@@ -1,5 +1,6 @@
 import { inspect } from 'node:util'
 import { hostname } from 'node:os'
+import { resolveBuild } from '../build.js'
 import { type Duration, toMillis } from '../duration.js'
 import type { Logger } from '../log.js'
 import { type ProvidedResource, resourceValues } from '../resources.js'
@@ -32,6 +33,11 @@ export interface WorkerOptions extends ConnectionOptions {
    * `attempt().stepDomain`, so that the function can run later steps on the same host. The default is none.
    */
   stepDomain?: string
+  /**
+   * The worker's build, such as `shop/4f2a`, or an empty string for none. An execution and its steps stay on their
+   * build, which gets new executions after `pawl build promote`. The default is `PAWL_BUILD`, except in a test kit.
+   */
+  build?: string
   /** How long running steps may take after a shutdown has begun. The default is 10 seconds. */
   drainTimeout?: Duration
   /**
@@ -85,7 +91,8 @@ export class Worker {
     if (this.catalog.functions.length > 0) requireNode('a worker for durable functions')
     if (!ownedByKit) this.catalog.checkMethods(this.options.resources)
     this.sandbox = findSandbox(options.address)
-    this.config = workStreamConfig(options, this.catalog, this.sandbox?.triggers ?? true)
+    const build = resolveBuild(options, Boolean(ownedByKit || this.sandbox))
+    this.config = workStreamConfig({ ...options, build }, this.catalog, this.sandbox?.triggers ?? true)
     this.session = this.startSession()
     this.ready = this.connected()
 
@@ -173,12 +180,14 @@ function dispatcherOptions(options: WorkerOptions): DispatcherOptions {
 }
 
 function workStreamConfig(options: WorkerOptions, catalog: Catalog, triggers: boolean): WorkStreamConfig {
-  const { name = `${hostname()}:${process.pid}`, domain, stepDomain, leaseTime } = options
+  const { name = `${hostname()}:${process.pid}`, build, leaseTime } = options
+  const domain = build || options.domain
+  const stepDomain = build && options.stepDomain ? `${build}@${options.stepDomain}` : options.stepDomain
   const leaseMillis = toMillis(leaseTime ?? '15s')
   if (leaseMillis < 1000 || leaseMillis > 3_600_000) {
     throw new TypeError(`leaseTime is ${leaseTime}, but must be from 1 second to 1 hour`)
   }
-  const registration = catalog.registration(triggers)
+  const registration = { ...catalog.registration(triggers), build, hasStepDomain: Boolean(stepDomain) }
   const queues = [...catalog.queues.keys()].map((queue) => (domain ? `${domain}:${queue}` : queue))
   if (stepDomain && stepDomain !== domain)
     queues.push(...registration.steps.map((step) => `${stepDomain}:${step.name}`))

@@ -318,8 +318,10 @@ type Execution struct {
 	UndeliveredCalls int32 `protobuf:"varint,61,opt,name=undelivered_calls,json=undeliveredCalls,proto3" json:"undelivered_calls,omitempty"`
 	// The newest 100 of those calls. It is empty in lists.
 	UncertainCalls []*UncertainCall `protobuf:"bytes,51,rep,name=uncertain_calls,json=uncertainCalls,proto3" json:"uncertain_calls,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The build that the execution is pinned to, if any.
+	Build         string `protobuf:"bytes,52,opt,name=build,proto3" json:"build,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Execution) Reset() {
@@ -709,6 +711,13 @@ func (x *Execution) GetUncertainCalls() []*UncertainCall {
 	return nil
 }
 
+func (x *Execution) GetBuild() string {
+	if x != nil {
+		return x.Build
+	}
+	return ""
+}
+
 // UnreadMessage is a message that an execution has accepted and that no task has read yet.
 type UnreadMessage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -825,7 +834,10 @@ type StartExecutionRequest struct {
 	Context map[string]string `protobuf:"bytes,15,rep,name=context,proto3" json:"context,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Create the execution now, and begin it after this time. Until then it holds no permit, and its
 	// timeout does not run. Check FunctionService.Features first, because an older node ignores it.
-	DelayMillis   int64 `protobuf:"varint,16,opt,name=delay_millis,json=delayMillis,proto3" json:"delay_millis,omitempty"`
+	DelayMillis int64 `protobuf:"varint,16,opt,name=delay_millis,json=delayMillis,proto3" json:"delay_millis,omitempty"`
+	// Run the function or job on this build, even if it is not promoted. Check
+	// FunctionService.Features first, because an older node ignores it.
+	Build         string `protobuf:"bytes,17,opt,name=build,proto3" json:"build,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -970,6 +982,13 @@ func (x *StartExecutionRequest) GetDelayMillis() int64 {
 		return x.DelayMillis
 	}
 	return 0
+}
+
+func (x *StartExecutionRequest) GetBuild() string {
+	if x != nil {
+		return x.Build
+	}
+	return ""
 }
 
 type StartExecutionResponse struct {
@@ -6323,7 +6342,7 @@ var File_pawl_api_v1_execution_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/repair.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\xc2\x10\n" +
+	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/repair.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\xd8\x10\n" +
 	"\tExecution\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -6385,7 +6404,8 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x10different_inputs\x182 \x01(\x05R\x0fdifferentInputs\x12+\n" +
 	"\x11remaining_effects\x18< \x01(\x05R\x10remainingEffects\x12+\n" +
 	"\x11undelivered_calls\x18= \x01(\x05R\x10undeliveredCalls\x12C\n" +
-	"\x0funcertain_calls\x183 \x03(\v2\x1a.pawl.api.v1.UncertainCallR\x0euncertainCalls\x1a:\n" +
+	"\x0funcertain_calls\x183 \x03(\v2\x1a.pawl.api.v1.UncertainCallR\x0euncertainCalls\x12\x14\n" +
+	"\x05build\x184 \x01(\tR\x05build\x1a:\n" +
 	"\fContextEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"s\n" +
@@ -6405,7 +6425,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\breceived\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\breceived\x12\x12\n" +
 	"\x04body\x18\x03 \x01(\tR\x04body\x12\x12\n" +
 	"\x04name\x18\x04 \x01(\tR\x04name\x120\n" +
-	"\x14request_execution_id\x18\x05 \x01(\tR\x12requestExecutionId\"\xad\x06\n" +
+	"\x14request_execution_id\x18\x05 \x01(\tR\x12requestExecutionId\"\xc3\x06\n" +
 	"\x15StartExecutionRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x12\x14\n" +
@@ -6429,7 +6449,8 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"tracestate\x18\x0e \x01(\tR\n" +
 	"tracestate\x12I\n" +
 	"\acontext\x18\x0f \x03(\v2/.pawl.api.v1.StartExecutionRequest.ContextEntryR\acontext\x12!\n" +
-	"\fdelay_millis\x18\x10 \x01(\x03R\vdelayMillis\x1a?\n" +
+	"\fdelay_millis\x18\x10 \x01(\x03R\vdelayMillis\x12\x14\n" +
+	"\x05build\x18\x11 \x01(\tR\x05build\x1a?\n" +
 	"\x11TaskToDomainEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +

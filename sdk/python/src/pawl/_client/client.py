@@ -448,6 +448,8 @@ class AsyncClient(_Connected):
         request = target._start_request(args, kwargs)
         if request.context:
             await self._link.require("request_context")
+        if request.build:
+            await self._link.require("builds")
         if request.delay_millis:
             await self._link.require("interaction")
         return request

@@ -89,6 +89,8 @@ class ExecutionInfo:
     """The number of calls that joined an execution with another input."""
     uncertain_calls: tuple[UncertainCall, ...] = ()
     """The newest 100 uncertain calls of all kinds. It is empty in search results."""
+    build: str = ""
+    """The build that the execution is pinned to, if any."""
 
     @classmethod
     def _of(cls, x: execution_pb2.Execution) -> Self:
@@ -114,6 +116,7 @@ class ExecutionInfo:
             x.assumed_retries,
             x.different_inputs,
             tuple(map(UncertainCall._of, x.uncertain_calls)),
+            x.build,
         )
 
 

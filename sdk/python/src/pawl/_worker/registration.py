@@ -1,6 +1,7 @@
 """Validates declarations, and registers their definitions, step defaults and triggers with the cluster."""
 
 import asyncio
+import os
 import re
 import time
 from collections.abc import Iterable
@@ -18,13 +19,14 @@ from pawl._transport.channel import ENABLE_SECONDS, Channel
 from pawl._transport.nodes import Backoff
 from pawl._worker.job import StepCode
 from pawl.api.v1 import function_pb2 as pb
+from pawl.api.v1.build_pb2 import RegisterBuildRequest
 
 Declaration = Step[..., Any, Any] | Function[..., Any, Any]
 
 _MAX_STEPS = 256  # in one request
 
 
-def register(*declarations: Declaration | type, client: Client | None = None) -> None:
+def register(*declarations: Declaration | type, client: Client | None = None, build: str | None = None) -> None:
     """Registers functions, their triggers and the defaults of steps, without serving them.
 
     A worker does this at its start. Call it from a deployment job if workers lack the permission to change triggers.
@@ -32,6 +34,7 @@ def register(*declarations: Declaration | type, client: Client | None = None) ->
     Args:
         *declarations: The steps, functions and entity classes. The default is all that are declared.
         client: The client to use. The default comes from the environment.
+        build: Store the declarations in this build, as in `Worker`. The default is PAWL_BUILD.
 
     Raises:
         TypeError, ValueError: A declaration is invalid, or there is none.
@@ -41,7 +44,19 @@ def register(*declarations: Declaration | type, client: Client | None = None) ->
     if not (items := expand(declarations)):
         raise ValueError("no step or function is declared; import the modules that declare them first")
     collect(items)
-    Registration(items, strict=True).send_with(client or default_client())
+    Registration(items, strict=True, build=resolve_build(build)).send_with(client or default_client())
+
+
+def resolve_build(build: str | None, domain: str = "") -> str:
+    """Returns the build option or its default. The cluster validates the name."""
+    if build is None:
+        build = os.environ.get("PAWL_BUILD", "")
+    if not isinstance(build, str):
+        raise TypeError(f'build is {build!r}; use a string such as "shop/4f2a"')
+    if build and domain:
+        advice = 'remove the domain, or unset PAWL_BUILD or pass build=""'
+        raise ValueError(f"a worker cannot have both the build {build!r} and the domain {domain!r}; {advice}")
+    return build
 
 
 def expand(declarations: Iterable[Declaration | type]) -> list[Declaration]:
@@ -96,7 +111,15 @@ def bind_methods(declarations: Iterable[Declaration], resources: Resources, requ
 class Registration:
     """The requests that register a program. With strict, a missing permission is an error instead of a warning."""
 
-    def __init__(self, declarations: Iterable[Declaration], triggers: bool = True, strict: bool = False) -> None:
+    def __init__(
+        self,
+        declarations: Iterable[Declaration],
+        triggers: bool = True,
+        strict: bool = False,
+        build: str = "",
+        step_domain: str = "",
+    ) -> None:
+        self._build, self._step_domain = build, step_domain
         self._strict = strict
         self._steps: list[tuple[str, Step[..., Any, Any]]] = []
         self._functions: list[tuple[Function[..., Any, Any], pb.RegisterFunctionRequest]] = []
@@ -117,6 +140,8 @@ class Registration:
 
     async def send(self, channel: Channel) -> None:
         """Runs on the I/O thread, and can be repeated. Steps come first, because a trigger may fire immediately."""
+        if self._build:
+            return await self._send_build(channel)
         for first in range(0, len(self._steps), _MAX_STEPS):
             await self._send_steps(channel, dict(self._steps[first : first + _MAX_STEPS]))
         for function, request in self._functions:
@@ -129,6 +154,21 @@ class Registration:
                 if error.code in ("invalid_definition", "malformed", "conflict"):
                     error.message = f"{function._origin}: {error.message}"
                 raise
+
+    async def _send_build(self, channel: Channel) -> None:
+        request = RegisterBuildRequest(name=self._build, functions=[function for _, function in self._functions])
+        for name, step in self._steps:
+            request.steps.add(name=name).MergeFrom(step._defaults)
+            if self._step_domain:
+                request.domain_steps.append(name)
+        try:
+            await channel.require("builds")
+            response = await channel.call(request)
+        except ClusterError as error:
+            error.message = f"register build {self._build}: {error.message}"
+            raise
+        for warning in response.warnings:
+            log.warning("%s", warning)
 
     async def _send_steps(self, channel: Channel, steps: dict[str, Step[..., Any, Any]]) -> None:
         request = pb.RegisterStepsRequest()

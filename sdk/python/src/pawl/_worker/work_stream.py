@@ -76,6 +76,7 @@ class Options:
     middleware: tuple[Middleware, ...] = ()
     on_stall: Callable[[Stall], None] = _ignore
     step_domain: str = ""
+    build: str = ""
     reuse_closures: bool = True  # If false, every attempt of an inline step replays its function.
     # Hooks of the test kit, which run on the I/O thread.
     check_replay: bool = False
@@ -86,8 +87,9 @@ class Options:
 
     def queues(self, steps: Collection[str], functions: Collection[str]) -> list[str]:
         """Returns the queues of a worker that serves these names."""
-        prefix = f"{self.domain}:" if self.domain else ""
-        pinned = {f"{self.step_domain}:{name}" for name in steps if self.step_domain}
+        prefix = f"{domain}:" if (domain := self.build or self.domain) else ""
+        step_domain = f"{self.build}@{self.step_domain}" if self.build else self.step_domain
+        pinned = {f"{step_domain}:{name}" for name in steps if self.step_domain}
         return sorted(pinned | {prefix + name for name in (*steps, *functions)})
 
 

@@ -30,7 +30,7 @@ from pawl._transport.nodes import Backoff
 from pawl._worker.attempt import TaskLogHandler
 from pawl._worker.job import StepCode
 from pawl._worker.middleware import Middleware
-from pawl._worker.registration import Declaration, Registration, bind_methods, collect, expand
+from pawl._worker.registration import Declaration, Registration, bind_methods, collect, expand, resolve_build
 from pawl._worker.stall import Stall, in_background
 from pawl._worker.work_stream import MAX_LEASES, Options, WorkStream
 from pawl.api.v1.worker_pb2 import WorkRequest, WorkResponse
@@ -80,6 +80,8 @@ class Worker:
         on_stall: A def function that receives each `Stall` on a background thread. Its exceptions are logged.
         step_domain: A domain in which the worker also serves its steps, such as the host name. A step can return
             `attempt().step_domain`, so that the function can run later steps there with `options(domain=...)`.
+        build: The worker's build, such as "shop/4f2a", or "" for none. An execution and its steps stay on their build,
+            which gets new executions after `pawl build promote`. The default is PAWL_BUILD, except in a test sandbox.
 
     Raises:
         TypeError, ValueError: An option is invalid. Starting the worker raises them for an invalid declaration.
@@ -102,6 +104,7 @@ class Worker:
         middleware: Iterable[Middleware] = (),
         on_stall: Callable[[Stall], object] | None = None,
         step_domain: str = "",
+        build: str | None = None,
     ) -> None:
         _check_hooks(middleware := tuple(middleware), on_stall)
         if not isinstance(step_domain, str) or ":" in step_domain:
@@ -114,6 +117,7 @@ class Worker:
         keep = (0 if eager_replay else None) if keep_time is None else to_seconds(keep_time)
         self._declarations = declarations
         self._client = client
+        self._build = build
         self._name = name[:_MAX_NAME]
         self._drain = to_seconds(drain_timeout)
         self._options = Options(name, domain, concurrency, lease, eager_replay, keep, Resources(resources), middleware)
@@ -173,7 +177,9 @@ class Worker:
         declarations = expand(self._declarations)
         steps, functions = collect(declarations)
         bind_methods(declarations, self._options.resources, required=True)
-        return Program(declarations, steps, functions, Registration(declarations), replace(self._options))
+        options = replace(self._options, build=resolve_build(self._build, self._options.domain))
+        registration = Registration(declarations, build=options.build, step_domain=options.step_domain)
+        return Program(declarations, steps, functions, registration, options)
 
     def _start(self, loop: asyncio.AbstractEventLoop | None) -> Service:
         if (
@@ -360,6 +366,8 @@ class Service:
             if time.monotonic() - began > _CLOSE_SECONDS:
                 backoff.reset()
                 healthy = time.monotonic()
+            if self.program.options.build:  # A cluster that was restored from a backup may lack the build.
+                registered = False
             await asyncio.sleep(backoff.next())
 
     async def _serve_stream(self) -> None:

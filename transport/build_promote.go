@@ -1,0 +1,129 @@
+package transport
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/pawlhq/pawl/fsm"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+const (
+	fullShare = 100
+	// maxListedNames keeps the messages about a large build readable.
+	maxListedNames = 5
+)
+
+// Promote changes a build's share of new executions.
+func (b *builds) Promote(ctx context.Context, req *apiv1.PromoteBuildRequest) (*apiv1.PromoteBuildResponse, error) {
+	c := &fsm.PromoteBuild{Build: req.Name, Percent: fullShare, Take: req.Take}
+	if req.Percent != nil {
+		if *req.Percent < 0 || *req.Percent > fullShare {
+			return nil, changeError(badField("percent", "must be from 0 to 100"))
+		}
+		c.Percent = uint32(*req.Percent)
+	}
+	before, err := b.s.view(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	info, rej := before.Build(req.Name)
+	if rej != nil {
+		return nil, changeError(rej)
+	}
+	workers := b.s.queueWorkers(ctx)
+	res := &apiv1.PromoteBuildResponse{Build: wireBuild(before, &info, workers)}
+	lacksWorkers := len(res.Build.Unserved) > 0 || isNoBuild(req.Name) && len(res.Build.Workers) == 0
+	// A request that does not raise the share needs no check. It may be the repeat of one that was applied.
+	if !req.Force && int(c.Percent) > info.Percent && lacksWorkers {
+		return nil, changeError(missingWorkers(res.Build, c, workers.unreached))
+	}
+	out, err := b.change(ctx, req.RequestId, req.DryRun, c)
+	if err != nil {
+		return nil, err
+	}
+	if res.Position = out.Position.String(); c.Percent > 0 {
+		res.Warnings = removedNameWarnings(before, res.Build)
+	}
+	// The promotion is committed even if this node cannot read its result in time.
+	if after, err := b.s.viewAt(ctx, "position", res.Position); err == nil && !req.DryRun {
+		describePromotion(res, before, after, workers)
+	}
+	return res, nil
+}
+
+func missingWorkers(b *apiv1.Build, c *fsm.PromoteBuild, unreached []string) *fsm.Rejection {
+	problem, setting, command := "has no worker", "with PAWL_BUILD="+b.Name, "pawl build promote "+b.Name
+	if len(b.Workers) > 0 {
+		problem += " for " + listNames(b.Unserved)
+	}
+	if len(unreached) > 0 {
+		problem += " on the nodes that responded"
+	}
+	if isNoBuild(b.Name) {
+		setting = "without PAWL_BUILD"
+	}
+	if c.Percent < fullShare {
+		command += fmt.Sprintf(" --percent %d", c.Percent)
+	}
+	if c.Take {
+		command += " --take"
+	}
+	return &fsm.Rejection{Code: fsm.Conflict, Message: fmt.Sprintf(
+		"build %s %s, so its executions would wait; start a worker %s and try again, or run `%s --force`", b.Name, problem, setting, command)}
+}
+
+// isNoBuild reports whether a name stands for an application's workers without a build.
+func isNoBuild(name string) bool { return strings.HasSuffix(name, "/"+fsm.NoBuild) }
+
+// removedNameWarnings lists the names that the current build declares, and next does not. Their worker may not have started yet.
+func removedNameWarnings(v fsm.View, next *apiv1.Build) (warnings []string) {
+	for _, current := range v.Builds(next.Application) {
+		if current.State != fsm.BuildCurrent || isNoBuild(next.Name) {
+			continue
+		}
+		old := wireBuild(v, &current, queueWorkers{})
+		removed := slices.DeleteFunc(slices.Concat(old.Functions, old.Steps), func(name string) bool {
+			return slices.Contains(next.Functions, name) || slices.Contains(next.Steps, name)
+		})
+		if len(removed) > 0 {
+			warnings = append(warnings, fmt.Sprintf("%s does not declare %s, unlike %s; if that is not intended, check that all its workers have started",
+				next.Name, listNames(removed), old.Name))
+		}
+	}
+	return warnings
+}
+
+// describePromotion adds the effects of a committed promotion to its response.
+func describePromotion(res *apiv1.PromoteBuildResponse, before, after fsm.View, workers queueWorkers) {
+	for _, b := range after.Builds(res.Build.Application) {
+		if b.Name == res.Build.Name {
+			res.Build = wireBuild(after, &b, workers)
+		}
+		unused := isNoBuild(b.Name) && !b.Served && b.Executions == 0 // The application has always used builds.
+		if old, _ := before.Build(b.Name); old.Percent > 0 && b.Percent == 0 && !unused {
+			res.Replaced = append(res.Replaced, b.Name)
+		}
+	}
+	c, ok := after.BuildDeclarations(res.Build.Name)
+	if !ok || res.Build.Status != apiv1.Build_CURRENT {
+		return
+	}
+	for i := range c.Functions {
+		for _, t := range after.Triggers(c.Functions[i].Name) {
+			warning := triggerWarning(c.Functions[i].Name, t)
+			if gone := t.Removed && t.State == fsm.TriggerDeleted; !gone && warning != "" && !slices.Contains(res.Warnings, warning) {
+				res.Warnings = append(res.Warnings, warning)
+			}
+		}
+	}
+}
+
+func listNames(names []string) string {
+	if len(names) <= maxListedNames {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxListedNames], ", "), len(names)-maxListedNames)
+}
