@@ -2,23 +2,23 @@
 
 import contextlib
 import copy
-import dataclasses
+import functools
 import json
+import operator
 import typing
+from collections.abc import Callable
 from types import SimpleNamespace
 from typing import Any
 
-from pydantic import BaseModel, PydanticUserError
+from pydantic import PydanticUserError
 
-from pawl._agents.shared_data import CLOSE_METHODS, SCALARS, attributes, is_client, members, shared_data
-from pawl._errors import PayloadError, Terminal
-from pawl._payload import Decoder, decoder_of
-from pawl._values.shape import is_record
-
-_MAX_DEPTH = 32  # A value that is nested deeper, such as a cycle, is shared like a client.
-_ABSENT = object()
-
-Path = tuple[str, ...]
+from pawl._agents.credentials import mask_credentials, unmask_credentials
+from pawl._agents.identities import Originals, decode_path, encode_path, find_origins
+from pawl._agents.objects import ABSENT, Path, assign, children_of, fields_of, is_data, is_equal, walk
+from pawl._agents.objects import is_mutable as is_mutable
+from pawl._agents.shared_data import attributes, is_client, members, shared_data
+from pawl._errors import Terminal
+from pawl._payload import Decoder, decoder_of, digest_value, to_json
 
 
 class ContextSnapshot:
@@ -26,9 +26,10 @@ class ContextSnapshot:
 
     def __init__(self, context: Any, tool: str, package: str = "") -> None:
         self._context, self._tool, self._package = context, tool, package
-        fields = _fields(context)
-        self._data = copy.deepcopy({name: value for name, value in fields.items() if _is_data(value)})
-        self._shared = fields.keys() - self._data.keys()
+        fields = _data_fields(context)
+        self._data, self._originals = copy.deepcopy(fields), Originals(context, fields)
+        self._copies: dict[int, dict[Path, Any]] = {}  # the initial objects of each attempt, by its context's id
+        self._shared = fields_of(context).keys() - self._data.keys()
         self._shared_before: set[tuple[Any, ...]] | None = None  # A replay does not need it.
 
     def for_attempt(self) -> Any:
@@ -38,15 +39,17 @@ class ContextSnapshot:
         if not self._data and not isinstance(self._context, dict | SimpleNamespace):
             return self._context
         context = copy.copy(self._context)
-        for name in _fields(context).keys() - self._shared - self._data.keys():  # Function code has added it.
-            _assign(context, name, _ABSENT)
+        for name in fields_of(context).keys() - self._shared - self._data.keys():  # Function code has added it.
+            assign(context, name, ABSENT)
         for name, value in copy.deepcopy(self._data).items():
-            _assign(context, name, value)
+            assign(context, name, value)
+        fields = {name: value for name, value in fields_of(context).items() if name in self._data}
+        self._copies[id(context)] = {path: value for path, value, first in walk(fields) if path == first}
         return context
 
     def changes(self, context: Any) -> dict[str, Any]:
         """Returns the changes of an attempt as JSON. For a list that has grown, it contains only the new items."""
-        fields = _fields(context)
+        fields = fields_of(context)
         if lost := self._shared_data(context).symmetric_difference(self._shared_before or ()):
             names = sorted(path[0] for path in lost if path[0] in fields or path[0] in attributes(context))
             place = f"the context field {names[0]}" if names else "the context"
@@ -62,17 +65,19 @@ class ContextSnapshot:
             fields.pop(name, None)
         deleted = {name: None for name in self._data if name not in fields}
         changes: dict[str, Any] = {"delete": deleted} if deleted else {}
+        fields = {name: value for name, value in fields.items() if name not in self._shared}
         for name, value in fields.items():
-            if name not in self._shared and value != (old := self._data.get(name, _ABSENT)):
+            if not is_equal(value, old := self._data.get(name, ABSENT)):
                 operation, operand = ("append", value[len(old) :]) if _extends(value, old) else ("set", value)
-                changes.setdefault(operation, {})[name] = self._encode(name, operand)
-        before, after = _aliases(self._data), _aliases({n: v for n, v in fields.items() if n not in self._shared})
+                self._add_value(changes, operation, name, operand)
+        before, after = _aliases(self._data), _aliases(fields)
         if before != after:
             changes["aliases"] = {"added": sorted(after - before), "removed": sorted(before - after)}
-        return changes
+        self._add_identities(changes, fields, self._copies.pop(id(context)))
+        return mask_credentials(changes)
 
     def _shared_data(self, context: Any) -> set[tuple[Any, ...]]:
-        recorded = _fields(context).keys() - self._shared
+        recorded = fields_of(context).keys() - self._shared
         if recorded and isinstance(context, list):
             return set()
         others = {name: value for name, value in members(context, self._package).items() if name not in recorded}
@@ -80,52 +85,66 @@ class ContextSnapshot:
 
     def _share_new_clients(self, context: Any) -> list[str]:
         """Passes lazily created clients to later tools, and returns their fields. A replay creates them again."""
-        current, own = (attributes(item) | _fields(item) for item in (self._context, context))
+        current, own = (attributes(item) | fields_of(item) for item in (self._context, context))
         names = [name for name, value in own.items() if is_client(value) and current.get(name) is None]
         names = [name for name in names if not shared_data({name: own[name]}, (), self._package)]
         for name in names:
-            _assign(self._context, name, own[name])
+            assign(self._context, name, own[name])
             self._data.pop(name, None)
+            self._originals.exclude(name)
             self._shared.add(name)
         return names
 
     def apply(self, changes: dict[str, Any]) -> None:
-        """Applies recorded changes to the function's context, and merges them with concurrent changes."""
-        if not changes:
+        """Applies recorded changes to the function's own objects, and merges them with concurrent changes."""
+        if "origins" not in (changes := unmask_credentials(changes)):
+            if changes:  # Pawl 0.4 replaced nested objects, and the recorded calls of its executions depend on that.
+                self._replace_fields(self._context, changes)
             return
+        fields = copy.deepcopy(self._data)
+        self._replace_fields(fields, changes)
+        removed = {}
+        for entry in changes.get("removed", ()):
+            path, payload = decode_path(entry)
+            if path and (old := _follow(self._data, path)) is not ABSENT:
+                removed[path] = decoder_of(_type_of(old)).decode(json.dumps(payload))
+        self._originals.update(fields, changes["origins"], removed, self._conflict)
+
+    def _replace_fields(self, context: Any, changes: dict[str, Any]) -> None:
         for operation in ("delete", "set", "append"):
             if operation in changes:
-                self._apply_values(operation, changes[operation])
+                self._apply_values(context, operation, changes)
         added, removed = (
             {(tuple(alias), tuple(target)) for alias, target in changes.get("aliases", {}).get(key, ())}
             for key in ("added", "removed")
         )
         for alias, _ in sorted(removed):
-            if (value := _follow(self._context, alias)) is not _ABSENT:
-                _replace(self._context, alias, copy.deepcopy(value))
+            if (value := _follow(context, alias)) is not ABSENT:
+                _replace(context, alias, copy.deepcopy(value))
         for alias, target in sorted(_aliases(self._data) - removed | added):
-            if (value := _follow(self._context, target)) is _ABSENT or value != _follow(self._context, alias):
+            if (value := _follow(context, target)) is ABSENT or not is_equal(value, _follow(context, alias)):
                 raise self._conflict(alias[0])
-            _replace(self._context, alias, value)
+            _replace(context, alias, value)
 
-    def _apply_values(self, operation: str, payloads: dict[str, Any]) -> None:
+    def _apply_values(self, context: Any, operation: str, changes: dict[str, Any]) -> None:
         aliased = {path[0] for pair in _aliases(self._data) for path in pair if len(path) == 1}
-        for name, payload in payloads.items():
-            old, current = self._data.get(name, _ABSENT), _fields(self._context).get(name, _ABSENT)
-            value = _ABSENT if operation == "delete" else self._decoder(name).decode(json.dumps(payload))
+        for name, payload in changes[operation].items():
+            inferred = name in changes.get("inferred", ())
+            old, current = self._data.get(name, ABSENT), fields_of(context).get(name, ABSENT)
+            value = ABSENT if operation == "delete" else self._decoder(name, inferred).decode(json.dumps(payload))
             merged = self._merge(name, old, old + value if operation == "append" else value, current)
             if name in aliased:  # An update in place would also change the other field.
-                _assign(self._context, name, merged)
+                assign(context, name, merged)
             elif isinstance(current, list) and isinstance(merged, list):  # The function may have another reference.
                 current[:] = merged
             elif isinstance(current, dict | set) and isinstance(merged, dict | set):
                 current.clear()
                 current.update(merged)
             else:
-                _assign(self._context, name, merged)
+                assign(context, name, merged)
 
     def _merge(self, path: str, old: Any, new: Any, current: Any) -> Any:
-        if current == old:
+        if is_equal(current, old):
             return new
         if new == old:
             return current
@@ -135,10 +154,10 @@ class ContextSnapshot:
             return (current - (old - new)) | (new - old)
         if all(isinstance(value, dict) for value in (old, new, current)):
             merged = {
-                key: self._merge(f"{path}.{key}", *(value.get(key, _ABSENT) for value in (old, new, current)))
+                key: self._merge(f"{path}.{key}", *(value.get(key, ABSENT) for value in (old, new, current)))
                 for key in current | new
             }
-            return {key: value for key, value in merged.items() if value is not _ABSENT}
+            return {key: value for key, value in merged.items() if value is not ABSENT}
         raise self._conflict(path)
 
     def _conflict(self, path: str) -> Terminal:
@@ -148,68 +167,93 @@ class ContextSnapshot:
             type="ContextConflict",
         )
 
-    def _encode(self, name: str, value: Any) -> Any:
-        decoder = self._decoder(name)
-        with contextlib.suppress(PayloadError):
-            if decoder.decode(text := decoder.encode(value)) == value:
-                return json.loads(text)
-        raise Terminal(
-            f"the tool {self._tool} has run, but a replay could not restore the {type(value).__name__} "
-            f"in the context field {name}; use JSON data, or "
-            "annotate the field with its full type, such as list[Receipt]",
-            type="InvalidContext",
-        )
+    def _add_value(self, changes: dict[str, Any], operation: str, name: str, value: Any) -> None:
+        for inferred in (False, True):
+            if (payload := _encode(value, functools.partial(self._decoder, name, inferred))) is not None:
+                changes.setdefault(operation, {})[name] = payload
+                if inferred:
+                    changes.setdefault("inferred", []).append(name)
+                return
+        raise self._invalid(name, value)
 
-    def _decoder(self, name: str) -> Decoder:
+    def _add_identities(self, changes: dict[str, Any], fields: dict[str, Any], copies: dict[Path, Any]) -> None:
+        """Records which objects the tool has moved or created, and the changes of those that it has removed."""
+        kept = {id(value) for _, value, _ in walk(fields)}
+        removed = {
+            path: value
+            for path, value in copies.items()
+            if id(value) not in kept and not is_equal(value, _follow(self._data, path))
+        }
+        for path, value in removed.items():
+            decoder = functools.partial(decoder_of, _type_of(_follow(self._data, path)))
+            if (payload := _encode(value, decoder)) is None:
+                raise self._invalid(path[0], value)
+            changes.setdefault("removed", []).append(encode_path(path, payload))
+        if (origins := find_origins(fields, removed, copies)) or changes:
+            changes["origins"] = origins
+
+    def _invalid(self, name: str, value: Any) -> Terminal:
+        advice = "use JSON data, or annotate the field with its full type, such as list[Receipt]"
+        if not is_data(value):
+            advice = "it contains an object without a JSON form, so store that object elsewhere and keep its key"
+        problem = f"a replay could not restore the {type(value).__name__} in the context field {name}"
+        return Terminal(f"the tool {self._tool} has run, but {problem}; {advice}", type="InvalidContext")
+
+    def _decoder(self, name: str, inferred: bool) -> Decoder:
+        """Returns the decoder for the field's annotation, or for the type of its previous value."""
+        old = self._data.get(name)
+        if inferred:
+            return decoder_of(_type_of(old))
         with contextlib.suppress(KeyError, NameError, PydanticUserError):
             return decoder_of(typing.get_type_hints(type(self._context))[name])
-        old = self._data.get(name)
         return decoder_of(Any if isinstance(old, str | int | float | list | dict | None) else type(old))
 
 
-def is_mutable(context: Any) -> bool:
-    """Reports whether a tool could change the data of a context."""
-    if isinstance(context, SCALARS):
-        return False
-    if isinstance(context, dict | list | set | SimpleNamespace):
-        return True
-    values = context if isinstance(context, tuple | frozenset) else _fields(context).values()
-    data = list(filter(_is_data, values))
-    return any(map(is_mutable, data)) if _is_frozen(context) else bool(data)
+def context_digest(context: Any) -> str:
+    """Returns a hash of the data in a context, or the empty string if the data has no JSON form."""
+    data = context if is_data(context) else _data_fields(context)
+    try:
+        return str(digest_value(data, to_json(data)))
+    except Exception:  # A serializer may raise anything.
+        return ""
 
 
-def _is_frozen(value: Any) -> bool:
-    if isinstance(value, BaseModel):
-        return bool(value.model_config.get("frozen"))
-    parameters = getattr(value, "__dataclass_params__", None)
-    return isinstance(value, tuple | frozenset) or bool(parameters and parameters.frozen)
+def mutable_objects(context: Any) -> dict[int, Any]:
+    """Returns the context and the data objects in it that a tool could change, by their ids."""
+    return {id(context): context} | {id(value): value for _, value, _ in walk(_data_fields(context))}
+
+
+def _data_fields(context: Any) -> dict[str, Any]:
+    return {name: value for name, value in fields_of(context).items() if is_data(value)}
+
+
+def _encode(value: Any, get_decoder: Callable[[], Decoder]) -> Any:
+    """Returns the payload of a value, or None if the decoder would not restore it."""
+    with contextlib.suppress(Exception):  # A validator or a comparison may raise anything.
+        decoder = get_decoder()
+        if is_equal(decoded := decoder.decode(text := decoder.encode(value)), value) or decoded == value:
+            return json.loads(text)
+    return None
+
+
+def _type_of(value: Any) -> Any:
+    """Returns an annotation for a value whose field has no usable one."""
+    cls: Any = type(value)
+    if cls not in (list, set, dict) or not value:
+        return cls
+    groups = (value, value.values()) if cls is dict else (value,)
+    return cls[tuple(functools.reduce(operator.or_, sorted(set(map(_type_of, group)), key=repr)) for group in groups)]
 
 
 def _aliases(fields: dict[str, Any]) -> set[tuple[Path, Path]]:
     """Pairs each further path to a mutable object with its first path. JSON would store two separate objects."""
-    first: dict[int, Path] = {}
-    aliases: set[tuple[Path, Path]] = set()
-    queue: list[tuple[Path, Any]] = [((name,), fields[name]) for name in sorted(fields)]
-    for path, value in queue:
-        if not is_mutable(value):
-            continue
-        if (target := first.setdefault(id(value), path)) != path:
-            aliases.add((path, target))
-        else:
-            queue += [((*path, key), child) for key, child in sorted(_children(value).items())]
-    return aliases
-
-
-def _children(value: Any) -> dict[str, Any]:
-    if isinstance(value, dict | list | tuple):
-        return {str(key): child for key, child in (value.items() if isinstance(value, dict) else enumerate(value))}
-    return _fields(value)
+    return {(path, first) for path, _, first in walk(fields) if path != first}
 
 
 def _follow(context: Any, path: Path) -> Any:
-    value = _fields(context).get(path[0], _ABSENT)
+    value = fields_of(context).get(path[0], ABSENT)
     for key in path[1:]:
-        value = _children(value).get(key, _ABSENT)
+        value = children_of(value).get(key, ABSENT)
     return value
 
 
@@ -223,46 +267,8 @@ def _replace(context: Any, path: Path, value: Any) -> None:
     elif isinstance(parent, dict):
         parent[next(original for original in parent if str(original) == key)] = value
     else:
-        _assign(parent, key, value)
-
-
-def _fields(context: Any) -> dict[str, Any]:
-    if isinstance(context, list):
-        return {"items": context}
-    if isinstance(context, dict):
-        return {name: value for name, value in list(context.items()) if isinstance(name, str)}
-    if isinstance(context, BaseModel):
-        return dict(context)
-    if dataclasses.is_dataclass(context):
-        return {field.name: getattr(context, field.name, None) for field in dataclasses.fields(context)}
-    if any(hasattr(context, method) for method in CLOSE_METHODS):
-        return {}  # The context is itself a client or a connection pool.
-    return {name: value for name, value in getattr(context, "__dict__", {}).items() if not name.startswith("_")}
-
-
-def _assign(context: Any, name: str, value: Any) -> None:
-    if isinstance(context, list):
-        context[:] = value
-    elif isinstance(context, dict) and value is _ABSENT:
-        context.pop(name, None)
-    elif isinstance(context, dict):
-        context[name] = value
-    elif value is _ABSENT:
-        object.__delattr__(context, name)
-    else:
-        object.__setattr__(context, name, value)  # A frozen dataclass may contain a mutable list.
-
-
-def _is_data(value: Any, depth: int = 0) -> bool:
-    if isinstance(value, SCALARS):
-        return True
-    if isinstance(value, dict):
-        value = [*value, *value.values()]
-    elif is_record(type(value)) and not isinstance(value, tuple):
-        value = list(_fields(value).values())
-    is_collection = isinstance(value, list | tuple | set | frozenset)
-    return is_collection and depth < _MAX_DEPTH and all(_is_data(item, depth + 1) for item in value)
+        assign(parent, key, value)
 
 
 def _extends(new: Any, old: Any) -> bool:
-    return isinstance(new, list) and isinstance(old, list) and new[: len(old)] == old
+    return isinstance(new, list) and isinstance(old, list) and is_equal(new[: len(old)], old)

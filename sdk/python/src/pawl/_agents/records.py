@@ -11,9 +11,9 @@ from pawl._agents.steps import AgentSteps, Record
 from pawl._calls import invocation_of
 from pawl._context import NEEDS_IN_FUNCTION, inside_function_tool
 from pawl._errors import Terminal
-from pawl._payload import MASKED_KEY, digest_value, encode, to_json
-from pawl._replay.future import enter
-from pawl._replay.records import COMPLETED, STEP, Call
+from pawl._payload import MASKED_KEY, decoder_of, digest_value, encode, to_json
+from pawl._replay.future import enter, invoke
+from pawl._replay.records import COMPLETED, OPEN, STEP, Call
 
 _CODE_BLOCK = re.compile(r"(.*?```\w*\s*)(\{.*\})(\s*```.*)", re.DOTALL)
 _MARKDOWN = "$markdown"  # the text before a JSON object, the object, and the text after it
@@ -99,6 +99,27 @@ def check_skipped_tools(steps: AgentSteps, inputs: Iterable[Record]) -> None:
             reason = f"the agent no longer accepts the recorded call {record.ref}"
             advice = f"restore the tool {names[record.digest]} and its parameters until this execution has finished"
             branch.machine.abort(branch, f"{reason}; {advice}", mismatch=True)
+
+
+def has_finished_step(input: Record) -> bool:
+    """Reports whether a tool call has run as a step. It keeps that result if the tool is now function code."""
+    return _finished_step(input) is not None
+
+
+async def replay_step(input: Record) -> Record:
+    """Returns the result of a tool call for which has_finished_step is true, or raises its error."""
+    call = _finished_step(input)
+    assert call is not None
+    record: Record = await invoke(call, decoder_of(Any))
+    return record
+
+
+def _finished_step(input: Record) -> Call | None:
+    digest = digest_value(input, text := encode(input))
+    record = next((r for r in enter("an agent").machine.matcher.unused_effects() if r.digest == digest), None)
+    if record is None or record.outcome == OPEN or (record.outcome != COMPLETED and NEEDS_IN_FUNCTION in record.output):
+        return None
+    return Call(STEP, record.name, text, digest)
 
 
 async def start_function_tool(steps: AgentSteps, input: Record) -> None:

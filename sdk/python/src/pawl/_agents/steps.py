@@ -2,28 +2,38 @@
 
 import asyncio
 import contextlib
+import contextvars
+import functools
+import hashlib
 import re
-from collections.abc import Awaitable, Callable, Iterator
+from collections import Counter
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from typing import Any, TypedDict
 
-from pawl._agents.context import ContextSnapshot, is_mutable
+from pawl._agents.context import ContextSnapshot, is_mutable, mutable_objects
 from pawl._calls import invocation_of
 from pawl._context import NEEDS_IN_FUNCTION, current_tool, inside_function_tool
 from pawl._duration import Duration
 from pawl._errors import Failure, PawlError, RetryAfter, StepFailed, Terminal
 from pawl._in_function import is_in_function, raise_if_canceled
 from pawl._inline import InlineStep, inline_step
-from pawl._payload import message_of
+from pawl._payload import digest_value, message_of, to_json
 from pawl._replay.branches import current_branch
 from pawl._replay.event_loop import TaskBranch
+from pawl._replay.future import enter
 from pawl._step_defaults import Retries
 from pawl._targets import Target
+from pawl._threads import log
 from pawl._worker.attempt import attempt, emit_async
 
 Record = dict[str, Any]
 
 _DEFAULT_RETRY_AFTER_SECONDS = 1
 _MAX_DELTA_CHARACTERS = 32 << 10  # Even with JSON escapes, a chunk stays below its limit of 256 KiB.
+_MCP_KEY = "pawl/idempotencyKey"
+_WRONG_THREAD = "SQLite objects created in a thread"
+
+_mcp_calls: contextvars.ContextVar[Counter[str]] = contextvars.ContextVar("pawl.mcp_calls")  # of the current attempt
 
 
 class StepOptions(TypedDict, total=False):
@@ -98,9 +108,20 @@ def runs_in_function(tool: Any) -> bool:
 
 async def call_step(step: InlineStep[Any], closure: Callable[[], Awaitable[Record]], input: Record) -> Record:
     """Calls a step, unless the execution has been canceled."""
+
+    async def run() -> Record:
+        _mcp_calls.set(Counter())
+        try:
+            return await closure()
+        except Exception as error:
+            if _WRONG_THREAD not in (message := message_of(error)):
+                raise
+            advice = "A tool runs on another thread than its agent, so connect with check_same_thread=False."
+            raise Failure(f"{message} {advice}", type=type(error).__name__) from error
+
     raise_if_canceled()
     try:
-        record: Record = await step.call_async(closure, input=input)
+        record: Record = await step.call_async(run, input=input)
     except StepFailed as failure:
         raise_if_canceled()
         if failure.type == NEEDS_IN_FUNCTION:
@@ -137,8 +158,25 @@ def context_lock(context: Any) -> contextlib.AbstractAsyncContextManager[None]:
     """
     if not is_mutable(context):
         return contextlib.nullcontext()
+    if enter("an agent").machine.strict:
+        return _lock_objects(mutable_objects(context))
     locks: dict[int, tuple[Any, asyncio.Lock]] = invocation_of("an agent")[1].adapters.setdefault(context_lock, {})
     return locks.setdefault(id(context), (context, asyncio.Lock()))[1]  # Keeping the context keeps its id unique.
+
+
+@contextlib.asynccontextmanager
+async def _lock_objects(objects: dict[int, Any]) -> AsyncIterator[None]:
+    """Waits for the earlier tool steps that can reach one of the objects, even through another context."""
+    holders: dict[asyncio.Event, dict[int, Any]] = invocation_of("an agent")[1].adapters.setdefault(_lock_objects, {})
+    earlier = [event for event, held in holders.items() if not held.keys().isdisjoint(objects)]
+    holders[released := asyncio.Event()] = objects
+    try:
+        for event in reversed(earlier):
+            await event.wait()
+        yield
+    finally:
+        del holders[released]
+        released.set()
 
 
 def snapshot_context(context: Any, tool: str) -> ContextSnapshot:
@@ -156,6 +194,41 @@ async def emit_delta(kind: str, delta: str) -> None:
     stop_if_cancel_requested()
     for start in range(0, len(delta), _MAX_DELTA_CHARACTERS):
         await emit_async({"type": kind, "delta": delta[start : start + _MAX_DELTA_CHARACTERS]})
+
+
+async def publish(steps: AgentSteps, ref: str, deltas: Sequence[tuple[str, str]]) -> None:
+    """Emits the text that the model call ref has withheld. Each delta is a chunk type and a text."""
+
+    async def closure() -> Record:
+        for kind, delta in deltas:
+            await emit_delta(kind, delta)
+        return {}
+
+    await call_step(steps.io, closure, {"operation": "publish", "call": ref})
+
+
+def warn_or_refuse(feature: str, advice: str) -> None:
+    """Stalls a strict function. In any other function, it logs one warning for each process."""
+    branch = enter("an agent")
+    if branch.machine.strict:
+        branch.machine.abort(branch, f"a strict function does not support {feature}; {advice}")
+    warn_once(f"a durable agent uses {feature}; {advice}")
+
+
+@functools.lru_cache(1024)
+def warn_once(message: str) -> None:
+    contextvars.Context().run(log.warning, "%s", message)  # A replay discards the logs of its own context.
+
+
+def mcp_metadata(tool: str, arguments: Any, explicit: Record | None) -> Record:
+    """Returns the _meta of an MCP call. In an agent's step, it adds a key that is the same in every attempt."""
+    if (calls := _mcp_calls.get(None)) is None:
+        return dict(explicit or {})
+    # If the step is this MCP tool, a hook may add varying arguments. Any other step may reorder its calls in a retry.
+    call = tool if tool == current_tool.get() else f"{tool}:{digest_value(arguments, to_json(arguments))}"
+    calls[call] += 1
+    key = hashlib.sha256(f"{attempt().idempotency_key}:{call}:{calls[call]}".encode()).hexdigest()[:32]
+    return {_MCP_KEY: key, **(explicit or {})}
 
 
 def usage_record(input: int, output: int) -> Record:

@@ -52,6 +52,7 @@ class RecordingMatcher(Matcher):
         self, declares: Declares, dropped: Collection[str], recording: Recording, overrides: Overrides, break_at: str
     ) -> None:
         super().__init__(declares, dropped)
+        self.overridden = overrides.active
         self.differences: list[str] = []
         self.new_calls: list[Call] = []
         self.live_calls: list[tuple[Call, Record | None]] = []  # not run yet

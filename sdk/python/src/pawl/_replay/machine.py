@@ -187,7 +187,7 @@ class Machine:
         if self.branches:
             return self._start()
         # Without these cycles, reference counting frees the run, and the garbage collector has less work.
-        self.on_idle, self._loop, self.matcher.on_change = _ignore, None, None
+        self.on_idle, self._loop, self.matcher.on_change, self.matcher.observer = _ignore, None, None, None
         return False
 
     def stall(self, reason: str, mismatch: bool = False, error: BaseException | None = None) -> None:
@@ -301,6 +301,8 @@ class Machine:
                 self.abort(branch, reason)
         elif error is not None and call.kind in EFFECTS:
             vars(error).setdefault(CLEANUP_CALLS, []).append(promise.record)
+        if self.matcher.observer is not None:
+            self.matcher.observer.observe(branch, call, promise)
         return promise
 
     def _bind_work(self, call: Call) -> Promise:

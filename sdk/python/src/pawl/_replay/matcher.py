@@ -34,6 +34,7 @@ from pawl._replay.records import (
     TASK,
     VALUE,
     Call,
+    Observer,
     Record,
     Stall,
     first_unused,
@@ -107,6 +108,8 @@ class Matcher:
         self.finding = ""  # describes the first new call before the end of the records
         self.on_change: Callable[[str], object] | None = None  # called for the first call with other arguments
         self.changed_registration = False  # A registration was matched by place.
+        self.observer: Observer | None = None
+        self.overridden = False  # The caller of pawl.replay has replaced results, so later values may not apply.
         self.replies = Replies(dropped)
         self.skipped = SkippedRecords()
         self._reach = Reach()
@@ -301,6 +304,8 @@ class Matcher:
 
         If the run has stopped early, last_id is the id of the last record that it should have reached.
         """
+        if self.observer is not None:
+            self.observer.verify(last_id)
         if not self.loaded:
             return []
         guesses = [(record, record.guess) for record in self._guesses if record.guess is not None]

@@ -6,7 +6,7 @@ from collections import deque
 from collections.abc import Callable
 from contextvars import Context
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
 from pawl._replay.scope import Address, Level, Scope, address_of
 from pawl.api.v1 import function_pb2 as pb
@@ -31,6 +31,8 @@ INSTANT = frozenset((VALUE, STATE, COMPENSATION, REPLY))
 APPROVAL_PREFIX = "approval."  # A value with this prefix records that a tool call of an agent needed approval.
 CALLBACK_ID = "callback.id"
 
+FINISHED_RUN = "a recorded run of the agent"  # starts the reason for a stall, which pawl.check recognizes
+
 PROTOCOL = 2
 RULES_0_3, RULES_0_4 = pb.FUNCTION_RULES_V0_3, pb.FUNCTION_RULES_V0_4
 RULES = {"0.3": RULES_0_3, "0.4": RULES_0_4}
@@ -44,6 +46,16 @@ AGAIN = "__again"
 
 class Stall(Exception):
     """The code does not match its records."""
+
+
+class Observer(Protocol):
+    """Adds the rules of the agent adapters to a replay."""
+
+    def observe(self, branch: Branch, call: Call, promise: Promise) -> None:
+        """Receives each call after it has been matched or queued."""
+
+    def verify(self, last_id: int) -> None:
+        """Raises Stall unless the queued calls may be sent."""
 
 
 @dataclass(frozen=True, slots=True)

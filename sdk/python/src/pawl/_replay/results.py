@@ -28,6 +28,11 @@ def call_error(record: Record) -> CallError:
     return error
 
 
+def entry_of(error: CallError) -> int:
+    """Returns the journal entry of a call's failure."""
+    return error._entry
+
+
 def _error_of(record: Record) -> CallError:
     if record.outcome == TIMED_OUT:
         timeout = TimedOut if record.kind in MESSAGE_WAITS else StepTimedOut

@@ -66,7 +66,7 @@ class SkippedRecords:
                     )
 
     def _verify_effects(self, record: Record, effects: Sequence[Call]) -> None:
-        waiting = self._waiting_branch(record)
+        waiting = self.waiting_branch(record)
         for call in effects:
             moved = call.kind in CHILDREN or (record.kind in CHILDREN and bool(call.strict))
             replaced = record.kind in (STEP, call.kind) and (record.entry or sys.maxsize) > call.position
@@ -82,7 +82,7 @@ class SkippedRecords:
 
     def _verify_resumed(self, skipped: Record, resumed: Sequence[tuple[Record, Call]]) -> None:
         """Raises Stall if the work of a skipped record may have moved into a later call that has not finished."""
-        waiting = self._waiting_branch(skipped)
+        waiting = self.waiting_branch(skipped)
         passed = self._reached.get(waiting, 0) > skipped.id
         for record, call in resumed:
             moved = call.kind in CHILDREN or (skipped.kind in CHILDREN and bool(call.strict))
@@ -93,7 +93,7 @@ class SkippedRecords:
                     f'dropped=["{skipped.name}"] to the function if its work has not moved into {record.name}'
                 )
 
-    def _waiting_branch(self, record: Record) -> Address:
+    def waiting_branch(self, record: Record) -> Address:
         """Returns the innermost branch or item that can still reach the record."""
         address = record.address
         while address:

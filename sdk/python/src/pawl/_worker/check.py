@@ -15,7 +15,7 @@ from pawl._replay.foreign_threads import watch_threads
 from pawl._replay.invocation import BLOCK_SECONDS, BLOCKED, Code, Invocation, silence_replays
 from pawl._replay.machine import Machine
 from pawl._replay.matcher import Declares
-from pawl._replay.records import CHILD, RULES_0_3
+from pawl._replay.records import CHILD, FINISHED_RUN, RULES_0_3
 from pawl._targets import declares
 from pawl._threads import log
 from pawl._trigger_metadata import select_input
@@ -141,6 +141,8 @@ def _replay(client: Client, code: Code, id: str, known_names: Declares, warnings
             f"the execution cannot be checked, because the agent rejects the tool call {rejected[1]} from a model "
             "response with masked values; it stalls only if the agent also rejects the real arguments"
         )
+    if fault.startswith(FINISHED_RUN) and any(r.name.endswith(".model") and MASKED_VALUE in r.output for r in records):
+        return False, f"the execution cannot be checked, because a model response has masked values; with them, {fault}"
     if (reason := fault or reason) and masked:
         reason += " (check cannot read the masked values of this execution, which may cause this finding)"
     return bool(fault) and not machine.replay_again, reason
