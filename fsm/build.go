@@ -117,6 +117,12 @@ func (s *State) isPromoted(name string) bool {
 	return name == a.current || name == a.canary
 }
 
+// hasReturnedToNoBuild reports whether workers without a build are current in the application of a build.
+func (s *State) hasReturnedToNoBuild(name string) bool {
+	a, _ := s.applications.Get(ApplicationOf(name))
+	return isNoBuild(a.current)
+}
+
 func (s *State) findBuild(name string) (build, *Rejection) {
 	b, ok := s.builds.Get(name)
 	if !ok {

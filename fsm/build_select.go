@@ -46,6 +46,7 @@ func (s *State) selectBuild(e *execution, pin buildPin) (build string, version i
 	case x.p.Entity == "" && x.try(s.inheritedBuild(e)):
 	case owned && x.tryPromoted(o):
 	case !owned && x.tryPlain():
+	case x.name.step && s.hasReturnedToNoBuild(pin.own):
 	case x.try(pin.own), x.name.step:
 	case owned:
 		x.build = join(o.application, "/", pendingBuild)

@@ -85,9 +85,8 @@ func (s *State) followOwner(t *task) *task {
 	}
 	n := s.nodeOf(e, t.node)
 	q, _ := s.queues.Get(t.queue)
-	a, _ := s.applications.Get(ApplicationOf(q.build))
 	target := s.buildOfTask(e, t, n)
-	if q.name != inBuild(q.build, "", n.Queue()) || q.name == inBuild(target, "", n.Queue()) || target == "" && !isNoBuild(a.current) {
+	if q.name != inBuild(q.build, "", n.Queue()) || q.name == inBuild(target, "", n.Queue()) || target == "" && !s.hasReturnedToNoBuild(q.build) {
 		return t
 	}
 	s.reroute(s.executions.Mut(e), t)

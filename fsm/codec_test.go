@@ -107,6 +107,9 @@ func everyCommand() []*Command {
 		&Command{Body: &FailTask{Task: task, Lease: 7, CodeMismatch: true}},
 		&Command{Body: &FailTask{Task: task, Lease: 7, CodeMismatch: true, UnusableResult: true}},
 		&Command{Body: &ResolveParked{Action: CompleteParked, Step: "pay", Definition: "f", Exec: id, Ref: "pay", Result: []byte(`{}`), Reason: "paid"}},
+		&Command{Body: withRetries(buildWith("shop/1", "f.v1", "pay"), 1)}, &Command{Body: &PromoteBuild{Build: "shop/1", Percent: 5, Take: true}},
+		&Command{Body: &DeleteBuild{Build: "shop/1"}}, &Command{Body: &SetBuildWaker{Build: "shop/1", Waker: BuildWaker{Sink: "webhook:shop", Max: 2}}},
+		&Command{Body: &StartExecution{Name: "f", Build: "shop/1"}},
 		&Command{Body: &PauseDispatch{Resume: true}}, &Command{Body: &RaiseVersion{To: Version13, ValueSecret: []byte{1}}},
 		&Command{Body: &SetTracing{TracingSettings: sampleAll, Salt: 9}}, &Command{Body: &MarkSpansSent{Number: 9}},
 		&Command{Body: &Signal{Exec: id}, Caller: &remoteCaller}, &Command{Body: &Signal{Exec: id}, Caller: &SpanContext{}},
@@ -292,8 +295,8 @@ func TestBytesOfRecordsAreForEver(t *testing.T) {
 	declared.must(checkpointOf(declared.mustPoll("pay"), 1, `{"page":1}`))
 	rows := map[TableID]int{}
 	for file, state := range map[string]*State{"records16_requests.golden": livedRequests(t), "records18_parked.golden": livedParkedCalls(t),
-		"records18_keys.golden": livedKeys(t),
-		"records.golden":        lived(t).a, "records13.golden": f.a, "records14.golden": secrets.a, "records15.golden": declared.a,
+		"records18_keys.golden": livedKeys(t), "records18_builds.golden": livedBuilds(t),
+		"records.golden": lived(t).a, "records13.golden": f.a, "records14.golden": secrets.a, "records15.golden": declared.a,
 		"records16_entities.golden": livedEntities(t), "records16_calls.golden": livedCallOptions(t), "records17_tools.golden": livedTools(t)} {
 		var lines []string
 		for table := range state.View().Tables() {

@@ -40,6 +40,7 @@ func lifecycleFixtures() []lifecycleFixture {
 		w.submit(&Signal{Exec: w.id, Ref: "go", Output: []byte(`{"text":"a received signal"}`)})
 		w.submit(&Signal{Exec: w.id, Ref: "unused", Key: "once", Output: []byte(`{"text":"an unread signal"}`)})
 	}
+	code := []string{"s.v1", "s.v2", "first", "middle", "last"}
 	return []lifecycleFixture{
 		{feature: featSchemas, name: "schema", evidence: "schema check", members: map[string]string{"inputSchema": `{"name":"in"}`},
 			setUp: []Body{&PutSchema{Source: []byte(`{"name":"in","version":1,"type":"JSON","data":{"required":["password"]}}`)}}},
@@ -69,6 +70,9 @@ func lifecycleFixtures() []lifecycleFixture {
 			setUp: []Body{&PutSchedule{Source: []byte(`{"name":"nightly","cronExpression":"@daily","startWorkflowRequest":{"name":"s","input":` + fixtureInput + `}}`)}}},
 		{feature: featStreams, name: "stream", evidence: "a streamed chunk"},
 		{feature: featTracing, name: "tracing", evidence: "span ", setUp: []Body{&SetTracing{TracingSettings: sampleAll, Salt: 1}}},
+		{feature: featBuilds, name: "function on a build", evidence: "lease shop/1:middle", function: true, start: StartExecution{Version: 1},
+			setUp:   []Body{buildWith("shop/1", code...), buildWith("shop/2", code...), &PromoteBuild{Build: "shop/1", Percent: 100}},
+			started: func(w *lifecycleRig) { w.submit(&PromoteBuild{Build: "shop/2", Percent: 100}) }},
 	}
 }
 

@@ -162,7 +162,7 @@ func (w *lifecycleRig) lookUpKeys() {
 
 func (w *lifecycleRig) readyQueue(goal Status) (Queue, bool) {
 	for _, q := range w.a.queues.All() {
-		if q.ready > 0 && (q.name != "middle" || goal != Running) {
+		if q.ready > 0 && (q.limit != "middle" || goal != Running) {
 			return q.name, true
 		}
 	}
@@ -171,7 +171,7 @@ func (w *lifecycleRig) readyQueue(goal Status) (Queue, bool) {
 
 func (w *lifecycleRig) handle(l Leased, goal Status) {
 	w.note("lease "+l.Queue, l)
-	if l.Queue == "first" {
+	if l.Type == "first" {
 		w.first = l.Task
 	}
 	if w.fixture.feature == featStreams && l.Ref != def.FunctionRef {
@@ -180,7 +180,7 @@ func (w *lifecycleRig) handle(l Leased, goal Status) {
 	switch {
 	case l.Ref == def.FunctionRef:
 		w.replay(l)
-	case l.Queue == w.fixture.failing, l.Queue == "middle" && goal == Failed:
+	case l.Queue == w.fixture.failing, l.Type == "middle" && goal == Failed:
 		w.must(terminalFailure(l))
 	default:
 		w.complete(l, `{"receipt":"from `+l.Ref+`"}`)

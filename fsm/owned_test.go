@@ -33,6 +33,7 @@ var unownedTables = map[string]string{
 	"iterations": taskIndex, "bad": taskIndex, "equalCalls": taskIndex,
 
 	"questions":       "a schema check is deleted when its task or execution ends",
+	"buildWork":       "a build counts an execution only until it has ended and started its failure workflow",
 	"pendingRequests": "a request ends or moves when its target ends",
 }
 

@@ -40,6 +40,7 @@ export const executionFields = (definitions: string[]): Vocabulary => ({
   differentInputs: [],
   remainingEffects: [],
   undeliveredCalls: [],
+  build: [],
 })
 
 export const taskFields = (definitions: string[]): Vocabulary => ({
