@@ -38,11 +38,11 @@ type buildTables struct {
 }
 
 func (t *buildTables) enterBuilds(set *store.Set) {
-	store.AddRows(set, 130, &t.applications, cmp.Compare, applicationFields)
-	store.AddRows(set, 131, &t.builds, cmp.Compare, buildFields)
-	store.AddRows(set, 132, &t.buildCode, cmp.Compare, buildCodeFields)
-	store.AddRows(set, 133, &t.owners, compareCodeName, nameOwnerFields)
-	store.AddRows(set, 134, &t.buildWork, compareBuildWork, buildWorkFields)
+	store.AddRows(set, 102, &t.applications, cmp.Compare, applicationFields)
+	store.AddRows(set, 103, &t.builds, cmp.Compare, buildFields)
+	store.AddRows(set, 104, &t.buildCode, cmp.Compare, buildCodeFields)
+	store.AddRows(set, 105, &t.owners, compareCodeName, nameOwnerFields)
+	store.AddRows(set, 106, &t.buildWork, compareBuildWork, buildWorkFields)
 }
 
 // application says which builds receive new work.

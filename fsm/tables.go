@@ -313,12 +313,12 @@ func (t *tables) enter(set *store.Set) {
 	store.AddRows(set, 90, &t.equalCalls, compareEqualCalls, equalCallFields)
 	store.AddRows(set, 100, &t.referenceKeys, cmp.Compare, settingRowFields)
 	store.AddRows(set, 101, &t.oldSecrets, cmp.Compare, oldSecretFields)
+	t.enterBuilds(set)
 	store.AddRows(set, 110, &t.triggers, compareTrigger, triggerFields)
 	store.AddRows(set, 111, &t.pendingRequests, compareInbox, pendingRequestFields)
 	t.enterEntities(set)
 	store.AddRows(set, 120, &t.callOrder, compareCallOrder, callOrderFields)
 	store.AddRows(set, 125, &t.keyGenerations, cmp.Compare, keyGenerationFields)
-	t.enterBuilds(set)
 }
 
 // plan is the compiled form of a definition's bytes, shared by every registered
