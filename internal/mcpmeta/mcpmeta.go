@@ -3,6 +3,7 @@ package mcpmeta
 
 const (
 	// IdempotencyKey, in a tool call, is a key from the client program. The argument idempotencyKey overrides it.
+	// In a listed tool it is true, which tells a client that the tool accepts a key.
 	IdempotencyKey = "pawl/idempotencyKey"
 	// ExecutionID, in a result, is the id of the call's execution.
 	ExecutionID = "pawl/executionId"
