@@ -27,6 +27,7 @@ import {
 } from './journal.js'
 import { LostSignals } from './lost-signals.js'
 import { Matcher } from './matcher.js'
+import { watchNondeterminism } from './nondeterminism.js'
 import { Outbox } from './outbox.js'
 import { PossibleRepeats } from './possible-repeats.js'
 import { hasLost, inheritRaces, isWronglyClaimed, mayHaveLost, mayLoseAgain, noteWait, observeRaces } from './races.js'
@@ -112,6 +113,8 @@ export class Machine {
   readonly orphans = new Set<Call>()
   /** The calls of this run with their inputs, by reference name. */
   readonly trace: Map<string, NewCall> | undefined
+  /** Problems in the code that the worker logs. */
+  readonly warnings = new Set<string>()
   /** The reason why the function has stalled. */
   fault: string | undefined
   faultKind: FaultKind | undefined
@@ -150,6 +153,7 @@ export class Machine {
   ) {
     preventUnhandledRejections()
     observeRaces()
+    watchNondeterminism()
     this.journal = new Journal(known)
     this.records = new Records(config, calls, this.journal)
     this.matcher = new Matcher(this.records)

@@ -70,7 +70,7 @@ export class Dispatcher {
   private readonly unconfirmed = new Set<StepRun>()
   /** The handles of local steps whose leases need such a confirmation. */
   private readonly late = new Set<number>()
-  /** The names of the functions for which warnOfRules has logged a warning. */
+  /** The keys of the warnings that warnOnce has logged. */
   private readonly warned = new Set<string>()
   private commands: Command[] = []
   private skippedMillis = 0
@@ -162,11 +162,15 @@ export class Dispatcher {
     this.flushSoon()
   }
 
-  /** Logs one warning for each function whose behaviour depends on the default of the option rules. */
-  warnOfRules({ target, rulesWarning }: Activation): void {
-    if (!rulesWarning || this.warned.has(target.name)) return
-    this.warned.add(target.name)
-    this.warn(rulesWarning)
+  /** Logs each problem in the code of a function once. */
+  warnOfCode({ target, rulesWarning, warnings }: Activation): void {
+    if (rulesWarning) this.warnOnce(target.name, rulesWarning)
+    for (const warning of warnings) this.warnOnce(warning, `${target.name}: ${warning}`)
+  }
+
+  private warnOnce(key: string, warning: string): void {
+    if (!this.warned.has(key)) this.warn(warning)
+    this.warned.add(key)
   }
 
   /** Makes a function proceed, after the other events of the same message. */

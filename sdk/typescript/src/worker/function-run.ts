@@ -163,7 +163,7 @@ export class FunctionRun {
         this.unchecked = this.dispatcher.options.hooks.eagerReplay ?? false
       }
       this.unchecked &&= !code.arrivals.holding // A replay would not stop at the same point.
-      this.dispatcher.warnOfRules(code)
+      this.dispatcher.warnOfCode(code)
       this.notifySteps(code)
       this.decide(code)
       if (this.lost || this.pushes.length + this.ended.length > 0) this.wake()

@@ -16,6 +16,7 @@ from pawl._recording.outcome import Replay, ReplayCall, Status
 from pawl._replay.entity_state import ENTITY_KEY, ENTITY_RECORD
 from pawl._replay.foreign_threads import watch_threads
 from pawl._replay.invocation import Code, Invocation, silence_replays
+from pawl._replay.nondeterminism import watch_nondeterminism
 from pawl._replay.records import (
     AGAIN,
     CANCELED,
@@ -94,6 +95,7 @@ def replay(
         return Replay("waiting", reason="the method has not obtained the lock of its entity")
     silence_replays()
     watch_threads()
+    watch_nondeterminism()
     matcher = RecordingMatcher(declares(steps, functions.values()), code.dropped, recorded, overrides, break_at)
     return _Player(code, recorded, overrides, matcher).play(steps, Resources(resources))
 

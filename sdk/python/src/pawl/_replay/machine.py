@@ -105,6 +105,7 @@ class Machine:
         "unhandled_cancellation",
         "unread",
         "value_seed",
+        "warnings",
         "_ambiguous",
         "_repeats",
         "received",
@@ -126,6 +127,7 @@ class Machine:
         self.strict = False
         self.rules = RULES_0_4
         self.rules_matter = ""  # describes something that the function does, and on which the releases differ
+        self.warnings: set[str] = set()  # problems in the code that the worker has not logged yet
         self.received = 0  # the highest entry that has been delivered
         self.unread_errors: dict[Promise, BaseException] = {}  # of branches whose outcome no code has read
         self.outbox: Queue = deque()

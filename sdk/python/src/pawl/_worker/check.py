@@ -15,6 +15,7 @@ from pawl._replay.foreign_threads import watch_threads
 from pawl._replay.invocation import BLOCK_SECONDS, BLOCKED, Code, Invocation, silence_replays
 from pawl._replay.machine import Machine
 from pawl._replay.matcher import Declares
+from pawl._replay.nondeterminism import watch_nondeterminism
 from pawl._replay.records import CHILD, FINISHED_RUN, RULES_0_3
 from pawl._targets import declares
 from pawl._threads import log
@@ -71,6 +72,7 @@ def check(*declarations: Declaration | type, query: str = "", client: Client | N
         raise ValueError("no function is declared; import the modules that declare them first")
     silence_replays()
     watch_threads()
+    watch_nondeterminism()
     client, findings = client or default_client(), []
     for name in sorted({code.name for code in functions.values()}):
         warnings: list[str] = []

@@ -243,6 +243,9 @@ class Driver:
         self._unchecked &= not machine.arrivals.holding  # A replay would not stop at the same point.
         if machine.rules_matter and (warning := self._code.rules_warning(machine.rules_matter)):
             self._work_stream.step_log.warn_once(self._code.name, warning)
+        while machine.warnings:
+            warning = f"{self._code.name}: {machine.warnings.pop()}"
+            self._work_stream.step_log.warn_once(warning, warning)
         if machine.features and (missing := machine.features - self._work_stream.channel.features):
             self._checking_features = True
             self._work_stream.engine.background(self._require(min(missing)))

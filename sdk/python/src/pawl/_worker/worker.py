@@ -23,6 +23,7 @@ from pawl._errors import ClusterError, PermissionDenied, Unauthenticated
 from pawl._origin import Origin
 from pawl._replay.foreign_threads import watch_threads
 from pawl._replay.invocation import Code, silence_replays
+from pawl._replay.nondeterminism import watch_nondeterminism
 from pawl._resources import ResourceOption, Resources
 from pawl._threads import Mailbox, engine, log, start_loop
 from pawl._transport.channel import Channel
@@ -196,6 +197,7 @@ class Worker:
             raise ValueError(f"a worker serves 1 to {_MAX_QUEUES} steps and functions, but has {count}; {advice}")
         silence_replays()
         watch_threads()
+        watch_nondeterminism()
         if _gevent.is_patched():
             log.warning(
                 "gevent has patched this process, so code that does not yield delays lease renewals and can cause "
