@@ -25,6 +25,9 @@ func (t *eventCounters) count(index uint64, a *fsm.Applied) {
 	}
 	for i := range a.Events {
 		e := &a.Events[i]
+		if e.Internal {
+			continue
+		}
 		if int(e.Kind) < len(t.events) {
 			t.events[e.Kind].Add(1)
 		}

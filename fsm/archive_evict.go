@@ -199,6 +199,11 @@ func (s *State) archiveExecution(e *execution) {
 	if e.sweep != sweepNone || e.faulted || e.failing || !e.status.Terminal() || e.liveChildren > 0 || s.parentHolds(e) {
 		return // a new stay starts when the condition ends
 	}
+	if e.isReplayJob() {
+		s.conceal(e)
+		s.beginPurge(e)
+		return
+	}
 	if s.archivesEarly(e) && s.now < e.endTime+min(s.stayTime(), longStay) { // it only appears oldest
 		s.restartStay(e)
 		return

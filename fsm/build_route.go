@@ -17,6 +17,9 @@ const maxAdoptedCompensations = 1024
 
 // buildOfTask returns the build whose workers must run a task, or "".
 func (s *State) buildOfTask(e *execution, t *task, n *def.Node) string {
+	if e.isReplayJob() {
+		return e.links.replay.build
+	}
 	if e.isFunctionTask(t) || e.isCall(t) && s.callerServes(e, t) {
 		return e.build()
 	}

@@ -33,6 +33,8 @@ type Bulk struct {
 	Confirmed           []ConfirmedPlan
 	RequireConfirmation bool
 	Steps               []string // BulkRetry
+	Build               string   // of each repair
+	Drain               bool     // BulkUpgrade
 }
 
 // BulkVerb is what Bulk does. Numbers are stored.
@@ -62,7 +64,7 @@ func (c *Bulk) growth() Growth        { return GrowthOf(c.one(ExecID{})) }
 func (c *Bulk) payloads() payloadRefs { return payloadRefs{first: &c.Input, second: &c.Output} }
 
 func (c *Bulk) feature() *Feature {
-	if c.RequireConfirmation || len(c.Confirmed)+len(c.Steps) > 0 {
+	if c.RequireConfirmation || c.Build != "" || c.Drain || len(c.Confirmed)+len(c.Steps) > 0 {
 		return featureRepairs
 	}
 	if c.RetriesOnly || c.TaskType != "" {
@@ -104,6 +106,8 @@ func (c *Bulk) fields(f *store.Codec) {
 	store.List(f, 106, &c.Confirmed, (*ConfirmedPlan).fields)
 	f.Flag(107, &c.RequireConfirmation)
 	store.Each(f, 109, &c.Steps, store.Str)
+	store.Str(f, 170, &c.Build)
+	f.Flag(171, &c.Drain)
 }
 
 func (c *Bulk) validate() *Rejection {
@@ -180,13 +184,13 @@ func (c *Bulk) one(id ExecID) Body {
 	case BulkResume:
 		return &ResumeExecution{Exec: id}
 	case BulkRestart:
-		return &RestartExecution{Exec: id, Latest: c.Latest, Confirmation: c.confirmationOf(id)}
+		return &RestartExecution{Exec: id, Latest: c.Latest, Build: c.Build, Confirmation: c.confirmationOf(id)}
 	case BulkRetry:
-		return &RetryExecution{Exec: id, ResumeSubworkflows: c.ResumeSubworkflows, Steps: c.Steps, Confirmation: c.confirmationOf(id)}
+		return &RetryExecution{Exec: id, ResumeSubworkflows: c.ResumeSubworkflows, Steps: c.Steps, Build: c.Build, Confirmation: c.confirmationOf(id)}
 	case BulkDelete:
 		return &DeleteExecution{Exec: id, Force: c.Force}
 	case BulkRerun:
-		return &RerunExecution{Exec: id, WorkflowInput: c.Input, Correlation: c.Correlation, Confirmation: c.confirmationOf(id)}
+		return &RerunExecution{Exec: id, WorkflowInput: c.Input, Correlation: c.Correlation, Build: c.Build, Confirmation: c.confirmationOf(id)}
 	case BulkSkip:
 		return &SkipTask{Exec: id, Ref: c.Ref, Input: c.Input, Output: c.Output}
 	case BulkJump:
@@ -200,7 +204,7 @@ func (c *Bulk) one(id ExecID) Body {
 	case BulkCancel:
 		return &CancelExecution{Exec: id, Reason: c.Reason}
 	case BulkUpgrade:
-		return &UpgradeExecution{Exec: id, Version: c.Version, Output: c.Output, Input: c.Input, Confirmation: c.confirmationOf(id)}
+		return &UpgradeExecution{Exec: id, Version: c.Version, Drain: c.Drain, Output: c.Output, Input: c.Input, Build: c.Build, Confirmation: c.confirmationOf(id)}
 	}
 	return &TerminateExecution{Exec: id, Reason: c.Reason, TriggerFailureWorkflow: c.TriggerFailureWorkflow}
 }

@@ -23,6 +23,7 @@ type change struct {
 	end      endChange
 	retry    retryChange
 	upgrade  upgradeChange
+	move     buildChange
 	ancestor ancestorChange
 
 	run    *run
@@ -35,13 +36,13 @@ type change struct {
 func commandChange(b Body) change {
 	switch c := b.(type) {
 	case *RetryExecution:
-		return change{op: opRetry, body: c, id: c.Exec}
+		return change{op: opRetry, body: c, id: c.Exec, build: c.Build}
 	case *RerunExecution:
-		return change{op: opRerun, body: c, id: c.Exec, input: c.WorkflowInput, taskInput: c.TaskInput, ancestor: ancestorChange{completedToo: true}}
+		return change{op: opRerun, body: c, id: c.Exec, build: c.Build, input: c.WorkflowInput, taskInput: c.TaskInput, ancestor: ancestorChange{completedToo: true}}
 	case *RestartExecution:
-		return change{op: opRestart, body: c, id: c.Exec, ancestor: ancestorChange{completedToo: true}}
+		return change{op: opRestart, body: c, id: c.Exec, build: c.Build, ancestor: ancestorChange{completedToo: true}}
 	case *UpgradeExecution:
-		return change{op: opUpgrade, body: c, id: c.Exec, input: c.Input, taskOutput: c.Output}
+		return change{op: opUpgrade, body: c, id: c.Exec, build: c.Build, input: c.Input, taskOutput: c.Output}
 	case *SkipTask:
 		return change{op: opSkip, body: c, id: c.Exec, taskInput: c.Input, taskOutput: c.Output}
 	case *JumpTo:

@@ -110,6 +110,7 @@ func everyCommand() []*Command {
 		&Command{Body: withRetries(buildWith("shop/1", "f.v1", "pay"), 1)}, &Command{Body: &PromoteBuild{Build: "shop/1", Percent: 5, Take: true}},
 		&Command{Body: &DeleteBuild{Build: "shop/1"}}, &Command{Body: &SetBuildWaker{Build: "shop/1", Waker: BuildWaker{Sink: "webhook:shop", Max: 2}}},
 		&Command{Body: &StartExecution{Name: "f", Build: "shop/1"}},
+		&Command{Body: &StartReplay{Exec: id, Build: "shop/b", Seconds: 30}},
 		&Command{Body: &PauseDispatch{Resume: true}}, &Command{Body: &RaiseVersion{To: Version13, ValueSecret: []byte{1}}},
 		&Command{Body: &SetTracing{TracingSettings: sampleAll, Salt: 9}}, &Command{Body: &MarkSpansSent{Number: 9}},
 		&Command{Body: &Signal{Exec: id}, Caller: &remoteCaller}, &Command{Body: &Signal{Exec: id}, Caller: &SpanContext{}},

@@ -183,6 +183,8 @@ var commands = [...]declaration{
 	181: {empty[PromoteBuild], featureBuilds, urgent, AddsMetadata, noTasks, notMasked, audit{ofTarget, "build.promote"}},
 	182: {empty[DeleteBuild], featureBuilds, normal, NoGrowth, noTasks, notMasked, audit{ofTarget, "build.delete"}},
 	183: {empty[SetBuildWaker], featureBuilds, urgent, NoGrowth, noTasks, notMasked, audit{ofTarget, "build.wake"}},
+
+	190: {empty[StartReplay], featureBuilds, normal, StartsWork, noTasks, notMasked, notAudited},
 }
 
 func empty[T any, B interface {

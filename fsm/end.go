@@ -184,7 +184,7 @@ func (s *State) noteEnd(e *execution) {
 func (s *State) emitEnd(e *execution) {
 	name := s.planOf(e).Name
 	_, defined := s.lookup(name, 0)
-	s.emit(Event{Kind: endKind(e.status), Exec: e.id, Status: e.status, Reason: e.reason, Ref: name, Defined: defined, Waited: e.endTime - e.created})
+	s.emit(Event{Kind: endKind(e.status), Exec: e.id, Status: e.status, Reason: e.reason, Ref: name, Defined: defined, Internal: e.isReplayJob(), Waited: e.endTime - e.created})
 }
 
 func endKind(status Status) EventKind {
@@ -256,6 +256,8 @@ func (s *State) swept(e *execution) {
 	switch {
 	case e.gone:
 		s.beginPurge(e)
+	case e.isReplayJob():
+		s.rests(e, max(1, s.now+replayJobStay-s.stayTime()))
 	case s.archivesEarly(e):
 		s.rests(e, max(1, s.now-max(0, s.stayTime()-longStay)))
 	case s.expiresSoon(e):

@@ -51,21 +51,31 @@ type InlineCaller struct {
 	Held bool
 }
 
-// InlineCaller returns the function of an inline step, or nil for any other task. It does not check a lease.
+// InlineCaller returns the function of an inline step or a replay job, or nil for any other task. It does not check a lease.
 func (v View) InlineCaller(step TaskID) *InlineCaller {
 	s := stateOf(v)
 	t, ok := s.findTask(step)
-	if !ok || !s.isInlineStep(s.execOf(t), t) {
+	if !ok || !s.isInlineStep(s.execOf(t), t) && !s.execOf(t).isReplayJob() {
 		return nil
 	}
-	e := s.execOf(t)
-	fn, _ := s.functionTask(e)
+	e, ok := s.find(v.ReplayedExecution(step.Exec))
+	if !ok {
+		return nil
+	}
+	fn, ok := s.functionTask(e)
+	if !ok {
+		return nil
+	}
+	queue := fn.queue
+	if e.id != step.Exec { // The worker of a replay needs no permission for the old build.
+		queue = t.queue
+	}
 	p := s.planOf(e)
 	c := &InlineCaller{Version: p.Version, Held: fn.lease != 0 && !e.over(fn), Function: Leased{
 		Task: fn.id, Lease: fn.last, Queue: Queue(def.FunctionQueue(p.Name, p.Version)), Definition: p.Name,
 		Input: inputOfTask(e, fn, s.nodeOf(e, fn.node)).bytes(), ValueSeed: s.valueSeed(e, fn),
 	}}
-	if q, ok := s.queues.Get(fn.queue); ok { // it may have a domain
+	if q, ok := s.queues.Get(queue); ok { // it may have a domain
 		c.Function.Queue = q.name
 	}
 	return c

@@ -240,7 +240,7 @@ func (v View) HasSeen(lease Lease) bool { return leaseIndex(lease) <= stateOf(v)
 // leaseIndex returns the index of the entry that granted a lease.
 func leaseIndex(lease Lease) uint64 { return uint64(lease) >> 14 & maxLeaseIndex }
 
-// CheckFunctionLease rejects a lease that is not the current lease of a function or an inline step in one of the queues.
+// CheckFunctionLease rejects a lease that is not the current lease of a function, an inline step or a replay job in one of the queues.
 func (v View) CheckFunctionLease(id TaskID, lease Lease, queues []Queue) *Rejection {
 	s := stateOf(v)
 	t, ok := s.findTask(id)
@@ -248,7 +248,7 @@ func (v View) CheckFunctionLease(id TaskID, lease Lease, queues []Queue) *Reject
 		return noTask(id)
 	}
 	e := s.execOf(t)
-	if q, ok := s.queues.Get(t.queue); !ok || !slices.Contains(queues, q.name) || !e.isFunctionTask(t) && !s.isInlineStep(e, t) {
+	if q, ok := s.queues.Get(t.queue); !ok || !slices.Contains(queues, q.name) || !e.isFunctionTask(t) && !s.isInlineStep(e, t) && !e.isReplayJob() {
 		return reject(Conflict, "task ", id.String(), " is not a function or an inline step in one of this worker's queues")
 	}
 	if t.lease != lease || lease == 0 || e.over(t) {

@@ -14,7 +14,7 @@ var featureRerunResults = &Feature{RerunResults, "a rerun with a result is unava
 const suppliedResultReason = "an operator supplied this result; the attempt did not run"
 
 func (c *RerunExecution) feature() *Feature {
-	if c.usesPlan() || c.DiscardMessages {
+	if c.usesPlan() || c.Build != "" || c.DiscardMessages {
 		return featureRepairs
 	}
 	return featureRerunResults.when(c.AsResult)

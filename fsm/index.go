@@ -5,6 +5,9 @@ import "github.com/pawlhq/pawl/fsm/store"
 // indexExecution adds the rows by which an execution is found. They are changed in the
 // step that changes the execution, so a search is never behind a write.
 func (s *State) indexExecution(e *execution) {
+	if e.isReplayJob() {
+		return
+	}
 	name := s.planOf(e).Name
 	s.byTime.Put(timeKey{created: e.created, exec: e.id}, none{})
 	s.byType.Put(typeKey{name: name, created: e.created, exec: e.id}, none{})
@@ -52,7 +55,9 @@ func (s *State) moveStatus(e *execution, status Status) {
 	s.byStatus.Drop(statusKey{status: e.status, name: name, created: e.created, exec: e.id})
 	e.status = status
 	s.indexBuildWork(e)
-	s.byStatus.Put(statusKey{status: e.status, name: name, created: e.created, exec: e.id}, none{})
+	if !e.isReplayJob() {
+		s.byStatus.Put(statusKey{status: e.status, name: name, created: e.created, exec: e.id}, none{})
+	}
 }
 
 // Records enter and leave openTasks at the end of an entry, when nothing is rolled back

@@ -20,6 +20,7 @@ type links struct {
 
 	request   *requestLinks
 	uncertain *UncertainCalls
+	replay    *replayJob
 	masks     *earlierMasks
 	pin       *buildPin
 	lineage
@@ -81,6 +82,7 @@ func (l *links) fields(f *store.Codec) {
 	store.Num(f, 121, &l.firstInput)
 	l.keyLinks.fields(f)
 	store.Optional(f, 159, &l.pin, (*buildPin).fields)
+	store.Optional(f, 170, &l.replay, (*replayJob).fields)
 }
 
 // linked returns a copy of the links of an execution.

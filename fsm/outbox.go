@@ -80,7 +80,7 @@ func (s *State) note() {
 		if noticeName(e) == "" {
 			continue
 		}
-		if x, ok := s.executions.Get(e.Exec); ok {
+		if x, ok := s.executions.Get(e.Exec); ok && !x.isReplayJob() {
 			s.noteEvent(x, e, NoticeID{Index: s.index, N: uint32(i)})
 		}
 	}

@@ -110,6 +110,8 @@ func confirmationAdvice(b Body, plan *RepairPlan) string {
 	case *UpgradeExecution:
 		add(c.Version != 0, "--version", itoa(int64(c.Version)))
 	}
+	build := commandChange(b).build
+	add(build != "", "--build", build)
 	command := strings.Join(words, " ")
 	if payloadsOf(b).size() > 0 || len(command) > maxSuggestedCommand {
 		return join("repeat the command with `--confirm ", plan.Digest, "`")
@@ -141,6 +143,10 @@ func (c *Bulk) validateRepair() *Rejection {
 		return badField("steps", "is allowed only for RETRY")
 	case len(c.Confirmed) > 0 && !repairs:
 		return badField("confirm", "is allowed only for RETRY, RERUN, RESTART and UPGRADE")
+	case c.Build != "" && !repairs:
+		return badField("build", "is allowed only for RETRY, RERUN, RESTART and UPGRADE")
+	case c.Drain && c.Verb != BulkUpgrade:
+		return badField("drain", "is allowed only for UPGRADE")
 	case len(c.Confirmed) > MaxBulk:
 		return badField("confirm", "has ", itoa(int64(len(c.Confirmed))), " entries; at most ", itoa(MaxBulk), " are allowed in one request")
 	}

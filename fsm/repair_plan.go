@@ -31,6 +31,7 @@ type repairPlanner struct {
 	// mayApprove lets the plan include children that continue only after a confirmation. approved lists them.
 	mayApprove bool
 	approved   []ExecID
+	resumed    buildChange
 }
 
 // planRepair computes the plan, and records its decisions for the revivals that follow. applyCommand checks the
@@ -45,7 +46,7 @@ func planRepair(s *State, c *change) *Rejection {
 	p := repairPlanner{s: s, left: maxPlanRows}
 	p.hashRequest(c)
 	p.operation(c)
-	c.result.Plan = p.Finish(c.op.String(), c.id)
+	c.result.Plan, c.move = p.Finish(c.op.String(), c.id), p.resumed
 	s.scratch.planRows += maxPlanRows - p.left
 	for _, id := range p.approved {
 		child, _ := s.find(id)
@@ -75,11 +76,17 @@ func (p *repairPlanner) operation(c *change) {
 	}
 	if c.from != nil {
 		e = s.execOf(c.from)
+		p.resumed.relatives = append(p.resumed.relatives, e.id)
+	}
+	if c.drains() {
+		p.hashProgress(e)
+	} else if c.build != "" {
+		p.Note(join("the execution moves to build ", c.build, " without a replay check"))
 	}
 	p.mayApprove = c.op == opRetry || e.function != nil
 	switch {
 	case c.op == opUpgrade:
-		p.upgrade(e, len(c.input) > 0)
+		p.upgrade(e, len(c.input) > 0, c.drains())
 		return
 	case c.op == opRetry && e.function != nil:
 		r := s.analyzeRetry(e, c.retry)
@@ -323,8 +330,14 @@ func (p *repairPlanner) rerunCompensation(e *execution, c *change) {
 	})
 }
 
-func (p *repairPlanner) upgrade(e *execution, newInput bool) {
+func (p *repairPlanner) upgrade(e *execution, newInput, drains bool) {
 	p.eachTask(e, func(t *task) {
+		if drains {
+			p.hashCall(e, t)
+		}
+		if t.open() || !t.passedOn && !t.status.Successful() { // A pause postpones the retry of a failed task.
+			p.resumed.tasks = append(p.resumed.tasks, t.id)
+		}
 		if t.open() && t.hasEditedInput() {
 			p.Note("a step has a corrected input, and its retries replace only the fields that the upgrade changes")
 		}

@@ -30,6 +30,7 @@ func (p *repairPlanner) resume(e *execution, t *task, mode revivalMode) {
 	if e.isCall(t) && t.status != TaskStatusTimedOut && s.hasExpired(e, t) {
 		p.noteExpiredWait(e, t)
 	}
+	p.resumed.tasks = append(p.resumed.tasks, t.id)
 	owner := s.attemptWithChild(e, t)
 	c, found := s.find(owner.child)
 	_, resumable := s.resumableChild(e, owner)
@@ -93,6 +94,7 @@ func (s *State) keepsPreviousChild(e *execution, t *task) bool {
 }
 
 func (p *repairPlanner) resumeChild(e *execution, t *task, c *execution) {
+	p.resumed.relatives = append(p.resumed.relatives, c.id)
 	if c.function == nil {
 		p.add(types.RepairSameKey, e, t, false)
 		p.eachTask(c, func(step *task) { p.continueStep(c, step, reviveBelow) })
@@ -215,6 +217,7 @@ func (p *repairPlanner) ancestors(e *execution, completedToo bool) {
 				p.continueStep(parent, t, reviveBelow)
 			}
 		})
+		p.resumed.relatives = append(p.resumed.relatives, parent.id)
 		e = parent
 	}
 }

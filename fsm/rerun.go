@@ -18,6 +18,7 @@ type RerunExecution struct {
 	AsResult bool
 	// DiscardMessages discards the signals and requests of the deleted calls, instead of delivering them again.
 	DiscardMessages bool
+	Build           string // the build to move to; empty keeps the current one
 	Confirmation
 }
 
@@ -50,6 +51,7 @@ func (c *RerunExecution) fields(f *store.Codec) {
 	f.Flag(80, &c.AsResult)
 	c.confirmationFields(f)
 	f.Flag(108, &c.DiscardMessages)
+	store.Str(f, 170, &c.Build)
 }
 
 func (c *RerunExecution) validate() *Rejection {
@@ -64,7 +66,7 @@ func (c *RerunExecution) validate() *Rejection {
 		return badField("task_input", "requires a task id")
 	}
 	return first(checkExec("execution", c.Exec), checkObject("task_input", c.TaskInput),
-		checkObject("workflow_input", c.WorkflowInput), checkName("correlation", c.Correlation, false), c.checkDigest())
+		checkObject("workflow_input", c.WorkflowInput), checkName("correlation", c.Correlation, false), c.checkDigest(), checkOptionalBuild(c.Build))
 }
 
 // do runs an execution again from a record of it, or of one below it.

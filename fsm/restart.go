@@ -28,10 +28,13 @@ type RestartExecution struct {
 	Exec ExecID
 	// Latest takes the newest version of the definition instead of the one it has.
 	Latest bool
+	Build  string // the build to move to; empty keeps the current one
 	Confirmation
 }
 
-func (c *RestartExecution) feature() *Feature { return featureRepairs.when(c.usesPlan()) }
+func (c *RestartExecution) feature() *Feature {
+	return featureRepairs.when(c.usesPlan() || c.Build != "")
+}
 
 func (c *RestartExecution) describe(Machine) operation {
 	return operation{verb: "restart", exec: c.Exec}
@@ -42,10 +45,11 @@ func (c *RestartExecution) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
 	f.Flag(2, &c.Latest)
 	c.confirmationFields(f)
+	store.Str(f, 170, &c.Build)
 }
 
 func (c *RestartExecution) validate() *Rejection {
-	return first(checkExec("execution", c.Exec), c.checkDigest())
+	return first(checkExec("execution", c.Exec), c.checkDigest(), checkOptionalBuild(c.Build))
 }
 
 // do runs an execution from its first step as if it were new, under its
@@ -70,7 +74,7 @@ func findLatestPlan(s *State, c *change) *Rejection {
 		return nil
 	}
 	name := s.planOf(c.e).Name
-	d, ok := s.lookup(name, 0)
+	d, ok := s.lookup(name, s.declaredVersion(c.build, name, 0))
 	if !ok {
 		return s.noDefinition(name, 0)
 	}

@@ -17,11 +17,12 @@ type RetryExecution struct {
 	ResumeSubworkflows bool
 	// Calls and Steps select failed calls of a function by reference name and by name, even if it has caught their errors.
 	Calls, Steps []string
+	Build        string // the build to move to; empty keeps the current one
 	Confirmation
 }
 
 func (c *RetryExecution) feature() *Feature {
-	return featureRepairs.when(c.usesPlan() || c.selectsCalls())
+	return featureRepairs.when(c.usesPlan() || c.Build != "" || c.selectsCalls())
 }
 
 func (c *RetryExecution) describe(Machine) operation    { return operation{verb: "retry", exec: c.Exec} }
@@ -33,10 +34,11 @@ func (c *RetryExecution) fields(f *store.Codec) {
 	c.confirmationFields(f)
 	store.Each(f, 108, &c.Calls, store.Str)
 	store.Each(f, 109, &c.Steps, store.Str)
+	store.Str(f, 170, &c.Build)
 }
 
 func (c *RetryExecution) validate() *Rejection {
-	return first(checkExec("execution", c.Exec), c.checkDigest(),
+	return first(checkExec("execution", c.Exec), c.checkDigest(), checkOptionalBuild(c.Build),
 		checkSelection("calls", c.Calls, maxSelectedCalls), checkSelection("steps", c.Steps, maxSelectedSteps))
 }
 

@@ -18,6 +18,7 @@ type startChange struct {
 	startedBy  string
 	proven     bool // a client has sent the start, so its command carries the result of the schema check
 	undoes     bool
+	replay     *replayJob
 	anyVersion bool // opStartChild: the caller has named no version
 }
 
@@ -120,7 +121,7 @@ func queueMethodCall(s *State, c *change) {
 }
 
 func emitStart(s *State, c *change) {
-	s.emit(Event{Kind: ExecutionStarted, Exec: c.e.id, Ref: c.start.compiled.Name, Status: Running})
+	s.emit(Event{Kind: ExecutionStarted, Exec: c.e.id, Ref: c.start.compiled.Name, Status: Running, Internal: c.e.isReplayJob()})
 }
 
 // requestInputCheck makes the execution wait for the schema check of an input that no client has sent.

@@ -23,10 +23,16 @@ type UpgradeExecution struct {
 	// gives nothing.
 	Output []byte
 	Input  []byte // JSON object: the execution's input; empty keeps what it has
+	// Build is the build to move to. With it, Version 0 keeps the version.
+	Build string
+	// Drain requires that Build is current, and that Confirm is the current digest of View.CheckDrain.
+	Drain bool
 	Confirmation
 }
 
-func (c *UpgradeExecution) feature() *Feature { return featureRepairs.when(c.usesPlan()) }
+func (c *UpgradeExecution) feature() *Feature {
+	return featureRepairs.when(c.usesPlan() || c.Build != "" || c.Drain)
+}
 
 func (c *UpgradeExecution) describe(Machine) operation {
 	return operation{verb: "upgrade", exec: c.Exec}
@@ -42,13 +48,18 @@ func (c *UpgradeExecution) fields(f *store.Codec) {
 	f.Bytes(3, &c.Output)
 	f.Bytes(4, &c.Input)
 	c.confirmationFields(f)
+	store.Str(f, 170, &c.Build)
+	f.Flag(171, &c.Drain)
 }
 
 func (c *UpgradeExecution) validate() *Rejection {
+	if c.Drain && (c.Build == "" || c.Version != 0 || len(c.Input)+len(c.Output) > 0) {
+		return badField("drain", "requires a build, and allows no version, input or output")
+	}
 	if c.Version < 0 {
 		return badField("version", "must not be negative")
 	}
-	if rej := first(checkExec("execution", c.Exec), checkObject("output", c.Output), checkObject("input", c.Input), c.checkDigest()); rej != nil {
+	if rej := first(checkExec("execution", c.Exec), checkObject("output", c.Output), checkObject("input", c.Input), c.checkDigest(), checkOptionalBuild(c.Build)); rej != nil {
 		return rej
 	}
 	for ref, v := range expr.Members(c.Output) {
@@ -89,6 +100,9 @@ func checkUpgradable(s *State, c *change) *Rejection {
 
 func findUpgradeVersion(s *State, c *change) *Rejection {
 	e, name, version := c.e, s.planOf(c.e).Name, c.body.(*UpgradeExecution).Version
+	if version == 0 && c.build != "" {
+		version = s.planOf(e).Version
+	}
 	d, ok := s.lookup(name, version)
 	switch {
 	case !ok:

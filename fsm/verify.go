@@ -444,7 +444,7 @@ func (s *State) verifyLatest() error {
 func (s *State) verifyIndexes() error {
 	byStatus, byCorr, byParent := 0, 0, 0
 	for _, e := range s.executions.All() {
-		if e.gone || e.loaded() {
+		if e.gone || e.loaded() || e.isReplayJob() {
 			continue
 		}
 		name := s.planOf(e).Name

@@ -128,6 +128,9 @@ func traitsOf(req connect.AnyRequest) traits {
 		t.repeatable, t.limit = true, longTry
 	case *apiv1.DeleteExecutionTreeRequest:
 		t.limit = longTry
+	case *apiv1.ReplayOnBuildRequest:
+		t.change, t.repeatable = false, true
+		t.limit = max(waitTime, time.Duration(m.TimeoutSeconds)*time.Second) + waitSlack
 	case *apiv1.WaitExecutionRequest:
 		t.limit = waitTime + waitSlack
 		if m.TimeoutMillis > 0 {

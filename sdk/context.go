@@ -33,6 +33,7 @@ type Context struct {
 
 	closures     atomic.Int32     // the number of running closures that the driver has lent
 	readOnly     bool             // the run only provides a closure
+	exactState   bool             // a warning about the state of an entity is a mismatch
 	decodeErrors map[string]error // see noteDecodeError
 
 	seed  []byte // of UUIDs and random numbers; empty if the server has sent none

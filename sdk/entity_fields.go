@@ -63,7 +63,7 @@ func (c *Context) checkDroppedFields(after string) {
 // reportFieldLoss leaves the call of a strict or versioned entity to other workers. For any other entity it logs the
 // first problem, because a released program may work despite it.
 func (c *Context) reportFieldLoss(problem string) {
-	if c.code.optsIn() {
+	if c.code.optsIn() || c.exactState {
 		c.machine.Mismatch(fmt.Sprintf("state of %s: %s", c.code.entity, problem))
 	}
 	c.code.state.warning.Do(func() { c.log.Warn("an entity may lose a stored field", "entity", c.code.entity, "reason", problem) })

@@ -108,18 +108,16 @@ func (l *lane) requestClosure(r *functionRun, ref string) <-chan *closure {
 }
 
 // replayClosure reads the pages after the first one, and replays the function up to the call of j.
-func (l *lane) replayClosure(ctx context.Context, j *job, page *apiv1.Journal) (_ *closure, err error) {
+func (l *lane) replayClosure(ctx context.Context, j *job, page *apiv1.Journal) (*closure, error) {
 	t, caller := j.task, page.GetCaller()
 	h := l.worker.handlers[functionQueue(caller.GetName(), int(caller.GetVersion()))]
 	if h == nil || h.function == nil {
 		return nil, &mismatchError{fmt.Errorf("the inline step %s needs version %d of the function %s, which this worker does not serve",
 			t.Ref, caller.GetVersion(), caller.GetName())}
 	}
-	past := history{execution: t.ExecutionId, input: caller.Input, known: page.Entries, rules: page.Rules, requestContext: t.Context}
-	for past.add(page.Calls); page.GetNext() != 0; past.add(page.GetCalls()) {
-		if page, err = l.readCalls(ctx, j, &apiv1.ReadReport{From: page.Next}); err != nil {
-			return nil, err
-		}
+	past, err := l.readHistory(ctx, j, page)
+	if err != nil {
+		return nil, err
 	}
 	if !slices.ContainsFunc(past.calls, func(r *apiv1.RecordedCall) bool { return r.Ref == t.Ref && r.Outcome == apiv1.RecordedCall_OPEN }) {
 		l.dropStep(j) // The function has dropped the call since the dispatch.
@@ -139,6 +137,17 @@ func (l *lane) replayClosure(ctx context.Context, j *job, page *apiv1.Journal) (
 	return &closure{body.(taskBody), c}, nil
 }
 
+// readHistory returns the history of a function, given the first page that the lease of j has read.
+func (l *lane) readHistory(ctx context.Context, j *job, page *apiv1.Journal) (past history, err error) {
+	past = history{execution: j.task.ExecutionId, input: page.GetCaller().GetInput(), known: page.Entries, rules: page.Rules, requestContext: j.task.Context}
+	for past.add(page.Calls); page.GetNext() != 0; past.add(page.GetCalls()) {
+		if page, err = l.readCalls(ctx, j, &apiv1.ReadReport{From: page.Next}); err != nil {
+			return past, err
+		}
+	}
+	return past, nil
+}
+
 // replayToCall returns a run that has stopped at the open call ref. After a rerun or a deployment, the verification may
 // need calls that follow later results. It then returns a complete replay, which is equivalent to a loaded function.
 func replayToCall(ref string, load func() *Context) *Context {
@@ -151,7 +160,7 @@ func replayToCall(ref string, load func() *Context) *Context {
 	return c
 }
 
-// readCalls reads one page of a function's records under the lease of an inline step. Its error is the step's result.
+// readCalls reads one page of a function's records under the lease of an inline step or a replay task. Its error is the task's result.
 func (l *lane) readCalls(ctx context.Context, j *job, read *apiv1.ReadReport) (*apiv1.Journal, error) {
 	read.Protocol, read.OrderedInbox = replay.Protocol, true
 	l.mu.Lock()
@@ -176,6 +185,8 @@ func inlineReadError(t *apiv1.LeasedTask, refusal *apiv1.ErrorDetail) error {
 		return nil
 	case outcomeOf(refusal) == Stale:
 		return ErrAbandon
+	case t.Ref == replayRef:
+		return fmt.Errorf("read the function's calls: %w", fromDetail(refusal, nil))
 	case errors.Is(fromDetail(refusal, nil), ErrConflict):
 		return &mismatchError{Terminal(fmt.Errorf("%s is an inline step, but this task has no closure; "+
 			"use NewStep for a job, a compensation, a task of a JSON workflow, or a call that older code has made", t.Type))}

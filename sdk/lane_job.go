@@ -60,7 +60,7 @@ func (l *lane) startLocked(j *job) {
 		go l.finish(j, nil)
 		return
 	}
-	if j.handler.function != nil {
+	if j.handler.function != nil && !j.isReplay() {
 		go l.newRunLocked(j).drive(j.ctx)
 		return
 	}

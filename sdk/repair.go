@@ -36,6 +36,12 @@ func WithRequiredConfirmation() VerbOption {
 	return option("WithRequiredConfirmation", func(o *verbOptions) { o.RequireConfirmation = true })
 }
 
+// ToBuild makes Retry, Rerun, Restart or Upgrade move the execution to a build, without a replay check. Upgrade then keeps
+// the execution's version, unless it also has WithVersion.
+func ToBuild(name string) VerbOption {
+	return option("ToBuild", func(o *verbOptions) { o.Build = name })
+}
+
 // WithCalls makes Retry also run up to 1,000 failed calls again whose errors the function has handled. It selects them
 // by their reference names.
 func WithCalls(refs ...string) VerbOption {
@@ -162,21 +168,21 @@ func (c *Client) sendRepair(ctx context.Context, id string, verb Verb, opts []Ve
 	switch verb {
 	case RestartVerb:
 		return c.executions.Restart(ctx, &apiv1.RestartExecutionRequest{
-			ExecutionId: id, DryRun: dryRun, Confirm: o.digest, RequireConfirmation: o.RequireConfirmation, Latest: o.Latest,
+			ExecutionId: id, DryRun: dryRun, Build: o.Build, Confirm: o.digest, RequireConfirmation: o.RequireConfirmation, Latest: o.Latest,
 		})
 	case RetryVerb:
 		return c.executions.Retry(ctx, &apiv1.RetryExecutionRequest{
-			ExecutionId: id, DryRun: dryRun, Confirm: o.digest, RequireConfirmation: o.RequireConfirmation,
+			ExecutionId: id, DryRun: dryRun, Build: o.Build, Confirm: o.digest, RequireConfirmation: o.RequireConfirmation,
 			ResumeSubworkflows: o.ResumeSubworkflows, Calls: o.calls, Steps: o.Steps,
 		})
 	case RerunVerb:
 		return c.executions.Rerun(ctx, &apiv1.RerunExecutionRequest{
-			ExecutionId: id, DryRun: dryRun, Confirm: o.digest, RequireConfirmation: o.RequireConfirmation, DiscardMessages: o.discardMessages,
+			ExecutionId: id, DryRun: dryRun, Build: o.Build, Confirm: o.digest, RequireConfirmation: o.RequireConfirmation, DiscardMessages: o.discardMessages,
 			TaskId: o.task, TaskInput: o.taskInput, WorkflowInput: o.Input, Correlation: o.Correlation, Result: o.result,
 		})
 	}
 	return c.executions.Upgrade(ctx, &apiv1.UpgradeExecutionRequest{
-		ExecutionId: id, DryRun: dryRun, Confirm: o.digest, RequireConfirmation: o.RequireConfirmation,
+		ExecutionId: id, DryRun: dryRun, Build: o.Build, Confirm: o.digest, RequireConfirmation: o.RequireConfirmation,
 		Version: o.Version, Output: o.Output, Input: o.Input,
 	})
 }
@@ -186,7 +192,7 @@ func (o *verbOptions) check(ctx context.Context, c *Client) error {
 	switch {
 	case o.err != nil:
 		return o.err
-	case o.DryRun, o.RequireConfirmation, o.discardMessages, o.digest != "", len(o.calls)+len(o.Steps)+len(o.Confirm) > 0:
+	case o.DryRun, o.RequireConfirmation, o.discardMessages, o.digest != "", o.Build != "", len(o.calls)+len(o.Steps)+len(o.Confirm) > 0:
 		return c.require(ctx, featureRepairs)
 	case o.result != "":
 		return c.require(ctx, featureRerunResult)

@@ -24,6 +24,9 @@ func scopeOf(ctx context.Context) *taskScope {
 
 // runInScope runs the handler, and then sends its remaining checkpoint and log lines.
 func (j *job) runInScope(ctx context.Context) (output string, err error) {
+	if j.isReplay() {
+		return j.runReplay(ctx)
+	}
 	s := &taskScope{
 		job: j, stepDomain: j.worker.options.stepDomain, resources: j.worker.options.resources,
 		checkpoints: checkpointer{job: j, value: j.task.Checkpoint}, logs: logBuffer{job: j},

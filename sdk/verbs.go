@@ -51,16 +51,16 @@ type VerbOption func(*verbOptions)
 
 // verbOwn are the options that belong to each verb, for one execution; see bulkOwn.
 var verbOwn = map[Verb][]string{
-	RestartVerb:         {"WithLatestDefinition", "WithRequiredConfirmation"},
-	RetryVerb:           {"WithResumedChildren", "WithSteps", "WithRequiredConfirmation"},
-	RerunVerb:           {"FromTask", "WithTaskInput", "WithInput", "WithNewCorrelation", "WithResult", "WithRequiredConfirmation"},
+	RestartVerb:         {"WithLatestDefinition", "WithRequiredConfirmation", "ToBuild"},
+	RetryVerb:           {"WithResumedChildren", "WithSteps", "WithRequiredConfirmation", "ToBuild"},
+	RerunVerb:           {"FromTask", "WithTaskInput", "WithInput", "WithNewCorrelation", "WithResult", "WithRequiredConfirmation", "ToBuild"},
 	SkipVerb:            {"WithInput", "WithOutput"},
 	JumpVerb:            {"WithInput"},
 	TerminateVerb:       {"WithReason", "WithFailureWorkflow"},
 	TerminateDeleteVerb: {"WithReason", "WithFailureWorkflow"},
 	CancelVerb:          {"WithReason"},
 	SetVariablesVerb:    {"WithAppend"},
-	UpgradeVerb:         {"WithVersion", "WithInput", "WithOutput", "WithRequiredConfirmation"},
+	UpgradeVerb:         {"WithVersion", "WithInput", "WithOutput", "WithRequiredConfirmation", "ToBuild"},
 	DeleteVerb:          {"WithForce"},
 }
 

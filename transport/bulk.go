@@ -70,6 +70,7 @@ func bulkBody(req *apiv1.BulkExecutionsRequest) (*fsm.Bulk, []error, error) {
 		Latest: req.Latest, ResumeSubworkflows: req.ResumeSubworkflows, Force: req.Force, Ref: req.Ref,
 		Input: payload(req.Input), Output: payload(req.Output), Append: req.Append, Correlation: req.Correlation, Version: req.Version,
 		RetriesOnly: req.RetriesOnly, TaskType: req.TaskType, Steps: req.Steps, Confirmed: confirmed, RequireConfirmation: req.RequireConfirmation,
+		Build: req.Build, Drain: req.Drain,
 	}
 	refused := make([]error, len(req.ExecutionIds))
 	for i, text := range req.ExecutionIds {

@@ -209,7 +209,7 @@ func (ws *workStream) readCalls(ctx context.Context, r *apiv1.Report) (*apiv1.Jo
 		return &apiv1.Journal{TaskId: r.TaskId, Caller: caller}, position(v), nil
 	}
 	page, rej := v.Calls(fsm.CallQuery{
-		Exec: id.Exec, From: read.GetFrom(), AboveEntry: read.GetAboveEntry(), Protocol: max(1, read.GetProtocol()), OrderedInbox: read.GetOrderedInbox(),
+		Exec: v.ReplayedExecution(id.Exec), From: read.GetFrom(), AboveEntry: read.GetAboveEntry(), Protocol: max(1, read.GetProtocol()), OrderedInbox: read.GetOrderedInbox(),
 	})
 	if rej != nil {
 		return nil, fsm.Position{}, rej

@@ -12,7 +12,7 @@ import (
 // largeCallerInput is the size above which the input gets its own page. With a large result, it might not fit in a message.
 const largeCallerInput = 256 << 10
 
-// inlineCaller authorises a read under the lease of an inline step, and returns the function for the first page.
+// inlineCaller authorises a read under the lease of an inline step or a replay job, and returns the function for the first page.
 // It returns nil for later pages, and for a function's own lease.
 func (ws *workStream) inlineCaller(ctx context.Context, v fsm.View, id fsm.TaskID, read *apiv1.ReadReport) (*apiv1.InlineCaller, error) {
 	c := v.InlineCaller(id)

@@ -107,6 +107,8 @@ func publicOperations() []operation {
 
 func buildOperations() []operation {
 	return slices.Concat(
+		rows(needs(access.ExecutionRead), unaryCall, rpc.BuildServiceListExecutionsProcedure),
+		rows(needs(access.ExecutionOperate).and(access.ExecutionRead), waitCall, rpc.BuildServiceReplayProcedure),
 		rows(registerFunction, unaryCall, rpc.BuildServiceRegisterProcedure),
 		rows(needs(access.DefinitionRead), unaryCall, rpc.BuildServiceListProcedure, rpc.BuildServiceGetProcedure),
 		rows(needs(access.DefinitionWrite), unaryCall, rpc.BuildServicePromoteProcedure, rpc.BuildServiceDeleteProcedure),

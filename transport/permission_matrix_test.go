@@ -48,7 +48,7 @@ var admittedRoles = map[string]string{
 		DefinitionService Validate Get List GetTaskType ListTaskTypes History; SchemaService Get List Check; PolicyService List Get ListKeys
 		EventService GetHandler ListHandlers ListHandled ListWebhooks; IntegrationService Get List; ListenerService Get List
 		ScheduleService Get List Next Runs; SettingService ListSecrets ListVariables; RetentionService List; EntityService Types Get List
-		QueueService List Get; WorkerService List; HumanService List; TaskService List; BuildService List Get
+		QueueService List Get; WorkerService List; HumanService List; TaskService List; BuildService List Get ListExecutions
 		ExecutionService Get Find List Explain Inspect Watch Export Stream; GET /streams/{executionId}; GET /recordings/{executionId}; FunctionService Calls Triggers
 		GET /api/metadata/workflow; POST /api/metadata/workflow/validate; GET /api/metadata/workflow/latest-versions
 		GET /api/metadata/workflow/names; GET /api/metadata/workflow/names-and-versions; GET /api/metadata/workflow/{name}
@@ -87,7 +87,7 @@ var admittedRoles = map[string]string{
 		POST /api/queue/update/{workflowId}/{taskRefName}/{status}; POST /api/queue/update/{workflowId}/task/{taskId}/{status}`,
 	"operator developer": `
 		ExecutionService Signal PushMessage Pause Resume Terminate Cancel Compensate Restart Retry Rerun Skip Jump Upgrade SetVariables ResetCallbacks Decide Bulk
-		TaskService ResolveParked
+		TaskService ResolveParked; BuildService Replay
 		HumanService Assign Escalate; QueueService Pause Resume; ScheduleService Pause Resume Run; PolicyService Open Close; EntityService Set
 		POST /api/tasks/{workflowId}/{status}/signal; POST /api/tasks/{workflowId}/{status}/signal/sync
 		POST /api/tasks/{workflowId}/{taskRefName}/{status}/sync; POST /api/tasks/queue/requeue/{taskType}

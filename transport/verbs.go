@@ -110,7 +110,7 @@ func (x *executions) Restart(ctx context.Context, req *apiv1.RestartExecutionReq
 	if err != nil {
 		return nil, changeError(err)
 	}
-	body := &fsm.RestartExecution{Exec: id, Latest: req.Latest, Confirmation: confirmationOf(req)}
+	body := &fsm.RestartExecution{Exec: id, Latest: req.Latest, Build: req.Build, Confirmation: confirmationOf(req)}
 	r, err := x.s.repair(ctx, req, body)
 	if err != nil {
 		return nil, err
@@ -124,7 +124,7 @@ func (x *executions) Retry(ctx context.Context, req *apiv1.RetryExecutionRequest
 	if err != nil {
 		return nil, changeError(err)
 	}
-	body := &fsm.RetryExecution{Exec: id, ResumeSubworkflows: req.ResumeSubworkflows, Calls: req.Calls, Steps: req.Steps, Confirmation: confirmationOf(req)}
+	body := &fsm.RetryExecution{Exec: id, ResumeSubworkflows: req.ResumeSubworkflows, Calls: req.Calls, Steps: req.Steps, Build: req.Build, Confirmation: confirmationOf(req)}
 	r, err := x.s.repair(ctx, req, body)
 	if err != nil {
 		return nil, err
@@ -140,7 +140,7 @@ func (x *executions) Rerun(ctx context.Context, req *apiv1.RerunExecutionRequest
 	}
 	body := &fsm.RerunExecution{
 		Exec: id, TaskInput: payload(req.TaskInput), WorkflowInput: payload(req.WorkflowInput), Correlation: req.Correlation,
-		DiscardMessages: req.DiscardMessages, Confirmation: confirmationOf(req),
+		DiscardMessages: req.DiscardMessages, Build: req.Build, Confirmation: confirmationOf(req),
 	}
 	if req.Result != "" {
 		if req.TaskInput != "" {
@@ -194,7 +194,7 @@ func (x *executions) Upgrade(ctx context.Context, req *apiv1.UpgradeExecutionReq
 	if err != nil {
 		return nil, changeError(err)
 	}
-	body := &fsm.UpgradeExecution{Exec: id, Version: req.Version, Output: payload(req.Output), Input: payload(req.Input), Confirmation: confirmationOf(req)}
+	body := &fsm.UpgradeExecution{Exec: id, Version: req.Version, Output: payload(req.Output), Input: payload(req.Input), Build: req.Build, Confirmation: confirmationOf(req)}
 	if req.DryRun {
 		v, err := x.s.viewOf(ctx, nil, id)
 		if err != nil {

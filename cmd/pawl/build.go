@@ -20,6 +20,7 @@ func newBuild(g *globals) *cobra.Command {
 		"  pawl build promote shop/4f2a --percent 5\n  pawl build promote shop/4f2a\n  pawl build wait shop/91c0", nil,
 		newBuildList(g),
 		newBuildPromote(g),
+		newBuildDrain(g),
 		newBuildWait(g),
 		newBuildDelete(g),
 	)

@@ -28,7 +28,7 @@ type batchItem struct {
 // groupedRows returns the rows of tasks, grouped by batch and item as in the console. The enclosing rows represent the
 // branch levels before the index from.
 func groupedRows(in *apiv1.InspectExecutionResponse, tasks []*apiv1.Task, from, depth int) (rows []waterfallRow) {
-	for _, members := range groupTasks(tasks, func(k *apiv1.Task) string { return cmp.Or(batchKey(batchPath(k, from)), k.Id) }) {
+	for _, members := range groupBy(tasks, func(k *apiv1.Task) string { return cmp.Or(batchKey(batchPath(k, from)), k.Id) }) {
 		if path := batchPath(members[0], from); path != nil {
 			rows = append(rows, batchRows(in, members, path, depth)...)
 		} else {
@@ -38,10 +38,10 @@ func groupedRows(in *apiv1.InspectExecutionResponse, tasks []*apiv1.Task, from, 
 	return rows
 }
 
-// groupTasks groups tasks by key, in the order in which the keys first occur.
-func groupTasks[K comparable](tasks []*apiv1.Task, keyOf func(*apiv1.Task) K) (groups [][]*apiv1.Task) {
+// groupBy groups items by key, in the order in which the keys first occur.
+func groupBy[T any, K comparable](items []T, keyOf func(T) K) (groups [][]T) {
 	index := map[K]int{}
-	for _, k := range tasks {
+	for _, k := range items {
 		key := keyOf(k)
 		if _, ok := index[key]; !ok {
 			index[key] = len(groups)
@@ -78,7 +78,7 @@ func batchRows(in *apiv1.InspectExecutionResponse, tasks []*apiv1.Task, path []*
 		summary = in.Batches[i]
 	}
 	var items []batchItem
-	for _, members := range groupTasks(tasks, func(k *apiv1.Task) uint32 { return k.Branch[level].Item }) {
+	for _, members := range groupBy(tasks, func(k *apiv1.Task) uint32 { return k.Branch[level].Item }) {
 		item := &apiv1.BatchItem{Item: members[0].Branch[level].Item, Status: itemStatus(members)}
 		if i := slices.IndexFunc(summary.Items, func(x *apiv1.BatchItem) bool { return x.Item == item.Item }); i >= 0 {
 			item = summary.Items[i]

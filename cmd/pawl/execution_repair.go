@@ -52,12 +52,15 @@ func (s *steering) prepareRepair(g *globals, cmd *cobra.Command, ids []string) e
 		omitted = append(omitted, "request-id") // the bulk request uses it up
 	}
 	s.command = (&hints{cmd: cmd}).commandWithout(omitted...)
+	if cmd.Flags().Changed("build") && s.Build == "" {
+		return usagef("build: must not be empty")
+	}
 	used := ""
-	for _, flag := range []string{"step", "call", "confirm", "discard-messages"} {
+	for _, flag := range []string{"step", "call", "confirm", "discard-messages", "build"} {
 		if !cmd.Flags().Changed(flag) {
 			continue
 		}
-		if used = flag; flag != "step" && len(ids) != 1 {
+		if used = flag; flag != "step" && flag != "build" && len(ids) != 1 {
 			return usagef("%s: applies to one execution, so pass exactly one id", flag)
 		}
 	}

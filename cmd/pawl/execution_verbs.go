@@ -125,6 +125,7 @@ func (v verb) command(g *globals) *cobra.Command {
 	if v.isRepair() {
 		c.Long = strings.TrimSuffix(c.Long, bulkLong) + repairHelp + bulkLong
 		c.Flags().BoolVarP(&s.yes, "yes", "y", false, "do not ask, and behave as in a script; this does not replace --confirm")
+		c.Flags().StringVar(&s.Build, "build", "", "move the executions to this build, without a replay check")
 		c.Flags().StringVar(&s.digest, "confirm", "", "digest of the plan to accept, as printed by --dry-run; the repair is rejected if the plan has changed")
 	}
 	if !v.traceless {
@@ -159,7 +160,7 @@ func (v verb) steerOne(ctx context.Context, g *globals, cmd *cobra.Command, c *p
 			"for the first attempt of a rerun from it, and only its retries read the new input; use --task-input to change all attempts")
 	}
 	if up, ok := res.(*apiv1.UpgradeExecutionResponse); ok && s.DryRun {
-		return done(g, cmd, res, wouldUpgrade(up))
+		return done(g, cmd, res, wouldUpgrade(up, s.Build))
 	}
 	if s.DryRun {
 		return done(g, cmd, res, v.would())
@@ -175,8 +176,11 @@ func (v verb) result(res proto.Message) string {
 	return v.done
 }
 
-func wouldUpgrade(res *apiv1.UpgradeExecutionResponse) string {
+func wouldUpgrade(res *apiv1.UpgradeExecutionResponse, build string) string {
 	text := fmt.Sprintf("can be upgraded to version %d", res.Version)
+	if build != "" {
+		text += " on build " + build
+	}
 	if len(res.Skipped) > 0 {
 		text += ", skipping " + strings.Join(res.Skipped, ", ")
 	}
@@ -413,20 +417,20 @@ func verbsOfSteps() []verb {
 			return x.Jump(ctx, &apiv1.JumpExecutionRequest{ExecutionId: id, Ref: s.Ref, Input: s.Input, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
-		name: "upgrade", short: "Upgrade running executions to another definition version",
+		name: "upgrade", short: "Upgrade running executions to another definition version or build",
 		long: "Finished steps are kept. New steps before the current one are skipped, and new steps after it run. If a step cannot be migrated, the execution is unchanged and the error names the step.",
 		example: "  pawl execution upgrade 3f-05c2-a71 --dry-run\n" +
 			"  pawl execution upgrade --query 'workflowType = order AND status = RUNNING' --result '{\"check\":{\"ok\":true}}'",
 		done: "upgraded", kind: apiv1.BulkExecutionsRequest_UPGRADE, tries: true,
 		flags: func(f *pflag.FlagSet, s *steering) {
-			f.Int32Var(&s.Version, "version", 0, "target version; the default is the latest")
+			f.Int32Var(&s.Version, "version", 0, "target version; the default is the latest, or the execution's own version with --build")
 			f.StringVar(&s.Output, "result", "", "outputs of the skipped steps by reference name: a JSON object, @FILE, or - for standard input")
 			inputFlag(f, s, "new execution input")
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Upgrade(ctx, &apiv1.UpgradeExecutionRequest{ExecutionId: id, Version: s.Version, Output: s.Output, Input: s.Input,
 				DryRun: s.DryRun, Reason: s.Reason, RequestId: s.RequestId,
-				Confirm: s.digest, RequireConfirmation: s.RequireConfirmation})
+				Build: s.Build, Confirm: s.digest, RequireConfirmation: s.RequireConfirmation})
 		},
 	}, {
 		name: "set-variables", short: "Set variables of running executions",
@@ -461,7 +465,7 @@ func verbsOfEnded() []verb {
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Restart(ctx, &apiv1.RestartExecutionRequest{ExecutionId: id, Latest: s.Latest, Reason: s.Reason, RequestId: s.RequestId,
-				Confirm: s.digest, RequireConfirmation: s.RequireConfirmation, DryRun: s.DryRun})
+				Build: s.Build, Confirm: s.digest, RequireConfirmation: s.RequireConfirmation, DryRun: s.DryRun})
 		},
 	}, {
 		name: "retry", short: "Retry the failed steps of finished executions",
@@ -475,7 +479,7 @@ func verbsOfEnded() []verb {
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Retry(ctx, &apiv1.RetryExecutionRequest{ExecutionId: id, ResumeSubworkflows: s.ResumeSubworkflows, Reason: s.Reason, RequestId: s.RequestId,
-				Confirm: s.digest, RequireConfirmation: s.RequireConfirmation, DryRun: s.DryRun, Calls: s.calls, Steps: s.Steps})
+				Build: s.Build, Confirm: s.digest, RequireConfirmation: s.RequireConfirmation, DryRun: s.DryRun, Calls: s.calls, Steps: s.Steps})
 		},
 	}, {
 		name: "rerun", short: "Rerun finished executions from a task or from the first step",
@@ -497,7 +501,7 @@ func verbsOfEnded() []verb {
 			}
 			return x.Rerun(ctx, &apiv1.RerunExecutionRequest{ExecutionId: id, TaskId: task, TaskInput: s.taskInput, Result: s.Output,
 				WorkflowInput: s.Input, Correlation: s.Correlation, DryRun: s.DryRun, Reason: s.Reason, RequestId: s.RequestId,
-				Confirm: s.digest, RequireConfirmation: s.RequireConfirmation, DiscardMessages: s.discardMessages})
+				Build: s.Build, Confirm: s.digest, RequireConfirmation: s.RequireConfirmation, DiscardMessages: s.discardMessages})
 		},
 	}, {
 		name: "delete", short: "Delete finished executions and their tasks", example: "  pawl execution delete 3f-05c2-a71\n  pawl execution delete 3f-05c2-a71 --tree --dry-run",

@@ -178,7 +178,8 @@ audit list; audit verify; audit status; !audit sink --remove`
 
 // besideTheTour maps each command that tourOfCommands omits to the reason.
 var besideTheTour = map[string]string{
-	"build list": "TestBuilds", "build promote": "TestBuilds", "build wait": "TestBuilds", "build delete": "TestBuilds",
+	"build drain": "TestBuildDrain",
+	"build list":  "TestBuilds", "build promote": "TestBuilds", "build wait": "TestBuilds", "build delete": "TestBuilds",
 	"entity call": "TestEntities", "entity get": "TestEntities", "entity list": "TestEntities", "entity set": "TestEntities", "entity delete": "TestEntities",
 	"server": "prints its log alone", "sandbox": "prints what its command does", "execution watch": "is a stream",
 	"execution stream": "TestStreamPrintsChunks", "execution cancel": "TestCommandsForFunctions", "execution record": "TestRecordingsAndRerunsWithAResult",

@@ -74,6 +74,7 @@ ExecutionService/Upgrade {"executionId":"ID","dryRun":true}
 ExecutionService/SetVariables {"executionId":"ID","variables":"{\"a\":1}"}
 ExecutionService/ResetCallbacks {"executionId":"ID"}
 ExecutionService/Decide {"executionId":"ID"}
+BuildService/Replay {"executionId":"ID","target":"shop/1"}
 ExecutionService/Delete {"executionId":"ID"}
 ExecutionService/Delete {"executionId":"CHILD"}
 ExecutionService/DeleteTree {"executionId":"ID"}

@@ -145,6 +145,7 @@ var cases = []func(*run){
 	caseInlineChangedInput,
 	caseInlineCancellation,
 	caseInlineMisuse,
+	caseDrain,
 	caseRerunWithResult,
 	caseRecordingReplays,
 }

@@ -55,6 +55,9 @@ func (r *run) issueToken(c code, id int) string {
 		return account.Token
 	}
 	queues := []string{r.prefix + "*"}
+	if c.build != "" {
+		queues = append(queues, c.build+":*")
+	}
 	if c.StepDomain != "" {
 		queues = append(queues, "*:"+r.prefix+"*")
 	}

@@ -27,6 +27,7 @@ type code struct {
 	Concurrency int             `json:"concurrency"`
 	Run         json.RawMessage `json:"run"`
 
+	build     string
 	reference bool   // use the Go program
 	proxy     string // connect only to this address
 }
@@ -137,6 +138,9 @@ func (r *run) launch(c code) *worker {
 	}
 	w.env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "PAWL_") }),
 		"CONFORMANCE="+r.configuration(c, w.id), "PAWL_ADDR="+cmp.Or(c.proxy, strings.Join(r.addresses, ",")))
+	if c.build != "" {
+		w.env = append(w.env, "PAWL_BUILD="+c.build)
+	}
 	if c.proxy != "" {
 		w.env = append(w.env, "PAWL_DISCOVERY=false")
 	}

@@ -102,6 +102,8 @@ export interface BulkOptions extends OperationOptions {
   confirm?: Readonly<Record<string, string>>
   /** See {@link RepairOptions.requireConfirmation}. */
   requireConfirmation?: boolean
+  /** See {@link RepairOptions.build}. */
+  build?: string
   /** See {@link Execution.cancel} and {@link Execution.delete}. */
   force?: boolean
   /** See {@link Execution.setVariables}. */
@@ -282,7 +284,7 @@ export class Client {
   ): Promise<Map<string, PawlError>> {
     refuseInFunction({ name: 'Bulk' })
     const steps = nameList('steps', options.steps)
-    if (confirm || options.requireConfirmation || steps.length > 0)
+    if (confirm || options.build || options.requireConfirmation || steps.length > 0)
       await requireFeature(this.connection, 'repairs', { signal })
     const verb = Verb[operation.toUpperCase() as keyof typeof Verb]
     const request = { ...options, verb, input: input && encodeObject(input), output: output && encodeObject(output) }

@@ -397,11 +397,11 @@ export class Execution<Out = JsonObject> {
   /** Returns the fields that all repairs share. An older node would ignore the options, and would apply a dry run. */
   private async repairRequest(name: string, options: RetryOptions & RerunOptions, dryRun: boolean) {
     refuseInFunction({ name })
-    const { confirm, requireConfirmation, calls, steps, discardMessages } = options
-    if (dryRun || confirm || requireConfirmation || calls?.length || steps?.length || discardMessages) {
+    const { confirm, requireConfirmation, calls, steps, discardMessages, build } = options
+    if (dryRun || build || confirm || requireConfirmation || calls?.length || steps?.length || discardMessages) {
       await requireFeature(this.client.connection, 'repairs', options)
     }
-    return { ...this.request(options), dryRun, confirm, requireConfirmation }
+    return { ...this.request(options), dryRun, confirm, requireConfirmation, build }
   }
 
   private async sendRetry(options: RetryOptions, dryRun: boolean) {

@@ -12,6 +12,8 @@ export interface RepairOptions extends OperationOptions {
   confirm?: string
   /** Rejects every unconfirmed plan that needs confirmation. By default, some of them only log a warning. */
   requireConfirmation?: boolean
+  /** Moves the execution to this build, without a replay check. An upgrade then keeps the version by default. */
+  build?: string
 }
 
 /** Options of {@link Execution.retry}. */

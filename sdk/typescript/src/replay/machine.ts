@@ -703,7 +703,7 @@ export class Machine {
   }
 }
 
-const blocked =
+export const blocked =
   `the function blocked for ${blockMillis / 1000}s outside a step; ` +
   'it awaits a promise that does not come from Pawl, so move I/O and timers into a step. ' +
   'Do not share a lock or a limiter such as p-limit between executions, because a suspended function never releases it'

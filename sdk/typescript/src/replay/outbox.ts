@@ -41,6 +41,11 @@ export class Outbox {
     )
   }
 
+  /** The queued calls. */
+  get calls(): NewCall[] {
+    return this.operations.flatMap((operation) => (operation.type === 'call' ? [operation.call] : []))
+  }
+
   /** Returns a cluster feature that a queued call needs, and that is not among the supported ones. */
   missingFeature(supported: readonly string[]): Feature | undefined {
     for (const operation of this.operations) {

@@ -1,5 +1,5 @@
 // Finds the closure for a queued attempt of an inline step. docs/protocol.md specifies the rules.
-import { Activation } from '../activation.js'
+import { Activation, type History } from '../activation.js'
 import { CallKind, type InlineCaller } from '../gen/function_pb.js'
 import { silent } from '../log.js'
 import { type Closure, scope } from '../replay/branch.js'
@@ -50,35 +50,34 @@ export class ClosureSearch {
     return this.replay(page.caller, page)
   }
 
+  /** Reads the input and all records of the function. A replay task uses it too. */
+  async readHistory(first?: Page): Promise<History> {
+    let page = first ?? (await this.read(0))
+    const { entries: known, rules, calls, caller } = page
+    while (page.next > 0) {
+      page = await this.read(page.next)
+      for (const call of page.calls) calls.push(call)
+    }
+    const { task } = this.step
+    const { executionId, context } = task
+    const valueSeed = Buffer.from(caller?.valueSeed ?? []).toString('hex')
+    return { executionId, context, input: caller?.input ?? '', calls, known, rules, valueSeed, traceContext: task }
+  }
+
   private async replay(caller: InlineCaller, page: Page): Promise<Closure> {
     const { catalog, now, options } = this.dispatcher
     const { task } = this.step
     const target = catalog.queues.get(queueOf(caller))
     if (!target)
       throw new MissingClosure(`the worker does not serve version ${caller.version} of the function ${caller.name}`)
-    const { entries: known, rules } = page
-    const calls: CallRecord[] = page.calls
-    while (page.next > 0) {
-      page = await this.read(page.next)
-      for (const call of page.calls) calls.push(call)
-    }
+    const recorded = await this.readHistory(page)
+    const { calls, known } = recorded
     const index = calls.findIndex(({ ref }) => ref === task.ref)
     if (index < 0) throw new MissingClosure('the node has no record of the call')
-    const { executionId, context } = task
-    const valueSeed = Buffer.from(caller.valueSeed).toString('hex')
     const run = async (stopsAtCall: boolean) => {
       const copies = calls.map((call) => ({ ...call })) // A run modifies its records.
       const record = copies[index] as CallRecord
-      const history = {
-        executionId,
-        context,
-        input: caller.input,
-        calls: copies,
-        known,
-        rules,
-        valueSeed,
-        traceContext: task,
-      }
+      const history = { ...recorded, calls: copies }
       const { declares, declaresStrict } = catalog
       const config = { declares, declaresStrict, now, stopAt: stopsAtCall ? record : undefined }
       const body = options.hooks.mocks?.get(queueOf(target)) ?? target.body

@@ -14,6 +14,7 @@ import type { Catalog, Spec } from '../spec.js'
 import { FunctionRun, type Stall } from './function-run.js'
 import type { Middleware } from './middleware.js'
 import { PauseDetector } from './pauses.js'
+import { replayRef } from './replay-task.js'
 import { StepRun } from './step-run.js'
 
 /** The number of dispatched tasks that a worker can hold, including waiting functions. */
@@ -265,7 +266,7 @@ export class Dispatcher {
 
   private start(task: Task, target: Spec): void {
     this.busy++
-    if (target.kind === 'step') {
+    if (target.kind === 'step' || task.ref === replayRef) {
       this.startStep(new StepRun(this, task, target))
     } else {
       const mock = this.options.hooks.mocks?.get(task.type)

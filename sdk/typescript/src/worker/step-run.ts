@@ -26,6 +26,7 @@ import type { Dispatcher } from './dispatcher.js'
 import { Emitter } from './emitter.js'
 import type { FunctionRun } from './function-run.js'
 import { runMiddleware } from './middleware.js'
+import { runReplayTask } from './replay-task.js'
 import { TaskLog } from './task-log.js'
 
 const stepEnded = new Error('the step has ended, so it cannot emit or save a checkpoint')
@@ -70,12 +71,12 @@ export interface Attempt {
 /** A step's body found that its result does not fit. It parks a function's call, like the worker's own check. */
 export class CodeMismatch extends Terminal {}
 
-/** One leased attempt of a step. */
+/** One leased attempt of a step, or a replay task. */
 export class StepRun extends StepScope {
   lastCheckpoint: string
   /** The lease has ended, so there is nothing to report. */
   lost = false
-  /** Set for a queued attempt of an inline step. */
+  /** Set for a queued attempt of an inline step, and for a replay task. */
   search: ClosureSearch | undefined
   private interrupted = false
   private dropped = false
@@ -197,6 +198,7 @@ export class StepRun extends StepScope {
 
   private async execute(): Promise<void> {
     const { target, task, dispatcher } = this
+    if (target.kind !== 'step') return dispatcher.stepEnded(this, await runReplayTask(dispatcher, this))
     let verdict: Verdict
     let stage = 'input'
     try {

@@ -981,7 +981,7 @@ var File_pawl_api_v1_build_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_build_proto_rawDesc = "" +
 	"\n" +
-	"\x17pawl/api/v1/build.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x1apawl/api/v1/function.proto\"\x8b\x06\n" +
+	"\x17pawl/api/v1/build.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x17pawl/api/v1/drain.proto\x1a\x1apawl/api/v1/function.proto\"\x8b\x06\n" +
 	"\x05Build\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x121\n" +
@@ -1065,12 +1065,14 @@ const file_pawl_api_v1_build_proto_rawDesc = "" +
 	"request_id\x18\x02 \x01(\tR\trequestId\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"1\n" +
 	"\x13DeleteBuildResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition2\x9a\x03\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition2\xda\x04\n" +
 	"\fBuildService\x12V\n" +
 	"\bRegister\x12!.pawl.api.v1.RegisterBuildRequest\x1a\".pawl.api.v1.RegisterBuildResponse\"\x03\x90\x02\x02\x12N\n" +
 	"\aPromote\x12 .pawl.api.v1.PromoteBuildRequest\x1a!.pawl.api.v1.PromoteBuildResponse\x12L\n" +
 	"\x04List\x12\x1e.pawl.api.v1.ListBuildsRequest\x1a\x1f.pawl.api.v1.ListBuildsResponse\"\x03\x90\x02\x01\x12G\n" +
-	"\x03Get\x12\x1c.pawl.api.v1.GetBuildRequest\x1a\x1d.pawl.api.v1.GetBuildResponse\"\x03\x90\x02\x01\x12K\n" +
+	"\x03Get\x12\x1c.pawl.api.v1.GetBuildRequest\x1a\x1d.pawl.api.v1.GetBuildResponse\"\x03\x90\x02\x01\x12h\n" +
+	"\x0eListExecutions\x12'.pawl.api.v1.ListBuildExecutionsRequest\x1a(.pawl.api.v1.ListBuildExecutionsResponse\"\x03\x90\x02\x01\x12T\n" +
+	"\x06Replay\x12!.pawl.api.v1.ReplayOnBuildRequest\x1a\".pawl.api.v1.ReplayOnBuildResponse\"\x03\x90\x02\x02\x12K\n" +
 	"\x06Delete\x12\x1f.pawl.api.v1.DeleteBuildRequest\x1a .pawl.api.v1.DeleteBuildResponseB4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3"
 
 var (
@@ -1088,23 +1090,27 @@ func file_pawl_api_v1_build_proto_rawDescGZIP() []byte {
 var file_pawl_api_v1_build_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_pawl_api_v1_build_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_pawl_api_v1_build_proto_goTypes = []any{
-	(Build_Status)(0),               // 0: pawl.api.v1.Build.Status
-	(*Build)(nil),                   // 1: pawl.api.v1.Build
-	(*BuildOutcomes)(nil),           // 2: pawl.api.v1.BuildOutcomes
-	(*RegisterBuildRequest)(nil),    // 3: pawl.api.v1.RegisterBuildRequest
-	(*RegisterBuildResponse)(nil),   // 4: pawl.api.v1.RegisterBuildResponse
-	(*PromoteBuildRequest)(nil),     // 5: pawl.api.v1.PromoteBuildRequest
-	(*PromoteBuildResponse)(nil),    // 6: pawl.api.v1.PromoteBuildResponse
-	(*ListBuildsRequest)(nil),       // 7: pawl.api.v1.ListBuildsRequest
-	(*ListBuildsResponse)(nil),      // 8: pawl.api.v1.ListBuildsResponse
-	(*GetBuildRequest)(nil),         // 9: pawl.api.v1.GetBuildRequest
-	(*GetBuildResponse)(nil),        // 10: pawl.api.v1.GetBuildResponse
-	(*DeleteBuildRequest)(nil),      // 11: pawl.api.v1.DeleteBuildRequest
-	(*DeleteBuildResponse)(nil),     // 12: pawl.api.v1.DeleteBuildResponse
-	(*timestamppb.Timestamp)(nil),   // 13: google.protobuf.Timestamp
-	(*RegisterFunctionRequest)(nil), // 14: pawl.api.v1.RegisterFunctionRequest
-	(*StepDefaults)(nil),            // 15: pawl.api.v1.StepDefaults
-	(*Read)(nil),                    // 16: pawl.api.v1.Read
+	(Build_Status)(0),                   // 0: pawl.api.v1.Build.Status
+	(*Build)(nil),                       // 1: pawl.api.v1.Build
+	(*BuildOutcomes)(nil),               // 2: pawl.api.v1.BuildOutcomes
+	(*RegisterBuildRequest)(nil),        // 3: pawl.api.v1.RegisterBuildRequest
+	(*RegisterBuildResponse)(nil),       // 4: pawl.api.v1.RegisterBuildResponse
+	(*PromoteBuildRequest)(nil),         // 5: pawl.api.v1.PromoteBuildRequest
+	(*PromoteBuildResponse)(nil),        // 6: pawl.api.v1.PromoteBuildResponse
+	(*ListBuildsRequest)(nil),           // 7: pawl.api.v1.ListBuildsRequest
+	(*ListBuildsResponse)(nil),          // 8: pawl.api.v1.ListBuildsResponse
+	(*GetBuildRequest)(nil),             // 9: pawl.api.v1.GetBuildRequest
+	(*GetBuildResponse)(nil),            // 10: pawl.api.v1.GetBuildResponse
+	(*DeleteBuildRequest)(nil),          // 11: pawl.api.v1.DeleteBuildRequest
+	(*DeleteBuildResponse)(nil),         // 12: pawl.api.v1.DeleteBuildResponse
+	(*timestamppb.Timestamp)(nil),       // 13: google.protobuf.Timestamp
+	(*RegisterFunctionRequest)(nil),     // 14: pawl.api.v1.RegisterFunctionRequest
+	(*StepDefaults)(nil),                // 15: pawl.api.v1.StepDefaults
+	(*Read)(nil),                        // 16: pawl.api.v1.Read
+	(*ListBuildExecutionsRequest)(nil),  // 17: pawl.api.v1.ListBuildExecutionsRequest
+	(*ReplayOnBuildRequest)(nil),        // 18: pawl.api.v1.ReplayOnBuildRequest
+	(*ListBuildExecutionsResponse)(nil), // 19: pawl.api.v1.ListBuildExecutionsResponse
+	(*ReplayOnBuildResponse)(nil),       // 20: pawl.api.v1.ReplayOnBuildResponse
 }
 var file_pawl_api_v1_build_proto_depIdxs = []int32{
 	0,  // 0: pawl.api.v1.Build.status:type_name -> pawl.api.v1.Build.Status
@@ -1125,14 +1131,18 @@ var file_pawl_api_v1_build_proto_depIdxs = []int32{
 	5,  // 15: pawl.api.v1.BuildService.Promote:input_type -> pawl.api.v1.PromoteBuildRequest
 	7,  // 16: pawl.api.v1.BuildService.List:input_type -> pawl.api.v1.ListBuildsRequest
 	9,  // 17: pawl.api.v1.BuildService.Get:input_type -> pawl.api.v1.GetBuildRequest
-	11, // 18: pawl.api.v1.BuildService.Delete:input_type -> pawl.api.v1.DeleteBuildRequest
-	4,  // 19: pawl.api.v1.BuildService.Register:output_type -> pawl.api.v1.RegisterBuildResponse
-	6,  // 20: pawl.api.v1.BuildService.Promote:output_type -> pawl.api.v1.PromoteBuildResponse
-	8,  // 21: pawl.api.v1.BuildService.List:output_type -> pawl.api.v1.ListBuildsResponse
-	10, // 22: pawl.api.v1.BuildService.Get:output_type -> pawl.api.v1.GetBuildResponse
-	12, // 23: pawl.api.v1.BuildService.Delete:output_type -> pawl.api.v1.DeleteBuildResponse
-	19, // [19:24] is the sub-list for method output_type
-	14, // [14:19] is the sub-list for method input_type
+	17, // 18: pawl.api.v1.BuildService.ListExecutions:input_type -> pawl.api.v1.ListBuildExecutionsRequest
+	18, // 19: pawl.api.v1.BuildService.Replay:input_type -> pawl.api.v1.ReplayOnBuildRequest
+	11, // 20: pawl.api.v1.BuildService.Delete:input_type -> pawl.api.v1.DeleteBuildRequest
+	4,  // 21: pawl.api.v1.BuildService.Register:output_type -> pawl.api.v1.RegisterBuildResponse
+	6,  // 22: pawl.api.v1.BuildService.Promote:output_type -> pawl.api.v1.PromoteBuildResponse
+	8,  // 23: pawl.api.v1.BuildService.List:output_type -> pawl.api.v1.ListBuildsResponse
+	10, // 24: pawl.api.v1.BuildService.Get:output_type -> pawl.api.v1.GetBuildResponse
+	19, // 25: pawl.api.v1.BuildService.ListExecutions:output_type -> pawl.api.v1.ListBuildExecutionsResponse
+	20, // 26: pawl.api.v1.BuildService.Replay:output_type -> pawl.api.v1.ReplayOnBuildResponse
+	12, // 27: pawl.api.v1.BuildService.Delete:output_type -> pawl.api.v1.DeleteBuildResponse
+	21, // [21:28] is the sub-list for method output_type
+	14, // [14:21] is the sub-list for method input_type
 	14, // [14:14] is the sub-list for extension type_name
 	14, // [14:14] is the sub-list for extension extendee
 	0,  // [0:14] is the sub-list for field type_name
@@ -1144,6 +1154,7 @@ func file_pawl_api_v1_build_proto_init() {
 		return
 	}
 	file_pawl_api_v1_common_proto_init()
+	file_pawl_api_v1_drain_proto_init()
 	file_pawl_api_v1_function_proto_init()
 	file_pawl_api_v1_build_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}

@@ -3121,8 +3121,11 @@ type RestartExecutionRequest struct {
 	DryRun              bool   `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	Confirm             string `protobuf:"bytes,6,opt,name=confirm,proto3" json:"confirm,omitempty"`
 	RequireConfirmation bool   `protobuf:"varint,7,opt,name=require_confirmation,json=requireConfirmation,proto3" json:"require_confirmation,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// Moves the execution to this build, together with the children that the repair resumes. It requires
+	// the feature "builds".
+	Build         string `protobuf:"bytes,170,opt,name=build,proto3" json:"build,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RestartExecutionRequest) Reset() {
@@ -3202,6 +3205,13 @@ func (x *RestartExecutionRequest) GetRequireConfirmation() bool {
 		return x.RequireConfirmation
 	}
 	return false
+}
+
+func (x *RestartExecutionRequest) GetBuild() string {
+	if x != nil {
+		return x.Build
+	}
+	return ""
 }
 
 type RestartExecutionResponse struct {
@@ -3284,8 +3294,11 @@ type RetryExecutionRequest struct {
 	RequireConfirmation bool `protobuf:"varint,7,opt,name=require_confirmation,json=requireConfirmation,proto3" json:"require_confirmation,omitempty"`
 	// Also retry these failed calls of a function, although its code has caught their errors. calls has
 	// at most 1,000 reference names, and steps at most 100 names whose failed calls are all selected.
-	Calls         []string `protobuf:"bytes,8,rep,name=calls,proto3" json:"calls,omitempty"`
-	Steps         []string `protobuf:"bytes,9,rep,name=steps,proto3" json:"steps,omitempty"`
+	Calls []string `protobuf:"bytes,8,rep,name=calls,proto3" json:"calls,omitempty"`
+	Steps []string `protobuf:"bytes,9,rep,name=steps,proto3" json:"steps,omitempty"`
+	// Moves the execution to this build, together with the children that the repair resumes. It requires
+	// the feature "builds".
+	Build         string `protobuf:"bytes,170,opt,name=build,proto3" json:"build,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3383,6 +3396,13 @@ func (x *RetryExecutionRequest) GetSteps() []string {
 	return nil
 }
 
+func (x *RetryExecutionRequest) GetBuild() string {
+	if x != nil {
+		return x.Build
+	}
+	return ""
+}
+
 type RetryExecutionResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Position string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
@@ -3468,8 +3488,11 @@ type RerunExecutionRequest struct {
 	// Discard the signals and requests that the deleted calls have received, instead of delivering them
 	// again.
 	DiscardMessages bool `protobuf:"varint,12,opt,name=discard_messages,json=discardMessages,proto3" json:"discard_messages,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Moves the execution to this build, together with the children that the repair resumes. It requires
+	// the feature "builds".
+	Build         string `protobuf:"bytes,170,opt,name=build,proto3" json:"build,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RerunExecutionRequest) Reset() {
@@ -3584,6 +3607,13 @@ func (x *RerunExecutionRequest) GetDiscardMessages() bool {
 		return x.DiscardMessages
 	}
 	return false
+}
+
+func (x *RerunExecutionRequest) GetBuild() string {
+	if x != nil {
+		return x.Build
+	}
+	return ""
 }
 
 type RerunExecutionResponse struct {
@@ -3927,8 +3957,11 @@ type UpgradeExecutionRequest struct {
 	// As in RetryExecutionRequest.
 	Confirm             string `protobuf:"bytes,8,opt,name=confirm,proto3" json:"confirm,omitempty"`
 	RequireConfirmation bool   `protobuf:"varint,9,opt,name=require_confirmation,json=requireConfirmation,proto3" json:"require_confirmation,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// Moves the execution to this build without a replay check. The execution keeps its version unless
+	// version is set. It requires the feature "builds".
+	Build         string `protobuf:"bytes,170,opt,name=build,proto3" json:"build,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UpgradeExecutionRequest) Reset() {
@@ -4022,6 +4055,13 @@ func (x *UpgradeExecutionRequest) GetRequireConfirmation() bool {
 		return x.RequireConfirmation
 	}
 	return false
+}
+
+func (x *UpgradeExecutionRequest) GetBuild() string {
+	if x != nil {
+		return x.Build
+	}
+	return ""
 }
 
 type UpgradeExecutionResponse struct {
@@ -4714,7 +4754,12 @@ type BulkExecutionsRequest struct {
 	Confirm             map[string]string `protobuf:"bytes,18,rep,name=confirm,proto3" json:"confirm,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	RequireConfirmation bool              `protobuf:"varint,19,opt,name=require_confirmation,json=requireConfirmation,proto3" json:"require_confirmation,omitempty"`
 	// RETRY.
-	Steps         []string `protobuf:"bytes,20,rep,name=steps,proto3" json:"steps,omitempty"`
+	Steps []string `protobuf:"bytes,20,rep,name=steps,proto3" json:"steps,omitempty"`
+	// For RETRY, RERUN, RESTART and UPGRADE.
+	Build string `protobuf:"bytes,170,opt,name=build,proto3" json:"build,omitempty"`
+	// For UPGRADE with a build: confirm has the digests from BuildService.Replay. An execution is refused
+	// if it has changed since its replay, or if the build is no longer current.
+	Drain         bool `protobuf:"varint,171,opt,name=drain,proto3" json:"drain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4887,6 +4932,20 @@ func (x *BulkExecutionsRequest) GetSteps() []string {
 		return x.Steps
 	}
 	return nil
+}
+
+func (x *BulkExecutionsRequest) GetBuild() string {
+	if x != nil {
+		return x.Build
+	}
+	return ""
+}
+
+func (x *BulkExecutionsRequest) GetDrain() bool {
+	if x != nil {
+		return x.Drain
+	}
+	return false
 }
 
 type BulkExecutionsResponse struct {
@@ -6641,7 +6700,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x05force\x18\x04 \x01(\bR\x05force\"O\n" +
 	"\x17CancelExecutionResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\x12\x18\n" +
-	"\awarning\x18\x02 \x01(\tR\awarning\"\xf1\x01\n" +
+	"\awarning\x18\x02 \x01(\tR\awarning\"\x88\x02\n" +
 	"\x17RestartExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x16\n" +
 	"\x06latest\x18\x02 \x01(\bR\x06latest\x12\x1d\n" +
@@ -6650,11 +6709,12 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x17\n" +
 	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12\x18\n" +
 	"\aconfirm\x18\x06 \x01(\tR\aconfirm\x121\n" +
-	"\x14require_confirmation\x18\a \x01(\bR\x13requireConfirmation\"}\n" +
+	"\x14require_confirmation\x18\a \x01(\bR\x13requireConfirmation\x12\x15\n" +
+	"\x05build\x18\xaa\x01 \x01(\tR\x05build\"}\n" +
 	"\x18RestartExecutionResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\x12\x18\n" +
 	"\awarning\x18\x02 \x01(\tR\awarning\x12+\n" +
-	"\x04plan\x18\x03 \x01(\v2\x17.pawl.api.v1.RepairPlanR\x04plan\"\xb4\x02\n" +
+	"\x04plan\x18\x03 \x01(\v2\x17.pawl.api.v1.RepairPlanR\x04plan\"\xcb\x02\n" +
 	"\x15RetryExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12/\n" +
 	"\x13resume_subworkflows\x18\x02 \x01(\bR\x12resumeSubworkflows\x12\x1d\n" +
@@ -6665,11 +6725,12 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\aconfirm\x18\x06 \x01(\tR\aconfirm\x121\n" +
 	"\x14require_confirmation\x18\a \x01(\bR\x13requireConfirmation\x12\x14\n" +
 	"\x05calls\x18\b \x03(\tR\x05calls\x12\x14\n" +
-	"\x05steps\x18\t \x03(\tR\x05steps\"{\n" +
+	"\x05steps\x18\t \x03(\tR\x05steps\x12\x15\n" +
+	"\x05build\x18\xaa\x01 \x01(\tR\x05build\"{\n" +
 	"\x16RetryExecutionResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\x12\x18\n" +
 	"\awarning\x18\x02 \x01(\tR\awarning\x12+\n" +
-	"\x04plan\x18\x03 \x01(\v2\x17.pawl.api.v1.RepairPlanR\x04plan\"\x9b\x03\n" +
+	"\x04plan\x18\x03 \x01(\v2\x17.pawl.api.v1.RepairPlanR\x04plan\"\xb2\x03\n" +
 	"\x15RerunExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x1d\n" +
@@ -6685,7 +6746,8 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\aconfirm\x18\n" +
 	" \x01(\tR\aconfirm\x121\n" +
 	"\x14require_confirmation\x18\v \x01(\bR\x13requireConfirmation\x12)\n" +
-	"\x10discard_messages\x18\f \x01(\bR\x0fdiscardMessages\"{\n" +
+	"\x10discard_messages\x18\f \x01(\bR\x0fdiscardMessages\x12\x15\n" +
+	"\x05build\x18\xaa\x01 \x01(\tR\x05build\"{\n" +
 	"\x16RerunExecutionResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\x12\x18\n" +
 	"\awarning\x18\x02 \x01(\tR\awarning\x12+\n" +
@@ -6709,7 +6771,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"request_id\x18\x04 \x01(\tR\trequestId\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\"3\n" +
 	"\x15JumpExecutionResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"\xa1\x02\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\"\xb8\x02\n" +
 	"\x17UpgradeExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x12\x16\n" +
@@ -6720,7 +6782,8 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"request_id\x18\x06 \x01(\tR\trequestId\x12\x16\n" +
 	"\x06reason\x18\a \x01(\tR\x06reason\x12\x18\n" +
 	"\aconfirm\x18\b \x01(\tR\aconfirm\x121\n" +
-	"\x14require_confirmation\x18\t \x01(\bR\x13requireConfirmation\"\x97\x01\n" +
+	"\x14require_confirmation\x18\t \x01(\bR\x13requireConfirmation\x12\x15\n" +
+	"\x05build\x18\xaa\x01 \x01(\tR\x05build\"\x97\x01\n" +
 	"\x18UpgradeExecutionResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x05R\aversion\x12\x18\n" +
 	"\askipped\x18\x02 \x03(\tR\askipped\x12\x1a\n" +
@@ -6766,7 +6829,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x1bDeleteExecutionTreeResponse\x12\x18\n" +
 	"\adeleted\x18\x01 \x01(\rR\adeleted\x12#\n" +
 	"\rexecution_ids\x18\x02 \x03(\tR\fexecutionIds\x12\x1a\n" +
-	"\bposition\x18\x03 \x01(\tR\bposition\"\xf1\a\n" +
+	"\bposition\x18\x03 \x01(\tR\bposition\"\x9f\b\n" +
 	"\x15BulkExecutionsRequest\x12;\n" +
 	"\x04verb\x18\x01 \x01(\x0e2'.pawl.api.v1.BulkExecutionsRequest.VerbR\x04verb\x12#\n" +
 	"\rexecution_ids\x18\x02 \x03(\tR\fexecutionIds\x12\x16\n" +
@@ -6789,7 +6852,9 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\ttask_type\x18\x11 \x01(\tR\btaskType\x12I\n" +
 	"\aconfirm\x18\x12 \x03(\v2/.pawl.api.v1.BulkExecutionsRequest.ConfirmEntryR\aconfirm\x121\n" +
 	"\x14require_confirmation\x18\x13 \x01(\bR\x13requireConfirmation\x12\x14\n" +
-	"\x05steps\x18\x14 \x03(\tR\x05steps\x1a:\n" +
+	"\x05steps\x18\x14 \x03(\tR\x05steps\x12\x15\n" +
+	"\x05build\x18\xaa\x01 \x01(\tR\x05build\x12\x15\n" +
+	"\x05drain\x18\xab\x01 \x01(\bR\x05drain\x1a:\n" +
 	"\fConfirmEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe8\x01\n" +

@@ -253,7 +253,13 @@ class AsyncExecution(Generic[T]):
         await self._write(pb.ResumeExecutionRequest(execution_id=self.id, reason=reason))
 
     async def restart(
-        self, reason: str = "", *, latest: bool = False, confirm: str = "", require_confirmation: bool = False
+        self,
+        reason: str = "",
+        *,
+        latest: bool = False,
+        confirm: str = "",
+        require_confirmation: bool = False,
+        build: str = "",
     ) -> None:
         """Runs a finished execution again from its start, with the same id and input.
 
@@ -262,15 +268,16 @@ class AsyncExecution(Generic[T]):
             latest: Whether to use the latest version instead of the execution's own.
             confirm: The digest from `plan_restart`, as in `retry`.
             require_confirmation: As in `retry`.
+            build: A build to move the execution to, without a replay check.
 
         Raises:
             Conflict: The execution is running.
         """
-        await self._repair(pb.RestartExecutionRequest(latest=latest), reason, confirm, require_confirmation)
+        await self._repair(pb.RestartExecutionRequest(latest=latest), reason, confirm, require_confirmation, build)
 
-    async def plan_restart(self, *, latest: bool = False) -> RepairPlan:
+    async def plan_restart(self, *, latest: bool = False, build: str = "") -> RepairPlan:
         """Returns the plan of `restart` with the same options, and changes nothing."""
-        return await self._plan(pb.RestartExecutionRequest(latest=latest))
+        return await self._plan(pb.RestartExecutionRequest(latest=latest), build)
 
     async def retry(
         self,
@@ -281,6 +288,7 @@ class AsyncExecution(Generic[T]):
         steps: str | Iterable[str] = (),
         confirm: str = "",
         require_confirmation: bool = False,
+        build: str = "",
     ) -> None:
         """Runs the calls that failed the execution again with their idempotency keys, and keeps the completed ones.
 
@@ -292,18 +300,24 @@ class AsyncExecution(Generic[T]):
             confirm: The digest of the plan that you accept, from `plan_retry` or from the `plan` of a `Conflict`.
             require_confirmation: Whether to reject every unconfirmed plan that may repeat an effect or pass an error
                 handler. Otherwise some of these plans proceed with a logged warning, unless the function is strict.
+            build: A build to move the execution to, without a replay check.
 
         Raises:
             Conflict: The plan needs confirmation or has changed. The error's `plan` is the current one.
             ClusterError: The execution is running or has nothing to retry, or a retry would be unsafe.
         """
-        await self._repair(retry_request(resume_children, calls, steps), reason, confirm, require_confirmation)
+        await self._repair(retry_request(resume_children, calls, steps), reason, confirm, require_confirmation, build)
 
     async def plan_retry(
-        self, *, resume_children: bool = False, calls: str | Iterable[str] = (), steps: str | Iterable[str] = ()
+        self,
+        *,
+        resume_children: bool = False,
+        calls: str | Iterable[str] = (),
+        steps: str | Iterable[str] = (),
+        build: str = "",
     ) -> RepairPlan:
         """Returns the plan of `retry` with the same options, and changes nothing."""
-        return await self._plan(retry_request(resume_children, calls, steps))
+        return await self._plan(retry_request(resume_children, calls, steps), build)
 
     async def rerun(
         self,
@@ -316,6 +330,7 @@ class AsyncExecution(Generic[T]):
         discard_messages: bool = False,
         confirm: str = "",
         require_confirmation: bool = False,
+        build: str = "",
     ) -> None:
         """Runs a finished execution again from one of its tasks, and repeats the later tasks.
 
@@ -332,12 +347,13 @@ class AsyncExecution(Generic[T]):
                 instead of delivering them again.
             confirm: The digest from `plan_rerun`, as in `retry`.
             require_confirmation: As in `retry`.
+            build: A build to move the execution to, without a replay check.
 
         Raises:
             Conflict: The execution is running.
         """
         request = await self._rerun_request(from_task, task_input, input, result, discard_messages)
-        await self._repair(request, reason, confirm, require_confirmation)
+        await self._repair(request, reason, confirm, require_confirmation, build)
 
     async def plan_rerun(
         self,
@@ -347,9 +363,12 @@ class AsyncExecution(Generic[T]):
         input: Any = None,
         result: Any = ...,
         discard_messages: bool = False,
+        build: str = "",
     ) -> RepairPlan:
         """Returns the plan of `rerun` with the same options, and changes nothing."""
-        return await self._plan(await self._rerun_request(from_task, task_input, input, result, discard_messages))
+        return await self._plan(
+            await self._rerun_request(from_task, task_input, input, result, discard_messages), build
+        )
 
     async def _rerun_request(self, from_task: str, task_input: Any, input: Any, result: Any, discard: bool) -> Repair:
         if from_task:
@@ -401,27 +420,31 @@ class AsyncExecution(Generic[T]):
         reason: str = "",
         confirm: str = "",
         require_confirmation: bool = False,
+        build: str = "",
     ) -> None:
         """Moves an open execution to another version of its definition.
 
         Args:
-            version: The new version. 0 selects the highest.
+            version: The new version. 0 selects the highest, or keeps the version if build is set.
             input: A new input for the execution. None keeps the current one.
             outputs: The results of the new steps that the execution skips, by reference name.
             reason: A note for the execution's history.
             confirm: The digest from `plan_upgrade`, as in `retry`.
             require_confirmation: As in `retry`.
+            build: A build to move the execution to, without a replay check.
 
         Raises:
             Conflict: The execution has ended, or the versions are incompatible.
         """
         request = pb.UpgradeExecutionRequest(version=version, input=optional(input), output=optional(outputs))
-        await self._repair(request, reason, confirm, require_confirmation)
+        await self._repair(request, reason, confirm, require_confirmation, build)
 
-    async def plan_upgrade(self, version: int = 0, *, input: Any = None, outputs: Any = None) -> RepairPlan:
+    async def plan_upgrade(
+        self, version: int = 0, *, input: Any = None, outputs: Any = None, build: str = ""
+    ) -> RepairPlan:
         """Returns the plan of `upgrade` with the same options, and changes nothing."""
         request = pb.UpgradeExecutionRequest(version=version, input=optional(input), output=optional(outputs))
-        return await self._plan(request)
+        return await self._plan(request, build)
 
     async def set_variables(self, variables: Mapping[str, Any], *, append: bool = False, reason: str = "") -> None:
         """Sets top-level variables.
@@ -515,12 +538,14 @@ class AsyncExecution(Generic[T]):
         if (await self._write(request)).ignored:
             raise cluster_error("conflict", f"task {ref} has already ended")
 
-    async def _repair(self, request: Repair, reason: str, confirm: str, require_confirmation: bool) -> None:
+    async def _repair(self, request: Repair, reason: str, confirm: str, require_confirmation: bool, build: str) -> None:
+        request.build = build
         request.execution_id, request.reason = self.id, reason
         request.confirm, request.require_confirmation = confirm, require_confirmation
         self._position = (await send_repair(self._link, request)).position or self._position
 
-    async def _plan(self, request: Repair) -> RepairPlan:
+    async def _plan(self, request: Repair, build: str) -> RepairPlan:
+        request.build = build
         request.execution_id, request.dry_run = self.id, True
         return RepairPlan._of((await send_repair(self._link, request)).plan)
 

@@ -11,7 +11,7 @@ from pawl.api.v1.task_pb2 import ResolveParkedRequest
 Repair = pb.RetryExecutionRequest | pb.RerunExecutionRequest | pb.RestartExecutionRequest | pb.UpgradeExecutionRequest
 
 # An older node ignores these fields, and would run a dry run.
-_PLAN_FIELDS = frozenset(("dry_run", "confirm", "require_confirmation", "calls", "steps", "discard_messages"))
+_PLAN_FIELDS = frozenset(("dry_run", "confirm", "require_confirmation", "calls", "steps", "discard_messages", "build"))
 
 
 def retry_request(resume_children: bool, calls: str | Iterable[str], steps: str | Iterable[str]) -> Repair:

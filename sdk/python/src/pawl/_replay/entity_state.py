@@ -40,7 +40,7 @@ class EntityState:
         self._initial = None if changed else (self._encode_known(), bounds_of(self.instance))
         self._attributes = set(getattr(self.instance, "__dict__", ()))
         self._unstored = Attributes(self.instance)
-        self._exact = branch.machine.strict or version.number > 1
+        self._exact = branch.machine.strict or version.number > 1 or branch.machine.matcher.exact_state
         data = json.loads(stored, parse_float=Number)
         tags = data.pop(TAGS_KEY, {})
         # The dict holds each instance, so that its id is not reused.

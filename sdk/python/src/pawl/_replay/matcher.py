@@ -98,6 +98,8 @@ class _Group:
 
 
 class Matcher:
+    exact_state = False  # A warning about the state of an entity is a stall.
+
     def __init__(self, declares: Declares, dropped: Collection[str]) -> None:
         self.loaded: list[Record] = []
         self.last_kept: Record | None = None  # the newest record that is neither optional nor removed

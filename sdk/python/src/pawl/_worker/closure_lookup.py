@@ -59,11 +59,7 @@ class ClosureLookup:
             self._read(0)
 
     def _read(self, first: int, function_lease: int = 0) -> None:
-        report = Report(task_id=self._job.attempt.task_id, lease=self._job.attempt.lease)
-        report.read.protocol, report.read.function_lease = PROTOCOL, function_lease
-        report.read.ordered_inbox = True
-        setattr(report.read, "from", first)
-        self._work_stream.send(self._job, report, self)
+        self._work_stream.send(self._job, read_report(self._job, first, function_lease), self)
 
     def _receive_page(self, page: Journal) -> None:
         if page.HasField("caller"):
@@ -109,20 +105,11 @@ class ClosureLookup:
             code, attempt.execution_id, caller.input, self._records, self._known, work_stream.declares, self._job.trace
         )
         invocation.context, invocation.clock, invocation.quiet = attempt.context, work_stream.clock, True
-        machine, idle, turns = invocation.machine, asyncio.Event(), 0
+        machine = invocation.machine
         record, machine.rules = machine.journal.open[attempt.ref], self._rules or machine.rules
         machine.value_seed, machine.stop_at = caller.value_seed, record if stop_at_call else None
-        machine.on_idle = functools.partial(work_stream.engine.post, idle.set)
-        machine.run(machine.journal.known)
-        while True:
-            try:
-                await asyncio.wait_for(idle.wait(), BLOCK_SECONDS)
-                return machine, record
-            except TimeoutError:
-                if turns == (turns := machine.turns):
-                    machine.stall(BLOCKED)
-                    machine.fault, machine.mismatch = machine.fault or BLOCKED, False
-                    return machine, record
+        await replay_until_idle(work_stream, machine)
+        return machine, record
 
     def _run(self, closure: Closure, release: Callable[[], object]) -> None:
         self._job.attempt._closure, self._job.release = closure, release
@@ -136,3 +123,28 @@ class ClosureLookup:
             work_stream.options.on_stall(Stall(attempt.execution_id, caller.name, caller.version, reason, error))
         output = error_output(Failure(reason) if error is None else error, stack=True)
         work_stream.finish(self._job, FailReport(reason=reason, output=output, code_mismatch=True, terminal=terminal))
+
+
+def read_report(job: Job, first: int, function_lease: int = 0) -> Report:
+    """Returns the report that reads a page of calls under the lease of the job."""
+    report = Report(task_id=job.attempt.task_id, lease=job.attempt.lease)
+    report.read.protocol, report.read.function_lease = PROTOCOL, function_lease
+    report.read.ordered_inbox = True
+    setattr(report.read, "from", first)
+    return report
+
+
+async def replay_until_idle(work_stream: WorkStream, machine: Machine) -> None:
+    """Runs a read-only replay until the code waits, ends, stalls or blocks."""
+    idle, turns = asyncio.Event(), 0
+    machine.on_idle = functools.partial(work_stream.engine.post, idle.set)
+    machine.run(machine.journal.known)
+    while True:
+        try:
+            await asyncio.wait_for(idle.wait(), BLOCK_SECONDS)
+            return
+        except TimeoutError:
+            if turns == (turns := machine.turns):
+                machine.stall(BLOCKED)
+                machine.fault, machine.mismatch = machine.fault or BLOCKED, False
+                return

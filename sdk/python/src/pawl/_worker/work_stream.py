@@ -29,6 +29,7 @@ from pawl._worker.closure_lookup import ClosureLookup
 from pawl._worker.driver import Driver
 from pawl._worker.job import Job, StepCode, Verdict, start_step
 from pawl._worker.middleware import Middleware
+from pawl._worker.replay_task import REPLAY_REF, ReplayTask
 from pawl._worker.stall import Stall
 from pawl._worker.step_log import StepLog
 from pawl.api.v1.task_pb2 import LeasedTask
@@ -99,7 +100,7 @@ class Pending:
 
     job: Job
     report: Report
-    driver: Driver | ClosureLookup | None = None  # waits for the response
+    driver: Driver | ClosureLookup | ReplayTask | None = None  # waits for the response
     renews: bool = False
     queued: bool = False
     delayed: asyncio.TimerHandle | None = None
@@ -291,7 +292,7 @@ class WorkStream:
 
     # Reports.
 
-    def send(self, job: Job, report: Report, driver: Driver | ClosureLookup | None = None) -> Pending:
+    def send(self, job: Job, report: Report, driver: Driver | ClosureLookup | ReplayTask | None = None) -> Pending:
         pending = self._number(Pending(job, report, driver))
         self._enqueue(pending)
         return pending
@@ -474,6 +475,8 @@ class WorkStream:
                 ClosureLookup(self, job, code).start()
             else:
                 start_step(self, job, code)
+        elif job.attempt.ref == REPLAY_REF:
+            ReplayTask(self, job, job.code).start()
         else:
             job.driver = self._drivers[job.attempt.task_id] = Driver(
                 self, job, self.options.intercept_function(job.code)

@@ -41,6 +41,11 @@ const (
 	BuildServiceListProcedure = "/pawl.api.v1.BuildService/List"
 	// BuildServiceGetProcedure is the fully-qualified name of the BuildService's Get RPC.
 	BuildServiceGetProcedure = "/pawl.api.v1.BuildService/Get"
+	// BuildServiceListExecutionsProcedure is the fully-qualified name of the BuildService's
+	// ListExecutions RPC.
+	BuildServiceListExecutionsProcedure = "/pawl.api.v1.BuildService/ListExecutions"
+	// BuildServiceReplayProcedure is the fully-qualified name of the BuildService's Replay RPC.
+	BuildServiceReplayProcedure = "/pawl.api.v1.BuildService/Replay"
 	// BuildServiceDeleteProcedure is the fully-qualified name of the BuildService's Delete RPC.
 	BuildServiceDeleteProcedure = "/pawl.api.v1.BuildService/Delete"
 )
@@ -59,6 +64,12 @@ type BuildServiceClient interface {
 	List(context.Context, *v1.ListBuildsRequest) (*v1.ListBuildsResponse, error)
 	// Get returns one build. Errors: not_found.
 	Get(context.Context, *v1.GetBuildRequest) (*v1.GetBuildResponse, error)
+	// ListExecutions returns a page of the open executions that need a build. Errors: not_found.
+	ListExecutions(context.Context, *v1.ListBuildExecutionsRequest) (*v1.ListBuildExecutionsResponse, error)
+	// Replay has a worker of the current build replay an execution, which does not change.
+	// ExecutionService.Bulk then moves it; see BulkExecutionsRequest.drain. Errors: not_found; conflict
+	// if the target is not current.
+	Replay(context.Context, *v1.ReplayOnBuildRequest) (*v1.ReplayOnBuildResponse, error)
 	// Delete deletes a build. Errors: not_found; conflict if the build is in use.
 	Delete(context.Context, *v1.DeleteBuildRequest) (*v1.DeleteBuildResponse, error)
 }
@@ -101,6 +112,20 @@ func NewBuildServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
+		listExecutions: connect.NewClient[v1.ListBuildExecutionsRequest, v1.ListBuildExecutionsResponse](
+			httpClient,
+			baseURL+BuildServiceListExecutionsProcedure,
+			connect.WithSchema(buildServiceMethods.ByName("ListExecutions")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		replay: connect.NewClient[v1.ReplayOnBuildRequest, v1.ReplayOnBuildResponse](
+			httpClient,
+			baseURL+BuildServiceReplayProcedure,
+			connect.WithSchema(buildServiceMethods.ByName("Replay")),
+			connect.WithIdempotency(connect.IdempotencyIdempotent),
+			connect.WithClientOptions(opts...),
+		),
 		delete: connect.NewClient[v1.DeleteBuildRequest, v1.DeleteBuildResponse](
 			httpClient,
 			baseURL+BuildServiceDeleteProcedure,
@@ -112,11 +137,13 @@ func NewBuildServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 
 // buildServiceClient implements BuildServiceClient.
 type buildServiceClient struct {
-	register *connect.Client[v1.RegisterBuildRequest, v1.RegisterBuildResponse]
-	promote  *connect.Client[v1.PromoteBuildRequest, v1.PromoteBuildResponse]
-	list     *connect.Client[v1.ListBuildsRequest, v1.ListBuildsResponse]
-	get      *connect.Client[v1.GetBuildRequest, v1.GetBuildResponse]
-	delete   *connect.Client[v1.DeleteBuildRequest, v1.DeleteBuildResponse]
+	register       *connect.Client[v1.RegisterBuildRequest, v1.RegisterBuildResponse]
+	promote        *connect.Client[v1.PromoteBuildRequest, v1.PromoteBuildResponse]
+	list           *connect.Client[v1.ListBuildsRequest, v1.ListBuildsResponse]
+	get            *connect.Client[v1.GetBuildRequest, v1.GetBuildResponse]
+	listExecutions *connect.Client[v1.ListBuildExecutionsRequest, v1.ListBuildExecutionsResponse]
+	replay         *connect.Client[v1.ReplayOnBuildRequest, v1.ReplayOnBuildResponse]
+	delete         *connect.Client[v1.DeleteBuildRequest, v1.DeleteBuildResponse]
 }
 
 // Register calls pawl.api.v1.BuildService.Register.
@@ -155,6 +182,24 @@ func (c *buildServiceClient) Get(ctx context.Context, req *v1.GetBuildRequest) (
 	return nil, err
 }
 
+// ListExecutions calls pawl.api.v1.BuildService.ListExecutions.
+func (c *buildServiceClient) ListExecutions(ctx context.Context, req *v1.ListBuildExecutionsRequest) (*v1.ListBuildExecutionsResponse, error) {
+	response, err := c.listExecutions.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// Replay calls pawl.api.v1.BuildService.Replay.
+func (c *buildServiceClient) Replay(ctx context.Context, req *v1.ReplayOnBuildRequest) (*v1.ReplayOnBuildResponse, error) {
+	response, err := c.replay.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // Delete calls pawl.api.v1.BuildService.Delete.
 func (c *buildServiceClient) Delete(ctx context.Context, req *v1.DeleteBuildRequest) (*v1.DeleteBuildResponse, error) {
 	response, err := c.delete.CallUnary(ctx, connect.NewRequest(req))
@@ -178,6 +223,12 @@ type BuildServiceHandler interface {
 	List(context.Context, *v1.ListBuildsRequest) (*v1.ListBuildsResponse, error)
 	// Get returns one build. Errors: not_found.
 	Get(context.Context, *v1.GetBuildRequest) (*v1.GetBuildResponse, error)
+	// ListExecutions returns a page of the open executions that need a build. Errors: not_found.
+	ListExecutions(context.Context, *v1.ListBuildExecutionsRequest) (*v1.ListBuildExecutionsResponse, error)
+	// Replay has a worker of the current build replay an execution, which does not change.
+	// ExecutionService.Bulk then moves it; see BulkExecutionsRequest.drain. Errors: not_found; conflict
+	// if the target is not current.
+	Replay(context.Context, *v1.ReplayOnBuildRequest) (*v1.ReplayOnBuildResponse, error)
 	// Delete deletes a build. Errors: not_found; conflict if the build is in use.
 	Delete(context.Context, *v1.DeleteBuildRequest) (*v1.DeleteBuildResponse, error)
 }
@@ -216,6 +267,20 @@ func NewBuildServiceHandler(svc BuildServiceHandler, opts ...connect.HandlerOpti
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
+	buildServiceListExecutionsHandler := connect.NewUnaryHandlerSimple(
+		BuildServiceListExecutionsProcedure,
+		svc.ListExecutions,
+		connect.WithSchema(buildServiceMethods.ByName("ListExecutions")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	buildServiceReplayHandler := connect.NewUnaryHandlerSimple(
+		BuildServiceReplayProcedure,
+		svc.Replay,
+		connect.WithSchema(buildServiceMethods.ByName("Replay")),
+		connect.WithIdempotency(connect.IdempotencyIdempotent),
+		connect.WithHandlerOptions(opts...),
+	)
 	buildServiceDeleteHandler := connect.NewUnaryHandlerSimple(
 		BuildServiceDeleteProcedure,
 		svc.Delete,
@@ -232,6 +297,10 @@ func NewBuildServiceHandler(svc BuildServiceHandler, opts ...connect.HandlerOpti
 			buildServiceListHandler.ServeHTTP(w, r)
 		case BuildServiceGetProcedure:
 			buildServiceGetHandler.ServeHTTP(w, r)
+		case BuildServiceListExecutionsProcedure:
+			buildServiceListExecutionsHandler.ServeHTTP(w, r)
+		case BuildServiceReplayProcedure:
+			buildServiceReplayHandler.ServeHTTP(w, r)
 		case BuildServiceDeleteProcedure:
 			buildServiceDeleteHandler.ServeHTTP(w, r)
 		default:
@@ -257,6 +326,14 @@ func (UnimplementedBuildServiceHandler) List(context.Context, *v1.ListBuildsRequ
 
 func (UnimplementedBuildServiceHandler) Get(context.Context, *v1.GetBuildRequest) (*v1.GetBuildResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.BuildService.Get is not implemented"))
+}
+
+func (UnimplementedBuildServiceHandler) ListExecutions(context.Context, *v1.ListBuildExecutionsRequest) (*v1.ListBuildExecutionsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.BuildService.ListExecutions is not implemented"))
+}
+
+func (UnimplementedBuildServiceHandler) Replay(context.Context, *v1.ReplayOnBuildRequest) (*v1.ReplayOnBuildResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.BuildService.Replay is not implemented"))
 }
 
 func (UnimplementedBuildServiceHandler) Delete(context.Context, *v1.DeleteBuildRequest) (*v1.DeleteBuildResponse, error) {

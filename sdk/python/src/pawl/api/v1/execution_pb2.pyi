@@ -589,7 +589,7 @@ class CancelExecutionResponse(_message.Message):
     def __init__(self, position: _Optional[str] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class RestartExecutionRequest(_message.Message):
-    __slots__ = ("execution_id", "latest", "request_id", "reason", "dry_run", "confirm", "require_confirmation")
+    __slots__ = ("execution_id", "latest", "request_id", "reason", "dry_run", "confirm", "require_confirmation", "build")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     LATEST_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
@@ -597,6 +597,7 @@ class RestartExecutionRequest(_message.Message):
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
     CONFIRM_FIELD_NUMBER: _ClassVar[int]
     REQUIRE_CONFIRMATION_FIELD_NUMBER: _ClassVar[int]
+    BUILD_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     latest: bool
     request_id: str
@@ -604,7 +605,8 @@ class RestartExecutionRequest(_message.Message):
     dry_run: bool
     confirm: str
     require_confirmation: bool
-    def __init__(self, execution_id: _Optional[str] = ..., latest: bool = ..., request_id: _Optional[str] = ..., reason: _Optional[str] = ..., dry_run: bool = ..., confirm: _Optional[str] = ..., require_confirmation: bool = ...) -> None: ...
+    build: str
+    def __init__(self, execution_id: _Optional[str] = ..., latest: bool = ..., request_id: _Optional[str] = ..., reason: _Optional[str] = ..., dry_run: bool = ..., confirm: _Optional[str] = ..., require_confirmation: bool = ..., build: _Optional[str] = ...) -> None: ...
 
 class RestartExecutionResponse(_message.Message):
     __slots__ = ("position", "warning", "plan")
@@ -617,7 +619,7 @@ class RestartExecutionResponse(_message.Message):
     def __init__(self, position: _Optional[str] = ..., warning: _Optional[str] = ..., plan: _Optional[_Union[_repair_pb2.RepairPlan, _Mapping]] = ...) -> None: ...
 
 class RetryExecutionRequest(_message.Message):
-    __slots__ = ("execution_id", "resume_subworkflows", "request_id", "reason", "dry_run", "confirm", "require_confirmation", "calls", "steps")
+    __slots__ = ("execution_id", "resume_subworkflows", "request_id", "reason", "dry_run", "confirm", "require_confirmation", "calls", "steps", "build")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     RESUME_SUBWORKFLOWS_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
@@ -627,6 +629,7 @@ class RetryExecutionRequest(_message.Message):
     REQUIRE_CONFIRMATION_FIELD_NUMBER: _ClassVar[int]
     CALLS_FIELD_NUMBER: _ClassVar[int]
     STEPS_FIELD_NUMBER: _ClassVar[int]
+    BUILD_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     resume_subworkflows: bool
     request_id: str
@@ -636,7 +639,8 @@ class RetryExecutionRequest(_message.Message):
     require_confirmation: bool
     calls: _containers.RepeatedScalarFieldContainer[str]
     steps: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, execution_id: _Optional[str] = ..., resume_subworkflows: bool = ..., request_id: _Optional[str] = ..., reason: _Optional[str] = ..., dry_run: bool = ..., confirm: _Optional[str] = ..., require_confirmation: bool = ..., calls: _Optional[_Iterable[str]] = ..., steps: _Optional[_Iterable[str]] = ...) -> None: ...
+    build: str
+    def __init__(self, execution_id: _Optional[str] = ..., resume_subworkflows: bool = ..., request_id: _Optional[str] = ..., reason: _Optional[str] = ..., dry_run: bool = ..., confirm: _Optional[str] = ..., require_confirmation: bool = ..., calls: _Optional[_Iterable[str]] = ..., steps: _Optional[_Iterable[str]] = ..., build: _Optional[str] = ...) -> None: ...
 
 class RetryExecutionResponse(_message.Message):
     __slots__ = ("position", "warning", "plan")
@@ -649,7 +653,7 @@ class RetryExecutionResponse(_message.Message):
     def __init__(self, position: _Optional[str] = ..., warning: _Optional[str] = ..., plan: _Optional[_Union[_repair_pb2.RepairPlan, _Mapping]] = ...) -> None: ...
 
 class RerunExecutionRequest(_message.Message):
-    __slots__ = ("execution_id", "task_id", "task_input", "workflow_input", "correlation", "request_id", "reason", "dry_run", "result", "confirm", "require_confirmation", "discard_messages")
+    __slots__ = ("execution_id", "task_id", "task_input", "workflow_input", "correlation", "request_id", "reason", "dry_run", "result", "confirm", "require_confirmation", "discard_messages", "build")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     TASK_INPUT_FIELD_NUMBER: _ClassVar[int]
@@ -662,6 +666,7 @@ class RerunExecutionRequest(_message.Message):
     CONFIRM_FIELD_NUMBER: _ClassVar[int]
     REQUIRE_CONFIRMATION_FIELD_NUMBER: _ClassVar[int]
     DISCARD_MESSAGES_FIELD_NUMBER: _ClassVar[int]
+    BUILD_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     task_id: str
     task_input: str
@@ -674,7 +679,8 @@ class RerunExecutionRequest(_message.Message):
     confirm: str
     require_confirmation: bool
     discard_messages: bool
-    def __init__(self, execution_id: _Optional[str] = ..., task_id: _Optional[str] = ..., task_input: _Optional[str] = ..., workflow_input: _Optional[str] = ..., correlation: _Optional[str] = ..., request_id: _Optional[str] = ..., reason: _Optional[str] = ..., dry_run: bool = ..., result: _Optional[str] = ..., confirm: _Optional[str] = ..., require_confirmation: bool = ..., discard_messages: bool = ...) -> None: ...
+    build: str
+    def __init__(self, execution_id: _Optional[str] = ..., task_id: _Optional[str] = ..., task_input: _Optional[str] = ..., workflow_input: _Optional[str] = ..., correlation: _Optional[str] = ..., request_id: _Optional[str] = ..., reason: _Optional[str] = ..., dry_run: bool = ..., result: _Optional[str] = ..., confirm: _Optional[str] = ..., require_confirmation: bool = ..., discard_messages: bool = ..., build: _Optional[str] = ...) -> None: ...
 
 class RerunExecutionResponse(_message.Message):
     __slots__ = ("position", "warning", "plan")
@@ -731,7 +737,7 @@ class JumpExecutionResponse(_message.Message):
     def __init__(self, position: _Optional[str] = ...) -> None: ...
 
 class UpgradeExecutionRequest(_message.Message):
-    __slots__ = ("execution_id", "version", "output", "input", "dry_run", "request_id", "reason", "confirm", "require_confirmation")
+    __slots__ = ("execution_id", "version", "output", "input", "dry_run", "request_id", "reason", "confirm", "require_confirmation", "build")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     OUTPUT_FIELD_NUMBER: _ClassVar[int]
@@ -741,6 +747,7 @@ class UpgradeExecutionRequest(_message.Message):
     REASON_FIELD_NUMBER: _ClassVar[int]
     CONFIRM_FIELD_NUMBER: _ClassVar[int]
     REQUIRE_CONFIRMATION_FIELD_NUMBER: _ClassVar[int]
+    BUILD_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     version: int
     output: str
@@ -750,7 +757,8 @@ class UpgradeExecutionRequest(_message.Message):
     reason: str
     confirm: str
     require_confirmation: bool
-    def __init__(self, execution_id: _Optional[str] = ..., version: _Optional[int] = ..., output: _Optional[str] = ..., input: _Optional[str] = ..., dry_run: bool = ..., request_id: _Optional[str] = ..., reason: _Optional[str] = ..., confirm: _Optional[str] = ..., require_confirmation: bool = ...) -> None: ...
+    build: str
+    def __init__(self, execution_id: _Optional[str] = ..., version: _Optional[int] = ..., output: _Optional[str] = ..., input: _Optional[str] = ..., dry_run: bool = ..., request_id: _Optional[str] = ..., reason: _Optional[str] = ..., confirm: _Optional[str] = ..., require_confirmation: bool = ..., build: _Optional[str] = ...) -> None: ...
 
 class UpgradeExecutionResponse(_message.Message):
     __slots__ = ("version", "skipped", "position", "plan")
@@ -857,7 +865,7 @@ class DeleteExecutionTreeResponse(_message.Message):
     def __init__(self, deleted: _Optional[int] = ..., execution_ids: _Optional[_Iterable[str]] = ..., position: _Optional[str] = ...) -> None: ...
 
 class BulkExecutionsRequest(_message.Message):
-    __slots__ = ("verb", "execution_ids", "reason", "trigger_failure_workflow", "latest", "resume_subworkflows", "force", "ref", "input", "output", "append", "correlation", "request_id", "version", "dry_run", "retries_only", "task_type", "confirm", "require_confirmation", "steps")
+    __slots__ = ("verb", "execution_ids", "reason", "trigger_failure_workflow", "latest", "resume_subworkflows", "force", "ref", "input", "output", "append", "correlation", "request_id", "version", "dry_run", "retries_only", "task_type", "confirm", "require_confirmation", "steps", "build", "drain")
     class Verb(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         VERB_UNSPECIFIED: _ClassVar[BulkExecutionsRequest.Verb]
@@ -919,6 +927,8 @@ class BulkExecutionsRequest(_message.Message):
     CONFIRM_FIELD_NUMBER: _ClassVar[int]
     REQUIRE_CONFIRMATION_FIELD_NUMBER: _ClassVar[int]
     STEPS_FIELD_NUMBER: _ClassVar[int]
+    BUILD_FIELD_NUMBER: _ClassVar[int]
+    DRAIN_FIELD_NUMBER: _ClassVar[int]
     verb: BulkExecutionsRequest.Verb
     execution_ids: _containers.RepeatedScalarFieldContainer[str]
     reason: str
@@ -939,7 +949,9 @@ class BulkExecutionsRequest(_message.Message):
     confirm: _containers.ScalarMap[str, str]
     require_confirmation: bool
     steps: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, verb: _Optional[_Union[BulkExecutionsRequest.Verb, str]] = ..., execution_ids: _Optional[_Iterable[str]] = ..., reason: _Optional[str] = ..., trigger_failure_workflow: bool = ..., latest: bool = ..., resume_subworkflows: bool = ..., force: bool = ..., ref: _Optional[str] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., append: bool = ..., correlation: _Optional[str] = ..., request_id: _Optional[str] = ..., version: _Optional[int] = ..., dry_run: bool = ..., retries_only: bool = ..., task_type: _Optional[str] = ..., confirm: _Optional[_Mapping[str, str]] = ..., require_confirmation: bool = ..., steps: _Optional[_Iterable[str]] = ...) -> None: ...
+    build: str
+    drain: bool
+    def __init__(self, verb: _Optional[_Union[BulkExecutionsRequest.Verb, str]] = ..., execution_ids: _Optional[_Iterable[str]] = ..., reason: _Optional[str] = ..., trigger_failure_workflow: bool = ..., latest: bool = ..., resume_subworkflows: bool = ..., force: bool = ..., ref: _Optional[str] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., append: bool = ..., correlation: _Optional[str] = ..., request_id: _Optional[str] = ..., version: _Optional[int] = ..., dry_run: bool = ..., retries_only: bool = ..., task_type: _Optional[str] = ..., confirm: _Optional[_Mapping[str, str]] = ..., require_confirmation: bool = ..., steps: _Optional[_Iterable[str]] = ..., build: _Optional[str] = ..., drain: bool = ...) -> None: ...
 
 class BulkExecutionsResponse(_message.Message):
     __slots__ = ("results", "position")

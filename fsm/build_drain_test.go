@@ -1,0 +1,182 @@
+package fsm
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/jepsen/seed"
+)
+
+// drain returns the command that moves an execution to shop/2 in its present state.
+func (w buildRig) drain(id ExecID) *UpgradeExecution {
+	w.t.Helper()
+	check := w.a.View().CheckDrain(id, "shop/2")
+	if check.Rejection != nil {
+		w.t.Fatal(check.Rejection)
+	}
+	return &UpgradeExecution{Exec: id, Build: "shop/2", Drain: true, Confirmation: Confirmation{Confirm: check.Digest}}
+}
+
+// waitingOnOldBuild returns a loaded function of shop/1 that has made the calls. The current build declares the queues.
+func waitingOnOldBuild(t *testing.T, queues string, calls ...Call) (buildRig, protocol2Run) {
+	w := newBuildRig(t)
+	w.deploy("shop/1", "f.v1", "g.v1", "pay", "undo")
+	f := w.run("shop/1:f.v1")
+	f.record(append(calls, callNamed(def.CallSignal, "go"))...)
+	w.deploy("shop/2", strings.Fields(queues)...)
+	return w, f
+}
+
+func TestDrainRefusesAnExecutionThatChangedAfterItsReplay(t *testing.T) {
+	for name, change := range map[string]func(buildRig, protocol2Run){
+		"call":         func(_ buildRig, f protocol2Run) { f.record(callNamed(def.CallSignal, "more")) },
+		"drop":         func(_ buildRig, f protocol2Run) { f.advance(AdvanceFunction{Protocol: 2, Drops: []string{"go"}}) },
+		"result":       func(w buildRig, _ protocol2Run) { w.succeed("shop/1:pay") },
+		"signal":       func(w buildRig, f protocol2Run) { w.must(&Signal{Exec: f.id, Ref: "go"}) },
+		"cancellation": func(w buildRig, f protocol2Run) { w.must(&CancelExecution{Exec: f.id}) },
+		"input":        func(w buildRig, f protocol2Run) { w.must(&UpgradeExecution{Exec: f.id, Input: []byte(`{"n":1}`)}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, f := waitingOnOldBuild(t, "f.v1 pay", throughQueue(localStep("pay")))
+			move := w.drain(f.id)
+			change(w, f)
+			wantRejected(t, w.do(move), Conflict, "changed after the replay")
+		})
+	}
+}
+
+func TestDrainMovesWaitingStepsWithoutWakingTheFunction(t *testing.T) {
+	w, f := waitingOnOldBuild(t, "f.v1 pay", throughQueue(localStep("pay")))
+	move := w.drain(f.id)
+	f.then(ThenSuspend)
+	l := w.mustPoll("shop/1:pay")
+	wantRejected(t, w.do(move), Conflict, "is running")
+	w.must(&ReturnLease{Task: l.Task, Lease: l.Lease})
+	wantRejected(t, w.do(&UpgradeExecution{Exec: f.id, Build: "shop/2", Drain: true}), Conflict, "needs the digest")
+	w.deploy("shop/3", "f.v1")
+	wantRejected(t, w.do(move), Conflict, "the current build is shop/3")
+	w.promote("shop/2", 100)
+	w.must(move)
+	w.wantDrained("shop/1", true)
+	w.wantEmptyQueue("shop/2:f.v1")
+	w.succeed("shop/2:pay")
+	w.leaseFrom("shop/2:f.v1")
+}
+
+func TestMoveNeedsTheOpenWorkInTheTarget(t *testing.T) {
+	for queues, want := range map[string]string{
+		"f.v1 undo": `open step "pay"`, "f.v1 pay": `pending compensation "undo"`, "f.v2 pay undo": "--version 2", "g.v1": `declare "f"`,
+	} {
+		w, f := waitingOnOldBuild(t, queues, throughQueue(declaresUndo("pay")))
+		wantRejected(t, Result{Rejection: w.a.View().CheckDrain(f.id, "shop/2").Rejection}, Conflict, want)
+		wantRejected(t, w.do(&UpgradeExecution{Exec: f.id, Build: "shop/2"}), Conflict, want)
+	}
+	w, f := waitingOnOldBuild(t, "f.v2")
+	w.deploy("hr/1", "h.v1")
+	wantRejected(t, w.do(&UpgradeExecution{Exec: f.id, Build: "hr/1"}), Conflict, "does not run in application")
+	w.must(&UpgradeExecution{Exec: f.id, Build: "shop/2", Version: 2})
+	w.leaseFrom("shop/2:f.v2")
+}
+
+func TestDrainMovesAParentBeforeItsChild(t *testing.T) {
+	w, f := waitingOnOldBuild(t, "f.v1 g.v1", callNamed(def.CallChild, "g"))
+	g := w.leaseFrom("shop/1:g.v1")
+	g.record(callNamed(def.CallSignal, "go"))
+	child := w.drain(g.id)
+	wantRejected(t, w.do(child), Conflict, "its parent stays")
+	w.must(w.drain(f.id))
+	w.must(child)
+	w.wantDrained("shop/1", true)
+}
+
+func TestDrainMovesJobsAndCompensationsWithoutAReplay(t *testing.T) {
+	w, f := waitingOnOldBuild(t, "f.v1 pay undo", throughQueue(declaresUndo("pay")))
+	w.succeed("shop/1:pay")
+	f.then(ThenFail)
+	job := w.must(&StartExecution{Definition: def.JobDefinition("pay"), Build: "shop/1"}).Exec
+	for _, id := range []ExecID{f.id, job} {
+		if w.a.View().CheckDrain(id, "shop/2").NeedsReplay {
+			t.Error("got a replay, but no function code will run")
+		}
+		w.must(w.drain(id))
+	}
+	w.wantDrained("shop/1", true)
+	w.succeed("shop/2:pay")
+	w.succeed("shop/2:undo")
+}
+
+func TestDrainAdoptsAnExecutionWithoutABuild(t *testing.T) {
+	w := newBuildRig(t)
+	w.must(&RegisterFunction{Name: "f", Version: 1})
+	f := w.run("f.v1")
+	f.record(callNamed(def.CallSignal, "go"))
+	w.deploy("shop/2", "f.v1")
+	w.must(w.drain(f.id))
+	w.wantDrained("shop/none", true)
+	w.promote("shop/none", 100)
+	wantRejected(t, w.do(&StartReplay{Exec: f.id, Build: "shop/none", Seconds: 30}), Conflict, "without a build")
+}
+
+func TestReplayJobLeavesNoTrace(t *testing.T) {
+	w, f := waitingOnOldBuild(t, "f.v1")
+	move, start := w.drain(f.id), &StartReplay{Exec: f.id, Build: "shop/2", Seconds: 30}
+	w.must(start)
+	w.must(start) // No worker takes this one.
+	l, v := w.mustPoll("shop/2:f.v1"), w.a.View()
+	if rej := v.CheckFunctionLease(l.Task, l.Lease, []Queue{l.Queue}); rej != nil || v.InlineCaller(l.Task).Function.Queue != l.Queue {
+		t.Errorf("got %v, want the target's queue to allow the read", rej)
+	}
+	w.must(&CompleteTask{Task: l.Task, Lease: l.Lease})
+	if page, err := w.a.View().Search(Query{Count: true}); err != nil || page.Total != 1 {
+		t.Errorf("got %d executions and %v, want only the function", page.Total, err)
+	}
+	for range 5 {
+		w.now += 20_000
+		if out := w.apply(&Entry{Work: MaxWork}); len(out.Left) > 0 {
+			t.Error("a replay job was archived")
+		}
+		if move != nil {
+			w.must(move)
+			move = nil
+		}
+	}
+	if b := w.info("shop/2"); w.a.executions.Len() != 1 || b.Total != (BuildOutcomes{}) {
+		t.Errorf("got %d executions and %+v, want one execution and no outcome", w.a.executions.Len(), b.Total)
+	}
+}
+
+func TestRandomMovesSendABuildOnlyItsOwnTasks(t *testing.T) {
+	first, counts := seed.Of(t), map[string]int{}
+	for run := range seed.Runs(t, 8) {
+		c := &buildChaos{
+			buildRig: buildRig{newEntityRig(newTwin(t))}, r: rand.New(rand.NewPCG(first, run)), names: []string{"shop/none"},
+			declared: map[string][]string{}, rounds: map[string]string{}, drained: map[string]bool{}, counts: counts,
+		}
+		c.restoreEvery = 50
+		c.define(paySaga, workflow("order", plainStep("pay"), plainStep("ship")))
+		for range 400 {
+			if c.step(); len(c.ids) > 0 && c.r.IntN(2) == 0 {
+				c.move(c.ids[c.r.IntN(len(c.ids))], c.oneOf(c.names...))
+			}
+		}
+	}
+	if counts["*fsm.UpgradeExecution"] == 0 || counts["*fsm.RestartExecution"] == 0 {
+		t.Errorf("got %v, want upgrades and restarts", counts)
+	}
+}
+
+func (c *buildChaos) move(id ExecID, build string) {
+	b := []Body{
+		&UpgradeExecution{Exec: id, Build: build, Version: c.r.Int32N(3)}, &StartReplay{Exec: id, Build: build, Seconds: 5},
+		&UpgradeExecution{Exec: id, Build: build, Drain: true, Confirmation: Confirmation{Confirm: c.a.View().CheckDrain(id, build).Digest}},
+		&RetryExecution{Exec: id, Build: build}, &RerunExecution{Exec: id, Build: build}, &RestartExecution{Exec: id, Build: build, Latest: c.r.IntN(2) == 0},
+	}[c.r.IntN(6)]
+	if c.do(b).Rejection == nil {
+		c.counts[fmt.Sprintf("%T", b)]++
+		clear(c.drained)
+		clear(c.rounds)
+	}
+}

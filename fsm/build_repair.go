@@ -1,0 +1,236 @@
+package fsm
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/pawlhq/pawl/fsm/def"
+)
+
+// A retry, rerun, restart or upgrade can move an execution to another build. The move includes the relatives that the
+// repair resumes, because they would otherwise run the old code again.
+
+// buildChange holds the executions and tasks that a repair resumes. planRepair fills it in.
+type buildChange struct {
+	relatives []ExecID
+	tasks     []TaskID
+}
+
+// MoveRefusal returns the prefix of the rejections that explain why an execution cannot change its build.
+func MoveRefusal(id ExecID) string { return join("cannot move execution ", id.String(), ": ") }
+
+func refuseMove(e *execution, reason ...string) *Rejection {
+	return reject(Conflict, MoveRefusal(e.id), join(reason...))
+}
+
+func checkOptionalBuild(name string) *Rejection {
+	if name == "" {
+		return nil
+	}
+	return CheckBuildName("build", name)
+}
+
+// movedExecutions returns the executions that a change moves to its build.
+func (s *State) movedExecutions(c *change) (list []*execution) {
+	app := ApplicationOf(c.build)
+	for _, id := range append([]ExecID{c.e.id}, c.move.relatives...) {
+		e, _ := s.find(id)
+		if _, pinnable := codeNameOf(s.planOf(e)); s.runsIn(e, c.build) || len(s.buildsIn(e, app)) > 0 || !pinnable && id == c.e.id {
+			list = append(list, e)
+		}
+	}
+	return list
+}
+
+// runsIn reports whether e is a function or a job whose own code belongs to the application of a build.
+func (s *State) runsIn(e *execution, build string) bool {
+	n, pinnable := codeNameOf(s.planOf(e))
+	return pinnable && !s.alwaysHasDomain(e) && (ApplicationOf(s.effectiveBuild(e)) == ApplicationOf(build) || s.codeOf(build).has(n))
+}
+
+// buildsIn returns the builds of an application that e depends on.
+func (s *State) buildsIn(e *execution, app string) []string {
+	return slices.DeleteFunc(append([]string{s.effectiveBuild(e)}, e.pin().retained...), func(build string) bool { return ApplicationOf(build) != app })
+}
+
+// checkBuildChange rejects a build that lacks code which the moved executions need. It must follow planRepair.
+func checkBuildChange(s *State, c *change) *Rejection {
+	if c.build == "" {
+		return nil
+	}
+	if _, rej := s.findBuild(c.build); rej != nil {
+		return rej
+	}
+	moved := s.movedExecutions(c)
+	switch a, _ := s.applications.Get(ApplicationOf(c.build)); {
+	case len(moved) == 0:
+		return refuseMove(c.e, "it does not run in application ", quote(ApplicationOf(c.build)), "; `pawl build list` shows the other builds")
+	case a.current != c.build && !slices.ContainsFunc(moved, func(e *execution) bool { return s.runsIn(e, c.build) }):
+		return refuseMove(c.e, "its tasks can move only to the current build; use `--build ", a.current, "`")
+	}
+	tasks := map[ExecID][]TaskID{}
+	for _, id := range c.move.tasks {
+		tasks[id.Exec] = append(tasks[id.Exec], id)
+	}
+	for _, e := range moved {
+		x := codeCheck{s: s, e: e, target: c.build, sources: s.buildsIn(e, ApplicationOf(c.build)), drains: c.drains()}
+		if rej := first(x.ownCode(c), x.tasks(tasks[e.id]), x.compensations(c)); rej != nil {
+			return rej
+		}
+	}
+	return nil
+}
+
+// codeCheck looks for code that an execution needs from its builds, and that the target lacks.
+type codeCheck struct {
+	s       *State
+	e       *execution
+	target  string
+	sources []string // the builds that the target replaces
+	drains  bool
+}
+
+func (x *codeCheck) lacks(code ...string) *Rejection {
+	return refuseMove(x.e, "build ", x.target, " does not declare ", join(code...))
+}
+
+func (x *codeCheck) ownCode(c *change) *Rejection {
+	s, p := x.s, x.s.planOf(x.e)
+	if x.e.id == c.e.id {
+		p = c.newPlan(s)
+	}
+	switch highest := s.declaredVersion(x.target, p.Name, 0); {
+	case !s.runsIn(x.e, x.target), !p.Function && s.declaresStep(x.target, p.Name), p.Function && s.declaredVersion(x.target, p.Name, p.Version) != 0:
+		return nil
+	case highest == 0:
+		return x.lacks(quote(p.Name))
+	case c.op == opUpgrade:
+		return x.lacks(versioned(quote(p.Name), p.Version), "; to change the version too, use `pawl execution upgrade --build ", x.target, " --version ", itoa(int64(highest)), "`")
+	}
+	return x.lacks(versioned(quote(p.Name), p.Version), "; choose a build that does, or start over with `pawl execution restart --latest --build ", x.target, "`")
+}
+
+// tasks checks the open or resumed tasks, and the compensations that they will record.
+func (x *codeCheck) tasks(ids []TaskID) *Rejection {
+	s, e := x.s, x.e
+	for _, id := range ids {
+		t := s.taskAt(e, id.Serial)
+		n, domain := s.nodeOf(e, t.node), s.optionsOfTask(e, t).domain
+		if q, queued := s.queues.Get(t.queue); queued && n.Kind == def.Worker || n.Type == def.StepType {
+			own := e.isCall(t) && s.callerServes(e, t) && s.runsIn(e, x.target) || queued && ApplicationOf(q.build) == ApplicationOf(x.target)
+			if rej := x.step("the open step ", n.Queue(), domain, own); rej != nil {
+				return rej
+			}
+		}
+		var row recordedCompensation
+		if e.isCall(t) {
+			row.call = compensationCall{name: s.callOf(t).call.compensatedBy, child: n.Called == def.CallChild, domain: domain, source: t.node.fragment}
+		} else if c, _ := s.compensationOf(e, t); c != nil {
+			row.step = raw(c.Step)
+		}
+		if rej := x.compensation(&row); rej != nil {
+			return rej
+		}
+	}
+	return nil
+}
+
+func (x *codeCheck) compensations(c *change) *Rejection {
+	if x.e.id == c.e.id && (c.op == opRestart || c.op == opRerun && c.from == nil) { // The new run deletes them.
+		return nil
+	}
+	for k, row := range x.s.compensations.Before(x.e.rowKey(math.MaxUint32)) {
+		if x.s.scratch.planRows++; k.Exec != x.e.id {
+			break
+		}
+		if rej := x.compensation(&row); rej != nil {
+			return rej
+		}
+	}
+	return nil
+}
+
+func (x *codeCheck) compensation(row *recordedCompensation) *Rejection {
+	const role = "the pending compensation "
+	name := cmp.Or(row.call.name, DefinitionName(row.step.bytes()))
+	declares := func(build string) bool { return x.s.declaredVersion(build, name, 0) != 0 }
+	switch {
+	case name == "":
+	case !row.call.child:
+		return x.step(role, name, row.call.domain, row.call.domain == "" && x.s.routedStepOf(x.e, row) == "" && x.s.runsIn(x.e, x.target))
+	case slices.ContainsFunc(x.sources, declares) && !declares(x.target):
+		return x.lacks(role, quote(name))
+	}
+	return nil
+}
+
+// step checks one step. own means that the application is known to serve it, even if the old build has no declarations.
+func (x *codeCheck) step(role, name, domain string, own bool) *Rejection {
+	inDomain := func(build string) bool {
+		step, _ := x.s.codeOf(build).step(name)
+		return step.inDomain
+	}
+	switch {
+	case domain != "" && x.drains && (inDomain(x.target) || slices.ContainsFunc(x.sources, inDomain)):
+		return refuseMove(x.e, role, quote(name), " is pinned to the step domain of a worker")
+	case domain != "" && slices.ContainsFunc(x.sources, inDomain) && !inDomain(x.target):
+		return x.lacks(role, quote(name), " in a step domain")
+	case domain != "", x.s.declaresStep(x.target, name):
+	case own, slices.ContainsFunc(x.sources, func(build string) bool { return x.s.declaresStep(build, name) }):
+		return x.lacks(role, quote(name))
+	}
+	return nil
+}
+
+// applyBuildChange moves the executions that checkBuildChange has checked.
+func applyBuildChange(s *State, c *change) {
+	if c.build == "" {
+		return
+	}
+	for _, e := range s.movedExecutions(c) {
+		e, _ = s.find(e.id) // The list may have duplicates.
+		e = s.executions.Mut(s.changing(e))
+		if s.moveToBuild(e, c.build); !c.drains() && (!e.hasBegun() || e.revivalQueued()) { // pinRound must not select another build.
+			s.changePin(e, func(p *buildPin) { p.explicit = p.explicit || p.own == c.build })
+		}
+	}
+	c.e, _ = s.find(c.e.id)
+}
+
+// upgradeBuildOnly finishes an upgrade that changes nothing but the build. Unlike other upgrades, it is also possible for
+// a job, and for an execution that is delayed, queued or compensating.
+func upgradeBuildOnly(s *State, c *change) *Rejection {
+	cmd, p := c.body.(*UpgradeExecution), s.planOf(c.e)
+	if c.build == "" || cmd.Version != 0 && cmd.Version != p.Version || len(c.input)+len(c.taskOutput) > 0 {
+		return nil
+	}
+	if c.e.status.Terminal() {
+		return refuseMove(c.e, "it has ended; use `pawl execution retry --build` or `pawl execution restart --build`")
+	}
+	for _, check := range [...]func(*State, *change) *Rejection{refuseRequest, planRepair, checkDrain, checkBuildChange} {
+		if rej := check(s, c); rej != nil {
+			return rej
+		}
+	}
+	c.result.Version = p.Version
+	if finishUpgradePreview(s, c); c.done {
+		return nil
+	}
+	applyBuildChange(s, c)
+	// A new attempt revokes the old worker's lease and ends a stall. A drain has already replayed a suspended function.
+	if fn, ok := s.activeFunctionTask(c.e); ok && (!c.drains() || !fn.suspended) {
+		r := s.enter(c.e)
+		s.attemptAgain(r, s.closeCall(r, fn, TaskStatusCanceled, join("the execution was moved to build ", c.build)))
+		s.leave(r)
+	}
+	s.emit(Event{Kind: ExecutionUpgraded, Exec: c.id, Ref: p.Name, Status: c.e.status})
+	c.done = true
+	return nil
+}
+
+// activeFunctionTask returns the task of a function that has begun, and whose code has not ended.
+func (s *State) activeFunctionTask(e *execution) (*task, bool) {
+	fn, ok := s.functionTask(e)
+	return fn, ok && e.function != nil && fn.open() && e.hasBegun() && !e.revivalQueued()
+}
