@@ -28,6 +28,10 @@ type Offer struct {
 	Queue  Queue
 	Worker string       // as the worker calls itself, at most MaxName bytes
 	Lease  LeaseRequest // zero before ShortLeases
+	// Restricted means that the worker serves functions, so it may run only the own steps of Callers. Both fields are
+	// zero before OwnSteps.
+	Restricted bool
+	Callers    []CallerID
 }
 
 // Schema and SchemaRef are those of definitions, for who carries a lease to another node.
@@ -113,6 +117,10 @@ type SlotSpec struct {
 	Owner string
 	// Lease requests short leases for all slots.
 	Lease LeaseRequest
+	// Functions is the sorted list of the functions that the worker serves on any of its streams.
+	Functions []CallerID
+	// Shared lists the queues of the steps that the worker declares as shared.
+	Shared []Queue
 }
 
 // MaxQueuesPerWorker bounds the queues that one connection may serve.
@@ -128,6 +136,8 @@ type SlotGroup struct {
 	Number uint64       // see SlotSpec; nodes of 0.1 do not send it
 	Owner  string       // see SlotSpec; nodes of 0.1 and 0.2 do not send it
 	Lease  LeaseRequest // see SlotSpec; nodes before ShortLeases do not send it
+
+	Functions []CallerID // see SlotSpec; nodes before OwnSteps do not send it
 }
 
 // SlotSet is what a node tells the leader of a term about its slots.
@@ -224,6 +234,8 @@ type QueueReady struct {
 	First int64 // rank of the first one, to be compared with that of other queues: the least goes first
 	// PolicyBacklog means that tasks with a policy wait in the queue. The leader then reports its polls in Entry.Polls.
 	PolicyBacklog bool
+	// Callers lists the functions whose own steps wait in the queue. Ready includes these steps, but Begun and First do not.
+	Callers []CallerReady
 }
 
 // LimitFree is the number of free permits of a task type; negative means no limit.

@@ -226,6 +226,7 @@ func (s *State) applyDeclaration(current string, baseline *BuildFunction) *Rejec
 	if rej := s.registerRequests(&x.RegisterFunction); rej != nil {
 		return rej
 	}
+	s.claimDeclarations(&x.RegisterFunction)
 	return first(s.registerTools(&x.RegisterFunction), s.changeTriggers(View{s}.PlanTriggers(x.triggerCommand()).changes))
 }
 

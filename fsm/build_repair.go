@@ -125,7 +125,8 @@ func (x *codeCheck) tasks(ids []TaskID) *Rejection {
 		}
 		var row recordedCompensation
 		if e.isCall(t) {
-			row.call = compensationCall{name: s.callOf(t).call.compensatedBy, child: n.Called == def.CallChild, domain: domain, source: t.node.fragment}
+			row.call = compensationCall{name: s.callOf(t).call.compensatedBy, child: n.Called == def.CallChild, domain: domain, source: t.node.fragment,
+				own: s.callOf(t).call.ownCompensation}
 		} else if c, _ := s.compensationOf(e, t); c != nil {
 			row.step = raw(c.Step)
 		}

@@ -28,11 +28,11 @@ func (s *State) buildOfTask(e *execution, t *task, n *def.Node) string {
 
 // callerServes reports whether the program that has made a call also serves its step.
 func (s *State) callerServes(e *execution, t *task) bool {
-	return s.isInlineStep(e, t) || s.wasOfferedLocally(e, cmp.Or(s.callOf(t).call.undoes, t.node.fragment))
+	return s.isOwnStep(e, t) || s.wasOfferedLocally(e, cmp.Or(s.callOf(t).call.undoes, t.node.fragment))
 }
 
-// wasOfferedLocally reports whether a worker without a build has offered to run a call. Older SDKs give no other
-// evidence that a step and its compensation are their own.
+// wasOfferedLocally reports whether a worker without a build has offered to run a call. This covers shared steps,
+// and calls from before OwnSteps.
 func (s *State) wasOfferedLocally(e *execution, call uint32) bool {
 	f, ok := s.fragments.Get(TaskID{Exec: e.id, Serial: call})
 	if !ok || !usesPlainQueues(e.build()) {
@@ -139,7 +139,7 @@ func (s *State) routedStepOf(e *execution, row *recordedCompensation) string {
 	switch c := &row.call; {
 	case c.name == "":
 		return DefinitionName(row.step.bytes())
-	case c.child, c.domain != "", s.wasOfferedLocally(e, c.source):
+	case c.child, c.domain != "", c.own, s.wasOfferedLocally(e, c.source):
 		return ""
 	}
 	return row.call.name

@@ -170,7 +170,7 @@ var commands = [...]declaration{
 
 	140: {empty[CheckpointTask], featureCheckpoints, urgent, AddsToWork, workerTasks, masked, notAudited},
 	141: {empty[SetStepDefaults], featureByFields, normal, AddsMetadata, noTasks, notMasked, audit{ofRevision, actionByFields}},
-	142: {empty[SetTriggers], featureTriggers, normal, AddsMetadata, noTasks, notMasked, audit{ofTarget, "triggers.set"}},
+	142: {empty[SetTriggers], featureByFields, normal, AddsMetadata, noTasks, notMasked, audit{ofTarget, "triggers.set"}},
 	150: {empty[IssueCallback], featureInteraction, urgent, NoGrowth, workerTasks, notMasked, notAudited},
 	151: {empty[CompleteCallback], featureInteraction, normal, FinishesWork, anyTasks, notMasked, notAudited},
 

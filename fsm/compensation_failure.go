@@ -115,7 +115,7 @@ func (s *State) rowOfAttempt(e *execution, t *task) recordedCompensation {
 	f, _ := s.fragments.Get(TaskID{Exec: e.id, Serial: t.node.fragment})
 	c := recordedCompensation{ref: t.ref, step: f.compensation, input: s.fullInput(e.id, t.input)}
 	if e.function != nil {
-		c.call = compensationCall{name: f.call.name, digest: f.call.digest, source: f.id.Serial}
+		c.call = compensationCall{name: f.call.name, digest: f.call.digest, source: f.id.Serial, own: f.call.own}
 		return c
 	}
 	c.ref = t.ref[:strings.LastIndex(t.ref, compensationSuffix)]

@@ -201,7 +201,8 @@ func (s *State) storeDefinition(compiled *def.Plan) {
 			d.tool = nil
 		}
 	} else {
-		s.definitions.Insert(&definition{name: key.name, version: key.version, plan: p.id, created: s.now, updated: s.now, tool: s.inheritedTool(compiled)})
+		s.definitions.Insert(&definition{name: key.name, version: key.version, plan: p.id, created: s.now, updated: s.now, tool: s.inheritedTool(compiled),
+			unclaimed: (compiled.Function || compiled.RequestTo != "") && s.since(DomainsOwnDeclarations)})
 	}
 	s.out.Defined = append(s.out.Defined, s.hintOf(key, compiled.Reach))
 	s.retuneQuota(key.name)

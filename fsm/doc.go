@@ -142,7 +142,7 @@
 // Limits apply to the dispatch of tasks and to the admission of executions. A background pass applies a changed policy
 // to open work.
 //
-//	Files:        limit*.go rate*.go lane.go breaker.go quota*.go start_admission.go start_deadlock.go start_loan.go
+//	Files:        limit*.go rate*.go lane*.go breaker.go quota*.go start_admission.go start_deadlock.go start_loan.go
 //	              start_policy.go start_revival.go policy*.go revision.go open_sweep.go
 //	Tables:       limits policies scopes revisions parked fronts waitlistMembers subqueued movedSubqueues failFast
 //	Entry points: PutPolicy HoldKey State.admit State.enterReady

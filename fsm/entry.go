@@ -76,6 +76,8 @@ func (o *Offer) fields(f *store.Codec) {
 	store.Str(f, 5, &o.Worker)
 	store.Num(f, 6, &o.Lease.Millis)
 	f.Flag(7, &o.Lease.Overrides)
+	f.Flag(8, &o.Restricted)
+	store.Each(f, 9, &o.Callers, store.Num)
 }
 
 // command is a field that is a command. One that is read is held to the limits at once.

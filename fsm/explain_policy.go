@@ -128,7 +128,7 @@ func (x *explainer) behindKeyed(q *queue, t *task, blocked bool) bool {
 	group := laneGroup(t.queue, t.lane)
 	competing := x.s.fronts.Rank(groupStart(group+1)) - x.s.fronts.Rank(groupStart(group))
 	front, _, _ := x.s.firstFront(t.queue, t.lane)
-	otherTypes := x.s.leasable(q) > int(q.lane(t.lane).offered)
+	otherTypes := x.s.leasableExcept(q, x.s.unservedLanes(q, t)) > int(q.lane(t.lane).offered)
 	if own == 0 && (blocked || front.task == t.id && !otherTypes) {
 		return false
 	}
@@ -147,7 +147,7 @@ func (x *explainer) behindKeyed(q *queue, t *task, blocked bool) bool {
 	}
 	r := Reason{Kind: WhyBehind, Queue: q.name, Count: own, Text: join(x.policyLabel(home.name), ": ", text, " in queue ", quote(string(q.name)), ". ", running(q))}
 	r.Policy, r.Key = home.name.split()
-	x.add(r)
+	x.addQueued(q, t, r)
 	return true
 }
 

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/pawlhq/pawl/fsm/def"
@@ -41,7 +42,7 @@ func (x *explainer) ready(t *task) {
 	if t.limits().hasKey() {
 		blocked = x.limited(q, t, 0) || blocked
 		if !x.behindKeyed(q, t, blocked) && !blocked && !q.paused {
-			x.add(Reason{Kind: WhyNoWorker, Queue: q.name, Text: x.noWorker(q, t)})
+			x.addQueued(q, t, Reason{Kind: WhyNoWorker, Queue: q.name, Text: x.noWorker(q, t)})
 		}
 		return
 	}
@@ -49,13 +50,21 @@ func (x *explainer) ready(t *task) {
 	blocked = x.limited(q, t, own) || blocked
 	ahead := own + others
 	if ahead > 0 {
-		x.add(Reason{Kind: WhyBehind, Queue: q.name, Count: ahead, Text: join(plural(ahead, "task is", "tasks are"), " ahead of this one in queue ",
+		x.addQueued(q, t, Reason{Kind: WhyBehind, Queue: q.name, Count: ahead, Text: join(plural(ahead, "task is", "tasks are"), " ahead of this one in queue ",
 			quote(string(q.name)), ". ", running(q), x.rollbackAdvice(t), x.buildAdvice(q, t))})
 	}
 	if ahead > 0 || blocked || q.paused {
 		return
 	}
-	x.add(Reason{Kind: WhyNoWorker, Queue: q.name, Text: x.noWorker(q, t)})
+	x.addQueued(q, t, Reason{Kind: WhyNoWorker, Queue: q.name, Text: x.noWorker(q, t)})
+}
+
+// addQueued adds a reason for a task that waits for a worker, with the caller of an own step.
+func (x *explainer) addQueued(q *queue, t *task, r Reason) {
+	if r.Caller = q.laneCaller(t); r.Caller != 0 {
+		r.Function = x.s.planOf(x.s.execOf(t)).Name
+	}
+	x.add(r)
 }
 
 // noWorker explains why the first task of a queue has not been dispatched.
@@ -208,6 +217,8 @@ func (x *explainer) ahead(q *queue, t *task) (own, others int) {
 	if q.shared {
 		lanes[0].limit = ""
 	}
+	unserved := x.s.unservedLanes(q, t)
+	lanes = slices.DeleteFunc(lanes, func(l lane) bool { return slices.Contains(unserved, l) })
 	var list []tally
 	for _, l := range lanes {
 		list = x.before(list, q, l, t)

@@ -217,6 +217,7 @@ type RegisterFunction struct {
 	Requests []RequestDeclaration
 	Tool     *ToolDeclaration // nil leaves the declaration unchanged
 	Strict   bool
+	Domain   string // of the worker
 }
 
 // maxFunctionName leaves space for the version in the name of the function's queue.
@@ -230,6 +231,7 @@ func (c *RegisterFunction) fields(f *store.Codec) {
 	store.Str(f, 60, &c.Entity)
 	store.Optional(f, 90, &c.Tool, (*ToolDeclaration).fields)
 	f.Flag(150, &c.Strict)
+	store.Str(f, 160, &c.Domain)
 }
 
 func (c *RegisterFunction) validate() *Rejection {
@@ -239,7 +241,7 @@ func (c *RegisterFunction) validate() *Rejection {
 	case len(c.Name) > maxFunctionName:
 		return badField("name", "has ", itoa(int64(len(c.Name))), " bytes; at most ", itoa(int64(maxFunctionName)), " are allowed")
 	}
-	return first(checkName("name", c.Name, true), checkProtocol(c.Protocol), c.validateEntity(), c.validateRequests(), c.validateTools())
+	return first(checkName("name", c.Name, true), checkName("domain", c.Domain, false), checkProtocol(c.Protocol), c.validateEntity(), c.validateRequests(), c.validateTools())
 }
 
 func (c *RegisterFunction) do(machine Machine) (Result, *Rejection) {
@@ -248,13 +250,18 @@ func (c *RegisterFunction) do(machine Machine) (Result, *Rejection) {
 	if rej != nil {
 		return Result{}, rej
 	}
+	c, _ = View{s}.RestrictToDomain(c)
 	s.registerStrictness(c)
-	if s.notePlainRegistration(c); s.managingBuild(c.Name) != "" {
+	if c.Domain == "" {
+		s.notePlainRegistration(c)
+	}
+	if s.managingBuild(c.Name) != "" {
 		return res, s.addMissingRequests(c)
 	}
 	if rej := s.registerRequests(c); rej != nil {
 		return res, rej
 	}
+	s.claimDeclarations(c)
 	return res, s.registerTools(c)
 }
 

@@ -59,7 +59,7 @@ func (c *AdvanceFunction) HasAnnotations() bool {
 
 func (c Call) hasAnnotations() bool {
 	b := c.Branch
-	return c.Strict || b.Known || b.Joined || b.Handler || b.SeenFailure != 0 || len(b.Path) > 0
+	return c.Strict || c.Own || c.OwnCompensation || b.Known || b.Joined || b.Handler || b.SeenFailure != 0 || len(b.Path) > 0
 }
 
 // OmitAnnotations removes those fields, so that older nodes can read the report. Its calls then have unknown branches.
@@ -67,5 +67,6 @@ func (c *AdvanceFunction) OmitAnnotations() {
 	c.Rules, c.InputRejected = RulesUnspecified, false
 	for i := range c.Calls {
 		c.Calls[i].Branch, c.Calls[i].Strict = Branch{}, false
+		c.Calls[i].Own, c.Calls[i].OwnCompensation = false, false
 	}
 }

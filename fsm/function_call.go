@@ -70,6 +70,8 @@ type Call struct {
 	MayRepeat string
 	// MovedValue means that such a call may have received a UUID or a result that belongs to another call.
 	MovedValue bool
+	// Own and OwnCompensation mean that the worker serves the steps Name and CompensatedBy, and does not share them.
+	Own, OwnCompensation bool
 }
 
 // StartsExecution reports whether the call starts a child or a detached execution.
@@ -105,6 +107,8 @@ func (c *Call) fields(f *store.Codec) {
 	f.Flag(105, &c.Strict)
 	store.Str(f, 120, &c.Repeats)
 	store.Num(f, 121, &c.Conflict)
+	f.Flag(160, &c.Own)
+	f.Flag(161, &c.OwnCompensation)
 }
 
 func (c *Call) validate() *Rejection {
@@ -190,6 +194,8 @@ type callInfo struct {
 	replaced bool
 	// paired means that this compensation of a protocol 1 worker has replaced a registration.
 	paired bool
+	// own and ownCompensation are as in Call.
+	own, ownCompensation bool
 	// afterFailure, handler and firstFailure are set by a retry; see markCall.
 	afterFailure, handler bool
 	firstFailure          uint32
@@ -255,6 +261,8 @@ func (c *callInfo) fields(f *store.Codec) {
 	store.Num(f, 140, &c.deliverAt)
 	store.Num(f, 141, &c.deliverAtFor)
 	f.Flag(150, &c.offeredLocally)
+	f.Flag(160, &c.own)
+	f.Flag(161, &c.ownCompensation)
 }
 
 // callOf returns the fragment of the call that t is an attempt of.
@@ -395,7 +403,7 @@ func (s *State) newReportedCall(r *run, c *Call, after uint32, report *AdvanceFu
 	info := callInfo{
 		kind: c.Kind, name: c.Name, digest: c.Digest, after: after, version: c.Version, compensation: c.Compensation,
 		shielded: c.Shielded, inline: c.Inline, compensatedBy: c.CompensatedBy, optional: s.optionsOfCall(c), reception: newReception(c),
-		branch: c.Branch, strict: c.Strict,
+		branch: c.Branch, strict: c.Strict, own: c.Own, ownCompensation: c.OwnCompensation,
 	}
 	info.offeredLocally = c.Local && c.Kind == def.CallStep && s.hasBuilds() && usesPlainQueues(r.e.build())
 	if c.Branch.Known {
@@ -501,7 +509,7 @@ func (s *State) leaseLocally(r *run, t *task, n *def.Node, fn *task, lease Lease
 		return false
 	case len(s.scratch.queuePatterns) > 0 && !access.MatchAny(s.scratch.queuePatterns, string(q.name)):
 		return false
-	case (tt.ConcurrentLimit > 0 || tt.RateLimit > 0) && (q.ready > 0 || s.typePermits(n.Name).Free == 0):
+	case (tt.ConcurrentLimit > 0 || tt.RateLimit > 0) && (s.hasBacklogFor(q, t) || s.typePermits(n.Name).Free == 0):
 		return false
 	case !s.passesPolicies(r.e, t, fn, q, n.Name):
 		return false

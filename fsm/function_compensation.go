@@ -24,6 +24,7 @@ type compensationCall struct {
 	// key is the idempotency key of the call or JSON step that declares the compensation.
 	key    string
 	domain string
+	own    bool // as in Call
 	// child means that name is a definition, which runs as a child in that version.
 	child   bool
 	version int32
@@ -42,6 +43,7 @@ func (c *compensationCall) fields(f *store.Codec) {
 	store.Signed(f, 72, &c.version)
 	execID(f, 73, &c.earlier)
 	store.Num(f, 74, &c.generation)
+	f.Flag(160, &c.own)
 }
 
 // admitCompensation rejects a new call whose compensation cannot be recorded.
@@ -60,7 +62,7 @@ func (s *State) admitCompensation(e *execution, c *Call) *Rejection {
 
 // registerCompensation adds the row of a new registration.
 func (s *State) registerCompensation(e *execution, t *task, c *Call) {
-	call := compensationCall{name: c.Name, digest: c.Digest, source: t.id.Serial, domain: c.Domain}
+	call := compensationCall{name: c.Name, digest: c.Digest, source: t.id.Serial, domain: c.Domain, own: c.Own}
 	if c.Child {
 		call.child, call.version = true, c.Version
 	}
@@ -96,6 +98,7 @@ func (s *State) recordDeclared(e *execution, t *task) {
 	}
 	s.addRowOf(e, t, compensationCall{
 		name: f.call.compensatedBy, digest: f.call.digest, source: f.id.Serial, key: s.idempotencyKey(t).String(), domain: f.call.options().domain,
+		own: f.call.ownCompensation,
 	})
 }
 
@@ -145,7 +148,7 @@ func (s *State) dropRowOf(e *execution, f *fragment) {
 func (s *State) startFunctionCompensation(r *run, row recordedCompensation) *task {
 	c := callInfo{
 		kind: def.CallStep, name: row.call.name, digest: row.call.digest, after: r.e.function.entries,
-		compensation: true, undoes: row.call.source, compensatedKey: row.call.key,
+		compensation: true, undoes: row.call.source, compensatedKey: row.call.key, own: row.call.own,
 		optional: callOptions{domain: row.call.domain, earlier: row.call.earlier}.orNil(),
 	}
 	if row.call.child {

@@ -61,6 +61,9 @@ func (c Call) usesInteraction() bool {
 }
 
 func (c *RegisterFunction) feature() *Feature {
+	if c.Domain != "" {
+		return featureDomainDeclarations
+	}
 	if c.Strict {
 		return featureRepairs
 	}

@@ -155,6 +155,7 @@ func (s *State) rerunFunctionAt(e *execution, t *task, rerun *RerunExecution) *e
 		x.again.Shielded, x.again.CompensatedBy = c.shielded, c.compensatedBy
 		x.again.Key, x.again.Domain, x.again.Millis = c.options().key, c.options().domain, s.remainingDelay(e, t)
 		x.again.Branch, x.again.Strict, x.again.Conflict = c.branch, c.strict, c.options().conflict
+		x.again.Own, x.again.OwnCompensation = c.own, c.ownCompensation
 		x.signal = c.signal
 		if c.repeat().prevented() {
 			x.again.MayRepeat = c.repeat().of

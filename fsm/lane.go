@@ -17,7 +17,7 @@ const postpone Millis = 1000
 // lane is the ready tasks of one type in a queue that several types share, as steps of
 // a type that is built in do: a type that has reached its limit does not hold up the
 // others behind it. Lane 0 holds the tasks that count against no limit.
-// A type with a policy also has a lane in a queue of its own.
+// A type with a policy also has a lane in a queue of its own, and the own steps of each caller have a separate lane.
 type lane struct {
 	n     uint32
 	limit string // the type
@@ -25,6 +25,9 @@ type lane struct {
 	// keyed is the number of its ready tasks on waitlists, and offered is the sum of waitlist.offered.
 	keyed, offered uint32
 	clock          uint64 // the highest tag that was served
+	// caller is set for own steps. functionQueue is the queue of the function that has added the newest one.
+	caller        CallerID
+	functionQueue queueID
 }
 
 func (l *lane) fields(f *store.Codec) {
@@ -34,6 +37,8 @@ func (l *lane) fields(f *store.Codec) {
 	store.Num(f, 4, &l.keyed)
 	store.Num(f, 5, &l.offered)
 	store.Num(f, 6, &l.clock)
+	store.Num(f, 7, &l.caller)
+	store.Num(f, 8, &l.functionQueue)
 }
 
 // lane returns the lane with a number, which must exist.
@@ -125,23 +130,31 @@ func (s *State) leaveReady(t *task, served bool) {
 func (s *State) enterLane(q *queue, t *task) {
 	q.ready++
 	t.lane = 0
-	hasPolicy := t.limits() != ""
-	if !q.shared && !hasPolicy {
+	caller := s.requiredCaller(t, q)
+	needsLane := t.limits() != "" || caller != 0
+	if !q.shared && !needsLane {
 		return
 	}
 	name := s.limitOf(t, q)
-	if !hasPolicy && (name == "" || !s.limited(name)) {
+	if !needsLane && (name == "" || !s.limited(name)) {
 		return
 	}
-	i := slices.IndexFunc(q.lanes, func(l lane) bool { return l.limit == name })
-	if i < 0 && len(q.lanes) >= maxLanes && !hasPolicy {
+	i := slices.IndexFunc(q.lanes, func(l lane) bool { return l.limit == name && l.caller == caller })
+	if i < 0 && len(q.lanes) >= maxLanes && !needsLane && !q.hasLane(name) {
 		return
 	}
 	if i < 0 {
+		if !q.hasLane(name) {
+			l := s.mutLimit(typeLimit(name))
+			l.lanes = append(slices.Clip(l.lanes), q.id)
+		}
 		i = len(q.lanes)
-		q.lanes = append(q.lanes, lane{n: freeLane(q.lanes), limit: name})
-		l := s.mutLimit(typeLimit(name))
-		l.lanes = append(slices.Clip(l.lanes), q.id)
+		q.lanes = append(q.lanes, lane{n: freeLane(q.lanes), limit: name, caller: caller, clock: q.typeClock(name, &Offer{})})
+	}
+	if caller != 0 {
+		if fn, ok := s.functionTask(s.execOf(t)); ok {
+			q.lanes[i].functionQueue = fn.queue
+		}
 	}
 	q.lanes[i].ready++
 	t.lane = q.lanes[i].n
@@ -157,9 +170,12 @@ func (s *State) leaveLane(q *queue, t *task) {
 	if x.ready--; x.ready > 0 {
 		return
 	}
-	l := s.mutLimit(typeLimit(x.limit))
+	name := x.limit
+	if q.lanes = slices.DeleteFunc(q.lanes, func(x lane) bool { return x.n == t.lane }); q.hasLane(name) {
+		return
+	}
+	l := s.mutLimit(typeLimit(name))
 	l.lanes = slices.DeleteFunc(slices.Clone(l.lanes), func(id queueID) bool { return id == q.id })
-	q.lanes = slices.DeleteFunc(q.lanes, func(x lane) bool { return x.n == t.lane })
 	if s.since(idleLimitsAreRemoved) {
 		s.touchLimit(l.name)
 	}
@@ -203,9 +219,9 @@ func (s *State) isFair(taskType string) bool {
 	return sc.inherited != "" || len(sc.policies) > 0 && s.policyNamed(sc.policies[0]).parsed.Fair
 }
 
-// pick finds the task that a queue dispatches next: the first one of the lanes that have a permit. If it had to move
+// pick finds the task for an offer: the first one of the accepted lanes that have a permit. If it had to move
 // a task or close a waitlist first, it reports again.
-func (s *State) pick(q *queue) (k readyKey, ok, again bool) {
+func (s *State) pick(q *queue, o *Offer) (k readyKey, ok, again bool) {
 	if !q.shared && s.typePermits(q.limit).Free == 0 {
 		return readyKey{}, false, false
 	}
@@ -219,7 +235,7 @@ func (s *State) pick(q *queue) (k readyKey, ok, again bool) {
 	}
 	turns := s.lanesTakeTurns(q)
 	for _, l := range q.lanes {
-		if l.ready == l.keyed && l.offered == 0 || s.permitsOfLane(q, &l) == 0 {
+		if !o.accepts(&l) || l.ready == l.keyed && l.offered == 0 || s.permitsOfLane(q, &l) == 0 {
 			continue
 		}
 		var x readyKey
@@ -230,7 +246,7 @@ func (s *State) pick(q *queue) (k readyKey, ok, again bool) {
 			return readyKey{}, false, true
 		}
 		// The subtraction wraps around, so lanes below nextLane come last.
-		if found && (!ok || turns && x.lane-q.nextLane < k.lane-q.nextLane || !turns && beforeInQueue(x, k)) {
+		if found && (!ok || turns && x.lane-q.nextLane < k.lane-q.nextLane || !turns && s.precedes(q, x, k)) {
 			k, ok = x, true
 		}
 	}
@@ -244,12 +260,13 @@ func (s *State) passesPolicies(e *execution, t, fn *task, q *queue, taskType str
 	if len(sc.policies) == 0 {
 		return true
 	}
-	if s.lanePermits(taskType) == 0 || s.leasable(q) > 0 || s.isFair(taskType) && (s.exceedsShare(fn) || s.endsTurn(e)) {
+	unserved := s.unservedLanes(q, t)
+	if s.lanePermits(taskType) == 0 || s.leasableExcept(q, unserved) > 0 || s.isFair(taskType) && (s.exceedsShare(fn) || s.endsTurn(e)) {
 		return false
 	}
 	limits := s.limitsFor(e, t, sc)
 	for x := range limits.all() {
-		if l, ok := s.limits.Get(x.name); ok && l.waiting > 0 || s.free(x.name).free == 0 {
+		if l, ok := s.limits.Get(x.name); ok && l.waiting > l.waitingIn(q, unserved, x.keyed) || s.free(x.name).free == 0 {
 			return false
 		}
 	}
@@ -266,11 +283,11 @@ func (s *State) firstOfLane(q *queue, l lane) (readyKey, bool) {
 	return readyKey{queue: q.id, lane: l.n, rank: front.rank, task: front.task}, ok
 }
 
-// firstInQueue is the first of all lanes, whether or not their types have permits.
+// firstInQueue returns the first task of the lanes without a caller, whether or not their types have permits.
 func (s *State) firstInQueue(q *queue) (k readyKey, ok bool) {
 	k, ok = s.firstReady(q.id, 0)
 	for _, l := range q.lanes {
-		if x, found := s.firstOfLane(q, l); found && (!ok || beforeInQueue(x, k)) {
+		if x, found := s.firstOfLane(q, l); found && l.caller == 0 && (!ok || beforeInQueue(x, k)) {
 			k, ok = x, true
 		}
 	}
@@ -281,10 +298,13 @@ func (s *State) firstInQueue(q *queue) (k readyKey, ok bool) {
 const maxBegunScan = 64
 
 // inFront counts the tasks at the front of a queue whose executions have begun, and says when the
-// oldest of them and of the one behind them was made.
-func (s *State) inFront(q *queue) (begun int, oldest Millis) {
+// oldest of them and of the one behind them was made. It ignores the lanes that o does not accept.
+func (s *State) inFront(q *queue, o *Offer) (begun int, oldest Millis) {
 	oldest = s.now
 	for _, l := range append([]lane{{}}, q.lanes...) {
+		if !o.accepts(&l) {
+			continue
+		}
 		n := 0
 		if front, _, ok := s.firstFront(q.id, l.n); ok {
 			t, _ := s.tasks.Get(front.task)
@@ -334,11 +354,15 @@ func (s *State) changeLane(t *task) {
 func (s *State) leasable(q *queue) int {
 	n := int(q.ready)
 	for _, l := range q.lanes {
-		could := int(l.ready - l.keyed + l.offered)
-		if free := s.permitsOfLane(q, &l); free >= 0 {
-			could = min(could, free)
-		}
-		n -= int(l.ready) - could
+		n -= int(l.ready) - s.leasableInLane(q, &l)
+	}
+	return n
+}
+
+func (s *State) leasableInLane(q *queue, l *lane) int {
+	n := int(l.ready - l.keyed + l.offered)
+	if free := s.permitsOfLane(q, l); free >= 0 {
+		return min(n, free)
 	}
 	return n
 }
@@ -346,7 +370,7 @@ func (s *State) leasable(q *queue) int {
 // readyToTell is how many tasks of a queue could be leased. The scheduler itself applies the permits of the type
 // of a queue that is not shared.
 func (s *State) readyToTell(q *queue) QueueReady {
-	r := QueueReady{Queue: q.name, Type: q.limit, Ready: s.leasable(q), PolicyBacklog: s.hasPolicyBacklog(q)}
+	r := QueueReady{Queue: q.name, Type: q.limit, Ready: s.leasable(q), PolicyBacklog: s.hasPolicyBacklog(q), Callers: s.readyByCaller(q)}
 	if q.shared {
 		r.Type = ""
 	}
@@ -355,7 +379,7 @@ func (s *State) readyToTell(q *queue) QueueReady {
 	}
 	if k, ok := s.firstInQueue(q); ok && r.Ready > 0 {
 		r.First = k.rank
-		r.Begun, _ = s.inFront(q)
+		r.Begun, _ = s.inFront(q, &Offer{Restricted: true})
 		r.Begun = min(r.Begun, r.Ready)
 	}
 	return r

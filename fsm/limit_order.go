@@ -34,22 +34,29 @@ const (
 type Poll struct {
 	Queue Queue
 	At    Millis
+	// Caller is set, from OwnSteps on, if the poll applies to the own steps of that caller.
+	Caller CallerID
 }
 
 func (p *Poll) fields(f *store.Codec) {
 	store.Str(f, 1, &p.Queue)
 	store.Signed(f, 2, &p.At)
+	store.Num(f, 3, &p.Caller)
 }
 
 func (s *State) recordPoll(p Poll) {
-	if q, ok := s.findQueue(p.Queue); ok && s.since(limitsOrderQueues) && p.At > q.polled {
+	if q, ok := s.findQueue(p.Queue); ok && p.Caller != 0 {
+		s.recordCallerPoll(q, p)
+	} else if ok && s.since(limitsOrderQueues) && p.At > q.polled {
 		s.queues.Mut(q).polled = min(p.At, s.now)
 	}
 }
 
 // hasPolicyBacklog returns the value of QueueReady.PolicyBacklog.
 func (s *State) hasPolicyBacklog(q *queue) bool {
-	return s.since(limitsOrderQueues) && slices.ContainsFunc(q.lanes, func(l lane) bool { return s.taskScope(l.limit).revision != 0 })
+	return s.since(limitsOrderQueues) && slices.ContainsFunc(q.lanes, func(l lane) bool {
+		return s.taskScope(l.limit).revision != 0 || s.isCallerDown(&l) && s.limited(l.limit) // unservedLanes needs its polls
+	})
 }
 
 // PolicyBacklogs returns the queues that have QueueReady.PolicyBacklog set, even if no task can be leased.
@@ -71,7 +78,7 @@ func (l *limit) hasYielded(queue queueID, lane uint32) bool {
 
 // yieldPermit reports whether the next task of a queue must not be leased yet. It has then changed State, and the
 // caller must pick a task again.
-func (s *State) yieldPermit(t *task) bool {
+func (s *State) yieldPermit(t *task, o *Offer) bool {
 	if t.limits() == "" || !s.since(limitsOrderQueues) {
 		return false
 	}
@@ -85,7 +92,7 @@ func (s *State) yieldPermit(t *task) bool {
 		if free <= 0 {
 			continue
 		}
-		competitors := s.competitors(l, r.policy, t.queue)
+		competitors := s.competitors(l, r.policy, t.queue, o)
 		if len(competitors) < free {
 			continue
 		}
@@ -104,10 +111,10 @@ func (s *State) yieldPermit(t *task) bool {
 	return false
 }
 
-// competitors returns the next task of each lane that waits for a limit in another polled queue.
-func (s *State) competitors(l *limit, p *policy, own queueID) (tasks []*task) {
+// competitors returns the next task of each polled lane that waits for a limit, except for the lanes that o can take.
+func (s *State) competitors(l *limit, p *policy, own queueID, o *Offer) (tasks []*task) {
 	competes := func(q *queue, in *lane) bool {
-		return q.id != own && !q.paused && q.polled != 0 && s.now-q.polled < PollLifetime && s.permitsOfLane(q, in) != 0
+		return (q.id != own || !o.accepts(in)) && !q.paused && s.isLanePolled(q, in) && s.permitsOfLane(q, in) != 0
 	}
 	add := func(id TaskID) {
 		if t, _ := s.tasks.Get(id); !s.execOf(t).over(t) && !s.hasStaleLimits(t) {
@@ -146,7 +153,7 @@ func (s *State) countAhead(l *limit, fair bool, t *task, competitors []*task) (n
 	turns := !fair && (t.hasFairKey() || slices.ContainsFunc(competitors, (*task).hasFairKey))
 	for _, other := range competitors {
 		ahead := compareOrder(orderKey{rank: other.rank, task: other.id}, orderKey{rank: t.rank, task: t.id}) < 0
-		if theirs, own := slices.Index(l.served, other.queue), slices.Index(l.served, t.queue); turns && theirs != own {
+		if theirs, own := slices.Index(l.served, other.queue), slices.Index(l.served, t.queue); turns && (theirs != own || other.queue == t.queue) {
 			ahead = theirs < own
 		}
 		if ahead {

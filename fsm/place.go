@@ -354,7 +354,7 @@ func (s *State) offer(o Offer) bool {
 	}
 	for s.scratch.retags = 0; s.scratch.skips < maxSkips; s.scratch.skips++ {
 		q, _ = s.queues.Get(q.id)
-		k, ok, again := s.pick(q)
+		k, ok, again := s.pick(q, &o)
 		if again {
 			continue
 		}
@@ -369,7 +369,7 @@ func (s *State) offer(o Offer) bool {
 			s.skipEnded(t)
 		case s.openSweep != nil && s.hasStaleLimits(t):
 			s.reassignLimits(s.tasks.Mut(t))
-		case s.yieldPermit(t):
+		case s.yieldPermit(t, &o):
 		case t.job == jobNone:
 			s.grant(e, t, o)
 			return true
@@ -399,6 +399,7 @@ func (s *State) firstReady(id queueID, lane uint32) (readyKey, bool) {
 // grant leases a task to a slot.
 func (s *State) grant(e *execution, t *task, o Offer) {
 	t = s.tasks.Mut(t)
+	s.noteDispatch(e, t, &o)
 	s.leaveReady(t, true)
 	contended := s.othersWait(t)
 	silence := s.startLease(e, t, o)

@@ -163,8 +163,10 @@ func (s *State) lanesOf(taskType string) iter.Seq2[*queue, lane] {
 		}
 		for _, id := range l.lanes {
 			q, _ := s.queues.Get(id)
-			if !yield(q, q.lanes[slices.IndexFunc(q.lanes, func(x lane) bool { return x.limit == taskType })]) {
-				return
+			for _, in := range q.lanes {
+				if in.limit == taskType && !yield(q, in) {
+					return
+				}
 			}
 		}
 	}

@@ -267,5 +267,6 @@ func (c *chaos) call(mayBeLocal bool) Call {
 	}
 	x.Name = names[c.r.IntN(len(names))]
 	x.Ref = fmt.Sprint(x.Name, "__", 100*int(x.Kind)+c.r.IntN(30))
+	x.Own = x.Kind == def.CallStep && x.Ref[len(x.Ref)-1]%2 == 0
 	return x
 }

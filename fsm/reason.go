@@ -22,6 +22,9 @@ type Reason struct {
 	Of []TaskID
 	// Names are the reference names of the steps that are waited for, at most maxNamed.
 	Names []string
+	// Caller and Function identify the function whose workers must run a queued own step.
+	Caller   CallerID
+	Function string
 }
 
 // What a task or an execution may wait for. The words are part of the API.

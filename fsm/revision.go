@@ -87,7 +87,8 @@ type revision struct {
 	at         Millis
 	by, reason string
 	isDefault  bool
-	inCode     bool // SetStepDefaults has written it
+	inCode     bool   // SetStepDefaults has written it
+	domain     string // of that command
 	source     Data
 	// deletion is the number of the documentDeleted row while this deletion is the document's newest revision.
 	deletion uint64
@@ -113,6 +114,7 @@ func revisionFields(f *store.Codec, k *revisionKey, r *revision) {
 	store.Num(f, 10, &r.kind)
 	store.Str(f, 11, &r.name)
 	f.Flag(12, &r.inCode)
+	store.Str(f, 160, &r.domain)
 }
 
 // newestRevision returns the number and the contents of a document's newest revision. The number is 0 if it has none.

@@ -17,9 +17,13 @@ type SetStepDefaults struct {
 	Name string
 	// Source is the task type. If it is empty, the command deletes the earlier defaults.
 	Source []byte
+	Domain string // of the worker
 }
 
 func (c *SetStepDefaults) feature() *Feature {
+	if c.Domain != "" {
+		return featureDomainDeclarations
+	}
 	if t, _ := def.ParseTaskType(c.Source); t != nil && t.Park {
 		return featureRepairs
 	}
@@ -36,10 +40,11 @@ func (c *SetStepDefaults) auditAction() string {
 func (c *SetStepDefaults) fields(f *store.Codec) {
 	store.Str(f, 1, &c.Name)
 	f.Bytes(2, &c.Source)
+	store.Str(f, 160, &c.Domain)
 }
 
 func (c *SetStepDefaults) validate() *Rejection {
-	switch rej := first(checkName("name", c.Name, true), checkObject("source", c.Source)); {
+	switch rej := first(checkName("name", c.Name, true), checkName("domain", c.Domain, false), checkObject("source", c.Source)); {
 	case rej != nil || len(c.Source) == 0:
 		return rej
 	case reservedStep(c.Name):
@@ -66,7 +71,7 @@ func (c *SetStepDefaults) do(machine Machine) (Result, *Rejection) {
 	res, rej := (&PutTaskType{Source: c.Source, Change: change}).do(s)
 	if rej == nil {
 		n, r := s.newestRevision(DocumentTaskType, c.Name)
-		r.inCode = true
+		r.inCode, r.domain = true, c.Domain
 		s.revisions.Put(revisionKey{DocumentTaskType, c.Name, uint64(n)}, r)
 	}
 	return res, rej
@@ -78,7 +83,8 @@ func (v View) PlanStepDefaults(c *SetStepDefaults) (changes bool, overridden []s
 	_, r := stateOf(v).currentRevision(DocumentTaskType, c.Name)
 	current := r.source.given()
 	if r.inCode || len(current) == 0 {
-		return !bytes.Equal(current, c.Source), nil
+		takesOver := c.Domain == "" && r.domain != ""
+		return takesOver || !bytes.Equal(current, c.Source) && !v.SkipsStepDefaults(c), nil
 	}
 	for field, declared := range expr.Members(raw(c.Source).bytes()) {
 		if value, _ := expr.Get(current, field); field != "name" && !bytes.Equal(value, declared) {

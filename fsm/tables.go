@@ -357,7 +357,9 @@ type definition struct {
 	tool             *ToolDeclaration // never changed in place
 	strict           bool             // as in the most recent RegisterFunction
 	// addedBy is the application whose build has added the version, until a worker without a build registers it.
-	addedBy string
+	addedBy   string
+	unclaimed bool   // no worker has registered this function or request yet
+	domain    string // of the worker that has registered it
 }
 
 func (d *definition) Key() definitionKey { return definitionKey{name: d.name, version: d.version} }
@@ -370,6 +372,8 @@ func (d *definition) Fields(f *store.Codec) {
 	store.Optional(f, 90, &d.tool, (*ToolDeclaration).fields)
 	f.Flag(150, &d.strict)
 	store.Str(f, 151, &d.addedBy)
+	f.Flag(160, &d.unclaimed)
+	store.Str(f, 161, &d.domain)
 }
 
 // taskType is a registered task type.
@@ -395,7 +399,7 @@ type queue struct {
 	name     Queue
 	limit    string // task type whose limit its tasks count against
 	shared   bool   // its tasks count against the limits of several types
-	lanes    []lane // types with ready tasks that have a policy, or a limit in a shared queue
+	lanes    []lane // types with ready tasks that have a policy, a caller, or a limit in a shared queue
 	nextLane uint32 // the lowest lane number that is served next while the lanes take turns
 	ready    uint32
 	delayed  uint32
@@ -409,6 +413,10 @@ type queue struct {
 	pausedWithPlain bool
 	build           string // the build whose workers poll it, or ""
 	orphaned        Millis // the time since which it has had neither a registered build nor work, or 0
+	// callerPolls is like polled for the lanes of callers. It is never changed in place.
+	callerPolls []callerPoll
+	// unrestrictedAt is when a worker with functions last received a task that any worker may run.
+	unrestrictedAt Millis
 }
 
 func (q *queue) Key() queueID { return q.id }
@@ -429,6 +437,8 @@ func (q *queue) Fields(f *store.Codec) {
 	store.Str(f, 150, &q.build)
 	f.Flag(151, &q.pausedWithPlain)
 	store.Signed(f, 152, &q.orphaned)
+	store.List(f, 160, &q.callerPolls, (*callerPoll).fields)
+	store.Signed(f, 161, &q.unrestrictedAt)
 }
 
 // detach gives a copy of a queue its own lanes.

@@ -94,7 +94,7 @@ func (s *State) registerTools(c *RegisterFunction) *Rejection {
 // declareTool replaces the declaration of a registered version, unless declared is nil.
 func (s *State) declareTool(name string, version int32, declared *ToolDeclaration) *Rejection {
 	d, _ := s.lookup(name, version)
-	if declared == nil || !declared.Enabled && d.tool == nil || d.tool != nil && *d.tool == *declared {
+	if !d.toolDiffers(declared) {
 		return nil
 	}
 	s.spend(1 + (len(declared.InputSchema)+len(declared.OutputSchema))/compileUnit)
@@ -104,6 +104,11 @@ func (s *State) declareTool(name string, version int32, declared *ToolDeclaratio
 	}
 	s.emit(Event{Kind: DefinitionPut, Ref: name})
 	return s.checkTool(d.Key())
+}
+
+// toolDiffers reports whether a declaration would change the tool of a version.
+func (d *definition) toolDiffers(declared *ToolDeclaration) bool {
+	return declared != nil && (d.tool == nil && declared.Enabled || d.tool != nil && *d.tool != *declared)
 }
 
 // changesTool reports whether the registration of an existing version still needs an audit record.

@@ -54,6 +54,14 @@ type SetTriggers struct {
 	Triggers []Trigger
 	// MayChange has the kinds for which the sender is authorised. The command is rejected if it would change another.
 	MayChange TriggerKinds
+	Domain    string // of the worker
+}
+
+func (c *SetTriggers) feature() *Feature {
+	if c.Domain != "" {
+		return featureDomainDeclarations
+	}
+	return featureTriggers
 }
 
 func (c *SetTriggers) auditTarget() string { return versioned(c.Function, c.Version) }
@@ -63,6 +71,7 @@ func (c *SetTriggers) fields(f *store.Codec) {
 	store.Signed(f, 2, &c.Version)
 	store.List(f, 3, &c.Triggers, (*Trigger).fields)
 	store.Num(f, 4, &c.MayChange)
+	store.Str(f, 160, &c.Domain)
 }
 
 func (c *SetTriggers) validate() *Rejection {
@@ -89,7 +98,7 @@ func (c *SetTriggers) validate() *Rejection {
 		rej.Problems = []Problem{{Path: join("triggers[", itoa(int64(i)), "]"), Message: problem}}
 		return rej
 	}
-	return checkName("name", c.Function, true)
+	return first(checkName("name", c.Function, true), checkName("domain", c.Domain, false))
 }
 
 func (c *SetTriggers) do(machine Machine) (Result, *Rejection) {
@@ -124,6 +133,7 @@ type declaredTrigger struct {
 	// removed means that the code no longer declares the trigger. The row protects an operator's change, because a
 	// rollback or a restarted worker may declare the trigger again.
 	removed bool
+	domain  string // of the worker that has declared it
 }
 
 func compareTrigger(a, b triggerKey) int {
@@ -137,6 +147,7 @@ func triggerFields(f *store.Codec, k *triggerKey, t *declaredTrigger) {
 	data(f, 4, &t.source)
 	f.Flag(5, &t.foreign)
 	f.Flag(6, &t.removed)
+	store.Str(f, 160, &t.domain)
 }
 
 // TriggerPlan describes the effect of a SetTriggers.
@@ -146,6 +157,8 @@ type TriggerPlan struct {
 	// Kinds and Names identify the triggers that differ from the stored declarations.
 	Kinds TriggerKinds
 	Names []string
+	// Skipped lists the triggers that also differ, but were declared from outside the command's domain.
+	Skipped []string
 
 	changes []triggerChange
 }
@@ -177,6 +190,7 @@ func (v View) PlanTriggers(c *SetTriggers) (plan TriggerPlan) {
 			plan.changes = append(plan.changes, change)
 		}
 	}
+	s.restrictTriggers(&plan, c.Domain)
 	for _, change := range plan.changes {
 		plan.Kinds, plan.Names = plan.Kinds|change.key.kind, append(plan.Names, change.key.name)
 	}

@@ -12,14 +12,15 @@ func (s *State) verifyLanes() error {
 	}
 	lanes, known := 0, 0
 	for id, q := range s.queues.All() {
-		rest := q.ready
+		rest, types := q.ready, map[string]bool{}
 		for _, l := range q.lanes {
 			if l.ready == 0 || counted[laneOf{id, l.n}]+l.keyed != l.ready || l.n == 0 {
 				return broken("queue ", string(q.name), ": lane of ", l.limit, " differs from a recount")
 			}
 			rest -= l.ready
-			lanes++
+			types[l.limit] = true
 		}
+		lanes += len(types)
 		if counted[laneOf{id, 0}] != rest {
 			return broken("queue ", string(q.name), ": has ready tasks in no lane")
 		}

@@ -352,7 +352,7 @@ func (v View) queue(q *queue) QueueInfo {
 			i.RateSeconds = int(t.parsed.RateWindow)
 		}
 	}
-	_, oldest := stateOf(v).inFront(q)
+	_, oldest := stateOf(v).inFront(q, &Offer{})
 	i.Oldest = stateOf(v).now - oldest
 	return i
 }

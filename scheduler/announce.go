@@ -86,7 +86,8 @@ func (h *host) addedLocked() []fsm.SlotGroup {
 }
 
 func (st *stream) groupWithQueues() fsm.SlotGroup {
-	return fsm.SlotGroup{Stream: st.id, Worker: st.worker, Queues: st.queues, Once: st.once, Number: st.number, Owner: st.owner, Lease: st.lease}
+	return fsm.SlotGroup{Stream: st.id, Worker: st.worker, Queues: st.queues, Once: st.once, Number: st.number, Owner: st.owner, Lease: st.lease,
+		Functions: st.functions}
 }
 
 func (o *outbox) empty() bool {

@@ -131,6 +131,7 @@ func (b *books) readLocked(v fsm.View) {
 	b.from = v.Index()
 	for _, q := range b.queues {
 		q.ready, q.begun, q.backlog = 0, 0, false
+		q.setCallers(nil)
 	}
 	for p := range v.Permits() {
 		b.kindLocked(p.Type).free = p.Free
@@ -400,9 +401,7 @@ func (b *books) groupLocked(nb *nodeBook, sg *fsm.SlotGroup) *group {
 	queues := sg.Queues[:min(len(sg.Queues), fsm.MaxQueuesPerWorker)]
 	g := &group{node: nb, id: sg.Stream, worker: sg.Worker, owner: sg.Owner, number: sg.Number, lease: sg.Lease, once: sg.Once, members: make([]member, len(queues))}
 	for i, name := range queues {
-		q := b.queueLocked(name)
-		q.refs++
-		g.members[i] = member{g: g, q: q}
+		g.members[i] = b.queueLocked(name).join(g, sg.Functions)
 	}
 	nb.groups[g.id] = g
 	b.compareLocked(g)
@@ -488,6 +487,7 @@ func (b *books) readyLocked(r fsm.QueueReady) {
 		q = b.queueLocked(r.Queue)
 	}
 	q.ready, q.begun, q.first = r.Ready, r.Begun, r.First
+	q.setCallers(r.Callers)
 	b.trackBacklogLocked(q, r.PolicyBacklog)
 	b.assignLocked(q, r.Type)
 	b.checkLocked(q)

@@ -55,6 +55,9 @@ type stream struct {
 	bytes  int    // see specBytes
 	handed *speed // polls of one worker and queue share it
 
+	functions []fsm.CallerID // see fsm.SlotSpec
+	shared    []fsm.Queue
+
 	told    bool // the leader of this term knows it
 	unsent  []uint64
 	queued  bool // in outbox.streams
@@ -117,7 +120,7 @@ func checkSpec(sp *fsm.SlotSpec) error {
 
 // specBytes is about what a stream takes in a registration, without its slots.
 func specBytes(sp *fsm.SlotSpec) int {
-	n := 64 + len(sp.Worker)
+	n := 64 + len(sp.Worker) + 10*len(sp.Functions)
 	for _, q := range sp.Queues {
 		n += 8 + len(q)
 	}
@@ -140,7 +143,7 @@ func (h *host) park(ctx context.Context, sp fsm.SlotSpec) (*stream, error) {
 	h.lastStream++
 	st := &stream{
 		id: h.lastStream, worker: sp.Worker, owner: sp.Owner, number: sp.Number, queues: append([]fsm.Queue(nil), sp.Queues...), once: sp.Once,
-		lease: sp.Lease, open: map[uint64]struct{}{}, leases: map[fsm.TaskID]*holding{},
+		lease: sp.Lease, functions: sp.Functions, shared: sp.Shared, open: map[uint64]struct{}{}, leases: map[fsm.TaskID]*holding{},
 	}
 	if sp.Once {
 		st.sink = make(chan fsm.Leased, sp.Credit)

@@ -31,26 +31,42 @@ func (b *books) pollsLocked(now fsm.Millis) (polls []fsm.Poll) {
 			b.pruneLocked(q)
 			continue
 		}
-		if b.backlogs = append(b.backlogs, q); q.head() != nil {
-			q.freeAt = now
-		}
-		if q.freeAt > 0 && (q.reportedAt == 0 || q.freeAt-q.reportedAt >= pollReportEvery) {
-			q.reportedAt = q.freeAt
+		if b.backlogs = append(b.backlogs, q); q.reportDue(q.head() != nil, now) {
 			polls = append(polls, fsm.Poll{Queue: q.name, At: q.freeAt})
+		}
+		for _, c := range q.callers {
+			if len(polls) < fsm.MaxPolls && c.reportDue(q.hasSlotFor(c), now) {
+				polls = append(polls, fsm.Poll{Queue: q.name, At: c.freeAt, Caller: c.Caller})
+			}
+		}
+		if len(polls) == fsm.MaxPolls {
+			break
 		}
 	}
 	return polls
 }
 
-// slotIsContendedLocked reports whether another queue needs all free slots of the next worker of q, and one of the two
-// queues has a policy backlog. Hints could then give every slot that the worker frees to q.
-func (b *books) slotIsContendedLocked(q *queue) bool {
-	if len(b.backlogs) == 0 || q.head() == nil {
-		return false
+// pollTimes records when a worker last had a free slot during a policy backlog, and the last reported value.
+type pollTimes struct{ freeAt, reportedAt fsm.Millis }
+
+// reportDue updates the times, and returns true if the caller must report freeAt.
+func (p *pollTimes) reportDue(hasSlot bool, now fsm.Millis) bool {
+	if hasSlot {
+		p.freeAt = now
 	}
-	g := q.head().g
-	return slices.ContainsFunc(g.members, func(m member) bool {
-		return m.q != q && (q.backlog || m.q.backlog) && m.q.ready-m.q.flying >= len(g.free) && m.q.kind.room() > 0
+	due := p.freeAt > 0 && (p.reportedAt == 0 || p.freeAt-p.reportedAt >= pollReportEvery)
+	if due {
+		p.reportedAt = p.freeAt
+	}
+	return due
+}
+
+// slotIsContendedLocked reports whether another queue needs all free slots of a member, and one of the two queues has a
+// policy backlog. Hints could then give every slot that the worker frees to the member's queue.
+func (b *books) slotIsContendedLocked(next *member) bool {
+	q, g := next.q, next.g
+	return len(b.backlogs) > 0 && slices.ContainsFunc(g.members, func(m member) bool {
+		return m.q != q && (q.backlog || m.q.backlog) && m.q.demand(m.ring) >= len(g.free) && m.q.kind.room() > 0
 	})
 }
 

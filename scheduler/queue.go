@@ -46,16 +46,6 @@ type group struct {
 	used    map[uint64]struct{} // granted slots that the node has not acknowledged
 }
 
-// member is a group's place in the ring of one of its queues. It is in the ring at
-// least while the group has a free slot; a ring drops a member without one when it
-// meets it.
-type member struct {
-	g          *group
-	q          *queue
-	prev, next *member
-	in         bool
-}
-
 type slotState uint8
 
 const (
@@ -65,32 +55,32 @@ const (
 )
 
 type slot struct {
-	g     *group
-	n     uint64
-	state slotState
-	gone  bool   // dropped by its node while offered
-	q     *queue // while offered
+	g      *group
+	n      uint64
+	state  slotState
+	gone   bool    // dropped by its node while offered
+	q      *queue  // while offered
+	caller *caller // while offered for an own step
 }
 
 // queue is what the leader knows of one queue.
 type queue struct {
-	name   fsm.Queue
-	kind   *kind // nil until State has named the task type
-	ready  int
-	begun  int   // of ready, those at the front whose executions have begun
-	first  int64 // rank of the first; see fsm.QueueReady
-	flying int   // slots offered, not yet observed
-	refs   int   // members that name it
-	// ring of members, front first.
-	front, back *member
-	matchable   bool // in kind.matchable
-	seen        fsm.Millis
-	polled      fsm.Millis
-	unseen      bool // in books.polled
-	backlog     bool // see fsm.QueueReady.PolicyBacklog
-	tracked     bool // in books.backlogs
-	// freeAt is when a worker last had a free slot during a policy backlog. reportedAt is its last reported value.
-	freeAt, reportedAt fsm.Millis
+	name      fsm.Queue
+	kind      *kind // nil until State has named the task type
+	ready     int
+	begun     int   // of ready, those at the front whose executions have begun
+	first     int64 // rank of the first; see fsm.QueueReady
+	flying    int   // slots offered, not yet observed
+	callers   []*caller
+	rings     []*ring
+	turns     int64 // the source of member.turn
+	matchable bool  // in kind.matchable
+	seen      fsm.Millis
+	polled    fsm.Millis
+	unseen    bool // in books.polled
+	backlog   bool // see fsm.QueueReady.PolicyBacklog
+	tracked   bool // in books.backlogs
+	pollTimes
 }
 
 // kind is a task type: the limit that its queues share.
@@ -111,91 +101,52 @@ func (k *kind) room() int {
 	return k.free - k.flying
 }
 
-func (q *queue) pushFront(m *member) {
-	m.in, m.prev, m.next = true, nil, q.front
-	if q.front != nil {
-		q.front.prev = m
-	} else {
-		q.back = m
-	}
-	q.front = m
-}
+// eligible reports whether q has a task without an offer, and a slot for it.
+func (q *queue) eligible() bool { return q.needed() != nil }
 
-func (q *queue) pushBack(m *member) {
-	m.in, m.next, m.prev = true, nil, q.back
-	if q.back != nil {
-		q.back.next = m
-	} else {
-		q.front = m
-	}
-	q.back = m
-}
-
-func (q *queue) unlink(m *member) {
-	if !m.in {
-		return
-	}
-	if m.prev != nil {
-		m.prev.next = m.next
-	} else {
-		q.front = m.next
-	}
-	if m.next != nil {
-		m.next.prev = m.prev
-	} else {
-		q.back = m.prev
-	}
-	m.in, m.prev, m.next = false, nil, nil
-}
-
-// head is the next member with a free slot; it clears the way to it.
-func (q *queue) head() *member {
-	for q.front != nil && len(q.front.g.free) == 0 {
-		q.unlink(q.front)
-	}
-	return q.front
-}
-
-// eligible reports whether q has more tasks than offers, and a slot for one.
-func (q *queue) eligible() bool { return q.ready > q.flying && q.head() != nil }
-
-// takeLocked offers up to n free slots to q and appends them to offers. A group of a
-// poll is emptied before the next, so that a batch is filled; streams take turns.
+// takeLocked appends offers for up to n waiting tasks of q.
 func (b *books) takeLocked(q *queue, n int, offers []fsm.Offer) []fsm.Offer {
 	for ; n > 0; n-- {
-		m := q.head()
+		m := q.needed()
 		if m == nil {
 			break
 		}
-		g := m.g
-		s := g.free[len(g.free)-1]
-		g.free = g.free[:len(g.free)-1]
-		s.state, s.q = slotOffered, q
-		g.flying++
-		q.flying++
-		if q.kind != nil {
-			q.kind.flying++
-		}
-		if len(g.free) == 0 {
-			q.unlink(m)
-		} else if !g.once && q.front != q.back {
-			q.unlink(m)
-			q.pushBack(m)
-		}
-		offers = append(offers, fsm.Offer{
-			Slot:   fsm.Slot{Node: g.node.id, Boot: g.node.boot, N: s.n},
-			Queue:  q.name,
-			Worker: g.worker,
-			Lease:  g.lease,
-		})
+		offers = append(offers, b.offerLocked(m))
 	}
 	return offers
+}
+
+// offerLocked offers a free slot of a member. Streams take turns, but a poll keeps its turn so that its batch is filled.
+func (b *books) offerLocked(m *member) fsm.Offer {
+	g, q := m.g, m.q
+	s := g.free[len(g.free)-1]
+	g.free = g.free[:len(g.free)-1]
+	o := fsm.Offer{Slot: fsm.Slot{Node: g.node.id, Boot: g.node.boot, N: s.n}, Queue: q.name, Worker: g.worker, Lease: g.lease}
+	s.state, s.q, s.caller = slotOffered, q, m.restrict(&o)
+	g.flying++
+	q.flying++
+	if s.caller != nil {
+		s.caller.flying++
+	}
+	if q.kind != nil {
+		q.kind.flying++
+	}
+	if len(g.free) == 0 {
+		m.unlink()
+	} else if !g.once {
+		m.unlink()
+		m.pushBack()
+	}
+	return o
 }
 
 // landLocked takes an offered slot out of the air.
 func (b *books) landLocked(s *slot) *queue {
 	q := s.q
-	s.q = nil
+	if s.caller != nil {
+		s.caller.flying--
+	}
+	s.q, s.caller = nil, nil
 	s.g.flying--
 	q.flying--
 	if q.kind != nil {
@@ -245,7 +196,12 @@ const maxCompared = 64
 // are finished before others begin, also by workers of several queues. Where something older
 // waits for the same workers, the queues take turns as always.
 func (b *books) begunLocked(max int, offers []fsm.Offer) []fsm.Offer {
-	var begun []*queue
+	type front struct {
+		q     *queue
+		begun int
+		first int64
+	}
+	var begun []front
 	oldest, seen := int64(math.MaxInt64), 0
 	for _, k := range b.matchable {
 		for _, q := range k.matchable {
@@ -255,17 +211,17 @@ func (b *books) begunLocked(max int, offers []fsm.Offer) []fsm.Offer {
 			if !q.eligible() {
 				continue
 			}
-			if q.begun > q.flying {
-				begun = append(begun, q)
+			if n, first := q.front(); n > 0 {
+				begun = append(begun, front{q, n, first})
 			} else {
-				oldest = min(oldest, q.first)
+				oldest = min(oldest, first)
 			}
 		}
 	}
-	slices.SortStableFunc(begun, func(x, y *queue) int { return cmp.Compare(x.first, y.first) })
-	for _, q := range begun {
-		if n := min(q.begun-q.flying, q.kind.room(), max-len(offers)); n > 0 && q.first <= oldest {
-			offers = b.takeLocked(q, n, offers)
+	slices.SortStableFunc(begun, func(x, y front) int { return cmp.Compare(x.first, y.first) })
+	for _, f := range begun {
+		if n := min(f.begun, f.q.kind.room(), max-len(offers)); n > 0 && f.first <= oldest {
+			offers = b.takeLocked(f.q, n, offers)
 		}
 	}
 	return offers
@@ -274,10 +230,7 @@ func (b *books) begunLocked(max int, offers []fsm.Offer) []fsm.Offer {
 func (b *books) feedLocked(k *kind, max int, offers []fsm.Offer) []fsm.Offer {
 	for len(k.matchable) > 0 && len(offers) < max && k.room() > 0 {
 		q := k.matchable[0]
-		if q.eligible() {
-			n := min(q.ready-q.flying, k.room(), max-len(offers))
-			offers = b.takeLocked(q, n, offers)
-		}
+		offers = b.takeLocked(q, min(k.room(), max-len(offers)), offers)
 		k.matchable = k.matchable[1:]
 		if q.eligible() {
 			k.matchable = append(k.matchable, q) // others first
@@ -308,9 +261,9 @@ func (b *books) freeLocked(s *slot, first bool) {
 		m := &g.members[i]
 		if !m.in {
 			if first {
-				m.q.pushFront(m)
+				m.pushFront()
 			} else {
-				m.q.pushBack(m)
+				m.pushBack()
 			}
 		}
 		b.checkLocked(m.q)
@@ -346,9 +299,12 @@ func (b *books) emptyLocked(g *group) {
 	g.free = nil
 	for i := range g.members {
 		m := &g.members[i]
-		m.q.unlink(m)
+		m.unlink()
 		if g.once && hadSlot && m.q.backlog { // a poll can begin and end between two entries
 			m.q.freeAt = b.clock.Now()
+			for _, c := range m.q.callers { // A poll serves no function, so it counts for all callers.
+				c.freeAt = m.q.freeAt
+			}
 		}
 	}
 }
@@ -375,9 +331,8 @@ func (b *books) resolveLocked(g *group) {
 		delete(g.node.slots, n)
 	}
 	for i := range g.members {
-		q := g.members[i].q
-		q.refs--
-		b.pruneLocked(q)
+		g.members[i].leave()
+		b.pruneLocked(g.members[i].q)
 	}
 	g.members = nil
 	b.forgetNodeLocked(g.node)
@@ -385,7 +340,7 @@ func (b *books) resolveLocked(g *group) {
 
 // pruneLocked forgets a queue that nothing is known of.
 func (b *books) pruneLocked(q *queue) {
-	if q.refs == 0 && q.ready == 0 && q.flying == 0 && !q.matchable && !q.unseen && !q.tracked {
+	if len(q.rings) == 0 && q.ready == 0 && q.flying == 0 && !q.matchable && !q.unseen && !q.tracked {
 		delete(b.queues, q.name)
 	}
 }

@@ -29,6 +29,8 @@ type Scheduler struct {
 	host  *host
 	// shortLeases is set once State is known to be at fsm.ShortLeases.
 	shortLeases atomic.Bool
+	// ownSteps is set once State is known to be at fsm.OwnSteps.
+	ownSteps atomic.Bool
 
 	wake, announced, errands chan struct{} // of capacity 1: one pending call each
 }
@@ -187,6 +189,7 @@ func (s *Scheduler) Stamp(cs []*fsm.Command, max int) fsm.Stamp {
 		syncx.Notify(s.wake)
 	}
 	s.withholdShortLeases(st.Offers)
+	s.withholdRestrictions(st.Offers)
 	return st
 }
 

@@ -100,13 +100,16 @@ func (b *books) reachLocked(t fsm.TaskID, returns bool, max int, offers []fsm.Of
 // used up and freed is another type.
 func (b *books) hintLocked(name fsm.Queue, freed string, max int, offers []fsm.Offer) []fsm.Offer {
 	q := b.queues[name]
-	if q == nil || len(offers) >= max || b.slotIsContendedLocked(q) {
+	if q == nil || len(offers) >= max {
 		return offers
 	}
 	if q.kind != nil && q.kind.free == 0 && q.kind.name != freed {
 		return offers
 	}
-	return b.takeLocked(q, 1, offers)
+	if m := q.likely(); m != nil && !b.slotIsContendedLocked(m) {
+		return append(offers, b.offerLocked(m))
+	}
+	return offers
 }
 
 // domainLocked is where a start sends the tasks of the plain queue q: to the first

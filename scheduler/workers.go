@@ -29,6 +29,9 @@ type Worker struct {
 	Free   int           // free slots
 	Rate   float64       // tasks per second that were recently dispatched to the worker
 	Silent time.Duration // since its last poll ended, or its suspended stream last sent data; otherwise 0
+	// Functions and Shared are as in fsm.SlotSpec.
+	Functions []fsm.CallerID
+	Shared    []fsm.Queue
 }
 
 type pollerKey struct {
@@ -76,6 +79,7 @@ func (h *host) workers(now time.Time) map[string]*Worker {
 			silent = max(0, now.Sub(st.suspended.seen))
 		}
 		w.Queues, w.Silent = append(w.Queues, st.queues...), min(w.Silent, silent)
+		w.Functions, w.Shared = append(w.Functions, st.functions...), append(w.Shared, st.shared...)
 		if !st.closing {
 			w.Free += len(st.open)
 		}

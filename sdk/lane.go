@@ -50,6 +50,8 @@ type lane struct {
 	protocol    uint32 // the function protocol; 0 if the lane serves no function
 	generation  generation
 
+	sharedSteps, otherFunctions []string // as in Hello
+
 	skippedMillis atomic.Int64 // the time that a test cluster has skipped
 
 	wake chan struct{} // there is something to send, or nothing is left to do
@@ -90,6 +92,9 @@ func (l *lane) add(h *handler, domain string) {
 	l.handlers[h.name] = h
 	if h.function != nil || h.inline {
 		l.protocol = replay.Protocol
+	}
+	if h.step != nil && h.step.shared || h.step == nil && h.function == nil { // A task handler belongs to no function.
+		l.sharedSteps = append(l.sharedSteps, h.name)
 	}
 	l.queues = append(l.queues, h.queue(domain))
 	if extra := l.worker.options.stepQueueDomain(); h.step != nil && extra != "" && extra != domain {
@@ -251,7 +256,7 @@ func (l *lane) hello() *apiv1.WorkRequest {
 	h := &apiv1.Hello{
 		Worker: l.name, Stream: l.streams, Queues: l.queues, ReturnOthers: true, FunctionProtocol: l.protocol,
 		LeaseMillis: l.worker.options.lease.Milliseconds(), LeaseOverrides: l.worker.options.leaseOverrides,
-		HeartbeatMillis: heartbeatInterval.Milliseconds(),
+		HeartbeatMillis: heartbeatInterval.Milliseconds(), SharedSteps: l.sharedSteps, OtherFunctions: l.otherFunctions,
 	}
 	l.markStaleLocked()
 	l.queue = l.queue[:0]

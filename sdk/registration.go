@@ -54,6 +54,7 @@ func Register(ctx context.Context, c *Client, ds ...Declaration) error {
 type registration struct {
 	client *Client
 	build  string
+	domain string // of the worker
 	// explicit is set for Register, which fails on a missing permission or an outage. A worker warns or waits instead.
 	explicit      bool
 	skipTriggers  bool
@@ -61,7 +62,8 @@ type registration struct {
 }
 
 func (w *Worker) registration() registration {
-	return registration{client: w.client, build: w.options.build, hasStepDomain: w.options.stepDomain != "", skipTriggers: w.settings.SkipTriggers}
+	return registration{client: w.client, build: w.options.build, domain: w.options.domain,
+		hasStepDomain: w.options.stepDomain != "", skipTriggers: w.settings.SkipTriggers}
 }
 
 func (r registration) run(ctx context.Context, handlers map[string]*handler) error {
@@ -123,7 +125,7 @@ func (r registration) retry(ctx context.Context, send func(context.Context) erro
 
 // sendSteps also lists the steps without options, which deletes the defaults of earlier code.
 func (r registration) sendSteps(ctx context.Context, steps []*handler) error {
-	req, hasDefaults := new(apiv1.RegisterStepsRequest), false
+	req, hasDefaults := &apiv1.RegisterStepsRequest{Domain: r.domain}, false
 	for _, h := range steps {
 		if h.inline {
 			if err := r.client.require(ctx, featureInlineSteps); err != nil {
@@ -165,9 +167,9 @@ func (r registration) sendFunction(ctx context.Context, f *functionCode) error {
 			list.Triggers = append(list.Triggers, t.message)
 		}
 	}
-	states, err := r.client.register(ctx, f, replay.Protocol, list)
+	resp, err := r.client.register(ctx, f, replay.Protocol, list, r.domain)
 	if err == nil {
-		return r.report("trigger", states)
+		return cmp.Or(r.report("function", resp.Settings), r.report("trigger", resp.Triggers))
 	}
 	location := f.location
 	if i, ok := invalidIndex(err, "triggers", len(f.triggers)); ok {
@@ -206,10 +208,11 @@ func invalidIndex(err error, field string, length int) (i int, ok bool) {
 
 // register creates the definition of a function if it does not exist, and replaces its triggers unless the list is
 // nil. It fails if the cluster does not support protocol, which is 0 for a client that only starts the function.
-func (c *Client) register(ctx context.Context, f *functionCode, protocol uint32, triggers *apiv1.TriggerList) ([]*apiv1.Declaration, error) {
+func (c *Client) register(ctx context.Context, f *functionCode, protocol uint32, triggers *apiv1.TriggerList, domain string) (*apiv1.RegisterFunctionResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, registerTime)
 	defer cancel()
 	req := f.registerRequest(protocol, triggers)
+	req.Domain = domain
 	if resolveTools(req) {
 		if err := c.require(ctx, featureTools); err != nil {
 			return nil, fmt.Errorf("register function %s: %w", f.name, err)
@@ -234,7 +237,7 @@ func (c *Client) register(ctx context.Context, f *functionCode, protocol uint32,
 	if err != nil {
 		return nil, fmt.Errorf("register function %s: %w", f.name, err)
 	}
-	return resp.Triggers, nil
+	return resp, nil
 }
 
 func (f *functionCode) registerRequest(protocol uint32, triggers *apiv1.TriggerList) *apiv1.RegisterFunctionRequest {

@@ -29,6 +29,7 @@ type stepOptions struct {
 	defaults          *apiv1.StepDefaults // nil if no option sets one
 	err               error               // of the first invalid option
 	remote, inline    bool
+	shared            bool
 	compensation      string
 	compensationInput reflect.Type
 }
@@ -51,6 +52,11 @@ func Was(names ...string) StepOption {
 //   - A worker refuses a function's call, or a job, whose input has fields that In lacks.
 //   - The declaration panics if In or Out has a field that JSON cannot carry, such as an unexported one.
 func Strict() StepOption { return func(o *stepOptions) { o.Strict = true } }
+
+// Shared lets any worker that serves the step run this program's calls of it. By default, they run only on workers that
+// serve the calling function, or that serve no function. Use it if workers of different functions have the same code
+// for the step. It has no effect on an inline step or a remote step.
+func Shared() StepOption { return func(o *stepOptions) { o.shared = true } }
 
 // CompensatedBy declares the step that undoes this step if its function fails, times out or is canceled. Unlike
 // Compensate, it also covers an attempt that failed or whose outcome is unknown, so undo must succeed if there is

@@ -149,7 +149,8 @@ func WithName(name string) WorkerOption {
 }
 
 // WithDomain makes the worker process only tasks that are routed to the domain. By default, it
-// processes the tasks without a domain.
+// processes the tasks without a domain. The worker does not change triggers, tools or step defaults
+// that were registered from outside its domain.
 func WithDomain(domain string) WorkerOption {
 	return workerOption(func(o *workerOptions) { o.domain = domain })
 }
@@ -410,6 +411,7 @@ func (w *Worker) serveGeneration(ctx context.Context, g generation, handlers map
 // lanes groups the handlers that share a concurrency limit. A node counts slots by stream, so each group needs its own.
 func (w *Worker) lanes(handlers map[string]*handler) ([]*lane, error) {
 	var lanes []*lane
+	var functions []string
 	shared := newLane(w, w.options.concurrency)
 	for _, h := range handlers {
 		l := shared
@@ -417,7 +419,12 @@ func (w *Worker) lanes(handlers map[string]*handler) ([]*lane, error) {
 			l = newLane(w, h.concurrency)
 			lanes = append(lanes, l)
 		}
-		l.add(h, w.options.queueDomain())
+		if l.add(h, w.options.queueDomain()); h.function != nil {
+			functions = append(functions, h.name)
+		}
+	}
+	for _, l := range lanes {
+		l.otherFunctions = functions
 	}
 	if len(shared.queues) > maxQueues {
 		return nil, fmt.Errorf("%d task types share a stream; at most %d can", len(shared.queues), maxQueues)

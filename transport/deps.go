@@ -159,6 +159,9 @@ type Worker struct {
 	Free       int           // slots
 	Rate       float64       // tasks a second that it was handed lately
 	Silent     time.Duration // since its last poll ended, or its suspended stream last sent data; otherwise 0
+	// Functions and Shared are as in fsm.SlotSpec.
+	Functions []fsm.CallerID
+	Shared    []fsm.Queue
 }
 
 // Events is a cursor over the entries that this node applies.

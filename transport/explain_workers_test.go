@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
-	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
 type fixedWorkers struct {
@@ -24,9 +23,9 @@ func TestExplanationNamesASilentWorker(t *testing.T) {
 		{Name: "stopped", Queues: []fsm.Queue{"a", "c"}, Polls: true, Silent: time.Minute},
 	}}}}
 	for queue, want := range map[string]string{"a": `Worker "frozen" serves "a", but has not responded for 5s`, "b": "unchanged", "c": "unchanged"} {
-		r := &apiv1.WaitReason{Kind: fsm.WhyNoWorker, Queue: queue, Text: "unchanged"}
-		if s.explainSilentWorkers(t.Context(), []*apiv1.WaitReason{r}); !strings.HasPrefix(r.Text, want) {
-			t.Errorf("queue %s: got %q, want %q", queue, r.Text, want)
+		r := []fsm.Reason{{Kind: fsm.WhyNoWorker, Queue: fsm.Queue(queue), Text: "unchanged"}}
+		if s.explainWorkers(t.Context(), r); !strings.HasPrefix(r[0].Text, want) {
+			t.Errorf("queue %s: got %q, want %q", queue, r[0].Text, want)
 		}
 	}
 }

@@ -20,6 +20,9 @@ func (f *functions) Register(ctx context.Context, req *apiv1.RegisterFunctionReq
 	if err != nil {
 		return nil, changeError(f.s.noted(err))
 	}
+	if register.Domain, err = f.commandDomain(ctx, req.Domain); err != nil {
+		return nil, changeError(err)
+	}
 	out, err := f.s.change(ctx, "", register)
 	if err != nil {
 		return nil, err
@@ -32,7 +35,8 @@ func (f *functions) Register(ctx context.Context, req *apiv1.RegisterFunctionReq
 	if supported {
 		res.Protocol = fsm.FunctionProtocol
 	}
-	if triggers != nil {
+	if err = f.reportSkipped(ctx, register, res); err == nil && triggers != nil {
+		triggers.Domain = register.Domain
 		err = f.setTriggers(ctx, triggers, res)
 	}
 	return res, err
@@ -117,7 +121,7 @@ func jobDefinition(req *apiv1.StartExecutionRequest) ([]byte, error) {
 }
 
 // advanceBody returns the command for an AdvanceReport.
-func advanceBody(task fsm.TaskID, lease fsm.Lease, r *apiv1.AdvanceReport, stepLease fsm.LeaseRequest) (fsm.Body, error) {
+func advanceBody(task fsm.TaskID, lease fsm.Lease, r *apiv1.AdvanceReport, stepLease fsm.LeaseRequest) (*fsm.AdvanceFunction, error) {
 	c := &fsm.AdvanceFunction{
 		Task: task, Lease: lease, Known: r.GetKnown(), Drops: r.GetDrops(), StepLease: stepLease,
 		Protocol: commandProtocol(r.GetProtocol()), Interrupts: r.GetInterrupts(), Partial: r.GetPartial(),

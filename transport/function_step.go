@@ -25,12 +25,17 @@ func (f *functions) RegisterSteps(ctx context.Context, req *apiv1.RegisterStepsR
 	if err != nil {
 		return nil, changeError(err)
 	}
+	domain, err := f.commandDomain(ctx, req.Domain)
+	if err != nil {
+		return nil, changeError(err)
+	}
 	v, err := f.s.view(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
 	res := &apiv1.RegisterStepsResponse{Position: position(v).String()}
 	for i, c := range commands {
+		c.Domain = domain
 		if err := f.registerStep(ctx, v, c, res); err != nil {
 			return nil, changeError(f.s.noted(err))
 		}
@@ -63,6 +68,7 @@ func stepCommands(steps []*apiv1.StepDefaults) ([]*fsm.SetStepDefaults, error) {
 // registerStep applies the options of one step, and adds the outcome to res.
 func (f *functions) registerStep(ctx context.Context, v fsm.View, c *fsm.SetStepDefaults, res *apiv1.RegisterStepsResponse) (err error) {
 	changes, overridden := v.PlanStepDefaults(c)
+	skipped := v.SkipsStepDefaults(c)
 	if changes {
 		var out fsm.Outcome
 		if out, err = f.s.propose(ctx, byConnect, proposal{body: c}); err == nil {
@@ -71,7 +77,7 @@ func (f *functions) registerStep(ctx context.Context, v fsm.View, c *fsm.SetStep
 		if out.Result.Ignored { // a document was applied in the meantime
 			overridden = []string{"options"}
 		}
-	} else if len(c.Source) > 0 { // the response reveals settings of the task type
+	} else if len(c.Source) > 0 || skipped { // the response reveals settings of the task type
 		err = f.s.gate.authorize(ctx, c)
 	}
 	d := &apiv1.Declaration{Name: c.Name, State: apiv1.Declaration_ACTIVE}
@@ -80,6 +86,8 @@ func (f *functions) registerStep(ctx context.Context, v fsm.View, c *fsm.SetStep
 		d.State, d.Warning = apiv1.Declaration_DENIED, fmt.Sprintf("the options of step %q were not registered: %v", c.Name, err)
 	case err != nil:
 		return err
+	case skipped:
+		d = skippedDeclaration(c.Name, fmt.Sprintf("the options of step %q", c.Name), c.Domain)
 	case len(overridden) > 0:
 		d.State = apiv1.Declaration_EDITED
 		d.Warning = overrideWarning(c.Name, overridden)

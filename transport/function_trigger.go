@@ -143,8 +143,11 @@ func (f *functions) setTriggers(ctx context.Context, c *fsm.SetTriggers, res *ap
 		warning := fmt.Sprintf("trigger %s.%s differs from this code, and was not updated: %s", c.Function, name, why)
 		res.Triggers = append(res.Triggers, &apiv1.Declaration{Name: name, State: state, Warning: warning})
 	}
+	for _, name := range plan.Skipped {
+		res.Triggers = append(res.Triggers, skippedDeclaration(name, "trigger "+c.Function+"."+name, c.Domain))
+	}
 	for _, t := range v.Triggers(c.Function) {
-		if gone := t.Removed && t.State == fsm.TriggerDeleted; !gone && !slices.Contains(plan.Names, t.Name) {
+		if gone := t.Removed && t.State == fsm.TriggerDeleted; !gone && !slices.Contains(plan.Names, t.Name) && !slices.Contains(plan.Skipped, t.Name) {
 			res.Triggers = append(res.Triggers, &apiv1.Declaration{Name: t.Name, State: apiv1.Declaration_State(t.State), Warning: triggerWarning(c.Function, t)})
 		}
 	}

@@ -47,6 +47,7 @@ type workStream struct {
 	feed   *journalFeed
 	reader sync.WaitGroup // of answerReads
 
+	ownSteps  map[string]bool // read only
 	session   *workerSession
 	probe     chan struct{} // makes the writer ask a silent worker to reconnect
 	heartbeat atomic.Bool   // a heartbeat is unanswered
@@ -88,12 +89,13 @@ func (w *workers) Work(ctx context.Context, conn *workConn) error {
 	if err != nil {
 		return changeError(err)
 	}
+	spec.Functions, spec.Shared = w.s.servedFunctions(ctx, first.Hello), sharedQueues(first.Hello)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	parked, leave := context.WithCancel(ctx)
 	defer leave()
 	ws := &workStream{s: w.s, conn: conn, box: newOutbox[reportAnswer](), worker: spec.Worker, lease: spec.Lease, leave: leave,
-		session: newWorkerSession(first.Hello), probe: make(chan struct{}, 1)}
+		session: newWorkerSession(first.Hello), probe: make(chan struct{}, 1), ownSteps: ownSteps(first.Hello)}
 	if ws.id, ws.leases, err = w.s.gate.Park(parked, spec); err != nil {
 		return changeError(w.s.noted(err))
 	}
@@ -129,6 +131,9 @@ func helloSpec(first *apiv1.WorkRequest) (fsm.SlotSpec, error) {
 	}
 	if len(h.Held) > maxBatch {
 		return fsm.SlotSpec{}, badField("hello.held", "at most 1000 in one message")
+	}
+	if max(len(h.SharedSteps), len(h.OtherFunctions)) > fsm.MaxQueuesPerWorker {
+		return fsm.SlotSpec{}, badField("hello", "shared_steps and other_functions may each have at most 256 entries")
 	}
 	lease, err := leaseRequest(h)
 	if err = cmp.Or(err, checkHeartbeat(h)); err != nil {
@@ -275,7 +280,12 @@ func (ws *workStream) body(r *apiv1.Report) (fsm.Body, error) {
 	case *apiv1.Report_Return:
 		return &fsm.ReturnLease{Task: id, Lease: lease}, nil
 	case *apiv1.Report_Advance:
-		return advanceBody(id, lease, what.Advance, ws.lease)
+		c, err := advanceBody(id, lease, what.Advance, ws.lease)
+		if err != nil {
+			return nil, err
+		}
+		ws.markOwnSteps(c)
+		return c, nil
 	}
 	return nil, badField("reports", "one of complete, fail, progress, extend, return, advance, read is required")
 }

@@ -22,7 +22,7 @@ const (
 
 // List returns the workers of all nodes. A worker that polls several nodes, for example through a load
 // balancer, is listed once.
-func (w *workers) List(ctx context.Context, _ *apiv1.ListWorkersRequest) (*apiv1.ListWorkersResponse, error) {
+func (w *workers) List(ctx context.Context, req *apiv1.ListWorkersRequest) (*apiv1.ListWorkersResponse, error) {
 	all, unreached := w.s.deps.Overview.Workers(ctx)
 	slices.SortFunc(all, func(a, b Worker) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(a.Silent, b.Silent), strings.Compare(a.Node, b.Node))
@@ -42,6 +42,10 @@ func (w *workers) List(ctx context.Context, _ *apiv1.ListWorkersRequest) (*apiv1
 		}
 		slices.Sort(m.Queues)
 		m.Queues, m.Free, m.Rate = slices.Compact(m.Queues), m.Free+int32(x.Free), m.Rate+x.Rate
+	}
+	if req.GetClashes() {
+		v, _ := w.s.gate.Stale()
+		resp.Clashes = stepClashes(v, all)
 	}
 	return resp, nil
 }

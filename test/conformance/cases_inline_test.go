@@ -64,7 +64,7 @@ func caseInlineDeployment(r *run) {
 	r.awaitStart("spend")
 	r.awaitStart("think")
 	w.kill()
-	w = deploy(function{Name: "main", Variant: 1})
+	w = deploy(function{Name: "main", Variant: 1}, function{Name: "other", Version: 2})
 	for _, x := range []*execution{changed, unserved} {
 		x.stalls = true
 		r.until("the step to stall", func() bool {
@@ -128,7 +128,7 @@ func caseInlineBecomesOrdinary(r *run) {
 	x.stalls = true
 	r.awaitStart("think")
 	w.kill()
-	w = r.deploy(code{Functions: []function{{Name: "other"}}, Steps: driven("think")})
+	w = r.deploy(code{Functions: []function{{Name: "main", Version: 2}}, Steps: driven("think")})
 	r.until("the step to stall", func() bool {
 		e, _ := x.read()
 		return e.Stalled || len(r.started("think 1")) > 0

@@ -135,6 +135,9 @@ var cases = []func(*run){
 	caseOptionChildKey,
 	caseOptionChildCompensation,
 	caseOptionDomain,
+	caseOwnSteps,
+	caseMovedSteps,
+	caseDomainKeepsDeclarations,
 	caseCallOverHTTP,
 	caseClientCalls,
 

@@ -58,7 +58,7 @@ func (r *run) issueToken(c code, id int) string {
 	if c.build != "" {
 		queues = append(queues, c.build+":*")
 	}
-	if c.StepDomain != "" {
+	if c.StepDomain != "" || c.Domain != "" {
 		queues = append(queues, "*:"+r.prefix+"*")
 	}
 	account, err := r.processes.NewAccount(r.ctx, name, "worker", queues...)

@@ -23,6 +23,7 @@ type code struct {
 	Functions   []function      `json:"functions"`
 	Steps       []step          `json:"steps"`
 	Entities    []entity        `json:"entities"`
+	Domain      string          `json:"domain"`
 	StepDomain  string          `json:"stepDomain"`
 	Concurrency int             `json:"concurrency"`
 	Run         json.RawMessage `json:"run"`
@@ -70,6 +71,7 @@ type step struct {
 	Kind string   `json:"kind"`
 	Was  []string `json:"was"`
 
+	Shared       bool   `json:"shared,omitempty"`
 	Strict       bool   `json:"strict,omitempty"`
 	Compensation string `json:"compensation,omitempty"`
 	Retries      *int   `json:"retries,omitempty"`
@@ -173,7 +175,7 @@ func (r *run) configuration(c code, worker int) string {
 		Driver string `json:"driver"`
 		Eager  bool   `json:"eager"`
 	}{
-		code{Functions: []function{}, Steps: []step{}, Entities: []entity{}, StepDomain: c.StepDomain, Concurrency: cmp.Or(c.Concurrency, 128), Run: c.Run},
+		code{Functions: []function{}, Steps: []step{}, Entities: []entity{}, Domain: c.Domain, StepDomain: c.StepDomain, Concurrency: cmp.Or(c.Concurrency, 128), Run: c.Run},
 		fmt.Sprint(r.driver, "/steps/", worker), r.mode == replay,
 	}
 	for _, f := range c.Functions {

@@ -131,12 +131,19 @@
   change: A call whose result cannot be stored is parked until an operator resolves it.
   corrects: The step ran again without limit although its body had returned, and so repeated its effect.
   failures:
-    - programs:
+    - programs: &conformance04
         - 0.4.0 test/conformance/programs/go
         - 0.4.0 test/conformance/programs/python
         - 0.4.0 test/conformance/programs/typescript
       test: F24BadResult
       output: "cases_payload_test.go:36: wait for execution"
+
+- kind: accepted
+  change: An inline step waits for a worker of its function. A worker of other functions no longer receives it.
+  corrects: Another program with the same step name stalled the execution, although the execution's own code was correct.
+  failures:
+    - {programs: *conformance04, test: InlineDeployment, output: the step to stall}
+    - {programs: *conformance04, test: InlineBecomesOrdinary, output: the step to stall}
 
 - kind: accepted
   change: The server records each registered compensation and each cancellation, so an execution has additional tasks.

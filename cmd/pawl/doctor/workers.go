@@ -16,12 +16,12 @@ import (
 // minSilence allows for the precision of the Date header. A node reports the current time for a responsive worker.
 const minSilence = 2 * time.Second
 
-// workers adds findings for the workers that are connected, but do not respond.
+// workers adds findings for the workers that are connected, but do not respond, and for steps that clash.
 func (r *Report) workers(ctx context.Context, n *node) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	ctx, call := connect.NewClientContext(ctx)
-	res, err := apiv1connect.NewWorkerServiceClient(n.client, url(n.addr)).List(ctx, &apiv1.ListWorkersRequest{})
+	res, err := apiv1connect.NewWorkerServiceClient(n.client, url(n.addr)).List(ctx, &apiv1.ListWorkersRequest{Clashes: true})
 	if err != nil {
 		if connect.CodeOf(err) != connect.CodeUnimplemented { // An older version does not list workers.
 			r.addUnchecked(n, "workers", err, "pawl worker list")
@@ -33,6 +33,7 @@ func (r *Report) workers(ctx context.Context, n *node) {
 		now = time.Now()
 	}
 	r.silentWorkers(res.Workers, now)
+	r.stepClashes(res.Clashes)
 }
 
 func (r *Report) silentWorkers(all []*apiv1.Worker, now time.Time) {

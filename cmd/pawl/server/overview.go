@@ -67,7 +67,8 @@ func (o overview) Workers(ctx context.Context) (all []transport.Worker, unreache
 			continue
 		}
 		for _, w := range told[i] {
-			all = append(all, transport.Worker{Name: w.Name, Node: node, Queues: w.Queues, Polls: w.Polls, Free: w.Free, Rate: w.Rate, Silent: w.Silent})
+			all = append(all, transport.Worker{Name: w.Name, Node: node, Queues: w.Queues, Polls: w.Polls, Free: w.Free, Rate: w.Rate, Silent: w.Silent,
+				Functions: w.Functions, Shared: w.Shared})
 		}
 	}
 	return all, unreached
@@ -91,8 +92,8 @@ func (o overview) own() []scheduler.Worker {
 		return cmp.Or(cmp.Compare(a.Silent, b.Silent), strings.Compare(a.Name, b.Name))
 	})
 	for i, w := range all {
-		size += len(w.Name)
-		for _, q := range w.Queues {
+		size += len(w.Name) + 8*len(w.Functions)
+		for _, q := range slices.Concat(w.Queues, w.Shared) {
 			size += len(q)
 		}
 		if i == maxWorkers || size > maxWorkerBytes {

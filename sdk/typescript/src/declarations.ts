@@ -108,6 +108,11 @@ export interface StepOptions extends StepDefaults {
    * if any attempt was dispatched, so it must succeed if there is nothing to undo.
    */
   compensation?: Declaration
+  /**
+   * Lets any worker that serves the step run this program's calls of it. By default, they run only on workers that
+   * serve the calling function, or that serve no function. It has no effect on an inline step or a remote step.
+   */
+  shared?: boolean
 }
 
 /** Options of {@link fn}. */
@@ -219,6 +224,7 @@ export const optionNames: Record<'step' | 'function', (keyof AnyOptions)[]> = {
     'totalTimeout',
     'progressTimeout',
     'park',
+    'shared',
   ],
   function: ['input', 'output', 'version', 'dropped', 'onContinue', 'triggers', 'tool', 'strict', 'rules'],
 }
@@ -316,11 +322,16 @@ function declarer(kind: 'step' | 'function'): unknown {
  * is strict, because release 0.3 accepted an object that also holds the application's own settings.
  */
 function checkDeclarationKeys(kind: 'step' | 'function', name: string, options: AnyOptions): void {
+  // A released program may have a property such as shard or sharedPool, so shared must match exactly.
   const prefixes = Object.values(optionNames).flatMap((names) =>
-    names.map((option) => option.slice(0, 4).toLowerCase()),
+    names.filter((option) => option !== 'shared').map((option) => option.slice(0, 4).toLowerCase()),
   )
   for (const [key, value] of Object.entries(options)) {
-    if (options.strict || prefixes.some((prefix) => key.toLowerCase().includes(prefix))) {
+    if (
+      options.strict ||
+      (kind === 'step' && key === 'shared') ||
+      prefixes.some((prefix) => key.toLowerCase().includes(prefix))
+    ) {
       checkKeys({ [key]: value }, optionNames[kind])
     } else if (value !== undefined) {
       process.emitWarning(`pawl: ${kind} ${name} ignores ${key}; the options are ${optionNames[kind].join(', ')}`)
@@ -363,8 +374,8 @@ export function describe(kind: Spec['kind'], name: string, options: AnyOptions =
   const defaults = encodeDefaults(options)
   const foreign = kind === 'task' || kind === 'workflow'
   const formats = { input: { schema: input }, output: { foreign, schema: output } }
-  const strictness = kind === 'function' ? { strict, rules } : { strictCall: strict }
-  return { kind, name, version, was, dropped, compensation, onContinue, defaults, triggers, ...strictness, ...formats }
+  const specific = kind === 'function' ? { strict, rules } : { strictCall: strict, shared: options.shared === true }
+  return { kind, name, version, was, dropped, compensation, onContinue, defaults, triggers, ...specific, ...formats }
 }
 
 /** Returns the calls that a function can make on a target. */

@@ -25,6 +25,8 @@ export interface Spec {
   tool?: ToolRegistration | undefined
   /** Each call of the step supplies a closure, which runs instead of the body. */
   inline?: boolean
+  /** Workers of other functions may run the calls of the step. */
+  shared?: boolean
   /** Set if the body calls a method of a resource. */
   method?: { resource: { name: string }; name: string }
   /** The step records its commit in a database. */

@@ -235,17 +235,17 @@ export type UncertainCallKind = 'KIND_UNSPECIFIED' | 'UNKNOWN_OUTCOME' | 'ASSUME
 export type UncertainCallOutcome = 'OUTCOME_UNSPECIFIED' | 'COMPLETED' | 'UNKNOWN' | 'POSSIBLY_UNDONE'
 export type CallKind = 'CALL_KIND_UNSPECIFIED' | 'CALL_KIND_STEP' | 'CALL_KIND_TASK' | 'CALL_KIND_CHILD' | 'CALL_KIND_START' | 'CALL_KIND_SLEEP' | 'CALL_KIND_SIGNAL' | 'CALL_KIND_VALUE' | 'CALL_KIND_STATE' | 'CALL_KIND_COMPENSATION' | 'CALL_KIND_CANCELLATION' | 'CALL_KIND_REQUEST' | 'CALL_KIND_REPLY' | 'CALL_KIND_CALLBACK' | 'CALL_KIND_SEND'
 export type FunctionRules = 'FUNCTION_RULES_UNSPECIFIED' | 'FUNCTION_RULES_V0_3' | 'FUNCTION_RULES_V0_4'
-export interface RegisterFunctionRequest { name?: string; version?: number; protocol?: number; triggers?: TriggerList; requests?: RequestDeclaration[]; entity?: string; tool?: ToolDeclaration; strict?: boolean; }
+export interface RegisterFunctionRequest { name?: string; version?: number; protocol?: number; triggers?: TriggerList; requests?: RequestDeclaration[]; entity?: string; tool?: ToolDeclaration; strict?: boolean; domain?: string; }
 export interface ToolDeclaration { enabled?: boolean; description?: string; inputSchema?: string; outputSchema?: string; }
 export interface RequestDeclaration { name?: string; starts?: boolean; tool?: ToolDeclaration; }
-export interface RegisterFunctionResponse { existing?: boolean; position?: string; protocol?: number; triggers?: Declaration[]; }
+export interface RegisterFunctionResponse { existing?: boolean; position?: string; protocol?: number; triggers?: Declaration[]; settings?: Declaration[]; }
 export interface TriggerList { triggers?: Trigger[]; }
 export interface Trigger { name?: string; cron?: CronTrigger; event?: EventTrigger; }
 export interface CronTrigger { expression?: string; zone?: string; input?: string; overlap?: string; catchup?: string; jitterSeconds?: number; }
 export interface EventTrigger { event?: string; condition?: string; key?: string; }
 export interface Declaration { name?: string; state?: DeclarationState; warning?: string; }
-export type DeclarationState = 'STATE_UNSPECIFIED' | 'ACTIVE' | 'EDITED' | 'PAUSED' | 'DELETED' | 'OUTDATED' | 'DENIED'
-export interface RegisterStepsRequest { steps?: StepDefaults[]; }
+export type DeclarationState = 'STATE_UNSPECIFIED' | 'ACTIVE' | 'EDITED' | 'PAUSED' | 'DELETED' | 'OUTDATED' | 'DENIED' | 'SKIPPED'
+export interface RegisterStepsRequest { steps?: StepDefaults[]; domain?: string; }
 export interface StepDefaults { name?: string; retries?: number; retryDelaySeconds?: number; maxRetryDelaySeconds?: number; backoff?: StepDefaultsBackoff; timeoutSeconds?: number; totalTimeoutSeconds?: number; progressTimeoutSeconds?: number; park?: boolean; }
 export type StepDefaultsBackoff = 'BACKOFF_UNSPECIFIED' | 'FIXED' | 'LINEAR' | 'EXPONENTIAL'
 export interface RegisterStepsResponse { declarations?: Declaration[]; position?: string; }
@@ -606,12 +606,13 @@ export interface ListVariablesRequest { read?: Read; }
 export interface ListVariablesResponse { variables?: Setting[]; position?: string; }
 export interface DeleteVariableRequest { name?: string; requestId?: string; }
 export interface DeleteVariableResponse { position?: string; }
-export interface ListWorkersRequest { }
-export interface ListWorkersResponse { workers?: Worker[]; unreached?: string[]; }
+export interface ListWorkersRequest { clashes?: boolean; }
+export interface ListWorkersResponse { workers?: Worker[]; unreached?: string[]; clashes?: StepClash[]; }
+export interface StepClash { queue?: string; workers?: string[]; stepWorker?: string; unrestrictedTasks?: boolean; inWorkflow?: boolean; defaultsInCode?: boolean; }
 export interface Worker { name?: string; node?: string; queues?: string[]; polls?: boolean; free?: number; leased?: number; rate?: number; seen?: string; }
 export interface WorkRequest { hello?: Hello; credit?: number; reports?: Report[]; heartbeat?: Heartbeat; }
 export interface Heartbeat { received?: string; leases?: string[]; }
-export interface Hello { worker?: string; queues?: string[]; held?: HeldLease[]; returnOthers?: boolean; stream?: string; leaseMillis?: string; leaseOverrides?: boolean; functionProtocol?: number; heartbeatMillis?: string; local?: HeldLease[]; }
+export interface Hello { worker?: string; queues?: string[]; held?: HeldLease[]; returnOthers?: boolean; stream?: string; leaseMillis?: string; leaseOverrides?: boolean; functionProtocol?: number; heartbeatMillis?: string; local?: HeldLease[]; sharedSteps?: string[]; otherFunctions?: string[]; }
 export interface HeldLease { call?: string; taskId?: string; lease?: string; responseMillis?: string; }
 export interface Report { call?: string; taskId?: string; lease?: string; complete?: CompleteReport; fail?: FailReport; progress?: ProgressReport; extend?: ExtendReport; return?: ReturnReport; advance?: AdvanceReport; read?: ReadReport; }
 export interface CompleteReport { output?: string; }

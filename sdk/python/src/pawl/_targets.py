@@ -366,6 +366,7 @@ class Step(_Declaration[P, T], Generic[P, R, T]):
         total_timeout: Duration | None = None,
         progress_timeout: Duration | None = None,
         park: bool = False,
+        shared: bool = False,
     ) -> None:
         super().__init__(body, name)
         if receiver_of(body):
@@ -373,7 +374,7 @@ class Step(_Declaration[P, T], Generic[P, R, T]):
             self._body = self._method.bind_to_resource()
         self.was = (was,) if isinstance(was, str) else tuple(was)
         self.queue, self.strict, self.compensation = self.name, bool(strict), compensation
-        self._declared_strict = strict
+        self._declared_strict, self._shared = strict, shared
         with self._origin.locate_errors():
             self._defaults = step_defaults(
                 retries, timeout=timeout, total_timeout=total_timeout, progress_timeout=progress_timeout
@@ -664,6 +665,7 @@ def step(
     total_timeout: Duration | None = None,
     progress_timeout: Duration | None = None,
     park: bool = False,
+    shared: bool = False,
 ) -> _StepDecorator: ...
 def step(
     body: Callable[..., Any] | None = None,
@@ -678,6 +680,7 @@ def step(
     total_timeout: Duration | None = None,
     progress_timeout: Duration | None = None,
     park: bool = False,
+    shared: bool = False,
 ) -> Any:
     """Declares a step: a unit of work with effects, which runs at least once for each call.
 
@@ -700,11 +703,15 @@ def step(
         progress_timeout: An attempt times out after this time without a `checkpoint`. By default, there is no limit.
         park: Whether a function's call waits for an operator when it has no attempt left, instead of failing. See
             `Client.resume_parked`. A terminal error still fails the call.
+        shared: Whether any worker that serves the step may run this program's calls of it. By default, they run only
+            on workers that serve the calling function, or that serve no function.
 
     Raises:
         TypeError, ValueError: The body or an option is invalid.
     """
-    decorate = _StepDecorator(name, was, strict, compensation, retries, timeout, total_timeout, progress_timeout, park)
+    decorate = _StepDecorator(
+        name, was, strict, compensation, retries, timeout, total_timeout, progress_timeout, park, shared
+    )
     return decorate if body is None else decorate(body)
 
 

@@ -475,7 +475,11 @@ class Sandbox:
                 self._set_order.instrument(c.body for c in program.functions.values() if c.body is not _any_arguments)
             # An execution may start before the worker has connected, so the sandbox registers for it.
             Registration(
-                program.declarations, self._triggers, build=options.build, step_domain=options.step_domain
+                program.declarations,
+                self._triggers,
+                build=options.build,
+                step_domain=options.step_domain,
+                domain=options.domain,
             ).send_with(self.client)
             program.registration = Registration(())
             service = worker._launch(program, channel)

@@ -21,6 +21,7 @@ export interface WorkStreamConfig {
   /** The name of the stream, which no other stream has. */
   name: string
   queues: string[]
+  sharedSteps?: string[]
   registration: Registration
   leaseMillis: number
   leaseOverrides: boolean
@@ -34,6 +35,8 @@ export interface Registration {
   /** All served steps. A step without defaults removes those that earlier code has declared. */
   steps: StepRegistration[]
   functions: FunctionRegistration[]
+  /** The domain of the worker. */
+  domain?: string | undefined
 }
 
 export interface StepRegistration {

@@ -19,7 +19,7 @@ export async function sendRegistration(
   options: CallOptions,
 ): Promise<Declaration[]> {
   if (registration.build) return registerBuild(connection, registration, options)
-  const { steps, functions } = registration
+  const { steps, functions, domain = '' } = registration
   if (steps.some(({ defaults }) => defaults)) await requireFeature(connection, 'step_defaults', options)
   if (steps.some(({ defaults }) => defaults?.park)) await requireFeature(connection, 'repairs', options)
   if (functions.some(({ triggers }) => triggers?.length)) await requireFeature(connection, 'triggers', options)
@@ -32,9 +32,9 @@ export async function sendRegistration(
   const states: Declaration[] = []
   // Steps come first, because a trigger can start its function immediately.
   for (let i = 0; i < steps.length; i += maxSteps) {
-    states.push(...(await registerSteps(connection, steps.slice(i, i + maxSteps), options)))
+    states.push(...(await registerSteps(connection, steps.slice(i, i + maxSteps), domain, options)))
   }
-  for (const target of functions) states.push(...(await registerFunction(connection, target, options)))
+  for (const target of functions) states.push(...(await registerFunction(connection, target, domain, options)))
   return states
 }
 
@@ -61,8 +61,8 @@ function functionMessage(target: FunctionRegistration) {
   return { name, version, protocol, entity, strict, requests, tool, triggers: triggers && { triggers: [...triggers] } }
 }
 
-async function registerSteps(connection: Connection, steps: StepRegistration[], options: CallOptions) {
-  const request = { steps: steps.map(stepMessage) }
+async function registerSteps(connection: Connection, steps: StepRegistration[], domain: string, options: CallOptions) {
+  const request = { domain, steps: steps.map(stepMessage) }
   try {
     return (await connection.call(FunctionService.method.registerSteps, request, options)).declarations
   } catch (error) {
@@ -72,11 +72,17 @@ async function registerSteps(connection: Connection, steps: StepRegistration[], 
   }
 }
 
-async function registerFunction(connection: Connection, target: FunctionRegistration, options: CallOptions) {
+async function registerFunction(
+  connection: Connection,
+  target: FunctionRegistration,
+  domain: string,
+  options: CallOptions,
+) {
   const { name, requests, triggers, location } = target
+  const request = { ...functionMessage(target), domain }
   try {
-    const response = await connection.call(FunctionService.method.register, functionMessage(target), options)
-    if (response.protocol >= protocol) return response.triggers
+    const response = await connection.call(FunctionService.method.register, request, options)
+    if (response.protocol >= protocol) return [...response.settings, ...response.triggers]
     const problem = `the cluster does not support version ${protocol} of the function protocol`
     throw new PawlError('unimplemented', `${problem}; upgrade the servers first`)
   } catch (error) {

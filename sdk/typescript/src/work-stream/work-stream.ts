@@ -128,12 +128,12 @@ export class WorkStream {
       held.push(heldLease(lease, report.call))
     }
     const local = [...this.leases.values()].filter((lease) => lease.local).map((lease) => heldLease(lease))
-    const { name: worker, queues, leaseMillis, leaseOverrides } = this.config
+    const { name: worker, queues, sharedSteps, leaseMillis, leaseOverrides } = this.config
     const stream = BigInt(this.streams)
     const hello = { worker, queues, held, stream, returnOthers: true, leaseMillis: BigInt(leaseMillis), leaseOverrides }
     this.credit = this.spareCredit()
     connected.send({
-      hello: { ...hello, local, functionProtocol: protocol, heartbeatMillis: BigInt(heartbeatMillis) },
+      hello: { ...hello, local, sharedSteps, functionProtocol: protocol, heartbeatMillis: BigInt(heartbeatMillis) },
       credit: this.credit,
     })
     this.events.push({ type: this.streams === 1 ? 'ready' : 'stale' })

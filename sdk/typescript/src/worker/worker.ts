@@ -187,7 +187,12 @@ function workStreamConfig(options: WorkerOptions, catalog: Catalog, triggers: bo
   if (leaseMillis < 1000 || leaseMillis > 3_600_000) {
     throw new TypeError(`leaseTime is ${leaseTime}, but must be from 1 second to 1 hour`)
   }
-  const registration = { ...catalog.registration(triggers), build, hasStepDomain: Boolean(stepDomain) }
+  const registration = {
+    ...catalog.registration(triggers),
+    build,
+    domain: options.domain,
+    hasStepDomain: Boolean(stepDomain),
+  }
   const queues = [...catalog.queues.keys()].map((queue) => (domain ? `${domain}:${queue}` : queue))
   if (stepDomain && stepDomain !== domain)
     queues.push(...registration.steps.map((step) => `${stepDomain}:${step.name}`))
@@ -195,6 +200,7 @@ function workStreamConfig(options: WorkerOptions, catalog: Catalog, triggers: bo
     settings: settingsFor(options),
     name,
     queues,
+    sharedSteps: [...catalog.queues].filter(([, target]) => target.shared).map(([step]) => step),
     registration,
     leaseMillis,
     leaseOverrides: leaseTime !== undefined,

@@ -32,6 +32,7 @@ var config struct {
 		Name, Kind   string
 		Was          []string
 		Strict       bool
+		Shared       bool
 		Compensation string
 		Retries      *int
 
@@ -41,6 +42,7 @@ var config struct {
 		Name    string
 		Variant int
 	}
+	Domain      string
 	StepDomain  string
 	Eager       bool
 	Concurrency int
@@ -85,7 +87,8 @@ func main() {
 		fmt.Printf("result %s\n", encode(value))
 		return
 	}
-	opts := []pawl.WorkerOption{pawl.WithConcurrency(config.Concurrency), pawl.WithKeepTime(time.Second), pawl.WithStepDomain(config.StepDomain)}
+	opts := []pawl.WorkerOption{pawl.WithConcurrency(config.Concurrency), pawl.WithKeepTime(time.Second), pawl.WithStepDomain(config.StepDomain),
+		pawl.WithDomain(config.Domain)}
 	opts = append(opts, pawl.WithMiddleware(deny("outer"), deny("inner")), pawl.WithResource("warehouse"),
 		pawl.WithOnStall(func(s pawl.Stall) { fmt.Println("stall hook:", s.Execution, s.Function, s.Version) }))
 	if config.Eager {
@@ -136,6 +139,9 @@ func declare() {
 			continue
 		}
 		opts := []pawl.StepOption{pawl.Was(s.Was...)}
+		if s.Shared {
+			opts = append(opts, pawl.Shared())
+		}
 		if s.Strict {
 			opts = append(opts, pawl.Strict())
 		}

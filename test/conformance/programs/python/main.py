@@ -466,5 +466,6 @@ else:
         resources=["warehouse"],
         middleware=[partial(guard, "outer"), partial(guard, "inner")],
         on_stall=print_stall,
+        domain=CONFIG.get("domain", ""),
         step_domain=CONFIG.get("stepDomain", ""),
     )

@@ -287,11 +287,11 @@ for (const { name, variant } of config.entities ?? []) {
   const defaults = variant ? { items: [], level: 7 } : { items: [], label: 'none' }
   entities.set(name, pawl.entity(name, defaults, { change: method(0), revert: method(1) }))
 }
-for (const { name, kind, was, strict, compensation, retries, timeout, progress } of config.steps) {
+for (const { name, kind, was, strict, shared, compensation, retries, timeout, progress } of config.steps) {
   const body = (input) => (kind === 'echo' ? input.arg : drive(name, input))
   const output = kind === 'sample' ? sample : undefined
   const defaults = { retries, timeout: timeout && `${timeout}s`, progressTimeout: progress && `${progress}s` }
-  const options = { ...defaults, was, output, strict, compensation: steps.get(compensation)?.step }
+  const options = { ...defaults, was, output, strict, shared, compensation: steps.get(compensation)?.step }
   steps.set(name, { kind, step: kind === 'inline' ? pawl.inlineStep(name, options) : pawl.step(name, options, body) })
 }
 
@@ -300,6 +300,7 @@ if (config.run !== null)
 else
   await pawl.serve({
     concurrency: config.concurrency,
+    domain: config.domain,
     stepDomain: config.stepDomain,
     middleware: ['outer', 'inner'].map(denyingMiddleware),
     resources: [warehouse.provide('warehouse')],

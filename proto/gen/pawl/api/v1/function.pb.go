@@ -193,6 +193,8 @@ const (
 	Declaration_OUTDATED Declaration_State = 5
 	// The declaration was not applied, because the caller lacks a permission.
 	Declaration_DENIED Declaration_State = 6
+	// The declaration was not applied, because the current one comes from outside the worker's domain.
+	Declaration_SKIPPED Declaration_State = 7
 )
 
 // Enum value maps for Declaration_State.
@@ -205,6 +207,7 @@ var (
 		4: "DELETED",
 		5: "OUTDATED",
 		6: "DENIED",
+		7: "SKIPPED",
 	}
 	Declaration_State_value = map[string]int32{
 		"STATE_UNSPECIFIED": 0,
@@ -214,6 +217,7 @@ var (
 		"DELETED":           4,
 		"OUTDATED":          5,
 		"DENIED":            6,
+		"SKIPPED":           7,
 	}
 )
 
@@ -556,7 +560,9 @@ type RegisterFunctionRequest struct {
 	Tool *ToolDeclaration `protobuf:"bytes,7,opt,name=tool,proto3" json:"tool,omitempty"`
 	// The function is strict, so it refuses a repeated key with another input. The most recent
 	// registration of a version applies.
-	Strict        bool `protobuf:"varint,15,opt,name=strict,proto3" json:"strict,omitempty"`
+	Strict bool `protobuf:"varint,15,opt,name=strict,proto3" json:"strict,omitempty"`
+	// The domain of the worker. If it is set, declarations from outside that domain do not change.
+	Domain        string `protobuf:"bytes,60,opt,name=domain,proto3" json:"domain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -645,6 +651,13 @@ func (x *RegisterFunctionRequest) GetStrict() bool {
 		return x.Strict
 	}
 	return false
+}
+
+func (x *RegisterFunctionRequest) GetDomain() string {
+	if x != nil {
+		return x.Domain
+	}
+	return ""
 }
 
 // ToolDeclaration is the default description of an MCP tool. An operator's edit overrides it.
@@ -792,7 +805,9 @@ type RegisterFunctionResponse struct {
 	// The highest version of the function protocol that the cluster supports; 0 means 1.
 	Protocol uint32 `protobuf:"varint,3,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	// The state of each trigger of the request, and of each removed trigger that still exists.
-	Triggers      []*Declaration `protobuf:"bytes,4,rep,name=triggers,proto3" json:"triggers,omitempty"`
+	Triggers []*Declaration `protobuf:"bytes,4,rep,name=triggers,proto3" json:"triggers,omitempty"`
+	// Warnings about the other settings of the function, for a worker with a domain.
+	Settings      []*Declaration `protobuf:"bytes,60,rep,name=settings,proto3" json:"settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -851,6 +866,13 @@ func (x *RegisterFunctionResponse) GetProtocol() uint32 {
 func (x *RegisterFunctionResponse) GetTriggers() []*Declaration {
 	if x != nil {
 		return x.Triggers
+	}
+	return nil
+}
+
+func (x *RegisterFunctionResponse) GetSettings() []*Declaration {
+	if x != nil {
+		return x.Settings
 	}
 	return nil
 }
@@ -1213,7 +1235,9 @@ func (x *Declaration) GetWarning() string {
 type RegisterStepsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// At most 256. A step without options deletes the defaults that earlier code declared.
-	Steps         []*StepDefaults `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`
+	Steps []*StepDefaults `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`
+	// As in RegisterFunctionRequest.
+	Domain        string `protobuf:"bytes,60,opt,name=domain,proto3" json:"domain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1253,6 +1277,13 @@ func (x *RegisterStepsRequest) GetSteps() []*StepDefaults {
 		return x.Steps
 	}
 	return nil
+}
+
+func (x *RegisterStepsRequest) GetDomain() string {
+	if x != nil {
+		return x.Domain
+	}
+	return ""
 }
 
 // StepDefaults holds the options that a step declares in code. Unset fields keep Pawl's defaults.
@@ -3460,7 +3491,7 @@ var File_pawl_api_v1_function_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\n" +
-	"\x1apawl/api/v1/function.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\"\xb8\x02\n" +
+	"\x1apawl/api/v1/function.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\"\xd0\x02\n" +
 	"\x17RegisterFunctionRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x12\x1a\n" +
@@ -3469,7 +3500,8 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\brequests\x18\x05 \x03(\v2\x1f.pawl.api.v1.RequestDeclarationR\brequests\x12\x16\n" +
 	"\x06entity\x18\x06 \x01(\tR\x06entity\x120\n" +
 	"\x04tool\x18\a \x01(\v2\x1c.pawl.api.v1.ToolDeclarationR\x04tool\x12\x16\n" +
-	"\x06strict\x18\x0f \x01(\bR\x06strict\"\x95\x01\n" +
+	"\x06strict\x18\x0f \x01(\bR\x06strict\x12\x16\n" +
+	"\x06domain\x18< \x01(\tR\x06domain\"\x95\x01\n" +
 	"\x0fToolDeclaration\x12\x18\n" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12!\n" +
@@ -3478,12 +3510,13 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x12RequestDeclaration\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06starts\x18\x02 \x01(\bR\x06starts\x120\n" +
-	"\x04tool\x18\x03 \x01(\v2\x1c.pawl.api.v1.ToolDeclarationR\x04tool\"\xa4\x01\n" +
+	"\x04tool\x18\x03 \x01(\v2\x1c.pawl.api.v1.ToolDeclarationR\x04tool\"\xda\x01\n" +
 	"\x18RegisterFunctionResponse\x12\x1a\n" +
 	"\bexisting\x18\x01 \x01(\bR\bexisting\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\tR\bposition\x12\x1a\n" +
 	"\bprotocol\x18\x03 \x01(\rR\bprotocol\x124\n" +
-	"\btriggers\x18\x04 \x03(\v2\x18.pawl.api.v1.DeclarationR\btriggers\"?\n" +
+	"\btriggers\x18\x04 \x03(\v2\x18.pawl.api.v1.DeclarationR\btriggers\x124\n" +
+	"\bsettings\x18< \x03(\v2\x18.pawl.api.v1.DeclarationR\bsettings\"?\n" +
 	"\vTriggerList\x120\n" +
 	"\btriggers\x18\x01 \x03(\v2\x14.pawl.api.v1.TriggerR\btriggers\"\x88\x01\n" +
 	"\aTrigger\x12\x12\n" +
@@ -3503,11 +3536,11 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\fEventTrigger\x12\x14\n" +
 	"\x05event\x18\x01 \x01(\tR\x05event\x12\x1c\n" +
 	"\tcondition\x18\x02 \x01(\tR\tcondition\x12\x10\n" +
-	"\x03key\x18\x03 \x01(\tR\x03key\"\xdc\x01\n" +
+	"\x03key\x18\x03 \x01(\tR\x03key\"\xe9\x01\n" +
 	"\vDeclaration\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x124\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1e.pawl.api.v1.Declaration.StateR\x05state\x12\x18\n" +
-	"\awarning\x18\x03 \x01(\tR\awarning\"i\n" +
+	"\awarning\x18\x03 \x01(\tR\awarning\"v\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\n" +
 	"\n" +
@@ -3519,9 +3552,11 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\aDELETED\x10\x04\x12\f\n" +
 	"\bOUTDATED\x10\x05\x12\n" +
 	"\n" +
-	"\x06DENIED\x10\x06\"G\n" +
+	"\x06DENIED\x10\x06\x12\v\n" +
+	"\aSKIPPED\x10\a\"_\n" +
 	"\x14RegisterStepsRequest\x12/\n" +
-	"\x05steps\x18\x01 \x03(\v2\x19.pawl.api.v1.StepDefaultsR\x05steps\"\x8e\x05\n" +
+	"\x05steps\x18\x01 \x03(\v2\x19.pawl.api.v1.StepDefaultsR\x05steps\x12\x16\n" +
+	"\x06domain\x18< \x01(\tR\x06domain\"\x8e\x05\n" +
 	"\fStepDefaults\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\aretries\x18\x02 \x01(\x05H\x00R\aretries\x88\x01\x01\x123\n" +
@@ -3840,55 +3875,56 @@ var file_pawl_api_v1_function_proto_depIdxs = []int32{
 	9,  // 2: pawl.api.v1.RegisterFunctionRequest.tool:type_name -> pawl.api.v1.ToolDeclaration
 	9,  // 3: pawl.api.v1.RequestDeclaration.tool:type_name -> pawl.api.v1.ToolDeclaration
 	16, // 4: pawl.api.v1.RegisterFunctionResponse.triggers:type_name -> pawl.api.v1.Declaration
-	13, // 5: pawl.api.v1.TriggerList.triggers:type_name -> pawl.api.v1.Trigger
-	14, // 6: pawl.api.v1.Trigger.cron:type_name -> pawl.api.v1.CronTrigger
-	15, // 7: pawl.api.v1.Trigger.event:type_name -> pawl.api.v1.EventTrigger
-	2,  // 8: pawl.api.v1.Declaration.state:type_name -> pawl.api.v1.Declaration.State
-	18, // 9: pawl.api.v1.RegisterStepsRequest.steps:type_name -> pawl.api.v1.StepDefaults
-	3,  // 10: pawl.api.v1.StepDefaults.backoff:type_name -> pawl.api.v1.StepDefaults.Backoff
-	16, // 11: pawl.api.v1.RegisterStepsResponse.declarations:type_name -> pawl.api.v1.Declaration
-	42, // 12: pawl.api.v1.ListTriggersRequest.read:type_name -> pawl.api.v1.Read
-	22, // 13: pawl.api.v1.ListTriggersResponse.triggers:type_name -> pawl.api.v1.DeclaredTrigger
-	2,  // 14: pawl.api.v1.DeclaredTrigger.state:type_name -> pawl.api.v1.Declaration.State
-	42, // 15: pawl.api.v1.ListCallsRequest.read:type_name -> pawl.api.v1.Read
-	29, // 16: pawl.api.v1.ListCallsResponse.journal:type_name -> pawl.api.v1.Journal
-	0,  // 17: pawl.api.v1.NewCall.kind:type_name -> pawl.api.v1.CallKind
-	43, // 18: pawl.api.v1.NewCall.until:type_name -> google.protobuf.Timestamp
-	44, // 19: pawl.api.v1.NewCall.branch:type_name -> pawl.api.v1.BranchLevel
-	4,  // 20: pawl.api.v1.NewCall.conflict:type_name -> pawl.api.v1.NewCall.KeyConflict
-	0,  // 21: pawl.api.v1.RecordedCall.kind:type_name -> pawl.api.v1.CallKind
-	5,  // 22: pawl.api.v1.RecordedCall.outcome:type_name -> pawl.api.v1.RecordedCall.Outcome
-	44, // 23: pawl.api.v1.RecordedCall.branch:type_name -> pawl.api.v1.BranchLevel
-	28, // 24: pawl.api.v1.Journal.calls:type_name -> pawl.api.v1.RecordedCall
-	30, // 25: pawl.api.v1.Journal.caller:type_name -> pawl.api.v1.InlineCaller
-	1,  // 26: pawl.api.v1.Journal.rules:type_name -> pawl.api.v1.FunctionRules
-	33, // 27: pawl.api.v1.AdvanceReport.done:type_name -> pawl.api.v1.StepResult
-	27, // 28: pawl.api.v1.AdvanceReport.calls:type_name -> pawl.api.v1.NewCall
-	34, // 29: pawl.api.v1.AdvanceReport.suspend:type_name -> pawl.api.v1.SuspendFunction
-	35, // 30: pawl.api.v1.AdvanceReport.return:type_name -> pawl.api.v1.ReturnFunction
-	36, // 31: pawl.api.v1.AdvanceReport.fail:type_name -> pawl.api.v1.FailFunction
-	37, // 32: pawl.api.v1.AdvanceReport.canceled:type_name -> pawl.api.v1.CancelFunction
-	38, // 33: pawl.api.v1.AdvanceReport.continue:type_name -> pawl.api.v1.ContinueFunction
-	32, // 34: pawl.api.v1.AdvanceReport.notes:type_name -> pawl.api.v1.CallNote
-	1,  // 35: pawl.api.v1.AdvanceReport.rules:type_name -> pawl.api.v1.FunctionRules
-	6,  // 36: pawl.api.v1.CallNote.kind:type_name -> pawl.api.v1.CallNote.Kind
-	7,  // 37: pawl.api.v1.ContinueFunction.compensations:type_name -> pawl.api.v1.ContinueFunction.Compensations
-	40, // 38: pawl.api.v1.AdvanceResult.calls:type_name -> pawl.api.v1.CallReceipt
-	8,  // 39: pawl.api.v1.FunctionService.Register:input_type -> pawl.api.v1.RegisterFunctionRequest
-	17, // 40: pawl.api.v1.FunctionService.RegisterSteps:input_type -> pawl.api.v1.RegisterStepsRequest
-	20, // 41: pawl.api.v1.FunctionService.Triggers:input_type -> pawl.api.v1.ListTriggersRequest
-	23, // 42: pawl.api.v1.FunctionService.Features:input_type -> pawl.api.v1.ListFeaturesRequest
-	25, // 43: pawl.api.v1.FunctionService.Calls:input_type -> pawl.api.v1.ListCallsRequest
-	11, // 44: pawl.api.v1.FunctionService.Register:output_type -> pawl.api.v1.RegisterFunctionResponse
-	19, // 45: pawl.api.v1.FunctionService.RegisterSteps:output_type -> pawl.api.v1.RegisterStepsResponse
-	21, // 46: pawl.api.v1.FunctionService.Triggers:output_type -> pawl.api.v1.ListTriggersResponse
-	24, // 47: pawl.api.v1.FunctionService.Features:output_type -> pawl.api.v1.ListFeaturesResponse
-	26, // 48: pawl.api.v1.FunctionService.Calls:output_type -> pawl.api.v1.ListCallsResponse
-	44, // [44:49] is the sub-list for method output_type
-	39, // [39:44] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	16, // 5: pawl.api.v1.RegisterFunctionResponse.settings:type_name -> pawl.api.v1.Declaration
+	13, // 6: pawl.api.v1.TriggerList.triggers:type_name -> pawl.api.v1.Trigger
+	14, // 7: pawl.api.v1.Trigger.cron:type_name -> pawl.api.v1.CronTrigger
+	15, // 8: pawl.api.v1.Trigger.event:type_name -> pawl.api.v1.EventTrigger
+	2,  // 9: pawl.api.v1.Declaration.state:type_name -> pawl.api.v1.Declaration.State
+	18, // 10: pawl.api.v1.RegisterStepsRequest.steps:type_name -> pawl.api.v1.StepDefaults
+	3,  // 11: pawl.api.v1.StepDefaults.backoff:type_name -> pawl.api.v1.StepDefaults.Backoff
+	16, // 12: pawl.api.v1.RegisterStepsResponse.declarations:type_name -> pawl.api.v1.Declaration
+	42, // 13: pawl.api.v1.ListTriggersRequest.read:type_name -> pawl.api.v1.Read
+	22, // 14: pawl.api.v1.ListTriggersResponse.triggers:type_name -> pawl.api.v1.DeclaredTrigger
+	2,  // 15: pawl.api.v1.DeclaredTrigger.state:type_name -> pawl.api.v1.Declaration.State
+	42, // 16: pawl.api.v1.ListCallsRequest.read:type_name -> pawl.api.v1.Read
+	29, // 17: pawl.api.v1.ListCallsResponse.journal:type_name -> pawl.api.v1.Journal
+	0,  // 18: pawl.api.v1.NewCall.kind:type_name -> pawl.api.v1.CallKind
+	43, // 19: pawl.api.v1.NewCall.until:type_name -> google.protobuf.Timestamp
+	44, // 20: pawl.api.v1.NewCall.branch:type_name -> pawl.api.v1.BranchLevel
+	4,  // 21: pawl.api.v1.NewCall.conflict:type_name -> pawl.api.v1.NewCall.KeyConflict
+	0,  // 22: pawl.api.v1.RecordedCall.kind:type_name -> pawl.api.v1.CallKind
+	5,  // 23: pawl.api.v1.RecordedCall.outcome:type_name -> pawl.api.v1.RecordedCall.Outcome
+	44, // 24: pawl.api.v1.RecordedCall.branch:type_name -> pawl.api.v1.BranchLevel
+	28, // 25: pawl.api.v1.Journal.calls:type_name -> pawl.api.v1.RecordedCall
+	30, // 26: pawl.api.v1.Journal.caller:type_name -> pawl.api.v1.InlineCaller
+	1,  // 27: pawl.api.v1.Journal.rules:type_name -> pawl.api.v1.FunctionRules
+	33, // 28: pawl.api.v1.AdvanceReport.done:type_name -> pawl.api.v1.StepResult
+	27, // 29: pawl.api.v1.AdvanceReport.calls:type_name -> pawl.api.v1.NewCall
+	34, // 30: pawl.api.v1.AdvanceReport.suspend:type_name -> pawl.api.v1.SuspendFunction
+	35, // 31: pawl.api.v1.AdvanceReport.return:type_name -> pawl.api.v1.ReturnFunction
+	36, // 32: pawl.api.v1.AdvanceReport.fail:type_name -> pawl.api.v1.FailFunction
+	37, // 33: pawl.api.v1.AdvanceReport.canceled:type_name -> pawl.api.v1.CancelFunction
+	38, // 34: pawl.api.v1.AdvanceReport.continue:type_name -> pawl.api.v1.ContinueFunction
+	32, // 35: pawl.api.v1.AdvanceReport.notes:type_name -> pawl.api.v1.CallNote
+	1,  // 36: pawl.api.v1.AdvanceReport.rules:type_name -> pawl.api.v1.FunctionRules
+	6,  // 37: pawl.api.v1.CallNote.kind:type_name -> pawl.api.v1.CallNote.Kind
+	7,  // 38: pawl.api.v1.ContinueFunction.compensations:type_name -> pawl.api.v1.ContinueFunction.Compensations
+	40, // 39: pawl.api.v1.AdvanceResult.calls:type_name -> pawl.api.v1.CallReceipt
+	8,  // 40: pawl.api.v1.FunctionService.Register:input_type -> pawl.api.v1.RegisterFunctionRequest
+	17, // 41: pawl.api.v1.FunctionService.RegisterSteps:input_type -> pawl.api.v1.RegisterStepsRequest
+	20, // 42: pawl.api.v1.FunctionService.Triggers:input_type -> pawl.api.v1.ListTriggersRequest
+	23, // 43: pawl.api.v1.FunctionService.Features:input_type -> pawl.api.v1.ListFeaturesRequest
+	25, // 44: pawl.api.v1.FunctionService.Calls:input_type -> pawl.api.v1.ListCallsRequest
+	11, // 45: pawl.api.v1.FunctionService.Register:output_type -> pawl.api.v1.RegisterFunctionResponse
+	19, // 46: pawl.api.v1.FunctionService.RegisterSteps:output_type -> pawl.api.v1.RegisterStepsResponse
+	21, // 47: pawl.api.v1.FunctionService.Triggers:output_type -> pawl.api.v1.ListTriggersResponse
+	24, // 48: pawl.api.v1.FunctionService.Features:output_type -> pawl.api.v1.ListFeaturesResponse
+	26, // 49: pawl.api.v1.FunctionService.Calls:output_type -> pawl.api.v1.ListCallsResponse
+	45, // [45:50] is the sub-list for method output_type
+	40, // [40:45] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_function_proto_init() }

@@ -23,7 +23,9 @@ const (
 )
 
 type ListWorkersRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Also return the steps that several programs serve.
+	Clashes       bool `protobuf:"varint,60,opt,name=clashes,proto3" json:"clashes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -58,11 +60,20 @@ func (*ListWorkersRequest) Descriptor() ([]byte, []int) {
 	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{0}
 }
 
+func (x *ListWorkersRequest) GetClashes() bool {
+	if x != nil {
+		return x.Clashes
+	}
+	return false
+}
+
 type ListWorkersResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Workers []*Worker              `protobuf:"bytes,1,rep,name=workers,proto3" json:"workers,omitempty"`
 	// The names of the nodes that did not report their workers.
-	Unreached     []string `protobuf:"bytes,2,rep,name=unreached,proto3" json:"unreached,omitempty"`
+	Unreached []string `protobuf:"bytes,2,rep,name=unreached,proto3" json:"unreached,omitempty"`
+	// At most 256.
+	Clashes       []*StepClash `protobuf:"bytes,60,rep,name=clashes,proto3" json:"clashes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -111,6 +122,103 @@ func (x *ListWorkersResponse) GetUnreached() []string {
 	return nil
 }
 
+func (x *ListWorkersResponse) GetClashes() []*StepClash {
+	if x != nil {
+		return x.Clashes
+	}
+	return nil
+}
+
+// StepClash is a step that several programs serve, and that at least one does not declare as shared.
+type StepClash struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Queue string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
+	// One worker of each program with functions. Workers with a common function count as one program.
+	Workers []string `protobuf:"bytes,2,rep,name=workers,proto3" json:"workers,omitempty"`
+	// A worker of the step that serves no function, if there is one.
+	StepWorker string `protobuf:"bytes,3,opt,name=step_worker,json=stepWorker,proto3" json:"step_worker,omitempty"`
+	// In the last day, a worker with functions has received a task that any worker may run, such as a job.
+	UnrestrictedTasks bool `protobuf:"varint,4,opt,name=unrestricted_tasks,json=unrestrictedTasks,proto3" json:"unrestricted_tasks,omitempty"`
+	// A registered JSON workflow uses the step.
+	InWorkflow bool `protobuf:"varint,5,opt,name=in_workflow,json=inWorkflow,proto3" json:"in_workflow,omitempty"`
+	// The step's task type comes from the code of the worker that started last.
+	DefaultsInCode bool `protobuf:"varint,6,opt,name=defaults_in_code,json=defaultsInCode,proto3" json:"defaults_in_code,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *StepClash) Reset() {
+	*x = StepClash{}
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StepClash) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StepClash) ProtoMessage() {}
+
+func (x *StepClash) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StepClash.ProtoReflect.Descriptor instead.
+func (*StepClash) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *StepClash) GetQueue() string {
+	if x != nil {
+		return x.Queue
+	}
+	return ""
+}
+
+func (x *StepClash) GetWorkers() []string {
+	if x != nil {
+		return x.Workers
+	}
+	return nil
+}
+
+func (x *StepClash) GetStepWorker() string {
+	if x != nil {
+		return x.StepWorker
+	}
+	return ""
+}
+
+func (x *StepClash) GetUnrestrictedTasks() bool {
+	if x != nil {
+		return x.UnrestrictedTasks
+	}
+	return false
+}
+
+func (x *StepClash) GetInWorkflow() bool {
+	if x != nil {
+		return x.InWorkflow
+	}
+	return false
+}
+
+func (x *StepClash) GetDefaultsInCode() bool {
+	if x != nil {
+		return x.DefaultsInCode
+	}
+	return false
+}
+
 // Worker combines all streams and polls with the same worker name.
 type Worker struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -135,7 +243,7 @@ type Worker struct {
 
 func (x *Worker) Reset() {
 	*x = Worker{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -147,7 +255,7 @@ func (x *Worker) String() string {
 func (*Worker) ProtoMessage() {}
 
 func (x *Worker) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -160,7 +268,7 @@ func (x *Worker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Worker.ProtoReflect.Descriptor instead.
 func (*Worker) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{2}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Worker) GetName() string {
@@ -236,7 +344,7 @@ type WorkRequest struct {
 
 func (x *WorkRequest) Reset() {
 	*x = WorkRequest{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -248,7 +356,7 @@ func (x *WorkRequest) String() string {
 func (*WorkRequest) ProtoMessage() {}
 
 func (x *WorkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -261,7 +369,7 @@ func (x *WorkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest.ProtoReflect.Descriptor instead.
 func (*WorkRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{3}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *WorkRequest) GetHello() *Hello {
@@ -306,7 +414,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -318,7 +426,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -331,7 +439,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{4}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Heartbeat) GetReceived() uint64 {
@@ -380,14 +488,19 @@ type Hello struct {
 	HeartbeatMillis int64 `protobuf:"varint,9,opt,name=heartbeat_millis,json=heartbeatMillis,proto3" json:"heartbeat_millis,omitempty"`
 	// The leases of local steps that the worker still holds. The node keeps them alive, but sends no
 	// result for them.
-	Local         []*HeldLease `protobuf:"bytes,10,rep,name=local,proto3" json:"local,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Local []*HeldLease `protobuf:"bytes,10,rep,name=local,proto3" json:"local,omitempty"`
+	// The served steps that workers of other functions may also run for this worker's functions; at most
+	// 256. The names have no domain.
+	SharedSteps []string `protobuf:"bytes,60,rep,name=shared_steps,json=sharedSteps,proto3" json:"shared_steps,omitempty"`
+	// The queues of the functions that this worker serves on its other streams; at most 256.
+	OtherFunctions []string `protobuf:"bytes,61,rep,name=other_functions,json=otherFunctions,proto3" json:"other_functions,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -399,7 +512,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -412,7 +525,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{5}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Hello) GetWorker() string {
@@ -485,6 +598,20 @@ func (x *Hello) GetLocal() []*HeldLease {
 	return nil
 }
 
+func (x *Hello) GetSharedSteps() []string {
+	if x != nil {
+		return x.SharedSteps
+	}
+	return nil
+}
+
+func (x *Hello) GetOtherFunctions() []string {
+	if x != nil {
+		return x.OtherFunctions
+	}
+	return nil
+}
+
 type HeldLease struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Call   uint64                 `protobuf:"varint,1,opt,name=call,proto3" json:"call,omitempty"`
@@ -498,7 +625,7 @@ type HeldLease struct {
 
 func (x *HeldLease) Reset() {
 	*x = HeldLease{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -510,7 +637,7 @@ func (x *HeldLease) String() string {
 func (*HeldLease) ProtoMessage() {}
 
 func (x *HeldLease) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -523,7 +650,7 @@ func (x *HeldLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldLease.ProtoReflect.Descriptor instead.
 func (*HeldLease) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{6}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *HeldLease) GetCall() uint64 {
@@ -577,7 +704,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -589,7 +716,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -602,7 +729,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{7}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Report) GetCall() uint64 {
@@ -754,7 +881,7 @@ type CompleteReport struct {
 
 func (x *CompleteReport) Reset() {
 	*x = CompleteReport{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -766,7 +893,7 @@ func (x *CompleteReport) String() string {
 func (*CompleteReport) ProtoMessage() {}
 
 func (x *CompleteReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -779,7 +906,7 @@ func (x *CompleteReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteReport.ProtoReflect.Descriptor instead.
 func (*CompleteReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{8}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CompleteReport) GetOutput() string {
@@ -810,7 +937,7 @@ type FailReport struct {
 
 func (x *FailReport) Reset() {
 	*x = FailReport{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -822,7 +949,7 @@ func (x *FailReport) String() string {
 func (*FailReport) ProtoMessage() {}
 
 func (x *FailReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -835,7 +962,7 @@ func (x *FailReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailReport.ProtoReflect.Descriptor instead.
 func (*FailReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{9}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *FailReport) GetReason() string {
@@ -892,7 +1019,7 @@ type ProgressReport struct {
 
 func (x *ProgressReport) Reset() {
 	*x = ProgressReport{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -904,7 +1031,7 @@ func (x *ProgressReport) String() string {
 func (*ProgressReport) ProtoMessage() {}
 
 func (x *ProgressReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -917,7 +1044,7 @@ func (x *ProgressReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressReport.ProtoReflect.Descriptor instead.
 func (*ProgressReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{10}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ProgressReport) GetOutput() string {
@@ -943,7 +1070,7 @@ type ExtendReport struct {
 
 func (x *ExtendReport) Reset() {
 	*x = ExtendReport{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -955,7 +1082,7 @@ func (x *ExtendReport) String() string {
 func (*ExtendReport) ProtoMessage() {}
 
 func (x *ExtendReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -968,7 +1095,7 @@ func (x *ExtendReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtendReport.ProtoReflect.Descriptor instead.
 func (*ExtendReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{11}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{12}
 }
 
 // ReturnReport returns a task that the worker has not started. The task keeps its place in the
@@ -981,7 +1108,7 @@ type ReturnReport struct {
 
 func (x *ReturnReport) Reset() {
 	*x = ReturnReport{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -993,7 +1120,7 @@ func (x *ReturnReport) String() string {
 func (*ReturnReport) ProtoMessage() {}
 
 func (x *ReturnReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1006,7 +1133,7 @@ func (x *ReturnReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnReport.ProtoReflect.Descriptor instead.
 func (*ReturnReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{12}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{13}
 }
 
 type WorkResponse struct {
@@ -1029,7 +1156,7 @@ type WorkResponse struct {
 
 func (x *WorkResponse) Reset() {
 	*x = WorkResponse{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1041,7 +1168,7 @@ func (x *WorkResponse) String() string {
 func (*WorkResponse) ProtoMessage() {}
 
 func (x *WorkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1054,7 +1181,7 @@ func (x *WorkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkResponse.ProtoReflect.Descriptor instead.
 func (*WorkResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{13}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *WorkResponse) GetTasks() []*LeasedTask {
@@ -1122,7 +1249,7 @@ type ReportResult struct {
 
 func (x *ReportResult) Reset() {
 	*x = ReportResult{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1134,7 +1261,7 @@ func (x *ReportResult) String() string {
 func (*ReportResult) ProtoMessage() {}
 
 func (x *ReportResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1147,7 +1274,7 @@ func (x *ReportResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportResult.ProtoReflect.Descriptor instead.
 func (*ReportResult) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{14}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ReportResult) GetCall() uint64 {
@@ -1203,11 +1330,22 @@ var File_pawl_api_v1_worker_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	"\n" +
-	"\x18pawl/api/v1/worker.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x1apawl/api/v1/function.proto\x1a\x16pawl/api/v1/task.proto\"\x14\n" +
-	"\x12ListWorkersRequest\"b\n" +
+	"\x18pawl/api/v1/worker.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x1apawl/api/v1/function.proto\x1a\x16pawl/api/v1/task.proto\".\n" +
+	"\x12ListWorkersRequest\x12\x18\n" +
+	"\aclashes\x18< \x01(\bR\aclashes\"\x94\x01\n" +
 	"\x13ListWorkersResponse\x12-\n" +
 	"\aworkers\x18\x01 \x03(\v2\x13.pawl.api.v1.WorkerR\aworkers\x12\x1c\n" +
-	"\tunreached\x18\x02 \x03(\tR\tunreached\"\xce\x01\n" +
+	"\tunreached\x18\x02 \x03(\tR\tunreached\x120\n" +
+	"\aclashes\x18< \x03(\v2\x16.pawl.api.v1.StepClashR\aclashes\"\xd6\x01\n" +
+	"\tStepClash\x12\x14\n" +
+	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x18\n" +
+	"\aworkers\x18\x02 \x03(\tR\aworkers\x12\x1f\n" +
+	"\vstep_worker\x18\x03 \x01(\tR\n" +
+	"stepWorker\x12-\n" +
+	"\x12unrestricted_tasks\x18\x04 \x01(\bR\x11unrestrictedTasks\x12\x1f\n" +
+	"\vin_workflow\x18\x05 \x01(\bR\n" +
+	"inWorkflow\x12(\n" +
+	"\x10defaults_in_code\x18\x06 \x01(\bR\x0edefaultsInCode\"\xce\x01\n" +
 	"\x06Worker\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x16\n" +
@@ -1224,7 +1362,7 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	"\theartbeat\x18\x04 \x01(\v2\x16.pawl.api.v1.HeartbeatR\theartbeat\"?\n" +
 	"\tHeartbeat\x12\x1a\n" +
 	"\breceived\x18\x01 \x01(\x04R\breceived\x12\x16\n" +
-	"\x06leases\x18\x02 \x03(\x04R\x06leases\"\xf2\x02\n" +
+	"\x06leases\x18\x02 \x03(\x04R\x06leases\"\xbe\x03\n" +
 	"\x05Hello\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\tR\x06worker\x12\x16\n" +
 	"\x06queues\x18\x02 \x03(\tR\x06queues\x12*\n" +
@@ -1236,7 +1374,9 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	"\x11function_protocol\x18\b \x01(\rR\x10functionProtocol\x12)\n" +
 	"\x10heartbeat_millis\x18\t \x01(\x03R\x0fheartbeatMillis\x12,\n" +
 	"\x05local\x18\n" +
-	" \x03(\v2\x16.pawl.api.v1.HeldLeaseR\x05local\"w\n" +
+	" \x03(\v2\x16.pawl.api.v1.HeldLeaseR\x05local\x12!\n" +
+	"\fshared_steps\x18< \x03(\tR\vsharedSteps\x12'\n" +
+	"\x0fother_functions\x18= \x03(\tR\x0eotherFunctions\"w\n" +
 	"\tHeldLease\x12\x12\n" +
 	"\x04call\x18\x01 \x01(\x04R\x04call\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x14\n" +
@@ -1301,63 +1441,65 @@ func file_pawl_api_v1_worker_proto_rawDescGZIP() []byte {
 	return file_pawl_api_v1_worker_proto_rawDescData
 }
 
-var file_pawl_api_v1_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_pawl_api_v1_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_pawl_api_v1_worker_proto_goTypes = []any{
 	(*ListWorkersRequest)(nil),    // 0: pawl.api.v1.ListWorkersRequest
 	(*ListWorkersResponse)(nil),   // 1: pawl.api.v1.ListWorkersResponse
-	(*Worker)(nil),                // 2: pawl.api.v1.Worker
-	(*WorkRequest)(nil),           // 3: pawl.api.v1.WorkRequest
-	(*Heartbeat)(nil),             // 4: pawl.api.v1.Heartbeat
-	(*Hello)(nil),                 // 5: pawl.api.v1.Hello
-	(*HeldLease)(nil),             // 6: pawl.api.v1.HeldLease
-	(*Report)(nil),                // 7: pawl.api.v1.Report
-	(*CompleteReport)(nil),        // 8: pawl.api.v1.CompleteReport
-	(*FailReport)(nil),            // 9: pawl.api.v1.FailReport
-	(*ProgressReport)(nil),        // 10: pawl.api.v1.ProgressReport
-	(*ExtendReport)(nil),          // 11: pawl.api.v1.ExtendReport
-	(*ReturnReport)(nil),          // 12: pawl.api.v1.ReturnReport
-	(*WorkResponse)(nil),          // 13: pawl.api.v1.WorkResponse
-	(*ReportResult)(nil),          // 14: pawl.api.v1.ReportResult
-	(*timestamppb.Timestamp)(nil), // 15: google.protobuf.Timestamp
-	(*AdvanceReport)(nil),         // 16: pawl.api.v1.AdvanceReport
-	(*ReadReport)(nil),            // 17: pawl.api.v1.ReadReport
-	(*LeasedTask)(nil),            // 18: pawl.api.v1.LeasedTask
-	(*GoElsewhere)(nil),           // 19: pawl.api.v1.GoElsewhere
-	(*Journal)(nil),               // 20: pawl.api.v1.Journal
-	(*ErrorDetail)(nil),           // 21: pawl.api.v1.ErrorDetail
-	(*AdvanceResult)(nil),         // 22: pawl.api.v1.AdvanceResult
+	(*StepClash)(nil),             // 2: pawl.api.v1.StepClash
+	(*Worker)(nil),                // 3: pawl.api.v1.Worker
+	(*WorkRequest)(nil),           // 4: pawl.api.v1.WorkRequest
+	(*Heartbeat)(nil),             // 5: pawl.api.v1.Heartbeat
+	(*Hello)(nil),                 // 6: pawl.api.v1.Hello
+	(*HeldLease)(nil),             // 7: pawl.api.v1.HeldLease
+	(*Report)(nil),                // 8: pawl.api.v1.Report
+	(*CompleteReport)(nil),        // 9: pawl.api.v1.CompleteReport
+	(*FailReport)(nil),            // 10: pawl.api.v1.FailReport
+	(*ProgressReport)(nil),        // 11: pawl.api.v1.ProgressReport
+	(*ExtendReport)(nil),          // 12: pawl.api.v1.ExtendReport
+	(*ReturnReport)(nil),          // 13: pawl.api.v1.ReturnReport
+	(*WorkResponse)(nil),          // 14: pawl.api.v1.WorkResponse
+	(*ReportResult)(nil),          // 15: pawl.api.v1.ReportResult
+	(*timestamppb.Timestamp)(nil), // 16: google.protobuf.Timestamp
+	(*AdvanceReport)(nil),         // 17: pawl.api.v1.AdvanceReport
+	(*ReadReport)(nil),            // 18: pawl.api.v1.ReadReport
+	(*LeasedTask)(nil),            // 19: pawl.api.v1.LeasedTask
+	(*GoElsewhere)(nil),           // 20: pawl.api.v1.GoElsewhere
+	(*Journal)(nil),               // 21: pawl.api.v1.Journal
+	(*ErrorDetail)(nil),           // 22: pawl.api.v1.ErrorDetail
+	(*AdvanceResult)(nil),         // 23: pawl.api.v1.AdvanceResult
 }
 var file_pawl_api_v1_worker_proto_depIdxs = []int32{
-	2,  // 0: pawl.api.v1.ListWorkersResponse.workers:type_name -> pawl.api.v1.Worker
-	15, // 1: pawl.api.v1.Worker.seen:type_name -> google.protobuf.Timestamp
-	5,  // 2: pawl.api.v1.WorkRequest.hello:type_name -> pawl.api.v1.Hello
-	7,  // 3: pawl.api.v1.WorkRequest.reports:type_name -> pawl.api.v1.Report
-	4,  // 4: pawl.api.v1.WorkRequest.heartbeat:type_name -> pawl.api.v1.Heartbeat
-	6,  // 5: pawl.api.v1.Hello.held:type_name -> pawl.api.v1.HeldLease
-	6,  // 6: pawl.api.v1.Hello.local:type_name -> pawl.api.v1.HeldLease
-	8,  // 7: pawl.api.v1.Report.complete:type_name -> pawl.api.v1.CompleteReport
-	9,  // 8: pawl.api.v1.Report.fail:type_name -> pawl.api.v1.FailReport
-	10, // 9: pawl.api.v1.Report.progress:type_name -> pawl.api.v1.ProgressReport
-	11, // 10: pawl.api.v1.Report.extend:type_name -> pawl.api.v1.ExtendReport
-	12, // 11: pawl.api.v1.Report.return:type_name -> pawl.api.v1.ReturnReport
-	16, // 12: pawl.api.v1.Report.advance:type_name -> pawl.api.v1.AdvanceReport
-	17, // 13: pawl.api.v1.Report.read:type_name -> pawl.api.v1.ReadReport
-	18, // 14: pawl.api.v1.WorkResponse.tasks:type_name -> pawl.api.v1.LeasedTask
-	14, // 15: pawl.api.v1.WorkResponse.results:type_name -> pawl.api.v1.ReportResult
-	19, // 16: pawl.api.v1.WorkResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	20, // 17: pawl.api.v1.WorkResponse.journals:type_name -> pawl.api.v1.Journal
-	21, // 18: pawl.api.v1.ReportResult.error:type_name -> pawl.api.v1.ErrorDetail
-	22, // 19: pawl.api.v1.ReportResult.advance:type_name -> pawl.api.v1.AdvanceResult
-	20, // 20: pawl.api.v1.ReportResult.journal:type_name -> pawl.api.v1.Journal
-	3,  // 21: pawl.api.v1.WorkerService.Work:input_type -> pawl.api.v1.WorkRequest
-	0,  // 22: pawl.api.v1.WorkerService.List:input_type -> pawl.api.v1.ListWorkersRequest
-	13, // 23: pawl.api.v1.WorkerService.Work:output_type -> pawl.api.v1.WorkResponse
-	1,  // 24: pawl.api.v1.WorkerService.List:output_type -> pawl.api.v1.ListWorkersResponse
-	23, // [23:25] is the sub-list for method output_type
-	21, // [21:23] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	3,  // 0: pawl.api.v1.ListWorkersResponse.workers:type_name -> pawl.api.v1.Worker
+	2,  // 1: pawl.api.v1.ListWorkersResponse.clashes:type_name -> pawl.api.v1.StepClash
+	16, // 2: pawl.api.v1.Worker.seen:type_name -> google.protobuf.Timestamp
+	6,  // 3: pawl.api.v1.WorkRequest.hello:type_name -> pawl.api.v1.Hello
+	8,  // 4: pawl.api.v1.WorkRequest.reports:type_name -> pawl.api.v1.Report
+	5,  // 5: pawl.api.v1.WorkRequest.heartbeat:type_name -> pawl.api.v1.Heartbeat
+	7,  // 6: pawl.api.v1.Hello.held:type_name -> pawl.api.v1.HeldLease
+	7,  // 7: pawl.api.v1.Hello.local:type_name -> pawl.api.v1.HeldLease
+	9,  // 8: pawl.api.v1.Report.complete:type_name -> pawl.api.v1.CompleteReport
+	10, // 9: pawl.api.v1.Report.fail:type_name -> pawl.api.v1.FailReport
+	11, // 10: pawl.api.v1.Report.progress:type_name -> pawl.api.v1.ProgressReport
+	12, // 11: pawl.api.v1.Report.extend:type_name -> pawl.api.v1.ExtendReport
+	13, // 12: pawl.api.v1.Report.return:type_name -> pawl.api.v1.ReturnReport
+	17, // 13: pawl.api.v1.Report.advance:type_name -> pawl.api.v1.AdvanceReport
+	18, // 14: pawl.api.v1.Report.read:type_name -> pawl.api.v1.ReadReport
+	19, // 15: pawl.api.v1.WorkResponse.tasks:type_name -> pawl.api.v1.LeasedTask
+	15, // 16: pawl.api.v1.WorkResponse.results:type_name -> pawl.api.v1.ReportResult
+	20, // 17: pawl.api.v1.WorkResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	21, // 18: pawl.api.v1.WorkResponse.journals:type_name -> pawl.api.v1.Journal
+	22, // 19: pawl.api.v1.ReportResult.error:type_name -> pawl.api.v1.ErrorDetail
+	23, // 20: pawl.api.v1.ReportResult.advance:type_name -> pawl.api.v1.AdvanceResult
+	21, // 21: pawl.api.v1.ReportResult.journal:type_name -> pawl.api.v1.Journal
+	4,  // 22: pawl.api.v1.WorkerService.Work:input_type -> pawl.api.v1.WorkRequest
+	0,  // 23: pawl.api.v1.WorkerService.List:input_type -> pawl.api.v1.ListWorkersRequest
+	14, // 24: pawl.api.v1.WorkerService.Work:output_type -> pawl.api.v1.WorkResponse
+	1,  // 25: pawl.api.v1.WorkerService.List:output_type -> pawl.api.v1.ListWorkersResponse
+	24, // [24:26] is the sub-list for method output_type
+	22, // [22:24] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_worker_proto_init() }
@@ -1368,7 +1510,7 @@ func file_pawl_api_v1_worker_proto_init() {
 	file_pawl_api_v1_common_proto_init()
 	file_pawl_api_v1_function_proto_init()
 	file_pawl_api_v1_task_proto_init()
-	file_pawl_api_v1_worker_proto_msgTypes[7].OneofWrappers = []any{
+	file_pawl_api_v1_worker_proto_msgTypes[8].OneofWrappers = []any{
 		(*Report_Complete)(nil),
 		(*Report_Fail)(nil),
 		(*Report_Progress)(nil),
@@ -1383,7 +1525,7 @@ func file_pawl_api_v1_worker_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_worker_proto_rawDesc), len(file_pawl_api_v1_worker_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

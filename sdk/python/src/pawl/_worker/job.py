@@ -51,6 +51,7 @@ class StepCode:
     asynchronous: bool
     inline: bool = False  # The body calls the closure of the current attempt.
     mocked: bool = False
+    shared: bool = False
 
 
 @dataclass(slots=True, eq=False)

@@ -90,7 +90,9 @@ def collect(declarations: Iterable[Declaration]) -> tuple[dict[str, StepCode], d
             if isinstance(item, Function):
                 functions[queue] = item._code()
             else:
-                steps[queue] = StepCode(item.name, item._body, item._signature, item._asynchronous, item._inline)
+                steps[queue] = StepCode(
+                    item.name, item._body, item._signature, item._asynchronous, item._inline, shared=item._shared
+                )
     strict = frozenset(queue for queue, item in owners.items() if isinstance(item, Step) and item.strict)
     return steps, {queue: replace(code, strict_steps=strict) for queue, code in functions.items()}
 
@@ -118,9 +120,10 @@ class Registration:
         strict: bool = False,
         build: str = "",
         step_domain: str = "",
+        domain: str = "",
     ) -> None:
         self._build, self._step_domain = build, step_domain
-        self._strict = strict
+        self._strict, self._domain = strict, domain
         self._steps: list[tuple[str, Step[..., Any, Any]]] = []
         self._functions: list[tuple[Function[..., Any, Any], pb.RegisterFunctionRequest]] = []
         # Only the triggers of the highest version count, so that version must be registered first.
@@ -128,7 +131,7 @@ class Registration:
             if isinstance(item, Step):
                 self._steps += [(name, item) for name in (item.name, *item.was)]
                 continue
-            request = pb.RegisterFunctionRequest(protocol=PROTOCOL, triggers=item._trigger_list())
+            request = pb.RegisterFunctionRequest(protocol=PROTOCOL, triggers=item._trigger_list(), domain=domain)
             request.MergeFrom(item._registration())
             item._add_tools(request)
             if not triggers:
@@ -171,7 +174,7 @@ class Registration:
             log.warning("%s", warning)
 
     async def _send_steps(self, channel: Channel, steps: dict[str, Step[..., Any, Any]]) -> None:
-        request = pb.RegisterStepsRequest()
+        request = pb.RegisterStepsRequest(domain=self._domain)
         for name, step in steps.items():  # A step without options removes the defaults of earlier code.
             request.steps.add(name=name).MergeFrom(step._defaults)
         if has_options := any(step._defaults.ByteSize() for step in steps.values()):
@@ -201,7 +204,7 @@ class Registration:
                 if response.protocol < PROTOCOL:
                     problem = f"the cluster does not support function protocol {PROTOCOL}; upgrade the servers first"
                     raise cluster_error("conflict", problem)
-                self._report(response.triggers)
+                self._report([*response.settings, *response.triggers])
                 return
             except ClusterError as error:
                 if error.code == "unimplemented":

@@ -169,6 +169,7 @@ class WorkStream:
             worker=self.name,
             stream=self._streams,
             queues=self.options.queues(self.steps, self.functions),
+            shared_steps=[name for name, code in self.steps.items() if code.shared],
             return_others=True,
             lease_millis=15_000 if lease is None else round(lease * 1000),
             lease_overrides=bool(lease),

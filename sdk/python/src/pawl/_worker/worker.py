@@ -69,7 +69,8 @@ class Worker:
         client: Provides the addresses and credentials. The default comes from the environment.
         concurrency: The maximum number of steps that run at once, from 1 to 1,000. A waiting function uses no slot.
         name: The display name. The default is the host name and the process id.
-        domain: Serve only tasks that are routed to this domain.
+        domain: Serve only tasks that are routed to this domain. The worker does not change triggers, tools or step
+            defaults that were registered from outside the domain.
         drain_timeout: How long running steps may take to finish during a shutdown.
         lease_time: How soon the cluster retries the tasks of this worker if it dies, from 1 second to 1 hour. It
             never lengthens a response timeout. The default is 15 seconds for task types without a response timeout.
@@ -179,7 +180,9 @@ class Worker:
         steps, functions = collect(declarations)
         bind_methods(declarations, self._options.resources, required=True)
         options = replace(self._options, build=resolve_build(self._build, self._options.domain))
-        registration = Registration(declarations, build=options.build, step_domain=options.step_domain)
+        registration = Registration(
+            declarations, build=options.build, step_domain=options.step_domain, domain=options.domain
+        )
         return Program(declarations, steps, functions, registration, options)
 
     def _start(self, loop: asyncio.AbstractEventLoop | None) -> Service:

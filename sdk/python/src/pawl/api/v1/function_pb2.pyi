@@ -52,7 +52,7 @@ FUNCTION_RULES_V0_3: FunctionRules
 FUNCTION_RULES_V0_4: FunctionRules
 
 class RegisterFunctionRequest(_message.Message):
-    __slots__ = ("name", "version", "protocol", "triggers", "requests", "entity", "tool", "strict")
+    __slots__ = ("name", "version", "protocol", "triggers", "requests", "entity", "tool", "strict", "domain")
     NAME_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     PROTOCOL_FIELD_NUMBER: _ClassVar[int]
@@ -61,6 +61,7 @@ class RegisterFunctionRequest(_message.Message):
     ENTITY_FIELD_NUMBER: _ClassVar[int]
     TOOL_FIELD_NUMBER: _ClassVar[int]
     STRICT_FIELD_NUMBER: _ClassVar[int]
+    DOMAIN_FIELD_NUMBER: _ClassVar[int]
     name: str
     version: int
     protocol: int
@@ -69,7 +70,8 @@ class RegisterFunctionRequest(_message.Message):
     entity: str
     tool: ToolDeclaration
     strict: bool
-    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., protocol: _Optional[int] = ..., triggers: _Optional[_Union[TriggerList, _Mapping]] = ..., requests: _Optional[_Iterable[_Union[RequestDeclaration, _Mapping]]] = ..., entity: _Optional[str] = ..., tool: _Optional[_Union[ToolDeclaration, _Mapping]] = ..., strict: bool = ...) -> None: ...
+    domain: str
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., protocol: _Optional[int] = ..., triggers: _Optional[_Union[TriggerList, _Mapping]] = ..., requests: _Optional[_Iterable[_Union[RequestDeclaration, _Mapping]]] = ..., entity: _Optional[str] = ..., tool: _Optional[_Union[ToolDeclaration, _Mapping]] = ..., strict: bool = ..., domain: _Optional[str] = ...) -> None: ...
 
 class ToolDeclaration(_message.Message):
     __slots__ = ("enabled", "description", "input_schema", "output_schema")
@@ -94,16 +96,18 @@ class RequestDeclaration(_message.Message):
     def __init__(self, name: _Optional[str] = ..., starts: bool = ..., tool: _Optional[_Union[ToolDeclaration, _Mapping]] = ...) -> None: ...
 
 class RegisterFunctionResponse(_message.Message):
-    __slots__ = ("existing", "position", "protocol", "triggers")
+    __slots__ = ("existing", "position", "protocol", "triggers", "settings")
     EXISTING_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     PROTOCOL_FIELD_NUMBER: _ClassVar[int]
     TRIGGERS_FIELD_NUMBER: _ClassVar[int]
+    SETTINGS_FIELD_NUMBER: _ClassVar[int]
     existing: bool
     position: str
     protocol: int
     triggers: _containers.RepeatedCompositeFieldContainer[Declaration]
-    def __init__(self, existing: bool = ..., position: _Optional[str] = ..., protocol: _Optional[int] = ..., triggers: _Optional[_Iterable[_Union[Declaration, _Mapping]]] = ...) -> None: ...
+    settings: _containers.RepeatedCompositeFieldContainer[Declaration]
+    def __init__(self, existing: bool = ..., position: _Optional[str] = ..., protocol: _Optional[int] = ..., triggers: _Optional[_Iterable[_Union[Declaration, _Mapping]]] = ..., settings: _Optional[_Iterable[_Union[Declaration, _Mapping]]] = ...) -> None: ...
 
 class TriggerList(_message.Message):
     __slots__ = ("triggers",)
@@ -158,6 +162,7 @@ class Declaration(_message.Message):
         DELETED: _ClassVar[Declaration.State]
         OUTDATED: _ClassVar[Declaration.State]
         DENIED: _ClassVar[Declaration.State]
+        SKIPPED: _ClassVar[Declaration.State]
     STATE_UNSPECIFIED: Declaration.State
     ACTIVE: Declaration.State
     EDITED: Declaration.State
@@ -165,6 +170,7 @@ class Declaration(_message.Message):
     DELETED: Declaration.State
     OUTDATED: Declaration.State
     DENIED: Declaration.State
+    SKIPPED: Declaration.State
     NAME_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
     WARNING_FIELD_NUMBER: _ClassVar[int]
@@ -174,10 +180,12 @@ class Declaration(_message.Message):
     def __init__(self, name: _Optional[str] = ..., state: _Optional[_Union[Declaration.State, str]] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class RegisterStepsRequest(_message.Message):
-    __slots__ = ("steps",)
+    __slots__ = ("steps", "domain")
     STEPS_FIELD_NUMBER: _ClassVar[int]
+    DOMAIN_FIELD_NUMBER: _ClassVar[int]
     steps: _containers.RepeatedCompositeFieldContainer[StepDefaults]
-    def __init__(self, steps: _Optional[_Iterable[_Union[StepDefaults, _Mapping]]] = ...) -> None: ...
+    domain: str
+    def __init__(self, steps: _Optional[_Iterable[_Union[StepDefaults, _Mapping]]] = ..., domain: _Optional[str] = ...) -> None: ...
 
 class StepDefaults(_message.Message):
     __slots__ = ("name", "retries", "retry_delay_seconds", "max_retry_delay_seconds", "backoff", "timeout_seconds", "total_timeout_seconds", "progress_timeout_seconds", "park")

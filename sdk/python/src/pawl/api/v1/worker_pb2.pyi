@@ -10,16 +10,36 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class ListWorkersRequest(_message.Message):
-    __slots__ = ()
-    def __init__(self) -> None: ...
+    __slots__ = ("clashes",)
+    CLASHES_FIELD_NUMBER: _ClassVar[int]
+    clashes: bool
+    def __init__(self, clashes: bool = ...) -> None: ...
 
 class ListWorkersResponse(_message.Message):
-    __slots__ = ("workers", "unreached")
+    __slots__ = ("workers", "unreached", "clashes")
     WORKERS_FIELD_NUMBER: _ClassVar[int]
     UNREACHED_FIELD_NUMBER: _ClassVar[int]
+    CLASHES_FIELD_NUMBER: _ClassVar[int]
     workers: _containers.RepeatedCompositeFieldContainer[Worker]
     unreached: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, workers: _Optional[_Iterable[_Union[Worker, _Mapping]]] = ..., unreached: _Optional[_Iterable[str]] = ...) -> None: ...
+    clashes: _containers.RepeatedCompositeFieldContainer[StepClash]
+    def __init__(self, workers: _Optional[_Iterable[_Union[Worker, _Mapping]]] = ..., unreached: _Optional[_Iterable[str]] = ..., clashes: _Optional[_Iterable[_Union[StepClash, _Mapping]]] = ...) -> None: ...
+
+class StepClash(_message.Message):
+    __slots__ = ("queue", "workers", "step_worker", "unrestricted_tasks", "in_workflow", "defaults_in_code")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    WORKERS_FIELD_NUMBER: _ClassVar[int]
+    STEP_WORKER_FIELD_NUMBER: _ClassVar[int]
+    UNRESTRICTED_TASKS_FIELD_NUMBER: _ClassVar[int]
+    IN_WORKFLOW_FIELD_NUMBER: _ClassVar[int]
+    DEFAULTS_IN_CODE_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    workers: _containers.RepeatedScalarFieldContainer[str]
+    step_worker: str
+    unrestricted_tasks: bool
+    in_workflow: bool
+    defaults_in_code: bool
+    def __init__(self, queue: _Optional[str] = ..., workers: _Optional[_Iterable[str]] = ..., step_worker: _Optional[str] = ..., unrestricted_tasks: bool = ..., in_workflow: bool = ..., defaults_in_code: bool = ...) -> None: ...
 
 class Worker(_message.Message):
     __slots__ = ("name", "node", "queues", "polls", "free", "leased", "rate", "seen")
@@ -62,7 +82,7 @@ class Heartbeat(_message.Message):
     def __init__(self, received: _Optional[int] = ..., leases: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class Hello(_message.Message):
-    __slots__ = ("worker", "queues", "held", "return_others", "stream", "lease_millis", "lease_overrides", "function_protocol", "heartbeat_millis", "local")
+    __slots__ = ("worker", "queues", "held", "return_others", "stream", "lease_millis", "lease_overrides", "function_protocol", "heartbeat_millis", "local", "shared_steps", "other_functions")
     WORKER_FIELD_NUMBER: _ClassVar[int]
     QUEUES_FIELD_NUMBER: _ClassVar[int]
     HELD_FIELD_NUMBER: _ClassVar[int]
@@ -73,6 +93,8 @@ class Hello(_message.Message):
     FUNCTION_PROTOCOL_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_MILLIS_FIELD_NUMBER: _ClassVar[int]
     LOCAL_FIELD_NUMBER: _ClassVar[int]
+    SHARED_STEPS_FIELD_NUMBER: _ClassVar[int]
+    OTHER_FUNCTIONS_FIELD_NUMBER: _ClassVar[int]
     worker: str
     queues: _containers.RepeatedScalarFieldContainer[str]
     held: _containers.RepeatedCompositeFieldContainer[HeldLease]
@@ -83,7 +105,9 @@ class Hello(_message.Message):
     function_protocol: int
     heartbeat_millis: int
     local: _containers.RepeatedCompositeFieldContainer[HeldLease]
-    def __init__(self, worker: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., held: _Optional[_Iterable[_Union[HeldLease, _Mapping]]] = ..., return_others: bool = ..., stream: _Optional[int] = ..., lease_millis: _Optional[int] = ..., lease_overrides: bool = ..., function_protocol: _Optional[int] = ..., heartbeat_millis: _Optional[int] = ..., local: _Optional[_Iterable[_Union[HeldLease, _Mapping]]] = ...) -> None: ...
+    shared_steps: _containers.RepeatedScalarFieldContainer[str]
+    other_functions: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, worker: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., held: _Optional[_Iterable[_Union[HeldLease, _Mapping]]] = ..., return_others: bool = ..., stream: _Optional[int] = ..., lease_millis: _Optional[int] = ..., lease_overrides: bool = ..., function_protocol: _Optional[int] = ..., heartbeat_millis: _Optional[int] = ..., local: _Optional[_Iterable[_Union[HeldLease, _Mapping]]] = ..., shared_steps: _Optional[_Iterable[str]] = ..., other_functions: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class HeldLease(_message.Message):
     __slots__ = ("call", "task_id", "lease", "response_millis")

@@ -1,0 +1,39 @@
+package doctor
+
+import (
+	"fmt"
+	"strings"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+const clashFix = "rename one of the steps, or add the step option shared if they are the same code: docs/steps.md#where-a-step-runs"
+
+// stepClashes reports the steps with which one program can affect another. An equal name alone is harmless.
+func (r *Report) stepClashes(clashes []*apiv1.StepClash) {
+	for _, c := range clashes {
+		subject := fmt.Sprintf("workers with different functions serve step %q (%s)", c.Queue, strings.Join(c.Workers, ", "))
+		advise := func(what string) { r.Advice = append(r.Advice, Finding{Level: Advice, What: what, Fix: clashFix}) }
+		switch risks := clashRisks(c); {
+		case len(c.Workers) == 1:
+			advise(fmt.Sprintf("worker %s serves no function, so it also runs step %q for the functions of worker %s", c.StepWorker, c.Queue, c.Workers[0]))
+		case len(risks) > 0:
+			r.add(Warning, "", subject+", so a task can run the wrong code: "+strings.Join(risks, "; "), clashFix)
+		case c.DefaultsInCode:
+			advise(subject + ", and all use the retries and timeouts of the worker that started last")
+		}
+	}
+}
+
+func clashRisks(c *apiv1.StepClash) (risks []string) {
+	if c.InWorkflow {
+		risks = append(risks, "a JSON workflow uses the step")
+	}
+	if c.UnrestrictedTasks {
+		risks = append(risks, "a job, a JSON task, or a remote or shared call has used the step in the last day")
+	}
+	if c.StepWorker != "" {
+		risks = append(risks, fmt.Sprintf("worker %s serves no function, so it runs the step for all callers", c.StepWorker))
+	}
+	return risks
+}

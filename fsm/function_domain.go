@@ -1,0 +1,119 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/pawlhq/pawl/fsm/def"
+)
+
+// Definitions, triggers and step defaults record the domain of the worker that registered them. A worker with a domain
+// may add declarations, but changes only those of its domain. A worker without a domain may change all of them, and
+// takes them over. Declarations from before DomainsOwnDeclarations have no domain.
+
+// DomainsOwnDeclarations is the State version from which a registration has the domain of its worker.
+const DomainsOwnDeclarations = Version18
+
+var featureDomainDeclarations = &Feature{DomainsOwnDeclarations, "a registration can have a domain only after all nodes are upgraded"}
+
+// isOutsideDomain reports whether a worker of a domain must not change a declaration of the domain owner.
+func isOutsideDomain(worker, owner string) bool { return worker != "" && worker != owner }
+
+func (d *definition) isOutside(domain string) bool {
+	return domain != "" && d.addedBy != "" || !d.unclaimed && isOutsideDomain(domain, d.domain)
+}
+
+// VersionOutsideDomain returns the highest version of a function that a worker outside a domain has registered, or 0.
+func (v View) VersionOutsideDomain(function, domain string) int32 {
+	for p := range stateOf(v).functionVersions(function, maxScannedVersions) {
+		if d, _ := stateOf(v).lookup(function, p.Version); d.isOutside(domain) {
+			return p.Version
+		}
+	}
+	return 0
+}
+
+// RestrictToDomain returns a registration without the changes that its domain may not make, and describes each of them.
+// The function's version must exist. It does not modify c.
+func (v View) RestrictToDomain(c *RegisterFunction) (allowed *RegisterFunction, skipped []string) {
+	d, ok := stateOf(v).lookup(c.Name, c.Version)
+	if !ok || c.Domain == "" || v.VersionOutsideDomain(c.Name, c.Domain) == 0 {
+		return c, nil
+	}
+	allowed = new(*c)
+	allowed.Tool, allowed.Requests = nil, slices.Clone(c.Requests) // Clients see the tool of the highest version.
+	if d.toolDiffers(c.Tool) {
+		skipped = append(skipped, join("the tool of function ", quote(c.Name)))
+	}
+	if d.isOutside(c.Domain) && d.strict != c.Strict {
+		allowed.Strict, skipped = d.strict, append(skipped, join("the option strict of function ", quote(c.Name)))
+	}
+	for _, p := range stateOf(v).requestPlans(c.Name) {
+		old, _ := stateOf(v).lookup(p.Name, p.Version)
+		if old.isOutside(c.Domain) && allowed.keepRequest(old, p) {
+			skipped = append(skipped, join("request ", quote(p.Name)))
+		}
+	}
+	return allowed, skipped
+}
+
+// keepRequest makes the registration leave a request unchanged, and reports whether it would have changed it.
+func (c *RegisterFunction) keepRequest(old *definition, p *def.Plan) (differs bool) {
+	i := slices.IndexFunc(c.Requests, func(r RequestDeclaration) bool { return r.Name == p.RequestName() })
+	if i < 0 {
+		return old.tool != nil
+	}
+	r := &c.Requests[i]
+	differs = r.Starts != p.RequestStarts || old.toolDiffers(r.Tool)
+	r.Starts, r.Tool = p.RequestStarts, nil
+	return differs
+}
+
+// claimDeclarations records the domain of a worker that has registered a function.
+func (s *State) claimDeclarations(c *RegisterFunction) {
+	if c.Protocol == 0 || !s.since(DomainsOwnDeclarations) { // A client registers a function only to start it.
+		return
+	}
+	claim := func(d *definition, exists bool) {
+		if exists && (d.unclaimed || c.Domain == "" && d.domain != "") {
+			d = s.definitions.Mut(d)
+			d.domain, d.unclaimed = c.Domain, false
+		}
+	}
+	claim(s.lookup(c.Name, c.Version))
+	for _, r := range c.Requests {
+		claim(s.lookup(join(c.Name, ".", r.Name), 0))
+	}
+	for _, t := range (View{s}).Triggers(c.Name) { // The worker sends no SetTriggers if its triggers are equal.
+		k := triggerKey{c.Name, t.Name, t.Kind}
+		if row, _ := s.triggers.Get(k); c.Domain == "" && row.domain != "" {
+			row.domain = ""
+			s.triggers.Put(k, row)
+		}
+	}
+}
+
+// restrictTriggers moves the changes that a domain may not make to plan.Skipped, and records the domain in the others.
+func (s *State) restrictTriggers(plan *TriggerPlan, domain string) {
+	for _, c := range plan.changes {
+		if old, known := s.triggers.Get(c.key); known && isOutsideDomain(domain, old.domain) {
+			plan.Skipped = sortedUnion(plan.Skipped, []string{c.key.name})
+		} else if c.row != nil {
+			c.row.domain = domain
+		}
+	}
+	plan.changes = slices.DeleteFunc(plan.changes, func(c triggerChange) bool { return slices.Contains(plan.Skipped, c.key.name) })
+}
+
+// SkipsStepDefaults reports whether a command differs from options that its domain may not change. A step without
+// options has no record, so it belongs to the workers without a domain once their queue has had a task.
+func (v View) SkipsStepDefaults(c *SetStepDefaults) bool {
+	_, r := stateOf(v).currentRevision(DocumentTaskType, c.Name)
+	switch {
+	case c.Domain == "" || string(r.source.given()) == string(c.Source):
+		return false
+	case r.source.size() > 0:
+		return r.inCode && isOutsideDomain(c.Domain, r.domain)
+	}
+	_, used := stateOf(v).findQueue(Queue(c.Name))
+	return used
+}
