@@ -214,7 +214,7 @@ func (s *State) addMissingRequests(c *RegisterFunction) *Rejection {
 }
 
 // notePlainRegistration records that a worker without a build serves a version. If the promoted builds have removed the
-// function, that worker takes it over.
+// function, that worker takes it over, unless its version is from before the builds and may be outdated code.
 func (s *State) notePlainRegistration(c *RegisterFunction) {
 	d, _ := s.lookup(c.Name, c.Version)
 	changed := d.addedBy != ""
@@ -222,7 +222,7 @@ func (s *State) notePlainRegistration(c *RegisterFunction) {
 		s.definitions.Mut(d).addedBy = ""
 	}
 	n := codeName{name: c.Name}
-	if o, ok := s.owners.Get(n); ok && !s.promotedBuildHas(o.application, n) {
+	if o, ok := s.owners.Get(n); ok && !s.promotedBuildHas(o.application, n) && c.Version > o.baseline.Version {
 		changed = s.owners.Drop(n)
 	}
 	if changed {

@@ -244,7 +244,8 @@ func TestStartWithoutAPromotedBuildIsRefusedOrWaits(t *testing.T) {
 
 	w.promote("shop/2", 100)
 	wantRejected(t, w.do(&StartExecution{Name: "removed"}), Conflict, "no promoted build")
-	f.then(ThenReturn, callNamed(def.CallStart, "removed"))
+	f.record(callNamed(def.CallStart, "removed"))
+	f.then(ThenReturn)
 	w.wantDrained("shop/1", false)
 	w.leaseFrom("shop/1:removed.v1").then(ThenReturn)
 	w.must(&RegisterFunction{Name: "removed", Version: 1}) // it has moved to a worker without a build
@@ -320,6 +321,7 @@ func TestPromotionAndRollbackSetTriggersAndTools(t *testing.T) {
 	plainWorker()
 	want("1", "f shop/1")
 	w.deploy("shop/3", "g.v1")
+	plainWorker()
 	want("")
 	w.promote("shop/none", 100)
 	want("9", "f plain")
@@ -430,7 +432,7 @@ func TestFailureWorkflowsAndRequestsHaveBuilds(t *testing.T) {
 	w.wantDrained("shop/1", false)
 	w.leaseFrom("shop/1:alert.v1").then(ThenReturn)
 	w.wantDrained("shop/1", true)
-	w.must(addRequest(1))
+	w.start("cart.add", `{"key":"k","start":{}}`)
 	w.leaseFrom("shop/2:cart.v1")
 }
 

@@ -66,6 +66,9 @@ var opaqueFields = map[string]string{
 	"AdvanceFunction.Calls.Delta.Literals": "parts of a payload that is already canonical",
 	"SetStepDefaults.Source":               "a task type, which has its own checks",
 	"SetTriggers.Triggers.Source":          "a schedule or an event handler, which has its own checks",
+
+	"RegisterBuild.Steps.Source":              "as in SetStepDefaults",
+	"RegisterBuild.Functions.Triggers.Source": "as in SetTriggers",
 }
 
 func implements[I any](b Body) bool {
