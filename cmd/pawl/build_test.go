@@ -129,3 +129,27 @@ func TestBuildMistakesNameTheNextCommand(t *testing.T) {
 	d.cluster.Work(w)
 	d.want(0, `execution start label --job --wait -i '{"result":1}'`, "plain")
 }
+
+func TestBuildRunsWithARestrictedToken(t *testing.T) {
+	seed.SkipIfShort(t)
+	d := newSecureDesk(t)
+	token := d.cluster.Token("shop", "worker", "labeled.v*", "label", "host-*:label", "shop/*:*")
+	client, err := d.cluster.Dial(pawl.WithToken(token))
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := pawl.NewWorker(client, pawl.WithBuild("shop/a"), pawl.WithStepDomain("host-1"))
+	w.Add(labeledProgram("a", 1))
+	d.cluster.Work(w)
+	d.awaitBuildWorkers("shop/a", 1)
+	d.want(0, "build promote shop/a")
+	d.document("execution start labeled --key k")
+	d.want(0, `execution signal $executionId --ref go --payload '{"result":1}'`)
+	d.want(0, "execution start labeled --key k --on-conflict RETURN_EXISTING --wait", `"aaa"`)
+
+	// Only a separate process reads PAWL_BUILD, because a test cluster ignores it.
+	r := run(t, []string{"PAWL_BUILD=hr/a", "PAWL_TOKEN=" + token}, "", "worker", "run", "--address", d.cluster.URL(0), "--type", "label", "--exec", "cat")
+	if r.code != exitPermissionDenied || !strings.Contains(r.errs, "hr/*:*") {
+		t.Errorf("got %+v, want a refusal of the other application", r)
+	}
+}

@@ -277,14 +277,26 @@ groups:
   - name: pawl-work
     rules:
       - alert: PawlQueueBacklog
-        expr: max by (job, queue) (pawl_tasks_oldest_waiting_seconds{job="pawl"}) > 300
+        expr: max by (job, queue) (label_replace(label_replace(pawl_tasks_oldest_waiting_seconds{job="pawl"}, "source", "$1", "queue", "(.+)"), "queue", "$1", "queue", "[^:/]+/[^:]+:(.+)")) > 300
         for: 10m
         labels:
           severity: warning
         annotations:
-          description: The queue has too few workers or is paused, or a limit or a policy holds its tasks.
+          description: The queue has too few workers or is paused, or a limit or a policy holds its tasks. The alert combines the queues of all builds.
           runbook_url: https://github.com/pawlhq/pawl/blob/main/docs/alerts.md#pawlqueuebacklog
           summary: A task in queue {{ $labels.queue }} has waited for more than 5 minutes.
+      - alert: PawlBuildWithoutWorkers
+        expr: |-
+          min by (job, build) (pawl_build_unserved_queues{job="pawl"}) > 0
+          and
+          max by (job, build) (pawl_build_open_executions{job="pawl"} + pawl_build_open_tasks{job="pawl"}) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          description: A function or step of the build has no worker. Its executions wait, because they never fall back to other code.
+          runbook_url: https://github.com/pawlhq/pawl/blob/main/docs/alerts.md#pawlbuildwithoutworkers
+          summary: Build {{ $labels.build }} has open work, but lacks workers.
       - alert: PawlExecutionsFailing
         expr: |-
           sum by (job, definition) (increase(pawl_definition_executions_ended_total{job="pawl", status=~"FAILED|TIMED_OUT"}[10m])) >= 5

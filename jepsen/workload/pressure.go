@@ -82,6 +82,9 @@ func (f *flood) prepare(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	if _, err := f.Builds().Register(ctx, &apiv1.RegisterBuildRequest{Name: "pressure/first", Steps: []*apiv1.StepDefaults{{Name: "unused_step"}}}); err != nil {
+		return err
+	}
 	if err := f.registerInteractions(ctx); err != nil {
 		return err
 	}
