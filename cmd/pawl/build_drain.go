@@ -59,7 +59,11 @@ It is safe to interrupt the command and to run it again.`,
 			}
 			return g.callBuilds(cmd, func(_ context.Context, c *pawl.Client) error {
 				d.client = c
-				return d.run(cmd.Context())
+				err := d.run(cmd.Context())
+				if err != nil && cmd.Context().Err() != nil {
+					return errInterrupted
+				}
+				return err
 			})
 		},
 	}

@@ -174,10 +174,18 @@ func (d *drain) printUnconfirmed(movable int) error {
 		return printJSON(d.cmd, d.plan)
 	}
 	if d.printPlan(d.cmd.OutOrStdout()); movable > 0 {
-		command := (&hints{cmd: d.cmd}).commandWithout("confirm", "token", "yes")
-		printConfirmCommands(d.cmd, command, []*apiv1.RepairPlan{{ExecutionId: d.plan.Build, Digest: d.plan.Digest}})
+		fmt.Fprintln(d.cmd.ErrOrStderr(), "To confirm this plan, run:\n  "+nextCommands(d.cmd, d.plan)[0])
 	}
 	return nil
+}
+
+func (h *hints) ofDrain(plan *apiv1.DrainPlan) {
+	if slices.ContainsFunc(plan.Executions, func(item *apiv1.DrainItem) bool { return item.Status == apiv1.DrainItem_MOVABLE }) {
+		h.add(h.commandWithout("confirm", "token", "yes"), plan.Build)
+		h.lines[0] += " --confirm " + plan.Digest
+	} else {
+		h.add("build wait", plan.Build)
+	}
 }
 
 func (d *drain) printResult(remaining int) error {

@@ -65,7 +65,9 @@ func shellWord(s string) string {
 // nextCommands derives hints from a command's response, which may be nil, or else from the command line.
 func nextCommands(cmd *cobra.Command, answer any) []string {
 	h := &hints{cmd: cmd}
-	if isDryRun(cmd) {
+	if plan, ok := answer.(*apiv1.DrainPlan); ok {
+		h.ofDrain(plan)
+	} else if isDryRun(cmd) {
 		h.forReal()
 	} else if h.ofAnswer(answer); len(h.lines) == 0 {
 		h.ofCommand()
