@@ -271,7 +271,7 @@ func TestEveryCommandIsAuditedOrExempt(t *testing.T) {
 	exempt := strings.Fields(`CompleteTask FailTask ProgressTask ExtendLeases ReturnLease AppendLogs Signal PushMessage PublishEvent Piece
 		BeginTerm RaiseIncarnation RaiseVersion FinishJob PlanSchedule AnswerCondition AnswerSchemaCheck RecallExecution ResolveKeys
 		ReencryptSecret RecordDenials AcknowledgeAudit AppendChunks CheckpointTask AdvanceFunction SetTracing MarkSpansSent HashIdleKeys
-		IssueCallback CompleteCallback
+		IssueCallback CompleteCallback StartReplay
 		RecordOperation PutToken ChangeMember SetClusterSize AcceptLoss`) // the API boundary records the last four with a non-empty RecordOperation
 	for typ, k := range numbers {
 		if name := typ.Elem().Name(); NeedsPrincipal(newBody(uint64(k))) == slices.Contains(exempt, name) {

@@ -122,6 +122,7 @@ func TestDrainAdoptsAnExecutionWithoutABuild(t *testing.T) {
 
 func TestReplayJobLeavesNoTrace(t *testing.T) {
 	w, f := waitingOnOldBuild(t, "f.v1")
+	f.then(ThenSuspend)
 	move, start := w.drain(f.id), &StartReplay{Exec: f.id, Build: "shop/2", Seconds: 30}
 	w.must(start)
 	w.must(start) // No worker takes this one.
@@ -138,11 +139,8 @@ func TestReplayJobLeavesNoTrace(t *testing.T) {
 		if out := w.apply(&Entry{Work: MaxWork}); len(out.Left) > 0 {
 			t.Error("a replay job was archived")
 		}
-		if move != nil {
-			w.must(move)
-			move = nil
-		}
 	}
+	w.must(move)
 	if b := w.info("shop/2"); w.a.executions.Len() != 1 || b.Total != (BuildOutcomes{}) {
 		t.Errorf("got %d executions and %+v, want one execution and no outcome", w.a.executions.Len(), b.Total)
 	}
@@ -158,6 +156,7 @@ func TestRandomMovesSendABuildOnlyItsOwnTasks(t *testing.T) {
 		c.restoreEvery = 50
 		c.define(paySaga, workflow("order", plainStep("pay"), plainStep("ship")))
 		for range 400 {
+			clear(c.rounds) // A move changes the build within a round.
 			if c.step(); len(c.ids) > 0 && c.r.IntN(2) == 0 {
 				c.move(c.ids[c.r.IntN(len(c.ids))], c.oneOf(c.names...))
 			}
@@ -177,6 +176,8 @@ func (c *buildChaos) move(id ExecID, build string) {
 	if c.do(b).Rejection == nil {
 		c.counts[fmt.Sprintf("%T", b)]++
 		clear(c.drained)
-		clear(c.rounds)
+		if e, ok := c.a.find(id); ok && e.function != nil && commandChange(b).build != "" && e.hasBegun() && e.build() != build {
+			c.t.Fatalf("index %d: got the build %q after %+v", c.index, e.build(), b)
+		}
 	}
 }

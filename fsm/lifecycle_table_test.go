@@ -41,6 +41,7 @@ func TestEveryOperationDecidesEveryFeature(t *testing.T) {
 // commandsWithoutChange lists the commands that act on an execution, but are not in commandChange.
 var commandsWithoutChange = map[string]string{
 	"StartExecution":     "applies opStart through State.start, which triggers and steps also call",
+	"StartReplay":        "applies opStart to a new job, and leaves the named execution unchanged",
 	"RunSchedule":        "applies opStart through State.start",
 	"PublishEvent":       "applies opStart through State.start",
 	"TerminateExecution": "applies opEnd through State.end",

@@ -34,8 +34,9 @@ func caseDrain(r *run) {
 	for _, c := range drainChanges {
 		executions = append(executions, r.start(`["do", `+c.script+`, ["wait","go",0], ["variant","old","new"]]`))
 	}
+	runnable := r.start(`["do", ["wait","go",0], ["step","a",1], ["wait","go",0], ["variant","old","new"]]`)
 	r.awaitRounds()
-	for _, x := range executions {
+	for _, x := range append(executions, runnable) {
 		r.until("the wait", func() bool { return x.task("go") != nil })
 	}
 	r.promote("drain/new", 1)
@@ -43,14 +44,15 @@ func caseDrain(r *run) {
 	steps := len(r.started(""))
 	for i, c := range drainChanges {
 		x := executions[i]
-		res, err := r.client.Builds().Replay(r.ctx, &apiv1.ReplayOnBuildRequest{ExecutionId: x.ID, Target: "drain/new", TimeoutSeconds: 60})
-		check(r, err)
-		if got := strings.ReplaceAll(res.Item.Reason, r.prefix, ""); got != c.difference {
-			r.Errorf("%s: got %v, want the difference %q", c.script, res.Item, c.difference)
+		item := x.replayOnNewBuild()
+		if got := strings.ReplaceAll(item.Reason, r.prefix, ""); got != c.difference {
+			r.Errorf("%s: got %v, want the difference %q", c.script, item, c.difference)
 		} else if got == "" {
-			x.finishDrained(res.Item.Digest)
+			x.finishDrained(item.Digest)
 		}
 	}
+	runnable.signal("go", "0") // No code has seen this result, so the calls after it are no difference.
+	runnable.finishDrained(runnable.replayOnNewBuild().Digest)
 	if got := len(r.started("")); got != steps {
 		r.Errorf("got %d starts of steps, want the %d before the replays", got, steps)
 	}
@@ -65,6 +67,12 @@ func (r *run) promote(build string, variant int) *worker {
 		return err == nil
 	})
 	return w
+}
+
+func (x *execution) replayOnNewBuild() *apiv1.DrainItem {
+	res, err := x.r.client.Builds().Replay(x.r.ctx, &apiv1.ReplayOnBuildRequest{ExecutionId: x.ID, Target: "drain/new", TimeoutSeconds: 60})
+	check(x.r, err)
+	return res.Item
 }
 
 func (x *execution) finishDrained(digest string) {
