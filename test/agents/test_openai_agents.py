@@ -1,5 +1,5 @@
 import asyncio
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import date
 
 import agents
@@ -260,11 +260,7 @@ def test_unsupported_features_are_refused_by_name():
     shell = Agent("shell", tools=[agents.LocalShellTool(lambda request: "")])
     with pytest.raises(TypeError, match="LocalShellTool"):
         DurableRunner(Agent("refused", handoffs=[agents.handoff(shell)]), handoff_targets=[shell])
+    with pytest.raises(TypeError, match="LocalShellTool"):
+        DurableRunner(Agent("refused", tools=[Agent("sub", handoffs=[agents.handoff(shell)]).as_tool("ask", "")]))
     with pytest.raises(TypeError, match=r"list Expert in DurableRunner\(handoff_targets"):
-        DurableRunner(Agent("refused", handoffs=[agents.handoff(expert)]))
-
-
-@pytest.mark.parametrize("parameters", [None, Delivery])
-def test_as_tool_is_refused_with_its_alternative(parameters):
-    with pytest.raises(TypeError, match=r"ask, which comes from Agent\.as_tool.*pawl\.in_function"):
-        DurableRunner(Agent("refused", tools=[expert.as_tool("ask", "", parameters=parameters)]))
+        DurableRunner(Agent("refused", handoffs=[replace(agents.handoff(expert))]))  # The copy has no target.

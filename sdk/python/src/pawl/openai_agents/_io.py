@@ -8,11 +8,12 @@ from typing import Any
 import agents
 
 from pawl._agents.records import format_object, parse_object, parse_output
-from pawl._agents.steps import AgentSteps, Record, Unsupported, call_step
+from pawl._agents.steps import AgentSteps, Record, Unsupported, call_step, mcp_metadata
 from pawl._payload import MASKED_KEY
+from pawl._replay.invocation import current_invocation
 from pawl._worker.attempt import checkpoint, flush_async, last_checkpoint
 from pawl.openai_agents._invocation import observe_body
-from pawl.openai_agents._model import convert_json
+from pawl.openai_agents._json_text import convert_json
 
 SessionReads = dict[tuple[str, int | None], list[Any]]  # the last result of get_items, by session id and limit
 
@@ -34,9 +35,12 @@ class DurableServer:
     def __getattr__(self, name: str) -> Any:
         return getattr(self._server, name)
 
-    async def call_tool(self, *args: Any, **kwargs: Any) -> Any:
+    async def call_tool(self, tool_name: str, arguments: Record | None, meta: Record | None = None) -> Any:
+        parameters = inspect.signature(self._server.call_tool).parameters.values()
+        if any(item.name == "meta" or item.kind is item.VAR_KEYWORD for item in parameters):
+            meta = mcp_metadata(tool_name, arguments or {}, meta)
         with observe_body(suppress=False):
-            return await self._server.call_tool(*args, **kwargs)
+            return await self._server.call_tool(tool_name, arguments, **({} if meta is None else {"meta": meta}))
 
     async def list_tools(self, run_context: Any = None, agent: Any = None) -> list[Any]:
         from mcp.types import Tool  # The import is slow, and most agents do not need it.
@@ -53,6 +57,48 @@ class DurableServer:
         return [Tool.model_validate(tool) for tool in self._listed or ()]
 
 
+class MemorySession:
+    """A session that belongs to one execution. It replaces an in-memory `agents.SQLiteSession`.
+
+    Create it inside the function. It needs no storage and no steps, because a replay rebuilds its items.
+    """
+
+    def __init__(self, session_id: str, *, session_settings: agents.SessionSettings | None = None) -> None:
+        self.session_id, self.session_settings = session_id, session_settings
+        self._owner = current_invocation.get()
+        self._items: list[Any] = []
+
+    async def get_items(self, limit: int | None = None) -> list[Any]:
+        """Returns the items, oldest first. A limit selects the newest ones."""
+        if limit is None and self.session_settings is not None:
+            limit = self.session_settings.limit
+        items = self._own_items()
+        return copy.deepcopy(items if limit is None or limit < 0 else items[max(len(items) - limit, 0) :])
+
+    async def add_items(self, items: list[Any]) -> None:
+        """Appends copies of the items."""
+        self._own_items().extend(copy.deepcopy(items))
+
+    async def pop_item(self) -> Any:
+        """Removes and returns the newest item. Returns None if the session is empty."""
+        return items.pop() if (items := self._own_items()) else None
+
+    async def clear_session(self) -> None:
+        """Removes all items."""
+        self._own_items().clear()
+
+    def _own_items(self) -> list[Any]:
+        if current_invocation.get() is not self._owner:
+            advice = "create it inside the function, and use it only in function code"
+            raise Unsupported("a MemorySession that is shared with other code", advice)
+        return self._items
+
+
+def durable_session(steps: AgentSteps, session: agents.Session, reads: SessionReads) -> agents.Session:
+    """Returns a session that function code may use."""
+    return session if isinstance(session, MemorySession | DurableSession) else DurableSession(steps, session, reads)
+
+
 class DurableSession:
     """Implements agents.Session with one step for each read and write."""
 
@@ -61,7 +107,7 @@ class DurableSession:
             advice = "use conversation_id, result.to_input_list(), or a session in your own database"
             raise Unsupported(f"the session class {type(session).__name__}", advice)
         if str(getattr(session, "db_path", None)) in (":memory:", ""):
-            advice = "a restart would lose it, so use result.to_input_list() or a database that all workers share"
+            advice = "a restart would lose it, so use pawl.openai_agents.MemorySession or a shared database"
             raise Unsupported(f"an in-memory {type(session).__name__}", advice)
         self._steps, self._session, self.session_id = steps, session, session.session_id
         self._reads = reads

@@ -16,20 +16,26 @@ from openai.types import responses
 from openai.types.responses import Response
 from pydantic import TypeAdapter
 
-from pawl._agents.records import check_skipped_tools, format_object, parse_object, parse_output, prompt_hash
-from pawl._agents.steps import AgentSteps, Record, call_step, emit_delta, in_function_code, step_failure, usage_record
+from pawl._agents.records import check_skipped_tools, prompt_hash
+from pawl._agents.runs import call_model, current_run
+from pawl._agents.steps import (
+    AgentSteps,
+    Record,
+    emit_delta,
+    in_function_code,
+    step_failure,
+    stop_if_cancel_requested,
+    usage_record,
+)
 from pawl._agents.tool_calls import tool_calls
 from pawl._errors import Failure, StepFailed, Terminal
 from pawl._in_function import raise_if_canceled
 from pawl._payload import MASKED_KEY
+from pawl.openai_agents._events import DELTAS, OPTIONAL, rebuild_events
+from pawl.openai_agents._json_text import format_items, parse_items
+from pawl.openai_agents._publication import Publication, current_publication
 
 USAGE = TypeAdapter(Usage)
-_DELTAS = {
-    "response.output_text.delta": "text",
-    "response.refusal.delta": "text",
-    "response.reasoning_text.delta": "reasoning",
-    "response.reasoning_summary_text.delta": "reasoning",
-}
 _STREAM_FIELDS = {"id", "created_at", "model", "status", "output", "usage"}  # The other fields echo the request.
 _OPTIONAL_FIELDS = ("request_id", "raw_usage", "checkpoint_reason", "end_turn")
 
@@ -45,19 +51,25 @@ class ModelCalls:
         """Wraps an instance. A name stays unchanged, because DurableProvider resolves it."""
         if not isinstance(model, Model):
             return model
+        if isinstance(model, _DurableModel) and model.calls is self:  # A sub-agent inherits its parent's RunConfig.
+            return model
         name = getattr(model, "model", None)
         return _DurableModel(self, name if isinstance(name, str) else type(model).__name__, lambda: model)
 
     async def call(self, model: str, items: Any, options: Record, request: Callable[[], Awaitable[Record]]) -> Record:
-        """Runs the request as a step. The options are further arguments of Model.get_response."""
+        """Runs the request as a step, and returns its record with the member "response".
+
+        The options are further arguments of Model.get_response.
+        """
 
         async def closure() -> Record:
             with _convert_errors():
-                response = await request()
-            convert_json(response["output"], parse_object, None if options["output_schema"] is None else parse_output)
-            usage = response.get("usage") or {}
+                record = await request()
+            if any(formats := parse_items(record["response"]["output"], options["output_schema"] is not None)):
+                record["jsonFormats"] = formats
+            usage = record["response"].get("usage") or {}
             tokens = usage_record(usage.get("input_tokens") or 0, usage.get("output_tokens") or 0)
-            return {"response": response, "usage": tokens, **skipped}
+            return {**record, "usage": tokens, **skipped}
 
         items = [{"role": "user", "content": items}] if isinstance(items, str) else items
         results = itertools.takewhile(lambda item: item.get("type") != "function_call", reversed(items))
@@ -68,7 +80,7 @@ class ModelCalls:
         if self._record_prompts:
             input["prompt"] = _new_prompts(items)
         try:
-            record = await call_step(self._steps.model, closure, input)
+            record = await call_model(self._steps, closure, input, options["instructions"])
         except StepFailed as failure:
             for error in (agents.ModelBehaviorError, agents.ModelRefusalError):
                 if failure.type == error.__name__:
@@ -79,15 +91,16 @@ class ModelCalls:
         ids = (item["call_id"] for item in response["output"] if item.get("type") == "function_call")
         tool_calls().receive_response(record, skipped, ids)
         check_skipped_tools(self._steps, _unknown_tool_calls(response, options["tools"]))
-        convert_json(response["output"], format_object, format_object)
-        return response
+        format_items(response["output"], record.get("jsonFormats", []))
+        return record
 
 
 class DurableProvider(ModelProvider):
     """Resolves a model name inside the step, so that a replay needs no API key."""
 
     def __init__(self, calls: ModelCalls, provider: ModelProvider) -> None:
-        self._calls, self._provider = calls, provider
+        self._calls = calls
+        self._provider: ModelProvider = provider._provider if isinstance(provider, DurableProvider) else provider
 
     def get_model(self, model_name: str | None) -> Model:
         return _DurableModel(self._calls, model_name or "default", lambda: self._provider.get_model(model_name))
@@ -95,7 +108,7 @@ class DurableProvider(ModelProvider):
 
 class _DurableModel(Model):
     def __init__(self, calls: ModelCalls, name: str, resolve: Callable[[], Model]) -> None:
-        self._calls, self._name, self._resolve = calls, name, resolve
+        self.calls, self._name, self._resolve = calls, name, resolve
 
     def get_default_model_settings(self) -> ModelSettings | None:
         return self._resolve().get_default_model_settings() if "/" in self._name else None
@@ -106,14 +119,16 @@ class _DurableModel(Model):
 
         async def request() -> Record:
             response = await self._resolve().get_response(system_instructions, input, *args, **kw)
-            return {
+            fields = {
                 "id": response.response_id,
                 "output": [_dump(item) for item in response.output],
                 "usage": USAGE.dump_python(response.usage, mode="json", exclude_none=True, exclude_defaults=True),
                 **{name: value for name in _OPTIONAL_FIELDS if (value := getattr(response, name)) is not None},
             }
+            return {"response": fields}
 
-        record = await self._calls.call(self._name, input, _options(*args, **kw), request)
+        options = _options(system_instructions, *args, **kw)
+        record = (await self.calls.call(self._name, input, options, request))["response"]
         usage = _load_usage(record)
         response = ModelResponse([], usage, record.get("id"), **{name: record.get(name) for name in _OPTIONAL_FIELDS})
         response.output = list(Response.model_construct(output=record["output"]).output)
@@ -133,24 +148,40 @@ class _DurableModel(Model):
                 yield event
             return
 
+        publication = current_publication.get() or Publication("live")
+
         async def request() -> Record:
-            record = await _consume(stream())
+            record = await _consume(stream(), live=publication.mode == "live")
             # The framework does not report a missing finish reason, but the usage is also at the end of the stream.
-            lacks_usage = model_settings.include_usage and not (record.get("usage") or {}).get("total_tokens")
+            tokens = (record["response"].get("usage") or {}).get("total_tokens")
+            lacks_usage = model_settings.include_usage and not tokens
             if lacks_usage and isinstance(self._resolve(), agents.OpenAIChatCompletionsModel):
                 advice = "if the endpoint never reports usage, set ModelSettings(include_usage=False)"
                 raise Failure(f"the model's stream ended before its token usage; {advice}", type="ModelBehaviorError")
-            return record
+            return {**record, "withheld": True} if publication.mode == "checked" else record
 
-        record = await self._calls.call(self._name, input, _options(model_settings, *args, **kw), request)
-        usage = USAGE.dump_python(_load_usage(record))
-        response = Response.model_construct(**{**record, "usage": usage})
-        for number, (event_class, kind, fields) in enumerate(_merged_events(response)):
-            yield event_class.model_construct(type=f"response.{kind}", sequence_number=number, **fields)
+        await publication.wait_for_guardrails()
+        options = _options(system_instructions, model_settings, *args, **kw)
+        for event in _recorded_events(await self.calls.call(self._name, input, options, request), publication):
+            yield event
 
 
-def _options(model_settings: Any, tools: Any, output_schema: Any, *_: Any, **__: Any) -> Record:
-    return {"tools": tools, "output_schema": output_schema}
+def _recorded_events(record: Record, publication: Publication) -> Iterator[TResponseStreamEvent]:
+    """Returns the events of a streamed call, and passes its withheld text to the publication."""
+    usage = USAGE.dump_python(_load_usage(record["response"]))
+    response = Response.model_construct(**{**record["response"], "usage": usage})
+    kinds, withheld = record.get("events", ()), bool(record.get("withheld"))
+    if withheld and (run := current_run()) is not None:
+        events: Iterator[Any] = rebuild_events(response, kinds, by_word=False)
+        if chunks := [(DELTAS[event.type], event.delta) for event in events if event.type in DELTAS]:
+            publication.withheld.append((run.last_ref, chunks))
+    return rebuild_events(response, kinds, by_word=withheld)
+
+
+def _options(
+    instructions: str | None, model_settings: Any, tools: Any, output_schema: Any, *_: Any, **__: Any
+) -> Record:
+    return {"instructions": instructions or "", "tools": tools, "output_schema": output_schema}
 
 
 def _unknown_tool_calls(response: Record, tools: list[agents.Tool]) -> Iterator[Record]:
@@ -158,17 +189,6 @@ def _unknown_tool_calls(response: Record, tools: list[agents.Tool]) -> Iterator[
     for item in response["output"]:
         if item.get("type") == "function_call" and all(tool.name != item["name"] for tool in tools):
             yield {"id": item["call_id"], "name": item["name"], "arguments": item["arguments"] or {}}
-
-
-def convert_json(items: list[Record], arguments: Callable[[Any], Any], text: Callable[[Any], Any] | None) -> None:
-    """Converts the arguments of tool calls in place, and optionally the text of messages."""
-    for item in items:
-        if item.get("type") in ("function_call", "mcp_call", "mcp_approval_request"):
-            item["arguments"] = arguments(item.get("arguments"))
-        elif text and item.get("type") == "message" and isinstance(item.get("content"), list):
-            for part in item["content"]:
-                if part.get("text") is not None:
-                    part["text"] = text(part["text"])
 
 
 def _load_usage(record: Record) -> Usage:
@@ -182,14 +202,17 @@ def _dump(value: Any, include: set[str] | None = None) -> Record:
     return record
 
 
-async def _consume(stream: Any) -> Record:
-    """Emits the deltas of a stream, and returns its final response."""
-    response, items, last = None, [], "its start"
+async def _consume(stream: Any, live: bool) -> Record:
+    """Returns the final response of a stream and the types of its optional events. If live, it emits the deltas."""
+    response, items, kinds, last = None, [], set(), "its start"
     try:
         async for event in stream:
             last = event.type
-            if event.type in _DELTAS:
-                await emit_delta(_DELTAS[event.type], event.delta)
+            kinds.add(event.type.removeprefix("response."))
+            if event.type in DELTAS and live:
+                await emit_delta(DELTAS[event.type], event.delta)
+            elif event.type in DELTAS:
+                stop_if_cancel_requested()
             elif event.type == "response.output_item.done":
                 items.append(_dump(event.item))
             elif event.type == "response.completed":
@@ -199,20 +222,8 @@ async def _consume(stream: Any) -> Record:
             await stream.aclose()
     if response is None:
         raise Failure(f"the model's stream ended after {last}, without a response", type="ModelBehaviorError")
-    return {**response, "output": response.get("output") or items}
-
-
-def _merged_events(response: Response) -> Iterator[tuple[Any, str, Record]]:
-    """Yields the class, type and fields of each event. Every text has one delta."""
-    yield responses.ResponseCreatedEvent, "created", {"response": response.model_copy(update={"output": []})}
-    for index, item in enumerate(response.output):
-        yield responses.ResponseOutputItemAddedEvent, "output_item.added", {"item": item, "output_index": index}
-        for position, part in enumerate(item.content if item.type == "message" else ()):
-            if part.type == "output_text":
-                place: Record = {"item_id": item.id, "output_index": index, "content_index": position, "logprobs": []}
-                yield responses.ResponseTextDeltaEvent, "output_text.delta", {"delta": part.text, **place}
-        yield responses.ResponseOutputItemDoneEvent, "output_item.done", {"item": item, "output_index": index}
-    yield responses.ResponseCompletedEvent, "completed", {"response": response}
+    response["output"] = response.get("output") or items
+    return {"response": response, "events": sorted(kinds & OPTIONAL.keys())}
 
 
 @contextlib.contextmanager

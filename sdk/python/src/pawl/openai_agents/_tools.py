@@ -17,6 +17,7 @@ from pydantic import BaseModel, PydanticUserError
 
 from pawl._agents.context import ContextSnapshot
 from pawl._agents.records import check_tool_result, format_object, parse_object, start_function_tool, tool_record
+from pawl._agents.runs import charge_delegated
 from pawl._agents.steps import (
     AgentSteps,
     Record,
@@ -34,8 +35,10 @@ from pawl._context import current_tool
 from pawl._errors import PayloadError
 from pawl._payload import MASKED_KEY, Decoder, decoder_of, to_json
 from pawl._targets import Target
+from pawl.openai_agents._framework import agent_of, is_built_by_framework
 from pawl.openai_agents._invocation import Invoker, Outcome, body_of, resolve, validation_changes
 from pawl.openai_agents._model import USAGE
+from pawl.openai_agents._nested import TokenMeter, intercept
 
 # The provider runs these tools during a model call.
 _HOSTED = (
@@ -55,21 +58,15 @@ def check_tool(tool: Any) -> None:
         raise Unsupported(f"a tool of the type {type(tool).__name__}", "use function_tool or a hosted tool")
     if isinstance(tool, FunctionTool) and tool.output_json_schema is not None:
         raise Unsupported(f"the output schema of the tool {tool.name}", "remove output_type or output_json_schema")
-    if isinstance(tool, FunctionTool) and _is_built_by_framework(tool):
-        raise Unsupported(
-            f"the tool {tool.name}, which comes from Agent.as_tool or a similar factory",
-            "use a handoff, or await the other agent's DurableRunner in a tool that has @pawl.in_function; "
-            "for MCP tools, use mcp_servers",
-        )
-
-
-def _is_built_by_framework(tool: FunctionTool) -> bool:
-    """Reports whether the framework supplies the tool's body. The adapter cannot intercept the calls of such a body."""
-    return body_of(tool) is None and type(tool.on_invoke_tool).__module__.partition(".")[0] == agents.__name__
+    if isinstance(tool, FunctionTool) and is_built_by_framework(tool) and agent_of(tool) is None:
+        advice = "use function_tool or Agent.as_tool; for MCP tools, use mcp_servers"
+        raise Unsupported(f"the tool {tool.name}, whose body the framework supplies", advice)
 
 
 def needs_step(tool: Any) -> bool:
-    return isinstance(tool, FunctionTool) and not (runs_in_function(tool) or runs_in_function(body_of(tool)))
+    if not isinstance(tool, FunctionTool) or agent_of(tool) is not None:
+        return False
+    return not (runs_in_function(tool) or runs_in_function(body_of(tool)))
 
 
 def durable_tool(steps: AgentSteps, tool: Any) -> Any:
@@ -92,7 +89,7 @@ class _DurableTool:
     @functools.cached_property
     def _takes_context(self) -> bool:
         if (body := body_of(self._original)) is None:
-            return not _is_built_by_framework(self._original)
+            return not is_built_by_framework(self._original)
         return function_schema(body, use_docstring_info=False, strict_json_schema=False).takes_context
 
     async def _needs_approval(self, context: RunContextWrapper[Any], arguments: Record, call_id: str) -> bool:
@@ -117,6 +114,7 @@ class _DurableTool:
                 record = await call_step(self._steps.tool(name), closure, input)
                 check_tool_result(name, record)
                 snapshot.apply(record.get("context", {}))
+            charge_delegated(self._steps, record)
             if "runUsage" in record:
                 context.usage.add(USAGE.validate_python(record["runUsage"]))
             if record.get("jsonText"):
@@ -131,15 +129,19 @@ class _DurableTool:
         own.context, own.usage = snapshot.for_attempt(), Usage()
         own.run_config = context.run_config and _nested_config(context.run_config)
         current_tool.set(self._original.name)
-        outcome = await self._invoker.invoke(own, arguments)
-        return tool_record(self._original.name, lambda: self._record(outcome, own, snapshot))
+        with intercept(meter := TokenMeter()):
+            outcome = await self._invoker.invoke(own, arguments)
+        return tool_record(self._original.name, lambda: self._record(outcome, own, snapshot, meter.usage()))
 
-    def _record(self, outcome: Outcome, own: ToolContext[Any], snapshot: ContextSnapshot) -> Record:
+    def _record(self, outcome: Outcome, own: ToolContext[Any], snapshot: ContextSnapshot, metered: Usage) -> Record:
         record = {"modelError": outcome.output} if outcome.failed else self._encode(outcome.output)
         if changes := snapshot.changes(own.context):
             record["context"] = changes
+        # A tool that reports its usage includes the metered runs, so the sum would count them twice.
+        used = max(own.usage, metered, key=lambda usage: usage.input_tokens + usage.output_tokens)
+        if tokens := usage_record(used.input_tokens, used.output_tokens):
+            record["delegatedUsage"] = tokens
         if own.usage != Usage():
-            record["usage"] = usage_record(own.usage.input_tokens, own.usage.output_tokens)
             record["runUsage"] = USAGE.dump_python(own.usage, mode="json")
         return record
 

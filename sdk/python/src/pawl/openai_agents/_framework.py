@@ -1,0 +1,64 @@
+"""Finds the agent of a handoff or of a tool from Agent.as_tool.
+
+The framework has no accessor for it, so this module searches the dataclass fields by type. It checks at import that
+the search works with the installed version.
+"""
+
+import copy
+import dataclasses
+import weakref
+from typing import Any, TypeVar
+
+import agents
+from agents import Agent, FunctionTool, Handoff
+
+from pawl._agents.versions import incompatible
+from pawl.openai_agents._invocation import body_of
+from pawl.openai_agents._requirements import DISTRIBUTION, TESTED
+
+T = TypeVar("T", FunctionTool, Handoff[Any, Any])
+
+
+def is_built_by_framework(tool: FunctionTool) -> bool:
+    """Reports whether the framework supplies the tool's body, as it does for sub-agents and MCP tools."""
+    return body_of(tool) is None and type(tool.on_invoke_tool).__module__.partition(".")[0] == agents.__name__
+
+
+def agent_of(item: Any) -> Agent[Any] | None:
+    """Returns the agent that was passed to agents.handoff or Agent.as_tool, or None for any other object."""
+    if isinstance(item, Handoff) or (isinstance(item, FunctionTool) and is_built_by_framework(item)):
+        return next(iter(_agent_fields(item).values()), None)
+    return None
+
+
+def copy_with_agent(item: T, agent: Agent[Any]) -> T:
+    """Returns a copy that refers to another agent. The framework follows that reference when it loads a RunState."""
+    result = copy.copy(item)
+    for name in _agent_fields(item):
+        setattr(result, name, weakref.ref(agent) if isinstance(getattr(item, name), weakref.ref) else agent)
+    return result
+
+
+def _agent_fields(item: FunctionTool | Handoff[Any, Any]) -> dict[str, Agent[Any]]:
+    fields = dataclasses.fields(Handoff if isinstance(item, Handoff) else FunctionTool)
+    values = {field.name: getattr(item, field.name, None) for field in fields}
+    values = {name: value() if isinstance(value, weakref.ref) else value for name, value in values.items()}
+    return {name: value for name, value in values.items() if isinstance(value, Agent)}
+
+
+def check_framework() -> None:
+    """Raises ImportError if the installed framework hides an object that the adapter must reach."""
+
+    def body() -> None: ...
+
+    agent = Agent[None]("probe")
+    features = {
+        "a reference from handoff() to its agent": agent_of(agents.handoff(agent)) is agent,
+        "a reference from Agent.as_tool() to its agent": agent_of(agent.as_tool(None, None)) is agent,
+        "FunctionTool.__wrapped__": body_of(agents.function_tool(body)) is body,
+    }
+    if missing := ", ".join(name for name, present in features.items() if not present):
+        raise incompatible(DISTRIBUTION, TESTED, missing)
+
+
+check_framework()
