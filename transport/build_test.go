@@ -34,6 +34,7 @@ func TestWorkerRegistersOnlyItsOwnApplicationAndNames(t *testing.T) {
 	if got := s.latest().Index(); got != before {
 		t.Errorf("got the log index %d after a repeated registration, want %d", got, before)
 	}
+	s.expect(t, worker, registerStepsCall, `{"domain":"shop/a","steps":[{"name":"pay"}]}`, 400, "PAWL_BUILD")
 	s.expect(t, worker, promoteBuildCall, `{"name":"shop/a","force":true}`, 403, "definition.write")
 }
 

@@ -16,6 +16,9 @@ func (f *functions) commandDomain(ctx context.Context, domain string) (string, e
 	if supported, err := f.s.gate.hasVersion(ctx, fsm.DomainsOwnDeclarations); !supported {
 		return "", err
 	}
+	if v, _ := f.s.gate.Stale(); v.IsBuild(domain) { // The worker would take the build's tasks, although its code is unchecked.
+		return "", badField("domain", fmt.Sprintf("%q is the name of a build; set PAWL_BUILD instead, or choose another domain", domain))
+	}
 	return domain, nil
 }
 

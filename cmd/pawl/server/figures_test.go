@@ -45,6 +45,8 @@ func worked(t *testing.T, ctx context.Context) string {
 	api := "http://" + r.node.Addr() + "/api"
 	ask(t, ctx, "POST", api+"/metadata/taskdefs", `[{"name":"t","responseTimeoutSeconds":1,"timeoutSeconds":0,"retryCount":1,"retryDelaySeconds":0,"ownerEmail":"a@example.org"}]`)
 	ask(t, ctx, "POST", "http://"+r.node.Addr()+"/pawl.api.v1.DefinitionService/Apply", `{"source":"{\"policy\":\"p\",\"taskTypes\":[\"t\"],\"concurrency\":5}"}`)
+	ask(t, ctx, "POST", "http://"+r.node.Addr()+"/pawl.api.v1.BuildService/Register", `{"name":"shop/a","steps":[{"name":"pay"}]}`)
+	ask(t, ctx, "POST", "http://"+r.node.Addr()+"/pawl.api.v1.BuildService/Promote", `{"name":"shop/a","force":true}`)
 	for name, step := range map[string]string{
 		"once":  `{"name":"i","taskReferenceName":"i","type":"JSON_JQ_TRANSFORM","inputParameters":{"queryExpression":"1+1"}}`,
 		"waits": `{"name":"t","taskReferenceName":"t","type":"SIMPLE"}`,

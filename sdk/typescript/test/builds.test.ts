@@ -36,7 +36,7 @@ test('an execution stays on its build', async (t) => {
   assert.equal(await finish(await client.start(order, undefined, { build: 'shop/b' })), 'bbb')
   await builds.promote({ name: 'shop/b' })
   assert.equal(await finish(await client.start(order, undefined)), 'bbb')
-  assert.deepEqual([await finish(old), (await old.info()).build], ['aaa', 'shop/a'])
+  assert.deepEqual([await finish(old), (await old.get()).build], ['aaa', 'shop/a'])
   assert.ok((await builds.get({ name: 'shop/a' })).build?.drained)
 
   await assert.rejects(work(t, { address, serve: program('a', 2) }).stopped, /shop\/a.*label/)

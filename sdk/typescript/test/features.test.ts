@@ -139,6 +139,9 @@ test('an older server refuses new features, and still serves programs that use n
     new pawl.Client(without('Features')).run(single, undefined, { context: { a: 'b' } }),
     /not support request context/,
   )
+  const build = 'shop/a'
+  await assert.rejects(work(t, { ...without('Features'), serve: [single], build }).stopped, /not support builds/)
+  await assert.rejects(new pawl.Client(without('Features')).run(single, undefined, { build }), /not support builds/)
   const unsupported = /not support interaction.*upgrade the servers/
   const counter = pawl.entity('Counter', { count: 0 }, { add: (state) => ++state.count })
   await assert.rejects(work(t, { ...without('Features'), serve: [counter] }).stopped, unsupported)
