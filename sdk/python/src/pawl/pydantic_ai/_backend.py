@@ -6,7 +6,7 @@ import copy
 import functools
 import itertools
 import sys
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
 from dataclasses import dataclass, replace
 from typing import Any, Literal
 
@@ -39,17 +39,21 @@ from pawl._agents.records import (
     check_skipped_tools,
     check_tool_result,
     format_object,
+    has_finished_step,
     parse_object,
     parse_output,
     prompt_hash,
+    replay_step,
     start_function_tool,
     tool_record,
 )
+from pawl._agents.runs import call_model, charge_delegated
 from pawl._agents.steps import (
     AgentSteps,
     Record,
     call_step,
     context_lock,
+    in_function_code,
     runs_in_function,
     snapshot_context,
     usage_record,
@@ -58,13 +62,17 @@ from pawl._agents.tool_calls import tool_calls
 from pawl._context import current_tool
 from pawl._errors import StepFailed
 from pawl._in_function import raise_if_canceled
-from pawl._inline import InlineStep
 from pawl._payload import MASKED_KEY
+from pawl._replay.future import enter
 from pawl._worker.attempt import attempt
+from pawl.pydantic_ai._delegation import intercept_mcp_calls, step_usage
 from pawl.pydantic_ai._failures import from_failure, to_failure
+from pawl.pydantic_ai._results import restore_types, result_types
+from pawl.pydantic_ai._runs import active_run
+from pawl.pydantic_ai._stream import StepStream
 
 current_call: contextvars.ContextVar[ToolCallPart] = contextvars.ContextVar("pawl.tool_call")
-in_model_step = contextvars.ContextVar("pawl.in_model_step", default=False)
+step_stream: contextvars.ContextVar[StepStream] = contextvars.ContextVar("pawl.step_stream")  # set in a model step
 
 Operation = DurableOperation[Any, Any, Any]
 _RECORD_KEYS = {"result": "output", "message": "modelError"}  # Pawl's names for the members of a tool's result
@@ -91,7 +99,11 @@ class _BoundOperation:
 
     async def __call__(self, params: Any, *, config: object | None = None) -> Any:
         payload = await self.dispatch(self.operation, params)
-        return self.operation.result_codec.load(_rename_error_inputs(payload, MASKED_KEY, "input"))
+        result = self.operation.result_codec.load(_rename_error_inputs(payload, MASKED_KEY, "input"))
+        is_tool = isinstance(self.operation.operation_id, ToolsetCallToolId)
+        if is_tool and isinstance(payload, dict) and "types" in payload:
+            result.result = restore_types(result.result, payload["types"])
+        return result
 
 
 class Backend(DurableOperationBackend[Record]):
@@ -110,7 +122,10 @@ class Backend(DurableOperationBackend[Record]):
     def config_for_tool(self, operation: Operation, *, tool: object | None, tool_name: str) -> Record | Literal[False]:
         """Returns False for a tool that runs as function code."""
         source = self._source(operation, tool, tool_name)
-        return False if source and (runs_in_function(source) or runs_in_function(source.function)) else {}
+        if not _is_function_code(source):
+            return {}
+        call = current_call.get(None) if in_function_code() else None
+        return {} if call is not None and has_finished_step(tool_input(call)) else False
 
     def registrations(self) -> tuple[()]:
         return ()
@@ -126,7 +141,7 @@ class Backend(DurableOperationBackend[Record]):
         """Checks a tool call against the records before the tool runs."""
         tool_calls().start(call.tool_call_id, call.tool_name)
         sources = [item.tools[call.tool_name] for item in self.toolsets.values() if call.tool_name in item.tools]
-        if sources and all(runs_in_function(tool) or runs_in_function(tool.function) for tool in sources):
+        if sources and all(map(_is_function_code, sources)) and not has_finished_step(tool_input(call)):
             await start_function_tool(self.steps, tool_input(call))
 
     def _source(self, operation: Operation, tool: object | None, name: str) -> Tool[Any] | None:
@@ -143,37 +158,46 @@ class Backend(DurableOperationBackend[Record]):
         if self._record_prompts:
             input["prompt"] = _new_prompts(params.messages)
         settings: ModelSettings = {**(params.model_settings or {}), "max_retries": 0}
+        run, streaming = active_run.get(), operation.operation_id.streaming
 
         async def body() -> Record:
-            in_model_step.set(True)
+            step_stream.set(stream := StepStream(run.stream.emits))
             result = await operation.handler(replace(params, model_settings=settings))
             payload: Any = operation.result_codec.dump(result)
             record = payload if "response" in payload else {"response": payload}  # A stream adds its output mode.
             usage = (result.response if "response" in payload else result).usage
             structured = params.model_request_parameters.output_object is not None
             _convert_json(record["response"], parse_object, parse_output if structured else None)
+            if streaming and run.stream.withholds:
+                record["withheld"] = stream.outline if run.stream.transforms else []
             return {**record, **skipped, "usage": usage_record(usage.input_tokens, usage.output_tokens)}
 
-        record = await _call(self.steps.model, body, input)
+        instructions = "" if run.last_ref else _instructions(params.messages)
+        record = await _restore_errors(call_model(self.steps, _closure(body), input, instructions), input["model"])
         raise_if_canceled()
         _convert_json(record["response"], format_object, format_object)
         calls = (part for part in record["response"].get("parts", ()) if part.get("part_kind") == "tool-call")
         tool_calls().receive_response(record, skipped, (call.get("tool_call_id") for call in calls))
-        return record if operation.operation_id.streaming and "output_mode" in record else record["response"]
+        if (events := run.stream.receive(run.last_ref, record)) and streaming:
+            return {"response": record["response"], "events": events}
+        return record if streaming and "output_mode" in record else record["response"]
 
     async def _call_tool(self, operation: Operation, params: Any) -> object:
         assert isinstance(operation.operation_id, ToolsetCallToolId)
         source = self._source(operation, getattr(params, "tool", None), params.name)
         takes_context = source.takes_ctx if source else operation.operation_id.toolset_kind != "mcp"
         async with context_lock(params.ctx.deps if takes_context else None):
-            return await self._call_tool_step(operation, params)
+            return await self._call_tool_step(operation, params, _is_function_code(source))
 
-    async def _call_tool_step(self, operation: Operation, params: Any) -> object:
+    async def _call_tool_step(self, operation: Operation, params: Any, only_replays: bool) -> object:
         ctx: RunContext[Any] = params.ctx
         snapshot, usage = snapshot_context(ctx.deps, params.name), copy.copy(ctx.usage)
+        strict = enter("an agent").machine.strict
 
         async def body() -> Record:
             current_tool.set(params.name)
+            step_usage.set(RunUsage())
+            intercept_mcp_calls()
             own = replace(ctx, deps=snapshot.for_attempt(), usage=copy.copy(usage), messages=list(ctx.messages))
             result = await operation.handler(replace(params, ctx=own, tool_args=copy.deepcopy(params.tool_args)))
             return tool_record(params.name, lambda: encode(result, own))
@@ -184,16 +208,21 @@ class Backend(DurableOperationBackend[Record]):
             if changes := snapshot.changes(own.deps):
                 record["context"] = changes
             if (used := own.usage - usage).has_values():
-                record["usage"] = usage_record(used.input_tokens, used.output_tokens)
                 record["runUsage"] = JSON_CODEC.dump(RunUsage, used)
+            if (spent := max(used, step_usage.get(), key=lambda usage: usage.total_tokens)).total_tokens:
+                record["delegatedUsage"] = usage_record(spent.input_tokens, spent.output_tokens)
+            if types := result_types(getattr(result, "result", None), all_classes=strict):
+                record["types"] = types
             return record
 
         # The validated arguments may contain generated defaults, which would differ in a replay.
         call = current_call.get(None)
         arguments = params.tool_args if call is None else _arguments(call)
         input = {"id": ctx.tool_call_id, "name": params.name, "arguments": arguments}
-        record = await _call(self.steps.tool(params.name), body, input)
+        step = self.steps.tool(params.name)
+        record = await _restore_errors(replay_step(input) if only_replays else call_step(step, _closure(body), input))
         check_tool_result(params.name, record)
+        charge_delegated(self.steps, record)
         snapshot.apply(record.pop("context", {}))
         if "runUsage" in record:
             ctx.usage.incr(JSON_CODEC.load(RunUsage, record.pop("runUsage")))
@@ -209,10 +238,14 @@ class Backend(DurableOperationBackend[Record]):
             return {"output": _rename_error_inputs(payload, "input", MASKED_KEY)}
 
         name = JournalOperationNamer("").operation_name(operation.operation_id).lstrip("_")
-        return (await _call(self.steps.io, body, {"operation": name}))["output"]
+        return (await _restore_errors(call_step(self.steps.io, _closure(body), {"operation": name})))["output"]
 
 
-async def _call(step: InlineStep[Any], body: Callable[[], Coroutine[Any, Any, Record]], input: Record) -> Record:
+def _is_function_code(tool: Tool[Any] | None) -> bool:
+    return tool is not None and (runs_in_function(tool) or runs_in_function(tool.function))
+
+
+def _closure(body: Callable[[], Coroutine[Any, Any, Record]]) -> Callable[[], Awaitable[Record]]:
     async def unit() -> Record:
         try:
             with durable_unit_scope():
@@ -225,10 +258,14 @@ async def _call(step: InlineStep[Any], body: Callable[[], Coroutine[Any, Any, Re
     async def closure() -> Record:
         return await asyncio.create_task(unit(), context=_step_context())
 
+    return closure
+
+
+async def _restore_errors(call: Awaitable[Record], model: str | None = None) -> Record:
     try:
-        return await call_step(step, closure, input)
+        return await call
     except StepFailed as failure:
-        if (error := from_failure(failure, input.get("model"))) is None:
+        if (error := from_failure(failure, model)) is None:
             raise
         raise error from failure
 
@@ -238,15 +275,16 @@ def _step_context() -> contextvars.Context:
 
     Those variables would let the step send events directly to the function's loop, and run def tools without a thread.
     """
-    context, excluded = contextvars.Context(), _framework_variables()
+    context, excluded = contextvars.Context(), _framework_variables(len(sys.modules))
     for variable, value in contextvars.copy_context().items():
         if variable not in excluded:
             context.run(variable.set, value)
     return context
 
 
-@functools.cache
-def _framework_variables() -> set[contextvars.ContextVar[Any]]:
+@functools.lru_cache(1)
+def _framework_variables(module_count: int) -> set[contextvars.ContextVar[Any]]:
+    """The argument invalidates the cache, because the framework imports some modules lazily."""
     modules = [module for name, module in sys.modules.copy().items() if name.startswith("pydantic_ai.")]
     return {item for module in modules for item in list(vars(module).values()) if type(item) is contextvars.ContextVar}
 
@@ -291,6 +329,11 @@ def _convert_json(response: Record, arguments: Callable[[Any], Any], text: Calla
             part["args"] = arguments(part.get("args"))
         elif text and part.get("part_kind") == "text":
             part["content"] = text(part.get("content"))
+
+
+def _instructions(messages: list[ModelMessage]) -> str:
+    system = [item["text"] for item in _prompts(messages) if item["role"] == "system"]
+    return "\n".join([*system, *(getattr(message, "instructions", None) or "" for message in messages[-1:])])
 
 
 def _new_prompts(messages: list[ModelMessage]) -> list[Record]:

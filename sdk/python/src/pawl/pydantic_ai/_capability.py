@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
 from typing import Any
 
-from pydantic_ai import AbstractConcurrencyLimiter, Agent, AgentRunResult, RunContext, ToolDefinition
+from pydantic_ai import Agent, AgentRunResult, RunContext, ToolDefinition
 from pydantic_ai.agent import AbstractAgent, EventStreamHandler
 from pydantic_ai.capabilities import AbstractCapability, CombinedCapability, WrapRunHandler
 from pydantic_ai.durable_exec import (
@@ -25,7 +25,6 @@ from pawl._agents.steps import (
     Unsupported,
     in_function_code,
     refuse_inside_tool_step,
-    require_async_function,
     runs_in_function,
     tool_scope,
 )
@@ -34,13 +33,16 @@ from pawl._errors import Canceled, Terminal
 from pawl._in_function import terminal_errors
 from pawl._inline import InlineStep
 from pawl._replay.event_loop import DirectExecutor
-from pawl._replay.future import enter
 from pawl._targets import late_declarations
 from pawl.pydantic_ai._approvals import ApprovalRecorder
-from pawl.pydantic_ai._backend import Backend, current_call, in_model_step, parse_finished_calls
+from pawl.pydantic_ai._backend import Backend, current_call, parse_finished_calls, step_stream
+from pawl.pydantic_ai._delegation import intercept_sub_agents
 from pawl.pydantic_ai._models import SharedModel, StepModel
 from pawl.pydantic_ai._outputs import check_declared, check_output_type
+from pawl.pydantic_ai._runs import RunRecorder
+from pawl.pydantic_ai._settings import has_limiter
 from pawl.pydantic_ai._timestamps import stamp_requests
+from pawl.pydantic_ai._version import check_optional_modules
 
 terminal_errors(AgentRunError)
 
@@ -54,6 +56,8 @@ class PawlDurability(BaseDurabilityCapability[Any]):
     Args:
         name: The prefix of the step names. The default is the agent's name.
         stream: Whether `agent.run` also streams tokens to the execution's stream. A streamed run always does.
+        raw_stream: Whether clients get the model's tokens immediately, without the agent's stream transforms and
+            output validators. By default, an agent that has those publishes each response after they have run.
         record_prompts: Whether the input of each model step contains the new messages of its turn.
         model_step: The retries and timeouts of model calls.
         tool_step: The retries and timeouts of tool calls and tool listings.
@@ -82,6 +86,7 @@ class PawlDurability(BaseDurabilityCapability[Any]):
         *,
         name: str | None = None,
         stream: bool = False,
+        raw_stream: bool = False,
         record_prompts: bool = False,
         model_step: StepOptions | None = None,
         tool_step: StepOptions | None = None,
@@ -91,6 +96,7 @@ class PawlDurability(BaseDurabilityCapability[Any]):
         shared = {key: SharedModel(model) for key, model in (models or {}).items()}
         super().__init__(name=name, models=shared, event_stream_handler=event_stream_handler)
         self._stream, self._record_prompts, self._step_options = stream, record_prompts, (model_step, tool_step)
+        self._raw_stream = raw_stream
         self._backend: Backend | None = None
 
     @property
@@ -105,11 +111,15 @@ class PawlDurability(BaseDurabilityCapability[Any]):
 
     def for_agent(self, agent: AbstractAgent[Any, Any]) -> AbstractCapability[Any]:
         """Returns a copy for the agent, and declares its steps."""
-        # A limiter would connect the event loops of different executions. These options have no accessor.
-        if any(isinstance(value, AbstractConcurrencyLimiter) for value in vars(agent).values()):
+        if has_limiter(agent):  # It would connect the event loops of different executions.
             raise Unsupported("max_concurrency or a shared ConcurrencyLimiter", "limit its steps with a policy")
         check_output_type(agent.output_type)
-        return CombinedCapability([ApprovalRecorder(), super().for_agent(agent)])
+        check_optional_modules()
+        bound = super().for_agent(agent)
+        parts: list[AbstractCapability[Any]] = []
+        bound.apply(parts.append)
+        backend = next(part for part in parts if isinstance(part, PawlDurability)).get_durable_operation_backend()
+        return CombinedCapability([RunRecorder(backend.steps, self._raw_stream), ApprovalRecorder(), bound])
 
     def get_durable_operation_backend(self) -> Backend:
         """Returns the object that runs the framework's operations as inline steps."""
@@ -133,15 +143,13 @@ class PawlDurability(BaseDurabilityCapability[Any]):
 
     def get_wrapper_model(self, model: Model) -> Model | None:
         """Connects the model to the execution's stream while a model step runs."""
-        return StepModel(model) if in_model_step.get() else None
+        return StepModel(model, stream) if (stream := step_stream.get(None)) else None
 
     async def wrap_run(self, ctx: RunContext[Any], *, handler: WrapRunHandler) -> AgentRunResult[Any]:
         """Runs synchronous callbacks without threads, and discards the spans of replayed work."""
         if not in_function_code():
             refuse_inside_tool_step(self.name)
             return await handler()
-        require_async_function()
-        caller = enter("an agent").promise.owner
         start = _run_starts()[ctx.run_id] = now()
         try:
             with Agent.using_thread_executor(DirectExecutor()), replay_scope(is_replaying=replaying):
@@ -151,10 +159,6 @@ class PawlDurability(BaseDurabilityCapability[Any]):
             return result
         except UnexpectedModelBehavior:
             self.get_durable_operation_backend().check_history(ctx.messages)
-            raise
-        except Canceled as error:
-            if caller is not None:  # The framework passes errors between tasks as values, which the loop cannot see.
-                caller.receive(error)
             raise
         finally:
             stamp_requests(ctx.messages, ctx.run_id, start)
@@ -198,11 +202,30 @@ class PawlDurability(BaseDurabilityCapability[Any]):
         if isinstance(toolset, FunctionToolset):
             backend.toolsets[toolset.id] = toolset
             for name, tool in toolset.tools.items():
-                if not (runs_in_function(tool) or runs_in_function(tool.function)):
+                if not (
+                    isinstance(self, _SubAgentDurability) or runs_in_function(tool) or runs_in_function(tool.function)
+                ):
                     backend.steps.declare_tool(name)
         elif not (isinstance(toolset, DynamicToolset | ExternalToolset | WrapperToolset) or _is_mcp(toolset)):
             advice = "return it from a DynamicToolset with an id, so that its calls run in steps"
             raise Unsupported(f"the toolset class {type(toolset).__name__}", advice)
+
+
+class _SubAgentDurability(PawlDurability):
+    """Makes one run of a plain agent durable with the steps of the agent that has started it."""
+
+    def __init__(self, parent: AgentSteps) -> None:
+        super().__init__(name=parent.name)
+        self._parent = parent
+
+    def get_durable_operation_backend(self) -> Backend:
+        if self._backend is None:
+            self._backend = Backend(self._parent, record_prompts=False)
+            self._declare_tools()
+        return self._backend
+
+
+intercept_sub_agents(_SubAgentDurability)
 
 
 def _run_starts() -> dict[str | None, datetime]:
@@ -227,7 +250,11 @@ def steps(agent: AbstractAgent[Any, Any]) -> list[InlineStep[Any]]:
     Raises:
         TypeError: The agent does not have the capability `PawlDurability`.
     """
+    return list(agent_steps(agent).declared.values())
+
+
+def agent_steps(agent: AbstractAgent[Any, Any]) -> AgentSteps:
     if (durability := PawlDurability.from_agent(agent)) is None:
         raise TypeError(f"the agent {agent.name} is not durable; add capabilities=[PawlDurability()]")
     durability._declare_tools()
-    return list(durability.get_durable_operation_backend().steps.declared.values())
+    return durability.get_durable_operation_backend().steps

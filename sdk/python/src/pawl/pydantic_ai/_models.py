@@ -5,19 +5,11 @@ from contextlib import asynccontextmanager
 from typing import Any, Self, cast
 
 from pydantic_ai.exceptions import ModelConnectionError
-from pydantic_ai.messages import (
-    ModelResponseStreamEvent,
-    PartDeltaEvent,
-    PartStartEvent,
-    TextPart,
-    TextPartDelta,
-    ThinkingPart,
-    ThinkingPartDelta,
-)
-from pydantic_ai.models import StreamedResponse
+from pydantic_ai.messages import ModelResponseStreamEvent
+from pydantic_ai.models import Model, StreamedResponse
 from pydantic_ai.models.wrapper import WrapperModel
 
-from pawl._agents.steps import emit_delta
+from pawl.pydantic_ai._stream import StepStream
 
 
 class SharedModel(WrapperModel):
@@ -31,16 +23,21 @@ class SharedModel(WrapperModel):
 
 
 class StepModel(WrapperModel):
-    """Copies the deltas of a streamed response to the execution's stream."""
+    """Copies the events of a streamed response to the step's stream."""
+
+    def __init__(self, model: Model, stream: StepStream) -> None:
+        super().__init__(model)
+        self._stream = stream
 
     @asynccontextmanager
     async def request_stream(self, *args: Any, **kwargs: Any) -> AsyncGenerator[StreamedResponse]:
         async with self.wrapped.request_stream(*args, **kwargs) as response:
-            yield cast(StreamedResponse, _EmittingResponse(response))
+            yield cast(StreamedResponse, _EmittingResponse(response, self._stream))
 
 
 class _EmittingResponse:
-    def __init__(self, response: StreamedResponse) -> None:
+    def __init__(self, response: StreamedResponse, stream: StepStream) -> None:
+        vars(self)["_stream"] = stream
         vars(self)["_response"] = response
 
     def __getattr__(self, name: str) -> Any:
@@ -51,11 +48,7 @@ class _EmittingResponse:
 
     async def __aiter__(self) -> AsyncIterator[ModelResponseStreamEvent]:
         async for event in self._response:
-            if isinstance(event, PartStartEvent) and isinstance(part := event.part, TextPart | ThinkingPart):
-                await emit_delta("text" if isinstance(part, TextPart) else "reasoning", part.content)
-            elif isinstance(event, PartDeltaEvent) and isinstance(event.delta, TextPartDelta | ThinkingPartDelta):
-                kind = "text" if isinstance(event.delta, TextPartDelta) else "reasoning"
-                await emit_delta(kind, event.delta.content_delta or "")
+            await self._stream.add(event)
             yield event
         if self._is_truncated():
             raise ModelConnectionError(self._response.model_name, "the stream ended without a finish reason or usage")

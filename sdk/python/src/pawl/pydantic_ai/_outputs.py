@@ -25,6 +25,12 @@ def check_declared(output_type: Any, name: str | None) -> None:
         raise Unsupported(f"{feature} as an option of one run", f"declare it in Agent(output_type=...); {_ADVICE}")
 
 
+def has_text_function(output: Any) -> bool:
+    if isinstance(output, Sequence) and not isinstance(output, str):
+        return any(map(has_text_function, output))
+    return isinstance(output, TextOutput)
+
+
 def _name(function: Any) -> str:
     return getattr(function, "__name__", type(function).__name__)
 
