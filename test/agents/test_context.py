@@ -169,3 +169,13 @@ def test_clients_may_connect_lazily_and_change_their_internal_state():
     vars(context).update(nested=Session(), client=Client(), proxy=Proxy(), jobs=queue.Queue(), log=logging.getLogger())
     run_in_parallel(context, tool)
     assert (context.left, context.pool) == (1, context.nested.pool)
+
+
+def test_the_advice_for_an_object_without_json_is_not_an_annotation():
+    with pytest.raises(pawl.Terminal, match="store that object elsewhere"):
+        run_in_parallel(TypedBank({}), lambda c: c.accounts.update({1: object()}))
+
+
+def test_an_object_in_an_unannotated_collection_changes_in_place():
+    run_in_parallel(Bank([account := Account()]), lambda c: setattr(c.accounts[0], "balance", 1))
+    assert account == Account(1)

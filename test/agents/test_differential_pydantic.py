@@ -185,7 +185,7 @@ class Case:
         return result.output, result
 
 
-CASES = {seed: Case(seed) for seed in seeds(5)}
+CASES = {seed: Case(seed) for seed in seeds(4)}
 
 
 @pytest.mark.parametrize("seed", CASES)

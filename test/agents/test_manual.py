@@ -1,12 +1,18 @@
 """The Python snippets of docs/agents.md."""
 
+import asyncio
+import json
+
 import agents
 import harness
 from pydantic_ai import Agent
+from pydantic_ai.ui.vercel_ai import VercelAIAdapter
+from starlette.requests import Request
+from starlette.responses import Response
 
 import pawl
 from pawl.openai_agents import DurableRunner
-from pawl.pydantic_ai import PawlDurability
+from pawl.pydantic_ai import PawlDurability, UIRequest, ui_response
 
 model, chat_model = harness.pydantic_model(), harness.openai_model()
 
@@ -42,6 +48,38 @@ runner = DurableRunner(agents.Agent(name="triage", model=chat_model, tools=[agen
 @pawl.function(strict=True)
 async def triage(question: str) -> str:
     return (await runner.run(question)).final_output
+
+
+@pawl.function(strict=True)
+async def chat_turn(request: UIRequest) -> None:
+    await request.dispatch(VercelAIAdapter, agent=agent)
+
+
+async def chat_route(request: Request) -> Response:
+    return await ui_response(chat_turn, request)
+
+
+async def post(body):
+    async def receive():
+        return {"type": "http.request", "body": json.dumps(body).encode()}
+
+    response = await chat_route(Request({"type": "http", "headers": [(b"content-type", b"application/json")]}, receive))
+    return response, "".join([text async for text in response.body_iterator])
+
+
+def test_a_frontend_gets_each_event_once_after_a_crash(sandbox):
+    message = {"id": "1", "role": "user", "parts": [{"type": "text", "text": "Where is A1?"}]}
+    body = {"trigger": "submit-message", "id": "1", "messages": [message]}
+    # The crash may also interrupt a model call, so the reply depends on the request.
+    harness.model.play(lambda request: "Soon." if request["messages"][1:] else harness.call("look_up", order="A1"))
+    sandbox.crash_after("helpdesk.io")
+    _, text = asyncio.run(post(body))
+    assert [text.count(part) for part in ('"type":"start"', "A1 has shipped", "Soon.", "[DONE]")] == [1] * 4, text
+    assert asyncio.run(post({}))[0].status_code == 422
+    harness.model.play(harness.Status(401))
+    response, text = asyncio.run(post(body))
+    assert '"type":"error"' in text
+    assert harness.failure_of(sandbox.client.execution(response.headers["Pawl-Execution-Id"])).data["status"] == 401
 
 
 def test_only_the_approved_order_is_refunded(sandbox):

@@ -250,6 +250,8 @@ def _order_wait() -> None:
     original = vars(asyncio.tasks)["_wait"]
 
     async def wait(fs: Any, timeout: float | None, return_when: str, loop: Any) -> Any:
+        if timeout is not None and isinstance(loop, EventLoop):
+            timeout = _stable_timeout(sys._getframe(1).f_back, timeout)
         if not isinstance(loop, EventLoop) or return_when != asyncio.FIRST_COMPLETED:
             return await original(fs, timeout, return_when, loop)
         tasks = {f.branch.promise: f for f in fs if isinstance(f, _Task) and not f.branch.promise.callback}
@@ -271,6 +273,13 @@ def _order_wait() -> None:
         return done, set(fs) - done
 
     vars(asyncio.tasks)["_wait"] = wait
+
+
+def _stable_timeout(caller: FrameType | None, timeout: float) -> float:
+    """Returns the whole interval for Pydantic AI's stream debouncing, which subtracts real time from it."""
+    if caller is None or not str(caller.f_globals.get("__name__")).startswith("pydantic_ai."):
+        return timeout
+    return float(caller.f_locals.get("soft_max_interval", timeout))
 
 
 class _Callback(asyncio.Handle):

@@ -10,7 +10,9 @@ from pawl._agents.versions import incompatible
 from pawl.pydantic_ai._outputs import has_text_function
 from pawl.pydantic_ai._version import DISTRIBUTION, TESTED
 
-_OUTPUT_HOOKS = [f"{time}_output_{stage}" for time in ("before", "wrap", "after") for stage in ("validate", "process")]
+_OUTPUT_HOOKS = [
+    f"{time}_{stage}" for time in ("before", "wrap", "after") for stage in ("output_validate", "output_process")
+]
 
 
 def has_limiter(agent: object) -> bool:
