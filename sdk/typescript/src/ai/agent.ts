@@ -1,17 +1,22 @@
 // The declared steps of an agent, and the adapter's state in one run of a function.
 import { Activation } from '../activation.js'
 import type { InlineStep } from '../inline-step.js'
-import { currentBranch, type Path } from '../replay/branch.js'
+import type { Logger } from '../log.js'
+import { currentBranch, type Path, scope } from '../replay/branch.js'
 import type { FaultKind } from '../replay/machine.js'
+import type { AgentCall } from './agent-call.js'
 import { Approvals } from './approvals.js'
+import { EndRecords } from './end-records.js'
 import { ReplayIds } from './ids.js'
 import { PromptHashes } from './prompt-hashes.js'
 import { ToolBatch } from './tool-batch.js'
 import { ContextLock } from './tool-context.js'
+import type { Usage } from './usage.js'
 
 export interface AgentSteps {
   name: string
   recordPrompts: boolean
+  publish: 'text' | 'text-and-tools' | 'none'
   model: InlineStep<unknown>
   io: InlineStep<unknown>
   tools: Map<string, InlineStep<unknown>>
@@ -22,11 +27,16 @@ export interface AgentSteps {
 export type DownloadedFile = { data: Uint8Array; mediaType: string | undefined } | null
 
 const runs = new WeakMap<Activation, AgentRun>()
+const warnings = new WeakMap<Logger, Set<string>>()
 
 /** Holds the state that all agents share in one run of a function. A replay rebuilds it. */
 export class AgentRun {
   /** The number of model calls of each agent. */
   readonly turns = new Map<AgentSteps, number>()
+  /** The unfinished runs of agents, by the framework's call id. */
+  readonly calls = new Map<string, AgentCall>()
+  /** The tokens that tool steps have used since the last model call of each agent. */
+  readonly unchargedUsage = new Map<AgentSteps, Usage>()
   readonly downloads = new Map<string, DownloadedFile>()
   /** The ids of the tool calls whose results the framework has not converted to messages yet. */
   readonly unconverted = new Set<string>()
@@ -35,6 +45,7 @@ export class AgentRun {
   failedDownload: { path: Path; error: unknown } | undefined
   readonly contextLock = new ContextLock()
   readonly approvals: Approvals
+  readonly ends: EndRecords
   readonly ids: ReplayIds
   readonly prompts: PromptHashes
   private readonly batches = new WeakMap<object, ToolBatch>()
@@ -43,8 +54,16 @@ export class AgentRun {
 
   constructor(readonly activation: Activation) {
     this.approvals = new Approvals(activation)
+    this.ends = new EndRecords(activation)
     this.ids = new ReplayIds(activation)
     this.prompts = new PromptHashes(activation)
+  }
+
+  /** Returns the state for a call id, and creates it if necessary. */
+  startCall(id: string): AgentCall {
+    const call = this.calls.get(id) ?? { turns: 0 }
+    this.calls.set(id, call)
+    return call
   }
 
   /** Returns the batch of a tool call. The framework passes the same array of messages to all tools of a turn. */
@@ -65,6 +84,15 @@ export class AgentRun {
     throw error
   }
 
+  /** Logs a problem once for each logger. */
+  warn({ name }: AgentSteps, problem: string): void {
+    const { logger } = this.activation
+    const logged = warnings.get(logger) ?? new Set()
+    const message = `pawl: agent ${name}: ${problem}`
+    if (!logged.has(message)) scope.run(undefined, () => logger.warn(message))
+    warnings.set(logger, logged.add(message))
+  }
+
   /** Stalls the function. The promise never settles, because the framework would catch an error. */
   refuse(reason: string, kind?: FaultKind): Promise<never> {
     this.activation.stall(reason, kind)
@@ -74,7 +102,7 @@ export class AgentRun {
   /** Stalls because durable has not wrapped a model or a tool, such as "tool refund". */
   refuseUnwrapped({ name }: AgentSteps, subject: string): Promise<never> {
     return this.refuse(
-      `the ${subject} is not durable, so every replay would call it again; pass it to durable('${name}', …) and use the result`,
+      `the ${subject} is not durable, so every replay would call it again; pass it to durable('${name}', …) and use the result, or wrap the agent with durableAgent`,
     )
   }
 }

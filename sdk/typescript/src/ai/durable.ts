@@ -1,14 +1,16 @@
 import * as ai from 'ai'
-import { replaying } from '../calls.js'
 import type { StepOptions } from '../declarations.js'
 import { redactedMessages } from '../errors.js'
 import { type InlineStep, inlineStep } from '../inline-step.js'
 import { isObject } from '../payload.js'
 import { terminalErrors } from '../terminal-errors.js'
-import { checkKeys, checkShortName, validated } from '../validation.js'
+import { checkChoice, checkKeys, checkShortName, validated } from '../validation.js'
 import { type AgentSteps, currentRun } from './agent.js'
+import { requireFramework } from './framework.js'
 import { providerSuffix, wrapDownload, wrapModel } from './model.js'
+import { registerObserver, withObserver } from './observer.js'
 import { needsStep, wrapTool } from './tools.js'
+import { Transforms } from './transforms.js'
 import { detectAsyncWork, findUnsupported, notSupported } from './unsupported.js'
 
 /** The settings of the AI SDK that {@link durable} replaces. Pass all other settings directly to the agent. */
@@ -41,9 +43,14 @@ export interface DurableOptions<Tools extends ai.ToolSet = ai.ToolSet> {
   tools?: { [Name in keyof Tools]?: StepOptions }
   /** Also stores the instructions and the user's new messages, for the console. The default is false. */
   recordPrompts?: boolean
+  /**
+   * Selects the chunks that a streaming run emits to the execution's stream. The default, `'text'`, includes reasoning.
+   * `'text-and-tools'` adds tool calls with their results. A sub-agent emits nothing.
+   */
+  publish?: 'text' | 'text-and-tools' | 'none'
 }
 
-const settingNames = ['model', 'tools', 'experimental_download', 'telemetry', 'onLanguageModelCallStart']
+export const settingNames = ['model', 'tools', 'experimental_download', 'telemetry', 'onLanguageModelCallStart']
 const agents = new Map<string, AgentSteps>()
 
 /**
@@ -75,16 +82,12 @@ export function durable<Tools extends ai.ToolSet = Record<never, never>>(
     const agent = agents.get(name) ?? declare(name, tools, options ?? {})
     agents.set(name, agent)
     detectAsyncWork()
+    registerObserver()
     const wrapped: DurableSettings<Tools> = {
       model: wrapModel(agent, model),
       tools: Object.fromEntries(tools.map(([name, tool]) => [name, wrapTool(agent, name, tool)])) as Tools,
       experimental_download: wrapDownload(agent, experimental_download),
-      telemetry: {
-        ...telemetry,
-        get integrations() {
-          return replaying() ? [] : telemetry?.integrations
-        },
-      },
+      telemetry: withObserver(telemetry),
       // prepareStep and prepareCall can select another model.
       onLanguageModelCallStart(event) {
         const run = currentRun()
@@ -93,7 +96,7 @@ export function durable<Tools extends ai.ToolSet = Record<never, never>>(
       },
       prepareCall: async (call) => checkCall(agent, call, wrapped) ?? call,
       // The AI SDK has no other option for its ids. Each model call with tools checks that this one is in effect.
-      _internal: { generateId: idGenerator('aitxt'), generateCallId: idGenerator('call') },
+      _internal: internalSettings(),
     }
     return wrapped
   })
@@ -112,8 +115,7 @@ export function stepsOf(name: string): InlineStep<unknown>[] {
 }
 
 function checkSettings(settings: Pick<Settings<ai.ToolSet>, 'model' | 'tools'>): void {
-  if (!ai.registerTelemetry || !ai.ToolChoiceViolationError)
-    throw new TypeError('the package "ai" must have version 7.1 or later')
+  requireFramework()
   const model = settings?.model
   if (typeof model !== 'string' && typeof model?.doGenerate !== 'function')
     throw new TypeError('model must be a language model or its id')
@@ -138,7 +140,27 @@ function checkCall(agent: AgentSteps, call: object, wrapped: object): Promise<ne
     (key) => Reflect.get(call, key) !== Reflect.get(wrapped, key),
   )
   const problem = findUnsupported(call) ?? (replaced && `pass ${replaced} to durable instead of the agent`)
+  const { requestBody, responseBody } = Object(Object(call).include)
+  if (requestBody || responseBody) currentRun()?.warn(agent, 'raw bodies are not recorded, so include has no effect')
   return problem ? currentRun()?.refuse(`agent ${agent.name}: ${problem}`) : undefined
+}
+
+function internalSettings() {
+  const nextCallId = idGenerator('call')
+  return {
+    generateId: idGenerator('aitxt'),
+    // Only streamText reads this setting. Its value stays undefined.
+    get retention() {
+      return currentRun() && Transforms.begin()
+    },
+    generateCallId() {
+      const id = nextCallId()
+      const transforms = Transforms.end()
+      const call = transforms && currentRun()?.startCall(id)
+      if (call) call.transforms = transforms
+      return id
+    },
+  }
 }
 
 function idGenerator(prefix: 'aitxt' | 'call'): ai.IdGenerator {
@@ -153,7 +175,8 @@ function idGenerator(prefix: 'aitxt' | 'call'): ai.IdGenerator {
 function declare(name: string, tools: [string, ai.Tool][], options: DurableOptions): AgentSteps {
   if (currentRun())
     throw new TypeError(`call durable('${name}', …) once outside the function, before the worker starts`)
-  checkKeys(options, ['model', 'tools', 'recordPrompts'])
+  checkKeys(options, ['model', 'tools', 'recordPrompts', 'publish'])
+  checkChoice('publish', options.publish, ['text', 'text-and-tools', 'none'])
   const names = tools.filter(([, tool]) => needsStep(tool)).map(([name]) => name)
   checkKeys(options.tools ?? {}, names)
   terminalErrors(ai.NoObjectGeneratedError, ai.NoOutputGeneratedError, ai.ToolChoiceViolationError, ai.DownloadError)
@@ -167,6 +190,7 @@ function declare(name: string, tools: [string, ai.Tool][], options: DurableOptio
   return {
     name,
     recordPrompts: options.recordPrompts ?? false,
+    publish: options.publish ?? 'text',
     // A deployment may change the model or the prompt, also in a strict function.
     model: inlineStep(`${name}.model`, { strict: false, ...options.model }),
     tools: new Map(own.map(([key]) => [key, inlineStep(`${name}.tool.${key}`, options.tools?.[key])])),

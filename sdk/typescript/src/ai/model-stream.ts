@@ -3,10 +3,14 @@ import type { wrapLanguageModel } from 'ai'
 import { emit } from '../attempt.js'
 import { Failure, Terminal } from '../errors.js'
 import { maxPayload } from '../payload.js'
+import type { StreamPlan } from './agent-call.js'
 
 export type Model = ReturnType<typeof wrapLanguageModel>
 export type ModelParams = Parameters<Model['doGenerate']>[0]
-export type ModelResponse = Awaited<ReturnType<Model['doGenerate']>>
+export type ModelResponse = Awaited<ReturnType<Model['doGenerate']>> & {
+  /** The lengths of the deltas of each content part. */
+  deltas?: number[][]
+}
 type ModelStream = Awaited<ReturnType<Model['doStream']>>['stream']
 type StreamPart = ModelStream extends ReadableStream<infer Part> ? Part : never
 type BlockPart = Extract<StreamPart, { type: `${'text' | 'reasoning'}-${'start' | 'delta' | 'end'}` }>
@@ -16,21 +20,39 @@ type Block = Extract<ModelResponse['content'][number], { type: 'text' | 'reasoni
 export type ModelChunk =
   { type: 'start' } | { type: 'text' | 'reasoning'; delta: string } | { type: 'finish'; reason: string }
 
+/** A tool call with its result. A call that has not run has neither an output nor an error. */
+export interface ToolChunk {
+  type: 'tool'
+  id: string
+  name: string
+  input?: unknown
+  output?: unknown
+  error?: string
+  dynamic?: boolean
+  providerExecuted?: boolean
+}
+
 /** Splits a delta so that each chunk fits into 256 KiB, even if JSON escapes every character. */
 const deltaSlices = /.{1,32768}/gsu
 
-/** Emits the deltas of a stream, and returns the merged response. It throws if the stream is incomplete. */
-export async function mergeStream(stream: ModelStream): Promise<ModelResponse> {
-  const merger = new Merger()
-  await emit({ type: 'start' } satisfies ModelChunk) // It replaces the text of an earlier attempt, even if this one has none.
+export function deltaChunks(type: Block['type'], text: string): ModelChunk[] {
+  return (text.match(deltaSlices) ?? []).map((delta) => ({ type, delta }))
+}
+
+/** Returns the merged response of a stream, and emits its deltas if live is set. It throws if the stream is incomplete. */
+export async function mergeStream(stream: ModelStream, { live, keepsDeltas }: StreamPlan): Promise<ModelResponse> {
+  const publish = async (chunk: ModelChunk) => (live ? emit(chunk) : undefined)
+  const merger = new Merger(publish)
+  await publish({ type: 'start' }) // It replaces the text of an earlier attempt, even if this one has none.
   for await (const part of stream) await merger.add(part)
   const { finishReason, usage } = merger.merged
   if (!usage || !finishReason || isIncomplete(finishReason)) {
     throw new Failure("the model's stream ended without a finish reason", { type: 'IncompleteStream' })
   }
   const callsTools = merger.merged.content.some((part) => part.type === 'tool-call' && !part.providerExecuted)
-  await emit({ type: 'finish', reason: callsTools ? 'tool-calls' : finishReason.unified } satisfies ModelChunk)
-  return { ...merger.merged, finishReason, usage }
+  await publish({ type: 'finish', reason: callsTools ? 'tool-calls' : finishReason.unified })
+  const deltas = keepsDeltas ? merger.merged.content.map((part) => merger.deltas.get(part) ?? []) : undefined
+  return { ...merger.merged, finishReason, usage, deltas }
 }
 
 /** Reports whether the provider has added the finish part because the connection closed early. */
@@ -40,8 +62,11 @@ function isIncomplete({ unified, raw }: ModelResponse['finishReason']): boolean 
 
 class Merger {
   readonly merged: Partial<ModelResponse> & Pick<ModelResponse, 'content' | 'warnings'> = { content: [], warnings: [] }
+  readonly deltas = new Map<object, number[]>()
   private readonly blocks = new Map<string, Block>()
   private length = 0
+
+  constructor(private readonly publish: (chunk: ModelChunk) => Promise<void>) {}
 
   async add(part: StreamPart): Promise<void> {
     const { merged } = this
@@ -89,13 +114,15 @@ class Merger {
     if (!block || part.type.endsWith('-start')) {
       block = { type, text: '' } as Block
       this.blocks.set(key, block)
+      this.deltas.set(block, [])
       this.merged.content.push(block)
     }
     block.providerMetadata = part.providerMetadata ?? block.providerMetadata
     if (part.type === 'text-end') Object.assign(block, { citations: part.citations })
     if (!('delta' in part)) return
     block.text += part.delta
-    for (const delta of part.delta.match(deltaSlices) ?? []) await emit({ type, delta } satisfies ModelChunk)
+    this.deltas.get(block)?.push(part.delta.length)
+    for (const chunk of deltaChunks(type, part.delta)) await this.publish(chunk)
   }
 }
 
@@ -103,8 +130,23 @@ function isBlockPart(part: StreamPart): part is BlockPart {
   return /^(text|reasoning)-(start|delta|end)$/.test(part.type)
 }
 
-/** Returns a stream that has one delta for each block of a response. */
-export function toStream(response: ModelResponse): ModelStream {
+/**
+ * Returns a stream with the recorded deltas of a response, or else with one delta for each block.
+ * idle must resolve when the function's code has nothing left to run.
+ */
+export function toStream(response: ModelResponse, idle: () => Promise<void>): ModelStream {
+  if (response.deltas) {
+    const parts = partsOf(response)
+    return new ReadableStream({
+      async pull(controller) {
+        const { done, value } = parts.next()
+        // This part starts the tools, so a guardrail must first get the chance to stop the stream.
+        if (value?.type === 'finish') await idle()
+        if (done) controller.close()
+        else controller.enqueue(value)
+      },
+    })
+  }
   return new ReadableStream({
     start(controller) {
       for (const part of partsOf(response)) controller.enqueue(part)
@@ -125,6 +167,7 @@ function* partsOf({
   finishReason,
   usage,
   providerMetadata,
+  deltas,
 }: ModelResponse): Generator<StreamPart> {
   yield { type: 'stream-start', warnings }
   yield { type: 'response-metadata', ...response }
@@ -133,7 +176,11 @@ function* partsOf({
       const { type, text, ...details } = part
       const id = `${response?.id}-${index}`
       yield { type: `${type}-start`, id, providerMetadata: details.providerMetadata }
-      yield { type: `${type}-delta`, id, delta: text }
+      let start = 0
+      for (const length of deltas?.[index]?.slice(0, -1) ?? []) {
+        yield { type: `${type}-delta`, id, delta: text.slice(start, (start += length)) }
+      }
+      yield { type: `${type}-delta`, id, delta: text.slice(start) }
       yield { type: `${type}-end`, id, ...details }
       continue
     }

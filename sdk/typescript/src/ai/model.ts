@@ -2,8 +2,13 @@
 import * as ai from 'ai'
 import { attempt } from '../attempt.js'
 import { Failure, findCause, messageOf, RetryAfter, Terminal } from '../errors.js'
+import { digest } from '../payload.js'
+import { Call } from '../replay/branch.js'
+import type { CallRecord } from '../replay/journal.js'
+import { agentEndPrefix } from '../replay/records.js'
 import { checkNestedCall } from '../step-scope.js'
 import { type AgentRun, type AgentSteps, currentRun, type DownloadedFile } from './agent.js'
+import { type AgentCall, planStream } from './agent-call.js'
 import { findChangedTool, loadPart, storePart } from './model-content.js'
 import {
   failedStream,
@@ -13,11 +18,26 @@ import {
   type ModelResponse,
   toStream,
 } from './model-stream.js'
+import { observeModel, requestingCall } from './observer.js'
+import { Publisher, type Withheld } from './publisher.js'
+import { RunEnd } from './run-end.js'
 import { originalTool } from './tools.js'
 import { checkAbortSignal, notSupported } from './unsupported.js'
+import { addUsage, streamWithUsage, type Usage } from './usage.js'
 import { marshal, unmarshal } from './values.js'
 
 type Send = (params: ModelParams) => PromiseLike<ModelResponse>
+
+/** The output of a model step. */
+interface ModelRecord {
+  response?: ModelResponse
+  promptHashes?: string[]
+  /** The position of the call in its run, from 1. */
+  runTurn?: number
+  /** The digest of the output schema. */
+  outputFormat?: string
+  withheld?: Withheld
+}
 
 /** The delay for a 429 response without a valid Retry-After header, and the limit for any delay. */
 const defaultRetryMillis = 1000
@@ -26,10 +46,14 @@ const maxRetryMillis = 86_400_000
 /** Marks the provider name of a wrapped model. Callbacks get that name, but not the model itself. */
 export const providerSuffix = '.durable'
 
+/** The agent of each wrapped model. prepareStep may return such a model unchanged. */
+const owners = new WeakMap<object, AgentSteps>()
+
 export function wrapModel(agent: AgentSteps, original: ai.LanguageModel): Model {
   const provider = globalThis.AI_SDK_DEFAULT_PROVIDER ?? ai.gateway
   const resolved = typeof original === 'string' ? provider.languageModel(original) : original
-  return ai.wrapLanguageModel({
+  if (owners.get(resolved) === agent) return resolved as Model
+  const wrapped = ai.wrapLanguageModel({
     model: resolved,
     providerId: resolved.provider + providerSuffix,
     middleware: {
@@ -43,13 +67,20 @@ export function wrapModel(agent: AgentSteps, original: ai.LanguageModel): Model 
       },
       async wrapStream({ doStream, model, params }) {
         const run = currentRun()
-        const send: Send = async (params) => mergeStream((await model.doStream(params)).stream)
-        return run
-          ? { stream: await callModel(run, agent, model, params, send).then(toStream, failedStream) }
-          : doStream()
+        if (!run) return doStream()
+        const { activation } = run
+        const plan = planStream(run, agent, requestingCall())
+        const send: Send = async (params) => mergeStream((await streamWithUsage(model, params)).stream, plan)
+        const idle = () =>
+          new Promise<void>((resolve) => activation.enqueue(resolve, activation.path, activation.branches.current()))
+        const response = callModel(run, agent, model, params, send, plan.withheld)
+        return { stream: await response.then((complete) => toStream(complete, idle), failedStream) }
       },
     },
   })
+  const observed = observeModel(wrapped)
+  owners.set(observed, agent)
+  return observed
 }
 
 async function callModel(
@@ -58,31 +89,92 @@ async function callModel(
   { modelId }: Model,
   params: ModelParams,
   send: Send,
+  withheld?: Withheld,
 ): Promise<ModelResponse> {
   const { cancellation } = run.activation
   throwDelayedError(run, params)
   cancellation.throwIfRequested()
-  const refusal = refuseUnsupported(run, agent, params)
+  const call = requestingCall()
+  const refusal = refuseUnsupported(run, agent, params) ?? (call ? undefined : reportUnobserved(run, agent))
   if (refusal) return refusal
   const turn = (run.turns.get(agent) ?? 0) + 1
   run.turns.set(agent, turn)
   const input = { model: modelId, turn, prompt: agent.recordPrompts ? newMessages(params) : undefined }
   const step = agent.model.name
   const promptHashes = run.prompts.add(step, params)
-  const stored = await agent.model(async () => ({ ...(await request(params, send)), promptHashes }), input)
-  const { response, promptHashes: recorded } = unmarshal<{ response?: ModelResponse; promptHashes?: string[] }>(stored)
+  const details = { promptHashes, runTurn: call && ++call.turns, outputFormat: outputFormatOf(params), withheld }
+  const delegated = run.unchargedUsage.get(agent)
+  run.unchargedUsage.delete(agent)
+  const slot = agent.model(async () => ({ ...(await request(params, send, delegated)), ...details }), input)
+  if (slot instanceof Call) call?.end?.beforeTurn(slot.record)
+  const stored = unmarshal<ModelRecord>(await slot)
+  const { response } = stored
   cancellation.throwIfRequested()
   if (!Array.isArray(response?.content) || !response.usage || !response.finishReason) {
     return run.refuse(
       `the result of ${step} in turn ${turn} needs response.content, response.usage and response.finishReason`,
     )
   }
-  run.prompts.verify(step, promptHashes, recorded)
+  run.prompts.verify(step, promptHashes, stored.promptHashes)
+  if (response.usage.inputTokens?.total === undefined && response.usage.outputTokens?.total === undefined) {
+    run.warn(agent, "the model reports no usage, so a token budget misses its tokens; set the provider's includeUsage")
+  }
+  // A simulation may deviate from its records, and has no stream.
+  if (call && slot instanceof Call && !run.activation.config.unverified) {
+    trackTurn(run, agent, call, params, slot.record, stored)
+    call.publisher = stored.withheld && new Publisher(run.activation, agent, turn, stored.withheld, call.output)
+    if (call.transforms) call.transforms.listener = call.publisher
+  }
   const changedTool = await findChangedTool(response.content, params)
   if (changedTool) return run.refuse(`agent ${agent.name}: ${changedTool}`, 'mismatch')
   for (const part of response.content) if (part.type === 'tool-call') run.approvals.add(part.toolCallId, part.toolName)
   run.ids.enterResponse(response.response?.id)
   return { ...response, content: response.content.map(loadPart) }
+}
+
+function trackTurn(
+  run: AgentRun,
+  { name }: AgentSteps,
+  call: AgentCall,
+  params: ModelParams,
+  record: CallRecord,
+  { response, runTurn, outputFormat, promptHashes }: ModelRecord,
+): void {
+  if (run.activation.config.dropped.includes(agentEndPrefix + name)) return
+  const format = outputFormatOf(params)
+  const turn = {
+    record,
+    runTurn,
+    position: call.turns,
+    text:
+      (format ?? outputFormat)
+        ? undefined
+        : response?.content.map((part) => (part.type === 'text' ? part.text : '')).join(''),
+    formatChanged: runTurn !== undefined && format !== outputFormat,
+    startsRun: promptHashes !== undefined && params.prompt.at(-1)?.role === 'tool',
+  }
+  call.end ??= new RunEnd(run, name, turn)
+  call.end.addTurn(turn)
+  if (call.transforms) call.transforms.onEarlyStop = () => call.end?.fail(new ai.NoOutputGeneratedError())
+}
+
+function outputFormatOf({ responseFormat }: ModelParams): string | undefined {
+  if (responseFormat?.type !== 'json') return undefined
+  // A generated default differs in each replay, and a description does not affect validation.
+  const isAnnotation = (key: string, value: unknown) =>
+    key === 'default' || (key === 'description' && typeof value === 'string')
+  const schema = JSON.stringify(responseFormat.schema ?? {}, (key, value) =>
+    isAnnotation(key, value) ? undefined : value,
+  )
+  return digest(schema).toString(16)
+}
+
+/** Warns, or stalls a strict function, if a model call does not belong to a run that the observer follows. */
+function reportUnobserved(run: AgentRun, agent: AgentSteps): Promise<never> | undefined {
+  const problem =
+    'Pawl cannot record the end of this run or apply its transforms; use generateText, streamText or ToolLoopAgent ' +
+    'with all settings that durable returns, and do not replace or disable their telemetry'
+  return run.activation.config.strict ? run.refuse(`agent ${agent.name}: ${problem}`) : void run.warn(agent, problem)
 }
 
 function throwDelayedError(run: AgentRun, { prompt }: ModelParams): void {
@@ -130,17 +222,14 @@ function newMessages({ prompt }: ModelParams): { role: string; text: string }[] 
 }
 
 /** Runs one attempt. Its record omits the echoed request, the headers and the raw body. */
-async function request(params: ModelParams, send: Send): Promise<object> {
+async function request(params: ModelParams, send: Send, delegated: Usage | undefined): Promise<object> {
   const result = await callProvider((abortSignal) => send({ ...params, abortSignal }))
   // The framework would generate a missing id or time again in each replay.
   const { id = ai.generateId(), timestamp = new Date(), modelId } = result.response ?? {}
-  const input = result.usage.inputTokens.total
-  const output = result.usage.outputTokens.total
-  // An unknown total stays absent, so that a rate limit by cost keeps its reservation.
-  const total = input === undefined && output === undefined ? undefined : (input ?? 0) + (output ?? 0)
+  const usage = addUsage({ input: result.usage.inputTokens.total, output: result.usage.outputTokens.total }, delegated)
   const content = await Promise.all(result.content.map((part) => storePart(part, params)))
   const response = { ...result, content, request: undefined, response: { id, timestamp, modelId } }
-  return marshal({ response, usage: { input, output, total } })
+  return marshal({ response, usage })
 }
 
 /** Makes a request that a cancellation aborts, and classifies its error for Pawl's retries. */

@@ -20,10 +20,13 @@ export interface ContextChanges {
   set: unknown
   deleted: string[]
   references: Record<string, Reference>
+  /** The changes to objects that the tool has also removed from the context. Each is nested under its former keys. */
+  detached?: { from: string; set: unknown }[]
 }
 
 const lostChangeErrors = ['UnsupportedContext', 'ContextConflict', 'UnsupportedResult', 'TooLarge']
 const rootPath = 'context'
+const detachedPrefix = 'detached '
 const unchanged = Symbol('unchanged')
 const untrackedValues = new WeakSet<object>()
 
@@ -46,14 +49,14 @@ export function untracked<T extends object>(value: T): T {
 
 /** The state of a context at the start of a tool call. */
 export class ContextSnapshot {
-  private readonly objects = new Map<unknown, { path: string; fields: Container }>()
+  private readonly objects = new Map<unknown, { path: string; keys: string[]; fields: Container }>()
   /** The paths of the values that are neither plain data nor untracked. Pawl cannot record changes to them. */
   readonly unsupportedPaths: string[] = []
 
   constructor(private readonly root: unknown) {
     if (isTypedValue(root) && !isUntracked(root))
       this.unsupportedPaths.push(rootPath) // Only fields can be replaced.
-    else this.add(root, rootPath)
+    else this.add(root, rootPath, [])
   }
 
   /** Reports whether two contexts share an object that a tool can change. */
@@ -75,7 +78,7 @@ export class ContextSnapshot {
   }
 
   /** Updates the original objects in place. It throws ContextConflict if other code has changed the same field. */
-  apply({ set, deleted, references }: ContextChanges): void {
+  apply({ set, deleted, references, detached = [] }: ContextChanges): void {
     const before = new Map([...this.objects].map(([object, { path }]) => [path, object]))
     const after = new Map<string, Container>()
     const writes: { target: Container; key: string; path: string; value: unknown }[] = []
@@ -95,6 +98,11 @@ export class ContextSnapshot {
       return target
     }
     visit(set, this.root, rootPath)
+    for (const { from, set } of detached) {
+      const original = before.get(from)
+      const patch = this.objects.get(original)?.keys.reduce((outer, key) => Object(outer)[key], set)
+      visit(patch, original, detachedPrefix + from)
+    }
     const deletions = new Set(deleted)
     for (const { target, key, path, value } of writes) {
       if (deletions.has(path)) delete target[key]
@@ -102,14 +110,14 @@ export class ContextSnapshot {
     }
   }
 
-  private add(object: unknown, path: string): void {
+  private add(object: unknown, path: string, keys: string[]): void {
     if (isLeaf(object) || isUntracked(object) || this.objects.has(object)) return
     if (!isContainer(object)) return void this.unsupportedPaths.push(path)
     const fields: Container = Object.create(null)
-    this.objects.set(object, { path, fields })
+    this.objects.set(object, { path, keys, fields })
     for (const [key, field] of Object.entries(object)) {
       fields[key] = copyLeaf(field)
-      this.add(field, join(path, key))
+      this.add(field, join(path, key), [...keys, key])
     }
     if (Array.isArray(object)) fields.length = object.length
   }
@@ -143,7 +151,14 @@ export class ContextSnapshot {
       return replaced || Object.keys(patch).length > 0 ? patch : unchanged
     }
     const set = visit(copy, this.root, rootPath)
-    return set === unchanged ? undefined : { set, deleted, references }
+    if (set === unchanged) return undefined
+    const detached = []
+    for (const [object, original] of originals) {
+      const { path: from = '', keys = [] } = this.objects.get(original) ?? {}
+      const patch = visit(object, original, detachedPrefix + from)
+      if (patch !== unchanged) detached.push({ from, set: keys.reduceRight((inner, key) => ({ [key]: inner }), patch) })
+    }
+    return { set, deleted, references, detached: detached.length > 0 ? detached : undefined }
   }
 }
 

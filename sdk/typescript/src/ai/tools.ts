@@ -12,9 +12,11 @@ import { Call } from '../replay/branch.js'
 import { type Spec, spec } from '../spec.js'
 import { checkNestedCall, requireStep } from '../step-scope.js'
 import { type AgentRun, type AgentSteps, currentRun } from './agent.js'
+import { withIdempotencyKey } from './mcp.js'
 import { type ContextChanges, ContextSnapshot } from './tool-context.js'
 import { ErrorForModel, type StoredError, storeError, toData } from './tool-results.js'
 import { checkAbortSignal } from './unsupported.js'
+import { addUsage, delegatedUsageOf, type Usage } from './usage.js'
 import { isPlainObject, marshal, unmarshal } from './values.js'
 
 type Options = ToolExecutionOptions<unknown>
@@ -22,6 +24,7 @@ type Execute = (input: unknown, options: Options) => unknown
 type ModelOutput = Awaited<ReturnType<NonNullable<Tool['toModelOutput']>>>
 
 interface ToolCall {
+  agent: AgentSteps
   name: string
   tool: Tool
   execute: Execute
@@ -36,11 +39,14 @@ interface ToolRecord extends StoredError {
   /** The reason why the tool must run as function code. It is a result, because no worker serves the step after that fix. */
   needsFunction?: string
   context?: ContextChanges | undefined
+  /** The tokens of the plain agents that the tool has run. The agent's next model step is charged for them. */
+  delegatedUsage?: Usage
 }
 
 const marker = Symbol('inFunction')
 /** Marks the options of a wrapped tool. The framework passes them to the model, and JSON omits a symbol. */
 const wrappedMarker = Symbol('durable')
+const wrappedExecutes = new WeakSet<object>()
 
 /** The recorded results of toModelOutput. Tool call ids cannot be the keys, because some providers reuse them. */
 const modelOutputs = new WeakMap<object, ModelOutput>()
@@ -76,6 +82,7 @@ export function originalTool(definition: { name: string; args?: object; provider
 
 /** Returns a copy of a tool that is durable in a function. */
 export function wrapTool(agent: AgentSteps, name: string, tool: Tool): Tool {
+  if (tool.execute && wrappedExecutes.has(tool.execute)) return tool
   const optionsKey = tool.type === 'provider' ? 'args' : 'providerOptions'
   return {
     ...wrapExecute(agent, name, tool),
@@ -102,7 +109,7 @@ function wrapExecute(agent: AgentSteps, name: string, tool: Tool): Tool {
       checkNestedCall(`the durable agent ${agent.name}`)
       return original(input, options)
     }
-    const call = { name, tool, execute: original, input, options }
+    const call = { agent, name, tool, execute: original, input, options }
     const body = () =>
       step ? callAsStep(run, step, call) : run.batchOf(options).spawn(() => callInFunction(run, agent, call))
     return checkAbortSignal(run, agent, options.abortSignal) ?? callTool(run, body, options)
@@ -117,6 +124,7 @@ function wrapExecute(agent: AgentSteps, name: string, tool: Tool): Tool {
     if (typeof output === 'string') return { type: 'text', value: output }
     return { type: 'json', value: JSON.parse(JSON.stringify(output) ?? 'null') }
   }
+  wrappedExecutes.add(execute)
   return { ...tool, execute, toModelOutput } as Tool
 }
 
@@ -181,6 +189,8 @@ function callStep(run: AgentRun, step: Spec, call: ToolCall): Promise<ToolRecord
     if (slot instanceof Call && slot.byPlace) slot.masked = hasMask(slot.call.input)
     const record = unmarshal<ToolRecord>(await slot)
     if (isPlainObject(record.context)) snapshot.apply(record.context) // A recording may have masked it.
+    if (record.delegatedUsage)
+      run.unchargedUsage.set(call.agent, addUsage(run.unchargedUsage.get(call.agent), record.delegatedUsage))
     if (record.modelError !== undefined) throw new ErrorForModel(record)
     if (record.modelOutput)
       modelOutputs.set(modelOutputKey(call.input, record.output), record.modelOutput as ModelOutput)
@@ -199,11 +209,11 @@ function stepInput({ name, input, options }: ToolCall): object {
 
 /** Runs one attempt. An ordinary error is a result, because the framework shows it to the model. */
 async function runTool(call: ToolCall, snapshot: ContextSnapshot): Promise<object> {
-  const { name, execute, input, options } = call
-  const { signal, cancelSignal } = attempt()
+  const { name, tool, execute, input, options } = call
+  const { signal, cancelSignal, idempotencyKey } = attempt()
   cancelSignal.throwIfAborted()
   const context = snapshot.copy()
-  const inputCopy = new ContextSnapshot(input).copy().value
+  const inputCopy = withIdempotencyKey(tool, new ContextSnapshot(input).copy().value, idempotencyKey)
   let result: { output: unknown } | { error: unknown }
   try {
     const body = () => execute(inputCopy, { ...options, context: context.value, abortSignal: signal })
@@ -215,7 +225,11 @@ async function runTool(call: ToolCall, snapshot: ContextSnapshot): Promise<objec
   }
   try {
     const record = 'error' in result ? storeError(result.error) : await storeOutput(call, result.output)
-    const stored = marshal({ ...record, context: context.changes() })
+    const stored = marshal({
+      ...record,
+      context: context.changes(),
+      delegatedUsage: delegatedUsageOf(requireStep('a tool')),
+    })
     stringify(stored) // If the worker found an encoding error later, it would run the tool again.
     return stored
   } catch (error) {

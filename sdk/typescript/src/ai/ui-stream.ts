@@ -2,7 +2,7 @@ import type { UIMessageChunk } from 'ai'
 import type { Execution } from '../client/execution.js'
 import type { Chunk } from '../client/follow.js'
 import { checkKeys } from '../validation.js'
-import type { ModelChunk } from './model-stream.js'
+import type { ModelChunk, ToolChunk } from './model-stream.js'
 
 /** Options of {@link toUIMessageStream}. */
 export interface UIStreamOptions {
@@ -13,10 +13,10 @@ export interface UIStreamOptions {
   oneAnswer?: boolean
 }
 
-const modelRef = /\.model(__\d+)?$/
+const agentRef = /\.(model|io)(__\d+)?$/
 
 /**
- * Returns the text and reasoning that an execution's agents stream, for `createUIMessageStreamResponse` and `useChat`.
+ * Returns the chunks that an execution's agents publish, in the format for `createUIMessageStreamResponse` and `useChat`.
  * A retried model call replaces its earlier text. Canceling the stream does not cancel the execution.
  *
  * @param cursor - The position after which to read. After each model call, the message has it as `metadata.cursor`.
@@ -51,10 +51,14 @@ async function* read(
   const step = new UIStep()
   let answered = false
   yield { type: 'start' }
-  for await (const chunk of execution.stream<ModelChunk | null>({ after, signal })) {
+  for await (const chunk of execution.stream<ModelChunk | ToolChunk | null>({ after, signal })) {
     const { data, ref, cursor, missed } = chunk
     if (missed > 0) return void (yield { type: 'error', errorText: `${missed} chunks of the response have expired` })
-    if (!data || !modelRef.test(ref)) continue
+    if (!data || !agentRef.test(ref)) continue
+    if (data.type === 'tool') {
+      yield* toolChunks(data)
+      continue
+    }
     yield* step.add({ ...chunk, data })
     if (data.type !== 'finish') continue
     yield { type: 'message-metadata', messageMetadata: { cursor } }
@@ -66,6 +70,21 @@ async function* read(
   // The reason is omitted, because this stream goes to a browser.
   if (status === 'COMPLETED' || status === 'TERMINATED') yield { type: status === 'COMPLETED' ? 'finish' : 'abort' }
   else yield { type: 'error', errorText: `the execution has ended as ${status}` }
+}
+
+function* toolChunks({
+  id,
+  name,
+  input,
+  output,
+  error,
+  dynamic,
+  providerExecuted,
+}: ToolChunk): Generator<UIMessageChunk> {
+  const call = { toolCallId: id, dynamic, providerExecuted }
+  yield { type: 'tool-input-available', ...call, toolName: name, input }
+  if (error !== undefined) yield { type: 'tool-output-error', ...call, errorText: error }
+  else if (output !== undefined) yield { type: 'tool-output-available', ...call, output }
 }
 
 interface ModelCall {

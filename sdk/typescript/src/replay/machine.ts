@@ -31,7 +31,7 @@ import { watchNondeterminism } from './nondeterminism.js'
 import { Outbox } from './outbox.js'
 import { PossibleRepeats } from './possible-repeats.js'
 import { hasLost, inheritRaces, isWronglyClaimed, mayHaveLost, mayLoseAgain, noteWait, observeRaces } from './races.js'
-import { againSuffix, causesWork, type Code, defaultsName, Records } from './records.js'
+import { againSuffix, causesWork, type Code, defaultsName, isAgentEnd, Records } from './records.js'
 import { Rejections } from './rejections.js'
 import { refusedJoin, RepeatedCalls } from './repeated-calls.js'
 import { Retries } from './retries.js'
@@ -438,6 +438,7 @@ export class Machine {
     record.slot = slot
     this.arrivals.trackWait(slot)
     if (!isInstant(record.kind)) this.open.add(slot)
+    if (isAgentEnd(record)) return // A replay reads this record without making the call.
     if (record.kind !== CallKind.VALUE || record.name !== defaultsName) this.trace?.set(record.ref, { ...slot.call })
   }
 

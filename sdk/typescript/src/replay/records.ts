@@ -13,6 +13,8 @@ export const guardPrefix = 'since.'
 export const replyPrefix = 'reply.'
 /** The name of the value that records the generated defaults of a payload. */
 export const defaultsName = 'defaults'
+/** Starts the name of the value that records the end of an agent's run. The agent's name follows. */
+export const agentEndPrefix = 'end.'
 /** The name of the value in which the server records the state of a method's entity. */
 export const entityRef = '$entity'
 
@@ -166,6 +168,8 @@ export class Records {
   readonly loaded: Loaded[] = []
   /** The calls whose failure a repair has removed from the journal. */
   readonly retried: Loaded[] = []
+  /** The ends of agent runs. The adapter finds them by their content, so they take no part in matching. */
+  readonly agentEnds: CallRecord[] = []
   /** Change guards that are true. */
   readonly guards = new RecordList()
   /** Records with the note CLEANUP. */
@@ -214,6 +218,10 @@ export class Records {
       const number = parseInt(call.ref.slice(name.length + '__'.length)) || 1
       this.counts.set(name, Math.max(this.counts.get(name) ?? 0, number))
       if (call.compensation) continue // The server, or a protocol 1 worker, made this call.
+      if (isAgentEnd(call)) {
+        this.agentEnds.push(call)
+        continue
+      }
       if (call.refused) {
         this.refused.set(`${call.name} ${call.digest}`, call)
         continue
@@ -343,13 +351,17 @@ export function replyDigest(request: string, rejects: boolean): bigint {
   return digest(rejects ? `${request}\nrejected` : request)
 }
 
+export function isAgentEnd({ kind, name }: Named): boolean {
+  return kind === CallKind.VALUE && name.startsWith(agentEndPrefix)
+}
+
 export function isLoaded(record: CallRecord): record is Loaded {
   return 'place' in record
 }
 
 /** Reports whether a call defines the places of the calls around it. */
 export function isOrdered({ kind, name, afterFailure }: Named): boolean {
-  if (afterFailure) return false
+  if (afterFailure || isAgentEnd({ kind, name })) return false
   return !isInstant(kind) || (kind === CallKind.VALUE && !name.startsWith(guardPrefix) && name !== defaultsName)
 }
 

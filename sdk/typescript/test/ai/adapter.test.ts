@@ -109,6 +109,8 @@ testModes(
     const run = await serve(t, async () => (await agent[mode]({ prompt })).text).start()
     await run.result()
     for (const outside of [agent, new ai.ToolLoopAgent({ model, tools })]) await (await outside[mode]({ prompt })).text
+    assert.deepEqual(requests[1]?.stream_options, mode === 'stream' ? { include_usage: true } : undefined)
+    delete requests[1]?.stream_options
     const sent = (i: number) => JSON.stringify(requests[i]).replace(/call_\d/g, '')
     assert.deepEqual([sent(1), sent(3)], [sent(5), sent(5)])
     for (const [step, count] of Object.entries({ '.tool.throws': 1, '.tool.flaky': 2, '.tool.typed': 0, _step: 1 })) {

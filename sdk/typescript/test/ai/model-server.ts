@@ -19,7 +19,9 @@ export interface Reply {
 }
 
 interface ChatRequest {
+  model: string
   stream?: boolean
+  stream_options?: { include_usage: boolean }
   messages: { role: string; content: string }[]
 }
 

@@ -85,6 +85,23 @@ test('a context value that is not plain data stalls before the tool runs, unless
   }
 })
 
+test('a change reaches an object that the tool also removes from its context', async (t) => {
+  const { model } = await scriptedModel(t, [{ calls: { take: order } }])
+  const contextSchema = z.custom<{ queue: { cart: { cents: number } }[] }>()
+  const take = ai.tool({
+    inputSchema,
+    contextSchema,
+    execute: (_, { context }) => (context.queue.pop()!.cart.cents += 500),
+  })
+  const settings = durable('detached', { model, tools: { take } })
+  const { run } = serve(t, async () => {
+    const cart = { cents: 0 }
+    await ai.generateText({ ...settings, toolsContext: { take: { queue: [{ cart }] } }, prompt })
+    return cart.cents
+  })
+  assert.equal(await run(), 500)
+})
+
 test('a context change that cannot be replayed fails the execution before the next tool runs', async (t) => {
   const { model } = await scriptedModel(t, [
     { calls: { spend: order, inline: order } },
