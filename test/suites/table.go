@@ -123,7 +123,7 @@ var suites = []suite{
 	{target: "released", group: ci, class: busy, timeout: 10 * minutes, download: sdkPackages + " released-packages", build: sdkBuilds + " released-build",
 		otherTests: []string{"test/released/testdata/*/*", "test/released/testdata/*/go/*"}},
 	{target: "upgrade", group: ci, class: busy, timeout: 20 * minutes, download: "upgrade-packages", build: "upgrade-build",
-		goTests: []string{"test/upgrade Upgraded"}},
+		goTests: []string{"test/upgrade Upgraded"}, otherTests: []string{"test/upgrade/agents"}},
 	{target: "test-race-short", group: ci, class: busy, timeout: 20 * minutes, download: "go-packages", build: "test-race-build"},
 	{target: "chaos-outage", group: ci, class: exclusive, timeout: 10 * minutes, download: "go-packages", build: "chaos-build"},
 

@@ -18,6 +18,8 @@ UPGRADE_TEST = $(GO) test $(TEST_FLAGS) -count=1 -v -timeout 20m -run "Upgraded/
 
 upgrade: upgrade-build ## rolling upgrades from each release under load, and rollbacks; needs the git history, Python 3.11, Node 20 and micromamba
 	$(UPGRADE_TEST) -parallel $(words $(RELEASES)) -args -programs '$(UPGRADE)'
+	$(if $(filter 0.4.0,$(RELEASES)),PAWL_BINARY='$(UPGRADE)/current/pawl' '$(NODE22)' test/upgrade/agents/ai-sdk.test.mjs \
+	  '$(UPGRADE)/0.4.0/.source/$(TS_SDK)' '$(CURDIR)/$(TS_SDK)')
 
 upgrade-full: upgrade-build ## the upgrade test with 2.5 times the load, for two releases at a time
 	$(UPGRADE_TEST) -parallel 2 -args -programs '$(UPGRADE)' -pace 100ms -between 15

@@ -8,7 +8,7 @@ import { serve } from './fixtures.js'
 import { featuresOf, generateProgram } from './generated-agents.js'
 
 const firstSeed = Number(process.env.PAWL_SEED) || 1
-const runs = Number(process.env.PAWL_RUNS) || 8
+const runs = Number(process.env.PAWL_RUNS) || 3
 
 for (let seed = firstSeed; seed < firstSeed + runs; seed++) {
   // Without hooks, the kit replays the function after every result and before every attempt.

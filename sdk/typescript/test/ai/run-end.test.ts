@@ -5,6 +5,7 @@ import * as ai from 'ai'
 import { z } from 'zod'
 import { durable, stepsOf } from '../../dist/esm/ai.js'
 import * as pawl from '../../dist/esm/index.js'
+import { work } from '../support.js'
 import { kit, order, prompt, serve, testModes, toolOf } from './fixtures.js'
 import { transforms } from './generated-agents.js'
 import { scriptedModel } from './model-server.js'
@@ -47,6 +48,22 @@ testModes('a finished run keeps its output, or stalls before any effect', async 
   await run.signal('approve', null)
   await run.result()
   assert.deepEqual([effects, requests.length], [[effects[0], effects[0]], 2])
+})
+
+testModes('a strict function accepts generated defaults, but no random value in a hook', async (t, mode, name) => {
+  const { model } = await scriptedModel(t, [refundCall, answer, answer])
+  const id = z.string().default(() => crypto.randomUUID())
+  const refund = ai.tool({ inputSchema: z.object({ id }), execute: () => Math.random() })
+  const settings = { ...durable(name, { model, tools: { refund } }), prompt, stopWhen: ai.isStepCount(2) }
+  const fn = pawl.fn(name, { strict: true }, async (draws: boolean) => {
+    const onEnd = () => void (draws && Math.random())
+    await (
+      await ai[`${mode}Text`]({ ...settings, output: offer({ id }), onEnd })
+    ).output
+  })
+  work(t, { serve: [fn, ...stepsOf(name)] })
+  await kit.run(fn, false)
+  await assert.rejects(kit.run(fn, true), /draws a random value/)
 })
 
 testModes('a higher step limit does not resume a finished run', async (t, mode, name) => {
