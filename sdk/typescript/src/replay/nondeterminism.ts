@@ -80,8 +80,8 @@ function isExempt(frame: Frame, source: Source, isCallee: boolean): boolean {
   const [file, name] = [fileOf(frame), frame.getFunctionName() ?? '']
   if (telemetry.test(file) && (isCallee || exporting.test(name))) return true
   if (file === `${sdkRoot}log.js` || file.startsWith('node:internal/modules/')) return true
-  // The defaults that a schema generates are recorded.
-  if (source === 'random' && isLibrary(file) && /validate|^decode/i.test(name)) return true
+  // The defaults that a schema generates are recorded. A conversion to JSON Schema also evaluates them.
+  if (source === 'random' && isLibrary(file) && /validate|^decode|jsonSchema/i.test(name)) return true
   return (process.env.PAWL_UNCHECKED_MODULES ?? '').split(',').some((part) => part.trim() && file.includes(part.trim()))
 }
 
