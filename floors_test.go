@@ -36,6 +36,7 @@ var floors = map[string][]string{
 	"internal/charset": nil,
 	"internal/corpus":  nil,
 	"internal/redact":  {"fsm/expr"},
+	"internal/mcpmeta": {},
 	"cluster/guard":    {"cluster/disk", "meter"},
 	"cluster/datakey":  {"cluster/disk", "cluster/guard", "internal/keyring"},
 	"cluster/wal":      {"cluster/datakey", "cluster/disk", "cluster/guard"},
@@ -52,7 +53,7 @@ var floors = map[string][]string{
 	"builtin/cron":     {"fsm/def"},
 	"builtin/web":      {"internal/charset"},
 	"builtin/broker":   {"fsm/def", "builtin/web"},
-	"builtin":          {"internal/pipeline", "internal/keyring", "fsm/access", "internal/redact", "fsm", "fsm/def", "fsm/expr", "meter", "builtin/cron", "builtin/web", "builtin/broker"},
+	"builtin":          {"internal/mcpmeta", "internal/pipeline", "internal/keyring", "fsm/access", "internal/redact", "fsm", "fsm/def", "fsm/expr", "meter", "builtin/cron", "builtin/web", "builtin/broker"},
 	"transport":        {"internal/connlimit", "transport/callresult", "transport/mcpserver", "transport/rawjson", "transport/recordingenc", "internal/recording", "internal/pipeline", "internal/keyring", "fsm/access", "internal/redact", "internal/charset", "meter", "transport/document", "transport/conductor", "transport/trial", "transport/oidc", "fsm", "fsm/def", "fsm/expr", "proto/gen"},
 
 	"fsm/internal/effects": {"fsm/def", "fsm/types"},
@@ -73,7 +74,7 @@ var floors = map[string][]string{
 
 	"transport/rawjson":      {"fsm/expr"},
 	"transport/callresult":   {"transport/rawjson", "fsm", "fsm/expr"},
-	"transport/mcpserver":    {"transport/callresult", "transport/rawjson", "fsm", "fsm/access", "fsm/def", "fsm/expr", "proto/gen"},
+	"transport/mcpserver":    {"internal/mcpmeta", "transport/callresult", "transport/rawjson", "fsm", "fsm/access", "fsm/def", "fsm/expr", "proto/gen"},
 	"transport/recordingenc": {"transport/rawjson", "internal/recording", "fsm", "fsm/def", "proto/gen"},
 
 	"jepsen/behaviour": {"fsm", "fsm/def", "fsm/expr", "builtin", "builtin/broker"},
