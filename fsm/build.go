@@ -165,7 +165,7 @@ type BuildWaker struct {
 }
 
 // MaxBuildInvocations limits BuildWaker.Max, because the leader keeps one request open for each invocation.
-const MaxBuildInvocations = 1000
+const MaxBuildInvocations = 256
 
 // SetBuildWaker stores the waker of a build, or removes it if the sink is empty.
 type SetBuildWaker struct {

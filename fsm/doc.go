@@ -68,7 +68,7 @@
 // An open task is in exactly one place: ready, delayed, leased, waiting or parked.
 //
 //	Files:        place.go dispatch_*.go lease*.go report.go update.go attempt.go checkpoint.go timer.go task_key.go
-//	              work_id*.go worker_kind.go superseded.go
+//	              work_id*.go worker_kind.go superseded.go demand.go
 //	Tables:       queues ready leases due equalCalls keyGenerations
 //	Entry points: State.enterPlace CompleteTask FailTask ExtendLeases State.arm
 //

@@ -39,6 +39,8 @@ var (
 	TaskEnds  = figure(Counter, "pawl_tasks_ended_total", "Task attempts finished, by status.", "status")
 	Waiting   = figure(Gauge, "pawl_tasks_waiting", "Tasks waiting for a worker (queue depth).", "queue")
 	Leased    = figure(Gauge, "pawl_tasks_leased", "Tasks leased to workers.", "queue")
+	Runnable  = figure(Gauge, "pawl_tasks_runnable", "Tasks that a new worker could start now, without those that a limit, a policy or a pause holds.", "queue")
+	Demand    = figure(Gauge, "pawl_tasks_demand", "Runnable and leased tasks. Use it to autoscale workers.", "queue")
 	Oldest    = figure(Gauge, "pawl_tasks_oldest_waiting_seconds", "Age of the oldest task that is waiting for a worker; 0 if the queue is empty.", "queue")
 	Dispatch  = figure(Durations, "pawl_dispatch_seconds", "Dispatch latency: time from when a task is ready until a worker receives it.")
 	Expired   = figure(Counter, "pawl_leases_expired_total", "Task leases that expired because the worker did not respond.")

@@ -126,7 +126,7 @@ func traitsOf(req connect.AnyRequest) traits {
 		t.repeatable, t.limit = true, longTry // A second erasure does no harm.
 	case *apiv1.RefillHistoryRequest:
 		t.repeatable, t.limit = true, longTry
-	case *apiv1.DeleteExecutionTreeRequest:
+	case *apiv1.DeleteExecutionTreeRequest, *apiv1.SetWakerRequest:
 		t.limit = longTry
 	case *apiv1.ReplayOnBuildRequest:
 		t.change, t.repeatable = false, true

@@ -27,10 +27,11 @@ func (b *builds) List(ctx context.Context, req *apiv1.ListBuildsRequest) (*apiv1
 	slices.SortStableFunc(all, func(x, y fsm.BuildInfo) int {
 		return cmp.Or(strings.Compare(x.Application, y.Application), cmp.Compare(y.Registered, x.Registered))
 	})
-	workers := b.s.queueWorkers(ctx)
+	workers, wakerOf := b.s.queueWorkers(ctx), b.s.wakerLookup(ctx)
 	res.Unreached = workers.unreached
 	for i := range all {
 		res.Builds = append(res.Builds, wireBuild(v, &all[i], workers))
+		res.Builds[i].Waker = wakerOf(all[i])
 	}
 	return res, nil
 }
@@ -45,7 +46,9 @@ func (b *builds) Get(ctx context.Context, req *apiv1.GetBuildRequest) (*apiv1.Ge
 	if rej != nil {
 		return nil, readError(rej)
 	}
-	return &apiv1.GetBuildResponse{Build: wireBuild(v, &info, b.s.queueWorkers(ctx)), Position: position(v).String()}, nil
+	m := wireBuild(v, &info, b.s.queueWorkers(ctx))
+	m.Waker = b.s.wakerLookup(ctx)(info)
+	return &apiv1.GetBuildResponse{Build: m, Position: position(v).String()}, nil
 }
 
 // Delete deletes a build.

@@ -259,6 +259,7 @@ type Deps struct {
 	Parking  Parking
 	Cluster  Cluster
 	Overview Overview
+	Wakers   Wakers
 	Scripts  Scripts
 	Secrets  Secrets
 	Schemas  Schemas

@@ -38,6 +38,7 @@ func (x *executions) Explain(ctx context.Context, req *apiv1.ExplainExecutionReq
 	resp := &apiv1.ExplainExecutionResponse{
 		Status: apiv1.Execution_Status(whole.Status), More: whole.More, Position: position(v).String(),
 	}
+	x.s.explainWakers(ctx, v, whole.Reasons)
 	x.s.explainWorkers(ctx, whole.Reasons)
 	for i := range whole.Reasons {
 		resp.Reasons = append(resp.Reasons, waitReason(&whole.Reasons[i]))

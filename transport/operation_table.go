@@ -49,6 +49,7 @@ var (
 	reportCall   = limits{maxBytes: MaxMessageBytes, timeout: defaultDeadline, unmetered: true}
 	extendCall   = limits{maxBytes: MaxRequestBytes, timeout: defaultDeadline, unmetered: true}
 	profileCall  = limits{maxBytes: MaxRequestBytes, timeout: time.Minute + waitSlack}
+	wakerCall    = limits{maxBytes: MaxRequestBytes, timeout: wakeProbeTimeout + defaultDeadline}
 	refillCall   = limits{maxBytes: maxRefillBytes, timeout: refillTimeout}
 	loginCall    = limits{maxBytes: maxLoginBytes, timeout: loginTimeout}
 
@@ -122,7 +123,7 @@ func definitionOperations() []operation {
 			rpc.DefinitionServiceGetTaskTypeProcedure, rpc.DefinitionServiceListTaskTypesProcedure, rpc.EventServiceGetHandlerProcedure,
 			rpc.EventServiceListHandlersProcedure, rpc.EventServiceListWebhooksProcedure, rpc.IntegrationServiceGetProcedure,
 			rpc.IntegrationServiceListProcedure, rpc.ListenerServiceGetProcedure, rpc.ListenerServiceListProcedure,
-			rpc.QueueServiceListProcedure, rpc.QueueServiceGetProcedure, rpc.RetentionServiceListProcedure,
+			rpc.QueueServiceListProcedure, rpc.QueueServiceGetProcedure, demandRoute, rpc.RetentionServiceListProcedure,
 			rpc.ScheduleServiceGetProcedure, rpc.ScheduleServiceListProcedure, rpc.ScheduleServiceNextProcedure, rpc.FunctionServiceTriggersProcedure,
 			rpc.SchemaServiceGetProcedure, rpc.SchemaServiceListProcedure, rpc.SchemaServiceCheckProcedure,
 			rpc.SettingServiceListSecretsProcedure, rpc.SettingServiceListVariablesProcedure, rpc.WorkerServiceListProcedure,
@@ -142,6 +143,7 @@ func definitionOperations() []operation {
 			"GET /api/environment", "GET /api/environment/{key}", "GET /api/tasks/queue/all", "GET /api/tasks/queue/all/verbose",
 			"GET /api/tasks/queue/size", "GET /api/tasks/queue/sizes", "GET /api/tasks/queue/polldata",
 			"GET /api/tasks/queue/polldata/all", "GET /api/queue", "GET /api/queue/size"),
+		rows(needs(access.DefinitionWrite), wakerCall, rpc.BuildServiceSetWakerProcedure),
 		rows(needs(access.DefinitionWrite), unaryCall,
 			rpc.DefinitionServiceApplyProcedure, rpc.DefinitionServiceTestProcedure, rpc.DefinitionServiceDeleteProcedure,
 			rpc.DefinitionServiceDeleteTaskTypeProcedure, rpc.EventServicePutHandlerProcedure, rpc.EventServiceDeleteHandlerProcedure,

@@ -51,7 +51,7 @@ var admittedRoles = map[string]string{
 		QueueService List Get; WorkerService List; HumanService List; TaskService List; BuildService List Get ListExecutions
 		ExecutionService Get Find List Explain Inspect Watch Export Stream; GET /streams/{executionId}; GET /recordings/{executionId}; FunctionService Calls Triggers
 		GET /api/metadata/workflow; POST /api/metadata/workflow/validate; GET /api/metadata/workflow/latest-versions
-		GET /api/metadata/workflow/names; GET /api/metadata/workflow/names-and-versions; GET /api/metadata/workflow/{name}
+		GET /demand; GET /api/metadata/workflow/names; GET /api/metadata/workflow/names-and-versions; GET /api/metadata/workflow/{name}
 		GET /api/metadata/workflow/{name}/versions; GET /api/metadata/workflow/{name}/rate-limit; GET /api/metadata/workflow/{name}/tags
 		GET /api/metadata/taskdefs; GET /api/metadata/taskdefs/{taskType}; GET /api/metadata/task/{name}/tags; GET /api/metadata/tags
 		GET /api/metadata/webhook; GET /api/metadata/webhook/{id}; GET /api/schema; GET /api/schema/{name}; GET /api/schema/{name}/{version}
@@ -101,7 +101,7 @@ var admittedRoles = map[string]string{
 		GET PUT /api/scheduler/schedules/{name}/pause; GET PUT /api/scheduler/schedules/{name}/resume
 		PUT /api/scheduler/bulk/pause; PUT /api/scheduler/bulk/resume; GET /api/scheduler/admin/pause; GET /api/scheduler/admin/resume`,
 	"developer": `
-		DefinitionService Apply Test Delete DeleteTaskType Rollback; SchemaService Put Delete; ScheduleService Put Delete; PolicyService Delete; BuildService Promote Delete
+		DefinitionService Apply Test Delete DeleteTaskType Rollback; SchemaService Put Delete; ScheduleService Put Delete; PolicyService Delete; BuildService Promote Delete SetWaker
 		EventService PutHandler DeleteHandler PutWebhook DeleteWebhook; IntegrationService Put Delete Check; ListenerService Put Delete Drop
 		SettingService PutSecret DeleteSecret PutVariable DeleteVariable; ExecutionService Delete DeleteTree; RetentionService Set Remove Erase; EntityService Delete
 		POST PUT /api/metadata/workflow; DELETE /api/metadata/workflow/{name}/{version}; PUT DELETE /api/metadata/workflow/{name}/rate-limit

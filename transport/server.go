@@ -153,6 +153,7 @@ func (s *Server) routes() {
 	s.Mount(streamEvents, http.HandlerFunc(s.serveStreamEvents))
 	s.router.row(recordingRoute).stream = true
 	s.Mount(recordingRoute, http.HandlerFunc(s.serveRecording))
+	s.Mount(demandRoute, http.HandlerFunc(s.serveDemand))
 	s.Mount(callRoute, http.HandlerFunc(s.serveCall))
 	s.Mount(callResultRoute, http.HandlerFunc(s.serveCallResult))
 	s.Mount("GET /livez", http.HandlerFunc(s.livez))

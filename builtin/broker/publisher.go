@@ -72,6 +72,7 @@ type Publisher struct {
 	integration func(ctx context.Context, name string) (def.Integration, error)
 	policy      web.Policy
 	client      *http.Client
+	invoker     *http.Client // for Invoke, whose long requests must not use up the connections of client
 
 	mu     sync.Mutex
 	links  map[string]*shared
@@ -99,7 +100,7 @@ type shared struct {
 // NewPublisher makes a publisher that connects to what policy allows.
 func NewPublisher[V View](views Views[V], policy web.Policy) *Publisher {
 	read := func(ctx context.Context, name string) (def.Integration, error) { return integration(ctx, views, name) }
-	return &Publisher{integration: read, policy: policy, client: web.Client(policy), links: map[string]*shared{}}
+	return &Publisher{integration: read, policy: policy, client: web.Client(policy), invoker: web.Client(policy), links: map[string]*shared{}}
 }
 
 // Publish gives a message to a sink, and returns when the sink has it for good. After an

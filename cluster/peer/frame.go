@@ -49,6 +49,9 @@ const Erase Kind = 48
 // Polls requests the recent REST polls of a member.
 const Polls Kind = 55
 
+// Wakers requests the status of serverless builds from the leader. The payload may name a build whose backoff ends.
+const Wakers Kind = 80
+
 // AccessFindings requests a member's part of the access report.
 const AccessFindings Kind = 56
 

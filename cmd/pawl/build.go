@@ -19,6 +19,7 @@ func newBuild(g *globals) *cobra.Command {
 	return group("build", "Promote, list and retire the builds of applications",
 		"  pawl build promote shop/4f2a --percent 5\n  pawl build promote shop/4f2a\n  pawl build wait shop/91c0", nil,
 		newBuildList(g),
+		newBuildWake(g),
 		newBuildPromote(g),
 		newBuildDrain(g),
 		newBuildWait(g),
@@ -74,7 +75,10 @@ func printBuilds(out io.Writer, builds []*apiv1.Build) error {
 		t.row(b.Name, b.Status.String(), fmt.Sprintf("%d%%", b.Percent), fmt.Sprint(b.OpenExecutions), fmt.Sprint(b.OpenTasks), fmt.Sprint(len(b.Workers)),
 			limited(recent.GetCompleted()+recent.GetFailed() > 0, fmt.Sprintf("%.1f%%", 100*recent.GetFailureRate())), limited(recent.GetCompleted() > 0, mean.String()))
 	}
-	return t.flush()
+	if err := t.flush(); err != nil {
+		return err
+	}
+	return printWakers(out, builds)
 }
 
 func newBuildPromote(g *globals) *cobra.Command {

@@ -49,6 +49,7 @@ func (a *API) metrics(c *call) (any, error) {
 
 func queueFigures(v fsm.View) []meter.Sample {
 	var all []fsm.QueueInfo
+	otherRunnable := 0
 	for q := range v.Queues() {
 		if q.Queue != "" && q.Queue[0] != '$' {
 			all = append(all, q)
@@ -59,12 +60,17 @@ func queueFigures(v fsm.View) []meter.Sample {
 		rest := fsm.QueueInfo{Queue: "(others)"}
 		for _, q := range all[maxQueueFigures:] {
 			rest.Ready, rest.Leased, rest.Oldest = rest.Ready+depth(&q), rest.Leased+q.Leased, max(rest.Oldest, q.Oldest)
+			otherRunnable += v.Demand(q.Queue).Runnable
 		}
 		all = append(all[:maxQueueFigures], rest)
 	}
-	out := make([]meter.Sample, 0, 3*len(all))
-	for _, q := range all {
-		name := string(q.Queue)
+	out := make([]meter.Sample, 0, 5*len(all))
+	for i, q := range all {
+		name, runnable := string(q.Queue), otherRunnable
+		if i < maxQueueFigures {
+			runnable = v.Demand(q.Queue).Runnable
+		}
+		out = append(out, meter.Runnable.Is(float64(runnable), name), meter.Demand.Is(float64(runnable+q.Leased), name))
 		out = append(out, meter.Waiting.Is(float64(depth(&q)), name), meter.Leased.Is(float64(q.Leased), name),
 			meter.Oldest.Is(float64(q.Oldest)/1000, name))
 	}

@@ -32,6 +32,10 @@ func (r *Report) build(b *apiv1.Build) {
 	if b.Name == b.Application+"/"+fsm.NoBuild {
 		start = "start a worker without PAWL_BUILD"
 	}
+	if w := b.Waker; w.GetProblem() != "" && !b.Drained {
+		r.add(Warning, "", fmt.Sprintf("the waker of build %s is backing off: %s", b.Name, w.Problem),
+			fmt.Sprintf(`fix the cause, and run "pawl build wake %s --sink %s --max %d": docs/serverless.md#scaling-and-failures`, b.Name, w.Sink, w.Max))
+	}
 	if b.Unassigned > 0 {
 		r.add(Warning, "", fmt.Sprintf("application %s has %s whose function no promoted build declares", b.Application, count(int(b.Unassigned), "waiting execution")),
 			"promote a build that declares the function, or cancel the executions: docs/builds.md")

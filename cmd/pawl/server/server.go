@@ -109,6 +109,7 @@ type Node struct {
 	pool   *builtin.Pool
 	work   *builtin.Workers
 	duties *builtin.Duties
+	waker  wakerService
 	broker *broker.Publisher
 	taken  *builtin.Subscriptions
 	told   *builtin.Notifier
@@ -273,16 +274,17 @@ func (n *Node) open(ctx context.Context, cfg Config, opts Options, waiting func(
 	n.taken = builtin.NewSubscriptions(n.parts.Cluster, n.parts.Proposer, keys.Open, policy, opts.Log)
 	n.taken.TraceCaller = n.traceCaller
 	n.told = builtin.NewNotifier(n.parts.Reads, n.parts.Proposer, n.tell, opts.Log)
+	n.waker = n.newWakerService()
 	n.calls = web.Client(policy)
 	n.work = builtin.NewWorkers("$builtin@"+n.parts.Node.String(), n.sched, proposals, opts.Log, n.kinds(views, loader, checker)...)
 	n.duties = builtin.NewDuties(n.parts.Reads, func() (builtin.Events, error) { return n.parts.Journal.Now(), nil }, opts.Log,
 		checker.SchemaChecks(proposals), builtin.Planner(n.parts.Proposer), builtin.Corrector(n.parts.Proposer, n.parts.Reads), builtin.Judge(n.pool, n.parts.Proposer), n.taken.Duty(),
-		n.told.Duty(), builtin.KeyLookups(loader, n.parts.Proposer), n.auditSink(), n.spanExport())
+		n.told.Duty(), builtin.KeyLookups(loader, n.parts.Proposer), n.auditSink(), n.spanExport(), n.waker.duty())
 	n.uploader = n.newUploader(backupStore, cfg, opts)
 	n.api = n.newAPI(cfg, transport.Deps{
 		Proposer: n.parts.Proposer, ProposalSteps: steps,
 		Views: n.parts.Reads, Parking: n.sched, Cluster: (*members)(n.parts), Overview: newOverview(n.parts, n.sched),
-		Scripts: n.pool, Secrets: keys, Schemas: checker, Integrations: n.broker, Log: opts.Log, Version: opts.Version, Hosts: hosts,
+		Scripts: n.pool, Secrets: keys, Schemas: checker, Integrations: n.broker, Wakers: n.waker, Log: opts.Log, Version: opts.Version, Hosts: hosts,
 		Events:   func() (transport.Events, error) { return n.parts.Journal.Now(), nil },
 		Evaluate: n.pool.Answer, Upcoming: builtin.Upcoming, TimeZone: builtin.TimeZone, Now: n.parts.Clock.Present,
 		Figures: n.figures, Past: n.parts.Archive.Past, History: apiHistory{n.parts.Archive}, Backup: n.writeBackup,
@@ -463,7 +465,7 @@ func (n *Node) Run(ctx context.Context) error {
 			failed <- fmt.Errorf("scheduler: %w", err)
 		}
 	})
-	running.Go(func() { n.duties.Run(inner); n.taken.Wait(); n.told.Wait() })
+	running.Go(func() { n.duties.Run(inner); n.taken.Wait(); n.told.Wait(); n.waker.Close() })
 	running.Go(func() { n.reencryptor.Run(inner) })
 	defer n.keyReloader.start(inner)()
 	running.Go(func() { logProgress(inner, n.log, n.unready) })

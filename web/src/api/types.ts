@@ -32,6 +32,7 @@ export interface Calls {
   'Function.Calls': [ListCallsRequest, ListCallsResponse]
   'Build.Register': [RegisterBuildRequest, RegisterBuildResponse]
   'Build.Promote': [PromoteBuildRequest, PromoteBuildResponse]
+  'Build.SetWaker': [SetWakerRequest, SetWakerResponse]
   'Build.List': [ListBuildsRequest, ListBuildsResponse]
   'Build.Get': [GetBuildRequest, GetBuildResponse]
   'Build.ListExecutions': [ListBuildExecutionsRequest, ListBuildExecutionsResponse]
@@ -275,7 +276,10 @@ export type ContinueFunctionCompensations = 'HOLD' | 'KEEP' | 'DISCARD'
 export interface AdvanceResult { entries?: number; released?: boolean; calls?: CallReceipt[]; }
 export interface CallReceipt { id?: number; taskId?: string; lease?: string; responseMillis?: string; idempotencyKey?: string; traceparent?: string; }
 export interface ReadReport { from?: number; aboveEntry?: number; protocol?: number; functionLease?: string; orderedInbox?: boolean; }
-export interface Build { name?: string; application?: string; status?: BuildStatus; percent?: number; created?: string; promoted?: string; openExecutions?: string; openTasks?: string; workers?: string[]; functions?: string[]; steps?: string[]; unserved?: string[]; total?: BuildOutcomes; recent?: BuildOutcomes; recentSince?: string; drained?: boolean; previous?: boolean; unassigned?: string; }
+export interface Waker { sink?: string; max?: number; statusUnknown?: boolean; invocations?: number; problem?: string; retryAt?: string; }
+export interface SetWakerRequest { name?: string; sink?: string; max?: number; requestId?: string; dryRun?: boolean; }
+export interface SetWakerResponse { position?: string; }
+export interface Build { name?: string; application?: string; status?: BuildStatus; percent?: number; created?: string; promoted?: string; openExecutions?: string; openTasks?: string; workers?: string[]; functions?: string[]; steps?: string[]; unserved?: string[]; total?: BuildOutcomes; recent?: BuildOutcomes; recentSince?: string; drained?: boolean; previous?: boolean; unassigned?: string; waker?: Waker; }
 export type BuildStatus = 'STATUS_UNSPECIFIED' | 'REGISTERED' | 'CANARY' | 'CURRENT' | 'DRAINING' | 'DRAINED'
 export interface BuildOutcomes { completed?: string; failed?: string; terminated?: string; failureRate?: number; meanDurationMillis?: string; }
 export interface RegisterBuildRequest { name?: string; functions?: RegisterFunctionRequest[]; steps?: StepDefaults[]; domainSteps?: string[]; }

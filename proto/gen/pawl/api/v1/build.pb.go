@@ -121,7 +121,9 @@ type Build struct {
 	Previous bool `protobuf:"varint,17,opt,name=previous,proto3" json:"previous,omitempty"`
 	// For the current build: the application's executions that wait, because no promoted build
 	// declares their function.
-	Unassigned    int64 `protobuf:"varint,18,opt,name=unassigned,proto3" json:"unassigned,omitempty"`
+	Unassigned int64 `protobuf:"varint,18,opt,name=unassigned,proto3" json:"unassigned,omitempty"`
+	// Set by List and Get for a serverless build.
+	Waker         *Waker `protobuf:"bytes,30,opt,name=waker,proto3" json:"waker,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -280,6 +282,13 @@ func (x *Build) GetUnassigned() int64 {
 		return x.Unassigned
 	}
 	return 0
+}
+
+func (x *Build) GetWaker() *Waker {
+	if x != nil {
+		return x.Waker
+	}
+	return nil
 }
 
 // BuildOutcomes summarizes finished executions.
@@ -981,7 +990,7 @@ var File_pawl_api_v1_build_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_build_proto_rawDesc = "" +
 	"\n" +
-	"\x17pawl/api/v1/build.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x17pawl/api/v1/drain.proto\x1a\x1apawl/api/v1/function.proto\"\x8b\x06\n" +
+	"\x17pawl/api/v1/build.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x17pawl/api/v1/drain.proto\x1a\x1apawl/api/v1/function.proto\x1a\x17pawl/api/v1/waker.proto\"\xb5\x06\n" +
 	"\x05Build\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x121\n" +
@@ -1004,7 +1013,8 @@ const file_pawl_api_v1_build_proto_rawDesc = "" +
 	"\bprevious\x18\x11 \x01(\bR\bprevious\x12\x1e\n" +
 	"\n" +
 	"unassigned\x18\x12 \x01(\x03R\n" +
-	"unassigned\"d\n" +
+	"unassigned\x12(\n" +
+	"\x05waker\x18\x1e \x01(\v2\x12.pawl.api.v1.WakerR\x05waker\"d\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -1065,10 +1075,11 @@ const file_pawl_api_v1_build_proto_rawDesc = "" +
 	"request_id\x18\x02 \x01(\tR\trequestId\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"1\n" +
 	"\x13DeleteBuildResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition2\xda\x04\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition2\xa3\x05\n" +
 	"\fBuildService\x12V\n" +
 	"\bRegister\x12!.pawl.api.v1.RegisterBuildRequest\x1a\".pawl.api.v1.RegisterBuildResponse\"\x03\x90\x02\x02\x12N\n" +
-	"\aPromote\x12 .pawl.api.v1.PromoteBuildRequest\x1a!.pawl.api.v1.PromoteBuildResponse\x12L\n" +
+	"\aPromote\x12 .pawl.api.v1.PromoteBuildRequest\x1a!.pawl.api.v1.PromoteBuildResponse\x12G\n" +
+	"\bSetWaker\x12\x1c.pawl.api.v1.SetWakerRequest\x1a\x1d.pawl.api.v1.SetWakerResponse\x12L\n" +
 	"\x04List\x12\x1e.pawl.api.v1.ListBuildsRequest\x1a\x1f.pawl.api.v1.ListBuildsResponse\"\x03\x90\x02\x01\x12G\n" +
 	"\x03Get\x12\x1c.pawl.api.v1.GetBuildRequest\x1a\x1d.pawl.api.v1.GetBuildResponse\"\x03\x90\x02\x01\x12h\n" +
 	"\x0eListExecutions\x12'.pawl.api.v1.ListBuildExecutionsRequest\x1a(.pawl.api.v1.ListBuildExecutionsResponse\"\x03\x90\x02\x01\x12T\n" +
@@ -1104,13 +1115,16 @@ var file_pawl_api_v1_build_proto_goTypes = []any{
 	(*DeleteBuildRequest)(nil),          // 11: pawl.api.v1.DeleteBuildRequest
 	(*DeleteBuildResponse)(nil),         // 12: pawl.api.v1.DeleteBuildResponse
 	(*timestamppb.Timestamp)(nil),       // 13: google.protobuf.Timestamp
-	(*RegisterFunctionRequest)(nil),     // 14: pawl.api.v1.RegisterFunctionRequest
-	(*StepDefaults)(nil),                // 15: pawl.api.v1.StepDefaults
-	(*Read)(nil),                        // 16: pawl.api.v1.Read
-	(*ListBuildExecutionsRequest)(nil),  // 17: pawl.api.v1.ListBuildExecutionsRequest
-	(*ReplayOnBuildRequest)(nil),        // 18: pawl.api.v1.ReplayOnBuildRequest
-	(*ListBuildExecutionsResponse)(nil), // 19: pawl.api.v1.ListBuildExecutionsResponse
-	(*ReplayOnBuildResponse)(nil),       // 20: pawl.api.v1.ReplayOnBuildResponse
+	(*Waker)(nil),                       // 14: pawl.api.v1.Waker
+	(*RegisterFunctionRequest)(nil),     // 15: pawl.api.v1.RegisterFunctionRequest
+	(*StepDefaults)(nil),                // 16: pawl.api.v1.StepDefaults
+	(*Read)(nil),                        // 17: pawl.api.v1.Read
+	(*SetWakerRequest)(nil),             // 18: pawl.api.v1.SetWakerRequest
+	(*ListBuildExecutionsRequest)(nil),  // 19: pawl.api.v1.ListBuildExecutionsRequest
+	(*ReplayOnBuildRequest)(nil),        // 20: pawl.api.v1.ReplayOnBuildRequest
+	(*SetWakerResponse)(nil),            // 21: pawl.api.v1.SetWakerResponse
+	(*ListBuildExecutionsResponse)(nil), // 22: pawl.api.v1.ListBuildExecutionsResponse
+	(*ReplayOnBuildResponse)(nil),       // 23: pawl.api.v1.ReplayOnBuildResponse
 }
 var file_pawl_api_v1_build_proto_depIdxs = []int32{
 	0,  // 0: pawl.api.v1.Build.status:type_name -> pawl.api.v1.Build.Status
@@ -1119,33 +1133,36 @@ var file_pawl_api_v1_build_proto_depIdxs = []int32{
 	2,  // 3: pawl.api.v1.Build.total:type_name -> pawl.api.v1.BuildOutcomes
 	2,  // 4: pawl.api.v1.Build.recent:type_name -> pawl.api.v1.BuildOutcomes
 	13, // 5: pawl.api.v1.Build.recent_since:type_name -> google.protobuf.Timestamp
-	14, // 6: pawl.api.v1.RegisterBuildRequest.functions:type_name -> pawl.api.v1.RegisterFunctionRequest
-	15, // 7: pawl.api.v1.RegisterBuildRequest.steps:type_name -> pawl.api.v1.StepDefaults
-	0,  // 8: pawl.api.v1.RegisterBuildResponse.status:type_name -> pawl.api.v1.Build.Status
-	1,  // 9: pawl.api.v1.PromoteBuildResponse.build:type_name -> pawl.api.v1.Build
-	16, // 10: pawl.api.v1.ListBuildsRequest.read:type_name -> pawl.api.v1.Read
-	1,  // 11: pawl.api.v1.ListBuildsResponse.builds:type_name -> pawl.api.v1.Build
-	16, // 12: pawl.api.v1.GetBuildRequest.read:type_name -> pawl.api.v1.Read
-	1,  // 13: pawl.api.v1.GetBuildResponse.build:type_name -> pawl.api.v1.Build
-	3,  // 14: pawl.api.v1.BuildService.Register:input_type -> pawl.api.v1.RegisterBuildRequest
-	5,  // 15: pawl.api.v1.BuildService.Promote:input_type -> pawl.api.v1.PromoteBuildRequest
-	7,  // 16: pawl.api.v1.BuildService.List:input_type -> pawl.api.v1.ListBuildsRequest
-	9,  // 17: pawl.api.v1.BuildService.Get:input_type -> pawl.api.v1.GetBuildRequest
-	17, // 18: pawl.api.v1.BuildService.ListExecutions:input_type -> pawl.api.v1.ListBuildExecutionsRequest
-	18, // 19: pawl.api.v1.BuildService.Replay:input_type -> pawl.api.v1.ReplayOnBuildRequest
-	11, // 20: pawl.api.v1.BuildService.Delete:input_type -> pawl.api.v1.DeleteBuildRequest
-	4,  // 21: pawl.api.v1.BuildService.Register:output_type -> pawl.api.v1.RegisterBuildResponse
-	6,  // 22: pawl.api.v1.BuildService.Promote:output_type -> pawl.api.v1.PromoteBuildResponse
-	8,  // 23: pawl.api.v1.BuildService.List:output_type -> pawl.api.v1.ListBuildsResponse
-	10, // 24: pawl.api.v1.BuildService.Get:output_type -> pawl.api.v1.GetBuildResponse
-	19, // 25: pawl.api.v1.BuildService.ListExecutions:output_type -> pawl.api.v1.ListBuildExecutionsResponse
-	20, // 26: pawl.api.v1.BuildService.Replay:output_type -> pawl.api.v1.ReplayOnBuildResponse
-	12, // 27: pawl.api.v1.BuildService.Delete:output_type -> pawl.api.v1.DeleteBuildResponse
-	21, // [21:28] is the sub-list for method output_type
-	14, // [14:21] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	14, // 6: pawl.api.v1.Build.waker:type_name -> pawl.api.v1.Waker
+	15, // 7: pawl.api.v1.RegisterBuildRequest.functions:type_name -> pawl.api.v1.RegisterFunctionRequest
+	16, // 8: pawl.api.v1.RegisterBuildRequest.steps:type_name -> pawl.api.v1.StepDefaults
+	0,  // 9: pawl.api.v1.RegisterBuildResponse.status:type_name -> pawl.api.v1.Build.Status
+	1,  // 10: pawl.api.v1.PromoteBuildResponse.build:type_name -> pawl.api.v1.Build
+	17, // 11: pawl.api.v1.ListBuildsRequest.read:type_name -> pawl.api.v1.Read
+	1,  // 12: pawl.api.v1.ListBuildsResponse.builds:type_name -> pawl.api.v1.Build
+	17, // 13: pawl.api.v1.GetBuildRequest.read:type_name -> pawl.api.v1.Read
+	1,  // 14: pawl.api.v1.GetBuildResponse.build:type_name -> pawl.api.v1.Build
+	3,  // 15: pawl.api.v1.BuildService.Register:input_type -> pawl.api.v1.RegisterBuildRequest
+	5,  // 16: pawl.api.v1.BuildService.Promote:input_type -> pawl.api.v1.PromoteBuildRequest
+	18, // 17: pawl.api.v1.BuildService.SetWaker:input_type -> pawl.api.v1.SetWakerRequest
+	7,  // 18: pawl.api.v1.BuildService.List:input_type -> pawl.api.v1.ListBuildsRequest
+	9,  // 19: pawl.api.v1.BuildService.Get:input_type -> pawl.api.v1.GetBuildRequest
+	19, // 20: pawl.api.v1.BuildService.ListExecutions:input_type -> pawl.api.v1.ListBuildExecutionsRequest
+	20, // 21: pawl.api.v1.BuildService.Replay:input_type -> pawl.api.v1.ReplayOnBuildRequest
+	11, // 22: pawl.api.v1.BuildService.Delete:input_type -> pawl.api.v1.DeleteBuildRequest
+	4,  // 23: pawl.api.v1.BuildService.Register:output_type -> pawl.api.v1.RegisterBuildResponse
+	6,  // 24: pawl.api.v1.BuildService.Promote:output_type -> pawl.api.v1.PromoteBuildResponse
+	21, // 25: pawl.api.v1.BuildService.SetWaker:output_type -> pawl.api.v1.SetWakerResponse
+	8,  // 26: pawl.api.v1.BuildService.List:output_type -> pawl.api.v1.ListBuildsResponse
+	10, // 27: pawl.api.v1.BuildService.Get:output_type -> pawl.api.v1.GetBuildResponse
+	22, // 28: pawl.api.v1.BuildService.ListExecutions:output_type -> pawl.api.v1.ListBuildExecutionsResponse
+	23, // 29: pawl.api.v1.BuildService.Replay:output_type -> pawl.api.v1.ReplayOnBuildResponse
+	12, // 30: pawl.api.v1.BuildService.Delete:output_type -> pawl.api.v1.DeleteBuildResponse
+	23, // [23:31] is the sub-list for method output_type
+	15, // [15:23] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_build_proto_init() }
@@ -1156,6 +1173,7 @@ func file_pawl_api_v1_build_proto_init() {
 	file_pawl_api_v1_common_proto_init()
 	file_pawl_api_v1_drain_proto_init()
 	file_pawl_api_v1_function_proto_init()
+	file_pawl_api_v1_waker_proto_init()
 	file_pawl_api_v1_build_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

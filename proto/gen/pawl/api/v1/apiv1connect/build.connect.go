@@ -37,6 +37,8 @@ const (
 	BuildServiceRegisterProcedure = "/pawl.api.v1.BuildService/Register"
 	// BuildServicePromoteProcedure is the fully-qualified name of the BuildService's Promote RPC.
 	BuildServicePromoteProcedure = "/pawl.api.v1.BuildService/Promote"
+	// BuildServiceSetWakerProcedure is the fully-qualified name of the BuildService's SetWaker RPC.
+	BuildServiceSetWakerProcedure = "/pawl.api.v1.BuildService/SetWaker"
 	// BuildServiceListProcedure is the fully-qualified name of the BuildService's List RPC.
 	BuildServiceListProcedure = "/pawl.api.v1.BuildService/List"
 	// BuildServiceGetProcedure is the fully-qualified name of the BuildService's Get RPC.
@@ -60,6 +62,9 @@ type BuildServiceClient interface {
 	// Promote sends all or a percentage of the application's new executions to a build. Errors:
 	// not_found; conflict if a queue of the build has no worker, or another application owns a name.
 	Promote(context.Context, *v1.PromoteBuildRequest) (*v1.PromoteBuildResponse, error)
+	// SetWaker calls the endpoint of a serverless build once, so that it registers, and then stores
+	// the endpoint. Errors: conflict if the call fails or reaches another build; not_found.
+	SetWaker(context.Context, *v1.SetWakerRequest) (*v1.SetWakerResponse, error)
 	// List returns builds, ordered by application, and then from the newest to the oldest.
 	List(context.Context, *v1.ListBuildsRequest) (*v1.ListBuildsResponse, error)
 	// Get returns one build. Errors: not_found.
@@ -96,6 +101,12 @@ func NewBuildServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			httpClient,
 			baseURL+BuildServicePromoteProcedure,
 			connect.WithSchema(buildServiceMethods.ByName("Promote")),
+			connect.WithClientOptions(opts...),
+		),
+		setWaker: connect.NewClient[v1.SetWakerRequest, v1.SetWakerResponse](
+			httpClient,
+			baseURL+BuildServiceSetWakerProcedure,
+			connect.WithSchema(buildServiceMethods.ByName("SetWaker")),
 			connect.WithClientOptions(opts...),
 		),
 		list: connect.NewClient[v1.ListBuildsRequest, v1.ListBuildsResponse](
@@ -139,6 +150,7 @@ func NewBuildServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 type buildServiceClient struct {
 	register       *connect.Client[v1.RegisterBuildRequest, v1.RegisterBuildResponse]
 	promote        *connect.Client[v1.PromoteBuildRequest, v1.PromoteBuildResponse]
+	setWaker       *connect.Client[v1.SetWakerRequest, v1.SetWakerResponse]
 	list           *connect.Client[v1.ListBuildsRequest, v1.ListBuildsResponse]
 	get            *connect.Client[v1.GetBuildRequest, v1.GetBuildResponse]
 	listExecutions *connect.Client[v1.ListBuildExecutionsRequest, v1.ListBuildExecutionsResponse]
@@ -158,6 +170,15 @@ func (c *buildServiceClient) Register(ctx context.Context, req *v1.RegisterBuild
 // Promote calls pawl.api.v1.BuildService.Promote.
 func (c *buildServiceClient) Promote(ctx context.Context, req *v1.PromoteBuildRequest) (*v1.PromoteBuildResponse, error) {
 	response, err := c.promote.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// SetWaker calls pawl.api.v1.BuildService.SetWaker.
+func (c *buildServiceClient) SetWaker(ctx context.Context, req *v1.SetWakerRequest) (*v1.SetWakerResponse, error) {
+	response, err := c.setWaker.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -219,6 +240,9 @@ type BuildServiceHandler interface {
 	// Promote sends all or a percentage of the application's new executions to a build. Errors:
 	// not_found; conflict if a queue of the build has no worker, or another application owns a name.
 	Promote(context.Context, *v1.PromoteBuildRequest) (*v1.PromoteBuildResponse, error)
+	// SetWaker calls the endpoint of a serverless build once, so that it registers, and then stores
+	// the endpoint. Errors: conflict if the call fails or reaches another build; not_found.
+	SetWaker(context.Context, *v1.SetWakerRequest) (*v1.SetWakerResponse, error)
 	// List returns builds, ordered by application, and then from the newest to the oldest.
 	List(context.Context, *v1.ListBuildsRequest) (*v1.ListBuildsResponse, error)
 	// Get returns one build. Errors: not_found.
@@ -251,6 +275,12 @@ func NewBuildServiceHandler(svc BuildServiceHandler, opts ...connect.HandlerOpti
 		BuildServicePromoteProcedure,
 		svc.Promote,
 		connect.WithSchema(buildServiceMethods.ByName("Promote")),
+		connect.WithHandlerOptions(opts...),
+	)
+	buildServiceSetWakerHandler := connect.NewUnaryHandlerSimple(
+		BuildServiceSetWakerProcedure,
+		svc.SetWaker,
+		connect.WithSchema(buildServiceMethods.ByName("SetWaker")),
 		connect.WithHandlerOptions(opts...),
 	)
 	buildServiceListHandler := connect.NewUnaryHandlerSimple(
@@ -293,6 +323,8 @@ func NewBuildServiceHandler(svc BuildServiceHandler, opts ...connect.HandlerOpti
 			buildServiceRegisterHandler.ServeHTTP(w, r)
 		case BuildServicePromoteProcedure:
 			buildServicePromoteHandler.ServeHTTP(w, r)
+		case BuildServiceSetWakerProcedure:
+			buildServiceSetWakerHandler.ServeHTTP(w, r)
 		case BuildServiceListProcedure:
 			buildServiceListHandler.ServeHTTP(w, r)
 		case BuildServiceGetProcedure:
@@ -318,6 +350,10 @@ func (UnimplementedBuildServiceHandler) Register(context.Context, *v1.RegisterBu
 
 func (UnimplementedBuildServiceHandler) Promote(context.Context, *v1.PromoteBuildRequest) (*v1.PromoteBuildResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.BuildService.Promote is not implemented"))
+}
+
+func (UnimplementedBuildServiceHandler) SetWaker(context.Context, *v1.SetWakerRequest) (*v1.SetWakerResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.BuildService.SetWaker is not implemented"))
 }
 
 func (UnimplementedBuildServiceHandler) List(context.Context, *v1.ListBuildsRequest) (*v1.ListBuildsResponse, error) {

@@ -2,6 +2,7 @@ from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from pawl.api.v1 import common_pb2 as _common_pb2
 from pawl.api.v1 import drain_pb2 as _drain_pb2
 from pawl.api.v1 import function_pb2 as _function_pb2
+from pawl.api.v1 import waker_pb2 as _waker_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
@@ -11,7 +12,7 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Build(_message.Message):
-    __slots__ = ("name", "application", "status", "percent", "created", "promoted", "open_executions", "open_tasks", "workers", "functions", "steps", "unserved", "total", "recent", "recent_since", "drained", "previous", "unassigned")
+    __slots__ = ("name", "application", "status", "percent", "created", "promoted", "open_executions", "open_tasks", "workers", "functions", "steps", "unserved", "total", "recent", "recent_since", "drained", "previous", "unassigned", "waker")
     class Status(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         STATUS_UNSPECIFIED: _ClassVar[Build.Status]
@@ -44,6 +45,7 @@ class Build(_message.Message):
     DRAINED_FIELD_NUMBER: _ClassVar[int]
     PREVIOUS_FIELD_NUMBER: _ClassVar[int]
     UNASSIGNED_FIELD_NUMBER: _ClassVar[int]
+    WAKER_FIELD_NUMBER: _ClassVar[int]
     name: str
     application: str
     status: Build.Status
@@ -62,7 +64,8 @@ class Build(_message.Message):
     drained: bool
     previous: bool
     unassigned: int
-    def __init__(self, name: _Optional[str] = ..., application: _Optional[str] = ..., status: _Optional[_Union[Build.Status, str]] = ..., percent: _Optional[int] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., promoted: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., open_executions: _Optional[int] = ..., open_tasks: _Optional[int] = ..., workers: _Optional[_Iterable[str]] = ..., functions: _Optional[_Iterable[str]] = ..., steps: _Optional[_Iterable[str]] = ..., unserved: _Optional[_Iterable[str]] = ..., total: _Optional[_Union[BuildOutcomes, _Mapping]] = ..., recent: _Optional[_Union[BuildOutcomes, _Mapping]] = ..., recent_since: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., drained: bool = ..., previous: bool = ..., unassigned: _Optional[int] = ...) -> None: ...
+    waker: _waker_pb2.Waker
+    def __init__(self, name: _Optional[str] = ..., application: _Optional[str] = ..., status: _Optional[_Union[Build.Status, str]] = ..., percent: _Optional[int] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., promoted: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., open_executions: _Optional[int] = ..., open_tasks: _Optional[int] = ..., workers: _Optional[_Iterable[str]] = ..., functions: _Optional[_Iterable[str]] = ..., steps: _Optional[_Iterable[str]] = ..., unserved: _Optional[_Iterable[str]] = ..., total: _Optional[_Union[BuildOutcomes, _Mapping]] = ..., recent: _Optional[_Union[BuildOutcomes, _Mapping]] = ..., recent_since: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., drained: bool = ..., previous: bool = ..., unassigned: _Optional[int] = ..., waker: _Optional[_Union[_waker_pb2.Waker, _Mapping]] = ...) -> None: ...
 
 class BuildOutcomes(_message.Message):
     __slots__ = ("completed", "failed", "terminated", "failure_rate", "mean_duration_millis")
