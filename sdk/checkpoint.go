@@ -86,7 +86,11 @@ func (c *checkpointer) save(value string) error {
 	case errors.Is(context.Cause(c.job.ctx), ErrLeaseLost):
 		return ErrLeaseLost
 	}
-	return c.sender.notify(c.job.ctx, checkpointInterval, c.send)
+	err := c.sender.notify(c.job.ctx, checkpointInterval, c.send)
+	if err == nil && errors.Is(context.Cause(c.job.ctx), errInvocationEnded) {
+		return errInvocationEnded
+	}
+	return err
 }
 
 func (c *checkpointer) last() string {

@@ -30,6 +30,7 @@ type job struct {
 	cancelRequested chan struct{} // set for a step; see Attempt.CancelRequested
 	cancelOnce      sync.Once
 	callbacks       callbackURLs
+	checkpointed    bool // the handler has changed its checkpoint; set when it returns
 
 	// Guarded by the mutex of the lane.
 	extending bool          // a renewal is unanswered
@@ -62,6 +63,8 @@ func (j *job) execute(ctx context.Context) *apiv1.Report {
 	}
 	r := &apiv1.Report{TaskId: j.task.TaskId, Lease: j.task.Lease}
 	var snooze *snoozeError
+	_, terminal := errors.AsType[*terminalError](err)
+	expired := err != nil && errors.Is(context.Cause(ctx), errInvocationEnded)
 	switch {
 	case err == nil && len(output) > maxOutput:
 		r.What = failed(fmt.Errorf("output has %d bytes; at most %d are allowed", len(output), maxOutput), true)
@@ -72,11 +75,12 @@ func (j *job) execute(ctx context.Context) *apiv1.Report {
 	case errors.As(err, &snooze):
 		seconds := (snooze.wait + time.Second - 1) / time.Second
 		r.What = handBack(int32(min(seconds, 1<<31-1))) //nolint:gosec // bounded here
-	case errors.Is(context.Cause(ctx), errDrained):
+	case expired && !terminal && !j.checkpointed:
+		r.What = invocationTimeout()
+	case errors.Is(context.Cause(ctx), errDrained) && !(expired && terminal):
 		r.What = handBack(0)
 	default:
-		var terminal *terminalError
-		fail := failed(err, errors.As(err, &terminal))
+		fail := failed(err, terminal)
 		_, fail.Fail.CodeMismatch = errors.AsType[*mismatchError](err)
 		_, fail.Fail.UnusableResult = errors.AsType[*resultError](err)
 		if described, ok := errors.AsType[*describedError](err); ok {

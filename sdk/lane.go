@@ -164,11 +164,11 @@ func (l *lane) cancelJobs(cause error) {
 	}
 }
 
-// idle reports whether a lane that takes nothing new has nothing left to do.
+// idle reports whether a draining lane has nothing left to report. A killed worker reports nothing.
 func (l *lane) idle() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.leaving && len(l.jobs)+len(l.reports) == 0
+	return l.leaving && (len(l.jobs)+len(l.reports) == 0 || l.worker.killed.Load())
 }
 
 // keep connects again and again until ctx ends or the lane is idle.
@@ -400,6 +400,7 @@ func (l *lane) answered(res *apiv1.ReportResult) (c Completion, tell bool) {
 		l.laterLocked(r, time.Duration(res.Error.GetRetryAfterMillis())*time.Millisecond)
 		return Completion{}, false
 	}
+	l.worker.invocation.noteResult(r, res)
 	l.dropLocked(r)
 	if r.response != nil {
 		r.response <- res
@@ -536,6 +537,7 @@ func (s *workStream) receive() error {
 		if err != nil {
 			return err
 		}
+		l.worker.invocation.noteResponse(l)
 		l.skippedMillis.Store(msg.SkippedMillis)
 		for _, res := range msg.Results {
 			if c, tell := l.answered(res); tell {

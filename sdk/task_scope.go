@@ -37,6 +37,7 @@ func (j *job) runInScope(ctx context.Context) (output string, err error) {
 		ctx = context.WithValue(ctx, requestContextKey{}, j.task.Context)
 	}
 	output, err = j.emitting(context.WithValue(ctx, scopeKey{}, s))
+	j.checkpointed = s.checkpoints.last() != j.task.Checkpoint
 	if errors.Is(err, ErrAbandon) || j.worker.killed.Load() {
 		return output, err
 	}

@@ -49,6 +49,8 @@ type Worker struct {
 	options workerOptions
 	killed  atomic.Bool
 
+	invocation *invocation // set for the copy that serves one wake request
+
 	// In a test cluster, a clone with a kit and its settings runs instead of the worker; see runInKit.
 	clone    atomic.Pointer[Worker]
 	kit      testhook.Kit

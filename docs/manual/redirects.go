@@ -22,6 +22,7 @@ var redirects = map[string]string{
 
 	"/docs/#examples":                          "/docs/examples/",
 	"/docs/#quick-starts":                      "/docs/#getting-started",
+	"/docs/recipes#serverless-platforms":       "/docs/serverless",
 	"/docs/python#clients":                     "/docs/clients?language=Python",
 	"/docs/python#errors":                      "/docs/functions?language=Python#errors",
 	"/docs/python#exploring-faults":            "/docs/testing?language=Python#exploring-faults",

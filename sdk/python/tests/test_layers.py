@@ -25,7 +25,7 @@ LAYERS = [
     "_endpoints",
     "_calls _worker",
     "_callbacks _entities _explore _in_function _inline _mocks _parallel _recording _requests _step_environment",
-    "_agents",
+    "_agents _serverless",
     "aio openai_agents pydantic_ai sql testing",
     "__init__ _pytest_plugin",
 ]

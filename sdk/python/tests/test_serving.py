@@ -6,6 +6,7 @@ import pytest
 from support import DEADLINE, eventually
 
 import pawl
+from pawl.api.v1.worker_pb2 import ListWorkersRequest
 
 
 def test_a_step_serves_a_json_workflow(client):
@@ -51,6 +52,26 @@ def test_busy_and_blocking_steps_keep_their_leases(client):
     both = pawl.Function(lambda: pawl.each(lambda step: step(), [spin, spin, block_the_loop]), "busy")
     with pawl.Worker(spin, block_the_loop, both, client=client, lease_time=2):
         assert client.run(both) == [1, 1, 1]
+
+
+def test_a_draining_worker_withdraws_its_free_slots(client):
+    started, proceed = threading.Event(), threading.Event()
+
+    @pawl.Step
+    def lingering() -> None:
+        started.set()
+        assert proceed.wait(DEADLINE)
+
+    def free_slots() -> list[int]:
+        return [w.free for w in client.call(ListWorkersRequest()).workers if "lingering" in w.queues]
+
+    with pawl.Worker(lingering, client=client, drain_timeout=60) as worker:
+        job = client.start(lingering)
+        assert started.wait(DEADLINE)
+        threading.Thread(target=worker.stop).start()
+        eventually(lambda: free_slots() == [0])
+        proceed.set()
+    job.result(DEADLINE)
 
 
 def test_steps_that_outlast_the_drain_timeout_return_to_their_queue(client):

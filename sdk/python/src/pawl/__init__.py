@@ -64,6 +64,7 @@ from pawl._replay.future import Future
 from pawl._requests import Request, RequestType, request
 from pawl._resources import resource
 from pawl._sealed import PayloadKeys, Sealed
+from pawl._serverless.handlers import asgi_handler, lambda_handler
 from pawl._step_defaults import Retries
 from pawl._targets import (
     Function,
@@ -95,9 +96,11 @@ __all__ = [
     "Remote", "RepairGroup", "RepairPlan", "Replay", "ReplayCall", "Request",
     "RequestType", "Retries", "RetryAfter", "ScheduleInfo", "Sealed", "Signal", "Snooze", "Stall", "Step", "StepFailed",
     "Target", "TaskInfo", "TaskLogHandler", "Terminal", "TimedOut", "Unauthenticated", "Unavailable", "UncertainCall",
-    "WaitReason", "Worker", "__version__", "after", "aio", "attempt", "callback", "canceled", "check", "checkpoint",
+    "WaitReason", "Worker", "__version__", "after", "aio", "asgi_handler",
+    "attempt", "callback", "canceled", "check", "checkpoint",
     "compensate", "context", "continue_with", "declared", "delete_entity", "each", "emit", "entity", "entity_key",
-    "execution_id", "flush", "function", "in_function", "inline_step", "last_checkpoint", "now", "race", "random",
+    "execution_id", "flush", "function", "in_function", "inline_step", "lambda_handler",
+    "last_checkpoint", "now", "race", "random",
     "receive", "ref", "register", "remote_function", "remote_step", "replay", "replaying", "request", "resource",
     "select", "serve", "set_state", "shield", "since", "sleep", "sleep_until", "spawn", "step", "task",
     "terminal_errors", "use_context", "uuid", "wait_for", "workflow",

@@ -59,6 +59,10 @@ export interface DispatcherOptions {
  */
 export class Dispatcher {
   readonly warn: (message: string) => void
+  /** The steps whose bodies have not ended, with or without a lease. */
+  readonly runningSteps = new Set<StepRun>()
+  /** Counts the advances of functions and the outcomes of steps. */
+  progress = 0
   private readonly runs = new Map<number, FunctionRun>()
   private readonly steps = new Map<number, StepRun>()
   /** Tasks that arrived after local steps had taken their slots. */
@@ -98,8 +102,14 @@ export class Dispatcher {
   /** Returns the local time plus the time that a test cluster has skipped. */
   readonly now = (): number => Date.now() + this.skippedMillis
 
+  /** No slot is in use. A waiting function uses none. */
+  get idle(): boolean {
+    return this.busy + this.results === 0
+  }
+
   handle(event: WorkStreamEvent): void {
     if (this.killed) return
+    if (event.type === 'advanced') this.progress++
     if (event.type === 'task') {
       this.received++
       this.backlog.set(event.task.handle, event.task)
@@ -225,6 +235,7 @@ export class Dispatcher {
 
   report({ task, lost }: StepRun, verdict: Verdict): void {
     if (!lost) this.results++
+    if (!lost && !(verdict.case === 'fail' && verdict.value.codeMismatch)) this.progress++
     this.send({ type: 'release', handle: task.handle, verdict: lost ? undefined : verdict, holdsSlot: !lost })
   }
 

@@ -2,6 +2,7 @@ import type { CallbackHandle } from '../callback.js'
 import type { RequestContext } from '../context.js'
 import {
   describeError,
+  Failure,
   findCause,
   messageOf,
   minifiedTypeWarning,
@@ -79,6 +80,7 @@ export class StepRun extends StepScope {
   /** Set for a queued attempt of an inline step, and for a replay task. */
   search: ClosureSearch | undefined
   private interrupted = false
+  private expired = false
   private dropped = false
   private cancellation: AbortController | undefined
   private controller: AbortController | undefined
@@ -156,6 +158,7 @@ export class StepRun extends StepScope {
     })
     this.checkpoints.save(payload)
     this.lastCheckpoint = payload || this.lastCheckpoint
+    if (this.expired) this.attempt.signal.throwIfAborted()
   }
 
   async flush(): Promise<void> {
@@ -189,6 +192,12 @@ export class StepRun extends StepScope {
     this.abort('the worker is shutting down')
   }
 
+  /** Stops a step at the end of a serverless invocation. It uses an attempt unless it has saved a new checkpoint. */
+  expire(): void {
+    this.expired = true
+    this.abort('the invocation has reached its deadline')
+  }
+
   private abort(message: string): Error {
     const reason = new DOMException(message, 'AbortError')
     this.controller ??= new AbortController()
@@ -201,6 +210,7 @@ export class StepRun extends StepScope {
     if (target.kind !== 'step') return dispatcher.stepEnded(this, await runReplayTask(dispatcher, this))
     let verdict: Verdict
     let stage = 'input'
+    dispatcher.runningSteps.add(this)
     try {
       if (task.ref === '$function') throw new TypeError(`${task.type} is a durable function; declare it with pawl.fn`)
       if (task.inline && !target.inline) {
@@ -224,6 +234,7 @@ export class StepRun extends StepScope {
     } catch (error) {
       verdict = error instanceof MissingClosure ? this.missedClosure(error) : this.failedAt(stage, error)
     }
+    dispatcher.runningSteps.delete(this)
     this.ended = true
     this.closed ??= stepEnded
     if (this.chunks || this.checkpoints || this.taskLog) await this.closeBuffers(verdict.case === 'complete')
@@ -271,6 +282,13 @@ export class StepRun extends StepScope {
     if (snooze) return { case: 'progress', value: { callbackSeconds: snooze.seconds } }
     if ((this.interrupted && !returned) || this.lost) return handBack
     const terminal = findCause(error, Terminal) !== undefined
+    if (this.expired && !terminal) {
+      if (this.lastCheckpoint !== (this.task.checkpoint ?? '')) return handBack
+      const problem = 'the step did not finish within its serverless invocation'
+      error = new Failure(`${problem}; raise the timeout and stepBudget, or save checkpoints`, {
+        type: 'InvocationTimeout',
+      })
+    }
     const { type, executionId, retry } = this.task
     const retryAfter = findCause(error, RetryAfter)
     const details = this.mask(terminal || retryAfter ? reasonOf(error) : traceOf(error))

@@ -10,7 +10,7 @@ import { requireNode } from '../runtime.js'
 import { findSandbox, type Sandbox, settingsFor } from '../sandboxes.js'
 import { Catalog, type Declaration } from '../spec.js'
 import type { WorkStreamConfig } from '../work-stream/messages.js'
-import { type DispatcherOptions, maxLeases, type TestHooks } from './dispatcher.js'
+import { type Dispatcher, type DispatcherOptions, maxLeases, type TestHooks } from './dispatcher.js'
 import type { Stall } from './function-run.js'
 import type { Middleware } from './middleware.js'
 import { WorkerSession } from './session.js'
@@ -131,6 +131,11 @@ export class Worker {
   kill(): Promise<void> {
     this.finish()
     return this.stopped
+  }
+
+  /** @internal The dispatcher of the current session. */
+  get dispatcher(): Dispatcher {
+    return this.session.dispatcher
   }
 
   /** @internal Waits until the current session is ready, even if it is replaced meanwhile. */

@@ -167,6 +167,7 @@ class Attempt:
     _on_lease_lost: Callable[[], None] | None = field(default=None, repr=False)
     _closure: Closure | None = field(default=None, repr=False)
     _ended: bool = field(default=False, repr=False)
+    _expired: bool = field(default=False, repr=False)  # The step has outlasted its serverless invocation.
 
 
 current_attempt: contextvars.ContextVar[Attempt | None] = contextvars.ContextVar("pawl.attempt", default=None)
@@ -226,6 +227,8 @@ def checkpoint(value: Any = ...) -> None:
             current._checkpoint_writer.save(current._checkpoint)
         elif text:
             channel.checkpoints.append(decoder_of(Any).decode(text))
+    if current._expired:
+        raise cluster_error("stale_lease", "the invocation has reached its deadline")
 
 
 @overload

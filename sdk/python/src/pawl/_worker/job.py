@@ -67,6 +67,7 @@ class Job:
     inline: bool = False  # The task is a queued call of an inline step.
     value_seed: bytes = b""
     entity_state: str = ""
+    first_checkpoint: str = ""  # the checkpoint with which the step started
     trace: TraceContext = NO_TRACE
     queued_call: bool = False  # A function called the step through its queue, possibly from other code.
     caller: Driver | None = None  # set for a local step
@@ -108,7 +109,8 @@ def start_step(work_stream: WorkStream, job: Job, code: StepCode) -> None:
 
     options, closure = work_stream.options, job.attempt._closure
     context = contextvars.Context() if closure is None else closure.context.copy()
-    job.attempt.step_domain = options.step_domain
+    job.attempt.step_domain, job.first_checkpoint = options.step_domain, job.attempt._checkpoint
+    work_stream.running_steps.add(job)
 
     def prepare() -> dict[str, Any]:
         current_attempt.set(job.attempt)
@@ -150,9 +152,7 @@ def start_step(work_stream: WorkStream, job: Job, code: StepCode) -> None:
     if not (inspect.iscoroutinefunction(closure.body) if closure and code.inline else code.asynchronous):
         run_in_thread(lambda: context.run(run))
     elif (mailbox := work_stream.step_loop()).loop.is_closed():
-        work_stream.engine.post(
-            work_stream.finish, job, _failure(work_stream, job, RuntimeError("the worker's event loop is closed"))
-        )
+        _conclude(work_stream, job, _failure(work_stream, job, RuntimeError("the worker's event loop is closed")))
     else:
         mailbox.post(context.run, lambda: asyncio.create_task(run_async(), name=STEP_TASK))
 
@@ -208,7 +208,10 @@ def _failure(work_stream: WorkStream, job: Job, error: BaseException) -> Verdict
     if isinstance(error, Snooze):
         return ProgressReport(callback_seconds=math.ceil(min(max(error.seconds, 0), 2**31 - 1)))
     if attempt.stopping and not isinstance(error, Terminal):
-        return ProgressReport()  # The step was interrupted, which does not use an attempt.
+        if not attempt._expired or attempt._checkpoint != job.first_checkpoint:
+            return ProgressReport()  # The step was interrupted, which does not use an attempt.
+        advice = "raise the timeout and step_budget, or save checkpoints"
+        error = Failure(f"the step did not finish within its serverless invocation; {advice}", type="InvocationTimeout")
     expected = isinstance(error, Failure)
     details = attempt.step, attempt.execution_id, attempt.number, message_of(error)
     text = "step %s failed in execution %s, attempt %d: %s"
@@ -228,6 +231,7 @@ def _failure(work_stream: WorkStream, job: Job, error: BaseException) -> Verdict
 def _conclude(work_stream: WorkStream, job: Job, verdict: Verdict) -> None:
     attempt, engine = job.attempt, work_stream.engine
     attempt._ended = True
+    work_stream.running_steps.discard(job)
     if attempt._emitter or attempt._checkpoint_writer or attempt._log_writer:
         engine.post(lambda: engine.background(_flush_and_finish(work_stream, job, verdict)))
     else:

@@ -134,6 +134,9 @@ class WorkStream:
         self.restart_worker: Callable[[], None] = _ignore
         self.leaving = False
         self.killed = False
+        self.connected = False  # A node has responded on this stream or an earlier one.
+        self.progress = 0  # accepted advances of functions and outcomes of steps
+        self.running_steps: set[Job] = set()  # with or without a lease; each step's thread removes its job
         self.drained = asyncio.Event()  # The worker is shutting down, and has no tasks or reports left.
         self.jobs: dict[Job, None] = {}  # the leases to renew
         self.pending: dict[int, Pending] = {}
@@ -158,6 +161,11 @@ class WorkStream:
     def clock(self) -> float:
         """Returns the Unix time, plus the time that a test cluster has skipped. Any thread may call it."""
         return time.time() + self._skipped_millis / 1000
+
+    @property
+    def busy(self) -> bool:
+        """Reports whether a slot is in use. A waiting function uses none."""
+        return self._busy > 0 or bool(self._results)
 
     # Streams.
 
@@ -206,6 +214,7 @@ class WorkStream:
         if self.killed:
             return
         self._received += 1
+        self.connected = True
         self._skipped_millis = response.skipped_millis
         for result in response.results:
             if (pending := self.pending.get(result.call)) is not None:
@@ -370,6 +379,8 @@ class WorkStream:
             delay = pending.backoff.next(error.retry_after)
             pending.delayed = self.engine.loop.call_later(delay, self._enqueue, pending)
             return
+        if error is None and (pending in self._results or pending.report.WhichOneof("what") in ("advance", "complete")):
+            self.progress += not pending.report.fail.code_mismatch
         self._forget(pending)
         if driver is not None:
             driver.answered(pending, result)
@@ -568,6 +579,15 @@ class WorkStream:
         for driver in list(self._drivers.values()):
             self._evict(driver)
         self._wake()
+
+    def withdraw_credit(self) -> Stream | None:
+        """Closes and returns the stream if the node could still dispatch tasks. The next stream grants no credit."""
+        if (stream := self.stream) is None or not self._credit or not (self.jobs or self.pending):
+            return None
+        self._flush()
+        self.stream = None
+        stream.close_request()
+        return stream
 
     def abandon(self) -> None:
         """Gives up all leases, although some steps still run."""

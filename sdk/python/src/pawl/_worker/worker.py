@@ -323,6 +323,8 @@ class Service:
     async def _shut_down(self) -> None:
         work_stream = self.work_stream
         work_stream.leave()
+        if (closing := work_stream.withdraw_credit()) is not None:
+            work_stream.engine.loop.call_later(_CLOSE_SECONDS, closing.cancel)
         if not await self._drained(self._drain):
             for job in work_stream.jobs:
                 job.stop(lost=False)
@@ -331,7 +333,7 @@ class Service:
                 work_stream.abandon()
                 if not await self._drained(_LAST_REPORTS_SECONDS):
                     log.warning("stopped with %d unacknowledged reports", len(work_stream.pending))
-        if (stream := work_stream.stream) is not None:  # The node returns the tasks that it has not sent.
+        if (stream := work_stream.stream or closing) is not None:  # The node returns the tasks that it has not sent.
             stream.close_request()
             await asyncio.wait([stream.ended], timeout=_CLOSE_SECONDS)
             if work_stream.pending:  # Tasks have arrived since, and the next stream returns them.

@@ -1,0 +1,1 @@
+"""Workers that run for one HTTP request. docs/protocol.md specifies the wake request."""

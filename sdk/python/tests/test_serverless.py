@@ -1,0 +1,36 @@
+"""Request validation. The suite in test/serverless runs the handlers under real runtimes."""
+
+import base64
+import hmac
+import json
+import time
+from types import SimpleNamespace
+
+import pytest
+
+import pawl
+
+WAKE = b'{"type":"pawl.wake","build":"shop/1"}'
+
+
+@pytest.mark.parametrize(
+    ("secret", "key", "body", "age", "status", "error"),
+    [
+        ("", b"", WAKE, 0, 500, "has no secret"),
+        ("whsec_", b"", WAKE, 0, 401, "signature is invalid"),
+        ("key", b"other", WAKE, 0, 401, "signature is invalid"),
+        ("key", b"key", WAKE, 3600, 401, "has expired"),
+        ("key", b"key", b"[]", 0, 400, "not a wake request"),
+        ("key", b"key", WAKE.replace(b"1", b"2"), 0, 409, "another build"),
+        ("whsec_a2V5", b"key", WAKE, 0, 500, "lower step_budget"),
+    ],
+)
+def test_a_handler_explains_why_it_starts_no_worker(secret, key, body, age, status, error):
+    timestamp = str(int(time.time()) - age)
+    signature = base64.b64encode(hmac.digest(key, f"id.{timestamp}.".encode() + body, "sha256")).decode()
+    headers = {"Webhook-Id": "id", "Webhook-Timestamp": timestamp, "Webhook-Signature": f"v1,old v1,{signature}"}
+    event = {"headers": headers, "body": base64.b64encode(body).decode(), "isBase64Encoded": True}
+    handler = pawl.lambda_handler(secret=secret, build="shop/1", step_budget=60)
+    response = handler(event, SimpleNamespace(get_remaining_time_in_millis=lambda: 3000))
+    assert response["statusCode"] == status
+    assert error in json.loads(response["body"])["error"]
