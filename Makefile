@@ -354,6 +354,7 @@ include test/apps/apps.mk
 include test/agents/agents.mk
 include docs/docs.mk
 include test/mcp/mcp.mk
+include test/serverless/serverless.mk
 include test/peers/peers.mk
 include test/release/release.mk
 include test/seeds/seeds.mk

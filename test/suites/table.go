@@ -79,6 +79,8 @@ var suites = []suite{
 		otherTests: []string{"examples/guide/python", "examples/guide/typescript"}},
 	{target: "mcp", group: ci, class: waits, timeout: 10 * minutes, download: "mcp-packages", build: "program typescript-sdk-build",
 		otherTests: []string{"test/mcp"}},
+	{target: "serverless", group: ci, class: waits, timeout: 10 * minutes, download: "go-packages serverless-packages", build: "program typescript-sdk-build serverless-build",
+		goTests: []string{"test/serverless"}},
 	{target: "typescript-ai-test", group: ci, class: waits, timeout: 10 * minutes, download: "typescript-ai-packages", build: "program typescript-sdk-test-build",
 		otherTests: []string{"sdk/typescript/test/ai"}},
 	{target: "typescript-sdk-test", group: ci, class: busy, timeout: 10 * minutes, download: "typescript-sdk-packages", build: "program typescript-sdk-test-build",
