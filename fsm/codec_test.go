@@ -277,7 +277,9 @@ func lived(t *testing.T) *twin {
 const fragmentsTable TableID = 9
 
 func TestBytesOfRecordsAreForEver(t *testing.T) {
-	secrets := newFunctionRun(t)
+	registered := newTwin(t)
+	registered.must(&RegisterFunction{Name: "f", Version: 1, Protocol: 2}) // A client's registration would store a flag of Version18.
+	secrets := registered.startFunction("f")
 	secrets.a.version, secrets.b.version = Version14, Version14
 	secrets.must(&PutSecret{Name: "S", Value: "old"})
 	secrets.must(&DeleteSecret{Name: "S"})

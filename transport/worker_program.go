@@ -33,7 +33,7 @@ func (s *Server) servedFunctions(ctx context.Context, h *apiv1.Hello) []fsm.Call
 	}
 	ctx, cancel := context.WithTimeout(ctx, functionLookupTime)
 	defer cancel()
-	if v, err := s.gate.views.Linearizable(ctx); err == nil {
+	if v, err := s.gate.Linearizable(ctx); err == nil {
 		if callers, registered = v.ServedCallers(queues); !registered {
 			return nil
 		}

@@ -74,6 +74,7 @@ func caseDomainKeepsDeclarations(r *run) {
 		return err == nil
 	}
 	r.until("the trigger", hasTrigger)
+	r.point()
 	w := r.launch(code{Functions: []function{{Name: "main", Version: 2}}, Steps: driven("a"), Domain: "laptop"})
 	for _, text := range []string{"skipped a change to the options of step", "skipped a change to trigger", "has registered version 2"} {
 		r.until("the warning: "+text, func() bool { return strings.Contains(w.log.text(), text) })
