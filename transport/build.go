@@ -42,7 +42,7 @@ func (b *builds) Get(ctx context.Context, req *apiv1.GetBuildRequest) (*apiv1.Ge
 	if err != nil {
 		return nil, err
 	}
-	info, rej := v.Build(req.Name)
+	info, rej := findBuild(v, req.Name)
 	if rej != nil {
 		return nil, readError(rej)
 	}
@@ -65,6 +65,15 @@ func (b *builds) change(ctx context.Context, requestID string, dryRun bool, body
 		return b.s.dryRun(ctx, body)
 	}
 	return b.s.change(ctx, requestID, body)
+}
+
+// findBuild looks up a name from a request. For a malformed name, the rejection explains the form.
+func findBuild(v fsm.View, name string) (fsm.BuildInfo, *fsm.Rejection) {
+	if rej := fsm.CheckBuildName("build", name); rej != nil {
+		rej.Message += "; `pawl build list` shows the builds"
+		return fsm.BuildInfo{}, rej
+	}
+	return v.Build(name)
 }
 
 // queueWorkers holds the names of the cluster's responsive workers by queue.

@@ -29,7 +29,7 @@ func (b *builds) Promote(ctx context.Context, req *apiv1.PromoteBuildRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	info, rej := before.Build(req.Name)
+	info, rej := findBuild(before, req.Name)
 	if rej != nil {
 		return nil, changeError(rej)
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
@@ -27,13 +25,14 @@ func newBuild(g *globals) *cobra.Command {
 	)
 }
 
-// callBuilds is like call, and explains the error of a server that has no BuildService.
+// callBuilds is like call, but first checks that the cluster supports builds. A call of an unknown service would time out.
 func (g *globals) callBuilds(cmd *cobra.Command, f func(ctx context.Context, c *pawl.Client) error) error {
-	err := g.call(cmd, f)
-	if refusal, ok := errors.AsType[*pawl.Error](err); ok && refusal.Code == "unimplemented" {
-		return refusalf(string(fsm.Conflict), "builds are unavailable until all nodes are upgraded")
-	}
-	return err
+	return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+		if err := requireFeature(ctx, c, true, "builds", "build"); err != nil {
+			return err
+		}
+		return f(ctx, c)
+	})
 }
 
 func newBuildList(g *globals) *cobra.Command {

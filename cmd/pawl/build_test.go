@@ -107,6 +107,7 @@ func TestBuildMistakesNameTheNextCommand(t *testing.T) {
 		d.want(exitNotFound, command+" shop/typo", "pawl build list")
 	}
 	d.want(exitRefused, "build promote shop/a", "PAWL_BUILD=shop/a", "pawl build promote shop/a --force")
+	d.want(exitRefused, "build promote a", "APPLICATION/ID", "pawl build list")
 	d.want(0, "build promote shop/a --force")
 	d.want(exitRefused, "build promote shop/b --percent 5", "pawl build promote shop/b --percent 5 --force")
 	d.document("execution start f")
