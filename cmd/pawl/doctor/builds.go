@@ -6,7 +6,6 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
@@ -29,7 +28,7 @@ func (r *Report) builds(ctx context.Context, n *node) {
 
 func (r *Report) build(b *apiv1.Build) {
 	start := "start a worker with PAWL_BUILD=" + b.Name
-	if b.Name == b.Application+"/"+fsm.NoBuild {
+	if b.Name == b.Application+"/none" {
 		start = "start a worker without PAWL_BUILD"
 	}
 	if w := b.Waker; w.GetProblem() != "" && !b.Drained {
