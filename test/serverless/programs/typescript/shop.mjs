@@ -4,6 +4,7 @@ import * as functions from '@google-cloud/functions-framework'
 import { getTestServer } from '@google-cloud/functions-framework/testing'
 import * as pawl from '../../../../sdk/typescript/dist/esm/index.js'
 
+const { fetch, Request } = globalThis
 const [app] = process.env.PAWL_BUILD.split('/')
 
 async function record(order, effect) {
