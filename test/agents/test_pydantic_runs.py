@@ -8,17 +8,19 @@ from dataclasses import dataclass
 
 import fastmcp
 import pytest
-from harness import Status, attempts, call, effects, failure_of, model, pydantic_model, stall_of
+from harness import Status, attempts, call, effects, failure_of, model, pydantic_model, stall_of, streamed_texts
 from pydantic import BaseModel, Field
 from pydantic_ai import Agent, ModelRetry, RunContext, UsageLimitExceeded, UsageLimits
 from pydantic_ai.capabilities import AbstractCapability
 from pydantic_ai.mcp import MCPToolset
-from shop import note
+from pydantic_ai.ui.vercel_ai.response_types import DataChunk
+from shop import hold_seat, note
 
 import pawl
 from pawl._agents.run_history import RunHistory
 from pawl._agents.versions import require
 from pawl.pydantic_ai import PawlDurability
+from pawl.pydantic_ai._results import restore_types, result_types
 
 code = {}
 MODEL = pydantic_model()
@@ -76,7 +78,7 @@ async def handle_claim(stream: bool = False):
         offers = [Offer(cents=1)]
     except Exception as error:
         if not isinstance(error, UsageLimitExceeded):
-            await note("alert")
+            await hold_seat()  # A retry must continue past this error handler.
         raise
     return await pay_after_approval(offers[0])
 
@@ -258,6 +260,38 @@ def test_a_connection_of_another_thread_fails_with_advice(sandbox):
     code["database"] = sqlite3.connect(":memory:")
     assert "check_same_thread=False" in failure_of(manage.start()).message
     code["database"].close()
+
+
+def test_a_ui_event_keeps_the_classes_of_its_payload():
+    event = DataChunk(type="data-offers", data={"offers": [Offer(cents=1)]})
+    types = result_types([event, Offer(cents=2)], all_classes=False)
+    assert restore_types([event.model_dump(), {"cents": 2}], types) == [event, {"cents": 2}]
+
+
+SPEAKERS = [
+    Agent(MODEL, name=f"speaker_{raw}", capabilities=[PawlDurability(stream=True, raw_stream=raw)])
+    for raw in (False, True)
+]
+
+
+@SPEAKERS[0].output_validator
+@SPEAKERS[1].output_validator
+def hide_account(text: str) -> str:
+    if "rude" in text:
+        raise ModelRetry("be polite")
+    return text.replace("1234", "####")
+
+
+@pawl.function
+async def speak(raw: bool) -> None:
+    await SPEAKERS[raw].run("Go")
+
+
+@pytest.mark.parametrize(("raw", "texts"), [(False, ["account ####"]), (True, ["rude", "account 1234"])])
+def test_only_a_raw_stream_bypasses_a_validator(sandbox, raw, texts):
+    model.play("rude", "account 1234")
+    (run := speak.start(raw)).result()
+    assert streamed_texts(run) == texts
 
 
 def test_a_missing_feature_is_reported_with_the_tested_version():
