@@ -176,8 +176,18 @@ func (c *buildChaos) move(id ExecID, build string) {
 	if c.do(b).Rejection == nil {
 		c.counts[fmt.Sprintf("%T", b)]++
 		clear(c.drained)
-		if e, ok := c.a.find(id); ok && e.function != nil && commandChange(b).build != "" && e.hasBegun() && e.build() != build {
+		if e, ok := c.a.find(id); ok && c.a.runsIn(e, build) && commandChange(b).build != "" && e.hasBegun() && c.a.effectiveBuild(e) != build {
 			c.t.Fatalf("index %d: got the build %q after %+v", c.index, e.build(), b)
 		}
 	}
+}
+
+func TestRestartWithoutABuildIgnoresTheCurrentBuild(t *testing.T) {
+	w := newBuildRig(t)
+	w.must(&RegisterFunction{Name: "f", Version: 1})
+	f := w.run("f.v1")
+	f.then(ThenReturn)
+	w.deploy("shop/2", "f.v1")
+	w.must(&RestartExecution{Exec: f.id, Build: "shop/none"})
+	w.leaseFrom("f.v1")
 }

@@ -46,7 +46,8 @@ func (s *State) movedExecutions(c *change) (list []*execution) {
 // runsIn reports whether e is a function or a job whose own code belongs to the application of a build.
 func (s *State) runsIn(e *execution, build string) bool {
 	n, pinnable := codeNameOf(s.planOf(e))
-	return pinnable && !s.alwaysHasDomain(e) && (ApplicationOf(s.effectiveBuild(e)) == ApplicationOf(build) || s.codeOf(build).has(n))
+	app := ApplicationOf(build)
+	return pinnable && !s.alwaysHasDomain(e) && (ApplicationOf(e.build()) == app || s.ownerOf(n) == app || s.codeOf(build).has(n))
 }
 
 // buildsIn returns the builds of an application that e depends on.
@@ -192,6 +193,9 @@ func applyBuildChange(s *State, c *change) {
 	for _, e := range s.movedExecutions(c) {
 		e, _ = s.find(e.id) // The list may have duplicates.
 		e = s.executions.Mut(s.changing(e))
+		if s.runsIn(e, c.build) { // It has no pin if it ended before the first promotion.
+			s.changePin(e, func(p *buildPin) { p.own = c.build })
+		}
 		if s.moveToBuild(e, c.build); !c.drains() && (!e.hasBegun() || e.revivalQueued()) { // pinRound must not select another build.
 			s.changePin(e, func(p *buildPin) { p.explicit = p.explicit || p.own == c.build })
 		}
