@@ -1,0 +1,88 @@
+"""Reports about network I/O and randomness in function code, without a server."""
+
+import logging
+import os
+import pickle
+import random
+import secrets
+import socket
+from random import randint
+from urllib.request import ProxyHandler, build_opener
+from uuid import UUID, uuid4
+
+import pytest
+from opentelemetry.sdk.trace import TracerProvider
+from opentelemetry.sdk.trace.export import SimpleSpanProcessor, SpanExporter
+from pydantic import BaseModel, Field
+from recorded import Execution
+
+import pawl
+from pawl._replay.branches import current_branch
+from pawl._replay.nondeterminism import watch_nondeterminism
+
+watch_nondeterminism()
+
+
+class Ticket(BaseModel):
+    id: UUID = Field(default_factory=uuid4)
+    seat: int = Field(default_factory=lambda: randint(1, 99))
+
+
+@pytest.fixture
+def listener():
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        server.setblocking(False)
+        yield server
+
+
+@pytest.mark.parametrize(
+    "draw",
+    [lambda: randint(1, 9), lambda: random.random(), lambda: uuid4(), lambda: secrets.token_hex(), lambda: Ticket()],
+)
+def test_a_strict_function_stalls_at_the_line_that_draws(draw):
+    assert f"draws a random value at {__file__}:{draw.__code__.co_firstlineno}," in Execution(draw, strict=True).fault
+
+
+def test_a_strict_function_stalls_instead_of_sending(listener):
+    url = f"http://127.0.0.1:{listener.getsockname()[1]}"
+    run = Execution(lambda: build_opener(ProxyHandler({})).open(url), strict=True)
+    assert f"uses the network at {__file__}:" in run.fault
+    with pytest.raises(BlockingIOError):
+        listener.accept()
+    with socket.create_connection(listener.getsockname()) as connection:
+        assert "uses the network" in Execution(lambda: connection.sendall(b"pay"), strict=True).fault
+
+
+def test_another_function_continues_with_a_warning():
+    assert Execution(lambda: [randint(1, 1), len(current_branch.get().machine.warnings)]).returned([1, 1])
+
+
+def test_recorded_values_and_exporters_are_not_reported(listener):
+    sent = []
+
+    def send(*_):
+        with socket.create_connection(listener.getsockname()) as connection:
+            sent.append(connection.send(uuid4().bytes))
+
+    logger, provider = logging.Logger("remote"), TracerProvider(shutdown_on_exit=False)
+    logger.addHandler(type("Handler", (logging.Handler,), {"emit": send})())
+    provider.add_span_processor(SimpleSpanProcessor(type("Exporter", (SpanExporter,), {"export": send})()))
+
+    def body():
+        with provider.get_tracer("test").start_as_current_span("span"):
+            logger.error("%s %s %s", pawl.uuid(), pawl.random(), random.Random(1).random())
+        return pawl.remote_step("book", Ticket)().seat > 0
+
+    run = Execution(body, strict=True)
+    assert len(sent) == 2
+    assert run.end("book", {}).run().returned(True)
+
+
+def test_a_module_can_be_exempted(monkeypatch):
+    monkeypatch.setenv("PAWL_UNCHECKED_MODULES", f"metrics,{__name__}")
+    assert Execution(lambda: randint(1, 1), strict=True).returned(1)
+
+
+def test_wrapped_sources_work_like_builtins():
+    assert len(type("Tokens", (), {"source": os.urandom})().source(4)) == 4
+    assert pickle.loads(pickle.dumps(os.urandom)) is os.urandom
