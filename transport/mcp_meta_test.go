@@ -7,18 +7,17 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/internal/mcpmeta"
 )
 
 func TestMCPUsesTheClientsKeyUnlessTheArgumentsHaveOne(t *testing.T) {
 	s := serveTools(t)
 	c := s.toolClient(t, s.rootToken(), "?wait=0")
 	handle := func(key any, arguments string) any {
-		res, err := c.CallTool(t.Context(), &mcp.CallToolParams{Meta: mcp.Meta{mcpmeta.IdempotencyKey: key}, Name: "pay", Arguments: json.RawMessage(arguments)})
+		res, err := c.CallTool(t.Context(), &mcp.CallToolParams{Meta: mcp.Meta{"pawl/idempotencyKey": key}, Name: "pay", Arguments: json.RawMessage(arguments)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		return res.Meta[mcpmeta.Handle]
+		return res.Meta["pawl/handle"]
 	}
 	const plain, keyed = `{"cents":5}`, `{"cents":5,"idempotencyKey":"k"}`
 	first, explicit := handle("a", plain), handle("a", keyed)
