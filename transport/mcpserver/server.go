@@ -169,7 +169,7 @@ func (s *Server) listTools(ctx context.Context, client clientOptions, cursor str
 		}
 		input, output := toolInputSchema(v, &t), toolOutputSchema(v, &t)
 		tool := &mcp.Tool{Name: t.Name, Description: t.Description, InputSchema: json.RawMessage(rawjson.ValidUTF8(input))}
-		tool.Meta = mcp.Meta{mcpmeta.IdempotencyKey: true}
+		tool.Meta = mcp.Meta{mcpmeta.AcceptsKey: true}
 		if client.tasks && output != nil { // other clients may receive a handle, which does not fit the schema
 			tool.OutputSchema = json.RawMessage(rawjson.ValidUTF8(output))
 		}

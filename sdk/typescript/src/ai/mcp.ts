@@ -13,5 +13,5 @@ export function withIdempotencyKey(tool: Tool, input: unknown, idempotencyKey: s
 function isPawlTool(tool: Tool): boolean {
   const { _meta, inputSchema } = Object(tool)
   const description: unknown = inputSchema?.jsonSchema?.properties?.idempotencyKey?.description
-  return Boolean(_meta?.['pawl/idempotencyKey']) || String(description).startsWith(keyDescription)
+  return Boolean(_meta?.['pawl/acceptsIdempotencyKey']) || String(description).startsWith(keyDescription)
 }
