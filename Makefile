@@ -161,7 +161,7 @@ APT_INSTALL = apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get insta
 chromium-packages:
 	command -v $(or $(CHROMIUM),chromium) || { $(APT_INSTALL) chromium; } >/dev/null
 
-console-test: console-packages program ## the console in a browser, against real nodes; needs Chromium too, or CHROMIUM=PATH
+console-test: console-packages program python-sdk-build ## the console in a browser, against real nodes; needs Python and Chromium too, or CHROMIUM=PATH
 	cp "$$($(GO) -C tools tool -n oidcprovider)" bin/oidcprovider
 	npm --prefix web test
 

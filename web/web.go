@@ -25,7 +25,7 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 // sections are the first path segments of the routes in src/routes.tsx. Other paths return 404, as API
 // clients with a wrong URL expect.
 var sections = []string{
-	"executions", "tasks", "entities", "definitions", "task-types", "schemas", "editor", "queues", "policies",
+	"executions", "tasks", "entities", "definitions", "task-types", "schemas", "editor", "deployments", "queues", "policies",
 	"schedules", "events", "inbox", "integrations", "secrets", "cluster", "access", "audit", "login",
 	// The paths of Conductor's UI.
 	"execution", "search", "workflowDef", "workflowDefs", "taskDef", "taskDefs", "taskQueue",

@@ -98,7 +98,7 @@ var suites = []suite{
 	{target: "test-compiling", group: ci, class: busy, timeout: 20 * minutes, download: "go-packages", build: "test-build",
 		goTests: []string{"cmd/dist", "cmd/quick", "internal/platform", "proto", "test/planted", "test/seeds", "test/suites"}},
 	{target: "agents-test", group: ci, class: busy, timeout: 10 * minutes, download: "agents-packages", build: "program", otherTests: []string{"test/agents"}},
-	{target: "console-test", group: ci, class: busy, timeout: 25 * minutes, download: "go-packages console-packages chromium-packages", build: "program test-tools",
+	{target: "console-test", group: ci, class: busy, timeout: 25 * minutes, download: "go-packages console-packages chromium-packages python-sdk-packages", build: "program python-sdk-build test-tools",
 		otherTests: []string{"web/test"}},
 	{target: "quickstarts", group: ci, class: waits, timeout: 15 * minutes, download: "quickstarts-packages", build: sdkBuilds + " test-build",
 		otherTests: []string{quickstart + "*python", quickstart + "*typescript", quickstart + "conductor-go", quickstart + "conductor-java/src/test/java"}},

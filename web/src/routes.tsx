@@ -29,6 +29,7 @@ export const menu: MenuEntry[] = [
   { name: 'Executions', icon: 'bars', key: 'e', sections: ['executions', 'tasks'] },
   { name: 'Entities', icon: 'box', key: 'n', sections: ['entities'] },
   { name: 'Definitions', icon: 'graph', key: 'd', sections: ['definitions', 'task-types', 'schemas', 'editor'] },
+  { name: 'Deployments', icon: 'upload', key: 'b', sections: ['deployments'] },
   { name: 'Queues', icon: 'layers', key: 'q', sections: ['queues'] },
   { name: 'Policies', icon: 'sliders', key: 'p', sections: ['policies'] },
   { name: 'Human tasks', icon: 'person', key: 't', sections: ['inbox'] },
@@ -63,6 +64,8 @@ export function pageAt(path: string[]): ComponentChildren {
       return <PolicyScript>{(s) => (name ? <s.SchemaPage name={name} /> : <s.SchemasPage />)}</PolicyScript>
     case 'editor':
       return <PageScript>{(s) => <s.EditorPage />}</PageScript>
+    case 'deployments':
+      return <PageScript>{(s) => <s.DeploymentsPage application={name} />}</PageScript>
     case 'queues':
       return <QueuesPage name={name} />
     case 'schedules':

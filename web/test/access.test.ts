@@ -73,7 +73,17 @@ test('a pasted token starts a session, and scripts cannot read it', async ({ pag
 })
 
 /** For each role, the pages of the menu that it can read. The other pages must explain the missing permission. */
-const work = ['Executions', 'Definitions', 'Queues', 'Human tasks', 'Schedules', 'Events', 'Integrations', 'Secrets']
+const work = [
+  'Executions',
+  'Definitions',
+  'Deployments',
+  'Queues',
+  'Human tasks',
+  'Schedules',
+  'Events',
+  'Integrations',
+  'Secrets',
+]
 const readable = { viewer: work, operator: work, developer: work, monitor: ['Cluster'], worker: [], nobody: [] }
 
 // The page fixture fails a test if the browser logs a 403, so these pages also send no request that the node refuses.
@@ -117,6 +127,15 @@ test('actions are disabled with the reason until a role allows them', async ({ p
   await page.evaluate(() => document.dispatchEvent(new Event('visibilitychange')))
   await act(page, 'Pause', { Reason: 'lunch' })
   await expect(card(page, 'Trace')).toContainText('by account:reader')
+})
+
+test('changing a build requires definition.write', async ({ page, pawl }) => {
+  await pawl.call('Build.Register', { name: 'mail/a', steps: [{ name: 'send_mail' }] })
+  await openWith(page, await account(pawl, 'on-call', ['viewer']), '/deployments')
+  for (const name of ['Promote', 'Start canary', 'Delete']) {
+    await expect(button(page, name)).toBeDisabled()
+    await expect(button(page, name)).toHaveAttribute('title', /definition\.write/)
+  }
 })
 
 test('a policy is read, operated and edited with different permissions', async ({ page, pawl }) => {

@@ -35,6 +35,7 @@ export async function tour(pawl: Pawl): Promise<Record<string, string>> {
     'task-type': `/task-types/${type.name}`,
     schemas: '/schemas',
     schema: `/schemas/${schema.name}`,
+    deployments: '/deployments',
     queues: '/queues',
     workers: '/queues?view=workers',
     queue: `/queues/${type.name}`,

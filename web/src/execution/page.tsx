@@ -6,7 +6,7 @@ import { CallError } from '../api/request'
 import { count, duration, millis } from '../format'
 import { stepsOf } from '../graph/steps'
 import { PageScript } from '../scripts'
-import { entityHref, executionsWhere, tasksWhere } from '../search/links'
+import { buildHref, entityHref, executionsWhere, tasksWhere } from '../search/links'
 import { ActionButton } from '../ui/action'
 import { Icon } from '../ui/icon'
 import { Card, Empty, Facts, Page, Tabs } from '../ui/page'
@@ -238,6 +238,7 @@ function Summary({ run }: { run: Inspected }) {
               </>
             ),
             Definition: <a href={href(['definitions', definition], { version })}>version {version ?? 0}</a>,
+            Build: execution.build && <a href={buildHref(execution.build)}>{execution.build}</a>,
             Entity: execution.entity && (
               <a href={entityHref(execution.entity, execution.entityKey)}>
                 {execution.entity} {execution.entityKey}

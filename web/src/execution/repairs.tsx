@@ -3,6 +3,7 @@
 import type { ComponentChildren } from 'preact'
 import { call, hasFeature, requireFeature } from '../api/call'
 import type { BulkResult, Execution, Task } from '../api/types'
+import { buildField } from '../deployment/field'
 import { plural } from '../format'
 import { checked, pretty } from '../json'
 import { type Action, payloadField, type Planned, reasonField } from '../ui/action'
@@ -14,6 +15,7 @@ import { otherWarning, Plan } from './plan'
 
 /** The request fields that all repairs have. */
 interface RepairOptions {
+  build?: string
   dryRun?: boolean
   confirm?: string
   requireConfirmation?: boolean
@@ -28,7 +30,7 @@ function repair<T extends BulkResult>(
 ): Pick<Action, 'plan' | 'run'> {
   return {
     async plan(values): Promise<Planned> {
-      const response = await send(values, { dryRun: true })
+      const response = await send(values, { build: values.build, dryRun: true })
       const [plan, warning] = [response.plan, otherWarning(response)]
       const view = (
         <>
@@ -45,16 +47,24 @@ function repair<T extends BulkResult>(
       return { view, digest: plan?.needsConfirmation ? plan.digest : undefined }
     },
     run: async (values, requestId, confirm) =>
-      send(values, { reason: values.reason, requestId, confirm, requireConfirmation: await hasFeature('repairs') }),
+      send(values, {
+        build: values.build,
+        reason: values.reason,
+        requestId,
+        confirm,
+        requireConfirmation: await hasFeature('repairs'),
+      }),
   }
 }
 
-export const retryOrRestart = (label: 'Retry' | 'Restart', execution: Execution) =>
-  repair<BulkResult>(async (_, options) => {
+export const retryOrRestart = (label: 'Retry' | 'Restart', execution: Execution) => ({
+  fields: { build: buildField(execution, label === 'Restart'), reason: reasonField },
+  ...repair<BulkResult>(async (_, options) => {
     // An older node would ignore dryRun in the request for one execution, and make the change.
     if (options.dryRun && !(await hasFeature('repairs'))) return bulkDryRun(label, execution)
     return call(`Execution.${label}`, { executionId: execution.id, ...options })
-  })
+  }),
+})
 
 /**
  * A bulk retry skips a child whose failure a function has handled. A single retry accepts that child, so its conflict
@@ -69,7 +79,7 @@ async function bulkDryRun(label: 'Retry' | 'Restart', { id = '', parentTaskId, f
   return { warning: error.message + (failureWorkflowId ? '. Its failure workflow has already been started.' : '') }
 }
 
-export function retryCall({ executionId, ref = '', name = '' }: Task): Action {
+export function retryCall(execution: Execution, { executionId, ref = '', name = '' }: Task): Action {
   return {
     label: 'Retry call',
     subject: `(${ref})`,
@@ -82,10 +92,11 @@ export function retryCall({ executionId, ref = '', name = '' }: Task): Action {
         options: ['call', 'step'],
         labels: { call: `Only ${ref}`, step: `All failed calls of ${name}` },
       },
+      build: buildField(execution),
       reason: reasonField,
     },
-    command: ({ scope, reason }) =>
-      command('execution retry', [executionId], { [scope]: scope === 'call' ? ref : name, reason }),
+    command: ({ scope, build, reason }) =>
+      command('execution retry', [executionId], { [scope]: scope === 'call' ? ref : name, build, reason }),
     ...repair(async ({ scope }, options) => {
       await requireFeature('repairs', 'Calls')
       const selected = scope === 'call' ? { calls: [ref] } : { steps: [name] }
@@ -113,6 +124,7 @@ export function rerun(execution: Execution, { id: taskId, executionId, ref, inpu
     fields: {
       input: { label: 'Input', kind: 'code', initial },
       ...(execution.function && { discard: discardField }),
+      build: buildField(execution),
       reason: reasonField,
     },
     command: (values) =>
@@ -120,6 +132,7 @@ export function rerun(execution: Execution, { id: taskId, executionId, ref, inpu
         from: taskId,
         'task-input': edited(values),
         'discard-messages': !!values.discard,
+        build: values.build,
         reason: values.reason,
       }),
     ...repair(async (values, options) => {
@@ -129,19 +142,28 @@ export function rerun(execution: Execution, { id: taskId, executionId, ref, inpu
   }
 }
 
-export function rerunWithResult({ id: taskId, executionId, ref, status, output = '{}' }: Task): Action {
+export function rerunWithResult(
+  execution: Execution,
+  { id: taskId, executionId, ref, status, output = '{}' }: Task,
+): Action {
   const initial = status === 'COMPLETED' ? pretty(output) : '{}'
   return {
     label: 'Rerun with result',
     subject: `(${ref})`,
     operation: 'Execution.Rerun',
     says: 'This call returns the result below, and does not run again. Later calls that may depend on it run again with new idempotency keys.',
-    fields: { result: { ...payloadField, label: 'Result', initial }, discard: discardField, reason: reasonField },
-    command: ({ result, discard, reason }) =>
+    fields: {
+      result: { ...payloadField, label: 'Result', initial },
+      discard: discardField,
+      build: buildField(execution),
+      reason: reasonField,
+    },
+    command: ({ result, discard, build, reason }) =>
       command('execution rerun', [executionId], {
         from: taskId,
         result: result || 'JSON',
         'discard-messages': !!discard,
+        build,
         reason,
       }),
     ...repair(
@@ -160,23 +182,34 @@ export function rerunWithResult({ id: taskId, executionId, ref, status, output =
   }
 }
 
-export function upgrade({ id: executionId, version: current }: Execution, subject: string): Action {
+export function upgrade(execution: Execution, subject: string): Action {
+  const { id: executionId, version: current } = execution
   return {
     label: 'Upgrade',
     subject,
     operation: 'Execution.Upgrade',
-    says: 'The execution continues with another version of its definition. Finished steps do not change.',
+    says: 'The execution continues with another version of its definition, or on another build. Finished steps do not change.',
     fields: {
-      version: { label: 'Version', kind: 'number', hint: 'Leave empty for the highest version.' },
+      version: {
+        label: 'Version',
+        kind: 'number',
+        hint: 'Leave empty for the highest version. A move to another build keeps the version by default.',
+      },
+      build: buildField(execution),
       reason: reasonField,
     },
-    command: ({ version, reason }) => command('execution upgrade', [executionId], { version, reason }),
+    command: ({ version, build, reason }) => command('execution upgrade', [executionId], { version, build, reason }),
     ...repair(
       ({ version }, options) => call('Execution.Upgrade', { executionId, version: Number(version), ...options }),
-      ({ version, skipped = [] }) => (
+      ({ version, skipped = [] }, { build }) => (
         <Notice tone="active">
-          From version {current} to {version}; {plural(skipped.length, 'step')} would be skipped
-          {skipped.length > 0 && `: ${skipped.join(', ')}`}.
+          {build && `The execution moves to ${build}. `}
+          {(!build || version !== current) && (
+            <>
+              From version {current} to {version}; {plural(skipped.length, 'step')} would be skipped
+              {skipped.length > 0 && `: ${skipped.join(', ')}`}.
+            </>
+          )}
         </Notice>
       ),
     ),

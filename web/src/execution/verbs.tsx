@@ -52,7 +52,7 @@ export function executionActions(
     operation: `Execution.${label}`,
     says: plainVerbs[label] + more,
     fields: { reason: reasonField },
-    command: ({ reason }) => command(`execution ${label.toLowerCase()}`, [id], { reason }),
+    command: ({ build, reason }) => command(`execution ${label.toLowerCase()}`, [id], { build, reason }),
     ...(label === 'Retry' || label === 'Restart'
       ? retryOrRestart(label, execution)
       : {
@@ -158,9 +158,9 @@ export function taskActions(execution: Execution, task: Task): Action[] {
     !task.retried &&
     hasEffect(task)
   return [
-    ...(retriable ? [retryCall(task)] : []),
+    ...(retriable ? [retryCall(execution, task)] : []),
     rerun(execution, task),
-    ...(takesResult ? [rerunWithResult(task)] : []),
+    ...(takesResult ? [rerunWithResult(execution, task)] : []),
   ]
 }
 

@@ -61,11 +61,13 @@ export function Oldest({ queue }: { queue: Queue }) {
   )
 }
 
-/** All queues and workers, or one queue with its workers and who waits in it. */
+/** Shows all queues and workers, or one queue. The name of a task type also selects its queues in builds and domains. */
 export function QueuesPage({ name }: { name?: string }) {
   const live = useQueues()
   const view = useParams().view === 'workers' ? 'Workers' : 'Queues'
-  const queues = live.data?.queues.filter((queue) => !name || queue.name === name)
+  const queues = live.data?.queues.filter((queue) => !name || queue.name === name || queue.type === name)
+  const names = [name, ...(queues ?? []).map((queue) => queue.name)]
+  const build = /^([^:@/]+\/[^:@]+)[:@]/.exec(name ?? '')?.[1]
   return (
     <Page title={name || 'Queues and workers'} parent={name ? ['Queues', '/queues'] : undefined} live={live}>
       {!name && <Tabs label="Lists" current={view} tabs={{ Queues: '/queues', Workers: '/queues?view=workers' }} />}
@@ -112,15 +114,19 @@ export function QueuesPage({ name }: { name?: string }) {
               />
             </Card>
           )}
-          {name && queues?.[0] && <HeldUp queue={queues[0]} />}
+          {name && queues?.[0] && <HeldUp queue={{ name, type: queues[0].type }} />}
           {(name || view === 'Workers') && (
             <Card title={name ? 'Workers' : undefined}>
               <Table
-                rows={live.data.workers.filter((w) => !name || w.queues?.includes(name))}
+                rows={live.data.workers.filter((w) => !name || w.queues?.some((queue) => names.includes(queue)))}
                 filterBy={name ? undefined : (w) => `${w.name} ${w.queues?.join(' ')}`}
                 id={(w) => `${w.name} ${w.node} ${w.polls}`}
                 empty={
-                  isFunctionType(name) ? (
+                  build ? (
+                    <Empty command={`PAWL_BUILD=${build}`}>
+                      No workers are connected. If {build} is a build, start its program with this variable:
+                    </Empty>
+                  ) : isFunctionType(name) ? (
                     <Empty>
                       No workers are connected. For a durable function, start the program that calls serve().
                     </Empty>
@@ -193,7 +199,16 @@ function HeldUp({ queue }: { queue: Queue }) {
                 ),
               ],
               ['Scheduled', (t) => <Time of={t.scheduled} />],
-              ['Reason', (t) => t.why?.map(({ text }) => text).join('; '), 'prose'],
+              [
+                'Reason',
+                (t) =>
+                  t.why
+                    ?.map(({ text }) => text)
+                    .join('; ')
+                    .split('`')
+                    .map((part, i) => (i % 2 ? <code>{part}</code> : part)),
+                'prose',
+              ],
             ]}
           />
         )}

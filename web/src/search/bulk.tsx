@@ -1,9 +1,10 @@
 // One verb for many executions. A dry run comes first, and the verb is then done to just those that
 // it named: what comes to match the query meanwhile is left alone.
-import { useState } from 'preact/hooks'
+import { useLayoutEffect, useState } from 'preact/hooks'
 import { call } from '../api/call'
 import { once, useLive } from '../api/live'
 import type { BulkExecutionsRequest, BulkResult, ListExecutionsRequest } from '../api/types'
+import { buildField } from '../deployment/field'
 import { otherWarning, Plan } from '../execution/plan'
 import { type PlainVerb, plainVerbs } from '../execution/verbs'
 import { count, plural } from '../format'
@@ -83,13 +84,25 @@ const plansOf = (results: BulkResult[]) => results.flatMap(({ plan }) => plan ??
 const needsConfirmation = ({ plan }: BulkResult): boolean => !!plan?.needsConfirmation
 const isRisky = (result: BulkResult): boolean => needsConfirmation(result) || !!result.warning
 
-function Bulk({ verb: label, targets, onDone }: { verb: PlainVerb; targets: Targets; onDone: () => void }) {
+interface BulkProps {
+  verb: PlainVerb
+  targets: Targets
+  initialBuild?: string
+  onDone: () => void
+}
+
+function Bulk({ verb: label, targets, initialBuild, onDone }: BulkProps) {
   const verb = label.toUpperCase() as Uppercase<PlainVerb>
   const {
-    values: { reason },
+    values: { build, reason },
     inputs,
     requestId,
-  } = useFields(label === 'Delete' ? {} : { reason: reasonField })
+  } = useFields({
+    ...((label === 'Retry' || label === 'Restart') && {
+      build: { ...buildField({}, label === 'Restart'), initial: initialBuild },
+    }),
+    ...(label !== 'Delete' && { reason: reasonField }),
+  })
   const preview = useLive(
     async () => {
       const { ids, more, query } = await gather(targets)
@@ -98,15 +111,16 @@ function Bulk({ verb: label, targets, onDone }: { verb: PlainVerb; targets: Targ
         query,
         ...(await apply(
           ids.map((executionId) => ({ executionId })),
-          { verb, dryRun: true },
+          { verb, build, dryRun: true },
         )),
       }
     },
-    null,
+    [build],
     once,
   )
   const outcome = useAttempt<Awaited<ReturnType<typeof apply>>>()
   const [includeRisky, setIncludeRisky] = useState(false)
+  useLayoutEffect(() => setIncludeRisky(false), [build])
   const { done: accepted = [], refused = [], more } = preview.data ?? {}
   const risky = accepted.filter(isRisky)
   if (outcome.data) {
@@ -127,14 +141,14 @@ function Bulk({ verb: label, targets, onDone }: { verb: PlainVerb; targets: Targ
             <Notice tone="bad">Skipped {plural(changed.length, 'execution')} whose plan has changed.</Notice>
           )}
         </div>
-        {changed.length > 0 && <Bulk verb={label} targets={idsOf(changed)} onDone={onDone} />}
+        {changed.length > 0 && <Bulk verb={label} targets={idsOf(changed)} initialBuild={build} onDone={onDone} />}
       </>
     )
   }
   const safe = accepted.filter((result) => !isRisky(result))
   const chosen = includeRisky ? accepted : safe
   const query = chosen.length === accepted.length ? preview.data?.query : ''
-  const request = { verb, reason, requestId, requireConfirmation: chosen.some(({ plan }) => plan) }
+  const request = { verb, build, reason, requestId, requireConfirmation: chosen.some(({ plan }) => plan) }
   const compensated = risky.filter(otherWarning).length
   return (
     <Form onSubmit={() => outcome.attempt(() => apply(chosen, request).finally(onDone))}>
@@ -181,7 +195,7 @@ function Bulk({ verb: label, targets, onDone }: { verb: PlainVerb; targets: Targ
         <Copy
           named
           label="Copy as command"
-          text={command(`execution ${label.toLowerCase()}`, query ? [] : idsOf(chosen), { query, reason })}
+          text={command(`execution ${label.toLowerCase()}`, query ? [] : idsOf(chosen), { query, build, reason })}
         />
         <Button
           operation={`Execution.${label}`}

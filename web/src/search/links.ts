@@ -15,6 +15,8 @@ export const executionsWhere = (conditions: Conditions): string => href(['execut
 
 export const tasksWhere = (conditions: Conditions): string => href(['tasks'], { query: query(conditions) })
 
+export const buildHref = (build: string): string => href(['deployments', build.split('/')[0]], { build })
+
 export const entityHref = (type?: string, key?: string): string => href(['entities', type], { key })
 
 /** The id of a task is that of its execution with a serial in the last eight digits. */

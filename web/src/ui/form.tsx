@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import { newRequestId } from '../api/call'
+import { once, useLive } from '../api/live'
 
 export interface Field {
   label: string
@@ -8,6 +9,8 @@ export interface Field {
   options?: string[]
   /** The text of each option that differs from its value. */
   labels?: Partial<Record<string, string>>
+  /** Reads more options, which are appended to labels. The field is hidden until there is more than one option. */
+  loadOptions?: () => Promise<Record<string, string>>
   /** While this returns false, the field is hidden and its value is empty. */
   when?: (values: Values) => boolean
   initial?: string
@@ -49,18 +52,33 @@ export function useFields(fields = noFields) {
   }, [fields, entered])
   const inputs = Object.entries(fields)
     .filter(([, { when }]) => !when || when(values))
-    .map(([name, field]) => (
-      <Input
-        key={name}
-        field={field}
-        value={values[name]}
-        onChange={(value) => setEntered((old) => ({ ...old, [name]: value }))}
-      />
-    ))
+    .map(([name, field]) => {
+      const Control = field.loadOptions ? LoadedSelect : Input
+      return (
+        <Control
+          key={name}
+          field={field}
+          value={values[name]}
+          onChange={(value) => setEntered((old) => ({ ...old, [name]: value }))}
+        />
+      )
+    })
   return { values, inputs, requestId: useMemo(newRequestId, [entered]) }
 }
 
-function Input({ field, value, onChange }: { field: Field; value: string; onChange: (value: string) => void }) {
+interface InputProps {
+  field: Field
+  value: string
+  onChange: (value: string) => void
+}
+
+function LoadedSelect({ field, ...input }: InputProps) {
+  const labels = { ...field.labels, ...useLive(field.loadOptions!, null, once).data }
+  const options = Object.keys(labels)
+  return options.length > 1 ? <Input {...input} field={{ ...field, options, labels }} /> : null
+}
+
+function Input({ field, value, onChange }: InputProps) {
   const { label, kind, options, hint, required } = field
   const common = {
     ...field.bounds,

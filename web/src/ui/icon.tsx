@@ -31,6 +31,7 @@ export const icons = {
   keys: 'M1.5 4h13v8h-13Zm3 2.7h.01m3.5 0h.01m3.5 0h.01M5 9.5h6',
   copy: 'M5.5 5.5h8v8h-8Zm-3 5v-8h8',
   download: 'M8 2v8M5 7l3 3 3-3M2.5 11v2.5h11V11',
+  upload: 'M8 10V2M5 5l3-3 3 3M2.5 11v2.5h11V11',
   menu: 'M2 4h12M2 8h12M2 12h12',
   fit: 'M2 6V2h4m4 0h4v4m0 4v4h-4m-4 0H2v-4',
   worker: 'M4 4h8v8H4Zm2.5 2.5h3v3h-3ZM6 1.5V4m4-2.5V4m-4 8v2.5m4-2.5v2.5M1.5 6H4m-2.5 4H4m8-4h2.5M12 10h2.5',
