@@ -22,6 +22,8 @@ type request struct {
 	Key       string `json:"key"`
 	Execution string `json:"execution"`
 	Ref       string `json:"ref"`
+	// Program identifies the worker: it is a build, foreignProgram or empty.
+	Program string `json:"program"`
 
 	// Tenant comes from the request context. A step saves its Key as the Checkpoint after a temporary error.
 	Tenant     string `json:"tenant"`

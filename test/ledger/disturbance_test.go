@@ -56,6 +56,8 @@ func (r *run) disturb(ctx context.Context, d disturbance) error {
 	case "mix":
 		r.deploy(int(r.seed%2), int(1-r.seed%2))
 		r.switches += 2
+	case "promote", "promote-canary", "promote-previous":
+		return r.round.rollout.promote(ctx, d.action)
 	case "cancel", "force":
 		return r.cancel(ctx, d)
 	case "breaker":
@@ -81,10 +83,14 @@ func (r *run) deploy(versions ...int) {
 		for _, n := range program.find(func(n *node) bool { return keys && sharesKey(n) }) {
 			n.Key = n.ID
 		}
-		path := filepath.Join(r.round.codeDir(worker), r.order)
-		r.fail(os.WriteFile(path+".new", []byte(encode(object{"version": v, "program": program, "keys": keys, "child": r.function("plain")})), 0o600))
-		r.fail(os.Rename(path+".new", path))
+		r.writeCode(worker, v, program, keys)
 	}
+}
+
+func (r *run) writeCode(worker, version int, program *node, keys bool) {
+	path := filepath.Join(r.round.codeDir(worker), r.order)
+	r.fail(os.WriteFile(path+".new", []byte(encode(object{"version": version, "program": program, "keys": keys, "child": r.function("plain")})), 0o600))
+	r.fail(os.Rename(path+".new", path))
 }
 
 func (r *run) cancel(ctx context.Context, d disturbance) error {

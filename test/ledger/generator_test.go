@@ -19,6 +19,8 @@ const (
 type generator struct {
 	*rand.Rand
 	nodes int
+	// firstID is added to the number in each id, so that an edit reuses no id.
+	firstID int
 	// json restricts the program to the statements of JSON workflows.
 	json bool
 	// repeatable excludes programs whose effects depend on timing. After a restore, such a program may take another
@@ -89,7 +91,7 @@ func (g *generator) oneIn(n int) bool { return g.IntN(n) == 0 }
 
 func (g *generator) node(op string) *node {
 	g.nodes++
-	return &node{Op: op, ID: fmt.Sprint(op[:1], g.nodes)}
+	return &node{Op: op, ID: fmt.Sprint(op[:1], g.firstID+g.nodes)}
 }
 
 func (g *generator) block(at position, length int) *node {

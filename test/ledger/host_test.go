@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
-	"strings"
 	"sync"
 	"time"
 
@@ -31,9 +29,7 @@ type hostedWorker struct {
 }
 
 func (r *round) startHost() {
-	cmd, log := exec.Command(r.command[0], r.command[1:]...), testlog.File(r.t, "host")
-	cmd.Env = append(r.fleet.Environment(), "PAWL_ADDR="+strings.Join(r.fleet.Addresses(), ","),
-		"LEDGER_BANK="+r.bank.Listener.Addr().String(), "LEDGER_HOST=true")
+	cmd := r.newProcess(testlog.File(r.t, "host"), "LEDGER_HOST=true")
 	commands, err := cmd.StdinPipe()
 	check(r.t, err)
 	replies, writer, err := os.Pipe()
@@ -41,7 +37,7 @@ func (r *round) startHost() {
 	defer writer.Close()
 	var reader sync.WaitGroup
 	r.t.Cleanup(func() { replies.Close(); reader.Wait() })
-	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = log, log, []*os.File{writer}
+	cmd.ExtraFiles = []*os.File{writer}
 	check(r.t, cmd.Start())
 	r.workers, r.host = append(r.workers, cmd), &host{commands: commands}
 	reader.Go(func() {

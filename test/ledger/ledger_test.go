@@ -22,7 +22,7 @@ var (
 	serverBinary = flag.String("pawl", "", "the pawl binary")
 	languageList = flag.String("languages", "", "go, python, typescript or json, separated by spaces or commas; all by default")
 	seedList     = flag.String("seeds", "", "seeds, separated by spaces or commas; by default, PAWL_RUNS seeds from PAWL_SEED")
-	familyList   = flag.String("families", "", "general, backlog, method or fields, separated by spaces or commas; by default, general and a sample of the others")
+	familyList   = flag.String("families", "", "general, builds, backlog, method or fields, separated by spaces or commas; by default, general and a sample of the others")
 	maxShrunk    = flag.Int("shrink", 2, "the number of failures to shrink in each language")
 	idleTimeout  = flag.Duration("idle", testwait.Timeout, "the time after which a scenario without progress fails")
 )
@@ -33,7 +33,12 @@ const (
 	roundSize = 300
 	// parallelRounds lets one round use the CPU while others wait for timers and leases.
 	parallelRounds = 3
+	// buildSampleRatio limits the family builds to the first fifth of the seeds of a default run.
+	buildSampleRatio = 5
 )
+
+// sampledBuildFault limits a default run to one round with builds in each SDK.
+var sampledBuildFault = map[string]string{"go": "restore", "python": "kill-leader", "typescript": "kill-workers"}
 
 // required lists the actions and outcomes that must occur in a run of the default size. Otherwise a cluster that
 // refuses every operation would pass.
@@ -62,7 +67,7 @@ func TestLedger(t *testing.T) {
 				if r.err != nil {
 					t.Errorf("%s\nrepeat with: make ledger LANGUAGES=%s FAMILIES=%s SEEDS=%d", r.report(), language, cmp.Or(r.family, "general"), r.seed)
 				}
-				if r.rule() != "" && r.script == nil && len(failures) < *maxShrunk {
+				if r.rule() != "" && r.family == "" && len(failures) < *maxShrunk {
 					failures = append(failures, r)
 				}
 			}
@@ -91,13 +96,17 @@ func chooseSeeds(t *testing.T) (seeds []uint64) {
 }
 
 func chooseScenarios(t *testing.T, language string, seeds []uint64) (scenarios []scenario) {
-	for _, family := range fields(cmp.Or(*familyList, "general method backlog fields")) {
+	for _, family := range fields(cmp.Or(*familyList, "general builds method backlog fields")) {
 		for i, s := range seeds {
 			switch {
 			case family == "general":
 				scenarios = append(scenarios, generate(s, language == "json"))
+			case family == "builds":
+				if language != "json" && (*familyList != "" || i < len(seeds)/buildSampleRatio && buildFault(s) == sampledBuildFault[language]) {
+					scenarios = append(scenarios, generateBuilds(s))
+				}
 			case scriptFamilies[family].generate == nil:
-				t.Fatalf("the family is %q, want general, backlog, method or fields", family)
+				t.Fatalf("the family is %q, want general, builds, backlog, method or fields", family)
 			case language != "json" && (*familyList != "" || i < len(seeds)*scriptFamilies[family].sample/defaultSeeds):
 				scenarios = append(scenarios, generateScript(family, s))
 			}
@@ -132,6 +141,8 @@ func runAll(t *testing.T, target target, scenarios []scenario, printLogs bool) (
 		fault := cmp.Or(s.fault, "no-fault")
 		if s.script != nil {
 			fault = scripted
+		} else if s.builds != nil {
+			fault = "with-builds-" + fault
 		}
 		byFault[fault] = append(byFault[fault], s)
 	}
@@ -168,8 +179,10 @@ func checkCoverage(t *testing.T, language string, runs []*run) {
 	counts, payments, general := map[string]int{}, 0, 0
 	for _, r := range runs {
 		payments += len(r.payments)
-		if r.script == nil {
+		if r.family == "" {
 			general++
+		}
+		if r.script == nil {
 			counts[r.executions[r.root].GetExecution().GetStatus().String()]++
 		}
 		for name := range r.taken {
@@ -182,7 +195,7 @@ func checkCoverage(t *testing.T, language string, runs []*run) {
 		names = slices.Concat(required, requiredOfFunctions)
 	}
 	if language != "json" && *familyList == "" {
-		names = append(names, requiredOfScripts...)
+		names = slices.Concat(names, requiredOfScripts, promotions)
 	}
 	for _, name := range names {
 		if general >= defaultSeeds && counts[name] == 0 {

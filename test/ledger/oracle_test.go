@@ -24,6 +24,7 @@ func (v *violation) Error() string { return v.rule + ": " + v.detail }
 type evidence struct {
 	scenario
 	account
+	pinning
 	root       string
 	executions map[string]*apiv1.GetExecutionResponse
 	// sharesBranches is set for TypeScript, whose forms 3 to 5 run async helpers in the enclosing branch.
@@ -75,7 +76,7 @@ type value struct {
 
 // check returns the first violation. All executions of the scenario must have ended.
 func (e *evidence) check() *violation {
-	if v := cmp.Or(e.checkStatus(), e.checkRequests(), e.checkWallet()); v != nil {
+	if v := cmp.Or(e.checkStatus(), e.checkBuild(), e.checkRequests(), e.checkWallet()); v != nil {
 		return v
 	}
 	if e.ambiguousEdit() {

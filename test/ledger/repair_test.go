@@ -60,6 +60,9 @@ func (r *run) runAgain(ctx context.Context, d disturbance) bool {
 	}
 	r.applyPlan(op, plan)
 	r.noteLateAttempts(op, plan)
+	if d.beginsRound() {
+		r.readBuild(ctx)
+	}
 	if !op.isRetry() {
 		r.calls = slices.DeleteFunc(r.calls, func(c call) bool { return c.ledgerLength >= op.kept })
 	}

@@ -19,6 +19,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/pawlhq/pawl/internal/syncx"
 	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/internal/testwait"
@@ -36,6 +38,8 @@ const (
 	maxActive = 40
 	// roundTimeout only detects a stuck cluster.
 	roundTimeout = 10 * time.Minute
+	// probeOrder is the order of the executions that only check whether a worker is ready.
+	probeOrder = "empty"
 )
 
 // target is a language and the command that starts its interpreter.
@@ -52,7 +56,8 @@ type round struct {
 	client  *pawl.Client
 	bank    *httptest.Server
 	workers []*exec.Cmd
-	host    *host // only in a round of scripts
+	host    *host    // only in a round of scripts
+	rollout *rollout // only in a round with builds
 	runs    []*run
 	// keys maps each idempotency key to the work that first used it.
 	keys sync.Map
@@ -71,11 +76,17 @@ func runRound(t *testing.T, target target, scenarios []scenario) []*run {
 		r.runs = append(r.runs, r.newRun(i, s))
 		r.runs[i].arrive = sync.OnceFunc(func() { <-active; arrived.Done() })
 	}
+	if scenarios[0].builds != nil {
+		r.rollout = newRollout(r)
+	}
 	r.startBank(ctx)
 	r.startCluster(ctx, fault)
 	t.Cleanup(finished.Wait)
 	t.Cleanup(r.killWorkers)
 	r.configure(ctx, fault)
+	if r.hasForeignProgram(fault) {
+		r.startForeignProgram(ctx)
+	}
 	r.startWorkers(ctx)
 	for _, run := range r.runs {
 		active <- struct{}{}
@@ -84,14 +95,13 @@ func runRound(t *testing.T, target target, scenarios []scenario) []*run {
 	}
 	arrived.Wait()
 	r.inject(ctx, fault)
-	close(r.faulted)
-	finished.Wait()
+	r.complete(ctx, func() { close(r.faulted); finished.Wait() })
 	if fault == "restore" {
 		r.restore(ctx)
 		for _, run := range r.runs {
 			finished.Go(func() { run.finish(ctx) })
 		}
-		finished.Wait()
+		r.complete(ctx, finished.Wait)
 	}
 	check(t, ctx.Err())
 	r.killWorkers()
@@ -107,9 +117,27 @@ func runRound(t *testing.T, target target, scenarios []scenario) []*run {
 	return r.runs
 }
 
+// complete calls finish, which waits for all scenarios. A round with builds also retires the old builds.
+func (r *round) complete(ctx context.Context, finish func()) {
+	if r.rollout == nil {
+		finish()
+	} else {
+		r.rollout.retireOldBuilds(ctx, finish)
+	}
+}
+
+func (r *round) hasFailedScenario() bool {
+	return slices.ContainsFunc(r.runs, func(run *run) bool {
+		run.mu.Lock()
+		defer run.mu.Unlock()
+		return run.err != nil
+	})
+}
+
 func (r *round) newRun(order int, s scenario) *run {
 	return &run{round: r, order: strconv.Itoa(order), rivals: map[string]string{}, pending: slices.Clone(s.disturbances),
-		evidence: evidence{scenario: s, taken: map[string]int{}, parents: map[string]string{}, sharesBranches: r.language == "typescript"}}
+		evidence: evidence{scenario: s, taken: map[string]int{}, parents: map[string]string{}, sharesBranches: r.language == "typescript",
+			pinning: pinning{methodBuilds: map[string]string{}, interrupted: map[callID]string{}}}}
 }
 
 func (r *round) startBank(ctx context.Context) {
@@ -117,6 +145,10 @@ func (r *round) startBank(ctx context.Context) {
 		var q request
 		if json.NewDecoder(req.Body).Decode(&q) != nil { // The worker was killed while it sent the request.
 			w.WriteHeader(http.StatusBadRequest)
+			return
+		}
+		if q.Order == probeOrder {
+			fmt.Fprint(w, encode(response{}))
 			return
 		}
 		i, err := strconv.Atoi(q.Order)
@@ -197,23 +229,46 @@ func (r *round) codeDir(worker int) string {
 	return filepath.Join(r.fleet.Dir, fmt.Sprint("worker", worker))
 }
 
+// codeEnvironment creates the code directory of a worker, and returns the variables that configure its interpreter.
+func (r *round) codeEnvironment(worker int) []string {
+	dir := r.codeDir(worker)
+	check(r.t, os.MkdirAll(dir, 0o700))
+	check(r.t, os.WriteFile(filepath.Join(dir, probeOrder), []byte(encode(object{"version": 0, "program": seq()})), 0o600))
+	return []string{"LEDGER_CODE=" + dir, fmt.Sprint("LEDGER_EAGER=", worker == 0)}
+}
+
+func (r *round) newProcess(log *os.File, env ...string) *exec.Cmd {
+	cmd := exec.Command(r.command[0], r.command[1:]...)
+	cmd.Env = slices.Concat(r.fleet.Environment(), env,
+		[]string{"PAWL_ADDR=" + strings.Join(r.fleet.Addresses(), ","), "LEDGER_BANK=" + r.bank.Listener.Addr().String()})
+	cmd.Stdout, cmd.Stderr = log, log
+	return cmd
+}
+
+func (r *round) startProcess(logName string, env ...string) *exec.Cmd {
+	cmd := r.newProcess(testlog.File(r.t, logName), env...)
+	check(r.t, cmd.Start())
+	return cmd
+}
+
 func (r *round) startWorkers(ctx context.Context) {
-	for i := range workers {
-		check(r.t, os.MkdirAll(r.codeDir(i), 0o700))
-		check(r.t, os.WriteFile(filepath.Join(r.codeDir(i), "empty"), []byte(encode(object{"version": 0, "program": seq()})), 0o600))
-		cmd, log := exec.Command(r.command[0], r.command[1:]...), testlog.File(r.t, fmt.Sprint("worker", i))
-		cmd.Env = append(r.fleet.Environment(), "PAWL_ADDR="+strings.Join(r.fleet.Addresses(), ","),
-			"LEDGER_BANK="+r.bank.Listener.Addr().String(), "LEDGER_CODE="+r.codeDir(i), fmt.Sprint("LEDGER_EAGER=", i == 0))
-		cmd.Stdout, cmd.Stderr = log, log
-		check(r.t, cmd.Start())
-		r.workers = append(r.workers, cmd)
+	if r.rollout != nil {
+		r.rollout.startWorkers(ctx)
+		return
 	}
-	// A worker takes tasks only after it has registered all its functions.
+	for i := range workers {
+		r.workers = append(r.workers, r.startProcess(fmt.Sprint("worker", i), r.codeEnvironment(i)...))
+	}
+	r.probe(ctx, &apiv1.StartExecutionRequest{Name: "plain", Input: encode(object{"order": probeOrder})})
+}
+
+// probe runs one execution. A worker takes tasks only after it has registered all its functions.
+func (r *round) probe(ctx context.Context, q *apiv1.StartExecutionRequest) {
 	ctx, cancel := context.WithTimeout(ctx, testwait.Timeout)
 	defer cancel()
 	var id string
-	testwait.NoError(r.t, "the registration of the functions", func() error {
-		started, err := r.client.Executions().Start(ctx, &apiv1.StartExecutionRequest{Name: "plain", Input: encode(object{"order": "empty"})})
+	testwait.NoError(r.t, "the registration of "+q.Name, func() error {
+		started, err := r.client.Executions().Start(ctx, proto.CloneOf(q))
 		id = started.GetExecutionId()
 		return err
 	})
@@ -222,19 +277,29 @@ func (r *round) startWorkers(ctx context.Context) {
 }
 
 func (r *round) killWorkers() {
+	if r.rollout != nil {
+		r.rollout.killWorkers()
+	}
 	for _, cmd := range r.workers {
-		_ = cmd.Process.Kill() // An error means that the worker has exited, which is reported below.
-		if err := cmd.Wait(); cmd.ProcessState.Exited() {
-			r.t.Errorf("a worker has exited: %v", err)
-		}
+		r.kill(cmd)
 	}
 	r.workers = nil
+}
+
+func (r *round) kill(worker *exec.Cmd) {
+	_ = worker.Process.Kill() // An error means that the worker has exited, which is reported below.
+	if err := worker.Wait(); worker.ProcessState.Exited() {
+		r.t.Errorf("a worker has exited: %v", err)
+	}
 }
 
 func (r *round) backupFile() string { return filepath.Join(r.fleet.Dir, "backup.pawl") }
 
 // inject causes the round's fault, while every scenario has ended or is held at its chosen point.
 func (r *round) inject(ctx context.Context, fault string) {
+	if r.rollout != nil {
+		r.rollout.freeze()
+	}
 	switch fault {
 	case "kill-workers":
 		r.killWorkers()
@@ -253,6 +318,11 @@ func (r *round) inject(ctx context.Context, fault string) {
 func (r *round) restore(ctx context.Context) {
 	r.killWorkers()
 	r.fleet.Stop()
+	for _, run := range r.runs { // A method that was queued during the backup selects its build again.
+		run.mu.Lock()
+		clear(run.methodBuilds)
+		run.mu.Unlock()
+	}
 	dir := r.fleet.Nodes[0].Dir
 	check(r.t, os.RemoveAll(dir))
 	execute(r.t, r.fleet.Command("backup", "restore", r.backupFile(), "--data", dir))

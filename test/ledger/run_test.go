@@ -81,7 +81,12 @@ func (r *run) start(ctx context.Context) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.started = time.Now()
-	r.deploy(0, 0)
+	if r.builds == nil {
+		r.deploy(0, 0)
+	}
+	for i, program := range r.builds {
+		r.writeCode(i, i, program, r.keyed)
+	}
 	r.reach(ctx, "start")
 	q := &apiv1.StartExecutionRequest{Input: encode(object{"order": r.order}), Context: map[string]string{"tenant": r.order}}
 	switch {
@@ -100,6 +105,7 @@ func (r *run) start(ctx context.Context) {
 	started, err := r.round.client.Executions().Start(ctx, q)
 	r.fail(err)
 	r.root = started.GetExecutionId()
+	r.readBuild(ctx)
 }
 
 // function returns the name of a function, or that of its strict variant.
@@ -151,6 +157,9 @@ func (r *run) poll(ctx context.Context) bool {
 	if v := r.check(); v != nil {
 		r.fail(v)
 		return true
+	}
+	if r.builds != nil {
+		return !r.round.rollout.repair(ctx, r)
 	}
 	return !r.repair(ctx)
 }
@@ -241,6 +250,10 @@ func (r *run) accepted(operation string, err error) bool {
 func (r *run) serve(ctx context.Context, q request) response {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if v := r.checkProgram(q); v != nil {
+		r.fail(v)
+		return response{Error: "terminal"}
+	}
 	path := r.program.path(nodeID(q.Item))
 	n, point := path[len(path)-1], nodeID(q.Item)
 	if q.isRefund() {

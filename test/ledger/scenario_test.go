@@ -26,6 +26,8 @@ type scenario struct {
 	// script, if set, replaces the general driver and its disturbances. family is the name of its generator.
 	script script
 	family string
+	// builds, if set, has the program of each build. After the start, program is the one that the execution runs.
+	builds []*node
 }
 
 // disturbance is an action that the driver takes when the execution first reaches a point.
@@ -80,6 +82,9 @@ func (s scenario) has(actions ...string) bool {
 func (s scenario) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "fault=%q async=%t dropped=%t strict=%t keyed=%t\n  %s", s.fault, s.async, s.dropped, s.strict, s.keyed, s.program)
+	for i, program := range s.builds {
+		fmt.Fprintf(&b, "\n  %s: %s", buildNames[i], program)
+	}
 	for _, d := range s.disturbances {
 		fmt.Fprintf(&b, "\n  at %s: %s", d.at, d)
 	}

@@ -66,6 +66,31 @@ func TestUnchangedCodeMayNotStall(t *testing.T) {
 	}
 }
 
+func TestOracleReportsOtherProgramsAndBuilds(t *testing.T) {
+	program := seq(&node{Op: "pay", ID: "p1"})
+	e := evidence{scenario: scenario{program: program, builds: []*node{program}}, pinning: pinning{build: "ledger/a"}}
+	for want, q := range map[string]request{
+		"step in another program": {Item: "p1", Program: foreignProgram},
+		"step on another build":   {Item: "p1", Program: "ledger/b"},
+		"call of another build":   {Item: "p2", Program: "ledger/a"},
+	} {
+		if got := e.checkProgram(q); got == nil || got.rule != want {
+			t.Errorf("%+v violates %v, want %q", q, got, want)
+		}
+	}
+}
+
+func TestScenariosWithBuildsMayNotStall(t *testing.T) {
+	for seed := range uint64(defaultSeeds) {
+		e := evidence{scenario: generateBuilds(seed)}
+		for _, e.program = range e.builds {
+			if e.mayStall() || e.mayNeedKeys() {
+				t.Errorf("seed %d may stall in %s", seed, e.program)
+			}
+		}
+	}
+}
+
 func TestShrinkerKeepsOnlyTheCause(t *testing.T) {
 	runAll := func(scenarios []scenario) (runs []*run) {
 		for _, s := range scenarios {

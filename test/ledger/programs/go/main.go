@@ -72,17 +72,25 @@ func main() {
 	if os.Getenv("LEDGER_HOST") != "" {
 		log.Fatal(host(context.Background()))
 	}
+	if os.Getenv("LEDGER_PROGRAM") == "foreign" {
+		declare("foreign")
+	} else {
+		declareFunctions()
+	}
+	opts := []pawl.WorkerOption{pawl.WithConcurrency(1000), pawl.WithLeaseTime(6 * time.Second), pawl.WithKeepTime(100 * time.Millisecond)}
+	if os.Getenv("LEDGER_EAGER") == "true" {
+		opts = append(opts, pawl.WithEagerReplay())
+	}
+	log.Fatal(pawl.Serve(context.Background(), opts...))
+}
+
+func declareFunctions() {
 	for prefix, opts := range map[string][]pawl.FunctionOption{"": nil, "strict_": {pawl.StrictFunction()}} {
 		declare(prefix+"plain", opts...)
 		declare(prefix+"timed", opts...)
 		declare(prefix+"dropped", append(opts, pawl.Dropped("pay", "wire", "book", "pay_inline", "wire_inline", "book_inline"))...)
 	}
 	pawl.NewMethod(wallet, "spend", spend)
-	opts := []pawl.WorkerOption{pawl.WithConcurrency(1000), pawl.WithLeaseTime(6 * time.Second), pawl.WithKeepTime(100 * time.Millisecond)}
-	if os.Getenv("LEDGER_EAGER") == "true" {
-		opts = append(opts, pawl.WithEagerReplay())
-	}
-	log.Fatal(pawl.Serve(context.Background(), opts...))
 }
 
 func declare(name string, opts ...pawl.FunctionOption) {
@@ -118,8 +126,8 @@ func callBank(ctx context.Context, name string, in transfer, url string) (value,
 	}
 	body, err := json.Marshal(struct {
 		transfer
-		Step, Key, CompensatedKey, Execution, Ref, Tenant, Checkpoint, URL string
-	}{in, name, a.IdempotencyKey, a.CompensatedKey, a.Execution, a.Ref, pawl.RequestContext(ctx)["tenant"], checkpoint, url})
+		Step, Key, CompensatedKey, Execution, Ref, Tenant, Checkpoint, URL, Program string
+	}{in, name, a.IdempotencyKey, a.CompensatedKey, a.Execution, a.Ref, pawl.RequestContext(ctx)["tenant"], checkpoint, url, os.Getenv("LEDGER_PROGRAM")})
 	if err != nil {
 		return value{}, err
 	}

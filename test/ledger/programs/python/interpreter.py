@@ -32,7 +32,7 @@ class Ticket:
 
 def call_bank(name: str, **request: Any) -> Json:
     attempt = pawl.attempt()
-    request.update(step=name, execution=attempt.execution_id, ref=attempt.ref)
+    request.update(step=name, execution=attempt.execution_id, ref=attempt.ref, program=os.getenv("LEDGER_PROGRAM"))
     request.update(key=attempt.idempotency_key, compensatedKey=attempt.compensated_key)
     request.update(tenant=pawl.context().get("tenant", ""), checkpoint=pawl.last_checkpoint(str) or "")
     with contextlib.closing(http.client.HTTPConnection(os.environ["LEDGER_BANK"])) as connection:

@@ -8,7 +8,7 @@ from contextlib import ExitStack
 
 from account import declare_accounts
 from backlog import declare_inboxes
-from interpreter import REFUND, STEPS
+from interpreter import REFUND, STEPS, link
 from purse import purse_releases
 
 import pawl
@@ -30,6 +30,13 @@ def host() -> None:
 
 if "LEDGER_HOST" in os.environ:
     host()
+elif os.getenv("LEDGER_PROGRAM") == "foreign":
+
+    @pawl.function
+    def foreign() -> None:
+        """Makes this worker a separate program. A worker without functions may run any step."""
+
+    pawl.serve(foreign, link, REFUND, STEPS["book"].compensation, *STEPS.values(), concurrency=1000)
 else:
     EAGER = os.environ["LEDGER_EAGER"] == "true"
     pawl.serve(concurrency=1000, lease_time=6, eager_replay=EAGER, keep_time=0 if EAGER else 0.1)

@@ -20,10 +20,11 @@ async function callBank(step, { handle, ...transfer }) {
   const { executionId: execution, ref, idempotencyKey: key, compensatedKey } = pawl.attempt()
   const { tenant = '' } = pawl.context()
   const checkpoint = pawl.lastCheckpoint() ?? ''
+  const program = process.env.LEDGER_PROGRAM
   const response = await new Promise((resolve, reject) => {
     request(`http://${process.env.LEDGER_BANK}`, { method: 'POST' }, resolve)
       .on('error', reject)
-      .end(JSON.stringify({ ...transfer, step, key, compensatedKey, execution, ref, tenant, checkpoint, url }))
+      .end(JSON.stringify({ ...transfer, step, key, compensatedKey, execution, ref, tenant, checkpoint, url, program }))
   })
   const { receipt, error } = await json(response)
   if (error === 'unusable') return circular
@@ -237,6 +238,8 @@ for (const [prefix, options] of Object.entries({ '': {}, strict_: { strict: true
 
 const spend = async (state, input) => ({ count: ++state.count, ...(await interpret(input)) })
 const wallet = pawl.entity('Wallet', { count: 0 }, { spend })
+
+export const allSteps = [...Object.values(steps), stepOptions.book.compensation, refund, link]
 
 /** The steps of the scripted scenarios. */
 export const hostedSteps = [

@@ -4,7 +4,7 @@ import { createInterface } from 'node:readline'
 import * as pawl from '../../../../sdk/typescript/dist/esm/index.js'
 import { declareAccounts } from './account.mjs'
 import { declareInboxes } from './backlog.mjs'
-import { hostedSteps } from './interpreter.mjs'
+import { allSteps, hostedSteps } from './interpreter.mjs'
 import { purseReleases } from './purse.mjs'
 
 const hooks = (eagerReplay) => ({ eagerReplay, keepMillis: eagerReplay ? 0 : 100 })
@@ -24,5 +24,9 @@ function host() {
   })
 }
 
+/** Serves the same steps in a separate program. A worker without functions could run any step. */
+const serveForeign = () => pawl.serve({ concurrency: 1000, serve: [pawl.fn('foreign', async () => {}), ...allSteps] })
+
 if (process.env.LEDGER_HOST) host()
+else if (process.env.LEDGER_PROGRAM === 'foreign') await serveForeign()
 else await pawl.serve({ concurrency: 1000, leaseTime: 6000, hooks: hooks(process.env.LEDGER_EAGER === 'true') })
