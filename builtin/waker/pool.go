@@ -62,6 +62,10 @@ type failure struct {
 	tasks, starved int
 }
 
+// blocksGrowth reports whether an invocation has failed before it connected, and no later one has connected. The pool
+// then starts one at a time, because concurrent starts on an overloaded instance can all miss their connection timeout.
+func (f *failure) blocksGrowth() bool { return f.problem != "" && !f.reachable }
+
 // demand sums the tasks of a build. starved and held count only the queues without a free slot.
 type demand struct{ starved, held, running, tasks int }
 
@@ -75,6 +79,8 @@ func (p *pool) plan(b Build, streams []Stream, now time.Time) (added []*invocati
 	n, size := 0, p.size()
 	switch {
 	case starting || now.Before(p.failure.until):
+	case d.starved > 0 && p.failure.blocksGrowth():
+		n = min(1, b.Max-size)
 	case d.starved > 0:
 		perInvocation := max(d.running/max(size, 1), 1)
 		n = min((d.starved+perInvocation-1)/perInvocation, max(size, 1), b.Max-size)
@@ -110,7 +116,7 @@ func (p *pool) observe(streams []Stream, now time.Time) (starting bool) {
 	}
 	p.inherited = len(inherited)
 	for _, in := range p.open {
-		starting = starting || !in.connected && now.Sub(in.started) < coldStartTime
+		starting = starting || !in.connected && (now.Sub(in.started) < coldStartTime || p.failure.blocksGrowth())
 		if now.Sub(in.seen) > maxDisconnected {
 			in.cancel(errNoWorker)
 		}

@@ -24,6 +24,7 @@ type fixture struct {
 	mu       sync.Mutex
 	response string // a request stays open if both response and err are empty
 	err      error
+	latency  time.Duration
 	ids      []string
 	seconds  []int // the time of each request
 }
@@ -40,6 +41,10 @@ func withWaker(t *testing.T, test func(t *testing.T, f *fixture)) {
 				if f.response == "" && f.err == nil {
 					<-ctx.Done()
 					return 0, nil, ctx.Err()
+				}
+				select {
+				case <-time.After(f.latency):
+				case <-ctx.Done():
 				}
 				return 200, []byte(f.response), f.err
 			},
@@ -115,6 +120,20 @@ func TestFailingEndpointBacksOffUntilItIsReset(t *testing.T) {
 		f.wantProblem("")
 		f.run(1)
 		f.wantWakes(0, 1, 3, 7, 15, 31, 63, 127, 255, 511, 811, 1111, 1200)
+	})
+}
+
+func TestOverloadedEndpointGetsOneWakeAtATimeUntilAWorkerConnects(t *testing.T) {
+	withWaker(t, func(_ *testing.T, f *fixture) {
+		f.err, f.latency, f.queue.Runnable = errors.New("cannot connect"), 24500*time.Millisecond, 1000
+		f.run(80)
+		f.wantWakes(0, 10, 20, 20, 45, 72)
+		f.ids = f.ids[len(f.ids)-1:]
+		for range 2 {
+			f.connect(0)
+			f.run(1)
+		}
+		f.wantWakes(0, 10, 20, 20, 45, 72, 80, 81, 81)
 	})
 }
 
