@@ -5,10 +5,12 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -46,6 +48,11 @@ func TestPagesRunInATerminal(t *testing.T) {
 	for _, name := range []string{"workflow-language", "search", "events", "schedules", "workers", "testing", "errors", "compensation", "from-temporal", "policies", "http-calls", "mcp"} {
 		t.Run(name, func(t *testing.T) { typePage(t, name, "") })
 	}
+}
+
+func TestDeploymentTutorialRuns(t *testing.T) {
+	seed.SkipIfShort(t)
+	typePage(t, "deploying", ".")
 }
 
 // A new user follows both pages on one pawl dev, and leaves the README's worker running.
@@ -175,6 +182,8 @@ type learner struct {
 	abort     context.CancelFunc
 	dir, node string
 	env       []string
+	// jobs has one function for each background command, which stops the command and waits for it.
+	jobs []func()
 }
 
 func newLearner(t *testing.T, dir string) *learner {
@@ -204,25 +213,35 @@ func (l *learner) enter(line string) (out string, ok bool) {
 		l.beside(command)
 		return "", true
 	}
+	if job, found := strings.CutPrefix(line, "kill %"); found {
+		n, err := strconv.Atoi(job)
+		if err != nil || n < 1 || n > len(l.jobs) {
+			return "no such job", false
+		}
+		l.jobs[n-1]()
+		return "", true
+	}
 	if m := assignment.FindStringSubmatch(line); m != nil {
 		var errs bytes.Buffer
-		sh := l.shell(m[2])
+		sh := l.shell(l.ctx, m[2])
 		sh.Stderr = &errs
 		value, err := sh.Output()
 		l.env = append(l.env, m[1]+"="+strings.TrimSpace(string(value)))
 		return errs.String(), err == nil
 	}
-	printed, err := l.shell(line).CombinedOutput()
+	printed, err := l.shell(l.ctx, line).CombinedOutput()
 	return strings.ReplaceAll(strings.TrimRight(string(printed), "\n"), l.node, firstNode), err == nil
 }
 
-// beside runs a worker in the background until the test ends.
+// beside runs a worker in the background until the page kills it or the test ends.
 func (l *learner) beside(line string) {
-	sh, ended := l.shell(line), make(chan struct{})
+	ctx, stop := context.WithCancelCause(l.ctx)
+	sh, ended, killed := l.shell(ctx, line), make(chan struct{}), errors.New("killed by the page")
+	l.jobs = append(l.jobs, func() { stop(killed); <-ended })
 	l.t.Cleanup(func() { <-ended })
 	go func() {
 		defer close(ended)
-		if out, err := sh.CombinedOutput(); l.t.Context().Err() == nil {
+		if out, err := sh.CombinedOutput(); l.t.Context().Err() == nil && !errors.Is(context.Cause(ctx), killed) {
 			l.t.Errorf("$ %s &\nhas ended: %v\n%s", line, err, out)
 			l.abort()
 		}
@@ -230,8 +249,8 @@ func (l *learner) beside(line string) {
 }
 
 // shell returns a command whose child processes are stopped together with it.
-func (l *learner) shell(line string) *exec.Cmd {
-	sh := exec.CommandContext(l.ctx, "sh", "-c", line)
+func (l *learner) shell(ctx context.Context, line string) *exec.Cmd {
+	sh := exec.CommandContext(ctx, "sh", "-c", line)
 	sh.Dir, sh.Env, sh.WaitDelay = l.dir, l.env, runLimit
 	sh.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	sh.Cancel = func() error { return syscall.Kill(-sh.Process.Pid, syscall.SIGTERM) }
