@@ -197,10 +197,16 @@ conformance-production: nginx-packages program ## the same with TLS, restricted 
 
 conformance-packages: python-sdk-packages typescript-sdk-packages
 
-.PHONY: ledger
+.PHONY: ledger ledger-builds ledger-serverless
 ledger: program ## random programs and faults in every SDK, checked against a bank's ledger; LANGUAGES, FAMILIES and SEEDS select less
 	env -u NODE_EXTRA_CA_CERTS $(GO) test $(TEST_FLAGS) -v -count=1 -timeout 1h -run '^TestLedger$$' ./test/ledger -args -pawl '$(CURDIR)/bin/pawl' \
-	  -languages '$(LANGUAGES)' -families '$(FAMILIES)' -seeds '$(SEEDS)'
+	  -languages '$(LANGUAGES)' -families '$(FAMILIES)' -seeds '$(SEEDS)' $(LEDGER_FLAGS)
+
+ledger-builds: FAMILIES = builds
+ledger-builds: ledger ## only the ledger's scenarios with three builds and arbitrary edits
+
+ledger-serverless: serverless-packages typescript-sdk-build ## those scenarios under awslambdaric and the Functions Framework
+	PAWL_RUNS=$${PAWL_RUNS:-90} $(MAKE) ledger-builds LANGUAGES='$(or $(LANGUAGES),python typescript)' LEDGER_FLAGS=-serverless
 
 spill-test: ## a node with a heap limit of 512 MiB holds 50,000 executions of 27 KB through a kill and a restore; needs 10 GB of disk
 	SPILL_TEST=1 $(GO) test $(TEST_FLAGS) -count=1 -v -timeout 20m -run MoreOpenDataThanItsHeapLimit ./cmd/pawl

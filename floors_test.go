@@ -121,7 +121,7 @@ var floors = map[string][]string{
 	"test/proxy":       {"test/nginxtest", "jepsen/fleet", "sdk", "proto/gen"},
 	"test/serverless":  {"cmd/pawl/ports", "internal/testlog", "jepsen/fleet", "sdk", "proto/gen"},
 	"test/apps":        {"sdk"},
-	"test/ledger":      {"jepsen/fleet", "sdk", "proto/gen"},
+	"test/ledger":      {"jepsen/fleet", "test/serverless", "sdk", "proto/gen"},
 	"test/release":     {"jepsen/fleet", "jepsen/judge", "jepsen/orders", "examples/order", "cmd/pawl/ports", "internal/keyring", "meter", "sdk", "proto/gen"},
 	"test/peers":       {"jepsen/fleet", "cmd/pawl/ports", "sdk", "proto/gen"},
 

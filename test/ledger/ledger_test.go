@@ -65,7 +65,7 @@ func TestLedger(t *testing.T) {
 			var failures []*run
 			for _, r := range runs {
 				if r.err != nil {
-					t.Errorf("%s\nrepeat with: make ledger LANGUAGES=%s FAMILIES=%s SEEDS=%d", r.report(), language, cmp.Or(r.family, "general"), r.seed)
+					t.Errorf("%s\nrepeat with: make %s LANGUAGES=%s FAMILIES=%s SEEDS=%d", r.report(), makeTarget(), language, cmp.Or(r.family, "general"), r.seed)
 				}
 				if r.rule() != "" && r.family == "" && len(failures) < *maxShrunk {
 					failures = append(failures, r)
@@ -76,6 +76,13 @@ func TestLedger(t *testing.T) {
 			}
 		})
 	}
+}
+
+func makeTarget() string {
+	if *serverless {
+		return "ledger-serverless"
+	}
+	return "ledger"
 }
 
 func fields(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
@@ -117,6 +124,12 @@ func chooseScenarios(t *testing.T, language string, seeds []uint64) (scenarios [
 
 // prepare builds the interpreter or the SDK of a language. The Go interpreter also serves the steps of JSON workflows.
 func prepare(t *testing.T, language, dir string) target {
+	if *serverless {
+		if serverlessCommands[language] == nil || *familyList != "builds" {
+			t.Fatal("-serverless needs the family builds, and the language python or typescript")
+		}
+		return target{language, serverlessCommands[language]}
+	}
 	switch language {
 	case "go", "json":
 		path := filepath.Join(dir, "interpreter")

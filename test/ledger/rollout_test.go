@@ -11,6 +11,7 @@ import (
 	"github.com/pawlhq/pawl/internal/syncx"
 	"github.com/pawlhq/pawl/internal/testwait"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/test/serverless/simulator"
 )
 
 // drainPollInterval is shorter than bankLatency, so that the driver notices a build that appears drained during a step.
@@ -33,9 +34,13 @@ type rollout struct {
 	frozen bool
 	// running maps each build that has a worker to the function that kills the worker.
 	running map[int]func()
+	// platforms has the platform of each serverless build.
+	platforms map[int]*simulator.Platform
 }
 
-func newRollout(r *round) *rollout { return &rollout{round: r, previous: 1, running: map[int]func(){}} }
+func newRollout(r *round) *rollout {
+	return &rollout{round: r, previous: 1, running: map[int]func(){}, platforms: map[int]*simulator.Platform{}}
+}
 
 // startWorkers starts all builds, and returns when each can be promoted. The first call also promotes one.
 func (o *rollout) startWorkers(ctx context.Context) {
@@ -54,6 +59,10 @@ func (o *rollout) startWorkers(ctx context.Context) {
 func (o *rollout) startWorker(i int) {
 	r := o.round
 	env := append(r.codeEnvironment(i), "PAWL_BUILD="+buildNames[i], "LEDGER_PROGRAM="+buildNames[i])
+	if *serverless {
+		o.running[i] = o.deployServerless(i, env)
+		return
+	}
 	cmd := r.startProcess(fmt.Sprint("build", i), env...)
 	o.running[i] = func() { r.kill(cmd) }
 }

@@ -173,7 +173,7 @@ func (r *round) startCluster(ctx context.Context, fault string) {
 	check(r.t, err)
 	for _, n := range f.Nodes {
 		n.Program = f.Program
-		n.Args = append(n.Args, "--public-url", "http://"+n.Client)
+		n.Args = append(n.Args, "--public-url", "http://"+n.Client, "--allow-addresses", "127.0.0.1/32")
 	}
 	r.t.Cleanup(func() {
 		for _, n := range f.Nodes {

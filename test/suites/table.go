@@ -137,6 +137,7 @@ var suites = []suite{
 	{target: "released-all", group: release + "compatibility", timeout: 45 * minutes, download: sdkPackages + " go-packages released-packages", build: sdkBuilds + " released-all-build"},
 	{target: "upgrade-full", group: release + "upgrade", timeout: 25 * minutes, download: "upgrade-packages", build: "upgrade-build"},
 	{target: "chaos-workers", group: release + "workers", timeout: 12 * minutes, download: "go-packages", build: "chaos-build"},
+	{target: "ledger-serverless", group: release + "workers", timeout: 8 * minutes, download: "go-packages serverless-packages", build: "program typescript-sdk-build"},
 	{target: "upload-test", group: release + "workers", timeout: 10 * minutes, download: sdkPackages, build: sdkBuilds, goTests: []string{"test/proxy NarrowLink"}},
 	{target: "conformance-production", group: release + "workers", timeout: 30 * minutes, download: sdkPackages + " nginx-packages", build: sdkBuilds,
 		goTests: []string{"test/conformance ProductionSetting"}},
