@@ -70,6 +70,7 @@ type build struct {
 	bytes                uint64 // the size of its declarations
 	waker                BuildWaker
 	total, recent        BuildOutcomes
+	omitted              []string // for NoBuild, the most recent PromoteBuild.Omitted that was not empty
 }
 
 func buildFields(f *store.Codec, name *string, b *build) {
@@ -81,6 +82,7 @@ func buildFields(f *store.Codec, name *string, b *build) {
 	store.Num(f, 6, &b.bytes)
 	store.Str(f, 7, &b.waker.Sink)
 	store.Num(f, 8, &b.waker.Max)
+	store.Each(f, 9, &b.omitted, store.Str)
 	b.total.fieldsFrom(f, 10)
 	b.recent.fieldsFrom(f, 20)
 }
@@ -125,7 +127,13 @@ func (s *State) hasReturnedToNoBuild(name string) bool {
 
 func (s *State) findBuild(name string) (build, *Rejection) {
 	b, ok := s.builds.Get(name)
-	if !ok {
+	switch {
+	case ok:
+	case CheckBuildName("build", name) != nil:
+		return b, CheckBuildName("build", name)
+	case isNoBuild(name):
+		return b, notFound("application ", quote(ApplicationOf(name)), " has no builds; `pawl build list` shows the applications and their builds")
+	default:
 		return b, notFound("build ", quote(cut(name)), " is not registered; `pawl build list` shows the builds, and a worker with PAWL_BUILD=", cut(name), " registers this one")
 	}
 	return b, nil

@@ -143,12 +143,17 @@ func (s *State) plainVersion(function string, version int32) int32 {
 		}
 		return version
 	}
+	var inDomain int32 // used only if all versions come from workers with a domain
 	for p := range s.functionVersions(function, maxScannedVersions) {
-		if s.plainVersion(function, p.Version) != 0 {
+		switch d, _ := s.lookup(function, p.Version); {
+		case d.addedBy != "":
+		case d.domain == "":
 			return p.Version
+		default:
+			inDomain = max(inDomain, p.Version)
 		}
 	}
-	return 0
+	return inDomain
 }
 
 // defaultVersion returns the version that a name without a version refers to. For a function, it is the highest version

@@ -6,7 +6,8 @@ import "slices"
 // digest before it starts the replay, so the upgrade is refused if anything that the replay has read has changed.
 
 // DrainWarning is part of the plan of every drain.
-const DrainWarning = "a replay compares only the recorded calls; it cannot check step bodies, or the code after the point at which an execution waits"
+const DrainWarning = "a replay compares only the recorded calls; it cannot check step bodies, or the code after the point at which an execution waits; " +
+	"the new code also recomputes all local variables"
 
 const runningReason = "the execution is running"
 
@@ -44,6 +45,8 @@ func checkDrain(s *State, c *change) *Rejection {
 	switch e, confirm := c.e, c.body.(*UpgradeExecution).Confirm; {
 	case confirm != "" && confirm != c.result.Plan.Digest:
 		return refuseMove(e, "the execution changed after the replay")
+	case s.planOf(e).Entity != "" && e.hasBegun() && !e.compensating() && s.runsIn(e, c.build):
+		return refuseMove(e, "the method has begun, and the new code would recompute its uncommitted entity state")
 	case s.runsCode(e, c.move.tasks):
 		return refuseMove(e, runningReason)
 	case s.scratch.dryRun:

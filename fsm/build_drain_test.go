@@ -191,3 +191,40 @@ func TestRestartWithoutABuildIgnoresTheCurrentBuild(t *testing.T) {
 	w.must(&RestartExecution{Exec: f.id, Build: "shop/none"})
 	w.leaseFrom("f.v1")
 }
+
+func TestDrainLeavesAMethodThatHasBegun(t *testing.T) {
+	w := newBuildRig(t)
+	w.deploy("shop/1", "E.m.v1")
+	id := w.enqueue("a")
+	w.leaseFrom("shop/1:E.m.v1").record(callNamed(def.CallSignal, "go"))
+	w.deploy("shop/2", "E.m.v1")
+	wantRejected(t, Result{Rejection: w.a.View().CheckDrain(id, "shop/2").Rejection}, Conflict, "uncommitted entity state")
+}
+
+func TestMoveOfAJSONWorkflowNeedsItsRemovedSteps(t *testing.T) {
+	w := newBuildRig(t)
+	w.deploy("shop/1", "ship")
+	w.define(workflow("order", plainStep("pay"), plainStep("ship")))
+	move := &UpgradeExecution{Exec: w.start("order", `{}`), Build: "shop/2"}
+	w.deploy("shop/2", "send")
+	wantRejected(t, w.do(move), Conflict, `later step "ship"`)
+	w.succeed("pay")
+	wantRejected(t, w.do(move), Conflict, "pawl execution upgrade --build")
+	w.apply(&Entry{Seen: []Queue{"shop/1:ship"}})
+	w.wantAdvice(move.Exec, "COMMAND`. The promoted builds no longer declare this step")
+	w.promote("shop/1", 100)
+	w.succeed("shop/1:ship")
+}
+
+func TestAdviceForAPinnedExecutionNamesItsBuild(t *testing.T) {
+	w := newBuildRig(t)
+	w.deploy("shop/1", "f.v1")
+	f := w.run("shop/1:f.v1")
+	f.then(ThenFail)
+	w.deploy("shop/2", "f.v1")
+	if got := w.must(&RetryExecution{Exec: f.id}).Plan.Summary; !strings.Contains(got, "stays on build shop/1") {
+		t.Errorf("got %q, want a note about the replaced build", got)
+	}
+	w.failLease(w.mustPoll("shop/1:f.v1"), false)
+	policyRig(w.entityRig).wantWhy(f.id, WhyStalled, "--build BUILD")
+}

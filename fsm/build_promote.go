@@ -18,6 +18,10 @@ type PromoteBuild struct {
 	Percent uint32
 	// Take allows names that another application owns. A full promotion transfers them.
 	Take bool
+	// Foreign lists the build's steps that another program serves without a build. Only Take transfers them.
+	Foreign []string
+	// Omitted lists the queues that the application's workers without a build serve, and that the build lacks.
+	Omitted []string
 }
 
 func (c *PromoteBuild) auditTarget() string {
@@ -28,12 +32,16 @@ func (c *PromoteBuild) fields(f *store.Codec) {
 	store.Str(f, 1, &c.Build)
 	store.Num(f, 2, &c.Percent)
 	f.Flag(3, &c.Take)
+	store.Each(f, 4, &c.Foreign, store.Str)
+	store.Each(f, 5, &c.Omitted, store.Str)
 }
 
 func (c *PromoteBuild) validate() *Rejection {
 	switch {
 	case c.Percent > fullShare:
 		return badField("percent", "must be from 0 to 100")
+	case max(len(c.Foreign), len(c.Omitted)) > MaxBuildDeclarations:
+		return badField("build", "lacks more than ", itoa(MaxBuildDeclarations), " functions and steps of the workers that it replaces")
 	case c.Percent < fullShare && isNoBuild(c.Build):
 		return badField("percent", "must be 100, because workers without a build cannot be a canary")
 	}
@@ -56,6 +64,9 @@ func (c *PromoteBuild) do(machine Machine) (Result, *Rejection) {
 		if rej := first(s.addDefinitions(c.Build, s.codeOf(c.Build).functions), s.claimNames(c, before)); rej != nil {
 			return Result{}, rej
 		}
+	}
+	if len(c.Omitted) > 0 {
+		s.changeBuild(noBuildOf(app), func(b *build) { b.omitted = slices.Clone(c.Omitted) })
 	}
 	after := s.setShares(c, before)
 	s.out.BuildsChanged = true
@@ -138,15 +149,24 @@ func (s *State) managingBuild(function string) string {
 	return ""
 }
 
+// isForeignStep reports whether a promotion leaves a step's outside callers with another program. Later promotions
+// keep that decision, even if the other program has no worker at that moment.
+func (s *State) isForeignStep(c *PromoteBuild, n codeName) bool {
+	app, owner := ApplicationOf(c.Build), s.ownerOf(n)
+	return n.step && !c.Take && owner != app && (owner != "" || slices.Contains(c.Foreign, n.name) || s.promotedBuildHas(app, n))
+}
+
 // claimNames makes the application the owner of a build's names. Two applications may have a step with the same name,
-// because their functions call their own. Such a step needs Take only when it is introduced.
+// because their functions call their own.
 func (s *State) claimNames(c *PromoteBuild, before application) *Rejection {
 	app, full := ApplicationOf(c.Build), c.Percent == fullShare
 	for _, n := range s.codeOf(c.Build).names() {
 		o, _ := s.owners.Get(n)
 		switch {
+		case s.isForeignStep(c, n):
+			continue
 		case o.application == app, !s.promotedBuildHas(o.application, n), c.Take && full:
-		case c.Take, c.Build == before.current, n.step && s.codeOf(before.current).has(n):
+		case c.Take, c.Build == before.current:
 			continue
 		default:
 			return reject(Conflict, n.kind(), " ", quote(n.name), " belongs to application ", quote(o.application),

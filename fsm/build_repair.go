@@ -75,8 +75,8 @@ func checkBuildChange(s *State, c *change) *Rejection {
 		tasks[id.Exec] = append(tasks[id.Exec], id)
 	}
 	for _, e := range moved {
-		x := codeCheck{s: s, e: e, target: c.build, sources: s.buildsIn(e, ApplicationOf(c.build)), drains: c.drains()}
-		if rej := first(x.ownCode(c), x.tasks(tasks[e.id]), x.compensations(c)); rej != nil {
+		x := codeCheck{s: s, e: e, target: c.build, sources: s.buildsIn(e, ApplicationOf(c.build)), drains: c.drains(), operation: c.op.String()}
+		if rej := first(x.ownCode(c), x.tasks(tasks[e.id]), x.compensations(c), x.laterSteps(c)); rej != nil {
 			return rej
 		}
 	}
@@ -85,15 +85,55 @@ func checkBuildChange(s *State, c *change) *Rejection {
 
 // codeCheck looks for code that an execution needs from its builds, and that the target lacks.
 type codeCheck struct {
-	s       *State
-	e       *execution
-	target  string
-	sources []string // the builds that the target replaces
-	drains  bool
+	s         *State
+	e         *execution
+	target    string
+	sources   []string // the builds that the target replaces
+	drains    bool
+	operation string
 }
 
 func (x *codeCheck) lacks(code ...string) *Rejection {
 	return refuseMove(x.e, "build ", x.target, " does not declare ", join(code...))
+}
+
+// lacksCall is like lacks, and adds the remedy. A drain prints its own.
+func (x *codeCheck) lacksCall(code ...string) *Rejection {
+	if x.drains {
+		return x.lacks(code...)
+	}
+	return x.lacks(join(code...), "; let the execution finish on its build, or add that name to a new build and run `pawl execution ", x.operation, " --build` with it")
+}
+
+// laterSteps checks the steps that a JSON workflow has not completed.
+func (x *codeCheck) laterSteps(c *change) *Rejection {
+	p := x.s.planOf(x.e)
+	if x.e.id == c.e.id {
+		p = c.newPlan(x.s)
+	}
+	x.s.scratch.planRows += len(p.Nodes)
+	for _, u := range x.s.remainingUses(p, x.e) {
+		if u.step {
+			if rej := x.step("the later step ", u.name, "", false); rej != nil {
+				return rej
+			}
+		}
+	}
+	return nil
+}
+
+// wasRemoved reports whether older code of the application has served a step that now has no owner.
+func (x *codeCheck) wasRemoved(step string) bool {
+	if x.s.ownerOf(codeName{name: step, step: true}) != "" {
+		return false
+	}
+	for name := range x.s.buildsOf(ApplicationOf(x.target)) {
+		x.s.scratch.planRows++
+		if b, _ := x.s.builds.Get(name); b.promoted != 0 && x.s.declaresStep(name, step) || slices.Contains(b.omitted, step) {
+			return true
+		}
+	}
+	return false
 }
 
 func (x *codeCheck) ownCode(c *change) *Rejection {
@@ -162,7 +202,7 @@ func (x *codeCheck) compensation(row *recordedCompensation) *Rejection {
 	case !row.call.child:
 		return x.step(role, name, row.call.domain, row.call.domain == "" && x.s.routedStepOf(x.e, row) == "" && x.s.runsIn(x.e, x.target))
 	case slices.ContainsFunc(x.sources, declares) && !declares(x.target):
-		return x.lacks(role, quote(name))
+		return x.lacksCall(role, quote(name))
 	}
 	return nil
 }
@@ -177,10 +217,11 @@ func (x *codeCheck) step(role, name, domain string, own bool) *Rejection {
 	case domain != "" && x.drains && (inDomain(x.target) || slices.ContainsFunc(x.sources, inDomain)):
 		return refuseMove(x.e, role, quote(name), " is pinned to the step domain of a worker")
 	case domain != "" && slices.ContainsFunc(x.sources, inDomain) && !inDomain(x.target):
-		return x.lacks(role, quote(name), " in a step domain")
+		return x.lacksCall(role, quote(name), " in a step domain")
 	case domain != "", x.s.declaresStep(x.target, name):
-	case own, slices.ContainsFunc(x.sources, func(build string) bool { return x.s.declaresStep(build, name) }):
-		return x.lacks(role, quote(name))
+	case own, len(x.sources) == 0 && !isNoBuild(x.target) && x.wasRemoved(name),
+		slices.ContainsFunc(x.sources, func(build string) bool { return x.s.declaresStep(build, name) }):
+		return x.lacksCall(role, quote(name))
 	}
 	return nil
 }
@@ -238,4 +279,19 @@ func upgradeBuildOnly(s *State, c *change) *Rejection {
 func (s *State) activeFunctionTask(e *execution) (*task, bool) {
 	fn, ok := s.functionTask(e)
 	return fn, ok && e.function != nil && fn.open() && e.hasBegun() && !e.revivalQueued()
+}
+
+// noteUnservedBuilds warns that a repair resumes an execution on a build that may have no workers.
+func (p *repairPlanner) noteUnservedBuilds(e *execution) {
+	for _, name := range e.usedBuilds() {
+		b, registered := p.s.builds.Get(name)
+		q, known := p.s.findQueue(inBuild(name, "", p.s.planOf(e).Nodes[0].Queue()))
+		switch {
+		case !registered || b.waker.Sink != "":
+		case !p.s.isPromoted(name):
+			p.Note(join("the execution stays on build ", name, ", which is not promoted; it waits unless that build has workers, so start them or use --build"))
+		case known && e.function != nil && q.leased == 0 && !p.s.recentlyPolled(q):
+			p.Note(join("no worker of build ", name, " has polled recently; the execution waits until one does"))
+		}
+	}
 }

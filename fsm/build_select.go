@@ -74,6 +74,9 @@ func (x *buildSelection) try(build string) bool {
 // tryPlain selects no build if workers without one have registered the function.
 func (x *buildSelection) tryPlain() bool {
 	version := x.s.plainVersion(x.p.Name, x.wanted)
+	if x.wanted == 0 {
+		version = cmp.Or(x.s.domainVersion(x.p.Name, x.e.domains), version)
+	}
 	if version == 0 || x.name.step {
 		return false
 	}

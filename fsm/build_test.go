@@ -184,11 +184,15 @@ func TestBuildAcceptsOnlyItsOwnDeclarations(t *testing.T) {
 	wantRejected(t, newTwinAtVersion14(t).do(buildWith("shop/1", "pay")), Conflict, "until all nodes")
 }
 
-func TestApplicationsShareANameOnlyWithTake(t *testing.T) {
+func TestApplicationsTransferANameOnlyWithTake(t *testing.T) {
 	w := newBuildRig(t)
 	w.deploy("shop/1", "f.v1", "pay")
 	w.must(buildWith("hr/1", "g.v1", "pay"))
-	wantRejected(t, w.do(&PromoteBuild{Build: "hr/1", Percent: 100}), Conflict, "--take")
+	w.promote("hr/1", 100)
+	w.must(&StartExecution{Definition: def.JobDefinition("pay")})
+	w.succeed("shop/1:pay")
+	w.must(buildWith("hr/2", "f.v1"))
+	wantRejected(t, w.do(&PromoteBuild{Build: "hr/2", Percent: 100}), Conflict, "--take")
 	w.must(&PromoteBuild{Build: "hr/1", Percent: 100, Take: true})
 	w.deploy("shop/2", "f.v1", "pay")
 	w.run("shop/2:f.v1").record(throughQueue(localStep("pay")))
@@ -525,4 +529,28 @@ func TestThousandCollectedBuildsLeaveNothing(t *testing.T) {
 	w.wantDrained("shop/sleeping", false)
 	w.wantDrained("shop/polled", true)
 	w.promote("shop/1000", 100) // the previous build
+}
+
+func TestTimerOfARemovedMethodIsABlocker(t *testing.T) {
+	w := newBuildRig(t)
+	w.deploy("shop/1", "E.m.v1", "E.n.v1")
+	id := w.must(&StartExecution{Name: "E.n", Version: 1, Input: entityInput("a"), Delay: 1000}).Exec
+	w.must(buildWith("shop/2", "E.m.v1", "E.n.v2"))
+	for range 2 { // before and after the promotion
+		got := w.a.View().Blockers(BlockerQuery{Next: []string{"shop/2"}, Queues: []string{"E.m.v1", "E.n.v1"}})
+		if len(got) != 1 || !strings.Contains(got["E.n.v1"], id.String()) {
+			t.Fatalf("got %q, want only the timer", got)
+		}
+		w.promote("shop/2", 100)
+	}
+}
+
+func TestForeignStepStaysForeignInLaterBuilds(t *testing.T) {
+	w := newBuildRig(t)
+	w.must(buildWith("shop/1", "f.v1", "pay"))
+	w.must(&PromoteBuild{Build: "shop/1", Percent: 100, Foreign: []string{"pay"}, Omitted: []string{"undo"}})
+	w.deploy("shop/2", "f.v1", "pay")
+	w.run("shop/2:f.v1").record(throughQueue(localStep("pay")))
+	w.wantAdvice(w.must(&StartExecution{Definition: def.JobDefinition("pay")}).Exec, "shop/2 --take")
+	w.succeed("shop/2:pay", "pay")
 }

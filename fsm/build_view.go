@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"iter"
+	"slices"
 	"strings"
 
 	"github.com/pawlhq/pawl/fsm/def"
@@ -112,6 +113,40 @@ func (v View) IsBuild(domain string) bool { return stateOf(v).isBuildDomain(doma
 // without a build set them.
 func (v View) ManagingBuild(function string) string { return stateOf(v).managingBuild(function) }
 
+// QueueOwner returns the application that owns the step or the function of a queue without a build, or "".
+func (v View) QueueOwner(queue string) string {
+	app := stateOf(v).ownerOf(codeName{name: queue, step: true})
+	if function, _, ok := def.ParseFunctionQueue(queue); ok && app == "" {
+		return stateOf(v).ownerOf(codeName{name: function})
+	}
+	return app
+}
+
+// PromotedBuilds returns the current build of an application, followed by its canary if it has one.
+func (v View) PromotedBuilds(app string) []string {
+	a, _ := stateOf(v).applications.Get(app)
+	if a.canary == "" {
+		return []string{a.current}
+	}
+	return []string{a.current, a.canary}
+}
+
+// OmittedQueues returns a copy of an application's stored PromoteBuild.Omitted.
+func (v View) OmittedQueues(app string) []string {
+	b, _ := stateOf(v).builds.Get(noBuildOf(app))
+	return slices.Clone(b.omitted)
+}
+
+// ForeignSteps returns the steps whose outside callers a promotion would leave with another program.
+func (v View) ForeignSteps(c *PromoteBuild) (steps []string) {
+	for _, n := range stateOf(v).codeOf(c.Build).names() {
+		if stateOf(v).isForeignStep(c, n) {
+			steps = append(steps, n.name)
+		}
+	}
+	return steps
+}
+
 // queuesByBuild groups the queues. NoBuild has the plain queues of the names that its application owns.
 func (s *State) queuesByBuild() map[string][]*queue {
 	groups := map[string][]*queue{}
@@ -123,11 +158,7 @@ func (s *State) queuesByBuild() map[string][]*queue {
 			groups[q.build] = append(groups[q.build], q)
 			continue
 		}
-		app := s.ownerOf(codeName{name: string(q.name), step: true})
-		if function, _, ok := def.ParseFunctionQueue(string(q.name)); ok && app == "" {
-			app = s.ownerOf(codeName{name: function})
-		}
-		if app != "" {
+		if app := (View{s}).QueueOwner(string(q.name)); app != "" {
 			groups[noBuildOf(app)] = append(groups[noBuildOf(app)], q)
 		}
 	}
@@ -181,6 +212,31 @@ func (x *explainer) buildAdvice(q *queue, t *task) string {
 		return " Only workers without a build may run the task. Start one without PAWL_BUILD, or move the execution with `pawl execution upgrade --build`."
 	}
 	return ""
+}
+
+// unownedStepAdvice names the most recently promoted build that declares the step of q, if no application owns that step.
+func (x *explainer) unownedStepAdvice(q *queue) string {
+	n, newest, promoted := codeName{name: string(q.name), step: true}, "", Millis(1)
+	for name, b := range x.s.builds.All() {
+		if b.promoted >= promoted && x.s.codeOf(name).has(n) {
+			newest, promoted = name, b.promoted
+		}
+	}
+	switch {
+	case newest == "" || x.s.ownerOf(n) != "" || q.leased > 0:
+		return ""
+	case x.s.isPromoted(newest):
+		return join(" Build ", quote(newest), " runs this step only for its own functions. To send it this task too, run `pawl build promote ", newest, " --take`.")
+	}
+	return join(" The promoted builds no longer declare this step. Promote a build that does, such as ", newest, ".")
+}
+
+// stallAdvice introduces the error of a stalled function with its remedy.
+func stallAdvice(e *execution) string {
+	if e.build() == "" {
+		return "Deploy code that fixes this: "
+	}
+	return join("The execution is pinned to build ", quote(e.build()), ". Run `pawl execution upgrade ", e.id.String(), " --build BUILD` with a build that fixes this: ")
 }
 
 // pausedText explains the pause of a queue, under the name that resumes it.

@@ -129,6 +129,10 @@ func (s *State) childArgs(r *run, t *task, n *def.Node) (*plan, childArgs, strin
 	if len(domains) > 0 {
 		a.domains = domainsOf(domains)
 	}
+	if a.anyVersion && len(a.domains) > 0 {
+		d, _ := s.lookupInDomains(p.compiled.Name, 0, a.domains)
+		p, _ = s.plans.Get(d.plan)
+	}
 	strategy, failure := s.childKey(r.e, t, n, p, &a)
 	if failure != "" {
 		return nil, a, failure

@@ -35,13 +35,13 @@ func (s *State) padded(name string) bool {
 	return s.since(Version2) && name != "" && trimBlanks(name) != name
 }
 
-// lookup finds a registered version; 0 means the highest, or the default version if the cluster has builds.
+// lookup finds a registered version; 0 means the highest, or the default version of a function with builds or domains.
 func (s *State) lookup(name string, version int32) (*definition, bool) {
 	if version > 0 {
 		return s.definitions.Get(definitionKey{name: name, version: version})
 	}
 	for k, d := range s.definitions.Before(definitionKey{name: name, version: 1<<31 - 1}) {
-		if k.name == name && s.hasBuilds() {
+		if k.name == name && (s.hasBuilds() || d.domain != "") {
 			d = s.defaultVersion(d)
 		}
 		return d, k.name == name

@@ -89,7 +89,7 @@ func (x *explainer) noWorker(q *queue, t *task) string {
 	if q.seen != 0 {
 		text = join(text, " The last recorded poll was ", spanText(x.s.now-q.seen), " ago.")
 	}
-	return join(text, x.elsewhere(q))
+	return join(text, x.elsewhere(q), x.unownedStepAdvice(q))
 }
 
 // startHint suggests the command that serves a queue. It returns "" for a queue with a domain or a
@@ -123,7 +123,7 @@ func (x *explainer) elsewhere(q *queue) string {
 			break
 		}
 		other, name, ok := strings.Cut(string(o.name), ":")
-		if ok && name == own && other != domain && o.seen != 0 && x.s.now-o.seen <= askedLately {
+		if ok && o.build == "" && name == own && other != domain && o.seen != 0 && x.s.now-o.seen <= askedLately {
 			list.add(other)
 		}
 	}

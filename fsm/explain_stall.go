@@ -29,7 +29,7 @@ func (x *explainer) stalled(e *execution, t *task) (inBackoff bool) {
 	if t.place == placeDelayed && t.ready-t.scheduled >= minStallBackoff && !e.stopping() {
 		r.Until, r.Text = t.ready, join(r.Text, ", and is tried again", x.in(t.ready))
 	}
-	r.Text = join(r.Text, ". Deploy code that fixes this: ", t.reason)
+	r.Text = join(r.Text, ". ", stallAdvice(e), t.reason)
 	if q, ok := x.s.queues.Get(t.queue); ok {
 		r.Queue = q.name
 	}

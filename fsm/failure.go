@@ -49,7 +49,7 @@ func (s *State) startFailure(e *execution) {
 		s.link(e, func(l *links) { l.failureError = "the failureWorkflow expression did not evaluate to a workflow name" })
 		return
 	}
-	d, ok := s.lookup(name, from.FailureWorkflowVersion)
+	d, ok := s.lookupInDomains(name, from.FailureWorkflowVersion, e.domains)
 	if !ok {
 		s.noteFailureWorkflow(e, notStarted(name, "not registered"))
 		s.link(e, func(l *links) { l.failureError = s.notRegistered(name, from.FailureWorkflowVersion) })

@@ -256,6 +256,7 @@ func (c *RegisterFunction) do(machine Machine) (Result, *Rejection) {
 		s.notePlainRegistration(c)
 	}
 	if s.managingBuild(c.Name) != "" {
+		s.claimDefinition(c, c.Name, c.Version)
 		return res, s.addMissingRequests(c)
 	}
 	if rej := s.registerRequests(c); rej != nil {

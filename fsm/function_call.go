@@ -613,7 +613,7 @@ func (s *State) retryIfAllowed(r *run, t *task) bool {
 // childOfCall returns the plan and the arguments of a function's child. The child gets exactly the call's input.
 func (s *State) childOfCall(e *execution, t *task) (*plan, childArgs, string) {
 	c := s.callOf(t).call
-	d, ok := s.lookup(c.name, c.version)
+	d, ok := s.lookupInDomains(c.name, c.version, e.domains)
 	if !ok {
 		return nil, childArgs{}, s.notRegistered(c.name, c.version)
 	}

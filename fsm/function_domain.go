@@ -32,6 +32,33 @@ func (v View) VersionOutsideDomain(function, domain string) int32 {
 	return 0
 }
 
+// lookupInDomains is lookup for an execution with domains, which can also select a version that only they serve.
+func (s *State) lookupInDomains(name string, version int32, domains []Domain) (*definition, bool) {
+	d, ok := s.lookup(name, version)
+	if ok && version == 0 && len(domains) > 0 && s.isFunction(d) {
+		return s.lookup(name, s.domainVersion(name, domains))
+	}
+	return d, ok
+}
+
+// domainVersion returns the highest version of a function that one of the domains has registered or polled. It returns
+// 0 if there is none above the versions of the workers without a domain.
+func (s *State) domainVersion(function string, domains []Domain) int32 {
+	for p := range s.functionVersions(function, maxScannedVersions) {
+		d, _ := s.lookup(function, p.Version)
+		if d.domain == "" && d.addedBy == "" {
+			break
+		}
+		name := p.Nodes[0].Queue()
+		for domain, rest := nextDomain(domainFor(domains, name)); domain != "" || rest != ""; domain, rest = nextDomain(rest) {
+			if q, known := s.findQueue(inBuild("", domain, name)); domain != "" && (domain == d.domain || known && q.seen != 0) {
+				return p.Version
+			}
+		}
+	}
+	return 0
+}
+
 // RestrictToDomain returns a registration without the changes that its domain may not make, and describes each of them.
 // The function's version must exist. It does not modify c.
 func (v View) RestrictToDomain(c *RegisterFunction) (allowed *RegisterFunction, skipped []string) {
@@ -73,21 +100,25 @@ func (s *State) claimDeclarations(c *RegisterFunction) {
 	if c.Protocol == 0 || !s.since(DomainsOwnDeclarations) { // A client registers a function only to start it.
 		return
 	}
-	claim := func(d *definition, exists bool) {
-		if exists && (d.unclaimed || c.Domain == "" && d.domain != "") {
-			d = s.definitions.Mut(d)
-			d.domain, d.unclaimed = c.Domain, false
-		}
-	}
-	claim(s.lookup(c.Name, c.Version))
+	s.claimDefinition(c, c.Name, c.Version)
 	for _, r := range c.Requests {
-		claim(s.lookup(join(c.Name, ".", r.Name), 0))
+		s.claimDefinition(c, join(c.Name, ".", r.Name), 0)
 	}
 	for _, t := range (View{s}).Triggers(c.Name) { // The worker sends no SetTriggers if its triggers are equal.
 		k := triggerKey{c.Name, t.Name, t.Kind}
 		if row, _ := s.triggers.Get(k); c.Domain == "" && row.domain != "" {
 			row.domain = ""
 			s.triggers.Put(k, row)
+		}
+	}
+}
+
+func (s *State) claimDefinition(c *RegisterFunction, name string, version int32) {
+	if d, exists := s.lookup(name, version); exists && c.Protocol != 0 && (d.unclaimed || c.Domain == "" && d.domain != "") {
+		changed := d.domain != c.Domain
+		d = s.definitions.Mut(d)
+		if d.domain, d.unclaimed = c.Domain, false; changed { // The default version may have changed.
+			s.refreshHints(name)
 		}
 	}
 }

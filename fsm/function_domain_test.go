@@ -65,3 +65,28 @@ func TestDomainChangesOnlyItsOwnFunctionSettings(t *testing.T) {
 	deploy("laptop", 1, false, true, 3)
 	deploy("laptop", 2, false, true, 2)
 }
+
+func TestVersionOfADomainReceivesOnlyItsStarts(t *testing.T) {
+	for _, withBuilds := range []bool{false, true} {
+		w := newBuildRig(t)
+		if withBuilds {
+			w.deploy("hr/1", "g.v1")
+		}
+		w.must(&RegisterFunction{Name: "f", Version: 1, Protocol: 2})
+		w.must(&RegisterFunction{Name: "f", Version: 2, Protocol: 2, Domain: "laptop"})
+		w.must(declare(1, cronAt(2)))
+		w.wantDocuments("2")
+		w.define(`{"name":"parent","version":1,"tasks":[{"name":"c","taskReferenceName":"c","type":"SUB_WORKFLOW","subWorkflowParam":{"name":"f"}}]}`)
+		w.apply(&Entry{Seen: []Queue{"us:f.v2"}})
+		for _, name := range []string{"f", "parent"} {
+			w.start(name, `{}`)
+			w.mustPoll("f.v1")
+			for _, q := range []Queue{"laptop:f.v2", "us:f.v2", "eu:f.v1"} {
+				w.must(&StartExecution{Name: name, Domains: []Domain{{"*", q.buildPrefix()}}})
+				w.mustPoll(q)
+			}
+		}
+		w.must(&RegisterFunction{Name: "f", Version: 2, Protocol: 2})
+		w.run("f.v2")
+	}
+}

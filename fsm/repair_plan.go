@@ -82,6 +82,8 @@ func (p *repairPlanner) operation(c *change) {
 		p.hashProgress(e)
 	} else if c.build != "" {
 		p.Note(join("the execution moves to build ", c.build, " without a replay check"))
+	} else if c.op == opRetry || c.from != nil {
+		p.noteUnservedBuilds(e)
 	}
 	p.mayApprove = c.op == opRetry || e.function != nil
 	switch {

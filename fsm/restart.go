@@ -74,7 +74,7 @@ func findLatestPlan(s *State, c *change) *Rejection {
 		return nil
 	}
 	name := s.planOf(c.e).Name
-	d, ok := s.lookup(name, s.declaredVersion(c.build, name, 0))
+	d, ok := s.lookupInDomains(name, s.declaredVersion(c.build, name, 0), c.e.domains)
 	if !ok {
 		return s.noDefinition(name, 0)
 	}

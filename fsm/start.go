@@ -207,7 +207,7 @@ func (s *State) planToStart(c *StartExecution) (*def.Plan, *Rejection) {
 		}
 		return compiled, s.refuseUnregisteredMethod(compiled)
 	}
-	d, ok := s.lookup(c.Name, c.Version)
+	d, ok := s.lookupInDomains(c.Name, c.Version, c.Domains)
 	if !ok {
 		return nil, s.noDefinition(c.Name, c.Version)
 	}

@@ -182,7 +182,7 @@ type triggerChange struct {
 // PlanTriggers returns the effect of a valid command, regardless of its MayChange.
 func (v View) PlanTriggers(c *SetTriggers) (plan TriggerPlan) {
 	s := stateOf(v)
-	highest, ok := s.lookup(c.Function, 0)
+	highest, ok := s.lookupInDomains(c.Function, 0, []Domain{{"*", c.Domain}})
 	plan.Outdated = !ok || highest.version != c.Version || s.managingBuild(c.Function) != ""
 	plan.changes = s.triggerRemovals(c.Function, c.Triggers, maxRemovedTriggers)
 	for _, t := range c.Triggers {

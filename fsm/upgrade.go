@@ -103,7 +103,7 @@ func findUpgradeVersion(s *State, c *change) *Rejection {
 	if version == 0 && c.build != "" {
 		version = s.planOf(e).Version
 	}
-	d, ok := s.lookup(name, version)
+	d, ok := s.lookupInDomains(name, version, e.domains)
 	switch {
 	case !ok:
 		return s.noDefinition(name, version)

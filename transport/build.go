@@ -29,9 +29,14 @@ func (b *builds) List(ctx context.Context, req *apiv1.ListBuildsRequest) (*apiv1
 	})
 	workers, wakerOf := b.s.queueWorkers(ctx), b.s.wakerLookup(ctx)
 	res.Unreached = workers.unreached
+	byApplication := map[string][]*apiv1.Build{}
 	for i := range all {
 		res.Builds = append(res.Builds, wireBuild(v, &all[i], workers))
 		res.Builds[i].Waker = wakerOf(all[i])
+		byApplication[all[i].Application] = append(byApplication[all[i].Application], res.Builds[i])
+	}
+	for _, list := range byApplication {
+		addBlockers(v, workers, list...)
 	}
 	return res, nil
 }
@@ -46,7 +51,9 @@ func (b *builds) Get(ctx context.Context, req *apiv1.GetBuildRequest) (*apiv1.Ge
 	if rej != nil {
 		return nil, readError(rej)
 	}
-	m := wireBuild(v, &info, b.s.queueWorkers(ctx))
+	workers := b.s.queueWorkers(ctx)
+	m := wireBuild(v, &info, workers)
+	addBlockers(v, workers, m)
 	m.Waker = b.s.wakerLookup(ctx)(info)
 	return &apiv1.GetBuildResponse{Build: m, Position: position(v).String()}, nil
 }
@@ -79,6 +86,7 @@ func findBuild(v fsm.View, name string) (fsm.BuildInfo, *fsm.Rejection) {
 // queueWorkers holds the names of the cluster's responsive workers by queue.
 type queueWorkers struct {
 	names     map[fsm.Queue][]string
+	all       []Worker // including unresponsive workers
 	unreached []string // the nodes that did not report their workers
 }
 
@@ -87,7 +95,7 @@ func (s *Server) queueWorkers(ctx context.Context) (found queueWorkers) {
 		return found
 	}
 	all, unreached := s.deps.Overview.Workers(ctx)
-	found = queueWorkers{names: map[fsm.Queue][]string{}, unreached: unreached}
+	found = queueWorkers{names: map[fsm.Queue][]string{}, all: all, unreached: unreached}
 	for _, w := range all {
 		if w.Silent == 0 || w.Polls && w.Silent <= pollerShown {
 			for _, q := range w.Queues {

@@ -40,13 +40,20 @@ func (b *builds) Promote(ctx context.Context, req *apiv1.PromoteBuildRequest) (*
 	if !req.Force && int(c.Percent) > info.Percent && lacksWorkers {
 		return nil, changeError(missingWorkers(res.Build, c, workers.unreached))
 	}
+	if c.Percent > 0 && !isNoBuild(c.Build) {
+		if rej = comparePrograms(before, res.Build, workers, c); rej == nil {
+			res.Warnings, rej = checkRemovals(before, workers, c, req.Force || info.State == fsm.BuildCurrent) // Ending a canary is never refused.
+		}
+		if rej != nil {
+			return nil, changeError(rej)
+		}
+		res.Warnings = append(res.Warnings, foreignStepWarnings(before, c)...)
+	}
 	out, err := b.change(ctx, req.RequestId, req.DryRun, c)
 	if err != nil {
 		return nil, err
 	}
-	if res.Position = out.Position.String(); c.Percent > 0 {
-		res.Warnings = removedNameWarnings(before, res.Build)
-	}
+	res.Position = out.Position.String()
 	// The promotion is committed even if this node cannot read its result in time.
 	if after, err := b.s.viewAt(ctx, "position", res.Position); err == nil && !req.DryRun {
 		describePromotion(res, before, after, workers)
@@ -77,24 +84,6 @@ func missingWorkers(b *apiv1.Build, c *fsm.PromoteBuild, unreached []string) *fs
 
 // isNoBuild reports whether a name stands for an application's workers without a build.
 func isNoBuild(name string) bool { return strings.HasSuffix(name, "/"+fsm.NoBuild) }
-
-// removedNameWarnings lists the names that the current build declares, and next does not. Their worker may not have started yet.
-func removedNameWarnings(v fsm.View, next *apiv1.Build) (warnings []string) {
-	for _, current := range v.Builds(next.Application) {
-		if current.State != fsm.BuildCurrent || isNoBuild(next.Name) {
-			continue
-		}
-		old := wireBuild(v, &current, queueWorkers{})
-		removed := slices.DeleteFunc(slices.Concat(old.Functions, old.Steps), func(name string) bool {
-			return slices.Contains(next.Functions, name) || slices.Contains(next.Steps, name)
-		})
-		if len(removed) > 0 {
-			warnings = append(warnings, fmt.Sprintf("%s does not declare %s, unlike %s; if that is not intended, check that all its workers have started",
-				next.Name, listNames(removed), old.Name))
-		}
-	}
-	return warnings
-}
 
 // describePromotion adds the effects of a committed promotion to its response.
 func describePromotion(res *apiv1.PromoteBuildResponse, before, after fsm.View, workers queueWorkers) {

@@ -37,8 +37,8 @@ func (f *functions) reportSkipped(ctx context.Context, c *fsm.RegisterFunction, 
 	}
 	if outside := v.VersionOutsideDomain(c.Name, c.Domain); outside != 0 && outside < c.Version {
 		res.Settings = append(res.Settings, &apiv1.Declaration{Name: c.Name, State: apiv1.Declaration_ACTIVE, Warning: fmt.Sprintf(
-			"only domain %q has registered version %d of function %q, but triggers and starts by name use the highest version in all domains; "+
-				"deploy that version everywhere, or delete it", c.Domain, c.Version, c.Name)})
+			"only domain %q has registered version %d of function %q, so triggers and starts in other domains keep their version; "+
+				"to make it the default, call register() (Register in Go)", c.Domain, c.Version, c.Name)})
 	}
 	return nil
 }

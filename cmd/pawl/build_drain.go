@@ -29,6 +29,7 @@ type drain struct {
 	cmd    *cobra.Command
 	client *pawl.Client
 	plan   *apiv1.DrainPlan
+	source *apiv1.Build
 
 	query, confirm string
 	replayTimeout  time.Duration
@@ -122,6 +123,9 @@ func (d *drain) run(ctx context.Context) error {
 	if staying := len(d.plan.Executions) - len(d.withStatus(apiv1.DrainItem_MOVED)); err == nil && (staying > 0 || d.plan.Incomplete) {
 		return &codedError{exitFailed, fmt.Errorf("%s still has %s", d.plan.Build, count(remaining, "open execution"))}
 	}
+	if err == nil && d.query == "" && len(d.source.Blockers) > 0 {
+		return &codedError{exitFailed, fmt.Errorf("%s is not drained, because %s", d.plan.Build, blockerText(d.source))}
+	}
 	return err
 }
 
@@ -137,6 +141,7 @@ func (d *drain) checkBuilds(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	d.source = source.Build
 	const conflict = string(fsm.Conflict)
 	i := slices.IndexFunc(list.Builds, func(b *apiv1.Build) bool { return b.Status == apiv1.Build_CURRENT })
 	if i < 0 || source.Build.Percent > 0 {

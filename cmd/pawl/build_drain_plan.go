@@ -166,6 +166,9 @@ func (d *drain) replayBatch(ctx context.Context, batch []*apiv1.DrainItem) error
 func (d *drain) printPlan(out io.Writer) {
 	fmt.Fprintf(out, "Plan for %s of %s:\n", count(len(d.plan.Executions), "execution"), d.plan.Build)
 	d.printGroups(out, "Move to")
+	if len(d.source.GetBlockers()) > 0 {
+		fmt.Fprintln(out, "  In addition, "+blockerText(d.source))
+	}
 	fmt.Fprintf(out, "! %s.\n\n", wrap("Warning: "+d.plan.Warning, 2, terminalWidth(out)))
 }
 
@@ -210,7 +213,7 @@ func (d *drain) printGroups(out io.Writer, move string) {
 		{apiv1.DrainItem_MOVABLE, move + " " + d.plan.Target, ""},
 		{apiv1.DrainItem_MOVED, move + " " + d.plan.Target, ""},
 		{apiv1.DrainItem_DIFFERENT, "Stay, because the replay differs",
-			"Let them finish, or accept the difference: pawl execution upgrade ID --build " + d.plan.Target},
+			"Let them finish, or promote a build that replays them and try again: " + again},
 		{apiv1.DrainItem_REFUSED, "Stay, because they cannot move", "Let them finish: pawl build wait " + d.plan.Build},
 		{apiv1.DrainItem_ACTIVE, "Stay for now", "Try again: " + again},
 		{apiv1.DrainItem_UNCHECKED, "Stay, because they were not checked", "Check the workers and their queues with \"pawl doctor\", and try again: " + again},

@@ -122,7 +122,7 @@ func TestBuildDrain(t *testing.T) {
 	d.deploy("new")
 
 	d.want(exitRefused, "build drain shop/old --yes", "4 × drain_order", "cannot check step", "drain_pay has other arguments", "its parent stays",
-		`does not declare the pending compensation "drain_refund_old"`, "the function stalls", "pawl execution upgrade ID --build shop/new", "--confirm")
+		`does not declare the pending compensation "drain_refund_old"`, "the function stalls", "promote a build that replays them", "--confirm")
 	d.want(exitRefused, "build drain shop/old --confirm 0123", "the plan differs")
 	d.inTerminal(t, exitFailed, "build drain shop/old", "n\n", "move 4 executions to shop/new?", "nothing was changed")
 	plan := d.want(0, "build drain shop/old --dry-run -o json").out

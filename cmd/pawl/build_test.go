@@ -108,6 +108,8 @@ func TestBuildMistakesNameTheNextCommand(t *testing.T) {
 	}
 	d.want(exitRefused, "build promote shop/a", "PAWL_BUILD=shop/a", "pawl build promote shop/a --force")
 	d.want(exitRefused, "build promote a", "APPLICATION/ID", "pawl build list")
+	d.want(exitRefused, "build wait a", "APPLICATION/ID")
+	d.want(exitNotFound, "build wait typo/none", "has no builds")
 	d.want(0, "build promote shop/a --force")
 	d.want(exitRefused, "build promote shop/b --percent 5", "pawl build promote shop/b --percent 5 --force")
 	d.document("execution start f")

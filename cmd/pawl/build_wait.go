@@ -48,6 +48,8 @@ func waitForBuild(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.C
 	for {
 		res, err := c.Builds().Get(ctx, &apiv1.GetBuildRequest{Name: name})
 		switch b := res.GetBuild(); {
+		case len(last.GetBlockers()) > 0 && errors.Is(err, context.DeadlineExceeded):
+			return &codedError{exitUnknown, fmt.Errorf("after %s, %s", g.timeout, openWorkText(last))}
 		case last != nil && errors.Is(err, context.DeadlineExceeded):
 			return &codedError{exitUnknown, fmt.Errorf("after %s, %s; list the executions with: pawl execution list 'build = %q AND status IN (RUNNING, PAUSED)'",
 				g.timeout, openWorkText(last), name)}
@@ -75,5 +77,15 @@ func openWorkText(b *apiv1.Build) string {
 	if len(b.Unserved) > 0 {
 		text += ", but no worker for " + oneLine(strings.Join(b.Unserved, ", "))
 	}
+	if len(b.Blockers) > 0 {
+		text += "; " + blockerText(b)
+	}
 	return text
+}
+
+// blockerText names the work that needs code which the promoted builds lack, and the remedies.
+func blockerText(b *apiv1.Build) string {
+	list := strings.Join(b.Blockers[:min(len(b.Blockers), maxDrainGroups)], ", ")
+	return "other work needs code that no promoted build runs for it: " + inLine(list) +
+		"; promote a build that declares that code, or finish or remove the work: docs/builds.md#removing-code"
 }

@@ -71,6 +71,10 @@ func (c *functionCheck) rollback(ctx context.Context, highest *apiv1.Definition,
 	}
 	isServed := func(version int32) bool { return c.served[def.FunctionQueue(highest.Name, version)] }
 	if i := slices.IndexFunc(lower, isServed); i >= 0 && !isServed(highest.Version) {
+		res, err := c.definitions.Get(ctx, &apiv1.GetDefinitionRequest{Name: highest.Name, Read: &apiv1.Read{Consistency: apiv1.Read_STALE}})
+		if err != nil || res.GetDefinition().GetVersion() != highest.Version { // A version of a domain or a build need not be the default.
+			return err
+		}
 		c.report.add(Warning, "", fmt.Sprintf("function %s: starts by name wait for version %d, but workers serve version %d", highest.Name, highest.Version, lower[i]),
 			fmt.Sprintf("start a worker for version %d, or delete that version after a rollback: docs/functions.md#rolling-back", highest.Version))
 	}

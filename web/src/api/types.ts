@@ -279,7 +279,7 @@ export interface ReadReport { from?: number; aboveEntry?: number; protocol?: num
 export interface Waker { sink?: string; max?: number; statusUnknown?: boolean; invocations?: number; problem?: string; retryAt?: string; }
 export interface SetWakerRequest { name?: string; sink?: string; max?: number; requestId?: string; dryRun?: boolean; }
 export interface SetWakerResponse { position?: string; }
-export interface Build { name?: string; application?: string; status?: BuildStatus; percent?: number; created?: string; promoted?: string; openExecutions?: string; openTasks?: string; workers?: string[]; functions?: string[]; steps?: string[]; unserved?: string[]; total?: BuildOutcomes; recent?: BuildOutcomes; recentSince?: string; drained?: boolean; previous?: boolean; unassigned?: string; waker?: Waker; }
+export interface Build { name?: string; application?: string; status?: BuildStatus; percent?: number; created?: string; promoted?: string; openExecutions?: string; openTasks?: string; workers?: string[]; functions?: string[]; steps?: string[]; unserved?: string[]; total?: BuildOutcomes; recent?: BuildOutcomes; recentSince?: string; drained?: boolean; previous?: boolean; unassigned?: string; blockers?: string[]; waker?: Waker; }
 export type BuildStatus = 'STATUS_UNSPECIFIED' | 'REGISTERED' | 'CANARY' | 'CURRENT' | 'DRAINING' | 'DRAINED'
 export interface BuildOutcomes { completed?: string; failed?: string; terminated?: string; failureRate?: number; meanDurationMillis?: string; }
 export interface RegisterBuildRequest { name?: string; functions?: RegisterFunctionRequest[]; steps?: StepDefaults[]; domainSteps?: string[]; }

@@ -122,6 +122,9 @@ type Build struct {
 	// For the current build: the application's executions that wait, because no promoted build
 	// declares their function.
 	Unassigned int64 `protobuf:"varint,18,opt,name=unassigned,proto3" json:"unassigned,omitempty"`
+	// Examples of the work that needs a function or step of this build which the promoted builds lack.
+	// The build is not drained while such work exists. Set by List and Get.
+	Blockers []string `protobuf:"bytes,19,rep,name=blockers,proto3" json:"blockers,omitempty"`
 	// Set by List and Get for a serverless build.
 	Waker         *Waker `protobuf:"bytes,30,opt,name=waker,proto3" json:"waker,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -282,6 +285,13 @@ func (x *Build) GetUnassigned() int64 {
 		return x.Unassigned
 	}
 	return 0
+}
+
+func (x *Build) GetBlockers() []string {
+	if x != nil {
+		return x.Blockers
+	}
+	return nil
 }
 
 func (x *Build) GetWaker() *Waker {
@@ -510,9 +520,9 @@ type PromoteBuildRequest struct {
 	// 1 to 99 makes the build the canary, and 0 ends its canary. If the field is unset or 100, the
 	// build becomes current.
 	Percent *int32 `protobuf:"varint,2,opt,name=percent,proto3,oneof" json:"percent,omitempty"`
-	// Promote the build even if some of its queues have no worker.
+	// Promote the build even if some of its queues have no worker, or it removes a name that is in use.
 	Force bool `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
-	// Take over the function and step names that another application owns.
+	// Take over the function and step names that another application or program serves.
 	Take      bool   `protobuf:"varint,4,opt,name=take,proto3" json:"take,omitempty"`
 	RequestId string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Check the promotion, and change nothing.
@@ -990,7 +1000,7 @@ var File_pawl_api_v1_build_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_build_proto_rawDesc = "" +
 	"\n" +
-	"\x17pawl/api/v1/build.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x17pawl/api/v1/drain.proto\x1a\x1apawl/api/v1/function.proto\x1a\x17pawl/api/v1/waker.proto\"\xb5\x06\n" +
+	"\x17pawl/api/v1/build.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x17pawl/api/v1/drain.proto\x1a\x1apawl/api/v1/function.proto\x1a\x17pawl/api/v1/waker.proto\"\xd1\x06\n" +
 	"\x05Build\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x121\n" +
@@ -1013,7 +1023,8 @@ const file_pawl_api_v1_build_proto_rawDesc = "" +
 	"\bprevious\x18\x11 \x01(\bR\bprevious\x12\x1e\n" +
 	"\n" +
 	"unassigned\x18\x12 \x01(\x03R\n" +
-	"unassigned\x12(\n" +
+	"unassigned\x12\x1a\n" +
+	"\bblockers\x18\x13 \x03(\tR\bblockers\x12(\n" +
 	"\x05waker\x18\x1e \x01(\v2\x12.pawl.api.v1.WakerR\x05waker\"d\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\x0e\n" +

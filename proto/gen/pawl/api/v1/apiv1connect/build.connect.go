@@ -60,7 +60,8 @@ type BuildServiceClient interface {
 	// Errors: conflict if the build exists with other declarations.
 	Register(context.Context, *v1.RegisterBuildRequest) (*v1.RegisterBuildResponse, error)
 	// Promote sends all or a percentage of the application's new executions to a build. Errors:
-	// not_found; conflict if a queue of the build has no worker, or another application owns a name.
+	// not_found; conflict if a queue of the build has no worker, another program serves one of its
+	// functions, or it removes a name that is in use.
 	Promote(context.Context, *v1.PromoteBuildRequest) (*v1.PromoteBuildResponse, error)
 	// SetWaker calls the endpoint of a serverless build once, so that it registers, and then stores
 	// the endpoint. Errors: conflict if the call fails or reaches another build; not_found.
@@ -238,7 +239,8 @@ type BuildServiceHandler interface {
 	// Errors: conflict if the build exists with other declarations.
 	Register(context.Context, *v1.RegisterBuildRequest) (*v1.RegisterBuildResponse, error)
 	// Promote sends all or a percentage of the application's new executions to a build. Errors:
-	// not_found; conflict if a queue of the build has no worker, or another application owns a name.
+	// not_found; conflict if a queue of the build has no worker, another program serves one of its
+	// functions, or it removes a name that is in use.
 	Promote(context.Context, *v1.PromoteBuildRequest) (*v1.PromoteBuildResponse, error)
 	// SetWaker calls the endpoint of a serverless build once, so that it registers, and then stores
 	// the endpoint. Errors: conflict if the call fails or reaches another build; not_found.

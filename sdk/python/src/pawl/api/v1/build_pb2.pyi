@@ -12,7 +12,7 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Build(_message.Message):
-    __slots__ = ("name", "application", "status", "percent", "created", "promoted", "open_executions", "open_tasks", "workers", "functions", "steps", "unserved", "total", "recent", "recent_since", "drained", "previous", "unassigned", "waker")
+    __slots__ = ("name", "application", "status", "percent", "created", "promoted", "open_executions", "open_tasks", "workers", "functions", "steps", "unserved", "total", "recent", "recent_since", "drained", "previous", "unassigned", "blockers", "waker")
     class Status(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         STATUS_UNSPECIFIED: _ClassVar[Build.Status]
@@ -45,6 +45,7 @@ class Build(_message.Message):
     DRAINED_FIELD_NUMBER: _ClassVar[int]
     PREVIOUS_FIELD_NUMBER: _ClassVar[int]
     UNASSIGNED_FIELD_NUMBER: _ClassVar[int]
+    BLOCKERS_FIELD_NUMBER: _ClassVar[int]
     WAKER_FIELD_NUMBER: _ClassVar[int]
     name: str
     application: str
@@ -64,8 +65,9 @@ class Build(_message.Message):
     drained: bool
     previous: bool
     unassigned: int
+    blockers: _containers.RepeatedScalarFieldContainer[str]
     waker: _waker_pb2.Waker
-    def __init__(self, name: _Optional[str] = ..., application: _Optional[str] = ..., status: _Optional[_Union[Build.Status, str]] = ..., percent: _Optional[int] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., promoted: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., open_executions: _Optional[int] = ..., open_tasks: _Optional[int] = ..., workers: _Optional[_Iterable[str]] = ..., functions: _Optional[_Iterable[str]] = ..., steps: _Optional[_Iterable[str]] = ..., unserved: _Optional[_Iterable[str]] = ..., total: _Optional[_Union[BuildOutcomes, _Mapping]] = ..., recent: _Optional[_Union[BuildOutcomes, _Mapping]] = ..., recent_since: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., drained: bool = ..., previous: bool = ..., unassigned: _Optional[int] = ..., waker: _Optional[_Union[_waker_pb2.Waker, _Mapping]] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., application: _Optional[str] = ..., status: _Optional[_Union[Build.Status, str]] = ..., percent: _Optional[int] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., promoted: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., open_executions: _Optional[int] = ..., open_tasks: _Optional[int] = ..., workers: _Optional[_Iterable[str]] = ..., functions: _Optional[_Iterable[str]] = ..., steps: _Optional[_Iterable[str]] = ..., unserved: _Optional[_Iterable[str]] = ..., total: _Optional[_Union[BuildOutcomes, _Mapping]] = ..., recent: _Optional[_Union[BuildOutcomes, _Mapping]] = ..., recent_since: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., drained: bool = ..., previous: bool = ..., unassigned: _Optional[int] = ..., blockers: _Optional[_Iterable[str]] = ..., waker: _Optional[_Union[_waker_pb2.Waker, _Mapping]] = ...) -> None: ...
 
 class BuildOutcomes(_message.Message):
     __slots__ = ("completed", "failed", "terminated", "failure_rate", "mean_duration_millis")
