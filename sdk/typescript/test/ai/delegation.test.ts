@@ -1,6 +1,7 @@
 // Tests models that a call selects, token counts, and calls of Pawl's own MCP tools.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { createMCPClient } from '@ai-sdk/mcp'
 import * as ai from 'ai'
 import { z } from 'zod'
 import { durable, durableAgent, stepsOf } from '../../dist/esm/ai.js'
@@ -54,15 +55,6 @@ test('a stream requests its usage, unless the endpoint rejects that option', asy
   )
 })
 
-async function callMcp(method: string, params: object) {
-  const response = await fetch(`http://${kit.address}/mcp`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json', accept: 'application/json, text/event-stream' },
-    body: JSON.stringify({ jsonrpc: '2.0', id: 1, method, params }),
-  })
-  return JSON.parse(/\{.*\}/.exec(await response.text())?.[0] ?? '').result
-}
-
 test('each call of a Pawl MCP tool runs once after a crash, and an explicit key wins', async (t) => {
   const explicit = { calls: { pay: { ...order, idempotencyKey: 'explicit' } } }
   const implicit = { calls: { pay: order } }
@@ -71,13 +63,16 @@ test('each call of a Pawl MCP tool runs once after a crash, and an explicit key 
   const wire = pawl.step('mcp_wire', () => ++payments)
   pawl.fn('mcp_pay', { input: inputSchema, tool: { description: 'Pays.' } }, () => wire())
   await serve(t, () => {}).worker.ready
-  const listed = (await callMcp('tools/list', {})).tools.find(({ name }: { name: string }) => name === 'mcp_pay')
-  // @ai-sdk/mcp builds its tools in the same way.
-  const pay = ai.dynamicTool({
-    inputSchema: ai.jsonSchema(listed.inputSchema),
-    execute: (input) => callMcp('tools/call', { name: listed.name, arguments: input }).finally(() => attempts++),
-  })
-  const agent = new ai.ToolLoopAgent(durable('mcp', { model, tools: { pay } }))
+  const client = await createMCPClient({ transport: { type: 'http', url: `http://${kit.address}/mcp` } })
+  t.after(() => client.close())
+  const pay = (await client.tools()).mcp_pay!
+  assert.equal(pay._meta?.['pawl/acceptsIdempotencyKey'], true)
+  // The adapter also recognizes this description, for older servers. Without it, the test depends on the marker.
+  delete Object(pay.inputSchema).jsonSchema.properties.idempotencyKey.description
+  const { execute } = pay
+  pay.execute = (input: unknown, options: Parameters<typeof execute>[1]) => (attempts++, execute(input, options))
+  const tools = { pay: pay as unknown as ai.Tool } // The client has its own version of the schema types.
+  const agent = new ai.ToolLoopAgent(durable('mcp', { model, tools }))
   kit.crashAfter(stepsOf('mcp')[1]!)
   await serve(t, async () => (await agent.generate({ prompt })).text).run()
   assert.deepEqual([attempts, payments], [5, 3])
