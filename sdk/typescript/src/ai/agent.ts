@@ -8,6 +8,7 @@ import type { AgentCall } from './agent-call.js'
 import { Approvals } from './approvals.js'
 import { EndRecords } from './end-records.js'
 import { ReplayIds } from './ids.js'
+import type { ParsedValues } from './parsed-values.js'
 import { PromptHashes } from './prompt-hashes.js'
 import { ToolBatch } from './tool-batch.js'
 import { ContextLock } from './tool-context.js'
@@ -40,6 +41,8 @@ export class AgentRun {
   readonly downloads = new Map<string, DownloadedFile>()
   /** The ids of the tool calls whose results the framework has not converted to messages yet. */
   readonly unconverted = new Set<string>()
+  /** The latest model response that contains each tool call id. */
+  readonly parsedValues = new Map<string, ParsedValues>()
   // streamText swallows errors that precede a model call, so that call throws them instead.
   readonly failedApprovedTools = new Map<string, unknown>()
   failedDownload: { path: Path; error: unknown } | undefined

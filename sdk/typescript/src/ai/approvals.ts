@@ -38,6 +38,11 @@ export class Approvals {
     return !requested || this.record(automaticName, id)
   }
 
+  /** Reports whether an earlier run has requested an approval for a tool call, and has not granted it automatically. */
+  wasRequested(id: string): boolean {
+    return this.hasRecord(requestedName, id) && !this.hasRecord(automaticName, id)
+  }
+
   /** Records a decision. It stalls and returns false if an earlier run passed this point without that decision. */
   private record(name: string, id: string): boolean {
     const { activation } = this

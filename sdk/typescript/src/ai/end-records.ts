@@ -19,6 +19,12 @@ export interface EndValue {
   text?: string | null
   /** The name of the error that has ended the run or rejected its output. */
   error?: string
+  /** If set, output is the parsed input of the tool call at this index of the last response's content. */
+  toolCall?: number
+  /** If set, output holds the streamed array elements from this index. */
+  element?: number
+  /** The length of the text from which the framework has parsed those elements. */
+  textLength?: number
   output?: unknown
   /** Holds a scalar output, which has no field name for maskedFields. */
   _masked?: unknown

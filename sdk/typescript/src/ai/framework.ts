@@ -19,7 +19,12 @@ const requiredExports = [
   'wrapLanguageModel',
 ]
 const missingExports = requiredExports.filter((name) => !Reflect.get(ai, name))
-const supportedHooks = { '_internal.generateCallId': false, 'telemetry hooks': false, 'detectable transforms': false }
+const supportedHooks = {
+  '_internal.generateCallId': false,
+  'telemetry hooks': false,
+  'detectable transforms': false,
+  'observable partial outputs': false,
+}
 
 // The import only warns, because a client that uses toUIMessageStream needs none of these features.
 if (missingExports.length > 0) process.emitWarning(`pawl: ${describe(missingExports)}`)
@@ -81,5 +86,8 @@ async function probe(): Promise<void> {
       },
     },
   })
+  if (transforms)
+    transforms.onOutput = async (chunk) =>
+      void (supportedHooks['observable partial outputs'] ||= 'partialOutput' in chunk)
   await result.consumeStream()
 }

@@ -146,6 +146,7 @@ function trackTurn(
     record,
     runTurn,
     position: call.turns,
+    content: response?.content ?? [],
     text:
       (format ?? outputFormat)
         ? undefined
@@ -154,8 +155,10 @@ function trackTurn(
     startsRun: promptHashes !== undefined && params.prompt.at(-1)?.role === 'tool',
   }
   call.end ??= new RunEnd(run, name, turn)
-  call.end.addTurn(turn)
-  if (call.transforms) call.transforms.onEarlyStop = () => call.end?.fail(new ai.NoOutputGeneratedError())
+  const values = call.end.addTurn(turn)
+  if (!call.transforms) return
+  call.transforms.onEarlyStop = () => call.end?.fail(new ai.NoOutputGeneratedError())
+  if (call.output?.name === 'array') call.transforms.onOutput = (chunk) => values.onArrayChunk(chunk)
 }
 
 function outputFormatOf({ responseFormat }: ModelParams): string | undefined {

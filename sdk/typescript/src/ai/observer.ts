@@ -5,7 +5,7 @@ import { replaying } from '../calls.js'
 import { currentRun, existingRun } from './agent.js'
 import type { AgentCall } from './agent-call.js'
 import { hasTracer } from './framework.js'
-import type { OutputSpec } from './output.js'
+import { type OutputSpec, parseEagerly } from './output.js'
 import { countSubAgentUsage } from './usage.js'
 
 const requesting = new AsyncLocalStorage<{ call: AgentCall | undefined }>()
@@ -34,11 +34,14 @@ const observer: ai.Telemetry = {
   onObjectStepEnd: ({ usage }) => countSubAgentUsage(usage),
   onToolExecutionStart: (event) => callOf(event)?.end?.beforeTool(),
   onStepEnd: async (step) => void (await callOf(step)?.publisher?.onStepEnd(step)),
-  onEnd(event) {
+  async onEnd(event) {
     const call = callOf(event)
     existingRun()?.calls.delete(event.callId)
     if (!('finalStep' in event)) return
     call?.end?.finish(call.output, event.finalStep.usage, event.recordOutputs === false ? undefined : event.text)
+    // streamText parses its output on first use, which may be after a deployment.
+    const hasAnswer = event.finishReason === 'stop' && event.recordOutputs !== false
+    if (call?.end && call.transforms && call.output && hasAnswer) await parseEagerly(call.output, event.finalStep)
   },
   onError(event) {
     const { callId, error, recordInputs, recordOutputs } = Object(event)

@@ -30,6 +30,20 @@ export function interceptOutput(spec: OutputSpec, usage: object, interceptor: In
   return wrapped.has(spec)
 }
 
+/** Runs the interceptor of a finished run now. The framework receives the same result when it parses the output. */
+export async function parseEagerly(
+  spec: OutputSpec,
+  { text, response, usage, finishReason }: ai.StepResult<ai.ToolSet>,
+): Promise<void> {
+  const intercept = interceptors.get(usage)
+  if (!intercept || !wrapped.has(spec)) return
+  const key = { ...usage } // With the same key, an output that delegates to another one would await its own result.
+  interceptors.set(key, intercept)
+  const result = spec.parseCompleteOutput({ text }, { response, usage: key, finishReason })
+  interceptors.set(usage, () => result)
+  await result.catch(() => {}) // The reader of the output receives the error.
+}
+
 /** Returns the stored form of an output, or an empty object if it is circular or too large. */
 export function storeOutput(output: unknown): object {
   try {

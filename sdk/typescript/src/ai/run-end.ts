@@ -5,7 +5,9 @@ import { type CallRecord, isInstant } from '../replay/journal.js'
 import { addDropped, agentEndPrefix, isLoaded, isRemoved } from '../replay/records.js'
 import type { AgentRun } from './agent.js'
 import type { EndRecord, EndValue } from './end-records.js'
+import type { ModelResponse } from './model-stream.js'
 import { incompatible, interceptOutput, type OutputSpec, restoreOutput, storeOutput } from './output.js'
+import { ParsedValues } from './parsed-values.js'
 import { unmarshal } from './values.js'
 
 /** A model response that a run has received. */
@@ -15,6 +17,8 @@ export interface Turn {
   runTurn: number | undefined
   /** The position of the current request in its run. */
   position: number
+  /** The parts of the response in their stored form. */
+  content: ModelResponse['content']
   /** The model's own text. It is undefined for structured output. */
   text: string | undefined
   /** The response was requested with another output schema. */
@@ -29,6 +33,7 @@ export class RunEnd {
   private tools = 0
   private readonly first: string
   private recorded: EndRecord | undefined
+  private values: ParsedValues | undefined
 
   constructor(
     private readonly run: AgentRun,
@@ -41,12 +46,13 @@ export class RunEnd {
   }
 
   /** Must be called for each response, including the first one. */
-  addTurn(turn: Turn): void {
+  addTurn(turn: Turn): ParsedValues {
     this.last = turn
     this.tools = 0
     this.turns = turn.position
     const misplaced = typeof turn.runTurn === 'number' ? turn.runTurn !== this.turns : this.turns > 1 && turn.startsRun
     if (misplaced) void this.stall(`would receive ${turn.record.ref}, which belongs to another run`)
+    return (this.values = new ParsedValues(this.run, this, turn, this.recordsOfLastTurn()))
   }
 
   /** Checks a further model call before it is sent. */
@@ -94,9 +100,9 @@ export class RunEnd {
 
   private async parseOutput(parse: () => Promise<unknown>, text: string): Promise<unknown> {
     const { ends } = this.run
-    const recorded = ends
-      .of(this.first)
-      .findLast(({ value }) => !('turns' in value) && value.last === this.last.record.ref)
+    const recorded = this.recordsOfLastTurn().findLast(
+      ({ value }) => !('turns' in value || 'toolCall' in value || 'element' in value),
+    )
     let parsed
     try {
       parsed = await parse()
@@ -114,12 +120,17 @@ export class RunEnd {
       const change = recorded.value.error ? 'accepts its invalid answer' : 'has an output with other fields or types'
       if (ends.isFinal(recorded)) return this.stall(`has finished, but now ${change}`, text)
     }
+    if (Array.isArray(parsed) && this.values) parsed = await this.values.restoreElements(parsed)
     this.write(Object(parsed) === parsed ? storeOutput(parsed) : { _masked: storeOutput(parsed) })
     return parsed
   }
 
+  private recordsOfLastTurn(): EndRecord[] {
+    return this.run.ends.of(this.first).filter(({ value }) => value.last === this.last.record.ref)
+  }
+
   /** Adds a record, unless release 0.4 has already passed this point. Its result is unknown, and may have differed. */
-  private write(fields: Partial<EndValue>): void {
+  write(fields: Partial<EndValue>): void {
     if (this.findLaterCall()) return
     this.run.ends.add(this.agent, { first: this.first, last: this.last.record.ref, ...fields })
   }
@@ -139,7 +150,8 @@ export class RunEnd {
       )
   }
 
-  private stall(problem: string, answer = ''): Promise<never> {
+  /** Stalls the function. answer is the model's JSON, which a recording may have masked. */
+  stall(problem: string, answer = ''): Promise<never> {
     const subject = `agent ${this.agent}: the run that began with ${this.first}`
     // Only pawl.check and pawl.replay have no seed, and only they read masked data.
     if (hasMask(answer) && !this.run.activation.valueSeed)

@@ -94,7 +94,8 @@ export function wrapTool(agent: AgentSteps, name: string, tool: Tool): Tool {
     },
     onInputAvailable(event) {
       currentRun()?.ids.enterToolCall(event.toolCallId)
-      return tool.onInputAvailable?.(event)
+      const stalled = currentRun()?.parsedValues.get(event.toolCallId)?.onToolInput(event.toolCallId, event.input)
+      return stalled ?? tool.onInputAvailable?.(event)
     },
   }
 }

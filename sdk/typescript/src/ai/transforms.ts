@@ -11,6 +11,15 @@ export interface TransformListener {
   onClose(): Promise<unknown> | undefined
 }
 
+/** A stream part with the partial output that the framework has parsed up to that part. */
+export interface OutputChunk {
+  part?: AgentStreamPart
+  partialOutput?: unknown
+}
+
+/** The position of the pipe whose source has the partial outputs, among the pipes that streamText builds. */
+const outputPipe = 3
+
 const creating = new AsyncLocalStorage<Transforms | undefined>()
 let installed = false
 
@@ -26,6 +35,9 @@ export class Transforms {
   listener: TransformListener | undefined
   /** Called if a transform stops the stream before a turn has finished. The framework then reports no end. */
   onEarlyStop: (() => void) | undefined
+  /** Can replace a partial output before any callback or reader receives it. */
+  onOutput: ((chunk: OutputChunk) => Promise<void>) | undefined
+  private pipes = 0
   private state: 'building' | 'attaching' | 'complete' = 'building'
 
   /** Must be called before streamText builds its pipeline. */
@@ -49,10 +61,23 @@ export class Transforms {
     installed = true
     const { pipeThrough } = ReadableStream.prototype
     ReadableStream.prototype.pipeThrough = function (this: ReadableStream, ...args: Parameters<typeof pipeThrough>) {
-      const output = pipeThrough.apply(this, args)
       const transforms = creating.getStore()
+      const hasOutput = transforms?.state === 'building' && ++transforms.pipes === outputPipe
+      const output = pipeThrough.apply(hasOutput ? transforms.tapOutput(this) : this, args)
       return transforms?.state === 'attaching' ? pipeThrough.call(output, transforms.addTap()) : output
     } as typeof pipeThrough
+  }
+
+  /** Passes each chunk to onOutput. The stream has no buffer, because reading ahead could start a tool earlier. */
+  private tapOutput(source: ReadableStream<OutputChunk>): ReadableStream<OutputChunk> {
+    const reader = source.getReader()
+    const pull = async (controller: ReadableStreamDefaultController<OutputChunk>) => {
+      const { done, value } = await reader.read()
+      if (done) return controller.close()
+      await this.onOutput?.(value)
+      controller.enqueue(value)
+    }
+    return new ReadableStream({ pull, cancel: (reason) => reader.cancel(reason) }, { highWaterMark: 0 })
   }
 
   /** Returns a pass-through stream that notifies the listener, unless another transform follows it. */

@@ -8,7 +8,7 @@ const alternatives = {
   timeout: timeoutAdvice,
   abortSignal: timeoutAdvice,
   'include.rawChunks': 'remove it',
-  smoothStream: 'smooth the text in the client',
+  'the delay function of the AI SDK': 'use pawl.sleep, or pass delayInMs: null to smoothStream',
   experimental_steering: 'read requests or signals in prepareStep',
   experimental_toolCaller: toolCallerAdvice,
   experimental_toolCallers: toolCallerAdvice,
@@ -51,15 +51,28 @@ export function checkAbortSignal(
  */
 export function detectAsyncWork(): void {
   hook ??= createHook({
-    init(_id, type) {
+    init(_id, type, _trigger, resource) {
       const run = (type === 'HASHREQUEST' || type === 'Timeout') && existingRun()
       if (!run) return
       if (type === 'HASHREQUEST') {
         const otherCause = 'If your own code calls crypto.subtle.digest, move that call into a step'
         void run.refuse(`${notSupported('experimental_toolApprovalSecret')}. ${otherCause}`)
       } else if (/@ai-sdk[\\/]provider-utils/.test(String(new Error().stack))) {
-        void run.refuse(notSupported('smoothStream'))
+        if (!skipSmoothingDelay(resource)) void run.refuse(notSupported('the delay function of the AI SDK'))
       }
     },
   }).enable()
+}
+
+/** Runs the callback of a smoothStream timer in a microtask, which is deterministic. It returns false for other timers. */
+function skipSmoothingDelay(timer: object): boolean {
+  const trace = { stack: '' }
+  Error.captureStackTrace(trace, setTimeout)
+  const callback: unknown = Reflect.get(timer, '_onTimeout')
+  if (typeof callback !== 'function' || !/transform .*node_modules[\\/]ai[\\/]/.test(trace.stack)) return false
+  queueMicrotask(() => {
+    clearTimeout(timer as NodeJS.Timeout)
+    callback()
+  })
+  return true
 }

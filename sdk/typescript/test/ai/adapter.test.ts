@@ -502,8 +502,14 @@ testModes('the settings of a single call are refused by name when they take effe
   await assert.rejects(run(), /timeout.* not supported/)
   extra = {}
   assert.deepEqual([await run(), refunds], ['One moment.', 1])
-  extra = { experimental_transform: ai.smoothStream() }
-  if (mode === 'stream') await assert.rejects(run(), /smoothStream is not supported/)
+  extra = {
+    prepareStep: () =>
+      ai
+        .simulateReadableStream({ chunks: [{}], initialDelayInMs: 1 })
+        .getReader()
+        .read(),
+  }
+  await assert.rejects(run(), /the delay function of the AI SDK is not supported/)
 })
 
 test('tools from run time share a step, changes to a context are recorded, and replays send no telemetry', async (t) => {

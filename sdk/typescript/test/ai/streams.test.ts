@@ -105,3 +105,23 @@ test('transformed text is published while a tool waits, and a cancellation ends 
   await assert.rejects(run.result(), { status: 'TERMINATED' })
   assert.equal(await rawText(run), 'account ####')
 })
+
+test('smoothStream splits the text without waiting for its delays', async (t) => {
+  const { model } = await scriptedModel(t, [{ text: 'one moment', calls: { pay: order } }, { text: 'it is paid' }])
+  let payments = 0
+  const agent = new ai.ToolLoopAgent(durable('smooth', { model, tools: { pay: toolOf(() => ++payments) } }))
+  const run = await serve(t, async () => {
+    const result = await agent.stream({ prompt, experimental_transform: ai.smoothStream({ delayInMs: 3_600_000 }) })
+    return collect(result.textStream)
+  }).start()
+  assert.deepEqual([await run.result(), payments], [['one ', 'moment', 'it ', 'is ', 'paid'], 1])
+  assert.deepEqual(await answerOf(run), ['one moment', 'it is paid'])
+})
+
+test('a client reads text in the format of the Python adapters, which has no start or finish chunk', async (t) => {
+  const publish = pawl.step('python.io', (delta: string) => pawl.emit({ type: 'text', delta }))
+  kit.crashAfter(publish)
+  const run = await serve(t, async () => [await publish('first'), await publish('second')].length).start()
+  await run.result()
+  assert.deepEqual(await answerOf(run, false), ['first', 'second'])
+})
