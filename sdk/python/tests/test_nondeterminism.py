@@ -1,5 +1,6 @@
 """Reports about network I/O and randomness in function code, without a server."""
 
+import asyncio
 import logging
 import os
 import pickle
@@ -86,3 +87,14 @@ def test_a_module_can_be_exempted(monkeypatch):
 def test_wrapped_sources_work_like_builtins():
     assert len(type("Tokens", (), {"source": os.urandom})().source(4)) == 4
     assert pickle.loads(pickle.dumps(os.urandom)) is os.urandom
+
+
+def test_a_write_to_an_open_async_connection_is_reported(listener):
+    async def send():
+        transport.write(b"pay")
+
+    with asyncio.Runner() as runner:
+        transport, _ = runner.run(runner.get_loop().create_connection(asyncio.Protocol, *listener.getsockname()))
+        fault = Execution(send, strict=True).fault
+        transport.close()
+    assert f"uses the network at {__file__}:{send.__code__.co_firstlineno + 1}," in fault

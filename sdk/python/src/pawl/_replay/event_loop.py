@@ -5,9 +5,10 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import functools
+import itertools
 import sys
 import traceback
-from collections.abc import Callable, Coroutine, Generator
+from collections.abc import Callable, Coroutine, Generator, Iterator
 from concurrent.futures import Executor, Future
 from types import FrameType, MethodType
 from typing import TYPE_CHECKING, Any, NoReturn
@@ -188,6 +189,28 @@ class _Task(asyncio.Task[Any]):
         elif (reader := current_branch.get()) is not None:
             reader.scope.depend_on(self.branch.scope)
         return super().remove_done_callback(callback)
+
+
+def waiting_frames() -> Iterator[FrameType]:
+    """Yields the frames of the tasks that have started the current task, innermost first.
+
+    An async HTTP client connects in its own task, whose stack does not contain the application's call.
+    """
+    branch = current_branch.get()
+    while branch is not None and isinstance(branch := branch.promise.owner, TaskBranch):
+        frames: list[FrameType] = []
+        awaited: Any = branch.task and branch.task.get_coro()
+        while frame := getattr(awaited, "cr_frame", None) or getattr(awaited, "gi_frame", None):
+            frames.append(frame)
+            awaited = getattr(awaited, "cr_await", None) or getattr(awaited, "gi_yieldfrom", None)
+        yield from reversed(frames)
+
+
+def caller_location() -> str:
+    """Returns a suffix for a message that names the application's line, even if a library has started this task."""
+    stack = (frame for frame, _ in traceback.walk_stack(sys._getframe()))
+    frames = [*itertools.takewhile(lambda f: f.f_code is not _Callback.resume.__code__, stack), *waiting_frames()]
+    return location(traceback.StackSummary.extract((frame, frame.f_lineno) for frame in reversed(frames)))
 
 
 def _receive(error: BaseException | None) -> None:
@@ -458,7 +481,7 @@ class EventLoop(_Base):  # type: ignore[misc]
 
     def _refuse(self, *args: Any, **kwargs: Any) -> NoReturn:
         reason = "a function cannot use the network, processes or threads; move this code into a step"
-        self.machine.stall(reason + location(traceback.extract_stack()))
+        self.machine.stall(reason + caller_location())
         raise RuntimeError(reason)
 
     getaddrinfo = create_connection = create_unix_connection = create_server = _refuse

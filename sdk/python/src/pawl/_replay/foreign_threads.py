@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from pawl._replay.branches import Branch, current_branch
+from pawl._replay.event_loop import caller_location
 
 _submitter: contextvars.ContextVar[Branch | None] = contextvars.ContextVar("pawl.submitter", default=None)
 _starters: weakref.WeakKeyDictionary[threading.Thread, Branch] = weakref.WeakKeyDictionary()
@@ -41,7 +42,7 @@ def watch_threads() -> None:
         branch = current_branch.get()
         if branch is not None and branch.asynchronous and type(self).__module__.startswith("anyio."):
             reason = "a function cannot use anyio.to_thread; declare the callable with async def, or call it in a step"
-            branch.machine.stall(reason)
+            branch.machine.stall(reason + caller_location())
             raise RuntimeError(reason)
         if branch is not None and sys._getframe(1).f_globals.get("__name__") != ThreadPoolExecutor.__module__:
             _starters[self] = branch  # The threads of an executor also work for other callers.

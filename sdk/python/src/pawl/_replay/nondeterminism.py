@@ -13,12 +13,14 @@ from types import FrameType
 from typing import Any
 
 from pawl._replay.branches import Branch, current_branch
+from pawl._replay.event_loop import waiting_frames
 from pawl._replay.invocation import current_invocation
 
 _NETWORK = "uses the network at {}, and every replay repeats that; move the call into a step"
 _RANDOM = (
     "draws a random value at {}, and a replay gets another one; use pawl.random() or pawl.uuid(), or draw it in a step"
 )
+_WAKEUPS = ("call_soon_threadsafe", "_make_self_pipe")
 _UNCHECKED_VARIABLE = "PAWL_UNCHECKED_MODULES"
 
 # These modules, and the callbacks that they run, may use the network and random values.
@@ -90,12 +92,24 @@ def _responsible_frame(caller: FrameType, problem: str) -> FrameType | None:
         is_dataclass_init = code.co_name == "__init__" and code.co_filename == "<string>"
         if module in _GENERATORS or is_dataclass_init:
             continue
-        if module.startswith(("pawl.", "asyncio.")):  # asyncio wakes another thread through a socket.
+        if problem is _NETWORK and module == waiting_frames.__module__ and code.co_name == "resume":
+            return _waiting_application()  # A library sends from its own task.
+        # asyncio wakes another thread through a socket.
+        if module.startswith("pawl.") or (module.startswith("asyncio.") and code.co_name in _WAKEUPS):
             return None
         if _is_application(frame):
             return frame
         if problem is _RANDOM:
             return None
+    return None
+
+
+def _waiting_application() -> FrameType | None:
+    for frame in waiting_frames():
+        if _is_exempt(frame, _NETWORK):
+            break
+        if not _module(frame).startswith("pawl.") and _is_application(frame):
+            return frame
     return None
 
 
