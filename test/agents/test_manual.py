@@ -12,7 +12,11 @@ from starlette.responses import Response
 
 import pawl
 from pawl.openai_agents import DurableRunner
-from pawl.pydantic_ai import PawlDurability, UIRequest, ui_response
+from pawl.pydantic_ai import PawlDurability
+
+# The manual shows the previous import on its own line.
+# isort: split
+from pawl.pydantic_ai import UIRequest, ui_response
 
 model, chat_model = harness.pydantic_model(), harness.openai_model()
 

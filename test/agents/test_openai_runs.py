@@ -8,6 +8,7 @@ import uuid
 import weakref
 
 import agents
+import openai
 import pytest
 from agents import Agent, GuardrailFunctionOutput, function_tool
 from agents.mcp import MCPServer
@@ -31,7 +32,8 @@ from shop import lookup, note, refund
 
 import pawl
 from pawl._agents.steps import warn_once
-from pawl.openai_agents import DurableRunner, MemorySession, _framework, _requirements
+from pawl._threads import engine
+from pawl.openai_agents import DurableRunner, MemorySession, _framework, _requirements, _settings
 
 base = Agent("base", model=openai_model())
 clerk = base.clone(name="clerk", tools=[function_tool(lookup), function_tool(refund, needs_approval=True)])
@@ -352,3 +354,59 @@ def test_the_import_names_a_missing_feature_and_the_tested_version(monkeypatch):
     monkeypatch.setattr(Agent, "as_tool", lambda *_: function_tool(refund))
     with pytest.raises(ImportError, match=r"lacks a reference from Agent\.as_tool"):
         _framework.check_framework()
+
+
+@pytest.mark.parametrize("last_event", ["agent_updated_stream_event", "run_item_stream_event"])
+def test_an_abandoned_stream_keeps_its_output_or_stalls(sandbox, last_event):
+    seller = base.clone(output_type=Offer)
+
+    async def body():
+        result = runner.run_streamed(seller, "Offer", publish="off")
+        async for event in result.stream_events():
+            if event.type == last_event:
+                break
+        await pawl.aio.sleep(3600)
+        await note(str(result.final_output))
+        await pawl.aio.wait_for("approval", bool)
+        return str(result.final_output)
+
+    model.play('{"cents": 1000}')
+    run = start(body)
+    sandbox.advance(3601)
+    seller.output_type = ExplainedOffer
+    (finding,) = pawl.check()
+    assert finding.stalls and "restore its output type" in finding.reason
+    seller.output_type = Offer
+    run.signal("approval", True)
+    assert [run.result()] == effects
+
+
+@pytest.mark.parametrize(
+    ("name", "tools", "extra"),
+    [("gpt-6-sol", 1, {}), ("gpt-6-sol", 0, {}), (None, 0, {"verbosity": "high", "prompt_cache_key": "own"})],
+)
+def test_the_cache_key_and_the_default_settings_match_a_plain_run(sandbox, monkeypatch, name, tools, extra):
+    monkeypatch.setattr(_settings, "_OPENAI_URLS", model.url)
+    monkeypatch.setattr(agents.OpenAIChatCompletionsModel, "_supports_default_prompt_cache_key", lambda _: True)
+    agent = Agent("named", model=name, tools=clerk.tools[:tools])
+    provider = agents.OpenAIProvider(base_url=model.url, api_key="unused", use_responses=False)
+    settings = agents.ModelSettings(extra_args=extra)
+    config = agents.RunConfig(model_provider=provider, group_id="chat", model_settings=settings)
+    model.play("done")
+    plain = agents.Runner.run(agent, "Help me", run_config=config)
+    asyncio.run_coroutine_threadsafe(plain, engine().step_loop().loop).result()
+    start(lambda: answer(agent, run_config=config)).result()
+    start(lambda: stream(agent, run_config=config, publish="off")).result()
+    expected, *actual = ({k: v for k, v in request.items() if "stream" not in k} for request in model.requests)
+    assert actual == [expected] * 2
+
+
+def test_the_stall_for_an_async_client_names_the_line_in_the_hook(sandbox):
+    client = openai.DefaultAsyncHttpxClient()
+
+    class Audit(agents.RunHooks):
+        async def on_llm_start(self, *_):
+            await client.get(model.url)
+
+    line = Audit.on_llm_start.__code__.co_firstlineno + 1
+    assert f"test_openai_runs.py:{line} in on_llm_start" in stall_of(start(lambda: answer(base, hooks=Audit())))

@@ -171,7 +171,7 @@ def test_a_tool_that_asks_for_approval_uses_no_retry(sandbox):
     model.play(call("sensitive"))
     run = run_agent.start("lead")
     assert "DeferredToolRequests" in run.result()
-    assert statuses(run, ".sensitive") == ["COMPLETED"]
+    assert statuses(run, ".tool.sensitive") == ["COMPLETED"]
 
 
 def test_tools_that_are_found_at_run_time_share_one_step(sandbox):

@@ -7,6 +7,7 @@ import uuid
 from dataclasses import dataclass
 
 import fastmcp
+import openai
 import pytest
 from harness import Status, attempts, call, effects, failure_of, model, pydantic_model, stall_of, streamed_texts
 from pydantic import BaseModel, Field
@@ -297,3 +298,21 @@ def test_only_a_raw_stream_bypasses_a_validator(sandbox, raw, texts):
 def test_a_missing_feature_is_reported_with_the_tested_version():
     with pytest.raises(ImportError, match=r"lacks pydantic_ai\.Agent\.absent; .* tested with pydantic-ai-slim 1\.0"):
         require("pydantic-ai-slim", "1.0", ["pydantic_ai:Agent.iter", "pydantic_ai:Agent.absent"])
+
+
+class Audit(AbstractCapability):
+    async def before_model_request(self, ctx, request_context):
+        await openai.DefaultAsyncHttpxClient().get(model.url)
+
+
+audited = Agent(MODEL, name="async_audit", capabilities=[Audit(), PawlDurability()])
+
+
+@pawl.function
+async def run_async_audit() -> None:
+    await audited.run("Go")
+
+
+def test_the_stall_for_an_async_client_names_the_line_in_the_hook(sandbox):
+    line = Audit.before_model_request.__code__.co_firstlineno + 1
+    assert f"test_pydantic_runs.py:{line} in before_model_request" in stall_of(run_async_audit.start())

@@ -63,16 +63,16 @@ class AgentSteps:
         for field, options in (("model_step", model_step), ("tool_step", tool_step)):
             if unknown := sorted(set(options or ()) - set(allowed)):
                 raise TypeError(f"{field} has the option {unknown[0]}; the allowed options are {', '.join(allowed)}")
-        self.name, self._tool_options = _identifier(name), tool_step
+        self.name, self._tool_options = identifier(name), tool_step
         self.declared: dict[str, InlineStep[Any]] = {}
         self.model, self.io = self._declare("model", model_step), self._declare("io", tool_step)
         self._shared_tool = self._declare("tool", tool_step)
 
     def declare_tool(self, name: str) -> None:
-        self._declare(f"tool.{_identifier(name)}", self._tool_options)
+        self._declare(f"tool.{identifier(name)}", self._tool_options)
 
     def tool(self, name: str) -> InlineStep[Any]:
-        return self.declared.get(f"tool.{_identifier(name)}", self._shared_tool)
+        return self.declared.get(f"tool.{identifier(name)}", self._shared_tool)
 
     def _declare(self, suffix: str, options: StepOptions | None) -> InlineStep[Any]:
         if suffix not in self.declared:
@@ -81,7 +81,7 @@ class AgentSteps:
         return self.declared[suffix]
 
 
-def _identifier(name: str) -> str:
+def identifier(name: str) -> str:
     return re.sub(r"[^A-Za-z0-9_-]", "_", name)
 
 

@@ -5,6 +5,7 @@ from collections import Counter
 from collections.abc import Iterable
 from typing import NoReturn
 
+from pawl._agents.approved_arguments import ApprovedArguments, Validate
 from pawl._agents.steps import Record
 from pawl._calls import _recorded, invocation_of
 from pawl._payload import digest, digest_value, encode
@@ -18,6 +19,7 @@ class ToolCalls:
     """The tool calls of one function. Each model step records which calls of the previous response did not run."""
 
     def __init__(self) -> None:
+        self.arguments = ApprovedArguments()
         self._requests: Counter[str] = Counter()  # Some providers reuse their call ids.
         self._started: set[str] = set()
         self._approvals: set[str] = set()
@@ -46,9 +48,10 @@ class ToolCalls:
             _stall(f"the agent now accepts the call {key} of the tool {tool}, but the model has received its rejection")
         self._started.add(key)
 
-    def require_approval(self, input: Record) -> None:
+    def require_approval(self, input: Record, validate: Validate) -> None:
         """Records that a call waits for a decision. The matcher stalls any replay that does not reach this record."""
-        if (key := self._key(input["id"])) in self._approvals:
+        self.arguments.record(key := self._key(input["id"]), input, validate)
+        if key in self._approvals:
             return
         self._approvals.add(key)
         if (name := f"{APPROVAL_PREFIX}{digest(key):x}") not in self._recorded_approvals:

@@ -8,6 +8,7 @@ import inspect
 import json
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
+from types import SimpleNamespace
 from typing import Any
 
 import agents
@@ -15,9 +16,11 @@ from agents import FunctionTool
 from agents.function_schema import function_schema
 from agents.tool_context import ToolContext
 
-from pawl._agents.steps import in_function_code
+from pawl._agents.approved_arguments import copy_arguments
+from pawl._agents.steps import Record, in_function_code
 from pawl._agents.tool_calls import tool_calls
 from pawl._errors import PawlError
+from pawl._replay.branches import current_branch
 
 
 @dataclass
@@ -28,6 +31,7 @@ class Outcome:
     call_id: str = ""
     output: Any = None
     error: Exception | None = None  # an error that the model must not receive
+    approved: Record | None = None  # the recorded arguments, which replace the validated ones
 
 
 _outcome: contextvars.ContextVar[Outcome] = contextvars.ContextVar("pawl.tool_outcome")
@@ -39,9 +43,10 @@ class Invoker:
     def __init__(self, tool: FunctionTool, in_function: bool) -> None:
         self._tool, self._in_function = tool, in_function
 
-    async def invoke(self, context: ToolContext[Any], arguments: str) -> Outcome:
+    async def invoke(self, context: ToolContext[Any], arguments: str, approved: Record | None) -> Outcome:
         tool = self._tool
         outcome = Outcome(body_of(tool) is not None, context.tool_call_id)  # Invalid arguments never reach the body.
+        outcome.approved = approved
         _outcome.set(outcome)  # Each call has its own task.
         try:
             async with asyncio.timeout(tool.timeout_seconds) as timeout:
@@ -57,6 +62,27 @@ class Invoker:
             raise outcome.error
         return outcome
 
+    def validate(self, arguments: str) -> Record | None:
+        """Returns the arguments that the tool's body would get, or None if it has no body or they are invalid."""
+        if body_of(self._tool) is None:
+            return None
+        context = contextvars.copy_context()
+        context.run(current_branch.set, None)  # The result is recorded, so a validator need not be deterministic.
+        try:
+            return dict(vars(context.run(self._schema.params_pydantic_model, **json.loads(arguments or "{}"))))
+        except Exception:  # The tool call reports the error.
+            return None
+
+    @functools.cached_property
+    def _schema(self) -> Any:
+        return function_schema(body_of(self._tool), use_docstring_info=False, strict_json_schema=False)
+
+    def _call_body(self, args: tuple[Any, ...], kwargs: Record) -> Any:
+        if (approved := _outcome.get().approved) is not None:
+            positional, kwargs = self._schema.to_call_args(SimpleNamespace(**copy_arguments(approved)))
+            args = (*args[: int(self._schema.takes_context)], *positional)
+        return body_of(self._tool)(*args, **kwargs)
+
     @functools.cached_property
     def _observed_tool(self) -> FunctionTool:
         if (body := body_of(self._tool)) is None:
@@ -66,11 +92,11 @@ class Invoker:
             if self._in_function:
                 tool_calls().start(_outcome.get().call_id, self._tool.name)
             with observe_body(suppress=True):
-                return await resolve(body(*args, **kwargs))
+                return await resolve(self._call_body(args, kwargs))
 
         def call_on_thread(*args: Any, **kwargs: Any) -> Any:
             with observe_body(suppress=True):
-                return body(*args, **kwargs)
+                return self._call_body(args, kwargs)
 
         call = call_async if self._in_function or inspect.iscoroutinefunction(body) else call_on_thread
         wrapper: Callable[..., Any] = functools.wraps(body, updated=())(call)

@@ -14,6 +14,7 @@ from pawl._replay.invocation import current_invocation
 from pawl._worker.attempt import checkpoint, flush_async, last_checkpoint
 from pawl.openai_agents._invocation import observe_body
 from pawl.openai_agents._json_text import convert_json
+from pawl.openai_agents._mcp_keys import accepts_metadata
 
 SessionReads = dict[tuple[str, int | None], list[Any]]  # the last result of get_items, by session id and limit
 
@@ -28,6 +29,8 @@ async def _call(steps: AgentSteps, work: Callable[[], Awaitable[Any]], **input: 
 class DurableServer:
     """Lists the tools of an MCP server in a step. The calls of those tools have their own steps."""
 
+    sends_pawl_keys = True  # see intercept_mcp_calls
+
     def __init__(self, steps: AgentSteps, server: Any) -> None:
         self._steps, self._server = steps, server
         self._listed: list[Record] | None = None
@@ -36,8 +39,7 @@ class DurableServer:
         return getattr(self._server, name)
 
     async def call_tool(self, tool_name: str, arguments: Record | None, meta: Record | None = None) -> Any:
-        parameters = inspect.signature(self._server.call_tool).parameters.values()
-        if any(item.name == "meta" or item.kind is item.VAR_KEYWORD for item in parameters):
+        if accepts_metadata(self._server):
             meta = mcp_metadata(tool_name, arguments or {}, meta)
         with observe_body(suppress=False):
             return await self._server.call_tool(tool_name, arguments, **({} if meta is None else {"meta": meta}))

@@ -1,6 +1,7 @@
 """Runs model calls as steps. Streamed and plain calls have the same record."""
 
 import contextlib
+import contextvars
 import itertools
 import time
 from collections import Counter
@@ -34,8 +35,10 @@ from pawl._payload import MASKED_KEY
 from pawl.openai_agents._events import DELTAS, OPTIONAL, rebuild_events
 from pawl.openai_agents._json_text import format_items, parse_items
 from pawl.openai_agents._publication import Publication, current_publication
+from pawl.openai_agents._settings import current_cache_key, with_cache_key, without_conflicting_defaults
 
 USAGE = TypeAdapter(Usage)
+_DEFAULT = "default"  # the recorded model name of an agent that selects no model
 _STREAM_FIELDS = {"id", "created_at", "model", "status", "output", "usage"}  # The other fields echo the request.
 _OPTIONAL_FIELDS = ("request_id", "raw_usage", "checkpoint_reason", "end_turn")
 
@@ -103,22 +106,45 @@ class DurableProvider(ModelProvider):
         self._provider: ModelProvider = provider._provider if isinstance(provider, DurableProvider) else provider
 
     def get_model(self, model_name: str | None) -> Model:
-        return _DurableModel(self._calls, model_name or "default", lambda: self._provider.get_model(model_name))
+        return _DurableModel(
+            self._calls, model_name or _DEFAULT, lambda: self._provider.get_model(model_name), by_name=True
+        )
 
 
 class _DurableModel(Model):
-    def __init__(self, calls: ModelCalls, name: str, resolve: Callable[[], Model]) -> None:
+    def __init__(self, calls: ModelCalls, name: str, resolve: Callable[[], Model], by_name: bool = False) -> None:
         self.calls, self._name, self._resolve = calls, name, resolve
+        self._by_name = by_name  # The framework adds no default settings for a model instance.
 
     def get_default_model_settings(self) -> ModelSettings | None:
+        if self._name == _DEFAULT:
+            with contextlib.suppress(Exception):  # A replay needs no API key, and the step reports the error.
+                return contextvars.Context().run(self._resolve).get_default_model_settings()
         return self._resolve().get_default_model_settings() if "/" in self._name else None
 
-    async def get_response(self, system_instructions: str | None, input: Any, *args: Any, **kw: Any) -> ModelResponse:
+    async def _prepare(self, settings: ModelSettings, options: Record) -> tuple[Model, ModelSettings]:
+        """Returns the real model, and the settings that the framework would send to it."""
+        model = self._resolve()
+        if self._by_name:
+            settings = await without_conflicting_defaults(settings, model, options)
+        return model, with_cache_key(settings, model, options["cache_key"])
+
+    async def get_response(
+        self, system_instructions: str | None, input: Any, model_settings: ModelSettings, *args: Any, **kw: Any
+    ) -> ModelResponse:
+        options = _options(system_instructions, *args, **kw)
+
+        async def respond() -> ModelResponse:
+            model, settings = await self._prepare(model_settings, options)
+            if args:
+                return await model.get_response(system_instructions, input, settings, *args, **kw)
+            return await model.get_response(system_instructions, input, model_settings=settings, **kw)
+
         if not in_function_code():
-            return await self._resolve().get_response(system_instructions, input, *args, **kw)
+            return await respond()
 
         async def request() -> Record:
-            response = await self._resolve().get_response(system_instructions, input, *args, **kw)
+            response = await respond()
             fields = {
                 "id": response.response_id,
                 "output": [_dump(item) for item in response.output],
@@ -127,7 +153,6 @@ class _DurableModel(Model):
             }
             return {"response": fields}
 
-        options = _options(system_instructions, *args, **kw)
         record = (await self.calls.call(self._name, input, options, request))["response"]
         usage = _load_usage(record)
         response = ModelResponse([], usage, record.get("id"), **{name: record.get(name) for name in _OPTIONAL_FIELDS})
@@ -140,18 +165,21 @@ class _DurableModel(Model):
         if model_settings.include_usage is None:  # Otherwise a compatible endpoint reports no tokens for a stream.
             model_settings = replace(model_settings, include_usage=True)
 
-        def stream() -> AsyncIterator[TResponseStreamEvent]:
-            return self._resolve().stream_response(system_instructions, input, model_settings, *args, **kw)
+        options = _options(system_instructions, *args, **kw)
+
+        async def stream() -> AsyncIterator[TResponseStreamEvent]:
+            model, settings = await self._prepare(model_settings, options)
+            return model.stream_response(system_instructions, input, settings, *args, **kw)
 
         if not in_function_code():
-            async for event in stream():
+            async for event in await stream():
                 yield event
             return
 
         publication = current_publication.get() or Publication("live")
 
         async def request() -> Record:
-            record = await _consume(stream(), live=publication.mode == "live")
+            record = await _consume(await stream(), live=publication.mode == "live")
             # The framework does not report a missing finish reason, but the usage is also at the end of the stream.
             tokens = (record["response"].get("usage") or {}).get("total_tokens")
             lacks_usage = model_settings.include_usage and not tokens
@@ -161,7 +189,6 @@ class _DurableModel(Model):
             return {**record, "withheld": True} if publication.mode == "checked" else record
 
         await publication.wait_for_guardrails()
-        options = _options(system_instructions, model_settings, *args, **kw)
         for event in _recorded_events(await self.calls.call(self._name, input, options, request), publication):
             yield event
 
@@ -179,9 +206,16 @@ def _recorded_events(record: Record, publication: Publication) -> Iterator[TResp
 
 
 def _options(
-    instructions: str | None, model_settings: Any, tools: Any, output_schema: Any, *_: Any, **__: Any
+    instructions: str | None, tools: Any, output_schema: Any, handoffs: Any, *_: Any, prompt: Any = None, **__: Any
 ) -> Record:
-    return {"instructions": instructions or "", "tools": tools, "output_schema": output_schema}
+    return {
+        "instructions": instructions or "",
+        "tools": tools,
+        "output_schema": output_schema,
+        "handoffs": handoffs,
+        "prompt": prompt,
+        "cache_key": current_cache_key.get(),
+    }
 
 
 def _unknown_tool_calls(response: Record, tools: list[agents.Tool]) -> Iterator[Record]:

@@ -16,8 +16,10 @@ _NAMES = {
         RunConfig.call_model_input_filter RunConfig.input_queue RunConfig.sandbox
         RunResultStreaming.cancel RunResultStreaming.stream_events RunState.from_json RunState.get_interruptions
         SessionSettings ToolSearchTool ToolTimeoutError
+        FunctionTool.qualified_name RunResultStreaming.run_loop_task ToolApprovalItem.qualified_name
     """,
     "agents.function_schema": "function_schema",
+    "agents.mcp": "MCPUtil.invoke_mcp_tool",
     "agents.run": "AgentRunner get_default_agent_runner set_default_agent_runner",
     "agents.sandbox": "SandboxAgent",
     "agents.tool_context": "ToolContext.run_config",

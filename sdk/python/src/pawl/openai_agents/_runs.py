@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import functools
 import sys
 from collections.abc import AsyncIterator, Awaitable, Iterator
 from dataclasses import replace
@@ -18,6 +19,7 @@ from pawl._agents.tool_calls import tool_calls
 from pawl._calls import invocation_of, replaying
 from pawl._errors import PawlError
 from pawl._in_function import terminal_errors
+from pawl._replay.branches import current_branch
 from pawl._replay.event_loop import TaskBranch
 from pawl._replay.future import enter
 from pawl._replay.invocation import terminal_classes
@@ -28,6 +30,8 @@ from pawl.openai_agents._io import SessionReads, durable_session
 from pawl.openai_agents._model import DurableProvider, ModelCalls
 from pawl.openai_agents._nested import intercept
 from pawl.openai_agents._publication import Mode, Publication, current_publication, observed_guardrail
+from pawl.openai_agents._settings import cache_key, current_cache_key
+from pawl.openai_agents._tools import validated_arguments
 
 _RUN_ERRORS = (
     agents.MaxTurnsExceeded,
@@ -55,7 +59,7 @@ class Runs:
     async def run(self, runner: Any, agent: Agent[Any], input: Any, options: Record) -> RunResult:
         agent, options = self.copies.of(agent), self._options(options)
         run = self._new_run(options)
-        with _record_failure(run), _activate(run, Publication("off")):
+        with _record_failure(run), _activate(run, Publication("off"), options):
             result: RunResult = await runner.run(agent, input, **options)
         _record_end(run, result)
         return result
@@ -65,7 +69,7 @@ class Runs:
     ) -> RunResultStreaming:
         agent, options = self.copies.of(agent), self._options(options)
         run, publication = self._new_run(options), _publication(agent, input, options["run_config"], mode)
-        with _activate(run, publication):
+        with _activate(run, publication, options):
             result: RunResultStreaming = runner.run_streamed(agent, input, **options)
         stream = _Stream(self._steps, run, publication, result)
         vars(result).update(stream_events=stream.events, cancel=stream.cancel)
@@ -165,19 +169,26 @@ class _Stream:
     def __init__(self, steps: AgentSteps, run: AgentRun, publication: Publication, result: RunResultStreaming) -> None:
         self._steps, self._run, self._publication, self._result = steps, run, publication, result
         self._events, self._cancel = result.stream_events, result.cancel
-        self._canceled = False
+        self._canceled = self._abandoned = False
+        self._machine, self._task = enter("DurableRunner").machine, result.run_loop_task
+        self._watch()
 
     def cancel(self, *args: Any, **kwargs: Any) -> None:
         self._canceled = True
         self._cancel(*args, **kwargs)
 
     async def events(self) -> AsyncIterator[agents.StreamEvent]:
-        source = self._events()
+        source, self._abandoned = self._events(), False
         with _record_failure(self._run):
             while (event := await _next_event(source)) is not None:
                 is_delta = event.type == "raw_response_event" and event.data.type in DELTAS
                 earlier = _child_tasks() if is_delta and self._publication.withheld else None
-                yield event
+                try:
+                    yield event
+                except GeneratorExit:
+                    self._abandoned = True
+                    self._watch()
+                    raise
                 if earlier is not None:  # A background check must finish while the reader can still stop the text.
                     for task in [task for task in _child_tasks() if task not in earlier]:
                         await asyncio.wait([task])
@@ -185,6 +196,21 @@ class _Stream:
             _record_end(self._run, self._result)
         if not self._canceled:
             await self._publication.release(self._steps)
+
+    def _watch(self) -> None:
+        """Records the end when the run's task finishes, because the function may stop reading the events."""
+        branch = current_branch.get()  # The garbage collector can close a generator outside its function.
+        if self._task is not None and branch is not None and branch.machine is self._machine:
+            self._task.add_done_callback(self._on_done)
+
+    def _on_done(self, task: asyncio.Task[Any]) -> None:
+        if self._machine.stopping or self._run.ended or task.cancelled():
+            return
+        error = asyncio.Task.exception(task)  # The task's own method would count as a read by the function.
+        if error is None and (self._result.final_output is not None or self._result.interruptions):
+            _record_end(self._run, self._result)
+        elif self._abandoned and not self._canceled:  # Otherwise the reader receives and records the error.
+            self._run.fail(error or agents.AgentsException("the run has ended without an output"))
 
 
 def _next_event(source: AsyncIterator[agents.StreamEvent]) -> Awaitable[agents.StreamEvent | None]:
@@ -224,20 +250,22 @@ def _publication(agent: Agent[Any], input: Any, config: RunConfig, mode: Mode | 
 
 
 @contextlib.contextmanager
-def _activate(run: AgentRun, publication: Publication) -> Iterator[None]:
-    previous = current_publication.get()
+def _activate(run: AgentRun, publication: Publication, options: Record) -> Iterator[None]:
+    previous, previous_key = current_publication.get(), current_cache_key.get()
+    current_cache_key.set(cache_key(options))
     current_publication.set(publication)
     try:
         with run.active(), intercept(None):
             yield
     finally:
         current_publication.set(previous)
+        current_cache_key.set(previous_key)
 
 
 def _record_end(run: AgentRun, result: RunResult | RunResultStreaming) -> None:
     for item in result.interruptions:
-        arguments = parse_object(item.arguments or "{}")
-        tool_calls().require_approval({"id": item.call_id, "name": item.name, "arguments": arguments})
+        input = {"id": item.call_id, "name": item.name, "arguments": parse_object(item.arguments or "{}")}
+        tool_calls().require_approval(input, functools.partial(validated_arguments, item))
     if result.interruptions:
         run.pause([item.call_id or "" for item in result.interruptions])
     else:

@@ -37,6 +37,7 @@ from pawl._payload import MASKED_KEY, Decoder, decoder_of, to_json
 from pawl._targets import Target
 from pawl.openai_agents._framework import agent_of, is_built_by_framework
 from pawl.openai_agents._invocation import Invoker, Outcome, body_of, resolve, validation_changes
+from pawl.openai_agents._mcp_keys import intercept_mcp_calls
 from pawl.openai_agents._model import USAGE
 from pawl.openai_agents._nested import TokenMeter, intercept
 
@@ -76,6 +77,15 @@ def durable_tool(steps: AgentSteps, tool: Any) -> Any:
     return _DurableTool(steps, tool, not needs_step(tool)).outer if isinstance(tool, FunctionTool) else tool
 
 
+def validated_arguments(call: agents.ToolApprovalItem) -> Record | None:
+    """Returns the arguments that an interrupted call would pass to its tool, or None if they are unknown."""
+    for tool in reversed(call.agent.tools):
+        if isinstance(tool, FunctionTool) and tool.qualified_name == call.qualified_name:
+            durable = getattr(tool.on_invoke_tool, "__self__", None)
+            return durable.validate(call.arguments or "") if isinstance(durable, _DurableTool) else None
+    return None
+
+
 class _DurableTool:
     """The framework calls the outer tool in the function, and the outer tool runs the application's tool."""
 
@@ -85,6 +95,9 @@ class _DurableTool:
         self.outer.on_invoke_tool, self.outer.timeout_seconds = self._invoke, None
         if callable(tool.needs_approval):
             self.outer.needs_approval = self._needs_approval
+
+    def validate(self, arguments: str) -> Record | None:
+        return self._invoker.validate(arguments)
 
     @functools.cached_property
     def _takes_context(self) -> bool:
@@ -105,12 +118,13 @@ class _DurableTool:
             input = {"id": context.tool_call_id, "name": name, "arguments": parse_object(arguments or "{}")}
             if not self._in_function or body_of(self._original) is None:  # Otherwise validation comes first.
                 tool_calls().start(context.tool_call_id, name)
+            approved = tool_calls().arguments.restore(input, lambda: self.validate(arguments))
             if self._in_function:
                 await start_function_tool(self._steps, input)
-                return (await self._invoker.invoke(context, arguments)).output
+                return (await self._invoker.invoke(context, arguments, approved)).output
             async with context_lock(context.context if self._takes_context else None):
                 snapshot = snapshot_context(context.context, name)
-                closure = functools.partial(self._attempt, context, arguments, snapshot)
+                closure = functools.partial(self._attempt, context, arguments, approved, snapshot)
                 record = await call_step(self._steps.tool(name), closure, input)
                 check_tool_result(name, record)
                 snapshot.apply(record.get("context", {}))
@@ -124,13 +138,16 @@ class _DurableTool:
                 return self._result_decoder().exact(json.dumps(record["output"]))
             return record["modelError"] if "modelError" in record else record["output"]
 
-    async def _attempt(self, context: ToolContext[Any], arguments: str, snapshot: ContextSnapshot) -> Record:
+    async def _attempt(
+        self, context: ToolContext[Any], arguments: str, approved: Record | None, snapshot: ContextSnapshot
+    ) -> Record:
         own = copy.copy(context)
         own.context, own.usage = snapshot.for_attempt(), Usage()
         own.run_config = context.run_config and _nested_config(context.run_config)
         current_tool.set(self._original.name)
+        intercept_mcp_calls()
         with intercept(meter := TokenMeter()):
-            outcome = await self._invoker.invoke(own, arguments)
+            outcome = await self._invoker.invoke(own, arguments, approved)
         return tool_record(self._original.name, lambda: self._record(outcome, own, snapshot, meter.usage()))
 
     def _record(self, outcome: Outcome, own: ToolContext[Any], snapshot: ContextSnapshot, metered: Usage) -> Record:

@@ -34,7 +34,7 @@ from pawl._in_function import terminal_errors
 from pawl._inline import InlineStep
 from pawl._replay.event_loop import DirectExecutor
 from pawl._targets import late_declarations
-from pawl.pydantic_ai._approvals import ApprovalRecorder
+from pawl.pydantic_ai._approvals import ApprovalRecorder, approved_arguments, note_raw_arguments
 from pawl.pydantic_ai._backend import Backend, current_call, parse_finished_calls, step_stream
 from pawl.pydantic_ai._delegation import intercept_sub_agents
 from pawl.pydantic_ai._models import SharedModel, StepModel
@@ -172,6 +172,16 @@ class PawlDurability(BaseDurabilityCapability[Any]):
         """Sets deterministic timestamps on the requests that the node has added."""
         _stamp(ctx)
         return await super().after_node_run(ctx, **arguments)
+
+    async def before_tool_validate(self, ctx: RunContext[Any], *, call: ToolCallPart, args: Any, **_: Any) -> Any:
+        """Observes the arguments after the application's hooks have run."""
+        if in_function_code():
+            note_raw_arguments(call, args)
+        return args
+
+    async def after_tool_validate(self, ctx: RunContext[Any], *, call: ToolCallPart, args: Any, **_: Any) -> Any:
+        """Restores the arguments that an approved call had when its approval was requested."""
+        return approved_arguments(ctx, call, args) if in_function_code() else args
 
     async def wrap_tool_execute(self, ctx: RunContext[Any], *, call: ToolCallPart, **arguments: Any) -> Any:
         """Prevents a tool call after a cancellation."""

@@ -25,6 +25,8 @@ class Run(AgentRun):
     def __init__(self, steps: AgentSteps, ctx: RunContext[Any], raw_stream: bool) -> None:
         super().__init__(steps, ctx.deps)
         self.stream = RunStream(steps, ctx, self.parent is not None or ui_errors.get() is not None, raw_stream)
+        self.validated_arguments: dict[str, dict[str, Any]] = {}  # by tool call id
+        self.edited_calls: dict[str, bool] = {}  # whether a hook has changed the raw arguments, by tool call id
         self.reads_response = False  # The current node is a model request, as in the with block of run_stream.
 
     async def conclude(self, ctx: RunContext[Any], output: Any) -> Any:

@@ -11,7 +11,8 @@ _NAMES = {
     "pydantic_ai.capabilities:": "CapabilityOrdering CombinedCapability Hooks ProcessEventStream WrapperCapability",
     "pydantic_ai.capabilities:AbstractCapability.": (
         "get_default_conversation_id get_default_run_id get_run_clock get_wrapper_model handle_deferred_tool_calls "
-        "has_wrap_run_event_stream wrap_output_process wrap_run wrap_tool_execute"
+        "has_wrap_run_event_stream wrap_output_process wrap_run wrap_tool_execute "
+        "before_tool_validate after_tool_validate"
     ),
     "pydantic_ai.durable_exec:": (
         "JSON_CODEC BaseDurabilityCapability.get_durable_operation_backend DurabilityEngineSpec.thread_wakeable_loop "
