@@ -98,7 +98,7 @@ func TestBundleOnStandardOutputAndItsSummaryAsJSON(t *testing.T) {
 func TestDoctorSkipsTheChecksThatARoleDoesNotAllow(t *testing.T) {
 	d := newAnonymousDesk(t)
 	t.Setenv("PAWL_CA_FILE", d.vars["ca"])
-	for role, skipped := range map[string]int{"monitor": 6, "admin": 0} {
+	for role, skipped := range map[string]int{"monitor": 7, "admin": 0} {
 		t.Setenv("PAWL_TOKEN", d.cluster.Token("doctor-"+role, role))
 		var report doctor.Report
 		out := d.want(exitWarnings, "doctor -o json").out
