@@ -63,6 +63,10 @@ type wakeHandler struct {
 
 // ServeHTTP responds after the worker has closed its streams.
 func (h *wakeHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.Method == http.MethodHead { // "pawl integration check" sends an unsigned HEAD request.
+		w.WriteHeader(http.StatusOK)
+		return
+	}
 	status, result := http.StatusOK, wakeResult{Type: "pawl.wake.result"}
 	req, err := verifyWake(h.config.Secret, r)
 	if err == nil {

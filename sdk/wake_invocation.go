@@ -106,7 +106,8 @@ func (in *invocation) drain(w *Worker) bool {
 		case len(steps) == 0:
 			return false
 		default:
-			w.client.log.Error("steps did not stop at the end of the invocation; the process must exit", "steps", steps)
+			w.client.log.Error("steps did not stop at the end of the invocation; the process must exit", "steps", steps,
+				"remedy", "save checkpoints in long steps, or raise StepBudget, MaxDuration and the platform's timeout")
 			stuck = true
 			invocations.setStuck(in, true)
 		}

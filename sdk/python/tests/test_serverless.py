@@ -1,5 +1,6 @@
 """Request validation. The suite in test/serverless runs the handlers under real runtimes."""
 
+import asyncio
 import base64
 import hmac
 import json
@@ -34,3 +35,13 @@ def test_a_handler_explains_why_it_starts_no_worker(secret, key, body, age, stat
     response = handler(event, SimpleNamespace(get_remaining_time_in_millis=lambda: 3000))
     assert response["statusCode"] == status
     assert error in json.loads(response["body"])["error"]
+
+
+def test_both_handlers_accept_an_unsigned_head_request():
+    for event in ({"requestContext": {"http": {"method": "HEAD"}}}, {"httpMethod": "HEAD"}):
+        assert pawl.lambda_handler(secret="key")(event, None) == {"statusCode": 200, "body": ""}
+    sent = asyncio.Queue()
+    app = pawl.asgi_handler(max_duration=60, secret="key")
+    asyncio.run(app({"type": "http", "method": "HEAD"}, None, sent.put))
+    assert sent.get_nowait()["status"] == 200
+    assert sent.get_nowait()["body"] == b""

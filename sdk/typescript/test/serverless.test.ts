@@ -33,6 +33,7 @@ test('both handlers explain why they start no worker', async (t) => {
       'webhook-signature': `v1,old v1,${signature}`,
     }
     for (const send of [fetch, pawl.handler(options)]) {
+      assert.equal((await send(new Request(url, { method: 'HEAD' }))).status, 200)
       const response = await send(new Request(url, { method: 'POST', headers, body }))
       assert.equal(response.status, status)
       assert.match(await response.text(), error)

@@ -23,6 +23,7 @@ export interface HandlerOptions extends Omit<WorkerOptions, 'name' | 'domain' | 
 }
 
 interface Incoming {
+  method: string | undefined
   header: (name: string) => string
   body: () => Promise<Buffer>
   disconnected: () => boolean
@@ -40,6 +41,7 @@ export function handler(options: HandlerOptions): (request: Request) => Promise<
   const respond = responder(options)
   return async (request) => {
     const { status, body } = await respond({
+      method: request.method,
       header: (name) => request.headers.get(name) ?? '',
       body: () => readBody(request.body),
       disconnected: () => request.signal.aborted,
@@ -53,6 +55,7 @@ export function nodeHandler(options: HandlerOptions): (req: IncomingMessage, res
   const respond = responder(options)
   return async (req, res) => {
     const { status, body } = await respond({
+      method: req.method,
       header: (name) => String(req.headers[name] ?? ''),
       body: () => nodeBody(req),
       disconnected: () => res.destroyed,
@@ -71,7 +74,9 @@ async function nodeBody(req: IncomingMessage & { body?: unknown }): Promise<Buff
 function responder({ maxDuration, stepBudget, secret, ...options }: HandlerOptions) {
   const duration = toMillis(maxDuration)
   const budget = stepBudget === undefined ? undefined : toMillis(stepBudget)
-  return async ({ header, body, disconnected }: Incoming) => {
+  return async ({ method, header, body, disconnected }: Incoming) => {
+    // `pawl integration check` sends an unsigned HEAD request.
+    if (method === 'HEAD') return { status: 200, body: '' }
     const result: Record<string, unknown> = { type: 'pawl.wake.result' }
     let status = 200
     try {

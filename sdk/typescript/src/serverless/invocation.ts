@@ -92,7 +92,10 @@ export class Invocation {
         if (steps.size === 0) return
         const names = [...steps].map(({ task }) => task.type).join(', ')
         if (!this.stuck)
-          dispatcher.warn(`steps did not stop at the end of the invocation; the process must exit: ${names}`)
+          dispatcher.warn(
+            `steps did not stop at the end of the invocation; the process must exit: ${names}. ` +
+              "Save checkpoints in long steps, or raise stepBudget, maxDuration and the platform's timeout",
+          )
         this.stuck = true
         exitIfAllStuck()
       }

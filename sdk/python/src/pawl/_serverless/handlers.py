@@ -41,6 +41,9 @@ def lambda_handler(
     endpoint = _WakeEndpoint(declarations, step_budget, secret, options)
 
     def handle(event: Mapping[str, Any], context: Any) -> dict[str, Any]:
+        method = (event.get("requestContext") or {}).get("http", {}).get("method") or event.get("httpMethod")
+        if method == "HEAD":  # `pawl integration check` sends an unsigned HEAD request.
+            return {"statusCode": 200, "body": ""}
         headers = {name.lower(): value for name, value in (event.get("headers") or {}).items()}
         text = event.get("body") or ""
         body = base64.b64decode(text) if event.get("isBase64Encoded") else text.encode()
@@ -144,6 +147,10 @@ class _AsgiApplication:
             for _ in ("startup", "shutdown"):
                 await send({"type": (await receive())["type"] + ".complete"})
         if scope["type"] != "http":
+            return
+        if scope["method"] == "HEAD":  # `pawl integration check` sends an unsigned HEAD request.
+            await send({"type": "http.response.start", "status": 200, "headers": []})
+            await send({"type": "http.response.body", "body": b""})
             return
         body, more = b"", True
         while more and len(body) <= MAX_BODY_BYTES:

@@ -84,7 +84,12 @@ class Invocation:
                         return
                     if not self.stuck:
                         names = ", ".join(sorted({job.attempt.step for job in stream.running_steps.copy()}))
-                        log.error("steps did not stop at the end of the invocation; the process must exit: %s", names)
+                        log.error(
+                            "steps did not stop at the end of the invocation; the process must exit: %s. "
+                            "Save checkpoints in long steps, or raise step_budget, max_duration "
+                            "and the platform's timeout",
+                            names,
+                        )
                     self.stuck = True
                     _exit_if_all_stuck()
             await asyncio.sleep(_POLL_SECONDS)
