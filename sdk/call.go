@@ -128,6 +128,10 @@ func traitsOf(req connect.AnyRequest) traits {
 		t.repeatable, t.limit = true, longTry
 	case *apiv1.DeleteExecutionTreeRequest, *apiv1.SetWakerRequest:
 		t.limit = longTry
+	case *apiv1.PromoteBuildRequest:
+		if !m.Force {
+			t.limit = longTry // The probe of a serverless build may need a cold start.
+		}
 	case *apiv1.ReplayOnBuildRequest:
 		t.change, t.repeatable = false, true
 		t.limit = max(waitTime, time.Duration(m.TimeoutSeconds)*time.Second) + waitSlack

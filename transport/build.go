@@ -27,7 +27,7 @@ func (b *builds) List(ctx context.Context, req *apiv1.ListBuildsRequest) (*apiv1
 	slices.SortStableFunc(all, func(x, y fsm.BuildInfo) int {
 		return cmp.Or(strings.Compare(x.Application, y.Application), cmp.Compare(y.Registered, x.Registered))
 	})
-	workers, wakerOf := b.s.queueWorkers(ctx), b.s.wakerLookup(ctx)
+	workers, wakerOf := b.s.queueWorkers(ctx), b.s.wakerLookup(ctx, v)
 	res.Unreached = workers.unreached
 	byApplication := map[string][]*apiv1.Build{}
 	for i := range all {
@@ -54,12 +54,15 @@ func (b *builds) Get(ctx context.Context, req *apiv1.GetBuildRequest) (*apiv1.Ge
 	workers := b.s.queueWorkers(ctx)
 	m := wireBuild(v, &info, workers)
 	addBlockers(v, workers, m)
-	m.Waker = b.s.wakerLookup(ctx)(info)
+	m.Waker = b.s.wakerLookup(ctx, v)(info)
 	return &apiv1.GetBuildResponse{Build: m, Position: position(v).String()}, nil
 }
 
 // Delete deletes a build.
 func (b *builds) Delete(ctx context.Context, req *apiv1.DeleteBuildRequest) (*apiv1.DeleteBuildResponse, error) {
+	if err := b.checkDeletion(ctx, req.Name); err != nil {
+		return nil, err
+	}
 	out, err := b.change(ctx, req.RequestId, req.DryRun, &fsm.DeleteBuild{Build: req.Name})
 	if err != nil {
 		return nil, err

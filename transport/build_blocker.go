@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -36,6 +37,25 @@ func addBlockers(v fsm.View, workers queueWorkers, list ...*apiv1.Build) {
 			}
 		}
 	}
+}
+
+// checkDeletion refuses to delete a build that has blockers. The state machine checks all other conditions.
+func (b *builds) checkDeletion(ctx context.Context, name string) error {
+	v, err := b.s.view(ctx, nil)
+	if err != nil {
+		return err
+	}
+	info, _ := findBuild(v, name)
+	if !info.Drained || isNoBuild(name) {
+		return nil
+	}
+	workers := b.s.queueWorkers(ctx)
+	m := wireBuild(v, &info, workers)
+	if addBlockers(v, workers, m); len(m.Blockers) == 0 {
+		return nil
+	}
+	return changeError(&fsm.Rejection{Code: fsm.Conflict, Message: fmt.Sprintf(
+		"build %s has code that is still in use: %s; promote a build that declares that code, or cancel or change the work", name, listNames(m.Blockers))})
 }
 
 // findBlockers is View.Blockers without the queues that have moved to another program without a build.

@@ -25,6 +25,11 @@ func (b *builds) Promote(ctx context.Context, req *apiv1.PromoteBuildRequest) (*
 		}
 		c.Percent = uint32(*req.Percent)
 	}
+	if !req.Force { // A probe can take seconds, so the other checks read State after it.
+		if err := b.checkPromotedEndpoint(ctx, c, req.DryRun); err != nil {
+			return nil, err
+		}
+	}
 	before, err := b.s.view(ctx, nil)
 	if err != nil {
 		return nil, err
@@ -62,7 +67,7 @@ func (b *builds) Promote(ctx context.Context, req *apiv1.PromoteBuildRequest) (*
 }
 
 func missingWorkers(b *apiv1.Build, c *fsm.PromoteBuild, unreached []string) *fsm.Rejection {
-	problem, setting, command := "has no worker", "with PAWL_BUILD="+b.Name, "pawl build promote "+b.Name
+	problem, setting, command := "has no worker", "with PAWL_BUILD="+b.Name, promoteCommandLine(c)
 	if len(b.Workers) > 0 {
 		problem += " for " + listNames(b.Unserved)
 	}
@@ -72,14 +77,19 @@ func missingWorkers(b *apiv1.Build, c *fsm.PromoteBuild, unreached []string) *fs
 	if isNoBuild(b.Name) {
 		setting = "without PAWL_BUILD"
 	}
+	return &fsm.Rejection{Code: fsm.Conflict, Message: fmt.Sprintf(
+		"build %s %s, so its executions would wait; start a worker %s and try again, or run `%s --force`", b.Name, problem, setting, command)}
+}
+
+func promoteCommandLine(c *fsm.PromoteBuild) string {
+	command := "pawl build promote " + c.Build
 	if c.Percent < fullShare {
 		command += fmt.Sprintf(" --percent %d", c.Percent)
 	}
 	if c.Take {
 		command += " --take"
 	}
-	return &fsm.Rejection{Code: fsm.Conflict, Message: fmt.Sprintf(
-		"build %s %s, so its executions would wait; start a worker %s and try again, or run `%s --force`", b.Name, problem, setting, command)}
+	return command
 }
 
 // isNoBuild reports whether a name stands for an application's workers without a build.

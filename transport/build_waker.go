@@ -22,7 +22,8 @@ const (
 
 // Wakers gives the API access to the waker of serverless builds. It must be safe for concurrent use.
 type Wakers interface {
-	// Probe calls an endpoint once, so that it registers its build.
+	// Probe calls an endpoint once, so that it registers its build. If the endpoint runs another build, the error
+	// has the method RunningBuild() string.
 	Probe(ctx context.Context, build, sink string) error
 	// Reset ends the leader's backoff for a build.
 	Reset(ctx context.Context, build string) error
@@ -48,7 +49,7 @@ func (b *builds) SetWaker(ctx context.Context, req *apiv1.SetWakerRequest) (*api
 	case req.Sink == "":
 		err = b.requireBuild(ctx, req.Name, "")
 	case !req.DryRun:
-		err = b.probe(ctx, req)
+		err = b.checkNewEndpoint(ctx, req)
 	}
 	if err != nil {
 		return nil, readError(err) // Nothing was proposed, so the outcome is definite.
@@ -77,19 +78,6 @@ func wakerCommand(req *apiv1.SetWakerRequest) (*fsm.SetBuildWaker, error) {
 	return body, fsm.Validate(proposal{body: body}.unstamped())
 }
 
-func (b *builds) probe(ctx context.Context, req *apiv1.SetWakerRequest) error {
-	if b.s.deps.Wakers == nil {
-		return &fsm.Rejection{Code: fsm.Conflict, Message: "this server cannot wake builds"}
-	}
-	limited, cancel := context.WithTimeout(ctx, wakeProbeTimeout)
-	defer cancel()
-	retry := fmt.Sprintf("then run %q", wakeCommandLine(req.Name, req.Sink, cmp.Or(req.Max, defaultInvocations)))
-	if err := b.s.deps.Wakers.Probe(limited, req.Name, req.Sink); err != nil {
-		return &fsm.Rejection{Code: fsm.Conflict, Message: validText(fmt.Sprintf("cannot wake %s: %v; %s", req.Name, err, retry))}
-	}
-	return b.requireBuild(ctx, req.Name, "the endpoint has registered its build with another cluster; correct its PAWL_ADDR, "+retry)
-}
-
 // requireBuild returns not_found for an unknown build. A message that is not empty replaces the usual one.
 func (b *builds) requireBuild(ctx context.Context, name, message string) error {
 	v, err := b.s.gate.Linearizable(ctx)
@@ -108,7 +96,7 @@ func wakeCommandLine(build, sink string, limit int32) string {
 
 // wakerLookup returns a function that describes the waker of a build, or returns nil if it has none. The function
 // asks the leader at most once.
-func (s *Server) wakerLookup(ctx context.Context) func(fsm.BuildInfo) *apiv1.Waker {
+func (s *Server) wakerLookup(ctx context.Context, v fsm.View) func(fsm.BuildInfo) *apiv1.Waker {
 	statuses := sync.OnceValues(func() (map[string]WakerStatus, error) {
 		if s.deps.Wakers == nil {
 			return nil, fsm.ErrNoLeader
@@ -121,6 +109,9 @@ func (s *Server) wakerLookup(ctx context.Context) func(fsm.BuildInfo) *apiv1.Wak
 		}
 		all, err := statuses()
 		status := all[b.Name]
+		if problem := checkWakerIntegration(v, b.Waker.Sink); problem != nil { // An idle build has no failed wake that reveals it.
+			status.Problem = problem.Error()
+		}
 		w := &apiv1.Waker{Sink: b.Waker.Sink, Max: int32(b.Waker.Max), StatusUnknown: err != nil,
 			Invocations: int32(status.Invocations), Problem: validText(status.Problem)}
 		if w.Problem != "" && time.Now().Before(status.RetryAt) {
@@ -132,7 +123,7 @@ func (s *Server) wakerLookup(ctx context.Context) func(fsm.BuildInfo) *apiv1.Wak
 
 // explainWakers adds the waker's status to the reasons of tasks that wait for a serverless worker.
 func (s *Server) explainWakers(ctx context.Context, v fsm.View, reasons []fsm.Reason) {
-	lookup := s.wakerLookup(ctx)
+	lookup := s.wakerLookup(ctx, v)
 	for i := range reasons {
 		r := &reasons[i]
 		d := v.Demand(r.Queue)

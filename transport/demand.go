@@ -58,7 +58,7 @@ func sumDemand(v fsm.View, build string, lists []string) (sum demandResponse, er
 	}
 	for d := range v.Demands() {
 		name := string(d.Queue)
-		if strings.HasPrefix(name, "$") || build != "" && d.Build != build || build == "" && !access.MatchAny(patterns, name) {
+		if strings.HasPrefix(name, "$") || build != "" && d.Build != build || build == "" && !matchesDemand(patterns, d) {
 			continue
 		}
 		sum.Runnable += d.Runnable
@@ -68,4 +68,10 @@ func sumDemand(v fsm.View, build string, lists []string) (sum demandResponse, er
 	}
 	sum.Demand = sum.Runnable + sum.Running
 	return sum, nil
+}
+
+// matchesDemand matches the queue of a build both by its full name and by its name without the build.
+func matchesDemand(patterns []string, d fsm.Demand) bool {
+	name := string(d.Queue)
+	return access.MatchAny(patterns, name) || d.Build != "" && access.MatchAny(patterns, name[len(d.Build)+1:])
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
@@ -16,13 +17,36 @@ func (g *gate) checkBuild(req *request, rs *access.Rules, c *fsm.RegisterBuild) 
 	functions, steps := declaredNames(c)
 	for _, name := range slices.Concat(functions, steps, c.DomainSteps) {
 		if err := g.evaluate(req, rs, &registerFunction, string(fsm.BuildQueue(c.Build, fsm.Queue(name)))); err != nil {
-			return fmt.Errorf("%w. The workers of a build also need the pattern %q", err, fsm.ApplicationOf(c.Build)+"/*:*")
+			if !isDenied(err) {
+				return err
+			}
+			pattern := fsm.ApplicationOf(c.Build) + "/*:*"
+			return fmt.Errorf("%w. The workers of a build also need the pattern %q%s", err, pattern, grantAdvice(rs, req.caller, pattern))
 		}
 		if err := g.evaluate(req, rs, &registerFunction, name); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// grantAdvice suggests a command that adds a pattern to the caller's worker binding, or returns "" if there is none.
+// The command repeats the existing patterns, because a grant replaces them.
+func grantAdvice(rs *access.Rules, caller *access.Caller, pattern string) string {
+	quote := func(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
+	canWork := map[string]bool{}
+	for _, role := range slices.Concat(access.BuiltInRoles(), rs.Roles) {
+		canWork[role.Name] = slices.Contains(role.Permissions, access.TaskWork)
+	}
+	for _, subject := range append([]access.Subject{caller.Subject}, caller.Groups...) {
+		for _, b := range rs.Bindings {
+			if b.Subject == subject && canWork[b.Role] && len(b.Patterns) > 0 {
+				return fmt.Sprintf("; to add it to the existing patterns, run `pawl grant %s %s --only %s`",
+					b.Role, quote(string(subject)), quote(strings.Join(b.Patterns, ",")+","+pattern))
+			}
+		}
+	}
+	return ""
 }
 
 // authorizeEventTriggers requires definition.write for an event trigger that is not declared yet, because the trigger

@@ -112,7 +112,7 @@ func buildOperations() []operation {
 		rows(needs(access.ExecutionOperate).and(access.ExecutionRead), waitCall, rpc.BuildServiceReplayProcedure),
 		rows(registerFunction, unaryCall, rpc.BuildServiceRegisterProcedure),
 		rows(needs(access.DefinitionRead), unaryCall, rpc.BuildServiceListProcedure, rpc.BuildServiceGetProcedure),
-		rows(needs(access.DefinitionWrite), unaryCall, rpc.BuildServicePromoteProcedure, rpc.BuildServiceDeleteProcedure),
+		rows(needs(access.DefinitionWrite), unaryCall, rpc.BuildServiceDeleteProcedure),
 	)
 }
 
@@ -143,7 +143,7 @@ func definitionOperations() []operation {
 			"GET /api/environment", "GET /api/environment/{key}", "GET /api/tasks/queue/all", "GET /api/tasks/queue/all/verbose",
 			"GET /api/tasks/queue/size", "GET /api/tasks/queue/sizes", "GET /api/tasks/queue/polldata",
 			"GET /api/tasks/queue/polldata/all", "GET /api/queue", "GET /api/queue/size"),
-		rows(needs(access.DefinitionWrite), wakerCall, rpc.BuildServiceSetWakerProcedure),
+		rows(needs(access.DefinitionWrite), wakerCall, rpc.BuildServicePromoteProcedure, rpc.BuildServiceSetWakerProcedure),
 		rows(needs(access.DefinitionWrite), unaryCall,
 			rpc.DefinitionServiceApplyProcedure, rpc.DefinitionServiceTestProcedure, rpc.DefinitionServiceDeleteProcedure,
 			rpc.DefinitionServiceDeleteTaskTypeProcedure, rpc.EventServicePutHandlerProcedure, rpc.EventServiceDeleteHandlerProcedure,

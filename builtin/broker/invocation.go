@@ -29,7 +29,7 @@ func (p *Publisher) Invoke(ctx context.Context, sink, id string, body []byte) (s
 		return 0, nil, fmt.Errorf(`%w; configure it with "pawl integration put FILE"`, err)
 	}
 	if status, response, err = w.invoke(ctx, s.Rest, Message{ID: id, Body: body}); err != nil {
-		return 0, nil, fmt.Errorf(`no response from the endpoint: %w; test it with "pawl integration check %s"`, web.Cause(err), i.Name)
+		return 0, nil, fmt.Errorf("no response from the endpoint: %w", web.Cause(err))
 	}
 	return status, response, nil
 }

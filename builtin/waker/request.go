@@ -30,6 +30,29 @@ type result struct {
 	Error    string `json:"error"`
 }
 
+// noResultError reports a request that ended without the response of a Pawl handler.
+type noResultError struct{ error }
+
+// otherBuildError reports that an endpoint runs another build than the requested one.
+type otherBuildError struct{ running, requested string }
+
+func (e otherBuildError) Error() string {
+	return fmt.Sprintf("the endpoint runs the build %s; use a URL that always addresses %s", e.running, e.requested)
+}
+
+// RunningBuild returns the build that the endpoint reported.
+func (e otherBuildError) RunningBuild() string { return e.running }
+
+// explainExit adds the likely cause to the error of an invocation whose worker had connected.
+func explainExit(err error) error {
+	cause, ok := errors.AsType[noResultError](err)
+	if !ok {
+		return err
+	}
+	return fmt.Errorf("an invocation ended unexpectedly after its worker had connected, probably because a step exceeded the time limit (%w); "+
+		"check the handler's log, and save checkpoints in long steps, or raise step_budget, max_duration and the platform's timeout", cause)
+}
+
 func newID() string { return idPrefix + rand.Text()[:16] }
 
 // Probe asks an endpoint to register its build without taking tasks. Any node may call it.
@@ -50,16 +73,16 @@ func (w *Waker) send(ctx context.Context, sink, id string, req request) (progres
 	var res result
 	switch {
 	case err != nil:
-		return false, err
+		return false, noResultError{err}
 	case json.Unmarshal(response, &res) != nil || res.Type != "pawl.wake.result":
-		return false, fmt.Errorf("the endpoint returned %d %s without the response of a Pawl handler; "+
-			"check the integration's url, and the platform's logs, timeout and authentication", status, http.StatusText(status))
+		cause := noResultError{fmt.Errorf("the endpoint returned %d %s without the response of a Pawl handler", status, http.StatusText(status))}
+		return false, fmt.Errorf("%w; check the integration's url, and the platform's logs, timeout and authentication", cause)
 	case status != http.StatusOK && status != http.StatusConflict:
 		return false, fmt.Errorf("the endpoint returned %d: %s", status, quote(res.Error))
 	case res.Build == "":
 		return false, errors.New("the endpoint has no build; deploy it with PAWL_BUILD=" + req.Build)
 	case res.Build != req.Build:
-		return false, fmt.Errorf("the endpoint runs the build %s; use a URL that always addresses %s", quote(res.Build), req.Build)
+		return false, otherBuildError{quote(res.Build), req.Build}
 	}
 	return res.Progress > 0, nil
 }

@@ -133,12 +133,15 @@ func (w *Waker) startLocked(ctx context.Context, b Build, p *pool, in *invocatio
 		if err != nil && ctx.Err() != nil {
 			err = context.Cause(ctx)
 		}
+		w.mu.Lock()
+		if in.connected {
+			err = explainExit(err)
+		}
+		delete(w.open, in)
+		p.finish(in, progress, err, time.Now())
+		w.mu.Unlock()
 		if err != nil && !errors.Is(err, context.Canceled) {
 			w.config.Log.Warn("failed to wake a build", "build", b.Name, "err", err)
 		}
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		delete(w.open, in)
-		p.finish(in, progress, err, time.Now())
 	})
 }

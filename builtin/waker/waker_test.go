@@ -212,3 +212,25 @@ func TestProbeRefusesOtherServersAndBuilds(t *testing.T) {
 		})
 	}
 }
+
+func TestLostResponseOfAConnectedWorkerNamesTheTimeLimit(t *testing.T) {
+	for _, c := range []struct {
+		response string
+		err      error
+		want     bool
+	}{
+		{"", errors.New("EOF"), true},
+		{"the error page of a gateway", nil, true},
+		{`{"type":"pawl.wake.result","build":"shop/2"}`, nil, false},
+	} {
+		withWaker(t, func(t *testing.T, f *fixture) {
+			f.response, f.err, f.latency, f.queue.Runnable = c.response, c.err, 1500*time.Millisecond, 1
+			f.run(1)
+			f.connect(1)
+			f.run(1)
+			if got := f.Statuses()["shop/1"].Problem; got == "" || strings.Contains(got, "step_budget") != c.want {
+				t.Errorf("got %q, want advice about step_budget: %v", got, c.want)
+			}
+		})
+	}
+}

@@ -105,7 +105,7 @@ With --percent, the build becomes the canary, and no setting changes.`,
 		},
 	}
 	c.Flags().Int32Var(req.Percent, "percent", 100, "percentage of new executions; 0 ends the build's canary")
-	c.Flags().BoolVar(&req.Force, "force", false, "promote the build even if it lacks workers or removes a name that is in use; that work then waits")
+	c.Flags().BoolVar(&req.Force, "force", false, "promote the build even if it lacks workers, has a failing endpoint or removes a name that is in use; that work then waits")
 	c.Flags().BoolVar(&req.Take, "take", false, "take over the function and step names that another application or program serves")
 	return withDryRun(c)
 }

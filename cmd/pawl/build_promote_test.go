@@ -82,7 +82,10 @@ func TestPromotionThatRemovesCodeInUseNeedsForce(t *testing.T) {
 	d.want(0, "definition apply "+write(t, "parcel2.json", `{"name":"parcel","version":2,"tasks":[{"name":"go","taskReferenceName":"go","type":"WAIT"}]}`))
 	d.want(0, "build promote shop/2 --force", id)
 	d.wantBlocker("shop/1", id)
+	d.want(exitRefused, "build delete shop/1", id)
+	d.want(exitRefused, "build delete shop/1 --dry-run", id)
 	d.want(exitFailed, "build drain shop/1", id)
 	d.want(0, "execution cancel "+id)
 	d.want(0, "build wait shop/1")
+	d.want(0, "build delete shop/1")
 }

@@ -155,4 +155,7 @@ func TestBuildRunsWithARestrictedToken(t *testing.T) {
 	if r.code != exitPermissionDenied || !strings.Contains(r.errs, "hr/*:*") {
 		t.Errorf("got %+v, want a refusal of the other application", r)
 	}
+	_, advice, _ := strings.Cut(r.errs, "`pawl grant ")
+	arguments, _, _ := strings.Cut(advice, "`")
+	d.want(0, "grant "+arguments, "labeled.v*", "host-*:label", "shop/*:*", "hr/*:*")
 }

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -11,6 +13,9 @@ import (
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
+
+// defaultMaxInvocations applies to a build that has no waker yet.
+const defaultMaxInvocations = 10
 
 func newBuildWake(g *globals) *cobra.Command {
 	req, off := new(apiv1.SetWakerRequest), false
@@ -24,15 +29,22 @@ The URL must always address this build. Repeat the command to end a backoff.`,
 			if off == (req.Sink != "") {
 				return usagef("pass either --sink webhook:INTEGRATION or --off")
 			}
-			if req.Max < 1 {
+			if cmd.Flags().Changed("max") && req.Max < 1 {
 				return usagef("max: must be at least 1; use --off to stop waking the build")
 			}
 			req.Name, req.DryRun = args[0], isDryRun(cmd)
-			effect := fmt.Sprintf("wake %s through %s, up to %d at a time", req.Name, req.Sink, req.Max)
-			if off {
-				effect = "stop waking " + req.Name
-			}
 			return g.callBuilds(cmd, func(ctx context.Context, c *pawl.Client) error {
+				if req.Max == 0 && !off {
+					stored, err := c.Builds().Get(ctx, &apiv1.GetBuildRequest{Name: req.Name})
+					if err != nil && !errors.Is(err, pawl.ErrNotFound) {
+						return err
+					}
+					req.Max = cmp.Or(stored.GetBuild().GetWaker().GetMax(), defaultMaxInvocations)
+				}
+				effect := fmt.Sprintf("wake %s through %s, up to %d at a time", req.Name, req.Sink, req.Max)
+				if off {
+					effect = "stop waking " + req.Name
+				}
 				res, err := c.Builds().SetWaker(ctx, req)
 				if err != nil {
 					return err
@@ -45,7 +57,7 @@ The URL must always address this build. Repeat the command to end a backoff.`,
 		},
 	}
 	c.Flags().StringVar(&req.Sink, "sink", "", "the endpoint, as webhook:INTEGRATION or webhook:INTEGRATION:PATH")
-	c.Flags().Int32Var(&req.Max, "max", 10, "maximum number of concurrent invocations, up to 256")
+	c.Flags().Int32Var(&req.Max, "max", 0, "maximum number of concurrent invocations, up to 256; the default is the stored maximum, or else 10")
 	c.Flags().BoolVar(&off, "off", false, "stop waking the build; running invocations finish")
 	return withDryRun(c)
 }
@@ -64,7 +76,7 @@ func printWakers(out io.Writer, builds []*apiv1.Build) error {
 			status = "unknown"
 		} else if w.Problem != "" {
 			status = "failing"
-			problems += fmt.Sprintf("\n%s: %s\n", b.Name, inLine(w.Problem))
+			problems += fmt.Sprintf("\n%s: %s\nto test the endpoint, run \"pawl build wake %[1]s --sink %[3]s\"\n", b.Name, inLine(w.Problem), inLine(w.Sink))
 		}
 		t.row(b.Name, w.Sink, limited(!w.StatusUnknown, fmt.Sprint(w.Invocations)), fmt.Sprint(w.Max), status)
 	}

@@ -181,7 +181,7 @@ var besideTheTour = map[string]string{
 	"build drain": "TestBuildDrain",
 	"build list":  "TestBuilds", "build promote": "TestBuilds", "build wait": "TestBuilds", "build delete": "TestBuilds",
 	"entity call": "TestEntities", "entity get": "TestEntities", "entity list": "TestEntities", "entity set": "TestEntities", "entity delete": "TestEntities",
-	"build wake": "needs a serverless platform; see test/serverless",
+	"build wake": "TestServerlessMistakesNameTheNextCommand",
 	"server":     "prints its log alone", "sandbox": "prints what its command does", "execution watch": "is a stream",
 	"execution stream": "TestStreamPrintsChunks", "execution cancel": "TestCommandsForFunctions", "execution record": "TestRecordingsAndRerunsWithAResult",
 	"execution request":    "TestCommandsForRequestsAndCallbacks",

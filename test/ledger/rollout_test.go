@@ -78,6 +78,7 @@ func (o *rollout) killWorkers() {
 
 // awaitPromotion repeats a promotion until the build's worker has connected.
 func (o *rollout) awaitPromotion(ctx context.Context, q *apiv1.PromoteBuildRequest) {
+	q.Force = *serverless // Otherwise the probe of the endpoint would consume the faults that are injected for wakes.
 	testwait.NoError(o.round.t, "the worker of "+q.Name, func() error {
 		_, err := o.round.client.Builds().Promote(ctx, q)
 		return err
@@ -98,7 +99,7 @@ func (o *rollout) promote(ctx context.Context, action string) error {
 	case "promote-previous":
 		target = o.previous
 	}
-	_, err := o.round.client.Builds().Promote(ctx, &apiv1.PromoteBuildRequest{Name: buildNames[target], Percent: &percent})
+	_, err := o.round.client.Builds().Promote(ctx, &apiv1.PromoteBuildRequest{Name: buildNames[target], Percent: &percent, Force: *serverless})
 	if err == nil && percent == 100 {
 		o.previous, o.current = o.current, target
 	}

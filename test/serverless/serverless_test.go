@@ -50,11 +50,11 @@ func refuseWrongEndpoints(t *testing.T, a *application) {
 	check(t, err)
 	check(t, a.try(a.wakeCommand(), "is not configured", "pawl integration put"))
 	a.putIntegration(t, "http://"+unused[0], a.secret)
-	check(t, a.try(a.wakeCommand(), "connection refused", "pawl integration check "+a.name))
+	check(t, a.try(a.wakeCommand(), "connection refused", "pawl "+a.wakeCommand()))
 	a.putIntegration(t, a.platform.URL, "another secret")
 	check(t, a.try(a.wakeCommand(), "signature is invalid", "PAWL_WAKE_SECRET", "pawl "+a.wakeCommand()))
 	a.putIntegration(t, a.platform.URL, a.secret)
-	check(t, a.try("build wake shop/2 --sink webhook:"+a.name, "runs the build "+a.build, "pawl build wake shop/2"))
+	check(t, a.try("build wake shop/2 --sink webhook:"+a.name, "runs the build "+a.build, "pawl "+a.wakeCommand()))
 	check(t, a.try("build list", "no builds"))
 }
 

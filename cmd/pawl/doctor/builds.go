@@ -31,8 +31,8 @@ func (r *Report) build(b *apiv1.Build) {
 	if b.Name == b.Application+"/none" {
 		start = "start a worker without PAWL_BUILD"
 	}
-	if w := b.Waker; w.GetProblem() != "" && !b.Drained {
-		r.add(Warning, "", fmt.Sprintf("the waker of build %s is backing off: %s", b.Name, w.Problem),
+	if w := b.Waker; w.GetProblem() != "" && b.Status != apiv1.Build_DRAINED {
+		r.add(Warning, "", fmt.Sprintf("the waker of build %s is failing: %s", b.Name, w.Problem),
 			fmt.Sprintf(`fix the cause, and run "pawl build wake %s --sink %s --max %d": docs/serverless.md#scaling-and-failures`, b.Name, w.Sink, w.Max))
 	}
 	if b.Unassigned > 0 {
