@@ -153,3 +153,28 @@ test('a serverless build shows the status of its waker', async ({ page, pawl }) 
   await pawl.start('report')
   await expect(page.locator('.notice')).toContainText(/cannot wake.*pawl build wake \S+ --sink webhook:reports --max 4/)
 })
+
+test('a rollback that removes code in use can be forced, and shows its blockers', async ({ page, pawl, expected }) => {
+  expected.push(/status of 4\d\d.*BuildService\/Promote/)
+  const [older, newer] = ['post/1', 'post/2']
+  const endpoint = createServer((_, res) => res.end(JSON.stringify({ type: 'pawl.wake.result', build: older })))
+  cleanups.push(() => endpoint.close())
+  await once(endpoint.listen(0, '127.0.0.1'), 'listening')
+  const configuration = { url: `http://127.0.0.1:${(endpoint.address() as AddressInfo).port}`, secret: 'a-test-secret' }
+  await pawl.call('Integration.Put', { source: JSON.stringify({ name: 'post', type: 'webhook', configuration }) })
+  const functions = ['send', 'track'].map((name) => ({ name, version: 1, protocol: 2 }))
+  await pawl.call('Build.Register', { name: older, functions: functions.slice(0, 1) })
+  await pawl.call('Build.SetWaker', { name: older, sink: 'webhook:post' })
+  await pawl.call('Build.Register', { name: newer, functions })
+  for (const name of [older, newer]) await pawl.call('Build.Promote', { name, force: true })
+  const schedule = { name: 'yearly', cronExpression: '0 0 0 1 7 *', startWorkflowRequest: { name: 'track' } }
+  await pawl.call('Schedule.Put', { source: JSON.stringify(schedule) })
+
+  await page.goto('/deployments/post')
+  await button(row(page, older), 'Roll back').click()
+  const dialog = page.getByRole('dialog')
+  await expect(dialog.getByRole('alert')).toContainText('removes code that is still in use')
+  await dialog.getByLabel('Force').check()
+  await button(dialog, 'Roll back').click()
+  await expect(page.locator('.builds')).toContainText(/post\/2 has code that is still in use.*yearly/)
+})

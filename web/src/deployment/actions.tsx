@@ -58,10 +58,11 @@ function promotion({ name }: Build, fixedPercent?: string): Omit<Action, 'label'
   }
 }
 
-const forceField = ({ unserved }: Build): Record<string, Field> =>
-  unserved
-    ? { force: { label: 'Force', kind: 'checkbox', hint: 'New executions wait until the missing workers start.' } }
-    : {}
+const forceField: Field = {
+  label: 'Force',
+  kind: 'checkbox',
+  hint: 'Continue even if the build lacks workers, has a failing endpoint or removes code that is in use. That work then waits.',
+}
 
 const endsOtherCanary = ({ build, canary }: Target): string =>
   canary && canary !== build ? ` This ends the canary ${canary.name}.` : ''
@@ -77,7 +78,7 @@ function promote(target: Target): Action {
     label: 'Promote',
     ...(rollsBack && { label: 'Roll back', subject: `to ${build.name}` }),
     says: `All new executions go to ${build.name} instead of ${currentName(target)}, and its triggers and MCP tools take effect.${endsOtherCanary(target)} ${staysPinned}`,
-    fields: forceField(build),
+    fields: { force: forceField },
   }
 }
 
@@ -97,7 +98,7 @@ function setCanary(target: Target): Action {
         required: true,
         bounds: { min: '1', max: '99' },
       },
-      ...forceField(build),
+      force: forceField,
     },
   }
 }

@@ -9,10 +9,11 @@ import { CommandLine } from './command-line'
 const shownNames = 5
 
 export function BuildWarnings({ build }: { build: Build }) {
-  const { name, application, waker, drained, unassigned } = build
+  const { name, application, waker, drained, unassigned, blockers } = build
   return (
     <>
       {lacksWorkers(build) && <MissingWorkers build={build} />}
+      {blockers && <Blockers build={build} />}
       {waker?.problem && !drained && (
         <Notice tone="warn">
           <strong>The leader cannot wake {name}:</strong> {waker.problem.replace(/\.?$/, '.')}
@@ -35,6 +36,23 @@ export function BuildWarnings({ build }: { build: Build }) {
         </Notice>
       )}
     </>
+  )
+}
+
+function Blockers({ build: { name, blockers = [] } }: { build: Build }) {
+  return (
+    <Notice tone="warn">
+      <strong>{name} has code that is still in use, and no promoted build declares it.</strong>
+      <ul>
+        {blockers.slice(0, shownNames).map((text) => (
+          <li key={text}>{text}</li>
+        ))}
+        {blockers.length > shownNames && <li>{count(blockers.length - shownNames)} more</li>}
+      </ul>
+      <p>
+        Promote a build that declares that code, or <a href="/docs/builds#removing-code">cancel or change the work</a>.
+      </p>
+    </Notice>
   )
 }
 
