@@ -23,6 +23,9 @@ from pawl._replay.settling import stop_loser, wind_down
 if TYPE_CHECKING:
     from pawl._replay.machine import Machine
 
+# The prefix "agents." would also match the packages of many applications.
+_AGENT_FRAMEWORKS = ("pydantic_ai.", "agents.run_internal.", "agents.util._asyncio_tasks")
+
 
 class DirectExecutor(Executor):
     """Runs work on the calling thread. It is the only executor that a function's event loop accepts."""
@@ -273,6 +276,8 @@ def _order_wait() -> None:
     original = vars(asyncio.tasks)["_wait"]
 
     async def wait(fs: Any, timeout: float | None, return_when: str, loop: Any) -> Any:
+        if isinstance(loop, EventLoop):
+            _mark_supervised(sys._getframe(1).f_back, fs)
         if timeout is not None and isinstance(loop, EventLoop):
             timeout = _stable_timeout(sys._getframe(1).f_back, timeout)
         if not isinstance(loop, EventLoop) or return_when != asyncio.FIRST_COMPLETED:
@@ -296,6 +301,17 @@ def _order_wait() -> None:
         return done, set(fs) - done
 
     vars(asyncio.tasks)["_wait"] = wait
+
+
+def _mark_supervised(caller: FrameType | None, tasks: Any) -> None:
+    """Marks the tasks that an agent framework passes to asyncio.wait.
+
+    The framework waits for the pending tasks again or cancels them, so their calls do not have unknown outcomes.
+    """
+    if caller is not None and str(caller.f_globals.get("__name__")).startswith(_AGENT_FRAMEWORKS):
+        for task in tasks:
+            if isinstance(task, _Task) and task.branch.promise.opens_scope:
+                task.branch.scope.supervised = True
 
 
 def _stable_timeout(caller: FrameType | None, timeout: float) -> float:

@@ -36,7 +36,7 @@ class Repeats:
         if not self._unknown or call.key or not (earlier := self._unknown.get((*work_of(call), call.digest))):
             return None
         for record, address, lost in reversed(earlier):
-            unknown = lost is None or (lost.lost and not encloses(lost.address, call.address))
+            unknown = lost is None or (lost.lost and not lost.supervised and not encloses(lost.address, call.address))
             if unknown and not in_different_items(address, call.address):
                 return record
         return None

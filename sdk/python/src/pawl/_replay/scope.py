@@ -37,7 +37,20 @@ def in_different_items(a: Address, b: Address) -> bool:
 class Scope:
     """The main branch, a single branch, or one item of a batch."""
 
-    __slots__ = ("address", "ended", "failed", "fork", "handles", "joined", "lost", "opened", "parent", "path", "seen")
+    __slots__ = (
+        "address",
+        "ended",
+        "failed",
+        "fork",
+        "handles",
+        "joined",
+        "lost",
+        "opened",
+        "parent",
+        "path",
+        "seen",
+        "supervised",
+    )
 
     def __init__(self, fork: Fork | None = None, level: Level | None = None) -> None:
         self.fork = fork
@@ -49,6 +62,7 @@ class Scope:
         self.seen = 0  # the entry of the newest failure that it has received
         self.handles = 0  # the entry of the failure whose handler has opened it
         self.lost = False  # The code has stopped waiting for it, and has not read its outcome since.
+        self.supervised = False  # An agent framework runs it, and still uses its outcome after it is lost.
         self.ended = self.failed = False
         if fork is not None and level is not None:
             parent = self.parent = fork.parent
