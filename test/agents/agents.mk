@@ -16,7 +16,7 @@ agents: agents-lint program ## the adapters for Pydantic AI and OpenAI Agents on
 AGENTS_PYTEST = $(AGENTS_ENV) $(if $(shell $(LOOPBACK_ONLY) echo available 2>/dev/null),$(LOOPBACK_ONLY)) $(AGENTS_PYTHON) -m pytest
 
 # These files run in a second process. The storage tests are slow, and a sandbox serves at most 256 declarations.
-AGENTS_SECOND = $(patsubst %,$(AGENTS)/test_%.py,storage recorded_values mcp_server differential_openai differential_pydantic)
+AGENTS_SECOND = $(patsubst %,$(AGENTS)/test_%.py,storage recorded_values tool_values mcp_server differential_openai differential_pydantic)
 agents-test:
 	$(AGENTS_PYTEST) $(AGENTS_SECOND) & second=$$!; \
 	  $(AGENTS_PYTEST) $(AGENTS) $(addprefix --ignore=,$(AGENTS_SECOND)); others=$$?; wait $$second && exit $$others

@@ -6,6 +6,7 @@ import queue
 from collections import deque
 from dataclasses import dataclass
 from datetime import date
+from enum import Enum
 from types import SimpleNamespace
 
 import pytest
@@ -55,7 +56,7 @@ def test_changes_survive_json_and_merge(context, tools, expected):
     assert run_in_parallel(context, *tools) == expected
 
 
-@pytest.mark.parametrize("value", [DAY, object()])
+@pytest.mark.parametrize("value", [Enum("Unimportable", "a").a, object()])
 def test_a_value_that_a_replay_cannot_restore_is_refused(value):
     with pytest.raises(pawl.Terminal, match="context field when"):
         run_in_parallel({}, lambda c: c.update(when=value))

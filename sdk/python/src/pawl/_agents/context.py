@@ -13,12 +13,15 @@ from typing import Any
 from pydantic import PydanticUserError
 
 from pawl._agents.credentials import mask_credentials, unmask_credentials
+from pawl._agents.exact_types import Tags, apply_tags, find_tags
 from pawl._agents.identities import Originals, decode_path, encode_path, find_origins
 from pawl._agents.objects import ABSENT, Path, assign, children_of, fields_of, is_data, is_equal, walk
 from pawl._agents.objects import is_mutable as is_mutable
 from pawl._agents.shared_data import attributes, is_client, members, shared_data
 from pawl._errors import Terminal
-from pawl._payload import Decoder, decoder_of, digest_value, to_json
+from pawl._payload import Decoder, decoder_of, digest_value, encode, to_json
+
+_UNTYPED = "$untyped"  # marks the tags of a value that must be decoded without its annotation
 
 
 class ContextSnapshot:
@@ -103,11 +106,11 @@ class ContextSnapshot:
             return
         fields = copy.deepcopy(self._data)
         self._replace_fields(fields, changes)
-        removed = {}
+        removed, tags = {}, dict(map(decode_path, changes.get("removedTypes", ())))
         for entry in changes.get("removed", ()):
             path, payload = decode_path(entry)
             if path and (old := _follow(self._data, path)) is not ABSENT:
-                removed[path] = decoder_of(_type_of(old)).decode(json.dumps(payload))
+                removed[path] = self._decode(payload, tags.get(path), functools.partial(decoder_of, _type_of(old)))
         self._originals.update(fields, changes["origins"], removed, self._conflict)
 
     def _replace_fields(self, context: Any, changes: dict[str, Any]) -> None:
@@ -129,9 +132,10 @@ class ContextSnapshot:
     def _apply_values(self, context: Any, operation: str, changes: dict[str, Any]) -> None:
         aliased = {path[0] for pair in _aliases(self._data) for path in pair if len(path) == 1}
         for name, payload in changes[operation].items():
-            inferred = name in changes.get("inferred", ())
+            decoder = functools.partial(self._decoder, name, name in changes.get("inferred", ()))
+            tags = types.get(name) if isinstance(types := changes.get("exactTypes"), dict) else None
             old, current = self._data.get(name, ABSENT), fields_of(context).get(name, ABSENT)
-            value = ABSENT if operation == "delete" else self._decoder(name, inferred).decode(json.dumps(payload))
+            value = ABSENT if operation == "delete" else self._decode(payload, tags, decoder)
             merged = self._merge(name, old, old + value if operation == "append" else value, current)
             if name in aliased:  # An update in place would also change the other field.
                 assign(context, name, merged)
@@ -142,6 +146,10 @@ class ContextSnapshot:
                 current.update(merged)
             else:
                 assign(context, name, merged)
+
+    def _decode(self, payload: Any, tags: Any, get_decoder: Callable[[], Decoder]) -> Any:
+        decoder = decoder_of(Any) if isinstance(tags, dict) and _UNTYPED in tags else get_decoder()
+        return apply_tags(decoder.decode(json.dumps(payload)), tags, self._tool)
 
     def _merge(self, path: str, old: Any, new: Any, current: Any) -> Any:
         if is_equal(current, old):
@@ -168,12 +176,20 @@ class ContextSnapshot:
         )
 
     def _add_value(self, changes: dict[str, Any], operation: str, name: str, value: Any) -> None:
-        for inferred in (False, True):
-            if (payload := _encode(value, functools.partial(self._decoder, name, inferred))) is not None:
-                changes.setdefault(operation, {})[name] = payload
-                if inferred:
-                    changes.setdefault("inferred", []).append(name)
-                return
+        declared, inferred = (functools.partial(self._decoder, name, flag) for flag in (False, True))
+        encoded = _encode(value, declared)
+        if encoded is None and (encoded := _encode(value, inferred)):
+            changes.setdefault("inferred", []).append(name)
+        payload, tags = encoded or self._encode_with_tags(name, value, declared)
+        changes.setdefault(operation, {})[name] = payload
+        if tags:
+            changes.setdefault("exactTypes", {})[name] = tags
+
+    def _encode_with_tags(self, name: str, value: Any, get_decoder: Callable[[], Decoder]) -> tuple[Any, Tags]:
+        """Returns the payload and the tags of a value that its annotation alone cannot restore."""
+        with contextlib.suppress(Exception):  # A serializer may raise anything.
+            if is_data(value) and (tags := _tags_of(value, text := encode(value), get_decoder)) is not None:
+                return json.loads(text), tags
         raise self._invalid(name, value)
 
     def _add_identities(self, changes: dict[str, Any], fields: dict[str, Any], copies: dict[Path, Any]) -> None:
@@ -186,8 +202,9 @@ class ContextSnapshot:
         }
         for path, value in removed.items():
             decoder = functools.partial(decoder_of, _type_of(_follow(self._data, path)))
-            if (payload := _encode(value, decoder)) is None:
-                raise self._invalid(path[0], value)
+            payload, tags = _encode(value, decoder) or self._encode_with_tags(path[0], value, decoder)
+            if tags:
+                changes.setdefault("removedTypes", []).append(encode_path(path, tags))
             changes.setdefault("removed", []).append(encode_path(path, payload))
         if (origins := find_origins(fields, removed, copies)) or changes:
             changes["origins"] = origins
@@ -227,13 +244,22 @@ def _data_fields(context: Any) -> dict[str, Any]:
     return {name: value for name, value in fields_of(context).items() if is_data(value)}
 
 
-def _encode(value: Any, get_decoder: Callable[[], Decoder]) -> Any:
-    """Returns the payload of a value, or None if the decoder would not restore it."""
+def _encode(value: Any, get_decoder: Callable[[], Decoder]) -> tuple[Any, Tags] | None:
+    """Returns the payload and the tags of a value, or None if the decoder would not return an equal value."""
     with contextlib.suppress(Exception):  # A validator or a comparison may raise anything.
         decoder = get_decoder()
         if is_equal(decoded := decoder.decode(text := decoder.encode(value)), value) or decoded == value:
-            return json.loads(text)
+            return json.loads(text), _tags_of(value, text, get_decoder) or {}
     return None
+
+
+def _tags_of(value: Any, text: str, get_decoder: Callable[[], Decoder]) -> Tags | None:
+    """Returns the tags that restore a value from its payload. It prefers the annotation, which survives a rename."""
+    with contextlib.suppress(Exception):  # A validator may raise anything.
+        if (tags := find_tags(value, get_decoder().decode(text))) is not None:
+            return tags
+    tags = find_tags(value, decoder_of(Any).decode(text))
+    return None if tags is None else {**tags, _UNTYPED: True}
 
 
 def _type_of(value: Any) -> Any:

@@ -16,6 +16,8 @@ from agents.tool_context import ToolContext
 from pydantic import BaseModel, PydanticUserError
 
 from pawl._agents.context import ContextSnapshot
+from pawl._agents.exact_types import apply_tags, find_tags
+from pawl._agents.object_details import parts_of
 from pawl._agents.records import check_tool_result, format_object, parse_object, start_function_tool, tool_record
 from pawl._agents.runs import charge_delegated
 from pawl._agents.steps import (
@@ -34,6 +36,7 @@ from pawl._agents.tool_calls import tool_calls
 from pawl._context import current_tool
 from pawl._errors import PayloadError
 from pawl._payload import MASKED_KEY, Decoder, decoder_of, to_json
+from pawl._replay.future import enter
 from pawl._targets import Target
 from pawl.openai_agents._framework import agent_of, is_built_by_framework
 from pawl.openai_agents._invocation import Invoker, Outcome, body_of, resolve, validation_changes
@@ -123,23 +126,31 @@ class _DurableTool:
                 await start_function_tool(self._steps, input)
                 return (await self._invoker.invoke(context, arguments, approved)).output
             async with context_lock(context.context if self._takes_context else None):
-                snapshot = snapshot_context(context.context, name)
-                closure = functools.partial(self._attempt, context, arguments, approved, snapshot)
+                snapshot, strict = snapshot_context(context.context, name), enter("an agent").machine.strict
+                closure = functools.partial(self._attempt, context, arguments, approved, snapshot, strict)
                 record = await call_step(self._steps.tool(name), closure, input)
                 check_tool_result(name, record)
                 snapshot.apply(record.get("context", {}))
             charge_delegated(self._steps, record)
             if "runUsage" in record:
                 context.usage.add(USAGE.validate_python(record["runUsage"]))
-            if record.get("jsonText"):
-                original = record.get(MASKED_KEY)  # A recording has a placeholder instead.
-                return original["output"] if isinstance(original, dict) else _map_text(record["output"], format_object)
-            if record.get("typed"):
-                return self._result_decoder().exact(json.dumps(record["output"]))
-            return record["modelError"] if "modelError" in record else record["output"]
+            return apply_tags(self._decode(record), record.get("exactTypes"), name)
+
+    def _decode(self, record: Record) -> Any:
+        if record.get("jsonText"):
+            original = record.get(MASKED_KEY)  # A recording has a placeholder instead.
+            return original["output"] if isinstance(original, dict) else _map_text(record["output"], format_object)
+        if record.get("typed"):
+            return self._result_decoder().exact(json.dumps(record["output"]))
+        return record["modelError"] if "modelError" in record else record["output"]
 
     async def _attempt(
-        self, context: ToolContext[Any], arguments: str, approved: Record | None, snapshot: ContextSnapshot
+        self,
+        context: ToolContext[Any],
+        arguments: str,
+        approved: Record | None,
+        snapshot: ContextSnapshot,
+        strict: bool,
     ) -> Record:
         own = copy.copy(context)
         own.context, own.usage = snapshot.for_attempt(), Usage()
@@ -148,10 +159,16 @@ class _DurableTool:
         intercept_mcp_calls()
         with intercept(meter := TokenMeter()):
             outcome = await self._invoker.invoke(own, arguments, approved)
-        return tool_record(self._original.name, lambda: self._record(outcome, own, snapshot, meter.usage()))
+        return tool_record(self._original.name, lambda: self._record(outcome, own, snapshot, meter.usage(), strict))
 
-    def _record(self, outcome: Outcome, own: ToolContext[Any], snapshot: ContextSnapshot, metered: Usage) -> Record:
+    def _record(
+        self, outcome: Outcome, own: ToolContext[Any], snapshot: ContextSnapshot, metered: Usage, strict: bool
+    ) -> Record:
         record = {"modelError": outcome.output} if outcome.failed else self._encode(outcome.output)
+        if strict:  # Other functions may rely on the plain JSON data that Pawl 0.4 returned.
+            with contextlib.suppress(RecursionError):  # A private attribute may refer to its parent.
+                if (tags := find_tags(outcome.output, self._decode(record))) and not _has_set(outcome.output):
+                    record["exactTypes"] = tags
         if changes := snapshot.changes(own.context):
             record["context"] = changes
         # A tool that reports its usage includes the metered runs, so the sum would count them twice.
@@ -185,6 +202,11 @@ class _DurableTool:
             return decoder_of(typing.get_type_hints(body_of(self._original))["return"])
         except (KeyError, NameError, TypeError, PydanticUserError):
             return decoder_of(Any)
+
+
+def _has_set(value: Any) -> bool:
+    """Reports whether a value contains a set. Its text would have a different order in each process."""
+    return isinstance(value, set | frozenset) or any(_has_set(part.value) for part in parts_of(value))
 
 
 def _has_rows(value: Any) -> bool:
