@@ -16,6 +16,12 @@ import (
 // maxBlockerScan limits the open executions of one workflow that a search reads. The workflow then counts as a blocker.
 const maxBlockerScan = 10_000
 
+// These constants limit the rows of a whole search. A search that exceeds its limit reports every removed name as blocked.
+const (
+	maxBlockerRows           = 2_000_000
+	maxCollectionBlockerRows = 100_000 // lower, because a collection delays other log entries
+)
+
 // BlockerQuery describes a deployment, either before or after its promotion.
 type BlockerQuery struct {
 	// Next lists the builds of one application that receive its new work. It must not be empty.
@@ -28,23 +34,35 @@ type BlockerQuery struct {
 
 // Blockers describes one blocker for each queue that has any. It cannot find names that code or expressions compute.
 func (v View) Blockers(q BlockerQuery) map[string]string {
-	x := blockerSearch{s: stateOf(v), BlockerQuery: q, app: ApplicationOf(q.Next[0]), missing: map[codeUse]string{}, found: map[string]string{}}
+	found, _ := stateOf(v).findBlockers(q, maxBlockerRows)
+	return found
+}
+
+// findBlockers implements Blockers, and also returns the number of rows that it has read.
+func (s *State) findBlockers(q BlockerQuery, limit int) (found map[string]string, rows int) {
+	x := blockerSearch{s: s, BlockerQuery: q, app: ApplicationOf(q.Next[0]), rowsLeft: limit, missing: map[codeUse]string{}, found: map[string]string{}}
 	for _, name := range q.Queues {
 		x.addQueue(name)
 	}
 	if len(x.missing) == 0 {
-		return nil
+		return nil, 0
 	}
-	for id := range v.BuildExecutions(join(x.app, "/", pendingBuild), ExecID{}) {
+	for id := range (View{s}).BuildExecutions(join(x.app, "/", pendingBuild), ExecID{}) {
+		if !x.readRow() {
+			break
+		}
 		e, _ := x.s.executions.Get(id)
 		x.reportExecution(x.s.functionUse(e), e)
 	}
-	if q.Unpinned {
-		x.compensations()
-	}
+	x.compensations()
 	x.workflows()
 	x.registered()
-	return x.found
+	if x.rowsLeft < 0 {
+		for _, u := range x.uses {
+			x.report(u, "there is too much work to check, so Pawl assumes that it")
+		}
+	}
+	return x.found, limit - x.rowsLeft
 }
 
 // codeUse refers to a step or a function. Version 0 accepts any version.
@@ -66,10 +84,18 @@ func (s *State) functionUse(e *execution) codeUse {
 
 type blockerSearch struct {
 	BlockerQuery
-	s       *State
-	app     string
-	missing map[codeUse]string // the old queue of each use that no build will serve
-	found   map[string]string
+	s        *State
+	app      string
+	missing  map[codeUse]string // the old queue of each use that no build will serve
+	uses     []codeUse          // the keys of missing, in a deterministic order
+	found    map[string]string
+	rowsLeft int // negative if the search is incomplete
+}
+
+// readRow counts one row, and reports whether the search may continue.
+func (x *blockerSearch) readRow() bool {
+	x.rowsLeft--
+	return x.rowsLeft >= 0
 }
 
 // wants reports whether u is missing and has no blocker yet.
@@ -113,6 +139,7 @@ func (x *blockerSearch) addQueue(name string) {
 	for _, u := range uses {
 		x.missing[u] = name
 	}
+	x.uses = append(x.uses, uses...)
 	if !uses[0].step {
 		x.functionExecutions(p, name)
 	}
@@ -128,6 +155,9 @@ func (x *blockerSearch) functionExecutions(p *def.Plan, queue string) {
 		return
 	}
 	for e := range s.openExecutionsNamed(p.Name) {
+		if !x.readRow() {
+			return
+		}
 		if !s.alwaysHasDomain(e) && (unowned && e.build() == "" || movesEntity && !e.hasBegun() && !e.pin().explicit) {
 			x.reportExecution(s.functionUse(e), e)
 		}
@@ -140,29 +170,49 @@ func (x *blockerSearch) functionExecutions(p *def.Plan, queue string) {
 // compensations finds the pending compensations that no build has retained.
 func (x *blockerSearch) compensations() {
 	for k, row := range x.s.compensations.All() {
+		if !x.readRow() {
+			return
+		}
 		u := codeUse{codeName: codeName{name: row.call.name, step: !row.call.child}}
-		if u.name == "" {
+		if row.call.child {
+			u.version = row.call.version
+		} else if u.name == "" {
 			u = stepUse(DefinitionName(row.step.bytes()))
 		}
 		if !x.wants(u) {
 			continue
 		}
 		e, ok := x.s.executions.Get(k.Exec)
-		if ok && e.needsWorkers() && (!u.step || x.s.routedStepOf(e, &row) != "" && x.s.usedBuildWith(e, u.name) == "") {
+		if ok && e.needsWorkers() && !x.s.keepsCompensationCode(e, &row, u) {
 			x.report(u, "a pending compensation of execution ", e.id.String())
 		}
 	}
+}
+
+// keepsCompensationCode reports whether a compensation runs on a build that e keeps. A method always runs on a promoted build.
+func (s *State) keepsCompensationCode(e *execution, row *recordedCompensation, u codeUse) bool {
+	if u.step {
+		return s.routedStepOf(e, row) == "" || s.usedBuildWith(e, u.name) != ""
+	}
+	f := s.codeOf(e.build()).function(u.name, u.version)
+	return f != nil && f.Entity == ""
 }
 
 // workflows reads the open executions of only those JSON workflows and jobs whose plans refer to a missing name.
 func (x *blockerSearch) workflows() {
 	s := x.s
 	for _, p := range s.plans.All() {
+		if !x.readRow() {
+			return
+		}
 		uses, read := slices.DeleteFunc(s.remainingUses(p.compiled, nil), func(u codeUse) bool { return !x.wants(u) }), 0
 		if len(uses) == 0 || p.compiled.Function {
 			continue
 		}
 		for e := range s.openExecutionsNamed(p.compiled.Name) {
+			if !x.readRow() {
+				return
+			}
 			if read++; read > maxBlockerScan || !slices.ContainsFunc(uses, x.wants) {
 				break
 			}
@@ -194,6 +244,9 @@ func (x *blockerSearch) registered() {
 		}
 	}
 	for k, d := range s.definitions.All() {
+		if !x.readRow() {
+			return
+		}
 		if latest, _ := s.lookup(k.name, 0); latest.version == k.version {
 			p, _ := s.plans.Get(d.plan)
 			for _, u := range s.remainingUses(p.compiled, nil) {
@@ -202,11 +255,17 @@ func (x *blockerSearch) registered() {
 		}
 	}
 	for k, t := range s.triggers.All() {
+		if !x.readRow() {
+			return
+		}
 		if k.kind != CronTrigger && !t.removed && s.managingBuild(k.function) == "" && s.triggerState(k, t) != TriggerDeleted {
 			x.report(childUse(k.function, 0), "event handler ", quote(k.documentName()))
 		}
 	}
 	for name, row := range s.schedules.All() {
+		if !x.readRow() {
+			return
+		}
 		start := row.parsed.Start
 		k := triggerKey{start.Name, strings.TrimPrefix(name, join(start.Name, ".")), CronTrigger}
 		if t, declared := s.triggers.Get(k); row.paused || declared && s.managingBuild(k.function) != "" && s.triggerState(k, t) != TriggerEdited {

@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
@@ -67,9 +68,10 @@ func (s *State) collectBuilds(i item) (again bool) {
 			continue
 		}
 		b, _ := s.builds.Get(name)
-		if info := s.buildInfo(name, queues[name]); !info.Drained || info.Previous {
+		info := s.buildInfo(name, queues[name])
+		if expired := s.now-max(b.active, info.Polled) >= BuildRetention; !info.Drained || info.Previous || expired && b.promoted != 0 && s.hasBlockers(name) {
 			s.touchBuild(name)
-		} else if s.now-max(b.active, info.Polled) >= BuildRetention {
+		} else if expired {
 			s.removeBuild(name)
 			s.spend(len(queues[name]))
 			for _, q := range queues[name] {
@@ -85,6 +87,30 @@ func (s *State) collectBuilds(i item) (again bool) {
 	s.collectOrphanedQueues()
 	s.collectApplications()
 	return false
+}
+
+// hasBlockers reports whether other work needs code of a replaced build that the promoted builds have removed.
+func (s *State) hasBlockers(name string) bool {
+	q := BlockerQuery{Next: View{s}.PromotedBuilds(ApplicationOf(name))}
+	if isNoBuild(q.Next[0]) {
+		return false
+	}
+	old, current := s.codeOf(name), s.codeOf(q.Next[0])
+	for i := range old.functions {
+		if f := &old.functions[i]; current.function(f.Name, f.Version) == nil {
+			q.Queues = append(q.Queues, def.FunctionQueue(f.Name, f.Version))
+		}
+	}
+	for _, step := range old.steps {
+		_, kept := current.step(step.name)
+		plain, exists := s.findQueue(Queue(step.name))
+		if servedWithoutBuild := exists && s.recentlyPolled(plain); !kept && !servedWithoutBuild {
+			q.Queues = append(q.Queues, step.name)
+		}
+	}
+	found, rows := s.findBlockers(q, maxCollectionBlockerRows)
+	s.spend(rows / tasksReadPerUnit)
+	return len(found) > 0
 }
 
 // collectOrphanedQueues deletes the unused queues whose builds are not registered, up to MaxSteps in one collection.

@@ -172,14 +172,37 @@ func (s *State) isDeletedBuild(name string) bool {
 }
 
 // refuseDeletedBuild rejects an operation that would resume an execution on a deleted build.
-func refuseDeletedBuild(s *State, c *change) *Rejection {
-	for _, build := range c.e.usedBuilds() {
+func refuseDeletedBuild(s *State, c *change) *Rejection { return s.checkBuildsExist(c, c.e) }
+
+// checkBuildsExist rejects a change after which e would still need a deleted build.
+func (s *State) checkBuildsExist(c *change, e *execution) *Rejection {
+	for _, build := range e.usedBuilds() {
 		if s.isDeletedBuild(build) && ApplicationOf(build) != ApplicationOf(c.build) {
-			return reject(Conflict, "execution ", c.e.id.String(), " needs build ", quote(build), ", which was deleted; start a worker with PAWL_BUILD=", build,
-				", or choose other code with `pawl execution retry --build`")
+			return reject(Conflict, "execution ", e.id.String(), " needs build ", quote(build), ", which was deleted; start a worker with PAWL_BUILD=", build,
+				s.buildFlagAdvice(c, e, ApplicationOf(build)))
 		}
 	}
 	return nil
+}
+
+// buildFlagAdvice recommends the same operation on an application's current build. Another operation could repeat effects.
+func (s *State) buildFlagAdvice(c *change, e *execution, app string) string {
+	a, exists := s.applications.Get(app)
+	retry, isRetry := c.body.(*RetryExecution)
+	switch {
+	case !exists, c.op == opReviveParent:
+		return ""
+	case s.leavesDeletedBuild(c, e):
+		return ", because --build replaces the build of only one application"
+	case c.op == opCompensate, isRetry && !retry.ResumeSubworkflows && !retry.selectsCalls():
+		return join(", or run `pawl execution ", c.op.String(), " ", c.id.String(), " --build ", a.current, "`")
+	}
+	return join(", or repeat the command with `--build ", a.current, "`")
+}
+
+// leavesDeletedBuild reports whether a change moves e away from a deleted build.
+func (s *State) leavesDeletedBuild(c *change, e *execution) bool {
+	return c.build != "" && slices.ContainsFunc(s.buildsIn(e, ApplicationOf(c.build)), s.isDeletedBuild)
 }
 
 // refuseUndeclaredVersion rejects an upgrade to a version that no worker of the execution's build serves.

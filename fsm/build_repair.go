@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/pawlhq/pawl/fsm/def"
 )
 
-// A retry, rerun, restart or upgrade can move an execution to another build. The move includes the relatives that the
-// repair resumes, because they would otherwise run the old code again.
+// A retry, rerun, restart, upgrade or compensate command can move an execution to another build. The move includes the
+// relatives that the repair resumes, because they would otherwise run the old code again.
 
 // buildChange holds the executions and tasks that a repair resumes. planRepair fills it in.
 type buildChange struct {
@@ -107,6 +108,9 @@ func (x *codeCheck) lacksCall(code ...string) *Rejection {
 
 // laterSteps checks the steps that a JSON workflow has not completed.
 func (x *codeCheck) laterSteps(c *change) *Rejection {
+	if c.op == opCompensate {
+		return nil
+	}
 	p := x.s.planOf(x.e)
 	if x.e.id == c.e.id {
 		p = c.newPlan(x.s)
@@ -142,14 +146,18 @@ func (x *codeCheck) ownCode(c *change) *Rejection {
 		p = c.newPlan(s)
 	}
 	switch highest := s.declaredVersion(x.target, p.Name, 0); {
+	case c.op == opCompensate: // The function does not run again.
+		return nil
 	case !s.runsIn(x.e, x.target), !p.Function && s.declaresStep(x.target, p.Name), p.Function && s.declaredVersion(x.target, p.Name, p.Version) != 0:
 		return nil
 	case highest == 0:
 		return x.lacks(quote(p.Name))
 	case c.op == opUpgrade:
 		return x.lacks(versioned(quote(p.Name), p.Version), "; to change the version too, use `pawl execution upgrade --build ", x.target, " --version ", itoa(int64(highest)), "`")
+	case c.op == opRestart:
+		return x.lacks(versioned(quote(p.Name), p.Version), "; to change the version too, use `pawl execution restart --latest --build ", x.target, "`")
 	}
-	return x.lacks(versioned(quote(p.Name), p.Version), "; choose a build that does, or start over with `pawl execution restart --latest --build ", x.target, "`")
+	return x.lacks(versioned(quote(p.Name), p.Version), "; repeat the command with a build that declares this version")
 }
 
 // tasks checks the open or resumed tasks, and the compensations that they will record.
@@ -201,10 +209,27 @@ func (x *codeCheck) compensation(row *recordedCompensation) *Rejection {
 	case name == "":
 	case !row.call.child:
 		return x.step(role, name, row.call.domain, row.call.domain == "" && x.s.routedStepOf(x.e, row) == "" && x.s.runsIn(x.e, x.target))
-	case slices.ContainsFunc(x.sources, declares) && !declares(x.target):
+	case declares(x.target):
+	case slices.ContainsFunc(x.sources, declares), x.deletedSourceServed(x.s.queueOfFunction(name, row.call.version)):
 		return x.lacksCall(role, quote(name))
 	}
 	return nil
+}
+
+// deletedSourceServed reports whether a deleted source build has a queue with this name. Its declarations are gone.
+func (x *codeCheck) deletedSourceServed(name string) bool {
+	return slices.ContainsFunc(x.sources, func(build string) bool {
+		_, found := x.s.findQueue(inBuild(build, "", name))
+		return found && x.s.isDeletedBuild(build) && !isNoBuild(x.target)
+	})
+}
+
+// queueOfFunction returns the queue name of a function, without a build. Version 0 selects the default version.
+func (s *State) queueOfFunction(name string, version int32) string {
+	if d, ok := s.lookup(name, version); ok {
+		version = d.version
+	}
+	return def.FunctionQueue(name, version)
 }
 
 // step checks one step. own means that the application is known to serve it, even if the old build has no declarations.
@@ -219,7 +244,7 @@ func (x *codeCheck) step(role, name, domain string, own bool) *Rejection {
 	case domain != "" && slices.ContainsFunc(x.sources, inDomain) && !inDomain(x.target):
 		return x.lacksCall(role, quote(name), " in a step domain")
 	case domain != "", x.s.declaresStep(x.target, name):
-	case own, len(x.sources) == 0 && !isNoBuild(x.target) && x.wasRemoved(name),
+	case own, len(x.sources) == 0 && !isNoBuild(x.target) && x.wasRemoved(name), x.deletedSourceServed(name),
 		slices.ContainsFunc(x.sources, func(build string) bool { return x.s.declaresStep(build, name) }):
 		return x.lacksCall(role, quote(name))
 	}
@@ -251,8 +276,11 @@ func upgradeBuildOnly(s *State, c *change) *Rejection {
 	if c.build == "" || cmd.Version != 0 && cmd.Version != p.Version || len(c.input)+len(c.taskOutput) > 0 {
 		return nil
 	}
+	if c.e.status.Terminal() && c.e.failedCompensations() > 0 {
+		return refuseMove(c.e, "it has ended; to run its remaining compensations, use `pawl execution compensate ", c.id.String(), " --build ", c.build, "`")
+	}
 	if c.e.status.Terminal() {
-		return refuseMove(c.e, "it has ended; use `pawl execution retry --build` or `pawl execution restart --build`")
+		return refuseMove(c.e, "it has ended, so it has no work to move; the repair commands also accept --build")
 	}
 	for _, check := range [...]func(*State, *change) *Rejection{refuseRequest, planRepair, checkDrain, checkBuildChange} {
 		if rej := check(s, c); rej != nil {
@@ -281,17 +309,61 @@ func (s *State) activeFunctionTask(e *execution) (*task, bool) {
 	return fn, ok && e.function != nil && fn.open() && e.hasBegun() && !e.revivalQueued()
 }
 
-// noteUnservedBuilds warns that a repair resumes an execution on a build that may have no workers.
-func (p *repairPlanner) noteUnservedBuilds(e *execution) {
-	for _, name := range e.usedBuilds() {
-		b, registered := p.s.builds.Get(name)
-		q, known := p.s.findQueue(inBuild(name, "", p.s.planOf(e).Nodes[0].Queue()))
-		switch {
-		case !registered || b.waker.Sink != "":
-		case !p.s.isPromoted(name):
-			p.Note(join("the execution stays on build ", name, ", which is not promoted; it waits unless that build has workers, so start them or use --build"))
-		case known && e.function != nil && q.leased == 0 && !p.s.recentlyPolled(q):
-			p.Note(join("no worker of build ", name, " has polled recently; the execution waits until one does"))
+// checkResumedBuilds rejects a repair that resumes a relative on a deleted build, and notes the builds that may have no
+// workers. One command moves only one application, so a repair that replaces another deleted build proceeds with a note.
+func (p *repairPlanner) checkResumedBuilds(c *change) *Rejection {
+	s, resumed := p.s, []*execution(nil)
+	if c.op == opRetry {
+		resumed = append(resumed, c.e)
+	}
+	for _, id := range p.resumed.relatives {
+		e, _ := s.find(id)
+		resumed = append(resumed, e)
+	}
+	replacesDeleted := slices.ContainsFunc(resumed, func(e *execution) bool { return s.leavesDeletedBuild(c, e) })
+	for _, e := range resumed {
+		if rej := s.checkBuildsExist(c, e); rej != nil {
+			if !replacesDeleted {
+				return rej
+			}
+			p.Note(join("a child stays failed until a second repair, because ", rej.Message))
+		}
+		for _, text := range s.unservedBuildWarnings(e, c.build) {
+			p.Note(text)
 		}
 	}
+	return nil
+}
+
+// UnservedBuildWarning returns a warning if the compensations need a build that may have no workers, or "". past may be nil.
+func UnservedBuildWarning(v View, past Past, c *CompensateExecution) (string, error) {
+	if !stateOf(v).hasBuilds() {
+		return "", nil
+	}
+	x := v.Shelf()
+	if err := x.layFamilies(past, []ExecID{c.Exec}); err != nil {
+		return "", err
+	}
+	e, ok := stateOf(x.view).find(c.Exec)
+	if !ok {
+		return "", nil
+	}
+	return strings.Join(stateOf(x.view).unservedBuildWarnings(e, c.Build), "; "), nil
+}
+
+// unservedBuildWarnings describes the builds of e that may have no workers. It omits those that target replaces.
+func (s *State) unservedBuildWarnings(e *execution, target string) (warnings []string) {
+	for _, name := range append([]string{s.effectiveBuild(e)}, e.pin().retained...) {
+		switch b, registered := s.builds.Get(name); {
+		case !registered && !isNoBuild(name), b.waker.Sink != "", ApplicationOf(name) == ApplicationOf(target):
+		case !s.isPromoted(name):
+			warnings = append(warnings, join("the execution stays on build ", name, ", which is not promoted; ",
+				"if that build has no workers, start them or move the execution with `pawl execution upgrade --build`"))
+		case e.function != nil:
+			if q, known := s.findQueue(inBuild(name, "", s.planOf(e).Nodes[0].Queue())); known && q.leased == 0 && !s.recentlyPolled(q) {
+				warnings = append(warnings, join("no worker of build ", name, " has polled recently; the execution waits until one does"))
+			}
+		}
+	}
+	return warnings
 }

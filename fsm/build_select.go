@@ -184,6 +184,8 @@ func pinNewExecution(s *State, c *change) *Rejection {
 		return reject(Conflict, "build ", quote(pin.own), " does not declare ", versioned(quote(x.compiled.Name), x.request.Version), "; `pawl build list` shows the other builds")
 	case pin.explicit:
 		s.changeBuild(selected, func(b *build) { b.frozen = true })
+	case x.proven && isPendingBuild(selected) && x.compiled.Entity != "":
+		return reject(Conflict, s.noPromotedBuild(x.compiled, x.request.Version, ApplicationOf(selected)))
 	case x.proven && isPendingBuild(selected):
 		return reject(Conflict, s.noPromotedBuild(x.compiled, x.request.Version, ApplicationOf(selected)), ", or choose a build with `pawl execution start --build`")
 	}

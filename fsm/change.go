@@ -50,7 +50,7 @@ func commandChange(b Body) change {
 	case *SetVariables:
 		return change{op: opSetVariables, body: c, id: c.Exec, variables: c.Variables}
 	case *CompensateExecution:
-		return change{op: opCompensate, body: c, id: c.Exec}
+		return change{op: opCompensate, body: c, id: c.Exec, build: c.Build}
 	case *DeleteExecution:
 		return change{op: opDelete, body: c, id: c.Exec}
 	}

@@ -143,7 +143,7 @@ var commands = [...]declaration{
 	93: {empty[SetClusterSize], featureResize, urgent, NoGrowth, noTasks, notMasked, notAudited},
 	94: {empty[SetTracing], featureTracing, urgent, NoGrowth, noTasks, notMasked, notAudited},
 	95: {empty[MarkSpansSent], featureTracing, urgent, NoGrowth, noTasks, notMasked, notAudited},
-	96: {empty[CompensateExecution], featureCompensate, urgent, ReopensWork, noTasks, notMasked, audit{ofExecution, "execution.compensate"}},
+	96: {empty[CompensateExecution], featureByFields, urgent, ReopensWork, noTasks, notMasked, audit{ofExecution, "execution.compensate"}},
 
 	100: {empty[RequireKey], featureAccess, urgent, NoGrowth, noTasks, notMasked, audit{ofAccess, "key.require"}},
 	101: {empty[SetAccessMode], featureAccess, urgent, NoGrowth, noTasks, notMasked, audit{ofAccess, "mode.set"}},

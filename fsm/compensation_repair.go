@@ -9,7 +9,18 @@ const interruptedCompensationsStayClosed = Version17
 // CompensateExecution runs the compensations of a finished execution that have failed or did not run. A failed one
 // keeps its idempotency key. The execution then ends with its earlier status, and starts no failure workflow.
 // Result.Version is the number of these compensations.
-type CompensateExecution struct{ Exec ExecID }
+type CompensateExecution struct {
+	Exec ExecID
+	// Build, if set, moves the execution to that build first.
+	Build string
+}
+
+func (c *CompensateExecution) feature() *Feature {
+	if c.Build != "" {
+		return featureRepairs
+	}
+	return featureCompensate
+}
 
 func (c *CompensateExecution) describe(Machine) operation {
 	return operation{verb: "compensate", exec: c.Exec}
@@ -19,9 +30,14 @@ func (c *CompensateExecution) reopens() (ids, load []ExecID) {
 	return []ExecID{c.Exec}, []ExecID{c.Exec}
 }
 
-func (c *CompensateExecution) fields(f *store.Codec) { execID(f, 1, &c.Exec) }
+func (c *CompensateExecution) fields(f *store.Codec) {
+	execID(f, 1, &c.Exec)
+	store.Str(f, 170, &c.Build)
+}
 
-func (c *CompensateExecution) validate() *Rejection { return checkExec("execution", c.Exec) }
+func (c *CompensateExecution) validate() *Rejection {
+	return first(checkExec("execution", c.Exec), checkOptionalBuild(c.Build))
+}
 
 func (c *CompensateExecution) do(machine Machine) (Result, *Rejection) {
 	s := machine.(*State)

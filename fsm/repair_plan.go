@@ -46,8 +46,12 @@ func planRepair(s *State, c *change) *Rejection {
 	p := repairPlanner{s: s, left: maxPlanRows}
 	p.hashRequest(c)
 	p.operation(c)
+	rej := p.checkResumedBuilds(c)
 	c.result.Plan, c.move = p.Finish(c.op.String(), c.id), p.resumed
 	s.scratch.planRows += maxPlanRows - p.left
+	if rej != nil {
+		return rej
+	}
 	for _, id := range p.approved {
 		child, _ := s.find(id)
 		s.link(s.executions.Mut(s.changing(child)), func(l *links) { l.repairApproved = true })
@@ -82,8 +86,6 @@ func (p *repairPlanner) operation(c *change) {
 		p.hashProgress(e)
 	} else if c.build != "" {
 		p.Note(join("the execution moves to build ", c.build, " without a replay check"))
-	} else if c.op == opRetry || c.from != nil {
-		p.noteUnservedBuilds(e)
 	}
 	p.mayApprove = c.op == opRetry || e.function != nil
 	switch {

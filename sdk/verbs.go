@@ -269,7 +269,19 @@ func (e *Execution[Out]) ForceCancel(ctx context.Context, reason string) error {
 // keys, and returns their number. Use Wait to wait for them. It returns ErrConflict if the execution is running or
 // has no such compensation.
 func (e *Execution[Out]) Compensate(ctx context.Context) (int, error) {
-	resp, err := e.client.executions.Compensate(ctx, &apiv1.CompensateExecutionRequest{ExecutionId: e.ID})
+	return e.CompensateOnBuild(ctx, "")
+}
+
+// CompensateOnBuild is like Compensate, but first moves the execution to a build, unless build is empty. It returns
+// ErrConflict if that build does not declare the compensations.
+func (e *Execution[Out]) CompensateOnBuild(ctx context.Context, build string) (int, error) {
+	if build != "" {
+		if err := e.client.require(ctx, featureBuilds); err != nil {
+			return 0, e.did("compensate", err)
+		}
+	}
+	resp, err := e.client.executions.Compensate(ctx, &apiv1.CompensateExecutionRequest{ExecutionId: e.ID, Build: build})
+	e.client.logRepairWarning(e.ID, resp.GetWarning())
 	return int(resp.GetCompensations()), e.did("compensate", e.reopen(resp, err))
 }
 

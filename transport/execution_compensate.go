@@ -13,9 +13,14 @@ func (x *executions) Compensate(ctx context.Context, req *apiv1.CompensateExecut
 	if err != nil {
 		return nil, changeError(err)
 	}
-	out, err := x.s.intervene(ctx, req, &fsm.CompensateExecution{Exec: id})
+	body := &fsm.CompensateExecution{Exec: id, Build: req.Build}
+	warnings, err := x.s.compensationWarnings(ctx, byConnect, body)
+	if err != nil {
+		return nil, readError(x.s.noted(err))
+	}
+	out, err := x.s.intervene(ctx, req, body)
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.CompensateExecutionResponse{Position: out.Position.String(), Compensations: out.Result.Version}, nil
+	return &apiv1.CompensateExecutionResponse{Position: out.Position.String(), Compensations: out.Result.Version, Warning: warnings[0]}, nil
 }

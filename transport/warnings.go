@@ -51,6 +51,12 @@ func (s *Server) compensationWarnings(ctx context.Context, by caller, body fsm.B
 			return []string{text}, err
 		}
 	}
+	if c, ok := body.(*fsm.CompensateExecution); ok {
+		find = func(v fsm.View, past fsm.Past, _ []fsm.ExecID) ([]string, error) {
+			text, err := fsm.UnservedBuildWarning(v, past, c)
+			return []string{text}, err
+		}
+	}
 	if len(ids) == 0 || len(ids) > fsm.MaxBulk { // validation refuses the latter
 		return nil, nil
 	}

@@ -154,6 +154,7 @@ func TestBuildDrain(t *testing.T) {
 
 	d.want(0, "build delete shop/old")
 	d.want(exitRefused, "execution retry "+failed[0].ID, "--build")
+	d.want(exitRefused, "execution compensate --build typo "+failed[0].ID, "APPLICATION/ID")
 	d.want(exitNotFound, "execution retry --build shop/typo "+failed[0].ID)
 	for i, operation := range []string{"retry", "rerun --from drain_pay", "restart --latest"} {
 		d.want(0, "execution "+operation+" --build shop/new "+failed[i].ID)

@@ -13,7 +13,7 @@ import (
 )
 
 // compensateOptions holds the flags of "pawl execution compensate".
-type compensateOptions struct{ query, reason, requestID string }
+type compensateOptions struct{ query, reason, requestID, build string }
 
 func newCompensate(g *globals) *cobra.Command {
 	var o compensateOptions
@@ -31,8 +31,13 @@ func newCompensate(g *globals) *cobra.Command {
 				return usagef("%s takes at least one id, --key or --query; see %[1]s --help", cmd.CommandPath())
 			case len(ids) > 0 && o.query != "":
 				return usagef("query: cannot be combined with ids")
+			case cmd.Flags().Changed("build") && o.build == "":
+				return usagef("build: must not be empty")
 			}
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+				if err := requireFeature(ctx, c, o.build != "", "builds", "build"); err != nil {
+					return err
+				}
 				if len(ids) == 1 {
 					return o.compensateOne(ctx, g, cmd, c, ids[0])
 				}
@@ -41,6 +46,7 @@ func newCompensate(g *globals) *cobra.Command {
 		},
 	}
 	c.Flags().StringVar(&o.query, "query", "", "select the executions with a search query, instead of ids")
+	c.Flags().StringVar(&o.build, "build", "", "run the compensations on this build; --dry-run does not check it")
 	c.Flags().StringVar(&o.reason, "reason", "", reasonUsage)
 	c.Flags().StringVar(&o.requestID, "request-id", "", requestIDUsage)
 	return withDryRun(c)
@@ -89,8 +95,12 @@ func (o compensateOptions) compensateMany(ctx context.Context, g *globals, cmd *
 // send compensates one execution. A dry run only reads it.
 func (o compensateOptions) send(ctx context.Context, cmd *cobra.Command, c *pawl.Client, id string) (*apiv1.CompensateExecutionResponse, error) {
 	if !isDryRun(cmd) {
-		req := &apiv1.CompensateExecutionRequest{ExecutionId: id, Reason: o.reason, RequestId: requestIDFor(o.requestID, id)}
-		return c.Executions().Compensate(ctx, req)
+		req := &apiv1.CompensateExecutionRequest{ExecutionId: id, Build: o.build, Reason: o.reason, RequestId: requestIDFor(o.requestID, id)}
+		res, err := c.Executions().Compensate(ctx, req)
+		if res.GetWarning() != "" {
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s: %s\n", id, inLine(res.Warning))
+		}
+		return res, err
 	}
 	res, err := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id})
 	switch e := res.GetExecution(); {

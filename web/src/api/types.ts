@@ -382,8 +382,8 @@ export interface ResumeExecutionRequest { executionId?: string; requestId?: stri
 export interface ResumeExecutionResponse { position?: string; }
 export interface TerminateExecutionRequest { executionId?: string; reason?: string; requestId?: string; triggerFailureWorkflow?: boolean; }
 export interface TerminateExecutionResponse { position?: string; }
-export interface CompensateExecutionRequest { executionId?: string; reason?: string; requestId?: string; }
-export interface CompensateExecutionResponse { position?: string; compensations?: number; }
+export interface CompensateExecutionRequest { executionId?: string; reason?: string; requestId?: string; build?: string; }
+export interface CompensateExecutionResponse { position?: string; compensations?: number; warning?: string; }
 export interface CancelExecutionRequest { executionId?: string; reason?: string; requestId?: string; force?: boolean; }
 export interface CancelExecutionResponse { position?: string; warning?: string; }
 export interface RestartExecutionRequest { executionId?: string; latest?: boolean; requestId?: string; reason?: string; dryRun?: boolean; confirm?: string; requireConfirmation?: boolean; build?: string; }

@@ -225,12 +225,15 @@ export class Execution<Out = JsonObject> {
   /**
    * Runs the failed and remaining compensations of a finished execution again, and returns their number.
    *
+   * @param options - `build` runs the compensations on that build, instead of the execution's build.
    * @throws {@link PawlError} with the code `conflict` if the execution is running or has no such compensation.
    */
-  async compensate(options: OperationOptions = {}): Promise<number> {
-    const { position, compensations } = await this.api.compensate(this.request(options), options)
-    this.position = position
-    return compensations
+  async compensate(options: OperationOptions & { build?: string } = {}): Promise<number> {
+    refuseInFunction({ name: 'Compensate' })
+    if (options.build) await requireFeature(this.client.connection, 'builds', options)
+    const response = await this.api.compensate({ ...this.request(options), build: options.build }, options)
+    this.repaired(response)
+    return response.compensations
   }
 
   /**

@@ -587,7 +587,8 @@ export const BuildService: GenService<{
   /**
    * Promote sends all or a percentage of the application's new executions to a build. Errors:
    * not_found; conflict if a queue of the build has no worker, another program serves one of its
-   * functions, or it removes a name that is in use.
+   * functions, or it removes a name that is in use. Unless force is set, Promote also probes the
+   * endpoint of a serverless build, and fails if the probe fails.
    *
    * @generated from rpc pawl.api.v1.BuildService.Promote
    */

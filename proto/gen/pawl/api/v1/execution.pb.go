@@ -2876,8 +2876,11 @@ type CompensateExecutionRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	// Recorded in the execution's interventions.
-	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
-	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Reason    string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Runs the compensations on this build, including those of children in the same application. It
+	// requires the feature "builds".
+	Build         string `protobuf:"bytes,170,opt,name=build,proto3" json:"build,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2933,11 +2936,20 @@ func (x *CompensateExecutionRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *CompensateExecutionRequest) GetBuild() string {
+	if x != nil {
+		return x.Build
+	}
+	return ""
+}
+
 type CompensateExecutionResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Position string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
 	// The number of compensations that will run.
 	Compensations int32 `protobuf:"varint,2,opt,name=compensations,proto3" json:"compensations,omitempty"`
+	// Set if the compensations need a build that may have no workers.
+	Warning       string `protobuf:"bytes,3,opt,name=warning,proto3" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2984,6 +2996,13 @@ func (x *CompensateExecutionResponse) GetCompensations() int32 {
 		return x.Compensations
 	}
 	return 0
+}
+
+func (x *CompensateExecutionResponse) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
 }
 
 type CancelExecutionRequest struct {
@@ -6683,15 +6702,17 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x128\n" +
 	"\x18trigger_failure_workflow\x18\x04 \x01(\bR\x16triggerFailureWorkflow\"8\n" +
 	"\x1aTerminateExecutionResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"v\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\"\x8d\x01\n" +
 	"\x1aCompensateExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tR\trequestId\"_\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\x12\x15\n" +
+	"\x05build\x18\xaa\x01 \x01(\tR\x05build\"y\n" +
 	"\x1bCompensateExecutionResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\x12$\n" +
-	"\rcompensations\x18\x02 \x01(\x05R\rcompensations\"\x88\x01\n" +
+	"\rcompensations\x18\x02 \x01(\x05R\rcompensations\x12\x18\n" +
+	"\awarning\x18\x03 \x01(\tR\awarning\"\x88\x01\n" +
 	"\x16CancelExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1d\n" +

@@ -206,18 +206,22 @@ class AsyncExecution(Generic[T]):
         """
         await self._write(pb.CancelExecutionRequest(execution_id=self.id, reason=reason, force=force))
 
-    async def compensate(self, reason: str = "") -> int:
+    async def compensate(self, reason: str = "", *, build: str = "") -> int:
         """Runs the failed and skipped compensations of an execution that has ended, and returns their number.
 
         Args:
             reason: A note for the execution's history.
+            build: A build to run the compensations on, instead of the execution's build.
 
         Raises:
-            Conflict: The execution is running, or has no such compensation.
+            Conflict: The execution is running or has no such compensation, or the build does not declare one.
         """
-        return int(
-            (await self._write(pb.CompensateExecutionRequest(execution_id=self.id, reason=reason))).compensations
-        )
+        if build:
+            await self._link.require("builds")
+        response = await self._write(pb.CompensateExecutionRequest(execution_id=self.id, reason=reason, build=build))
+        if response.warning:
+            log.warning("execution %s: %s", self.id, response.warning)
+        return int(response.compensations)
 
     async def terminate(self, reason: str = "", *, failure_workflow: bool = False) -> None:
         """Ends the execution and its children immediately, without compensation.

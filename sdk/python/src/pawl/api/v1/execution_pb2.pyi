@@ -551,22 +551,26 @@ class TerminateExecutionResponse(_message.Message):
     def __init__(self, position: _Optional[str] = ...) -> None: ...
 
 class CompensateExecutionRequest(_message.Message):
-    __slots__ = ("execution_id", "reason", "request_id")
+    __slots__ = ("execution_id", "reason", "request_id", "build")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    BUILD_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     reason: str
     request_id: str
-    def __init__(self, execution_id: _Optional[str] = ..., reason: _Optional[str] = ..., request_id: _Optional[str] = ...) -> None: ...
+    build: str
+    def __init__(self, execution_id: _Optional[str] = ..., reason: _Optional[str] = ..., request_id: _Optional[str] = ..., build: _Optional[str] = ...) -> None: ...
 
 class CompensateExecutionResponse(_message.Message):
-    __slots__ = ("position", "compensations")
+    __slots__ = ("position", "compensations", "warning")
     POSITION_FIELD_NUMBER: _ClassVar[int]
     COMPENSATIONS_FIELD_NUMBER: _ClassVar[int]
+    WARNING_FIELD_NUMBER: _ClassVar[int]
     position: str
     compensations: int
-    def __init__(self, position: _Optional[str] = ..., compensations: _Optional[int] = ...) -> None: ...
+    warning: str
+    def __init__(self, position: _Optional[str] = ..., compensations: _Optional[int] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class CancelExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "reason", "request_id", "force")
