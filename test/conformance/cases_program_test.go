@@ -18,7 +18,7 @@ func caseOwnSteps(r *run) {
 	steps := append(driven("undo", "a"), step{Name: "pay", Kind: "driven", Compensation: "undo"})
 	own := r.deploy(code{Functions: []function{{Name: "main"}}, Steps: steps})
 	for i := range 9 { // The Go program starts fastest.
-		r.launch(code{Functions: []function{{Name: "other"}}, Steps: steps, reference: i > 0})
+		r.startWorker(code{Functions: []function{{Name: "other"}}, Steps: steps, reference: i > 0})
 	}
 	r.until("all workers to connect", func() bool {
 		list, _ := r.client.Workers().List(r.ctx, &apiv1.ListWorkersRequest{})

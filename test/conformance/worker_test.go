@@ -130,6 +130,18 @@ func (r *run) register(c code) {
 // launch starts a worker, and waits until it has registered its functions.
 func (r *run) launch(c code) *worker {
 	r.Helper()
+	w := r.startWorker(c)
+	if c.Run == nil {
+		for _, f := range c.definitions() {
+			r.awaitDefinition(w, f)
+		}
+	}
+	return w
+}
+
+// startWorker is launch without the wait.
+func (r *run) startWorker(c code) *worker {
+	r.Helper()
 	w := &worker{id: int(r.workerIDs.Add(1)), command: r.tested, stopped: c.Run != nil}
 	w.log = processLog{testlog.File(r, fmt.Sprint(r.prefix, "worker", w.id))}
 	if c.reference {
@@ -154,11 +166,6 @@ func (r *run) launch(c code) *worker {
 	r.mu.Lock()
 	r.workers = append(r.workers, w)
 	r.mu.Unlock()
-	if c.Run == nil {
-		for _, f := range c.definitions() {
-			r.awaitDefinition(w, f)
-		}
-	}
 	return w
 }
 
