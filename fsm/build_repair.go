@@ -58,6 +58,10 @@ func (s *State) buildsIn(e *execution, app string) []string {
 
 // checkBuildChange rejects a build that lacks code which the moved executions need. It must follow planRepair.
 func checkBuildChange(s *State, c *change) *Rejection {
+	if own := c.e.build(); c.build == "" && c.op == opCompensate && !usesPlainQueues(own) && s.builds.Has(own) {
+		// A restart may have selected this build after the compensation had failed on another one.
+		return (&codeCheck{s: s, e: c.e, target: own, sources: []string{own}, operation: c.op.String()}).compensations(c)
+	}
 	if c.build == "" {
 		return nil
 	}
@@ -102,6 +106,10 @@ func (x *codeCheck) lacks(code ...string) *Rejection {
 func (x *codeCheck) lacksCall(code ...string) *Rejection {
 	if x.drains {
 		return x.lacks(code...)
+	}
+	if x.e.status.Terminal() {
+		return reject(Conflict, "cannot ", x.operation, " execution ", x.e.id.String(), ": build ", x.target, " does not declare ", join(code...),
+			"; choose a build that does with --build (`pawl build list` shows them), or add that name to a new build")
 	}
 	return x.lacks(join(code...), "; let the execution finish on its build, or add that name to a new build and run `pawl execution ", x.operation, " --build` with it")
 }
@@ -187,18 +195,32 @@ func (x *codeCheck) tasks(ids []TaskID) *Rejection {
 }
 
 func (x *codeCheck) compensations(c *change) *Rejection {
-	if x.e.id == c.e.id && (c.op == opRestart || c.op == opRerun && c.from == nil) { // The new run deletes them.
-		return nil
-	}
+	needed := x.lastNeededRow(c)
 	for k, row := range x.s.compensations.Before(x.e.rowKey(math.MaxUint32)) {
 		if x.s.scratch.planRows++; k.Exec != x.e.id {
 			break
+		}
+		if k.Serial > needed && k.Serial < runningRow {
+			continue
 		}
 		if rej := x.compensation(&row); rej != nil {
 			return rej
 		}
 	}
 	return nil
+}
+
+// lastNeededRow returns the newest unstarted compensation that can still run after the change. A new run and a repair
+// of compensations keep only those that the ended run should have started.
+func (x *codeCheck) lastNeededRow(c *change) uint32 {
+	switch saga := x.e.saga; {
+	case saga == nil || x.e.id != c.e.id:
+	case saga.repairing:
+		return saga.pendingRange().upTo
+	case c.op == opCompensate, c.op == opRestart, c.op == opRerun && c.from == nil:
+		return saga.unstartedRange(x.e.status).upTo
+	}
+	return runningRow
 }
 
 func (x *codeCheck) compensation(row *recordedCompensation) *Rejection {
@@ -357,7 +379,7 @@ func (s *State) unservedBuildWarnings(e *execution, target string) (warnings []s
 		switch b, registered := s.builds.Get(name); {
 		case !registered && !isNoBuild(name), b.waker.Sink != "", ApplicationOf(name) == ApplicationOf(target):
 		case !s.isPromoted(name):
-			warnings = append(warnings, join("the execution stays on build ", name, ", which is not promoted; ",
+			warnings = append(warnings, join("execution ", e.id.String(), " stays on build ", name, ", which is not promoted; ",
 				"if that build has no workers, start them or move the execution with `pawl execution upgrade --build`"))
 		case e.function != nil:
 			if q, known := s.findQueue(inBuild(name, "", s.planOf(e).Nodes[0].Queue())); known && q.leased == 0 && !s.recentlyPolled(q) {

@@ -110,3 +110,29 @@ func TestRetryWarnsAboutReplacedWorkersWithoutABuild(t *testing.T) {
 		t.Errorf("got %q, want a note about shop/none", got)
 	}
 }
+
+func TestFailedCompensationSurvivesARestartOnABuildWithoutIt(t *testing.T) {
+	w := newBuildRig(t)
+	w.deploy("shop/1", "f.v1", "pay", "undo")
+	pay := throughQueue(declaresUndo("pay"))
+	pay.Own, pay.OwnCompensation = true, true
+	f := w.run("shop/1:f.v1")
+	f.record(pay)
+	w.succeed("shop/1:pay")
+	f.then(ThenFail)
+	w.failLease(w.mustPoll("shop/1:undo"), true)
+	w.deploy("shop/2", "f.v1", "pay", "renamed")
+	wantRejected(t, w.do(&RestartExecution{Exec: f.id, Build: "shop/2"}), Conflict, `compensation "undo"`)
+
+	w.must(&RestartExecution{Exec: f.id})
+	f, pay.CompensatedBy = w.leaseFrom("shop/2:f.v1"), "renamed"
+	f.record(pay)
+	w.succeed("shop/2:pay")
+	f.then(ThenReturn)
+	wantRejected(t, w.do(&CompensateExecution{Exec: f.id}), Conflict, `compensation "undo"`)
+	w.must(&CompensateExecution{Exec: f.id, Build: "shop/1"})
+	w.succeed("shop/1:undo")
+	if e, _ := w.a.find(f.id); e.status != Completed || e.failedCompensations() != 0 {
+		t.Errorf("got %v with %d failed compensations, want COMPLETED with none", e.status, e.failedCompensations())
+	}
+}
