@@ -4,7 +4,7 @@ import asyncio
 import copy
 import enum
 import json
-from collections import Counter, namedtuple
+from collections import Counter, OrderedDict, defaultdict, deque, namedtuple
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
@@ -20,6 +20,7 @@ from pydantic import BaseModel
 from test_context import run_in_parallel
 
 import pawl
+from pawl._agents.context import ContextSnapshot
 from pawl.openai_agents import DurableRunner
 from pawl.pydantic_ai import PawlDurability
 
@@ -46,6 +47,9 @@ VALUES = [
     [datetime(2030, 1, 2, tzinfo=zone) for zone in (None, UTC, ZoneInfo("Europe/Paris"))],
     [Wallet(5, {"fee": Decimal(1)}), State(data={"pair": (1, 2)})],
     Counter("aab"),
+    OrderedDict(b=1, a=2),
+    defaultdict(list, {0: [1]}),
+    [defaultdict(dict), defaultdict(Decimal, a=Decimal(1)), defaultdict(None)],
 ]
 
 
@@ -72,6 +76,32 @@ def test_a_number_in_a_float_field_keeps_its_type(amount):
 
     assert_same_as_without_pawl(Wallet(), deposit, deposit)
     assert_same_as_without_pawl({"wallet": Wallet()}, lambda c: deposit(c["wallet"]))
+
+
+@pytest.mark.parametrize("value", [defaultdict(list), Counter(), OrderedDict()])
+def test_a_dict_subclass_replaces_an_equal_dict(value):
+    assert_same_as_without_pawl({"a": {}}, lambda c: c.update(a=value))
+
+
+@pytest.mark.parametrize("value", [defaultdict(lambda: 1), deque([1])])
+def test_an_unsupported_collection_is_refused_by_name(value):
+    snapshot = ContextSnapshot({"existing": defaultdict(lambda: 1)}, "tool", strict=True)
+    own = snapshot.for_attempt()
+    own["existing"]["a"] += 1
+    own["new"] = value
+    with pytest.raises(pawl.Terminal, match=f"{type(value).__name__} in the context field new"):
+        snapshot.changes(own)
+
+
+@pytest.mark.parametrize("cls", [dict, OrderedDict])
+def test_reordered_keys_keep_their_order(cls):
+    def touch(cache):
+        cache["a"] = cache.pop("a")
+
+    assert_same_as_without_pawl(cls(a=1, b=2), touch, lambda c: (c.update(c=3), touch(c)))
+    assert_same_as_without_pawl({"cache": cls(a=1, b=2)}, lambda c: touch(c["cache"]))
+    assert_same_as_without_pawl(Wallet(data=cls(a=1, b=2)), lambda c: touch(c.data))
+    assert_same_as_without_pawl([cls(a=1, b=2)], lambda c: (touch(c[0]), c.append(1)))
 
 
 def look_up(index: int):
@@ -105,6 +135,61 @@ def test_an_openai_tool_result_keeps_its_types_and_its_text(sandbox):
     model.play([("look_up", {"index": index}) for index in range(len(VALUES))], "done")
     assert typed_results.run() == repr(VALUES)
     assert model.tool_results() == [str(value) for value in VALUES]
+
+
+def test_a_result_that_is_stored_as_its_repr_is_masked(sandbox, monkeypatch):
+    monkeypatch.setitem(globals(), "VALUES", [{"ssn": "SECRET", "limit": float("inf")}])
+    model.play(call("look_up", index=0), "done")
+    run = typed_results.start()
+    run.result()
+    assert model.tool_results() == [str(VALUES[0])]
+    (task,) = (task for task in run.tasks() if task.name.endswith("look_up"))
+    assert "SECRET" not in str(task.output)
+
+
+class Offer(BaseModel):
+    cents: int
+
+
+class OfferV2(Offer):
+    note: str = "new"
+
+
+offer_model = openai_model()
+
+
+def offer_type():
+    return Offer
+
+
+@pawl.step
+async def send_offer(offer: Offer | OfferV2) -> None:
+    effects.append(offer.model_dump())
+
+
+@pawl.function(strict=True)
+async def make_offer(framework: str) -> None:
+    if framework == "openai":
+        seller = agents.Agent("openai_values", model=offer_model, output_type=offer_type())
+        offer = (await runner.run(seller, "Offer")).final_output
+    else:
+        offer = (await agent.run("Offer", output_type=pydantic_ai.PromptedOutput(offer_type()))).output
+    await send_offer(offer)
+    await pawl.aio.sleep(3600)
+
+
+@pytest.mark.parametrize("framework", RUN)
+@pytest.mark.parametrize("fix", [offer_type, lambda: OfferV2 if pawl.since("note") else Offer])
+def test_the_advice_for_a_new_output_field_repeats_no_effect(sandbox, monkeypatch, framework, fix):
+    model.play('{"cents": 5}')
+    run = make_offer.start(framework)
+    sandbox.advance()
+    monkeypatch.setitem(globals(), "offer_type", lambda: OfferV2)
+    (finding,) = pawl.check(make_offer)
+    assert finding.stalls and "pawl.since" in finding.reason and "dropped" not in finding.reason
+    monkeypatch.setitem(globals(), "offer_type", fix)
+    run.result()
+    assert effects == [{"cents": 5}]
 
 
 def test_a_missing_class_stalls_the_function(sandbox, monkeypatch):

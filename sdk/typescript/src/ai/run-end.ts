@@ -2,7 +2,7 @@ import { CallError, Dropped, findCause } from '../errors.js'
 import { hasMask, uncheckable } from '../masks.js'
 import { inDifferentItems } from '../replay/branch-path.js'
 import { type CallRecord, isInstant } from '../replay/journal.js'
-import { addDropped, agentEndPrefix, isLoaded, isRemoved } from '../replay/records.js'
+import { isLoaded, isRemoved } from '../replay/records.js'
 import type { AgentRun } from './agent.js'
 import type { EndRecord, EndValue } from './end-records.js'
 import type { ModelResponse } from './model-stream.js'
@@ -156,8 +156,8 @@ export class RunEnd {
     // Only pawl.check and pawl.replay have no seed, and only they read masked data.
     if (hasMask(answer) && !this.run.activation.valueSeed)
       return this.run.refuse(`${subject} has a masked answer, ${uncheckable}`, 'mismatch')
-    const accept = addDropped({ name: agentEndPrefix + this.agent })
-    const advice = `restore the agent, guard the change with pawl.since, or ${accept} if another result is safe`
+    const advice =
+      'restore the agent and its schemas, or keep them for open executions by calling pawl.since before the run'
     return this.run.refuse(`${subject} ${problem}; ${advice}`, 'mismatch')
   }
 }

@@ -22,6 +22,8 @@ export interface ContextChanges {
   references: Record<string, Reference>
   /** The changes to objects that the tool has also removed from the context. Each is nested under its former keys. */
   detached?: { from: string; set: unknown }[]
+  /** The keys that moved to the end of each object. They are indexes into mergedKeys, because a key may be masked. */
+  movedKeys?: Record<string, number[]>
 }
 
 const lostChangeErrors = ['UnsupportedContext', 'ContextConflict', 'UnsupportedResult', 'TooLarge']
@@ -78,16 +80,19 @@ export class ContextSnapshot {
   }
 
   /** Updates the original objects in place. It throws ContextConflict if other code has changed the same field. */
-  apply({ set, deleted, references, detached = [] }: ContextChanges): void {
+  apply({ set, deleted, references, detached = [], movedKeys = {} }: ContextChanges): void {
     const before = new Map([...this.objects].map(([object, { path }]) => [path, object]))
     const after = new Map<string, Container>()
     const writes: { target: Container; key: string; path: string; value: unknown }[] = []
+    const moves: { target: Container; key: string | undefined }[] = []
     const visit = (patch: unknown, previous: unknown, path: string): unknown => {
       if (!isContainer(patch)) return patch
       const original = references[path] ? before.get(references[path].movedFrom ?? '') : previous
       const target = this.objects.has(original) ? (original as Container) : emptyLike(patch)
       const fields = this.fieldsOf(target)
       after.set(path, target)
+      const keys = mergedKeys(fields, patch)
+      for (const index of movedKeys[path] ?? []) moves.push({ target, key: keys[index] })
       for (const [key, field] of Object.entries(patch)) {
         const value = visit(field, fields[key], join(path, key))
         if (value === fields[key] && value !== null) continue
@@ -108,6 +113,7 @@ export class ContextSnapshot {
       if (deletions.has(path)) delete target[key]
       else write(target, key, after.get(references[path]?.sameAs ?? '') ?? value)
     }
+    for (const { target, key } of moves) if (key !== undefined) moveToEnd(target, key)
   }
 
   private add(object: unknown, path: string, keys: string[]): void {
@@ -130,6 +136,7 @@ export class ContextSnapshot {
   private diff(copy: unknown, originals: Map<unknown, unknown>): ContextChanges | undefined {
     const deleted: string[] = []
     const references: ContextChanges['references'] = {}
+    const movedKeys: Record<string, number[]> = {}
     const visited = new Map<unknown, string>()
     const visit = (value: unknown, previous: unknown, path: string): unknown => {
       const original = originals.get(value)
@@ -148,7 +155,9 @@ export class ContextSnapshot {
         const change = visit((value as Container)[key], fields[key], join(path, key))
         if (change !== unchanged) write(patch, key, change)
       }
-      return replaced || Object.keys(patch).length > 0 ? patch : unchanged
+      const moved = findMovedKeys(mergedKeys(fields, patch), Object.keys(value as Container))
+      if (moved && !Array.isArray(value)) movedKeys[path] = moved
+      return replaced || movedKeys[path] || Object.keys(patch).length > 0 ? patch : unchanged
     }
     const set = visit(copy, this.root, rootPath)
     if (set === unchanged) return undefined
@@ -158,7 +167,13 @@ export class ContextSnapshot {
       const patch = visit(object, original, detachedPrefix + from)
       if (patch !== unchanged) detached.push({ from, set: keys.reduceRight((inner, key) => ({ [key]: inner }), patch) })
     }
-    return { set, deleted, references, detached: detached.length > 0 ? detached : undefined }
+    return {
+      set,
+      deleted,
+      references,
+      detached: detached.length > 0 ? detached : undefined,
+      movedKeys: Object.keys(movedKeys).length > 0 ? movedKeys : undefined,
+    }
   }
 }
 
@@ -213,6 +228,25 @@ function join(path: string, key: string): string {
 function write(target: Container, key: string, value: unknown): void {
   if (Object.hasOwn(target, key)) target[key] = value
   else Object.defineProperty(target, key, { value, writable: true, enumerable: true, configurable: true })
+}
+
+/** Returns the previous keys of an object, followed by the keys that a patch adds. */
+function mergedKeys(fields: Container, patch: object): string[] {
+  return Object.keys({ ...fields, ...patch })
+}
+
+/** Returns the indexes of the keys that must move to the end, or undefined if the order is unchanged. */
+function findMovedKeys(before: string[], after: string[]): number[] | undefined {
+  const positions = new Map(before.map((key, index) => [key, index]))
+  const indexes = after.flatMap((key) => positions.get(key) ?? [])
+  const first = indexes.findIndex((index, i) => index < (indexes[i - 1] ?? 0))
+  return first < 0 ? undefined : indexes.slice(first)
+}
+
+function moveToEnd(target: Container, key: string): void {
+  const value = target[key]
+  if (Object.hasOwn(target, key) && Object.isExtensible(target) && Reflect.deleteProperty(target, key))
+    write(target, key, value)
 }
 
 function copyLeaf(value: unknown): unknown {

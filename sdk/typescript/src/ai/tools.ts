@@ -12,6 +12,7 @@ import { Call } from '../replay/branch.js'
 import { type Spec, spec } from '../spec.js'
 import { checkNestedCall, requireStep } from '../step-scope.js'
 import { type AgentRun, type AgentSteps, currentRun } from './agent.js'
+import { restoreJsonText, type StoredOutput, storeJsonText } from './json-text.js'
 import { withIdempotencyKey } from './mcp.js'
 import { type ContextChanges, ContextSnapshot } from './tool-context.js'
 import { ErrorForModel, type StoredError, storeError, toData } from './tool-results.js'
@@ -32,8 +33,7 @@ interface ToolCall {
   options: Options
 }
 
-interface ToolRecord extends StoredError {
-  output?: unknown
+interface ToolRecord extends StoredError, StoredOutput {
   /** The result of toModelOutput. It is stored only if output has lost a class or a function. */
   modelOutput?: unknown
   /** The reason why the tool must run as function code. It is a result, because no worker serves the step after that fix. */
@@ -186,9 +186,12 @@ function callStep(run: AgentRun, step: Spec, call: ToolCall): Promise<ToolRecord
           'and wrap clients, functions and read-only values with untracked()',
       )
     }
-    const slot = invoke(step, CallKind.STEP, stepInput(call), () => runTool(call, snapshot))
+    const slot = invoke(step, CallKind.STEP, stepInput(call), () =>
+      runTool(call, snapshot, Boolean(run.activation.config.strict)),
+    )
     if (slot instanceof Call && slot.byPlace) slot.masked = hasMask(slot.call.input)
     const record = unmarshal<ToolRecord>(await slot)
+    restoreJsonText(record)
     if (isPlainObject(record.context)) snapshot.apply(record.context) // A recording may have masked it.
     if (record.delegatedUsage)
       run.unchargedUsage.set(call.agent, addUsage(run.unchargedUsage.get(call.agent), record.delegatedUsage))
@@ -209,7 +212,7 @@ function stepInput({ name, input, options }: ToolCall): object {
 }
 
 /** Runs one attempt. An ordinary error is a result, because the framework shows it to the model. */
-async function runTool(call: ToolCall, snapshot: ContextSnapshot): Promise<object> {
+async function runTool(call: ToolCall, snapshot: ContextSnapshot, strict: boolean): Promise<object> {
   const { name, tool, execute, input, options } = call
   const { signal, cancelSignal, idempotencyKey } = attempt()
   cancelSignal.throwIfAborted()
@@ -225,7 +228,8 @@ async function runTool(call: ToolCall, snapshot: ContextSnapshot): Promise<objec
     result = { error }
   }
   try {
-    const record = 'error' in result ? storeError(result.error) : await storeOutput(call, result.output)
+    const record: ToolRecord = 'error' in result ? storeError(result.error) : await storeOutput(call, result.output)
+    if (strict) storeJsonText(record) // Other functions may run on a 0.4 worker, which cannot restore the text.
     const stored = marshal({
       ...record,
       context: context.changes(),

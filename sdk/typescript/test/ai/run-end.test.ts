@@ -154,3 +154,29 @@ test('a retry accepts a fixed limit and schema, and a rerun gets a new output', 
   await run.rerun({ from: 'repaired.model__2' })
   assert.equal(await run.result(), 5)
 })
+
+testModes('the advice for a new output field repeats no effect', async (t, mode, name) => {
+  const { model, requests } = await scriptedModel(t, [answer, answer])
+  const effects: unknown[] = []
+  const pay = pawl.step(`${name}_pay`, (output: object) => effects.push(output))
+  const settings = durable(name, { model })
+  let hasNote: () => boolean
+  const fn = pawl.fn(name, { strict: true }, async () => {
+    const output = offer(hasNote() ? { note: z.string().default('new') } : {})
+    await pay(await (await ai[`${mode}Text`]({ ...settings, prompt, output })).output)
+    await pawl.waitFor('next')
+  })
+  work(t, { serve: [fn, pay, ...stepsOf(name)] })
+  for (const fix of [() => false, () => pawl.since('note')]) {
+    hasNote = () => false
+    const run = await kit.start(fn, undefined)
+    await kit.advance(0)
+    hasNote = () => true
+    const findings = await pawl.check({ serve: [fn, pay, ...stepsOf(name)] })
+    assert.match(JSON.stringify(findings), /"stalls":true.*restore the agent.*pawl.since(?!.*dropped)/)
+    hasNote = fix
+    await run.signal('next', null)
+    await run.result()
+  }
+  assert.deepEqual([effects, requests.length], [[{ cents: 1000 }, { cents: 1000 }], 2])
+})

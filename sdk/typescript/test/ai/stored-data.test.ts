@@ -3,8 +3,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as ai from 'ai'
 import { z } from 'zod'
-import { durable, inFunction, untracked } from '../../dist/esm/ai.js'
+import { durable, inFunction, stepsOf, untracked } from '../../dist/esm/ai.js'
 import * as pawl from '../../dist/esm/index.js'
+import { work } from '../support.js'
 import { attemptsOf, inputSchema, kit, order, prompt, serve, testModes, toolOf } from './fixtures.js'
 import { scriptedModel } from './model-server.js'
 
@@ -149,4 +150,50 @@ testModes('invalid model output and prompt hashes do not reveal a masked value',
     hashes.push((await attemptsOf(run, `${name}.model`))[0]?.output.promptHashes)
   }
   assert.notDeepEqual(hashes[0], hashes[1])
+})
+
+test('reordered context keys keep their order', async (t) => {
+  const { model } = await scriptedModel(t, Array(2).fill({ calls: { touch: order } }))
+  const touch = ai.tool({
+    inputSchema,
+    contextSchema: z.custom<{ a?: number; caches: Record<string, number>[] }>(),
+    execute(_, { context }) {
+      for (const cache of [context, ...context.caches]) {
+        delete cache.a
+        Object.assign(cache, { c: 3, a: 1 })
+      }
+    },
+  })
+  const settings = durable('reordered', { model, tools: { touch } })
+  const body = async () => {
+    const caches: Record<string, number>[] = [
+      { a: 1, c: 3 },
+      { 7: 0, a: 0, b: 2 },
+    ]
+    const context = { a: 1, caches }
+    await ai.generateText({ ...settings, toolsContext: { touch: context }, prompt })
+    return JSON.stringify(context)
+  }
+  assert.equal(await serve(t, body).run(), await body())
+})
+
+test('a strict function masks the JSON text of an MCP result', async (t) => {
+  const { model } = await scriptedModel(t, [{ calls: { find: order } }])
+  const texts = [
+    '{"z":1,"_secrets":"SECRET"}',
+    '[ {"_secrets": "SECRET", "id": 12345678901234567891} ]',
+    'prose',
+    'null',
+  ]
+  const result = { content: texts.map((text) => ({ type: 'text', text })) }
+  const settings = durable('json_text', { model, tools: { find: toolOf(() => result) } })
+  const fn = pawl.fn('json_text', { strict: true }, async () => {
+    const { toolResults } = await ai.generateText({ ...settings, prompt })
+    return toolResults[0]?.output
+  })
+  work(t, { serve: [fn, ...stepsOf('json_text')] })
+  const run = await kit.start(fn, undefined)
+  assert.deepEqual(await run.result(), result)
+  const [task] = await attemptsOf(run, 'json_text.tool.find')
+  assert.match(JSON.stringify(task?.output), /^(?!.*SECRET).*prose/)
 })

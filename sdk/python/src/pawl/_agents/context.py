@@ -6,6 +6,7 @@ import functools
 import json
 import operator
 import typing
+from collections import defaultdict
 from collections.abc import Callable
 from types import SimpleNamespace
 from typing import Any
@@ -13,9 +14,9 @@ from typing import Any
 from pydantic import PydanticUserError
 
 from pawl._agents.credentials import mask_credentials, unmask_credentials
-from pawl._agents.exact_types import Tags, apply_tags, find_tags
+from pawl._agents.exact_types import Tags, apply_tags, factory_name, find_tags
 from pawl._agents.identities import Originals, decode_path, encode_path, find_origins
-from pawl._agents.objects import ABSENT, Path, assign, children_of, fields_of, is_data, is_equal, walk
+from pawl._agents.objects import ABSENT, Path, assign, children_of, fields_of, is_data, is_equal, is_unchanged, walk
 from pawl._agents.objects import is_mutable as is_mutable
 from pawl._agents.shared_data import attributes, is_client, members, shared_data
 from pawl._errors import Terminal
@@ -27,8 +28,9 @@ _UNTYPED = "$untyped"  # marks the tags of a value that must be decoded without 
 class ContextSnapshot:
     """The data fields of a context at the time of a tool call. Other fields, such as clients, are shared."""
 
-    def __init__(self, context: Any, tool: str, package: str = "") -> None:
+    def __init__(self, context: Any, tool: str, package: str = "", strict: bool = False) -> None:
         self._context, self._tool, self._package = context, tool, package
+        self._strict, self._keys = strict, list(fields_of(context))
         fields = _data_fields(context)
         self._data, self._originals = copy.deepcopy(fields), Originals(context, fields)
         self._copies: dict[int, dict[Path, Any]] = {}  # the initial objects of each attempt, by its context's id
@@ -70,14 +72,41 @@ class ContextSnapshot:
         changes: dict[str, Any] = {"delete": deleted} if deleted else {}
         fields = {name: value for name, value in fields.items() if name not in self._shared}
         for name, value in fields.items():
-            if not is_equal(value, old := self._data.get(name, ABSENT)):
-                operation, operand = ("append", value[len(old) :]) if _extends(value, old) else ("set", value)
-                self._add_value(changes, operation, name, operand)
+            self._add_field(changes, name, value)
+        if isinstance(context, dict) and (moved := _moved_keys(self._keys, list(fields_of(context)))):
+            changes["movedKeys"] = moved
+        if self._strict:  # Other functions get a plain dict, as in Pawl 0.4.
+            self._check_factories(fields, self._copies[id(context)])
         before, after = _aliases(self._data), _aliases(fields)
         if before != after:
             changes["aliases"] = {"added": sorted(after - before), "removed": sorted(before - after)}
         self._add_identities(changes, fields, self._copies.pop(id(context)))
         return mask_credentials(changes)
+
+    def _add_field(self, changes: dict[str, Any], name: str, value: Any) -> None:
+        if is_unchanged(value, old := self._data.get(name, ABSENT)):
+            return
+        appends = _extends(value, old)
+        if not (appends and is_unchanged(value[: len(old)], old)):
+            try:
+                return self._add_value(changes, "set", name, value)
+            except Terminal:
+                # Pawl 0.4 ignored the key order, so a new order alone must not fail an existing program.
+                if self._strict or not (appends or is_equal(value, old)):
+                    raise
+        if appends:
+            self._add_value(changes, "append", name, value[len(old) :])
+
+    def _check_factories(self, fields: dict[str, Any], copies: dict[Path, Any]) -> None:
+        """Rejects a new defaultdict whose factory cannot be recorded. An existing one is updated in place."""
+        existing = set(map(id, copies.values()))
+        for path, value, _ in walk(fields):
+            if isinstance(value, defaultdict) and id(value) not in existing and not factory_name(value):
+                raise Terminal(
+                    f"the tool {self._tool} has run, but a replay could not restore the defaultdict in the context "
+                    f"field {path[0]}; use a class such as list or int as its default_factory",
+                    type="InvalidContext",
+                )
 
     def _shared_data(self, context: Any) -> set[tuple[Any, ...]]:
         recorded = fields_of(context).keys() - self._shared
@@ -112,6 +141,9 @@ class ContextSnapshot:
             if path and (old := _follow(self._data, path)) is not ABSENT:
                 removed[path] = self._decode(payload, tags.get(path), functools.partial(decoder_of, _type_of(old)))
         self._originals.update(fields, changes["origins"], removed, self._conflict)
+        for key in changes.get("movedKeys", ()):
+            if isinstance(self._context, dict) and key in self._context:
+                self._context[key] = self._context.pop(key)
 
     def _replace_fields(self, context: Any, changes: dict[str, Any]) -> None:
         for operation in ("delete", "set", "append"):
@@ -137,7 +169,8 @@ class ContextSnapshot:
             old, current = self._data.get(name, ABSENT), fields_of(context).get(name, ABSENT)
             value = ABSENT if operation == "delete" else self._decode(payload, tags, decoder)
             merged = self._merge(name, old, old + value if operation == "append" else value, current)
-            if name in aliased:  # An update in place would also change the other field.
+            has_class = tags and isinstance(merged, dict) and type(merged) is not dict
+            if name in aliased or has_class:  # An update in place would change the other field, or lose the class.
                 assign(context, name, merged)
             elif isinstance(current, list) and isinstance(merged, list):  # The function may have another reference.
                 current[:] = merged
@@ -294,6 +327,12 @@ def _replace(context: Any, path: Path, value: Any) -> None:
         parent[next(original for original in parent if str(original) == key)] = value
     else:
         assign(parent, key, value)
+
+
+def _moved_keys(before: list[str], after: list[str]) -> list[str]:
+    """Returns the keys to move to the end of a dictionary, in order, after its new keys have been appended."""
+    position = {key: index for index, key in enumerate(dict.fromkeys(before + after))}
+    return next((after[i:] for i in range(1, len(after)) if position[after[i]] < position[after[i - 1]]), [])
 
 
 def _extends(new: Any, old: Any) -> bool:

@@ -4,10 +4,11 @@ The SDK's payload tags only select among the classes of an annotation. These tag
 They use the same keys as the data, so maskedFields also hides the keys inside a masked field.
 """
 
+import contextlib
 import copy
 import functools
 import sys
-from collections import Counter, OrderedDict
+from collections import Counter, OrderedDict, defaultdict
 from datetime import datetime, timezone
 from decimal import Decimal
 from pathlib import PurePath
@@ -26,6 +27,8 @@ Tags = dict[str, Any]
 _KEY = "$key"  # the tags of a dictionary key
 _EXPONENT = "$exponent"  # restores the trailing zeros of a Decimal in a float field
 _ZONE = "$zone"  # the name of a time zone, or the empty string for a fixed offset
+_FACTORY = "$factory"  # the default_factory of a defaultdict
+_BUILTIN_FACTORIES = {"dict": dict, "None": None}  # _find_class does not accept these.
 _SEQUENCES = (list, tuple, set, frozenset)
 _COLLECTIONS = (*_SEQUENCES, OrderedDict, Counter)
 
@@ -49,12 +52,26 @@ def apply_tags(decoded: Any, tags: Any, tool: str) -> Any:
     branch.machine.abort(branch, f"{reason}; restore its class, and import it at module level", mismatch=True)
 
 
+def factory_name(value: defaultdict[Any, Any]) -> str | None:
+    """Returns the name of the default_factory, or None if a replay cannot restore it, as for a lambda."""
+    factory: Any = value.default_factory
+    for name, builtin in _BUILTIN_FACTORIES.items():
+        if factory is builtin:
+            return name
+    with contextlib.suppress(AttributeError, LookupError):
+        if _find_class(name := f"{factory.__module__}:{factory.__qualname__}") is factory:
+            return name
+    return None
+
+
 def _compare(value: Any, decoded: Any) -> Tags:
     tags: Tags = {}
     if (cls := type(value)) is not type(decoded) and (_is_collection(cls) or _is_decodable(cls)):
         tags[CLASS] = f"{cls.__module__}:{cls.__qualname__}"
         if not _is_collection(cls):
             decoded = decoder_of(cls).exact(to_json(decoded))
+    if cls is defaultdict and (factory := factory_name(value)):
+        tags[_FACTORY] = factory
     if isinstance(value, Decimal) and str(value) != str(decoded):
         tags[_EXPONENT] = value.as_tuple().exponent
     has_zone = isinstance(value, datetime) and isinstance(value.tzinfo, ZoneInfo | timezone)
@@ -96,6 +113,8 @@ def _restore(value: Any, tags: Any) -> Any:
         value = value.astimezone(ZoneInfo(tags[_ZONE]) if tags[_ZONE] else timezone(value.utcoffset()))
     if PARTS in tags:
         value = _restore_parts(value, tags[PARTS])
+    if (name := tags.get(_FACTORY)) and isinstance(value, dict):
+        return defaultdict(_BUILTIN_FACTORIES[name] if name in _BUILTIN_FACTORIES else _find_class(name), value)
     if _is_collection(cls) and type(value) is not cls:
         return tuple.__new__(cls, value) if issubclass(cls, tuple) else cls(value)
     return value

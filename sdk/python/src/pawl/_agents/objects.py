@@ -101,3 +101,17 @@ def is_equal(a: Any, b: Any) -> bool:
         private = [getattr(item, "__pydantic_private__", None) for item in (a, b)]
         return is_equal(fields_of(a), fields_of(b)) and is_equal(*private)
     return a is b or (a == b) is True  # An array compares its elements.
+
+
+def is_unchanged(new: Any, old: Any) -> bool:
+    """Compares like is_equal, but also compares the class and the key order of each dictionary."""
+    return is_equal(new, old) and _has_same_dicts(new, old)
+
+
+def _has_same_dicts(a: Any, b: Any) -> bool:
+    if isinstance(a, dict):
+        return type(a) is type(b) and list(a) == list(b) and all(map(_has_same_dicts, a.values(), b.values()))
+    if isinstance(a, list | tuple) or is_record(type(a)):
+        others = children_of(b)
+        return all(_has_same_dicts(item, others.get(key)) for key, item in children_of(a).items())
+    return True

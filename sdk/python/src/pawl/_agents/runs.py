@@ -175,8 +175,7 @@ class AgentRun:
     def _reason(self, behavior: str) -> str:
         return (
             f"{FINISHED_RUN} {self.steps.name} now {behavior}; restore its output type, validators, limits and "
-            f'approval rules until this execution has finished, or add dropped=["{self._name}"] to the function if no '
-            "approval or effect depends on the earlier outcome"
+            "approval rules, or keep them for open executions by calling pawl.since before the run"
         )
 
     def _stall(self, behavior: str) -> NoReturn:

@@ -181,7 +181,7 @@ async def _lock_objects(objects: dict[int, Any]) -> AsyncIterator[None]:
 
 def snapshot_context(context: Any, tool: str) -> ContextSnapshot:
     module = invocation_of("an agent")[1].code.body.__module__
-    return ContextSnapshot(context, tool, package=module.partition(".")[0])
+    return ContextSnapshot(context, tool, package=module.partition(".")[0], strict=enter("an agent").machine.strict)
 
 
 def stop_if_cancel_requested() -> None:

@@ -20,6 +20,7 @@ from pawl._agents.exact_types import apply_tags, find_tags
 from pawl._agents.object_details import parts_of
 from pawl._agents.records import check_tool_result, format_object, parse_object, start_function_tool, tool_record
 from pawl._agents.runs import charge_delegated
+from pawl._agents.shared_data import SCALARS
 from pawl._agents.steps import (
     AgentSteps,
     Record,
@@ -35,7 +36,7 @@ from pawl._agents.steps import (
 from pawl._agents.tool_calls import tool_calls
 from pawl._context import current_tool
 from pawl._errors import PayloadError
-from pawl._payload import MASKED_KEY, Decoder, decoder_of, to_json
+from pawl._payload import MASKED_KEY, MASKED_VALUE, Decoder, decoder_of, to_json
 from pawl._replay.future import enter
 from pawl._targets import Target
 from pawl.openai_agents._framework import agent_of, is_built_by_framework
@@ -195,7 +196,10 @@ class _DurableTool:
         with contextlib.suppress(Exception):
             if _has_rows(output):
                 return {"output": _plain_rows(output)}
-        return {"output": str(output)}
+        if isinstance(output, SCALARS) or type(output).__str__ not in _DEFAULT_STR:
+            return {"output": str(output)}
+        # A repr may contain masked fields. With jsonText, Pawl 0.4 also reads the masked copy.
+        return {"output": json.loads(MASKED_VALUE), "jsonText": True, MASKED_KEY: {"output": str(output)}}
 
     def _result_decoder(self) -> Decoder:
         try:
