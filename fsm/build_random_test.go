@@ -158,3 +158,25 @@ func (c *buildChaos) report(l Leased) Body {
 	}
 	return b
 }
+
+// replaceBuild runs the life cycle of a build on the State that a random history has left.
+func (c *chaos) replaceBuild() {
+	run := func(b Body) Result {
+		res := c.must(b)
+		if !res.Ignored {
+			c.met.done[fmt.Sprintf("%T", b)]++
+		}
+		return res
+	}
+	run(buildWith("shop/1", "pinned.v1"))
+	run(&PromoteBuild{Build: "shop/1", Percent: 100})
+	id := run(&StartExecution{Name: "pinned"}).Exec
+	run(buildWith("shop/2", "pinned.v1"))
+	run(&SetBuildWaker{Build: "shop/2", Waker: BuildWaker{Sink: "webhook:shop", Max: 1}})
+	run(&PromoteBuild{Build: "shop/2", Percent: 100})
+	run(&StartReplay{Exec: id, Build: "shop/2", Seconds: 1})
+	run(&UpgradeExecution{Exec: id, Build: "shop/2"})
+	run(&TerminateExecution{Exec: id})
+	e := &Entry{Commands: []*Command{{Body: &DeleteBuild{Build: "shop/1"}}}} // It is rejected while a sweep is running.
+	c.note(e, c.apply(e))
+}
