@@ -119,6 +119,8 @@ func (v View) CheckDrain(id ExecID, target string) DrainCheck {
 }
 
 // CheckDrainTarget rejects a build that is not current, or that stands for workers without a build.
+//
+//go:noinline
 func (v View) CheckDrainTarget(target string) *Rejection { return stateOf(v).checkDrainTarget(target) }
 
 // DrainSubject returns the name of an execution's definition, and the parent that must move before it. Both may be zero.

@@ -236,7 +236,18 @@ func (s *State) selectVersion(c *change, version int32) {
 	if p := s.planOf(c.e); p.Version != version {
 		d, _ := s.lookup(p.Name, version)
 		c.plan = d.plan
-		replacePlan(s, c)
+		s.mustApplyChange(change{op: opSelectVersion, e: c.e, run: c.run, plan: d.plan})
+	}
+}
+
+// keepMasksOfStart is keepMaskedFields for a change that cannot be rejected. Above the limit, only the masks of the new
+// version and those that were already kept apply.
+func keepMasksOfStart(s *State, c *change) { _ = keepMaskedFields(s, c) }
+
+// armSelectedVersion applies the timeout of the new version. A new execution has no run yet, and its start arms the timer.
+func armSelectedVersion(s *State, c *change) {
+	if c.run != nil {
+		s.armExecution(c.e)
 	}
 }
 

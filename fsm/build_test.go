@@ -554,3 +554,17 @@ func TestForeignStepStaysForeignInLaterBuilds(t *testing.T) {
 	w.wantAdvice(w.must(&StartExecution{Definition: def.JobDefinition("pay")}).Exec, "shop/2 --take")
 	w.succeed("shop/2:pay", "pay")
 }
+
+func TestVersionThatABuildSelectsKeepsTheMasksOfTheStart(t *testing.T) {
+	w := newBuildRig(t)
+	w.deploy("shop/1", "f.v1")
+	w.deploy("shop/2", "f.v2")
+	w.must(editOfFunction(2, `"maskedFields":["pin"],`))
+	id := w.must(&StartExecution{Name: "f", Input: []byte(`{"pin":1234}`), Delay: 1000}).Exec
+	w.promote("shop/1", 100)
+	w.tick(1000)
+	w.mustPoll("shop/1:f.v1")
+	if x, _ := w.a.View().Execution(id); string(x.Input) != `{"pin":"***"}` {
+		t.Errorf("got the input %s, want it masked", x.Input)
+	}
+}

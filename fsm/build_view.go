@@ -85,6 +85,8 @@ func (v View) BuildDeclarations(name string) (*RegisterBuild, bool) {
 }
 
 // BuildExecutions returns the executions that BuildInfo.Executions counts and whose ids are above after, in ascending order.
+//
+//go:noinline
 func (v View) BuildExecutions(name string, after ExecID) iter.Seq[ExecID] {
 	return func(yield func(ExecID) bool) {
 		for k := range stateOf(v).buildWork.From(buildWorkKey{name, after}) {
@@ -96,6 +98,8 @@ func (v View) BuildExecutions(name string, after ExecID) iter.Seq[ExecID] {
 }
 
 // BuildWakers returns the builds that have a waker, ordered by name.
+//
+//go:noinline
 func (v View) BuildWakers() iter.Seq2[string, BuildWaker] {
 	return func(yield func(string, BuildWaker) bool) {
 		for name, b := range stateOf(v).builds.All() {
@@ -107,10 +111,14 @@ func (v View) BuildWakers() iter.Seq2[string, BuildWaker] {
 }
 
 // IsBuild reports whether the queues of a domain belong to a build.
+//
+//go:noinline
 func (v View) IsBuild(domain string) bool { return stateOf(v).isBuildDomain(domain) }
 
 // ManagingBuild returns the current build that sets the triggers and tools of a function. It returns "" if workers
 // without a build set them.
+//
+//go:noinline
 func (v View) ManagingBuild(function string) string { return stateOf(v).managingBuild(function) }
 
 // QueueOwner returns the application that owns the step or the function of a queue without a build, or "".

@@ -18,9 +18,10 @@ const (
 	opJump
 	opSetVariables
 	opCompensate
-	opContinue     // a function continues with new input
-	opReviveParent // a parent resumes because its child runs again
-	opReviveChild  // a child resumes because its parent runs again
+	opContinue      // a function continues with new input
+	opReviveParent  // a parent resumes because its child runs again
+	opReviveChild   // a child resumes because its parent runs again
+	opSelectVersion // a function that has not run yet gets the version that its build declares
 	opCount
 )
 
@@ -29,6 +30,7 @@ func (op lifecycleOp) String() string {
 		opStart: "start", opStartChild: "start child", opEnd: "end", opDelete: "delete", opRetry: "retry", opRerun: "rerun",
 		opRestart: "restart", opUpgrade: "upgrade", opSkip: "skip", opJump: "jump", opSetVariables: "set variables",
 		opCompensate: "compensate", opContinue: "continue", opReviveParent: "revive parent", opReviveChild: "revive child",
+		opSelectVersion: "select version",
 	}[op]
 }
 

@@ -80,6 +80,14 @@ func lifecycleDrivers() []lifecycleDriver {
 			e, _ := w.a.find(w.id)
 			return string(e.input.bytes()) == newFixtureInput
 		}},
+		{op: opSelectVersion, name: "a start on a build without the highest version", unlisted: true, only: Completed, run: func(w rig) bool {
+			w.must(w.fixture.definition(2))
+			if w.do(buildWith("older/1", w.fixture.definitionName()+".v1")).Rejection != nil { // It is not a function.
+				return false
+			}
+			w.must(&PromoteBuild{Build: "older/1", Percent: 100, Take: true})
+			return w.start(false)
+		}},
 		{op: opReviveParent, name: "A retry of its child resumes it", nested: true, only: Failed, run: func(w rig) bool { return resumesWith(w, w.leaf) }},
 		{op: opReviveChild, name: "A retry of its parent function resumes it", asChild: true, only: Failed, run: func(w rig) bool { return resumesWith(w, w.parent) }},
 	}

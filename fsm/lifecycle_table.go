@@ -327,4 +327,15 @@ var lifecycleTable = [opCount][]lifecycleRule{
 		{featStreams, unaffected(keepsStream)},
 		{featTracing, unaffected(keepsTrace)},
 	},
+	opSelectVersion: {
+		{featMasks, update(keepMasksOfStart)},
+		{featBuilds | featFunctions, update(replacePlan)},
+		{featDelays, update(armSelectedVersion)},
+		{featSchemas | featDefaults | featLimits, unaffected("the start has already been accepted, under the version that it resolved")},
+		{featChildren | featCompensations | featEntities | featRequests, unaffected("the round has made no call, and the name does not change")},
+		{featKeys | featFailureWorkflows | featSchedules, unaffected(staysOpen)},
+		{featSignals, unaffected(keepsMessages)},
+		{featStreams, unaffected(keepsStream)},
+		{featTracing, unaffected(keepsTrace)},
+	},
 }
