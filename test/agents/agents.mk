@@ -15,11 +15,13 @@ agents: agents-lint program ## the adapters for Pydantic AI and OpenAI Agents on
 # The tests name only loopback addresses, so they also run on a system without network namespaces.
 AGENTS_PYTEST = $(AGENTS_ENV) $(if $(shell $(LOOPBACK_ONLY) echo available 2>/dev/null),$(LOOPBACK_ONLY)) $(AGENTS_PYTHON) -m pytest
 
-# These files run in a second process. The storage tests are slow, and a sandbox serves at most 256 declarations.
+# These files run in further processes. The storage tests are slow, and a sandbox serves at most 256 declarations.
 AGENTS_SECOND = $(patsubst %,$(AGENTS)/test_%.py,storage recorded_values tool_values mcp_server differential_openai differential_pydantic)
+AGENTS_THIRD = $(patsubst %,$(AGENTS)/test_%.py,openai_runs pydantic_runs)
 agents-test:
-	$(AGENTS_PYTEST) $(AGENTS_SECOND) & second=$$!; \
-	  $(AGENTS_PYTEST) $(AGENTS) $(addprefix --ignore=,$(AGENTS_SECOND)); others=$$?; wait $$second && exit $$others
+	$(AGENTS_PYTEST) $(AGENTS_SECOND) & second=$$!; $(AGENTS_PYTEST) $(AGENTS_THIRD) & third=$$!; \
+	  $(AGENTS_PYTEST) $(AGENTS) $(addprefix --ignore=,$(AGENTS_SECOND) $(AGENTS_THIRD)); status=$$?; \
+	  wait $$second || status=1; wait $$third && exit $$status
 
 agents-lint: agents-packages python-sdk-packages
 	MYPYPATH=$(PY_SDK)/src $(PY_BIN)/mypy --config-file $(PY_SDK)/pyproject.toml --cache-dir $(AGENTS)/.mypy_cache \

@@ -133,6 +133,8 @@ def stall_of(execution):
     """Returns the reason for the execution's stall."""
     with pytest.raises(pawl.testing.SandboxError) as stall:
         execution.result()
+    # The test kit terminates it in the background. Until then, it could run with the code of the next test.
+    eventually(lambda: execution.info().status == "TERMINATED")
     return str(stall.value)
 
 
