@@ -61,9 +61,19 @@ func TestOperatorFindsFailedItemsAndResolvesPossibleRepeats(t *testing.T) {
 	type payment struct{ Person, Cents int }
 	d := newDesk(t)
 	var fixed atomic.Bool
-	pay := pawl.NewStep("pay", func(_ context.Context, p payment) (int, error) {
-		if p.Person > 2 && !fixed.Load() {
+	// The retry runs both failed payments at once, and their order decides the names of the reports.
+	// The fourth payment therefore waits until the third report is parked.
+	thirdParked := make(chan struct{})
+	pay := pawl.NewStep("pay", func(ctx context.Context, p payment) (int, error) {
+		switch {
+		case p.Person > 2 && !fixed.Load():
 			return 0, pawl.Terminal(errors.New("account closed"))
+		case p.Person == 4:
+			select {
+			case <-thirdParked:
+			case <-ctx.Done():
+				return 0, ctx.Err()
+			}
 		}
 		return p.Cents, nil
 	})
@@ -103,6 +113,7 @@ func TestOperatorFindsFailedItemsAndResolvesPossibleRepeats(t *testing.T) {
 	d.want(exitUsage, "task parked resume --step report --new-work", "requires --execution")
 	d.want(exitUsage, "task parked complete --execution $executionId --same-as report__3", "requires --call")
 	d.until("task parked list", "report__5")
+	close(thirdParked)
 	runPrinted(d.want(0, "task parked list", "may repeat report__3", `{"Person":3,"Cents":5}`, `{"Person":3,"Cents":0}`).errs, "task parked resume")
 	d.until("task parked list", "report__6")
 	runPrinted(d.want(0, "task parked list", "--same-as report__4").errs, "task parked complete")
