@@ -151,7 +151,7 @@ func TestWorkerReachesOnlyItsQueues(t *testing.T) {
 		return // a stream that is wrongly admitted would wait for a task forever
 	}
 	greedy := openDesk(t, s.as(other), &apiv1.WorkRequest{Hello: &apiv1.Hello{Worker: "w", Queues: []string{"sms", "mail"}}, Credit: 1})
-	wantCode(t, errorOf(greedy.stream.Receive()), connect.CodePermissionDenied, `task.work for "mail"`)
+	wantCode(t, greedy.nextError(), connect.CodePermissionDenied, `task.work for "mail"`)
 	if q, _ := s.latest().Queue("mail"); q.Ready != 1 || q.Leased != 1 {
 		t.Errorf("got the queue %+v, want one ready and one leased task", q)
 	}

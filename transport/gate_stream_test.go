@@ -36,7 +36,7 @@ func restError(t *testing.T, s *secureSite, token, method, path string) error {
 
 var openCalls = map[string]openCall{
 	"Work": func(t *testing.T, s *secureSite, token, _ string) error {
-		return errorOf(openDesk(t, s.as(token), &apiv1.WorkRequest{Hello: &apiv1.Hello{Queues: []string{"mail"}}, Credit: 1}).stream.Receive())
+		return openDesk(t, s.as(token), &apiv1.WorkRequest{Hello: &apiv1.Hello{Queues: []string{"mail"}}, Credit: 1}).nextError()
 	},
 	"Poll": func(t *testing.T, s *secureSite, token, _ string) error {
 		return errorOf(s.as(token).tasks.Poll(t.Context(), &apiv1.PollTasksRequest{Types: []string{"mail"}, TimeoutMillis: 20_000}))
@@ -158,7 +158,7 @@ func TestOpenCallsSurviveUnrelatedChangesButNotEnforcing(t *testing.T) {
 	until(t, "both workers are parked", func() bool { return s.free() == 2 })
 	s.revoke(s.account("unrelated", access.RoleWorker))
 	s.commit(&fsm.SetAccessMode{Enforced: true})
-	wantCode(t, errorOf(stranger.stream.Receive()), connect.CodeUnauthenticated)
+	wantCode(t, stranger.nextError(), connect.CodeUnauthenticated)
 	until(t, "the anonymous worker has left", func() bool { return s.free() == 1 })
 	s.mu.Lock()
 	for _, p := range s.parked {

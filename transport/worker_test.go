@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -67,6 +68,19 @@ func (d *desk) send(m *apiv1.WorkRequest) {
 	if err := d.stream.Send(m); err != nil {
 		d.t.Fatalf("send: %v", err)
 	}
+}
+
+// nextError returns the error that ends the stream, and fails if a message precedes it. It allows the notice about
+// dropped journals, which a stream receives if it opens before the server has subscribed to the log.
+func (d *desk) nextError() error {
+	m, err := d.stream.Receive()
+	if err == nil && proto.Equal(m, &apiv1.WorkResponse{JournalsDropped: true}) {
+		m, err = d.stream.Receive()
+	}
+	if err == nil {
+		return fmt.Errorf("got the message %v, want the end of the stream", m)
+	}
+	return err
 }
 
 // receive takes messages until done says so.
