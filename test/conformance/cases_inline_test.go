@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	pawl "github.com/pawlhq/pawl/sdk"
 )
 
 var inlineSteps = []step{{Name: "think", Kind: "inline"}, {Name: "spend", Kind: "inline", Compensation: "undo"}}
@@ -168,8 +168,7 @@ func caseRerunWithResult(r *run) {
 	x := r.start(`["do",["step","a",1],["step","b",["inline","think",null,2]]]`)
 	x.expectOutcome("FAILED*")
 	x.awaitArchived()
-	_, err := r.client.Executions().Rerun(r.ctx, &apiv1.RerunExecutionRequest{ExecutionId: x.ID, TaskId: x.task("think").Id, Result: `{"result":7}`})
-	check(r, err)
+	check(r, x.Rerun(r.ctx, pawl.FromTask(x.task("think").Id), pawl.WithResult(7)))
 	x.expect(echoes("a", 1, 2) + "step think COMPLETED {\"result\":7}\n" + echoes("b", 7, 8) + `COMPLETED {"result":7}`)
 	r.expectCalls("a 1, think 2, b 7")
 }
