@@ -113,8 +113,11 @@ func history(t *testing.T, seed uint64, met *coverage) {
 	for range 60 + c.r.IntN(120) {
 		c.step()
 	}
-	if seed%4 == 1 {
+	switch seed % 4 {
+	case 1:
 		c.replaceBuild()
+	case 2:
+		c.applyRareCommands()
 	}
 	once := c.must(&StartExecution{Definition: []byte(`{"name":"once","schemaVersion":2,"restartable":false,"tasks":[{"name":"n","taskReferenceName":"n","type":"NOOP"}]}`)})
 	e := &Entry{Commands: []*Command{{Body: &RestartExecution{Exec: once.Exec}}}} // which random commands seldom meet
