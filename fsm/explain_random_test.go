@@ -179,10 +179,11 @@ func limits(r Reason) bool { return r.Kind == WhyLimit || r.Kind == WhyRate }
 func anyReason(Reason) bool { return true }
 
 // grants offers slots to a copy that does nothing else, and gives the tasks leased.
-func grants(s *State, q Queue, n int) (out []TaskID) {
+func grants(s *State, o Offer, n int) (out []TaskID) {
 	e := &Entry{Time: s.now}
 	for i := range n {
-		e.Offers = append(e.Offers, Offer{Slot: Slot{Node: testNode, Boot: 999, N: uint64(i + 1)}, Queue: q, Worker: "probe"})
+		o.Slot = Slot{Node: testNode, Boot: 999, N: uint64(i + 1)}
+		e.Offers = append(e.Offers, o)
 	}
 	for _, g := range s.Apply(s.index+1, e).Grants {
 		out = append(out, g.Task)
@@ -203,28 +204,43 @@ func (p *prober) checkQueue(r Reason) {
 			return // under policies a position is an estimate; the model checks their order
 		}
 	}
-	s := p.copy()
+	s, offer := p.copy(), p.offerFor(r.Task, q)
 	switch r.Kind {
 	case WhyNoWorker:
-		if got := grants(s, q, 1); len(got) != 1 || got[0] != r.Task {
+		if got := grants(s, offer, 1); len(got) != 1 || got[0] != r.Task {
 			p.wrong(r, fmt.Sprintf("is not leased by a free worker, but %v", got))
 		}
 	case WhyBehind:
-		got := grants(s, q, r.Count)
+		got := grants(s, offer, r.Count)
 		if slices.Contains(got, r.Task) {
 			p.wrong(r, "is leased before those ahead")
 		}
 		if len(got) < r.Count || slices.ContainsFunc(p.v.Explain(r.Task), limits) {
 			return // a limit is reached first
 		}
-		if got = append(got, grants(s, q, 1)...); got[len(got)-1] != r.Task {
+		if got = append(got, grants(s, offer, 1)...); got[len(got)-1] != r.Task {
 			p.wrong(r, fmt.Sprintf("is not the next behind %v", got))
 		}
 	default:
-		if got := grants(s, q, MaxOffers); slices.Contains(got, r.Task) {
+		if got := grants(s, offer, MaxOffers); slices.Contains(got, r.Task) {
 			p.wrong(r, "is leased in spite of that")
 		}
 	}
+}
+
+// offerFor returns the offer of a worker that may run a task. Like the workers that an explanation assumes, it does
+// not run the own steps of other callers that have no worker.
+func (p *prober) offerFor(id TaskID, name Queue) Offer {
+	t, _ := p.a.tasks.Get(id)
+	q, _ := p.a.findQueue(name)
+	unserved := p.a.unservedLanes(q, t)
+	o := Offer{Queue: name, Worker: "probe", Restricted: len(unserved) > 0}
+	for _, l := range q.lanes {
+		if o.Restricted && l.caller != 0 && !slices.Contains(unserved, l) {
+			o.Callers = append(o.Callers, l.caller)
+		}
+	}
+	return o
 }
 
 func (p *prober) queueOf(id TaskID) Queue {
