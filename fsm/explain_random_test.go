@@ -199,7 +199,11 @@ func (p *prober) checkQueue(r Reason) {
 	if q == "" {
 		q = p.queueOf(r.Task)
 	}
-	if row, _ := p.a.findQueue(q); r.Kind == WhyBehind || r.Kind == WhyNoWorker {
+	row, _ := p.a.findQueue(q)
+	if r.Kind == WhyLimit && r.Type != "" && p.a.typePermits(r.Type).Free > 0 && p.a.lanesTakeTurns(row) {
+		return // The reason says that other tasks get the free permits first, which follows from an estimated position.
+	}
+	if r.Kind == WhyBehind || r.Kind == WhyNoWorker {
 		if p.a.openSweep != nil || slices.ContainsFunc(row.lanes, func(l lane) bool { return len(p.a.taskScope(l.limit).policies) > 0 || p.a.isFair(l.limit) }) {
 			return // under policies a position is an estimate; the model checks their order
 		}
