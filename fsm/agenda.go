@@ -262,6 +262,7 @@ func (s *State) goOn(e *execution) (again bool) {
 		e.advancing = true
 		s.push(item{kind: itemAdvance, exec: e.id})
 	}
+	s.wakeIfNoCallIsOpen(e)
 	return e.advancing
 }
 

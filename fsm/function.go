@@ -184,6 +184,22 @@ func (s *State) wakeUnlessPaused(r *run, fn *task) {
 	s.wakeFunction(r, fn)
 }
 
+// functionsWithoutCallsWake is the State version from which wakeIfNoCallIsOpen applies.
+const functionsWithoutCallsWake = Version18
+
+// wakeIfNoCallIsOpen wakes a suspended function that nothing else would wake. A function may suspend while work on
+// its calls is held, but the held work of a dropped call produces no result.
+func (s *State) wakeIfNoCallIsOpen(e *execution) {
+	if e.function == nil || e.open > 1 || !s.mayRun(e) || !s.since(functionsWithoutCallsWake) {
+		return
+	}
+	if fn, ok := s.functionTask(e); ok && fn.suspended && fn.place == placeWaiting {
+		r := s.enter(e)
+		s.wakeFunction(r, fn)
+		s.leave(r)
+	}
+}
+
 // failFunction ends an execution whose function has failed, was canceled, or has no attempt left.
 func (s *State) failFunction(r *run, t *task) {
 	status, reason := Failed, t.reason

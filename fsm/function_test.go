@@ -593,3 +593,19 @@ func TestRerunInputOfAWaitPrecedesALateSignal(t *testing.T) {
 	f.must(&RerunExecution{Exec: f.id, Task: TaskID{Exec: f.id, Serial: id}, TaskInput: []byte(`{"by":"operator"}`)})
 	f.wantCalls(`paid completed 2 {"by":"operator"}`)
 }
+
+// The server accepts a suspension while it has deferred work on a call, because that work usually wakes the function.
+func TestFunctionWakesIfItsDeferredCallWasDropped(t *testing.T) {
+	f := newFunctionRun(t)
+	f.must(&PutTaskType{Source: []byte(`{"name":"a","retryCount":1,"retryDelaySeconds":1,"responseTimeoutSeconds":1,"timeoutSeconds":1,"timeoutPolicy":"RETRY"}`)})
+	f.call(localStep("a"))
+	f.now += 2000
+	f.apply(&Entry{Work: 1}) // The budget suffices to create the next attempt, but not to finish the work on it.
+	suspend := &AdvanceFunction{Task: f.lease.Task, Lease: f.lease.Lease, Drops: []string{"a"}, Then: ThenSuspend}
+	if r := f.apply(&Entry{Commands: []*Command{{Body: suspend}}}).Results[0]; r.Rejection != nil || !r.Advance.Released {
+		t.Fatalf("got %+v, want a suspension", r)
+	}
+	f.tick(1)
+	f.resume()
+	f.wantCalls("a dropped")
+}
