@@ -74,10 +74,11 @@ test('Promise.all is a batch only if its members are calls', async () => {
   assert.deepEqual(labels(story), ['b', 'b__2'])
 })
 
+async function inOrder(members: Promise<unknown>[]): Promise<void> {
+  for (const member of members) await member
+}
+
 test('a failure lists the other unhandled failures, and no handled one', async () => {
-  const inOrder = async (members: Promise<unknown>[]) => {
-    for (const member of members) await member
-  }
   const starts = [a, async (i: number) => void (await a(i)), (i: number) => pawl.spawn(() => a(i))]
   for (const join of [inOrder, (members: Promise<unknown>[]) => Promise.all(members)]) {
     for (const start of starts) {
@@ -88,6 +89,34 @@ test('a failure lists the other unhandled failures, and no handled one', async (
       assert.deepEqual(failedCalls(story).sort(), ['a', 'a__2', 'a__3'])
     }
   }
+})
+
+test('a failure lists the failures of a batch that no code has awaited', async () => {
+  const batch = () => pawl.each([1, 2], (i) => a(i))
+  const inHelper = async () => void (await batch())
+  for (const start of [batch, inHelper, () => pawl.spawn(batch)]) {
+    const story = new Story(() => inOrder([b(0), start(), batch().catch(() => 0)]))
+    await story.replay()
+    const itemsOf = (prefix: string) =>
+      story.records.filter(({ branch }) => pathKey(branch).startsWith(prefix)).map(({ ref }) => ref)
+    const [unhandled, handled] = [itemsOf('1.'), itemsOf('2.')]
+    for (const [first = '', second = ''] of [unhandled, handled]) {
+      await story.end(failed(first))
+      await story.end([second, 0]) // The batch throws its error after this success.
+    }
+    await story.end(failed('b'))
+    assert.deepEqual(failedCalls(story), ['b', unhandled[0]])
+  }
+})
+
+test('a failure lists the cause of an error that a helper has received from a branch', async () => {
+  const wrap = (cause: unknown) => Promise.reject(new pawl.Terminal('wrapped', { cause }))
+  const helper = async () => void (await pawl.spawn(() => a(0).catch(wrap)))
+  const story = new Story(() => inOrder([b(0), helper()]))
+  await story.replay()
+  await story.end(failed('a'))
+  await story.end(failed('b'))
+  assert.deepEqual(failedCalls(story), ['b', 'a'])
 })
 
 test('nested batches keep their UUIDs through two retries, in any order of results', async () => {

@@ -55,6 +55,7 @@ export class Batch {
     machine.batchFailures.noteBatch(errors)
     machine.branches.receiveError(this.parent, errors[0])
     machine.cancellation.acknowledge(errors[0])
+    machine.rejections.watchFailure(errors[0])
     throw errors[0]
   }
 

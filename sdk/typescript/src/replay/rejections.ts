@@ -24,6 +24,11 @@ export class Rejections {
     if (this.machine.cancellation.skippedEffect(branch.value)) this.ended.add(branch)
   }
 
+  /** Watches the turn if a failed call has caused the error that the code is about to receive. */
+  watchFailure(error: unknown): void {
+    if (findCause(error, StepFailed)) this.watchTurn()
+  }
+
   /** Watches a turn that throws a call's error. A promise that the last microtask of the turn rejects has no handler. */
   watchTurn(): void {
     let newMicrotask = false
