@@ -150,6 +150,10 @@ func (g *generator) layer(op string, block *node) *node {
 
 // addCollectedFailures adds a batch or a loop that catches the error of each item. The function fails at its end.
 func (g *generator) addCollectedFailures(s *scenario) {
+	if s.seed%10 == 5 {
+		g.addPossibleRepeat(s)
+		return
+	}
 	block := g.failingBlock()
 	if g.oneIn(5) {
 		block = seq(g.wrap("child", "", block))
@@ -164,6 +168,15 @@ func (g *generator) addCollectedFailures(s *scenario) {
 	if s.append(n); g.oneIn(4) {
 		s.add("retry", "end")
 	}
+}
+
+// addPossibleRepeat adds a loop whose first item fails before its second payment. After a retry, that payment may be
+// the recorded one of the next item, so the server asks the operator. Random programs cover this case too rarely.
+func (g *generator) addPossibleRepeat(s *scenario) {
+	first := g.transfer("decline")
+	n := g.wrap("loop", "", seq(g.wrap("handle", "collect", seq(first, g.transfer("")), seq())))
+	n.N, first.every, s.keyed = 3, 3, false
+	s.append(n)
 }
 
 // addCompensatedChild adds a child that fails, and undoes some or all of its payments.
