@@ -73,6 +73,24 @@ func (x *schedule) unplanned(now Millis) Unplanned {
 	return u
 }
 
+// NextRun returns the next run time of a schedule, or 0 if it is unknown, paused or has no more runs. The leader plans the
+// run times in a later log entry than a change to the schedule. Until then, NextRun calculates the time with upcoming,
+// which returns up to n run times after a given time.
+func (v View) NextRun(name string, upcoming func(v View, s *def.Schedule, after Millis, n int) ([]Occurrence, error)) Millis {
+	x, ok := stateOf(v).schedules.Get(name)
+	if !ok || x.paused {
+		return 0
+	}
+	next := x.next
+	if len(next) == 0 && !x.over {
+		next, _ = upcoming(v, x.parsed, x.unplanned(v.Time()).After, 1) // The planner reports an unknown time zone.
+	}
+	if len(next) == 0 {
+		return 0
+	}
+	return next[0].At
+}
+
 // Planned is a schedule with the times that it was told.
 type Planned struct {
 	Schedule *def.Schedule

@@ -68,16 +68,13 @@ func (x *schedules) Get(ctx context.Context, req *apiv1.GetScheduleRequest) (*ap
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.GetScheduleResponse{Schedule: schedule(&info), Position: position(v).String()}, nil
+	return &apiv1.GetScheduleResponse{Schedule: x.wire(v, &info), Position: position(v).String()}, nil
 }
 
-func schedule(x *fsm.ScheduleInfo) *apiv1.Schedule {
-	out := &apiv1.Schedule{Name: x.Name, Source: text(x.Source), Created: instant(x.Created), Updated: instant(x.Updated),
-		Paused: x.Paused, PausedReason: validText(x.Reason), Missed: int64(x.Missed.Count), LastMissed: instant(x.Missed.Last)}
-	if len(x.Next) > 0 {
-		out.NextRun = instant(x.Next[0].At)
-	}
-	return out
+func (x *schedules) wire(v fsm.View, s *fsm.ScheduleInfo) *apiv1.Schedule {
+	return &apiv1.Schedule{Name: s.Name, Source: text(s.Source), Created: instant(s.Created), Updated: instant(s.Updated),
+		Paused: s.Paused, PausedReason: validText(s.Reason), NextRun: instant(v.NextRun(s.Name, x.s.deps.Upcoming)),
+		Missed: int64(s.Missed.Count), LastMissed: instant(s.Missed.Last)}
 }
 
 // List gives a page of schedules.
@@ -99,7 +96,7 @@ func (x *schedules) List(ctx context.Context, req *apiv1.ListSchedulesRequest) (
 			resp.Next = resp.Schedules[limit-1].Name
 			break
 		}
-		resp.Schedules = append(resp.Schedules, schedule(&info))
+		resp.Schedules = append(resp.Schedules, x.wire(v, &info))
 	}
 	return resp, nil
 }

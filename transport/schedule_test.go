@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -60,6 +61,41 @@ func TestScheduleService(t *testing.T) {
 	if d, _ := detail(t, put(`{"name":"x","cronExpression":"0 0 25 * * *"}`)); d.Code != "invalid_definition" || len(d.Problems) != 2 {
 		t.Errorf("a wrong schedule: got %v", d)
 	}
+}
+
+// The test server has no planner, so each read sees a schedule whose run times are not in the log yet.
+func TestScheduleHasItsNextRunImmediatelyAfterAChange(t *testing.T) {
+	s := serve(t)
+	c := s.clients(s.h2)
+	put := func(cron string) error {
+		_, err := c.schedules.Put(t.Context(), &apiv1.PutScheduleRequest{
+			Source: `{"name":"s","cronExpression":"` + cron + `","zoneId":"Asia/Tokyo","scheduleStartTime":4000000000000,"startWorkflowRequest":{"name":"greet"}}`})
+		return err
+	}
+	check := func(change string, err error, want string) {
+		t.Helper()
+		one, getErr := c.schedules.Get(t.Context(), &apiv1.GetScheduleRequest{Name: "s"})
+		all, listErr := c.schedules.List(t.Context(), &apiv1.ListSchedulesRequest{})
+		if err = errors.Join(err, getErr, listErr); err != nil {
+			t.Fatalf("%s: %v", change, err)
+		}
+		for rpc, next := range map[string]*timestamppb.Timestamp{"Get": one.Schedule.NextRun, "List": all.Schedules[0].NextRun} {
+			got := "none"
+			if next != nil {
+				got = next.AsTime().Format(time.DateTime)
+			}
+			if got != want {
+				t.Errorf("%s, then %s: got the next run %s, want %s", change, rpc, got, want)
+			}
+		}
+	}
+	check("create", put("0 3 1 7 *"), "2097-06-30 18:00:00")
+	check("replace", put("0 4 1 7 *"), "2097-06-30 19:00:00")
+	_, err := c.schedules.Pause(t.Context(), &apiv1.PauseScheduleRequest{Name: "s"})
+	check("pause", err, "none")
+	_, err = c.schedules.Resume(t.Context(), &apiv1.ResumeScheduleRequest{Name: "s"})
+	check("resume", err, "2097-06-30 19:00:00")
+	check("replace with a year before the start time", put("0 0 4 1 7 ? 2090"), "none")
 }
 
 func TestNextRunsOfSchedules(t *testing.T) {

@@ -210,11 +210,6 @@
 # Races in released tests
 
 - kind: race
-  change: The test reads next_run immediately after it resumes a schedule, but the server computes that time asynchronously.
-  failures:
-    - {programs: [0.3.0 sdk/python/tests/test_client.py], test: test_schedules, output: "'NoneType' object has no attribute 'hour'"}
-
-- kind: race
   change: The server records the late result of a dropped step. The test sees it only if it arrives before the function ends.
   failures:
     - {programs: *conformance, test: LateLoser, output: 'got: step a {"arg":1} DROPPED {"result":1}'}

@@ -113,26 +113,10 @@ func (a *API) showSchedule(v fsm.View, s *fsm.ScheduleInfo) Payload {
 	}
 	shown = expr.SetKey(shown, "createTime", strconv.AppendInt(nil, int64(s.Created), 10))
 	shown = expr.SetKey(shown, "updatedTime", strconv.AppendInt(nil, int64(s.Updated), 10))
-	if next := a.nextRun(v, s); next > 0 {
+	if next := v.NextRun(s.Name, a.deps.Upcoming); next > 0 {
 		shown = expr.SetKey(shown, "nextRunTime", strconv.AppendInt(nil, int64(next), 10))
 	}
 	return shown
-}
-
-// nextRun gives the next time of a schedule, 0 when there is none. One that was just
-// registered has not been told its times yet.
-func (a *API) nextRun(v fsm.View, s *fsm.ScheduleInfo) fsm.Millis {
-	if s.Paused {
-		return 0
-	}
-	next := s.Next
-	if len(next) == 0 {
-		next, _ = a.deps.Upcoming(v, s.Parsed, fsm.Millis(time.Now().UnixMilli()), 1) // a zone that is gone has no times
-	}
-	if len(next) == 0 {
-		return 0
-	}
-	return next[0].At
 }
 
 // schedules gives those that are wanted, by name.

@@ -133,7 +133,7 @@ def test_schedules(client):
     client.pause_schedule("nightly")
     assert [(schedule.name, schedule.paused) for schedule in client.schedules()] == [("nightly", True)]
     client.resume_schedule("nightly")
-    assert eventually(lambda: client.schedule("nightly").next_run).hour == 3
+    assert client.schedule("nightly").next_run.hour == 3
     run = client.execution(client.run_schedule("nightly"))
     assert run.info().input["name"] == "Cy"
     run.terminate()

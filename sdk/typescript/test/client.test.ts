@@ -162,8 +162,6 @@ test('schedules', async (t) => {
     input: { region: 'eu' },
     overlap: 'SKIP',
   })
-  // The leader plans the runs in a separate log entry, after put has returned.
-  await until(async () => (await schedules.get('yearly')).nextRun)
   assert.equal((await schedules.get('yearly')).nextRun?.getUTCHours(), 18)
   await schedules.pause('yearly')
   assert.deepEqual(
