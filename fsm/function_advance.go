@@ -327,6 +327,9 @@ func (s *State) completeLocal(r *run, c *AdvanceFunction) *Rejection {
 	return nil
 }
 
+// continueAwaitsDeferredWork is the State version from which deferred work on ended calls only delays ThenContinue.
+const continueAwaitsDeferredWork = Version18
+
 // afterAdvance applies Then, and reports whether the function's lease has ended. The caller may change e.
 func (s *State) afterAdvance(e *execution, c *AdvanceFunction) (released bool, rej *Rejection) {
 	fn := s.taskAt(e, c.Task.Serial)
@@ -340,7 +343,8 @@ func (s *State) afterAdvance(e *execution, c *AdvanceFunction) (released bool, r
 			return true, rej
 		}
 	}
-	waits := e.open > 1+e.function.dropped || s.holds(e)
+	hasOpenCalls := e.open > 1+e.function.dropped
+	waits := hasOpenCalls || s.holds(e)
 	end := report{status: TaskStatusCompleted, output: c.Payload}
 	switch c.Then {
 	case ThenSuspend:
@@ -356,6 +360,9 @@ func (s *State) afterAdvance(e *execution, c *AdvanceFunction) (released bool, r
 		s.suspend(fn)
 		return true, nil
 	case ThenContinue:
+		if waits && !hasOpenCalls && s.since(continueAwaitsDeferredWork) {
+			return false, reject(Busy, "the server is still processing the function's calls; try again shortly")
+		}
 		if waits {
 			return false, reject(Conflict, "cannot continue the function with new input while it has open calls; drop them first")
 		}

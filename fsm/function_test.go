@@ -594,13 +594,19 @@ func TestRerunInputOfAWaitPrecedesALateSignal(t *testing.T) {
 	f.wantCalls(`paid completed 2 {"by":"operator"}`)
 }
 
-// The server accepts a suspension while it has deferred work on a call, because that work usually wakes the function.
-func TestFunctionWakesIfItsDeferredCallWasDropped(t *testing.T) {
-	f := newFunctionRun(t)
+// deferStepRetry lets the step "a" time out, and leaves work on its next attempt for a later log entry.
+func (f *functionRun) deferStepRetry() {
+	f.t.Helper()
 	f.must(&PutTaskType{Source: []byte(`{"name":"a","retryCount":1,"retryDelaySeconds":1,"responseTimeoutSeconds":1,"timeoutSeconds":1,"timeoutPolicy":"RETRY"}`)})
 	f.call(localStep("a"))
 	f.now += 2000
 	f.apply(&Entry{Work: 1}) // The budget suffices to create the next attempt, but not to finish the work on it.
+}
+
+// The server accepts a suspension while it has deferred work on a call, because that work usually wakes the function.
+func TestFunctionWakesIfItsDeferredCallWasDropped(t *testing.T) {
+	f := newFunctionRun(t)
+	f.deferStepRetry()
 	suspend := &AdvanceFunction{Task: f.lease.Task, Lease: f.lease.Lease, Drops: []string{"a"}, Then: ThenSuspend}
 	if r := f.apply(&Entry{Commands: []*Command{{Body: suspend}}}).Results[0]; r.Rejection != nil || !r.Advance.Released {
 		t.Fatalf("got %+v, want a suspension", r)
@@ -608,4 +614,19 @@ func TestFunctionWakesIfItsDeferredCallWasDropped(t *testing.T) {
 	f.tick(1)
 	f.resume()
 	f.wantCalls("a dropped")
+}
+
+func TestContinueIsRetryableWhileWorkOnADroppedCallIsDeferred(t *testing.T) {
+	f := newFunctionRun(t)
+	f.deferStepRetry()
+	report := &AdvanceFunction{Task: f.lease.Task, Lease: f.lease.Lease, Drops: []string{"a"}, Then: ThenContinue, Payload: []byte(`{"n":2}`)}
+	old, _ := largeRun{protocol2Run: protocol2Run{f}}.tryOnCopy(report, Version17, 0)
+	wantRejected(t, old, Conflict, "has open calls")
+	wantRejected(t, f.apply(&Entry{Commands: []*Command{{Body: report}}}).Results[0], Busy, "try again")
+	f.tick(1)
+	f.must(report)
+	if f.resume(); string(f.lease.Input) != `{"n":2}` {
+		t.Fatalf("got the input %s, want that of the next round", f.lease.Input)
+	}
+	f.wantCalls()
 }
