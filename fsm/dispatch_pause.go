@@ -47,6 +47,11 @@ func (c *PauseDispatch) do(machine Machine) (Result, *Rejection) {
 	return Result{}, nil
 }
 
+// DispatchPaused reports whether a PauseDispatch is in effect.
+//
+//go:noinline
+func (v View) DispatchPaused() bool { return stateOf(v).dispatchPaused }
+
 // onlyComputes reports whether the queue holds the server's own jobs, which have no external effect.
 func (q Queue) onlyComputes() bool {
 	return q == def.ScriptQueue || q == def.JqQueue || q == def.TimeQueue || q == RecallQueue

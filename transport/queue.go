@@ -18,7 +18,7 @@ func (q *queues) List(ctx context.Context, req *apiv1.ListQueuesRequest) (*apiv1
 	if err != nil {
 		return nil, err
 	}
-	resp := &apiv1.ListQueuesResponse{Position: position(v).String()}
+	resp := &apiv1.ListQueuesResponse{Position: position(v).String(), AllPaused: v.DispatchPaused()}
 	for info := range v.Queues() {
 		resp.Queues = append(resp.Queues, queue(&info, v.Time()))
 	}

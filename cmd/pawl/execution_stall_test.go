@@ -71,6 +71,12 @@ func TestDoctorReportsFailedCompensations(t *testing.T) {
 	d.want(exitWarnings, "doctor", "failed compensations in the last 7 days: 1 execution of trip")
 }
 
+func TestDoctorReportsAPauseOfAllQueuesWithoutWaitingTasks(t *testing.T) {
+	d := newDesk(t)
+	d.want(0, "queue pause '*'")
+	d.want(exitWarnings, "doctor", "a pause of all queues", "pawl queue resume '*'")
+}
+
 func TestOrdinaryWorkersCannotRunAFunction(t *testing.T) {
 	d := newDesk(t)
 	const source = `{"name":"invoice","version":1,"tasks":[{"name":"invoice.v1","taskReferenceName":"$function","type":"$function"}]}`

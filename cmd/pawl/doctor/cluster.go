@@ -225,13 +225,17 @@ func (r *Report) waiting(ctx context.Context, n *node) {
 		r.addUnchecked(n, "queues", err, "pawl queue list")
 		return
 	}
-	for _, q := range all {
+	const review = "; after a restore, first review the work that it repeats: docs/backups.md#after-a-restore"
+	if all.AllPaused {
+		r.add(Warning, "", "a pause of all queues is in effect", "pawl queue resume '*'"+review)
+	}
+	for _, q := range all.Queues {
 		since := time.Since(q.Oldest.AsTime()).Round(time.Second)
 		switch {
 		case q.Ready == 0:
 		case q.Paused:
 			r.add(Warning, "", fmt.Sprintf("queue %s is paused with %s waiting", q.Name, count(int(q.Ready), "task")),
-				"pawl queue resume "+q.Name+"; after a restore, first review the work that it repeats: docs/backups.md#after-a-restore")
+				"pawl queue resume "+q.Name+review)
 		case q.Leased == 0 && q.Permits != 0 && since > unserved:
 			r.add(Warning, "", fmt.Sprintf("no worker is processing queue %s, which has %s waiting, the oldest for %s", q.Name, count(int(q.Ready), "task"), since),
 				"start a worker for "+q.Name)

@@ -224,13 +224,9 @@ func (r *Report) examine(n *node) {
 }
 
 // queues returns the queues from a node's local state.
-func queues(ctx context.Context, n *node) ([]*apiv1.Queue, error) {
+func queues(ctx context.Context, n *node) (*apiv1.ListQueuesResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	res, err := apiv1connect.NewQueueServiceClient(n.client, url(n.addr)).List(ctx,
+	return apiv1connect.NewQueueServiceClient(n.client, url(n.addr)).List(ctx,
 		&apiv1.ListQueuesRequest{Read: &apiv1.Read{Consistency: apiv1.Read_STALE}})
-	if err != nil {
-		return nil, err
-	}
-	return res.Queues, nil
 }

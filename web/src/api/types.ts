@@ -544,7 +544,7 @@ export interface DeleteListenerRequest { name?: string; requestId?: string; }
 export interface DeleteListenerResponse { position?: string; }
 export interface Queue { name?: string; type?: string; ready?: number; delayed?: number; leased?: number; paused?: boolean; oldest?: string; concurrency?: number; rate?: number; rateSeconds?: number; permits?: number; }
 export interface ListQueuesRequest { read?: Read; }
-export interface ListQueuesResponse { queues?: Queue[]; position?: string; }
+export interface ListQueuesResponse { queues?: Queue[]; position?: string; allPaused?: boolean; }
 export interface GetQueueRequest { name?: string; read?: Read; }
 export interface GetQueueResponse { queue?: Queue; position?: string; }
 export interface PauseQueueRequest { name?: string; requestId?: string; }

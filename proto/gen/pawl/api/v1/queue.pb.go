@@ -196,9 +196,11 @@ func (x *ListQueuesRequest) GetRead() *Read {
 }
 
 type ListQueuesResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Queues        []*Queue               `protobuf:"bytes,1,rep,name=queues,proto3" json:"queues,omitempty"`
-	Position      string                 `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Queues   []*Queue               `protobuf:"bytes,1,rep,name=queues,proto3" json:"queues,omitempty"`
+	Position string                 `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	// Set while a pause of the name "*" is in effect. It also applies to new queues.
+	AllPaused     bool `protobuf:"varint,3,opt,name=all_paused,json=allPaused,proto3" json:"all_paused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -245,6 +247,13 @@ func (x *ListQueuesResponse) GetPosition() string {
 		return x.Position
 	}
 	return ""
+}
+
+func (x *ListQueuesResponse) GetAllPaused() bool {
+	if x != nil {
+		return x.AllPaused
+	}
+	return false
 }
 
 type GetQueueRequest struct {
@@ -562,10 +571,12 @@ const file_pawl_api_v1_queue_proto_rawDesc = "" +
 	" \x01(\x05R\vrateSeconds\x12\x18\n" +
 	"\apermits\x18\v \x01(\x05R\apermits\":\n" +
 	"\x11ListQueuesRequest\x12%\n" +
-	"\x04read\x18\x01 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"\\\n" +
+	"\x04read\x18\x01 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"{\n" +
 	"\x12ListQueuesResponse\x12*\n" +
 	"\x06queues\x18\x01 \x03(\v2\x12.pawl.api.v1.QueueR\x06queues\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\tR\bposition\"L\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\x12\x1d\n" +
+	"\n" +
+	"all_paused\x18\x03 \x01(\bR\tallPaused\"L\n" +
 	"\x0fGetQueueRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12%\n" +
 	"\x04read\x18\x02 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"X\n" +

@@ -26,7 +26,7 @@ from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__
 from pawl.api.v1 import common_pb2 as pawl_dot_api_dot_v1_dot_common__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17pawl/api/v1/queue.proto\x12\x0bpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"\xd9\x01\n\x05Queue\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0c\n\x04type\x18\x02 \x01(\t\x12\r\n\x05ready\x18\x03 \x01(\x05\x12\x0f\n\x07\x64\x65layed\x18\x04 \x01(\x05\x12\x0e\n\x06leased\x18\x05 \x01(\x05\x12\x0e\n\x06paused\x18\x06 \x01(\x08\x12*\n\x06oldest\x18\x07 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x13\n\x0b\x63oncurrency\x18\x08 \x01(\x05\x12\x0c\n\x04rate\x18\t \x01(\x05\x12\x14\n\x0crate_seconds\x18\n \x01(\x05\x12\x0f\n\x07permits\x18\x0b \x01(\x05\"4\n\x11ListQueuesRequest\x12\x1f\n\x04read\x18\x01 \x01(\x0b\x32\x11.pawl.api.v1.Read\"J\n\x12ListQueuesResponse\x12\"\n\x06queues\x18\x01 \x03(\x0b\x32\x12.pawl.api.v1.Queue\x12\x10\n\x08position\x18\x02 \x01(\t\"@\n\x0fGetQueueRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x1f\n\x04read\x18\x02 \x01(\x0b\x32\x11.pawl.api.v1.Read\"G\n\x10GetQueueResponse\x12!\n\x05queue\x18\x01 \x01(\x0b\x32\x12.pawl.api.v1.Queue\x12\x10\n\x08position\x18\x02 \x01(\t\"5\n\x11PauseQueueRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x12\n\nrequest_id\x18\x02 \x01(\t\"&\n\x12PauseQueueResponse\x12\x10\n\x08position\x18\x01 \x01(\t\"6\n\x12ResumeQueueRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x12\n\nrequest_id\x18\x02 \x01(\t\"\'\n\x13ResumeQueueResponse\x12\x10\n\x08position\x18\x01 \x01(\t2\xbc\x02\n\x0cQueueService\x12L\n\x04List\x12\x1e.pawl.api.v1.ListQueuesRequest\x1a\x1f.pawl.api.v1.ListQueuesResponse\"\x03\x90\x02\x01\x12G\n\x03Get\x12\x1c.pawl.api.v1.GetQueueRequest\x1a\x1d.pawl.api.v1.GetQueueResponse\"\x03\x90\x02\x01\x12H\n\x05Pause\x12\x1e.pawl.api.v1.PauseQueueRequest\x1a\x1f.pawl.api.v1.PauseQueueResponse\x12K\n\x06Resume\x12\x1f.pawl.api.v1.ResumeQueueRequest\x1a .pawl.api.v1.ResumeQueueResponseB4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17pawl/api/v1/queue.proto\x12\x0bpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"\xd9\x01\n\x05Queue\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0c\n\x04type\x18\x02 \x01(\t\x12\r\n\x05ready\x18\x03 \x01(\x05\x12\x0f\n\x07\x64\x65layed\x18\x04 \x01(\x05\x12\x0e\n\x06leased\x18\x05 \x01(\x05\x12\x0e\n\x06paused\x18\x06 \x01(\x08\x12*\n\x06oldest\x18\x07 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x13\n\x0b\x63oncurrency\x18\x08 \x01(\x05\x12\x0c\n\x04rate\x18\t \x01(\x05\x12\x14\n\x0crate_seconds\x18\n \x01(\x05\x12\x0f\n\x07permits\x18\x0b \x01(\x05\"4\n\x11ListQueuesRequest\x12\x1f\n\x04read\x18\x01 \x01(\x0b\x32\x11.pawl.api.v1.Read\"^\n\x12ListQueuesResponse\x12\"\n\x06queues\x18\x01 \x03(\x0b\x32\x12.pawl.api.v1.Queue\x12\x10\n\x08position\x18\x02 \x01(\t\x12\x12\n\nall_paused\x18\x03 \x01(\x08\"@\n\x0fGetQueueRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x1f\n\x04read\x18\x02 \x01(\x0b\x32\x11.pawl.api.v1.Read\"G\n\x10GetQueueResponse\x12!\n\x05queue\x18\x01 \x01(\x0b\x32\x12.pawl.api.v1.Queue\x12\x10\n\x08position\x18\x02 \x01(\t\"5\n\x11PauseQueueRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x12\n\nrequest_id\x18\x02 \x01(\t\"&\n\x12PauseQueueResponse\x12\x10\n\x08position\x18\x01 \x01(\t\"6\n\x12ResumeQueueRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x12\n\nrequest_id\x18\x02 \x01(\t\"\'\n\x13ResumeQueueResponse\x12\x10\n\x08position\x18\x01 \x01(\t2\xbc\x02\n\x0cQueueService\x12L\n\x04List\x12\x1e.pawl.api.v1.ListQueuesRequest\x1a\x1f.pawl.api.v1.ListQueuesResponse\"\x03\x90\x02\x01\x12G\n\x03Get\x12\x1c.pawl.api.v1.GetQueueRequest\x1a\x1d.pawl.api.v1.GetQueueResponse\"\x03\x90\x02\x01\x12H\n\x05Pause\x12\x1e.pawl.api.v1.PauseQueueRequest\x1a\x1f.pawl.api.v1.PauseQueueResponse\x12K\n\x06Resume\x12\x1f.pawl.api.v1.ResumeQueueRequest\x1a .pawl.api.v1.ResumeQueueResponseB4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -43,19 +43,19 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_LISTQUEUESREQUEST']._serialized_start=319
   _globals['_LISTQUEUESREQUEST']._serialized_end=371
   _globals['_LISTQUEUESRESPONSE']._serialized_start=373
-  _globals['_LISTQUEUESRESPONSE']._serialized_end=447
-  _globals['_GETQUEUEREQUEST']._serialized_start=449
-  _globals['_GETQUEUEREQUEST']._serialized_end=513
-  _globals['_GETQUEUERESPONSE']._serialized_start=515
-  _globals['_GETQUEUERESPONSE']._serialized_end=586
-  _globals['_PAUSEQUEUEREQUEST']._serialized_start=588
-  _globals['_PAUSEQUEUEREQUEST']._serialized_end=641
-  _globals['_PAUSEQUEUERESPONSE']._serialized_start=643
-  _globals['_PAUSEQUEUERESPONSE']._serialized_end=681
-  _globals['_RESUMEQUEUEREQUEST']._serialized_start=683
-  _globals['_RESUMEQUEUEREQUEST']._serialized_end=737
-  _globals['_RESUMEQUEUERESPONSE']._serialized_start=739
-  _globals['_RESUMEQUEUERESPONSE']._serialized_end=778
-  _globals['_QUEUESERVICE']._serialized_start=781
-  _globals['_QUEUESERVICE']._serialized_end=1097
+  _globals['_LISTQUEUESRESPONSE']._serialized_end=467
+  _globals['_GETQUEUEREQUEST']._serialized_start=469
+  _globals['_GETQUEUEREQUEST']._serialized_end=533
+  _globals['_GETQUEUERESPONSE']._serialized_start=535
+  _globals['_GETQUEUERESPONSE']._serialized_end=606
+  _globals['_PAUSEQUEUEREQUEST']._serialized_start=608
+  _globals['_PAUSEQUEUEREQUEST']._serialized_end=661
+  _globals['_PAUSEQUEUERESPONSE']._serialized_start=663
+  _globals['_PAUSEQUEUERESPONSE']._serialized_end=701
+  _globals['_RESUMEQUEUEREQUEST']._serialized_start=703
+  _globals['_RESUMEQUEUEREQUEST']._serialized_end=757
+  _globals['_RESUMEQUEUERESPONSE']._serialized_start=759
+  _globals['_RESUMEQUEUERESPONSE']._serialized_end=798
+  _globals['_QUEUESERVICE']._serialized_start=801
+  _globals['_QUEUESERVICE']._serialized_end=1117
 # @@protoc_insertion_point(module_scope)

@@ -40,12 +40,14 @@ class ListQueuesRequest(_message.Message):
     def __init__(self, read: _Optional[_Union[_common_pb2.Read, _Mapping]] = ...) -> None: ...
 
 class ListQueuesResponse(_message.Message):
-    __slots__ = ("queues", "position")
+    __slots__ = ("queues", "position", "all_paused")
     QUEUES_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
+    ALL_PAUSED_FIELD_NUMBER: _ClassVar[int]
     queues: _containers.RepeatedCompositeFieldContainer[Queue]
     position: str
-    def __init__(self, queues: _Optional[_Iterable[_Union[Queue, _Mapping]]] = ..., position: _Optional[str] = ...) -> None: ...
+    all_paused: bool
+    def __init__(self, queues: _Optional[_Iterable[_Union[Queue, _Mapping]]] = ..., position: _Optional[str] = ..., all_paused: bool = ...) -> None: ...
 
 class GetQueueRequest(_message.Message):
     __slots__ = ("name", "read")
