@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/pawlhq/pawl/fsm/def"
 )
@@ -299,7 +298,8 @@ func upgradeBuildOnly(s *State, c *change) *Rejection {
 		return nil
 	}
 	if c.e.status.Terminal() && c.e.failedCompensations() > 0 {
-		return refuseMove(c.e, "it has ended; to run its remaining compensations, use `pawl execution compensate ", c.id.String(), " --build ", c.build, "`")
+		return refuseMove(c.e, "it has ended; to run its remaining compensations, use `pawl execution compensate ", c.id.String(), " --build ", c.build, "`",
+			s.earlierRoundsAdvice(c.e))
 	}
 	if c.e.status.Terminal() {
 		return refuseMove(c.e, "it has ended, so it has no work to move; the repair commands also accept --build")
@@ -355,22 +355,6 @@ func (p *repairPlanner) checkResumedBuilds(c *change) *Rejection {
 		}
 	}
 	return nil
-}
-
-// UnservedBuildWarning returns a warning if the compensations need a build that may have no workers, or "". past may be nil.
-func UnservedBuildWarning(v View, past Past, c *CompensateExecution) (string, error) {
-	if !stateOf(v).hasBuilds() {
-		return "", nil
-	}
-	x := v.Shelf()
-	if err := x.layFamilies(past, []ExecID{c.Exec}); err != nil {
-		return "", err
-	}
-	e, ok := stateOf(x.view).find(c.Exec)
-	if !ok {
-		return "", nil
-	}
-	return strings.Join(stateOf(x.view).unservedBuildWarnings(e, c.Build), "; "), nil
 }
 
 // unservedBuildWarnings describes the builds of e that may have no workers. It omits those that target replaces.

@@ -25,7 +25,7 @@ func TestCompensateOnAnotherBuild(t *testing.T) {
 		} else {
 			w.must(&TerminateExecution{Exec: f.id})
 		}
-		if got, err := UnservedBuildWarning(w.a.View(), nil, &CompensateExecution{Exec: f.id}); err != nil || !strings.Contains(got, "shop/1") {
+		if got, err := CompensateWarning(w.a.View(), nil, &CompensateExecution{Exec: f.id}); err != nil || !strings.Contains(got, "shop/1") {
 			t.Errorf("got %q and %v, want a warning about shop/1", got, err)
 		}
 		w.must(&DeleteBuild{Build: "shop/1"})

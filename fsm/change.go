@@ -144,9 +144,11 @@ func findFinished(s *State, c *change) (rej *Rejection) {
 
 func makeMutable(s *State, c *change) { c.e = s.executions.Mut(c.e) }
 
-func refuseFunction(_ *State, c *change) *Rejection    { return refusedForFunction(c.e, c.phrase()) }
-func refuseRequest(s *State, c *change) *Rejection     { return s.refusedForRequest(c.e, c.phrase()) }
-func refuseCompensated(_ *State, c *change) *Rejection { return refusedByCompensation(c.e, c.phrase()) }
+func refuseFunction(_ *State, c *change) *Rejection { return refusedForFunction(c.e, c.phrase()) }
+func refuseRequest(s *State, c *change) *Rejection  { return s.refusedForRequest(c.e, c.phrase()) }
+func refuseCompensated(s *State, c *change) *Rejection {
+	return s.refusedByCompensation(c.e, c.phrase())
+}
 func refuseQueued(_ *State, c *change) *Rejection      { return refusedWhileQueued(c.e, c.phrase()) }
 func refuseDelayed(_ *State, c *change) *Rejection     { return refusedWhileDelayed(c.e, c.phrase()) }
 func refuseKeyConflict(s *State, c *change) *Rejection { return s.keyConflict(c.e) }

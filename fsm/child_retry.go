@@ -141,7 +141,7 @@ func (s *State) refuseByChild(e *execution, t *task, left *int) *Rejection {
 		*left -= int(c.nextSerial)
 		return s.refuseByChildren(c, left, anyFailed)
 	case c.failedCompensations() > 0:
-		return refuse("has compensations that failed or did not run; first run `pawl execution compensate ", c.id.String(), "`")
+		return refuse("has compensations that failed or did not run; first run `pawl execution compensate ", c.id.String(), "`", s.earlierRoundsAdvice(c))
 	case s.scanLimitReached(c):
 		return scanLimitRejection(c)
 	case !s.leftEffects(c), s.replaceableIfConfirmed(c):

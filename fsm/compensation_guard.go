@@ -11,21 +11,25 @@ const undoneWorkIsGuarded = Version13
 const maxTracedCompensations = 10
 
 // refusedByCompensation rejects an operation that would continue the flow of an execution whose steps are undone.
-func refusedByCompensation(e *execution, operation string) *Rejection {
+func (s *State) refusedByCompensation(e *execution, operation string) *Rejection {
 	switch {
 	case e.compensating():
 		return reject(Conflict, "cannot ", operation, ": execution ", e.id.String(), " is compensating; wait until it ends, or terminate it")
 	case e.compensated():
-		return undoneRejection(e, operation)
+		return s.undoneRejection(e, operation)
 	}
 	return nil
 }
 
-func undoneRejection(e *execution, operation string) *Rejection {
+func (s *State) undoneRejection(e *execution, operation string) *Rejection {
+	if n := len(s.earlierRoundRows(e)); n > 0 && n == e.failedCompensations() && s.since(earlierRoundsNeedAChoice) {
+		return reject(Conflict, "cannot ", operation, ": the compensations of execution ", e.id.String(),
+			" have undone its last round, and its earlier rounds are still in effect; restart it to run that round again")
+	}
 	if e.saga != nil && e.saga.unresolved > 0 {
 		return reject(Conflict, "cannot ", operation, ": execution ", e.id.String(), " has started to undo its steps, and ",
 			plural(int(e.saga.unresolved), "compensation", "compensations"),
-			" failed or did not run; finish that with `pawl execution compensate` before you rerun or restart it")
+			" failed or did not run; finish that with `pawl execution compensate` before you rerun or restart it", s.earlierRoundsAdvice(e))
 	}
 	return reject(Conflict, "cannot ", operation, ": the compensations of execution ", e.id.String(),
 		" have undone its steps; restart it to run it again from the beginning")
@@ -70,13 +74,13 @@ func (s *State) refusedByAncestor(e *execution) *Rejection {
 			}
 			return nil
 		case p.compensating() || p.compensated():
-			return refusedByCompensation(p, operation)
+			return s.refusedByCompensation(p, operation)
 		}
 		switch undone, rej := s.findUndoTasks(p); {
 		case rej != nil:
 			return rej
 		case len(undone) > 0:
-			return undoneRejection(p, operation)
+			return s.undoneRejection(p, operation)
 		}
 	}
 	return nil
@@ -97,8 +101,9 @@ func (s *State) prepareRestart(e *execution, newInput []byte) *Rejection {
 	}
 	if n := e.failedCompensations(); n > MaxCompensations {
 		return reject(Conflict, "cannot run execution ", e.id.String(), " again: it has ", itoa(int64(n)), " failed or remaining compensations, and at most ",
-			itoa(MaxCompensations), " are kept; run `pawl execution compensate` first")
+			itoa(MaxCompensations), " are kept; run `pawl execution compensate` first", s.earlierRoundsAdvice(e))
 	}
+	s.markEarlierRounds(e)
 	e.saga.skipped = e.saga.unstartedRange(e.status).upTo
 	return nil
 }

@@ -32,6 +32,8 @@ type recordedCompensation struct {
 	// cacheName and cacheKey identify the cached output of the step that it undoes, if any.
 	cacheName, cacheKey string
 	orphan              orphanState
+	// earlierRound means that the row was held until a restart made it a skipped one.
+	earlierRound bool
 }
 
 func compensationFields(f *store.Codec, k *compensationKey, c *recordedCompensation) {
@@ -47,6 +49,7 @@ func compensationFields(f *store.Codec, k *compensationKey, c *recordedCompensat
 	store.Str(f, 22, &c.cacheName)
 	store.Str(f, 23, &c.cacheKey)
 	store.Num(f, 24, &c.orphan)
+	f.Flag(25, &c.earlierRound)
 }
 
 func (c *recordedCompensation) size() uint64 { return uint64(c.step.size() + c.input.size()) }

@@ -13,10 +13,12 @@ type CompensateExecution struct {
 	Exec ExecID
 	// Build, if set, moves the execution to that build first.
 	Build string
+	// DiscardEarlierRounds deletes the held compensations of a function instead of running them.
+	DiscardEarlierRounds bool
 }
 
 func (c *CompensateExecution) feature() *Feature {
-	if c.Build != "" {
+	if c.Build != "" || c.DiscardEarlierRounds {
 		return featureRepairs
 	}
 	return featureCompensate
@@ -33,6 +35,7 @@ func (c *CompensateExecution) reopens() (ids, load []ExecID) {
 func (c *CompensateExecution) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
 	store.Str(f, 170, &c.Build)
+	f.Flag(171, &c.DiscardEarlierRounds)
 }
 
 func (c *CompensateExecution) validate() *Rejection {
@@ -41,8 +44,8 @@ func (c *CompensateExecution) validate() *Rejection {
 
 func (c *CompensateExecution) do(machine Machine) (Result, *Rejection) {
 	s := machine.(*State)
-	if !s.since(failedCompensationsAreKept) {
-		return Result{}, featureCompensate.Unavailable()
+	if f := c.feature(); !s.since(f.Since) {
+		return Result{}, f.Unavailable()
 	}
 	return s.applyCommand(c)
 }

@@ -1,6 +1,10 @@
 package fsm
 
-import "github.com/pawlhq/pawl/fsm/expr"
+import (
+	"strings"
+
+	"github.com/pawlhq/pawl/fsm/expr"
+)
 
 // CompensationWarnings returns, for each execution, the warning that applies to a retry, restart or rerun
 // of it: a failure workflow has already been started for it, for a failed ancestor or for a failed
@@ -31,10 +35,32 @@ func CancelWarnings(v View, past Past, ids []ExecID) ([]string, error) {
 	for i, id := range ids {
 		if e, ok := stateOf(x.view).find(id); ok && e.status == Terminated && e.failedCompensations() > 0 {
 			warnings[i] = join("execution ", id.String(), " is already terminated, so cancel does not run its ",
-				plural(e.failedCompensations(), "remaining compensation", "remaining compensations"), "; use `pawl execution compensate`")
+				plural(e.failedCompensations(), "remaining compensation", "remaining compensations"), "; use `pawl execution compensate`", stateOf(x.view).earlierRoundsAdvice(e))
 		}
 	}
 	return warnings, nil
+}
+
+// CompensateWarning returns a warning if the command undoes earlier rounds of a function, or needs a build that may have
+// no workers. The error is that of past, which may be nil.
+func CompensateWarning(v View, past Past, c *CompensateExecution) (string, error) {
+	x := v.Shelf()
+	if err := x.layFamilies(past, []ExecID{c.Exec}); err != nil {
+		return "", err
+	}
+	s := stateOf(x.view)
+	e, ok := s.find(c.Exec)
+	if !ok {
+		return "", nil
+	}
+	var warnings []string
+	if n := len(s.earlierRoundRows(e)); n > 0 && !c.DiscardEarlierRounds {
+		warnings = append(warnings, EarlierRoundsWarning(n))
+	}
+	if s.hasBuilds() {
+		warnings = append(warnings, s.unservedBuildWarnings(e, c.Build)...)
+	}
+	return strings.Join(warnings, "; "), nil
 }
 
 func (s *State) compensationWarning(e *execution, left *int) string {

@@ -366,6 +366,9 @@ func (s *State) afterAdvance(e *execution, c *AdvanceFunction) (released bool, r
 		if waits {
 			return false, reject(Conflict, "cannot continue the function with new input while it has open calls; drop them first")
 		}
+		if rej := s.refuseUndecidedRound(e, c); rej != nil {
+			return false, rej
+		}
 		s.continueWith(e, fn, c)
 		return true, nil
 	case ThenFail:

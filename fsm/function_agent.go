@@ -122,6 +122,9 @@ func RerunWarning(v View, past Past, c *RerunExecution) (string, error) {
 		return warning, nil
 	}
 	at := s.execOf(t)
+	if n := len(s.earlierRoundRows(at)); n > 0 && s.isUndoTask(at, t) { // This rerun acts as CompensateExecution.
+		warning = join(EarlierRoundsWarning(n), "; ", warning)
+	}
 	x, _ := s.selectRerun(at, t, c)
 	x.discardsMessages = false // A discard that the caller has requested needs no warning.
 	if text := s.discardedApprovals(at, x); text != "" {

@@ -19,7 +19,7 @@ func (s *State) refuseUndoneFunction(e *execution, byParent bool) *Rejection {
 		return rej
 	}
 	if e.failedCompensations() > 0 && len(s.undoTasks(e)) > 0 {
-		return undoneRejection(e, "retry")
+		return s.undoneRejection(e, "retry")
 	}
 	warning := ""
 	if s.since(Interaction) {

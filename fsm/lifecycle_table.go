@@ -271,6 +271,7 @@ var lifecycleTable = [opCount][]lifecycleRule{
 		{featCompensations, updateExecution((*State).adoptFailures)},
 		{featCompensations, updateExecution((*State).countUnresolved)},
 		{featCompensations | featFunctions, check(checkCompensationsLeft)},
+		{featCompensations | featFunctions, update(discardEarlierRounds)},
 		{featBuilds, check(refuseDeletedBuild)},
 		{featBuilds, check(checkBuildChange)},
 		{featBuilds, update(applyBuildChange)},

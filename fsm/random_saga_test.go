@@ -148,7 +148,8 @@ func (c *chaos) startFailingSaga() {
 }
 
 func (c *chaos) compensateCommand() Body {
-	return &CompensateExecution{Exec: c.pick(func(e *execution) bool { return e.status.Terminal() && e.failedCompensations() > 0 })}
+	return &CompensateExecution{Exec: c.pick(func(e *execution) bool { return e.status.Terminal() && e.failedCompensations() > 0 }),
+		DiscardEarlierRounds: c.index%2 == 0 && c.a.since(earlierRoundsNeedAChoice)}
 }
 
 // checkSagas compares the compensations of each failed execution with the tasks that readers see.

@@ -144,7 +144,7 @@ func prepareRerunFromTask(s *State, c *change) *Rejection {
 	case c.fromFunction(s):
 		return s.prepareFunctionRerun(s.execOf(c.from), c.from, c.rerun().AsResult)
 	}
-	return refusedByCompensation(s.execOf(c.from), "rerun from a task")
+	return s.refusedByCompensation(s.execOf(c.from), "rerun from a task")
 }
 
 func replaceCorrelation(s *State, c *change) {

@@ -41,7 +41,7 @@ func (s *State) dependentParent(e *execution) (*execution, *task) {
 func checkParentCompensations(s *State, c *change) *Rejection {
 	p, t := c.e, c.from
 	if !p.isCompensation(t) {
-		return refusedByCompensation(p, c.phrase())
+		return s.refusedByCompensation(p, c.phrase())
 	}
 	c.done = t.passedOn || p.status.Terminal() || t.rareState().compensation > runningRow && s.since(interruptedCompensationsStayClosed)
 	return nil

@@ -88,7 +88,7 @@ func checkUpgradable(s *State, c *change) *Rejection {
 		return reject(Conflict, "execution ", e.id.String(), " has ended and cannot be upgraded; restart it with the latest definition instead").
 			inVersion7("The workflow ", s.named(e), " has ended: restart it with the latest definition instead")
 	case e.compensating():
-		return refusedByCompensation(e, "upgrade")
+		return s.refusedByCompensation(e, "upgrade")
 	case e.delayed() && e.function == nil:
 		return refusedWhileDelayed(e, "upgrade")
 	case e.parkedTask != 0, e.revivalQueued():

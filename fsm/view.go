@@ -96,6 +96,7 @@ func (v View) Execution(id ExecID) (ExecutionInfo, bool) {
 	i.RequestFunction, i.RequestTarget = stateOf(v).planOf(e).RequestTo, e.requestLinks().target
 	i.Entity, i.EntityKey = stateOf(v).calledEntity(e)
 	i.Uncertain = e.uncertainCalls()
+	i.EarlierRoundCompensations = len(stateOf(v).earlierRoundRows(e))
 	if c := e.requestContext(); c != "" {
 		i.Context = RequestContext(v.masked(e, []byte(c)))
 	}

@@ -103,7 +103,7 @@ func (s *State) refuseChildRetry(e *execution, f *fragment) *Rejection {
 	if child, ok := s.find(t.child); ok {
 		c.childIntact, c.childLeftEffects = s.effectsStand(child), s.leftEffects(child)
 		if child.failedCompensations() > 0 {
-			advice = join("first run `pawl execution compensate ", child.id.String(), "`")
+			advice = join("first run `pawl execution compensate ", child.id.String(), "`", s.earlierRoundsAdvice(child))
 		}
 	}
 	if c.childIntact || !c.childLeftEffects {

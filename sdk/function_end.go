@@ -30,7 +30,8 @@ const (
 )
 
 // OnContinue sets the function's ContinuePolicy. By default, the compensations of earlier rounds do not run, but an
-// execution that ends without success lists the newest 100, and Execution.Compensate runs them.
+// execution that ends without success lists the newest 100, and Execution.Compensate runs them. A strict function
+// has no default: it stalls if it continues with compensations and without this option.
 func OnContinue(policy ContinuePolicy) FunctionOption {
 	return func(f *functionCode) { f.onContinue = policy }
 }

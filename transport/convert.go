@@ -158,6 +158,8 @@ func execution(x *fsm.ExecutionInfo) *apiv1.Execution {
 		FailureWorkflowError: validText(x.FailureWorkflowError),
 		FailedExecutionId:    taskIDText(fsm.TaskID{Exec: x.FailedExecution}),
 		SupersededBy:         taskIDText(fsm.TaskID{Exec: x.SupersededBy}),
+
+		EarlierRoundCompensations: int32(x.EarlierRoundCompensations),
 	}
 	if x.Policy != "" {
 		m.Policy, m.PolicyKey = x.Policy, validText(x.Quota)

@@ -13,7 +13,7 @@ func (x *executions) Compensate(ctx context.Context, req *apiv1.CompensateExecut
 	if err != nil {
 		return nil, changeError(err)
 	}
-	body := &fsm.CompensateExecution{Exec: id, Build: req.Build}
+	body := &fsm.CompensateExecution{Exec: id, Build: req.Build, DiscardEarlierRounds: req.DiscardEarlierRounds}
 	warnings, err := x.s.compensationWarnings(ctx, byConnect, body)
 	if err != nil {
 		return nil, readError(x.s.noted(err))

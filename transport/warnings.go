@@ -53,7 +53,7 @@ func (s *Server) compensationWarnings(ctx context.Context, by caller, body fsm.B
 	}
 	if c, ok := body.(*fsm.CompensateExecution); ok {
 		find = func(v fsm.View, past fsm.Past, _ []fsm.ExecID) ([]string, error) {
-			text, err := fsm.UnservedBuildWarning(v, past, c)
+			text, err := fsm.CompensateWarning(v, past, c)
 			return []string{text}, err
 		}
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,7 +14,10 @@ import (
 )
 
 // compensateOptions holds the flags of "pawl execution compensate".
-type compensateOptions struct{ query, reason, requestID, build string }
+type compensateOptions struct {
+	query, reason, requestID, build string
+	discardEarlierRounds, yes       bool
+}
 
 func newCompensate(g *globals) *cobra.Command {
 	var o compensateOptions
@@ -34,22 +38,57 @@ func newCompensate(g *globals) *cobra.Command {
 			case cmd.Flags().Changed("build") && o.build == "":
 				return usagef("build: must not be empty")
 			}
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				if err := requireFeature(ctx, c, o.build != "", "builds", "build"); err != nil {
-					return err
-				}
-				if len(ids) == 1 {
-					return o.compensateOne(ctx, g, cmd, c, ids[0])
-				}
-				return o.compensateMany(ctx, g, cmd, c, ids)
-			})
+			return o.run(g, cmd, ids)
 		},
 	}
 	c.Flags().StringVar(&o.query, "query", "", "select the executions with a search query, instead of ids")
 	c.Flags().StringVar(&o.build, "build", "", "run the compensations on this build; --dry-run does not check it")
 	c.Flags().StringVar(&o.reason, "reason", "", reasonUsage)
 	c.Flags().StringVar(&o.requestID, "request-id", "", requestIDUsage)
+	c.Flags().BoolVar(&o.discardEarlierRounds, "discard-earlier-rounds", false, "delete the compensations from before continue_with, so that those rounds stay in effect")
+	c.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask before undoing earlier rounds")
 	return withDryRun(c)
+}
+
+func (o compensateOptions) run(g *globals, cmd *cobra.Command, ids []string) error {
+	mayAsk := !o.discardEarlierRounds && !o.yes && !isDryRun(cmd) && !g.json() && inputIsTerminal(cmd) && onTerminal(cmd.ErrOrStderr())
+	earlier := 0
+	err := g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+		err := cmp.Or(requireFeature(ctx, c, o.build != "", "builds", "build"),
+			requireFeature(ctx, c, o.discardEarlierRounds, repairsFeature, "discard-earlier-rounds"))
+		if err == nil && o.query != "" {
+			ids, err = selected(ctx, c, o.query, false) // newest first, so children precede their parents
+		}
+		if err == nil && mayAsk {
+			earlier, err = countEarlierRoundCompensations(ctx, c, ids)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if earlier > 0 {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+fsm.EarlierRoundsWarning(earlier))
+		if agreed, err := ask(cmd, "undo the earlier rounds too?"); !agreed {
+			return cmp.Or[error](err, &codedError{exitFailed, errors.New("nothing was changed")})
+		}
+	}
+	return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+		if len(ids) == 1 && o.query == "" {
+			return o.compensateOne(ctx, g, cmd, c, ids[0])
+		}
+		return o.compensateMany(ctx, g, cmd, c, ids)
+	})
+}
+
+// countEarlierRoundCompensations skips an execution whose read is rejected, because Compensate reports its own error.
+func countEarlierRoundCompensations(ctx context.Context, c *pawl.Client, ids []string) (n int, err error) {
+	_, err = oneAtATime(ctx, ids, func(id string) error {
+		res, err := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id})
+		n += int(res.GetExecution().GetEarlierRoundCompensations())
+		return err
+	})
+	return n, err
 }
 
 func (o compensateOptions) compensateOne(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.Client, id string) error {
@@ -66,13 +105,8 @@ func (o compensateOptions) compensateOne(ctx context.Context, g *globals, cmd *c
 
 // compensateMany continues after a rejection, and stops at a request whose outcome is unknown.
 func (o compensateOptions) compensateMany(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.Client, ids []string) (err error) {
-	if o.query != "" {
-		if ids, err = selected(ctx, c, o.query, false); err != nil { // newest first, so children precede their parents
-			return err
-		}
-		if len(ids) == 0 && !g.json() {
-			fmt.Fprintln(cmd.ErrOrStderr(), "no execution matches the query")
-		}
+	if len(ids) == 0 && !g.json() {
+		fmt.Fprintln(cmd.ErrOrStderr(), "no execution matches the query")
 	}
 	res, stopped := oneAtATime(ctx, ids, func(id string) error {
 		_, err := o.send(ctx, cmd, c, id)
@@ -92,16 +126,21 @@ func (o compensateOptions) compensateMany(ctx context.Context, g *globals, cmd *
 	return err
 }
 
-// send compensates one execution. A dry run only reads it.
-func (o compensateOptions) send(ctx context.Context, cmd *cobra.Command, c *pawl.Client, id string) (*apiv1.CompensateExecutionResponse, error) {
-	if !isDryRun(cmd) {
-		req := &apiv1.CompensateExecutionRequest{ExecutionId: id, Build: o.build, Reason: o.reason, RequestId: requestIDFor(o.requestID, id)}
-		res, err := c.Executions().Compensate(ctx, req)
-		if res.GetWarning() != "" {
-			fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s: %s\n", id, inLine(res.Warning))
-		}
-		return res, err
+// send compensates one execution, and prints the warning. A dry run only reads the execution.
+func (o compensateOptions) send(ctx context.Context, cmd *cobra.Command, c *pawl.Client, id string) (res *apiv1.CompensateExecutionResponse, err error) {
+	if isDryRun(cmd) {
+		res, err = o.preview(ctx, c, id)
+	} else {
+		res, err = c.Executions().Compensate(ctx, &apiv1.CompensateExecutionRequest{
+			ExecutionId: id, Build: o.build, DiscardEarlierRounds: o.discardEarlierRounds, Reason: o.reason, RequestId: requestIDFor(o.requestID, id)})
 	}
+	if res.GetWarning() != "" {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s: %s\n", id, inLine(res.Warning))
+	}
+	return res, err
+}
+
+func (o compensateOptions) preview(ctx context.Context, c *pawl.Client, id string) (*apiv1.CompensateExecutionResponse, error) {
 	res, err := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id})
 	switch e := res.GetExecution(); {
 	case err != nil:
@@ -110,8 +149,10 @@ func (o compensateOptions) send(ctx context.Context, cmd *cobra.Command, c *pawl
 		return nil, refusalf(string(fsm.Conflict), "cannot compensate execution %s: it is still %s", e.Id, e.Status)
 	case e.FailedCompensations == 0:
 		return nil, refusalf(string(fsm.Conflict), "cannot compensate execution %s: it is %s and has no failed or remaining compensation", e.Id, e.Status)
+	case o.discardEarlierRounds:
+		return &apiv1.CompensateExecutionResponse{Compensations: e.FailedCompensations - e.EarlierRoundCompensations}, nil
 	default:
-		return &apiv1.CompensateExecutionResponse{Compensations: e.FailedCompensations}, nil
+		return &apiv1.CompensateExecutionResponse{Compensations: e.FailedCompensations, Warning: fsm.EarlierRoundsWarning(int(e.EarlierRoundCompensations))}, nil
 	}
 }
 
@@ -120,5 +161,9 @@ func notUndoneText(e *apiv1.Execution) string {
 	if e.FailedCompensations == 0 {
 		return ""
 	}
-	return count(int(e.FailedCompensations), "compensation") + " failed or did not run"
+	text := count(int(e.FailedCompensations), "compensation") + " failed or did not run"
+	if e.EarlierRoundCompensations > 0 {
+		text += fmt.Sprintf(", including %d of earlier rounds that had succeeded", e.EarlierRoundCompensations)
+	}
+	return text
 }

@@ -111,7 +111,11 @@ func (h *hints) ofAnswer(answer any) {
 	switch a := answer.(type) {
 	case *apiv1.Execution:
 		if a.GetFailedCompensations() > 0 && a.GetStatus() >= apiv1.Execution_COMPLETED {
-			h.add("execution compensate", a.Id)
+			command := "execution compensate"
+			if a.EarlierRoundCompensations > 0 {
+				command += " --dry-run"
+			}
+			h.add(command, a.Id)
 		}
 		if (a.GetCompensated() || nounOf(h.cmd) == "entity") && hasFailed(a) { // a retry would be refused
 			h.add("execution get --tasks", a.Id)

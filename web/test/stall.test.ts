@@ -54,6 +54,22 @@ test('an operator finds a stalled function, forces its end, and repeats its fail
   await expect(button(page, 'Compensate')).toHaveCount(0)
 })
 
+test('an operator chooses whether Compensate undoes the earlier rounds of a function', async ({ page, pawl }) => {
+  const id = await startFunction(pawl, 'membership')
+  const calls = [{ kind: 'CALL_KIND_COMPENSATION', ref: 'compensate.repay', name: 'repay', input: '{}' }]
+  await runFunction(pawl, 'membership', { advance: { protocol: 2, calls, continue: { input: '{}' } } })
+  await pawl.call('Execution.Terminate', { executionId: id })
+  await page.goto(`/executions/${id}`)
+  await button(page, 'Compensate').click()
+  const dialog = page.getByRole('dialog')
+  await expect(dialog.locator('select:invalid')).toHaveCount(1)
+  await dialog.getByLabel('Earlier rounds').selectOption('Leave them in effect permanently')
+  await button(dialog, 'Compensate').click()
+  await expect(button(page, 'Compensate')).toHaveCount(0)
+  await expect(badge(page)).toHaveText(['Terminated'])
+  await expect(page.getByText('discarded 1 compensation of earlier rounds')).toBeVisible()
+})
+
 test('a step without a document has a page with the defaults of steps', async ({ page, pawl, expected }) => {
   expected.push(/status of 404/)
   const id = await startFunction(pawl, 'crate')

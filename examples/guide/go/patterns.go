@@ -19,7 +19,7 @@ var membership = pawl.NewFunction("membership", func(c *pawl.Context, month int)
 		return 0, err
 	}
 	return 0, pawl.ContinueWith(month + 1)
-}, pawl.StrictFunction())
+}, pawl.StrictFunction(), pawl.OnContinue(pawl.DiscardCompensations))
 
 var awaitExport = pawl.NewStep("await_export", func(ctx context.Context, name string) (bool, error) {
 	if !exportReady(ctx, name) {

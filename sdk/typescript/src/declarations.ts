@@ -134,7 +134,7 @@ export interface FunctionOptions<In = never> {
   dropped?: readonly string[]
   /**
    * Whether compensations stay registered after continueWith, or are deleted. By default they do not run, and an
-   * execution that fails later lists them as not undone.
+   * execution that fails later lists them as not undone. A strict function with compensations stalls without it.
    */
   onContinue?: 'keep' | 'discard'
   /**

@@ -3,7 +3,7 @@ import { go } from '../address'
 import { waitingTask } from '../api/access'
 import { call, requireFeature } from '../api/call'
 import type { BulkExecutionsRequest, Execution, Task, TaskStatus, WaitReason } from '../api/types'
-import { shortId } from '../format'
+import { plural, shortId } from '../format'
 import { title } from '../graph/kinds'
 import { asObject, fieldsOf } from '../json'
 import { executionOf } from '../search/links'
@@ -105,7 +105,7 @@ export function executionActions(
     run: (_, requestId) => call('Execution.Delete', { executionId: id, requestId }).then(() => go('/executions')),
   }
   return [
-    ...(execution.failedCompensations ? [compensate(id, subject)] : []),
+    ...(execution.failedCompensations ? [compensate(execution, subject)] : []),
     ...(status === 'COMPLETED' || execution.compensated || execution.entity || wasRead(execution)
       ? []
       : [
@@ -304,16 +304,29 @@ function cancelActions({ id: executionId = '', canceling, stalled }: Execution, 
   return canceling || stalled ? [request, forced] : [request]
 }
 
-function compensate(executionId: string, subject: string): Action {
+function compensate({ id: executionId, earlierRoundCompensations = 0 }: Execution, subject: string): Action {
+  const earlierRounds: Field = {
+    label: 'Earlier rounds',
+    options: ['', 'discard', 'undo'],
+    labels: { '': 'Choose…', discard: 'Leave them in effect permanently', undo: 'Undo them too' },
+    hint: `These rounds succeeded, and continued with new input. Undoing them runs ${plural(earlierRoundCompensations, 'compensation')}.`,
+    required: true,
+    when: () => earlierRoundCompensations > 0,
+  }
   return {
     label: 'Compensate',
     subject,
     look: 'primary',
     operation: 'Execution.Compensate',
     says: 'The compensations that failed or did not run are run now. A failed one keeps its idempotency key. The execution then ends with its current status.',
-    fields: { reason: reasonField },
-    command: ({ reason }) => command('execution compensate', [executionId], { reason }),
-    run: ({ reason }, requestId) => call('Execution.Compensate', { executionId, reason, requestId }),
+    fields: { earlierRounds, reason: reasonField },
+    command: ({ earlierRounds, reason }) =>
+      command('execution compensate', [executionId], { 'discard-earlier-rounds': earlierRounds === 'discard', reason }),
+    run: async ({ earlierRounds, reason }, requestId) => {
+      const discardEarlierRounds = earlierRounds === 'discard' || undefined
+      if (discardEarlierRounds) await requireFeature('repairs', 'Earlier rounds')
+      await call('Execution.Compensate', { executionId, discardEarlierRounds, reason, requestId })
+    },
   }
 }
 

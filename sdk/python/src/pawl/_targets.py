@@ -757,6 +757,7 @@ def function(
         version: At least 1. Each version has its own queue, so keep the old code until its executions have ended.
         dropped: The names of calls that the function no longer makes.
         on_continue: Whether `continue_with` keeps the compensations, discards them, or holds them for an operator.
+            A strict function stalls instead of holding them.
         triggers: Up to 20 `Cron` and `Event` triggers. Only those of the highest version apply. A worker creates,
             changes and deletes them at its start, but keeps an operator's edits.
         tool: True or a description offers the function as an MCP tool. True uses the docstring. The schemas come from

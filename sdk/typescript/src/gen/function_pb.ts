@@ -1812,6 +1812,7 @@ export const ContinueFunctionSchema: GenMessage<ContinueFunction> = /*@__PURE__*
 export enum ContinueFunction_Compensations {
   /**
    * They do not run. If the execution ends without success, it lists them as not undone.
+   * The server refuses this value from a strict function that has compensations.
    *
    * @generated from enum value: HOLD = 0;
    */

@@ -319,9 +319,12 @@ type Execution struct {
 	// The newest 100 of those calls. It is empty in lists.
 	UncertainCalls []*UncertainCall `protobuf:"bytes,51,rep,name=uncertain_calls,json=uncertainCalls,proto3" json:"uncertain_calls,omitempty"`
 	// The build that the execution is pinned to, if any.
-	Build         string `protobuf:"bytes,52,opt,name=build,proto3" json:"build,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Build string `protobuf:"bytes,52,opt,name=build,proto3" json:"build,omitempty"`
+	// The number of failed_compensations that belong to successful rounds of a function, before it
+	// continued with new input. It is 0 in lists.
+	EarlierRoundCompensations int32 `protobuf:"varint,62,opt,name=earlier_round_compensations,json=earlierRoundCompensations,proto3" json:"earlier_round_compensations,omitempty"`
+	unknownFields             protoimpl.UnknownFields
+	sizeCache                 protoimpl.SizeCache
 }
 
 func (x *Execution) Reset() {
@@ -716,6 +719,13 @@ func (x *Execution) GetBuild() string {
 		return x.Build
 	}
 	return ""
+}
+
+func (x *Execution) GetEarlierRoundCompensations() int32 {
+	if x != nil {
+		return x.EarlierRoundCompensations
+	}
+	return 0
 }
 
 // UnreadMessage is a message that an execution has accepted and that no task has read yet.
@@ -2880,9 +2890,12 @@ type CompensateExecutionRequest struct {
 	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Runs the compensations on this build, including those of children in the same application. It
 	// requires the feature "builds".
-	Build         string `protobuf:"bytes,170,opt,name=build,proto3" json:"build,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Build string `protobuf:"bytes,170,opt,name=build,proto3" json:"build,omitempty"`
+	// Permanently deletes the compensations that Execution.earlier_round_compensations counts, so that
+	// those rounds stay in effect. It requires the feature "repairs".
+	DiscardEarlierRounds bool `protobuf:"varint,171,opt,name=discard_earlier_rounds,json=discardEarlierRounds,proto3" json:"discard_earlier_rounds,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *CompensateExecutionRequest) Reset() {
@@ -2943,12 +2956,19 @@ func (x *CompensateExecutionRequest) GetBuild() string {
 	return ""
 }
 
+func (x *CompensateExecutionRequest) GetDiscardEarlierRounds() bool {
+	if x != nil {
+		return x.DiscardEarlierRounds
+	}
+	return false
+}
+
 type CompensateExecutionResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Position string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
 	// The number of compensations that will run.
 	Compensations int32 `protobuf:"varint,2,opt,name=compensations,proto3" json:"compensations,omitempty"`
-	// Set if the compensations need a build that may have no workers.
+	// Set if the compensations undo earlier rounds, or need a build that may have no workers.
 	Warning       string `protobuf:"bytes,3,opt,name=warning,proto3" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6420,7 +6440,7 @@ var File_pawl_api_v1_execution_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/repair.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\xd8\x10\n" +
+	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/repair.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\x98\x11\n" +
 	"\tExecution\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -6483,7 +6503,8 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x11remaining_effects\x18< \x01(\x05R\x10remainingEffects\x12+\n" +
 	"\x11undelivered_calls\x18= \x01(\x05R\x10undeliveredCalls\x12C\n" +
 	"\x0funcertain_calls\x183 \x03(\v2\x1a.pawl.api.v1.UncertainCallR\x0euncertainCalls\x12\x14\n" +
-	"\x05build\x184 \x01(\tR\x05build\x1a:\n" +
+	"\x05build\x184 \x01(\tR\x05build\x12>\n" +
+	"\x1bearlier_round_compensations\x18> \x01(\x05R\x19earlierRoundCompensations\x1a:\n" +
 	"\fContextEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"s\n" +
@@ -6702,13 +6723,14 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x128\n" +
 	"\x18trigger_failure_workflow\x18\x04 \x01(\bR\x16triggerFailureWorkflow\"8\n" +
 	"\x1aTerminateExecutionResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"\x8d\x01\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\"\xc4\x01\n" +
 	"\x1aCompensateExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x15\n" +
-	"\x05build\x18\xaa\x01 \x01(\tR\x05build\"y\n" +
+	"\x05build\x18\xaa\x01 \x01(\tR\x05build\x125\n" +
+	"\x16discard_earlier_rounds\x18\xab\x01 \x01(\bR\x14discardEarlierRounds\"y\n" +
 	"\x1bCompensateExecutionResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\x12$\n" +
 	"\rcompensations\x18\x02 \x01(\x05R\rcompensations\x12\x18\n" +

@@ -494,6 +494,7 @@ type ContinueFunction_Compensations int32
 
 const (
 	// They do not run. If the execution ends without success, it lists them as not undone.
+	// The server refuses this value from a strict function that has compensations.
 	ContinueFunction_HOLD ContinueFunction_Compensations = 0
 	// They stay registered.
 	ContinueFunction_KEEP ContinueFunction_Compensations = 1

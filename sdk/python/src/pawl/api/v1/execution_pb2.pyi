@@ -13,7 +13,7 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Execution(_message.Message):
-    __slots__ = ("id", "definition", "version", "status", "reason", "created", "updated", "ended", "input", "output", "variables", "correlation", "priority", "key", "created_by", "parent_task_id", "failed_refs", "failed_task_id", "task_count", "unread_message_count", "failure_workflow_id", "failed_execution_id", "failure_workflow_error", "started_by", "function", "canceling", "superseded_by", "policy", "policy_key", "compensating", "compensated", "trace_id", "trace_url", "stalled", "stall_reason", "failed_compensations", "changed_arguments", "context", "stall_error", "delayed_until", "entity", "entity_key", "request_function", "request_target_id", "parked_calls", "unknown_outcomes", "assumed_retries", "different_inputs", "remaining_effects", "undelivered_calls", "uncertain_calls", "build")
+    __slots__ = ("id", "definition", "version", "status", "reason", "created", "updated", "ended", "input", "output", "variables", "correlation", "priority", "key", "created_by", "parent_task_id", "failed_refs", "failed_task_id", "task_count", "unread_message_count", "failure_workflow_id", "failed_execution_id", "failure_workflow_error", "started_by", "function", "canceling", "superseded_by", "policy", "policy_key", "compensating", "compensated", "trace_id", "trace_url", "stalled", "stall_reason", "failed_compensations", "changed_arguments", "context", "stall_error", "delayed_until", "entity", "entity_key", "request_function", "request_target_id", "parked_calls", "unknown_outcomes", "assumed_retries", "different_inputs", "remaining_effects", "undelivered_calls", "uncertain_calls", "build", "earlier_round_compensations")
     class Status(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         STATUS_UNSPECIFIED: _ClassVar[Execution.Status]
@@ -89,6 +89,7 @@ class Execution(_message.Message):
     UNDELIVERED_CALLS_FIELD_NUMBER: _ClassVar[int]
     UNCERTAIN_CALLS_FIELD_NUMBER: _ClassVar[int]
     BUILD_FIELD_NUMBER: _ClassVar[int]
+    EARLIER_ROUND_COMPENSATIONS_FIELD_NUMBER: _ClassVar[int]
     id: str
     definition: str
     version: int
@@ -141,7 +142,8 @@ class Execution(_message.Message):
     undelivered_calls: int
     uncertain_calls: _containers.RepeatedCompositeFieldContainer[_call_pb2.UncertainCall]
     build: str
-    def __init__(self, id: _Optional[str] = ..., definition: _Optional[str] = ..., version: _Optional[int] = ..., status: _Optional[_Union[Execution.Status, str]] = ..., reason: _Optional[str] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., ended: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., variables: _Optional[str] = ..., correlation: _Optional[str] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., created_by: _Optional[str] = ..., parent_task_id: _Optional[str] = ..., failed_refs: _Optional[_Iterable[str]] = ..., failed_task_id: _Optional[str] = ..., task_count: _Optional[int] = ..., unread_message_count: _Optional[int] = ..., failure_workflow_id: _Optional[str] = ..., failed_execution_id: _Optional[str] = ..., failure_workflow_error: _Optional[str] = ..., started_by: _Optional[str] = ..., function: bool = ..., canceling: bool = ..., superseded_by: _Optional[str] = ..., policy: _Optional[str] = ..., policy_key: _Optional[str] = ..., compensating: bool = ..., compensated: bool = ..., trace_id: _Optional[str] = ..., trace_url: _Optional[str] = ..., stalled: bool = ..., stall_reason: _Optional[str] = ..., failed_compensations: _Optional[int] = ..., changed_arguments: _Optional[_Iterable[str]] = ..., context: _Optional[_Mapping[str, str]] = ..., stall_error: _Optional[str] = ..., delayed_until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., entity: _Optional[str] = ..., entity_key: _Optional[str] = ..., request_function: _Optional[str] = ..., request_target_id: _Optional[str] = ..., parked_calls: _Optional[int] = ..., unknown_outcomes: _Optional[int] = ..., assumed_retries: _Optional[int] = ..., different_inputs: _Optional[int] = ..., remaining_effects: _Optional[int] = ..., undelivered_calls: _Optional[int] = ..., uncertain_calls: _Optional[_Iterable[_Union[_call_pb2.UncertainCall, _Mapping]]] = ..., build: _Optional[str] = ...) -> None: ...
+    earlier_round_compensations: int
+    def __init__(self, id: _Optional[str] = ..., definition: _Optional[str] = ..., version: _Optional[int] = ..., status: _Optional[_Union[Execution.Status, str]] = ..., reason: _Optional[str] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., ended: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., variables: _Optional[str] = ..., correlation: _Optional[str] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., created_by: _Optional[str] = ..., parent_task_id: _Optional[str] = ..., failed_refs: _Optional[_Iterable[str]] = ..., failed_task_id: _Optional[str] = ..., task_count: _Optional[int] = ..., unread_message_count: _Optional[int] = ..., failure_workflow_id: _Optional[str] = ..., failed_execution_id: _Optional[str] = ..., failure_workflow_error: _Optional[str] = ..., started_by: _Optional[str] = ..., function: bool = ..., canceling: bool = ..., superseded_by: _Optional[str] = ..., policy: _Optional[str] = ..., policy_key: _Optional[str] = ..., compensating: bool = ..., compensated: bool = ..., trace_id: _Optional[str] = ..., trace_url: _Optional[str] = ..., stalled: bool = ..., stall_reason: _Optional[str] = ..., failed_compensations: _Optional[int] = ..., changed_arguments: _Optional[_Iterable[str]] = ..., context: _Optional[_Mapping[str, str]] = ..., stall_error: _Optional[str] = ..., delayed_until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., entity: _Optional[str] = ..., entity_key: _Optional[str] = ..., request_function: _Optional[str] = ..., request_target_id: _Optional[str] = ..., parked_calls: _Optional[int] = ..., unknown_outcomes: _Optional[int] = ..., assumed_retries: _Optional[int] = ..., different_inputs: _Optional[int] = ..., remaining_effects: _Optional[int] = ..., undelivered_calls: _Optional[int] = ..., uncertain_calls: _Optional[_Iterable[_Union[_call_pb2.UncertainCall, _Mapping]]] = ..., build: _Optional[str] = ..., earlier_round_compensations: _Optional[int] = ...) -> None: ...
 
 class UnreadMessage(_message.Message):
     __slots__ = ("id", "received", "body", "name", "request_execution_id")
@@ -551,16 +553,18 @@ class TerminateExecutionResponse(_message.Message):
     def __init__(self, position: _Optional[str] = ...) -> None: ...
 
 class CompensateExecutionRequest(_message.Message):
-    __slots__ = ("execution_id", "reason", "request_id", "build")
+    __slots__ = ("execution_id", "reason", "request_id", "build", "discard_earlier_rounds")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     BUILD_FIELD_NUMBER: _ClassVar[int]
+    DISCARD_EARLIER_ROUNDS_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     reason: str
     request_id: str
     build: str
-    def __init__(self, execution_id: _Optional[str] = ..., reason: _Optional[str] = ..., request_id: _Optional[str] = ..., build: _Optional[str] = ...) -> None: ...
+    discard_earlier_rounds: bool
+    def __init__(self, execution_id: _Optional[str] = ..., reason: _Optional[str] = ..., request_id: _Optional[str] = ..., build: _Optional[str] = ..., discard_earlier_rounds: bool = ...) -> None: ...
 
 class CompensateExecutionResponse(_message.Message):
     __slots__ = ("position", "compensations", "warning")

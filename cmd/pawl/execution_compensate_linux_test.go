@@ -1,0 +1,55 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+func TestCompensateWarnsBeforeItUndoesEarlierRounds(t *testing.T) {
+	d, refunds := newDesk(t), new(atomic.Int32)
+	refund := pawl.NewStep("refund_month", func(context.Context, int) (int32, error) { return refunds.Add(1), nil })
+	bill := func(c *pawl.Context, in struct{ Month int }) (int, error) {
+		pawl.Compensate(c, refund, in.Month)
+		if in.Month++; in.Month < 3 {
+			return 0, pawl.ContinueWith(in)
+		}
+		return 0, pawl.Terminal(errors.New("card expired"))
+	}
+	w := pawl.NewWorker(d.cluster.Client)
+	w.Add(refund, pawl.NewFunction("subscription", bill), pawl.NewFunction("undecided", bill, pawl.StrictFunction()))
+	d.cluster.Work(w)
+	d.until("definition list", "subscription")
+	const compensate, warning = "execution compensate $executionId", "2 compensations of earlier rounds"
+	wantRefunds := func(want int32) {
+		t.Helper()
+		d.until("execution get $executionId", "FAILED")
+		if got := refunds.Swap(0); got != want {
+			t.Fatalf("got %d refunds, want %d", got, want)
+		}
+	}
+
+	d.document("execution start subscription")
+	wantRefunds(1)
+	d.want(0, "execution get $executionId", "including 2 of earlier rounds")
+	d.want(0, compensate+" --dry-run", "would run 2 compensations", warning)
+	d.inTerminal(t, exitFailed, "execution compensate --query def=subscription", "n\n", warning, "nothing was changed")
+	d.want(0, compensate+" --discard-earlier-rounds --dry-run", "would run 0 compensations")
+	d.inTerminal(t, 0, compensate+" --discard-earlier-rounds", "", "running 0 compensations")
+	wantRefunds(0)
+	d.want(0, "execution trace $executionId", "discarded "+warning)
+	d.want(exitRefused, compensate, "no failed or remaining compensation")
+
+	d.document("execution start subscription")
+	wantRefunds(1)
+	d.want(0, compensate, "running 2 compensations", warning) // Released scripts keep their effect.
+	wantRefunds(2)
+
+	d.until("definition list", "undecided")
+	d.document("execution start undecided")
+	d.until("execution list 'stalled = true'", "undecided")
+	d.want(0, "execution get $executionId", "on_continue")
+}

@@ -1,0 +1,86 @@
+package fsm
+
+// A function that continues with HoldCompensations has not said whether its earlier rounds are final. They may be
+// valid billing periods, or the first parts of one transaction. A strict function must choose in its code. For any
+// other function, the operator chooses when running CompensateExecution.
+
+// earlierRoundsNeedAChoice is the State version from which a restart marks these compensations, and errors mention them.
+const earlierRoundsNeedAChoice = Version18
+
+// refuseUndecidedRound stalls a strict function that would hold compensations.
+func (s *State) refuseUndecidedRound(e *execution, c *AdvanceFunction) *Rejection {
+	if !c.Strict || c.OnContinue != HoldCompensations || s.pendingCompensations(e) == 0 {
+		return nil
+	}
+	return reject(Conflict, "a strict function with compensations needs the option on_continue (onContinue in TypeScript, OnContinue in Go) ",
+		"to continue with new input; choose discard if each round is final, such as a billing period, or keep if a later failure must undo all rounds")
+}
+
+// earlierRoundRows returns the compensations of earlier rounds among those that failedCompensations counts.
+func (s *State) earlierRoundRows(e *execution) (rows []compensationRow) {
+	if e.function == nil || e.failedCompensations() == 0 {
+		return nil
+	}
+	x := e.saga
+	last := min(x.held, x.unstartedRange(e.status).upTo)
+	for k, c := range s.compensations.From(e.rowKey(1)) {
+		if k.Exec != e.id || k.Serial > last {
+			break
+		}
+		if k.Serial > x.skipped || c.earlierRound {
+			rows = append(rows, compensationRow{k, c})
+		}
+	}
+	return rows
+}
+
+// markEarlierRounds keeps the held compensations recognizable when a restart merges them with the skipped ones.
+func (s *State) markEarlierRounds(e *execution) {
+	if !s.since(earlierRoundsNeedAChoice) {
+		return
+	}
+	for _, row := range s.earlierRoundRows(e) {
+		s.spend(1)
+		row.earlierRound = true
+		s.compensations.Put(row.key, row.recordedCompensation)
+	}
+}
+
+// discardEarlierRounds applies CompensateExecution.DiscardEarlierRounds.
+func discardEarlierRounds(s *State, c *change) {
+	if !c.body.(*CompensateExecution).DiscardEarlierRounds {
+		return
+	}
+	e, rows := c.e, s.earlierRoundRows(c.e)
+	if len(rows) == 0 {
+		return
+	}
+	s.spend(len(rows))
+	for _, row := range rows {
+		s.dropCompensation(e, row.key, row.recordedCompensation)
+	}
+	if rows[len(rows)-1].key.Serial > e.saga.skipped { // The rounds of this run stay in effect, so the last one may restart.
+		s.link(e, func(l *links) { l.heldEarlier = false })
+	}
+	s.countUnresolved(e)
+	c.result.Version -= int32(len(rows))
+	s.intervened(e.id, Intervention{Verb: "compensation", At: s.now,
+		Reason: join("discarded ", plural(len(rows), "compensation", "compensations"), " of earlier rounds")})
+}
+
+// earlierRoundsAdvice returns the text to append to any advice to compensate e, or "".
+func (s *State) earlierRoundsAdvice(e *execution) string {
+	if !s.since(earlierRoundsNeedAChoice) || len(s.earlierRoundRows(e)) == 0 {
+		return ""
+	}
+	return "; `compensate` also undoes the rounds before the function continued with new input, unless you add --discard-earlier-rounds"
+}
+
+// EarlierRoundsWarning describes the effect of running n compensations of earlier rounds. It returns "" if n is 0.
+func EarlierRoundsWarning(n int) string {
+	if n == 0 {
+		return ""
+	}
+	return join("this runs ", plural(n, "compensation", "compensations"), " of earlier rounds, which had succeeded before the function continued with new input; ",
+		"`pawl execution compensate --discard-earlier-rounds` leaves such rounds in effect")
+}
