@@ -140,6 +140,8 @@ func (s *State) refuseByChild(e *execution, t *task, left *int) *Rejection {
 	case !s.mayHaveUndone(c):
 		*left -= int(c.nextSerial)
 		return s.refuseByChildren(c, left, anyFailed)
+	case s.holdsOnlyEarlierRounds(c):
+		return refuse("has earlier rounds that a new child would repeat; ", restartLastRoundAdvice(c), ", and then retry the parent")
 	case c.failedCompensations() > 0:
 		return refuse("has compensations that failed or did not run; first run `pawl execution compensate ", c.id.String(), "`", s.earlierRoundsAdvice(c))
 	case s.scanLimitReached(c):

@@ -163,7 +163,7 @@ func (e *execution) appendFailure(list []byte, c *compensationRow) []byte {
 	case c.key.Serial <= e.saga.skipped:
 		list = openFailure(list, c.taskRef(), TaskID{}, "not run: it belongs to a run before a restart")
 	case c.key.Serial <= e.saga.held:
-		list = openFailure(list, c.taskRef(), TaskID{}, "not run: the function has continued with new input since its registration")
+		list = openFailure(list, c.taskRef(), TaskID{}, HeldCompensationReason)
 	default:
 		list = openFailure(list, c.taskRef(), TaskID{}, "not run: the execution was terminated")
 	}

@@ -22,17 +22,24 @@ func (s *State) refusedByCompensation(e *execution, operation string) *Rejection
 }
 
 func (s *State) undoneRejection(e *execution, operation string) *Rejection {
-	if n := len(s.earlierRoundRows(e)); n > 0 && n == e.failedCompensations() && s.since(earlierRoundsNeedAChoice) {
+	if s.holdsOnlyEarlierRounds(e) {
 		return reject(Conflict, "cannot ", operation, ": the compensations of execution ", e.id.String(),
-			" have undone its last round, and its earlier rounds are still in effect; restart it to run that round again")
+			" have undone its last round, and its earlier rounds are still in effect; ", restartLastRoundAdvice(e))
 	}
 	if e.saga != nil && e.saga.unresolved > 0 {
 		return reject(Conflict, "cannot ", operation, ": execution ", e.id.String(), " has started to undo its steps, and ",
 			plural(int(e.saga.unresolved), "compensation", "compensations"),
 			" failed or did not run; finish that with `pawl execution compensate` before you rerun or restart it", s.earlierRoundsAdvice(e))
 	}
+	round := ""
+	if e.function != nil && e.lineage().round > 0 && s.since(earlierRoundsNeedAChoice) {
+		if rej := refuseLastRound(e); rej != nil {
+			return rej
+		}
+		round = " of its last round"
+	}
 	return reject(Conflict, "cannot ", operation, ": the compensations of execution ", e.id.String(),
-		" have undone its steps; restart it to run it again from the beginning")
+		" have undone its steps; restart it to run it again from the beginning", round)
 }
 
 // undoTasks returns the last attempts of the compensations among the newest tasks of an execution, newest first.

@@ -7,6 +7,9 @@ package fsm
 // earlierRoundsNeedAChoice is the State version from which a restart marks these compensations, and errors mention them.
 const earlierRoundsNeedAChoice = Version18
 
+// HeldCompensationReason is the reason with which the output of an execution lists a compensation of an earlier round.
+const HeldCompensationReason = "not run: the function has continued with new input since its registration"
+
 // refuseUndecidedRound stalls a strict function that would hold compensations.
 func (s *State) refuseUndecidedRound(e *execution, c *AdvanceFunction) *Rejection {
 	if !c.Strict || c.OnContinue != HoldCompensations || s.pendingCompensations(e) == 0 {
@@ -66,6 +69,17 @@ func discardEarlierRounds(s *State, c *change) {
 	c.result.Version -= int32(len(rows))
 	s.intervened(e.id, Intervention{Verb: "compensation", At: s.now,
 		Reason: join("discarded ", plural(len(rows), "compensation", "compensations"), " of earlier rounds")})
+}
+
+// holdsOnlyEarlierRounds reports whether e has compensations left, and all of them belong to earlier rounds.
+func (s *State) holdsOnlyEarlierRounds(e *execution) bool {
+	n := e.failedCompensations()
+	return n > 0 && s.since(earlierRoundsNeedAChoice) && len(s.earlierRoundRows(e)) == n
+}
+
+func restartLastRoundAdvice(e *execution) string {
+	return join("to make them final and repeat only the last round, run `pawl execution compensate ", e.id.String(),
+		" --discard-earlier-rounds` and `pawl execution restart ", e.id.String(), "`")
 }
 
 // earlierRoundsAdvice returns the text to append to any advice to compensate e, or "".

@@ -78,7 +78,10 @@ func TestRefusedRetryDoesNotAdviseUndoingEarlierRounds(t *testing.T) {
 	f := newSubscription(t)
 	f.report(AdvanceFunction{Then: ThenFail})
 	f.wantUndone("mar")
-	wantRejected(t, f.do(&RetryExecution{Exec: f.id}), Conflict, "restart it to run that round again")
+	wantRejected(t, f.do(&RetryExecution{Exec: f.id}), Conflict, "repeat only the last round")
+	f.must(&CompensateExecution{Exec: f.id})
+	f.wantUndone("feb", "jan")
+	wantRejected(t, f.do(&RetryExecution{Exec: f.id}), Conflict, "pass the input of its first round")
 
 	f = newSubscription(t)
 	f.report(AdvanceFunction{Then: ThenFail})
@@ -87,5 +90,51 @@ func TestRefusedRetryDoesNotAdviseUndoingEarlierRounds(t *testing.T) {
 	wantRejected(t, f.do(&RetryExecution{Exec: f.id}), Conflict, "--discard-earlier-rounds")
 	if warning, err := RerunWarning(f.a.View(), nil, &RerunExecution{Exec: f.id, Task: refund.Task}); err != nil || !strings.Contains(warning, "2 compensations of earlier rounds") {
 		t.Errorf("rerun from the failed refund: got the warning %q and %v, want one about the earlier rounds", warning, err)
+	}
+}
+
+// failSecondRound continues a function with a choice, and fails it in the next round.
+func (f protocol2Run) failSecondRound(choice OnContinue) {
+	f.t.Helper()
+	strict, undone := choice != HoldCompensations, []string{"feb"}
+	f.report(AdvanceFunction{Calls: []Call{undoOf("jan")}, Then: ThenContinue, OnContinue: choice, Payload: []byte(`{"month":2}`), Strict: strict})
+	f.resume()
+	f.report(AdvanceFunction{Calls: []Call{undoOf("feb")}, Then: ThenFail, Strict: strict})
+	if choice == KeepCompensations {
+		undone = append(undone, "jan")
+	}
+	f.wantUndone(undone...)
+}
+
+func TestRerunWithInputNeedsConfirmationWhileEarlierRoundsAreInEffect(t *testing.T) {
+	for choice, want := range map[OnContinue]bool{DiscardCompensations: true, KeepCompensations: false} {
+		f := newProtocol2Run(t)
+		f.failSecondRound(choice)
+		if plan := f.dryPlan(&RerunExecution{Exec: f.id, WorkflowInput: []byte(`{"month":1}`)}); plan.Enforced != want {
+			t.Errorf("choice %d: got the plan %+v, want Enforced = %t", choice, plan, want)
+		}
+	}
+}
+
+func TestRetryOfAParentAdvisesRestartingAChildWithEarlierRounds(t *testing.T) {
+	for _, choice := range []OnContinue{HoldCompensations, DiscardCompensations} {
+		parent := newProtocol2Run(t)
+		child := parent.callPayingChild()
+		child.failSecondRound(choice)
+		parent.failBy("f")
+		retry := &RetryExecution{Exec: parent.id}
+		if choice == HoldCompensations {
+			wantRejected(t, parent.do(retry), Conflict, "pawl execution restart "+child.id.String())
+			parent.must(&CompensateExecution{Exec: child.id, DiscardEarlierRounds: true})
+		}
+		wantPlanNote(t, parent.dryPlan(retry), "restart that execution, and then retry its parent")
+		parent.must(&RestartExecution{Exec: child.id})
+		if child.resume(); string(child.lease.Input) != `{"month":2}` {
+			t.Fatalf("got the input %s, want that of the last round", child.lease.Input)
+		}
+		child.then(ThenReturn)
+		if plan := parent.dryPlan(retry); plan.NeedsConfirmation {
+			t.Errorf("got the plan %q, want one that keeps the child", plan.Summary)
+		}
 	}
 }

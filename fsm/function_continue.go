@@ -80,12 +80,16 @@ const undoneRoundsAreGuarded = Version15
 // refuseLastRound rejects running a function again with the input of its last round after earlier rounds were undone.
 // It would complete without their effects.
 func refuseLastRound(e *execution) *Rejection {
-	l := e.linked()
-	if undone := e.compensated() && (l.keptEarlier || l.heldEarlier && e.failedCompensations() == 0); !undone {
+	if !e.earlierRoundsUndone() {
 		return nil
 	}
 	return reject(Conflict, "cannot run execution ", e.id.String(), " again: it has continued with new input, and its earlier rounds were undone; ",
 		"pass the input of its first round to `pawl execution rerun --input`")
+}
+
+func (e *execution) earlierRoundsUndone() bool {
+	l := e.linked()
+	return e.compensated() && (l.keptEarlier || l.heldEarlier && e.failedCompensations() == 0)
 }
 
 // closeDropped cancels the attempts that stayed open after their drop.

@@ -99,6 +99,9 @@ func (p *repairPlanner) operation(c *change) {
 	case c.op == opRetry:
 		p.eachTask(e, func(t *task) { p.continueStep(e, t, reviveRetry) })
 	case c.from == nil || e.isFunctionTask(c.from):
+		if len(c.input) > 0 && e.id == c.id {
+			p.repeatEarlierRounds(e, "the new input can repeat them")
+		}
 		p.repeatAll(e)
 	case s.isUndoTask(e, c.from):
 		p.rerunCompensation(e, c)

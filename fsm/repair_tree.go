@@ -132,7 +132,19 @@ func (p *repairPlanner) replaceChild(e *execution, t *task) {
 	}
 	deletedCalls := c.function != nil && c.lineage().hasEarlierCalls() || c.linked().repeatedBelow != 0
 	p.add(types.RepairNewKey, e, t, corrected || deletedCalls || c.requestLinks().read)
+	p.repeatEarlierRounds(c, "a new child starts with the original input and repeats them (to repeat only the last round, restart that execution, and then retry its parent)")
 	p.repeatAll(c)
+}
+
+// repeatEarlierRounds lists the rounds of a function whose calls are no longer recorded, unless they were undone. risk explains
+// how the repair can repeat them.
+func (p *repairPlanner) repeatEarlierRounds(e *execution, risk string) {
+	if e.function == nil || p.s.isMethod(e) || e.lineage().round == 0 || e.earlierRoundsUndone() {
+		return
+	}
+	const name = "earlier rounds"
+	p.Add(types.RepairNewKey, effects.Subject{PlannedCall: types.PlannedCall{Ref: name, Task: TaskID{Exec: e.id}}, Name: name, Definition: p.s.planOf(e).Name}, true)
+	p.Note(join("execution ", e.id.String(), " may have effects from before a `continue_with`, a restart or a rerun, and ", risk))
 }
 
 // isCorrection reports whether the operation may have changed the data or the path of its execution.

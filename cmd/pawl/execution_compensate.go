@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -85,7 +86,7 @@ func (o compensateOptions) run(g *globals, cmd *cobra.Command, ids []string) err
 func countEarlierRoundCompensations(ctx context.Context, c *pawl.Client, ids []string) (n int, err error) {
 	_, err = oneAtATime(ctx, ids, func(id string) error {
 		res, err := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id})
-		n += int(res.GetExecution().GetEarlierRoundCompensations())
+		n += earlierRoundCompensations(res.GetExecution())
 		return err
 	})
 	return n, err
@@ -97,10 +98,15 @@ func (o compensateOptions) compensateOne(ctx context.Context, g *globals, cmd *c
 		return err
 	}
 	compensations := count(int(res.Compensations), "compensation")
-	if isDryRun(cmd) {
-		return printDryRun(g, cmd, "run "+compensations+" of execution "+id)
+	effects, result := []string{"run " + compensations + " of execution " + id}, "running "+compensations
+	if o.discardEarlierRounds {
+		effects = append(effects, "permanently discard any compensations of its earlier rounds")
+		result += "; discarded any compensations of earlier rounds"
 	}
-	return done(g, cmd, res, "running "+compensations)
+	if isDryRun(cmd) {
+		return printDryRun(g, cmd, effects...)
+	}
+	return done(g, cmd, res, result)
 }
 
 // compensateMany continues after a rejection, and stops at a request whose outcome is unknown.
@@ -152,8 +158,14 @@ func (o compensateOptions) preview(ctx context.Context, c *pawl.Client, id strin
 	case o.discardEarlierRounds:
 		return &apiv1.CompensateExecutionResponse{Compensations: e.FailedCompensations - e.EarlierRoundCompensations}, nil
 	default:
-		return &apiv1.CompensateExecutionResponse{Compensations: e.FailedCompensations, Warning: fsm.EarlierRoundsWarning(int(e.EarlierRoundCompensations))}, nil
+		return &apiv1.CompensateExecutionResponse{Compensations: e.FailedCompensations, Warning: fsm.EarlierRoundsWarning(earlierRoundCompensations(e))}, nil
 	}
+}
+
+// earlierRoundCompensations returns the server's count. A 0.4.0 leader sends none, but lists them in the output.
+func earlierRoundCompensations(e *apiv1.Execution) int {
+	listed := min(strings.Count(e.GetOutput(), fsm.HeldCompensationReason), int(e.GetFailedCompensations()))
+	return cmp.Or(int(e.GetEarlierRoundCompensations()), listed)
 }
 
 // notUndoneText describes the failed compensations of an execution, or returns "".
@@ -162,8 +174,8 @@ func notUndoneText(e *apiv1.Execution) string {
 		return ""
 	}
 	text := count(int(e.FailedCompensations), "compensation") + " failed or did not run"
-	if e.EarlierRoundCompensations > 0 {
-		text += fmt.Sprintf(", including %d of earlier rounds that had succeeded", e.EarlierRoundCompensations)
+	if n := earlierRoundCompensations(e); n > 0 {
+		text += fmt.Sprintf(", including %d of earlier rounds that had succeeded", n)
 	}
 	return text
 }

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -35,9 +36,18 @@ func TestCompensateWarnsBeforeItUndoesEarlierRounds(t *testing.T) {
 	d.document("execution start subscription")
 	wantRefunds(1)
 	d.want(0, "execution get $executionId", "including 2 of earlier rounds")
+	d.want(0, "execution why $executionId", "card expired", "2 compensations")
+	old, err := d.cluster.Client.Executions().Get(t.Context(), &apiv1.GetExecutionRequest{ExecutionId: d.vars["executionId"]})
+	if err != nil {
+		t.Fatal(err)
+	}
+	old.Execution.EarlierRoundCompensations = 0
+	if got := earlierRoundCompensations(old.Execution); got != 2 {
+		t.Errorf("got %d compensations of earlier rounds from a response of 0.4.0, want 2", got)
+	}
 	d.want(0, compensate+" --dry-run", "would run 2 compensations", warning)
 	d.inTerminal(t, exitFailed, "execution compensate --query def=subscription", "n\n", warning, "nothing was changed")
-	d.want(0, compensate+" --discard-earlier-rounds --dry-run", "would run 0 compensations")
+	d.want(0, compensate+" --discard-earlier-rounds --dry-run", "would run 0 compensations", "would permanently discard")
 	d.inTerminal(t, 0, compensate+" --discard-earlier-rounds", "", "running 0 compensations")
 	wantRefunds(0)
 	d.want(0, "execution trace $executionId", "discarded "+warning)

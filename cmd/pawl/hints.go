@@ -112,7 +112,7 @@ func (h *hints) ofAnswer(answer any) {
 	case *apiv1.Execution:
 		if a.GetFailedCompensations() > 0 && a.GetStatus() >= apiv1.Execution_COMPLETED {
 			command := "execution compensate"
-			if a.EarlierRoundCompensations > 0 {
+			if earlierRoundCompensations(a) > 0 {
 				command += " --dry-run"
 			}
 			h.add(command, a.Id)

@@ -33,7 +33,13 @@ sub-workflow follow the task that started it, marked with >.`,
 				if g.answer = res; g.json() {
 					return printJSON(cmd, res)
 				}
-				return printWhy(ctx, cmd, c, res)
+				if err := printWhy(ctx, cmd, c, res); err != nil {
+					return err
+				}
+				if len(res.Reasons) == 1 && res.Reasons[0].Kind == fsm.WhyEnded && res.Reasons[0].Ref == "" {
+					printOutcome(ctx, cmd, c, req.Id)
+				}
+				return nil
 			})
 		},
 	}
@@ -64,4 +70,18 @@ func printWhy(ctx context.Context, cmd *cobra.Command, c *pawl.Client, res *apiv
 	}
 	_, err := fmt.Fprintln(cmd.ErrOrStderr(), "more tasks are open; pass a reference name to explain one of them")
 	return err
+}
+
+// printOutcome prints why an execution has ended. It prints nothing if the execution cannot be read.
+func printOutcome(ctx context.Context, cmd *cobra.Command, c *pawl.Client, id string) {
+	res, err := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id})
+	if err != nil {
+		return
+	}
+	out := cmd.OutOrStdout()
+	for _, line := range []string{res.Execution.Reason, notUndoneText(res.Execution)} {
+		if line != "" {
+			fmt.Fprintln(out, "  "+wrap(inLine(line), 2, terminalWidth(out)))
+		}
+	}
 }
