@@ -38,6 +38,8 @@ type saga struct {
 	repeats   uint32
 	// firstOrphan is the lowest number of a row that matchOrphan may need, or 0.
 	firstOrphan uint32
+	// lastKept is the value of last when a function most recently continued with KeepCompensations.
+	lastKept uint32
 
 	barrierOnly bool           // the execution has no compensation to run when it ends
 	revoked     []revokedLease // never changed in place
@@ -64,6 +66,7 @@ func (x *saga) fields(f *store.Codec) {
 	f.Flag(26, &x.barrierOnly)
 	store.List(f, 27, &x.revoked, (*revokedLease).fields)
 	store.Num(f, 28, &x.firstOrphan)
+	store.Num(f, 29, &x.lastKept)
 }
 
 // mutSaga returns the saga state of an execution that the caller may change, and creates it if necessary.

@@ -33,7 +33,7 @@ func (s *State) undoneRejection(e *execution, operation string) *Rejection {
 	}
 	round := ""
 	if e.function != nil && e.lineage().round > 0 && s.since(earlierRoundsNeedAChoice) {
-		if rej := refuseLastRound(e); rej != nil {
+		if rej := s.refuseLastRound(e); rej != nil {
 			return rej
 		}
 		round = " of its last round"
@@ -99,7 +99,7 @@ func (s *State) prepareRestart(e *execution, newInput []byte) *Rejection {
 	if !s.since(undoneWorkIsGuarded) {
 		return nil
 	}
-	if rej := refuseLastRound(e); rej != nil && len(newInput) == 0 {
+	if rej := s.refuseLastRound(e); rej != nil && len(newInput) == 0 {
 		return rej
 	}
 	s.link(e, func(l *links) { l.keptEarlier, l.heldEarlier = false, false })

@@ -32,7 +32,7 @@ type recordedCompensation struct {
 	// cacheName and cacheKey identify the cached output of the step that it undoes, if any.
 	cacheName, cacheKey string
 	orphan              orphanState
-	// earlierRound means that the row was held until a restart made it a skipped one.
+	// earlierRound means that a restart has skipped the row, and has not repeated the round that recorded it.
 	earlierRound bool
 }
 

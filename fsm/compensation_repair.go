@@ -13,7 +13,7 @@ type CompensateExecution struct {
 	Exec ExecID
 	// Build, if set, moves the execution to that build first.
 	Build string
-	// DiscardEarlierRounds deletes the held compensations of a function instead of running them.
+	// DiscardEarlierRounds deletes the unstarted compensations of a function's earlier rounds instead of running them.
 	DiscardEarlierRounds bool
 }
 

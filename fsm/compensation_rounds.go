@@ -2,7 +2,8 @@ package fsm
 
 // A function that continues with HoldCompensations has not said whether its earlier rounds are final. They may be
 // valid billing periods, or the first parts of one transaction. A strict function must choose in its code. For any
-// other function, the operator chooses when running CompensateExecution.
+// other function, the operator chooses when running CompensateExecution. So does one who has terminated a function
+// that keeps its compensations.
 
 // earlierRoundsNeedAChoice is the State version from which a restart marks these compensations, and errors mention them.
 const earlierRoundsNeedAChoice = Version18
@@ -19,13 +20,13 @@ func (s *State) refuseUndecidedRound(e *execution, c *AdvanceFunction) *Rejectio
 		"to continue with new input; choose discard if each round is final, such as a billing period, or keep if a later failure must undo all rounds")
 }
 
-// earlierRoundRows returns the compensations of earlier rounds among those that failedCompensations counts.
+// earlierRoundRows returns the unstarted compensations of earlier rounds among those that failedCompensations counts.
 func (s *State) earlierRoundRows(e *execution) (rows []compensationRow) {
 	if e.function == nil || e.failedCompensations() == 0 {
 		return nil
 	}
 	x := e.saga
-	last := min(x.held, x.unstartedRange(e.status).upTo)
+	last := min(max(x.held, x.lastKept), x.unstartedRange(e.status).upTo)
 	for k, c := range s.compensations.From(e.rowKey(1)) {
 		if k.Exec != e.id || k.Serial > last {
 			break
@@ -37,7 +38,7 @@ func (s *State) earlierRoundRows(e *execution) (rows []compensationRow) {
 	return rows
 }
 
-// markEarlierRounds keeps the held compensations recognizable when a restart merges them with the skipped ones.
+// markEarlierRounds keeps those rows recognizable when a restart merges them with the skipped ones.
 func (s *State) markEarlierRounds(e *execution) {
 	if !s.since(earlierRoundsNeedAChoice) {
 		return
@@ -50,31 +51,37 @@ func (s *State) markEarlierRounds(e *execution) {
 }
 
 // discardEarlierRounds applies CompensateExecution.DiscardEarlierRounds.
-func discardEarlierRounds(s *State, c *change) {
+func discardEarlierRounds(s *State, c *change) *Rejection {
 	if !c.body.(*CompensateExecution).DiscardEarlierRounds {
-		return
+		return nil
 	}
 	e, rows := c.e, s.earlierRoundRows(c.e)
 	if len(rows) == 0 {
-		return
+		// A restart or a KeepCompensations before earlierRoundsNeedAChoice has not recorded the rounds of its rows.
+		if e.function != nil && e.lineage().round > 0 && s.countRows(e, e.saga.unstartedRange(e.status)) > 0 {
+			return reject(Conflict, "cannot discard the earlier rounds of execution ", e.id.String(), ": none of its compensations is known to belong to one; ",
+				"omit the option only if all of them should run")
+		}
+		return nil
 	}
 	s.spend(len(rows))
 	for _, row := range rows {
 		s.dropCompensation(e, row.key, row.recordedCompensation)
 	}
 	if rows[len(rows)-1].key.Serial > e.saga.skipped { // The rounds of this run stay in effect, so the last one may restart.
-		s.link(e, func(l *links) { l.heldEarlier = false })
+		s.link(e, func(l *links) { l.heldEarlier, l.keptEarlier = false, false })
 	}
 	s.countUnresolved(e)
 	c.result.Version -= int32(len(rows))
 	s.intervened(e.id, Intervention{Verb: "compensation", At: s.now,
 		Reason: join("discarded ", plural(len(rows), "compensation", "compensations"), " of earlier rounds")})
+	return nil
 }
 
-// holdsOnlyEarlierRounds reports whether e has compensations left, and all of them belong to earlier rounds.
+// holdsOnlyEarlierRounds reports whether e has compensations left, and all of them are held for earlier rounds.
 func (s *State) holdsOnlyEarlierRounds(e *execution) bool {
 	n := e.failedCompensations()
-	return n > 0 && s.since(earlierRoundsNeedAChoice) && len(s.earlierRoundRows(e)) == n
+	return n > 0 && !e.linked().keptEarlier && s.since(earlierRoundsNeedAChoice) && len(s.earlierRoundRows(e)) == n
 }
 
 func restartLastRoundAdvice(e *execution) string {

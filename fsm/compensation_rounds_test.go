@@ -6,11 +6,11 @@ import (
 )
 
 // newSubscription returns a function in its third round. Each round has registered a compensation.
-func newSubscription(t *testing.T) scriptedSaga {
+func newSubscription(t *testing.T, choice OnContinue) scriptedSaga {
 	f := newScriptedSaga(t)
 	for _, round := range []string{"+jan", "+feb"} {
 		f.play(round)
-		f.report(AdvanceFunction{Then: ThenContinue})
+		f.report(AdvanceFunction{Then: ThenContinue, OnContinue: choice})
 		f.resume()
 	}
 	f.play("+mar")
@@ -35,23 +35,27 @@ func TestStrictFunctionMustChooseWhetherEarlierRoundsAreFinal(t *testing.T) {
 func TestCompensateCanLeaveEarlierRoundsInEffect(t *testing.T) {
 	fail := func(f scriptedSaga) { f.report(AdvanceFunction{Then: ThenFail}) }
 	terminate := func(f scriptedSaga) { f.must(&TerminateExecution{Exec: f.id}) }
+	restart := func(f scriptedSaga) {
+		terminate(f)
+		f.must(&RestartExecution{Exec: f.id})
+		f.resume()
+		f.report(AdvanceFunction{Then: ThenReturn})
+		f.archiveAndLoad()
+	}
 	for name, c := range map[string]struct {
-		end  func(scriptedSaga)
-		left []string
+		choice OnContinue
+		end    func(scriptedSaga)
+		left   []string
 	}{
-		"refunded":      {func(f scriptedSaga) { fail(f); f.wantUndone("mar") }, nil},
-		"refund failed": {func(f scriptedSaga) { fail(f); f.failUndo() }, []string{"mar"}},
-		"terminated":    {terminate, []string{"mar"}},
-		"restarted and archived": {func(f scriptedSaga) {
-			terminate(f)
-			f.must(&RestartExecution{Exec: f.id})
-			f.resume()
-			f.report(AdvanceFunction{Then: ThenReturn})
-			f.archiveAndLoad()
-		}, []string{"mar"}},
+		"refunded":            {HoldCompensations, func(f scriptedSaga) { fail(f); f.wantUndone("mar") }, nil},
+		"refund failed":       {HoldCompensations, func(f scriptedSaga) { fail(f); f.failUndo() }, []string{"mar"}},
+		"terminated":          {HoldCompensations, terminate, []string{"mar"}},
+		"restarted":           {HoldCompensations, restart, []string{"mar"}},
+		"kept and terminated": {KeepCompensations, terminate, []string{"mar"}},
+		"kept and restarted":  {KeepCompensations, restart, []string{"mar"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := newSubscription(t)
+			f := newSubscription(t, c.choice)
 			c.end(f)
 			before := f.execution(f.id)
 			if before.EarlierRoundCompensations != 2 || before.FailedCompensations != 2+len(c.left) {
@@ -75,7 +79,7 @@ func TestCompensateCanLeaveEarlierRoundsInEffect(t *testing.T) {
 }
 
 func TestRefusedRetryDoesNotAdviseUndoingEarlierRounds(t *testing.T) {
-	f := newSubscription(t)
+	f := newSubscription(t, HoldCompensations)
 	f.report(AdvanceFunction{Then: ThenFail})
 	f.wantUndone("mar")
 	wantRejected(t, f.do(&RetryExecution{Exec: f.id}), Conflict, "repeat only the last round")
@@ -83,7 +87,7 @@ func TestRefusedRetryDoesNotAdviseUndoingEarlierRounds(t *testing.T) {
 	f.wantUndone("feb", "jan")
 	wantRejected(t, f.do(&RetryExecution{Exec: f.id}), Conflict, "pass the input of its first round")
 
-	f = newSubscription(t)
+	f = newSubscription(t, HoldCompensations)
 	f.report(AdvanceFunction{Then: ThenFail})
 	refund := f.mustPoll("undo")
 	f.must(&FailTask{Task: refund.Task, Lease: refund.Lease, Terminal: true})
@@ -137,4 +141,27 @@ func TestRetryOfAParentAdvisesRestartingAChildWithEarlierRounds(t *testing.T) {
 			t.Errorf("got the plan %q, want one that keeps the child", plan.Summary)
 		}
 	}
+}
+
+func TestRerunNeedsConfirmationIfTheRefundOfAKeptRoundHasFailed(t *testing.T) {
+	f := newSubscription(t, KeepCompensations)
+	f.report(AdvanceFunction{Then: ThenFail, Strict: true})
+	f.complete(f.mustPoll("undo"), `{}`)
+	f.failUndo()
+	f.wantUndone("jan")
+	wantRejected(t, f.do(&RestartExecution{Exec: f.id}), Conflict, "partly undone")
+	if plan := f.dryPlan(&RerunExecution{Exec: f.id, WorkflowInput: []byte(`{"month":1}`)}); !plan.Enforced {
+		t.Errorf("got the plan %+v, want one that needs confirmation", plan)
+	}
+}
+
+func TestDiscardIsRefusedIfAnOlderVersionHasNotRecordedTheRounds(t *testing.T) {
+	f := newScriptedSaga(t)
+	f.a.version, f.b.version = Version17, Version17
+	f.play("+jan")
+	f.report(AdvanceFunction{Then: ThenContinue, OnContinue: KeepCompensations})
+	f.must(&TerminateExecution{Exec: f.id})
+	f.a.version, f.b.version = Newest, Newest
+	wantRejected(t, f.do(&CompensateExecution{Exec: f.id, DiscardEarlierRounds: true}), Conflict, "known to belong")
+	f.wantUndone()
 }

@@ -70,6 +70,8 @@ func (s *State) beginNextRound(e *execution, choice OnContinue) *execution {
 	e = s.beginAgain(e, reviveRestart)
 	if *e.saga = kept; choice == HoldCompensations {
 		e.saga.held, e.saga.obsolete, e.saga.firstOrphan = kept.last, true, 0 // the cleanup keeps only the newest
+	} else if s.since(earlierRoundsNeedAChoice) {
+		e.saga.lastKept = kept.last
 	}
 	return e
 }
@@ -79,9 +81,13 @@ const undoneRoundsAreGuarded = Version15
 
 // refuseLastRound rejects running a function again with the input of its last round after earlier rounds were undone.
 // It would complete without their effects.
-func refuseLastRound(e *execution) *Rejection {
+func (s *State) refuseLastRound(e *execution) *Rejection {
 	if !e.earlierRoundsUndone() {
 		return nil
+	}
+	if e.failedCompensations() > 0 && s.since(earlierRoundsNeedAChoice) {
+		return reject(Conflict, "cannot run execution ", e.id.String(), " again: it has continued with new input, and its rounds are partly undone; ",
+			"finish that with `pawl execution compensate`, and then pass the input of its first round to `pawl execution rerun --input`")
 	}
 	return reject(Conflict, "cannot run execution ", e.id.String(), " again: it has continued with new input, and its earlier rounds were undone; ",
 		"pass the input of its first round to `pawl execution rerun --input`")

@@ -271,7 +271,7 @@ var lifecycleTable = [opCount][]lifecycleRule{
 		{featCompensations, updateExecution((*State).adoptFailures)},
 		{featCompensations, updateExecution((*State).countUnresolved)},
 		{featCompensations | featFunctions, check(checkCompensationsLeft)},
-		{featCompensations | featFunctions, update(discardEarlierRounds)},
+		{featCompensations | featFunctions, check(discardEarlierRounds)},
 		{featBuilds, check(refuseDeletedBuild)},
 		{featBuilds, check(checkBuildChange)},
 		{featBuilds, update(applyBuildChange)},

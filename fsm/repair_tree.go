@@ -139,7 +139,7 @@ func (p *repairPlanner) replaceChild(e *execution, t *task) {
 // repeatEarlierRounds lists the rounds of a function whose calls are no longer recorded, unless they were undone. risk explains
 // how the repair can repeat them.
 func (p *repairPlanner) repeatEarlierRounds(e *execution, risk string) {
-	if e.function == nil || p.s.isMethod(e) || e.lineage().round == 0 || e.earlierRoundsUndone() {
+	if e.function == nil || p.s.isMethod(e) || e.lineage().round == 0 || e.earlierRoundsUndone() && e.failedCompensations() == 0 {
 		return
 	}
 	const name = "earlier rounds"

@@ -100,8 +100,8 @@ func (o compensateOptions) compensateOne(ctx context.Context, g *globals, cmd *c
 	compensations := count(int(res.Compensations), "compensation")
 	effects, result := []string{"run " + compensations + " of execution " + id}, "running "+compensations
 	if o.discardEarlierRounds {
-		effects = append(effects, "permanently discard any compensations of its earlier rounds")
-		result += "; discarded any compensations of earlier rounds"
+		effects = append(effects, "permanently discard any unstarted compensations of its earlier rounds")
+		result += "; discarded any unstarted compensations of earlier rounds"
 	}
 	if isDryRun(cmd) {
 		return printDryRun(g, cmd, effects...)
