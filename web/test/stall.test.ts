@@ -56,7 +56,7 @@ test('an operator finds a stalled function, forces its end, and repeats its fail
 
 test('an operator chooses whether Compensate undoes the earlier rounds of a function', async ({ page, pawl }) => {
   const id = await startFunction(pawl, 'membership')
-  const calls = [{ kind: 'CALL_KIND_COMPENSATION', ref: 'compensate.repay', name: 'repay', input: '{}' }]
+  const calls = [{ kind: 'CALL_KIND_COMPENSATION' as const, ref: 'compensate.repay', name: 'repay', input: '{}' }]
   await runFunction(pawl, 'membership', { advance: { protocol: 2, calls, continue: { input: '{}' } } })
   await pawl.call('Execution.Terminate', { executionId: id })
   await page.goto(`/executions/${id}`)
