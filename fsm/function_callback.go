@@ -91,7 +91,10 @@ func (v View) CallbackToken(c *IssueCallback) []byte {
 	s := stateOf(v)
 	if e, found := s.find(c.Task.Exec); found && s.valueSecret != "" {
 		if t, ok := s.callbackNamed(e, c.Ref); ok {
-			return WorkID{}.derive(0, join("callback token", s.valueSecret, s.callOf(t).id.String(), c.Handle)).Bytes()
+			// After a restore, another branch can create a callback with the same id and handle. The creation time keeps
+			// the old URL from completing it.
+			first := s.taskAt(e, s.callOf(t).id.Serial)
+			return WorkID{}.derive(0, join("callback token", s.valueSecret, first.id.String(), c.Handle), uint64(first.firstScheduled)).Bytes()
 		}
 	}
 	return nil

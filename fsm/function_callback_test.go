@@ -87,6 +87,26 @@ func TestRetryLeavesTheLoserOfARaceDropped(t *testing.T) {
 	c.wantState(CallbackGone)
 }
 
+// Two States with the same history stand for a cluster and its restored backup.
+func TestCallbackThatIsCreatedAgainAfterARestoreHasAnotherToken(t *testing.T) {
+	tasks, tokens := map[TaskID]bool{}, map[string]bool{}
+	for _, downtime := range []Millis{1, 1000} {
+		w := newTwin(t)
+		w.a.valueSecret, w.b.valueSecret = "a", "a"
+		c := callbackRun{cartRun: startCart(w)}
+		c.now += downtime
+		id := c.report(AdvanceFunction{Calls: []Call{{Kind: def.CallCallback, Ref: "callback", Name: "callback", Key: "handle"}}}).Receipts[0].ID
+		tasks[TaskID{Exec: c.id, Serial: id}] = true
+		for range 2 { // A later request gets the same token.
+			tokens[string(w.a.View().CallbackToken(c.issue("handle", "")))] = true
+			c.tick(1)
+		}
+	}
+	if len(tasks) != 1 || len(tokens) != 2 {
+		t.Errorf("got %d task ids and %d tokens, want 1 and 2", len(tasks), len(tokens))
+	}
+}
+
 func TestCallbackTokensSurviveTheArchiveAndARetryButNotARerun(t *testing.T) {
 	w, o := leavers(t)
 	c := startCallback(w)
