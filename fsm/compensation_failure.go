@@ -61,7 +61,7 @@ func (s *State) finishRunningRow(e *execution, t *task) {
 	// Successful includes open attempts. adoptFailures would rebuild their rows without the options and the compensated key.
 	interrupted := t.open() && s.since(Interaction)
 	if c, ok := s.takeRow(e, oneRow(runningRow)); ok && (interrupted || !t.status.Successful()) {
-		s.keepFailure(e, t, c)
+		s.keepFailure(e, t, c.recordedCompensation)
 	}
 }
 

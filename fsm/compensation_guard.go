@@ -26,6 +26,9 @@ func (s *State) undoneRejection(e *execution, operation string) *Rejection {
 		return reject(Conflict, "cannot ", operation, ": the compensations of execution ", e.id.String(),
 			" have undone its last round, and its earlier rounds are still in effect; ", restartLastRoundAdvice(e))
 	}
+	if e.linked().undidEarlier {
+		return s.refuseLastRound(e)
+	}
 	if e.saga != nil && e.saga.unresolved > 0 {
 		return reject(Conflict, "cannot ", operation, ": execution ", e.id.String(), " has started to undo its steps, and ",
 			plural(int(e.saga.unresolved), "compensation", "compensations"),
@@ -102,7 +105,8 @@ func (s *State) prepareRestart(e *execution, newInput []byte) *Rejection {
 	if rej := s.refuseLastRound(e); rej != nil && len(newInput) == 0 {
 		return rej
 	}
-	s.link(e, func(l *links) { l.keptEarlier, l.heldEarlier = false, false })
+	s.markEarlierRounds(e)
+	s.link(e, func(l *links) { l.keptEarlier, l.heldEarlier, l.undidEarlier = false, false, false })
 	if s.traceCompensations(e); e.saga == nil {
 		return nil
 	}
@@ -110,7 +114,6 @@ func (s *State) prepareRestart(e *execution, newInput []byte) *Rejection {
 		return reject(Conflict, "cannot run execution ", e.id.String(), " again: it has ", itoa(int64(n)), " failed or remaining compensations, and at most ",
 			itoa(MaxCompensations), " are kept; run `pawl execution compensate` first", s.earlierRoundsAdvice(e))
 	}
-	s.markEarlierRounds(e)
 	e.saga.skipped = e.saga.unstartedRange(e.status).upTo
 	return nil
 }

@@ -97,7 +97,7 @@ func (s *State) rerunCompensation(c *RerunExecution, t *task) *Rejection {
 		}
 		row.input, row.failure, row.attempt = raw(c.TaskInput), "", &changed
 		e.bulky = e.bulky || row.size() > largePayload
-		s.putRow(e, number, row)
+		s.putRow(e, number, row.recordedCompensation)
 	}
 	s.beginRepair(e)
 	return nil

@@ -20,6 +20,11 @@ func (s *State) refuseUndecidedRound(e *execution, c *AdvanceFunction) *Rejectio
 		"to continue with new input; choose discard if each round is final, such as a billing period, or keep if a later failure must undo all rounds")
 }
 
+// ofEarlierRound reports whether an unstarted compensation is known to belong to a round that has continued.
+func (x *saga) ofEarlierRound(c compensationRow) bool {
+	return c.earlierRound || c.key.Serial > x.skipped && c.key.Serial <= max(x.held, x.lastKept)
+}
+
 // earlierRoundRows returns the unstarted compensations of earlier rounds among those that failedCompensations counts.
 func (s *State) earlierRoundRows(e *execution) (rows []compensationRow) {
 	if e.function == nil || e.failedCompensations() == 0 {
@@ -31,18 +36,32 @@ func (s *State) earlierRoundRows(e *execution) (rows []compensationRow) {
 		if k.Exec != e.id || k.Serial > last {
 			break
 		}
-		if k.Serial > x.skipped || c.earlierRound {
-			rows = append(rows, compensationRow{k, c})
+		if row := (compensationRow{k, c}); x.ofEarlierRound(row) {
+			rows = append(rows, row)
 		}
 	}
 	return rows
 }
 
-// markEarlierRounds keeps those rows recognizable when a restart merges them with the skipped ones.
+// unknownRoundRange selects the compensations whose round was not recorded, because a restart has skipped them or a
+// continuation has kept them before earlierRoundsNeedAChoice.
+func (e *execution) unknownRoundRange() rowRange {
+	switch x := e.saga; {
+	case x.firstKnownRound != 0:
+		return rowRange{0, x.firstKnownRound - 1}
+	case e.linked().keptEarlier && x.lastKept == 0:
+		return rowRange{0, x.last}
+	default:
+		return rowRange{0, x.skipped}
+	}
+}
+
+// markEarlierRounds keeps the rounds of a function's rows recognizable when a restart merges them with the skipped ones.
 func (s *State) markEarlierRounds(e *execution) {
-	if !s.since(earlierRoundsNeedAChoice) {
+	if e.function == nil || e.saga == nil || !s.since(earlierRoundsNeedAChoice) {
 		return
 	}
+	e.saga.firstKnownRound = e.unknownRoundRange().upTo + 1
 	for _, row := range s.earlierRoundRows(e) {
 		s.spend(1)
 		row.earlierRound = true
@@ -50,25 +69,32 @@ func (s *State) markEarlierRounds(e *execution) {
 	}
 }
 
+// noteUndoneRound records that a compensation which is about to start belongs to an earlier round.
+func (s *State) noteUndoneRound(e *execution, c compensationRow) {
+	if s.since(earlierRoundsNeedAChoice) && !e.linked().undidEarlier && e.saga.ofEarlierRound(c) {
+		s.link(e, func(l *links) { l.undidEarlier = true })
+	}
+}
+
 // discardEarlierRounds applies CompensateExecution.DiscardEarlierRounds.
 func discardEarlierRounds(s *State, c *change) *Rejection {
-	if !c.body.(*CompensateExecution).DiscardEarlierRounds {
+	e := c.e
+	if !c.body.(*CompensateExecution).DiscardEarlierRounds || e.function == nil {
 		return nil
 	}
-	e, rows := c.e, s.earlierRoundRows(c.e)
+	if n := s.countRows(e, e.unknownRoundRange()); n > 0 {
+		return reject(Conflict, "cannot discard the earlier rounds of execution ", e.id.String(), ": an older version of Pawl has not recorded the round of ",
+			plural(n, "compensation", "compensations"), "; omit the option only if all compensations should run, and otherwise see docs/upgrades.md#executions-from-040")
+	}
+	rows := s.earlierRoundRows(e)
 	if len(rows) == 0 {
-		// A restart or a KeepCompensations before earlierRoundsNeedAChoice has not recorded the rounds of its rows.
-		if e.function != nil && e.lineage().round > 0 && s.countRows(e, e.saga.unstartedRange(e.status)) > 0 {
-			return reject(Conflict, "cannot discard the earlier rounds of execution ", e.id.String(), ": none of its compensations is known to belong to one; ",
-				"omit the option only if all of them should run")
-		}
 		return nil
 	}
 	s.spend(len(rows))
 	for _, row := range rows {
 		s.dropCompensation(e, row.key, row.recordedCompensation)
 	}
-	if rows[len(rows)-1].key.Serial > e.saga.skipped { // The rounds of this run stay in effect, so the last one may restart.
+	if rows[len(rows)-1].key.Serial > e.saga.skipped { // From now on, only undidEarlier can prevent a restart of the last round.
 		s.link(e, func(l *links) { l.heldEarlier, l.keptEarlier = false, false })
 	}
 	s.countUnresolved(e)
@@ -78,10 +104,10 @@ func discardEarlierRounds(s *State, c *change) *Rejection {
 	return nil
 }
 
-// holdsOnlyEarlierRounds reports whether e has compensations left, and all of them are held for earlier rounds.
+// holdsOnlyEarlierRounds reports whether e has compensations left, all of them are held for earlier rounds, and none of those rounds is undone.
 func (s *State) holdsOnlyEarlierRounds(e *execution) bool {
 	n := e.failedCompensations()
-	return n > 0 && !e.linked().keptEarlier && s.since(earlierRoundsNeedAChoice) && len(s.earlierRoundRows(e)) == n
+	return n > 0 && !e.linked().keptEarlier && !e.linked().undidEarlier && s.since(earlierRoundsNeedAChoice) && len(s.earlierRoundRows(e)) == n
 }
 
 func restartLastRoundAdvice(e *execution) string {

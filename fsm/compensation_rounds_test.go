@@ -85,7 +85,7 @@ func TestRefusedRetryDoesNotAdviseUndoingEarlierRounds(t *testing.T) {
 	wantRejected(t, f.do(&RetryExecution{Exec: f.id}), Conflict, "repeat only the last round")
 	f.must(&CompensateExecution{Exec: f.id})
 	f.wantUndone("feb", "jan")
-	wantRejected(t, f.do(&RetryExecution{Exec: f.id}), Conflict, "pass the input of its first round")
+	wantRejected(t, f.do(&RetryExecution{Exec: f.id}), Conflict, "pass the input of the oldest undone round")
 
 	f = newSubscription(t, HoldCompensations)
 	f.report(AdvanceFunction{Then: ThenFail})
@@ -110,14 +110,38 @@ func (f protocol2Run) failSecondRound(choice OnContinue) {
 	f.wantUndone(undone...)
 }
 
-func TestRerunWithInputNeedsConfirmationWhileEarlierRoundsAreInEffect(t *testing.T) {
-	for choice, want := range map[OnContinue]bool{DiscardCompensations: true, KeepCompensations: false} {
+func TestRerunWithInputNeedsConfirmationAfterEarlierRounds(t *testing.T) {
+	for _, choice := range []OnContinue{DiscardCompensations, KeepCompensations} {
 		f := newProtocol2Run(t)
 		f.failSecondRound(choice)
-		if plan := f.dryPlan(&RerunExecution{Exec: f.id, WorkflowInput: []byte(`{"month":1}`)}); plan.Enforced != want {
-			t.Errorf("choice %d: got the plan %+v, want Enforced = %t", choice, plan, want)
+		if plan := f.dryPlan(&RerunExecution{Exec: f.id, WorkflowInput: []byte(`{"month":1}`)}); !plan.Enforced {
+			t.Errorf("choice %d: got the plan %+v, want one that needs confirmation", choice, plan)
 		}
 	}
+}
+
+func TestRerunFromACallWithInputListsEarlierRounds(t *testing.T) {
+	f := newSubscription(t, DiscardCompensations)
+	f.play("sleep")
+	f.must(&TerminateExecution{Exec: f.id})
+	rerun := f.rerunFrom("sleep")
+	rerun.WorkflowInput = []byte(`{"month":1}`)
+	wantPlanNote(t, f.dryPlan(rerun), "the new input can repeat them")
+}
+
+func TestDiscardDoesNotAllowARestartAfterAnEarlierRoundWasUndone(t *testing.T) {
+	f := newSubscription(t, HoldCompensations)
+	f.report(AdvanceFunction{Then: ThenFail})
+	f.wantUndone("mar")
+	f.must(&CompensateExecution{Exec: f.id})
+	f.must(&PauseExecution{Exec: f.id})
+	f.wantUndone("feb")
+	f.must(&TerminateExecution{Exec: f.id})
+	wantRejected(t, f.do(&RetryExecution{Exec: f.id}), Conflict, "partly undone")
+	f.must(&CompensateExecution{Exec: f.id, DiscardEarlierRounds: true})
+	f.wantUndone()
+	f.archiveAndLoad()
+	wantRejected(t, f.do(&RestartExecution{Exec: f.id}), Conflict, "oldest undone round")
 }
 
 func TestRetryOfAParentAdvisesRestartingAChildWithEarlierRounds(t *testing.T) {
@@ -156,12 +180,34 @@ func TestRerunNeedsConfirmationIfTheRefundOfAKeptRoundHasFailed(t *testing.T) {
 }
 
 func TestDiscardIsRefusedIfAnOlderVersionHasNotRecordedTheRounds(t *testing.T) {
-	f := newScriptedSaga(t)
-	f.a.version, f.b.version = Version17, Version17
-	f.play("+jan")
-	f.report(AdvanceFunction{Then: ThenContinue, OnContinue: KeepCompensations})
+	for _, choice := range []OnContinue{KeepCompensations, HoldCompensations} {
+		f := newScriptedSaga(t)
+		f.a.version, f.b.version = Version17, Version17
+		f.play("+jan")
+		f.report(AdvanceFunction{Then: ThenContinue, OnContinue: choice})
+		f.must(&TerminateExecution{Exec: f.id})
+		if choice == HoldCompensations {
+			f.must(&RestartExecution{Exec: f.id})
+		}
+		f.a.version, f.b.version = Newest, Newest
+		if choice == HoldCompensations { // A known earlier round must not hide the unknown one.
+			f.resume()
+			f.play("+feb")
+			f.report(AdvanceFunction{Then: ThenContinue})
+			f.must(&TerminateExecution{Exec: f.id})
+		}
+		for range 2 {
+			wantRejected(t, f.do(&CompensateExecution{Exec: f.id, DiscardEarlierRounds: true}), Conflict, "not recorded the round of 1 compensation")
+			f.wantUndone()
+			f.must(&RestartExecution{Exec: f.id})
+			f.must(&TerminateExecution{Exec: f.id})
+		}
+	}
+}
+
+func TestDiscardRunsTheLastRoundIfThereAreNoEarlierOnes(t *testing.T) {
+	f := newSubscription(t, DiscardCompensations)
 	f.must(&TerminateExecution{Exec: f.id})
-	f.a.version, f.b.version = Newest, Newest
-	wantRejected(t, f.do(&CompensateExecution{Exec: f.id, DiscardEarlierRounds: true}), Conflict, "known to belong")
-	f.wantUndone()
+	f.must(&CompensateExecution{Exec: f.id, DiscardEarlierRounds: true})
+	f.wantUndone("mar")
 }

@@ -71,13 +71,13 @@ func (s *State) putRow(e *execution, number uint32, c recordedCompensation) {
 }
 
 // takeRow removes the highest row of a range and returns it.
-func (s *State) takeRow(e *execution, rows rowRange) (recordedCompensation, bool) {
+func (s *State) takeRow(e *execution, rows rowRange) (compensationRow, bool) {
 	list := s.highestRows(e, rows, 1)
 	if len(list) == 0 {
-		return recordedCompensation{}, false
+		return compensationRow{}, false
 	}
 	s.dropCompensation(e, list[0].key, list[0].recordedCompensation)
-	return list[0].recordedCompensation, true
+	return list[0], true
 }
 
 // oneRow selects the compensation with a number.
@@ -100,10 +100,11 @@ func (s *State) takeCompensation(e *execution) (recordedCompensation, bool) {
 	}
 	c, ok := s.takeRow(e, rows)
 	if ok && s.since(failedCompensationsAreKept) {
-		s.putRow(e, runningRow, c)
+		s.noteUndoneRound(e, c)
+		s.putRow(e, runningRow, c.recordedCompensation)
 		s.countUnresolved(e)
 	}
-	return c, ok
+	return c.recordedCompensation, ok
 }
 
 // deleteCompensations deletes up to a quantum of the obsolete compensations of an execution, or of all compensations

@@ -85,17 +85,22 @@ func (s *State) refuseLastRound(e *execution) *Rejection {
 	if !e.earlierRoundsUndone() {
 		return nil
 	}
-	if e.failedCompensations() > 0 && s.since(earlierRoundsNeedAChoice) {
-		return reject(Conflict, "cannot run execution ", e.id.String(), " again: it has continued with new input, and its rounds are partly undone; ",
-			"finish that with `pawl execution compensate`, and then pass the input of its first round to `pawl execution rerun --input`")
+	problem := join("cannot run execution ", e.id.String(), " again: it has continued with new input, and its ")
+	const advice = "pass the input of the oldest undone round to `pawl execution rerun --input`"
+	switch {
+	case !s.since(earlierRoundsNeedAChoice):
+		return reject(Conflict, problem, "earlier rounds were undone; pass the input of its first round to `pawl execution rerun --input`")
+	case e.failedCompensations() > 0:
+		return reject(Conflict, problem, "rounds are partly undone; finish that with `pawl execution compensate`, and then ", advice, s.earlierRoundsAdvice(e))
 	}
-	return reject(Conflict, "cannot run execution ", e.id.String(), " again: it has continued with new input, and its earlier rounds were undone; ",
-		"pass the input of its first round to `pawl execution rerun --input`")
+	return reject(Conflict, problem, "earlier rounds were undone; ", advice)
 }
 
+// earlierRoundsUndone reports whether compensations may have undone an earlier round. Before earlierRoundsNeedAChoice,
+// that is known only from the choice of the last continuation.
 func (e *execution) earlierRoundsUndone() bool {
 	l := e.linked()
-	return e.compensated() && (l.keptEarlier || l.heldEarlier && e.failedCompensations() == 0)
+	return l.undidEarlier || e.compensated() && (l.keptEarlier || l.heldEarlier && e.failedCompensations() == 0)
 }
 
 // closeDropped cancels the attempts that stayed open after their drop.

@@ -51,6 +51,8 @@ type roundLinks struct {
 	repeatedBelow uint32 // the next serial at the time of the last restart or rerun
 	// These flags mean that a continuation has kept or held the compensations of an earlier round.
 	keptEarlier, heldEarlier bool
+	// undidEarlier means that a compensation of an earlier round has started since an operator last provided the input.
+	undidEarlier bool
 	// firstInput is the comparableInput of a keyed execution before its first continuation, or 0.
 	firstInput uint64
 }
@@ -72,6 +74,7 @@ func (l *links) fields(f *store.Codec) {
 	store.Str(f, 60, &l.context)
 	f.Flag(61, &l.keptEarlier)
 	f.Flag(62, &l.heldEarlier)
+	f.Flag(63, &l.undidEarlier)
 	store.Optional(f, 70, &l.options, (*startOptions).fields)
 	f.Flag(80, &l.usedModel)
 	store.Optional(f, 90, &l.toolCall, (*ToolCall).fields)

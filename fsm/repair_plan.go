@@ -77,6 +77,7 @@ func (p *repairPlanner) operation(c *change) {
 	s, e := p.s, c.e
 	if len(c.input) > 0 { // Comparing it with the old input would let a dry run guess masked values.
 		p.discardKeptSignals(e, "")
+		p.repeatEarlierRounds(e, "the new input can repeat them")
 	}
 	if c.from != nil {
 		e = s.execOf(c.from)
@@ -99,9 +100,6 @@ func (p *repairPlanner) operation(c *change) {
 	case c.op == opRetry:
 		p.eachTask(e, func(t *task) { p.continueStep(e, t, reviveRetry) })
 	case c.from == nil || e.isFunctionTask(c.from):
-		if len(c.input) > 0 && e.id == c.id {
-			p.repeatEarlierRounds(e, "the new input can repeat them")
-		}
 		p.repeatAll(e)
 	case s.isUndoTask(e, c.from):
 		p.rerunCompensation(e, c)

@@ -132,14 +132,18 @@ func (p *repairPlanner) replaceChild(e *execution, t *task) {
 	}
 	deletedCalls := c.function != nil && c.lineage().hasEarlierCalls() || c.linked().repeatedBelow != 0
 	p.add(types.RepairNewKey, e, t, corrected || deletedCalls || c.requestLinks().read)
-	p.repeatEarlierRounds(c, "a new child starts with the original input and repeats them (to repeat only the last round, restart that execution, and then retry its parent)")
+	risk := "a new child starts with the original input and repeats them"
+	if !c.earlierRoundsUndone() {
+		risk += " (to repeat only the last round, restart that execution, and then retry its parent)"
+	}
+	p.repeatEarlierRounds(c, risk)
 	p.repeatAll(c)
 }
 
-// repeatEarlierRounds lists the rounds of a function whose calls are no longer recorded, unless they were undone. risk explains
-// how the repair can repeat them.
+// repeatEarlierRounds lists the rounds of a function whose calls are no longer recorded. Compensations may have undone
+// only some of them, so they always need confirmation. risk explains how the repair can repeat them.
 func (p *repairPlanner) repeatEarlierRounds(e *execution, risk string) {
-	if e.function == nil || p.s.isMethod(e) || e.lineage().round == 0 || e.earlierRoundsUndone() && e.failedCompensations() == 0 {
+	if e.function == nil || p.s.isMethod(e) || e.lineage().round == 0 {
 		return
 	}
 	const name = "earlier rounds"

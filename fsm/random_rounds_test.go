@@ -1,0 +1,243 @@
+package fsm
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/jepsen/seed"
+)
+
+// TestRandomRepairsOfRounds runs a subscription that charges one month in each round, and interrupts and repairs it at
+// random. It checks three rules against a ledger of charges:
+//
+//   - A month is charged twice only after a plan that needed confirmation.
+//   - A finished month is refunded only by KeepCompensations, or after a warning.
+//   - After such a refund, only a repair with new input runs the function again.
+func TestRandomRepairsOfRounds(t *testing.T) {
+	first, runs := seed.Of(t), seed.Runs(t, 120)
+	seen := map[string]int{}
+	for n := first; n < first+runs; n++ {
+		t.Run(fmt.Sprint(n), func(t *testing.T) { newBilling(t, n, seen).run() })
+	}
+	t.Logf("%d runs: seen %v", runs, seen)
+	for _, event := range []string{"discard", "refused discard", "refused restart", "refund of a finished month", "confirmed repeat"} {
+		if seen[event] == 0 && runs >= 120 {
+			t.Errorf("no history had a %s", event)
+		}
+	}
+}
+
+// monthlyCharge is one entry of the ledger.
+type monthlyCharge struct {
+	month int
+	// finished means that the function has continued to the next month after the charge.
+	finished bool
+	// old means that the charge precedes the upgrade, so State may not know its round.
+	old bool
+	// mayRepeat means that an operator has confirmed a plan while the charge was in effect.
+	mayRepeat               bool
+	refundStarted, refunded bool
+}
+
+// billing plays the worker, the bank and the operator of one subscription.
+type billing struct {
+	scriptedSaga
+	r       *rand.Rand
+	seen    map[string]int
+	choice  OnContinue
+	charges []*monthlyCharge
+	// hasGap means that the refund of a finished month has started since the function last got new input.
+	hasGap bool
+}
+
+func newBilling(t *testing.T, n uint64, seen map[string]int) *billing {
+	choices := []OnContinue{HoldCompensations, KeepCompensations, HoldCompensations, DiscardCompensations}
+	return &billing{scriptedSaga: newScriptedSaga(t), r: rand.New(rand.NewPCG(n, 0)), seen: seen, choice: choices[n%4]}
+}
+
+func (b *billing) run() {
+	if b.r.IntN(4) == 0 {
+		b.runBeforeUpgrade()
+	}
+	for range 4 {
+		b.chargeMonths()
+		if b.interrupt(); b.r.IntN(4) == 0 {
+			b.archiveAndLoad()
+		}
+		for n := 0; !b.operate(n >= 8); n++ {
+		}
+		b.resume()
+	}
+}
+
+func (b *billing) runBeforeUpgrade() {
+	b.a.version, b.b.version = Version17, Version17
+	b.chargeMonths()
+	if b.r.IntN(2) == 0 {
+		b.must(&TerminateExecution{Exec: b.id})
+		b.must(&RestartExecution{Exec: b.id})
+	} else {
+		b.continueWithNextMonth()
+	}
+	for _, c := range b.charges {
+		c.old, c.mayRepeat = true, true // this version has no plans
+	}
+	b.a.version, b.b.version = Newest, Newest
+	b.resume()
+}
+
+func (b *billing) month() int {
+	text, _ := expr.Get(b.lease.Input, "n")
+	month, _ := strconv.Atoi(string(text))
+	return month
+}
+
+func monthInput(month int) []byte { return fmt.Appendf(nil, `{"n":%d}`, month) }
+
+// chargeMonths charges up to three months, and stays in the round of the last one.
+func (b *billing) chargeMonths() {
+	for left := b.r.IntN(3); ; left-- {
+		if page, _ := b.a.View().Calls(CallQuery{Exec: b.id}); len(page.Calls) == 0 { // otherwise the replay has the charge
+			b.charge(b.month())
+		}
+		if left == 0 {
+			return
+		}
+		b.continueWithNextMonth()
+		b.resume()
+	}
+}
+
+func (b *billing) charge(month int) {
+	for _, c := range b.charges {
+		if c.month == month && !c.refunded {
+			if b.seen["confirmed repeat"]++; !c.mayRepeat {
+				b.t.Fatalf("month %d is charged again, although no plan has needed confirmation", month)
+			}
+		}
+	}
+	b.t.Logf("charge%d pays month %d", len(b.charges), month)
+	b.play(fmt.Sprintf("charge%d!", len(b.charges)))
+	b.charges = append(b.charges, &monthlyCharge{month: month})
+}
+
+func (b *billing) continueWithNextMonth() {
+	b.charges[len(b.charges)-1].finished = true
+	b.report(AdvanceFunction{Then: ThenContinue, OnContinue: b.choice, Payload: monthInput(b.month() + 1)})
+}
+
+// interrupt ends the execution after the charge of its current round.
+func (b *billing) interrupt() {
+	switch b.r.IntN(5) {
+	case 0:
+		b.t.Log("complete")
+		b.report(AdvanceFunction{Then: ThenReturn})
+	case 1, 2:
+		b.t.Log("terminate")
+		b.must(&TerminateExecution{Exec: b.id})
+	default:
+		b.t.Log("fail")
+		b.report(AdvanceFunction{Then: ThenFail})
+		b.refund(func(*monthlyCharge) bool { return b.choice == KeepCompensations })
+	}
+}
+
+// refund runs the compensations until the execution ends. allowed reports whether a finished month may be refunded.
+func (b *billing) refund(allowed func(*monthlyCharge) bool) {
+	for l, ok := b.poll("undo"); ok; l, ok = b.poll("undo") {
+		id, _ := expr.Get(l.Input, "id")
+		index, _ := strconv.Atoi(strings.TrimPrefix(strings.Trim(string(id), `"`), "charge"))
+		c := b.charges[index]
+		if c.finished && !c.refundStarted {
+			if b.seen["refund of a finished month"]++; !allowed(c) {
+				b.t.Fatalf("charge%d is refunded without a warning, although month %d was finished", index, c.month)
+			}
+			b.hasGap = b.hasGap || !c.old
+		}
+		switch c.refundStarted = true; b.r.IntN(8) {
+		case 0:
+			b.t.Logf("the refund of charge%d fails", index)
+			b.failLease(l, true)
+		case 1:
+			b.t.Logf("the refund of charge%d is terminated", index)
+			b.must(&TerminateExecution{Exec: b.id})
+		default:
+			b.t.Logf("charge%d is refunded", index)
+			b.complete(l, `{}`)
+			c.refunded = true
+		}
+	}
+}
+
+// operate tries one operation on the finished execution, and reports whether the function runs again. With mustRun, it
+// uses the repair that is always allowed.
+func (b *billing) operate(mustRun bool) bool {
+	input := monthInput(1 + b.r.IntN(b.month()))
+	if mustRun {
+		if !b.repair(&RerunExecution{Exec: b.id, WorkflowInput: input}, true) {
+			b.t.Fatal("a rerun with new input was refused")
+		}
+		return true
+	}
+	fromCall := b.rerunFrom(fmt.Sprint("charge", len(b.charges)-1))
+	switch b.r.IntN(12) {
+	case 0, 1:
+		return b.repair(&RestartExecution{Exec: b.id}, false)
+	case 2:
+		return b.repair(&RerunExecution{Exec: b.id}, false)
+	case 3:
+		return b.repair(&RetryExecution{Exec: b.id}, false)
+	case 4:
+		return b.repair(fromCall, false)
+	case 5:
+		fromCall.WorkflowInput = input
+		return b.repair(fromCall, true)
+	case 6:
+		return b.repair(&RerunExecution{Exec: b.id, WorkflowInput: input}, true)
+	case 7, 8, 9:
+		b.compensateLeft(true)
+	default:
+		b.compensateLeft(false)
+	}
+	return false
+}
+
+func (b *billing) repair(c Body, hasInput bool) bool {
+	dry, _ := DryRun(b.a.View(), nil, c)
+	if dry.Rejection != nil {
+		b.t.Logf("%T is refused: %s", c, dry.Rejection.Message)
+		if b.hasGap {
+			b.seen["refused restart"]++
+		}
+		return false
+	}
+	b.t.Logf("%T, new input %t: %s", c, hasInput, dry.Plan.Summary)
+	if b.hasGap && !hasInput {
+		b.t.Fatal("the function runs again after a refunded month, which stays unpaid")
+	}
+	for _, charge := range b.charges {
+		charge.mayRepeat = charge.mayRepeat || dry.Plan.NeedsConfirmation
+	}
+	c.(repairCommand).confirmation().Confirm = dry.Plan.Digest
+	b.must(c)
+	b.hasGap = false
+	return true
+}
+
+func (b *billing) compensateLeft(discard bool) {
+	c := &CompensateExecution{Exec: b.id, DiscardEarlierRounds: discard}
+	warning, _ := CompensateWarning(b.a.View(), nil, c)
+	rej := b.do(c).Rejection
+	b.t.Logf("compensate, discard %t: warning %q, rejection %v", discard, warning, rej)
+	switch {
+	case rej != nil && strings.Contains(rej.Message, "cannot discard"):
+		b.seen["refused discard"]++
+	case rej == nil && discard:
+		b.seen["discard"]++
+	}
+	b.refund(func(c *monthlyCharge) bool { return !discard && (warning != "" || c.old) })
+}
