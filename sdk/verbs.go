@@ -269,18 +269,31 @@ func (e *Execution[Out]) ForceCancel(ctx context.Context, reason string) error {
 // keys, and returns their number. Use Wait to wait for them. It returns ErrConflict if the execution is running or
 // has no such compensation.
 func (e *Execution[Out]) Compensate(ctx context.Context) (int, error) {
-	return e.CompensateOnBuild(ctx, "")
+	return e.CompensateWith(ctx, CompensateOptions{})
 }
 
-// CompensateOnBuild is like Compensate, but first moves the execution to a build, unless build is empty. It returns
-// ErrConflict if that build does not declare the compensations.
-func (e *Execution[Out]) CompensateOnBuild(ctx context.Context, build string) (int, error) {
-	if build != "" {
-		if err := e.client.require(ctx, featureBuilds); err != nil {
-			return 0, e.did("compensate", err)
-		}
+// CompensateOptions configures Execution.CompensateWith.
+type CompensateOptions struct {
+	// Build runs the compensations on this build instead of the execution's. It must declare them.
+	Build string
+	// DiscardEarlierRounds permanently deletes the unstarted compensations from before ContinueWith, so that those
+	// rounds stay in effect. Otherwise they run too.
+	DiscardEarlierRounds bool
+}
+
+// CompensateWith is Compensate with options.
+func (e *Execution[Out]) CompensateWith(ctx context.Context, o CompensateOptions) (int, error) {
+	var err error
+	if o.Build != "" {
+		err = e.client.require(ctx, featureBuilds)
 	}
-	resp, err := e.client.executions.Compensate(ctx, &apiv1.CompensateExecutionRequest{ExecutionId: e.ID, Build: build})
+	if err == nil && o.DiscardEarlierRounds { // An older cluster would ignore the field, and undo those rounds.
+		err = e.client.require(ctx, featureRepairs)
+	}
+	if err != nil {
+		return 0, e.did("compensate", err)
+	}
+	resp, err := e.client.executions.Compensate(ctx, &apiv1.CompensateExecutionRequest{ExecutionId: e.ID, Build: o.Build, DiscardEarlierRounds: o.DiscardEarlierRounds})
 	e.client.logRepairWarning(e.ID, resp.GetWarning())
 	return int(resp.GetCompensations()), e.did("compensate", e.reopen(resp, err))
 }

@@ -96,6 +96,23 @@ func TestFailedCompensationCanRunAgain(t *testing.T) {
 	l.want(e, "FAILED", "book -book")
 }
 
+func TestCompensateCanDiscardEarlierRounds(t *testing.T) {
+	l := newLedger(newSite(t, 1))
+	f := pawl.NewFunction("rounds", func(c *pawl.Context, item string) (string, error) {
+		l.buy(c, item)
+		return "", pawl.ContinueWith("declined")
+	})
+	l.serve(f, l.pay, l.refund)
+	e := start(l.site, f, "book")
+	l.want(e, "FAILED", "book")
+	if n, err := e.CompensateWith(l.ctx, pawl.CompensateOptions{DiscardEarlierRounds: true}); n != 0 || err != nil {
+		t.Fatalf("CompensateWith: got %d, %v; want 0", n, err)
+	}
+	if n := l.want(e, "FAILED", "book").FailedCompensations; n != 0 {
+		t.Errorf("got %d failed compensations, want 0", n)
+	}
+}
+
 func TestContinuePolicySelectsTheCompensations(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

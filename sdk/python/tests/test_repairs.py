@@ -94,6 +94,23 @@ def test_one_retry_repairs_a_batch(function: Any, option: bool) -> None:
     pawl.replay(run.record(), function, pay, mail).assert_same()
 
 
+@pawl.function
+def subscription(month: int) -> None:
+    pawl.compensate(mail, f"refund {month}")
+    if month == 2:
+        raise pawl.Terminal("declined")
+    pawl.continue_with(month + 1)
+
+
+@pytest.mark.parametrize(("discard", "refunds"), [(True, ["refund 2"]), (False, ["refund 2", "refund 1"])])
+def test_compensate_can_leave_earlier_rounds_in_effect(discard: bool, refunds: list[str]) -> None:
+    run = subscription.start(1)
+    failure_of(run.result)
+    assert run.compensate(discard_earlier_rounds=discard) == len(refunds) - 1
+    failure_of(run.result)
+    assert mails == refunds
+
+
 @strict
 def alerting() -> None:
     try:

@@ -100,6 +100,22 @@ test('a result that is not JSON stalls, and a forced cancellation compensates', 
   assert.deepEqual([(await run.get()).failedCompensations, refunds, keys.size], [0, 2, 1])
 })
 
+test('compensate can leave earlier rounds in effect', async (t) => {
+  const refunded: number[] = []
+  const refund = pawl.step('refund_month', (month: number) => void refunded.push(month))
+  const f = pawl.fn('subscription', async (month: number) => {
+    pawl.compensate(refund, month)
+    if (month === 2) throw new pawl.Terminal('declined')
+    return pawl.continueWith(month + 1)
+  })
+  work(t, { address, serve: [f, refund] })
+  const run = await client.start(f, 1)
+  await assert.rejects(run.result(), { status: 'FAILED' })
+  assert.equal(await run.compensate({ discardEarlierRounds: true }), 0)
+  await assert.rejects(run.result(), { status: 'FAILED' })
+  assert.deepEqual([(await run.get()).failedCompensations, refunded], [0, [2]])
+})
+
 test('a running step sees a cancellation, but is not aborted', async (t) => {
   const started = gate()
   const watch = pawl.step('watch', async () => {

@@ -226,12 +226,19 @@ export class Execution<Out = JsonObject> {
    * Runs the failed and remaining compensations of a finished execution again, and returns their number.
    *
    * @param options - `build` runs the compensations on that build, instead of the execution's build.
+   * `discardEarlierRounds` permanently deletes the unstarted compensations from before `continueWith`, so that those
+   * rounds stay in effect. Otherwise they run too.
    * @throws {@link PawlError} with the code `conflict` if the execution is running or has no such compensation.
    */
-  async compensate(options: OperationOptions & { build?: string } = {}): Promise<number> {
+  async compensate(
+    options: OperationOptions & { build?: string; discardEarlierRounds?: boolean } = {},
+  ): Promise<number> {
     refuseInFunction({ name: 'Compensate' })
-    if (options.build) await requireFeature(this.client.connection, 'builds', options)
-    const response = await this.api.compensate({ ...this.request(options), build: options.build }, options)
+    const { build, discardEarlierRounds } = options
+    if (build) await requireFeature(this.client.connection, 'builds', options)
+    // An older cluster would ignore the field, and undo those rounds.
+    if (discardEarlierRounds) await requireFeature(this.client.connection, 'repairs', options)
+    const response = await this.api.compensate({ ...this.request(options), build, discardEarlierRounds }, options)
     this.repaired(response)
     return response.compensations
   }

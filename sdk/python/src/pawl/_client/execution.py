@@ -206,19 +206,27 @@ class AsyncExecution(Generic[T]):
         """
         await self._write(pb.CancelExecutionRequest(execution_id=self.id, reason=reason, force=force))
 
-    async def compensate(self, reason: str = "", *, build: str = "") -> int:
+    async def compensate(self, reason: str = "", *, build: str = "", discard_earlier_rounds: bool = False) -> int:
         """Runs the failed and skipped compensations of an execution that has ended, and returns their number.
 
         Args:
             reason: A note for the execution's history.
             build: A build to run the compensations on, instead of the execution's build.
+            discard_earlier_rounds: Permanently deletes the unstarted compensations from before `continue_with`, so
+                that those rounds stay in effect. Otherwise they run too.
 
         Raises:
             Conflict: The execution is running or has no such compensation, or the build does not declare one.
         """
         if build:
             await self._link.require("builds")
-        response = await self._write(pb.CompensateExecutionRequest(execution_id=self.id, reason=reason, build=build))
+        if discard_earlier_rounds:  # An older cluster would ignore the field, and undo those rounds.
+            await self._link.require("repairs")
+        response = await self._write(
+            pb.CompensateExecutionRequest(
+                execution_id=self.id, reason=reason, build=build, discard_earlier_rounds=discard_earlier_rounds
+            )
+        )
         if response.warning:
             log.warning("execution %s: %s", self.id, response.warning)
         return int(response.compensations)
