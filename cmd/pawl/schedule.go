@@ -218,6 +218,9 @@ func newScheduleNext(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				if req.Name != "" {
+					warnIfSchedulePaused(ctx, cmd, c, req.Name)
+				}
 				if g.json() {
 					return printJSON(cmd, res)
 				}
@@ -232,6 +235,13 @@ func newScheduleNext(g *globals) *cobra.Command {
 	c.Flags().Int32Var(&count, "count", 0, "number of run times; 0 means 5")
 	c.Flags().StringVar(&file, "file", "", "file with a schedule, which need not be registered")
 	return c
+}
+
+// warnIfSchedulePaused ignores a failed read, because the run times are valid without the warning.
+func warnIfSchedulePaused(ctx context.Context, cmd *cobra.Command, c *pawl.Client, name string) {
+	if res, _ := c.Schedules().Get(ctx, &apiv1.GetScheduleRequest{Name: name}); res.GetSchedule().GetPaused() {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s is paused, so these runs start only after `pawl schedule resume`\n", name)
+	}
 }
 
 func newScheduleRuns(g *globals) *cobra.Command {

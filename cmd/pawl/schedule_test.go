@@ -30,8 +30,13 @@ func TestScheduleIsSteeredFromTheCommandLine(t *testing.T) {
 	if out := s.want(0, "schedule", "list").out; !strings.Contains(out, "holidays") {
 		t.Errorf("list: %s", out)
 	}
+	if got := s.want(0, "schedule", "next", "nightly").errs; !strings.Contains(got, "nightly is paused") {
+		t.Errorf("next: got %q on standard error, want a warning about the pause", got)
+	}
 	s.want(0, "schedule", "resume", "nightly")
-	s.want(0, "schedule", "next", "nightly", "--count", "3")
+	if got := s.want(0, "schedule", "next", "nightly", "--count", "3").errs; got != "" {
+		t.Errorf("next: got %q on standard error, want nothing", got)
+	}
 	s.want(0, "schedule", "delete", "nightly")
 	for _, verb := range []string{"get", "delete", "pause", "resume", "run", "next", "runs"} {
 		s.want(exitNotFound, "schedule", verb, "nightly")

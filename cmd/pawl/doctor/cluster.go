@@ -171,7 +171,8 @@ func (r *Report) members(best *node, nodes []*node, discovery bool) {
 		case !m.Alive:
 			r.add(Broken, name, "the node responds to clients, but is unreachable from the other nodes", "check that the nodes can connect to each other's --peer-listen addresses")
 		case !answers && (discovery || i >= 0):
-			r.add(Warning, name, "the node is running, but is unreachable from this machine", "clients must reach the node too; check --advertise and the firewall")
+			r.add(Warning, name, "the node is unreachable from this machine, but the other nodes have not reported a failure",
+				"if it has just stopped, start it again; otherwise check --advertise and the firewall, because clients must reach the node too")
 		case m.Applied+behind < best.status.Committed:
 			r.add(Warning, name, fmt.Sprintf("the node lags %d log entries behind", best.status.Committed-m.Applied), "wait for it to catch up; if the lag grows, its disk or CPU is too slow")
 		}

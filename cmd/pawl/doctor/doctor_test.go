@@ -88,7 +88,7 @@ func TestMembersTellWhatIsWrongWithTheOthers(t *testing.T) {
 	a.status.LeaderId, a.status.Members[2] = "a", &apiv1.Member{NodeId: "c", ClientAddress: "c", Voter: true, Alive: true, Applied: 50_000, Warnings: []string{"its disk is full"}}
 	r = &Report{}
 	r.members(a, []*node{a, b, c}, true)
-	expect(t, r, "broken b: the node responds to clients, but is unreachable from the other nodes", "warning c: the node is running, but is unreachable from this machine", "warning c: its disk is full")
+	expect(t, r, "broken b: the node responds to clients, but is unreachable from the other nodes", "warning c: the node is unreachable from this machine, but the other nodes have not reported a failure", "warning c: its disk is full")
 }
 
 func TestNodeThatIsUpForLongMaySeeLeadersChange(t *testing.T) {
