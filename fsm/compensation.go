@@ -38,10 +38,6 @@ type saga struct {
 	repeats   uint32
 	// firstOrphan is the lowest number of a row that matchOrphan may need, or 0.
 	firstOrphan uint32
-	// lastKept is the value of last when a function most recently continued with KeepCompensations.
-	lastKept uint32
-	// firstKnownRound is the lowest number of a row whose round the restarts have recorded, or 0; see unknownRoundRange.
-	firstKnownRound uint32
 
 	barrierOnly bool           // the execution has no compensation to run when it ends
 	revoked     []revokedLease // never changed in place
@@ -68,8 +64,6 @@ func (x *saga) fields(f *store.Codec) {
 	f.Flag(26, &x.barrierOnly)
 	store.List(f, 27, &x.revoked, (*revokedLease).fields)
 	store.Num(f, 28, &x.firstOrphan)
-	store.Num(f, 29, &x.lastKept)
-	store.Num(f, 30, &x.firstKnownRound)
 }
 
 // mutSaga returns the saga state of an execution that the caller may change, and creates it if necessary.

@@ -32,8 +32,7 @@ type recordedCompensation struct {
 	// cacheName and cacheKey identify the cached output of the step that it undoes, if any.
 	cacheName, cacheKey string
 	orphan              orphanState
-	// earlierRound means that a restart has skipped the row, and has not repeated the round that recorded it.
-	earlierRound bool
+	skipped             skipCause
 }
 
 func compensationFields(f *store.Codec, k *compensationKey, c *recordedCompensation) {
@@ -49,7 +48,7 @@ func compensationFields(f *store.Codec, k *compensationKey, c *recordedCompensat
 	store.Str(f, 22, &c.cacheName)
 	store.Str(f, 23, &c.cacheKey)
 	store.Num(f, 24, &c.orphan)
-	f.Flag(25, &c.earlierRound)
+	store.Num(f, 26, &c.skipped)
 }
 
 func (c *recordedCompensation) size() uint64 { return uint64(c.step.size() + c.input.size()) }

@@ -38,12 +38,18 @@ func (s *State) effectsOfRerun(e *execution, x *callRerun) effects.Partition {
 
 // prepareFunctionRerun rejects a rerun from t that would keep undone work, and records the compensations that an
 // allowed rerun deletes.
-func (s *State) prepareFunctionRerun(e *execution, t *task, withResult bool) *Rejection {
+func (s *State) prepareFunctionRerun(e *execution, t *task, withResult bool, newInput []byte) *Rejection {
 	if !s.since(undoneWorkIsGuarded) {
 		return nil
 	}
+	if !s.since(earlierRoundsNeedAChoice) {
+		newInput = nil
+	}
 	if e = s.executions.Mut(e); e.isFunctionTask(t) {
-		return s.prepareRestart(e, nil)
+		return s.prepareRestart(e, newInput)
+	}
+	if e.linked().undidEarlier {
+		return s.refuseLastRound(e)
 	}
 	undone, rej := s.findUndoTasks(e)
 	if rej != nil {

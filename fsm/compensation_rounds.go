@@ -1,9 +1,14 @@
 package fsm
 
+import "slices"
+
 // A function that continues with HoldCompensations has not said whether its earlier rounds are final. They may be
 // valid billing periods, or the first parts of one transaction. A strict function must choose in its code. For any
 // other function, the operator chooses when running CompensateExecution. So does one who has terminated a function
 // that keeps its compensations.
+//
+// A round ends when the function gets new input, from its code or from an operator. A restart repeats the same round,
+// so the compensations that it skips undo duplicates, and need no choice.
 
 // earlierRoundsNeedAChoice is the State version from which a restart marks these compensations, and errors mention them.
 const earlierRoundsNeedAChoice = Version18
@@ -20,73 +25,80 @@ func (s *State) refuseUndecidedRound(e *execution, c *AdvanceFunction) *Rejectio
 		"to continue with new input; choose discard if each round is final, such as a billing period, or keep if a later failure must undo all rounds")
 }
 
-// ofEarlierRound reports whether an unstarted compensation is known to belong to a round that has continued.
-func (x *saga) ofEarlierRound(c compensationRow) bool {
-	return c.earlierRound || c.key.Serial > x.skipped && c.key.Serial <= max(x.held, x.lastKept)
+// skipCause says what happened to the round of a compensation that a restart has skipped. The numbers are stored.
+type skipCause uint8
+
+const (
+	// roundEnded means that the function had continued. It is also the value of all rows that were skipped before
+	// earlierRoundsNeedAChoice, because any of them may belong to such a round.
+	roundEnded skipCause = iota
+	// roundRepeated means that the function has started again with the same input.
+	roundRepeated
+	// roundReplaced means that an operator has provided new input, which may or may not repeat the round's work.
+	roundReplaced
+)
+
+// hasContinued reports whether the function is known to have continued with new input.
+func (l links) hasContinued() bool { return l.continued || l.keptEarlier || l.heldEarlier }
+
+// ofEarlierRound reports whether an unstarted compensation of a function may undo work that no later round repeats.
+func (s *State) ofEarlierRound(e *execution, c compensationRow) bool {
+	switch {
+	case c.key.Serial > e.saga.last: // it has failed
+		return false
+	case c.key.Serial > e.saga.skipped:
+		return c.key.Serial <= e.saga.held || s.inEarlierRound(e, c.call.source)
+	}
+	return c.skipped == roundEnded || c.skipped == roundReplaced && e.linked().hasContinued()
 }
 
-// earlierRoundRows returns the unstarted compensations of earlier rounds among those that failedCompensations counts.
-func (s *State) earlierRoundRows(e *execution) (rows []compensationRow) {
+// unstartedRows returns the compensations of a function that failedCompensations counts, and that have not started.
+func (s *State) unstartedRows(e *execution) []compensationRow {
 	if e.function == nil || e.failedCompensations() == 0 {
 		return nil
 	}
-	x := e.saga
-	last := min(max(x.held, x.lastKept), x.unstartedRange(e.status).upTo)
-	for k, c := range s.compensations.From(e.rowKey(1)) {
-		if k.Exec != e.id || k.Serial > last {
-			break
-		}
-		if row := (compensationRow{k, c}); x.ofEarlierRound(row) {
-			rows = append(rows, row)
-		}
-	}
-	return rows
+	rows := e.saga.unstartedRange(e.status)
+	return s.highestRows(e, rows, s.countRows(e, rows))
 }
 
-// unknownRoundRange selects the compensations whose round was not recorded, because a restart has skipped them or a
-// continuation has kept them before earlierRoundsNeedAChoice.
-func (e *execution) unknownRoundRange() rowRange {
-	switch x := e.saga; {
-	case x.firstKnownRound != 0:
-		return rowRange{0, x.firstKnownRound - 1}
-	case e.linked().keptEarlier && x.lastKept == 0:
-		return rowRange{0, x.last}
-	default:
-		return rowRange{0, x.skipped}
-	}
+// earlierRoundRows returns the unstartedRows of earlier rounds, newest first.
+func (s *State) earlierRoundRows(e *execution) []compensationRow {
+	return slices.DeleteFunc(s.unstartedRows(e), func(c compensationRow) bool { return !s.ofEarlierRound(e, c) })
 }
 
-// markEarlierRounds keeps the rounds of a function's rows recognizable when a restart merges them with the skipped ones.
-func (s *State) markEarlierRounds(e *execution) {
-	if e.function == nil || e.saga == nil || !s.since(earlierRoundsNeedAChoice) {
+// markSkippedRows records the cause in the rows that a restart is about to skip, because it deletes their calls.
+func (s *State) markSkippedRows(e *execution, hasNewInput bool) {
+	if !s.since(earlierRoundsNeedAChoice) {
 		return
 	}
-	e.saga.firstKnownRound = e.unknownRoundRange().upTo + 1
-	for _, row := range s.earlierRoundRows(e) {
-		s.spend(1)
-		row.earlierRound = true
-		s.compensations.Put(row.key, row.recordedCompensation)
+	cause := roundRepeated
+	if hasNewInput {
+		cause = roundReplaced
 	}
+	rows := s.unstartedRows(e)
+	s.spend(len(rows))
+	for _, c := range rows {
+		if !s.ofEarlierRound(e, c) && (hasNewInput || c.key.Serial > e.saga.skipped) {
+			c.skipped = cause
+			s.compensations.Put(c.key, c.recordedCompensation)
+		}
+	}
+	s.link(e, func(l *links) { l.continued = l.hasContinued() })
 }
 
 // noteUndoneRound records that a compensation which is about to start belongs to an earlier round.
 func (s *State) noteUndoneRound(e *execution, c compensationRow) {
-	if s.since(earlierRoundsNeedAChoice) && !e.linked().undidEarlier && e.saga.ofEarlierRound(c) {
+	if l := e.linked(); s.since(earlierRoundsNeedAChoice) && l.hasContinued() && !l.undidEarlier && s.ofEarlierRound(e, c) {
 		s.link(e, func(l *links) { l.undidEarlier = true })
 	}
 }
 
 // discardEarlierRounds applies CompensateExecution.DiscardEarlierRounds.
 func discardEarlierRounds(s *State, c *change) *Rejection {
-	e := c.e
-	if !c.body.(*CompensateExecution).DiscardEarlierRounds || e.function == nil {
+	if !c.body.(*CompensateExecution).DiscardEarlierRounds {
 		return nil
 	}
-	if n := s.countRows(e, e.unknownRoundRange()); n > 0 {
-		return reject(Conflict, "cannot discard the earlier rounds of execution ", e.id.String(), ": an older version of Pawl has not recorded the round of ",
-			plural(n, "compensation", "compensations"), "; omit the option only if all compensations should run, and otherwise see docs/upgrades.md#executions-from-040")
-	}
-	rows := s.earlierRoundRows(e)
+	e, rows := c.e, s.earlierRoundRows(c.e)
 	if len(rows) == 0 {
 		return nil
 	}
@@ -94,8 +106,8 @@ func discardEarlierRounds(s *State, c *change) *Rejection {
 	for _, row := range rows {
 		s.dropCompensation(e, row.key, row.recordedCompensation)
 	}
-	if rows[len(rows)-1].key.Serial > e.saga.skipped { // From now on, only undidEarlier can prevent a restart of the last round.
-		s.link(e, func(l *links) { l.heldEarlier, l.keptEarlier = false, false })
+	if rows[0].key.Serial > e.saga.skipped { // From now on, only undidEarlier can prevent a restart of the last round.
+		s.link(e, func(l *links) { l.continued, l.heldEarlier, l.keptEarlier = true, false, false })
 	}
 	s.countUnresolved(e)
 	c.result.Version -= int32(len(rows))
@@ -106,8 +118,8 @@ func discardEarlierRounds(s *State, c *change) *Rejection {
 
 // holdsOnlyEarlierRounds reports whether e has compensations left, all of them are held for earlier rounds, and none of those rounds is undone.
 func (s *State) holdsOnlyEarlierRounds(e *execution) bool {
-	n := e.failedCompensations()
-	return n > 0 && !e.linked().keptEarlier && !e.linked().undidEarlier && s.since(earlierRoundsNeedAChoice) && len(s.earlierRoundRows(e)) == n
+	n, l := e.failedCompensations(), e.linked()
+	return n > 0 && l.hasContinued() && !l.keptEarlier && !l.undidEarlier && s.since(earlierRoundsNeedAChoice) && len(s.earlierRoundRows(e)) == n
 }
 
 func restartLastRoundAdvice(e *execution) string {
@@ -120,7 +132,7 @@ func (s *State) earlierRoundsAdvice(e *execution) string {
 	if !s.since(earlierRoundsNeedAChoice) || len(s.earlierRoundRows(e)) == 0 {
 		return ""
 	}
-	return "; `compensate` also undoes the rounds before the function continued with new input, unless you add --discard-earlier-rounds"
+	return "; `compensate` also undoes earlier rounds, whose work may still be valid, unless you add --discard-earlier-rounds"
 }
 
 // EarlierRoundsWarning describes the effect of running n compensations of earlier rounds. It returns "" if n is 0.
@@ -128,6 +140,6 @@ func EarlierRoundsWarning(n int) string {
 	if n == 0 {
 		return ""
 	}
-	return join("this runs ", plural(n, "compensation", "compensations"), " of earlier rounds, which had succeeded before the function continued with new input; ",
+	return join("this runs ", plural(n, "compensation", "compensations"), " of earlier rounds, whose work may still be valid; ",
 		"`pawl execution compensate --discard-earlier-rounds` leaves such rounds in effect")
 }

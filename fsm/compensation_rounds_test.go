@@ -179,30 +179,98 @@ func TestRerunNeedsConfirmationIfTheRefundOfAKeptRoundHasFailed(t *testing.T) {
 	}
 }
 
-func TestDiscardIsRefusedIfAnOlderVersionHasNotRecordedTheRounds(t *testing.T) {
-	for _, choice := range []OnContinue{KeepCompensations, HoldCompensations} {
-		f := newScriptedSaga(t)
-		f.a.version, f.b.version = Version17, Version17
-		f.play("+jan")
-		f.report(AdvanceFunction{Then: ThenContinue, OnContinue: choice})
-		f.must(&TerminateExecution{Exec: f.id})
-		if choice == HoldCompensations {
-			f.must(&RestartExecution{Exec: f.id})
-		}
-		f.a.version, f.b.version = Newest, Newest
-		if choice == HoldCompensations { // A known earlier round must not hide the unknown one.
+func TestDiscardRecognizesTheRoundsOfAnOlderVersion(t *testing.T) {
+	for name, c := range map[string]struct {
+		choice  OnContinue
+		restart bool
+		undone  []string
+	}{
+		"kept":      {KeepCompensations, false, []string{"feb"}},
+		"restarted": {HoldCompensations, true, nil}, // The restart has not recorded that it repeated feb.
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newScriptedSaga(t)
+			f.a.version, f.b.version = Version17, Version17
+			f.play("+jan")
+			f.report(AdvanceFunction{Then: ThenContinue, OnContinue: c.choice})
 			f.resume()
 			f.play("+feb")
-			f.report(AdvanceFunction{Then: ThenContinue})
-			f.must(&TerminateExecution{Exec: f.id})
-		}
-		for range 2 {
-			wantRejected(t, f.do(&CompensateExecution{Exec: f.id, DiscardEarlierRounds: true}), Conflict, "not recorded the round of 1 compensation")
-			f.wantUndone()
+			if f.must(&TerminateExecution{Exec: f.id}); c.restart {
+				f.must(&RestartExecution{Exec: f.id})
+				f.must(&TerminateExecution{Exec: f.id})
+			}
+			f.a.version, f.b.version = Newest, Newest
+			if got, want := f.execution(f.id).EarlierRoundCompensations, 2-len(c.undone); got != want {
+				t.Errorf("got %d compensations of earlier rounds, want %d", got, want)
+			}
+			f.must(&CompensateExecution{Exec: f.id, DiscardEarlierRounds: true})
+			f.wantUndone(c.undone...)
 			f.must(&RestartExecution{Exec: f.id})
-			f.must(&TerminateExecution{Exec: f.id})
-		}
+		})
 	}
+}
+
+func TestFunctionThatAnOlderVersionHasRestartedIsNotAdvisedToDiscardItsRefund(t *testing.T) {
+	f := newScriptedSaga(t)
+	f.a.version, f.b.version = Version17, Version17
+	f.play("pay!")
+	f.must(&TerminateExecution{Exec: f.id})
+	f.must(&RestartExecution{Exec: f.id})
+	f.a.version, f.b.version = Newest, Newest
+	f.resume()
+	f.play("pay!")
+	f.report(AdvanceFunction{Then: ThenFail})
+	f.wantUndone("pay")
+	wantRejected(t, f.do(&RetryExecution{Exec: f.id}), Conflict, "finish that with `pawl execution compensate`")
+	f.must(&CompensateExecution{Exec: f.id})
+	f.wantUndone("pay")
+	f.must(&RestartExecution{Exec: f.id})
+}
+
+func TestRoundThatNewInputHasReplacedIsEarlierOnceTheFunctionContinues(t *testing.T) {
+	for continues, undone := range map[bool][]string{true: nil, false: {"jan"}} {
+		f := newScriptedSaga(t)
+		f.play("+jan")
+		f.must(&TerminateExecution{Exec: f.id})
+		f.must(&RerunExecution{Exec: f.id, WorkflowInput: []byte(`{"month":2}`)})
+		if f.resume(); continues {
+			f.report(AdvanceFunction{Then: ThenContinue, OnContinue: DiscardCompensations})
+		}
+		f.must(&TerminateExecution{Exec: f.id})
+		f.must(&CompensateExecution{Exec: f.id, DiscardEarlierRounds: true})
+		f.wantUndone(undone...)
+	}
+}
+
+func TestSecondRestartListsTheWorkOfTheFirstRun(t *testing.T) {
+	f := newScriptedSaga(t)
+	f.play("pay! +mail")
+	f.must(&TerminateExecution{Exec: f.id})
+	f.must(&RestartExecution{Exec: f.id})
+	f.resume()
+	f.play("pay!")
+	f.report(AdvanceFunction{Then: ThenFail})
+	f.wantUndone("pay")
+	wantPlanNote(t, f.dryPlan(&RestartExecution{Exec: f.id}), "work from before an earlier restart")
+	f.must(&CompensateExecution{Exec: f.id})
+	if got := f.explanation(); strings.Contains(got, "failed.") {
+		t.Errorf("got the explanation %q, want no failed compensation", got)
+	}
+	f.wantUndone("mail", "pay")
+	if plan := f.dryPlan(&RestartExecution{Exec: f.id}); plan.NeedsConfirmation {
+		t.Errorf("got the plan %q, want one without a confirmation", plan.Summary)
+	}
+}
+
+func TestPlanOfACanceledParentDoesNotAdviseARetry(t *testing.T) {
+	parent := newProtocol2Run(t)
+	child := parent.callPayingChild()
+	child.report(AdvanceFunction{Then: ThenContinue, Payload: []byte(`{"month":2}`)})
+	parent.cancel()
+	child.resume()
+	child.then(ThenCanceled)
+	parent.then(ThenCanceled)
+	wantPlanNote(t, parent.dryPlan(&RestartExecution{Exec: parent.id}), "runs without its canceled parent")
 }
 
 func TestDiscardRunsTheLastRoundIfThereAreNoEarlierOnes(t *testing.T) {

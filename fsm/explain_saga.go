@@ -1,6 +1,9 @@
 package fsm
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // compensating explains an execution that will end after its compensations.
 func (x *explainer) compensating(e *execution) {
@@ -19,10 +22,13 @@ func (x *explainer) compensating(e *execution) {
 	if left > 0 {
 		text = join(text, plural(left, "compensation is", "compensations are"), " pending. ")
 	}
-	if n := e.failedCompensations() - int(e.saga.repeats); n > 0 {
+	if n := e.failedCompensations() - int(e.saga.repeats) - x.s.countRows(e, e.saga.unstartedRange(e.status)); n > 0 {
 		text = join(text, plural(n, "compensation has", "compensations have"), " failed. ")
 	}
-	x.add(Reason{Kind: WhyCompensating, Count: left, Text: join(text, "Cause: ", e.saga.reason)})
+	if e.saga.reason != "" {
+		text = join(text, "Cause: ", e.saga.reason)
+	}
+	x.add(Reason{Kind: WhyCompensating, Count: left, Text: strings.TrimSuffix(text, " ")})
 }
 
 // barrierText names the work that an execution without open tasks waits for.

@@ -50,6 +50,9 @@ func openRound(s *State, c *change) {
 			l.keptEarlier, l.heldEarlier = advance.OnContinue == KeepCompensations, advance.OnContinue == HoldCompensations
 		})
 	}
+	if s.since(earlierRoundsNeedAChoice) {
+		s.link(e, func(l *links) { l.continued = true })
+	}
 	c.e, e.lastRetried = e, lastRetried
 	s.armExecution(e)
 	x := e.function
@@ -70,8 +73,6 @@ func (s *State) beginNextRound(e *execution, choice OnContinue) *execution {
 	e = s.beginAgain(e, reviveRestart)
 	if *e.saga = kept; choice == HoldCompensations {
 		e.saga.held, e.saga.obsolete, e.saga.firstOrphan = kept.last, true, 0 // the cleanup keeps only the newest
-	} else if s.since(earlierRoundsNeedAChoice) {
-		e.saga.lastKept = kept.last
 	}
 	return e
 }

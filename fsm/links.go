@@ -51,6 +51,8 @@ type roundLinks struct {
 	repeatedBelow uint32 // the next serial at the time of the last restart or rerun
 	// These flags mean that a continuation has kept or held the compensations of an earlier round.
 	keptEarlier, heldEarlier bool
+	// continued means that the function has continued at least once; see hasContinued.
+	continued bool
 	// undidEarlier means that a compensation of an earlier round has started since an operator last provided the input.
 	undidEarlier bool
 	// firstInput is the comparableInput of a keyed execution before its first continuation, or 0.
@@ -75,6 +77,7 @@ func (l *links) fields(f *store.Codec) {
 	f.Flag(61, &l.keptEarlier)
 	f.Flag(62, &l.heldEarlier)
 	f.Flag(63, &l.undidEarlier)
+	f.Flag(64, &l.continued)
 	store.Optional(f, 70, &l.options, (*startOptions).fields)
 	f.Flag(80, &l.usedModel)
 	store.Optional(f, 90, &l.toolCall, (*ToolCall).fields)

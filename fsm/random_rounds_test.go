@@ -14,7 +14,7 @@ import (
 // TestRandomRepairsOfRounds runs a subscription that charges one month in each round, and interrupts and repairs it at
 // random. It checks three rules against a ledger of charges:
 //
-//   - A month is charged twice only after a plan that needed confirmation.
+//   - A month is charged twice only after a plan that needed confirmation. Until its refund, each restart needs one.
 //   - A finished month is refunded only by KeepCompensations, or after a warning.
 //   - After such a refund, only a repair with new input runs the function again.
 func TestRandomRepairsOfRounds(t *testing.T) {
@@ -24,7 +24,7 @@ func TestRandomRepairsOfRounds(t *testing.T) {
 		t.Run(fmt.Sprint(n), func(t *testing.T) { newBilling(t, n, seen).run() })
 	}
 	t.Logf("%d runs: seen %v", runs, seen)
-	for _, event := range []string{"discard", "refused discard", "refused restart", "refund of a finished month", "confirmed repeat"} {
+	for _, event := range []string{"discard", "refused restart", "refund of a finished month", "confirmed repeat"} {
 		if seen[event] == 0 && runs >= 120 {
 			t.Errorf("no history had a %s", event)
 		}
@@ -34,12 +34,16 @@ func TestRandomRepairsOfRounds(t *testing.T) {
 // monthlyCharge is one entry of the ledger.
 type monthlyCharge struct {
 	month int
-	// finished means that the function has continued to the next month after the charge.
+	// finished means that the function has moved on to another month, so the charge is valid.
 	finished bool
-	// old means that the charge precedes the upgrade, so State may not know its round.
+	// replaced means that a rerun with new input has followed. That finishes the month if the function ever continues.
+	replaced bool
+	// old means that the charge precedes the upgrade, so State may not know that the function has continued.
 	old bool
 	// mayRepeat means that an operator has confirmed a plan while the charge was in effect.
-	mayRepeat               bool
+	mayRepeat bool
+	// pending means that no restart has followed the charge, and listed that a restart has kept its compensation.
+	pending, listed         bool
 	refundStarted, refunded bool
 }
 
@@ -52,6 +56,8 @@ type billing struct {
 	charges []*monthlyCharge
 	// hasGap means that the refund of a finished month has started since the function last got new input.
 	hasGap bool
+	// continued means that the function has continued since the upgrade.
+	continued bool
 }
 
 func newBilling(t *testing.T, n uint64, seen map[string]int) *billing {
@@ -86,7 +92,7 @@ func (b *billing) runBeforeUpgrade() {
 	for _, c := range b.charges {
 		c.old, c.mayRepeat = true, true // this version has no plans
 	}
-	b.a.version, b.b.version = Newest, Newest
+	b.a.version, b.b.version, b.continued = Newest, Newest, false
 	b.resume()
 }
 
@@ -122,11 +128,14 @@ func (b *billing) charge(month int) {
 	}
 	b.t.Logf("charge%d pays month %d", len(b.charges), month)
 	b.play(fmt.Sprintf("charge%d!", len(b.charges)))
-	b.charges = append(b.charges, &monthlyCharge{month: month})
+	b.charges = append(b.charges, &monthlyCharge{month: month, pending: true})
 }
 
 func (b *billing) continueWithNextMonth() {
-	b.charges[len(b.charges)-1].finished = true
+	for _, c := range b.charges {
+		c.finished = c.finished || c.pending || c.replaced
+	}
+	b.continued = true
 	b.report(AdvanceFunction{Then: ThenContinue, OnContinue: b.choice, Payload: monthInput(b.month() + 1)})
 }
 
@@ -176,7 +185,7 @@ func (b *billing) refund(allowed func(*monthlyCharge) bool) {
 // operate tries one operation on the finished execution, and reports whether the function runs again. With mustRun, it
 // uses the repair that is always allowed.
 func (b *billing) operate(mustRun bool) bool {
-	input := monthInput(1 + b.r.IntN(b.month()))
+	input := monthInput(1 + b.r.IntN(b.month()+1))
 	if mustRun {
 		if !b.repair(&RerunExecution{Exec: b.id, WorkflowInput: input}, true) {
 			b.t.Fatal("a rerun with new input was refused")
@@ -219,6 +228,11 @@ func (b *billing) repair(c Body, hasInput bool) bool {
 	if b.hasGap && !hasInput {
 		b.t.Fatal("the function runs again after a refunded month, which stays unpaid")
 	}
+	rerun, _ := c.(*RerunExecution)
+	_, restarts := c.(*RestartExecution)
+	if restarts || rerun != nil && rerun.Task.IsZero() {
+		b.restart(dry.Plan, hasInput)
+	}
 	for _, charge := range b.charges {
 		charge.mayRepeat = charge.mayRepeat || dry.Plan.NeedsConfirmation
 	}
@@ -228,16 +242,26 @@ func (b *billing) repair(c Body, hasInput bool) bool {
 	return true
 }
 
+// restart checks the plan of a repair that deletes all calls, and updates the ledger.
+func (b *billing) restart(plan *RepairPlan, hasInput bool) {
+	completed := b.execution(b.id).Status == Completed
+	for _, c := range b.charges {
+		if c.listed && !c.refunded && !c.finished && !c.old && !plan.NeedsConfirmation {
+			b.t.Fatalf("the plan needs no confirmation, although a charge of month %d is still in effect", c.month)
+		}
+		c.listed, c.pending = c.listed || c.pending && !completed, false
+		c.replaced = c.replaced || hasInput && c.listed && !c.refundStarted
+		c.finished = c.finished || c.replaced && b.continued
+	}
+}
+
 func (b *billing) compensateLeft(discard bool) {
 	c := &CompensateExecution{Exec: b.id, DiscardEarlierRounds: discard}
 	warning, _ := CompensateWarning(b.a.View(), nil, c)
 	rej := b.do(c).Rejection
 	b.t.Logf("compensate, discard %t: warning %q, rejection %v", discard, warning, rej)
-	switch {
-	case rej != nil && strings.Contains(rej.Message, "cannot discard"):
-		b.seen["refused discard"]++
-	case rej == nil && discard:
+	if rej == nil && discard {
 		b.seen["discard"]++
 	}
-	b.refund(func(c *monthlyCharge) bool { return !discard && (warning != "" || c.old) })
+	b.refund(func(*monthlyCharge) bool { return !discard && warning != "" })
 }

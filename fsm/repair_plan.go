@@ -100,11 +100,16 @@ func (p *repairPlanner) operation(c *change) {
 	case c.op == opRetry:
 		p.eachTask(e, func(t *task) { p.continueStep(e, t, reviveRetry) })
 	case c.from == nil || e.isFunctionTask(c.from):
+		p.repeatEarlierRuns(e)
+		if len(s.earlierRoundRows(e)) > 0 {
+			p.Note("the compensations of earlier rounds stay listed, but a later failure does not run them")
+		}
 		p.repeatAll(e)
 	case s.isUndoTask(e, c.from):
 		p.rerunCompensation(e, c)
 		return
 	case e.function != nil:
+		p.repeatEarlierRuns(e)
 		p.rerunFunction(e, c)
 	case !e.compensated(): // Otherwise a later rule refuses the rerun. State.follows must not receive a compensation.
 		p.rerunWorkflow(e, c)

@@ -133,7 +133,11 @@ func (p *repairPlanner) replaceChild(e *execution, t *task) {
 	deletedCalls := c.function != nil && c.lineage().hasEarlierCalls() || c.linked().repeatedBelow != 0
 	p.add(types.RepairNewKey, e, t, corrected || deletedCalls || c.requestLinks().read)
 	risk := "a new child starts with the original input and repeats them"
-	if !c.earlierRoundsUndone() {
+	switch {
+	case c.earlierRoundsUndone(), e.compensated(): // The child cannot be restarted.
+	case e.function != nil && e.function.interrupted:
+		risk += " (to repeat only the last round, restart that execution, which then runs without its canceled parent)"
+	default:
 		risk += " (to repeat only the last round, restart that execution, and then retry its parent)"
 	}
 	p.repeatEarlierRounds(c, risk)
@@ -146,9 +150,28 @@ func (p *repairPlanner) repeatEarlierRounds(e *execution, risk string) {
 	if e.function == nil || p.s.isMethod(e) || e.lineage().round == 0 {
 		return
 	}
-	const name = "earlier rounds"
-	p.Add(types.RepairNewKey, effects.Subject{PlannedCall: types.PlannedCall{Ref: name, Task: TaskID{Exec: e.id}}, Name: name, Definition: p.s.planOf(e).Name}, true)
+	p.addDeletedCalls(e, "earlier rounds")
 	p.Note(join("execution ", e.id.String(), " may have effects from before a `continue_with`, a restart or a rerun, and ", risk))
+}
+
+// repeatEarlierRuns lists the work that a function has done before an earlier restart, if a compensation shows that it
+// is still in effect.
+func (p *repairPlanner) repeatEarlierRuns(e *execution) {
+	s := p.s
+	if e.function == nil || e.failedCompensations() == 0 {
+		return
+	}
+	rows := append(s.unstartedRows(e), s.highestRows(e, failedRange(), s.countRows(e, failedRange()))...)
+	p.left = max(0, p.left-len(rows))
+	if slices.ContainsFunc(rows, func(c compensationRow) bool { return !s.ofEarlierRound(e, c) && s.inEarlierRound(e, c.call.source) }) {
+		p.addDeletedCalls(e, "earlier runs")
+		p.Note("work from before an earlier restart has not been undone, and can be repeated (`pawl execution get` lists its compensations)")
+	}
+}
+
+// addDeletedCalls lists work for which the execution has no tasks.
+func (p *repairPlanner) addDeletedCalls(e *execution, name string) {
+	p.Add(types.RepairNewKey, effects.Subject{PlannedCall: types.PlannedCall{Ref: name, Task: TaskID{Exec: e.id}}, Name: name, Definition: p.s.planOf(e).Name}, true)
 }
 
 // isCorrection reports whether the operation may have changed the data or the path of its execution.

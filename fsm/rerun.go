@@ -142,7 +142,11 @@ func prepareRerunFromTask(s *State, c *change) *Rejection {
 	case c.from == nil:
 		return nil
 	case c.fromFunction(s):
-		return s.prepareFunctionRerun(s.execOf(c.from), c.from, c.rerun().AsResult)
+		var newInput []byte
+		if c.from.id.Exec == c.id { // Otherwise the input belongs to an ancestor.
+			newInput = c.input
+		}
+		return s.prepareFunctionRerun(s.execOf(c.from), c.from, c.rerun().AsResult, newInput)
 	}
 	return s.refusedByCompensation(s.execOf(c.from), "rerun from a task")
 }

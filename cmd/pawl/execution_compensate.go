@@ -46,7 +46,7 @@ func newCompensate(g *globals) *cobra.Command {
 	c.Flags().StringVar(&o.build, "build", "", "run the compensations on this build; --dry-run does not check it")
 	c.Flags().StringVar(&o.reason, "reason", "", reasonUsage)
 	c.Flags().StringVar(&o.requestID, "request-id", "", requestIDUsage)
-	c.Flags().BoolVar(&o.discardEarlierRounds, "discard-earlier-rounds", false, "delete the compensations from before continue_with, so that those rounds stay in effect")
+	c.Flags().BoolVar(&o.discardEarlierRounds, "discard-earlier-rounds", false, "delete the compensations from before continue_with or rerun --input, so that those rounds stay in effect")
 	c.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask before undoing earlier rounds")
 	return withDryRun(c)
 }
@@ -175,7 +175,7 @@ func notUndoneText(e *apiv1.Execution) string {
 	}
 	text := count(int(e.FailedCompensations), "compensation") + " failed or did not run"
 	if n := earlierRoundCompensations(e); n > 0 {
-		text += fmt.Sprintf(", including %d of earlier rounds that had succeeded", n)
+		text += fmt.Sprintf(", including %d of earlier rounds", n)
 	}
 	return text
 }

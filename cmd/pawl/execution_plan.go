@@ -136,7 +136,7 @@ func printPlanGroups(out io.Writer, groups []*apiv1.RepairGroup) {
 		if g.NeedsConfirmation {
 			mark, heading = "!", heading+planRisks[g.Action]
 		} else if g.Action == apiv1.RepairGroup_NEW_KEY {
-			heading += " (no earlier effect remains)"
+			heading += " (these calls have left no effect)"
 		}
 		if i == 0 || planOrder(g) != planOrder(groups[i-1]) {
 			fmt.Fprintf(out, "%s %s:\n", mark, heading)

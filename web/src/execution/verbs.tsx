@@ -309,7 +309,7 @@ function compensate({ id: executionId, earlierRoundCompensations = 0 }: Executio
     label: 'Earlier rounds',
     options: ['', 'discard', 'undo'],
     labels: { '': 'Choose…', discard: 'Leave them in effect permanently', undo: 'Undo them too' },
-    hint: `These rounds succeeded, and continued with new input. Undoing them runs ${plural(earlierRoundCompensations, 'compensation')}.`,
+    hint: `The work of these rounds may still be valid. Undoing them runs ${plural(earlierRoundCompensations, 'compensation')}.`,
     required: true,
     when: () => earlierRoundCompensations > 0,
   }
