@@ -129,7 +129,7 @@ func everyCommand() []*Command {
 		&Command{Body: &AdvanceFunction{Task: task, Lease: 7, Protocol: 2, Rules: Rules03, Strict: true, Calls: []Call{
 			payWithKey("a__2", "k", "a"), {Kind: def.CallChild, Ref: "c", Name: "c", Key: "k", Conflict: ConflictFail, Strict: true}}}},
 		&Command{Body: registerToolF()}, &Command{Body: &StartExecution{Name: "f", Tool: &someToolCall}}, &Command{Body: &CancelExecution{Exec: id, Tool: "f"}},
-		&Command{Body: &CompensateExecution{Exec: id, Build: "shop/1", DiscardEarlierRounds: true}})
+		&Command{Body: &CompensateExecution{Exec: id, Build: "shop/1", DiscardEarlierRounds: true, Undo: []uint32{3, highestRow}}})
 }
 
 var referenceKey = &ReferenceKey{Name: "enc:k", Value: "key"}

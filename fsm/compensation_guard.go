@@ -105,7 +105,7 @@ func (s *State) prepareRestart(e *execution, newInput []byte) *Rejection {
 	if rej := s.refuseLastRound(e); rej != nil && len(newInput) == 0 {
 		return rej
 	}
-	s.markSkippedRows(e, len(newInput) > 0)
+	s.markRounds(e, len(newInput) > 0)
 	s.link(e, func(l *links) { l.keptEarlier, l.heldEarlier, l.undidEarlier = false, false, false })
 	if s.traceCompensations(e); e.saga == nil {
 		return nil

@@ -32,7 +32,7 @@ type recordedCompensation struct {
 	// cacheName and cacheKey identify the cached output of the step that it undoes, if any.
 	cacheName, cacheKey string
 	orphan              orphanState
-	skipped             skipCause
+	round               roundOutcome
 }
 
 func compensationFields(f *store.Codec, k *compensationKey, c *recordedCompensation) {
@@ -48,7 +48,7 @@ func compensationFields(f *store.Codec, k *compensationKey, c *recordedCompensat
 	store.Str(f, 22, &c.cacheName)
 	store.Str(f, 23, &c.cacheKey)
 	store.Num(f, 24, &c.orphan)
-	store.Num(f, 26, &c.skipped)
+	store.Num(f, 26, &c.round)
 }
 
 func (c *recordedCompensation) size() uint64 { return uint64(c.step.size() + c.input.size()) }

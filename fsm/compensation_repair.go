@@ -1,6 +1,10 @@
 package fsm
 
-import "github.com/pawlhq/pawl/fsm/store"
+import (
+	"slices"
+
+	"github.com/pawlhq/pawl/fsm/store"
+)
 
 // interruptedCompensationsStayClosed is the State version from which a child that runs again does not reopen a
 // compensation that a termination has interrupted. A repair may be running another one; see resolveByChild.
@@ -13,8 +17,10 @@ type CompensateExecution struct {
 	Exec ExecID
 	// Build, if set, moves the execution to that build first.
 	Build string
-	// DiscardEarlierRounds deletes the unstarted compensations of a function's earlier rounds instead of running them.
+	// DiscardEarlierRounds deletes the compensations of a function's earlier rounds instead of running them.
 	DiscardEarlierRounds bool
+	// Undo lists exceptions to DiscardEarlierRounds, by RemainingCompensation.Number.
+	Undo []uint32
 }
 
 func (c *CompensateExecution) feature() *Feature {
@@ -36,9 +42,16 @@ func (c *CompensateExecution) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
 	store.Str(f, 170, &c.Build)
 	f.Flag(171, &c.DiscardEarlierRounds)
+	store.Each(f, 172, &c.Undo, store.Num)
 }
 
 func (c *CompensateExecution) validate() *Rejection {
+	switch {
+	case len(c.Undo) > 0 && !c.DiscardEarlierRounds:
+		return badField("undo", "needs discardEarlierRounds, because all compensations run without it")
+	case len(c.Undo) > MaxListedCompensations || slices.Contains(c.Undo, 0):
+		return badField("undo", join("must have at most ", itoa(MaxListedCompensations), " numbers, each above 0"))
+	}
 	return first(checkExec("execution", c.Exec), checkOptionalBuild(c.Build))
 }
 

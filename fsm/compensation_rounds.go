@@ -8,7 +8,8 @@ import "slices"
 // that keeps its compensations.
 //
 // A round ends when the function gets new input, from its code or from an operator. A restart repeats the same round,
-// so the compensations that it skips undo duplicates, and need no choice.
+// so the compensations that it skips undo duplicates, and need no choice. Any other repair may or may not have repeated
+// a round, so an operator can also select single compensations.
 
 // earlierRoundsNeedAChoice is the State version from which a restart marks these compensations, and errors mention them.
 const earlierRoundsNeedAChoice = Version18
@@ -25,14 +26,14 @@ func (s *State) refuseUndecidedRound(e *execution, c *AdvanceFunction) *Rejectio
 		"to continue with new input; choose discard if each round is final, such as a billing period, or keep if a later failure must undo all rounds")
 }
 
-// skipCause says what happened to the round of a compensation that a restart has skipped. The numbers are stored.
-type skipCause uint8
+// roundOutcome says what a repair has done with the round of a compensation. The numbers are stored.
+type roundOutcome uint8
 
 const (
-	// roundEnded means that the function had continued. It is also the value of all rows that were skipped before
-	// earlierRoundsNeedAChoice, because any of them may belong to such a round.
-	roundEnded skipCause = iota
-	// roundRepeated means that the function has started again with the same input.
+	// roundNotMarked leaves the decision to the number of the row. A skipped row then belongs to an earlier round. That
+	// includes all rows that were skipped before earlierRoundsNeedAChoice, because any of them may.
+	roundNotMarked roundOutcome = iota
+	// roundRepeated means that the function has started again with the same input, or that an operator has selected the row.
 	roundRepeated
 	// roundReplaced means that an operator has provided new input, which may or may not repeat the round's work.
 	roundReplaced
@@ -41,46 +42,51 @@ const (
 // hasContinued reports whether the function is known to have continued with new input.
 func (l links) hasContinued() bool { return l.continued || l.keptEarlier || l.heldEarlier }
 
-// ofEarlierRound reports whether an unstarted compensation of a function may undo work that no later round repeats.
+// ofEarlierRound reports whether a compensation of a function may undo work that no later round repeats.
 func (s *State) ofEarlierRound(e *execution, c compensationRow) bool {
 	switch {
-	case c.key.Serial > e.saga.last: // it has failed
+	case c.round != roundNotMarked:
+		return c.round == roundReplaced
+	case c.key.Serial > e.saga.last: // It has failed, so the choice was made when it started.
 		return false
-	case c.key.Serial > e.saga.skipped:
-		return c.key.Serial <= e.saga.held || s.inEarlierRound(e, c.call.source)
 	}
-	return c.skipped == roundEnded || c.skipped == roundReplaced && e.linked().hasContinued()
+	return c.key.Serial <= e.saga.held || s.inEarlierRound(e, c.call.source)
 }
 
-// unstartedRows returns the compensations of a function that failedCompensations counts, and that have not started.
-func (s *State) unstartedRows(e *execution) []compensationRow {
+// remainingRows returns the compensations of a function that failedCompensations counts, in the order in which
+// CompensateExecution runs them.
+func (s *State) remainingRows(e *execution) (rows []compensationRow) {
 	if e.function == nil || e.failedCompensations() == 0 {
 		return nil
 	}
-	rows := e.saga.unstartedRange(e.status)
-	return s.highestRows(e, rows, s.countRows(e, rows))
+	for _, r := range []rowRange{failedRange(), e.saga.unstartedRange(e.status)} {
+		rows = append(rows, s.highestRows(e, r, s.countRows(e, r))...)
+	}
+	return rows
 }
 
-// earlierRoundRows returns the unstartedRows of earlier rounds, newest first.
+// earlierRoundRows returns the remainingRows of earlier rounds.
 func (s *State) earlierRoundRows(e *execution) []compensationRow {
-	return slices.DeleteFunc(s.unstartedRows(e), func(c compensationRow) bool { return !s.ofEarlierRound(e, c) })
+	return slices.DeleteFunc(s.remainingRows(e), func(c compensationRow) bool { return !s.ofEarlierRound(e, c) })
 }
 
-// markSkippedRows records the cause in the rows that a restart is about to skip, because it deletes their calls.
-func (s *State) markSkippedRows(e *execution, hasNewInput bool) {
+func (s *State) markRow(c compensationRow, outcome roundOutcome) {
+	c.round = outcome
+	s.compensations.Put(c.key, c.recordedCompensation)
+}
+
+// markRounds records the outcome of their round in the rows that outlive a restart, because it deletes their calls.
+func (s *State) markRounds(e *execution, hasNewInput bool) {
 	if !s.since(earlierRoundsNeedAChoice) {
 		return
 	}
-	cause := roundRepeated
-	if hasNewInput {
-		cause = roundReplaced
-	}
-	rows := s.unstartedRows(e)
+	rows := s.remainingRows(e)
 	s.spend(len(rows))
 	for _, c := range rows {
-		if !s.ofEarlierRound(e, c) && (hasNewInput || c.key.Serial > e.saga.skipped) {
-			c.skipped = cause
-			s.compensations.Put(c.key, c.recordedCompensation)
+		if hasNewInput {
+			s.markRow(c, roundReplaced)
+		} else if !s.ofEarlierRound(e, c) {
+			s.markRow(c, roundRepeated)
 		}
 	}
 	s.link(e, func(l *links) { l.continued = l.hasContinued() })
@@ -93,26 +99,38 @@ func (s *State) noteUndoneRound(e *execution, c compensationRow) {
 	}
 }
 
-// discardEarlierRounds applies CompensateExecution.DiscardEarlierRounds.
+// discardEarlierRounds applies CompensateExecution.DiscardEarlierRounds and Undo.
 func discardEarlierRounds(s *State, c *change) *Rejection {
-	if !c.body.(*CompensateExecution).DiscardEarlierRounds {
+	command := c.body.(*CompensateExecution)
+	if !command.DiscardEarlierRounds {
 		return nil
 	}
 	e, rows := c.e, s.earlierRoundRows(c.e)
-	if len(rows) == 0 {
-		return nil
+	s.spend(len(rows) + len(command.Undo))
+	selected := map[uint32]bool{}
+	for _, number := range command.Undo {
+		row, ok := s.compensations.Get(e.rowKey(number))
+		if !ok || len(rows) == 0 || !s.ofEarlierRound(e, compensationRow{e.rowKey(number), row}) {
+			return reject(Conflict, "undo: execution ", e.id.String(), " has no compensation ", itoa(int64(number)),
+				" of an earlier round; `pawl execution compensate --dry-run` lists their numbers")
+		}
+		selected[number] = true
 	}
-	s.spend(len(rows))
 	for _, row := range rows {
-		s.dropCompensation(e, row.key, row.recordedCompensation)
+		if n := row.key.Serial; n > e.saga.skipped && n <= e.saga.last { // From now on, only undidEarlier prevents a restart.
+			s.link(e, func(l *links) { l.continued, l.heldEarlier, l.keptEarlier = true, false, false })
+		}
+		if selected[row.key.Serial] {
+			s.markRow(row, roundRepeated)
+		} else {
+			s.dropCompensation(e, row.key, row.recordedCompensation)
+		}
 	}
-	if rows[0].key.Serial > e.saga.skipped { // From now on, only undidEarlier can prevent a restart of the last round.
-		s.link(e, func(l *links) { l.continued, l.heldEarlier, l.keptEarlier = true, false, false })
+	if n := len(rows) - len(selected); n > 0 {
+		s.countUnresolved(e)
+		c.result.Version -= int32(n)
+		s.intervened(e.id, Intervention{Verb: "compensation", At: s.now, Reason: join("discarded ", plural(n, "compensation", "compensations"), " of earlier rounds")})
 	}
-	s.countUnresolved(e)
-	c.result.Version -= int32(len(rows))
-	s.intervened(e.id, Intervention{Verb: "compensation", At: s.now,
-		Reason: join("discarded ", plural(len(rows), "compensation", "compensations"), " of earlier rounds")})
 	return nil
 }
 

@@ -1,8 +1,13 @@
 package fsm
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/pawlhq/pawl/fsm/def"
 )
 
 // newSubscription returns a function in its third round. Each round has registered a compensation.
@@ -227,18 +232,58 @@ func TestFunctionThatAnOlderVersionHasRestartedIsNotAdvisedToDiscardItsRefund(t 
 	f.must(&RestartExecution{Exec: f.id})
 }
 
-func TestRoundThatNewInputHasReplacedIsEarlierOnceTheFunctionContinues(t *testing.T) {
-	for continues, undone := range map[bool][]string{true: nil, false: {"jan"}} {
+func TestRoundThatNewInputHasReplacedIsAnEarlierRound(t *testing.T) {
+	for _, refundFailed := range []bool{false, true} {
 		f := newScriptedSaga(t)
-		f.play("+jan")
-		f.must(&TerminateExecution{Exec: f.id})
-		f.must(&RerunExecution{Exec: f.id, WorkflowInput: []byte(`{"month":2}`)})
-		if f.resume(); continues {
-			f.report(AdvanceFunction{Then: ThenContinue, OnContinue: DiscardCompensations})
+		if f.play("+jan"); refundFailed {
+			f.report(AdvanceFunction{Then: ThenFail})
+			f.failUndo()
+		} else {
+			f.must(&TerminateExecution{Exec: f.id})
 		}
+		f.must(&RerunExecution{Exec: f.id, WorkflowInput: []byte(`{"month":2}`)})
+		f.resume()
+		f.play("+feb")
 		f.must(&TerminateExecution{Exec: f.id})
 		f.must(&CompensateExecution{Exec: f.id, DiscardEarlierRounds: true})
-		f.wantUndone(undone...)
+		f.wantUndone("feb")
+		f.saga.wantNotUndone(0)
+	}
+}
+
+func TestOperatorCanUndoOneCompensationOfTheEarlierRounds(t *testing.T) {
+	f := newSubscription(t, HoldCompensations)
+	f.must(&TerminateExecution{Exec: f.id})
+	f.archiveAndLoad()
+	want := []RemainingCompensation{
+		{Number: 3, Name: "undo", Input: []byte(`{"id":"mar"}`)},
+		{Number: 2, Name: "undo", Input: []byte(`{"id":"feb"}`), EarlierRound: true},
+		{Number: 1, Name: "undo", Input: []byte(`{"id":"jan"}`), EarlierRound: true},
+	}
+	if diff := cmp.Diff(f.a.View().RemainingCompensations(f.id), want); diff != "" {
+		t.Fatalf("the compensations differ (-got +want):\n%s", diff)
+	}
+	for _, number := range []uint32{3, 4} {
+		wantRejected(t, f.do(&CompensateExecution{Exec: f.id, DiscardEarlierRounds: true, Undo: []uint32{1, number}}), Conflict, "has no compensation")
+	}
+	if got := f.must(&CompensateExecution{Exec: f.id, DiscardEarlierRounds: true, Undo: []uint32{1, 1}}).Version; got != 2 {
+		t.Errorf("got %d compensations to run, want 2", got)
+	}
+	f.wantUndone("mar", "jan")
+	f.saga.wantNotUndone(0)
+	f.must(&RestartExecution{Exec: f.id})
+}
+
+func TestRemainingCompensationsHideMaskedFieldsAndOmitLargeInputs(t *testing.T) {
+	w := newTwin(t)
+	w.define(functionWith("f", 1, maskedCard))
+	f := scriptedSaga{functionRun: w.startFunction("f")}
+	for i, input := range []string{`{"card":"4111"}`, `{"text":"` + strings.Repeat("x", maxListedInputBytes) + `"}`} {
+		f.report(AdvanceFunction{Calls: []Call{{Kind: def.CallCompensation, Ref: fmt.Sprint("c", i), Name: "undo", Input: []byte(input)}}})
+	}
+	f.must(&TerminateExecution{Exec: f.id})
+	if got := f.a.View().RemainingCompensations(f.id); len(got) != 2 || got[0].Input != nil || string(got[1].Input) != `{"card":"***"}` {
+		t.Errorf("got %+v, want no large input and a masked card", got)
 	}
 }
 

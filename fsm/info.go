@@ -79,7 +79,7 @@ type ExecutionInfo struct {
 	Compensating, Compensated bool
 	// FailedCompensations counts the compensations that have failed permanently or did not run.
 	FailedCompensations int
-	// EarlierRoundCompensations counts those of them that belong to a function's earlier rounds and have not started. It is 0 in lists.
+	// EarlierRoundCompensations counts those of them that belong to a function's earlier rounds. It is 0 in lists.
 	EarlierRoundCompensations int
 	// Trace is the trace of its most recent start span, and zero unless it is sampled.
 	Trace TraceID

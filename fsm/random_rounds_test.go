@@ -15,8 +15,8 @@ import (
 // random. It checks three rules against a ledger of charges:
 //
 //   - A month is charged twice only after a plan that needed confirmation. Until its refund, each restart needs one.
-//   - A finished month is refunded only by KeepCompensations, or after a warning.
-//   - After such a refund, only a repair with new input runs the function again.
+//   - A finished month is refunded only by KeepCompensations, after a warning, or if an operator has selected it.
+//   - Unless it was selected, only a repair with new input runs the function again after such a refund.
 func TestRandomRepairsOfRounds(t *testing.T) {
 	first, runs := seed.Of(t), seed.Runs(t, 120)
 	seen := map[string]int{}
@@ -24,7 +24,7 @@ func TestRandomRepairsOfRounds(t *testing.T) {
 		t.Run(fmt.Sprint(n), func(t *testing.T) { newBilling(t, n, seen).run() })
 	}
 	t.Logf("%d runs: seen %v", runs, seen)
-	for _, event := range []string{"discard", "refused restart", "refund of a finished month", "confirmed repeat"} {
+	for _, event := range []string{"discard", "selected refund", "refused restart", "refund of a finished month", "confirmed repeat"} {
 		if seen[event] == 0 && runs >= 120 {
 			t.Errorf("no history had a %s", event)
 		}
@@ -34,10 +34,10 @@ func TestRandomRepairsOfRounds(t *testing.T) {
 // monthlyCharge is one entry of the ledger.
 type monthlyCharge struct {
 	month int
-	// finished means that the function has moved on to another month, so the charge is valid.
+	// finished means that the function has moved on, so the charge may be valid.
 	finished bool
-	// replaced means that a rerun with new input has followed. That finishes the month if the function ever continues.
-	replaced bool
+	// selected means that an operator has asked for this refund.
+	selected bool
 	// old means that the charge precedes the upgrade, so State may not know that the function has continued.
 	old bool
 	// mayRepeat means that an operator has confirmed a plan while the charge was in effect.
@@ -104,6 +104,12 @@ func (b *billing) month() int {
 
 func monthInput(month int) []byte { return fmt.Appendf(nil, `{"n":%d}`, month) }
 
+func chargeIndex(input []byte) int {
+	id, _ := expr.Get(input, "id")
+	index, _ := strconv.Atoi(strings.TrimPrefix(strings.Trim(string(id), `"`), "charge"))
+	return index
+}
+
 // chargeMonths charges up to three months, and stays in the round of the last one.
 func (b *billing) chargeMonths() {
 	for left := b.r.IntN(3); ; left-- {
@@ -133,7 +139,7 @@ func (b *billing) charge(month int) {
 
 func (b *billing) continueWithNextMonth() {
 	for _, c := range b.charges {
-		c.finished = c.finished || c.pending || c.replaced
+		c.finished = c.finished || c.pending
 	}
 	b.continued = true
 	b.report(AdvanceFunction{Then: ThenContinue, OnContinue: b.choice, Payload: monthInput(b.month() + 1)})
@@ -158,14 +164,13 @@ func (b *billing) interrupt() {
 // refund runs the compensations until the execution ends. allowed reports whether a finished month may be refunded.
 func (b *billing) refund(allowed func(*monthlyCharge) bool) {
 	for l, ok := b.poll("undo"); ok; l, ok = b.poll("undo") {
-		id, _ := expr.Get(l.Input, "id")
-		index, _ := strconv.Atoi(strings.TrimPrefix(strings.Trim(string(id), `"`), "charge"))
+		index := chargeIndex(l.Input)
 		c := b.charges[index]
-		if c.finished && !c.refundStarted {
+		if c.finished && !c.refundStarted && !c.selected {
 			if b.seen["refund of a finished month"]++; !allowed(c) {
 				b.t.Fatalf("charge%d is refunded without a warning, although month %d was finished", index, c.month)
 			}
-			b.hasGap = b.hasGap || !c.old
+			b.hasGap = b.hasGap || !c.old && b.continued
 		}
 		switch c.refundStarted = true; b.r.IntN(8) {
 		case 0:
@@ -250,13 +255,20 @@ func (b *billing) restart(plan *RepairPlan, hasInput bool) {
 			b.t.Fatalf("the plan needs no confirmation, although a charge of month %d is still in effect", c.month)
 		}
 		c.listed, c.pending = c.listed || c.pending && !completed, false
-		c.replaced = c.replaced || hasInput && c.listed && !c.refundStarted
-		c.finished = c.finished || c.replaced && b.continued
+		if hasInput && c.listed && !c.refunded { // The operator may now rely on this charge, even if its refund has failed.
+			c.finished, c.refundStarted, c.selected = true, false, false
+		}
 	}
 }
 
 func (b *billing) compensateLeft(discard bool) {
 	c := &CompensateExecution{Exec: b.id, DiscardEarlierRounds: discard}
+	for _, listed := range b.a.View().RemainingCompensations(b.id) {
+		if discard && listed.EarlierRound && b.r.IntN(4) == 0 {
+			c.Undo, b.charges[chargeIndex(listed.Input)].selected = append(c.Undo, listed.Number), true
+			b.seen["selected refund"]++
+		}
+	}
 	warning, _ := CompensateWarning(b.a.View(), nil, c)
 	rej := b.do(c).Rejection
 	b.t.Logf("compensate, discard %t: warning %q, rejection %v", discard, warning, rej)

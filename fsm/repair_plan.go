@@ -77,7 +77,7 @@ func (p *repairPlanner) operation(c *change) {
 	s, e := p.s, c.e
 	if len(c.input) > 0 { // Comparing it with the old input would let a dry run guess masked values.
 		p.discardKeptSignals(e, "")
-		p.repeatEarlierRounds(e, "the new input can repeat them")
+		p.repeatEarlierRounds(e, "the new input can repeat them, or skip a round that was undone")
 	}
 	if c.from != nil {
 		e = s.execOf(c.from)
@@ -101,7 +101,7 @@ func (p *repairPlanner) operation(c *change) {
 		p.eachTask(e, func(t *task) { p.continueStep(e, t, reviveRetry) })
 	case c.from == nil || e.isFunctionTask(c.from):
 		p.repeatEarlierRuns(e)
-		if len(s.earlierRoundRows(e)) > 0 {
+		if e.linked().hasContinued() && len(s.earlierRoundRows(e)) > 0 {
 			p.Note("the compensations of earlier rounds stay listed, but a later failure does not run them")
 		}
 		p.repeatAll(e)

@@ -157,13 +157,12 @@ func (p *repairPlanner) repeatEarlierRounds(e *execution, risk string) {
 // repeatEarlierRuns lists the work that a function has done before an earlier restart, if a compensation shows that it
 // is still in effect.
 func (p *repairPlanner) repeatEarlierRuns(e *execution) {
-	s := p.s
-	if e.function == nil || e.failedCompensations() == 0 {
-		return
-	}
-	rows := append(s.unstartedRows(e), s.highestRows(e, failedRange(), s.countRows(e, failedRange()))...)
+	s, rows := p.s, p.s.remainingRows(e)
 	p.left = max(0, p.left-len(rows))
-	if slices.ContainsFunc(rows, func(c compensationRow) bool { return !s.ofEarlierRound(e, c) && s.inEarlierRound(e, c.call.source) }) {
+	mayRepeat := func(c compensationRow) bool {
+		return s.inEarlierRound(e, c.call.source) && !(e.linked().hasContinued() && s.ofEarlierRound(e, c))
+	}
+	if slices.ContainsFunc(rows, mayRepeat) {
 		p.addDeletedCalls(e, "earlier runs")
 		p.Note("work from before an earlier restart has not been undone, and can be repeated (`pawl execution get` lists its compensations)")
 	}

@@ -276,8 +276,8 @@ func (e *Execution[Out]) Compensate(ctx context.Context) (int, error) {
 type CompensateOptions struct {
 	// Build runs the compensations on this build instead of the execution's. It must declare them.
 	Build string
-	// DiscardEarlierRounds permanently deletes the unstarted compensations from before ContinueWith, so that those
-	// rounds stay in effect. Otherwise they run too.
+	// DiscardEarlierRounds permanently deletes the compensations from before ContinueWith or a rerun with new input, so
+	// that those rounds stay in effect. Otherwise they run too.
 	DiscardEarlierRounds bool
 }
 

@@ -94,6 +94,9 @@ func (x *executions) Get(ctx context.Context, req *apiv1.GetExecutionRequest) (*
 	if req.Messages {
 		resp.UnreadMessages = unreadMessages(v, id, fsm.MaxMessages)
 	}
+	if req.Compensations {
+		resp.Compensations = remainingCompensations(v, id)
+	}
 	if !req.Tasks {
 		return resp, nil
 	}

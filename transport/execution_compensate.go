@@ -13,7 +13,7 @@ func (x *executions) Compensate(ctx context.Context, req *apiv1.CompensateExecut
 	if err != nil {
 		return nil, changeError(err)
 	}
-	body := &fsm.CompensateExecution{Exec: id, Build: req.Build, DiscardEarlierRounds: req.DiscardEarlierRounds}
+	body := &fsm.CompensateExecution{Exec: id, Build: req.Build, DiscardEarlierRounds: req.DiscardEarlierRounds, Undo: req.Undo}
 	warnings, err := x.s.compensationWarnings(ctx, byConnect, body)
 	if err != nil {
 		return nil, readError(x.s.noted(err))
@@ -23,4 +23,11 @@ func (x *executions) Compensate(ctx context.Context, req *apiv1.CompensateExecut
 		return nil, err
 	}
 	return &apiv1.CompensateExecutionResponse{Position: out.Position.String(), Compensations: out.Result.Version, Warning: warnings[0]}, nil
+}
+
+func remainingCompensations(v fsm.View, id fsm.ExecID) (list []*apiv1.RemainingCompensation) {
+	for _, c := range v.RemainingCompensations(id) {
+		list = append(list, &apiv1.RemainingCompensation{Number: c.Number, Name: c.Name, Input: validText(string(c.Input)), EarlierRound: c.EarlierRound})
+	}
+	return list
 }

@@ -5,7 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"math"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -18,10 +19,12 @@ import (
 type compensateOptions struct {
 	query, reason, requestID, build string
 	discardEarlierRounds, yes       bool
+	undo                            []uint32
 }
 
 func newCompensate(g *globals) *cobra.Command {
 	var o compensateOptions
+	var undo []uint
 	c := &cobra.Command{
 		Use: "compensate ID...", Short: "Run the failed and remaining compensations of executions",
 		Long: wrap("Run the compensations of finished executions that have failed or did not run. A failed compensation keeps its "+
@@ -38,6 +41,13 @@ func newCompensate(g *globals) *cobra.Command {
 				return usagef("query: cannot be combined with ids")
 			case cmd.Flags().Changed("build") && o.build == "":
 				return usagef("build: must not be empty")
+			case len(undo) > 0 && (len(ids) != 1 || !o.discardEarlierRounds):
+				return usagef("undo: needs one execution and --discard-earlier-rounds")
+			case slices.ContainsFunc(undo, func(n uint) bool { return n == 0 || n > math.MaxUint32 }):
+				return usagef("undo: must list numbers from the table that --dry-run prints")
+			}
+			for _, n := range slices.Compact(slices.Sorted(slices.Values(undo))) {
+				o.undo = append(o.undo, uint32(n))
 			}
 			return o.run(g, cmd, ids)
 		},
@@ -47,12 +57,13 @@ func newCompensate(g *globals) *cobra.Command {
 	c.Flags().StringVar(&o.reason, "reason", "", reasonUsage)
 	c.Flags().StringVar(&o.requestID, "request-id", "", requestIDUsage)
 	c.Flags().BoolVar(&o.discardEarlierRounds, "discard-earlier-rounds", false, "delete the compensations from before continue_with or rerun --input, so that those rounds stay in effect")
-	c.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask before undoing earlier rounds")
+	c.Flags().UintSliceVar(&undo, "undo", nil, "with --discard-earlier-rounds, run these compensations instead; --dry-run lists their numbers")
+	c.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask before undoing or discarding earlier rounds")
 	return withDryRun(c)
 }
 
 func (o compensateOptions) run(g *globals, cmd *cobra.Command, ids []string) error {
-	mayAsk := !o.discardEarlierRounds && !o.yes && !isDryRun(cmd) && !g.json() && inputIsTerminal(cmd) && onTerminal(cmd.ErrOrStderr())
+	mayAsk := !o.yes && !isDryRun(cmd) && !g.json() && inputIsTerminal(cmd) && onTerminal(cmd.ErrOrStderr())
 	earlier := 0
 	err := g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
 		err := cmp.Or(requireFeature(ctx, c, o.build != "", "builds", "build"),
@@ -60,19 +71,16 @@ func (o compensateOptions) run(g *globals, cmd *cobra.Command, ids []string) err
 		if err == nil && o.query != "" {
 			ids, err = selected(ctx, c, o.query, false) // newest first, so children precede their parents
 		}
-		if err == nil && mayAsk {
-			earlier, err = countEarlierRoundCompensations(ctx, c, ids)
+		if err == nil && (mayAsk || isDryRun(cmd) || o.discardEarlierRounds) {
+			earlier, err = o.showEarlierRounds(ctx, cmd, c, ids)
 		}
 		return err
 	})
+	if err == nil && mayAsk && earlier > 0 {
+		err = o.askAboutEarlierRounds(cmd, earlier)
+	}
 	if err != nil {
 		return err
-	}
-	if earlier > 0 {
-		fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+fsm.EarlierRoundsWarning(earlier))
-		if agreed, err := ask(cmd, "undo the earlier rounds too?"); !agreed {
-			return cmp.Or[error](err, &codedError{exitFailed, errors.New("nothing was changed")})
-		}
 	}
 	return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
 		if len(ids) == 1 && o.query == "" {
@@ -80,16 +88,6 @@ func (o compensateOptions) run(g *globals, cmd *cobra.Command, ids []string) err
 		}
 		return o.compensateMany(ctx, g, cmd, c, ids)
 	})
-}
-
-// countEarlierRoundCompensations skips an execution whose read is rejected, because Compensate reports its own error.
-func countEarlierRoundCompensations(ctx context.Context, c *pawl.Client, ids []string) (n int, err error) {
-	_, err = oneAtATime(ctx, ids, func(id string) error {
-		res, err := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id})
-		n += earlierRoundCompensations(res.GetExecution())
-		return err
-	})
-	return n, err
 }
 
 func (o compensateOptions) compensateOne(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.Client, id string) error {
@@ -100,8 +98,8 @@ func (o compensateOptions) compensateOne(ctx context.Context, g *globals, cmd *c
 	compensations := count(int(res.Compensations), "compensation")
 	effects, result := []string{"run " + compensations + " of execution " + id}, "running "+compensations
 	if o.discardEarlierRounds {
-		effects = append(effects, "permanently discard any unstarted compensations of its earlier rounds")
-		result += "; discarded any unstarted compensations of earlier rounds"
+		effects = append(effects, "permanently discard any other compensations of its earlier rounds")
+		result += "; discarded any other compensations of earlier rounds"
 	}
 	if isDryRun(cmd) {
 		return printDryRun(g, cmd, effects...)
@@ -138,7 +136,8 @@ func (o compensateOptions) send(ctx context.Context, cmd *cobra.Command, c *pawl
 		res, err = o.preview(ctx, c, id)
 	} else {
 		res, err = c.Executions().Compensate(ctx, &apiv1.CompensateExecutionRequest{
-			ExecutionId: id, Build: o.build, DiscardEarlierRounds: o.discardEarlierRounds, Reason: o.reason, RequestId: requestIDFor(o.requestID, id)})
+			ExecutionId: id, Build: o.build, DiscardEarlierRounds: o.discardEarlierRounds, Undo: o.undo,
+			Reason: o.reason, RequestId: requestIDFor(o.requestID, id)})
 	}
 	if res.GetWarning() != "" {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s: %s\n", id, inLine(res.Warning))
@@ -156,16 +155,10 @@ func (o compensateOptions) preview(ctx context.Context, c *pawl.Client, id strin
 	case e.FailedCompensations == 0:
 		return nil, refusalf(string(fsm.Conflict), "cannot compensate execution %s: it is %s and has no failed or remaining compensation", e.Id, e.Status)
 	case o.discardEarlierRounds:
-		return &apiv1.CompensateExecutionResponse{Compensations: e.FailedCompensations - e.EarlierRoundCompensations}, nil
+		return &apiv1.CompensateExecutionResponse{Compensations: e.FailedCompensations - e.EarlierRoundCompensations + int32(len(o.undo))}, nil
 	default:
 		return &apiv1.CompensateExecutionResponse{Compensations: e.FailedCompensations, Warning: fsm.EarlierRoundsWarning(earlierRoundCompensations(e))}, nil
 	}
-}
-
-// earlierRoundCompensations returns the server's count. A 0.4.0 leader sends none, but lists them in the output.
-func earlierRoundCompensations(e *apiv1.Execution) int {
-	listed := min(strings.Count(e.GetOutput(), fsm.HeldCompensationReason), int(e.GetFailedCompensations()))
-	return cmp.Or(int(e.GetEarlierRoundCompensations()), listed)
 }
 
 // notUndoneText describes the failed compensations of an execution, or returns "".

@@ -48,7 +48,8 @@ func TestCompensateWarnsBeforeItUndoesEarlierRounds(t *testing.T) {
 	d.want(0, compensate+" --dry-run", "would run 2 compensations", warning)
 	d.inTerminal(t, exitFailed, "execution compensate --query def=subscription", "n\n", warning, "nothing was changed")
 	d.want(0, compensate+" --discard-earlier-rounds --dry-run", "would run 0 compensations", "would permanently discard")
-	d.inTerminal(t, 0, compensate+" --discard-earlier-rounds", "", "running 0 compensations")
+	d.inTerminal(t, exitFailed, compensate+" --discard-earlier-rounds", "n\n", "permanently discard 2 compensations?", "nothing was changed")
+	d.inTerminal(t, 0, compensate+" --discard-earlier-rounds", "y\n", "running 0 compensations")
 	wantRefunds(0)
 	d.want(0, "execution trace $executionId", "discarded "+warning)
 	d.want(exitRefused, compensate, "no failed or remaining compensation")
@@ -57,6 +58,16 @@ func TestCompensateWarnsBeforeItUndoesEarlierRounds(t *testing.T) {
 	wantRefunds(1)
 	d.want(0, compensate, "running 2 compensations", warning) // Released scripts keep their effect.
 	wantRefunds(2)
+
+	d.document("execution start subscription")
+	wantRefunds(1)
+	const undo = compensate + " --discard-earlier-rounds --undo "
+	d.want(exitUsage, compensate+" --undo 2", "needs one execution and --discard-earlier-rounds")
+	d.want(exitRefused, undo+"9 --dry-run", "no compensation 9 of an earlier round")
+	d.want(exitRefused, undo+"9", "no compensation 9 of an earlier round")
+	d.want(0, undo+"2 --dry-run", "would run 1 compensation")
+	d.want(0, undo+"2", "running 1 compensation", "2       run      earlier  refund_month  {", "1       discard  earlier  refund_month  {")
+	wantRefunds(1)
 
 	d.until("definition list", "undecided")
 	d.document("execution start undecided")

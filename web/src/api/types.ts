@@ -359,8 +359,9 @@ export interface UnreadMessage { id?: string; received?: string; body?: string; 
 export interface StartExecutionRequest { name?: string; version?: number; input?: string; key?: string; strategy?: StartExecutionRequestStrategy; correlation?: string; priority?: number; taskToDomain?: Record<string, string>; definition?: string; createdBy?: string; requestId?: string; job?: boolean; traceparent?: string; tracestate?: string; context?: Record<string, string>; delayMillis?: string; build?: string; }
 export type StartExecutionRequestStrategy = 'FAIL' | 'RETURN_EXISTING' | 'FAIL_ON_RUNNING'
 export interface StartExecutionResponse { executionId?: string; position?: string; existing?: boolean; warnings?: Problem[]; differentInput?: boolean; }
-export interface GetExecutionRequest { executionId?: string; tasks?: boolean; firstSerial?: number; taskLimit?: number; read?: Read; messages?: boolean; pageBySize?: boolean; }
-export interface GetExecutionResponse { execution?: Execution; tasks?: Task[]; nextSerial?: number; position?: string; unreadMessages?: UnreadMessage[]; }
+export interface GetExecutionRequest { executionId?: string; tasks?: boolean; firstSerial?: number; taskLimit?: number; read?: Read; messages?: boolean; pageBySize?: boolean; compensations?: boolean; }
+export interface GetExecutionResponse { execution?: Execution; tasks?: Task[]; nextSerial?: number; position?: string; unreadMessages?: UnreadMessage[]; compensations?: RemainingCompensation[]; }
+export interface RemainingCompensation { number?: number; name?: string; input?: string; earlierRound?: boolean; }
 export interface FindExecutionRequest { definition?: string; key?: string; scope?: string; read?: Read; }
 export interface FindExecutionResponse { executionId?: string; position?: string; }
 export interface ListExecutionsRequest { definition?: string; status?: ExecutionStatus; correlation?: string; cursor?: string; limit?: number; read?: Read; query?: string; text?: string; sort?: string; count?: boolean; tally?: boolean; search?: string; timeZone?: string; }
@@ -382,7 +383,7 @@ export interface ResumeExecutionRequest { executionId?: string; requestId?: stri
 export interface ResumeExecutionResponse { position?: string; }
 export interface TerminateExecutionRequest { executionId?: string; reason?: string; requestId?: string; triggerFailureWorkflow?: boolean; }
 export interface TerminateExecutionResponse { position?: string; }
-export interface CompensateExecutionRequest { executionId?: string; reason?: string; requestId?: string; build?: string; discardEarlierRounds?: boolean; }
+export interface CompensateExecutionRequest { executionId?: string; reason?: string; requestId?: string; build?: string; discardEarlierRounds?: boolean; undo?: number[]; }
 export interface CompensateExecutionResponse { position?: string; compensations?: number; warning?: string; }
 export interface CancelExecutionRequest { executionId?: string; reason?: string; requestId?: string; force?: boolean; }
 export interface CancelExecutionResponse { position?: string; warning?: string; }

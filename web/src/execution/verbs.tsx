@@ -309,7 +309,7 @@ function compensate({ id: executionId, earlierRoundCompensations = 0 }: Executio
     label: 'Earlier rounds',
     options: ['', 'discard', 'undo'],
     labels: { '': 'Choose…', discard: 'Leave them in effect permanently', undo: 'Undo them too' },
-    hint: `The work of these rounds may still be valid. Undoing them runs ${plural(earlierRoundCompensations, 'compensation')}.`,
+    hint: `The work of these rounds may still be valid. Undoing them runs ${plural(earlierRoundCompensations, 'compensation')}. To list or select them, add --dry-run to the command.`,
     required: true,
     when: () => earlierRoundCompensations > 0,
   }

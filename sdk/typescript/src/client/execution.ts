@@ -226,8 +226,8 @@ export class Execution<Out = JsonObject> {
    * Runs the failed and remaining compensations of a finished execution again, and returns their number.
    *
    * @param options - `build` runs the compensations on that build, instead of the execution's build.
-   * `discardEarlierRounds` permanently deletes the unstarted compensations from before `continueWith`, so that those
-   * rounds stay in effect. Otherwise they run too.
+   * `discardEarlierRounds` permanently deletes the compensations from before `continueWith` or a rerun with new input,
+   * so that those rounds stay in effect. Otherwise they run too.
    * @throws {@link PawlError} with the code `conflict` if the execution is running or has no such compensation.
    */
   async compensate(

@@ -224,7 +224,7 @@ func (x BulkExecutionsRequest_Verb) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BulkExecutionsRequest_Verb.Descriptor instead.
 func (BulkExecutionsRequest_Verb) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{53, 0}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{54, 0}
 }
 
 // Execution is one run of a definition.
@@ -320,8 +320,8 @@ type Execution struct {
 	UncertainCalls []*UncertainCall `protobuf:"bytes,51,rep,name=uncertain_calls,json=uncertainCalls,proto3" json:"uncertain_calls,omitempty"`
 	// The build that the execution is pinned to, if any.
 	Build string `protobuf:"bytes,52,opt,name=build,proto3" json:"build,omitempty"`
-	// The number of failed_compensations that belong to successful rounds of a function, before it
-	// continued with new input. It is 0 in lists.
+	// The number of failed_compensations from before a function last got new input, from its code or
+	// from a rerun. Their work may still be valid. It is 0 in lists.
 	EarlierRoundCompensations int32 `protobuf:"varint,62,opt,name=earlier_round_compensations,json=earlierRoundCompensations,proto3" json:"earlier_round_compensations,omitempty"`
 	unknownFields             protoimpl.UnknownFields
 	sizeCache                 protoimpl.SizeCache
@@ -1093,7 +1093,9 @@ type GetExecutionRequest struct {
 	// Also return the unread messages.
 	Messages bool `protobuf:"varint,6,opt,name=messages,proto3" json:"messages,omitempty"`
 	// Also end a page once the payloads of its tasks exceed 16 MiB. Set it if you follow next_serial.
-	PageBySize    bool `protobuf:"varint,7,opt,name=page_by_size,json=pageBySize,proto3" json:"page_by_size,omitempty"`
+	PageBySize bool `protobuf:"varint,7,opt,name=page_by_size,json=pageBySize,proto3" json:"page_by_size,omitempty"`
+	// Also return the compensations of a function that have failed or did not run.
+	Compensations bool `protobuf:"varint,8,opt,name=compensations,proto3" json:"compensations,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1177,6 +1179,13 @@ func (x *GetExecutionRequest) GetPageBySize() bool {
 	return false
 }
 
+func (x *GetExecutionRequest) GetCompensations() bool {
+	if x != nil {
+		return x.Compensations
+	}
+	return false
+}
+
 type GetExecutionResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Execution *Execution             `protobuf:"bytes,1,opt,name=execution,proto3" json:"execution,omitempty"`
@@ -1187,8 +1196,10 @@ type GetExecutionResponse struct {
 	Position   string `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`
 	// With messages: all unread messages, oldest first (at most 1,000 and 4 MiB).
 	UnreadMessages []*UnreadMessage `protobuf:"bytes,5,rep,name=unread_messages,json=unreadMessages,proto3" json:"unread_messages,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// With compensations: the first 1,000, in the order in which Compensate runs them.
+	Compensations []*RemainingCompensation `protobuf:"bytes,6,rep,name=compensations,proto3" json:"compensations,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetExecutionResponse) Reset() {
@@ -1256,6 +1267,86 @@ func (x *GetExecutionResponse) GetUnreadMessages() []*UnreadMessage {
 	return nil
 }
 
+func (x *GetExecutionResponse) GetCompensations() []*RemainingCompensation {
+	if x != nil {
+		return x.Compensations
+	}
+	return nil
+}
+
+// RemainingCompensation is a compensation of a function that has failed or did not run.
+type RemainingCompensation struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Identifies it within its execution, until it starts again.
+	Number uint32 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	// The step or the definition that it runs.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// Its input as JSON, or empty if that exceeds 4 KiB.
+	Input string `protobuf:"bytes,3,opt,name=input,proto3" json:"input,omitempty"`
+	// Set if Execution.earlier_round_compensations counts it.
+	EarlierRound  bool `protobuf:"varint,4,opt,name=earlier_round,json=earlierRound,proto3" json:"earlier_round,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RemainingCompensation) Reset() {
+	*x = RemainingCompensation{}
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RemainingCompensation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RemainingCompensation) ProtoMessage() {}
+
+func (x *RemainingCompensation) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RemainingCompensation.ProtoReflect.Descriptor instead.
+func (*RemainingCompensation) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *RemainingCompensation) GetNumber() uint32 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *RemainingCompensation) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RemainingCompensation) GetInput() string {
+	if x != nil {
+		return x.Input
+	}
+	return ""
+}
+
+func (x *RemainingCompensation) GetEarlierRound() bool {
+	if x != nil {
+		return x.EarlierRound
+	}
+	return false
+}
+
 type FindExecutionRequest struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Definition string                 `protobuf:"bytes,1,opt,name=definition,proto3" json:"definition,omitempty"`
@@ -1269,7 +1360,7 @@ type FindExecutionRequest struct {
 
 func (x *FindExecutionRequest) Reset() {
 	*x = FindExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1281,7 +1372,7 @@ func (x *FindExecutionRequest) String() string {
 func (*FindExecutionRequest) ProtoMessage() {}
 
 func (x *FindExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1294,7 +1385,7 @@ func (x *FindExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExecutionRequest.ProtoReflect.Descriptor instead.
 func (*FindExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{6}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *FindExecutionRequest) GetDefinition() string {
@@ -1335,7 +1426,7 @@ type FindExecutionResponse struct {
 
 func (x *FindExecutionResponse) Reset() {
 	*x = FindExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1347,7 +1438,7 @@ func (x *FindExecutionResponse) String() string {
 func (*FindExecutionResponse) ProtoMessage() {}
 
 func (x *FindExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1360,7 +1451,7 @@ func (x *FindExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExecutionResponse.ProtoReflect.Descriptor instead.
 func (*FindExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{7}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FindExecutionResponse) GetExecutionId() string {
@@ -1421,7 +1512,7 @@ type ListExecutionsRequest struct {
 
 func (x *ListExecutionsRequest) Reset() {
 	*x = ListExecutionsRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1433,7 +1524,7 @@ func (x *ListExecutionsRequest) String() string {
 func (*ListExecutionsRequest) ProtoMessage() {}
 
 func (x *ListExecutionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1446,7 +1537,7 @@ func (x *ListExecutionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListExecutionsRequest.ProtoReflect.Descriptor instead.
 func (*ListExecutionsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{8}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListExecutionsRequest) GetDefinition() string {
@@ -1565,7 +1656,7 @@ type ListExecutionsResponse struct {
 
 func (x *ListExecutionsResponse) Reset() {
 	*x = ListExecutionsResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1577,7 +1668,7 @@ func (x *ListExecutionsResponse) String() string {
 func (*ListExecutionsResponse) ProtoMessage() {}
 
 func (x *ListExecutionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1590,7 +1681,7 @@ func (x *ListExecutionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListExecutionsResponse.ProtoReflect.Descriptor instead.
 func (*ListExecutionsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{9}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListExecutionsResponse) GetExecutions() []*Execution {
@@ -1666,7 +1757,7 @@ type WaitExecutionRequest struct {
 
 func (x *WaitExecutionRequest) Reset() {
 	*x = WaitExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1678,7 +1769,7 @@ func (x *WaitExecutionRequest) String() string {
 func (*WaitExecutionRequest) ProtoMessage() {}
 
 func (x *WaitExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1691,7 +1782,7 @@ func (x *WaitExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitExecutionRequest.ProtoReflect.Descriptor instead.
 func (*WaitExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{10}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *WaitExecutionRequest) GetExecutionId() string {
@@ -1736,7 +1827,7 @@ type WaitExecutionResponse struct {
 
 func (x *WaitExecutionResponse) Reset() {
 	*x = WaitExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1748,7 +1839,7 @@ func (x *WaitExecutionResponse) String() string {
 func (*WaitExecutionResponse) ProtoMessage() {}
 
 func (x *WaitExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1761,7 +1852,7 @@ func (x *WaitExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitExecutionResponse.ProtoReflect.Descriptor instead.
 func (*WaitExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{11}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WaitExecutionResponse) GetEnded() bool {
@@ -1806,7 +1897,7 @@ type StartAndWaitRequest struct {
 
 func (x *StartAndWaitRequest) Reset() {
 	*x = StartAndWaitRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1818,7 +1909,7 @@ func (x *StartAndWaitRequest) String() string {
 func (*StartAndWaitRequest) ProtoMessage() {}
 
 func (x *StartAndWaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1831,7 +1922,7 @@ func (x *StartAndWaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartAndWaitRequest.ProtoReflect.Descriptor instead.
 func (*StartAndWaitRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{12}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *StartAndWaitRequest) GetStart() *StartExecutionRequest {
@@ -1883,7 +1974,7 @@ type StartAndWaitResponse struct {
 
 func (x *StartAndWaitResponse) Reset() {
 	*x = StartAndWaitResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1895,7 +1986,7 @@ func (x *StartAndWaitResponse) String() string {
 func (*StartAndWaitResponse) ProtoMessage() {}
 
 func (x *StartAndWaitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1908,7 +1999,7 @@ func (x *StartAndWaitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartAndWaitResponse.ProtoReflect.Descriptor instead.
 func (*StartAndWaitResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{13}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StartAndWaitResponse) GetExecutionId() string {
@@ -1978,7 +2069,7 @@ type WatchExecutionRequest struct {
 
 func (x *WatchExecutionRequest) Reset() {
 	*x = WatchExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1990,7 +2081,7 @@ func (x *WatchExecutionRequest) String() string {
 func (*WatchExecutionRequest) ProtoMessage() {}
 
 func (x *WatchExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2003,7 +2094,7 @@ func (x *WatchExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchExecutionRequest.ProtoReflect.Descriptor instead.
 func (*WatchExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{14}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *WatchExecutionRequest) GetExecutionId() string {
@@ -2045,7 +2136,7 @@ type WatchExecutionResponse struct {
 
 func (x *WatchExecutionResponse) Reset() {
 	*x = WatchExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2057,7 +2148,7 @@ func (x *WatchExecutionResponse) String() string {
 func (*WatchExecutionResponse) ProtoMessage() {}
 
 func (x *WatchExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2070,7 +2161,7 @@ func (x *WatchExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchExecutionResponse.ProtoReflect.Descriptor instead.
 func (*WatchExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{15}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *WatchExecutionResponse) GetExecution() *Execution {
@@ -2163,7 +2254,7 @@ type ExecutionChange struct {
 
 func (x *ExecutionChange) Reset() {
 	*x = ExecutionChange{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2175,7 +2266,7 @@ func (x *ExecutionChange) String() string {
 func (*ExecutionChange) ProtoMessage() {}
 
 func (x *ExecutionChange) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2188,7 +2279,7 @@ func (x *ExecutionChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutionChange.ProtoReflect.Descriptor instead.
 func (*ExecutionChange) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{16}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ExecutionChange) GetKind() string {
@@ -2288,7 +2379,7 @@ type SignalExecutionRequest struct {
 
 func (x *SignalExecutionRequest) Reset() {
 	*x = SignalExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[17]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2300,7 +2391,7 @@ func (x *SignalExecutionRequest) String() string {
 func (*SignalExecutionRequest) ProtoMessage() {}
 
 func (x *SignalExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[17]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2313,7 +2404,7 @@ func (x *SignalExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalExecutionRequest.ProtoReflect.Descriptor instead.
 func (*SignalExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{17}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SignalExecutionRequest) GetExecutionId() string {
@@ -2383,7 +2474,7 @@ type SignalExecutionResponse struct {
 
 func (x *SignalExecutionResponse) Reset() {
 	*x = SignalExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[18]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2395,7 +2486,7 @@ func (x *SignalExecutionResponse) String() string {
 func (*SignalExecutionResponse) ProtoMessage() {}
 
 func (x *SignalExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[18]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2408,7 +2499,7 @@ func (x *SignalExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalExecutionResponse.ProtoReflect.Descriptor instead.
 func (*SignalExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{18}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SignalExecutionResponse) GetTaskId() string {
@@ -2458,7 +2549,7 @@ type PushMessageRequest struct {
 
 func (x *PushMessageRequest) Reset() {
 	*x = PushMessageRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[19]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2470,7 +2561,7 @@ func (x *PushMessageRequest) String() string {
 func (*PushMessageRequest) ProtoMessage() {}
 
 func (x *PushMessageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[19]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2483,7 +2574,7 @@ func (x *PushMessageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushMessageRequest.ProtoReflect.Descriptor instead.
 func (*PushMessageRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{19}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PushMessageRequest) GetExecutionId() string {
@@ -2517,7 +2608,7 @@ type PushMessageResponse struct {
 
 func (x *PushMessageResponse) Reset() {
 	*x = PushMessageResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[20]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2529,7 +2620,7 @@ func (x *PushMessageResponse) String() string {
 func (*PushMessageResponse) ProtoMessage() {}
 
 func (x *PushMessageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[20]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2542,7 +2633,7 @@ func (x *PushMessageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushMessageResponse.ProtoReflect.Descriptor instead.
 func (*PushMessageResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{20}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PushMessageResponse) GetMessageId() string {
@@ -2571,7 +2662,7 @@ type PauseExecutionRequest struct {
 
 func (x *PauseExecutionRequest) Reset() {
 	*x = PauseExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[21]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2583,7 +2674,7 @@ func (x *PauseExecutionRequest) String() string {
 func (*PauseExecutionRequest) ProtoMessage() {}
 
 func (x *PauseExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[21]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2596,7 +2687,7 @@ func (x *PauseExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseExecutionRequest.ProtoReflect.Descriptor instead.
 func (*PauseExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{21}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PauseExecutionRequest) GetExecutionId() string {
@@ -2629,7 +2720,7 @@ type PauseExecutionResponse struct {
 
 func (x *PauseExecutionResponse) Reset() {
 	*x = PauseExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[22]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2641,7 +2732,7 @@ func (x *PauseExecutionResponse) String() string {
 func (*PauseExecutionResponse) ProtoMessage() {}
 
 func (x *PauseExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[22]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2654,7 +2745,7 @@ func (x *PauseExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseExecutionResponse.ProtoReflect.Descriptor instead.
 func (*PauseExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{22}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PauseExecutionResponse) GetPosition() string {
@@ -2676,7 +2767,7 @@ type ResumeExecutionRequest struct {
 
 func (x *ResumeExecutionRequest) Reset() {
 	*x = ResumeExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[23]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2688,7 +2779,7 @@ func (x *ResumeExecutionRequest) String() string {
 func (*ResumeExecutionRequest) ProtoMessage() {}
 
 func (x *ResumeExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[23]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2701,7 +2792,7 @@ func (x *ResumeExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeExecutionRequest.ProtoReflect.Descriptor instead.
 func (*ResumeExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{23}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ResumeExecutionRequest) GetExecutionId() string {
@@ -2734,7 +2825,7 @@ type ResumeExecutionResponse struct {
 
 func (x *ResumeExecutionResponse) Reset() {
 	*x = ResumeExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[24]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2746,7 +2837,7 @@ func (x *ResumeExecutionResponse) String() string {
 func (*ResumeExecutionResponse) ProtoMessage() {}
 
 func (x *ResumeExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[24]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2759,7 +2850,7 @@ func (x *ResumeExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeExecutionResponse.ProtoReflect.Descriptor instead.
 func (*ResumeExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{24}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ResumeExecutionResponse) GetPosition() string {
@@ -2782,7 +2873,7 @@ type TerminateExecutionRequest struct {
 
 func (x *TerminateExecutionRequest) Reset() {
 	*x = TerminateExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[25]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2794,7 +2885,7 @@ func (x *TerminateExecutionRequest) String() string {
 func (*TerminateExecutionRequest) ProtoMessage() {}
 
 func (x *TerminateExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[25]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2807,7 +2898,7 @@ func (x *TerminateExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TerminateExecutionRequest.ProtoReflect.Descriptor instead.
 func (*TerminateExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{25}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *TerminateExecutionRequest) GetExecutionId() string {
@@ -2847,7 +2938,7 @@ type TerminateExecutionResponse struct {
 
 func (x *TerminateExecutionResponse) Reset() {
 	*x = TerminateExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[26]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2859,7 +2950,7 @@ func (x *TerminateExecutionResponse) String() string {
 func (*TerminateExecutionResponse) ProtoMessage() {}
 
 func (x *TerminateExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[26]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2872,7 +2963,7 @@ func (x *TerminateExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TerminateExecutionResponse.ProtoReflect.Descriptor instead.
 func (*TerminateExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{26}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *TerminateExecutionResponse) GetPosition() string {
@@ -2894,13 +2985,16 @@ type CompensateExecutionRequest struct {
 	// Permanently deletes the compensations that Execution.earlier_round_compensations counts, so that
 	// those rounds stay in effect. It requires the feature "repairs".
 	DiscardEarlierRounds bool `protobuf:"varint,171,opt,name=discard_earlier_rounds,json=discardEarlierRounds,proto3" json:"discard_earlier_rounds,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// With discard_earlier_rounds: the numbers of at most 1,000 compensations of earlier rounds that
+	// run instead, such as the refund of a duplicate payment. See RemainingCompensation.
+	Undo          []uint32 `protobuf:"varint,172,rep,packed,name=undo,proto3" json:"undo,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CompensateExecutionRequest) Reset() {
 	*x = CompensateExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[27]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2912,7 +3006,7 @@ func (x *CompensateExecutionRequest) String() string {
 func (*CompensateExecutionRequest) ProtoMessage() {}
 
 func (x *CompensateExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[27]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2925,7 +3019,7 @@ func (x *CompensateExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompensateExecutionRequest.ProtoReflect.Descriptor instead.
 func (*CompensateExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{27}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CompensateExecutionRequest) GetExecutionId() string {
@@ -2963,6 +3057,13 @@ func (x *CompensateExecutionRequest) GetDiscardEarlierRounds() bool {
 	return false
 }
 
+func (x *CompensateExecutionRequest) GetUndo() []uint32 {
+	if x != nil {
+		return x.Undo
+	}
+	return nil
+}
+
 type CompensateExecutionResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Position string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
@@ -2976,7 +3077,7 @@ type CompensateExecutionResponse struct {
 
 func (x *CompensateExecutionResponse) Reset() {
 	*x = CompensateExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[28]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2988,7 +3089,7 @@ func (x *CompensateExecutionResponse) String() string {
 func (*CompensateExecutionResponse) ProtoMessage() {}
 
 func (x *CompensateExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[28]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3001,7 +3102,7 @@ func (x *CompensateExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompensateExecutionResponse.ProtoReflect.Descriptor instead.
 func (*CompensateExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{28}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CompensateExecutionResponse) GetPosition() string {
@@ -3039,7 +3140,7 @@ type CancelExecutionRequest struct {
 
 func (x *CancelExecutionRequest) Reset() {
 	*x = CancelExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[29]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3051,7 +3152,7 @@ func (x *CancelExecutionRequest) String() string {
 func (*CancelExecutionRequest) ProtoMessage() {}
 
 func (x *CancelExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[29]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3064,7 +3165,7 @@ func (x *CancelExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelExecutionRequest.ProtoReflect.Descriptor instead.
 func (*CancelExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{29}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CancelExecutionRequest) GetExecutionId() string {
@@ -3106,7 +3207,7 @@ type CancelExecutionResponse struct {
 
 func (x *CancelExecutionResponse) Reset() {
 	*x = CancelExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[30]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3118,7 +3219,7 @@ func (x *CancelExecutionResponse) String() string {
 func (*CancelExecutionResponse) ProtoMessage() {}
 
 func (x *CancelExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[30]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3131,7 +3232,7 @@ func (x *CancelExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelExecutionResponse.ProtoReflect.Descriptor instead.
 func (*CancelExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{30}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CancelExecutionResponse) GetPosition() string {
@@ -3169,7 +3270,7 @@ type RestartExecutionRequest struct {
 
 func (x *RestartExecutionRequest) Reset() {
 	*x = RestartExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[31]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3181,7 +3282,7 @@ func (x *RestartExecutionRequest) String() string {
 func (*RestartExecutionRequest) ProtoMessage() {}
 
 func (x *RestartExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[31]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3194,7 +3295,7 @@ func (x *RestartExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartExecutionRequest.ProtoReflect.Descriptor instead.
 func (*RestartExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{31}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RestartExecutionRequest) GetExecutionId() string {
@@ -3265,7 +3366,7 @@ type RestartExecutionResponse struct {
 
 func (x *RestartExecutionResponse) Reset() {
 	*x = RestartExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[32]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3277,7 +3378,7 @@ func (x *RestartExecutionResponse) String() string {
 func (*RestartExecutionResponse) ProtoMessage() {}
 
 func (x *RestartExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[32]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3290,7 +3391,7 @@ func (x *RestartExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartExecutionResponse.ProtoReflect.Descriptor instead.
 func (*RestartExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{32}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RestartExecutionResponse) GetPosition() string {
@@ -3344,7 +3445,7 @@ type RetryExecutionRequest struct {
 
 func (x *RetryExecutionRequest) Reset() {
 	*x = RetryExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[33]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3356,7 +3457,7 @@ func (x *RetryExecutionRequest) String() string {
 func (*RetryExecutionRequest) ProtoMessage() {}
 
 func (x *RetryExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[33]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3369,7 +3470,7 @@ func (x *RetryExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryExecutionRequest.ProtoReflect.Descriptor instead.
 func (*RetryExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{33}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RetryExecutionRequest) GetExecutionId() string {
@@ -3454,7 +3555,7 @@ type RetryExecutionResponse struct {
 
 func (x *RetryExecutionResponse) Reset() {
 	*x = RetryExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[34]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3466,7 +3567,7 @@ func (x *RetryExecutionResponse) String() string {
 func (*RetryExecutionResponse) ProtoMessage() {}
 
 func (x *RetryExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[34]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3479,7 +3580,7 @@ func (x *RetryExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryExecutionResponse.ProtoReflect.Descriptor instead.
 func (*RetryExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{34}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RetryExecutionResponse) GetPosition() string {
@@ -3536,7 +3637,7 @@ type RerunExecutionRequest struct {
 
 func (x *RerunExecutionRequest) Reset() {
 	*x = RerunExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[35]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3548,7 +3649,7 @@ func (x *RerunExecutionRequest) String() string {
 func (*RerunExecutionRequest) ProtoMessage() {}
 
 func (x *RerunExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[35]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3561,7 +3662,7 @@ func (x *RerunExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RerunExecutionRequest.ProtoReflect.Descriptor instead.
 func (*RerunExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{35}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RerunExecutionRequest) GetExecutionId() string {
@@ -3667,7 +3768,7 @@ type RerunExecutionResponse struct {
 
 func (x *RerunExecutionResponse) Reset() {
 	*x = RerunExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[36]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3679,7 +3780,7 @@ func (x *RerunExecutionResponse) String() string {
 func (*RerunExecutionResponse) ProtoMessage() {}
 
 func (x *RerunExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[36]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3692,7 +3793,7 @@ func (x *RerunExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RerunExecutionResponse.ProtoReflect.Descriptor instead.
 func (*RerunExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{36}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RerunExecutionResponse) GetPosition() string {
@@ -3733,7 +3834,7 @@ type SkipExecutionRequest struct {
 
 func (x *SkipExecutionRequest) Reset() {
 	*x = SkipExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[37]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3745,7 +3846,7 @@ func (x *SkipExecutionRequest) String() string {
 func (*SkipExecutionRequest) ProtoMessage() {}
 
 func (x *SkipExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[37]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3758,7 +3859,7 @@ func (x *SkipExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipExecutionRequest.ProtoReflect.Descriptor instead.
 func (*SkipExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{37}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SkipExecutionRequest) GetExecutionId() string {
@@ -3814,7 +3915,7 @@ type SkipExecutionResponse struct {
 
 func (x *SkipExecutionResponse) Reset() {
 	*x = SkipExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[38]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3826,7 +3927,7 @@ func (x *SkipExecutionResponse) String() string {
 func (*SkipExecutionResponse) ProtoMessage() {}
 
 func (x *SkipExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[38]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3839,7 +3940,7 @@ func (x *SkipExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipExecutionResponse.ProtoReflect.Descriptor instead.
 func (*SkipExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{38}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SkipExecutionResponse) GetTaskId() string {
@@ -3872,7 +3973,7 @@ type JumpExecutionRequest struct {
 
 func (x *JumpExecutionRequest) Reset() {
 	*x = JumpExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[39]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3884,7 +3985,7 @@ func (x *JumpExecutionRequest) String() string {
 func (*JumpExecutionRequest) ProtoMessage() {}
 
 func (x *JumpExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[39]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3897,7 +3998,7 @@ func (x *JumpExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JumpExecutionRequest.ProtoReflect.Descriptor instead.
 func (*JumpExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{39}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *JumpExecutionRequest) GetExecutionId() string {
@@ -3944,7 +4045,7 @@ type JumpExecutionResponse struct {
 
 func (x *JumpExecutionResponse) Reset() {
 	*x = JumpExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[40]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3956,7 +4057,7 @@ func (x *JumpExecutionResponse) String() string {
 func (*JumpExecutionResponse) ProtoMessage() {}
 
 func (x *JumpExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[40]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3969,7 +4070,7 @@ func (x *JumpExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JumpExecutionResponse.ProtoReflect.Descriptor instead.
 func (*JumpExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{40}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *JumpExecutionResponse) GetPosition() string {
@@ -4005,7 +4106,7 @@ type UpgradeExecutionRequest struct {
 
 func (x *UpgradeExecutionRequest) Reset() {
 	*x = UpgradeExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[41]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4017,7 +4118,7 @@ func (x *UpgradeExecutionRequest) String() string {
 func (*UpgradeExecutionRequest) ProtoMessage() {}
 
 func (x *UpgradeExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[41]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4030,7 +4131,7 @@ func (x *UpgradeExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeExecutionRequest.ProtoReflect.Descriptor instead.
 func (*UpgradeExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{41}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *UpgradeExecutionRequest) GetExecutionId() string {
@@ -4117,7 +4218,7 @@ type UpgradeExecutionResponse struct {
 
 func (x *UpgradeExecutionResponse) Reset() {
 	*x = UpgradeExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[42]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4129,7 +4230,7 @@ func (x *UpgradeExecutionResponse) String() string {
 func (*UpgradeExecutionResponse) ProtoMessage() {}
 
 func (x *UpgradeExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[42]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4142,7 +4243,7 @@ func (x *UpgradeExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeExecutionResponse.ProtoReflect.Descriptor instead.
 func (*UpgradeExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{42}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *UpgradeExecutionResponse) GetVersion() int32 {
@@ -4189,7 +4290,7 @@ type SetExecutionVariablesRequest struct {
 
 func (x *SetExecutionVariablesRequest) Reset() {
 	*x = SetExecutionVariablesRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[43]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4201,7 +4302,7 @@ func (x *SetExecutionVariablesRequest) String() string {
 func (*SetExecutionVariablesRequest) ProtoMessage() {}
 
 func (x *SetExecutionVariablesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[43]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4214,7 +4315,7 @@ func (x *SetExecutionVariablesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetExecutionVariablesRequest.ProtoReflect.Descriptor instead.
 func (*SetExecutionVariablesRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{43}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SetExecutionVariablesRequest) GetExecutionId() string {
@@ -4261,7 +4362,7 @@ type SetExecutionVariablesResponse struct {
 
 func (x *SetExecutionVariablesResponse) Reset() {
 	*x = SetExecutionVariablesResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4273,7 +4374,7 @@ func (x *SetExecutionVariablesResponse) String() string {
 func (*SetExecutionVariablesResponse) ProtoMessage() {}
 
 func (x *SetExecutionVariablesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4286,7 +4387,7 @@ func (x *SetExecutionVariablesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetExecutionVariablesResponse.ProtoReflect.Descriptor instead.
 func (*SetExecutionVariablesResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{44}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SetExecutionVariablesResponse) GetPosition() string {
@@ -4313,7 +4414,7 @@ type ResetExecutionCallbacksRequest struct {
 
 func (x *ResetExecutionCallbacksRequest) Reset() {
 	*x = ResetExecutionCallbacksRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4325,7 +4426,7 @@ func (x *ResetExecutionCallbacksRequest) String() string {
 func (*ResetExecutionCallbacksRequest) ProtoMessage() {}
 
 func (x *ResetExecutionCallbacksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4338,7 +4439,7 @@ func (x *ResetExecutionCallbacksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetExecutionCallbacksRequest.ProtoReflect.Descriptor instead.
 func (*ResetExecutionCallbacksRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{45}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ResetExecutionCallbacksRequest) GetExecutionId() string {
@@ -4385,7 +4486,7 @@ type ResetExecutionCallbacksResponse struct {
 
 func (x *ResetExecutionCallbacksResponse) Reset() {
 	*x = ResetExecutionCallbacksResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4397,7 +4498,7 @@ func (x *ResetExecutionCallbacksResponse) String() string {
 func (*ResetExecutionCallbacksResponse) ProtoMessage() {}
 
 func (x *ResetExecutionCallbacksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4410,7 +4511,7 @@ func (x *ResetExecutionCallbacksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetExecutionCallbacksResponse.ProtoReflect.Descriptor instead.
 func (*ResetExecutionCallbacksResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{46}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ResetExecutionCallbacksResponse) GetPosition() string {
@@ -4430,7 +4531,7 @@ type DecideExecutionRequest struct {
 
 func (x *DecideExecutionRequest) Reset() {
 	*x = DecideExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4442,7 +4543,7 @@ func (x *DecideExecutionRequest) String() string {
 func (*DecideExecutionRequest) ProtoMessage() {}
 
 func (x *DecideExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4455,7 +4556,7 @@ func (x *DecideExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideExecutionRequest.ProtoReflect.Descriptor instead.
 func (*DecideExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{47}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *DecideExecutionRequest) GetExecutionId() string {
@@ -4481,7 +4582,7 @@ type DecideExecutionResponse struct {
 
 func (x *DecideExecutionResponse) Reset() {
 	*x = DecideExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4493,7 +4594,7 @@ func (x *DecideExecutionResponse) String() string {
 func (*DecideExecutionResponse) ProtoMessage() {}
 
 func (x *DecideExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4506,7 +4607,7 @@ func (x *DecideExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideExecutionResponse.ProtoReflect.Descriptor instead.
 func (*DecideExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{48}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *DecideExecutionResponse) GetPosition() string {
@@ -4528,7 +4629,7 @@ type DeleteExecutionRequest struct {
 
 func (x *DeleteExecutionRequest) Reset() {
 	*x = DeleteExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4540,7 +4641,7 @@ func (x *DeleteExecutionRequest) String() string {
 func (*DeleteExecutionRequest) ProtoMessage() {}
 
 func (x *DeleteExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4553,7 +4654,7 @@ func (x *DeleteExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionRequest.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{49}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *DeleteExecutionRequest) GetExecutionId() string {
@@ -4586,7 +4687,7 @@ type DeleteExecutionResponse struct {
 
 func (x *DeleteExecutionResponse) Reset() {
 	*x = DeleteExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4598,7 +4699,7 @@ func (x *DeleteExecutionResponse) String() string {
 func (*DeleteExecutionResponse) ProtoMessage() {}
 
 func (x *DeleteExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4611,7 +4712,7 @@ func (x *DeleteExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionResponse.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{50}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DeleteExecutionResponse) GetPosition() string {
@@ -4636,7 +4737,7 @@ type DeleteExecutionTreeRequest struct {
 
 func (x *DeleteExecutionTreeRequest) Reset() {
 	*x = DeleteExecutionTreeRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4648,7 +4749,7 @@ func (x *DeleteExecutionTreeRequest) String() string {
 func (*DeleteExecutionTreeRequest) ProtoMessage() {}
 
 func (x *DeleteExecutionTreeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4661,7 +4762,7 @@ func (x *DeleteExecutionTreeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionTreeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionTreeRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{51}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *DeleteExecutionTreeRequest) GetExecutionId() string {
@@ -4706,7 +4807,7 @@ type DeleteExecutionTreeResponse struct {
 
 func (x *DeleteExecutionTreeResponse) Reset() {
 	*x = DeleteExecutionTreeResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4718,7 +4819,7 @@ func (x *DeleteExecutionTreeResponse) String() string {
 func (*DeleteExecutionTreeResponse) ProtoMessage() {}
 
 func (x *DeleteExecutionTreeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4731,7 +4832,7 @@ func (x *DeleteExecutionTreeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionTreeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionTreeResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{52}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DeleteExecutionTreeResponse) GetDeleted() uint32 {
@@ -4805,7 +4906,7 @@ type BulkExecutionsRequest struct {
 
 func (x *BulkExecutionsRequest) Reset() {
 	*x = BulkExecutionsRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4817,7 +4918,7 @@ func (x *BulkExecutionsRequest) String() string {
 func (*BulkExecutionsRequest) ProtoMessage() {}
 
 func (x *BulkExecutionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4830,7 +4931,7 @@ func (x *BulkExecutionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BulkExecutionsRequest.ProtoReflect.Descriptor instead.
 func (*BulkExecutionsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{53}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *BulkExecutionsRequest) GetVerb() BulkExecutionsRequest_Verb {
@@ -4998,7 +5099,7 @@ type BulkExecutionsResponse struct {
 
 func (x *BulkExecutionsResponse) Reset() {
 	*x = BulkExecutionsResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5010,7 +5111,7 @@ func (x *BulkExecutionsResponse) String() string {
 func (*BulkExecutionsResponse) ProtoMessage() {}
 
 func (x *BulkExecutionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5023,7 +5124,7 @@ func (x *BulkExecutionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BulkExecutionsResponse.ProtoReflect.Descriptor instead.
 func (*BulkExecutionsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{54}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *BulkExecutionsResponse) GetResults() []*BulkResult {
@@ -5057,7 +5158,7 @@ type BulkResult struct {
 
 func (x *BulkResult) Reset() {
 	*x = BulkResult{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5069,7 +5170,7 @@ func (x *BulkResult) String() string {
 func (*BulkResult) ProtoMessage() {}
 
 func (x *BulkResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5082,7 +5183,7 @@ func (x *BulkResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BulkResult.ProtoReflect.Descriptor instead.
 func (*BulkResult) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{55}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *BulkResult) GetExecutionId() string {
@@ -5127,7 +5228,7 @@ type ExplainExecutionRequest struct {
 
 func (x *ExplainExecutionRequest) Reset() {
 	*x = ExplainExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5139,7 +5240,7 @@ func (x *ExplainExecutionRequest) String() string {
 func (*ExplainExecutionRequest) ProtoMessage() {}
 
 func (x *ExplainExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5152,7 +5253,7 @@ func (x *ExplainExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainExecutionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{56}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ExplainExecutionRequest) GetId() string {
@@ -5191,7 +5292,7 @@ type ExplainExecutionResponse struct {
 
 func (x *ExplainExecutionResponse) Reset() {
 	*x = ExplainExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5203,7 +5304,7 @@ func (x *ExplainExecutionResponse) String() string {
 func (*ExplainExecutionResponse) ProtoMessage() {}
 
 func (x *ExplainExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5216,7 +5317,7 @@ func (x *ExplainExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainExecutionResponse.ProtoReflect.Descriptor instead.
 func (*ExplainExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{57}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ExplainExecutionResponse) GetStatus() Execution_Status {
@@ -5287,7 +5388,7 @@ type WaitReason struct {
 
 func (x *WaitReason) Reset() {
 	*x = WaitReason{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5299,7 +5400,7 @@ func (x *WaitReason) String() string {
 func (*WaitReason) ProtoMessage() {}
 
 func (x *WaitReason) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5312,7 +5413,7 @@ func (x *WaitReason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitReason.ProtoReflect.Descriptor instead.
 func (*WaitReason) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{58}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *WaitReason) GetTaskId() string {
@@ -5416,7 +5517,7 @@ type InspectExecutionRequest struct {
 
 func (x *InspectExecutionRequest) Reset() {
 	*x = InspectExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5428,7 +5529,7 @@ func (x *InspectExecutionRequest) String() string {
 func (*InspectExecutionRequest) ProtoMessage() {}
 
 func (x *InspectExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5441,7 +5542,7 @@ func (x *InspectExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectExecutionRequest.ProtoReflect.Descriptor instead.
 func (*InspectExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{59}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *InspectExecutionRequest) GetExecutionId() string {
@@ -5494,7 +5595,7 @@ type InspectExecutionResponse struct {
 
 func (x *InspectExecutionResponse) Reset() {
 	*x = InspectExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5506,7 +5607,7 @@ func (x *InspectExecutionResponse) String() string {
 func (*InspectExecutionResponse) ProtoMessage() {}
 
 func (x *InspectExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5519,7 +5620,7 @@ func (x *InspectExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectExecutionResponse.ProtoReflect.Descriptor instead.
 func (*InspectExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{60}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *InspectExecutionResponse) GetExecution() *Execution {
@@ -5624,7 +5725,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5636,7 +5737,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5649,7 +5750,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{61}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Batch) GetBranch() []*BranchLevel {
@@ -5708,7 +5809,7 @@ type BatchItem struct {
 
 func (x *BatchItem) Reset() {
 	*x = BatchItem{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5720,7 +5821,7 @@ func (x *BatchItem) String() string {
 func (*BatchItem) ProtoMessage() {}
 
 func (x *BatchItem) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5733,7 +5834,7 @@ func (x *BatchItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchItem.ProtoReflect.Descriptor instead.
 func (*BatchItem) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{62}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *BatchItem) GetItem() uint32 {
@@ -5773,7 +5874,7 @@ type Fold struct {
 
 func (x *Fold) Reset() {
 	*x = Fold{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5785,7 +5886,7 @@ func (x *Fold) String() string {
 func (*Fold) ProtoMessage() {}
 
 func (x *Fold) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5798,7 +5899,7 @@ func (x *Fold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fold.ProtoReflect.Descriptor instead.
 func (*Fold) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{63}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Fold) GetSerial() uint32 {
@@ -5846,7 +5947,7 @@ type Intervention struct {
 
 func (x *Intervention) Reset() {
 	*x = Intervention{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5858,7 +5959,7 @@ func (x *Intervention) String() string {
 func (*Intervention) ProtoMessage() {}
 
 func (x *Intervention) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5871,7 +5972,7 @@ func (x *Intervention) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Intervention.ProtoReflect.Descriptor instead.
 func (*Intervention) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{64}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Intervention) GetVerb() string {
@@ -5928,7 +6029,7 @@ type SessionRequest struct {
 
 func (x *SessionRequest) Reset() {
 	*x = SessionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[65]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5940,7 +6041,7 @@ func (x *SessionRequest) String() string {
 func (*SessionRequest) ProtoMessage() {}
 
 func (x *SessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[65]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5953,7 +6054,7 @@ func (x *SessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRequest.ProtoReflect.Descriptor instead.
 func (*SessionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{65}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *SessionRequest) GetStarts() []*SessionStart {
@@ -5983,7 +6084,7 @@ type SessionStart struct {
 
 func (x *SessionStart) Reset() {
 	*x = SessionStart{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[66]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5995,7 +6096,7 @@ func (x *SessionStart) String() string {
 func (*SessionStart) ProtoMessage() {}
 
 func (x *SessionStart) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[66]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6008,7 +6109,7 @@ func (x *SessionStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionStart.ProtoReflect.Descriptor instead.
 func (*SessionStart) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{66}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *SessionStart) GetCall() uint64 {
@@ -6042,7 +6143,7 @@ type SessionWait struct {
 
 func (x *SessionWait) Reset() {
 	*x = SessionWait{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[67]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6054,7 +6155,7 @@ func (x *SessionWait) String() string {
 func (*SessionWait) ProtoMessage() {}
 
 func (x *SessionWait) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[67]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6067,7 +6168,7 @@ func (x *SessionWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionWait.ProtoReflect.Descriptor instead.
 func (*SessionWait) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{67}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SessionWait) GetCall() uint64 {
@@ -6095,7 +6196,7 @@ type SessionResponse struct {
 
 func (x *SessionResponse) Reset() {
 	*x = SessionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[68]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6107,7 +6208,7 @@ func (x *SessionResponse) String() string {
 func (*SessionResponse) ProtoMessage() {}
 
 func (x *SessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[68]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6120,7 +6221,7 @@ func (x *SessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResponse.ProtoReflect.Descriptor instead.
 func (*SessionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{68}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *SessionResponse) GetStarted() []*SessionStarted {
@@ -6162,7 +6263,7 @@ type SessionStarted struct {
 
 func (x *SessionStarted) Reset() {
 	*x = SessionStarted{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[69]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6174,7 +6275,7 @@ func (x *SessionStarted) String() string {
 func (*SessionStarted) ProtoMessage() {}
 
 func (x *SessionStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[69]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6187,7 +6288,7 @@ func (x *SessionStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionStarted.ProtoReflect.Descriptor instead.
 func (*SessionStarted) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{69}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *SessionStarted) GetCall() uint64 {
@@ -6249,7 +6350,7 @@ type SessionEnded struct {
 
 func (x *SessionEnded) Reset() {
 	*x = SessionEnded{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[70]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6261,7 +6362,7 @@ func (x *SessionEnded) String() string {
 func (*SessionEnded) ProtoMessage() {}
 
 func (x *SessionEnded) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[70]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6274,7 +6375,7 @@ func (x *SessionEnded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionEnded.ProtoReflect.Descriptor instead.
 func (*SessionEnded) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{70}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *SessionEnded) GetCall() uint64 {
@@ -6337,7 +6438,7 @@ type ExportExecutionsRequest struct {
 
 func (x *ExportExecutionsRequest) Reset() {
 	*x = ExportExecutionsRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[71]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6349,7 +6450,7 @@ func (x *ExportExecutionsRequest) String() string {
 func (*ExportExecutionsRequest) ProtoMessage() {}
 
 func (x *ExportExecutionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[71]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6362,7 +6463,7 @@ func (x *ExportExecutionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportExecutionsRequest.ProtoReflect.Descriptor instead.
 func (*ExportExecutionsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{71}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ExportExecutionsRequest) GetBehind() string {
@@ -6387,7 +6488,7 @@ type ExportExecutionsResponse struct {
 
 func (x *ExportExecutionsResponse) Reset() {
 	*x = ExportExecutionsResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[72]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6399,7 +6500,7 @@ func (x *ExportExecutionsResponse) String() string {
 func (*ExportExecutionsResponse) ProtoMessage() {}
 
 func (x *ExportExecutionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[72]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6412,7 +6513,7 @@ func (x *ExportExecutionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportExecutionsResponse.ProtoReflect.Descriptor instead.
 func (*ExportExecutionsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{72}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ExportExecutionsResponse) GetData() []byte {
@@ -6565,7 +6666,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\bposition\x18\x02 \x01(\tR\bposition\x12\x1a\n" +
 	"\bexisting\x18\x03 \x01(\bR\bexisting\x120\n" +
 	"\bwarnings\x18\x04 \x03(\v2\x14.pawl.api.v1.ProblemR\bwarnings\x12'\n" +
-	"\x0fdifferent_input\x18\x0f \x01(\bR\x0edifferentInput\"\xf5\x01\n" +
+	"\x0fdifferent_input\x18\x0f \x01(\bR\x0edifferentInput\"\x9b\x02\n" +
 	"\x13GetExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x14\n" +
 	"\x05tasks\x18\x02 \x01(\bR\x05tasks\x12!\n" +
@@ -6575,14 +6676,21 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x04read\x18\x05 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\x12\x1a\n" +
 	"\bmessages\x18\x06 \x01(\bR\bmessages\x12 \n" +
 	"\fpage_by_size\x18\a \x01(\bR\n" +
-	"pageBySize\"\xf7\x01\n" +
+	"pageBySize\x12$\n" +
+	"\rcompensations\x18\b \x01(\bR\rcompensations\"\xc1\x02\n" +
 	"\x14GetExecutionResponse\x124\n" +
 	"\texecution\x18\x01 \x01(\v2\x16.pawl.api.v1.ExecutionR\texecution\x12'\n" +
 	"\x05tasks\x18\x02 \x03(\v2\x11.pawl.api.v1.TaskR\x05tasks\x12\x1f\n" +
 	"\vnext_serial\x18\x03 \x01(\rR\n" +
 	"nextSerial\x12\x1a\n" +
 	"\bposition\x18\x04 \x01(\tR\bposition\x12C\n" +
-	"\x0funread_messages\x18\x05 \x03(\v2\x1a.pawl.api.v1.UnreadMessageR\x0eunreadMessages\"\x85\x01\n" +
+	"\x0funread_messages\x18\x05 \x03(\v2\x1a.pawl.api.v1.UnreadMessageR\x0eunreadMessages\x12H\n" +
+	"\rcompensations\x18\x06 \x03(\v2\".pawl.api.v1.RemainingCompensationR\rcompensations\"~\n" +
+	"\x15RemainingCompensation\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
+	"\x05input\x18\x03 \x01(\tR\x05input\x12#\n" +
+	"\rearlier_round\x18\x04 \x01(\bR\fearlierRound\"\x85\x01\n" +
 	"\x14FindExecutionRequest\x12\x1e\n" +
 	"\n" +
 	"definition\x18\x01 \x01(\tR\n" +
@@ -6723,14 +6831,15 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x128\n" +
 	"\x18trigger_failure_workflow\x18\x04 \x01(\bR\x16triggerFailureWorkflow\"8\n" +
 	"\x1aTerminateExecutionResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"\xc4\x01\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\"\xd9\x01\n" +
 	"\x1aCompensateExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x15\n" +
 	"\x05build\x18\xaa\x01 \x01(\tR\x05build\x125\n" +
-	"\x16discard_earlier_rounds\x18\xab\x01 \x01(\bR\x14discardEarlierRounds\"y\n" +
+	"\x16discard_earlier_rounds\x18\xab\x01 \x01(\bR\x14discardEarlierRounds\x12\x13\n" +
+	"\x04undo\x18\xac\x01 \x03(\rR\x04undo\"y\n" +
 	"\x1bCompensateExecutionResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\x12$\n" +
 	"\rcompensations\x18\x02 \x01(\x05R\rcompensations\x12\x18\n" +
@@ -7085,7 +7194,7 @@ func file_pawl_api_v1_execution_proto_rawDescGZIP() []byte {
 }
 
 var file_pawl_api_v1_execution_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_pawl_api_v1_execution_proto_msgTypes = make([]protoimpl.MessageInfo, 79)
+var file_pawl_api_v1_execution_proto_msgTypes = make([]protoimpl.MessageInfo, 80)
 var file_pawl_api_v1_execution_proto_goTypes = []any{
 	(Execution_Status)(0),                   // 0: pawl.api.v1.Execution.Status
 	(StartExecutionRequest_Strategy)(0),     // 1: pawl.api.v1.StartExecutionRequest.Strategy
@@ -7096,232 +7205,234 @@ var file_pawl_api_v1_execution_proto_goTypes = []any{
 	(*StartExecutionResponse)(nil),          // 6: pawl.api.v1.StartExecutionResponse
 	(*GetExecutionRequest)(nil),             // 7: pawl.api.v1.GetExecutionRequest
 	(*GetExecutionResponse)(nil),            // 8: pawl.api.v1.GetExecutionResponse
-	(*FindExecutionRequest)(nil),            // 9: pawl.api.v1.FindExecutionRequest
-	(*FindExecutionResponse)(nil),           // 10: pawl.api.v1.FindExecutionResponse
-	(*ListExecutionsRequest)(nil),           // 11: pawl.api.v1.ListExecutionsRequest
-	(*ListExecutionsResponse)(nil),          // 12: pawl.api.v1.ListExecutionsResponse
-	(*WaitExecutionRequest)(nil),            // 13: pawl.api.v1.WaitExecutionRequest
-	(*WaitExecutionResponse)(nil),           // 14: pawl.api.v1.WaitExecutionResponse
-	(*StartAndWaitRequest)(nil),             // 15: pawl.api.v1.StartAndWaitRequest
-	(*StartAndWaitResponse)(nil),            // 16: pawl.api.v1.StartAndWaitResponse
-	(*WatchExecutionRequest)(nil),           // 17: pawl.api.v1.WatchExecutionRequest
-	(*WatchExecutionResponse)(nil),          // 18: pawl.api.v1.WatchExecutionResponse
-	(*ExecutionChange)(nil),                 // 19: pawl.api.v1.ExecutionChange
-	(*SignalExecutionRequest)(nil),          // 20: pawl.api.v1.SignalExecutionRequest
-	(*SignalExecutionResponse)(nil),         // 21: pawl.api.v1.SignalExecutionResponse
-	(*PushMessageRequest)(nil),              // 22: pawl.api.v1.PushMessageRequest
-	(*PushMessageResponse)(nil),             // 23: pawl.api.v1.PushMessageResponse
-	(*PauseExecutionRequest)(nil),           // 24: pawl.api.v1.PauseExecutionRequest
-	(*PauseExecutionResponse)(nil),          // 25: pawl.api.v1.PauseExecutionResponse
-	(*ResumeExecutionRequest)(nil),          // 26: pawl.api.v1.ResumeExecutionRequest
-	(*ResumeExecutionResponse)(nil),         // 27: pawl.api.v1.ResumeExecutionResponse
-	(*TerminateExecutionRequest)(nil),       // 28: pawl.api.v1.TerminateExecutionRequest
-	(*TerminateExecutionResponse)(nil),      // 29: pawl.api.v1.TerminateExecutionResponse
-	(*CompensateExecutionRequest)(nil),      // 30: pawl.api.v1.CompensateExecutionRequest
-	(*CompensateExecutionResponse)(nil),     // 31: pawl.api.v1.CompensateExecutionResponse
-	(*CancelExecutionRequest)(nil),          // 32: pawl.api.v1.CancelExecutionRequest
-	(*CancelExecutionResponse)(nil),         // 33: pawl.api.v1.CancelExecutionResponse
-	(*RestartExecutionRequest)(nil),         // 34: pawl.api.v1.RestartExecutionRequest
-	(*RestartExecutionResponse)(nil),        // 35: pawl.api.v1.RestartExecutionResponse
-	(*RetryExecutionRequest)(nil),           // 36: pawl.api.v1.RetryExecutionRequest
-	(*RetryExecutionResponse)(nil),          // 37: pawl.api.v1.RetryExecutionResponse
-	(*RerunExecutionRequest)(nil),           // 38: pawl.api.v1.RerunExecutionRequest
-	(*RerunExecutionResponse)(nil),          // 39: pawl.api.v1.RerunExecutionResponse
-	(*SkipExecutionRequest)(nil),            // 40: pawl.api.v1.SkipExecutionRequest
-	(*SkipExecutionResponse)(nil),           // 41: pawl.api.v1.SkipExecutionResponse
-	(*JumpExecutionRequest)(nil),            // 42: pawl.api.v1.JumpExecutionRequest
-	(*JumpExecutionResponse)(nil),           // 43: pawl.api.v1.JumpExecutionResponse
-	(*UpgradeExecutionRequest)(nil),         // 44: pawl.api.v1.UpgradeExecutionRequest
-	(*UpgradeExecutionResponse)(nil),        // 45: pawl.api.v1.UpgradeExecutionResponse
-	(*SetExecutionVariablesRequest)(nil),    // 46: pawl.api.v1.SetExecutionVariablesRequest
-	(*SetExecutionVariablesResponse)(nil),   // 47: pawl.api.v1.SetExecutionVariablesResponse
-	(*ResetExecutionCallbacksRequest)(nil),  // 48: pawl.api.v1.ResetExecutionCallbacksRequest
-	(*ResetExecutionCallbacksResponse)(nil), // 49: pawl.api.v1.ResetExecutionCallbacksResponse
-	(*DecideExecutionRequest)(nil),          // 50: pawl.api.v1.DecideExecutionRequest
-	(*DecideExecutionResponse)(nil),         // 51: pawl.api.v1.DecideExecutionResponse
-	(*DeleteExecutionRequest)(nil),          // 52: pawl.api.v1.DeleteExecutionRequest
-	(*DeleteExecutionResponse)(nil),         // 53: pawl.api.v1.DeleteExecutionResponse
-	(*DeleteExecutionTreeRequest)(nil),      // 54: pawl.api.v1.DeleteExecutionTreeRequest
-	(*DeleteExecutionTreeResponse)(nil),     // 55: pawl.api.v1.DeleteExecutionTreeResponse
-	(*BulkExecutionsRequest)(nil),           // 56: pawl.api.v1.BulkExecutionsRequest
-	(*BulkExecutionsResponse)(nil),          // 57: pawl.api.v1.BulkExecutionsResponse
-	(*BulkResult)(nil),                      // 58: pawl.api.v1.BulkResult
-	(*ExplainExecutionRequest)(nil),         // 59: pawl.api.v1.ExplainExecutionRequest
-	(*ExplainExecutionResponse)(nil),        // 60: pawl.api.v1.ExplainExecutionResponse
-	(*WaitReason)(nil),                      // 61: pawl.api.v1.WaitReason
-	(*InspectExecutionRequest)(nil),         // 62: pawl.api.v1.InspectExecutionRequest
-	(*InspectExecutionResponse)(nil),        // 63: pawl.api.v1.InspectExecutionResponse
-	(*Batch)(nil),                           // 64: pawl.api.v1.Batch
-	(*BatchItem)(nil),                       // 65: pawl.api.v1.BatchItem
-	(*Fold)(nil),                            // 66: pawl.api.v1.Fold
-	(*Intervention)(nil),                    // 67: pawl.api.v1.Intervention
-	(*SessionRequest)(nil),                  // 68: pawl.api.v1.SessionRequest
-	(*SessionStart)(nil),                    // 69: pawl.api.v1.SessionStart
-	(*SessionWait)(nil),                     // 70: pawl.api.v1.SessionWait
-	(*SessionResponse)(nil),                 // 71: pawl.api.v1.SessionResponse
-	(*SessionStarted)(nil),                  // 72: pawl.api.v1.SessionStarted
-	(*SessionEnded)(nil),                    // 73: pawl.api.v1.SessionEnded
-	(*ExportExecutionsRequest)(nil),         // 74: pawl.api.v1.ExportExecutionsRequest
-	(*ExportExecutionsResponse)(nil),        // 75: pawl.api.v1.ExportExecutionsResponse
-	nil,                                     // 76: pawl.api.v1.Execution.ContextEntry
-	nil,                                     // 77: pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
-	nil,                                     // 78: pawl.api.v1.StartExecutionRequest.ContextEntry
-	nil,                                     // 79: pawl.api.v1.ListExecutionsResponse.StatusesEntry
-	nil,                                     // 80: pawl.api.v1.BulkExecutionsRequest.ConfirmEntry
-	nil,                                     // 81: pawl.api.v1.Fold.CountsEntry
-	(*timestamppb.Timestamp)(nil),           // 82: google.protobuf.Timestamp
-	(*UncertainCall)(nil),                   // 83: pawl.api.v1.UncertainCall
-	(*Problem)(nil),                         // 84: pawl.api.v1.Problem
-	(*Read)(nil),                            // 85: pawl.api.v1.Read
-	(*Task)(nil),                            // 86: pawl.api.v1.Task
-	(*GoElsewhere)(nil),                     // 87: pawl.api.v1.GoElsewhere
-	(Task_Status)(0),                        // 88: pawl.api.v1.Task.Status
-	(*RepairPlan)(nil),                      // 89: pawl.api.v1.RepairPlan
-	(*ErrorDetail)(nil),                     // 90: pawl.api.v1.ErrorDetail
-	(*BranchLevel)(nil),                     // 91: pawl.api.v1.BranchLevel
-	(*StreamExecutionRequest)(nil),          // 92: pawl.api.v1.StreamExecutionRequest
-	(*StreamExecutionResponse)(nil),         // 93: pawl.api.v1.StreamExecutionResponse
+	(*RemainingCompensation)(nil),           // 9: pawl.api.v1.RemainingCompensation
+	(*FindExecutionRequest)(nil),            // 10: pawl.api.v1.FindExecutionRequest
+	(*FindExecutionResponse)(nil),           // 11: pawl.api.v1.FindExecutionResponse
+	(*ListExecutionsRequest)(nil),           // 12: pawl.api.v1.ListExecutionsRequest
+	(*ListExecutionsResponse)(nil),          // 13: pawl.api.v1.ListExecutionsResponse
+	(*WaitExecutionRequest)(nil),            // 14: pawl.api.v1.WaitExecutionRequest
+	(*WaitExecutionResponse)(nil),           // 15: pawl.api.v1.WaitExecutionResponse
+	(*StartAndWaitRequest)(nil),             // 16: pawl.api.v1.StartAndWaitRequest
+	(*StartAndWaitResponse)(nil),            // 17: pawl.api.v1.StartAndWaitResponse
+	(*WatchExecutionRequest)(nil),           // 18: pawl.api.v1.WatchExecutionRequest
+	(*WatchExecutionResponse)(nil),          // 19: pawl.api.v1.WatchExecutionResponse
+	(*ExecutionChange)(nil),                 // 20: pawl.api.v1.ExecutionChange
+	(*SignalExecutionRequest)(nil),          // 21: pawl.api.v1.SignalExecutionRequest
+	(*SignalExecutionResponse)(nil),         // 22: pawl.api.v1.SignalExecutionResponse
+	(*PushMessageRequest)(nil),              // 23: pawl.api.v1.PushMessageRequest
+	(*PushMessageResponse)(nil),             // 24: pawl.api.v1.PushMessageResponse
+	(*PauseExecutionRequest)(nil),           // 25: pawl.api.v1.PauseExecutionRequest
+	(*PauseExecutionResponse)(nil),          // 26: pawl.api.v1.PauseExecutionResponse
+	(*ResumeExecutionRequest)(nil),          // 27: pawl.api.v1.ResumeExecutionRequest
+	(*ResumeExecutionResponse)(nil),         // 28: pawl.api.v1.ResumeExecutionResponse
+	(*TerminateExecutionRequest)(nil),       // 29: pawl.api.v1.TerminateExecutionRequest
+	(*TerminateExecutionResponse)(nil),      // 30: pawl.api.v1.TerminateExecutionResponse
+	(*CompensateExecutionRequest)(nil),      // 31: pawl.api.v1.CompensateExecutionRequest
+	(*CompensateExecutionResponse)(nil),     // 32: pawl.api.v1.CompensateExecutionResponse
+	(*CancelExecutionRequest)(nil),          // 33: pawl.api.v1.CancelExecutionRequest
+	(*CancelExecutionResponse)(nil),         // 34: pawl.api.v1.CancelExecutionResponse
+	(*RestartExecutionRequest)(nil),         // 35: pawl.api.v1.RestartExecutionRequest
+	(*RestartExecutionResponse)(nil),        // 36: pawl.api.v1.RestartExecutionResponse
+	(*RetryExecutionRequest)(nil),           // 37: pawl.api.v1.RetryExecutionRequest
+	(*RetryExecutionResponse)(nil),          // 38: pawl.api.v1.RetryExecutionResponse
+	(*RerunExecutionRequest)(nil),           // 39: pawl.api.v1.RerunExecutionRequest
+	(*RerunExecutionResponse)(nil),          // 40: pawl.api.v1.RerunExecutionResponse
+	(*SkipExecutionRequest)(nil),            // 41: pawl.api.v1.SkipExecutionRequest
+	(*SkipExecutionResponse)(nil),           // 42: pawl.api.v1.SkipExecutionResponse
+	(*JumpExecutionRequest)(nil),            // 43: pawl.api.v1.JumpExecutionRequest
+	(*JumpExecutionResponse)(nil),           // 44: pawl.api.v1.JumpExecutionResponse
+	(*UpgradeExecutionRequest)(nil),         // 45: pawl.api.v1.UpgradeExecutionRequest
+	(*UpgradeExecutionResponse)(nil),        // 46: pawl.api.v1.UpgradeExecutionResponse
+	(*SetExecutionVariablesRequest)(nil),    // 47: pawl.api.v1.SetExecutionVariablesRequest
+	(*SetExecutionVariablesResponse)(nil),   // 48: pawl.api.v1.SetExecutionVariablesResponse
+	(*ResetExecutionCallbacksRequest)(nil),  // 49: pawl.api.v1.ResetExecutionCallbacksRequest
+	(*ResetExecutionCallbacksResponse)(nil), // 50: pawl.api.v1.ResetExecutionCallbacksResponse
+	(*DecideExecutionRequest)(nil),          // 51: pawl.api.v1.DecideExecutionRequest
+	(*DecideExecutionResponse)(nil),         // 52: pawl.api.v1.DecideExecutionResponse
+	(*DeleteExecutionRequest)(nil),          // 53: pawl.api.v1.DeleteExecutionRequest
+	(*DeleteExecutionResponse)(nil),         // 54: pawl.api.v1.DeleteExecutionResponse
+	(*DeleteExecutionTreeRequest)(nil),      // 55: pawl.api.v1.DeleteExecutionTreeRequest
+	(*DeleteExecutionTreeResponse)(nil),     // 56: pawl.api.v1.DeleteExecutionTreeResponse
+	(*BulkExecutionsRequest)(nil),           // 57: pawl.api.v1.BulkExecutionsRequest
+	(*BulkExecutionsResponse)(nil),          // 58: pawl.api.v1.BulkExecutionsResponse
+	(*BulkResult)(nil),                      // 59: pawl.api.v1.BulkResult
+	(*ExplainExecutionRequest)(nil),         // 60: pawl.api.v1.ExplainExecutionRequest
+	(*ExplainExecutionResponse)(nil),        // 61: pawl.api.v1.ExplainExecutionResponse
+	(*WaitReason)(nil),                      // 62: pawl.api.v1.WaitReason
+	(*InspectExecutionRequest)(nil),         // 63: pawl.api.v1.InspectExecutionRequest
+	(*InspectExecutionResponse)(nil),        // 64: pawl.api.v1.InspectExecutionResponse
+	(*Batch)(nil),                           // 65: pawl.api.v1.Batch
+	(*BatchItem)(nil),                       // 66: pawl.api.v1.BatchItem
+	(*Fold)(nil),                            // 67: pawl.api.v1.Fold
+	(*Intervention)(nil),                    // 68: pawl.api.v1.Intervention
+	(*SessionRequest)(nil),                  // 69: pawl.api.v1.SessionRequest
+	(*SessionStart)(nil),                    // 70: pawl.api.v1.SessionStart
+	(*SessionWait)(nil),                     // 71: pawl.api.v1.SessionWait
+	(*SessionResponse)(nil),                 // 72: pawl.api.v1.SessionResponse
+	(*SessionStarted)(nil),                  // 73: pawl.api.v1.SessionStarted
+	(*SessionEnded)(nil),                    // 74: pawl.api.v1.SessionEnded
+	(*ExportExecutionsRequest)(nil),         // 75: pawl.api.v1.ExportExecutionsRequest
+	(*ExportExecutionsResponse)(nil),        // 76: pawl.api.v1.ExportExecutionsResponse
+	nil,                                     // 77: pawl.api.v1.Execution.ContextEntry
+	nil,                                     // 78: pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
+	nil,                                     // 79: pawl.api.v1.StartExecutionRequest.ContextEntry
+	nil,                                     // 80: pawl.api.v1.ListExecutionsResponse.StatusesEntry
+	nil,                                     // 81: pawl.api.v1.BulkExecutionsRequest.ConfirmEntry
+	nil,                                     // 82: pawl.api.v1.Fold.CountsEntry
+	(*timestamppb.Timestamp)(nil),           // 83: google.protobuf.Timestamp
+	(*UncertainCall)(nil),                   // 84: pawl.api.v1.UncertainCall
+	(*Problem)(nil),                         // 85: pawl.api.v1.Problem
+	(*Read)(nil),                            // 86: pawl.api.v1.Read
+	(*Task)(nil),                            // 87: pawl.api.v1.Task
+	(*GoElsewhere)(nil),                     // 88: pawl.api.v1.GoElsewhere
+	(Task_Status)(0),                        // 89: pawl.api.v1.Task.Status
+	(*RepairPlan)(nil),                      // 90: pawl.api.v1.RepairPlan
+	(*ErrorDetail)(nil),                     // 91: pawl.api.v1.ErrorDetail
+	(*BranchLevel)(nil),                     // 92: pawl.api.v1.BranchLevel
+	(*StreamExecutionRequest)(nil),          // 93: pawl.api.v1.StreamExecutionRequest
+	(*StreamExecutionResponse)(nil),         // 94: pawl.api.v1.StreamExecutionResponse
 }
 var file_pawl_api_v1_execution_proto_depIdxs = []int32{
 	0,   // 0: pawl.api.v1.Execution.status:type_name -> pawl.api.v1.Execution.Status
-	82,  // 1: pawl.api.v1.Execution.created:type_name -> google.protobuf.Timestamp
-	82,  // 2: pawl.api.v1.Execution.updated:type_name -> google.protobuf.Timestamp
-	82,  // 3: pawl.api.v1.Execution.ended:type_name -> google.protobuf.Timestamp
-	76,  // 4: pawl.api.v1.Execution.context:type_name -> pawl.api.v1.Execution.ContextEntry
-	82,  // 5: pawl.api.v1.Execution.delayed_until:type_name -> google.protobuf.Timestamp
-	83,  // 6: pawl.api.v1.Execution.uncertain_calls:type_name -> pawl.api.v1.UncertainCall
-	82,  // 7: pawl.api.v1.UnreadMessage.received:type_name -> google.protobuf.Timestamp
+	83,  // 1: pawl.api.v1.Execution.created:type_name -> google.protobuf.Timestamp
+	83,  // 2: pawl.api.v1.Execution.updated:type_name -> google.protobuf.Timestamp
+	83,  // 3: pawl.api.v1.Execution.ended:type_name -> google.protobuf.Timestamp
+	77,  // 4: pawl.api.v1.Execution.context:type_name -> pawl.api.v1.Execution.ContextEntry
+	83,  // 5: pawl.api.v1.Execution.delayed_until:type_name -> google.protobuf.Timestamp
+	84,  // 6: pawl.api.v1.Execution.uncertain_calls:type_name -> pawl.api.v1.UncertainCall
+	83,  // 7: pawl.api.v1.UnreadMessage.received:type_name -> google.protobuf.Timestamp
 	1,   // 8: pawl.api.v1.StartExecutionRequest.strategy:type_name -> pawl.api.v1.StartExecutionRequest.Strategy
-	77,  // 9: pawl.api.v1.StartExecutionRequest.task_to_domain:type_name -> pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
-	78,  // 10: pawl.api.v1.StartExecutionRequest.context:type_name -> pawl.api.v1.StartExecutionRequest.ContextEntry
-	84,  // 11: pawl.api.v1.StartExecutionResponse.warnings:type_name -> pawl.api.v1.Problem
-	85,  // 12: pawl.api.v1.GetExecutionRequest.read:type_name -> pawl.api.v1.Read
+	78,  // 9: pawl.api.v1.StartExecutionRequest.task_to_domain:type_name -> pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
+	79,  // 10: pawl.api.v1.StartExecutionRequest.context:type_name -> pawl.api.v1.StartExecutionRequest.ContextEntry
+	85,  // 11: pawl.api.v1.StartExecutionResponse.warnings:type_name -> pawl.api.v1.Problem
+	86,  // 12: pawl.api.v1.GetExecutionRequest.read:type_name -> pawl.api.v1.Read
 	3,   // 13: pawl.api.v1.GetExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	86,  // 14: pawl.api.v1.GetExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	87,  // 14: pawl.api.v1.GetExecutionResponse.tasks:type_name -> pawl.api.v1.Task
 	4,   // 15: pawl.api.v1.GetExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
-	85,  // 16: pawl.api.v1.FindExecutionRequest.read:type_name -> pawl.api.v1.Read
-	0,   // 17: pawl.api.v1.ListExecutionsRequest.status:type_name -> pawl.api.v1.Execution.Status
-	85,  // 18: pawl.api.v1.ListExecutionsRequest.read:type_name -> pawl.api.v1.Read
-	3,   // 19: pawl.api.v1.ListExecutionsResponse.executions:type_name -> pawl.api.v1.Execution
-	79,  // 20: pawl.api.v1.ListExecutionsResponse.statuses:type_name -> pawl.api.v1.ListExecutionsResponse.StatusesEntry
-	3,   // 21: pawl.api.v1.WaitExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	86,  // 22: pawl.api.v1.WaitExecutionResponse.reached:type_name -> pawl.api.v1.Task
-	5,   // 23: pawl.api.v1.StartAndWaitRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
-	3,   // 24: pawl.api.v1.StartAndWaitResponse.execution:type_name -> pawl.api.v1.Execution
-	86,  // 25: pawl.api.v1.StartAndWaitResponse.reached:type_name -> pawl.api.v1.Task
-	84,  // 26: pawl.api.v1.StartAndWaitResponse.warnings:type_name -> pawl.api.v1.Problem
-	3,   // 27: pawl.api.v1.WatchExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	86,  // 28: pawl.api.v1.WatchExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	19,  // 29: pawl.api.v1.WatchExecutionResponse.changes:type_name -> pawl.api.v1.ExecutionChange
-	87,  // 30: pawl.api.v1.WatchExecutionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	82,  // 31: pawl.api.v1.ExecutionChange.time:type_name -> google.protobuf.Timestamp
-	0,   // 32: pawl.api.v1.ExecutionChange.status:type_name -> pawl.api.v1.Execution.Status
-	88,  // 33: pawl.api.v1.ExecutionChange.task_status:type_name -> pawl.api.v1.Task.Status
-	88,  // 34: pawl.api.v1.SignalExecutionRequest.status:type_name -> pawl.api.v1.Task.Status
-	89,  // 35: pawl.api.v1.RestartExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
-	89,  // 36: pawl.api.v1.RetryExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
-	89,  // 37: pawl.api.v1.RerunExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
-	89,  // 38: pawl.api.v1.UpgradeExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
-	2,   // 39: pawl.api.v1.BulkExecutionsRequest.verb:type_name -> pawl.api.v1.BulkExecutionsRequest.Verb
-	80,  // 40: pawl.api.v1.BulkExecutionsRequest.confirm:type_name -> pawl.api.v1.BulkExecutionsRequest.ConfirmEntry
-	58,  // 41: pawl.api.v1.BulkExecutionsResponse.results:type_name -> pawl.api.v1.BulkResult
-	90,  // 42: pawl.api.v1.BulkResult.error:type_name -> pawl.api.v1.ErrorDetail
-	89,  // 43: pawl.api.v1.BulkResult.plan:type_name -> pawl.api.v1.RepairPlan
-	85,  // 44: pawl.api.v1.ExplainExecutionRequest.read:type_name -> pawl.api.v1.Read
-	0,   // 45: pawl.api.v1.ExplainExecutionResponse.status:type_name -> pawl.api.v1.Execution.Status
-	61,  // 46: pawl.api.v1.ExplainExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
-	82,  // 47: pawl.api.v1.WaitReason.until:type_name -> google.protobuf.Timestamp
-	85,  // 48: pawl.api.v1.InspectExecutionRequest.read:type_name -> pawl.api.v1.Read
-	3,   // 49: pawl.api.v1.InspectExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	82,  // 50: pawl.api.v1.InspectExecutionResponse.now:type_name -> google.protobuf.Timestamp
-	86,  // 51: pawl.api.v1.InspectExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	66,  // 52: pawl.api.v1.InspectExecutionResponse.folds:type_name -> pawl.api.v1.Fold
-	61,  // 53: pawl.api.v1.InspectExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
-	67,  // 54: pawl.api.v1.InspectExecutionResponse.interventions:type_name -> pawl.api.v1.Intervention
-	4,   // 55: pawl.api.v1.InspectExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
-	64,  // 56: pawl.api.v1.InspectExecutionResponse.batches:type_name -> pawl.api.v1.Batch
-	91,  // 57: pawl.api.v1.Batch.branch:type_name -> pawl.api.v1.BranchLevel
-	65,  // 58: pawl.api.v1.Batch.items:type_name -> pawl.api.v1.BatchItem
-	88,  // 59: pawl.api.v1.BatchItem.status:type_name -> pawl.api.v1.Task.Status
-	81,  // 60: pawl.api.v1.Fold.counts:type_name -> pawl.api.v1.Fold.CountsEntry
-	82,  // 61: pawl.api.v1.Intervention.time:type_name -> google.protobuf.Timestamp
-	69,  // 62: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
-	70,  // 63: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
-	5,   // 64: pawl.api.v1.SessionStart.start:type_name -> pawl.api.v1.StartExecutionRequest
-	72,  // 65: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
-	73,  // 66: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
-	87,  // 67: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	90,  // 68: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
-	0,   // 69: pawl.api.v1.SessionEnded.status:type_name -> pawl.api.v1.Execution.Status
-	90,  // 70: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
-	82,  // 71: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
-	5,   // 72: pawl.api.v1.ExecutionService.Start:input_type -> pawl.api.v1.StartExecutionRequest
-	7,   // 73: pawl.api.v1.ExecutionService.Get:input_type -> pawl.api.v1.GetExecutionRequest
-	9,   // 74: pawl.api.v1.ExecutionService.Find:input_type -> pawl.api.v1.FindExecutionRequest
-	11,  // 75: pawl.api.v1.ExecutionService.List:input_type -> pawl.api.v1.ListExecutionsRequest
-	15,  // 76: pawl.api.v1.ExecutionService.StartAndWait:input_type -> pawl.api.v1.StartAndWaitRequest
-	13,  // 77: pawl.api.v1.ExecutionService.Wait:input_type -> pawl.api.v1.WaitExecutionRequest
-	74,  // 78: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
-	17,  // 79: pawl.api.v1.ExecutionService.Watch:input_type -> pawl.api.v1.WatchExecutionRequest
-	92,  // 80: pawl.api.v1.ExecutionService.Stream:input_type -> pawl.api.v1.StreamExecutionRequest
-	20,  // 81: pawl.api.v1.ExecutionService.Signal:input_type -> pawl.api.v1.SignalExecutionRequest
-	22,  // 82: pawl.api.v1.ExecutionService.PushMessage:input_type -> pawl.api.v1.PushMessageRequest
-	24,  // 83: pawl.api.v1.ExecutionService.Pause:input_type -> pawl.api.v1.PauseExecutionRequest
-	26,  // 84: pawl.api.v1.ExecutionService.Resume:input_type -> pawl.api.v1.ResumeExecutionRequest
-	28,  // 85: pawl.api.v1.ExecutionService.Terminate:input_type -> pawl.api.v1.TerminateExecutionRequest
-	32,  // 86: pawl.api.v1.ExecutionService.Cancel:input_type -> pawl.api.v1.CancelExecutionRequest
-	30,  // 87: pawl.api.v1.ExecutionService.Compensate:input_type -> pawl.api.v1.CompensateExecutionRequest
-	34,  // 88: pawl.api.v1.ExecutionService.Restart:input_type -> pawl.api.v1.RestartExecutionRequest
-	36,  // 89: pawl.api.v1.ExecutionService.Retry:input_type -> pawl.api.v1.RetryExecutionRequest
-	38,  // 90: pawl.api.v1.ExecutionService.Rerun:input_type -> pawl.api.v1.RerunExecutionRequest
-	40,  // 91: pawl.api.v1.ExecutionService.Skip:input_type -> pawl.api.v1.SkipExecutionRequest
-	42,  // 92: pawl.api.v1.ExecutionService.Jump:input_type -> pawl.api.v1.JumpExecutionRequest
-	44,  // 93: pawl.api.v1.ExecutionService.Upgrade:input_type -> pawl.api.v1.UpgradeExecutionRequest
-	46,  // 94: pawl.api.v1.ExecutionService.SetVariables:input_type -> pawl.api.v1.SetExecutionVariablesRequest
-	48,  // 95: pawl.api.v1.ExecutionService.ResetCallbacks:input_type -> pawl.api.v1.ResetExecutionCallbacksRequest
-	50,  // 96: pawl.api.v1.ExecutionService.Decide:input_type -> pawl.api.v1.DecideExecutionRequest
-	52,  // 97: pawl.api.v1.ExecutionService.Delete:input_type -> pawl.api.v1.DeleteExecutionRequest
-	54,  // 98: pawl.api.v1.ExecutionService.DeleteTree:input_type -> pawl.api.v1.DeleteExecutionTreeRequest
-	56,  // 99: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
-	59,  // 100: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
-	62,  // 101: pawl.api.v1.ExecutionService.Inspect:input_type -> pawl.api.v1.InspectExecutionRequest
-	68,  // 102: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
-	6,   // 103: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
-	8,   // 104: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
-	10,  // 105: pawl.api.v1.ExecutionService.Find:output_type -> pawl.api.v1.FindExecutionResponse
-	12,  // 106: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
-	16,  // 107: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
-	14,  // 108: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
-	75,  // 109: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
-	18,  // 110: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
-	93,  // 111: pawl.api.v1.ExecutionService.Stream:output_type -> pawl.api.v1.StreamExecutionResponse
-	21,  // 112: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
-	23,  // 113: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
-	25,  // 114: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
-	27,  // 115: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
-	29,  // 116: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
-	33,  // 117: pawl.api.v1.ExecutionService.Cancel:output_type -> pawl.api.v1.CancelExecutionResponse
-	31,  // 118: pawl.api.v1.ExecutionService.Compensate:output_type -> pawl.api.v1.CompensateExecutionResponse
-	35,  // 119: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
-	37,  // 120: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
-	39,  // 121: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
-	41,  // 122: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
-	43,  // 123: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
-	45,  // 124: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
-	47,  // 125: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
-	49,  // 126: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
-	51,  // 127: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
-	53,  // 128: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
-	55,  // 129: pawl.api.v1.ExecutionService.DeleteTree:output_type -> pawl.api.v1.DeleteExecutionTreeResponse
-	57,  // 130: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
-	60,  // 131: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
-	63,  // 132: pawl.api.v1.ExecutionService.Inspect:output_type -> pawl.api.v1.InspectExecutionResponse
-	71,  // 133: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
-	103, // [103:134] is the sub-list for method output_type
-	72,  // [72:103] is the sub-list for method input_type
-	72,  // [72:72] is the sub-list for extension type_name
-	72,  // [72:72] is the sub-list for extension extendee
-	0,   // [0:72] is the sub-list for field type_name
+	9,   // 16: pawl.api.v1.GetExecutionResponse.compensations:type_name -> pawl.api.v1.RemainingCompensation
+	86,  // 17: pawl.api.v1.FindExecutionRequest.read:type_name -> pawl.api.v1.Read
+	0,   // 18: pawl.api.v1.ListExecutionsRequest.status:type_name -> pawl.api.v1.Execution.Status
+	86,  // 19: pawl.api.v1.ListExecutionsRequest.read:type_name -> pawl.api.v1.Read
+	3,   // 20: pawl.api.v1.ListExecutionsResponse.executions:type_name -> pawl.api.v1.Execution
+	80,  // 21: pawl.api.v1.ListExecutionsResponse.statuses:type_name -> pawl.api.v1.ListExecutionsResponse.StatusesEntry
+	3,   // 22: pawl.api.v1.WaitExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	87,  // 23: pawl.api.v1.WaitExecutionResponse.reached:type_name -> pawl.api.v1.Task
+	5,   // 24: pawl.api.v1.StartAndWaitRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
+	3,   // 25: pawl.api.v1.StartAndWaitResponse.execution:type_name -> pawl.api.v1.Execution
+	87,  // 26: pawl.api.v1.StartAndWaitResponse.reached:type_name -> pawl.api.v1.Task
+	85,  // 27: pawl.api.v1.StartAndWaitResponse.warnings:type_name -> pawl.api.v1.Problem
+	3,   // 28: pawl.api.v1.WatchExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	87,  // 29: pawl.api.v1.WatchExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	20,  // 30: pawl.api.v1.WatchExecutionResponse.changes:type_name -> pawl.api.v1.ExecutionChange
+	88,  // 31: pawl.api.v1.WatchExecutionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	83,  // 32: pawl.api.v1.ExecutionChange.time:type_name -> google.protobuf.Timestamp
+	0,   // 33: pawl.api.v1.ExecutionChange.status:type_name -> pawl.api.v1.Execution.Status
+	89,  // 34: pawl.api.v1.ExecutionChange.task_status:type_name -> pawl.api.v1.Task.Status
+	89,  // 35: pawl.api.v1.SignalExecutionRequest.status:type_name -> pawl.api.v1.Task.Status
+	90,  // 36: pawl.api.v1.RestartExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
+	90,  // 37: pawl.api.v1.RetryExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
+	90,  // 38: pawl.api.v1.RerunExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
+	90,  // 39: pawl.api.v1.UpgradeExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
+	2,   // 40: pawl.api.v1.BulkExecutionsRequest.verb:type_name -> pawl.api.v1.BulkExecutionsRequest.Verb
+	81,  // 41: pawl.api.v1.BulkExecutionsRequest.confirm:type_name -> pawl.api.v1.BulkExecutionsRequest.ConfirmEntry
+	59,  // 42: pawl.api.v1.BulkExecutionsResponse.results:type_name -> pawl.api.v1.BulkResult
+	91,  // 43: pawl.api.v1.BulkResult.error:type_name -> pawl.api.v1.ErrorDetail
+	90,  // 44: pawl.api.v1.BulkResult.plan:type_name -> pawl.api.v1.RepairPlan
+	86,  // 45: pawl.api.v1.ExplainExecutionRequest.read:type_name -> pawl.api.v1.Read
+	0,   // 46: pawl.api.v1.ExplainExecutionResponse.status:type_name -> pawl.api.v1.Execution.Status
+	62,  // 47: pawl.api.v1.ExplainExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
+	83,  // 48: pawl.api.v1.WaitReason.until:type_name -> google.protobuf.Timestamp
+	86,  // 49: pawl.api.v1.InspectExecutionRequest.read:type_name -> pawl.api.v1.Read
+	3,   // 50: pawl.api.v1.InspectExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	83,  // 51: pawl.api.v1.InspectExecutionResponse.now:type_name -> google.protobuf.Timestamp
+	87,  // 52: pawl.api.v1.InspectExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	67,  // 53: pawl.api.v1.InspectExecutionResponse.folds:type_name -> pawl.api.v1.Fold
+	62,  // 54: pawl.api.v1.InspectExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
+	68,  // 55: pawl.api.v1.InspectExecutionResponse.interventions:type_name -> pawl.api.v1.Intervention
+	4,   // 56: pawl.api.v1.InspectExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
+	65,  // 57: pawl.api.v1.InspectExecutionResponse.batches:type_name -> pawl.api.v1.Batch
+	92,  // 58: pawl.api.v1.Batch.branch:type_name -> pawl.api.v1.BranchLevel
+	66,  // 59: pawl.api.v1.Batch.items:type_name -> pawl.api.v1.BatchItem
+	89,  // 60: pawl.api.v1.BatchItem.status:type_name -> pawl.api.v1.Task.Status
+	82,  // 61: pawl.api.v1.Fold.counts:type_name -> pawl.api.v1.Fold.CountsEntry
+	83,  // 62: pawl.api.v1.Intervention.time:type_name -> google.protobuf.Timestamp
+	70,  // 63: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
+	71,  // 64: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
+	5,   // 65: pawl.api.v1.SessionStart.start:type_name -> pawl.api.v1.StartExecutionRequest
+	73,  // 66: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
+	74,  // 67: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
+	88,  // 68: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	91,  // 69: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
+	0,   // 70: pawl.api.v1.SessionEnded.status:type_name -> pawl.api.v1.Execution.Status
+	91,  // 71: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
+	83,  // 72: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
+	5,   // 73: pawl.api.v1.ExecutionService.Start:input_type -> pawl.api.v1.StartExecutionRequest
+	7,   // 74: pawl.api.v1.ExecutionService.Get:input_type -> pawl.api.v1.GetExecutionRequest
+	10,  // 75: pawl.api.v1.ExecutionService.Find:input_type -> pawl.api.v1.FindExecutionRequest
+	12,  // 76: pawl.api.v1.ExecutionService.List:input_type -> pawl.api.v1.ListExecutionsRequest
+	16,  // 77: pawl.api.v1.ExecutionService.StartAndWait:input_type -> pawl.api.v1.StartAndWaitRequest
+	14,  // 78: pawl.api.v1.ExecutionService.Wait:input_type -> pawl.api.v1.WaitExecutionRequest
+	75,  // 79: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
+	18,  // 80: pawl.api.v1.ExecutionService.Watch:input_type -> pawl.api.v1.WatchExecutionRequest
+	93,  // 81: pawl.api.v1.ExecutionService.Stream:input_type -> pawl.api.v1.StreamExecutionRequest
+	21,  // 82: pawl.api.v1.ExecutionService.Signal:input_type -> pawl.api.v1.SignalExecutionRequest
+	23,  // 83: pawl.api.v1.ExecutionService.PushMessage:input_type -> pawl.api.v1.PushMessageRequest
+	25,  // 84: pawl.api.v1.ExecutionService.Pause:input_type -> pawl.api.v1.PauseExecutionRequest
+	27,  // 85: pawl.api.v1.ExecutionService.Resume:input_type -> pawl.api.v1.ResumeExecutionRequest
+	29,  // 86: pawl.api.v1.ExecutionService.Terminate:input_type -> pawl.api.v1.TerminateExecutionRequest
+	33,  // 87: pawl.api.v1.ExecutionService.Cancel:input_type -> pawl.api.v1.CancelExecutionRequest
+	31,  // 88: pawl.api.v1.ExecutionService.Compensate:input_type -> pawl.api.v1.CompensateExecutionRequest
+	35,  // 89: pawl.api.v1.ExecutionService.Restart:input_type -> pawl.api.v1.RestartExecutionRequest
+	37,  // 90: pawl.api.v1.ExecutionService.Retry:input_type -> pawl.api.v1.RetryExecutionRequest
+	39,  // 91: pawl.api.v1.ExecutionService.Rerun:input_type -> pawl.api.v1.RerunExecutionRequest
+	41,  // 92: pawl.api.v1.ExecutionService.Skip:input_type -> pawl.api.v1.SkipExecutionRequest
+	43,  // 93: pawl.api.v1.ExecutionService.Jump:input_type -> pawl.api.v1.JumpExecutionRequest
+	45,  // 94: pawl.api.v1.ExecutionService.Upgrade:input_type -> pawl.api.v1.UpgradeExecutionRequest
+	47,  // 95: pawl.api.v1.ExecutionService.SetVariables:input_type -> pawl.api.v1.SetExecutionVariablesRequest
+	49,  // 96: pawl.api.v1.ExecutionService.ResetCallbacks:input_type -> pawl.api.v1.ResetExecutionCallbacksRequest
+	51,  // 97: pawl.api.v1.ExecutionService.Decide:input_type -> pawl.api.v1.DecideExecutionRequest
+	53,  // 98: pawl.api.v1.ExecutionService.Delete:input_type -> pawl.api.v1.DeleteExecutionRequest
+	55,  // 99: pawl.api.v1.ExecutionService.DeleteTree:input_type -> pawl.api.v1.DeleteExecutionTreeRequest
+	57,  // 100: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
+	60,  // 101: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
+	63,  // 102: pawl.api.v1.ExecutionService.Inspect:input_type -> pawl.api.v1.InspectExecutionRequest
+	69,  // 103: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
+	6,   // 104: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
+	8,   // 105: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
+	11,  // 106: pawl.api.v1.ExecutionService.Find:output_type -> pawl.api.v1.FindExecutionResponse
+	13,  // 107: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
+	17,  // 108: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
+	15,  // 109: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
+	76,  // 110: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
+	19,  // 111: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
+	94,  // 112: pawl.api.v1.ExecutionService.Stream:output_type -> pawl.api.v1.StreamExecutionResponse
+	22,  // 113: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
+	24,  // 114: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
+	26,  // 115: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
+	28,  // 116: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
+	30,  // 117: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
+	34,  // 118: pawl.api.v1.ExecutionService.Cancel:output_type -> pawl.api.v1.CancelExecutionResponse
+	32,  // 119: pawl.api.v1.ExecutionService.Compensate:output_type -> pawl.api.v1.CompensateExecutionResponse
+	36,  // 120: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
+	38,  // 121: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
+	40,  // 122: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
+	42,  // 123: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
+	44,  // 124: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
+	46,  // 125: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
+	48,  // 126: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
+	50,  // 127: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
+	52,  // 128: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
+	54,  // 129: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
+	56,  // 130: pawl.api.v1.ExecutionService.DeleteTree:output_type -> pawl.api.v1.DeleteExecutionTreeResponse
+	58,  // 131: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
+	61,  // 132: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
+	64,  // 133: pawl.api.v1.ExecutionService.Inspect:output_type -> pawl.api.v1.InspectExecutionResponse
+	72,  // 134: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
+	104, // [104:135] is the sub-list for method output_type
+	73,  // [73:104] is the sub-list for method input_type
+	73,  // [73:73] is the sub-list for extension type_name
+	73,  // [73:73] is the sub-list for extension extendee
+	0,   // [0:73] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_execution_proto_init() }
@@ -7340,7 +7451,7 @@ func file_pawl_api_v1_execution_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_execution_proto_rawDesc), len(file_pawl_api_v1_execution_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   79,
+			NumMessages:   80,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

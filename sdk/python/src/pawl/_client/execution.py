@@ -212,8 +212,8 @@ class AsyncExecution(Generic[T]):
         Args:
             reason: A note for the execution's history.
             build: A build to run the compensations on, instead of the execution's build.
-            discard_earlier_rounds: Permanently deletes the unstarted compensations from before `continue_with`, so
-                that those rounds stay in effect. Otherwise they run too.
+            discard_earlier_rounds: Permanently deletes the compensations from before `continue_with` or a rerun with
+                new input, so that those rounds stay in effect. Otherwise they run too.
 
         Raises:
             Conflict: The execution is running or has no such compensation, or the build does not declare one.

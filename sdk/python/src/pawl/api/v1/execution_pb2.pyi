@@ -234,7 +234,7 @@ class StartExecutionResponse(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., position: _Optional[str] = ..., existing: bool = ..., warnings: _Optional[_Iterable[_Union[_common_pb2.Problem, _Mapping]]] = ..., different_input: bool = ...) -> None: ...
 
 class GetExecutionRequest(_message.Message):
-    __slots__ = ("execution_id", "tasks", "first_serial", "task_limit", "read", "messages", "page_by_size")
+    __slots__ = ("execution_id", "tasks", "first_serial", "task_limit", "read", "messages", "page_by_size", "compensations")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     TASKS_FIELD_NUMBER: _ClassVar[int]
     FIRST_SERIAL_FIELD_NUMBER: _ClassVar[int]
@@ -242,6 +242,7 @@ class GetExecutionRequest(_message.Message):
     READ_FIELD_NUMBER: _ClassVar[int]
     MESSAGES_FIELD_NUMBER: _ClassVar[int]
     PAGE_BY_SIZE_FIELD_NUMBER: _ClassVar[int]
+    COMPENSATIONS_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     tasks: bool
     first_serial: int
@@ -249,21 +250,36 @@ class GetExecutionRequest(_message.Message):
     read: _common_pb2.Read
     messages: bool
     page_by_size: bool
-    def __init__(self, execution_id: _Optional[str] = ..., tasks: bool = ..., first_serial: _Optional[int] = ..., task_limit: _Optional[int] = ..., read: _Optional[_Union[_common_pb2.Read, _Mapping]] = ..., messages: bool = ..., page_by_size: bool = ...) -> None: ...
+    compensations: bool
+    def __init__(self, execution_id: _Optional[str] = ..., tasks: bool = ..., first_serial: _Optional[int] = ..., task_limit: _Optional[int] = ..., read: _Optional[_Union[_common_pb2.Read, _Mapping]] = ..., messages: bool = ..., page_by_size: bool = ..., compensations: bool = ...) -> None: ...
 
 class GetExecutionResponse(_message.Message):
-    __slots__ = ("execution", "tasks", "next_serial", "position", "unread_messages")
+    __slots__ = ("execution", "tasks", "next_serial", "position", "unread_messages", "compensations")
     EXECUTION_FIELD_NUMBER: _ClassVar[int]
     TASKS_FIELD_NUMBER: _ClassVar[int]
     NEXT_SERIAL_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     UNREAD_MESSAGES_FIELD_NUMBER: _ClassVar[int]
+    COMPENSATIONS_FIELD_NUMBER: _ClassVar[int]
     execution: Execution
     tasks: _containers.RepeatedCompositeFieldContainer[_task_pb2.Task]
     next_serial: int
     position: str
     unread_messages: _containers.RepeatedCompositeFieldContainer[UnreadMessage]
-    def __init__(self, execution: _Optional[_Union[Execution, _Mapping]] = ..., tasks: _Optional[_Iterable[_Union[_task_pb2.Task, _Mapping]]] = ..., next_serial: _Optional[int] = ..., position: _Optional[str] = ..., unread_messages: _Optional[_Iterable[_Union[UnreadMessage, _Mapping]]] = ...) -> None: ...
+    compensations: _containers.RepeatedCompositeFieldContainer[RemainingCompensation]
+    def __init__(self, execution: _Optional[_Union[Execution, _Mapping]] = ..., tasks: _Optional[_Iterable[_Union[_task_pb2.Task, _Mapping]]] = ..., next_serial: _Optional[int] = ..., position: _Optional[str] = ..., unread_messages: _Optional[_Iterable[_Union[UnreadMessage, _Mapping]]] = ..., compensations: _Optional[_Iterable[_Union[RemainingCompensation, _Mapping]]] = ...) -> None: ...
+
+class RemainingCompensation(_message.Message):
+    __slots__ = ("number", "name", "input", "earlier_round")
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    INPUT_FIELD_NUMBER: _ClassVar[int]
+    EARLIER_ROUND_FIELD_NUMBER: _ClassVar[int]
+    number: int
+    name: str
+    input: str
+    earlier_round: bool
+    def __init__(self, number: _Optional[int] = ..., name: _Optional[str] = ..., input: _Optional[str] = ..., earlier_round: bool = ...) -> None: ...
 
 class FindExecutionRequest(_message.Message):
     __slots__ = ("definition", "key", "scope", "read")
@@ -553,18 +569,20 @@ class TerminateExecutionResponse(_message.Message):
     def __init__(self, position: _Optional[str] = ...) -> None: ...
 
 class CompensateExecutionRequest(_message.Message):
-    __slots__ = ("execution_id", "reason", "request_id", "build", "discard_earlier_rounds")
+    __slots__ = ("execution_id", "reason", "request_id", "build", "discard_earlier_rounds", "undo")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     BUILD_FIELD_NUMBER: _ClassVar[int]
     DISCARD_EARLIER_ROUNDS_FIELD_NUMBER: _ClassVar[int]
+    UNDO_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     reason: str
     request_id: str
     build: str
     discard_earlier_rounds: bool
-    def __init__(self, execution_id: _Optional[str] = ..., reason: _Optional[str] = ..., request_id: _Optional[str] = ..., build: _Optional[str] = ..., discard_earlier_rounds: bool = ...) -> None: ...
+    undo: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, execution_id: _Optional[str] = ..., reason: _Optional[str] = ..., request_id: _Optional[str] = ..., build: _Optional[str] = ..., discard_earlier_rounds: bool = ..., undo: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class CompensateExecutionResponse(_message.Message):
     __slots__ = ("position", "compensations", "warning")
