@@ -23,8 +23,12 @@ func (s *State) refusedByCompensation(e *execution, operation string) *Rejection
 
 func (s *State) undoneRejection(e *execution, operation string) *Rejection {
 	if s.holdsOnlyEarlierRounds(e) {
+		advice := restartLastRoundAdvice(e)
+		if s.refusedByAncestor(e) != nil {
+			advice = join("only its parent can run it again, which repeats those rounds; to undo them first, run `pawl execution compensate ", e.id.String(), "`")
+		}
 		return reject(Conflict, "cannot ", operation, ": the compensations of execution ", e.id.String(),
-			" have undone its last round, and its earlier rounds are still in effect; ", restartLastRoundAdvice(e))
+			" have undone its last round, and its earlier rounds are still in effect; ", advice)
 	}
 	if e.linked().undidEarlier {
 		return s.refuseLastRound(e)

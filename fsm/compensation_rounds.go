@@ -30,8 +30,8 @@ func (s *State) refuseUndecidedRound(e *execution, c *AdvanceFunction) *Rejectio
 type roundOutcome uint8
 
 const (
-	// roundNotMarked leaves the decision to the number of the row. A skipped row then belongs to an earlier round. That
-	// includes all rows that were skipped before earlierRoundsNeedAChoice, because any of them may.
+	// roundNotMarked means that the row belongs to an earlier round if its call does. That includes all rows from before
+	// a restart that preceded earlierRoundsNeedAChoice, because any of them may.
 	roundNotMarked roundOutcome = iota
 	// roundRepeated means that the function has started again with the same input, or that an operator has selected the row.
 	roundRepeated
@@ -44,11 +44,8 @@ func (l links) hasContinued() bool { return l.continued || l.keptEarlier || l.he
 
 // ofEarlierRound reports whether a compensation of a function may undo work that no later round repeats.
 func (s *State) ofEarlierRound(e *execution, c compensationRow) bool {
-	switch {
-	case c.round != roundNotMarked:
+	if c.round != roundNotMarked {
 		return c.round == roundReplaced
-	case c.key.Serial > e.saga.last: // It has failed, so the choice was made when it started.
-		return false
 	}
 	return c.key.Serial <= e.saga.held || s.inEarlierRound(e, c.call.source)
 }

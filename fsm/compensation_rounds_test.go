@@ -251,6 +251,31 @@ func TestRoundThatNewInputHasReplacedIsAnEarlierRound(t *testing.T) {
 	}
 }
 
+func TestFailedRefundStillBelongsToItsEarlierRound(t *testing.T) {
+	f := newSubscription(t, KeepCompensations)
+	f.report(AdvanceFunction{Then: ThenFail})
+	for range 3 {
+		f.failUndo()
+	}
+	if got := f.execution(f.id).EarlierRoundCompensations; got != 2 {
+		t.Errorf("got %d compensations of earlier rounds, want 2", got)
+	}
+	f.must(&CompensateExecution{Exec: f.id, DiscardEarlierRounds: true})
+	f.wantUndone("mar")
+	f.saga.wantNotUndone(0)
+	wantRejected(t, f.do(&RestartExecution{Exec: f.id}), Conflict, "rerun --input") // A failed refund may have had its effect.
+}
+
+func TestChildOfACompensatedParentIsNotAdvisedToDiscardItsRounds(t *testing.T) {
+	parent := newProtocol2Run(t)
+	parent.record(undoOf("fee"))
+	child := parent.callPayingChild()
+	child.failSecondRound(HoldCompensations)
+	parent.failBy("f")
+	parent.wantUndone("fee")
+	wantRejected(t, child.do(&RetryExecution{Exec: child.id}), Conflict, "only its parent can run it again")
+}
+
 func TestOperatorCanUndoOneCompensationOfTheEarlierRounds(t *testing.T) {
 	f := newSubscription(t, HoldCompensations)
 	f.must(&TerminateExecution{Exec: f.id})

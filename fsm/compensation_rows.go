@@ -101,7 +101,6 @@ func (s *State) takeCompensation(e *execution) (recordedCompensation, bool) {
 	c, ok := s.takeRow(e, rows)
 	if ok && s.since(failedCompensationsAreKept) {
 		s.noteUndoneRound(e, c)
-		c.round = roundNotMarked
 		s.putRow(e, runningRow, c.recordedCompensation)
 		s.countUnresolved(e)
 	}

@@ -87,7 +87,7 @@ func (s *State) refuseLastRound(e *execution) *Rejection {
 		return nil
 	}
 	problem := join("cannot run execution ", e.id.String(), " again: it has continued with new input, and its ")
-	const advice = "pass the input of the oldest undone round to `pawl execution rerun --input` (`pawl execution get --tasks` lists the compensations that ran)"
+	const advice = "pass the input of the oldest undone round to `pawl execution rerun --input` (`pawl execution get --tasks -o json` has the inputs of the compensations that ran)"
 	switch {
 	case !s.since(earlierRoundsNeedAChoice):
 		return reject(Conflict, problem, "earlier rounds were undone; pass the input of its first round to `pawl execution rerun --input`")

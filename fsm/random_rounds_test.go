@@ -43,8 +43,8 @@ type monthlyCharge struct {
 	// mayRepeat means that an operator has confirmed a plan while the charge was in effect.
 	mayRepeat bool
 	// pending means that no restart has followed the charge, and listed that a restart has kept its compensation.
-	pending, listed         bool
-	refundStarted, refunded bool
+	pending, listed bool
+	refunded        bool
 }
 
 // billing plays the worker, the bank and the operator of one subscription.
@@ -166,13 +166,13 @@ func (b *billing) refund(allowed func(*monthlyCharge) bool) {
 	for l, ok := b.poll("undo"); ok; l, ok = b.poll("undo") {
 		index := chargeIndex(l.Input)
 		c := b.charges[index]
-		if c.finished && !c.refundStarted && !c.selected {
+		if c.finished && !c.selected {
 			if b.seen["refund of a finished month"]++; !allowed(c) {
 				b.t.Fatalf("charge%d is refunded without a warning, although month %d was finished", index, c.month)
 			}
 			b.hasGap = b.hasGap || !c.old && b.continued
 		}
-		switch c.refundStarted = true; b.r.IntN(8) {
+		switch b.r.IntN(8) {
 		case 0:
 			b.t.Logf("the refund of charge%d fails", index)
 			b.failLease(l, true)
@@ -256,7 +256,7 @@ func (b *billing) restart(plan *RepairPlan, hasInput bool) {
 		}
 		c.listed, c.pending = c.listed || c.pending && !completed, false
 		if hasInput && c.listed && !c.refunded { // The operator may now rely on this charge, even if its refund has failed.
-			c.finished, c.refundStarted, c.selected = true, false, false
+			c.finished, c.selected = true, false
 		}
 	}
 }

@@ -66,7 +66,7 @@ func TestCompensateWarnsBeforeItUndoesEarlierRounds(t *testing.T) {
 	d.want(exitRefused, undo+"9 --dry-run", "no compensation 9 of an earlier round")
 	d.want(exitRefused, undo+"9", "no compensation 9 of an earlier round")
 	d.want(0, undo+"2 --dry-run", "would run 1 compensation")
-	d.want(0, undo+"2", "running 1 compensation", "2       run      earlier  refund_month  {", "1       discard  earlier  refund_month  {")
+	d.want(0, undo+"2", "running 1 compensation", "2       run      yes            refund_month  {", "1       discard  yes            refund_month  {")
 	wantRefunds(1)
 
 	d.until("definition list", "undecided")

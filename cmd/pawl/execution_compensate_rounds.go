@@ -16,14 +16,15 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// showEarlierRounds lists the compensations of each execution that has earlier rounds, and counts those of such rounds.
+// showEarlierRounds counts the compensations of earlier rounds. It lists all compensations of an execution that has
+// such rounds, and in a dry run those of every function.
 // It skips an execution whose read is rejected, because Compensate reports its own error.
 func (o compensateOptions) showEarlierRounds(ctx context.Context, cmd *cobra.Command, c *pawl.Client, ids []string) (n int, err error) {
 	var last *apiv1.GetExecutionResponse
 	_, err = oneAtATime(ctx, ids, func(id string) (err error) {
 		last, err = c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id, Compensations: true})
 		earlier := earlierRoundCompensations(last.GetExecution())
-		if n += earlier; earlier == 0 || len(last.Compensations) == 0 { // A 0.4.0 node sends no list.
+		if n += earlier; earlier == 0 && !isDryRun(cmd) || len(last.Compensations) == 0 { // A 0.4.0 node sends no list.
 			return err
 		}
 		return o.printCompensations(cmd.ErrOrStderr(), last)
@@ -36,11 +37,11 @@ func (o compensateOptions) showEarlierRounds(ctx context.Context, cmd *cobra.Com
 
 func (o compensateOptions) printCompensations(out io.Writer, res *apiv1.GetExecutionResponse) error {
 	fmt.Fprintf(out, "Compensations of execution %s:\n", res.Execution.Id)
-	t := newTable(out, "NUMBER", "ACTION", "ROUND", "NAME", "INPUT")
+	t := newTable(out, "NUMBER", "ACTION", "EARLIER ROUND", "NAME", "INPUT")
 	for _, c := range res.Compensations {
-		action, round := "run", "last or repeated"
+		action, round := "run", "no"
 		if c.EarlierRound {
-			round = "earlier"
+			round = "yes"
 			if o.discardEarlierRounds && !slices.Contains(o.undo, c.Number) {
 				action = "discard"
 			}
