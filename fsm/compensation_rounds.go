@@ -104,14 +104,15 @@ func discardEarlierRounds(s *State, c *change) *Rejection {
 	}
 	e, rows := c.e, s.earlierRoundRows(c.e)
 	s.spend(len(rows) + len(command.Undo))
-	selected := map[uint32]bool{}
+	earlier, selected := map[uint32]bool{}, map[uint32]bool{}
+	for _, row := range rows {
+		earlier[row.key.Serial] = true
+	}
 	for _, number := range command.Undo {
-		row, ok := s.compensations.Get(e.rowKey(number))
-		if !ok || len(rows) == 0 || !s.ofEarlierRound(e, compensationRow{e.rowKey(number), row}) {
+		if selected[number] = true; !earlier[number] {
 			return reject(Conflict, "undo: execution ", e.id.String(), " has no compensation ", itoa(int64(number)),
 				" of an earlier round; `pawl execution compensate --dry-run` lists their numbers")
 		}
-		selected[number] = true
 	}
 	for _, row := range rows {
 		if n := row.key.Serial; n > e.saga.skipped && n <= e.saga.last { // From now on, only undidEarlier prevents a restart.
