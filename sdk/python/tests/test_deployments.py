@@ -179,6 +179,24 @@ def test_the_clock_of_the_loop_advances_with_timers():
     assert Execution(body).end("sleep").run().end("sleep__2").run().returned(None)
 
 
+def test_values_whose_calls_were_never_sent_do_not_stall_if_another_branch_claims_the_next_record():
+    def item(sends, number):
+        b(number)
+        if number == 2:
+            return a("last")
+        value = pawl.uuid()
+        return a([number, value]) if sends else None
+
+    def body(sends):
+        return lambda: pawl.each(partial(item, sends), range(3))
+
+    # A task group that fails withdraws the calls that it has not sent, but their values are recorded.
+    run = Execution(body(False)).end("b").end("b__2").end("b__3").run()
+    assert list(run.records)[3:] == ["uuid", "uuid__2", "a"]
+    assert not run.end("a").run(body(True)).fault
+    assert len(run.refs()) == 2
+
+
 def test_a_call_that_the_run_has_sent_passes_the_uuid_of_a_removed_call():
     order, value = Order(()), Record("uuid", VALUE, "uuid", future=Promise())
     for record in (value, Record("a", STEP, "a")):

@@ -16,6 +16,8 @@ class Order:
         self._unused = 0
         self._last = -1  # the place of the record that was used last
         self._highest = -1  # the highest place of a used record that is not a value
+        self._highest_certain = -1  # the same, without matches by place, which can be revoked
+        self._passed_by_guess: list[Record] = []  # values that only such a match has passed
         self._added = ""  # the name of the previous call, if it was new
         self._first_added: Call | None = None  # the first new call that is not a value
         self._value: Record | None = None  # the previous call, if it was a recorded value
@@ -58,6 +60,8 @@ class Order:
             self._value = record
         else:
             self._highest = max(self._highest, record.place)
+            if not by_place:
+                self._highest_certain = max(self._highest_certain, record.place)
 
     def add(self, call: Call) -> None:
         if not self._records or not is_ordered(call):
@@ -75,6 +79,12 @@ class Order:
     def problem(self) -> str:
         """Returns the reason for a stall, once the run has nothing left to deliver."""
         self._follow_value(None)
+        if self._passed_by_guess:
+            highest = max((record.place for record in self._guesses if record.guess is not None), default=-1)
+            for value in self._passed_by_guess:
+                if value.place <= highest:
+                    self._problem = self._problem or _moved(value)
+            self._passed_by_guess.clear()
         return self._problem
 
     def misplacement(self, record: Record) -> str:
@@ -101,11 +111,20 @@ class Order:
         # The next replay would load a call that this run has sent, so that call has passed the value too.
         follows_sent_call = value.name == "uuid" and self._first_added is not None and not self._first_added.queued
         follows_gap = previous.future is None and previous.name not in self._dropped
-        if self.has_passed(value) or ((follows_sent_call or follows_gap) and self._skips(value)):
-            self._problem = self._problem or (
-                f"the function calls pawl.{value.name} at another place than the recorded value {value.ref}; "
-                f'restore the order, or add dropped=["{value.name}"] to the function if you have removed that call'
-            )
+        if value.place <= self._highest_certain:
+            self._problem = self._problem or _moved(value)
+        elif follows_sent_call or follows_gap:
+            if self.has_passed(value) or self._skips(value):
+                self._problem = self._problem or _moved(value)
+        elif self.has_passed(value):
+            self._passed_by_guess.append(value)
+
+
+def _moved(value: Record) -> str:
+    return (
+        f"the function calls pawl.{value.name} at another place than the recorded value {value.ref}; "
+        f'restore the order, or add dropped=["{value.name}"] to the function if you have removed that call'
+    )
 
 
 def _changed_twice(record: Record) -> str:
