@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/pawlhq/pawl/jepsen/seed"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
@@ -93,12 +95,18 @@ func TestAPollGoesOnWithAnotherNode(t *testing.T) {
 			"uri": s.URL, "method": "GET", "terminationCondition": "$.output.response.body.done", "pollingInterval": 600}}},
 	}, "outputParameters": values{"calls": "${watch.output.pollCount}", "done": "${watch.output.response.body.done}"}}))
 	e := start(t, c, "watching")
-	eventually(t, "the first call is made", func() bool { return calls.Load() == 1 })
-	c.Advance(10 * time.Minute)
-	c.Kill(c.Leader())
-	c.Advance(20 * time.Minute)
-	// A call whose answer was lost with the leader is made again, and counts once.
-	if out, err := e.Wait(t.Context()); err != nil || out["calls"] != 4.0 && out["calls"] != 3.0 || out["done"] != true {
+	for polls := 1; polls < 4; polls++ {
+		// Skipping time during a slow call would expire its lease, and the call would be repeated.
+		eventually(t, fmt.Sprint("poll ", polls, " is recorded"), func() bool {
+			res, err := c.Client.Executions().Get(t.Context(), &apiv1.GetExecutionRequest{ExecutionId: e.ID, Tasks: true})
+			return err == nil && len(res.Tasks) == 1 && strings.Contains(res.Tasks[0].Output, fmt.Sprint(`"pollCount":`, polls))
+		})
+		if polls == 2 {
+			c.Kill(c.Leader())
+		}
+		c.Advance(10 * time.Minute)
+	}
+	if out, err := e.Wait(t.Context()); err != nil || out["calls"] != 4.0 || out["done"] != true {
 		t.Errorf("got %v, %v; want it done after 4 calls", out, err)
 	}
 }
