@@ -18,11 +18,18 @@ help: ## list the targets
 
 # With fewer garbage collections, the compiler and the linker need less CPU time.
 BUILD_ENV = GOGC=400 GOMEMLIMIT=1536MiB
+# All targets compile with these flags, so that they share the build cache. With -trimpath, another checkout shares it too.
 # The linker discards the debug information of bin/pawl and of tests, so the compiler does not need to generate it.
-# All targets use the same flags, so that they share the build cache. Your own GOFLAGS replace this default.
-ifeq ($(shell $(GO) env GOFLAGS),)
-export GOFLAGS = -gcflags=all=-dwarf=false
-endif
+SHARED_GOFLAGS = -trimpath -buildvcs=false -gcflags=all=-dwarf=false
+# The user's flags come last, so they win a conflict. The filter removes the flags that an outer make has added.
+USER_GOFLAGS := $(filter-out $(SHARED_GOFLAGS),$(shell $(GO) env GOFLAGS))
+export GOFLAGS = $(SHARED_GOFLAGS) $(USER_GOFLAGS)
+# Releases and benchmarks get the compiler's defaults.
+build dist bench bench-peers: export GOFLAGS = -buildvcs=false $(USER_GOFLAGS)
+
+.PHONY: goflags
+goflags: ## print the compiler flags; with export GOFLAGS="$(make -s goflags)", your own go commands share the build cache
+	@echo "$$GOFLAGS"
 
 demo: demo-notice program ## three servers and a worker run 400 orders, while two leaders and two workers are killed
 	bin/pawl demo
@@ -52,7 +59,7 @@ local-packages: $(if $(PAWL_BINARY),,program) ## wheels and npm packages of the 
 
 .PHONY: quick test-all test-long test-fsm test-compiling test-pages test-race test-race-short test-build test-race-build test-tools go-packages corpus
 quick: ## lint and short tests for the uncommitted change; SINCE=main adds commits, DEEP=1 tests all dependents
-	@. .ci/env && $(GO) run ./cmd/quick -go '$(GO)' -since '$(SINCE)' $(if $(DEEP),-deep)
+	@$(BUILD_ENV) $(GO) run ./cmd/quick -go '$(GO)' -since '$(SINCE)' $(if $(DEEP),-deep)
 
 test: test-build ## the short Go tests, which include a failover on three nodes
 	$(TEST_ENV) $(GO) test $(TEST_FLAGS) -short ./...

@@ -20,7 +20,7 @@ COMPARE_DRIVER = '$(COMPARE_BUILDS)/compare' -builds '$(COMPARE_BUILDS)' -python
 # "make -n" runs the lines that name $(MAKE) directly, which would fail before the driver and the sources exist.
 COMPARE_MAKE = $(MAKE)
 
-# GOFLAGS is replaced, because .ci/env disables inlining. Valgrind starts faster without debug information, and still finds the functions' names.
+# GOFLAGS is replaced, so that every version is compiled as for a release. Valgrind starts faster without debug information, and still finds the functions' names.
 COMPARE_GO = GOFLAGS='-buildvcs=false -trimpath' $(BUILD_ENV) $(GO) -C '$(call compare_source,$*)' build -ldflags=-w -o '$@'
 
 .PHONY: bench-compare bench-gate bench-gate-build bench-gate-packages bench-compare-build bench-compare-lint valgrind-packages compare-always
