@@ -12,7 +12,6 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -20,16 +19,11 @@ import (
 	"slices"
 	"syscall"
 	"time"
-
-	"github.com/pawlhq/pawl/test/shard"
 )
 
 func main() {
-	var part shard.Shard
-	flag.Var(&part, "shard", "plant only a part of the bugs, such as 1/3")
-	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, os.Stdout, flag.Args(), part)
+	err := run(ctx, os.Stdout, os.Args[1:])
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "planted:", err)
@@ -37,8 +31,8 @@ func main() {
 	}
 }
 
-// run plants the bugs of these names, or all, and prints a line for each. It skips the bugs of other shards.
-func run(ctx context.Context, out io.Writer, names []string, part shard.Shard) error {
+// run plants the bugs of these names, or all, and prints a line for each.
+func run(ctx context.Context, out io.Writer, names []string) error {
 	bugs, err := readBugs()
 	if err != nil {
 		return err
@@ -52,9 +46,6 @@ func run(ctx context.Context, out io.Writer, names []string, part shard.Shard) e
 		bugs = slices.DeleteFunc(bugs, func(b *bug) bool { return !slices.Contains(names, b.name) })
 	}
 	slices.SortStableFunc(bugs, func(a, b *bug) int { return a.costRank() - b.costRank() })
-	if bugs = shard.Select(part, bugs); len(bugs) == 0 {
-		return fmt.Errorf("shard %s has no bugs", &part)
-	}
 	f, err := newWorkspace(ctx)
 	if err != nil {
 		return err
@@ -94,7 +85,7 @@ func run(ctx context.Context, out io.Writer, names []string, part shard.Shard) e
 	return nil
 }
 
-// costRank orders bugs by the duration of their tests. Slow bugs therefore run last, and spread evenly over the shards.
+// costRank orders bugs by the duration of their tests, so that slow bugs run last.
 func (b *bug) costRank() int {
 	switch {
 	case b.chaos != nil:

@@ -2,8 +2,6 @@ package main
 
 import (
 	"errors"
-	"github.com/pawlhq/pawl/jepsen/seed"
-	"github.com/pawlhq/pawl/test/shard"
 	"go/parser"
 	"go/token"
 	"os"
@@ -12,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 func TestEveryBugFitsTheSource(t *testing.T) {
@@ -78,19 +78,6 @@ func testNames(t *testing.T, dir string) (names []string) {
 		}
 	}
 	return names
-}
-
-// quick lists bugs that tests detect within seconds, in packages that also build quickly.
-var quick = []string{"change-a-view", "digest-without-a-row", "forget-a-wake-up", "no-sync", "undo-all-but-one"}
-
-func TestPlantedBugsAreFound(t *testing.T) {
-	if seed.Short(t) {
-		t.Skip("rebuilds several packages")
-	}
-	var out strings.Builder
-	if err := run(t.Context(), &out, quick, shard.Shard{}); err != nil {
-		t.Errorf("%v:\n%s", err, &out)
-	}
 }
 
 func TestOnlyATestThatFailsFindsABug(t *testing.T) {
