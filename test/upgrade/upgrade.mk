@@ -1,11 +1,12 @@
 # The upgrade test. To add a release, list it here and in the table "releases" of upgrade_test.go.
 RELEASES = 0.1.0 0.2.0 $(SDK_RELEASES)
 # These releases include the Python and TypeScript SDKs.
-SDK_RELEASES = 0.3.0 0.4.0
+SDK_RELEASES = 0.3.0 0.4.0 0.5.0
 COMMIT_0.1.0 = 897863e
 COMMIT_0.2.0 = 6a53815
 COMMIT_0.3.0 = 3dfeea19
 COMMIT_0.4.0 = 7cd84706
+COMMIT_0.5.0 = 5b397f3b
 
 # Each version has a directory in UPGRADE. The source tree of a release is in a hidden subdirectory, which code checks ignore.
 UPGRADE = $(CURDIR)/bin/upgrade
@@ -35,10 +36,10 @@ upgrade-build: upgrade-packages python-sdk-build typescript-sdk-build $(RELEASES
 
 upgrade-packages: python-sdk-packages agents-packages typescript-ai-packages $(RELEASES:%=$(UPGRADE)/%/downloaded) $(UPGRADE_SDKS:%=$(UPGRADE)/%/sdk-packages)
 
-# Disabling inlining halves the compile time, and -N saves nothing more.
-# Dependencies keep their flags, so all versions share them in the build cache.
+# Disabling inlining halves the compile time, and -N saves nothing more. Dependencies keep their flags, so all versions share them
+# in the build cache. The last release also keeps the flags of its own packages, because many of them equal the current ones.
 $(UPGRADE)/%/built: $(UPGRADE)/%/downloaded test/upgrade/build.sh test/upgrade/customer/main.go
-	$(UPGRADE_BUILD) '$(@D)/.source' '$(@D)' -gcflags='github.com/pawlhq/pawl/...=-l -dwarf=false'
+	$(UPGRADE_BUILD) '$(@D)/.source' '$(@D)' $(if $(filter-out $(lastword $(SDK_RELEASES)),$*),-gcflags='github.com/pawlhq/pawl/...=-l -dwarf=false')
 	touch '$@'
 
 $(UPGRADE)/%/downloaded:

@@ -30,7 +30,7 @@ var (
 )
 
 // releases maps each release in upgrade.mk to its newest State version.
-var releases = map[string]fsm.Version{"0.1.0": fsm.Version1, "0.2.0": fsm.Version7, "0.3.0": fsm.Version12, "0.4.0": fsm.Version17}
+var releases = map[string]fsm.Version{"0.1.0": fsm.Version1, "0.2.0": fsm.Version7, "0.3.0": fsm.Version12, "0.4.0": fsm.Version17, "0.5.0": fsm.Version18}
 
 const (
 	// testLimit bounds the run for one release, which takes up to eight minutes beside the others on two slow cores.
