@@ -39,6 +39,9 @@ func TestRegressionSeedsAgreeWithModel(t *testing.T) {
 		"callback reset for a task that is ready":    randomSaga(52000156),
 		"rerun with a cached result":                 randomSaga(31000243),
 		"terminate during a compensation":            randomSaga(5091),
+		"signal to an abandoned child":               randomSaga(116),
+		"joined reasons":                             randomSaga(4118),
+		"jump and rerun in a child":                  randomCase(251),
 		"resume with two failed children":            randomCase(14067233240672036600),
 	} {
 		t.Run(name, func(t *testing.T) {

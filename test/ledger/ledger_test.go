@@ -29,6 +29,8 @@ var (
 
 const (
 	defaultSeeds = 300
+	// sampleSeeds is the size of CI's run, which starts at the seed 1.
+	sampleSeeds = 60
 	// roundSize keeps the steps that the bank holds before a fault below the workers' concurrency of 1,000.
 	roundSize = 300
 	// parallelRounds lets one round use the CPU while others wait for timers and leases.
@@ -40,8 +42,16 @@ const (
 // sampledBuildFault limits a default run to one round with builds in each SDK.
 var sampledBuildFault = map[string]string{"go": "restore", "python": "kill-leader", "typescript": "kill-workers"}
 
-// required lists the actions and outcomes that must occur in a run of the default size. Otherwise a cluster that
-// refuses every operation would pass.
+// regressionSeeds have found bugs in their general scenarios. Every run that starts at the seed 1 adds them.
+// A change to the generator changes their scenarios, so each fix also needs its own test.
+var regressionSeeds = []uint64{
+	26, 46, 113, 147, 160, 188, 280, 50065, 51475, 200103, 201873,
+	1875, // TypeScript: a failed batch that no code has awaited
+	1939, // Python: UUIDs of calls that a failed task group has withdrawn
+}
+
+// required lists the actions and outcomes that must occur in CI's sample, and in any run of the default size.
+// Otherwise a cluster that refuses every operation would pass.
 var (
 	required = []string{"COMPLETED", "FAILED", "TERMINATED", "TIMED_OUT", "cancel", "force", "retry", "rerun", "restart",
 		"compensate", "breaker", "kill-workers", "kill-leader", "restore", "checkpoint", "recover", "confirmation", "planned repeat"}
@@ -61,7 +71,7 @@ func TestLedger(t *testing.T) {
 		t.Run(language, func(t *testing.T) {
 			target := prepare(t, language, dir)
 			runs := runAll(t, target, chooseScenarios(t, language, seeds), true)
-			checkCoverage(t, language, runs)
+			checkCoverage(t, language, seeds, runs)
 			var failures []*run
 			for _, r := range runs {
 				if r.err != nil {
@@ -102,6 +112,11 @@ func chooseSeeds(t *testing.T) (seeds []uint64) {
 	return seeds
 }
 
+// isFixedSample reports whether a run has at least the scenarios of CI's sample.
+func isFixedSample(seeds []uint64) bool {
+	return *seedList == "" && *familyList == "" && len(seeds) >= sampleSeeds && seeds[0] == 1
+}
+
 func chooseScenarios(t *testing.T, language string, seeds []uint64) (scenarios []scenario) {
 	for _, family := range fields(cmp.Or(*familyList, "general builds method backlog fields")) {
 		for i, s := range seeds {
@@ -116,6 +131,13 @@ func chooseScenarios(t *testing.T, language string, seeds []uint64) (scenarios [
 				t.Fatalf("the family is %q, want general, builds, backlog, method or fields", family)
 			case language != "json" && (*familyList != "" || i < len(seeds)*scriptFamilies[family].sample/defaultSeeds):
 				scenarios = append(scenarios, generateScript(family, s))
+			}
+		}
+	}
+	if isFixedSample(seeds) {
+		for _, s := range regressionSeeds {
+			if !slices.Contains(seeds, s) {
+				scenarios = append(scenarios, generate(s, language == "json"))
 			}
 		}
 	}
@@ -188,7 +210,7 @@ func runAll(t *testing.T, target target, scenarios []scenario, printLogs bool) (
 	return runs
 }
 
-func checkCoverage(t *testing.T, language string, runs []*run) {
+func checkCoverage(t *testing.T, language string, seeds []uint64, runs []*run) {
 	counts, payments, general := map[string]int{}, 0, 0
 	for _, r := range runs {
 		payments += len(r.payments)
@@ -203,6 +225,10 @@ func checkCoverage(t *testing.T, language string, runs []*run) {
 		}
 	}
 	t.Logf("%d scenarios, %d payments; scenarios by action and outcome: %v", len(runs), payments, counts)
+	if general < defaultSeeds && !isFixedSample(seeds) {
+		t.Logf("the coverage is not checked; that needs the seeds 1 to %d, or %d other general scenarios", sampleSeeds, defaultSeeds)
+		return
+	}
 	names := required
 	if language != "json" {
 		names = slices.Concat(required, requiredOfFunctions)
@@ -211,7 +237,7 @@ func checkCoverage(t *testing.T, language string, runs []*run) {
 		names = slices.Concat(names, requiredOfScripts, promotions)
 	}
 	for _, name := range names {
-		if general >= defaultSeeds && counts[name] == 0 {
+		if counts[name] == 0 {
 			t.Errorf("no scenario covered %q", name)
 		}
 	}
