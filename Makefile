@@ -57,33 +57,41 @@ LOCAL_PACKAGES ?= $(CURDIR)/bin/packages
 local-packages: $(if $(PAWL_BINARY),,program) ## wheels and npm packages of the SDKs and of bin/pawl or PAWL_BINARY, for this machine, in bin/packages
 	$(GO) run ./cmd/dist -local -program '$(or $(PAWL_BINARY),bin/pawl)' -version 0.0.0 -only sdks,servers -out '$(LOCAL_PACKAGES)'
 
-.PHONY: quick test-all test-long test-fsm test-compiling test-pages test-race test-race-short test-build test-race-build test-tools go-packages corpus
+.PHONY: quick test-others test-all test-long test-fsm test-compiling test-pages test-race test-race-short \
+  test-build test-all-build test-race-build test-tools go-packages corpus
 quick: ## lint and short tests for the uncommitted change; SINCE=main adds commits, DEEP=1 tests all dependents
 	@$(BUILD_ENV) $(GO) run ./cmd/quick -go '$(GO)' -since '$(SINCE)' $(if $(DEEP),-deep)
 
-test: test-build ## the short Go tests, which include a failover on three nodes
-	$(TEST_ENV) $(GO) test $(TEST_FLAGS) -short ./...
+# packages_without lists the packages of the main module that match none of the given patterns.
+packages_without = $$($(GO) list ./... | grep -vxF "$$($(GO) list $1)")
+
+CORE = ./fsm/... ./cluster/... ./scheduler ./sdk ./sdk/internal/... ./sdk/sdktest
+
+test: test-build ## the short tests of the state machine, the cluster and the Go SDK, with a failover on three nodes
+	$(TEST_ENV) $(GO) test $(TEST_FLAGS) -short $(CORE)
+
+test-others: test-all-build ## the short tests of all other Go packages, such as the API and the CLI
+	$(TEST_ENV) $(GO) test $(TEST_FLAGS) -short $(call packages_without,$(CORE))
 
 test-all: test-long test-fsm test-compiling test-pages test-race ## the Go tests at full size, then with the race detector; needs git, curl and a C compiler
 
 # These packages, and these tests of cmd/pawl, call the compiler. They run apart from the tests that use real time.
-COMPILING = ./cmd/dist ./cmd/quick ./internal/platform ./proto ./test/planted ./test/seeds ./test/suites
+COMPILING = ./cmd/dist ./cmd/quick ./internal/platform ./proto ./test/planted ./test/suites
 COMPILING_PAGES = ^Test(QuickStarts|Examples)Run$$
 
 # ship-alerts runs the test of the scrape configuration, which needs promtool.
-# CI sets LONG_TESTS and LONG_PACKAGES in the environment, to the tests that "make test" skipped or reduced.
-test-long: test-build test-tools
-	$(TEST_ENV) $(GO) test $(TEST_FLAGS) -timeout 20m -run "^($${LONG_TESTS:-.*})$$" -skip '$(COMPILING_PAGES)|ScrapeConfiguration' \
-	  $${LONG_PACKAGES:-$$($(GO) list ./... | grep -vxF "$$($(GO) list ./fsm $(COMPILING))")}
+test-long: test-tools $(if $(PACKAGES),,test-all-build) ## most Go tests at full size; PACKAGES=./fsm,./cluster and RUN=Sagas,Hour select others
+	$(TEST_ENV) $(GO) test $(TEST_FLAGS) -timeout 20m -run '$(subst $(COMMA),|,$(RUN))' -skip '$(COMPILING_PAGES)|ScrapeConfiguration' \
+	  $(or $(subst $(COMMA), ,$(PACKAGES)),$(call packages_without,./fsm $(COMPILING)))
 
-# CI runs this target at the lowest priority, so its timeout is long.
+# The release gate runs this target at the lowest priority, so its timeout is long.
 test-fsm: ## the tests of the state machine at full size
-	$(GO) test $(TEST_FLAGS) -timeout 40m -run "^($${LONG_TESTS:-.*})$$" ./fsm
+	$(TEST_ENV) $(GO) test $(TEST_FLAGS) -timeout 60m ./fsm
 
-test-compiling: test-build
+test-compiling:
 	$(TEST_ENV) $(GO) test $(TEST_FLAGS) $(COMPILING)
 
-test-pages: test-build test-tools
+test-pages: test-tools
 	$(GO) test $(TEST_FLAGS) -parallel 1 -run '$(COMPILING_PAGES)' ./cmd/pawl
 
 # The packages whose goroutines share data. The tests of transport and cmd/pawl/server also cover transport/conductor and sdk/sdktest.
@@ -93,14 +101,17 @@ CONCURRENT = ./meter ./backup/... ./cluster/... ./scheduler ./builtin/... ./inte
 RACE = -race $(foreach package,ecdh $(addprefix internal/fips140/,edwards25519/... mlkem nistec/... sha3),-gcflags=crypto/$(package)=-race=false)
 
 # The race detector is slow, so -short reduces the number of seeds. PAWL_LONG keeps the long tests.
-# CI has a time limit, so it runs test-race-short, and "make release-check" runs test-race.
+# The release gate runs test-race-short.
 # The detector itself crashes if two threads fire timers of one synctest bubble (golang/go#78156), so each test binary
 # runs on one processor. It still finds races, because it checks the happens-before order and not the timing.
 test-race test-race-short: test-race-build
 	PAWL_LONG=$(if $(filter test-race,$@),1) GORACE=atexit_sleep_ms=0 $(GO) test $(TEST_FLAGS) -timeout 20m $(RACE) -cpu 1 -short $(CONCURRENT)
 
 test-build:
-	@echo "Compiling the tests. The first time, this takes several minutes."
+	@echo "Compiling the tests. The first time, this takes a few minutes."
+	@$(BUILD_ENV) $(GO) list -test -export $(CORE) >/dev/null
+
+test-all-build:
 	@$(BUILD_ENV) $(GO) list -test -export ./... >/dev/null
 
 test-race-build: test-tools
@@ -130,9 +141,23 @@ lint: api-check ## formatting, vet, staticcheck and API compatibility; needs the
 	$(STATICCHECK)
 	cd tools && $(GO) vet ./... && $(STATICCHECK)
 
+# These modules keep large dependencies out of the main module. tools/nfpm has no code.
+MODULES = $(filter-out tools tools/nfpm,$(patsubst %/go.mod,%,$(shell git ls-files '*/go.mod')))
+
+.PHONY: modules-lint modules-packages programs-lint programs-lint-packages
+modules-lint: ## vet and staticcheck for the separate Go modules
+	@status=0; for module in $(MODULES); do echo "$$module"; (cd $$module && $(GO) vet ./... && $(STATICCHECK)) || status=1; done; exit $$status
+
+# Unlike "go mod download", this downloads only the modules that provide an imported package.
+modules-packages: go-packages
+	for module in $(MODULES); do $(GO) -C $$module list -deps -test ./... >/dev/null || exit 1; done
+
+programs-lint: apps-lint bench-compare-lint quickstarts-lint snippets-lint ## check the types of the Python and TypeScript examples and test programs
+programs-lint-packages: python-sdk-packages typescript-sdk-packages apps-lint-packages quickstart-python-packages quickstart-typescript-packages
+
 .PHONY: pawlotel pawlotel-packages
-pawlotel: ## lint and test sdk/pawlotel, which is a separate module
-	cd sdk/pawlotel && $(GO) vet ./... && $(STATICCHECK) && $(GO) test $(TEST_FLAGS) ./...
+pawlotel: ## test sdk/pawlotel, which is a separate module
+	$(GO) -C sdk/pawlotel test $(TEST_FLAGS) ./...
 
 pawlotel-packages:
 	$(GO) -C sdk/pawlotel mod download
@@ -168,9 +193,12 @@ APT_INSTALL = apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get insta
 chromium-packages:
 	command -v $(or $(CHROMIUM),chromium) || { $(APT_INSTALL) chromium; } >/dev/null
 
-console-test: console-packages program python-sdk-build ## the console in a browser, against real nodes; needs Python and Chromium too, or CHROMIUM=PATH
+CONSOLE_FILES = $(patsubst %,test/%.test.ts,$(subst $(COMMA), ,$(CONSOLE_TESTS)))
+
+console-test: console-packages program python-sdk-build ## the console in a browser, against real nodes; CONSOLE_TESTS=stall,repair selects files; needs Python and Chromium too, or CHROMIUM=PATH
 	cp "$$($(GO) -C tools tool -n oidcprovider)" bin/oidcprovider
-	npm --prefix web test
+	@for name in $(CONSOLE_FILES); do test -f web/$$name || { echo "CONSOLE_TESTS: there is no file web/$$name" >&2; exit 1; }; done
+	npm --prefix web test -- $(CONSOLE_FILES)
 
 console-pictures: console-packages program ## the pictures in docs/images, and how fast pages come; needs the same
 	npm --prefix web run pictures
@@ -314,8 +342,13 @@ quickstarts: quickstart-python quickstart-typescript quickstart-go quickstart-ja
 
 quickstarts-packages: quickstart-python-packages quickstart-typescript-packages quickstart-go-packages quickstart-java-packages
 
+# Conductor's SDK for Python declares no types.
+.PHONY: quickstarts-lint
+quickstarts-lint: quickstart-python-packages quickstart-typescript-packages
+	cd $(QUICK) && .venv/bin/mypy --strict --ignore-missing-imports conductor-python
+	cd $(QUICK)/conductor-typescript && node_modules/.bin/tsc --noEmit
+
 quickstart-go: quickstart-go-packages ## that with Conductor's Go SDK
-	cd $(QUICK)/conductor-go && $(GO) vet ./... && $(STATICCHECK)
 	$(TYPE_PAGES) conductor-go
 
 quickstart-go-packages:
@@ -327,9 +360,7 @@ quickstart-java: quickstart-java-packages ## that with its Java SDK; needs Maven
 quickstart-java-packages: conductor-java-packages
 	JAVA_HOME=$(JAVA_21) mvn -B -ntp -q -f $(QUICK)/conductor-java exec:help
 
-# Conductor's SDK for Python declares no types.
 quickstart-python: quickstart-python-packages ## that with its Python SDK; needs Python 3.11 with venv
-	cd $(QUICK) && .venv/bin/mypy --strict --ignore-missing-imports conductor-python
 	$(TYPE_PAGES) conductor-python
 
 quickstart-python-packages: conductor-python-packages $(QUICK)/.venv/ready
@@ -369,7 +400,7 @@ include test/mcp/mcp.mk
 include test/serverless/serverless.mk
 include test/peers/peers.mk
 include test/release/release.mk
-include test/seeds/seeds.mk
+include test/suites/suites.mk
 include jepsen/chaos/chaos.mk
 include test/upgrade/upgrade.mk
 include test/released/released.mk

@@ -4,7 +4,7 @@ on:
   push:
     branches: [main]
   pull_request:
-  workflow_call: # The release workflow requires these jobs.
+  workflow_call: # The release workflow requires this job.
 
 permissions:
   contents: read
@@ -20,7 +20,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # The upgrade tests build earlier releases.
+          fetch-depth: 0 # The API check and the ages of the release gate need the history.
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
@@ -29,12 +29,7 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: 22
-      - uses: actions/setup-java@v5
-        with:
-          distribution: temurin
-          java-version: 21
       - uses: mamba-org/setup-micromamba@v2
-      - run: sudo apt-get update -qq && sudo apt-get install -qq -y --no-install-recommends nginx-light prometheus
       # A test of the watchdog runs as PID 1 in a user namespace.
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run
@@ -46,24 +41,3 @@ jobs:
             bin/logs
             bin/chaos
             web/test-results
-
-  ship-test:
-    if: github.ref_type != 'tag' # For a release, make release-check includes it.
-    runs-on: ubuntu-24.04
-    timeout-minutes: 90
-    # The tests use Debian's packages, and create network and mount namespaces.
-    container:
-      image: golang:1.26-bookworm
-      options: --privileged
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          fetch-depth: 0 # The Helm test upgrades from the chart of the last release.
-          persist-credentials: false
-      - uses: actions/setup-node@v5
-        with:
-          node-version: 22
-      - run: apt-get update -qq && apt-get install -qq -y --no-install-recommends bzip2 python3-venv
-      - uses: mamba-org/setup-micromamba@v2
-      - run: git config --global --add safe.directory "$PWD"
-      - run: .ci/run ship-test

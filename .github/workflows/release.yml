@@ -15,57 +15,8 @@ jobs:
   ci:
     uses: ./.github/workflows/ci.yml
 
-  release-check:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 75
-    strategy:
-      fail-fast: false
-      matrix:
-        part: [ship, race, storage, compatibility, upgrade, instructions, workers, models-1, models-2, models-3, models-4, clusters-1, clusters-2, planted-1, planted-2, planted-3, planted-4]
-    # The tests use Debian's packages, and create network and mount namespaces.
-    container:
-      image: golang:1.26-bookworm
-      options: --privileged
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          persist-credentials: false
-          fetch-depth: 0 # A test upgrades from the chart of the previous release.
-      - uses: actions/setup-node@v5
-        with:
-          node-version: 22
-      - run: apt-get update -qq && apt-get install -qq -y --no-install-recommends bzip2 python3-venv
-      - uses: mamba-org/setup-micromamba@v2
-      - run: git config --global --add safe.directory "$PWD"
-      - run: make release-check PART=${{ matrix.part }}
-      - uses: actions/upload-artifact@v4
-        if: failure()
-        with:
-          name: logs-${{ matrix.part }}
-          path: bin/logs
-
-  search:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 110 # The builds precede the search, and its last batch may end after the deadline.
-    env:
-      PAWL_TEST_LOGS: ${{ github.workspace }}/bin/logs
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          persist-credentials: false
-      - uses: actions/setup-go@v6
-        with:
-          go-version: "1.26"
-          check-latest: true
-      - uses: actions/setup-node@v5
-        with:
-          node-version: 22
-      - run: mkdir -p "$PAWL_TEST_LOGS" && make sim search MINUTES=60
-      - uses: actions/upload-artifact@v4
-        if: failure()
-        with:
-          name: logs-search
-          path: bin/logs
+  gate:
+    uses: ./.github/workflows/gate.yml
 
   build:
     runs-on: ubuntu-24.04
@@ -92,7 +43,7 @@ jobs:
 
   # Only this job has credentials, and it runs no code from the repository or its dependencies.
   publish:
-    needs: [ci, release-check, search, build]
+    needs: [ci, gate, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     permissions:

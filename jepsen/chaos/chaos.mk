@@ -22,6 +22,8 @@ CHAOS_disks = $(CHAOS_LOAD),history --nemesis disk-slow,disk-hang,disk-fail,disk
 CHAOS_pressure = --secure --patience 1m --leader-only --nemesis kill --workload pressure
 # Each of these faults has its own worker, load and check.
 CHAOS_workers = --pace 200ms --patience 15s --nemesis worker-narrow,worker-cpu,worker-freeze --workload keys
+# CI runs this sample instead of all the others.
+CHAOS_sample = $(CHAOS_LOAD) --nemesis kill,cut,power
 # Without --pace, a faster machine writes a longer log, so rebuilds take no less time and nodes use more memory.
 CHAOS_LOAD = --pace 200ms --patience 15s --workload orders,signals,registers,families,effects,limits,rates,keys,schedules,messages,verbs,rest,lists,functions,sagas,bank,tenants,breakers,bursts$(if $(CHAOS_SECURE),$(COMMA)access)
 

@@ -34,8 +34,7 @@ func Runs(t testing.TB, n uint64) uint64 {
 	return number(t, "PAWL_RUNS", n, "a number")
 }
 
-// Short reports whether the test should do less because of -short. Use it instead of testing.Short: its log line tells
-// CI that the test must run again at full size.
+// Short reports whether the test should do less because of -short. It logs that the test was reduced.
 func Short(t testing.TB) bool {
 	t.Helper()
 	if testing.Short() {

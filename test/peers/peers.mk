@@ -13,14 +13,14 @@ bench-peers: bench-peers-packages $(if $(PAWL_BINARY),,build) ## compare with DB
 	  -languages '$(PEERS_LANGUAGES)' -systems '$(PEERS_SYSTEMS)' $(if $(BENCH_SECONDS),-seconds $(BENCH_SECONDS)) $(if $(ROUNDS),-rounds $(ROUNDS)) \
 	  $(if $(WORKLOADS),-workloads '$(WORKLOADS)')
 
-peers-test: ## lint and test the Go code of that comparison
-	cd $(PEERS) && $(GO) vet ./... && $(STATICCHECK) && $(GO) test $(TEST_FLAGS) .
+peers-test: ## test the Go code of that comparison
+	$(GO) -C $(PEERS) test $(TEST_FLAGS) .
 
 # Unlike "go mod download", this downloads only the modules that provide an imported package.
 peers-test-packages:
 	$(GO) -C $(PEERS) list -deps -test ./... >/dev/null
 
-bench-peers-lint: peers-test bench-peers-typescript $(PEERS)/python/.venv/ready python-sdk-packages
+bench-peers-lint: bench-peers-typescript $(PEERS)/python/.venv/ready python-sdk-packages
 	cd $(PEERS)/python && $(PY_BIN)/mypy --strict --python-executable .venv/bin/python *.py
 
 # The flags replace any compiler flags in GOFLAGS, so that every SDK is fully optimized.

@@ -14,24 +14,12 @@ ship-tools: $(SHIP_TOOLS)/bin/traefik
 $(SHIP_TOOLS)/bin/traefik:
 	micromamba create -y -q -p $(SHIP_TOOLS) -c conda-forge kubernetes-helm kubernetes-server kubernetes-client etcd docker-compose syft actionlint traefik
 
-# These modules keep large dependencies out of the main module.
-SHIP_MODULES = tools/otlpreceiver test/release/tracing/programs/go test/release/monitoring/grafana
+.PHONY: ship-test-packages
+ship-test-packages: go-packages ship-tools ship-alerts-packages ship-tracing-packages
 
-.PHONY: ship-lint ship-lint-packages
-ship-lint: ## lint the separate modules of the release tests
-	for module in $(SHIP_MODULES); do (cd $$module && $(GO) vet ./... && $(STATICCHECK)) || exit 1; done
-
-ship-lint-packages:
-	for module in $(SHIP_MODULES); do $(GO) -C $$module mod download || exit 1; done
-
-# The image has no C library. Turning cgo off recompiles most packages, so SHIP_CACHED=1 instead links the packages that
-# other tests have compiled against a static C library. A release does not use that build.
+# The image has no C library.
 ship-program:
-ifdef SHIP_CACHED
-	$(GO) build -ldflags='-s -w -linkmode=external -extldflags=-static -X runtime.godebugDefault=netdns=go' -o bin/pawl-static ./cmd/pawl
-else
-	CGO_ENABLED=0 $(GO) build -o bin/pawl-static ./cmd/pawl
-endif
+	CGO_ENABLED=0 $(BUILD_ENV) $(GO) build -o bin/pawl-static ./cmd/pawl
 
 # Packages and image
 # The tests have no network, so everything that they use is downloaded first. RUN selects tests by name.
@@ -61,7 +49,11 @@ ship-compose: ship-tools ship-image
 # Tracing
 TRACING = test/release/tracing/programs
 
-ship-tracing: ship-program typescript-sdk-build $(TRACING)/python/.venv/ready $(TRACING)/typescript/node_modules/ready
+.PHONY: ship-tracing-packages
+ship-tracing-packages: $(TRACING)/python/.venv/ready $(TRACING)/typescript/node_modules/ready
+	for module in tools/otlpreceiver $(TRACING)/go; do $(GO) -C $$module mod download || exit 1; done
+
+ship-tracing: ship-program typescript-sdk-build ship-tracing-packages
 	$(GO) -C tools/otlpreceiver build -o '$(CURDIR)/bin/otlpreceiver' .
 	$(GO) -C $(TRACING)/go build -o '$(CURDIR)/bin/tracing-program' .
 	$(SHIP_TEST) ./test/release/tracing -args -bin '$(CURDIR)/bin'

@@ -1,11 +1,9 @@
 package main
 
 import (
-	"fmt"
 	"go/scanner"
 	"go/token"
 	"os"
-	"os/exec"
 	"path"
 	"regexp"
 	"slices"
@@ -20,15 +18,15 @@ var (
 	otherTestFile  = regexp.MustCompile(`^test_.*\.py$|_test\.py$|\.(test|spec)\.[cm]?[jt]sx?$|Test\.java$`)
 )
 
-// assignTests finds all tests below the working directory. It returns the Go tests that each suite must pass, by
-// target, and the tests that are in no suite. It reads the source, so a build tag cannot hide a test.
+// assignTests finds all tests below the working directory. It returns the Go tests that each suite must pass, by the
+// suite's id, and the tests that no suite runs whole. It reads the source, so a build tag cannot hide a test.
 func assignTests(table []suite) (required map[string][]testID, orphans []testID, err error) {
-	out, err := exec.Command("git", "ls-files", "-z", "--cached", "--others", "--exclude-standard").Output()
+	files, err := listFiles()
 	if err != nil {
-		return nil, nil, fmt.Errorf("list the files of the repository with git: %w", err)
+		return nil, nil, err
 	}
 	required = map[string][]testID{}
-	for file := range strings.SplitSeq(string(out), "\x00") {
+	for _, file := range files {
 		id := testID{path.Dir(file), path.Base(file)}
 		if slices.ContainsFunc(table, func(s suite) bool { return selects(s.otherTests, id) }) {
 			continue
@@ -44,16 +42,33 @@ func assignTests(table []suite) (required map[string][]testID, orphans []testID,
 			return nil, nil, err
 		}
 		for _, id.name = range goTestNames(source) {
-			if i := slices.IndexFunc(table, func(s suite) bool { return selects(s.goTests, id) }); i >= 0 {
-				required[table[i].target] = append(required[table[i].target], id)
-			} else if inMainModule(id.dir) {
-				required[defaultSuite] = append(required[defaultSuite], id)
-			} else {
+			owners := ownersOf(table, id)
+			if len(owners) == 0 {
 				orphans = append(orphans, id)
+			}
+			for _, s := range owners {
+				required[s.id()] = append(required[s.id()], id)
 			}
 		}
 	}
 	return required, orphans, nil
+}
+
+// ownersOf returns the suites that must pass a Go test. CI runs only samples, so its suites do not relieve defaultSuite.
+func ownersOf(table []suite, id testID) []suite {
+	owners := slices.DeleteFunc(slices.Clone(table), func(s suite) bool { return !selects(s.goTests, id) })
+	if inMainModule(id.dir) && !slices.ContainsFunc(owners, func(s suite) bool { return s.group != ci }) {
+		if i := slices.IndexFunc(table, func(s suite) bool { return s.target == defaultSuite && s.group != ci }); i >= 0 {
+			owners = append(owners, table[i])
+		}
+	}
+	return owners
+}
+
+// listFiles returns the files below the working directory that git does not ignore.
+func listFiles() ([]string, error) {
+	out, err := git("ls-files", "-z", "--cached", "--others", "--exclude-standard")
+	return strings.Split(out, "\x00"), err
 }
 
 // goTestNames returns the tests that a Go file declares. It ignores the text of strings and comments.

@@ -1,5 +1,10 @@
-// Command suites runs the test suites in table.go, for .ci/run and "make release-check". Run it from the root of
-// the repository. Its arguments are suites or groups, and the default is the group ci.
+// Command suites runs the test suites in table.go: CI, the release gate, and the search for failing seeds. Run it
+// through .ci/run or make, from the root of the repository.
+//
+//	suites [NAME...]           the named suites or groups; the default is the group ci
+//	suites -gate [PART...]     parts of the release gate; the default is all four
+//	suites -sweep [PART]       the part that passed longest ago, in a separate checkout
+//	suites -search 30m [TEXT]  random tests with new seeds; TEXT selects tests by name
 //
 // It exits with 1 if a suite failed, timed out or could not run, or if one of its Go tests did not run.
 package main
@@ -7,62 +12,69 @@ package main
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/signal"
-	"slices"
+	"strings"
 	"syscall"
 	"time"
 )
 
+// options are the flags of the command. At most one of them is set.
+type options struct {
+	gate, sweep bool
+	search      time.Duration
+}
+
 func main() {
-	if err := run(os.Args[1:]); err != nil {
+	var o options
+	flag.BoolVar(&o.gate, "gate", false, "run parts of the release gate, and record those that pass")
+	flag.BoolVar(&o.sweep, "sweep", false, "run the part that passed longest ago, in a separate checkout")
+	flag.Func("search", "run random tests with new seeds for this `duration`", func(text string) (err error) {
+		if o.search, err = time.ParseDuration(text); err != nil || o.search <= 0 {
+			return errors.New("want a positive duration, such as 30m")
+		}
+		return nil
+	})
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	err := run(ctx, o, flag.Args())
+	stop()
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "suites:", err)
 		os.Exit(1)
 	}
 }
 
-func run(names []string) error {
-	if len(names) == 0 {
-		names = []string{ci}
+func run(ctx context.Context, o options, names []string) error {
+	if flag.NFlag() > 1 {
+		return errors.New("use only one of -gate, -sweep and -search")
 	}
-	selected, err := selectSuites(names)
-	if err != nil {
-		return err
+	if o.sweep {
+		return sweep(ctx, os.Stdout, names)
 	}
-	required, orphans, err := assignTests(suites)
+	required, orphans, err := assignTests(allSuites())
 	if err != nil {
 		return err
 	}
 	if len(orphans) > 0 {
 		return reportTests(os.Stderr, "in no suite of test/suites/table.go", orphans)
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
-	defer stop()
-	if timeout, ok := groupTimeouts[names[0]]; ok && len(names) == 1 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the whole run timed out after %s", timeout))
-		defer cancel()
-	}
 	tempDir, err := memoryTempDir()
 	if err != nil {
-		fmt.Printf("The suites share the disk, which may stall their nodes: %v.\n", err)
+		fmt.Printf("The suites share the disk with the builds, which may stall their nodes: %v.\n", err)
 	}
 	defer os.RemoveAll(tempDir)
-	return runner{out: os.Stdout, required: required, tempDir: tempDir, retryDelay: 10 * time.Second}.runAll(ctx, selected)
-}
-
-func selectSuites(names []string) (selected []suite, err error) {
-	for _, name := range names {
-		found := slices.DeleteFunc(slices.Clone(suites), func(s suite) bool { return s.target != name && s.group != name })
-		if len(found) == 0 {
-			text := fmt.Sprintf("%q is not a suite or a group; use one of these:\n  %-18s %s", name, "SUITE", "GROUP")
-			for _, s := range suites {
-				text += fmt.Sprintf("\n  %-18s %s", s.target, s.group)
-			}
-			return nil, errors.New(text)
-		}
-		selected = append(selected, found...)
+	r := &runner{out: os.Stdout, required: required, tempDir: tempDir, retryDelay: 10 * time.Second}
+	switch {
+	case o.gate:
+		return runGate(ctx, r.out, names, r.runPart)
+	case o.search > 0:
+		return r.search(ctx, o.search, strings.Join(names, " "))
+	case len(names) == 0:
+		names = []string{ci}
+		r.footer = describePasses()
 	}
-	return selected, nil
+	return r.runNamed(ctx, names...)
 }

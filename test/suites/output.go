@@ -31,8 +31,6 @@ type output struct {
 	passed  map[testID]float64
 	skipped []testID
 	failed  []testID
-	// reduced holds the tests and subtests that did less because of -short.
-	reduced map[testID]bool
 }
 
 // event is a line of "go test -json". Test is empty if the event is about the whole package.
@@ -42,7 +40,7 @@ type event struct {
 }
 
 func newOutput(to io.Writer) *output {
-	return &output{to: to, running: map[testID][]byte{}, passed: map[testID]float64{}, reduced: map[testID]bool{}}
+	return &output{to: to, running: map[testID][]byte{}, passed: map[testID]float64{}}
 }
 
 func (o *output) Write(p []byte) (int, error) {
@@ -71,9 +69,6 @@ func (o *output) record(e event) {
 			o.print(e.Output)
 		}
 	case e.Action == "output":
-		if strings.Contains(e.Output, reducedLine) {
-			o.reduced[id] = true
-		}
 		text := append(o.running[id], e.Output...)
 		o.running[id] = text[max(0, len(text)-maxBuffered):]
 	case e.Action == "pass":

@@ -1,0 +1,16 @@
+# The release gate, and the search for failing seeds. test/suites/table.go lists the suites of each part.
+MINUTES = 30
+
+.PHONY: release-check sweep search order-faults
+release-check: ## the four parts of the release gate, about 30 minutes each; PART=clusters runs one; needs Debian, root and micromamba
+	@.ci/run -gate $(PART)
+
+sweep: ## the part of the gate, or the search, that passed longest ago, in a separate checkout; PART=search selects one
+	@.ci/run -sweep $(PART)
+
+search: ## the random tests with new seeds, for MINUTES=30 or until one fails; ONLY=Sagas selects tests
+	@.ci/run -search '$(MINUTES)m' $(if $(ONLY),'$(ONLY)')
+
+# The example takes its seed from a flag, because it imports only the SDK.
+order-faults:
+	$(GO) test $(TEST_FLAGS) -count=1 -run BadDay ./examples/order -seed $(or $(PAWL_SEED),1)
