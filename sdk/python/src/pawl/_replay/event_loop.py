@@ -26,6 +26,26 @@ if TYPE_CHECKING:
 # The prefix "agents." would also match the packages of many applications.
 _AGENT_FRAMEWORKS = ("pydantic_ai.", "agents.run_internal.", "agents.util._asyncio_tasks")
 
+# The functions of asyncio that read the outcome of a task on behalf of the code. Any other read by asyncio is
+# bookkeeping, such as the logging callback of shield in Python 3.14, and leaves the outcome unknown to the code.
+_ASYNCIO_READERS = frozenset(
+    {
+        "__await__",  # Future, without the C accelerator
+        "__wakeup",  # Task, without the C accelerator
+        "_copy_future_state",  # chained futures
+        "_done_callback",  # gather
+        "_inner_done_callback",  # shield
+        "_on_completion",  # wait with FIRST_EXCEPTION
+        "_on_task_done",  # TaskGroup
+        "_run",  # Handle, which is the calling frame when the C accelerator wakes a task
+        "_set_concurrent_future_state",  # chained futures
+        "_wait_for_one",  # as_completed
+        "staggered_race",
+        "task_done",  # staggered_race
+        "wait_for",
+    }
+)
+
 
 class DirectExecutor(Executor):
     """Runs work on the calling thread. It is the only executor that a function's event loop accepts."""
@@ -122,6 +142,8 @@ class _Task(asyncio.Task[Any]):
             reader.machine.arrivals.take(self.branch.promise)
 
     def result(self) -> Any:
+        if _is_bookkeeping():
+            return super().result()
         self._note_read()
         if self.done() and not self.cancelled():
             _receive(super().exception())
@@ -129,6 +151,8 @@ class _Task(asyncio.Task[Any]):
 
     def exception(self) -> BaseException | None:
         error = super().exception()
+        if _is_bookkeeping():
+            return error
         if not self.branch.doomed:  # gather also retrieves the errors that it discards.
             self._note_read()
         if error is not None and _called_from(asyncio.TaskGroup.__module__, "anyio."):
@@ -234,6 +258,14 @@ def _wrapped_promise(coro: Any) -> Promise | None:
 def _called_from(*prefixes: str) -> bool:
     """Reports whether the current method was called by a module whose name has one of the prefixes."""
     return str(sys._getframe(2).f_globals.get("__name__")).startswith(prefixes)
+
+
+def _is_bookkeeping() -> bool:
+    """Reports whether asyncio called the current method for its own purposes, and not on behalf of the code."""
+    caller = sys._getframe(2)
+    return caller.f_code.co_name not in _ASYNCIO_READERS and str(caller.f_globals.get("__name__")).startswith(
+        "asyncio."
+    )
 
 
 def _is_cancel_scope(value: object) -> bool:
