@@ -59,6 +59,7 @@ var floors = map[string][]string{
 
 	"fsm/internal/effects": {"fsm/def", "fsm/types"},
 
+	"internal/apistub":    {"proto/gen"},
 	"internal/connlimit":  nil,
 	"internal/pipeline":   {"fsm"},
 	"internal/recording":  nil,
@@ -199,6 +200,9 @@ func TestFoldersImportLowerFloorsOnly(t *testing.T) {
 				continue
 			}
 			floor, known := floorOf(target)
+			if floor == "internal/apistub" && own != floor && own != "proto/gen" {
+				floor = "proto/gen" // A package that may use the API's messages may also use its stubs.
+			}
 			allowed := known && (floor == own || floor == "internal/platform" || floor == "internal/syncx" || slices.Contains(floors[own], floor))
 			if strings.HasSuffix(path, "_test.go") {
 				allowed = allowed || known && slices.Contains(testOnly, floor)
@@ -211,6 +215,10 @@ func TestFoldersImportLowerFloorsOnly(t *testing.T) {
 			}
 		}
 	})
+}
+
+func isGenerated(path string) bool {
+	return strings.HasPrefix(path, "proto/gen/") || path == "internal/apistub/services.go"
 }
 
 func importPath(spec *ast.ImportSpec) string {
@@ -271,7 +279,7 @@ const (
 
 func TestFilesAndFunctionsStaySmall(t *testing.T) {
 	sourceFiles(t, func(path string, file *ast.File, set *token.FileSet) {
-		if strings.HasPrefix(path, "proto/gen/") {
+		if isGenerated(path) {
 			return
 		}
 		if lines := set.Position(file.End()).Line; lines > maxFileLines {
@@ -316,7 +324,7 @@ func numberedDeclarations(f *ast.FuncDecl) (n int) {
 func TestExportedNamesAreDocumented(t *testing.T) {
 	packages := map[string]bool{}
 	sourceFiles(t, func(path string, file *ast.File, set *token.FileSet) {
-		if strings.HasPrefix(path, "proto/gen/") || strings.HasSuffix(path, "_test.go") {
+		if isGenerated(path) || strings.HasSuffix(path, "_test.go") {
 			return
 		}
 		dir := filepath.Dir(path)

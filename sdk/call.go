@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 )
 
 const (
@@ -92,7 +92,7 @@ func (r *router) Do(req *http.Request) (*http.Response, error) {
 type caller struct {
 	client *Client
 	nodes  *nodes
-	look   apiv1connect.ClusterServiceClient // sends to the node that its context names
+	look   apiv1client.ClusterServiceClient // sends to the node that its context names
 	outage *outageLog
 }
 

@@ -16,8 +16,9 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 )
 
 const (
@@ -45,27 +46,27 @@ type Client struct {
 	caller      *caller
 	features    atomic.Pointer[[]string] // that the cluster has confirmed
 
-	definitions  apiv1connect.DefinitionServiceClient
-	policies     apiv1connect.PolicyServiceClient
-	executions   apiv1connect.ExecutionServiceClient
-	builds       apiv1connect.BuildServiceClient
-	entities     apiv1connect.EntityServiceClient
-	functions    apiv1connect.FunctionServiceClient
-	tasks        apiv1connect.TaskServiceClient
-	workers      apiv1connect.WorkerServiceClient
-	queues       apiv1connect.QueueServiceClient
-	settings     apiv1connect.SettingServiceClient
-	retention    apiv1connect.RetentionServiceClient
-	events       apiv1connect.EventServiceClient
-	listeners    apiv1connect.ListenerServiceClient
-	schemas      apiv1connect.SchemaServiceClient
-	schedules    apiv1connect.ScheduleServiceClient
-	humans       apiv1connect.HumanServiceClient
-	integrations apiv1connect.IntegrationServiceClient
-	cluster      apiv1connect.ClusterServiceClient
-	access       apiv1connect.AccessServiceClient
-	providers    apiv1connect.ProviderServiceClient
-	audit        apiv1connect.AuditServiceClient
+	definitions  apiv1client.DefinitionServiceClient
+	policies     apiv1client.PolicyServiceClient
+	executions   apiv1client.ExecutionServiceClient
+	builds       apiv1client.BuildServiceClient
+	entities     apiv1client.EntityServiceClient
+	functions    apiv1client.FunctionServiceClient
+	tasks        apiv1client.TaskServiceClient
+	workers      apiv1client.WorkerServiceClient
+	queues       apiv1client.QueueServiceClient
+	settings     apiv1client.SettingServiceClient
+	retention    apiv1client.RetentionServiceClient
+	events       apiv1client.EventServiceClient
+	listeners    apiv1client.ListenerServiceClient
+	schemas      apiv1client.SchemaServiceClient
+	schedules    apiv1client.ScheduleServiceClient
+	humans       apiv1client.HumanServiceClient
+	integrations apiv1client.IntegrationServiceClient
+	cluster      apiv1client.ClusterServiceClient
+	access       apiv1client.AccessServiceClient
+	providers    apiv1client.ProviderServiceClient
+	audit        apiv1client.AuditServiceClient
 }
 
 // Option configures a Client.
@@ -195,33 +196,33 @@ func newTransport(ns *nodes, o *options, config *tls.Config) *http.Transport {
 func (c *Client) connect() {
 	const base = "http://pawl" // the router puts the node's address in its place
 	via := &router{credentials: c.credentials, nodes: c.nodes, log: c.log}
-	look := apiv1connect.NewClusterServiceClient(via, base)
+	look := apistub.NewClusterServiceClient(via, base)
 	c.router, c.caller = via, &caller{client: c, nodes: c.nodes, look: look, outage: c.outage}
 	opts := connect.WithClientOptions(
 		connect.WithInterceptors(c.caller),
 		connect.WithReadMaxBytes(maxMessage),
 	)
-	c.definitions = apiv1connect.NewDefinitionServiceClient(via, base, opts)
-	c.executions = apiv1connect.NewExecutionServiceClient(via, base, opts)
-	c.functions = apiv1connect.NewFunctionServiceClient(via, base, opts)
-	c.builds = apiv1connect.NewBuildServiceClient(via, base, opts)
-	c.entities = apiv1connect.NewEntityServiceClient(via, base, opts)
-	c.tasks = apiv1connect.NewTaskServiceClient(via, base, opts)
-	c.workers = apiv1connect.NewWorkerServiceClient(via, base, opts)
-	c.queues = apiv1connect.NewQueueServiceClient(via, base, opts)
-	c.policies = apiv1connect.NewPolicyServiceClient(via, base, opts)
-	c.settings = apiv1connect.NewSettingServiceClient(via, base, opts)
-	c.retention = apiv1connect.NewRetentionServiceClient(via, base, opts)
-	c.events = apiv1connect.NewEventServiceClient(via, base, opts)
-	c.listeners = apiv1connect.NewListenerServiceClient(via, base, opts)
-	c.schemas = apiv1connect.NewSchemaServiceClient(via, base, opts)
-	c.schedules = apiv1connect.NewScheduleServiceClient(via, base, opts)
-	c.humans = apiv1connect.NewHumanServiceClient(via, base, opts)
-	c.integrations = apiv1connect.NewIntegrationServiceClient(via, base, opts)
-	c.cluster = apiv1connect.NewClusterServiceClient(via, base, opts)
-	c.access = apiv1connect.NewAccessServiceClient(via, base, opts)
-	c.providers = apiv1connect.NewProviderServiceClient(via, base, opts)
-	c.audit = apiv1connect.NewAuditServiceClient(via, base, opts)
+	c.definitions = apistub.NewDefinitionServiceClient(via, base, opts)
+	c.executions = apistub.NewExecutionServiceClient(via, base, opts)
+	c.functions = apistub.NewFunctionServiceClient(via, base, opts)
+	c.builds = apistub.NewBuildServiceClient(via, base, opts)
+	c.entities = apistub.NewEntityServiceClient(via, base, opts)
+	c.tasks = apistub.NewTaskServiceClient(via, base, opts)
+	c.workers = apistub.NewWorkerServiceClient(via, base, opts)
+	c.queues = apistub.NewQueueServiceClient(via, base, opts)
+	c.policies = apistub.NewPolicyServiceClient(via, base, opts)
+	c.settings = apistub.NewSettingServiceClient(via, base, opts)
+	c.retention = apistub.NewRetentionServiceClient(via, base, opts)
+	c.events = apistub.NewEventServiceClient(via, base, opts)
+	c.listeners = apistub.NewListenerServiceClient(via, base, opts)
+	c.schemas = apistub.NewSchemaServiceClient(via, base, opts)
+	c.schedules = apistub.NewScheduleServiceClient(via, base, opts)
+	c.humans = apistub.NewHumanServiceClient(via, base, opts)
+	c.integrations = apistub.NewIntegrationServiceClient(via, base, opts)
+	c.cluster = apistub.NewClusterServiceClient(via, base, opts)
+	c.access = apistub.NewAccessServiceClient(via, base, opts)
+	c.providers = apistub.NewProviderServiceClient(via, base, opts)
+	c.audit = apistub.NewAuditServiceClient(via, base, opts)
 }
 
 // locate waits until a node answers; its answer names the leader if there is one.
@@ -236,64 +237,64 @@ func (c *Client) Close() { c.credentials.current.Load().transports.closeIdle() }
 // Definitions returns the raw DefinitionService client. Like all calls of this package, the raw
 // clients follow the leader, retry when that is safe, and fail with *Error. They set a missing
 // request id for the duration of a call, so concurrent calls must not share a request message.
-func (c *Client) Definitions() apiv1connect.DefinitionServiceClient { return c.definitions }
+func (c *Client) Definitions() apiv1client.DefinitionServiceClient { return c.definitions }
 
 // Executions returns the raw ExecutionService client; see Definitions.
-func (c *Client) Executions() apiv1connect.ExecutionServiceClient { return c.executions }
+func (c *Client) Executions() apiv1client.ExecutionServiceClient { return c.executions }
 
 // Functions returns the raw FunctionService client; see Definitions.
-func (c *Client) Functions() apiv1connect.FunctionServiceClient { return c.functions }
+func (c *Client) Functions() apiv1client.FunctionServiceClient { return c.functions }
 
 // Builds returns the raw BuildService client; see Definitions.
-func (c *Client) Builds() apiv1connect.BuildServiceClient { return c.builds }
+func (c *Client) Builds() apiv1client.BuildServiceClient { return c.builds }
 
 // Entities returns the raw EntityService client; see Definitions.
-func (c *Client) Entities() apiv1connect.EntityServiceClient { return c.entities }
+func (c *Client) Entities() apiv1client.EntityServiceClient { return c.entities }
 
 // Tasks returns the raw TaskService client; see Definitions.
-func (c *Client) Tasks() apiv1connect.TaskServiceClient { return c.tasks }
+func (c *Client) Tasks() apiv1client.TaskServiceClient { return c.tasks }
 
 // Workers returns the raw WorkerService client; see Definitions. Most programs use Worker instead.
-func (c *Client) Workers() apiv1connect.WorkerServiceClient { return c.workers }
+func (c *Client) Workers() apiv1client.WorkerServiceClient { return c.workers }
 
 // Queues returns the raw QueueService client; see Definitions.
-func (c *Client) Queues() apiv1connect.QueueServiceClient { return c.queues }
+func (c *Client) Queues() apiv1client.QueueServiceClient { return c.queues }
 
 // Policies returns the raw PolicyService client; see Definitions.
-func (c *Client) Policies() apiv1connect.PolicyServiceClient { return c.policies }
+func (c *Client) Policies() apiv1client.PolicyServiceClient { return c.policies }
 
 // Settings returns the raw client for secrets and variables; see Definitions.
-func (c *Client) Settings() apiv1connect.SettingServiceClient { return c.settings }
+func (c *Client) Settings() apiv1client.SettingServiceClient { return c.settings }
 
 // Retention returns the raw client for retention rules; see Definitions.
-func (c *Client) Retention() apiv1connect.RetentionServiceClient { return c.retention }
+func (c *Client) Retention() apiv1client.RetentionServiceClient { return c.retention }
 
 // Events returns the raw client for event handlers, messages and webhooks; see Definitions.
-func (c *Client) Events() apiv1connect.EventServiceClient { return c.events }
+func (c *Client) Events() apiv1client.EventServiceClient { return c.events }
 
 // Listeners returns the raw client for status listeners; see Definitions.
-func (c *Client) Listeners() apiv1connect.ListenerServiceClient { return c.listeners }
+func (c *Client) Listeners() apiv1client.ListenerServiceClient { return c.listeners }
 
 // Schemas returns the raw client for payload schemas; see Definitions.
-func (c *Client) Schemas() apiv1connect.SchemaServiceClient { return c.schemas }
+func (c *Client) Schemas() apiv1client.SchemaServiceClient { return c.schemas }
 
 // Schedules returns the raw ScheduleService client; see Definitions.
-func (c *Client) Schedules() apiv1connect.ScheduleServiceClient { return c.schedules }
+func (c *Client) Schedules() apiv1client.ScheduleServiceClient { return c.schedules }
 
 // Humans returns the raw client for human tasks; see Definitions.
-func (c *Client) Humans() apiv1connect.HumanServiceClient { return c.humans }
+func (c *Client) Humans() apiv1client.HumanServiceClient { return c.humans }
 
 // Integrations returns the raw client for connections to external systems; see Definitions.
-func (c *Client) Integrations() apiv1connect.IntegrationServiceClient { return c.integrations }
+func (c *Client) Integrations() apiv1client.IntegrationServiceClient { return c.integrations }
 
 // Cluster returns the raw ClusterService client; see Definitions.
-func (c *Client) Cluster() apiv1connect.ClusterServiceClient { return c.cluster }
+func (c *Client) Cluster() apiv1client.ClusterServiceClient { return c.cluster }
 
 // Access returns the raw client for accounts, tokens, roles and bindings; see Definitions.
-func (c *Client) Access() apiv1connect.AccessServiceClient { return c.access }
+func (c *Client) Access() apiv1client.AccessServiceClient { return c.access }
 
 // Providers returns the raw client for identity providers; see Definitions.
-func (c *Client) Providers() apiv1connect.ProviderServiceClient { return c.providers }
+func (c *Client) Providers() apiv1client.ProviderServiceClient { return c.providers }
 
 // Audit returns the raw client for the audit log; see Definitions.
-func (c *Client) Audit() apiv1connect.AuditServiceClient { return c.audit }
+func (c *Client) Audit() apiv1client.AuditServiceClient { return c.audit }

@@ -15,8 +15,8 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 // network connects clients with nodes inside one test.
@@ -52,8 +52,8 @@ func (n *network) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 // fakeNode is a node whose answers a test scripts. What is not scripted is
 // unimplemented, but for Status.
 type fakeNode struct {
-	apiv1connect.UnimplementedExecutionServiceHandler
-	apiv1connect.UnimplementedClusterServiceHandler
+	apistub.UnimplementedExecutionServiceHandler
+	apistub.UnimplementedClusterServiceHandler
 
 	addr   string
 	accept chan net.Conn
@@ -92,9 +92,9 @@ func (n *network) node(t *testing.T, addr string, script func(*fakeNode)) *fakeN
 		script(f)
 	}
 	mux := http.NewServeMux()
-	mux.Handle(apiv1connect.NewExecutionServiceHandler(executionHandler{f}))
-	mux.Handle(apiv1connect.NewWorkerServiceHandler(workHandler{f}))
-	mux.Handle(apiv1connect.NewClusterServiceHandler(clusterHandler{f}))
+	mux.Handle(apistub.NewExecutionServiceHandler(executionHandler{f}))
+	mux.Handle(apistub.NewWorkerServiceHandler(workHandler{f}))
+	mux.Handle(apistub.NewClusterServiceHandler(clusterHandler{f}))
 	protocols := new(http.Protocols)
 	protocols.SetUnencryptedHTTP2(true)
 	f.server = &http.Server{Protocols: protocols, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -244,7 +244,7 @@ func (f workHandler) Work(ctx context.Context, conn *connect.BidiStream[apiv1.Wo
 }
 
 func (f workHandler) List(ctx context.Context, req *apiv1.ListWorkersRequest) (*apiv1.ListWorkersResponse, error) {
-	return apiv1connect.UnimplementedWorkerServiceHandler{}.List(ctx, req)
+	return apistub.UnimplementedWorkerServiceHandler{}.List(ctx, req)
 }
 
 type clusterHandler struct{ *fakeNode }

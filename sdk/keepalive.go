@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/internal/apistub"
 )
 
 // headerTimeout limits the wait for the response headers of a stream. A proxy answers pings itself, so
@@ -95,8 +95,8 @@ func (ns *nodes) keepaliveDoublings(host string) int {
 // Unary calls have their own timeouts, and a backup or an export may take long to start.
 func (r *router) sendWithHeaderTimeout(req *http.Request, n *node) (*http.Response, error) {
 	switch req.URL.Path {
-	case apiv1connect.WorkerServiceWorkProcedure, apiv1connect.ExecutionServiceSessionProcedure,
-		apiv1connect.ExecutionServiceWatchProcedure, apiv1connect.ExecutionServiceStreamProcedure:
+	case apistub.WorkerServiceWorkProcedure, apistub.ExecutionServiceSessionProcedure,
+		apistub.ExecutionServiceWatchProcedure, apistub.ExecutionServiceStreamProcedure:
 	default:
 		return r.send(req, n)
 	}

@@ -6,13 +6,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 )
 
 // pollingSession translates ExecutionService.Session into Start and Wait calls.
 type pollingSession struct {
 	stream     *unaryStream
-	executions apiv1connect.ExecutionServiceClient
+	executions apiv1client.ExecutionServiceClient
 }
 
 // handle sends the starts one at a time, which keeps their order.

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 )
 
 // maxPollCount is the largest number of tasks that a node dispatches in one poll.
@@ -13,7 +13,7 @@ const maxPollCount = 100
 // pollingWorker translates WorkerService.Work into calls of TaskService.
 type pollingWorker struct {
 	stream *unaryStream
-	tasks  apiv1connect.TaskServiceClient
+	tasks  apiv1client.TaskServiceClient
 	name   string       // set by the first request
 	credit atomic.Int32 // free slots of the worker
 	wake   chan struct{}

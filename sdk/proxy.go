@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/internal/apistub"
 )
 
 // A proxy may support only HTTP/1.1, towards the client or towards the node. The status call, which is
@@ -60,7 +60,7 @@ func (r *router) send(req *http.Request, n *node) (resp *http.Response, err erro
 	} else {
 		resp, err = t.http2.Do(req)
 	}
-	if req.URL.Path == apiv1connect.ClusterServiceStatusProcedure {
+	if req.URL.Path == apistub.ClusterServiceStatusProcedure {
 		if err != nil && !n.http1.Load() {
 			resp, err = t.tryHTTP1(req, err)
 		}

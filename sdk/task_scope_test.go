@@ -11,12 +11,12 @@ import (
 	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 )
 
 // slowTasks records checkpoints and log lines after a delay.
 type slowTasks struct {
-	apiv1connect.TaskServiceClient
+	apiv1client.TaskServiceClient
 	delay   time.Duration
 	refusal error
 	stored  []string

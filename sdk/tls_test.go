@@ -18,8 +18,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/internal/keyring/ca"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 func newAuthority(t *testing.T, now time.Time) (a *ca.Authority, caFile string) {
@@ -40,7 +40,7 @@ func issue(t *testing.T, a *ca.Authority, name string, now time.Time) *tls.Certi
 
 // serveStatus starts a server that answers status calls, with TLS unless config is nil.
 func serveStatus(t *testing.T, config *tls.Config) *httptest.Server {
-	_, handler := apiv1connect.NewClusterServiceHandler(clusterHandler{&fakeNode{cluster: "c1"}})
+	_, handler := apistub.NewClusterServiceHandler(clusterHandler{&fakeNode{cluster: "c1"}})
 	s := httptest.NewUnstartedServer(handler)
 	s.Config.ErrorLog = log.New(io.Discard, "", 0)
 	if config != nil {

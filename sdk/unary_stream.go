@@ -10,8 +10,8 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 const (
@@ -47,7 +47,7 @@ func (c *Client) newUnaryStream(ctx context.Context, spec connect.Spec) *unarySt
 		s.cancel(&Error{Code: codeNoStreams, Definite: true, Message: "durable functions need a bidirectional HTTP/2 stream, but the path to the " +
 			"node supports only HTTP/1.1 polling; connect to the nodes directly, or enable HTTP/2 on both sides of the proxy"})
 	}
-	if spec.Procedure == apiv1connect.WorkerServiceWorkProcedure {
+	if spec.Procedure == apistub.WorkerServiceWorkProcedure {
 		s.handle = (&pollingWorker{stream: s, tasks: c.tasks, wake: make(chan struct{}, 1)}).handle
 	} else {
 		s.handle = (&pollingSession{stream: s, executions: c.executions}).handle

@@ -6,14 +6,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 func TestCallThatAnOlderNodeLacksSaysSoAndMayGoToAnotherNode(t *testing.T) {
 	old := httptest.NewServer(http.NotFoundHandler())
 	defer old.Close()
-	_, err := apiv1connect.NewClusterServiceClient(old.Client(), old.URL).CreateToken(t.Context(), &apiv1.CreateTokenRequest{})
+	_, err := apistub.NewClusterServiceClient(old.Client(), old.URL).CreateToken(t.Context(), &apiv1.CreateTokenRequest{})
 	if e := fault(err); !e.Definite || !e.passes() || !strings.Contains(e.Message, "older version") {
 		t.Errorf("got %+v, want a definite error that names the older version and is retried", e)
 	}

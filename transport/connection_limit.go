@@ -6,8 +6,8 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
+	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/internal/connlimit"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 var errTooManyConnections = &fsm.OverloadedError{
@@ -34,6 +34,6 @@ func (s *Server) holdConnection(next http.Handler) http.Handler {
 // mayUseSpareConnection reports whether an operation must work on a node whose connections are busy. That applies
 // to cluster administration and metrics, and to the short calls that report a task or extend its lease.
 func (op *operation) mayUseSpareConnection() bool {
-	return op.unmetered && !op.stream || op.name == apiv1connect.ClusterServiceStatusProcedure ||
+	return op.unmetered && !op.stream || op.name == apistub.ClusterServiceStatusProcedure ||
 		slices.Contains(op.anyOf, access.ClusterRead) || slices.Contains(op.anyOf, access.ClusterAdmin)
 }

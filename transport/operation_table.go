@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm/access"
-	rpc "github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	rpc "github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/transport/conductor"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/internal/apistub"
 )
 
 // clusterHeader carries a cluster id: in a request the one that the client expects, and in a response
@@ -30,7 +30,7 @@ func (s *Server) pinned(next http.Handler) http.Handler {
 		if s.deps.Development {
 			w.Header().Set(developmentHeader, "true")
 		}
-		if r.ProtoMajor < 2 && r.URL.Path == apiv1connect.ClusterServiceStatusProcedure {
+		if r.ProtoMajor < 2 && r.URL.Path == apistub.ClusterServiceStatusProcedure {
 			w.Header().Set(protocolHeader, r.Proto)
 		}
 		switch {

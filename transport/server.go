@@ -14,9 +14,9 @@ import (
 	"connectrpc.com/connect"
 	"connectrpc.com/grpchealth"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/internal/connlimit"
 	"github.com/pawlhq/pawl/meter"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	"github.com/pawlhq/pawl/transport/conductor"
 	"github.com/pawlhq/pawl/transport/oidc"
 	"github.com/pawlhq/pawl/transport/tlsport"
@@ -112,27 +112,27 @@ func New(d Deps) *Server {
 // services lists the Connect services. Each of their RPCs needs a row in operation_table.go.
 func (s *Server) services() []service {
 	return []service{
-		serviceOf(apiv1connect.NewDefinitionServiceHandler)(&definitions{s}),
-		serviceOf(apiv1connect.NewPolicyServiceHandler)(&policies{s}),
-		serviceOf(apiv1connect.NewEntityServiceHandler)(&entities{s}),
-		serviceOf(apiv1connect.NewBuildServiceHandler)(&builds{s}),
-		serviceOf(apiv1connect.NewExecutionServiceHandler)(&executions{s}),
-		serviceOf(apiv1connect.NewTaskServiceHandler)(&tasks{s}),
-		serviceOf(apiv1connect.NewWorkerServiceHandler)(&workers{s}),
-		serviceOf(apiv1connect.NewFunctionServiceHandler)(&functions{s}),
-		serviceOf(apiv1connect.NewQueueServiceHandler)(&queues{s}),
-		serviceOf(apiv1connect.NewClusterServiceHandler)(&cluster{s}),
-		serviceOf(apiv1connect.NewSettingServiceHandler)(&settings{s}),
-		serviceOf(apiv1connect.NewEventServiceHandler)(&handlers{s}),
-		serviceOf(apiv1connect.NewListenerServiceHandler)(&listeners{s}),
-		serviceOf(apiv1connect.NewSchemaServiceHandler)(&schemas{s}),
-		serviceOf(apiv1connect.NewScheduleServiceHandler)(&schedules{s}),
-		serviceOf(apiv1connect.NewIntegrationServiceHandler)(&integrations{s}),
-		serviceOf(apiv1connect.NewHumanServiceHandler)(&humans{s}),
-		serviceOf(apiv1connect.NewRetentionServiceHandler)(&retention{s}),
-		serviceOf(apiv1connect.NewAccessServiceHandler)(&accessService{s}),
-		serviceOf(apiv1connect.NewAuditServiceHandler)(&auditService{s}),
-		serviceOf(apiv1connect.NewProviderServiceHandler)(&providers{s}),
+		serviceOf(apistub.NewDefinitionServiceHandler)(&definitions{s}),
+		serviceOf(apistub.NewPolicyServiceHandler)(&policies{s}),
+		serviceOf(apistub.NewEntityServiceHandler)(&entities{s}),
+		serviceOf(apistub.NewBuildServiceHandler)(&builds{s}),
+		serviceOf(apistub.NewExecutionServiceHandler)(&executions{s}),
+		serviceOf(apistub.NewTaskServiceHandler)(&tasks{s}),
+		serviceOf(apistub.NewWorkerServiceHandler)(&workers{s}),
+		serviceOf(apistub.NewFunctionServiceHandler)(&functions{s}),
+		serviceOf(apistub.NewQueueServiceHandler)(&queues{s}),
+		serviceOf(apistub.NewClusterServiceHandler)(&cluster{s}),
+		serviceOf(apistub.NewSettingServiceHandler)(&settings{s}),
+		serviceOf(apistub.NewEventServiceHandler)(&handlers{s}),
+		serviceOf(apistub.NewListenerServiceHandler)(&listeners{s}),
+		serviceOf(apistub.NewSchemaServiceHandler)(&schemas{s}),
+		serviceOf(apistub.NewScheduleServiceHandler)(&schedules{s}),
+		serviceOf(apistub.NewIntegrationServiceHandler)(&integrations{s}),
+		serviceOf(apistub.NewHumanServiceHandler)(&humans{s}),
+		serviceOf(apistub.NewRetentionServiceHandler)(&retention{s}),
+		serviceOf(apistub.NewAccessServiceHandler)(&accessService{s}),
+		serviceOf(apistub.NewAuditServiceHandler)(&auditService{s}),
+		serviceOf(apistub.NewProviderServiceHandler)(&providers{s}),
 	}
 }
 

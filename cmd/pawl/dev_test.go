@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -50,7 +50,7 @@ func dialDev(t *testing.T, addrs []string) *pawl.Client {
 // startsSeen sums the activity that one node reports.
 func startsSeen(t *testing.T, addr string) (starts float64, timed bool) {
 	t.Helper()
-	res, err := apiv1connect.NewClusterServiceClient(directClient, "http://"+addr).Activity(t.Context(), &apiv1.ActivityRequest{})
+	res, err := apistub.NewClusterServiceClient(directClient, "http://"+addr).Activity(t.Context(), &apiv1.ActivityRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +98,7 @@ func TestKilledLeaderComesBackWhileTheFirstAddressAnswers(t *testing.T) {
 		t.Error("the killed node is said to be up")
 	}
 	testwait.Until(t, "it is missed", func() bool {
-		res, err := apiv1connect.NewWorkerServiceClient(directClient, "http://"+first).List(t.Context(), &apiv1.ListWorkersRequest{})
+		res, err := apistub.NewWorkerServiceClient(directClient, "http://"+first).List(t.Context(), &apiv1.ListWorkersRequest{})
 		return err == nil && slices.Contains(res.Unreached, name)
 	})
 	s.want(0, "execution", "start", "kept")

@@ -13,7 +13,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -30,14 +30,14 @@ func cancelOperation() verb {
 		flags: func(f *pflag.FlagSet, s *steering) {
 			f.BoolVar(&s.force, "force", false, "compensate and end a function without letting it make further calls")
 		},
-		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Cancel(ctx, &apiv1.CancelExecutionRequest{ExecutionId: id, Reason: s.Reason, RequestId: s.RequestId, Force: s.force})
 		},
 	}
 }
 
 // resolveTask returns the id of a task that is given by its id or by its reference name. An empty text stays empty.
-func resolveTask(ctx context.Context, x apiv1connect.ExecutionServiceClient, execution, text string) (string, error) {
+func resolveTask(ctx context.Context, x apiv1client.ExecutionServiceClient, execution, text string) (string, error) {
 	if text == "" || isExecutionID(text) {
 		return text, nil
 	}

@@ -7,13 +7,13 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 // halfUpgraded reports a cluster that still has an older node.
 type halfUpgraded struct {
-	apiv1connect.UnimplementedClusterServiceHandler
+	apistub.UnimplementedClusterServiceHandler
 }
 
 func (halfUpgraded) Status(context.Context, *apiv1.ClusterStatusRequest) (*apiv1.ClusterStatusResponse, error) {
@@ -23,7 +23,7 @@ func (halfUpgraded) Status(context.Context, *apiv1.ClusterStatusRequest) (*apiv1
 
 // onlyLists fails all calls except List.
 type onlyLists struct {
-	apiv1connect.UnimplementedExecutionServiceHandler
+	apistub.UnimplementedExecutionServiceHandler
 }
 
 func (onlyLists) List(context.Context, *apiv1.ListExecutionsRequest) (*apiv1.ListExecutionsResponse, error) {
@@ -32,8 +32,8 @@ func (onlyLists) List(context.Context, *apiv1.ListExecutionsRequest) (*apiv1.Lis
 
 func TestDryRunIsNotSentToNodesThatWouldCarryItOut(t *testing.T) {
 	mux := http.NewServeMux()
-	mux.Handle(apiv1connect.NewClusterServiceHandler(halfUpgraded{}))
-	mux.Handle(apiv1connect.NewExecutionServiceHandler(onlyLists{}))
+	mux.Handle(apistub.NewClusterServiceHandler(halfUpgraded{}))
+	mux.Handle(apistub.NewExecutionServiceHandler(onlyLists{}))
 	s := httptest.NewUnstartedServer(mux)
 	s.Config.Protocols = new(http.Protocols)
 	s.Config.Protocols.SetUnencryptedHTTP2(true)

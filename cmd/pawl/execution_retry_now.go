@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -26,7 +26,7 @@ func retryNowOperation() verb {
 		flags: func(f *pflag.FlagSet, s *steering) {
 			f.StringVar(&s.TaskType, "task-type", "", "end only the delays of this task type; without ids or --query, in all executions")
 		},
-		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.ResetCallbacks(ctx, &apiv1.ResetExecutionCallbacksRequest{
 				ExecutionId: id, RetriesOnly: true, TaskType: s.TaskType, Reason: s.Reason, RequestId: s.RequestId})
 		},

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -40,7 +40,7 @@ type steering struct {
 }
 
 // steer asks for a verb on one execution.
-type steer func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error)
+type steer func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error)
 
 // verb is a command that steers executions.
 type verb struct {
@@ -360,20 +360,20 @@ func verbsOfFlow() []verb {
 		name: "pause", short: "Pause executions", long: "No new tasks are scheduled. Running tasks may finish.",
 		example: "  pawl execution pause 3f-05c2-a71\n  pawl execution pause --query 'workflowType = order AND status = RUNNING'",
 		done:    "paused", kind: apiv1.BulkExecutionsRequest_PAUSE,
-		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Pause(ctx, &apiv1.PauseExecutionRequest{ExecutionId: id, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
 		name: "resume", short: "Resume paused executions", example: "  pawl execution resume 3f-05c2-a71",
 		done: "resumed", kind: apiv1.BulkExecutionsRequest_RESUME,
-		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Resume(ctx, &apiv1.ResumeExecutionRequest{ExecutionId: id, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
 		name: "decide", short: "Re-evaluate executions and schedule any due tasks", long: "Pawl does this automatically; the command exists for compatibility with Conductor.",
 		example: "  pawl execution decide 3f-05c2-a71",
 		done:    "decided", kind: apiv1.BulkExecutionsRequest_DECIDE, traceless: true,
-		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Decide(ctx, &apiv1.DecideExecutionRequest{ExecutionId: id, RequestId: s.RequestId})
 		},
 	}, {
@@ -384,7 +384,7 @@ func verbsOfFlow() []verb {
 		flags: func(f *pflag.FlagSet, s *steering) {
 			f.BoolVar(&s.TriggerFailureWorkflow, "failure-workflow", false, "also start the definition's failure workflow")
 		},
-		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Terminate(ctx, &apiv1.TerminateExecutionRequest{ExecutionId: id, Reason: s.Reason, TriggerFailureWorkflow: s.TriggerFailureWorkflow, RequestId: s.RequestId})
 		},
 	}}
@@ -401,7 +401,7 @@ func verbsOfSteps() []verb {
 			inputFlag(f, s, "input to record for the skipped task")
 			f.StringVar(&s.Output, "result", "", "output to record for the skipped task: a JSON object, @FILE, or - for standard input")
 		},
-		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Skip(ctx, &apiv1.SkipExecutionRequest{ExecutionId: id, Ref: s.Ref, Input: s.Input, Output: s.Output, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
@@ -413,7 +413,7 @@ func verbsOfSteps() []verb {
 			f.StringVar(&s.Ref, "ref", "", "reference name of the target step, which must be a top-level step")
 			inputFlag(f, s, "input that replaces the step's defined input")
 		},
-		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Jump(ctx, &apiv1.JumpExecutionRequest{ExecutionId: id, Ref: s.Ref, Input: s.Input, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
@@ -427,7 +427,7 @@ func verbsOfSteps() []verb {
 			f.StringVar(&s.Output, "result", "", "outputs of the skipped steps by reference name: a JSON object, @FILE, or - for standard input")
 			inputFlag(f, s, "new execution input")
 		},
-		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Upgrade(ctx, &apiv1.UpgradeExecutionRequest{ExecutionId: id, Version: s.Version, Output: s.Output, Input: s.Input,
 				DryRun: s.DryRun, Reason: s.Reason, RequestId: s.RequestId,
 				Build: s.Build, Confirm: s.digest, RequireConfirmation: s.RequireConfirmation})
@@ -440,7 +440,7 @@ func verbsOfSteps() []verb {
 			inputFlag(f, s, "variables to set, each replacing the variable with the same name")
 			f.BoolVar(&s.Append, "append", false, "append to list variables instead of replacing them")
 		},
-		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.SetVariables(ctx, &apiv1.SetExecutionVariablesRequest{ExecutionId: id, Variables: s.Input, Append: s.Append, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
@@ -448,7 +448,7 @@ func verbsOfSteps() []verb {
 		long:    `This ends start delays, retry delays and the callback delays that workers have asked for. It also begins an execution that was started with a delay. "pawl execution retry-now" ends only retry delays.`,
 		example: "  pawl execution reset-callbacks 3f-05c2-a71",
 		done:    "reset", kind: apiv1.BulkExecutionsRequest_RESET_CALLBACKS,
-		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.ResetCallbacks(ctx, &apiv1.ResetExecutionCallbacksRequest{ExecutionId: id, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}}
@@ -463,7 +463,7 @@ func verbsOfEnded() []verb {
 		flags: func(f *pflag.FlagSet, s *steering) {
 			f.BoolVar(&s.Latest, "latest", false, "use the latest definition version instead of the execution's version")
 		},
-		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Restart(ctx, &apiv1.RestartExecutionRequest{ExecutionId: id, Latest: s.Latest, Reason: s.Reason, RequestId: s.RequestId,
 				Build: s.Build, Confirm: s.digest, RequireConfirmation: s.RequireConfirmation, DryRun: s.DryRun})
 		},
@@ -477,7 +477,7 @@ func verbsOfEnded() []verb {
 			f.StringArrayVar(&s.calls, "call", nil, "also retry the function's failed call with this reference name; repeatable")
 			f.StringArrayVar(&s.Steps, "step", nil, "also retry all failed calls of this step of a function; repeatable")
 		},
-		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Retry(ctx, &apiv1.RetryExecutionRequest{ExecutionId: id, ResumeSubworkflows: s.ResumeSubworkflows, Reason: s.Reason, RequestId: s.RequestId,
 				Build: s.Build, Confirm: s.digest, RequireConfirmation: s.RequireConfirmation, DryRun: s.DryRun, Calls: s.calls, Steps: s.Steps})
 		},
@@ -494,7 +494,7 @@ func verbsOfEnded() []verb {
 			f.StringVar(&s.Correlation, "correlation", "", "new correlation id")
 			f.BoolVar(&s.discardMessages, "discard-messages", false, "discard the signals and requests that the discarded calls have received, instead of delivering them again")
 		},
-		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			task, err := resolveTask(ctx, x, id, s.task)
 			if err != nil {
 				return nil, err
@@ -510,7 +510,7 @@ func verbsOfEnded() []verb {
 			f.BoolVar(&s.Force, "force", false, "also delete running executions, by terminating them first")
 			f.BoolVar(&s.tree, "tree", false, "also delete the sub-workflows of every attempt, recursively; stops at the first tree that is rejected")
 		},
-		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Delete(ctx, &apiv1.DeleteExecutionRequest{ExecutionId: id, Force: s.Force, RequestId: s.RequestId})
 		},
 	}}

@@ -21,8 +21,8 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/oauth2"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/transport/oidc"
 )
@@ -58,7 +58,7 @@ func signInWithProvider(g *globals, cmd *cobra.Command, o *loginOptions) (string
 func fetchLoginOptions(ctx context.Context, g *globals, client *http.Client) (nodeURL string, res *apiv1.GetLoginOptionsResponse, err error) {
 	for nodeURL = range strings.SplitSeq(g.address, ",") {
 		attempt, cancel := context.WithTimeout(ctx, min(g.timeout, connectLimit))
-		res, err = apiv1connect.NewAccessServiceClient(client, nodeURL).GetLoginOptions(attempt, &apiv1.GetLoginOptionsRequest{})
+		res, err = apistub.NewAccessServiceClient(client, nodeURL).GetLoginOptions(attempt, &apiv1.GetLoginOptionsRequest{})
 		if cancel(); err == nil {
 			return nodeURL, res, nil
 		}

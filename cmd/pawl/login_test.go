@@ -26,11 +26,11 @@ import (
 
 	"github.com/pawlhq/pawl/builtin/servertest"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
@@ -144,14 +144,14 @@ func TestConsoleLoginMapsGroupsToRolesOnEveryNode(t *testing.T) {
 		return browser, res.Header.Get("Location")
 	}
 	whoAmI := func(browser *http.Client) (*apiv1.WhoAmIResponse, error) {
-		return apiv1connect.NewAccessServiceClient(browser, d.cluster.URL(2)).WhoAmI(ctx, &apiv1.WhoAmIRequest{})
+		return apistub.NewAccessServiceClient(browser, d.cluster.URL(2)).WhoAmI(ctx, &apiv1.WhoAmIRequest{})
 	}
 	dave, next := signIn("dave") // he is in more groups than a token can store
 	who, err := whoAmI(dave)
 	if err != nil || next != "/queues" || who.Subject != "user:sso/dave" || fmt.Sprint(who.Roles) != "[viewer]" || time.Until(who.Expires.AsTime()).Round(time.Hour) != 12*time.Hour {
 		t.Fatalf("got %v, %v at %s; want dave as a viewer for 12 hours", who, err, next)
 	}
-	_, err = apiv1connect.NewSettingServiceClient(dave, d.cluster.URL(2)).PutVariable(ctx, &apiv1.PutVariableRequest{Name: "A", Value: "b"})
+	_, err = apistub.NewSettingServiceClient(dave, d.cluster.URL(2)).PutVariable(ctx, &apiv1.PutVariableRequest{Name: "A", Value: "b"})
 	if connect.CodeOf(err) != connect.CodePermissionDenied {
 		t.Errorf("got %v for a change by a viewer, want permission_denied", err)
 	}
@@ -160,7 +160,7 @@ func TestConsoleLoginMapsGroupsToRolesOnEveryNode(t *testing.T) {
 	}
 	d.want(0, "audit list -o json", "user:sso/dave")
 
-	if _, err := apiv1connect.NewAccessServiceClient(dave, d.cluster.URL(1)).Logout(ctx, &apiv1.LogoutRequest{}); err != nil {
+	if _, err := apistub.NewAccessServiceClient(dave, d.cluster.URL(1)).Logout(ctx, &apiv1.LogoutRequest{}); err != nil {
 		t.Fatal(err)
 	}
 	if r := d.want(0, "token list"); strings.Contains(r.out, "dave") {
@@ -194,7 +194,7 @@ func TestPastedTokenIsRefusedFromAnotherSite(t *testing.T) {
 			t.Fatal(err)
 		}
 		res.Body.Close()
-		_, err = apiv1connect.NewAccessServiceClient(browser, c.URL(0)).WhoAmI(t.Context(), &apiv1.WhoAmIRequest{})
+		_, err = apistub.NewAccessServiceClient(browser, c.URL(0)).WhoAmI(t.Context(), &apiv1.WhoAmIRequest{})
 		if res.StatusCode != x.status || (err == nil) != (x.status == 204) {
 			t.Errorf("%s: got status %d and then %v, want status %d", x.site, res.StatusCode, err, x.status)
 		}
@@ -287,7 +287,7 @@ func TestJWTGetsARetryableErrorWhileItsKeysAreUnavailable(t *testing.T) {
 	d.putProvider(0, "audiences: [pawl-api]\njwks_url: "+keys.URL, "404")
 	d.want(0, "provider get sso", "jwks_url: "+keys.URL)
 	d.vars["jwt"] = servertest.JWT(t, d.issuer, `{"sub":"ci","aud":"pawl-api","groups":["payments"]}`)
-	_, err := apiv1connect.NewClusterServiceClient(d.cluster.HTTPClient(d.vars["jwt"]), d.vars["url"]).Status(t.Context(), &apiv1.ClusterStatusRequest{})
+	_, err := apistub.NewClusterServiceClient(d.cluster.HTTPClient(d.vars["jwt"]), d.vars["url"]).Status(t.Context(), &apiv1.ClusterStatusRequest{})
 	refusal, ok := errors.AsType[*connect.Error](err)
 	if !ok || len(refusal.Details()) != 1 {
 		t.Fatalf("got %v, want an error with a detail", err)
@@ -316,7 +316,7 @@ func wantStreamToEnd(d *desk, client *http.Client, want connect.Code, revoke fun
 	d.document("execution start waits")
 	ctx, cancel := context.WithTimeout(d.t.Context(), runLimit)
 	defer cancel()
-	stream, err := apiv1connect.NewExecutionServiceClient(client, d.vars["url"]).Watch(ctx, &apiv1.WatchExecutionRequest{ExecutionId: d.vars["executionId"]})
+	stream, err := apistub.NewExecutionServiceClient(client, d.vars["url"]).Watch(ctx, &apiv1.WatchExecutionRequest{ExecutionId: d.vars["executionId"]})
 	if err != nil {
 		d.t.Fatal(err)
 	}

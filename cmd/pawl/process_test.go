@@ -20,12 +20,12 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/judge"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -98,7 +98,7 @@ func (c *crowd) check(t *testing.T, ctx context.Context, f *fleet.Fleet) {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for _, p := range f.Nodes {
-		node := apiv1connect.NewExecutionServiceClient(http.DefaultClient, "http://"+p.Client) // it follows no leader
+		node := apistub.NewExecutionServiceClient(http.DefaultClient, "http://"+p.Client) // it follows no leader
 		for _, id := range c.started {
 			get := func() error {
 				_, err := node.Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id, Read: &apiv1.Read{AtLeast: c.position}})

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 func TestEveryNodeListsTheWorkersOfAll(t *testing.T) {
@@ -39,7 +39,7 @@ func TestEveryNodeListsTheWorkersOfAll(t *testing.T) {
 	const want = "native [x y] true 0 0\nrest [q0 q1 q2] true 0 0\nstreamer [cut] false 2 1\n"
 	for _, addr := range addrs {
 		testwait.Until(t, "a node lists\n"+want, func() bool {
-			res, _ := apiv1connect.NewWorkerServiceClient(directClient, "http://"+addr).List(t.Context(), &apiv1.ListWorkersRequest{})
+			res, _ := apistub.NewWorkerServiceClient(directClient, "http://"+addr).List(t.Context(), &apiv1.ListWorkersRequest{})
 			got := ""
 			for _, w := range res.GetWorkers() {
 				got += fmt.Sprintln(w.Name, w.Queues, w.Polls, w.Free, w.Leased)

@@ -11,15 +11,15 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 // serveBusyOnce asks its first caller to retry after a minute, and rejects the credential of all later calls.
 func serveBusyOnce(t *testing.T) string {
 	var called atomic.Bool
-	server := httptest.NewUnstartedServer(connect.NewUnaryHandlerSimple(apiv1connect.ClusterServiceStatusProcedure,
+	server := httptest.NewUnstartedServer(connect.NewUnaryHandlerSimple(apistub.ClusterServiceStatusProcedure,
 		func(context.Context, *apiv1.ClusterStatusRequest) (*apiv1.ClusterStatusResponse, error) {
 			if called.Swap(true) {
 				return nil, connect.NewError(connect.CodeUnauthenticated, errors.New("the token has expired"))

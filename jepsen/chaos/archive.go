@@ -8,11 +8,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/inject"
 	"github.com/pawlhq/pawl/jepsen/workload"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 // archiveFaults leave a node without a part of its archived history.
@@ -86,7 +86,7 @@ func (r *Run) spoilHistory(p *fleet.Node, spoil func(path string) error) (heal f
 		if err := r.Fleet.Start(ctx, p); err != nil {
 			return err
 		}
-		node := apiv1connect.NewExecutionServiceClient(r.admin.HTTP, "http://"+p.Client)
+		node := apistub.NewExecutionServiceClient(r.admin.HTTP, "http://"+p.Client)
 		for req := (&apiv1.ListExecutionsRequest{Limit: 5000}); ; {
 			res, err := node.List(ctx, req)
 			switch {

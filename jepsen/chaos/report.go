@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/judge"
 	"github.com/pawlhq/pawl/jepsen/workload"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 // Outcome is the result of a run.
@@ -104,7 +104,7 @@ func equal(ctx context.Context, f *fleet.Fleet) (bool, error) {
 		var first *apiv1.ClusterStatusResponse
 		same, together := true, true
 		for _, p := range f.Nodes {
-			st, err := apiv1connect.NewClusterServiceClient(f.HTTPClient(), "http://"+p.Client).Status(ctx, &apiv1.ClusterStatusRequest{})
+			st, err := apistub.NewClusterServiceClient(f.HTTPClient(), "http://"+p.Client).Status(ctx, &apiv1.ClusterStatusRequest{})
 			if err != nil {
 				return false, fmt.Errorf("ask %s for its state: %w", p.Name, err)
 			}

@@ -20,11 +20,11 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/internal/keyring"
 	"github.com/pawlhq/pawl/internal/platform"
 	"github.com/pawlhq/pawl/jepsen/nemesis"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -209,7 +209,7 @@ func (p *Node) leads(ctx context.Context) (*apiv1.ClusterStatusResponse, bool) {
 func (p *Node) status(ctx context.Context) (*apiv1.ClusterStatusResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, askLimit)
 	defer cancel()
-	return apiv1connect.NewClusterServiceClient(p.fleet.http, "http://"+p.Client).Status(ctx, &apiv1.ClusterStatusRequest{})
+	return apistub.NewClusterServiceClient(p.fleet.http, "http://"+p.Client).Status(ctx, &apiv1.ClusterStatusRequest{})
 }
 
 // handOver has a node that leads give its leadership to another.

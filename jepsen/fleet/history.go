@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/internal/syncx"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 // Set gives every node a flag. It is called before the nodes are started.
@@ -154,7 +154,7 @@ func (f *Fleet) CompactLogs(ctx context.Context) error {
 		start, err := p.logStart()
 		return p.Running() && (err != nil || start <= st.Committed)
 	}
-	client := apiv1connect.NewExecutionServiceClient(f.http, "http://"+leader.Client)
+	client := apistub.NewExecutionServiceClient(f.http, "http://"+leader.Client)
 	filler := &apiv1.StartExecutionRequest{Name: "undefined", Input: `{"x":"` + strings.Repeat("x", fillerBytes) + `"}`}
 	for slices.ContainsFunc(f.Nodes, holdsOld) {
 		_, _ = client.Start(ctx, filler) // it is refused, so it leaves nothing in State

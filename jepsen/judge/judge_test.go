@@ -14,13 +14,13 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 // book is a node that answers from what a test wrote into it.
 type book struct {
-	apiv1connect.UnimplementedExecutionServiceHandler
+	apistub.UnimplementedExecutionServiceHandler
 	executions map[string]*apiv1.Execution
 	tasks      map[string][]*apiv1.Task
 }
@@ -75,7 +75,7 @@ func (s *story) judge(t *testing.T) *Verdict {
 	e := &Evidence{Wanted: len(s.started), Started: s.started, Notes: s.notes}
 	for _, b := range s.nodes {
 		mux := http.NewServeMux()
-		mux.Handle(apiv1connect.NewExecutionServiceHandler(b))
+		mux.Handle(apistub.NewExecutionServiceHandler(b))
 		node := httptest.NewServer(mux)
 		defer node.Close()
 		e.Seen = append(e.Seen, Read(t.Context(), node.Client(), []string{strings.TrimPrefix(node.URL, "http://")}, "", s.started)...)

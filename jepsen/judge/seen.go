@@ -9,8 +9,9 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 )
 
 // Seen is an execution as one node reports it.
@@ -71,7 +72,7 @@ func Read(ctx context.Context, client *http.Client, nodes []string, position str
 }
 
 func readNode(ctx context.Context, client *http.Client, node, position string, executions []string) []Seen {
-	c := apiv1connect.NewExecutionServiceClient(client, "http://"+node)
+	c := apistub.NewExecutionServiceClient(client, "http://"+node)
 	out := make([]Seen, 0, len(executions))
 	late := time.Now().Add(backWithin)
 	for _, id := range executions {
@@ -90,7 +91,7 @@ func readNode(ctx context.Context, client *http.Client, node, position string, e
 	return out
 }
 
-func (s *Seen) read(ctx context.Context, c apiv1connect.ExecutionServiceClient, position string) error {
+func (s *Seen) read(ctx context.Context, c apiv1client.ExecutionServiceClient, position string) error {
 	req := &apiv1.GetExecutionRequest{ExecutionId: s.Execution, Tasks: true, Read: &apiv1.Read{AtLeast: position}}
 	for {
 		res, err := c.Get(ctx, req)

@@ -9,8 +9,8 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 // AccessKind names the workload that needs a secure cluster.
@@ -98,7 +98,7 @@ func (c *client) useAndRevoke(ctx context.Context) error {
 // probeNodes sends one write or linearizable read to each node. The checkers evaluate the results.
 func (c *client) probeNodes(ctx context.Context, do, token string) {
 	for _, address := range c.run.Addresses {
-		node := apiv1connect.NewExecutionServiceClient(bearer{c.run.Anonymous, token}, "http://"+address)
+		node := apistub.NewExecutionServiceClient(bearer{c.run.Anonymous, token}, "http://"+address)
 		_ = c.op(Op{Do: do, Node: address}, func(o *Op) (err error) {
 			ctx, cancel := context.WithTimeout(ctx, readWithin)
 			defer cancel()

@@ -10,8 +10,9 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -180,7 +181,7 @@ func (w *keyOwner) delete(ctx context.Context, k *ownedKey) bool {
 // startKey sends a keyed start to one node, and terminates the execution if it is a new one.
 func (w *keyOwner) startKey(ctx context.Context, k *ownedKey) bool {
 	before := k.holder
-	answered := w.callNode(ctx, Op{Do: doKeyed, Value: k.name}, func(ctx context.Context, node apiv1connect.ExecutionServiceClient, o *Op) error {
+	answered := w.callNode(ctx, Op{Do: doKeyed, Value: k.name}, func(ctx context.Context, node apiv1client.ExecutionServiceClient, o *Op) error {
 		res, err := node.Start(ctx, &apiv1.StartExecutionRequest{Name: k.definition, Input: "{}", Key: k.name,
 			Strategy: apiv1.StartExecutionRequest_RETURN_EXISTING, Correlation: groupOf(k.name)})
 		if err != nil {
@@ -206,7 +207,7 @@ func (w *keyOwner) terminate(ctx context.Context, k *ownedKey) bool {
 // load reads an execution from a random node, and reports whether the node answered that it does not exist.
 func (w *keyOwner) load(ctx context.Context, id string) (gone bool) {
 	w.node = w.random.IntN(len(w.run.Addresses))
-	w.callNode(ctx, Op{Do: doLoad, Of: id}, func(ctx context.Context, node apiv1connect.ExecutionServiceClient, o *Op) error {
+	w.callNode(ctx, Op{Do: doLoad, Of: id}, func(ctx context.Context, node apiv1client.ExecutionServiceClient, o *Op) error {
 		res, err := node.Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id})
 		if gone = connect.CodeOf(err) == connect.CodeNotFound; gone {
 			o.Value = notFound
@@ -223,7 +224,7 @@ func (w *keyOwner) load(ctx context.Context, id string) (gone bool) {
 // list searches a random node for the executions of a group of keys.
 func (w *keyOwner) list(ctx context.Context, group string) {
 	w.node = w.random.IntN(len(w.run.Addresses))
-	w.callNode(ctx, Op{Do: doList, Of: group}, func(ctx context.Context, node apiv1connect.ExecutionServiceClient, o *Op) error {
+	w.callNode(ctx, Op{Do: doList, Of: group}, func(ctx context.Context, node apiv1client.ExecutionServiceClient, o *Op) error {
 		found, _, err := listAll(ctx, node, &apiv1.ListExecutionsRequest{Correlation: group})
 		var ids []string
 		for _, e := range found {
@@ -285,13 +286,13 @@ func (w *keyOwner) publishTwice(ctx context.Context) {
 
 // callNode repeats a call that is safe to repeat, on one node after another, until a node answers
 // or ctx ends. It reports whether a node answered.
-func (w *keyOwner) callNode(ctx context.Context, o Op, call func(context.Context, apiv1connect.ExecutionServiceClient, *Op) error) bool {
+func (w *keyOwner) callNode(ctx context.Context, o Op, call func(context.Context, apiv1client.ExecutionServiceClient, *Op) error) bool {
 	for {
 		err := w.attempt(o, func(o *Op) error {
 			ctx, cancel := context.WithTimeout(ctx, readWithin)
 			defer cancel()
 			o.Node = w.run.Addresses[w.node]
-			return call(ctx, apiv1connect.NewExecutionServiceClient(w.run.HTTP, "http://"+o.Node), o)
+			return call(ctx, apistub.NewExecutionServiceClient(w.run.HTTP, "http://"+o.Node), o)
 		})
 		if err == nil {
 			return true

@@ -8,8 +8,9 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -141,10 +142,10 @@ func (c *client) readFromAnyNode(ctx context.Context, account string) {
 	ctx, cancel := context.WithTimeout(ctx, readWithin)
 	defer cancel()
 	node := c.run.Addresses[c.random.IntN(len(c.run.Addresses))]
-	_ = c.readAccount(ctx, apiv1connect.NewEntityServiceClient(c.run.HTTP, "http://"+node), doRead, account) // A failed read proves nothing.
+	_ = c.readAccount(ctx, apistub.NewEntityServiceClient(c.run.HTTP, "http://"+node), doRead, account) // A failed read proves nothing.
 }
 
-func (c *client) readAccount(ctx context.Context, from apiv1connect.EntityServiceClient, do, account string) error {
+func (c *client) readAccount(ctx context.Context, from apiv1client.EntityServiceClient, do, account string) error {
 	return c.op(Op{Do: do, Of: account}, func(o *Op) error {
 		res, err := from.Get(ctx, &apiv1.GetEntityRequest{Type: bankAccount, Key: account})
 		o.Value = res.GetEntity().GetState()

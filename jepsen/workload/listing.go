@@ -8,8 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 )
 
 // Listing is every execution of the history workload, as one node lists them after a run.
@@ -83,7 +84,7 @@ func (r *Run) ListHistory(ctx context.Context, source, address string) Listing {
 func (l *Listing) read(ctx context.Context, client *http.Client, address string) error {
 	ctx, cancel := context.WithTimeout(ctx, settleWithin)
 	defer cancel()
-	node := apiv1connect.NewExecutionServiceClient(client, "http://"+address)
+	node := apistub.NewExecutionServiceClient(client, "http://"+address)
 	for _, definition := range []string{keyedDefinition, expiringDefinition, handledDefinition} {
 		found, total, err := listAll(ctx, node, &apiv1.ListExecutionsRequest{Definition: definition, Count: true})
 		if err != nil {
@@ -91,7 +92,7 @@ func (l *Listing) read(ctx context.Context, client *http.Client, address string)
 		}
 		l.Executions, l.Total = append(l.Executions, found...), l.Total+total
 	}
-	st, err := apiv1connect.NewClusterServiceClient(client, "http://"+address).Status(ctx, &apiv1.ClusterStatusRequest{})
+	st, err := apistub.NewClusterServiceClient(client, "http://"+address).Status(ctx, &apiv1.ClusterStatusRequest{})
 	if missing := st.GetHistory().GetMissing(); missing > 0 {
 		return fmt.Errorf("its history still lacks %d log entries", missing)
 	}
@@ -103,7 +104,7 @@ const listPage = 1000
 
 // listAll reads all pages of a search. The total is the count on the first page, or the number of
 // results if the node did not count them.
-func listAll(ctx context.Context, node apiv1connect.ExecutionServiceClient, req *apiv1.ListExecutionsRequest) (found []Listed, total int64, err error) {
+func listAll(ctx context.Context, node apiv1client.ExecutionServiceClient, req *apiv1.ListExecutionsRequest) (found []Listed, total int64, err error) {
 	req.Limit = listPage
 	for {
 		res, err := node.List(ctx, req)

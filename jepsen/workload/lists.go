@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -84,7 +84,7 @@ func (h *hand) use(ctx context.Context, closes bool) {
 func (h *hand) ask(ctx context.Context, o *Op) error {
 	ctx, cancel := context.WithTimeout(ctx, readWithin)
 	defer cancel()
-	node := apiv1connect.NewExecutionServiceClient(h.run.HTTP, "http://"+h.run.Addresses[h.dice.IntN(len(h.run.Addresses))])
+	node := apistub.NewExecutionServiceClient(h.run.HTTP, "http://"+h.run.Addresses[h.dice.IntN(len(h.run.Addresses))])
 	switch o.Do {
 	case doAppend:
 		o.Value = fmt.Sprint(h.number())

@@ -14,8 +14,8 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -174,7 +174,7 @@ func (c *client) touch(ctx context.Context, e *pawl.Execution[any], random *rand
 func (c *client) readRegister(ctx context.Context, node, id string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, readWithin)
 	defer cancel()
-	res, err := apiv1connect.NewExecutionServiceClient(c.run.HTTP, "http://"+node).Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id})
+	res, err := apistub.NewExecutionServiceClient(c.run.HTTP, "http://"+node).Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id})
 	if err != nil {
 		return "", err
 	}

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/jepsen/judge"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
@@ -26,7 +26,7 @@ func TestEveryPromiseHoldsWhileTheLeaderDies(t *testing.T) {
 		Options: []pawl.Option{pawl.WithCAFile(c.CAFile()), pawl.WithToken(c.RootToken())}, HTTP: c.HTTPClient(c.RootToken()), Anonymous: c.HTTPClient(""),
 		Own: &Own{Name: "mine", Clients: 1, Input: json.RawMessage(`{"n":1}`), Documents: []string{
 			`{"name":"mine","version":1,"ownerEmail":"me@example.com","schemaVersion":2,"tasks":[{"name":"n","taskReferenceName":"n","type":"SET_VARIABLE","inputParameters":{"n":"${workflow.input.n}"}}]}`}}}
-	retention := apiv1connect.NewRetentionServiceClient(r.HTTP, "http://"+c.Address(c.Leader()))
+	retention := apistub.NewRetentionServiceClient(r.HTTP, "http://"+c.Address(c.Leader()))
 	if _, err := retention.SetMemory(t.Context(), &apiv1.SetMemoryRequest{Seconds: int64(ArchiveAfter / time.Second)}); err != nil {
 		t.Fatal(err)
 	}

@@ -3,16 +3,17 @@ package sdktest_test
 import (
 	"testing"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
 func TestTokenChangesAtAnyNodeTakeEffectOnAllNodes(t *testing.T) {
 	t.Parallel()
 	c := sdktest.StartSecure(t, 3)
-	client := func(token string, node int) apiv1connect.AccessServiceClient {
-		return apiv1connect.NewAccessServiceClient(c.HTTPClient(token), c.URL(node%3))
+	client := func(token string, node int) apiv1client.AccessServiceClient {
+		return apistub.NewAccessServiceClient(c.HTTPClient(token), c.URL(node%3))
 	}
 	for node := range 3 {
 		root := client(c.RootToken(), node)

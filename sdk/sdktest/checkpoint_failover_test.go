@@ -3,9 +3,10 @@ package sdktest_test
 import (
 	"testing"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
@@ -19,7 +20,7 @@ func TestCheckpointAndContextReachAFollowerAfterAFailover(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	poll := func(tasks apiv1connect.TaskServiceClient) *apiv1.LeasedTask {
+	poll := func(tasks apiv1client.TaskServiceClient) *apiv1.LeasedTask {
 		t.Helper()
 		res, err := tasks.Poll(ctx, &apiv1.PollTasksRequest{Worker: "w", Types: []string{"copy"}, TimeoutMillis: 60_000})
 		if len(res.GetTasks()) != 1 {
@@ -35,7 +36,7 @@ func TestCheckpointAndContextReachAFollowerAfterAFailover(t *testing.T) {
 	c.Kill(killed)
 	check(c.Client.Tasks().Fail(ctx, &apiv1.FailTaskRequest{TaskId: l.TaskId, Lease: l.Lease}))
 	follower := 3 - killed - c.Leader()
-	if l = poll(apiv1connect.NewTaskServiceClient(c.HTTPClient(""), c.URL(follower))); l.Checkpoint != `{"page":3}` || l.Context["tenant"] != "a" {
+	if l = poll(apistub.NewTaskServiceClient(c.HTTPClient(""), c.URL(follower))); l.Checkpoint != `{"page":3}` || l.Context["tenant"] != "a" {
 		t.Errorf("got %v, want the checkpoint and the context", l)
 	}
 }

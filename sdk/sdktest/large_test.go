@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
@@ -45,7 +45,7 @@ func TestPollOfAFollowerGetsAnInputOfTenMiB(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	follower := apiv1connect.NewTaskServiceClient(http.DefaultClient, "http://"+c.Address((c.Leader()+1)%3))
+	follower := apistub.NewTaskServiceClient(http.DefaultClient, "http://"+c.Address((c.Leader()+1)%3))
 	defer http.DefaultClient.CloseIdleConnections()
 	var tasks []*apiv1.LeasedTask
 	for len(tasks) == 0 && ctx.Err() == nil {

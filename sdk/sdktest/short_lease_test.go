@@ -13,10 +13,10 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	"github.com/pawlhq/pawl/meter"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
@@ -31,7 +31,7 @@ type rawWorker struct {
 func connectWorker(t *testing.T, client *http.Client, url string, hello *apiv1.Hello) *rawWorker {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	stream, err := apiv1connect.NewWorkerServiceClient(client, url).Work(ctx)
+	stream, err := apistub.NewWorkerServiceClient(client, url).Work(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -33,7 +33,7 @@ const module = "github.com/pawlhq/pawl"
 // addedRPC matches a new method of a generated service interface. Every new RPC adds such methods, and
 // implementations stay compatible by embedding the client or the generated Unimplemented handler. The client and
 // handler interfaces of a service also happen to be identical until it gains a streaming RPC.
-var addedRPC = regexp.MustCompile(`connect\.\w+Service(Client|Handler)\.\w+: added$|ServiceHandler: no longer implements \S+ServiceClient$|ServiceClient: no longer implements \S+ServiceHandler$`)
+var addedRPC = regexp.MustCompile(`(connect|client)\.\w+Service(Client|Handler)\.\w+: added$|ServiceHandler: no longer implements \S+ServiceClient$|ServiceClient: no longer implements \S+ServiceHandler$`)
 
 func main() {
 	log.SetFlags(0)

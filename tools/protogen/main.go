@@ -2,7 +2,7 @@
 // schemas in proto/api. It needs no protoc and no network: the compiler is a library, and the
 // plugins are tools of this module. It runs in the folder of this module.
 //
-//	go -C tools run ./protogen           write proto/gen
+//	go -C tools run ./protogen           write proto/gen and internal/apistub/services.go
 //	go -C tools run ./protogen -check    change nothing; fail when proto/gen is not what the schemas give
 package main
 
@@ -102,6 +102,9 @@ func generate(ctx context.Context) (map[string][]byte, error) {
 			return nil, fmt.Errorf("%s: %w", p[0], err)
 		}
 	}
+	if err := addStubs(req, files); err != nil {
+		return nil, fmt.Errorf("generate stubs: %w", err)
+	}
 	return files, nil
 }
 
@@ -180,8 +183,10 @@ func generated() (map[string][]byte, error) {
 		files[name], err = fs.ReadFile(root, name)
 		return err
 	})
-	if err == nil {
-		files[consoleTypes], err = os.ReadFile(filepath.FromSlash(path.Join(output, consoleTypes)))
+	for _, outside := range []string{consoleTypes, sharedStubs} {
+		if err == nil {
+			files[outside], err = os.ReadFile(filepath.FromSlash(path.Join(output, outside)))
+		}
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err

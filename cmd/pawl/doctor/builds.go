@@ -6,15 +6,15 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 // builds adds findings for builds that lack workers, and advice for workers that get no work.
 func (r *Report) builds(ctx context.Context, n *node) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	res, err := apiv1connect.NewBuildServiceClient(n.client, url(n.addr)).List(ctx, &apiv1.ListBuildsRequest{Read: &apiv1.Read{Consistency: apiv1.Read_STALE}})
+	res, err := apistub.NewBuildServiceClient(n.client, url(n.addr)).List(ctx, &apiv1.ListBuildsRequest{Read: &apiv1.Read{Consistency: apiv1.Read_STALE}})
 	if err != nil {
 		if connect.CodeOf(err) != connect.CodeUnimplemented { // An older version has no builds.
 			r.addUnchecked(n, "builds", err, "pawl build list")

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 // definitionsWithin bounds the time for reading all definitions.
@@ -17,7 +17,7 @@ const definitionsWithin = 5 * requestTimeout
 func (r *Report) definitions(ctx context.Context, n *node) {
 	ctx, cancel := context.WithTimeout(ctx, definitionsWithin)
 	defer cancel()
-	service, stale := apiv1connect.NewDefinitionServiceClient(n.client, url(n.addr)), &apiv1.Read{Consistency: apiv1.Read_STALE}
+	service, stale := apistub.NewDefinitionServiceClient(n.client, url(n.addr)), &apiv1.Read{Consistency: apiv1.Read_STALE}
 	list, err := service.List(ctx, &apiv1.ListDefinitionsRequest{Read: stale})
 	all := list.GetDefinitions() // by name and version
 	type version struct {

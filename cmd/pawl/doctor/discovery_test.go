@@ -8,13 +8,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 // fixedStatus answers every status request with the same response.
 type fixedStatus struct {
-	apiv1connect.UnimplementedClusterServiceHandler
+	apistub.UnimplementedClusterServiceHandler
 	status *apiv1.ClusterStatusResponse
 }
 
@@ -24,7 +24,7 @@ func (f fixedStatus) Status(context.Context, *apiv1.ClusterStatusRequest) (*apiv
 
 func serveStatus(t *testing.T, status *apiv1.ClusterStatusResponse) (address string) {
 	mux := http.NewServeMux()
-	mux.Handle(apiv1connect.NewClusterServiceHandler(fixedStatus{status: status}))
+	mux.Handle(apistub.NewClusterServiceHandler(fixedStatus{status: status}))
 	mux.HandleFunc("/readyz", func(http.ResponseWriter, *http.Request) {})
 	s := httptest.NewServer(mux)
 	t.Cleanup(s.Close)

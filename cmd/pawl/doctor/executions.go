@@ -8,8 +8,8 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 const (
@@ -45,7 +45,7 @@ func (r *Report) executions(ctx context.Context, n *node) {
 func definitionsMatching(ctx context.Context, n *node, query string) (definitions []string, more bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	client := apiv1connect.NewExecutionServiceClient(n.client, url(n.addr))
+	client := apistub.NewExecutionServiceClient(n.client, url(n.addr))
 	req := &apiv1.ListExecutionsRequest{Query: query, Limit: maxCounted, Read: &apiv1.Read{Consistency: apiv1.Read_STALE}}
 	for range maxSearchPages {
 		res, err := client.List(ctx, req)

@@ -7,8 +7,9 @@ import (
 	"strings"
 
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 )
 
 // maxComparedVersions bounds the requests for one function.
@@ -18,7 +19,7 @@ const maxComparedVersions = 100
 type functionCheck struct {
 	report      *Report
 	node        *node
-	definitions apiv1connect.DefinitionServiceClient
+	definitions apiv1client.DefinitionServiceClient
 	served      map[string]bool // queues without their domains; nil until the first use
 }
 
@@ -58,7 +59,7 @@ func (c *functionCheck) settings(ctx context.Context, highest *apiv1.Definition,
 
 func (c *functionCheck) rollback(ctx context.Context, highest *apiv1.Definition, lower []int32) error {
 	if c.served == nil {
-		res, err := apiv1connect.NewWorkerServiceClient(c.node.client, url(c.node.addr)).List(ctx, &apiv1.ListWorkersRequest{})
+		res, err := apistub.NewWorkerServiceClient(c.node.client, url(c.node.addr)).List(ctx, &apiv1.ListWorkersRequest{})
 		if err != nil {
 			return err
 		}

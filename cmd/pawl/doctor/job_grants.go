@@ -8,8 +8,8 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/pawlhq/pawl/fsm/access"
+	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 // jobGrants adds advice that lists the grants that allow every job.
@@ -35,7 +35,7 @@ func (r *Report) jobGrants(ctx context.Context, n *node) {
 func grantsForEveryJob(ctx context.Context, n *node) (grants []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	client := apiv1connect.NewAccessServiceClient(n.client, url(n.addr))
+	client := apistub.NewAccessServiceClient(n.client, url(n.addr))
 	bindings, err := client.ListBindings(ctx, &apiv1.ListBindingsRequest{})
 	if err != nil {
 		return nil, err

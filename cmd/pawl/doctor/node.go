@@ -16,9 +16,9 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/meter"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 const (
@@ -96,7 +96,7 @@ func askNode(ctx context.Context, client *http.Client, addr string) *node {
 			n.checks = append(n.checks, lines.Text())
 		}
 	}
-	status, err := apiv1connect.NewClusterServiceClient(client, url(addr)).Status(ctx, &apiv1.ClusterStatusRequest{})
+	status, err := apistub.NewClusterServiceClient(client, url(addr)).Status(ctx, &apiv1.ClusterStatusRequest{})
 	if denied := (*connect.Error)(nil); errors.As(err, &denied) && denied.Code() == connect.CodeUnauthenticated {
 		n.refused = &refusal{http.StatusUnauthorized, denied.Message()}
 	} else if len(n.checks) == 0 { // Otherwise the checks contain the reason.
@@ -227,6 +227,6 @@ func (r *Report) examine(n *node) {
 func queues(ctx context.Context, n *node) (*apiv1.ListQueuesResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	return apiv1connect.NewQueueServiceClient(n.client, url(n.addr)).List(ctx,
+	return apistub.NewQueueServiceClient(n.client, url(n.addr)).List(ctx,
 		&apiv1.ListQueuesRequest{Read: &apiv1.Read{Consistency: apiv1.Read_STALE}})
 }

@@ -6,15 +6,15 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 // policies adds findings for the policies that are on hold or have an open circuit breaker.
 func (r *Report) policies(ctx context.Context, n *node) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	res, err := apiv1connect.NewPolicyServiceClient(n.client, url(n.addr)).List(ctx,
+	res, err := apistub.NewPolicyServiceClient(n.client, url(n.addr)).List(ctx,
 		&apiv1.ListPoliciesRequest{Read: &apiv1.Read{Consistency: apiv1.Read_STALE}})
 	if err != nil && connect.CodeOf(err) != connect.CodeUnimplemented { // an older version has no policies
 		r.addUnchecked(n, "policies", err, "pawl policy list")

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 // NewestStatus asks the nodes at addrs directly, and returns the status from the one with the newest
@@ -22,7 +22,7 @@ func NewestStatus(ctx context.Context, client *http.Client, addrs []string, st *
 	for i, addr := range addrs {
 		asking.Go(func() {
 			// A node that does not answer is left out.
-			all[i], _ = apiv1connect.NewClusterServiceClient(client, url(strings.TrimSpace(addr))).Status(ctx, &apiv1.ClusterStatusRequest{})
+			all[i], _ = apistub.NewClusterServiceClient(client, url(strings.TrimSpace(addr))).Status(ctx, &apiv1.ClusterStatusRequest{})
 		})
 	}
 	asking.Wait()

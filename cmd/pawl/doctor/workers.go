@@ -9,8 +9,8 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 // minSilence allows for the precision of the Date header. A node reports the current time for a responsive worker.
@@ -21,7 +21,7 @@ func (r *Report) workers(ctx context.Context, n *node) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	ctx, call := connect.NewClientContext(ctx)
-	res, err := apiv1connect.NewWorkerServiceClient(n.client, url(n.addr)).List(ctx, &apiv1.ListWorkersRequest{Clashes: true})
+	res, err := apistub.NewWorkerServiceClient(n.client, url(n.addr)).List(ctx, &apiv1.ListWorkersRequest{Clashes: true})
 	if err != nil {
 		if connect.CodeOf(err) != connect.CodeUnimplemented { // An older version does not list workers.
 			r.addUnchecked(n, "workers", err, "pawl worker list")

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cluster/disk"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/internal/apistub"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -134,7 +134,7 @@ func holdCall(t *testing.T, addr string) net.Conn {
 	}
 	t.Cleanup(func() { conn.Close() })
 	_, err = fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\nContent-Length: 100\r\nExpect: 100-continue\r\n\r\n",
-		apiv1connect.ExecutionServiceStartProcedure, addr)
+		apistub.ExecutionServiceStartProcedure, addr)
 	if err != nil {
 		t.Fatal(err)
 	}

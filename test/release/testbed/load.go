@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/examples/order"
+	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/internal/syncx"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/judge"
 	"github.com/pawlhq/pawl/jepsen/orders"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -149,7 +149,7 @@ func (l *Load) Check(t *testing.T) {
 func (l *Load) Status(ctx context.Context, node string) (*apiv1.ClusterStatusResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	return apiv1connect.NewClusterServiceClient(l.http, "https://"+node).Status(ctx, &apiv1.ClusterStatusRequest{})
+	return apistub.NewClusterServiceClient(l.http, "https://"+node).Status(ctx, &apiv1.ClusterStatusRequest{})
 }
 
 // WaitForVoters waits until the cluster has exactly n members, which all vote and are up. It returns their

@@ -9,6 +9,7 @@ import (
 	context "context"
 	errors "errors"
 	v1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	apiv1client "github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	http "net/http"
 	strings "strings"
 )
@@ -91,44 +92,7 @@ const (
 )
 
 // AccessServiceClient is a client for the pawl.api.v1.AccessService service.
-type AccessServiceClient interface {
-	// GetLoginOptions returns the access mode and the identity providers. It needs no credential.
-	GetLoginOptions(context.Context, *v1.GetLoginOptionsRequest) (*v1.GetLoginOptionsResponse, error)
-	// WhoAmI returns the caller's subject and permissions. It works without a leader.
-	WhoAmI(context.Context, *v1.WhoAmIRequest) (*v1.WhoAmIResponse, error)
-	// Logout deletes the console's session cookie, and revokes the caller's token if it came from a login.
-	Logout(context.Context, *v1.LogoutRequest) (*v1.LogoutResponse, error)
-	// Can reports whether the bindings give a permission to the caller, or to another subject.
-	Can(context.Context, *v1.CanRequest) (*v1.CanResponse, error)
-	// PutAccount creates or replaces an account.
-	PutAccount(context.Context, *v1.PutAccountRequest) (*v1.PutAccountResponse, error)
-	// ListAccounts returns all accounts, ordered by name.
-	ListAccounts(context.Context, *v1.ListAccountsRequest) (*v1.ListAccountsResponse, error)
-	// DeleteAccount deletes an account with its tokens and bindings.
-	DeleteAccount(context.Context, *v1.DeleteAccountRequest) (*v1.AccessChangeResponse, error)
-	// IssueToken creates a token for an account. The response is the only place where the token appears.
-	IssueToken(context.Context, *v1.IssueTokenRequest) (*v1.IssueTokenResponse, error)
-	// ListTokens returns tokens and logins without their secrets, newest first.
-	ListTokens(context.Context, *v1.ListTokensRequest) (*v1.ListTokensResponse, error)
-	// RevokeToken deletes one token, or all tokens of a subject. No write with them takes effect after it.
-	RevokeToken(context.Context, *v1.RevokeTokenRequest) (*v1.AccessChangeResponse, error)
-	// PutRole creates or replaces a custom role.
-	PutRole(context.Context, *v1.PutRoleRequest) (*v1.AccessChangeResponse, error)
-	// ListRoles returns the built-in and custom roles, and all permissions.
-	ListRoles(context.Context, *v1.ListRolesRequest) (*v1.ListRolesResponse, error)
-	// DeleteRole deletes a custom role with its bindings.
-	DeleteRole(context.Context, *v1.DeleteRoleRequest) (*v1.AccessChangeResponse, error)
-	// PutBinding grants a role to a subject. It replaces the patterns of an existing binding.
-	PutBinding(context.Context, *v1.PutBindingRequest) (*v1.AccessChangeResponse, error)
-	// ListBindings returns bindings, ordered by subject and role.
-	ListBindings(context.Context, *v1.ListBindingsRequest) (*v1.ListBindingsResponse, error)
-	// DeleteBinding removes a role from a subject.
-	DeleteBinding(context.Context, *v1.DeleteBindingRequest) (*v1.AccessChangeResponse, error)
-	// SetMode switches between the open and the enforced mode.
-	SetMode(context.Context, *v1.SetModeRequest) (*v1.AccessChangeResponse, error)
-	// Report lists the recent calls, on all nodes, that the enforced mode would refuse or that used no TLS.
-	Report(context.Context, *v1.AccessReportRequest) (*v1.AccessReportResponse, error)
-}
+type AccessServiceClient = apiv1client.AccessServiceClient
 
 // NewAccessServiceClient constructs a client for the pawl.api.v1.AccessService service. By default,
 // it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and
@@ -727,14 +691,7 @@ func (UnimplementedAccessServiceHandler) Report(context.Context, *v1.AccessRepor
 }
 
 // ProviderServiceClient is a client for the pawl.api.v1.ProviderService service.
-type ProviderServiceClient interface {
-	// Put creates or replaces a provider.
-	Put(context.Context, *v1.PutProviderRequest) (*v1.PutProviderResponse, error)
-	// List returns all providers without their client secrets, ordered by name.
-	List(context.Context, *v1.ListProvidersRequest) (*v1.ListProvidersResponse, error)
-	// Delete deletes a provider with the bindings and logins of its users and groups.
-	Delete(context.Context, *v1.DeleteProviderRequest) (*v1.AccessChangeResponse, error)
-}
+type ProviderServiceClient = apiv1client.ProviderServiceClient
 
 // NewProviderServiceClient constructs a client for the pawl.api.v1.ProviderService service. By
 // default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,

@@ -9,6 +9,7 @@ import (
 	context "context"
 	errors "errors"
 	v1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	apiv1client "github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	http "net/http"
 	strings "strings"
 )
@@ -42,14 +43,7 @@ const (
 )
 
 // AuditServiceClient is a client for the pawl.api.v1.AuditService service.
-type AuditServiceClient interface {
-	// List returns records, newest first unless ascending is set.
-	List(context.Context, *v1.ListAuditRecordsRequest) (*v1.ListAuditRecordsResponse, error)
-	// Status returns the head of each chain, and the progress of the sink.
-	Status(context.Context, *v1.AuditStatusRequest) (*v1.AuditStatusResponse, error)
-	// SetSink sets the sink that receives every record, in the order of its chain and at least once.
-	SetSink(context.Context, *v1.SetAuditSinkRequest) (*v1.SetAuditSinkResponse, error)
-}
+type AuditServiceClient = apiv1client.AuditServiceClient
 
 // NewAuditServiceClient constructs a client for the pawl.api.v1.AuditService service. By default,
 // it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and

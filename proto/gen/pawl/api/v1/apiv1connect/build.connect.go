@@ -9,6 +9,7 @@ import (
 	context "context"
 	errors "errors"
 	v1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	apiv1client "github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	http "net/http"
 	strings "strings"
 )
@@ -53,33 +54,7 @@ const (
 )
 
 // BuildServiceClient is a client for the pawl.api.v1.BuildService service.
-type BuildServiceClient interface {
-	// Register stores the declarations of a worker in its build, and changes no existing setting. The
-	// caller needs definition.write, or task.work for each queue both with and without the prefix
-	// "BUILD:". A new or changed event trigger needs definition.write.
-	// Errors: conflict if the build exists with other declarations.
-	Register(context.Context, *v1.RegisterBuildRequest) (*v1.RegisterBuildResponse, error)
-	// Promote sends all or a percentage of the application's new executions to a build. Errors:
-	// not_found; conflict if a queue of the build has no worker, another program serves one of its
-	// functions, or it removes a name that is in use. Unless force is set, Promote also probes the
-	// endpoint of a serverless build, and fails if the probe fails.
-	Promote(context.Context, *v1.PromoteBuildRequest) (*v1.PromoteBuildResponse, error)
-	// SetWaker calls the endpoint of a serverless build once, so that it registers, and then stores
-	// the endpoint. Errors: conflict if the call fails or reaches another build; not_found.
-	SetWaker(context.Context, *v1.SetWakerRequest) (*v1.SetWakerResponse, error)
-	// List returns builds, ordered by application, and then from the newest to the oldest.
-	List(context.Context, *v1.ListBuildsRequest) (*v1.ListBuildsResponse, error)
-	// Get returns one build. Errors: not_found.
-	Get(context.Context, *v1.GetBuildRequest) (*v1.GetBuildResponse, error)
-	// ListExecutions returns a page of the open executions that need a build. Errors: not_found.
-	ListExecutions(context.Context, *v1.ListBuildExecutionsRequest) (*v1.ListBuildExecutionsResponse, error)
-	// Replay has a worker of the current build replay an execution, which does not change.
-	// ExecutionService.Bulk then moves it; see BulkExecutionsRequest.drain. Errors: not_found; conflict
-	// if the target is not current.
-	Replay(context.Context, *v1.ReplayOnBuildRequest) (*v1.ReplayOnBuildResponse, error)
-	// Delete deletes a build. Errors: not_found; conflict if the build is in use.
-	Delete(context.Context, *v1.DeleteBuildRequest) (*v1.DeleteBuildResponse, error)
-}
+type BuildServiceClient = apiv1client.BuildServiceClient
 
 // NewBuildServiceClient constructs a client for the pawl.api.v1.BuildService service. By default,
 // it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and

@@ -9,6 +9,7 @@ import (
 	context "context"
 	errors "errors"
 	v1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	apiv1client "github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	http "net/http"
 	strings "strings"
 )
@@ -58,33 +59,7 @@ const (
 )
 
 // ClusterServiceClient is a client for the pawl.api.v1.ClusterService service.
-type ClusterServiceClient interface {
-	// Status returns the cluster's status as the responding node sees it. It works without a leader.
-	Status(context.Context, *v1.ClusterStatusRequest) (*v1.ClusterStatusResponse, error)
-	// Activity returns the recent throughput, latency and failures of the whole cluster, as the
-	// responding node sees them. It works without a leader.
-	Activity(context.Context, *v1.ActivityRequest) (*v1.ActivityResponse, error)
-	// Transfer moves leadership to a member, and returns when that member is the leader. Without a
-	// target, it selects the most up-to-date voter.
-	Transfer(context.Context, *v1.TransferLeadershipRequest) (*v1.TransferLeadershipResponse, error)
-	// CreateToken creates a join token, which is valid for one new node and for a limited time.
-	CreateToken(context.Context, *v1.CreateTokenRequest) (*v1.CreateTokenResponse, error)
-	// ChangeMember promotes a node to voter, demotes it to standby, or removes it. It returns when the
-	// change has started; Status shows the progress. A change that would lose the quorum is rejected.
-	ChangeMember(context.Context, *v1.ChangeMemberRequest) (*v1.ChangeMemberResponse, error)
-	// Resize stores the number of voters, and removes the voters whose addresses are not among that many
-	// first join addresses. It returns when the removal has started; Status shows the progress.
-	Resize(context.Context, *v1.ResizeClusterRequest) (*v1.ResizeClusterResponse, error)
-	// AcceptHistoryLoss gives up the archived executions that no reachable member has. Calls that
-	// depend on them fail until then, or until they expire.
-	AcceptHistoryLoss(context.Context, *v1.AcceptHistoryLossRequest) (*v1.AcceptHistoryLossResponse, error)
-	// RefillHistory imports archived executions that no reachable member has from a backup of this cluster.
-	// It is idempotent. The command "pawl backup refill" reads the backup and makes these calls.
-	RefillHistory(context.Context, *v1.RefillHistoryRequest) (*v1.RefillHistoryResponse, error)
-	// Backup streams a full backup of the cluster's current data, as one file in chunks. Any node can
-	// serve it, and the cluster keeps working meanwhile.
-	Backup(context.Context, *v1.BackupRequest) (*connect.ServerStreamForClient[v1.BackupResponse], error)
-}
+type ClusterServiceClient = apiv1client.ClusterServiceClient
 
 // NewClusterServiceClient constructs a client for the pawl.api.v1.ClusterService service. By
 // default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,

@@ -9,6 +9,7 @@ import (
 	context "context"
 	errors "errors"
 	v1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	apiv1client "github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	http "net/http"
 	strings "strings"
 )
@@ -65,43 +66,7 @@ const (
 )
 
 // DefinitionServiceClient is a client for the pawl.api.v1.DefinitionService service.
-type DefinitionServiceClient interface {
-	// Apply registers a document. A document with "tasks" is a workflow definition. Task types,
-	// policies, schemas, integrations, event handlers and schedules are accepted too. A list of
-	// documents is applied in order, and the response describes the last one.
-	//
-	// A task type or a policy replaces the one with the same name, creates a revision, and applies to
-	// open work too. An existing version of a definition is rejected (already_exists), unless overwrite
-	// is set or the document is identical. Running executions keep the definition that they started
-	// with. Errors: invalid_definition with problems, already_exists, too_large, conflict if if_revision
-	// is not the current revision.
-	Apply(context.Context, *v1.ApplyDefinitionRequest) (*v1.ApplyDefinitionResponse, error)
-	// Validate checks a document like Apply, but does not register it. Problems in the document are
-	// returned in the response, not as an error.
-	Validate(context.Context, *v1.ValidateDefinitionRequest) (*v1.ValidateDefinitionResponse, error)
-	// Test runs an execution in an isolated, in-memory state machine. Mocks supply the task results,
-	// time is simulated, and nothing is stored. The run stops at tasks that have no mock. Errors:
-	// no_definition, invalid_definition, overloaded if too many tests are in progress.
-	Test(context.Context, *v1.TestDefinitionRequest) (*v1.TestDefinitionResponse, error)
-	// Get returns one version of a definition, as it was registered.
-	Get(context.Context, *v1.GetDefinitionRequest) (*v1.GetDefinitionResponse, error)
-	// List returns all versions of all definitions, ordered by name and version, without their source.
-	List(context.Context, *v1.ListDefinitionsRequest) (*v1.ListDefinitionsResponse, error)
-	// Delete deletes one version. Executions that use it continue to run.
-	Delete(context.Context, *v1.DeleteDefinitionRequest) (*v1.DeleteDefinitionResponse, error)
-	// GetTaskType returns a task type, as it was registered.
-	GetTaskType(context.Context, *v1.GetTaskTypeRequest) (*v1.GetTaskTypeResponse, error)
-	// ListTaskTypes returns all task types, ordered by name, without their source.
-	ListTaskTypes(context.Context, *v1.ListTaskTypesRequest) (*v1.ListTaskTypesResponse, error)
-	// DeleteTaskType deletes a task type. Its tasks continue with the default settings.
-	DeleteTaskType(context.Context, *v1.DeleteTaskTypeRequest) (*v1.DeleteTaskTypeResponse, error)
-	// History returns the last 20 revisions of a policy or a task type, newest first. A deleted
-	// document has revisions too. Errors: not_found.
-	History(context.Context, *v1.DefinitionHistoryRequest) (*v1.DefinitionHistoryResponse, error)
-	// Rollback restores an earlier revision of a policy or a task type as a new revision. If that
-	// revision is a deletion, it deletes the document. Errors: not_found, conflict.
-	Rollback(context.Context, *v1.RollbackDefinitionRequest) (*v1.RollbackDefinitionResponse, error)
-}
+type DefinitionServiceClient = apiv1client.DefinitionServiceClient
 
 // NewDefinitionServiceClient constructs a client for the pawl.api.v1.DefinitionService service. By
 // default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,

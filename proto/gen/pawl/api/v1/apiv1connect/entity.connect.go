@@ -9,6 +9,7 @@ import (
 	context "context"
 	errors "errors"
 	v1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	apiv1client "github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	http "net/http"
 	strings "strings"
 )
@@ -46,20 +47,7 @@ const (
 )
 
 // EntityServiceClient is a client for the pawl.api.v1.EntityService service.
-type EntityServiceClient interface {
-	// Types returns the registered entity types, and the types that still have states.
-	Types(context.Context, *v1.ListEntityTypesRequest) (*v1.ListEntityTypesResponse, error)
-	// Get returns the committed state of an entity and its open calls. A key without a state is not an
-	// error. Errors: not_found if the type is unknown.
-	Get(context.Context, *v1.GetEntityRequest) (*v1.GetEntityResponse, error)
-	// List returns the entities of a type that have a state, ordered by key.
-	List(context.Context, *v1.ListEntitiesRequest) (*v1.ListEntitiesResponse, error)
-	// Set replaces the state of an entity. Errors: conflict if a call holds its lock or the revision
-	// differs; malformed if the state contains a masked value; too_large above 256 KiB.
-	Set(context.Context, *v1.SetEntityRequest) (*v1.SetEntityResponse, error)
-	// Delete deletes the state of an entity. Errors: conflict as for Set.
-	Delete(context.Context, *v1.DeleteEntityRequest) (*v1.DeleteEntityResponse, error)
-}
+type EntityServiceClient = apiv1client.EntityServiceClient
 
 // NewEntityServiceClient constructs a client for the pawl.api.v1.EntityService service. By default,
 // it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and

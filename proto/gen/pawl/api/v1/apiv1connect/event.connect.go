@@ -9,6 +9,7 @@ import (
 	context "context"
 	errors "errors"
 	v1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	apiv1client "github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	http "net/http"
 	strings "strings"
 )
@@ -59,28 +60,7 @@ const (
 )
 
 // EventServiceClient is a client for the pawl.api.v1.EventService service.
-type EventServiceClient interface {
-	// PutHandler registers an event handler in Conductor's format.
-	PutHandler(context.Context, *v1.PutHandlerRequest) (*v1.PutHandlerResponse, error)
-	// GetHandler returns one handler.
-	GetHandler(context.Context, *v1.GetHandlerRequest) (*v1.GetHandlerResponse, error)
-	// ListHandlers returns all handlers, or the handlers of one event.
-	ListHandlers(context.Context, *v1.ListHandlersRequest) (*v1.ListHandlersResponse, error)
-	// DeleteHandler deletes a handler.
-	DeleteHandler(context.Context, *v1.DeleteHandlerRequest) (*v1.DeleteHandlerResponse, error)
-	// Publish delivers a message to the handlers of an event.
-	Publish(context.Context, *v1.PublishRequest) (*v1.PublishResponse, error)
-	// ListHandled returns the recent actions of handlers: first those whose conditions are still being
-	// evaluated, then the others, newest first. The last 100,000 are kept.
-	ListHandled(context.Context, *v1.ListHandledRequest) (*v1.ListHandledResponse, error)
-	// PutWebhook registers a webhook. An external service can then publish to webhook:NAME with POST
-	// /webhooks/NAME.
-	PutWebhook(context.Context, *v1.PutWebhookRequest) (*v1.PutWebhookResponse, error)
-	// ListWebhooks returns all webhooks.
-	ListWebhooks(context.Context, *v1.ListWebhooksRequest) (*v1.ListWebhooksResponse, error)
-	// DeleteWebhook deletes a webhook.
-	DeleteWebhook(context.Context, *v1.DeleteWebhookRequest) (*v1.DeleteWebhookResponse, error)
-}
+type EventServiceClient = apiv1client.EventServiceClient
 
 // NewEventServiceClient constructs a client for the pawl.api.v1.EventService service. By default,
 // it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and

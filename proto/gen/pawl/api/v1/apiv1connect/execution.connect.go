@@ -9,6 +9,7 @@ import (
 	context "context"
 	errors "errors"
 	v1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	apiv1client "github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	http "net/http"
 	strings "strings"
 )
@@ -110,118 +111,7 @@ const (
 )
 
 // ExecutionServiceClient is a client for the pawl.api.v1.ExecutionService service.
-type ExecutionServiceClient interface {
-	// Start starts an execution, and returns when the start is durable on a quorum of nodes. Errors:
-	// no_definition, invalid_definition, already_exists (the idempotency key is in use; execution_id
-	// names its execution), overloaded.
-	Start(context.Context, *v1.StartExecutionRequest) (*v1.StartExecutionResponse, error)
-	// Get returns an execution and, optionally, a page of its tasks.
-	Get(context.Context, *v1.GetExecutionRequest) (*v1.GetExecutionResponse, error)
-	// Find returns the id of the newest execution with an idempotency key, even if it is archived.
-	// Errors: not_found, unsearched.
-	Find(context.Context, *v1.FindExecutionRequest) (*v1.FindExecutionResponse, error)
-	// List returns the matching executions, without payloads. An invalid query is rejected (malformed)
-	// with the location of the error.
-	List(context.Context, *v1.ListExecutionsRequest) (*v1.ListExecutionsResponse, error)
-	// StartAndWait starts an execution and then responds like Wait. After a successful start it
-	// returns no error, and the response has at least the execution id. Errors: as for Start.
-	StartAndWait(context.Context, *v1.StartAndWaitRequest) (*v1.StartAndWaitResponse, error)
-	// Wait returns when the execution or one of the named tasks has ended. At the timeout, it returns
-	// the execution's current state.
-	Wait(context.Context, *v1.WaitExecutionRequest) (*v1.WaitExecutionResponse, error)
-	// Export streams the executions that were archived after a cursor, in the order of archiving. Each
-	// is one line of JSON: the workflow object of Conductor's REST API, with its tasks. An execution
-	// that has been restored since, for example by a retry, is exported when it is archived again.
-	Export(context.Context, *v1.ExportExecutionsRequest) (*connect.ServerStreamForClient[v1.ExportExecutionsResponse], error)
-	// Watch streams an execution's current state, and then each change until the execution ends. A
-	// client that reads too slowly receives a gap marker, followed by the current state. Tasks that
-	// are open at the end are canceled without individual changes. Errors: not_found.
-	Watch(context.Context, *v1.WatchExecutionRequest) (*connect.ServerStreamForClient[v1.WatchExecutionResponse], error)
-	// Stream sends the chunks that the execution's tasks have appended after a cursor, and then each
-	// new chunk until the execution ends. After a broken connection, continue on any node with the
-	// cursor of the last chunk. Errors: not_found; malformed if the cursor is beyond the last chunk.
-	Stream(context.Context, *v1.StreamExecutionRequest) (*connect.ServerStreamForClient[v1.StreamExecutionResponse], error)
-	// Signal ends the first open WAIT task of an execution or of its running sub-workflows. A function
-	// receives the signal by its name in ref, and keeps a signal that it does not wait for yet. So does a
-	// WAIT step with pawl.keepSignals. Errors:
-	// nothing_waits; exhausted if the execution already holds 1,000 unread signals or 4 MiB.
-	Signal(context.Context, *v1.SignalExecutionRequest) (*v1.SignalExecutionResponse, error)
-	// PushMessage sends a message to an execution that has not ended. A waiting
-	// PULL_WORKFLOW_MESSAGES task receives it; otherwise it is kept until a task reads it or the
-	// execution is deleted. Errors: conflict if the execution has ended, exhausted if it already holds
-	// 1,000 unread messages or 4 MiB.
-	PushMessage(context.Context, *v1.PushMessageRequest) (*v1.PushMessageResponse, error)
-	// Pause stops an execution from scheduling new tasks. Tasks in progress may finish. Pausing a
-	// paused execution succeeds.
-	Pause(context.Context, *v1.PauseExecutionRequest) (*v1.PauseExecutionResponse, error)
-	// Resume resumes a paused execution. Errors: conflict if it is not paused.
-	Resume(context.Context, *v1.ResumeExecutionRequest) (*v1.ResumeExecutionResponse, error)
-	// Terminate terminates an execution and its sub-workflows. A failed or timed-out execution becomes
-	// terminated, and a terminated one is unchanged. Errors: conflict if it has completed.
-	Terminate(context.Context, *v1.TerminateExecutionRequest) (*v1.TerminateExecutionResponse, error)
-	// Cancel asks a function, or a JSON execution with compensations, to stop. Its waits and queued steps are canceled, running steps may
-	// finish, and its compensations run; it then ends as TERMINATED. Any other execution is terminated,
-	// and its failure workflow starts. Repeating the call succeeds. Errors: conflict if it has ended in
-	// another way, busy.
-	Cancel(context.Context, *v1.CancelExecutionRequest) (*v1.CancelExecutionResponse, error)
-	// Compensate runs the failed and remaining compensations of an execution that has ended without
-	// success. Each keeps its idempotency key. The execution then ends with its earlier status. Errors:
-	// conflict if it is running or has no such compensation, busy.
-	Compensate(context.Context, *v1.CompensateExecutionRequest) (*v1.CompensateExecutionResponse, error)
-	// Restart runs a finished execution again from its first step, with the same id and input. Errors:
-	// conflict if it is running, not_restartable, busy.
-	Restart(context.Context, *v1.RestartExecutionRequest) (*v1.RestartExecutionResponse, error)
-	// Retry schedules a new attempt for each failed or canceled step of a finished execution. In a
-	// function, an attempt may be held until the code reaches its call. Errors: conflict if it is
-	// running, nothing_to_retry, busy.
-	Retry(context.Context, *v1.RetryExecutionRequest) (*v1.RetryExecutionResponse, error)
-	// Rerun runs a finished execution again from one of its tasks, or from a task of one of its
-	// sub-workflows. Later tasks are discarded, except a function's calls that are independent of it.
-	// Without a task, it starts at the first step. Errors: conflict if it is running, busy.
-	Rerun(context.Context, *v1.RerunExecutionRequest) (*v1.RerunExecutionResponse, error)
-	// Skip marks a step that a running execution has not reached yet as skipped. Errors: conflict if
-	// the execution is not running, has no such step or has already reached it; busy.
-	Skip(context.Context, *v1.SkipExecutionRequest) (*v1.SkipExecutionResponse, error)
-	// Jump continues a running execution at a top-level step that it has not reached yet. Open tasks
-	// are canceled, and the steps in between are skipped. Errors: as for Skip.
-	Jump(context.Context, *v1.JumpExecutionRequest) (*v1.JumpExecutionResponse, error)
-	// Upgrade moves an unfinished execution to another version of its definition. Existing tasks are
-	// unchanged. New steps before the current one are skipped, and new steps after it run. Errors:
-	// conflict if the execution has ended; not_migratable, with a problem for each incompatible step,
-	// in which case nothing changes; busy.
-	Upgrade(context.Context, *v1.UpgradeExecutionRequest) (*v1.UpgradeExecutionResponse, error)
-	// SetVariables sets top-level variables of an unfinished execution. Errors: conflict if it has
-	// ended, too_large, busy.
-	SetVariables(context.Context, *v1.SetExecutionVariablesRequest) (*v1.SetExecutionVariablesResponse, error)
-	// ResetCallbacks makes the execution's tasks that are waiting for a callback time ready now.
-	// Errors: conflict if it has ended, busy.
-	ResetCallbacks(context.Context, *v1.ResetExecutionCallbacksRequest) (*v1.ResetExecutionCallbacksResponse, error)
-	// Decide evaluates an execution and schedules any tasks that are due. Pawl does this after every
-	// change, so the call exists only for compatibility with Conductor.
-	Decide(context.Context, *v1.DecideExecutionRequest) (*v1.DecideExecutionResponse, error)
-	// Delete deletes a finished execution and all its tasks. With force, it first terminates a running
-	// execution. Errors: conflict if it is running, busy.
-	Delete(context.Context, *v1.DeleteExecutionRequest) (*v1.DeleteExecutionResponse, error)
-	// DeleteTree deletes an execution and all of its descendants, in memory or archived, including
-	// the children of earlier attempts. It deletes children first, so a repeated call completes an
-	// interrupted one. Errors: conflict if an execution of the tree is running and force is not set,
-	// not_found, malformed for more than 100,000 descendants, busy.
-	DeleteTree(context.Context, *v1.DeleteExecutionTreeRequest) (*v1.DeleteExecutionTreeResponse, error)
-	// Bulk applies one operation to many executions. Each succeeds or fails independently. The
-	// response has one result per execution, and individual failures do not fail the call.
-	Bulk(context.Context, *v1.BulkExecutionsRequest) (*v1.BulkExecutionsResponse, error)
-	// Explain reports why an execution, its open tasks and its sub-workflows are waiting. The
-	// explanation is exact at the response's position.
-	Explain(context.Context, *v1.ExplainExecutionRequest) (*v1.ExplainExecutionResponse, error)
-	// Inspect returns all data needed to display an execution, read at one position. Wide forks and
-	// long loops are summarized.
-	Inspect(context.Context, *v1.InspectExecutionRequest) (*v1.InspectExecutionResponse, error)
-	// Session starts executions and waits for them in batches, for high-throughput clients. Responses
-	// may arrive in any order; each has the number of its call. When the client closes its side, the
-	// server answers all remaining calls and then closes the stream. A message may have at most 12 MiB.
-	// The stream needs HTTP/2 from end to end.
-	Session(context.Context) (*connect.BidiStreamForClientSimple[v1.SessionRequest, v1.SessionResponse], error)
-}
+type ExecutionServiceClient = apiv1client.ExecutionServiceClient
 
 // NewExecutionServiceClient constructs a client for the pawl.api.v1.ExecutionService service. By
 // default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,

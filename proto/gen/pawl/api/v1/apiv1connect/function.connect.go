@@ -9,6 +9,7 @@ import (
 	context "context"
 	errors "errors"
 	v1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	apiv1client "github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	http "net/http"
 	strings "strings"
 )
@@ -50,25 +51,7 @@ const (
 )
 
 // FunctionServiceClient is a client for the pawl.api.v1.FunctionService service.
-type FunctionServiceClient interface {
-	// Register creates the definition of a function if that version does not exist. It never changes
-	// a definition. The caller needs task.work for the function's queue, NAME.vVERSION, or
-	// definition.write. Errors: conflict if the name belongs to a JSON workflow, or if some nodes do
-	// not support functions yet.
-	Register(context.Context, *v1.RegisterFunctionRequest) (*v1.RegisterFunctionResponse, error)
-	// RegisterSteps stores the options that steps declare in code as default revisions of their task
-	// types. It never changes a task type that was applied as a document. For each change, the caller
-	// needs task.work for the step, or definition.write.
-	RegisterSteps(context.Context, *v1.RegisterStepsRequest) (*v1.RegisterStepsResponse, error)
-	// Triggers returns the triggers that a function has declared.
-	Triggers(context.Context, *v1.ListTriggersRequest) (*v1.ListTriggersResponse, error)
-	// Features returns the optional features that all nodes support. An older node ignores unknown
-	// fields, so a client must check for a feature before it sends the feature's fields.
-	Features(context.Context, *v1.ListFeaturesRequest) (*v1.ListFeaturesResponse, error)
-	// Calls returns a page of the recorded calls of a function's execution, with the definition's
-	// maskedFields hidden. Errors: not_found, conflict if the execution is not a function.
-	Calls(context.Context, *v1.ListCallsRequest) (*v1.ListCallsResponse, error)
-}
+type FunctionServiceClient = apiv1client.FunctionServiceClient
 
 // NewFunctionServiceClient constructs a client for the pawl.api.v1.FunctionService service. By
 // default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,

@@ -9,6 +9,7 @@ import (
 	context "context"
 	errors "errors"
 	v1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	apiv1client "github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	http "net/http"
 	strings "strings"
 )
@@ -42,16 +43,7 @@ const (
 )
 
 // HumanServiceClient is a client for the pawl.api.v1.HumanService service.
-type HumanServiceClient interface {
-	// List returns the open human tasks, those of the oldest execution first.
-	List(context.Context, *v1.ListHumanTasksRequest) (*v1.ListHumanTasksResponse, error)
-	// Assign replaces the assignee and restarts the time limit of the current assignment. Errors:
-	// conflict if the task is not an open HUMAN task.
-	Assign(context.Context, *v1.AssignHumanTaskRequest) (*v1.AssignHumanTaskResponse, error)
-	// Escalate moves a task to its next assignment now. Errors: as for Assign; conflict if there is no
-	// next assignment.
-	Escalate(context.Context, *v1.EscalateHumanTaskRequest) (*v1.EscalateHumanTaskResponse, error)
-}
+type HumanServiceClient = apiv1client.HumanServiceClient
 
 // NewHumanServiceClient constructs a client for the pawl.api.v1.HumanService service. By default,
 // it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and

@@ -9,6 +9,7 @@ import (
 	context "context"
 	errors "errors"
 	v1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	apiv1client "github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	http "net/http"
 	strings "strings"
 )
@@ -48,19 +49,7 @@ const (
 )
 
 // IntegrationServiceClient is a client for the pawl.api.v1.IntegrationService service.
-type IntegrationServiceClient interface {
-	// Put creates or replaces an integration. Its users reconnect.
-	Put(context.Context, *v1.PutIntegrationRequest) (*v1.PutIntegrationResponse, error)
-	// Get returns one integration.
-	Get(context.Context, *v1.GetIntegrationRequest) (*v1.GetIntegrationResponse, error)
-	// List returns all integrations, without their source.
-	List(context.Context, *v1.ListIntegrationsRequest) (*v1.ListIntegrationsResponse, error)
-	// Delete deletes an integration.
-	Delete(context.Context, *v1.DeleteIntegrationRequest) (*v1.DeleteIntegrationResponse, error)
-	// Check tests the connection from the responding node to an integration. It changes nothing in the
-	// external system.
-	Check(context.Context, *v1.CheckIntegrationRequest) (*v1.CheckIntegrationResponse, error)
-}
+type IntegrationServiceClient = apiv1client.IntegrationServiceClient
 
 // NewIntegrationServiceClient constructs a client for the pawl.api.v1.IntegrationService service.
 // By default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped

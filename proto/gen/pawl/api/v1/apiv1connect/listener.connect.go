@@ -9,6 +9,7 @@ import (
 	context "context"
 	errors "errors"
 	v1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	apiv1client "github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	http "net/http"
 	strings "strings"
 )
@@ -46,19 +47,7 @@ const (
 )
 
 // ListenerServiceClient is a client for the pawl.api.v1.ListenerService service.
-type ListenerServiceClient interface {
-	// Put creates or replaces a listener. Errors: invalid_definition with problems, already_exists if
-	// another listener uses the sink.
-	Put(context.Context, *v1.PutListenerRequest) (*v1.PutListenerResponse, error)
-	// Get returns one listener.
-	Get(context.Context, *v1.GetListenerRequest) (*v1.GetListenerResponse, error)
-	// List returns all listeners, ordered by name.
-	List(context.Context, *v1.ListListenersRequest) (*v1.ListListenersResponse, error)
-	// Delete deletes a listener and its pending notifications.
-	Delete(context.Context, *v1.DeleteListenerRequest) (*v1.DeleteListenerResponse, error)
-	// Drop discards the pending notifications of a sink, and keeps its listener.
-	Drop(context.Context, *v1.DropNoticesRequest) (*v1.DropNoticesResponse, error)
-}
+type ListenerServiceClient = apiv1client.ListenerServiceClient
 
 // NewListenerServiceClient constructs a client for the pawl.api.v1.ListenerService service. By
 // default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,

@@ -9,6 +9,7 @@ import (
 	context "context"
 	errors "errors"
 	v1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	apiv1client "github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	http "net/http"
 	strings "strings"
 )
@@ -48,24 +49,7 @@ const (
 )
 
 // PolicyServiceClient is a client for the pawl.api.v1.PolicyService service.
-type PolicyServiceClient interface {
-	// List returns all policies with their usage, ordered by name, without their source.
-	List(context.Context, *v1.ListPoliciesRequest) (*v1.ListPoliciesResponse, error)
-	// Get returns a policy with its usage and its source. Errors: not_found.
-	Get(context.Context, *v1.GetPolicyRequest) (*v1.GetPolicyResponse, error)
-	// Delete deletes a policy and its holds, which releases the work that waits for it. The revisions
-	// are kept. Errors: not_found, conflict if if_revision is not the current revision.
-	Delete(context.Context, *v1.DeletePolicyRequest) (*v1.DeletePolicyResponse, error)
-	// ListKeys returns the active keys of a policy: first the blocked keys, then the busiest. Errors:
-	// not_found.
-	ListKeys(context.Context, *v1.ListPolicyKeysRequest) (*v1.ListPolicyKeysResponse, error)
-	// Open puts one key or all keys on hold, like an open circuit breaker that never probes. Running
-	// work continues. It works on every policy, and the hold survives changes of the policy. Errors:
-	// not_found.
-	Open(context.Context, *v1.OpenPolicyRequest) (*v1.OpenPolicyResponse, error)
-	// Close ends a hold, resets the circuit breaker and ends a Retry-After pause. Errors: not_found.
-	Close(context.Context, *v1.ClosePolicyRequest) (*v1.ClosePolicyResponse, error)
-}
+type PolicyServiceClient = apiv1client.PolicyServiceClient
 
 // NewPolicyServiceClient constructs a client for the pawl.api.v1.PolicyService service. By default,
 // it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and

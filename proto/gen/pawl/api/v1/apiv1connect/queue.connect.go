@@ -9,6 +9,7 @@ import (
 	context "context"
 	errors "errors"
 	v1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	apiv1client "github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	http "net/http"
 	strings "strings"
 )
@@ -44,16 +45,7 @@ const (
 )
 
 // QueueServiceClient is a client for the pawl.api.v1.QueueService service.
-type QueueServiceClient interface {
-	// List returns all queues, ordered by name.
-	List(context.Context, *v1.ListQueuesRequest) (*v1.ListQueuesResponse, error)
-	// Get returns one queue. Errors: not_found if the queue was never used.
-	Get(context.Context, *v1.GetQueueRequest) (*v1.GetQueueResponse, error)
-	// Pause stops dispatching a queue's tasks. Leased tasks may finish.
-	Pause(context.Context, *v1.PauseQueueRequest) (*v1.PauseQueueResponse, error)
-	// Resume undoes Pause.
-	Resume(context.Context, *v1.ResumeQueueRequest) (*v1.ResumeQueueResponse, error)
-}
+type QueueServiceClient = apiv1client.QueueServiceClient
 
 // NewQueueServiceClient constructs a client for the pawl.api.v1.QueueService service. By default,
 // it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and

@@ -9,6 +9,7 @@ import (
 	context "context"
 	errors "errors"
 	v1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	apiv1client "github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	http "net/http"
 	strings "strings"
 )
@@ -47,24 +48,7 @@ const (
 )
 
 // RetentionServiceClient is a client for the pawl.api.v1.RetentionService service.
-type RetentionServiceClient interface {
-	// List returns the rules, and how long finished executions stay in memory. Executions that match
-	// no rule are kept for 30 days.
-	List(context.Context, *v1.ListRetentionRequest) (*v1.ListRetentionResponse, error)
-	// Set creates or replaces a rule. The most specific rule applies, in this order: definition and
-	// status, definition, status, all executions. Deletion is permanent, even if the rule changes
-	// later.
-	Set(context.Context, *v1.SetRetentionRequest) (*v1.SetRetentionResponse, error)
-	// Remove deletes a rule. Errors: not_found.
-	Remove(context.Context, *v1.RemoveRetentionRequest) (*v1.RemoveRetentionResponse, error)
-	// SetMemory sets how long finished executions stay in memory.
-	SetMemory(context.Context, *v1.SetMemoryRequest) (*v1.SetMemoryResponse, error)
-	// Erase removes the bytes of deleted and expired executions from the log, snapshots, spill files
-	// and history files of every member. It waits for up to 25 seconds. While a member is RUNNING,
-	// repeat the call with the returned position. Check the state of every member: the call also
-	// succeeds if some are unreachable.
-	Erase(context.Context, *v1.EraseRequest) (*v1.EraseResponse, error)
-}
+type RetentionServiceClient = apiv1client.RetentionServiceClient
 
 // NewRetentionServiceClient constructs a client for the pawl.api.v1.RetentionService service. By
 // default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,

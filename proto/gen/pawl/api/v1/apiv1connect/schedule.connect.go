@@ -9,6 +9,7 @@ import (
 	context "context"
 	errors "errors"
 	v1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	apiv1client "github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	http "net/http"
 	strings "strings"
 )
@@ -54,27 +55,7 @@ const (
 )
 
 // ScheduleServiceClient is a client for the pawl.api.v1.ScheduleService service.
-type ScheduleServiceClient interface {
-	// Put creates or replaces a schedule. A document without the paused field does not resume a paused
-	// schedule.
-	Put(context.Context, *v1.PutScheduleRequest) (*v1.PutScheduleResponse, error)
-	Get(context.Context, *v1.GetScheduleRequest) (*v1.GetScheduleResponse, error)
-	// List returns schedules, ordered by name.
-	List(context.Context, *v1.ListSchedulesRequest) (*v1.ListSchedulesResponse, error)
-	// Delete deletes a schedule. Executions that it has started continue.
-	Delete(context.Context, *v1.DeleteScheduleRequest) (*v1.DeleteScheduleResponse, error)
-	// Pause stops a schedule from starting executions.
-	Pause(context.Context, *v1.PauseScheduleRequest) (*v1.PauseScheduleResponse, error)
-	// Resume resumes a paused schedule at its next run time. Missed runs are not started. Errors:
-	// conflict if it is not paused.
-	Resume(context.Context, *v1.ResumeScheduleRequest) (*v1.ResumeScheduleResponse, error)
-	// Run starts the schedule's workflow now, even if the schedule is paused.
-	Run(context.Context, *v1.RunScheduleRequest) (*v1.RunScheduleResponse, error)
-	// Next returns the next run times of a registered schedule, or of a schedule in the request.
-	Next(context.Context, *v1.NextRunsRequest) (*v1.NextRunsResponse, error)
-	// Runs returns the last ten runs of a schedule, newest first.
-	Runs(context.Context, *v1.ListRunsRequest) (*v1.ListRunsResponse, error)
-}
+type ScheduleServiceClient = apiv1client.ScheduleServiceClient
 
 // NewScheduleServiceClient constructs a client for the pawl.api.v1.ScheduleService service. By
 // default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,

@@ -9,6 +9,7 @@ import (
 	context "context"
 	errors "errors"
 	v1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	apiv1client "github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	http "net/http"
 	strings "strings"
 )
@@ -46,18 +47,7 @@ const (
 )
 
 // SchemaServiceClient is a client for the pawl.api.v1.SchemaService service.
-type SchemaServiceClient interface {
-	// Put registers a schema, replacing any schema with the same name and version.
-	Put(context.Context, *v1.PutSchemaRequest) (*v1.PutSchemaResponse, error)
-	// Get returns one version.
-	Get(context.Context, *v1.GetSchemaRequest) (*v1.GetSchemaResponse, error)
-	// List returns all versions of all schemas, without their source.
-	List(context.Context, *v1.ListSchemasRequest) (*v1.ListSchemasResponse, error)
-	// Delete deletes a schema. Definitions that refer to it no longer validate those payloads.
-	Delete(context.Context, *v1.DeleteSchemaRequest) (*v1.DeleteSchemaResponse, error)
-	// Check validates a document against a registered schema. It changes nothing.
-	Check(context.Context, *v1.CheckSchemaRequest) (*v1.CheckSchemaResponse, error)
-}
+type SchemaServiceClient = apiv1client.SchemaServiceClient
 
 // NewSchemaServiceClient constructs a client for the pawl.api.v1.SchemaService service. By default,
 // it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and

@@ -9,6 +9,7 @@ import (
 	context "context"
 	errors "errors"
 	v1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	apiv1client "github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	http "net/http"
 	strings "strings"
 )
@@ -54,21 +55,7 @@ const (
 )
 
 // SettingServiceClient is a client for the pawl.api.v1.SettingService service.
-type SettingServiceClient interface {
-	// PutSecret sets a secret. No call returns its value; Pawl resolves it when it dispatches a task
-	// to a worker.
-	PutSecret(context.Context, *v1.PutSecretRequest) (*v1.PutSecretResponse, error)
-	// ListSecrets returns the names of all secrets.
-	ListSecrets(context.Context, *v1.ListSecretsRequest) (*v1.ListSecretsResponse, error)
-	// DeleteSecret deletes a secret.
-	DeleteSecret(context.Context, *v1.DeleteSecretRequest) (*v1.DeleteSecretResponse, error)
-	// PutVariable sets a variable. Tasks that are created afterwards use the new value.
-	PutVariable(context.Context, *v1.PutVariableRequest) (*v1.PutVariableResponse, error)
-	// ListVariables returns all variables with their values.
-	ListVariables(context.Context, *v1.ListVariablesRequest) (*v1.ListVariablesResponse, error)
-	// DeleteVariable deletes a variable.
-	DeleteVariable(context.Context, *v1.DeleteVariableRequest) (*v1.DeleteVariableResponse, error)
-}
+type SettingServiceClient = apiv1client.SettingServiceClient
 
 // NewSettingServiceClient constructs a client for the pawl.api.v1.SettingService service. By
 // default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,

@@ -9,6 +9,7 @@ import (
 	context "context"
 	errors "errors"
 	v1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	apiv1client "github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	http "net/http"
 	strings "strings"
 )
@@ -65,49 +66,7 @@ const (
 )
 
 // TaskServiceClient is a client for the pawl.api.v1.TaskService service.
-type TaskServiceClient interface {
-	// Get returns one task.
-	Get(context.Context, *v1.GetTaskRequest) (*v1.GetTaskResponse, error)
-	// List returns the tasks that match a query, without payloads. Each attempt is a separate task. An
-	// invalid query is rejected (malformed) with the location of the error.
-	List(context.Context, *v1.ListTasksRequest) (*v1.ListTasksResponse, error)
-	// Logs returns the last 1,000 log lines of a task, oldest first.
-	Logs(context.Context, *v1.TaskLogsRequest) (*v1.TaskLogsResponse, error)
-	// Complete completes a leased task. A retry with the same lease returns the first response.
-	// Errors: stale_lease if there is a newer lease or the task has ended in another way; too_large if
-	// the output cannot be stored. too_large also fails the task permanently, both here and in
-	// WorkerService.
-	Complete(context.Context, *v1.CompleteTaskRequest) (*v1.CompleteTaskResponse, error)
-	// Fail fails a leased task. The task is retried if its task type allows that and terminal is not
-	// set. Errors: as for Complete.
-	Fail(context.Context, *v1.FailTaskRequest) (*v1.FailTaskResponse, error)
-	// Update updates a task without a lease, and revokes any current lease. The task is identified by
-	// id, or by execution id and reference name. An update of a finished task changes nothing, and
-	// succeeds with ignored set.
-	Update(context.Context, *v1.UpdateTaskRequest) (*v1.UpdateTaskResponse, error)
-	// Extend renews a lease, which restarts the task's response timeout. Errors: stale_lease.
-	Extend(context.Context, *v1.ExtendTaskRequest) (*v1.ExtendTaskResponse, error)
-	// AppendChunks adds chunks to the stream of a leased task's execution. It does not renew the lease.
-	// Errors: stale_lease; conflict if number would leave a gap, or if some nodes do not support
-	// streams yet.
-	AppendChunks(context.Context, *v1.AppendChunksRequest) (*v1.AppendChunksResponse, error)
-	// Checkpoint stores the progress of a leased task for its later dispatches and attempts, and
-	// restarts its progress timeout. It does not renew the lease. Errors: stale_lease; conflict if some
-	// nodes do not support checkpoints yet.
-	Checkpoint(context.Context, *v1.CheckpointTaskRequest) (*v1.CheckpointTaskResponse, error)
-	// IssueCallback returns the URL that completes a callback of the leased task's execution.
-	// Errors: stale_lease; not_found if the handle belongs to another execution; exhausted after 100
-	// URLs; conflict if the node has no public URL.
-	IssueCallback(context.Context, *v1.IssueCallbackRequest) (*v1.IssueCallbackResponse, error)
-	// AppendLogs adds lines to the log of a task, even if the task has ended.
-	AppendLogs(context.Context, *v1.AppendLogsRequest) (*v1.AppendLogsResponse, error)
-	// Poll leases up to count tasks to a worker. It waits for the first task until the timeout, and
-	// returns no tasks if none became ready.
-	Poll(context.Context, *v1.PollTasksRequest) (*v1.PollTasksResponse, error)
-	// ResolveParked resumes, fails or completes the parked calls of functions. It never selects a call
-	// that is parked after the request. Errors: conflict if some nodes do not support parking yet.
-	ResolveParked(context.Context, *v1.ResolveParkedRequest) (*v1.ResolveParkedResponse, error)
-}
+type TaskServiceClient = apiv1client.TaskServiceClient
 
 // NewTaskServiceClient constructs a client for the pawl.api.v1.TaskService service. By default, it
 // uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and sends

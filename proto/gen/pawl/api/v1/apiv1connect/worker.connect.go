@@ -9,6 +9,7 @@ import (
 	context "context"
 	errors "errors"
 	v1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	apiv1client "github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	http "net/http"
 	strings "strings"
 )
@@ -40,31 +41,7 @@ const (
 )
 
 // WorkerServiceClient is a client for the pawl.api.v1.WorkerService service.
-type WorkerServiceClient interface {
-	// Work connects a worker. The first message must contain hello; later messages may contain any
-	// credit and reports. The server sends tasks while the worker has credit. Each task uses one
-	// credit, and the worker grants more as its slots become free. Each report gets a result with the
-	// same call number. Results and tasks are sent in batches.
-	//
-	// Leases outlive the stream. After a disconnect, the worker opens a new stream to any node and
-	// continues. Leases fence reports, so it is safe to send a report again. Tasks that the server
-	// could not send return to their queue.
-	//
-	// While a worker that declares heartbeats sends any bytes, the node keeps its leases alive. For
-	// other workers, uploads extend a lease by up to two minutes.
-	//
-	// When the worker closes its side, the server answers the remaining reports and then closes the
-	// stream.
-	//
-	// A message may have at most 12 MiB. The stream needs HTTP/2 from end to end; otherwise, use
-	// TaskService.Poll.
-	Work(context.Context) (*connect.BidiStreamForClientSimple[v1.WorkRequest, v1.WorkResponse], error)
-	// List returns the workers of the whole cluster, ordered by name, without the server's built-in
-	// workers. It works without a leader. A polling worker is listed for 30 seconds after its last
-	// poll, or for 10 minutes while it has a task. Each node reports its 2,000 most recently seen
-	// workers.
-	List(context.Context, *v1.ListWorkersRequest) (*v1.ListWorkersResponse, error)
-}
+type WorkerServiceClient = apiv1client.WorkerServiceClient
 
 // NewWorkerServiceClient constructs a client for the pawl.api.v1.WorkerService service. By default,
 // it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and
