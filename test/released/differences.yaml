@@ -9,7 +9,7 @@
 # option    For a break: the option that restores the behaviour of 0.3.0, or "None".
 # failures  programs and test: the names that the suite prints.
 #           output: text that the failure must contain.
-#           hangs: the Go test never ends, so it runs separately with a short timeout.
+#           hangs: the Go test or conformance case never ends, so it runs separately with a short timeout.
 
 # Contradictions between 0.3.0 and 0.4.0
 
@@ -27,6 +27,7 @@
         - 0.3.0 jepsen/conformance/programs/typescript
       test: F24BadResult
       output: "cases_payload_test.go:30: wait for execution"
+      hangs: true
 
 - kind: break
   change: A function that returns waits for its open children, so they have their effects. 0.3.0 canceled them.
@@ -137,13 +138,14 @@
         - 0.4.0 test/conformance/programs/typescript
       test: F24BadResult
       output: "cases_payload_test.go:36: wait for execution"
+      hangs: true
 
 - kind: accepted
   change: An inline step waits for a worker of its function. A worker of other functions no longer receives it.
   corrects: Another program with the same step name stalled the execution, although the execution's own code was correct.
   failures:
-    - {programs: *conformance04, test: InlineDeployment, output: the step to stall}
-    - {programs: *conformance04, test: InlineBecomesOrdinary, output: the step to stall}
+    - {programs: *conformance04, test: InlineDeployment, output: the step to stall, hangs: true}
+    - {programs: *conformance04, test: InlineBecomesOrdinary, output: the step to stall, hangs: true}
 
 - kind: accepted
   change: The server records each registered compensation and each cancellation, so an execution has additional tasks.

@@ -17,9 +17,7 @@ var (
 	// serverImport matches an import of the server's implementation.
 	serverImport = regexp.MustCompile(`"github\.com/pawlhq/pawl/(fsm|cluster|transport)["/]`)
 	goTest       = regexp.MustCompile(`(?m)^func Test|^\s*// Output:`)
-
-	// slowGoPackage matches the packages that CI has no time for.
-	slowGoPackage = regexp.MustCompile(`^sdk/(sdktest|e2e)$|^examples/quickstart/`)
+	goTestName   = regexp.MustCompile(`(?m)^func (Test\w+)\(t `)
 )
 
 // writeOverlay writes the file for "go build -overlay" that replaces the current tests and examples with the released
@@ -67,7 +65,7 @@ func (r *release) goPrograms() (programs []*program) {
 	for _, dir := range dirs {
 		tests := r.find("^" + regexp.QuoteMeta(dir) + `/\w+_test\.go$`)
 		tests = slices.DeleteFunc(tests, func(name string) bool { return inSDKPackage.MatchString(r.files[name]) })
-		p := &program{release: r, name: dir, files: tests, slow: slowGoPackage.MatchString(dir)}
+		p := &program{release: r, name: dir, files: tests}
 		if !strings.HasPrefix(dir, "sdk") {
 			p.files = r.find("^" + regexp.QuoteMeta(dir) + `/(.*\.go|[^/]*\.json)$`)
 		}
@@ -80,11 +78,26 @@ func (r *release) goPrograms() (programs []*program) {
 			p.build = r.goBuild(dir, "list", "-export", "-test")
 		default:
 			p.build = r.goTestBuild(dir)
-			p.run = func(p *program) []result { return runGoTests(p, dir, "-test.parallel=3") }
+			p.run = func(p *program) []result { return runGoTests(p, dir) }
 		}
 		programs = append(programs, p)
 	}
 	return programs
+}
+
+// goTestsRepeatedIn returns the tests of an older SDK package whose files are identical in the last release.
+// It omits the tests that have an expected failure.
+func (p *program) goTestsRepeatedIn(last *release) (tests []string) {
+	for _, name := range p.sdkTestFiles() {
+		if p.release != last && p.isIdenticalIn(last, name) {
+			for _, match := range goTestName.FindAllStringSubmatch(p.release.files[name], -1) {
+				tests = append(tests, match[1])
+			}
+		}
+	}
+	return slices.DeleteFunc(tests, func(test string) bool {
+		return slices.ContainsFunc(p.differences, func(d difference) bool { return strings.HasPrefix(d.Test+"/", test+"/") })
+	})
 }
 
 // conformancePrograms returns a program for each conformance worker. It runs under the driver of its own release,
@@ -96,15 +109,8 @@ func (r *release) conformancePrograms() (programs []*program) {
 		for _, language := range []string{"go", "python", "typescript"} {
 			worker := dir + "/programs/" + language
 			programs = append(programs, &program{
-				release: r, name: worker, slow: true, build: build,
-				run: func(p *program) []result {
-					results := runGoTests(p, dir, "-test.run=^TestConformance$", "-pawl", r.root+"/bin/pawl",
-						"-languages", language, "-modes=plain", "-deadline=4m")
-					for i := range results {
-						results[i].test = strings.TrimPrefix(results[i].test, "TestConformance/"+language+"/plain/")
-					}
-					return results
-				},
+				release: r, name: worker, files: r.below(worker), build: build,
+				run: func(p *program) []result { return runConformance(p, dir, language) },
 			})
 		}
 	}
@@ -127,25 +133,59 @@ func (r *release) testBinary(dir string) string {
 }
 
 // runGoTests runs the test binary of dir. A timeout ends the whole process, so each test that hangs runs separately.
-func runGoTests(p *program, dir string, flags ...string) []result {
+func runGoTests(p *program, dir string) []result {
 	results := []result{p.build()}
 	if results[0].failed {
 		return results
 	}
-	run := func(selection ...string) []result {
-		command := slices.Concat([]string{"go", "tool", "test2json", p.release.testBinary(dir), "-test.v=test2json"}, flags, selection)
-		return goResults(p.release.execute(processCheck, filepath.Join(p.release.dir, dir), command...))
+	hanging := p.hangingTests()
+	for _, test := range hanging {
+		results = append(results, only(p.release.runTestBinary(dir, "-test.timeout=20s", "-test.run="+anyOf(test)), test)...)
 	}
-	var hanging []string
+	skip := "-test.skip=" + anyOf(slices.Concat(hanging, p.skipped)...)
+	return append(results, p.release.runTestBinary(dir, "-test.parallel=3", "-test.timeout=15m", skip)...)
+}
+
+// runConformance runs the cases of the driver in dir with one worker. The cases that hang run separately, with a short deadline.
+func runConformance(p *program, dir, language string) []result {
+	results := []result{p.build()}
+	if results[0].failed {
+		return results
+	}
+	prefix := "TestConformance/" + language + "/plain/"
+	run := func(flags ...string) []result {
+		cases := p.release.runTestBinary(dir, append(flags, "-test.timeout=15m", "-test.run=^TestConformance$",
+			"-pawl", p.release.root+"/bin/pawl", "-languages", language, "-modes=plain")...)
+		for i := range cases {
+			cases[i].test = strings.TrimPrefix(cases[i].test, prefix)
+		}
+		return cases
+	}
+	hanging := p.hangingTests()
+	if len(hanging) > 0 {
+		results = append(results, run("-deadline=30s", "-cases="+anyOf(hanging...))...)
+	}
+	return append(results, run("-deadline=4m", "-test.skip="+prefix+anyOf(hanging...))...)
+}
+
+func (p *program) hangingTests() (tests []string) {
 	for _, d := range p.differences {
 		if d.Hangs {
-			hanging = append(hanging, "^"+d.Test+"$")
-			for _, r := range run("-test.timeout=20s", "-test.run=^"+d.Test+"$") {
-				if r.test == d.Test {
-					results = append(results, r)
-				}
-			}
+			tests = append(tests, d.Test)
 		}
 	}
-	return append(results, run("-test.timeout=15m", "-test.skip="+strings.Join(hanging, "|"))...)
+	return tests
+}
+
+// anyOf returns a regular expression that matches exactly these test names.
+func anyOf(tests ...string) string { return "^(" + strings.Join(tests, "|") + ")$" }
+
+// only returns the results of one test.
+func only(results []result, test string) []result {
+	return slices.DeleteFunc(results, func(r result) bool { return r.test != test })
+}
+
+func (r *release) runTestBinary(dir string, flags ...string) []result {
+	command := append([]string{"go", "tool", "test2json", r.testBinary(dir), "-test.v=test2json"}, flags...)
+	return goResults(r.execute(processCheck, filepath.Join(r.dir, dir), command...))
 }

@@ -23,9 +23,8 @@ const (
 )
 
 var (
-	runAll    = flag.Bool("all", false, "also run slow programs and unchanged programs")
 	buildOnly = flag.Bool("build", false, "only compile the Go programs")
-	pattern   = flag.String("programs", "", "a regular expression that selects programs by release and name, including slow and unchanged ones")
+	pattern   = flag.String("programs", "", "a regular expression that selects programs by release and name, and runs all their tests")
 )
 
 func main() {
@@ -36,7 +35,7 @@ func main() {
 	}
 }
 
-// run takes an argument VERSION=SOURCE_DIRECTORY for each release.
+// run takes an argument VERSION=SOURCE_DIRECTORY for each release, oldest first.
 func run(args []string) error {
 	selector, err := regexp.Compile(*pattern)
 	if err != nil {
@@ -46,8 +45,12 @@ func run(args []string) error {
 	if err != nil {
 		return err
 	}
-	programs = slices.DeleteFunc(programs, func(p *program) bool { return !selector.MatchString(p.String()) })
-	if programs = selectPrograms(programs, *runAll || *pattern != ""); len(programs) == 0 {
+	if *pattern == "" {
+		programs = selectPrograms(programs)
+	} else {
+		programs = slices.DeleteFunc(programs, func(p *program) bool { return p.private || !selector.MatchString(p.String()) })
+	}
+	if len(programs) == 0 {
 		return fmt.Errorf("no public program matches %q", *pattern)
 	}
 	// Compiling beside running tests would cause timeouts. Compile errors are results, which the run reports.
@@ -63,6 +66,9 @@ func run(args []string) error {
 }
 
 func loadPrograms(args []string) (programs []*program, err error) {
+	if len(args) == 0 {
+		return nil, errors.New("no release is given, want arguments VERSION=SOURCE_DIRECTORY")
+	}
 	for _, arg := range args {
 		version, source, ok := strings.Cut(arg, "=")
 		if !ok {

@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 )
@@ -17,8 +16,8 @@ type program struct {
 	files []string
 	// private means that the program tests private names, so it never runs.
 	private bool
-	// slow means that only "make released-all" runs the program.
-	slow bool
+	// skipped lists the Go tests that do not run, because the last release has the same ones.
+	skipped []string
 	// build compiles a Go program once. It is nil for other languages.
 	build func() result
 	run   func(*program) []result
@@ -43,13 +42,16 @@ const (
 func (p *program) String() string { return p.release.version + " " + p.name }
 
 // selectPrograms returns the programs to run, and prints the reason for omitting each of the others.
-func selectPrograms(programs []*program, all bool) (selected []*program) {
+// The argument must end with the programs of the last release.
+func selectPrograms(programs []*program) (selected []*program) {
+	last := programs[len(programs)-1].release
 	omitted := map[string][]string{}
 	for _, p := range programs {
-		if reason := p.reasonToOmit(selected, all); reason != "" {
+		if reason := p.reasonToOmit(last); reason != "" {
 			heading := p.release.version + ", " + reason
 			omitted[heading] = append(omitted[heading], p.name)
 		} else {
+			p.skipped = p.goTestsRepeatedIn(last)
 			selected = append(selected, p)
 		}
 	}
@@ -59,34 +61,35 @@ func selectPrograms(programs []*program, all bool) (selected []*program) {
 	return selected
 }
 
-func (p *program) reasonToOmit(selected []*program, all bool) string {
+func (p *program) reasonToOmit(last *release) string {
 	switch {
 	case p.private:
 		return "tests of private names"
-	case all:
+	case p.release == last || len(p.differences) > 0:
 		return ""
-	case p.slow:
-		return "slow, left to make released-all"
-	case len(p.differences) > 0:
-		return ""
-	case p.isIdenticalIn(p.release.root, p.files...):
-		return "identical to the current files, which other suites run"
-	case strings.HasPrefix(p.name, "sdk/") && p.isIdenticalIn(p.release.root, p.name):
-		// Otherwise one edit of a shared helper would make CI run all tests of an SDK twice.
-		return "only test helpers differ, left to make released-all"
-	}
-	for _, other := range selected {
-		if other.name == p.name && len(other.differences) == 0 && p.isIdenticalIn(other.release.dir, p.files...) {
-			return "identical to " + other.release.version
-		}
+	case p.isIdenticalIn(last, p.files...):
+		return "identical in " + last.version
+	case len(p.sdkTestFiles()) > 0 && p.isIdenticalIn(last, p.sdkTestFiles()...):
+		// Otherwise one edit of a shared helper would run all tests of an SDK again.
+		return "only test helpers differ from " + last.version
 	}
 	return ""
 }
 
-// isIdenticalIn reports whether another source tree has these files of the program, with the same content.
-func (p *program) isIdenticalIn(tree string, files ...string) bool {
+// sdkTestFiles returns the files that contain the program's tests, or nil if the program is not part of an SDK.
+func (p *program) sdkTestFiles() []string {
+	if !strings.HasPrefix(p.name, "sdk/") {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(p.files), func(name string) bool {
+		return name != p.name && !goTest.MatchString(p.release.files[name])
+	})
+}
+
+// isIdenticalIn reports whether another release has these files of the program, with the same content.
+func (p *program) isIdenticalIn(other *release, files ...string) bool {
 	return !slices.ContainsFunc(files, func(name string) bool {
-		content, err := os.ReadFile(tree + "/" + name)
-		return err != nil || string(content) != p.release.files[name]
+		content, ok := other.files[name]
+		return !ok || content != p.release.files[name]
 	})
 }

@@ -19,10 +19,9 @@ func (r *release) pythonPrograms() (programs []*program) {
 			release: r, name: name, run: runPytest,
 			files:   append(r.withHelpers(name, pythonTest, privatePython.MatchString), r.find("^"+path.Dir(name)+`/conftest\.py$`)...),
 			private: privatePython.MatchString(r.files[name]),
-			slow:    path.Base(name) == "test_memory.py",
 		}
 		if path.Base(name) == "typing_checks.py" {
-			p.run, p.slow = runMypy, true
+			p.run = runMypy
 		}
 		programs = append(programs, p)
 	}

@@ -5,24 +5,18 @@ LAST_RELEASE = $(UPGRADE)/$(lastword $(SDK_RELEASES))
 PY_CODE += test/released
 TS_CODE += test/released
 
-.PHONY: released released-all released-build released-all-build released-sdks released-packages api-check api-check-packages
+.PHONY: released released-build released-sdks released-packages api-check api-check-packages
 
 released: released-sdks ## the tests and examples of past releases on the current SDKs; PROGRAMS=REGEXP selects some; needs the git history, Python 3.11 and Node 20
 	$(RELEASED) $(RELEASED_SOURCES)
 
-released-all: released-sdks ## the same, including slow programs and unchanged programs
-	$(RELEASED) -all $(RELEASED_SOURCES)
-
 released-build: released-sdks
 	$(RELEASED) -build $(RELEASED_SOURCES)
-
-released-all-build: released-sdks
-	$(RELEASED) -build -all $(RELEASED_SOURCES)
 	$(GO) -C tools tool -n nats-server >/dev/null
 
 released-sdks: released-packages program python-sdk-build typescript-sdk-build
 
-released-packages: python-sdk-packages typescript-sdk-packages $(SDK_RELEASES:%=$(UPGRADE)/%/downloaded)
+released-packages: go-packages python-sdk-packages typescript-sdk-packages $(SDK_RELEASES:%=$(UPGRADE)/%/downloaded)
 
 api-check: api-check-packages ## fail on a breaking change to an SDK's API or the protobuf schemas since the last release; needs the git history, Python 3.11 and Node 20
 	node --test test/released/api/declarations.test.mjs

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -11,11 +12,8 @@ import (
 const breakEntry = `[{kind: break, change: It stalls., conflict: It must stall., option: None.,
   failures: [{programs: [0.3.0 a.py], test: pay, output: stalled}]}]`
 
-func newProgram(t *testing.T, version, source string) *program {
-	r := &release{version: version, root: t.TempDir(), dir: t.TempDir(), files: map[string]string{"a.py": source, "helper.py": "helper"}}
-	for name, text := range r.files {
-		writeFile(t, r.dir, name, text)
-	}
+func newProgram(version, source string) *program {
+	r := &release{version: version, files: map[string]string{"a.py": source, "helper.py": "helper"}}
 	return &program{release: r, name: "a.py", files: []string{"a.py", "helper.py"}}
 }
 
@@ -42,7 +40,7 @@ func TestFailuresMustMatchTheList(t *testing.T) {
 		{"race", []result{{test: "pay"}}, "<nil>"},
 		{"race", []result{{"pay", true, "paid twice"}}, "without the listed output"},
 	} {
-		p := newProgram(t, "0.3.0", "")
+		p := newProgram("0.3.0", "")
 		if err := assignDifferences([]byte(strings.Replace(breakEntry, "break", c.kind, 1)), []*program{p}); err != nil {
 			t.Fatal(err)
 		}
@@ -62,33 +60,47 @@ func TestInvalidEntriesAreRejected(t *testing.T) {
 		{", output: stalled", "", "needs programs, test and output"},
 		{"output", "outptu", "outptu"},
 	} {
-		err := assignDifferences([]byte(strings.Replace(breakEntry, c.from, c.to, 1)), []*program{newProgram(t, "0.3.0", "")})
+		err := assignDifferences([]byte(strings.Replace(breakEntry, c.from, c.to, 1)), []*program{newProgram("0.3.0", "")})
 		if !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("got %v, want %s", err, c.want)
 		}
 	}
 }
 
-func TestOnlyIdenticalProgramsWithoutDifferencesAreOmitted(t *testing.T) {
-	older, p := newProgram(t, "0.3.0", "test"), newProgram(t, "0.4.0", "test")
-	check := func(situation string, all, want bool, selected ...*program) {
+func TestOlderProgramsRunOnlyIfTheyDifferOrHaveAnExpectedFailure(t *testing.T) {
+	p, last := newProgram("0.4.0", "test"), newProgram("0.5.0", "test")
+	check := func(situation string, want ...*program) {
 		t.Helper()
-		if got := p.reasonToOmit(selected, all) != ""; got != want {
-			t.Errorf("%s: omitted is %v, want %v", situation, got, want)
+		if got := selectPrograms([]*program{p, last}); !slices.Equal(got, want) {
+			t.Errorf("%s: got %v, want %v", situation, got, want)
 		}
 	}
-	check("deleted since", false, false)
-	check("identical to another release", false, true, older)
-	older.differences = []difference{{}}
-	check("identical to a failing program", false, false, older)
-	writeFile(t, p.release.root, "a.py", "test")
-	writeFile(t, p.release.root, "helper.py", "edited")
-	check("edited helper", false, false)
-	writeFile(t, p.release.root, "helper.py", "helper")
-	check("unchanged", false, true)
-	check("complete run", true, false)
+	check("identical", last)
 	p.differences = []difference{{}}
-	check("listed", false, false)
+	check("expected failure", p, last)
+	p.differences, last.release.files["helper.py"] = nil, "edited"
+	check("edited helper of an example", p, last)
+	p.name, p.files[0] = "sdk/a.py", "sdk/a.py"
+	p.release.files[p.name] = "test"
+	check("deleted since", p, last)
+	last.release.files[p.name] = "test"
+	check("edited helper of an SDK test", last)
+	last.release.files[p.name] = "edited"
+	check("edited SDK test", p, last)
+}
+
+func TestOlderGoPackageSkipsTheTestsOfIdenticalFiles(t *testing.T) {
+	const same = "func TestA(t *testing.T) {}\nfunc TestAB(t *testing.T) {}\nfunc TestMain(m *testing.M) {}"
+	newPackage := func(version, edited string) *program {
+		r := &release{version: version, files: map[string]string{"sdk/e2e/a_test.go": same, "sdk/e2e/b_test.go": edited}}
+		return &program{release: r, name: "sdk/e2e", files: r.below("sdk/e2e")}
+	}
+	p, last := newPackage("0.4.0", "func TestB(t *testing.T) {}"), newPackage("0.5.0", "func TestC(t *testing.T) {}")
+	p.differences = []difference{{Test: "TestAB/plain"}}
+	selectPrograms([]*program{p, last})
+	if want := []string{"TestA"}; !slices.Equal(p.skipped, want) || last.skipped != nil {
+		t.Errorf("got %q and %q in the last release, want %q and nothing", p.skipped, last.skipped, want)
+	}
 }
 
 func failures(results []result) string {

@@ -24,7 +24,6 @@ func (r *release) typeScriptPrograms() (programs []*program) {
 			release: r, name: name, run: runTypeScript,
 			files:   r.withHelpers(name, typeScriptTest, isPrivateTypeScript),
 			private: isPrivateTypeScript(r.files[name]),
-			slow:    path.Base(name) == "memory.test.ts",
 		})
 	}
 	return programs
