@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict'
-import { once } from 'node:events'
 import http2 from 'node:http2'
 import net from 'node:net'
 import { test } from 'node:test'
@@ -30,13 +29,10 @@ test('a blocked upload keeps its connection until the node stops responding', as
   let responded = false
   let failure: Error | undefined
   const sender = link.request('/', {}, { response: () => (responded = true), data() {}, end: (e) => (failure = e) })
-  const [stream] = (await once(server, 'stream')) as [http2.ServerHttp2Stream]
   await until(() => responded)
   sockets[0]?.unpipe()
   sender.write(new Uint8Array(uploadBytes))
-  // The node keeps sending, but Node.js stops reading.
-  const timer = setInterval(() => stream.write('x'), 50)
-  t.after(() => clearInterval(timer))
+  // The first connection is now silent, because its pings wait behind the upload. Only the second one gets responses.
   await until(() => pings >= 15 || failure !== undefined) // These pings outlast the keepalive timeout.
   assert.equal(failure, undefined)
   for (const socket of sockets) socket.unpipe()

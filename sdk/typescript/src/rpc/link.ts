@@ -173,8 +173,9 @@ export class Http2Link implements Link {
   }
 
   /**
-   * Node.js does not read from an HTTP/2 socket while a write waits for space in the kernel's send buffer. During a slow
-   * upload, a healthy node therefore looks silent. Pings on a second connection distinguish it from a dead node.
+   * While a write waits for space in the kernel's send buffer, pings wait behind it, and older versions of Node.js stop
+   * reading. During a slow upload, a healthy node therefore looks silent. Pings on a second connection distinguish it
+   * from a dead node.
    */
   private probeWhileBlocked(): void {
     const quiet = this.responded && this.quietTicks > 0
