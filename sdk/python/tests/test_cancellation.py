@@ -121,6 +121,17 @@ def test_a_shield_protects_clean_up_from_a_cancellation_but_not_from_a_stop():
     assert run.ending.kind == "canceled" and "compensate.undo" in run.records and "b" not in run.records
 
 
+def test_a_cancellation_does_not_interrupt_a_shielded_call_that_is_still_queued() -> None:
+    def body() -> None:
+        a()
+        pawl.spawn(undo)
+        with pawl.shield():
+            b()
+
+    run = Execution(body).end("a").cancel().run()
+    assert (run.calls["undo"].interrupted, run.calls["b"].interrupted) == (True, False)
+
+
 def test_asyncio_shield_protects_its_call():
     async def body():
         await a()

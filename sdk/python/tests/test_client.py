@@ -180,6 +180,22 @@ def test_a_start_whose_response_is_lost_fails_over_and_happens_once(cluster):
         assert second.dropped
 
 
+def test_a_run_whose_response_is_lost_starts_one_execution(cluster: Cluster, client: pawl.Client) -> None:
+    @pawl.Step
+    def lost_run() -> str:
+        if relay.drop_responses:
+            relay.switch(cluster.address)
+            relay.drop_responses = False
+        return pawl.attempt().execution_id
+
+    with Relay(cluster.address) as relay, pawl.Worker(lost_run, client=client):
+        with pawl.Client(relay.address, discovery=False) as lossy:
+            first = lossy.run(lost_run)
+            relay.drop_responses = True
+            second = lossy.run(lost_run)
+        assert {found.id for found in client.search("workflowType = lost_run")} == {first, second}
+
+
 def test_worker_stream_and_wait_continue_after_the_leader_is_killed():
     with Cluster(nodes=3) as cluster, pawl.Client(cluster.address.split(",")[0]) as client:
 

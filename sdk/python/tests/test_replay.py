@@ -13,6 +13,8 @@ from recorded import Execution, a, b, undo
 
 import pawl
 from pawl._replay.invocation import silence_replays
+from pawl._replay.journal import Journal
+from pawl._replay.records import SLEEP, STEP, Record
 from pawl.api.v1.function_pb2 import RecordedCall
 
 
@@ -28,6 +30,14 @@ def test_results_are_delivered_in_the_order_of_the_journal():
         return order
 
     assert Execution(body).end("b", "b").end("a", "a").run().returned(["b", "a"])
+
+
+def test_a_local_result_waits_for_the_server_while_another_call_could_end_first() -> None:
+    journal = Journal(0)
+    journal.open = {"a": Record("a", STEP, "a"), "sleep": Record("sleep", SLEEP, "sleep")}
+    assert not journal.complete("a", "{}")
+    journal.update([RecordedCall(ref="sleep", entry=1, outcome=RecordedCall.COMPLETED)])
+    assert journal.complete("a", "{}") and journal.known == 2
 
 
 def test_a_renamed_step_stalls_until_it_lists_its_old_name():

@@ -3,7 +3,7 @@ import threading
 import time
 
 import pytest
-from support import DEADLINE, eventually
+from support import DEADLINE, eventually, failure_of
 
 import pawl
 from pawl.api.v1.worker_pb2 import ListWorkersRequest
@@ -98,6 +98,22 @@ def test_steps_that_outlast_the_drain_timeout_return_to_their_queue(client):
     with pawl.Worker(*successors, client=client):
         assert [client.execution(job.id).result(DEADLINE) for job in jobs] == [1, 1]
     assert stopped == ["awaiting"]
+
+
+def test_a_terminal_error_during_a_shutdown_is_not_retried(client: pawl.Client) -> None:
+    started = threading.Event()
+
+    @pawl.Step
+    def declining() -> None:
+        started.set()
+        eventually(lambda: pawl.attempt().stopping)
+        raise pawl.Terminal("declined")
+
+    with pawl.Worker(declining, client=client, drain_timeout=0):
+        job = client.start(declining)
+        assert started.wait(DEADLINE)
+    with pawl.Worker(pawl.Step(lambda: None, "declining"), client=client):
+        assert "declined" in str(failure_of(client.execution(job.id).result, DEADLINE))
 
 
 def test_bad_input_and_exits_fail_only_their_own_execution(client):

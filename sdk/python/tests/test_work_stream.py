@@ -1,6 +1,7 @@
 """The work stream, with a manual clock and without a network."""
 
 import asyncio
+import time
 from contextlib import closing
 from types import SimpleNamespace
 
@@ -95,3 +96,17 @@ def test_a_step_starts_after_a_freeze_only_if_a_renewal_confirms_its_lease(rig, 
     rig.work.receive(WorkResponse(results=[{"call": renewal.call, **result}]))
     rig.loop.advance(0)
     assert len(rig.started) == len(rig.work.jobs) == starts
+
+
+@pytest.mark.parametrize(
+    ("step_lease", "function_lease", "starts"), [(3600, 3600, True), (60, 3600, False), (3600, 60, False)]
+)
+def test_a_local_step_whose_lease_may_have_expired_waits_for_a_renewal(
+    rig: SimpleNamespace, step_lease: int, function_lease: int, starts: bool
+) -> None:
+    job = Job(rig.work.steps["pay"], SimpleNamespace(task_id="t7", lease=7, _closure=None), "{}", step_lease)
+    job.caller = SimpleNamespace(job=SimpleNamespace(lease_seconds=function_lease))
+    rig.work.start_local(job, since=time.monotonic() - 61)
+    rig.loop.advance(0)
+    renewals = [report.task_id for request in rig.sent for report in request.reports]
+    assert (rig.started, renewals) == (([job], []) if starts else ([], ["t7"]))

@@ -13,6 +13,7 @@ test('integers beyond 2^53 keep every digit', () => {
   const value = { a: [9007199254740993n, -18446744073709551617n], safe: 2 ** 53 - 1, s: '9007199254740993 " 1e18' }
   assert.deepEqual(parse(text), value)
   assert.equal(stringify(value), text)
+  assert.deepEqual(parse('{"cents":-9007199254740993}'), { cents: -9007199254740993n })
   assert.deepEqual(parse('[9007199254740993.0, 9.007199254740993e15, 1e18]'), [
     2n ** 53n + 1n,
     2n ** 53n + 1n,

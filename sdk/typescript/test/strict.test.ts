@@ -53,6 +53,17 @@ test('a strict function stalls on an equal call after a lost race, until it gets
   }
 })
 
+test('a strict function repeats a failed step only if its outcome is known', async () => {
+  for (const unknownOutcome of [false, true]) {
+    const story = strictStory(() => a(0).catch(() => a(0)))
+    await story.replay()
+    for (const record of story.records) record.unknownOutcome = unknownOutcome
+    const expected = unknownOutcome ? /stall: .*outcome of a is unknown/ : /^a__2$/
+    assert.match(await story.end(['a', {}, Outcome.FAILED]), expected)
+    assert.match(await story.replay(), unknownOutcome ? expected : /^$/)
+  }
+})
+
 test('a strict function may repeat a call that has won its race, or that belongs to another item', async () => {
   const winner = strictStory(() =>
     Promise.race([a(0).then(String), pawl.sleep(1).then(String)])

@@ -68,3 +68,18 @@ test('results wait for the link, and keep their slots and leases until they are 
   t.mock.timers.tick(500)
   assert.deepEqual(last(), [0, [], 2n, [8n, 9n]])
 })
+
+test('a renewal that finds its lease stale reports the loss', (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout', 'setInterval'] })
+  const events: WorkStreamEvent[] = []
+  const stream = new WorkStream({ leaseMillis: 1000 } as WorkStreamConfig, (posted) => events.push(...posted))
+  stream.attach({ send() {}, congested: () => false, close() {} })
+  stream.receive(create(WorkResponseSchema, { tasks: [{ taskId: 'kept' }, { taskId: 'lost' }] }))
+  stream.execute({ capacity: 2, commands: [1, 2].map((handle): Command => ({ type: 'renew', handle })) })
+  events.length = 0
+  stream.receive(create(WorkResponseSchema, { results: [{ call: 1n }, { call: 2n, error: { code: 'stale_lease' } }] }))
+  assert.deepEqual(events, [
+    { type: 'renewed', handle: 1, cancelRequested: false, dropped: false },
+    { type: 'lost', handle: 2 },
+  ])
+})

@@ -126,6 +126,16 @@ test('schemas convert values, and a wrong input fails at once', async (t) => {
   await assert.rejects(client.run(next, { at: 'never' }), { status: 'FAILED', reason: /input: field at: / })
 })
 
+test('a step is not retried if another error wraps its Terminal error', async (t) => {
+  let runs = 0
+  const wrapped = pawl.step('wrapped_terminal', () => {
+    if (++runs === 1) throw new Error('request failed', { cause: new pawl.Terminal('declined') })
+  })
+  work(t, { address, serve: [wrapped] })
+  await assert.rejects(client.run(wrapped, undefined), /declined/)
+  assert.equal(runs, 1)
+})
+
 test('a step serves a JSON workflow, and can snooze without using an attempt', async (t) => {
   let runs = 0
   const double = pawl.step('double', ({ n }: { n: number }) => {
