@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -17,6 +18,7 @@ type bug struct {
 	name   string
 	wrong  string // describes the incorrect behaviour
 	places []place
+	sdk    *sdk      // nil for a bug in Go code
 	layers []layer   // cheapest first
 	chaos  *chaosRun // if set, this run must detect the bug too
 	// ledgerRule, if set, is the rule of the ledger test that the bug must violate. Such a bug needs no layers.
@@ -26,7 +28,8 @@ type bug struct {
 // place is a replacement of whole lines in a source file.
 type place struct{ file, old, now string }
 
-// layer is the tests of a package, or those that match a pattern.
+// layer is the tests of a package, or those that match a pattern. For the Python and TypeScript SDKs, pkg is the
+// directory of the tests, and tests has the form FILE::NAME.
 type layer struct{ pkg, tests string }
 
 // readBugs returns all bugs, sorted by name.
@@ -93,7 +96,18 @@ func parse(name, text string) (*bug, error) {
 	if b.wrong == "" || len(b.places) == 0 || len(b.layers) == 0 && b.ledgerRule == "" {
 		return nil, fmt.Errorf("%s.txt: needs to say what is wrong, a place and a layer", name)
 	}
+	b.sdk = sdkOf(b.places[0].file)
+	if b.mixesLanguages() {
+		return nil, fmt.Errorf("%s.txt: the changes and the tests must all belong to Go, or all to one SDK", name)
+	}
 	return b, nil
+}
+
+// mixesLanguages reports whether the bug has a change or a test that does not belong to the language of its first change.
+func (b *bug) mixesLanguages() bool {
+	return slices.ContainsFunc(b.places, func(p place) bool { return sdkOf(p.file) != b.sdk }) ||
+		slices.ContainsFunc(b.layers, func(l layer) bool { return sdkTestedBy(l) != b.sdk }) ||
+		b.sdk != nil && (b.chaos != nil || b.ledgerRule != "")
 }
 
 // change returns the affected source files of the checkout at root with the bug applied. The old lines of each place

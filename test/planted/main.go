@@ -7,6 +7,9 @@
 // Each bug is a file in the directory bugs, with a description, the lines to change, and the tests to run. The
 // compiler receives the changed source as an overlay, so the checkout is not modified. Most bugs share one overlay,
 // and an environment variable selects one of them at run time.
+//
+// A bug in the Python or TypeScript SDK is applied to a temporary copy of that SDK. Its tests use the server that
+// PAWL_BINARY names, or else build bin/pawl.
 package main
 
 import (

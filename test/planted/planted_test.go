@@ -37,6 +37,9 @@ func TestEveryBugFitsTheSource(t *testing.T) {
 			t.Error(err)
 		}
 		for file, source := range changed {
+			if b.sdk != nil {
+				continue // A syntax error needs the SDK's tools, and is reported when the bug is planted.
+			}
 			if _, err := parser.ParseFile(token.NewFileSet(), file, source, parser.SkipObjectResolution); err != nil {
 				t.Errorf("%s: %v", b.name, err)
 			}
@@ -45,6 +48,10 @@ func TestEveryBugFitsTheSource(t *testing.T) {
 			t.Errorf("%s has a patch that changes nothing", b.name)
 		}
 		for _, l := range b.layers {
+			if b.sdk != nil {
+				checkSDKLayer(t, f.root, b, l)
+				continue
+			}
 			names := testNames(t, filepath.Join(f.root, l.pkg))
 			for pattern := range strings.SplitSeq(l.tests, "|") {
 				top, _, _ := strings.Cut(pattern, "/")

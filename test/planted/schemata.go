@@ -45,10 +45,13 @@ type mutant struct {
 	declaration string
 }
 
-// combine returns the schemata of the bugs. It omits those that need a separate build.
+// combine returns the schemata of the bugs. It omits those that need a separate build, and those outside Go code.
 func combine(root string, bugs []*bug) (*schemata, error) {
 	s := &schemata{root: root, files: map[string]*sourceFile{}, bugs: map[string]bool{}}
 	for _, b := range bugs {
+		if b.sdk != nil {
+			continue
+		}
 		if err := s.add(b); err != nil {
 			return nil, fmt.Errorf("add the bug %s: %w", b.name, err)
 		}

@@ -34,6 +34,7 @@ type workspace struct {
 	included   map[string]bool // the names of the bugs in that overlay
 	built      map[string]bool // the paths of the test binaries that exist
 	passed     map[layer]bool  // the tests that passed without a bug
+	originals  map[*sdk]string // the directories of the SDKs' copies without a bug
 }
 
 // finding is the first test that failed.
@@ -53,7 +54,7 @@ func newWorkspace(ctx context.Context) (*workspace, error) {
 }
 
 func workspaceAt(root, temp string) *workspace {
-	return &workspace{root: root, temp: temp, built: map[string]bool{}, passed: map[layer]bool{}}
+	return &workspace{root: root, temp: temp, built: map[string]bool{}, passed: map[layer]bool{}, originals: map[*sdk]string{}}
 }
 
 func (f *workspace) clear() { _ = os.RemoveAll(f.temp) } // the system deletes any leftovers
@@ -82,6 +83,9 @@ func (f *workspace) prepare(ctx context.Context, bugs []*bug) error {
 // plant runs the layers of a bug in order until a test fails. It returns errNotFound if all pass. Any other error
 // means that it is unknown whether the tests detect the bug.
 func (f *workspace) plant(ctx context.Context, b *bug) (finding, error) {
+	if b.sdk != nil {
+		return f.plantInSDK(ctx, b)
+	}
 	overlay, err := f.overlay(b)
 	if err != nil {
 		return finding{}, err
