@@ -246,8 +246,8 @@ ledger-serverless: serverless-packages typescript-sdk-build ## those scenarios u
 spill-test: ## a node with a heap limit of 512 MiB holds 50,000 executions of 27 KB through a kill and a restore; needs 10 GB of disk
 	SPILL_TEST=1 $(GO) test $(TEST_FLAGS) -count=1 -v -timeout 20m -run MoreOpenDataThanItsHeapLimit ./cmd/pawl
 
-planted: ## plant bugs, each in turn, and say which test finds it; BUGS="no-sync lose-a-join" for some
-	$(GO) run ./test/planted $(BUGS)
+planted: ## plant bugs, each in turn, and say which test finds it; BUGS="no-sync lose-a-join" for some, SHORT=1 at the size of CI
+	$(GO) run ./test/planted $(if $(SHORT),-short) $(BUGS)
 
 SIM_SECONDS ?= 60
 

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// ledgerSeeds is the number of scenarios within which the ledger test must detect a bug.
-const ledgerSeeds = 300
+// ledgerSeeds is the number of seeds within which the ledger test must detect a bug. CI's sample has shortLedgerSeeds.
+const ledgerSeeds, shortLedgerSeeds = 300, 60
 
 // plantInLedger runs the ledger test with the bug in the server and in the Go interpreter. It returns errNotFound if the test passes.
 func (f *workspace) plantInLedger(ctx context.Context, b *bug) (finding, error) {
@@ -19,11 +19,15 @@ func (f *workspace) plantInLedger(ctx context.Context, b *bug) (finding, error) 
 	if err != nil {
 		return finding{}, err
 	}
+	seeds := ledgerSeeds
+	if f.short {
+		seeds = shortLedgerSeeds
+	}
 	goCommand := func(args ...string) ([]byte, error) {
 		c := exec.CommandContext(ctx, "go", args...)
 		c.Dir, c.WaitDelay = f.root, time.Second
 		// The test builds the interpreter itself, so the overlay must be in the environment.
-		c.Env = append(environmentWith(b.name), "GOFLAGS="+os.Getenv("GOFLAGS")+" '-overlay="+overlay+"'", fmt.Sprint("PAWL_RUNS=", ledgerSeeds))
+		c.Env = append(environmentWith(b.name), "GOFLAGS="+os.Getenv("GOFLAGS")+" '-overlay="+overlay+"'", fmt.Sprint("PAWL_RUNS=", seeds))
 		return c.CombinedOutput()
 	}
 	binary := filepath.Join(f.temp, "pawl")

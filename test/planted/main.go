@@ -15,6 +15,7 @@ package main
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -25,8 +26,10 @@ import (
 )
 
 func main() {
+	short := flag.Bool("short", false, "run the detectors at the size that CI uses, and omit the chaos runs")
+	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, os.Stdout, os.Args[1:])
+	err := run(ctx, os.Stdout, flag.Args(), *short)
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "planted:", err)
@@ -35,7 +38,7 @@ func main() {
 }
 
 // run plants the bugs of these names, or all, and prints a line for each.
-func run(ctx context.Context, out io.Writer, names []string) error {
+func run(ctx context.Context, out io.Writer, names []string, short bool) error {
 	bugs, err := readBugs()
 	if err != nil {
 		return err
@@ -54,6 +57,7 @@ func run(ctx context.Context, out io.Writer, names []string) error {
 		return err
 	}
 	defer f.clear()
+	f.short = short
 	if err := f.prepare(ctx, bugs); err != nil {
 		return err
 	}
@@ -62,10 +66,10 @@ func run(ctx context.Context, out io.Writer, names []string) error {
 	found := 0
 	for _, b := range bugs {
 		by, err := f.plant(ctx, b)
-		if b.ledgerRule != "" && (err == nil || len(b.layers) == 0) {
+		if b.ledgerRule != "" && (err == nil && !short || len(b.layers) == 0) {
 			by, err = f.plantInLedger(ctx, b)
 		}
-		if err == nil && b.chaos != nil {
+		if err == nil && b.chaos != nil && !short {
 			by.test += ", chaos " + b.chaos.name
 			err = f.plantInChaos(ctx, b)
 		}

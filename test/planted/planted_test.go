@@ -28,6 +28,7 @@ func TestEveryBugFitsTheSource(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	tests := map[string][]string{}
 	for _, b := range bugs {
 		if b.chaos != nil && !strings.Contains(string(runs), "\nCHAOS_"+b.chaos.name+" =") {
 			t.Errorf("%s: there is no chaos run %q", b.name, b.chaos.name)
@@ -52,10 +53,12 @@ func TestEveryBugFitsTheSource(t *testing.T) {
 				checkSDKLayer(t, f.root, b, l)
 				continue
 			}
-			names := testNames(t, filepath.Join(f.root, l.pkg))
+			if tests[l.pkg] == nil {
+				tests[l.pkg] = testNames(t, filepath.Join(f.root, l.pkg))
+			}
 			for pattern := range strings.SplitSeq(l.tests, "|") {
 				top, _, _ := strings.Cut(pattern, "/")
-				if !slices.ContainsFunc(names, regexp.MustCompile(top).MatchString) {
+				if !slices.ContainsFunc(tests[l.pkg], regexp.MustCompile(top).MatchString) {
 					t.Errorf("%s: %s has no test that matches %q", b.name, l.pkg, pattern)
 				}
 			}

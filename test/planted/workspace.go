@@ -30,6 +30,7 @@ var errNotFound = errors.New("no test fails")
 // workspace is a checkout in which bugs are planted, with a temporary directory for the build outputs.
 type workspace struct {
 	root, temp string
+	short      bool            // the tests run at the size that CI uses
 	combined   string          // the overlay file of the schemata
 	included   map[string]bool // the names of the bugs in that overlay
 	built      map[string]bool // the paths of the test binaries that exist
@@ -195,6 +196,12 @@ func (f *workspace) try(ctx context.Context, program, bugName, pkg, tests string
 	c := exec.CommandContext(ctx, program, "-test.v", "-test.failfast", "-test.paniconexit0", "-test.run="+tests)
 	c.Dir = filepath.Join(f.root, filepath.FromSlash(pkg))
 	c.Env = environmentWith(bugName)
+	if f.short {
+		c.Args = append(c.Args, "-test.short")
+		if tests != "" { // CI runs the long tests that a bug names.
+			c.Env = append(c.Env, "PAWL_LONG=1")
+		}
+	}
 	c.WaitDelay = time.Second // lets child processes notice that the test binary has exited
 	said := &testOutput{begun: time.Now(), stop: stop}
 	c.Stdout, c.Stderr = said, said

@@ -50,7 +50,7 @@ var ciTests = []suite{
 		otherTests: []string{"sdk/python/tests", "examples/functions/*/python"}},
 	{target: "typescript-sdk-test", budget: 2 * minutes, download: "typescript-sdk-packages", build: "program typescript-sdk-test-build",
 		otherTests: []string{"sdk/typescript/test", "sdk/typescript/test/consumers", "examples/functions/*/typescript", quickstart + "typescript"}},
-	{target: "python-replay-test", budget: 1 * minutes, download: "python-replay-test-packages", build: "program"},
+	{target: "python-replay-test", budget: 1 * minutes, download: "python-sdk-packages python-replay-test-packages", build: "program"},
 	{target: "conformance", sample: "MODES=replay", budget: 2 * minutes, download: sdkPackages, build: sdkBuilds,
 		goTests: []string{"test/conformance Conformance"}},
 	{target: "ledger", sample: "PAWL_RUNS=60", budget: 2 * minutes, download: sdkPackages, build: sdkBuilds,
