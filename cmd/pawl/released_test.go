@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -23,8 +24,35 @@ import (
 	"github.com/pawlhq/pawl/test/upgrade"
 )
 
-// fixtureReleases lists the releases that have the fixture "complete" in testdata.
-var fixtureReleases = []string{"0.2.0", "0.4.0"}
+// releaseWithoutBackups could not write backups, so its fixture has only a data directory.
+const releaseWithoutBackups = "0.1.0"
+
+// fixtureReleases returns the releases that upgrade.mk lists. Each must have the fixture "complete" in testdata.
+func fixtureReleases(t *testing.T) (releases []string) {
+	t.Helper()
+	makefile, err := os.ReadFile("../../test/upgrade/upgrade.mk")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, line := range regexp.MustCompile(`(?m)^(SDK_)?RELEASES = .*`).FindAllString(string(makefile), -1) {
+		releases = append(releases, regexp.MustCompile(`\d+\.\d+\.\d+`).FindAllString(line, -1)...)
+	}
+	return releases
+}
+
+func TestEveryReleaseHasRecordedData(t *testing.T) {
+	files, err := filepath.Glob("testdata/*/complete.tar.gz")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var recorded []string
+	for _, file := range files {
+		recorded = append(recorded, filepath.Base(filepath.Dir(file)))
+	}
+	if want := slices.Sorted(slices.Values(fixtureReleases(t))); !slices.Equal(recorded, want) {
+		t.Errorf("got recordings of %q, want %q; run make upgrade-fixtures RELEASE=VERSION", recorded, want)
+	}
+}
 
 // releasedNode is a node on files that a release wrote. TestRecordFixtures in test/upgrade
 // records them, together with the ledger of their executions.
@@ -83,11 +111,14 @@ func (r *releasedNode) awaitStatus(t *testing.T, ctx context.Context, goal strin
 	})
 }
 
-// check compares the node with the ledger, before and after changes to archived executions.
+// check compares the node with the ledger, before and after changes to archived executions. It also finishes the open functions.
 func (r *releasedNode) check(t *testing.T, ctx context.Context) {
 	t.Helper()
 	if err := r.ledger.Check(ctx, http.DefaultClient, r.node.Client); err != nil {
 		t.Fatal(err)
+	}
+	if r.ledger.Work != nil {
+		r.ledger.Work.Finish(t, ctx, r.client)
 	}
 	r.checkRunning(t, ctx)
 	if err := errors.Join(r.ledger.Change(ctx, r.client, 2, 2), r.ledger.Add(ctx, r.client, 2), r.ledger.Check(ctx, http.DefaultClient, r.node.Client)); err != nil {
@@ -112,7 +143,7 @@ func (r *releasedNode) checkRunning(t *testing.T, ctx context.Context) {
 // The fixture has deletions in three stages: trimmed from the history files, as tombstones, and in the log.
 func TestReleasedDataOpensComplete(t *testing.T) {
 	t.Parallel()
-	for _, release := range fixtureReleases {
+	for _, release := range fixtureReleases(t) {
 		t.Run(release, func(t *testing.T) { checkReleasedData(t, release) })
 	}
 }
@@ -132,8 +163,10 @@ func checkReleasedData(t *testing.T, release string) {
 
 func TestReleasedBackupsRestoreComplete(t *testing.T) {
 	t.Parallel()
-	for _, release := range fixtureReleases {
-		t.Run(release, func(t *testing.T) { checkReleasedBackups(t, release) })
+	for _, release := range fixtureReleases(t) {
+		if release != releaseWithoutBackups {
+			t.Run(release, func(t *testing.T) { checkReleasedBackups(t, release) })
+		}
 	}
 }
 

@@ -32,7 +32,7 @@ func (j *upgradeRun) functionsRefused(t *testing.T, ctx context.Context) {
 		}
 		c.Close()
 	}
-	j.load.more(t, *between)
+	j.load.more(t, between)
 	for _, n := range j.Nodes {
 		if !n.Running() {
 			t.Fatalf("%s stopped after a function was refused: %s", n.Name, n.LastLog())

@@ -66,7 +66,7 @@ func (j *upgradeRun) interactionsRefused(t *testing.T, ctx context.Context) {
 		_, errs["method"] = increment.On("a").Start(ctx, c, count{1})
 		_, errs["request"] = ask.ToKey("a").OrStart(struct{}{}).Start(ctx, c, 1)
 		_, errs["delay"] = gate.Start(ctx, c, struct{}{}, pawl.WithDelay(time.Hour))
-		if n.Program == programOf("current").pawl {
+		if n.Program == programOf(t, "current").pawl {
 			_, errs["Start"] = c.Executions().Start(ctx, &apiv1.StartExecutionRequest{Name: gate.Name, DelayMillis: 1000})
 			_, errs["Signal"] = c.Executions().Signal(ctx, &apiv1.SignalExecutionRequest{ExecutionId: waiting.ID, Ref: "gate", Key: "k"})
 			_, errs["Register method"] = c.Functions().Register(ctx, &apiv1.RegisterFunctionRequest{Name: increment.Name(), Version: 1, Entity: counter.Name()})

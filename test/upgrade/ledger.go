@@ -27,6 +27,8 @@ type Ledger struct {
 	Deleted []Entry `json:"deleted"`
 	// Lost were in history files that no node has any more.
 	Lost []Entry `json:"lost,omitempty"`
+	// Work is nil for releases before 0.5.0. The methods of Ledger ignore it.
+	Work *OpenWork `json:"work,omitempty"`
 }
 
 // Entry is one execution of a Ledger.

@@ -21,13 +21,6 @@ import (
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // process is a client or worker process that keeps running while nodes are replaced.
 type process struct {
 	name string

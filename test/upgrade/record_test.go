@@ -31,6 +31,7 @@ type recorder struct {
 	ctx    context.Context
 	client *pawl.Client
 	ledger Ledger
+	others int // the number of archived executions that the ledger does not list
 }
 
 func newRecorder(t *testing.T, old program, backup bool) *recorder {
@@ -42,18 +43,21 @@ func newRecorder(t *testing.T, old program, backup bool) *recorder {
 	}
 	must(t, f.Start(ctx))
 	r := &recorder{Fleet: f, t: t, ctx: ctx, client: dial(t, ctx, f)}
+	if !old.archives() {
+		return r
+	}
 	_, err := r.client.Retention().Set(ctx, &apiv1.SetRetentionRequest{Rule: &apiv1.RetentionRule{}}) // fixtures must not expire
 	must(t, err)
 	archiveEarly(t, ctx, r.client)
 	return r
 }
 
-// awaitArchived waits until the node's history files hold n executions. A deleted execution counts
+// awaitArchived waits until the node's history files hold n executions of the ledger. A deleted execution counts
 // until its file is trimmed, which takes a minute.
 func (r *recorder) awaitArchived(n int) {
 	r.t.Helper()
 	testwait.Until(r.t, fmt.Sprint(n, " archived executions"), func() bool {
-		return status(r.t, r.ctx, r.Fleet, r.Nodes[0]).History.Executions == uint64(n)
+		return status(r.t, r.ctx, r.Fleet, r.Nodes[0]).History.Executions == uint64(n+r.others)
 	})
 }
 
@@ -93,11 +97,18 @@ func TestRecordFixtures(t *testing.T) {
 	if *programDir == "" || *release == "" || *record == "" {
 		t.Fatal("the flags -programs, -release and -record are required")
 	}
-	old := programOf(*release)
+	old := programOf(t, *release)
+	if !old.archives() {
+		recordWithoutArchive(t, old)
+		return
+	}
 	t.Run("complete", func(t *testing.T) {
 		t.Parallel()
 		r := newRecorder(t, old, true)
 		r.startWaiting()
+		if old.hasBuilds() {
+			r.ledger.Work, r.others = StartOpenWork(t, r.ctx, r.client), 1 // the failed batch
+		}
 		must(t, r.ledger.Add(r.ctx, r.client, 30))
 		r.awaitArchived(30)
 		must(t, r.ledger.Change(r.ctx, r.client, 10, 2))
@@ -142,4 +153,18 @@ func TestRecordFixtures(t *testing.T) {
 		r.Nodes[0].Kill()
 		r.save("gap", "n1")
 	})
+}
+
+// recordWithoutArchive records release 0.1.0, which has no history files, backups or retention rules. Its executions
+// do not expire in the fixture, because their age counts from their archiving after the upgrade.
+func recordWithoutArchive(t *testing.T, old program) {
+	r := newRecorder(t, old, false)
+	r.startWaiting()
+	must(t, r.ledger.Add(r.ctx, r.client, 14))
+	must(t, r.ledger.Change(r.ctx, r.client, 2, 2))
+	must(t, r.CompactLogs(r.ctx))
+	must(t, r.ledger.Change(r.ctx, r.client, 1, 1)) // These changes are only in the log.
+	must(t, r.ledger.Add(r.ctx, r.client, 2))
+	r.Nodes[0].Stop()
+	r.save("complete", "n1")
 }

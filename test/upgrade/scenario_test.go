@@ -84,3 +84,33 @@ var interactionScenarios = map[string]scenario{
 		[]string{"a", "[a]"}, []string{"b", "[b]"}, `COMPLETED {"result":["[a]","payload","[b]"]}`,
 	},
 }
+
+// repairScenarios run on releases since 0.5.0. An operator repairs each of them after the upgrade; see repair.
+var repairScenarios = map[string]scenario{
+	// The first result of the second step is not JSON.
+	"parked": {
+		`["list", ["step",STEP,"a"], ["step",STEP,"unusable"], ["step",STEP,"b"]]`,
+		[]string{"a", "unusable"}, []string{"unusable", "b"}, `COMPLETED {"result":["a","unusable","b"]}`,
+	},
+	// The second round spans the upgrade. The failure undoes only the third, and the operator undoes the others.
+	"rounds": {
+		`["do", ["step",STEP,"a"], ["compensate",STEP,"undo a"], ["continue",
+			["do", ["step",STEP,"b"], ["compensate",STEP,"undo b"], ["wait","resume",0], ["continue",
+				["do", ["step",STEP,"c"], ["compensate",STEP,"undo c"], ["step",STEP,"fail"]]]]]]`,
+		[]string{"a", "b"}, []string{"c", "fail", "undo c", "undo b", "undo a"}, "FAILED",
+	},
+	// The second item fails once, and the released version archives the execution.
+	"failed batch": {
+		`["each",3,1, ["step",STEP,["list","item",["index"]]]]`,
+		[]string{"[item 0]", "[item 1]"}, []string{"[item 1]", "[item 2]"}, `COMPLETED {"result":["[item 0]","[item 1]","[item 2]"]}`,
+	},
+}
+
+// pinnedScenario starts on build 1 of a released SDK. Build 2 has the variant 1, and is promoted before the signal.
+var pinnedScenario = scenario{
+	`["list", ["step",STEP,["variant","a1","a2"]], ["wait","resume",0], ["step",STEP,["variant","b1","b2"]]]`,
+	[]string{"a1"}, []string{"b1"}, `COMPLETED {"result":["a1","payload","b1"]}`,
+}
+
+// promotedScenario starts after that promotion.
+var promotedScenario = scenario{pinnedScenario.script, nil, []string{"a2", "b2"}, `COMPLETED {"result":["a2","payload","b2"]}`}

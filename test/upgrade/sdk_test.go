@@ -20,6 +20,7 @@ import (
 )
 
 // openFunctions runs every scenario in two deployments of each released SDK, and records the steps that start.
+// Since 0.5.0, a third deployment has a pinned build.
 type openFunctions struct {
 	fleet       *fleet.Fleet
 	client      *pawl.Client
@@ -40,6 +41,7 @@ type openFunctions struct {
 type deployment struct {
 	name, language string
 	replaced       bool // the current SDK takes over after the upgrade
+	build          int  // the worker's build, from 1; 0 means none
 	worker         *process
 	unblock        chan struct{}           // closed to let the blocked steps end
 	executions     map[string]*scenarioRun // by scenario
@@ -64,19 +66,21 @@ func startFunctions(t *testing.T, ctx context.Context, f *fleet.Fleet, old progr
 		o.deployments = append(o.deployments,
 			&deployment{name: language + "_released", language: language, unblock: make(chan struct{})},
 			&deployment{name: language + "_replaced", language: language, replaced: true, unblock: make(chan struct{})})
-	}
-	selected := maps.Clone(scenarios)
-	if old.hasInteractions() {
-		maps.Copy(selected, interactionScenarios)
+		if old.hasBuilds() {
+			o.deployments = append(o.deployments, &deployment{name: language + "_pinned", language: language, build: 1})
+		}
 	}
 	for _, d := range o.deployments {
 		o.startWorker(t, d, old)
+		if d.build > 0 {
+			promote(t, ctx, o.client, d.buildName())
+		}
 		awaitRegistration(t, ctx, o.client, d.name)
 		if old.hasInteractions() && d.replaced {
 			o.record(t, ctx, d)
 		}
 		d.executions = map[string]*scenarioRun{}
-		for name, s := range selected {
+		for name, s := range d.scenarios(old) {
 			d.executions[name] = o.startScenario(t, ctx, d, name, s)
 		}
 	}
@@ -95,6 +99,29 @@ func startFunctions(t *testing.T, ctx context.Context, f *fleet.Fleet, old progr
 		}
 	}
 	return o
+}
+
+// scenarios returns the scenarios that the deployment starts on a release.
+func (d *deployment) scenarios(old program) map[string]scenario {
+	if d.build > 0 {
+		return map[string]scenario{"pinned": pinnedScenario}
+	}
+	selected := maps.Clone(scenarios)
+	if old.hasInteractions() {
+		maps.Copy(selected, interactionScenarios)
+	}
+	if old.hasBuilds() {
+		maps.Copy(selected, repairScenarios)
+	}
+	return selected
+}
+
+// buildName returns the value of PAWL_BUILD.
+func (d *deployment) buildName() string {
+	if d.build == 0 {
+		return ""
+	}
+	return fmt.Sprint(d.name, "/", d.build)
 }
 
 func awaitRegistration(t *testing.T, ctx context.Context, c *pawl.Client, function string) {
@@ -118,9 +145,16 @@ func (d *deployment) expand(text string) string {
 	return strings.NewReplacer("FUNCTION", name(""), "ENTITY", name("_entity"), "STEP", name("_step"), "MODEL", name(".model")).Replace(text)
 }
 
-// paused reports whether a function is suspended, or blocked in a step.
+// paused reports whether a function has reached the state in which it awaits the upgrade.
 func (o *openFunctions) paused(t *testing.T, ctx context.Context, e *scenarioRun) bool {
-	return slices.ContainsFunc(o.stepsOf(e.test), blocks) || slices.ContainsFunc(o.get(t, ctx, e.ID).Tasks, (*apiv1.Task).GetSuspended)
+	res := o.get(t, ctx, e.ID)
+	if strings.HasSuffix(e.test, "/failed batch") {
+		return res.Execution.Ended != nil
+	}
+	if strings.HasSuffix(e.test, "/parked") {
+		return res.Execution.ParkedCalls > 0
+	}
+	return slices.ContainsFunc(o.stepsOf(e.test), blocks) || slices.ContainsFunc(res.Tasks, (*apiv1.Task).GetSuspended)
 }
 
 // blocks reports whether the step with this argument runs until the cluster is upgraded.
@@ -152,13 +186,17 @@ func (o *openFunctions) replace(t *testing.T, ctx context.Context, d *deployment
 // finish replaces the workers of half of the deployments, resumes all functions, and checks their steps and outcomes.
 func (o *openFunctions) finish(t *testing.T, ctx context.Context, now program) {
 	for _, d := range o.deployments {
-		if d.replaced {
+		switch {
+		case d.replaced:
 			o.replace(t, ctx, d, now)
-		} else {
+		case d.build > 0:
+			defer o.promoteNextBuild(t, ctx, d, now).end(t)
+		default:
 			close(d.unblock)
 		}
-		for _, e := range d.executions {
+		for name, e := range d.executions {
 			o.resume(t, ctx, e)
+			o.repair(t, ctx, name, e)
 		}
 	}
 	o.endLoops.Store(true)
@@ -170,6 +208,33 @@ func (o *openFunctions) finish(t *testing.T, ctx context.Context, now program) {
 		if d.recorded != nil {
 			o.checkReplays(t, ctx, d, now)
 		}
+	}
+}
+
+// promoteNextBuild starts and promotes a build with the current SDK, and starts an execution on it. It returns the
+// new worker. The released worker keeps running.
+func (o *openFunctions) promoteNextBuild(t *testing.T, ctx context.Context, d *deployment, now program) *process {
+	next := &deployment{name: d.name, language: d.language, build: d.build + 1}
+	o.startWorker(t, next, now)
+	promote(t, ctx, o.client, next.buildName())
+	d.executions["promoted"] = o.startScenario(t, ctx, d, "promoted", promotedScenario)
+	return next.worker
+}
+
+// repair performs the operator's action for one of repairScenarios.
+func (o *openFunctions) repair(t *testing.T, ctx context.Context, name string, e *scenarioRun) {
+	switch name {
+	case "parked":
+		if n, err := o.client.ResumeParked(ctx, pawl.ParkedCalls{Execution: e.ID}); n != 1 || err != nil {
+			t.Errorf("%s: got %d parked calls and %v, want 1", e.test, n, err)
+		}
+	case "rounds":
+		testwait.Until(t, e.test+" to fail", func() bool { return o.get(t, ctx, e.ID).Execution.Ended != nil })
+		if n, err := e.Compensate(ctx); n != 2 || err != nil {
+			t.Errorf("%s: got %d compensations of earlier rounds and %v, want 2", e.test, n, err)
+		}
+	case "failed batch":
+		must(t, e.Retry(ctx, pawl.WithRequiredConfirmation()))
 	}
 }
 
@@ -218,11 +283,12 @@ func (o *openFunctions) environment(d *deployment, run string) []string {
 	declarations := `"functions":[{"name":FUNCTION,"version":1,"variant":0,"dropped":[]}],
 		"steps":[{"name":STEP,"kind":"driven","was":[]}], "entities":[]`
 	if o.old.hasInteractions() {
-		declarations = `"functions":[{"name":FUNCTION,"version":1,"variant":0,"dropped":[],"requests":true}],
+		declarations = `"functions":[{"name":FUNCTION,"version":1,"variant":VARIANT,"dropped":[],"requests":true}],
 			"steps":[{"name":STEP,"kind":"driven","was":[]}, {"name":MODEL,"kind":"inline","was":[]}], "entities":[{"name":ENTITY,"variant":0}]`
 	}
+	declarations = strings.Replace(declarations, "VARIANT", fmt.Sprint(max(d.build-1, 0)), 1)
 	config := fmt.Sprintf(`{"driver":%q, "eager":false, "concurrency":32, "run":%s, "stepDomain":"", %s}`, o.driver, run, d.expand(declarations))
-	return append(workerEnvironment(o.fleet), "CONFORMANCE="+config)
+	return append(workerEnvironment(o.fleet), "CONFORMANCE="+config, "PAWL_BUILD="+d.buildName())
 }
 
 func workerEnvironment(f *fleet.Fleet) []string {
@@ -271,13 +337,13 @@ func (o *openFunctions) serveStep(t *testing.T, w http.ResponseWriter, r *http.R
 		case <-t.Context().Done():
 		}
 	}
-	if arg == "block and retry" && !repeated {
-		fmt.Fprint(w, `["error","busy"]`)
-		return
-	}
-	if arg == "fail" || inLoop && o.endLoops.Load() {
-		fmt.Fprint(w, `["terminal","Declined","no funds",null]`)
-		return
+	switch {
+	case arg == "block and retry" && !repeated:
+		reply = []any{"error", "busy"}
+	case arg == "unusable" && !repeated:
+		reply = []any{"not_json"}
+	case arg == "fail", arg == "[item 1]" && !repeated, inLoop && o.endLoops.Load():
+		reply = []any{"terminal", "Declined", "no funds", nil}
 	}
 	_ = json.NewEncoder(w).Encode(reply) // the worker may have stopped
 }

@@ -23,12 +23,12 @@ func (j *upgradeRun) secure(t *testing.T, ctx context.Context, now program) {
 		j.awaitClients(t, n)
 		stop(t, n)
 		must(t, j.Start(ctx, n))
-		j.load.more(t, *between)
+		j.load.more(t, between)
 	}
 	for _, n := range j.Nodes {
 		testwait.Until(t, n.Name+" to require the key", func() bool { return status(t, ctx, j.Fleet, n).KeyRequired })
 	}
-	j.load.more(t, *between)
+	j.load.more(t, between)
 
 	customer, err := j.NewAccount(ctx, "customer", "developer")
 	must(t, err)
@@ -36,7 +36,7 @@ func (j *upgradeRun) secure(t *testing.T, ctx context.Context, now program) {
 	must(t, err)
 	anonymous := len(j.load.running)
 	j.load.add(t, "secure", now, customer.Environment(), worker.Environment())
-	j.load.more(t, *between)
+	j.load.more(t, between)
 	if out, err := j.Command("access", "enforce").CombinedOutput(); err == nil || !strings.Contains(string(out), "pawl access report") {
 		t.Errorf("access enforce: got %v and %q, want a refusal, because callers have no token", err, out)
 	}
@@ -55,7 +55,7 @@ func (j *upgradeRun) secure(t *testing.T, ctx context.Context, now program) {
 	}
 	for _, step := range []func(context.Context) error{j.AddKeys, j.PromoteKeys, j.RetireKeys} {
 		must(t, step(ctx))
-		j.load.more(t, *between)
+		j.load.more(t, between)
 	}
 	if j.ledger != nil {
 		j.client = dial(t, ctx, j.Fleet)

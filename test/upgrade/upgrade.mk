@@ -1,4 +1,4 @@
-# The upgrade test. To add a release, list it here and in the table "releases" of upgrade_test.go.
+# The upgrade test. To add a release, list it here and in the table "releases" of upgrade_test.go, and record its data.
 RELEASES = 0.1.0 0.2.0 $(SDK_RELEASES)
 # These releases include the Python and TypeScript SDKs.
 SDK_RELEASES = 0.3.0 0.4.0 0.5.0
@@ -11,30 +11,31 @@ COMMIT_0.5.0 = 5b397f3b
 # Each version has a directory in UPGRADE. The source tree of a release is in a hidden subdirectory, which code checks ignore.
 UPGRADE = $(CURDIR)/bin/upgrade
 UPGRADE_BUILD = GO='$(GO)' AGENTS_PYTHON='$(AGENTS_PYTHON)' NODE22='$(NODE22)' test/upgrade/build.sh
-# RELEASES=0.4.0 on the command line builds and tests only that release.
-UPGRADE_SDKS = $(filter $(SDK_RELEASES),$(RELEASES))
-UPGRADE_TEST = $(GO) test $(TEST_FLAGS) -count=1 -v -timeout 20m -run "Upgraded/($$(echo $(RELEASES) | tr ' ' '|'))" ./test/upgrade
+# Live upgrades start from the oldest and the last release. RELEASES=0.3.0 on the command line selects others.
+UPGRADE_FROM = $(if $(filter file,$(origin RELEASES)),$(firstword $(RELEASES)) $(lastword $(RELEASES)),$(RELEASES))
+UPGRADE_SDKS = $(filter $(SDK_RELEASES),$(UPGRADE_FROM))
+# One test finishes the agents that the TypeScript SDK of 0.4.0 has left open. It needs no server of that release.
+AI_SDK_RELEASE = $(filter 0.4.0,$(RELEASES))
 
-.PHONY: upgrade upgrade-full upgrade-fixtures upgrade-build upgrade-packages
+.PHONY: upgrade upgrade-fixtures upgrade-build upgrade-packages
 
-upgrade: upgrade-build ## rolling upgrades from each release under load, and rollbacks; needs the git history, Python 3.11, Node 20 and micromamba
-	$(UPGRADE_TEST) -parallel $(words $(RELEASES)) -args -programs '$(UPGRADE)'
-	$(if $(filter 0.4.0,$(RELEASES)),PAWL_BINARY='$(UPGRADE)/current/pawl' '$(NODE22)' test/upgrade/agents/ai-sdk.test.mjs \
-	  '$(UPGRADE)/0.4.0/.source/$(TS_SDK)' '$(CURDIR)/$(TS_SDK)')
+upgrade: upgrade-build ## rolling upgrades under load and rollbacks, from the oldest and the last release or from RELEASES; needs the git history, Python 3.11, Node 20 and micromamba
+	$(GO) test $(TEST_FLAGS) -count=1 -v -timeout 40m -parallel 2 -run Upgraded ./test/upgrade -args -programs '$(UPGRADE)' -releases '$(UPGRADE_FROM)'
+	$(if $(AI_SDK_RELEASE),PAWL_BINARY='$(UPGRADE)/current/pawl' '$(NODE22)' test/upgrade/agents/ai-sdk.test.mjs \
+	  '$(UPGRADE)/$(AI_SDK_RELEASE)/.source/$(TS_SDK)' '$(CURDIR)/$(TS_SDK)')
 
-upgrade-full: upgrade-build ## the upgrade test with 2.5 times the load, for two releases at a time
-	$(UPGRADE_TEST) -parallel 2 -args -programs '$(UPGRADE)' -pace 100ms -between 15
-
-upgrade-fixtures: upgrade-build ## record the data and backups of RELEASE=0.4.0 as test fixtures
+upgrade-fixtures: $(RELEASE:%=$(UPGRADE)/%/built) ## record the data and backups of RELEASE=0.5.0 as test fixtures
 	$(GO) test $(TEST_FLAGS) -count=1 -tags record -run RecordFixtures ./test/upgrade -args -programs '$(UPGRADE)' \
 	  -release '$(RELEASE)' -record '$(CURDIR)/cmd/pawl/testdata/$(RELEASE)'
 
-upgrade-build: upgrade-packages python-sdk-build typescript-sdk-build $(RELEASES:%=$(UPGRADE)/%/built)
+upgrade-build: upgrade-packages python-sdk-build typescript-sdk-build $(UPGRADE_FROM:%=$(UPGRADE)/%/built)
 	$(UPGRADE_BUILD) '$(CURDIR)' '$(UPGRADE)/current'
-	for release in $(UPGRADE_SDKS); do $(MAKE) -C '$(UPGRADE)'/$$release/.source typescript-sdk-build || exit 1; done
+	for release in $(sort $(UPGRADE_SDKS) $(AI_SDK_RELEASE)); do $(MAKE) -C '$(UPGRADE)'/$$release/.source typescript-sdk-build || exit 1; done
 	$(GO) list -test -export ./test/upgrade >/dev/null
 
-upgrade-packages: python-sdk-packages agents-packages typescript-ai-packages $(RELEASES:%=$(UPGRADE)/%/downloaded) $(UPGRADE_SDKS:%=$(UPGRADE)/%/sdk-packages)
+upgrade-packages: python-sdk-packages agents-packages typescript-ai-packages $(UPGRADE_FROM:%=$(UPGRADE)/%/downloaded) \
+  $(UPGRADE_SDKS:%=$(UPGRADE)/%/sdk-packages) $(AI_SDK_RELEASE:%=$(UPGRADE)/%/downloaded)
+	$(if $(AI_SDK_RELEASE),$(MAKE) -C '$(UPGRADE)/$(AI_SDK_RELEASE)/.source' typescript-sdk-packages)
 
 # Disabling inlining halves the compile time, and -N saves nothing more. Dependencies keep their flags, so all versions share them
 # in the build cache. The last release also keeps the flags of its own packages, because many of them equal the current ones.
@@ -42,6 +43,8 @@ $(UPGRADE)/%/built: $(UPGRADE)/%/downloaded test/upgrade/build.sh test/upgrade/c
 	$(UPGRADE_BUILD) '$(@D)/.source' '$(@D)' $(if $(filter-out $(lastword $(SDK_RELEASES)),$*),-gcflags='github.com/pawlhq/pawl/...=-l -dwarf=false')
 	touch '$@'
 
+# Without this line, make would delete the marker as an intermediate file, and extract the release again.
+.PRECIOUS: $(UPGRADE)/%/downloaded
 $(UPGRADE)/%/downloaded:
 	@git cat-file -e '$(COMMIT_$*)^{commit}' 2>/dev/null || { \
 	  echo 'The repository lacks commit $(COMMIT_$*), which is release $*. In a shallow clone, run "git fetch --unshallow".' >&2; exit 1; }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -24,16 +25,18 @@ import (
 
 var (
 	programDir = flag.String("programs", "", `absolute path of the directory that "make upgrade-build" writes`)
-	// By default, the clusters of all releases share two cores and must not saturate them. "make upgrade-full" raises the load.
-	pace    = flag.Duration("pace", 250*time.Millisecond, "the time between two orders of a customer")
-	between = flag.Int("between", 8, "the number of orders that each customer starts between two node restarts")
+	selection  = flag.String("releases", "", "the releases to upgrade from, separated by spaces")
 )
 
 // releases maps each release in upgrade.mk to its newest State version.
 var releases = map[string]fsm.Version{"0.1.0": fsm.Version1, "0.2.0": fsm.Version7, "0.3.0": fsm.Version12, "0.4.0": fsm.Version17, "0.5.0": fsm.Version18}
 
 const (
-	// testLimit bounds the run for one release, which takes up to eight minutes beside the others on two slow cores.
+	// pace is the time between two orders of a customer. Two clusters with this load must not saturate two cores.
+	pace = 100 * time.Millisecond
+	// between is the number of orders that each customer starts between two node restarts.
+	between = 15
+	// testLimit bounds the run for one release, which takes up to eight minutes beside another on two slow cores.
 	testLimit = 15 * time.Minute
 	// longestWait is the maximum time that a customer may wait for a response. A failover takes about a second.
 	longestWait = 5 * time.Second
@@ -51,12 +54,21 @@ type program struct {
 }
 
 // programOf returns the executables of a release, or of this checkout for "current".
-func programOf(version string) program {
+func programOf(t *testing.T, version string) program {
+	if releases[version] == 0 && version != "current" {
+		t.Fatalf("the table of releases lacks %q", version)
+	}
 	path := func(name string) string { return filepath.Join(*programDir, version, name) }
 	return program{pawl: path("pawl"), customer: path("customer"), workers: map[string]string{
 		"go": path("functions"), "python": path("functions-python"), "typescript": path("functions-typescript"),
 	}, agents: map[string]string{"python": path("agents-python"), "typescript": path("agents-typescript")}, version: cmp.Or(releases[version], fsm.Newest)}
 }
+
+// archives reports whether the version has history files, retention rules and backups.
+func (p program) archives() bool { return p.version >= fsm.Version3 }
+
+// hasBuilds reports whether the version has pinned builds, parked calls and repairable batches.
+func (p program) hasBuilds() bool { return p.version >= releases["0.5.0"] }
 
 // hasInteractions reports whether the version has entities, requests, callbacks, agents and recordings.
 func (p program) hasInteractions() bool { return p.version >= fsm.InlineSteps }
@@ -136,7 +148,7 @@ func (j *upgradeRun) to(t *testing.T, ctx context.Context, p program, nodes ...*
 		j.awaitSafeToStop(t, ctx)
 		j.awaitClients(t, n)
 		stop(t, n)
-		j.load.more(t, *between) // two nodes do the work
+		j.load.more(t, between) // two nodes do the work
 		must(t, j.CompactLogs(ctx))
 		before := n.SnapshotsInstalled()
 		n.Program = p.pawl
@@ -144,7 +156,7 @@ func (j *upgradeRun) to(t *testing.T, ctx context.Context, p program, nodes ...*
 		if n.SnapshotsInstalled() == before {
 			t.Errorf("%s was sent no snapshot", n.Name)
 		}
-		j.load.more(t, *between)
+		j.load.more(t, between)
 	}
 }
 
@@ -217,7 +229,7 @@ func (j *upgradeRun) changeHistory(t *testing.T, ctx context.Context) {
 	must(t, j.ledger.Change(ctx, j.client, 4, 2))
 	must(t, j.ledger.Add(ctx, j.client, 6))
 	// Older versions can start a second execution for a key while the first is being archived.
-	j.load.more(t, *between*2)
+	j.load.more(t, between*2)
 	for _, n := range j.Nodes {
 		var err error
 		testwait.Until(t, n.Name+" to become available", func() bool { // as during an election
@@ -255,24 +267,23 @@ func (j *upgradeRun) restore(t *testing.T, ctx context.Context, now program) {
 }
 
 func TestNodesAreUpgradedOneByOneAndGoBack(t *testing.T) {
-	if *programDir == "" {
+	if *programDir == "" || *selection == "" {
 		t.Skip(`run "make upgrade"`)
 	}
-	for name := range releases {
+	for name := range strings.FieldsSeq(*selection) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			upgradeFrom(t, programOf(name), programOf("current"))
+			upgradeFrom(t, programOf(t, name), programOf(t, "current"))
 		})
 	}
 }
 
 // upgradeFrom upgrades a cluster, rolls it back, upgrades it again, secures it and restores its backup.
 func upgradeFrom(t *testing.T, old, now program) {
-	archives := old.version >= fsm.Version3
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	defer cancel()
 	f := newFleet(t, 3, old)
-	if archives {
+	if old.archives() {
 		must(t, f.EnableBackup())
 	}
 	publicURL := []string{"PAWL_PUBLIC_URL=http://" + f.Nodes[0].Client}
@@ -286,7 +297,7 @@ func upgradeFrom(t *testing.T, old, now program) {
 		j.agents = startAgents(t, ctx, f, old)
 	}
 	j.load = begin(t, f, map[string]program{"old": old, "new": now})
-	if archives {
+	if old.archives() {
 		j.client, j.ledger = dial(t, ctx, f), &Ledger{}
 		archiveEarly(t, ctx, j.client)
 		must(t, j.ledger.Add(ctx, j.client, 30))
@@ -295,7 +306,7 @@ func upgradeFrom(t *testing.T, old, now program) {
 		j.version(t, ctx, old.version)
 		j.functions, j.policy = startFunctions(t, ctx, f, old), newTenantPolicy(t, ctx, j.client)
 	}
-	j.load.more(t, *between)
+	j.load.more(t, between)
 	j.changeHistory(t, ctx)
 
 	j.to(t, ctx, now, f.Nodes[:2]...)
@@ -360,7 +371,7 @@ func (j *upgradeRun) killLeader(t *testing.T, ctx context.Context) {
 	if !leader.Kill() {
 		t.Fatalf("%s had ended before it was killed: %s", leader.Name, leader.LastLog())
 	}
-	j.load.more(t, *between)
+	j.load.more(t, between)
 	j.restart(t, ctx, leader)
 }
 
