@@ -8,6 +8,7 @@ import (
 
 	"github.com/pawlhq/pawl/sdk/internal/plainjson"
 	"github.com/pawlhq/pawl/sdk/internal/replay"
+	"github.com/pawlhq/pawl/sdk/internal/stablejson"
 )
 
 // The server stores only JSON objects. Steps and functions accept any JSON value, so they wrap other
@@ -37,7 +38,7 @@ func (e payloadSizeError) Error() string {
 	return fmt.Sprintf("the JSON has %d bytes; at most %d are allowed", int(e), maxOutput)
 }
 
-// marshal returns the result of json.Marshal as valid UTF-8.
+// marshal returns the result of stablejson.Marshal as valid UTF-8.
 func marshal(v any) (string, error) {
 	if raw, ok := v.(json.RawMessage); ok && isPlainJSON(raw) {
 		return string(raw), nil
@@ -45,7 +46,7 @@ func marshal(v any) (string, error) {
 	if text, ok := plainjson.Marshal(v); ok {
 		return text, nil
 	}
-	raw, err := json.Marshal(v)
+	raw, err := stablejson.Marshal(v)
 	return validText(string(raw)), err
 }
 

@@ -138,3 +138,13 @@ func TestWrappedArrayOrScalarFromOutsideDoesNotFitAStruct(t *testing.T) {
 		}
 	}
 }
+
+// A replay compares the digests of these payloads. "make next-go-test" also runs this test with the next Go version.
+func TestPayloadsEscapeInvalidUTF8(t *testing.T) {
+	for _, v := range []any{struct{ Text string }{"a\xff\ufffd"}, map[string]any{"Text": "a\xff\ufffd"}} {
+		got, err := encodeValue(v, true)
+		if want := `{"Text":"a\ufffd` + "\ufffd" + `"}`; got != want || err != nil {
+			t.Errorf("%T: got %+q and %v, want %+q", v, got, err, want)
+		}
+	}
+}

@@ -1,11 +1,12 @@
 package plainjson
 
 import (
-	"encoding/json"
 	"math"
 	"reflect"
 	"strconv"
 	"sync"
+
+	"github.com/pawlhq/pawl/sdk/internal/stablejson"
 )
 
 // maxPooledBytes limits the buffers that are kept for reuse.
@@ -15,7 +16,7 @@ var encoders = sync.Pool{New: func() any { return new(encoder) }}
 
 type encoder struct{ text []byte }
 
-// Marshal returns the result of json.Marshal, which is valid UTF-8. It returns false if v is not plain, or if it
+// Marshal returns the result of stablejson.Marshal, which is valid UTF-8. It returns false if v is not plain, or if it
 // contains a number that JSON cannot express.
 func Marshal(v any) (string, bool) {
 	if v == nil {
@@ -117,7 +118,7 @@ func (e *encoder) float(f float64) bool {
 
 // delegate encodes a scalar with encoding/json.
 func (e *encoder) delegate(scalar any) bool {
-	text, err := json.Marshal(scalar)
+	text, err := stablejson.Marshal(scalar)
 	e.text = append(e.text, text...)
 	return err == nil
 }

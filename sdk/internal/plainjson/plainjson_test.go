@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/jepsen/seed"
+	"github.com/pawlhq/pawl/sdk/internal/stablejson"
 )
 
 type (
@@ -94,7 +95,7 @@ func TestMarshalAgreesWithTheStandardLibrary(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed.Of(t), 0))
 	for range seed.Runs(t, 5000) {
 		v := randomValue(r).Interface()
-		want, err := json.Marshal(v)
+		want, err := stablejson.Marshal(v)
 		if got, ok := Marshal(v); ok != (err == nil) || ok && got != string(want) {
 			t.Fatalf("Marshal(%#v) = %s, %t; want %s, error %v", v, got, ok, want, err)
 		}
