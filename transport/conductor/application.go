@@ -3,7 +3,6 @@ package conductor
 import (
 	"cmp"
 	"crypto/rand"
-	"encoding/json"
 	"regexp"
 	"slices"
 	"strconv"
@@ -184,8 +183,8 @@ func (a *API) applicationTags(c *call) (any, error) {
 func (a *API) tagApplication(c *call, given OneOrMany, change func(old, given []Tag) []Tag) error {
 	tags := make([]Tag, len(given))
 	for i, raw := range given {
-		if err := json.Unmarshal(raw, &tags[i]); err != nil {
-			return bodyFault(err)
+		if err := decodeBody(raw, &tags[i]); err != nil {
+			return err
 		}
 		if t := tags[i].Type; t != "" && t != metadataTag {
 			return badRequest("type: found " + strconv.Quote(t) + ", want " + metadataTag)

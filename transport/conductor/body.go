@@ -105,7 +105,7 @@ func (c *call) read(into any) error {
 	if len(bytes.TrimSpace(raw)) == 0 {
 		return nil // as if it were empty: what is required is missed by its name
 	}
-	return bodyFault(json.Unmarshal(raw, into))
+	return decodeBody(raw, into)
 }
 
 // object takes a payload that is an object, or nothing.

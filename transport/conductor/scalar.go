@@ -26,7 +26,7 @@ func (n *Whole) UnmarshalJSON(raw []byte) error {
 	}
 	f, err := strconv.ParseFloat(s, 64)
 	if err != nil || !(math.Abs(f) < 1<<63) {
-		return &json.UnmarshalTypeError{Value: string(raw), Type: reflect.TypeFor[int64]()} // which gets its field's name
+		return &json.UnmarshalTypeError{Value: string(raw), Type: reflect.TypeFor[int64]()} // decodeBody adds the field.
 	}
 	*n = Whole(f)
 	return nil

@@ -3,7 +3,6 @@ package conductor
 import (
 	"bufio"
 	"bytes"
-	"encoding/json"
 	"errors"
 	"io"
 
@@ -30,7 +29,7 @@ func (c *call) readResult(r *TaskResult) error {
 		return err
 	}
 	if len(bytes.TrimSpace(raw)) > 0 { // what is required is missed by its name
-		err = bodyFault(json.Unmarshal(raw, r))
+		err = decodeBody(raw, r)
 	}
 	r.excess = long["outputData"]
 	return err

@@ -135,8 +135,8 @@ func putHandlerAgain(source []byte) fsm.Body {
 func (a *API) tag(c *call, doc tagged, given OneOrMany, how func(old, given []Tag) []Tag) error {
 	tags := make([]Tag, len(given))
 	for i, raw := range given {
-		if err := json.Unmarshal(raw, &tags[i]); err != nil {
-			return bodyFault(err)
+		if err := decodeBody(raw, &tags[i]); err != nil {
+			return err
 		}
 		if tags[i].Type == rateLimitTag && !doc.limits {
 			return absent("A rate limit tag applies only to workflows: a task type has rateLimitPerFrequency and concurrentExecLimit")

@@ -88,8 +88,8 @@ func Check(src []byte) error {
 	if !errors.As(err, &syntax) {
 		return err
 	}
-	at := max(int(syntax.Offset)-1, 0)
-	rest := src[min(at, len(src)):]
+	at := characterStart(src, min(max(int(syntax.Offset)-1, 0), len(src)))
+	rest := src[at:]
 	if syntax.Error() == "unexpected end of JSON input" || len(rest) == 0 {
 		return fmt.Errorf("not JSON: line %d: unexpected end of input", line(bytes.TrimRight(src, " \t\r\n")))
 	}
@@ -103,6 +103,17 @@ func Check(src []byte) error {
 	}
 	column := 1 + utf8.RuneCount(before[bytes.LastIndexByte(before, '\n')+1:])
 	return fmt.Errorf("not JSON: line %d, column %d: %s", line(before), column, what)
+}
+
+// characterStart returns the offset of the character that contains the byte at offset at. Go 1.26 reports the
+// first byte of an unexpected character, and Go 1.27 reports the last.
+func characterStart(src []byte, at int) int {
+	for start := max(at-utf8.UTFMax+1, 0); start < at; start++ {
+		if _, size := utf8.DecodeRune(src[start:]); start+size > at {
+			return start
+		}
+	}
+	return at
 }
 
 func line(before []byte) int { return 1 + bytes.Count(before, []byte{'\n'}) }
