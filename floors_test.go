@@ -221,6 +221,21 @@ func isGenerated(path string) bool {
 	return strings.HasPrefix(path, "proto/gen/") || path == "internal/apistub/services.go"
 }
 
+// The package apiv1connect takes longer to compile than any other dependency of the Go SDK. It exists for the programs
+// of users, and for the tests that check that Pawl works with them.
+func TestOnlyCompatibilityTestsImportConnectStubs(t *testing.T) {
+	sourceFiles(t, func(path string, file *ast.File, _ *token.FileSet) {
+		if strings.HasSuffix(path, "_test.go") && slices.Contains([]string{"proto", "transport"}, filepath.Dir(path)) {
+			return
+		}
+		for _, spec := range file.Imports {
+			if importPath(spec) == module+"proto/gen/pawl/api/v1/apiv1connect" {
+				t.Errorf("%s imports apiv1connect; use apiv1client for the interfaces, and internal/apistub for the rest", path)
+			}
+		}
+	})
+}
+
 func importPath(spec *ast.ImportSpec) string {
 	p, _ := strconv.Unquote(spec.Path.Value)
 	return p

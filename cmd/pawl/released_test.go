@@ -14,12 +14,12 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm/search"
+	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/test/upgrade"
 )
@@ -134,7 +134,7 @@ func (r *releasedNode) check(t *testing.T, ctx context.Context) {
 // checkRunning finds the one execution of the fixture that is still running.
 func (r *releasedNode) checkRunning(t *testing.T, ctx context.Context) {
 	t.Helper()
-	node := apiv1connect.NewExecutionServiceClient(http.DefaultClient, "http://"+r.node.Client)
+	node := apistub.NewExecutionServiceClient(http.DefaultClient, "http://"+r.node.Client)
 	if page, err := node.List(ctx, &apiv1.ListExecutionsRequest{Query: "status = RUNNING"}); len(page.GetExecutions()) != 1 {
 		t.Errorf("running executions: got %v and %v, want one", page, err)
 	}

@@ -9,8 +9,8 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -99,7 +99,7 @@ func (l *Ledger) Change(ctx context.Context, c *pawl.Client, deletions, restarts
 // Check compares the node at address with the ledger: by search, by id and by idempotency key. It
 // stops at the first call that fails, and wraps its error.
 func (l *Ledger) Check(ctx context.Context, client *http.Client, address string) error {
-	node := apiv1connect.NewExecutionServiceClient(client, "http://"+address)
+	node := apistub.NewExecutionServiceClient(client, "http://"+address)
 	page, err := node.List(ctx, &apiv1.ListExecutionsRequest{Definition: Definition, Limit: 5000, Count: true})
 	if err != nil {
 		return fmt.Errorf("search: %w", err)

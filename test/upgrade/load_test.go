@@ -13,12 +13,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/judge"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 // process is a client or worker process that keeps running while nodes are replaced.
@@ -180,7 +180,7 @@ func (l *load) judge(t *testing.T, ctx context.Context, limit time.Duration) {
 // status returns the cluster status as one node reports it.
 func status(t *testing.T, ctx context.Context, f *fleet.Fleet, p *fleet.Node) *apiv1.ClusterStatusResponse {
 	t.Helper()
-	st, err := apiv1connect.NewClusterServiceClient(f.HTTPClient(), "http://"+p.Client).Status(ctx, &apiv1.ClusterStatusRequest{})
+	st, err := apistub.NewClusterServiceClient(f.HTTPClient(), "http://"+p.Client).Status(ctx, &apiv1.ClusterStatusRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,9 +8,9 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/internal/testwait"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 // secure follows the steps of docs/security.md on an upgraded cluster, while the released programs keep
@@ -48,7 +48,7 @@ func (j *upgradeRun) secure(t *testing.T, ctx context.Context, now program) {
 		t.Fatalf("access enforce --force: %v: %s", err, out)
 	}
 	for _, n := range j.Nodes {
-		_, err := apiv1connect.NewDefinitionServiceClient(http.DefaultClient, "http://"+n.Client).List(ctx, &apiv1.ListDefinitionsRequest{})
+		_, err := apistub.NewDefinitionServiceClient(http.DefaultClient, "http://"+n.Client).List(ctx, &apiv1.ListDefinitionsRequest{})
 		if connect.CodeOf(err) != connect.CodeUnauthenticated {
 			t.Errorf("%s: got %v for a call without a token, want unauthenticated", n.Name, err)
 		}
