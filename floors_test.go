@@ -120,6 +120,7 @@ var floors = map[string][]string{
 	"test/proxy":       {"test/nginxtest", "jepsen/fleet", "sdk", "proto/gen"},
 	"test/serverless":  {"cmd/pawl/ports", "internal/testlog", "jepsen/fleet", "sdk", "proto/gen"},
 	"test/apps":        {"sdk"},
+	"test/platforms":   {"jepsen/fleet", "jepsen/orders"},
 	"test/ledger":      {"jepsen/fleet", "test/serverless", "sdk", "proto/gen"},
 	"test/release":     {"jepsen/fleet", "jepsen/judge", "jepsen/orders", "examples/order", "cmd/pawl/ports", "internal/keyring", "meter", "sdk", "proto/gen"},
 	"test/compare":     {"jepsen/fleet", "fsm", "fsm/def", "sdk"},
