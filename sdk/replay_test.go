@@ -60,7 +60,7 @@ func replayAgent(t *testing.T, recording string, answers []modelAnswer, opts ...
 	if err != nil {
 		return err.Error()
 	}
-	return fmt.Sprintf("%s %s %s %v %s", o.Status, o.Result, o.NewCalls, o.Differences, o.Reason)
+	return fmt.Sprintf("%s %s %s %v %s", o.Status, string(o.Result), o.NewCalls, o.Differences, o.Reason)
 }
 
 func TestReplayReportsDifferencesAndInvalidFiles(t *testing.T) {
