@@ -405,3 +405,4 @@ include jepsen/chaos/chaos.mk
 include test/upgrade/upgrade.mk
 include test/released/released.mk
 include test/compare/compare.mk
+include test/platforms/platforms.mk

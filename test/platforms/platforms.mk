@@ -2,7 +2,7 @@
 .PHONY: next-go-test next-go-test-build next-go-test-packages arm64-test arm64-test-build arm64-test-packages
 
 # The go command downloads this toolchain from the module proxy.
-NEXT_GO_VERSION ?= go1.27.5
+NEXT_GO_VERSION ?= go1.27.3
 NEXT_GO = GOTOOLCHAIN=$(NEXT_GO_VERSION) $(BUILD_ENV) $(GO)
 NEXT_GO_PACKAGES = ./sdk ./sdk/internal/... ./transport/document
 # The external tests of transport/conductor link the whole server, so the suite lists the package's other files.

@@ -126,6 +126,7 @@ var compatibility = []suite{
 		goTests: []string{"cmd/pawl ^Test(QuickStarts|Examples)Run$"}, otherTests: []string{quickstart + "go-json"}},
 	{target: "upgrade", budget: 4 * minutes, download: "upgrade-packages", build: "python-sdk-build typescript-sdk-build upgrade-build",
 		goTests: []string{"test/upgrade Upgraded"}, otherTests: []string{"test/upgrade/agents"}},
+	{target: "next-go-test", background: true, budget: 1 * minutes, download: "next-go-test-packages", build: "next-go-test-build"},
 	{target: "released", budget: 10 * minutes, download: sdkPackages + " go-packages released-packages", build: sdkBuilds + " released-build",
 		otherTests: []string{"test/released/testdata/*/*", "test/released/testdata/*/go/*"}},
 }
@@ -141,6 +142,9 @@ var packaging = []suite{
 	{target: "peers-test", budget: 30 * seconds, download: "peers-test-packages", goTests: []string{"test/peers"}},
 	{target: "test-compiling", budget: 2 * minutes, download: "go-packages",
 		goTests: []string{"cmd/dist", "cmd/quick", "internal/platform", "proto", "test/planted", "test/suites"}},
+	{target: "python-versions-test", budget: 4 * minutes, download: "python-versions-test-packages", build: "program"},
+	{target: "node-versions-test", budget: 3 * minutes, download: "node-versions-test-packages", build: "program typescript-sdk-test-build"},
+	{target: "arm64-test", budget: 1 * minutes, download: "arm64-test-packages", build: "arm64-test-build", goTests: []string{"test/platforms"}},
 	{target: "ship-test", budget: 12 * minutes, download: sdkPackages + " ship-test-packages", build: "python-sdk-build typescript-sdk-build ship-program",
 		goTests: []string{"test/release/*", "test/release/monitoring/grafana", "cmd/pawl ScrapeConfiguration"}},
 	{target: "bench-gate", sample: "WORKLOADS=apply", background: true, budget: 2 * minutes, download: "bench-gate-packages", build: "bench-gate-build"},
