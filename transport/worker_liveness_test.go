@@ -52,6 +52,7 @@ func withSession(t *testing.T, test func(r *sessionRig)) {
 		var serving sync.WaitGroup
 		serving.Go(func() { _ = r.server.Serve(t.Context(), r.listener) })
 		t.Cleanup(serving.Wait)
+		synctest.Wait() // A stream that opens before the node follows its journal gets an additional response.
 		defer r.disconnect()
 		for _, source := range []string{strings.Replace(mailType, ":60", ":10", 1), mailDefinition} {
 			if _, err := r.c.definitions.Apply(t.Context(), &apiv1.ApplyDefinitionRequest{Source: source}); err != nil {
