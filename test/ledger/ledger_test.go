@@ -50,8 +50,8 @@ var regressionSeeds = []uint64{
 	1939, // Python: UUIDs of calls that a failed task group has withdrawn
 }
 
-// required lists the actions and outcomes that must occur in CI's sample, and in any run of the default size.
-// Otherwise a cluster that refuses every operation would pass.
+// required lists the actions and outcomes that must occur in a run of the default size. Otherwise a cluster that
+// refuses every operation would pass. CI's sample needs all of them except those in rareInSample.
 var (
 	required = []string{"COMPLETED", "FAILED", "TERMINATED", "TIMED_OUT", "cancel", "force", "retry", "rerun", "restart",
 		"compensate", "breaker", "kill-workers", "kill-leader", "restore", "checkpoint", "recover", "confirmation", "planned repeat"}
@@ -60,6 +60,9 @@ var (
 		"retry by call", "retry by step", "rerun with input", "rerun with task-input", "rerun with result",
 		"keys", "new work", "unknown outcome", "resume parked", "fail parked", "complete parked"}
 	requiredOfScripts = []string{"backlog while away", "lost race", "remaining effect", "release scaled"}
+	// rareInSample lists those that at most one scenario of CI's sample has in some SDK.
+	rareInSample = []string{"rerun with input", "rerun with task-input", "rerun with result", "resume parked", "fail parked",
+		"complete parked", "lost race", "release scaled", "promote-previous"}
 )
 
 func TestLedger(t *testing.T) {
@@ -237,7 +240,7 @@ func checkCoverage(t *testing.T, language string, seeds []uint64, runs []*run) {
 		names = slices.Concat(names, requiredOfScripts, promotions)
 	}
 	for _, name := range names {
-		if counts[name] == 0 {
+		if counts[name] == 0 && (general >= defaultSeeds || !slices.Contains(rareInSample, name)) {
 			t.Errorf("no scenario covered %q", name)
 		}
 	}
