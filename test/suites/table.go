@@ -91,7 +91,7 @@ var clusters = []suite{
 	{target: "chaos-outage", needsDisk: true, budget: 1 * minutes, download: "go-packages", build: "chaos-build"},
 }
 
-// functions checks durable functions in every SDK, their integrations and the console.
+// functions checks durable functions in every SDK and language version, their integrations and the console.
 var functions = []suite{
 	{target: "snippets", budget: 1 * minutes, download: sdkPackages, build: sdkBuilds,
 		otherTests: []string{"examples/guide/python", "examples/guide/typescript"}},
@@ -100,6 +100,8 @@ var functions = []suite{
 		goTests: []string{"test/serverless"}},
 	{target: "typescript-ai-test", budget: 1 * minutes, download: "typescript-ai-packages", build: "program typescript-sdk-test-build",
 		otherTests: []string{"sdk/typescript/test/ai"}},
+	{target: "python-versions-test", budget: 4 * minutes, download: "python-versions-test-packages", build: "program"},
+	{target: "node-versions-test", budget: 3 * minutes, download: "node-versions-test-packages", build: "program typescript-sdk-test-build"},
 	{target: "conformance", budget: 4 * minutes, download: sdkPackages, build: sdkBuilds, goTests: []string{"test/conformance Conformance"}},
 	{target: "conformance-production", sample: "MODES=plain", budget: 3 * minutes, download: sdkPackages + " nginx-packages", build: sdkBuilds,
 		goTests: []string{"test/conformance ProductionSetting"}},
@@ -113,7 +115,7 @@ var functions = []suite{
 	{target: "test-fsm", background: true, budget: 3 * minutes, download: "go-packages", goTests: []string{"fsm"}},
 }
 
-// compatibility checks released programs, upgrades, Conductor's SDKs, and every supported language version.
+// compatibility checks released programs, upgrades, Conductor's SDKs and the next Go version.
 var compatibility = []suite{
 	{target: "conductor-python", budget: 1 * minutes, download: "conductor-python-packages", build: "program", otherTests: []string{clients + "python"}},
 	{target: "conductor-js", budget: 1 * minutes, download: "conductor-js-packages", build: "program", otherTests: []string{clients + "js"}},
@@ -126,9 +128,9 @@ var compatibility = []suite{
 		goTests: []string{"cmd/pawl ^Test(QuickStarts|Examples)Run$"}, otherTests: []string{quickstart + "go-json"}},
 	{target: "upgrade", budget: 4 * minutes, download: "upgrade-packages", build: "python-sdk-build typescript-sdk-build upgrade-build",
 		goTests: []string{"test/upgrade Upgraded"}, otherTests: []string{"test/upgrade/agents"}},
-	{target: "next-go-test", background: true, budget: 1 * minutes, download: "next-go-test-packages", build: "next-go-test-build"},
 	{target: "released", budget: 10 * minutes, download: sdkPackages + " go-packages released-packages", build: sdkBuilds + " released-build",
 		otherTests: []string{"test/released/testdata/*/*", "test/released/testdata/*/go/*"}},
+	{target: "next-go-test", background: true, budget: 1 * minutes, download: "next-go-test-packages", build: "next-go-test-build"},
 }
 
 // packaging checks the release files, the installation, the frameworks and the other platforms.
@@ -142,8 +144,6 @@ var packaging = []suite{
 	{target: "peers-test", budget: 30 * seconds, download: "peers-test-packages", goTests: []string{"test/peers"}},
 	{target: "test-compiling", budget: 2 * minutes, download: "go-packages",
 		goTests: []string{"cmd/dist", "cmd/quick", "internal/platform", "proto", "test/planted", "test/suites"}},
-	{target: "python-versions-test", budget: 4 * minutes, download: "python-versions-test-packages", build: "program"},
-	{target: "node-versions-test", budget: 3 * minutes, download: "node-versions-test-packages", build: "program typescript-sdk-test-build"},
 	{target: "arm64-test", budget: 1 * minutes, download: "arm64-test-packages", build: "arm64-test-build", goTests: []string{"test/platforms"}},
 	{target: "ship-test", budget: 12 * minutes, download: sdkPackages + " ship-test-packages", build: "python-sdk-build typescript-sdk-build ship-program",
 		goTests: []string{"test/release/*", "test/release/monitoring/grafana", "cmd/pawl ScrapeConfiguration"}},
