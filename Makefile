@@ -22,10 +22,10 @@ BUILD_ENV = GOGC=400 GOMEMLIMIT=1536MiB
 # The linker discards the debug information of bin/pawl and of tests, so the compiler does not need to generate it.
 SHARED_GOFLAGS = -trimpath -buildvcs=false -gcflags=all=-dwarf=false
 # The user's flags come last, so they win a conflict. The filter removes the flags that an outer make has added.
-USER_GOFLAGS := $(filter-out $(SHARED_GOFLAGS),$(shell $(GO) env GOFLAGS))
-export GOFLAGS = $(SHARED_GOFLAGS) $(USER_GOFLAGS)
+USER_GOFLAGS := $(filter-out $(SHARED_GOFLAGS),$(or $(GOFLAGS),$(shell $(GO) env GOFLAGS)))
+override export GOFLAGS = $(SHARED_GOFLAGS) $(USER_GOFLAGS)
 # Releases and benchmarks get the compiler's defaults.
-build dist bench bench-peers: export GOFLAGS = -buildvcs=false $(USER_GOFLAGS)
+build dist bench bench-peers: override GOFLAGS = -buildvcs=false $(USER_GOFLAGS)
 
 .PHONY: goflags
 goflags: ## print the compiler flags; with export GOFLAGS="$(make -s goflags)", your own go commands share the build cache

@@ -100,6 +100,8 @@ func TestGateAndSweepRefuseBadInput(t *testing.T) {
 		}
 	}
 	refuses("models-1", "is not one of clusters, functions, compatibility, packaging, search")
+	t.Setenv("GOFLAGS", "-trimpath -short")
+	refuses("functions", "GOFLAGS has -short")
 	t.Setenv("LANGUAGES", "go")
 	refuses("functions", "LANGUAGES is set")
 	writeFile(t, passFile, "<<<<<<< HEAD\n")
@@ -111,7 +113,7 @@ func TestSweepRunsTheOldestPartOnTheCommittedFiles(t *testing.T) {
 	second, third := commitCode(t, "second"), commitCode(t, "third")
 	writeFile(t, passFile, "clusters "+second+"\nfunctions "+third+"\ncompatibility "+first+"\npackaging 0123456789ab\n")
 	writeFile(t, "code", "an uncommitted bug")
-	for _, want := range []string{"packaging", "-search 30m0s", "compatibility", "clusters"} {
+	for _, want := range []string{"packaging", "-search 30", "compatibility", "clusters"} {
 		var out strings.Builder
 		if err := sweep(t.Context(), &out, nil); err != nil || !strings.Contains(out.String(), "ran "+want+" on third\n") {
 			t.Fatalf("got %v, want a run of %s:\n%s", err, want, &out)
@@ -130,6 +132,13 @@ func TestSweepRunsTheOldestPartOnTheCommittedFiles(t *testing.T) {
 	if got := describePasses(); strings.Count(got, third+" of 2") != 5 || strings.Count(got, "commits since then: 1\n") != 5 {
 		t.Errorf("got %s, want five parts with a date and the age 1", got)
 	}
+}
+
+func TestMergedBranchesKeepTheNewestPassOfEachPart(t *testing.T) {
+	first := inGateRepository(t)
+	second := commitCode(t, "second")
+	writeFile(t, passFile, "clusters "+second+"\nfunctions never\nclusters "+first+"\nfunctions "+first+"\n")
+	wantPasses(t, second, first, never, never, never)
 }
 
 func TestOnlyOneSweepRunsAtATime(t *testing.T) {

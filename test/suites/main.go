@@ -1,11 +1,6 @@
 // Command suites runs the test suites in table.go: CI, the release gate, and the search for failing seeds. Run it
 // through .ci/run or make, from the root of the repository.
 //
-//	suites [NAME...]           the named suites or groups; the default is the group ci
-//	suites -gate [PART...]     parts of the release gate; the default is all four
-//	suites -sweep [PART]       the part that passed longest ago, in a separate checkout
-//	suites -search 30m [TEXT]  random tests with new seeds; TEXT selects tests by name
-//
 // It exits with 1 if a suite failed, timed out or could not run, or if one of its Go tests did not run.
 package main
 
@@ -21,6 +16,13 @@ import (
 	"time"
 )
 
+const usage = `Usage:
+  .ci/run [NAME...]              run suites; a name is GROUP, SUITE or GROUP/SUITE, and the default is the group ci
+  .ci/run -gate [PART...]        make release-check: run parts of the release gate, by default all four
+  .ci/run -sweep [PART]          make sweep: run the part that passed longest ago, in a separate checkout
+  .ci/run -search MINUTES [TEXT] make search: run random tests with new seeds; TEXT selects tests by name
+`
+
 // options are the flags of the command. At most one of them is set.
 type options struct {
 	gate, sweep bool
@@ -29,11 +31,12 @@ type options struct {
 
 func main() {
 	var o options
-	flag.BoolVar(&o.gate, "gate", false, "run parts of the release gate, and record those that pass")
-	flag.BoolVar(&o.sweep, "sweep", false, "run the part that passed longest ago, in a separate checkout")
-	flag.Func("search", "run random tests with new seeds for this `duration`", func(text string) (err error) {
-		if o.search, err = time.ParseDuration(text); err != nil || o.search <= 0 {
-			return errors.New("want a positive duration, such as 30m")
+	flag.Usage = func() { fmt.Fprint(os.Stderr, usage) }
+	flag.BoolVar(&o.gate, "gate", false, "")
+	flag.BoolVar(&o.sweep, "sweep", false, "")
+	flag.Func("search", "", func(text string) (err error) {
+		if o.search, err = time.ParseDuration(text + "m"); err != nil || o.search <= 0 {
+			return errors.New("MINUTES must be a positive number, such as 30")
 		}
 		return nil
 	})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,6 +32,9 @@ func recordedParts() []string { return append(gateParts(), searchPart) }
 var selectors = strings.Fields(`PAWL_SEED PAWL_RUNS PAWL_BINARY PACKAGES RUN LANGUAGES MODES CASES FAMILIES SEEDS LEDGER_FLAGS PROGRAMS
 	CONSOLE_TESTS CHAOS_SEED SECURE SHIP_FLAGS`)
 
+// testSelector matches the flags with which go test runs less.
+var testSelector = regexp.MustCompile(`(^|\s)--?(test\.)?(short|run|skip)\b`)
+
 // checkParts returns an error unless every name is a recorded part, and the parts will run as the table defines them.
 func checkParts(names []string) error {
 	for _, name := range names {
@@ -43,29 +47,36 @@ func checkParts(names []string) error {
 			return fmt.Errorf("%s is set, but a recorded pass needs the whole part; unset it, or run the suite's own make target", name)
 		}
 	}
+	if flag := testSelector.FindString(os.Getenv("GOFLAGS")); flag != "" {
+		return fmt.Errorf("GOFLAGS has %s, but a recorded pass needs the whole part; remove that flag", strings.TrimSpace(flag))
+	}
 	return nil
 }
 
-// readPasses returns a pass for each recorded part, in their order. A part without a line has never passed.
+// readPasses returns a pass for each recorded part, in their order. A part without a line has never passed. After a
+// merge, a part can have several lines, and the newest pass counts.
 func readPasses() (passes []pass, err error) {
 	text, err := os.ReadFile(passFile)
 	if err != nil {
 		return nil, err
 	}
-	commits := map[string]string{}
+	newest := map[string]pass{}
 	for i, line := range strings.Split(string(text), "\n") {
 		fields := strings.Fields(line)
 		if len(fields) == 0 || strings.HasPrefix(line, "#") {
 			continue
 		}
-		if len(fields) != 2 || !slices.Contains(recordedParts(), fields[0]) || commits[fields[0]] != "" {
-			return nil, fmt.Errorf("%s:%d: got %q, want a part and a commit; each of %s has one line",
+		if len(fields) != 2 || !slices.Contains(recordedParts(), fields[0]) {
+			return nil, fmt.Errorf("%s:%d: got %q, want one of %s, and a commit; delete the line",
 				passFile, i+1, line, strings.Join(recordedParts(), ", "))
 		}
-		commits[fields[0]] = fields[1]
+		p := pass{fields[0], fields[1]}
+		if other, ok := newest[p.part]; !ok || p.age() < other.age() {
+			newest[p.part] = p
+		}
 	}
 	for _, part := range recordedParts() {
-		passes = append(passes, pass{part, cmp.Or(commits[part], never)})
+		passes = append(passes, pass{part, cmp.Or(newest[part].commit, never)})
 	}
 	return passes, nil
 }
@@ -108,7 +119,7 @@ func describePasses() string {
 	}
 	text := "\nThe last pass of each part of the release gate:\n"
 	for _, p := range passes {
-		age := ", which is not in this repository"
+		age := ", which is not in this repository; a shallow clone needs git fetch --unshallow"
 		switch commits := p.age(); {
 		case p.commit == never:
 			age = ""

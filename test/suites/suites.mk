@@ -1,15 +1,20 @@
 # The release gate, and the search for failing seeds. test/suites/table.go lists the suites of each part.
 MINUTES = 30
+# A mistyped PART would start the wrong run, and other variables would not reach the suites reliably.
+ONLY_PART = $(if $(filter-out PART=%,$(MAKEOVERRIDES)),$(error make $@ takes only the variable PART, but got $(MAKEOVERRIDES)))
 
-.PHONY: release-check sweep search order-faults
+.PHONY: ci release-check sweep search order-faults
+ci: ## the same as .ci/run: every linter and a sample of every layer; needs Python 3.11, Node 20 and micromamba
+	@.ci/run
+
 release-check: ## the four parts of the release gate, about 30 minutes each; PART=clusters runs one; needs Debian, root and micromamba
-	@.ci/run -gate $(PART)
+	@$(ONLY_PART) .ci/run -gate $(PART)
 
 sweep: ## the part of the gate, or the search, that passed longest ago, in a separate checkout; PART=search selects one
-	@.ci/run -sweep $(PART)
+	@$(ONLY_PART) .ci/run -sweep $(PART)
 
 search: ## the random tests with new seeds, for MINUTES=30 or until one fails; ONLY=Sagas selects tests
-	@.ci/run -search '$(MINUTES)m' $(if $(ONLY),'$(ONLY)')
+	@.ci/run -search '$(MINUTES)' $(if $(ONLY),'$(ONLY)')
 
 # The example takes its seed from a flag, because it imports only the SDK.
 order-faults:

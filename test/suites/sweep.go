@@ -48,8 +48,11 @@ func sweep(ctx context.Context, out io.Writer, parts []string) error {
 	if err := checkOut(commit); err != nil {
 		return err
 	}
-	if err := runInCheckout(ctx, out, parts[0]); err != nil {
-		return fmt.Errorf("the part %s did not pass at %s (%w); its logs are in %s", parts[0], commit, err, filepath.Join(sweepCheckout, logDirectory))
+	if err := runInCheckout(ctx, out, parts[0]); ctx.Err() != nil {
+		return errors.New("interrupted")
+	} else if err != nil {
+		return fmt.Errorf("the part %s did not pass at %s (%w); its logs are in %s; commit a fix, and run make sweep PART=%[1]s",
+			parts[0], commit, err, filepath.Join(sweepCheckout, logDirectory))
 	}
 	if err := recordPass(pass{parts[0], commit}); err != nil {
 		return err
@@ -102,7 +105,7 @@ func checkOut(commit string) error {
 func runInCheckout(ctx context.Context, out io.Writer, part string) error {
 	args := []string{part}
 	if part == searchPart {
-		args = []string{"-search", searchTime.String()}
+		args = []string{"-search", fmt.Sprint(searchTime.Minutes())}
 	}
 	c := exec.CommandContext(ctx, ".ci/run", args...)
 	c.Dir, c.Stdout, c.Stderr, c.WaitDelay = sweepCheckout, out, out, 2*stopDelay
