@@ -24,6 +24,7 @@ apps-build: $(APPS_NODE:%=%/build) apps-go apps-java
 # "make modules-lint" checks the Go code.
 apps-lint: apps-sdks
 	$(PY_BIN)/mypy --config-file $(APPS)/mypy.ini --python-executable $(APPS_BIN)/python $(APPS_PYTHON)
+	cd examples/frameworks/nextjs && NEXT_TELEMETRY_DISABLED=1 node_modules/.bin/next typegen
 	for program in $(APPS_NODE); do (cd $$program && node_modules/.bin/tsc --noEmit --incremental false) || exit 1; done
 
 apps-java:
