@@ -25,7 +25,7 @@ const (
 // time, and t3 has an old task but no worker.
 func TestWaitingIsBounded(t *testing.T) {
 	first, worst := seed.Of(t), 0
-	for i := range seed.Runs(t, 40) {
+	for i := range seed.Runs(t, 150) {
 		t.Run(fmt.Sprint("PAWL_SEED=", first+i), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newWaitingSim(t, first+i)
