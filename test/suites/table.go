@@ -23,7 +23,7 @@ var groups = []group{
 	{name: ci, setup: 6 * minutes, suites: slices.Concat(ciTests, ciLinters)},
 	{name: "clusters", setup: 8 * minutes, suites: clusters},
 	{name: "functions", setup: 4 * minutes, suites: functions},
-	{name: "compatibility", setup: 8 * minutes, suites: compatibility},
+	{name: "compatibility", setup: 5 * minutes, suites: compatibility},
 	{name: "packaging", setup: 12 * minutes, suites: packaging},
 	{name: onDemand, suites: onDemandSuites},
 }
@@ -45,10 +45,10 @@ var longSample = []string{
 
 // ciTests checks every layer once, with a fixed sample.
 var ciTests = []suite{
-	{target: "demo", budget: 20 * seconds, download: "go-packages", build: "program"},
-	{target: "python-sdk-test", budget: 3 * minutes, download: "python-sdk-packages", build: "program python-sdk-build",
+	{target: "demo", budget: 30 * seconds, download: "go-packages", build: "program"},
+	{target: "python-sdk-test", budget: 210 * seconds, download: "python-sdk-packages", build: "program python-sdk-build",
 		otherTests: []string{"sdk/python/tests", "examples/functions/*/python"}},
-	{target: "typescript-sdk-test", budget: 2 * minutes, download: "typescript-sdk-packages", build: "program typescript-sdk-test-build",
+	{target: "typescript-sdk-test", budget: 3 * minutes, download: "typescript-sdk-packages", build: "program typescript-sdk-test-build",
 		otherTests: []string{"sdk/typescript/test", "sdk/typescript/test/consumers", "examples/functions/*/typescript", quickstart + "typescript"}},
 	{target: "python-replay-test", budget: 1 * minutes, download: "python-sdk-packages python-replay-test-packages", build: "program"},
 	{target: "conformance", sample: "MODES=replay", budget: 2 * minutes, download: sdkPackages, build: sdkBuilds,
@@ -58,24 +58,24 @@ var ciTests = []suite{
 	{target: "chaos", sample: "CHAOS_RUNS=sample", budget: 1 * minutes, download: "go-packages", build: "chaos-build"},
 	{target: "console-test", sample: "CONSOLE_TESTS=function,logic,repair,stall", budget: 1 * minutes,
 		download: "go-packages console-packages chromium-packages python-sdk-packages", build: "program python-sdk-build test-tools"},
-	{target: readmeSuite, budget: 3 * minutes, download: "go-packages", build: "test-build",
+	{target: readmeSuite, budget: 150 * seconds, download: "go-packages", build: "test-build",
 		goTests: []string{"sdk/sdktest ^TestExecutionsOutliveTheLeader$"}},
 	{target: "test-others", budget: 3 * minutes, download: "go-packages", build: "test-all-build"},
-	{target: defaultSuite, sample: goTestSample(longSample...), budget: 2 * minutes, download: "go-packages", build: "test-all-build test-tools",
+	{target: defaultSuite, sample: goTestSample(longSample...), budget: 90 * seconds, download: "go-packages", build: "test-all-build test-tools",
 		goTests: longSample},
 }
 
 // ciLinters has every linter and type checker.
 var ciLinters = []suite{
-	{target: "lint", background: true, budget: 4 * minutes, download: sdkPackages + " go-packages pawlotel-packages api-check-packages", build: "test-all-build",
+	{target: "lint", background: true, budget: 3 * minutes, download: sdkPackages + " go-packages pawlotel-packages api-check-packages", build: "test-all-build",
 		otherTests: []string{"test/released/api"}},
 	{target: "modules-lint", background: true, budget: 1 * minutes, download: "modules-packages"},
-	{target: "python-sdk-lint", background: true, budget: 30 * seconds, download: "python-sdk-packages", build: "python-sdk-build"},
-	{target: "typescript-sdk-lint", background: true, budget: 40 * seconds, download: "typescript-sdk-packages", build: "typescript-sdk-build"},
+	{target: "python-sdk-lint", background: true, budget: 20 * seconds, download: "python-sdk-packages", build: "python-sdk-build"},
+	{target: "typescript-sdk-lint", background: true, budget: 30 * seconds, download: "typescript-sdk-packages", build: "typescript-sdk-build"},
 	{target: "console-check", background: true, budget: 30 * seconds, download: "console-packages"},
 	{target: "api-reference", background: true, budget: 20 * seconds, download: sdkPackages},
 	{target: "agents-lint", background: true, budget: 40 * seconds, download: "agents-packages python-sdk-packages"},
-	{target: "programs-lint", background: true, budget: 1 * minutes, download: "programs-lint-packages", build: sdkBuilds + " local-packages apps-sdks"},
+	{target: "programs-lint", background: true, budget: 30 * seconds, download: "programs-lint-packages", build: sdkBuilds + " local-packages apps-sdks"},
 }
 
 // clusters checks replication, storage and failover.
@@ -93,26 +93,27 @@ var clusters = []suite{
 
 // functions checks durable functions in every SDK and language version, their integrations and the console.
 var functions = []suite{
-	{target: "snippets", budget: 1 * minutes, download: sdkPackages, build: sdkBuilds,
+	{target: "snippets", budget: 30 * seconds, download: sdkPackages, build: sdkBuilds,
 		otherTests: []string{"examples/guide/python", "examples/guide/typescript"}},
-	{target: "mcp", budget: 30 * seconds, download: "mcp-packages", build: "program typescript-sdk-build", otherTests: []string{"test/mcp"}},
-	{target: "serverless", budget: 1 * minutes, download: "go-packages serverless-packages", build: "program typescript-sdk-build serverless-build",
+	{target: "mcp", budget: 15 * seconds, download: "mcp-packages", build: "program typescript-sdk-build", otherTests: []string{"test/mcp"}},
+	{target: "serverless", budget: 45 * seconds, download: "go-packages serverless-packages", build: "program typescript-sdk-build serverless-build",
 		goTests: []string{"test/serverless"}},
-	{target: "typescript-ai-test", budget: 1 * minutes, download: "typescript-ai-packages", build: "program typescript-sdk-test-build",
+	{target: "typescript-ai-test", budget: 105 * seconds, download: "typescript-ai-packages", build: "program typescript-sdk-test-build",
 		otherTests: []string{"sdk/typescript/test/ai"}},
-	{target: "python-versions-test", budget: 4 * minutes, download: "python-versions-test-packages", build: "program"},
-	{target: "node-versions-test", budget: 3 * minutes, download: "node-versions-test-packages", build: "program typescript-sdk-test-build"},
-	{target: "conformance", budget: 4 * minutes, download: sdkPackages, build: sdkBuilds, goTests: []string{"test/conformance Conformance"}},
-	{target: "conformance-production", sample: "MODES=plain", budget: 3 * minutes, download: sdkPackages + " nginx-packages", build: sdkBuilds,
+	{target: "python-versions-test", budget: 270 * seconds, download: "python-versions-test-packages", build: "program"},
+	{target: "node-versions-test", budget: 150 * seconds, download: "node-versions-test-packages", build: "program typescript-sdk-test-build"},
+	// CI runs the mode replay, and the next suite runs the mode plain.
+	{target: "conformance", sample: "MODES=faults", budget: 4 * minutes, download: sdkPackages, build: sdkBuilds, goTests: []string{"test/conformance Conformance"}},
+	{target: "conformance-production", sample: "MODES=plain", budget: 150 * seconds, download: sdkPackages + " nginx-packages", build: sdkBuilds,
 		goTests: []string{"test/conformance ProductionSetting"}},
-	{target: "ledger", budget: 3 * minutes, download: sdkPackages, build: sdkBuilds, goTests: []string{"test/ledger ^TestLedger$"}},
-	{target: "ledger-serverless", sample: "PAWL_RUNS=30", budget: 2 * minutes, download: "go-packages serverless-packages", build: "program typescript-sdk-build"},
-	{target: "agents-test", budget: 3 * minutes, download: "agents-packages", build: "program", otherTests: []string{"test/agents"}},
+	{target: "ledger", budget: 150 * seconds, download: sdkPackages, build: sdkBuilds, goTests: []string{"test/ledger ^TestLedger$"}},
+	{target: "ledger-serverless", sample: "PAWL_RUNS=30", budget: 1 * minutes, download: "go-packages serverless-packages", build: "program typescript-sdk-build"},
+	{target: "agents-test", budget: 165 * seconds, download: "agents-packages", build: "program", otherTests: []string{"test/agents"}},
 	{target: "console-test", budget: 4 * minutes,
 		download: "go-packages console-packages chromium-packages python-sdk-packages", build: "program python-sdk-build test-tools", otherTests: []string{"web/test"}},
 	{target: "proxy-test", budget: 1 * minutes, download: sdkPackages + " proxy-packages chromium-packages", build: sdkBuilds,
 		goTests: []string{"sdk/e2e RealProxies", "test/proxy Nginx"}},
-	{target: "test-fsm", background: true, budget: 3 * minutes, download: "go-packages", goTests: []string{"fsm"}},
+	{target: "test-fsm", background: true, budget: 135 * seconds, download: "go-packages", goTests: []string{"fsm"}},
 }
 
 // compatibility checks released programs, upgrades, Conductor's SDKs and the next Go version.
@@ -124,13 +125,13 @@ var compatibility = []suite{
 		otherTests: []string{clients + "java/src/test/java/pawl/conductor"}},
 	{target: "quickstarts", budget: 2 * minutes, download: "quickstarts-packages", build: "program",
 		otherTests: []string{quickstart + "conductor-python", quickstart + "conductor-typescript", quickstart + "conductor-go", quickstart + "conductor-java/src/test/java"}},
-	{target: "test-pages", budget: 2 * minutes, download: "go-packages", build: "test-tools",
+	{target: "test-pages", budget: 45 * seconds, download: "go-packages", build: "test-tools",
 		goTests: []string{"cmd/pawl ^Test(QuickStarts|Examples)Run$"}, otherTests: []string{quickstart + "go-json"}},
-	{target: "upgrade", budget: 4 * minutes, download: "upgrade-packages", build: "python-sdk-build typescript-sdk-build upgrade-build",
+	{target: "upgrade", budget: 390 * seconds, download: "upgrade-packages", build: "python-sdk-build typescript-sdk-build upgrade-build",
 		goTests: []string{"test/upgrade Upgraded"}, otherTests: []string{"test/upgrade/agents"}},
-	{target: "released", budget: 10 * minutes, download: sdkPackages + " go-packages released-packages", build: sdkBuilds + " released-build",
+	{target: "released", budget: 16 * minutes, download: sdkPackages + " go-packages released-packages", build: sdkBuilds + " released-build",
 		otherTests: []string{"test/released/testdata/*/*", "test/released/testdata/*/go/*"}},
-	{target: "next-go-test", background: true, budget: 1 * minutes, download: "next-go-test-packages", build: "next-go-test-build"},
+	{target: "next-go-test", background: true, budget: 30 * seconds, download: "next-go-test-packages", build: "next-go-test-build"},
 }
 
 // packaging checks the release files, the installation, the frameworks and the other platforms.
