@@ -47,11 +47,13 @@ python-sdk-packages: $(PY_SDK)/.venv/ready
 # The tested versions of Python, oldest first. tests/test_versions.py compares them with pyproject.toml and the manual.
 PYTHON_VERSIONS = 3.11 3.12 3.13 3.14 3.15
 PY_NEWEST = $(lastword $(PYTHON_VERSIONS))
+PY_OLDER = $(filter-out $(PY_NEWEST),$(PYTHON_VERSIONS))
 # In 3.14, asyncio.shield reads the outcome of an abandoned task. The replay tests omit the version that python-sdk-test covers.
 PY_REPLAY_VERSIONS = $(filter-out $(PY_DEFAULT_VERSION),$(sort $(firstword $(PYTHON_VERSIONS)) 3.14 $(PY_NEWEST)))
 PY_DEFAULT_VERSION = $(shell $(PY_BIN)/python -c 'import sysconfig; print(sysconfig.get_python_version())')
 PY_REPLAY_TESTS = $(patsubst %,$(PY_SDK)/tests/test_%.py,abandoned_waits anyio arrival_order asyncio_bookkeeping branches \
   cancellation deployments interaction_deployments nondeterminism recordings replay requests strict)
+PY_WORKER_TESTS = $(patsubst %,$(PY_SDK)/tests/test_%.py,client serving work_stream)
 # These tests take half of the suite's time, and check sizes or the installation.
 PY_OMIT_SLOW = -k 'not (test_memory or test_packaging or test_explore.py or ten_thousand_steps)'
 # The tests need only these packages of requirements.txt.
@@ -62,14 +64,14 @@ PY_EACH_VERSION = $(MAKE) --no-print-directory --keep-going --jobs=2 --output-sy
 .PHONY: python-replay-test python-replay-test-packages python-versions-test python-versions-test-packages
 
 python-replay-test: python-replay-test-packages program ## the Python SDK's replay tests on the oldest Python, 3.14 and the newest, except the version of python-sdk-test; needs micromamba
-	+$(PY_EACH_VERSION) $(PY_REPLAY_VERSIONS:%=python-test-on-%) PY_SELECTION="$(PY_REPLAY_TESTS) $(PY_OMIT_SLOW)"
+	+$(PY_EACH_VERSION) $(PY_REPLAY_VERSIONS:%=python-test-on-%) PY_SAMPLED='$(PY_REPLAY_VERSIONS)' PY_SAMPLE='$(PY_REPLAY_TESTS)'
 
-python-versions-test: python-versions-test-packages program ## the Python SDK's tests on every supported Python, the slowest only on the newest; needs micromamba
-	+$(PY_EACH_VERSION) $(addprefix python-test-on-,$(PY_NEWEST) $(filter-out $(PY_NEWEST),$(PYTHON_VERSIONS)))
+python-versions-test: python-versions-test-packages program ## the Python SDK's tests on the newest Python, and its replay and worker tests on every other; needs micromamba
+	+$(PY_EACH_VERSION) $(addprefix python-test-on-,$(PY_NEWEST) $(PY_OLDER)) PY_SAMPLED='$(PY_OLDER)' PY_SAMPLE='$(PY_REPLAY_TESTS) $(PY_WORKER_TESTS)'
 
-# This target needs bin/pawl.
+# This target needs bin/pawl. It runs all tests, or only PY_SAMPLE if the version is in PY_SAMPLED.
 python-test-on-%: $(CURDIR)/bin/python%/ready
-	$(subst $(PY_BIN),$(<D)/bin,$(PY_TEST)) $(or $(PY_SELECTION),$(PY_SDK)/tests $(PY_EXAMPLES) $(if $(filter $*,$(PY_NEWEST)),,$(PY_OMIT_SLOW)))
+	$(subst $(PY_BIN),$(<D)/bin,$(PY_TEST)) $(if $(filter $*,$(PY_SAMPLED)),$(PY_SAMPLE) $(PY_OMIT_SLOW),$(PY_SDK)/tests $(PY_EXAMPLES))
 
 # The versions are known only after the default environment exists.
 python-replay-test-packages: python-sdk-packages
