@@ -20,7 +20,7 @@ type suite struct {
 	budget time.Duration
 	// background suites do not depend on real time. They run at the lowest priority, beside the other suites.
 	background bool
-	// needsDisk keeps the suite's temporary files on the disk, because it measures latency or memory.
+	// needsDisk keeps the suite's temporary files on the disk, because it measures latency or memory, or runs containers that hide /dev/shm.
 	needsDisk bool
 	// download lists the make targets that fetch packages. Only these are retried, so they must not compile our code.
 	download string
