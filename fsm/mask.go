@@ -11,8 +11,8 @@ import (
 
 // MaskedJSON is a payload in which masked fields and encrypted secrets are hidden. It is read only.
 //
-// Only maskedBy may create one, and a View must use this type for the payloads that it returns. The tests in the root
-// package's masking_test.go enforce both rules. It is an alias so that callers can use it wherever they use a []byte.
+// Only maskedBy may create one, and a View must use this type for the payloads that it returns. The tests in
+// test/rules/masking_test.go enforce both rules. It is an alias so that callers can use it wherever they use a []byte.
 type MaskedJSON = []byte
 
 // maskedBy hides secrets and the values of the named fields. It also normalises the JSON that State version 1 stored.

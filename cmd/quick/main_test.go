@@ -17,18 +17,18 @@ func newRepository(t *testing.T) repository {
 	t.Helper()
 	r := repository{dir: t.TempDir(), goCommand: "go", out: io.Discard}
 	for name, content := range map[string]string{
-		"go.mod":                "module m\n\ngo 1.26\n",
-		"root_test.go":          "package m\n",
-		"expr/expr.go":          "package expr\n\ntype Value int\n",
-		"def/def.go":            "package def\n\nimport \"m/expr\"\n\nvar Zero expr.Value\n",
-		"fsm/fsm.go":            "package fsm\n\nimport \"m/def\"\n\nvar Zero = def.Zero\n",
-		"fsm/testdata/a.txt":    "",
-		"api/api.go":            "package api\n\nimport \"m/fsm\"\n\nvar zero = fsm.Zero\n",
-		"api/export_test.go":    "package api\n\nvar Zero = zero\n",
-		"api/api_test.go":       "package api_test\n\nimport \"m/api\"\n\nvar _ = api.Zero + 1\n",
-		"docs/docs.go":          "package docs\n\nimport _ \"embed\"\n\n//go:embed page.md\nvar Page string\n",
-		"docs/page.md":          "",
-		"manual/manual_test.go": "package manual\n\nimport _ \"m/docs\"\n",
+		"go.mod":                   "module m\n\ngo 1.26\n",
+		"test/rules/rules_test.go": "package rules\n",
+		"expr/expr.go":             "package expr\n\ntype Value int\n",
+		"def/def.go":               "package def\n\nimport \"m/expr\"\n\nvar Zero expr.Value\n",
+		"fsm/fsm.go":               "package fsm\n\nimport \"m/def\"\n\nvar Zero = def.Zero\n",
+		"fsm/testdata/a.txt":       "",
+		"api/api.go":               "package api\n\nimport \"m/fsm\"\n\nvar zero = fsm.Zero\n",
+		"api/export_test.go":       "package api\n\nvar Zero = zero\n",
+		"api/api_test.go":          "package api_test\n\nimport \"m/api\"\n\nvar _ = api.Zero + 1\n",
+		"docs/docs.go":             "package docs\n\nimport _ \"embed\"\n\n//go:embed page.md\nvar Page string\n",
+		"docs/page.md":             "",
+		"manual/manual_test.go":    "package manual\n\nimport _ \"m/docs\"\n",
 	} {
 		write(t, r, name, content)
 	}
@@ -73,22 +73,47 @@ func TestPlanSelectsAffectedPackages(t *testing.T) {
 		deep                  bool
 		lint, test, typeCheck string
 	}{
-		{"expr/expr.go", false, "./expr", ". ./def ./expr", "m/api m/def m/expr m/fsm"},
-		{"expr/expr.go", true, "./expr", ". ./api ./def ./expr ./fsm", "m/api m/def m/expr m/fsm"},
-		{"def/def.go", false, "./def", ". ./def", "m/api m/def m/fsm"},
-		{"fsm/fsm.go", false, "./fsm", ". ./fsm", "m/api m/fsm"},
-		{"expr/expr_test.go", true, "./expr", ". ./expr", "m/expr"},
-		{"fsm/testdata/a.txt", true, "", ". ./fsm", "m/fsm"},
-		{"fsm/testdata/a.go", true, "", ". ./fsm", "m/fsm"},
-		{"docs/page.md", false, "", ". ./docs ./manual", "m/docs m/manual"},
-		{"README.md", false, "", ".", "m"},
-		{"tools/other/module.go", false, "", ".", ""},
-		{"go.mod", false, "", ".", "m m/api m/def m/docs m/expr m/fsm m/manual"},
+		{"expr/expr.go", false, "./expr", "./def ./expr ./test/rules", "m/api m/def m/expr m/fsm"},
+		{"expr/expr.go", true, "./expr", "./api ./def ./expr ./fsm ./test/rules", "m/api m/def m/expr m/fsm"},
+		{"def/def.go", false, "./def", "./def ./test/rules", "m/api m/def m/fsm"},
+		{"fsm/fsm.go", false, "./fsm", "./fsm ./test/rules", "m/api m/fsm"},
+		{"expr/expr_test.go", true, "./expr", "./expr ./test/rules", "m/expr"},
+		{"fsm/testdata/a.txt", true, "", "./fsm ./test/rules", "m/fsm"},
+		{"fsm/testdata/a.go", true, "", "./fsm ./test/rules", "m/fsm"},
+		{"docs/page.md", false, "", "./docs ./manual ./test/rules", "m/docs m/manual"},
+		{"README.md", false, "", "./test/rules", ""},
+		{"tools/other/module.go", false, "", "./test/rules", ""},
+		{"go.mod", false, "", "./test/rules", "m/api m/def m/docs m/expr m/fsm m/manual m/test/rules"},
 	} {
 		p := newPlan(g, []string{c.file}, c.deep)
 		got := []string{strings.Join(p.lint, " "), strings.Join(p.test, " "), strings.Join(p.typeCheck, " ")}
 		if want := []string{c.lint, c.test, c.typeCheck}; !slices.Equal(got, want) {
 			t.Errorf("%s, deep %t: got %q, want %q", c.file, c.deep, got, want)
+		}
+	}
+}
+
+func TestPlanSelectsTheTestsOfTheParent(t *testing.T) {
+	g := graph{}
+	for dir, tests := range map[string][]string{
+		"fsm": nil, "fsm/command": nil, "fsm/def": {"a_test.go"}, "fsm/internal/flow": nil, "fsm/test": {"a_test.go"},
+		"api": {"a_test.go"}, "api/internal/wire": {"a_test.go"}, "lone": nil,
+	} {
+		p := &goPackage{ImportPath: "m/" + dir, TestGoFiles: tests}
+		p.Module.Path, g[p.ImportPath] = "m", p
+	}
+	for file, want := range map[string]string{
+		"fsm/a.go":                    "./fsm ./fsm/test",
+		"fsm/command/a.go":            "./fsm/command ./fsm/test",
+		"fsm/internal/flow/a.go":      "./fsm/internal/flow ./fsm/test",
+		"fsm/internal/deleted/a.go":   "./fsm/test",
+		"fsm/def/a.go":                "./fsm/def",
+		"api/internal/wire/a.go":      "./api ./api/internal/wire",
+		"api/internal/wire/a_test.go": "./api/internal/wire",
+		"lone/a.go":                   "./lone",
+	} {
+		if got := strings.Join(newPlan(g, []string{file}, false).test, " "); got != want {
+			t.Errorf("%s: got %q, want %q", file, got, want)
 		}
 	}
 }

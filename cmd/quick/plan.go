@@ -13,6 +13,9 @@ import (
 // links it is too slow to rebuild for a change in another package.
 const stateMachine = "fsm"
 
+// rulesPackage is the directory of the tests that check the layout of the whole repository.
+const rulesPackage = "test/rules"
+
 // goPackage holds the fields of "go list -json" that the checks use.
 type goPackage struct {
 	ImportPath string
@@ -33,6 +36,8 @@ func (p *goPackage) dir() string {
 func (p *goPackage) allImports() []string {
 	return slices.Concat(p.Imports, p.TestImports, p.XTestImports)
 }
+
+func (p *goPackage) hasTests() bool { return p != nil && len(p.TestGoFiles)+len(p.XTestGoFiles) > 0 }
 
 // graph holds the packages of the module by import path.
 type graph map[string]*goPackage
@@ -77,7 +82,8 @@ type plan struct {
 //   - A changed package is tested. It is also linted if one of its Go files has changed.
 //   - A package that imports a changed package directly is tested, unless its tests link the state machine.
 //   - Every package that depends on a changed package is type-checked. With deep it is tested too.
-//   - The root package is always tested, because its tests check the layout of the repository.
+//   - A changed package that is internal or has no tests is also tested by its parent; see parentTests.
+//   - The rules of the repository are always tested.
 func newPlan(g graph, files []string, deep bool) plan {
 	var p plan
 	for _, name := range slices.Sorted(maps.Keys(g)) {
@@ -85,9 +91,6 @@ func newPlan(g graph, files []string, deep bool) plan {
 		c := changesOf(g, pkg, files)
 		affected := c.own || c.indirect
 		arg := "./" + pkg.dir()
-		if pkg.dir() == "." {
-			arg = "."
-		}
 		if c.goFile {
 			p.lint = append(p.lint, arg)
 		}
@@ -95,7 +98,7 @@ func newPlan(g graph, files []string, deep bool) plan {
 			p.typeCheck = append(p.typeCheck, name)
 		}
 		slow := g.reach(append(pkg.allImports(), name))[path.Join(pkg.Module.Path, stateMachine)]
-		if arg == "." || c.own || c.direct && !slow || affected && deep {
+		if pkg.dir() == rulesPackage || c.own || c.part || c.direct && !slow || affected && deep {
 			p.test = append(p.test, arg)
 		}
 	}
@@ -106,6 +109,7 @@ func newPlan(g graph, files []string, deep bool) plan {
 type changes struct {
 	own      bool // one of the package's files has changed, including tests and test data
 	goFile   bool // one of its Go files has changed
+	part     bool // the package has the parentTests of a changed package
 	direct   bool // the package or its tests import a changed package
 	indirect bool // the package or its tests depend on a changed package or on a changed go.mod
 }
@@ -122,11 +126,30 @@ func changesOf(g graph, pkg *goPackage, files []string) (c changes) {
 			c.own = true
 			c.goFile = c.goFile || path.Dir(file) == pkg.dir() && path.Ext(file) == ".go"
 		case compiled:
+			c.part = c.part || g.parentTests(owner) == pkg
 			c.direct = c.direct || slices.Contains(imports, owner)
 			c.indirect = c.indirect || dependencies[owner]
 		}
 	}
 	return c
+}
+
+// parentTests returns the package that tests an internal package, or one without tests, as a part of a larger whole. It
+// is the nearest directory, starting with that of a package without tests, that has tests in it or in its subdirectory
+// "test". The result is nil for other packages.
+func (g graph) parentTests(importPath string) *goPackage {
+	dir, _, internal := strings.Cut(importPath, "/internal/")
+	if !internal && g[importPath].hasTests() {
+		return nil
+	}
+	for ; dir != "."; dir = path.Dir(dir) {
+		for _, p := range []*goPackage{g[dir], g[dir+"/test"]} {
+			if p.hasTests() {
+				return p
+			}
+		}
+	}
+	return nil
 }
 
 // owner returns the import path of the package that a file belongs to, and whether the file is

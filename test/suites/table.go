@@ -31,7 +31,7 @@ var groups = []group{
 // longSample selects the tests that "make test" and "make test-others" skip, but that CI runs.
 var longSample = []string{
 	// These tests check the source, like linters.
-	". Lifecycle|Mask|NoOrderBut|ViewsReach|ImportersDoNot",
+	"test/rules Lifecycle|Mask|NoOrderBut|ViewsReach|ImportersDoNot",
 	"proto GeneratedCode",
 	"test/suites Table",
 	// These tests check the cost counters, and the seeds that have found bugs.

@@ -1,8 +1,9 @@
-package pawl_test
+package rules_test
 
 import (
 	"go/ast"
 	"go/types"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -39,15 +40,6 @@ var unmaskedResults = map[string]string{
 // planMaskReaders are the functions that may read Plan.Masked, which lacks the masked fields of an entity type.
 var planMaskReaders = map[string]bool{"maskedFieldsOfPlan": true, "refreshEntityType": true, "recordEntityState": true}
 
-func checkedFSM(t *testing.T) *checked {
-	t.Helper()
-	all, err := machine()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return all["fsm"]
-}
-
 func isMaskedJSON(t types.Type) bool {
 	alias, ok := t.(*types.Alias)
 	return ok && alias.Obj().Name() == "MaskedJSON"
@@ -56,10 +48,8 @@ func isMaskedJSON(t types.Type) bool {
 func TestViewsReturnOnlyMaskedPayloads(t *testing.T) {
 	seed.SkipIfShort(t)
 	w := resultWalker{seen: map[types.Type]bool{}, plain: map[string]bool{}}
-	for _, o := range checkedFSM(t).info.Defs {
-		if _, ok := o.(*types.TypeName); ok && (o.Name() == "View" || o.Name() == "End") {
-			w.walk("", o.Type())
-		}
+	for _, name := range []string{"View", "End"} {
+		w.walk("", checkedMachine(t).packages["fsm"].Scope().Lookup(name).Type())
 	}
 	for name := range w.plain {
 		if unmaskedResults[name] == "" {
@@ -127,7 +117,7 @@ func (w resultWalker) walkNamed(t *types.Named) {
 
 func TestOnlyTheMaskingFunctionCreatesMaskedJSON(t *testing.T) {
 	seed.SkipIfShort(t)
-	m := &maskChecker{t: t, checked: checkedFSM(t)}
+	m := &maskChecker{t: t, checked: checkedMachine(t)}
 	for _, file := range m.files {
 		for _, d := range file.Decls {
 			if f, ok := d.(*ast.FuncDecl); !ok {
@@ -166,12 +156,17 @@ func (m *maskChecker) inspect(function string, body ast.Node, signature *types.S
 		case *ast.CompositeLit:
 			m.assign(n.Elts, func(i int) types.Type { return m.element(n, i) })
 		case *ast.SelectorExpr:
-			if n.Sel.Name == "Masked" && strings.HasSuffix(m.info.TypeOf(n.X).String(), "def.Plan") && !planMaskReaders[function] {
+			if n.Sel.Name == "Masked" && strings.HasSuffix(m.info.TypeOf(n.X).String(), "def.Plan") && !m.mayReadPlanMasks(function, n) {
 				m.t.Errorf("%s: Plan.Masked lacks the masks of an entity; call maskedFields or maskedFieldsOfPlan", m.set.Position(n.Pos()))
 			}
 		}
 		return true
 	})
+}
+
+// mayReadPlanMasks reports whether a function is one of planMaskReaders, or belongs to the compiler of plans.
+func (m *maskChecker) mayReadPlanMasks(function string, at ast.Node) bool {
+	return planMaskReaders[function] || strings.HasPrefix(filepath.ToSlash(m.set.Position(at.Pos()).Filename), "fsm/def/")
 }
 
 // assign compares the type of each value with that of its target.

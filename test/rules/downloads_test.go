@@ -1,4 +1,4 @@
-package pawl_test
+package rules_test
 
 import (
 	"os"

@@ -1,4 +1,4 @@
-package pawl_test
+package rules_test
 
 import (
 	"go/ast"
@@ -93,6 +93,7 @@ var floors = map[string][]string{
 	"builtin/servertest": {"jepsen/seed"},
 	"test/suites":        nil,
 	"test/released":      nil,
+	"test/rules":         nil,
 	"deploy/monitoring":  nil,
 
 	"docs":     nil,
@@ -187,9 +188,6 @@ func floorOf(dir string) (string, bool) {
 func TestFoldersImportLowerFloorsOnly(t *testing.T) {
 	sourceFiles(t, func(path string, file *ast.File, _ *token.FileSet) {
 		dir := filepath.ToSlash(filepath.Dir(path))
-		if dir == "." {
-			return
-		}
 		own, ok := floorOf(dir)
 		if !ok {
 			t.Errorf("%s: folder is on no floor", dir)

@@ -1,4 +1,4 @@
-package pawl_test
+package rules_test
 
 import (
 	"bytes"
@@ -18,14 +18,12 @@ import (
 // The test compiles a package that uses every exported type and function of fsm, except for State and New.
 func TestImportersDoNotCompileTheTables(t *testing.T) {
 	seed.SkipIfShort(t)
-	all, err := machine()
-	if err != nil {
-		t.Fatal(err)
-	}
+	scope := checkedMachine(t).packages["fsm"].Scope()
 	imports, code, seen := map[string]bool{}, []string{}, map[types.Type]bool{}
 	qualify := func(p *types.Package) string { imports[fmt.Sprintf("import %q", p.Path())] = true; return p.Name() }
-	for _, o := range all["fsm"].info.Defs {
-		if o == nil || !o.Exported() || o.Parent() != o.Pkg().Scope() || o.Name() == "State" || o.Name() == "New" {
+	for _, declared := range scope.Names() {
+		o := scope.Lookup(declared)
+		if !o.Exported() || o.Name() == "State" || o.Name() == "New" {
 			continue
 		}
 		name := qualify(o.Pkg()) + "." + o.Name()
