@@ -162,11 +162,13 @@ pawlotel: ## test sdk/pawlotel, which is a separate module
 pawlotel-packages:
 	$(GO) -C sdk/pawlotel mod download
 
-generate: ## code from the schemas in proto
+generate: ## the generated code of the API and of the state machine
 	$(GO) -C tools run ./protogen
+	$(GO) run ./cmd/fsmgen
 
 check-generate: ## fail when generated code is not fresh
 	$(GO) -C tools run ./protogen -check
+	$(GO) test $(TEST_FLAGS) -run GeneratedFiles ./cmd/fsmgen
 
 # PyPI's package of the IANA's zone data: 2026.6 is release 2026f.
 TZDATA = 2026.6

@@ -168,8 +168,8 @@ func (c *DeleteAccount) do(machine Machine) (Result, *Rejection) {
 
 // dropSubjects deletes the tokens and bindings of the matching subjects.
 func (s *State) dropSubjects(matches func(access.Subject) bool) {
-	dropWhere(s, s.apiTokens, func(t *access.Token) bool { return matches(t.Subject) })
-	dropWhere(s, s.bindings, func(b *access.Binding) bool { return matches(b.Subject) })
+	dropWhere(s, s.apiTokens.Rows, func(t *access.Token) bool { return matches(t.Subject) })
+	dropWhere(s, s.bindings.Rows, func(b *access.Binding) bool { return matches(b.Subject) })
 }
 
 // checkSubjectExists rejects the subject of an unknown account or provider.

@@ -124,7 +124,7 @@ func (c *PutProvider) do(machine Machine) (Result, *Rejection) {
 	case !known:
 		old.Created = int64(s.now)
 	case old.Issuer != p.Issuer, old.SubjectClaim != p.SubjectClaim: // the subjects of existing logins may now name other people
-		dropWhere(s, s.apiTokens, func(t *access.Token) bool { return belongsTo(t.Subject, p.Name) })
+		dropWhere(s, s.apiTokens.Rows, func(t *access.Token) bool { return belongsTo(t.Subject, p.Name) })
 	}
 	p.Scopes, p.Audiences, p.Algorithms = slices.Clone(p.Scopes), slices.Clone(p.Audiences), slices.Clone(p.Algorithms)
 	// Nodes key their caches by Updated, so it must increase even within one millisecond.

@@ -184,7 +184,7 @@ func (c *DeleteRole) do(machine Machine) (Result, *Rejection) {
 	if !s.roles.Drop(c.Name) {
 		return Result{}, s.noRole(c.Name)
 	}
-	dropWhere(s, s.bindings, func(b *access.Binding) bool { return b.Role == c.Name })
+	dropWhere(s, s.bindings.Rows, func(b *access.Binding) bool { return b.Role == c.Name })
 	return s.rulesChanged()
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/fsm/store"
+	"github.com/pawlhq/pawl/fsm/table"
 )
 
 // accessSettings holds the scalars of access control. State has none until RequireKey is applied. A value
@@ -137,7 +138,7 @@ func values[K, V any](rows iter.Seq2[K, V]) (list []V) {
 // tables bound the scan.
 func dropWhere[K comparable, V any](s *State, t *store.Rows[K, V], matches func(*V) bool) int {
 	var keys []K
-	for k, v := range t.All() {
+	for k, v := range table.All(&t.Tree) {
 		if matches(&v) {
 			keys = append(keys, k)
 		}

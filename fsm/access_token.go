@@ -180,7 +180,7 @@ func (c *IssueToken) do(machine Machine) (Result, *Rejection) {
 }
 
 func (s *State) dropExpiredTokens() {
-	dropWhere(s, s.apiTokens, func(t *access.Token) bool {
+	dropWhere(s, s.apiTokens.Rows, func(t *access.Token) bool {
 		age := int64(s.now) - t.Expires
 		return t.Expires != 0 && age >= 0 && (t.IsLogin() || age >= keepExpiredTokens)
 	})
@@ -215,7 +215,7 @@ func (s *State) reserveToken(t *access.Token) *Rejection {
 
 func (c *RevokeTokens) do(machine Machine) (Result, *Rejection) {
 	s := machine.(*State)
-	dropped := dropWhere(s, s.apiTokens, func(t *access.Token) bool {
+	dropped := dropWhere(s, s.apiTokens.Rows, func(t *access.Token) bool {
 		return c.All || c.Logins && t.IsLogin() || t.ID == c.ID || t.Subject == c.Subject
 	})
 	switch {

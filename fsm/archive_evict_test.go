@@ -383,7 +383,7 @@ func setOf(terms []uint64) []uint64 { return slices.Compact(slices.Sorted(slices
 // checkSignatures checks the executions that a search can return. An accepted loss hides others without changing their records.
 func checkSignatures(s *State) error {
 	for id, e := range s.executions.All() {
-		if got := s.executions.Note(id); got != "" && !s.hidden(e) && got != s.signature(e) {
+		if got := store.Note(s.executions.Records, id); got != "" && !s.hidden(e) && got != s.signature(e) {
 			return fmt.Errorf("the signature of %s is out of date", id)
 		}
 	}

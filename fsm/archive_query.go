@@ -5,6 +5,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm/query"
 	"github.com/pawlhq/pawl/fsm/search"
+	"github.com/pawlhq/pawl/fsm/store"
 )
 
 // Past reads the archive as of the index of one View.
@@ -225,7 +226,7 @@ func (l *timeline) take() (timeKey, *execution, bool) {
 			}
 		}
 		l.next, l.more = l.inside.next()
-		if len(l.needs) > 0 && !search.Signature(stateOf(l.v).executions.Note(k.exec)).Meets(l.needs) {
+		if len(l.needs) > 0 && !search.Signature(store.Note(stateOf(l.v).executions.Records, k.exec)).Meets(l.needs) {
 			continue
 		}
 		if e, found := stateOf(l.v).find(k.exec); found && !e.loaded() { // the scan returns loaded executions

@@ -30,19 +30,19 @@ const (
 )
 
 type buildTables struct {
-	applications *store.Rows[string, application]
-	builds       *store.Rows[string, build]
-	buildCode    *store.Rows[string, buildCode] // separate from builds, so that a counter does not rehash it
-	owners       *store.Rows[codeName, nameOwner]
-	buildWork    *store.Rows[buildWorkKey, none] // the open executions that depend on each build
+	applications applicationTable
+	builds       buildTable
+	buildCode    buildCodeTable // separate from builds, so that a counter does not rehash it
+	owners       ownerTable
+	buildWork    buildWorkTable // the open executions that depend on each build
 }
 
 func (t *buildTables) enterBuilds(set *store.Set) {
-	store.AddRows(set, 102, &t.applications, cmp.Compare, applicationFields)
-	store.AddRows(set, 103, &t.builds, cmp.Compare, buildFields)
-	store.AddRows(set, 104, &t.buildCode, cmp.Compare, buildCodeFields)
-	store.AddRows(set, 105, &t.owners, compareCodeName, nameOwnerFields)
-	store.AddRows(set, 106, &t.buildWork, compareBuildWork, buildWorkFields)
+	store.AddRows(set, 102, &t.applications.Rows, cmp.Compare, applicationFields)
+	store.AddRows(set, 103, &t.builds.Rows, cmp.Compare, buildFields)
+	store.AddRows(set, 104, &t.buildCode.Rows, cmp.Compare, buildCodeFields)
+	store.AddRows(set, 105, &t.owners.Rows, compareCodeName, nameOwnerFields)
+	store.AddRows(set, 106, &t.buildWork.Rows, compareBuildWork, buildWorkFields)
 }
 
 // application says which builds receive new work.

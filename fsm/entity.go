@@ -50,17 +50,17 @@ func (x *entity) Fields(f *store.Codec) {
 
 // entityTables holds the tables of entities.
 type entityTables struct {
-	entities     *store.Records[entityID, entity, *entity]
-	entityTypes  *store.Rows[string, entityType]
-	entityQueues *store.Rows[entityQueueKey, queuedCall]
-	entityLeases *store.Rows[entityLeaseKey, dueKey]
+	entities     entityTable
+	entityTypes  entityTypeTable
+	entityQueues entityQueueTable
+	entityLeases entityLeaseTable
 }
 
 func (t *entityTables) enterEntities(set *store.Set) {
-	store.AddRecords(set, 115, &t.entities, cmp.Compare)
-	store.AddRows(set, 116, &t.entityTypes, cmp.Compare, entityTypeFields)
-	store.AddRows(set, 117, &t.entityQueues, compareEntityQueue, entityQueueFields)
-	store.AddRows(set, 118, &t.entityLeases, compareEntityLease, entityLeaseFields)
+	store.AddRecords(set, 115, &t.entities.Records, cmp.Compare)
+	store.AddRows(set, 116, &t.entityTypes.Rows, cmp.Compare, entityTypeFields)
+	store.AddRows(set, 117, &t.entityQueues.Rows, compareEntityQueue, entityQueueFields)
+	store.AddRows(set, 118, &t.entityLeases.Rows, compareEntityLease, entityLeaseFields)
 }
 
 // entityPacker spills a state as soon as it is idle, because states are never archived.

@@ -204,7 +204,7 @@ func (v View) Calls(q CallQuery) (CallPage, *Rejection) {
 		return CallPage{}, rej
 	}
 	page, size, scanned := CallPage{Entries: e.function.entries, Rules: s.knownRules(e)}, 0, 0
-	attempt := store.Peek(s.tasks, (*task).result)
+	attempt := store.Peek(s.tasks.Records, (*task).result)
 	for id, f := range s.fragments.From(TaskID{Exec: e.id, Serial: q.From}) {
 		if id.Exec != e.id {
 			break

@@ -1,6 +1,9 @@
 package fsm
 
-import "github.com/pawlhq/pawl/fsm/store"
+import (
+	"github.com/pawlhq/pawl/fsm/store"
+	"github.com/pawlhq/pawl/fsm/table"
+)
 
 // indexExecution adds the rows by which an execution is found. They are changed in the
 // step that changes the execution, so a search is never behind a write.
@@ -72,7 +75,7 @@ func (s *State) dropOpen() {
 			continue
 		}
 		if now, back := s.tasks.Get(t.id); !back || now.opened == nil {
-			s.opened.Delete(openKey{taskType: *t.opened, task: t.id})
+			table.Delete(s.opened, openKey{taskType: *t.opened, task: t.id})
 		}
 	}
 }
@@ -84,19 +87,19 @@ func (s *State) noteOpen(t *task) {
 	case t.open():
 		s.addOpen(s.execOf(t), t)
 	default:
-		s.opened.Delete(openKey{taskType: *t.opened, task: t.id})
+		table.Delete(s.opened, openKey{taskType: *t.opened, task: t.id})
 		t.opened = nil
 	}
 }
 
 func (s *State) addOpen(e *execution, t *task) {
 	t.opened = typeName(s.nodeOf(e, t.node))
-	s.opened.Set(openKey{taskType: *t.opened, task: t.id}, none{})
+	table.Set(s.opened, openKey{taskType: *t.opened, task: t.id}, none{})
 }
 
 // deriveOpen makes the rows of a State that was loaded.
 func (s *State) deriveOpen() {
-	execOf := store.Peek(s.executions, (*execution).head)
+	execOf := store.Peek(s.executions.Records, (*execution).head)
 	s.tasks.Derive((*task).head, func(t *task) {
 		if t.open() {
 			s.addOpen(execOf(t.id.Exec), t)

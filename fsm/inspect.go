@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/store"
 )
 
 // Bounds of an inspection.
@@ -100,7 +101,7 @@ type group struct {
 
 func (f *taskFolder) walk(most int) {
 	var rest uint32
-	for id, t := range f.s.tasks.Skim(TaskID{Exec: f.e.id}, (*task).outline) {
+	for id, t := range store.Skim(f.s.tasks.Records, TaskID{Exec: f.e.id}, (*task).outline) {
 		if id.Exec != f.e.id {
 			break
 		}

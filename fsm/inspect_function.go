@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/store"
 )
 
 // maxFailedCalls limits the failed attempts that are listed for a function, which may handle any number of failures.
@@ -64,7 +65,7 @@ func (f *taskFolder) groupCalls(most int, branches *branchTree) (groups []*callG
 	for from := uint32(1); from != 0; {
 		start := TaskID{Exec: f.e.id, Serial: from}
 		from = 0
-		for id, t := range f.s.tasks.Skim(start, (*task).head) {
+		for id, t := range store.Skim(f.s.tasks.Records, start, (*task).head) {
 			if id.Exec != f.e.id {
 				break
 			}

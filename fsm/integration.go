@@ -49,8 +49,6 @@ type integration struct {
 	created, updated Millis
 }
 
-type integrations = store.Rows[string, integration]
-
 func integrationFields(f *store.Codec, name *string, i *integration) {
 	store.Str(f, 1, name)
 	store.Parsed(f, 2, &i.parsed, func(x *def.Integration) []byte { return x.Source }, def.ParseIntegration)

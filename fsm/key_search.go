@@ -10,11 +10,11 @@ import (
 // setSearches gives the tables that every step uses a search with an inlined comparison. The comparison functions must
 // stay small enough for that: two calls of cmp.Compare are already too large.
 func (t *tables) setSearches() {
-	store.SetSearch(t.executions, searchExecIDs)
-	store.SetSearch(t.tasks, searchTaskIDs)
-	store.SetSearch(t.fragments, searchTaskIDs)
-	store.SetSearch(t.queues, searchQueues)
-	store.SetSearch(t.limits, searchLimits)
+	store.SetSearch(t.executions.Records, searchExecIDs)
+	store.SetSearch(t.tasks.Records, searchTaskIDs)
+	store.SetSearch(t.fragments.Records, searchTaskIDs)
+	store.SetSearch(t.queues.Records, searchQueues)
+	store.SetSearch(t.limits.Records, searchLimits)
 	table.SetSearch(&t.latest.Tree, searchLatest)
 	table.SetSearch(&t.equalCalls.Tree, searchEqualCalls)
 	table.SetSearch(&t.due.Tree, searchDue)

@@ -68,7 +68,7 @@ type reflectedTable struct {
 // reflectedTables recognises a table by its method Get.
 var reflectedTables = sync.OnceValue(func() (all []reflectedTable) {
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[tables]()) {
-		get, ok := field.Type.MethodByName("Get")
+		get, ok := reflect.PointerTo(field.Type).MethodByName("Get")
 		if !ok {
 			continue
 		}
@@ -91,9 +91,9 @@ func execIDsIn(key reflect.Type, index []int) (found [][]int) {
 	return found
 }
 
-// in returns the table of a State.
+// in returns a pointer to the table of a State.
 func (x reflectedTable) in(s *State) reflect.Value {
-	return reflect.NewAt(x.Type, reflect.ValueOf(&s.tables).Elem().FieldByIndex(x.Index).Addr().UnsafePointer()).Elem()
+	return reflect.NewAt(x.Type, reflect.ValueOf(&s.tables).Elem().FieldByIndex(x.Index).Addr().UnsafePointer())
 }
 
 func (x reflectedTable) spills(s *State) bool {

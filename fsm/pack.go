@@ -64,8 +64,8 @@ func (s *State) packTasks(p store.Packing) {
 		return f.Written()
 	}
 	s.tasks.Packer, s.tasks.SetLocal = packer, func(t *task, v any) { t.opened, _ = v.(*string) }
-	store.FreezeRecords(s.tasks, taskIDKey)
-	store.FreezeRows(s.latest, p)
+	store.FreezeRecords(s.tasks.Records, taskIDKey)
+	store.FreezeRows(s.latest.Rows, p)
 }
 
 // packCalls configures the fragments of calls, which share their plans. Other fragments mostly consist of their plans,
@@ -79,8 +79,8 @@ func (s *State) packCalls(p store.Packing) {
 		Local:   func(f *fragment) any { return f.compiled },
 	}
 	s.fragments.SetLocal = func(f *fragment, v any) { f.compiled, _ = v.(*def.Plan) }
-	store.FreezeRecords(s.fragments, taskIDKey)
-	store.FreezeRows(s.equalCalls, p)
+	store.FreezeRecords(s.fragments.Records, taskIDKey)
+	store.FreezeRows(s.equalCalls.Rows, p)
 }
 
 func taskIDKey(f *store.Codec, id *TaskID) { taskID(f, 1, id) }

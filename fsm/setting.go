@@ -71,8 +71,6 @@ type setting struct {
 	created, updated Millis
 }
 
-type settings = store.Rows[string, setting]
-
 func settingRowFields(f *store.Codec, name *string, s *setting) {
 	store.Str(f, 1, name)
 	store.Str(f, 2, &s.value)
@@ -80,7 +78,7 @@ func settingRowFields(f *store.Codec, name *string, s *setting) {
 	store.Signed(f, 4, &s.updated)
 }
 
-func (s *State) putSetting(t *settings, kind EventKind, name, value string) (Result, *Rejection) {
+func (s *State) putSetting(t settingTable, kind EventKind, name, value string) (Result, *Rejection) {
 	old, known := t.Get(name)
 	switch {
 	case !known && t.Len() >= MaxSettings:
@@ -95,7 +93,7 @@ func (s *State) putSetting(t *settings, kind EventKind, name, value string) (Res
 	return Result{}, nil
 }
 
-func (s *State) deleteSetting(t *settings, kind EventKind, what, name string) (Result, *Rejection) {
+func (s *State) deleteSetting(t settingTable, kind EventKind, what, name string) (Result, *Rejection) {
 	if !t.Drop(name) {
 		return Result{}, notFound(what, " ", quote(name), " not found").
 			inConductor("No such ", what, ": ", name)

@@ -82,6 +82,9 @@ type storedRecord interface{ Fields(*store.Codec) }
 func tableFormats(tables reflect.Value) (formats []storedFormat) {
 	for i := range tables.NumField() {
 		name, table := tables.Type().Field(i).Name, settable(tables.Field(i))
+		if _, isTable := table.Addr().Interface().(interface{ Len() int }); isTable {
+			table = table.Field(0) // the embedded Rows or Records
+		}
 		switch kind := table.Type().String(); {
 		case table.Kind() == reflect.Struct:
 			formats = append(formats, tableFormats(table)...)
@@ -90,7 +93,7 @@ func tableFormats(tables reflect.Value) (formats []storedFormat) {
 			addDocument(record.Elem())
 			formats = append(formats, storedFormat{name, record.Elem(), record.Interface().(storedRecord).Fields})
 		case strings.HasPrefix(kind, "*store.Rows["):
-			rows := table.Elem().FieldByName("changes").Elem().Elem()
+			rows := table.Elem().FieldByName("owner").Elem().Elem()
 			fields, row := settable(rows.FieldByName("fields")), reflect.New(rows.FieldByName("row").Type()).Elem()
 			addDocument(row.Field(1))
 			formats = append(formats, storedFormat{name, row, func(f *store.Codec) {

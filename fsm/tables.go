@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/store"
 	"github.com/pawlhq/pawl/fsm/table"
@@ -109,105 +108,105 @@ type tables struct {
 	entityTables
 	buildTables
 
-	plans       *store.Records[planID, plan, *plan]
-	definitions *store.Records[definitionKey, definition, *definition]
-	taskTypes   *store.Records[string, taskType, *taskType]
-	queues      *store.Records[queueID, queue, *queue]
-	limits      *store.Records[limitKey, limit, *limit]
-	executions  *store.Records[ExecID, execution, *execution]
-	tasks       *store.Records[TaskID, task, *task]
-	fragments   *store.Records[TaskID, fragment, *fragment]
-	latest      *store.Rows[latestKey, uint32]
-	held        *store.Rows[heldKey, none]
-	iterations  *store.Rows[iterationKey, none]
-	bad         *store.Rows[TaskID, none]
-	waits       *store.Rows[TaskID, none] // open WAIT and SUB_WORKFLOW records, for signals
-	ready       *store.Rows[readyKey, none]
-	leases      *store.Rows[leaseKey, Lease]
-	due         *store.Rows[dueKey, owner]
-	agenda      *store.Records[uint64, item, *item]
-	keys        *store.Rows[startKey, ExecID]
-	requests    *store.Rows[RequestID, answer] // this and the next: answers of before Version6
-	requestAges *store.Rows[requestAge, RequestID]
+	plans       planTable
+	definitions definitionTable
+	taskTypes   taskTypeTable
+	queues      queueTable
+	limits      limitTable
+	executions  executionTable
+	tasks       taskTable
+	fragments   fragmentTable
+	latest      latestTable
+	held        heldTable
+	iterations  iterationTable
+	bad         badTaskTable
+	waits       waitTable // open WAIT and SUB_WORKFLOW records, for signals
+	ready       readyTable
+	leases      leaseTable
+	due         dueTable
+	agenda      agendaTable
+	keys        startKeyTable
+	requests    requestTable // this and the next: answers of before Version6
+	requestAges requestAgeTable
 
-	byTime        *store.Rows[timeKey, none]
-	byType        *store.Rows[typeKey, none]
-	byStatus      *store.Rows[statusKey, none]
-	byCorrelation *store.Rows[correlationKey, none]
-	byParent      *store.Rows[parentKey, none]
+	byTime        timeIndex
+	byType        typeIndex
+	byStatus      statusIndex
+	byCorrelation correlationIndex
+	byParent      parentIndex
 	// openTasks are the SCHEDULED and IN_PROGRESS records. The tree is derived: in no
 	// digest and no snapshot, and changed by index.go only.
-	openTasks *table.Tree[openKey, none]
+	openTasks openTaskIndex
 	opened    *table.Owned[openKey, none] // to change openTasks by, nil in a view
 
-	schemas      *store.Rows[definitionKey, schema]
-	questions    *store.Rows[TaskID, question] // payloads that are to be checked
-	hooks        *store.Rows[hookKey, uint64]  // records that wait for what a webhook brings
-	secrets      *settings
-	environment  *settings
-	cache        *store.Rows[cacheKey, cached]
-	parked       *store.Rows[parkedKey, ExecID] // executions that wait for a quota or hold a part of one
-	inbox        *store.Rows[inboxKey, message] // messages that wait to be pulled, and records that wait for one
-	schedules    *store.Records[string, schedule, *schedule]
-	awaits       *store.Rows[awaitKey, none] // schedules that wait to be planned, or for an execution's end
-	zones        *store.Rows[string, ZoneRules]
-	receivers    *store.Rows[receiverKey, receiver]
-	published    *store.Rows[uint64, published]
-	handled      *store.Rows[handledKey, handled]
-	listeners    *store.Records[string, listener, *listener]
-	outbox       *store.Rows[noticeKey, notice] // what sinks are to be told
-	logs         *store.Rows[logKey, logged]    // lines that were written about records
-	integrations *integrations
-	members      *store.Rows[NodeID, Member]
-	tokens       *store.Rows[tokenHash, token]
-	dormant      *store.Rows[dormantKey, none]        // executions that have ended, since when they rest
-	retention    *store.Rows[retentionKey, retention] // how long those are kept that have left
-	uploads      *store.Rows[RequestID, upload]       // large commands, while they come in pieces
-	answers      *store.Rows[uint64, answerList]      // what requests were told, the oldest first
+	schemas      schemaTable
+	questions    questionTable // payloads that are to be checked
+	hooks        hookTable     // records that wait for what a webhook brings
+	secrets      settingTable
+	environment  settingTable
+	cache        cacheTable
+	parked       parkedTable // executions that wait for a quota or hold a part of one
+	inbox        inboxTable  // messages that wait to be pulled, and records that wait for one
+	schedules    scheduleTable
+	awaits       awaitTable // schedules that wait to be planned, or for an execution's end
+	zones        zoneTable
+	receivers    receiverTable
+	published    publishedTable
+	handled      handledTable
+	listeners    listenerTable
+	outbox       outboxTable // what sinks are to be told
+	logs         logTable    // lines that were written about records
+	integrations integrationTable
+	members      memberTable
+	tokens       tokenTable
+	dormant      dormantTable   // executions that have ended, since when they rest
+	retention    retentionTable // how long those are kept that have left
+	uploads      uploadTable    // large commands, while they come in pieces
+	answers      answerTable    // what requests were told, the oldest first
 
-	manifest       *store.Rows[uint64, segment]      // the history that must exist, by Segment.From
-	archiveChanges *store.Rows[uint32, uint64]       // when the archive last changed, by bucket
-	sharedKeys     *store.Rows[sharedKey, none]      // executions whose idempotency key another one has in keys
-	deferredRuns   *store.Rows[string, deferredRuns] // runs of schedules that wait for the lookup of a key
-	seeds          *store.Rows[uint64, idOffsets]    // one row for each incarnation whose ids are seeded
+	manifest       manifestTable      // the history that must exist, by Segment.From
+	archiveChanges archiveChangeTable // when the archive last changed, by bucket
+	sharedKeys     sharedKeyTable     // executions whose idempotency key another one has in keys
+	deferredRuns   deferredRunTable   // runs of schedules that wait for the lookup of a key
+	seeds          seedTable          // one row for each incarnation whose ids are seeded
 
-	accounts  *store.Rows[string, access.Account]
-	apiTokens *store.Rows[access.TokenID, access.Token]
-	roles     *store.Rows[string, access.Role] // without the built-in roles
-	bindings  *store.Rows[bindingKey, access.Binding]
-	providers *store.Rows[string, access.Provider]
-	audit     *store.Rows[auditKey, access.Record]
+	accounts  accountTable
+	apiTokens apiTokenTable
+	roles     roleTable // without the built-in roles
+	bindings  bindingTable
+	providers providerTable
+	audit     auditTable
 
-	pages       *store.Records[pageKey, streamPage, *streamPage] // the streams of executions
-	chunkCounts *store.Rows[TaskID, uint64]                      // chunks that current leases have appended
+	pages       pageTable       // the streams of executions
+	chunkCounts chunkCountTable // chunks that current leases have appended
 
-	referenceKeys *settings
-	oldSecrets    *store.Rows[uint64, oldSecret]
+	referenceKeys settingTable
+	oldSecrets    oldSecretTable
 
-	revisions *store.Rows[revisionKey, revision]
-	policies  *store.Records[string, policy, *policy]
-	scopes    *store.Rows[scopeKey, scope]
+	revisions revisionTable
+	policies  policyTable
+	scopes    scopeTable
 	// These tables hold the ready tasks that have keyed limits; see limit_waitlist.go.
-	fronts          *store.Rows[orderKey, limitKey]
-	waitlistMembers *store.Rows[orderKey, none]
-	subqueued       *store.Rows[subqueuedKey, none]
-	movedSubqueues  *store.Rows[subqueueKey, subqueuePlace]
-	failFast        *store.Rows[failFastKey, none]
+	fronts          frontTable
+	waitlistMembers waitlistMemberTable
+	subqueued       subqueuedTable
+	movedSubqueues  movedSubqueueTable
+	failFast        failFastTable
 
-	compensations *store.Rows[compensationKey, recordedCompensation]
-	stalled       *store.Rows[TaskID, string] // open attempts that have stalled, with the name of their function
-	parkedCalls   *store.Rows[parkedCallKey, uint64]
-	equalCalls    *store.Rows[equalCallKey, none]
-	callOrder     *store.Rows[callOrderKey, callProgress]
-	triggers      *store.Rows[triggerKey, declaredTrigger]
+	compensations compensationTable
+	stalled       stalledTable // open attempts that have stalled, with the name of their function
+	parkedCalls   parkedCallTable
+	equalCalls    equalCallTable
+	callOrder     callOrderTable
+	triggers      triggerTable
 
-	pendingRequests *store.Rows[inboxKey, pendingRequest]
-	keyGenerations  *store.Rows[uint32, keyGeneration]
+	pendingRequests pendingRequestTable
+	keyGenerations  keyGenerationTable
 }
 
 func newTables(log *store.Log) tables {
 	t := tables{Set: store.NewSet(log), opened: table.New[openKey, none](compareOpen)}
-	t.openTasks = table.Read(t.opened)
+	t.openTasks.tree = table.Read(t.opened)
 	t.enter(t.Set)
 	t.setSearches()
 	t.setDetach()
@@ -217,8 +216,8 @@ func newTables(log *store.Log) tables {
 // fork is tables of their own that begin as these, a view.
 func (t *tables) fork(log *store.Log) tables {
 	f := tables{Set: t.Set.Fork(log), opened: table.New[openKey, none](compareOpen)}
-	table.Fork(f.opened, t.openTasks)
-	f.openTasks = table.Read(f.opened)
+	table.Fork(f.opened, t.openTasks.tree)
+	f.openTasks.tree = table.Read(f.opened)
 	f.enter(f.Set)
 	f.setDetach()
 	return f
@@ -230,7 +229,7 @@ func (t *tables) setDetach() {
 
 // view is the tables as of now, for any goroutine to read.
 func (t *tables) view() tables {
-	v := tables{Set: t.Set.View(), openTasks: t.opened.View()}
+	v := tables{Set: t.Set.View(), openTasks: openTaskIndex{table.View(t.opened)}}
 	v.enter(v.Set)
 	return v
 }
@@ -238,88 +237,88 @@ func (t *tables) view() tables {
 // enter makes all tables, each with its number, its order and the fields of its rows. 31
 // and 33 are used up.
 func (t *tables) enter(set *store.Set) {
-	store.AddRecords(set, 2, &t.plans, cmp.Compare)
-	store.AddRecords(set, 3, &t.definitions, compareDefinition)
-	store.AddRecords(set, 4, &t.taskTypes, cmp.Compare)
-	store.AddRecords(set, 5, &t.queues, cmp.Compare)
-	store.AddRecords(set, 6, &t.limits, compareLimits)
-	store.AddRecords(set, 7, &t.executions, ExecID.Compare)
-	store.AddRecords(set, 8, &t.tasks, TaskID.Compare)
-	store.AddRecords(set, 9, &t.fragments, TaskID.Compare)
-	store.AddRows(set, 10, &t.latest, compareLatest, latestFields)
-	store.AddRows(set, 11, &t.held, compareHeld, heldFields)
-	store.AddRows(set, 12, &t.iterations, compareIteration, iterationFields)
-	store.AddRows(set, 13, &t.bad, TaskID.Compare, taskKeyFields)
-	store.AddRows(set, 14, &t.waits, TaskID.Compare, taskKeyFields)
-	store.AddRows(set, 15, &t.ready, compareReady, readyFields)
-	store.AddRows(set, 16, &t.leases, compareLease, leaseRowFields)
-	store.AddRows(set, 17, &t.due, compareDue, dueFields)
-	store.AddRecords(set, 18, &t.agenda, cmp.Compare)
-	store.AddRows(set, 19, &t.keys, compareStart, startFields)
-	store.AddRows(set, 20, &t.requests, compareRequest, requestFields)
-	store.AddRows(set, 21, &t.requestAges, compareRequestAge, requestAgeFields)
-	store.AddRows(set, 22, &t.byTime, compareTime, timeFields)
-	store.AddRows(set, 23, &t.byType, compareType, typeFields)
-	store.AddRows(set, 24, &t.byStatus, compareStatus, statusFields)
-	store.AddRows(set, 25, &t.byCorrelation, compareCorrelation, correlationFields)
-	store.AddRows(set, 26, &t.byParent, compareParent, parentFields)
-	store.AddRows(set, 27, &t.secrets, cmp.Compare, settingRowFields)
-	store.AddRows(set, 28, &t.environment, cmp.Compare, settingRowFields)
-	store.AddRows(set, 29, &t.cache, compareCache, cacheFields)
-	store.AddRows(set, 30, &t.parked, compareParked, parkedFields)
-	store.AddRows(set, 32, &t.inbox, compareInbox, inboxFields)
-	store.AddRecords(set, 34, &t.schedules, cmp.Compare)
-	store.AddRows(set, 35, &t.awaits, compareAwait, awaitFields)
-	store.AddRows(set, 36, &t.receivers, compareReceiver, receiverFields)
-	store.AddRows(set, 37, &t.published, cmp.Compare, publishedFields)
-	store.AddRows(set, 38, &t.handled, compareHandled, handledFields)
-	store.AddRows(set, 39, &t.schemas, compareDefinition, schemaFields)
-	store.AddRows(set, 40, &t.integrations, cmp.Compare, integrationFields)
-	store.AddRecords(set, 41, &t.listeners, cmp.Compare)
-	store.AddRows(set, 42, &t.outbox, compareNotice, noticeFields)
-	store.AddRows(set, 43, &t.questions, TaskID.Compare, questionFields)
-	store.AddRows(set, 44, &t.logs, compareLog, logFields)
-	store.AddRows(set, 45, &t.hooks, compareHook, hookFields)
-	store.AddRows(set, 46, &t.zones, cmp.Compare, zoneFields)
-	store.AddRows(set, 47, &t.members, compareNode, memberFields)
-	store.AddRows(set, 48, &t.tokens, compareToken, tokenFields)
-	store.AddRows(set, 49, &t.dormant, compareDormant, dormantFields)
-	store.AddRows(set, 50, &t.retention, compareRetention, retentionFields)
-	store.AddRows(set, 51, &t.uploads, compareRequest, uploadFields)
-	store.AddRows(set, 52, &t.answers, cmp.Compare, answerListFields)
-	store.AddRows(set, 53, &t.manifest, cmp.Compare, segmentFields)
-	store.AddRows(set, 54, &t.archiveChanges, cmp.Compare, archiveChangeFields)
-	store.AddRows(set, 55, &t.sharedKeys, compareSharedKey, sharedKeyFields)
-	store.AddRows(set, 56, &t.deferredRuns, cmp.Compare, deferredRunsFields)
-	store.AddRows(set, 57, &t.seeds, cmp.Compare, idOffsetsFields)
-	store.AddRows(set, 58, &t.accounts, cmp.Compare, accountRowFields)
-	store.AddRows(set, 59, &t.apiTokens, cmp.Compare, apiTokenRowFields)
-	store.AddRows(set, 60, &t.roles, cmp.Compare, roleRowFields)
-	store.AddRows(set, 61, &t.bindings, compareBinding, bindingRowFields)
-	store.AddRows(set, 62, &t.providers, cmp.Compare, providerRowFields)
-	store.AddRows(set, 63, &t.audit, compareAudit, auditRowFields)
-	store.AddRecords(set, 64, &t.pages, comparePage)
-	store.AddRows(set, 65, &t.chunkCounts, TaskID.Compare, chunkCountFields)
-	store.AddRows(set, 66, &t.revisions, compareRevision, revisionFields)
-	store.AddRecords(set, 67, &t.policies, cmp.Compare)
-	store.AddRows(set, 68, &t.scopes, compareScope, scopeFields)
-	store.AddRows(set, 69, &t.fronts, compareOrder, frontFields)
-	store.AddRows(set, 70, &t.waitlistMembers, compareOrder, memberRowFields)
-	store.AddRows(set, 71, &t.subqueued, compareSubqueued, subqueuedFields)
-	store.AddRows(set, 72, &t.movedSubqueues, compareSubqueue, subqueuePlaceFields)
-	store.AddRows(set, 73, &t.failFast, compareFailFast, failFastFields)
-	store.AddRows(set, 76, &t.compensations, TaskID.Compare, compensationFields)
-	store.AddRows(set, 85, &t.stalled, TaskID.Compare, stalledFields)
-	store.AddRows(set, 86, &t.parkedCalls, compareParkedCalls, parkedCallFields)
-	store.AddRows(set, 90, &t.equalCalls, compareEqualCalls, equalCallFields)
-	store.AddRows(set, 100, &t.referenceKeys, cmp.Compare, settingRowFields)
-	store.AddRows(set, 101, &t.oldSecrets, cmp.Compare, oldSecretFields)
+	store.AddRecords(set, 2, &t.plans.Records, cmp.Compare)
+	store.AddRecords(set, 3, &t.definitions.Records, compareDefinition)
+	store.AddRecords(set, 4, &t.taskTypes.Records, cmp.Compare)
+	store.AddRecords(set, 5, &t.queues.Records, cmp.Compare)
+	store.AddRecords(set, 6, &t.limits.Records, compareLimits)
+	store.AddRecords(set, 7, &t.executions.Records, ExecID.Compare)
+	store.AddRecords(set, 8, &t.tasks.Records, TaskID.Compare)
+	store.AddRecords(set, 9, &t.fragments.Records, TaskID.Compare)
+	store.AddRows(set, 10, &t.latest.Rows, compareLatest, latestFields)
+	store.AddRows(set, 11, &t.held.Rows, compareHeld, heldFields)
+	store.AddRows(set, 12, &t.iterations.Rows, compareIteration, iterationFields)
+	store.AddRows(set, 13, &t.bad.Rows, TaskID.Compare, taskKeyFields)
+	store.AddRows(set, 14, &t.waits.Rows, TaskID.Compare, taskKeyFields)
+	store.AddRows(set, 15, &t.ready.Rows, compareReady, readyFields)
+	store.AddRows(set, 16, &t.leases.Rows, compareLease, leaseRowFields)
+	store.AddRows(set, 17, &t.due.Rows, compareDue, dueFields)
+	store.AddRecords(set, 18, &t.agenda.Records, cmp.Compare)
+	store.AddRows(set, 19, &t.keys.Rows, compareStart, startFields)
+	store.AddRows(set, 20, &t.requests.Rows, compareRequest, requestFields)
+	store.AddRows(set, 21, &t.requestAges.Rows, compareRequestAge, requestAgeFields)
+	store.AddRows(set, 22, &t.byTime.Rows, compareTime, timeFields)
+	store.AddRows(set, 23, &t.byType.Rows, compareType, typeFields)
+	store.AddRows(set, 24, &t.byStatus.Rows, compareStatus, statusFields)
+	store.AddRows(set, 25, &t.byCorrelation.Rows, compareCorrelation, correlationFields)
+	store.AddRows(set, 26, &t.byParent.Rows, compareParent, parentFields)
+	store.AddRows(set, 27, &t.secrets.Rows, cmp.Compare, settingRowFields)
+	store.AddRows(set, 28, &t.environment.Rows, cmp.Compare, settingRowFields)
+	store.AddRows(set, 29, &t.cache.Rows, compareCache, cacheFields)
+	store.AddRows(set, 30, &t.parked.Rows, compareParked, parkedFields)
+	store.AddRows(set, 32, &t.inbox.Rows, compareInbox, inboxFields)
+	store.AddRecords(set, 34, &t.schedules.Records, cmp.Compare)
+	store.AddRows(set, 35, &t.awaits.Rows, compareAwait, awaitFields)
+	store.AddRows(set, 36, &t.receivers.Rows, compareReceiver, receiverFields)
+	store.AddRows(set, 37, &t.published.Rows, cmp.Compare, publishedFields)
+	store.AddRows(set, 38, &t.handled.Rows, compareHandled, handledFields)
+	store.AddRows(set, 39, &t.schemas.Rows, compareDefinition, schemaFields)
+	store.AddRows(set, 40, &t.integrations.Rows, cmp.Compare, integrationFields)
+	store.AddRecords(set, 41, &t.listeners.Records, cmp.Compare)
+	store.AddRows(set, 42, &t.outbox.Rows, compareNotice, noticeFields)
+	store.AddRows(set, 43, &t.questions.Rows, TaskID.Compare, questionFields)
+	store.AddRows(set, 44, &t.logs.Rows, compareLog, logFields)
+	store.AddRows(set, 45, &t.hooks.Rows, compareHook, hookFields)
+	store.AddRows(set, 46, &t.zones.Rows, cmp.Compare, zoneFields)
+	store.AddRows(set, 47, &t.members.Rows, compareNode, memberFields)
+	store.AddRows(set, 48, &t.tokens.Rows, compareToken, tokenFields)
+	store.AddRows(set, 49, &t.dormant.Rows, compareDormant, dormantFields)
+	store.AddRows(set, 50, &t.retention.Rows, compareRetention, retentionFields)
+	store.AddRows(set, 51, &t.uploads.Rows, compareRequest, uploadFields)
+	store.AddRows(set, 52, &t.answers.Rows, cmp.Compare, answerListFields)
+	store.AddRows(set, 53, &t.manifest.Rows, cmp.Compare, segmentFields)
+	store.AddRows(set, 54, &t.archiveChanges.Rows, cmp.Compare, archiveChangeFields)
+	store.AddRows(set, 55, &t.sharedKeys.Rows, compareSharedKey, sharedKeyFields)
+	store.AddRows(set, 56, &t.deferredRuns.Rows, cmp.Compare, deferredRunsFields)
+	store.AddRows(set, 57, &t.seeds.Rows, cmp.Compare, idOffsetsFields)
+	store.AddRows(set, 58, &t.accounts.Rows, cmp.Compare, accountRowFields)
+	store.AddRows(set, 59, &t.apiTokens.Rows, cmp.Compare, apiTokenRowFields)
+	store.AddRows(set, 60, &t.roles.Rows, cmp.Compare, roleRowFields)
+	store.AddRows(set, 61, &t.bindings.Rows, compareBinding, bindingRowFields)
+	store.AddRows(set, 62, &t.providers.Rows, cmp.Compare, providerRowFields)
+	store.AddRows(set, 63, &t.audit.Rows, compareAudit, auditRowFields)
+	store.AddRecords(set, 64, &t.pages.Records, comparePage)
+	store.AddRows(set, 65, &t.chunkCounts.Rows, TaskID.Compare, chunkCountFields)
+	store.AddRows(set, 66, &t.revisions.Rows, compareRevision, revisionFields)
+	store.AddRecords(set, 67, &t.policies.Records, cmp.Compare)
+	store.AddRows(set, 68, &t.scopes.Rows, compareScope, scopeFields)
+	store.AddRows(set, 69, &t.fronts.Rows, compareOrder, frontFields)
+	store.AddRows(set, 70, &t.waitlistMembers.Rows, compareOrder, memberRowFields)
+	store.AddRows(set, 71, &t.subqueued.Rows, compareSubqueued, subqueuedFields)
+	store.AddRows(set, 72, &t.movedSubqueues.Rows, compareSubqueue, subqueuePlaceFields)
+	store.AddRows(set, 73, &t.failFast.Rows, compareFailFast, failFastFields)
+	store.AddRows(set, 76, &t.compensations.Rows, TaskID.Compare, compensationFields)
+	store.AddRows(set, 85, &t.stalled.Rows, TaskID.Compare, stalledFields)
+	store.AddRows(set, 86, &t.parkedCalls.Rows, compareParkedCalls, parkedCallFields)
+	store.AddRows(set, 90, &t.equalCalls.Rows, compareEqualCalls, equalCallFields)
+	store.AddRows(set, 100, &t.referenceKeys.Rows, cmp.Compare, settingRowFields)
+	store.AddRows(set, 101, &t.oldSecrets.Rows, cmp.Compare, oldSecretFields)
 	t.enterBuilds(set)
-	store.AddRows(set, 110, &t.triggers, compareTrigger, triggerFields)
-	store.AddRows(set, 111, &t.pendingRequests, compareInbox, pendingRequestFields)
+	store.AddRows(set, 110, &t.triggers.Rows, compareTrigger, triggerFields)
+	store.AddRows(set, 111, &t.pendingRequests.Rows, compareInbox, pendingRequestFields)
 	t.enterEntities(set)
-	store.AddRows(set, 120, &t.callOrder, compareCallOrder, callOrderFields)
-	store.AddRows(set, 125, &t.keyGenerations, cmp.Compare, keyGenerationFields)
+	store.AddRows(set, 120, &t.callOrder.Rows, compareCallOrder, callOrderFields)
+	store.AddRows(set, 125, &t.keyGenerations.Rows, cmp.Compare, keyGenerationFields)
 }
 
 // plan is the compiled form of a definition's bytes, shared by every registered

@@ -21,7 +21,7 @@ type freezing[K, V any] struct {
 // continueFreezing runs one step of a pass, and reports whether the pass is unfinished or has frozen a leaf.
 func continueFreezing[K, V any](f *freezing[K, V], tree *table.Owned[K, V], budget int) (more bool) {
 	if !f.running {
-		f.next, _, _ = table.Read(tree).Min()
+		f.next, _, _ = table.Min(table.Read(tree))
 	}
 	f.changed = false
 	f.next, f.running = table.Freeze(tree, f.next, budget, f.freeze)
@@ -32,7 +32,7 @@ func continueFreezing[K, V any](f *freezing[K, V], tree *table.Owned[K, V], budg
 // fields of its key must precede those of its value, and the zero value must have no stored field. The table
 // must have no Shedder.
 func FreezeRows[K comparable, V any](r *Rows[K, V], p Packing) {
-	t, f := r.changes.(*rows[K, V]), new(freezing[K, V])
+	t, f := r.owner.(*rows[K, V]), new(freezing[K, V])
 	var rest period
 	var w leafWriter
 	var x row[K, V]
@@ -55,11 +55,11 @@ func FreezeRows[K comparable, V any](r *Rows[K, V], p Packing) {
 	}
 	t.freeze = func(step Step) (more bool) {
 		if !f.running {
-			if step.Now < rest.start+p.Rest || r.Len() < p.Rows {
+			if step.Now < rest.start+p.Rest || table.Len(&r.Tree) < p.Rows {
 				return false
 			}
-			rest.advance(step.Now, t.tree.Gen())
-			t.tree.View() // starts a new generation, which marks later changes
+			rest.advance(step.Now, table.Gen(t.tree))
+			table.View(t.tree) // starts a new generation, which marks later changes
 		}
 		return continueFreezing(f, t.tree, step.Most)
 	}
@@ -110,7 +110,7 @@ func newLeafReader[K, V any](k K) *leafReader[K, V] {
 // FreezeRecords makes a table with at least Packing.Rows records freeze the leaves whose records are all packed or
 // spilled. The table needs a Packer without Index, and the results of Packer.Local must be comparable.
 func FreezeRecords[K comparable, R any, P Record[K, R]](r *Records[K, R, P], keyFields func(f *Codec, k *K)) {
-	t, f := r.RecordChanges.(*records[K, R, P]), new(freezing[K, cell[P]])
+	t, f := r.owner.(*records[K, R, P]), new(freezing[K, cell[P]])
 	var w leafWriter
 	f.freeze = func(keys []K, cells []cell[P], _ uint64) table.Frozen[K, cell[P]] {
 		if slices.ContainsFunc(cells, func(c cell[P]) bool { return c.live != nil || c.rest.out == nil && c.rest.packed.cold() }) {
@@ -127,7 +127,7 @@ func FreezeRecords[K comparable, R any, P Record[K, R]](r *Records[K, R, P], key
 		return z
 	}
 	t.lap.freeze = func(step Step, start bool) (more bool) {
-		return (f.running || start && r.Len() >= r.Packer.Rows) && continueFreezing(f, t.tree, step.Most)
+		return (f.running || start && CountRecords(r) >= r.Packer.Rows) && continueFreezing(f, t.tree, step.Most)
 	}
 }
 

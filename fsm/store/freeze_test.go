@@ -27,7 +27,7 @@ func newFreezingBank() *bank {
 }
 
 func (b *bank) deposit(name string, n uint32) {
-	a, ok := b.accounts.Get(name)
+	a, ok := GetRecord(b.accounts, name)
 	if !ok {
 		a = b.accounts.Insert(&account{name: name})
 	}
@@ -38,7 +38,7 @@ func (b *bank) deposit(name string, n uint32) {
 }
 
 func (b *bank) remove(name string, n uint32) {
-	if a, ok := b.accounts.Get(name); ok {
+	if a, ok := GetRecord(b.accounts, name); ok {
 		b.accounts.Remove(a)
 	}
 	b.numbers.Drop(n)
@@ -49,7 +49,7 @@ func (b *bank) remove(name string, n uint32) {
 // ordinaryRows counts the rows of a tree that are not in a frozen leaf.
 func ordinaryRows[K, V any](tree *table.Tree[K, V]) (n int) {
 	var first K
-	for range table.FromExcept(tree, first, func(table.Frozen[K, V]) bool { return true }) {
+	for range table.FromExcept(tree, first, func(any) bool { return true }) {
 		n++
 	}
 	return n
@@ -81,16 +81,16 @@ func TestFrozenTablesBehaveLikeOrdinaryOnes(t *testing.T) {
 		for range r.IntN(4) {
 			b.set.Pack(Step{Now: now, Most: 1 + r.IntN(2000), Spill: spill})
 		}
-		frozenAccounts += b.accounts.Len() - ordinaryRows(b.accounts.rows)
-		frozenNumbers += b.numbers.Len() - ordinaryRows(&b.numbers.Tree)
+		frozenAccounts += CountRecords(b.accounts) - ordinaryRows(b.accounts.rows)
+		frozenNumbers += table.Len(&b.numbers.Tree) - ordinaryRows(&b.numbers.Tree)
 		b.check(t, b.want, b.names)
 		view.check(t, want, names)
 		for n := now % 7; n < 1000; n += 7 {
 			name := fmt.Sprint(n)
-			if a, ok := b.accounts.Get(name); ok != (b.want[name] > 0) || ok && a.balance != b.want[name] {
+			if a, ok := GetRecord(b.accounts, name); ok != (b.want[name] > 0) || ok && a.balance != b.want[name] {
 				t.Fatalf("account %s: got %v, want the balance %d", name, a, b.want[name])
 			}
-			if got, ok := b.numbers.Get(uint32(n)); got != b.names[uint32(n)] || ok != (got != "") {
+			if got, ok := table.Get(&b.numbers.Tree, uint32(n)); got != b.names[uint32(n)] || ok != (got != "") {
 				t.Fatalf("number %d: got %q and %t, want %q", n, got, ok, b.names[uint32(n)])
 			}
 		}

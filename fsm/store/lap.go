@@ -83,16 +83,16 @@ func (t *records[K, R, P]) startLap(step Step) (due bool) {
 		rest, rows = min(rest, urgentRest), min(rows, urgentRows)
 		due, l.changes = l.changes != t.log.changes, t.log.changes
 	}
-	if step.Now < l.short.start+rest && t.shown.rows.Len() <= l.rows+rows {
+	if step.Now < l.short.start+rest && table.Len(t.shown.rows) <= l.rows+rows {
 		return due
 	}
-	l.rows = t.shown.rows.Len()
-	l.short.advance(step.Now, t.tree.Gen())
+	l.rows = table.Len(t.shown.rows)
+	l.short.advance(step.Now, table.Gen(t.tree))
 	if step.Now >= l.long.start+p.SpillRest {
-		l.long.advance(step.Now, t.tree.Gen())
+		l.long.advance(step.Now, table.Gen(t.tree))
 		l.epoch++
 	}
-	t.tree.View() // starts a new generation, which marks later changes
+	table.View(t.tree) // starts a new generation, which marks later changes
 	return true
 }
 
@@ -101,10 +101,10 @@ func (t *records[K, R, P]) startLap(step Step) (due bool) {
 func (t *records[K, R, P]) visit(at *cursor[K], step *Step, convert func(cell[P], *Step, *pageWriter) cell[P], concerns func(*frozenRefs) bool) (more bool) {
 	l, pages := &t.lap, pageWriter{spill: step.Spill, size: t.shown.Packer.Page}
 	if !at.running {
-		at.next, _, _ = t.shown.rows.Min()
+		at.next, _, _ = table.Min(t.shown.rows)
 	}
 	at.running = false
-	skip := func(leaf table.Frozen[K, cell[P]]) bool {
+	skip := func(leaf any) bool {
 		if step.Most <= 0 || concerns(leaf.(interface{ refsOf() *frozenRefs }).refsOf()) {
 			return false
 		}
@@ -122,7 +122,7 @@ func (t *records[K, R, P]) visit(at *cursor[K], step *Step, convert func(cell[P]
 	}
 	pages.flush()
 	for _, x := range l.found {
-		t.tree.Set(x.key, x.val)
+		table.Set(t.tree, x.key, x.val)
 		t.viewed = nil
 	}
 	more = at.running || len(l.found) > 0
@@ -138,7 +138,7 @@ func (t *records[K, R, P]) rested(c cell[P], step *Step, pages *pageWriter) cell
 		return c
 	}
 	if p.Index != nil && step.Idle && (c.rest == nil || c.rest.note == nil) {
-		x, r := t.shown.of(c), c.rest.clone()
+		x, r := recordOf(&t.shown, c), c.rest.clone()
 		r.note, c.rest = p.Index(x), r
 		step.Most -= indexLooks + p.Largest(x)/indexBytes
 	}
@@ -172,7 +172,7 @@ func (t *records[K, R, P]) packLive(c cell[P], step *Step) cell[P] {
 		return c
 	}
 	cold := p.Cold != nil && p.Cold(x)
-	if p.pins(x) || !cold && !spills && (t.shown.rows.Len() < p.Rows || largest > maxPacked) {
+	if pins(p, x) || !cold && !spills && (table.Len(t.shown.rows) < p.Rows || largest > maxPacked) {
 		return c
 	}
 	f.b = shrink(f.b)

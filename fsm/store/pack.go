@@ -3,6 +3,8 @@ package store
 import (
 	"encoding/binary"
 	"iter"
+
+	"github.com/pawlhq/pawl/fsm/table"
 )
 
 // A record takes several times more memory as a struct than encoded. Most records in a large table wait for days,
@@ -38,7 +40,7 @@ type Packer[P any] struct {
 	Index func(P) string
 }
 
-func (p *Packer[P]) pins(x P) bool { return p.Pinned != nil && p.Pinned(x) }
+func pins[P any](p *Packer[P], x P) bool { return p.Pinned != nil && p.Pinned(x) }
 
 // maxPacked limits the size of a record that is packed in memory. Packing a large record saves little, and each
 // read copies it.
@@ -95,8 +97,8 @@ func (c packed) hash() Digest {
 	return Digest{Hi: binary.BigEndian.Uint64(c), Lo: binary.BigEndian.Uint64(c[8:])}
 }
 
-// of returns the record of a cell, or nil for the zero cell.
-func (r *Records[K, R, P]) of(c cell[P]) P {
+// recordOf returns the record of a cell, or nil for the zero cell.
+func recordOf[K comparable, R any, P Record[K, R]](r *Records[K, R, P], c cell[P]) P {
 	if c.live != nil || c.rest == nil {
 		return c.live
 	}
@@ -114,20 +116,20 @@ func (r *Records[K, R, P]) of(c cell[P]) P {
 }
 
 // Note returns the result of Packer.Index for the current record, or an empty string if it is not yet indexed.
-func (r *Records[K, R, P]) Note(k K) string {
-	if c, _ := r.rows.Get(k); c.rest != nil {
+func Note[K comparable, R any, P Record[K, R]](r *Records[K, R, P], k K) string {
+	if c, _ := table.Get(r.rows, k); c.rest != nil {
 		note, _ := c.rest.note.(string)
 		return note
 	}
 	return ""
 }
 
-// Skim is like From, for callers that need a few fields of many records. For a packed record, it decodes only the
+// Skim is like RecordsFrom, for callers that need a few fields of many records. For a packed record, it decodes only the
 // fields that the function some reads, and the result is valid only until the next record.
-func (r *Records[K, R, P]) Skim(from K, some func(P, *Codec)) iter.Seq2[K, P] {
+func Skim[K comparable, R any, P Record[K, R]](r *Records[K, R, P], from K, some func(P, *Codec)) iter.Seq2[K, P] {
 	return func(yield func(K, P) bool) {
 		var s skimmer[R]
-		for k, c := range r.rows.From(from) {
+		for k, c := range table.From(r.rows, from) {
 			if !yield(k, skim(&s, c, some)) {
 				return
 			}
@@ -160,14 +162,14 @@ func decode[R any, P ~*R](s *skimmer[R], row []byte, some func(P, *Codec)) P {
 func Peek[K comparable, R any, P Record[K, R]](r *Records[K, R, P], some func(P, *Codec)) func(K) P {
 	var s skimmer[R]
 	return func(k K) P {
-		c, _ := r.rows.Get(k)
+		c, _ := table.Get(r.rows, k)
 		return skim(&s, c, some)
 	}
 }
 
 func (t *records[K, R, P]) Derive(some func(P, *Codec), f func(P)) {
 	var s skimmer[R]
-	for _, c := range t.shown.rows.All() {
+	for _, c := range table.All(t.shown.rows) {
 		p := c.live
 		if p == nil && c.rest.out != nil && t.shown.Packer.Head != nil {
 			head, ok := c.rest.note.([]byte)

@@ -32,14 +32,17 @@ type Record[K comparable, R any] interface {
 	Fields(f *Codec)
 }
 
-// Records is a table of records that are changed in place while no view can see them.
+// Records is a table of records that are changed in place while no view can see them. Like Rows, it has no
+// methods.
 type Records[K comparable, R any, P Record[K, R]] struct {
 	rows             *table.Tree[K, cell[P]]
-	RecordChanges[P]              // nil in a view
+	RecordChanges[P]              // zero in a view
 	Settled          func(P)      // if set, sees each record that the entry has changed, when it is over
 	Detach           func(P)      // if set, gives a copied record its own copies of what it points to
 	Packer           *Packer[P]   // nil: no record is packed
 	SetLocal         func(P, any) // if set, restores the result of Packer.Local in an unpacked record
+
+	owner any // the *records that stands behind this table; nil in a view
 
 	// A command asks for the same record again and again, so a table that only its owner reads
 	// remembers the last.
@@ -53,74 +56,86 @@ func SetSearch[K comparable, R any, P Record[K, R]](r *Records[K, R, P], search 
 	table.SetSearch(r.rows, search)
 }
 
-// Len is the number of records.
-func (r *Records[K, R, P]) Len() int { return r.rows.Len() }
+// CountRecords is the number of records.
+func CountRecords[K comparable, R any, P Record[K, R]](r *Records[K, R, P]) int {
+	return table.Len(r.rows)
+}
 
-// Get gives the record with a key. What it gives is changed by Mut only.
-func (r *Records[K, R, P]) Get(k K) (P, bool) {
+// GetRecord gives the record with a key. What it gives is changed by Mut only.
+func GetRecord[K comparable, R any, P Record[K, R]](r *Records[K, R, P], k K) (P, bool) {
 	if r.recent != nil && r.recentKey == k {
 		return r.recent, true
 	}
-	c, ok := r.rows.Get(k)
+	c, ok := table.Get(r.rows, k)
 	if c.live != nil && r.remembers {
 		r.recent, r.recentKey = c.live, k
 	}
-	return r.of(c), ok
+	return recordOf(r, c), ok
 }
 
-// Has reports whether a record exists, without reading it.
-func (r *Records[K, R, P]) Has(k K) bool { return r.rows.Has(k) }
-
-// Rank is the number of records whose key is before k.
-func (r *Records[K, R, P]) Rank(k K) int { return r.rows.Rank(k) }
-
-// Min gives the first record.
-func (r *Records[K, R, P]) Min() (K, P, bool) {
-	k, c, ok := r.rows.Min()
-	return k, r.of(c), ok
+// HasRecord reports whether a record exists, without reading it.
+func HasRecord[K comparable, R any, P Record[K, R]](r *Records[K, R, P], k K) bool {
+	return table.Has(r.rows, k)
 }
 
-// Max gives the last record.
-func (r *Records[K, R, P]) Max() (K, P, bool) {
-	k, c, ok := r.rows.Max()
-	return k, r.of(c), ok
+// RankOfRecord is the number of records whose key is before k.
+func RankOfRecord[K comparable, R any, P Record[K, R]](r *Records[K, R, P], k K) int {
+	return table.Rank(r.rows, k)
 }
 
-// All gives all records in the order of their keys. As with those of a tree, nothing may be
+// MinRecord gives the first record.
+func MinRecord[K comparable, R any, P Record[K, R]](r *Records[K, R, P]) (K, P, bool) {
+	k, c, ok := table.Min(r.rows)
+	return k, recordOf(r, c), ok
+}
+
+// MaxRecord gives the last record.
+func MaxRecord[K comparable, R any, P Record[K, R]](r *Records[K, R, P]) (K, P, bool) {
+	k, c, ok := table.Max(r.rows)
+	return k, recordOf(r, c), ok
+}
+
+// AllRecords gives all records in the order of their keys. As with those of a tree, nothing may be
 // changed while the loop runs.
-func (r *Records[K, R, P]) All() iter.Seq2[K, P] { return r.each(r.rows.All()) }
+func AllRecords[K comparable, R any, P Record[K, R]](r *Records[K, R, P]) iter.Seq2[K, P] {
+	return recordsOf(r, table.All(r.rows))
+}
 
-// From gives the records from a key on.
-func (r *Records[K, R, P]) From(k K) iter.Seq2[K, P] { return r.each(r.rows.From(k)) }
+// RecordsFrom gives the records from a key on.
+func RecordsFrom[K comparable, R any, P Record[K, R]](r *Records[K, R, P], k K) iter.Seq2[K, P] {
+	return recordsOf(r, table.From(r.rows, k))
+}
 
-// Before gives the records before a key, the last first.
-func (r *Records[K, R, P]) Before(k K) iter.Seq2[K, P] { return r.each(r.rows.Before(k)) }
+// RecordsBefore gives the records before a key, the last first.
+func RecordsBefore[K comparable, R any, P Record[K, R]](r *Records[K, R, P], k K) iter.Seq2[K, P] {
+	return recordsOf(r, table.Before(r.rows, k))
+}
 
-func (r *Records[K, R, P]) each(cells iter.Seq2[K, cell[P]]) iter.Seq2[K, P] {
+func recordsOf[K comparable, R any, P Record[K, R]](r *Records[K, R, P], cells iter.Seq2[K, cell[P]]) iter.Seq2[K, P] {
 	return func(yield func(K, P) bool) {
 		for k, c := range cells {
-			if !yield(k, r.of(c)) {
+			if !yield(k, recordOf(r, c)) {
 				return
 			}
 		}
 	}
 }
 
-// RecordChanges is what changes Records, and tells what an entry has changed.
-type RecordChanges[P any] interface {
+// RecordChanges has the functions that change Records, and that report the changes of an entry.
+type RecordChanges[P any] struct {
 	// Mut makes p ours to change: the caller goes on with the result, never with p.
-	Mut(p P) P
+	Mut func(p P) P
 	// Insert adds a new record, which the table owns from now on.
-	Insert(p P) P
+	Insert func(p P) P
 	// Remove takes a record out of the table.
-	Remove(p P)
+	Remove func(p P)
 	// Derive calls f to compute the derived fields of each loaded record. For a packed record, it decodes
 	// only the fields that the function some reads.
-	Derive(some func(P, *Codec), f func(P))
+	Derive func(some func(P, *Codec), f func(P))
 	// Dirty gives the records that this entry has changed.
-	Dirty() []P
+	Dirty func() []P
 	// Gone gives the records that this entry has removed. A rollback may have put some back.
-	Gone() []P
+	Gone func() []P
 }
 
 // records is what stands behind Records.
@@ -155,7 +170,7 @@ const (
 
 func (t *records[K, R, P]) view() *records[K, R, P] {
 	if t.viewed == nil {
-		t.viewed = &records[K, R, P]{id: t.id, shown: Records[K, R, P]{rows: t.tree.View(), SetLocal: t.shown.SetLocal}}
+		t.viewed = &records[K, R, P]{id: t.id, shown: Records[K, R, P]{rows: table.View(t.tree), SetLocal: t.shown.SetLocal}}
 	}
 	return t.viewed
 }
@@ -166,10 +181,10 @@ func (t *records[K, R, P]) Mut(p P) P {
 		t.put(p)
 	}
 	switch {
-	case m.gen != t.tree.Gen():
+	case m.gen != table.Gen(t.tree):
 		c := P(new(R))
 		*c = *p
-		c.header().gen = t.tree.Gen()
+		c.header().gen = table.Gen(t.tree)
 		t.put(c)
 		t.push(oldRecord[P]{at: c, before: p, how: copied})
 		p = c
@@ -187,16 +202,16 @@ func (t *records[K, R, P]) Mut(p P) P {
 
 func (t *records[K, R, P]) put(p P) {
 	if m := p.header(); m.gen == unshared {
-		m.gen = t.tree.Gen()
+		m.gen = table.Gen(t.tree)
 	}
 	t.shown.recent, t.shown.recentKey = p, p.Key()
-	old, _ := t.tree.Set(t.shown.recentKey, cell[P]{live: p})
+	old, _ := table.Set(t.tree, t.shown.recentKey, cell[P]{live: p})
 	t.release(old)
 }
 
 func (t *records[K, R, P]) delete(p P) bool {
 	t.shown.recent = nil
-	old, had := t.tree.Delete(p.Key())
+	old, had := table.Delete(t.tree, p.Key())
 	t.release(old)
 	return had
 }
@@ -219,7 +234,7 @@ func (t *records[K, R, P]) touch(p P) P {
 
 func (t *records[K, R, P]) Insert(p P) P {
 	m := p.header()
-	m.gen, m.hash = t.tree.Gen(), Digest{}
+	m.gen, m.hash = table.Gen(t.tree), Digest{}
 	t.put(p)
 	t.push(oldRecord[P]{at: p, how: inserted})
 	return t.touch(p)
@@ -254,7 +269,7 @@ func (t *records[K, R, P]) undo() {
 func (t *records[K, R, P]) settle() {
 	for _, p := range t.dirty {
 		if t.displaced {
-			if now, _ := t.shown.rows.Get(p.Key()); now.live != p {
+			if now, _ := table.Get(t.shown.rows, p.Key()); now.live != p {
 				continue
 			}
 		}
@@ -282,11 +297,11 @@ func (t *records[K, R, P]) commit() {
 }
 
 func (t *records[K, R, P]) encode(f *Codec, yield func([]byte) bool) {
-	for _, c := range t.shown.rows.All() {
+	for _, c := range table.All(t.shown.rows) {
 		if f.b = f.b[:1]; c.live == nil && f.form == Stored {
 			f.b = append(f.b, c.rest.read().row()...)
 		} else {
-			t.shown.of(c).Fields(f)
+			recordOf(&t.shown, c).Fields(f)
 		}
 		if !yield(f.b) {
 			return
@@ -342,7 +357,7 @@ func (t *records[K, R, P]) read(b []byte, to *row[K, cell[P]], buffer *skimmer[R
 	p.Fields(log.begin(t.id))
 	h := log.end()
 	if to.key = p.Key(); packer != nil {
-		if to.val.rest = packer.loaded(p, h, b[1:], spills); to.val.rest != nil {
+		if to.val.rest = packLoaded(packer, p, h, b[1:], spills); to.val.rest != nil {
 			return h, nil
 		}
 		p, buffer.f.lends = P(new(R)), false
@@ -354,10 +369,10 @@ func (t *records[K, R, P]) read(b []byte, to *row[K, cell[P]], buffer *skimmer[R
 	return h, nil
 }
 
-// loaded returns the packed form of a loaded record, or nil if the record stays unpacked.
-func (p *Packer[P]) loaded(x P, h Digest, row []byte, spills bool) *resting {
+// packLoaded returns the packed form of a loaded record, or nil if the record stays unpacked.
+func packLoaded[P any](p *Packer[P], x P, h Digest, row []byte, spills bool) *resting {
 	cold := spills && len(row) > p.Small || p.Cold != nil && p.Cold(x)
-	if p.pins(x) || p.Largest(x) > p.Inline || !cold && len(row) > maxPacked {
+	if pins(p, x) || p.Largest(x) > p.Inline || !cold && len(row) > maxPacked {
 		return nil
 	}
 	r := &resting{packed: packRow(h, cold, 0, row)}

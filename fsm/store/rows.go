@@ -8,24 +8,16 @@ import (
 
 // Rows is a table of small values. A row is hashed into the digest as it changes.
 //
-// What changes a table stands behind an interface, here and in Records: every package that meets
-// the machine's State would compile it again for each table.
+// Rows has no methods, for the reason given at [table.Tree]. The functions of package table read it.
 type Rows[K comparable, V any] struct {
 	table.Tree[K, V]
-	Shedder *Shedder[V]      // nil keeps all payloads in memory
-	changes rowChanges[K, V] // nil in a view
+	// Put sets the value of a key. It is nil in a view.
+	Put func(k K, v V)
+	// Drop deletes a row and reports whether there was one. It is nil in a view.
+	Drop    func(k K) bool
+	Shedder *Shedder[V] // nil keeps all payloads in memory
+	owner   any         // the *rows that stands behind this table; nil in a view
 }
-
-type rowChanges[K comparable, V any] interface {
-	put(k K, v V)
-	drop(k K) bool
-}
-
-// Put sets the value of a key.
-func (r *Rows[K, V]) Put(k K, v V) { r.changes.put(k, v) }
-
-// Drop deletes a row and reports whether there was one.
-func (r *Rows[K, V]) Drop(k K) bool { return r.changes.drop(k) }
 
 // rows is what stands behind Rows.
 type rows[K comparable, V any] struct {
@@ -60,14 +52,14 @@ func hashRow[K comparable, V any](t *rows[K, V], k K, v *V) Digest {
 }
 
 func (t *rows[K, V]) put(k K, v V) {
-	old, had := t.tree.Set(k, v)
+	old, had := table.Set(t.tree, k, v)
 	retireRow(t, k, &old, had)
 	t.log.digest = t.log.digest.Add(hashRow(t, k, &v))
 	t.pass.stale = true
 }
 
 func (t *rows[K, V]) drop(k K) bool {
-	old, had := t.tree.Delete(k)
+	old, had := table.Delete(t.tree, k)
 	if had {
 		retireRow(t, k, &old, true)
 	}
@@ -87,9 +79,9 @@ func retireRow[K comparable, V any](t *rows[K, V], k K, old *V, had bool) {
 // undo leaves the digest alone: a savepoint restores it as a whole.
 func (t *rows[K, V]) undo() {
 	if o := pop(&t.old.values); o.had {
-		t.tree.Set(o.key, o.val)
+		table.Set(t.tree, o.key, o.val)
 	} else {
-		t.tree.Delete(o.key)
+		table.Delete(t.tree, o.key)
 	}
 }
 
@@ -99,7 +91,7 @@ func (t *rows[K, V]) settle() { clearStack(&t.old) }
 
 func (t *rows[K, V]) encode(f *Codec, yield func([]byte) bool) {
 	var r row[K, V]
-	t.shown.All()(func(k K, v V) bool {
+	table.All(&t.shown.Tree)(func(k K, v V) bool {
 		r.key, r.val, f.b = k, v, f.b[:1]
 		t.fields(f, &r.key, &r.val)
 		return yield(f.b)

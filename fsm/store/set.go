@@ -60,12 +60,13 @@ func AddRows[K comparable, V any](s *Set, id TableID, at **Rows[K, V], compare f
 		of := s.of.all[id].(*rows[K, V])
 		if of.viewed == nil {
 			of.viewed = &rows[K, V]{id: id, fields: fields}
-			of.viewed.shown.Tree = *of.tree.View()
+			of.viewed.shown.Tree = *table.View(of.tree)
 		}
 		t = of.viewed
 	} else {
 		t = &rows[K, V]{id: id, log: s.log, fields: fields}
-		t.tree, t.shown.changes = table.Init(&t.shown.Tree, compare), t
+		t.tree = table.Init(&t.shown.Tree, compare)
+		t.shown.Put, t.shown.Drop, t.shown.owner = t.put, t.drop, t
 		if s.of != nil {
 			table.Fork(t.tree, &s.of.all[id].(*rows[K, V]).shown.Tree)
 		}
@@ -80,7 +81,8 @@ func AddRecords[K comparable, R any, P Record[K, R]](s *Set, id TableID, at **Re
 		t = s.of.all[id].(*records[K, R, P]).view()
 	} else {
 		t = &records[K, R, P]{id: id, log: s.log, tree: table.New[K, cell[P]](compare)}
-		t.shown = Records[K, R, P]{rows: table.Read(t.tree), RecordChanges: t, remembers: s.of == nil}
+		t.shown = Records[K, R, P]{rows: table.Read(t.tree), owner: t, remembers: s.of == nil}
+		t.shown.RecordChanges = RecordChanges[P]{Mut: t.Mut, Insert: t.Insert, Remove: t.Remove, Derive: t.Derive, Dirty: t.Dirty, Gone: t.Gone}
 		if s.of != nil {
 			of := &s.of.all[id].(*records[K, R, P]).shown
 			table.Fork(t.tree, of.rows)

@@ -1,5 +1,7 @@
 package store
 
+import "github.com/pawlhq/pawl/fsm/table"
+
 // Shedder spills the payloads of a Rows table. Rows have no age, so a pass spills all payloads above Packing.Small.
 // It runs once in each Packing.SpillRest, and after every change while memory is low.
 type Shedder[V any] struct {
@@ -27,13 +29,13 @@ func (t *rows[K, V]) pack(step Step) (more bool) {
 		if !at.stale || !step.Urgent && step.Now < at.start+s.SpillRest {
 			return false
 		}
-		at.next, _, _ = t.shown.Min()
+		at.next, _, _ = table.Min(&t.shown.Tree)
 		at.start, at.stale = step.Now, false
 	}
 	at.running = false
 	var found []row[K, V]
 	spill := step.charged()
-	for k, v := range t.shown.From(at.next) {
+	for k, v := range table.From(&t.shown.Tree, at.next) {
 		if step.Most--; step.Most < 0 {
 			at.next, at.running = k, true
 			break
@@ -44,7 +46,7 @@ func (t *rows[K, V]) pack(step Step) (more bool) {
 		}
 	}
 	for _, x := range found {
-		t.tree.Set(x.key, x.val)
+		table.Set(t.tree, x.key, x.val)
 		t.viewed = nil
 	}
 	return at.running || len(found) > 0

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/pawlhq/pawl/fsm/table"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
@@ -55,7 +56,7 @@ func newBank(of *bank) *bank {
 
 func (b *bank) change(r *rand.Rand) {
 	name, n := string(rune('a'+r.IntN(26))), uint32(r.IntN(40)) //nolint:gosec // small
-	a, ok := b.accounts.Get(name)
+	a, ok := GetRecord(b.accounts, name)
 	switch r.IntN(5) {
 	case 0:
 		if ok {
@@ -81,11 +82,11 @@ func (b *bank) change(r *rand.Rand) {
 func (b *bank) check(t *testing.T, want map[string]int64, names map[uint32]string) {
 	t.Helper()
 	got := map[string]int64{}
-	for name, a := range b.accounts.All() {
+	for name, a := range AllRecords(b.accounts) {
 		got[name] = a.balance
 	}
-	if !maps.Equal(got, want) || !maps.Equal(maps.Collect(b.numbers.All()), names) {
-		t.Fatalf("got %v and %v, want %v and %v", got, maps.Collect(b.numbers.All()), want, names)
+	if !maps.Equal(got, want) || !maps.Equal(maps.Collect(table.All(&b.numbers.Tree)), names) {
+		t.Fatalf("got %v and %v, want %v and %v", got, maps.Collect(table.All(&b.numbers.Tree)), want, names)
 	}
 }
 
@@ -131,7 +132,7 @@ func TestTablesKeepWhatWasPutAndForgetWhatWasTakenBack(t *testing.T) {
 		}
 		b.set.Settle()
 		b.set.Pack(Step{Now: int64(i), Most: 10, Spill: spill})
-		for _, c := range b.accounts.rows.All() {
+		for _, c := range table.All(b.accounts.rows) {
 			if c.live == nil {
 				packed++
 			}
@@ -215,7 +216,7 @@ func TestTableThatGrowsFastIsPackedBeforeItsRecordsHaveRested(t *testing.T) {
 		b.set.Pack(Step{Most: 1000})
 	}
 	live := 0
-	for _, c := range b.accounts.rows.All() {
+	for _, c := range table.All(b.accounts.rows) {
 		if c.live != nil {
 			live++
 		}

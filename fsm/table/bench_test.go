@@ -27,7 +27,7 @@ func BenchmarkGet(b *testing.B) {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			t, r := filled(size), rand.New(rand.NewPCG(1, 2))
 			for b.Loop() {
-				Read(t).Get(r.IntN(size))
+				Get(Read(t), r.IntN(size))
 			}
 		})
 	}
@@ -39,7 +39,7 @@ func BenchmarkSet(b *testing.B) {
 			t, r := filled(size), rand.New(rand.NewPCG(1, 2))
 			b.ReportAllocs()
 			for b.Loop() {
-				t.Set(r.IntN(size), 1)
+				Set(t, r.IntN(size), 1)
 			}
 		})
 	}
@@ -52,8 +52,8 @@ func BenchmarkDeleteAndSet(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				k := r.IntN(size)
-				t.Delete(k)
-				t.Set(k, 1)
+				Delete(t, k)
+				Set(t, k, 1)
 			}
 		})
 	}
@@ -69,9 +69,9 @@ func BenchmarkSetHot(b *testing.B) {
 			n := 0
 			for b.Loop() {
 				if n++; every > 0 && n%every == 0 {
-					t.View()
+					View(t)
 				}
-				t.Set(500_000+r.IntN(2_000), 1)
+				Set(t, 500_000+r.IntN(2_000), 1)
 			}
 		})
 	}

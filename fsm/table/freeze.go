@@ -57,8 +57,8 @@ func freezeBelow[K, V any](p *freezePass[K, V], n *node[K, V], seek bool) *node[
 	return n
 }
 
-// FromExcept is like [Tree.From], but omits the frozen leaves for which skip returns true.
-func FromExcept[K, V any](t *Tree[K, V], k K, skip func(Frozen[K, V]) bool) iter.Seq2[K, V] {
+// FromExcept is like [From], but omits the frozen leaves for which skip returns true.
+func FromExcept[K, V any](t *Tree[K, V], k K, skip func(frozen any) bool) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		if t.root != nil {
 			ascendFrom(t, t.root, k, skip, yield)
@@ -73,6 +73,6 @@ func readable[K, V any](n *node[K, V]) *node[K, V] {
 	if n.frozen == nil {
 		return n
 	}
-	keys, vals := n.frozen.Thaw()
+	keys, vals := n.frozen.(Frozen[K, V]).Thaw()
 	return &node[K, V]{keys: keys, vals: vals}
 }

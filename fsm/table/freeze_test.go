@@ -26,7 +26,7 @@ func TestFreezeReachesEveryLeafInBoundedSteps(t *testing.T) {
 	tree := New[int, int](cmp.Compare[int])
 	var rows []row
 	for k := range size {
-		tree.Set(k, -k)
+		Set(tree, k, -k)
 		rows = append(rows, row{k, -k})
 	}
 	for next, more := 0, true; more; {
@@ -41,12 +41,12 @@ func TestFreezeReachesEveryLeafInBoundedSteps(t *testing.T) {
 	}
 	same(t, Read(tree), rows, size/2)
 	ordinary := func() []row {
-		return collect(FromExcept(Read(tree), 0, func(Frozen[int, int]) bool { return true }))
+		return collect(FromExcept(Read(tree), 0, func(any) bool { return true }))
 	}
 	if got := ordinary(); got != nil {
 		t.Errorf("got %d rows in ordinary leaves, want none", len(got))
 	}
-	tree.Set(fanout, -fanout)
+	Set(tree, fanout, -fanout)
 	if got, want := ordinary(), rows[fanout:2*fanout]; !slices.Equal(got, want) {
 		t.Errorf("got the ordinary rows %v after a write, want %v", got, want)
 	}
@@ -56,10 +56,10 @@ func TestFrozenLeafCanBecomeTheRoot(t *testing.T) {
 	tree := New[int, int](cmp.Compare[int])
 	var rows []row
 	for k := range fanout + 1 {
-		tree.Set(k, k)
+		Set(tree, k, k)
 		rows = append(rows, row{k, k})
 	}
 	Freeze(tree, 0, 2*fanout, freezeCopy)
-	tree.Delete(fanout)
+	Delete(tree, fanout)
 	same(t, Read(tree), rows[:fanout], 1)
 }

@@ -5,10 +5,10 @@
 //
 // Every node carries the generation of the tree at the time it was made. As
 // long as the two agree no view can reach the node, and writes change it in
-// place. [Owned.View] raises the generation, which costs the same for an empty
+// place. [View] raises the generation, which costs the same for an empty
 // tree and for one of a million rows; from then on the first write to a node
 // copies it, once. Values that are pointers can play by the same rule: a record
-// that stores [Owned.Gen] when it is made or copied may be changed in place for
+// that stores [Gen] when it is made or copied may be changed in place for
 // as long as it still equals Gen.
 //
 // # Concurrency
@@ -36,8 +36,10 @@ const minFill = fanout / 4
 // leaves room, so that the next insert does not split them again.
 const mergeFill = fanout * 3 / 4
 
-// Tree is what can be read of an ordered map from K to V. Neither the writing nor helpers are among
-// its methods: every package that meets a struct with trees compiles all methods of each.
+// Tree is the readable form of an ordered map from K to V.
+//
+// The types of this package have no methods and hold no generic interface. The compiler would generate those methods
+// again for every tree, in every package that can reach a struct with trees.
 type Tree[K, V any] struct {
 	search Search[K]
 	root   *node[K, V] // nil when the tree is empty
@@ -57,19 +59,20 @@ type node[K, V any] struct {
 	vals   []V
 	kids   []*node[K, V]
 	counts []int
-	// frozen replaces the keys and vals of an idle leaf. Such a leaf has generation 0, so every write copies it.
-	frozen Frozen[K, V]
+	// frozen is a Frozen[K, V] that replaces the keys and vals of an idle leaf. Such a leaf has generation 0, so every
+	// write copies it.
+	frozen any
 }
 
 // Len returns the number of rows.
-func (t *Tree[K, V]) Len() int { return t.rows }
+func Len[K, V any](t *Tree[K, V]) int { return t.rows }
 
 // Get returns the value stored under k and whether there is one.
-func (t *Tree[K, V]) Get(k K) (V, bool) {
+func Get[K, V any](t *Tree[K, V], k K) (V, bool) {
 	for n := t.root; n != nil; {
 		if n.kids == nil {
 			if n.frozen != nil {
-				return n.frozen.Get(k)
+				return n.frozen.(Frozen[K, V]).Get(k)
 			}
 			if i, found := search(t, n, 0, k); found {
 				return n.vals[i], true
@@ -83,7 +86,7 @@ func (t *Tree[K, V]) Get(k K) (V, bool) {
 }
 
 // Has reports whether there is a row under k.
-func (t *Tree[K, V]) Has(k K) bool {
-	_, ok := t.Get(k)
+func Has[K, V any](t *Tree[K, V], k K) bool {
+	_, ok := Get(t, k)
 	return ok
 }

@@ -91,32 +91,32 @@ func same(t *testing.T, tree *Tree[int, int], want []row, probe int) {
 	if err := check(tree); err != nil {
 		t.Fatal(err)
 	}
-	if tree.Len() != len(want) {
-		t.Fatalf("Len %d, want %d", tree.Len(), len(want))
+	if Len(tree) != len(want) {
+		t.Fatalf("Len %d, want %d", Len(tree), len(want))
 	}
-	if got := collect(tree.All()); !slices.Equal(got, want) {
+	if got := collect(All(tree)); !slices.Equal(got, want) {
 		t.Fatalf("All %v, want %v", got, want)
 	}
 	back := slices.Clone(want)
 	slices.Reverse(back)
-	if got := collect(tree.Backward()); !slices.Equal(got, back) {
+	if got := collect(Backward(tree)); !slices.Equal(got, back) {
 		t.Fatalf("Backward %v, want %v", got, back)
 	}
 	at, found := find(want, probe)
-	if got := tree.Rank(probe); got != at {
+	if got := Rank(tree, probe); got != at {
 		t.Fatalf("Rank(%d) %d, want %d", probe, got, at)
 	}
-	if got := collect(tree.From(probe)); !slices.Equal(got, want[at:]) {
+	if got := collect(From(tree, probe)); !slices.Equal(got, want[at:]) {
 		t.Fatalf("From(%d) %v, want %v", probe, got, want[at:])
 	}
-	if got := collect(tree.Before(probe)); !slices.Equal(got, back[len(want)-at:]) {
+	if got := collect(Before(tree, probe)); !slices.Equal(got, back[len(want)-at:]) {
 		t.Fatalf("Before(%d) %v, want %v", probe, got, back[len(want)-at:])
 	}
-	if v, ok := tree.Get(probe); ok != found || found && v != want[at].v {
+	if v, ok := Get(tree, probe); ok != found || found && v != want[at].v {
 		t.Fatalf("Get(%d) %d %v", probe, v, ok)
 	}
-	minKey, _, okMin := tree.Min()
-	maxKey, _, okMax := tree.Max()
+	minKey, _, okMin := Min(tree)
+	maxKey, _, okMax := Max(tree)
 	if okMin != (len(want) > 0) || okMax != okMin {
 		t.Fatalf("Min %v, Max %v of %d rows", okMin, okMax, len(want))
 	}
@@ -146,7 +146,7 @@ func TestRandomOperationsAgainstSortedSlice(t *testing.T) {
 			}
 			at, found := find(rows, k)
 			if r.IntN(10) < bias {
-				old, had := tree.Set(k, step)
+				old, had := Set(tree, k, step)
 				if had != found || found && old != rows[at].v {
 					t.Fatalf("Set(%d) %d %v", k, old, had)
 				}
@@ -156,7 +156,7 @@ func TestRandomOperationsAgainstSortedSlice(t *testing.T) {
 					rows = slices.Insert(rows, at, row{k, step})
 				}
 			} else {
-				old, had := tree.Delete(k)
+				old, had := Delete(tree, k)
 				if had != found || found && old != rows[at].v {
 					t.Fatalf("Delete(%d) %d %v", k, old, had)
 				}
@@ -168,7 +168,7 @@ func TestRandomOperationsAgainstSortedSlice(t *testing.T) {
 				same(t, Read(tree), rows, r.IntN(span+2)-1)
 			}
 			if r.IntN(50) == 0 {
-				tree.View()
+				View(tree)
 			}
 			if r.IntN(100) == 0 {
 				Freeze(tree, r.IntN(span), r.IntN(2*span), freezeCopy)
@@ -189,23 +189,23 @@ func TestViewsDoNotChange(t *testing.T) {
 	for step := range 20_000 {
 		k := r.IntN(3000)
 		if at, found := find(rows, k); !found {
-			tree.Set(k, step)
+			Set(tree, k, step)
 			rows = slices.Insert(rows, at, row{k, step})
 		} else if r.IntN(2) == 0 {
-			tree.Set(k, step)
+			Set(tree, k, step)
 			rows[at].v = step
 		} else {
-			tree.Delete(k)
+			Delete(tree, k)
 			rows = slices.Delete(rows, at, at+1)
 		}
 		if r.IntN(300) == 0 {
 			Freeze(tree, r.IntN(3000), r.IntN(1000), freezeCopy)
 		}
 		if r.IntN(400) == 0 {
-			before := tree.Gen()
-			views = append(views, kept{tree.View(), slices.Clone(rows)})
-			if tree.Gen() <= before {
-				t.Fatalf("Gen %d after a view, %d before", tree.Gen(), before)
+			before := Gen(tree)
+			views = append(views, kept{View(tree), slices.Clone(rows)})
+			if Gen(tree) <= before {
+				t.Fatalf("Gen %d after a view, %d before", Gen(tree), before)
 			}
 		}
 	}
@@ -227,14 +227,14 @@ func TestViewsDoNotChangeWhileNodesAreRefilled(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			tree := New[int, int](cmp.Compare[int])
 			for _, k := range order {
-				tree.Set(k, k)
+				Set(tree, k, k)
 			}
 			views := map[int]*Tree[int, int]{}
 			for i, k := range order {
 				if i%20 == 0 {
-					views[i] = tree.View()
+					views[i] = View(tree)
 				}
-				tree.Delete(k)
+				Delete(tree, k)
 			}
 			for gone, view := range views {
 				var want []row
@@ -251,26 +251,26 @@ func TestViewsDoNotChangeWhileNodesAreRefilled(t *testing.T) {
 func TestViewIsReadWhileOwnerWrites(t *testing.T) {
 	tree := New[int, int](cmp.Compare[int])
 	for k := range 2000 {
-		tree.Set(k, 0)
+		Set(tree, k, 0)
 	}
 	var readers sync.WaitGroup
 	for round := range 20 {
-		view := tree.View()
+		view := View(tree)
 		readers.Go(func() {
-			for k, v := range view.All() {
+			for k, v := range All(view) {
 				if v != round {
 					t.Errorf("row %d of view %d holds %d", k, round, v)
 				}
 			}
-			if view.Rank(1999) != 1999 {
-				t.Errorf("Rank %d, want 1999", view.Rank(1999))
+			if Rank(view, 1999) != 1999 {
+				t.Errorf("Rank %d, want 1999", Rank(view, 1999))
 			}
 		})
 		for k := range 2000 {
 			if k%3 == 0 {
-				tree.Delete(k)
+				Delete(tree, k)
 			}
-			tree.Set(k, round+1)
+			Set(tree, k, round+1)
 		}
 	}
 	readers.Wait()
@@ -290,11 +290,11 @@ func TestDeleteEverything(t *testing.T) {
 			keys := make([]int, size)
 			for i := range keys {
 				keys[i] = i
-				tree.Set(i, -i)
+				Set(tree, i, -i)
 			}
 			order(keys)
 			for i, k := range keys {
-				if old, had := tree.Delete(k); !had || old != -k {
+				if old, had := Delete(tree, k); !had || old != -k {
 					t.Fatalf("Delete(%d) %d %v", k, old, had)
 				}
 				if i%37 == 0 || i > size-70 {
@@ -303,10 +303,10 @@ func TestDeleteEverything(t *testing.T) {
 					}
 				}
 			}
-			if Read(tree).Len() != 0 || tree.root != nil {
-				t.Errorf("%d rows left, root %v", Read(tree).Len(), tree.root)
+			if Len(Read(tree)) != 0 || tree.root != nil {
+				t.Errorf("%d rows left, root %v", Len(Read(tree)), tree.root)
 			}
-			tree.Set(1, 1)
+			Set(tree, 1, 1)
 			same(t, Read(tree), []row{{1, 1}}, 1)
 		})
 	}
@@ -315,25 +315,25 @@ func TestDeleteEverything(t *testing.T) {
 func TestStopWriteAndResume(t *testing.T) {
 	tree := New[int, int](cmp.Compare[int])
 	for k := range 1000 {
-		tree.Set(k, k)
+		Set(tree, k, k)
 	}
 	next, seen := 0, 0
 	for {
 		found := -1
-		for k := range Read(tree).From(next) {
+		for k := range From(Read(tree), next) {
 			found = k
 			break
 		}
 		if found < 0 {
 			break
 		}
-		tree.Delete(found)
-		tree.Set(found-5000, 0)
+		Delete(tree, found)
+		Set(tree, found-5000, 0)
 		next = found + 1
 		seen++
 	}
-	if seen != 1000 || Read(tree).Len() != 1000 {
-		t.Errorf("saw %d rows, %d left, want 1000 and 1000", seen, Read(tree).Len())
+	if seen != 1000 || Len(Read(tree)) != 1000 {
+		t.Errorf("saw %d rows, %d left, want 1000 and 1000", seen, Len(Read(tree)))
 	}
 }
 
@@ -369,10 +369,10 @@ func TestLoad(t *testing.T) {
 		for step := range 2000 {
 			k := r.IntN(3*size + 10)
 			if at, found := find(rows, k); found {
-				tree.Delete(k)
+				Delete(tree, k)
 				rows = slices.Delete(rows, at, at+1)
 			} else {
-				tree.Set(k, step)
+				Set(tree, k, step)
 				rows = slices.Insert(rows, at, row{k, step})
 			}
 		}
@@ -398,7 +398,7 @@ func TestLoadRefusesUnsortedRows(t *testing.T) {
 
 func TestAtPanicsOutOfRange(t *testing.T) {
 	tree := New[int, int](cmp.Compare[int])
-	tree.Set(1, 1)
+	Set(tree, 1, 1)
 	for _, i := range []int{-1, 1} {
 		func() {
 			defer func() {
@@ -415,7 +415,7 @@ func TestFillOfAscendingKeys(t *testing.T) {
 	tree := New[int, int](cmp.Compare[int])
 	const size = 10_000
 	for k := range size {
-		tree.Set(k, k)
+		Set(tree, k, k)
 	}
 	leaves := 0
 	var count func(n *node[int, int])
@@ -436,10 +436,10 @@ func TestFillOfAscendingKeys(t *testing.T) {
 func TestUpdatesWithoutViewsAllocateNothing(t *testing.T) {
 	tree := New[int, int](cmp.Compare[int])
 	for k := range 10_000 {
-		tree.Set(k, k)
+		Set(tree, k, k)
 	}
 	k := 0
-	if got := testing.AllocsPerRun(1000, func() { tree.Set(k, -k); k = (k + 77) % 10_000 }); got != 0 {
+	if got := testing.AllocsPerRun(1000, func() { Set(tree, k, -k); k = (k + 77) % 10_000 }); got != 0 {
 		t.Errorf("%v allocations an update, want 0", got)
 	}
 }

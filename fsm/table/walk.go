@@ -8,7 +8,7 @@ import "iter"
 // runs. Leaving the loop ends the iteration at once and keeps nothing, so the
 // way to change what one walks is to stop at a row, write, and start again with
 // From at its key; or to walk a view.
-func (t *Tree[K, V]) All() iter.Seq2[K, V] {
+func All[K, V any](t *Tree[K, V]) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		if t.root != nil {
 			ascend(t.root, nil, yield)
@@ -18,7 +18,7 @@ func (t *Tree[K, V]) All() iter.Seq2[K, V] {
 
 // From yields the rows whose key is not before k, in ascending order. See All
 // for what may happen meanwhile.
-func (t *Tree[K, V]) From(k K) iter.Seq2[K, V] {
+func From[K, V any](t *Tree[K, V], k K) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		if t.root != nil {
 			ascendFrom(t, t.root, k, nil, yield)
@@ -28,7 +28,7 @@ func (t *Tree[K, V]) From(k K) iter.Seq2[K, V] {
 
 // Backward yields every row in descending order. See All for what may happen
 // meanwhile.
-func (t *Tree[K, V]) Backward() iter.Seq2[K, V] {
+func Backward[K, V any](t *Tree[K, V]) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		if t.root != nil {
 			descend(t.root, yield)
@@ -38,7 +38,7 @@ func (t *Tree[K, V]) Backward() iter.Seq2[K, V] {
 
 // Before yields the rows whose key is before k, in descending order. See All
 // for what may happen meanwhile.
-func (t *Tree[K, V]) Before(k K) iter.Seq2[K, V] {
+func Before[K, V any](t *Tree[K, V], k K) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		if t.root != nil {
 			descendBefore(t, t.root, k, yield)
@@ -47,7 +47,7 @@ func (t *Tree[K, V]) Before(k K) iter.Seq2[K, V] {
 }
 
 // Min returns the first row and whether there is one.
-func (t *Tree[K, V]) Min() (k K, v V, ok bool) {
+func Min[K, V any](t *Tree[K, V]) (k K, v V, ok bool) {
 	n := t.root
 	if n == nil {
 		return k, v, false
@@ -60,7 +60,7 @@ func (t *Tree[K, V]) Min() (k K, v V, ok bool) {
 }
 
 // Max returns the last row and whether there is one.
-func (t *Tree[K, V]) Max() (k K, v V, ok bool) {
+func Max[K, V any](t *Tree[K, V]) (k K, v V, ok bool) {
 	n := t.root
 	if n == nil {
 		return k, v, false
@@ -75,7 +75,7 @@ func (t *Tree[K, V]) Max() (k K, v V, ok bool) {
 
 // Rank returns the number of rows whose key is before k, whether or not k is
 // there, in logarithmic time.
-func (t *Tree[K, V]) Rank(k K) int {
+func Rank[K, V any](t *Tree[K, V], k K) int {
 	n := t.root
 	if n == nil {
 		return 0
@@ -112,7 +112,7 @@ func At[K, V any](t *Tree[K, V], i int) (K, V) {
 }
 
 //go:noinline
-func ascend[K, V any](n *node[K, V], skip func(Frozen[K, V]) bool, yield func(K, V) bool) bool {
+func ascend[K, V any](n *node[K, V], skip func(frozen any) bool, yield func(K, V) bool) bool {
 	if n.frozen != nil {
 		return skip != nil && skip(n.frozen) || ascend(readable(n), nil, yield)
 	}
@@ -147,7 +147,7 @@ func descend[K, V any](n *node[K, V], yield func(K, V) bool) bool {
 	return true
 }
 
-func ascendFrom[K, V any](t *Tree[K, V], n *node[K, V], k K, skip func(Frozen[K, V]) bool, yield func(K, V) bool) bool {
+func ascendFrom[K, V any](t *Tree[K, V], n *node[K, V], k K, skip func(frozen any) bool, yield func(K, V) bool) bool {
 	if n.frozen != nil {
 		return skip != nil && skip(n.frozen) || ascendFrom(t, readable(n), k, nil, yield)
 	}

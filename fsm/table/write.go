@@ -1,9 +1,6 @@
 package table
 
 // Owned is the writable form of a [Tree], for use by one goroutine. Create one with [New] or [Init].
-//
-// The compiler generates every method, promoted ones included, twice for each table. Owned therefore does not embed
-// Tree, and its helpers are functions.
 type Owned[K, V any] Tree[K, V]
 
 // New returns an empty tree ordered by compare, which must be a strict total
@@ -26,7 +23,7 @@ func Read[K, V any](t *Owned[K, V]) *Tree[K, V] { return (*Tree[K, V])(t) }
 
 // View returns an immutable snapshot of the tree in constant time. Afterwards the owner copies each node once
 // before changing it.
-func (t *Owned[K, V]) View() *Tree[K, V] {
+func View[K, V any](t *Owned[K, V]) *Tree[K, V] {
 	view := Tree[K, V](*t)
 	view.owned = false
 	t.gen++
@@ -35,11 +32,11 @@ func (t *Owned[K, V]) View() *Tree[K, V] {
 
 // Gen returns the owner generation, which is at least 1 and is incremented by each View. No view contains data that
 // was created or copied in the current generation.
-func (t *Owned[K, V]) Gen() uint64 { return t.gen }
+func Gen[K, V any](t *Owned[K, V]) uint64 { return t.gen }
 
 // Set stores v under k. It returns the value it replaced and whether there was
 // one; the stored key then stays the old one.
-func (t *Owned[K, V]) Set(k K, v V) (old V, had bool) {
+func Set[K, V any](t *Owned[K, V], k K, v V) (old V, had bool) {
 	if t.root == nil {
 		t.root = &node[K, V]{gen: t.gen}
 	}
@@ -58,7 +55,7 @@ func (t *Owned[K, V]) Set(k K, v V) (old V, had bool) {
 
 // Delete removes the row under k. It returns the value it had and whether there
 // was one.
-func (t *Owned[K, V]) Delete(k K) (old V, had bool) {
+func Delete[K, V any](t *Owned[K, V], k K) (old V, had bool) {
 	if t.root == nil || !remove(Read(t), own(&t.root, t.gen), k, &old) {
 		return old, false
 	}

@@ -130,6 +130,7 @@ var floors = map[string][]string{
 	"jepsen/chaos": {"internal/testlog", "fsm/access", "internal/keyring", "sdk", "jepsen/inject", "jepsen/workload", "jepsen/fleet", "jepsen/judge", "jepsen/nemesis", "jepsen/orders", "cmd/pawl/server", "proto/gen"},
 	"tools":        nil,
 	"cmd/zonegen":  nil,
+	"cmd/fsmgen":   nil,
 	"cmd/sdkref":   nil,
 
 	"cmd/pawl/testcluster": {"internal/testlog", "builtin", "cmd/pawl/ports", "cmd/pawl/server", "fsm", "sdk"},
@@ -216,10 +217,6 @@ func TestFoldersImportLowerFloorsOnly(t *testing.T) {
 	})
 }
 
-func isGenerated(path string) bool {
-	return strings.HasPrefix(path, "proto/gen/") || path == "internal/apistub/services.go"
-}
-
 // The package apiv1connect takes longer to compile than any other dependency of the Go SDK. It exists for the programs
 // of users, and for the tests that check that Pawl works with them.
 func TestOnlyCompatibilityTestsImportConnectStubs(t *testing.T) {
@@ -293,7 +290,7 @@ const (
 
 func TestFilesAndFunctionsStaySmall(t *testing.T) {
 	sourceFiles(t, func(path string, file *ast.File, set *token.FileSet) {
-		if isGenerated(path) {
+		if ast.IsGenerated(file) {
 			return
 		}
 		if lines := set.Position(file.End()).Line; lines > maxFileLines {
@@ -338,7 +335,7 @@ func numberedDeclarations(f *ast.FuncDecl) (n int) {
 func TestExportedNamesAreDocumented(t *testing.T) {
 	packages := map[string]bool{}
 	sourceFiles(t, func(path string, file *ast.File, set *token.FileSet) {
-		if isGenerated(path) || strings.HasSuffix(path, "_test.go") {
+		if ast.IsGenerated(file) || strings.HasSuffix(path, "_test.go") {
 			return
 		}
 		dir := filepath.Dir(path)

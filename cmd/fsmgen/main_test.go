@@ -1,0 +1,47 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestGeneratedFilesAreCurrent(t *testing.T) {
+	const root = "../.."
+	files, err := generate(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for path, want := range files {
+		if got, err := os.ReadFile(filepath.Join(root, path)); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("%s is missing or outdated; run make generate", path)
+		}
+	}
+}
+
+// writeTree creates a repository with the given files, and returns its root.
+func writeTree(t *testing.T, files map[string]string) string {
+	t.Helper()
+	root := t.TempDir()
+	for path, content := range files {
+		path = filepath.Join(root, path)
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return root
+}
+
+func TestTypeThatIsNoTableIsRefused(t *testing.T) {
+	for _, declaration := range []string{"int", "struct{}", "struct{ rows *store.Rows[int, int] }", "struct{ store.Rows[int, int] }", "struct{ *other.Rows[int, int] }"} {
+		root := writeTree(t, map[string]string{tablesDirectory + "/table_types.go": "package p\ntype wrong " + declaration})
+		if _, err := tableMethods(root); err == nil || !strings.Contains(err.Error(), "the type wrong must be") {
+			t.Errorf("%s: got %v, want an error that names the type", declaration, err)
+		}
+	}
+}
