@@ -127,8 +127,7 @@ func checkDescription(text string) *Rejection {
 
 func noAccount(name string) *Rejection { return notFound("account ", quote(name), " not found") }
 
-func (c *PutAccount) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doPutAccount(c *PutAccount) (Result, *Rejection) {
 	if rej := s.needsKey(); rej != nil {
 		return Result{}, rej
 	}
@@ -157,8 +156,7 @@ func (c *PutAccount) do(machine Machine) (Result, *Rejection) {
 	return s.rulesChanged()
 }
 
-func (c *DeleteAccount) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doDeleteAccount(c *DeleteAccount) (Result, *Rejection) {
 	if !s.accounts.Drop(c.Name) {
 		return Result{}, noAccount(c.Name)
 	}

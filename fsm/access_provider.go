@@ -108,12 +108,11 @@ func noProvider(name string) *Rejection {
 	return notFound("identity provider ", quote(name), " not found")
 }
 
-func (c *PutProvider) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doPutProvider(c *PutProvider) (Result, *Rejection) {
 	if rej := s.needsKey(); rej != nil {
 		return Result{}, rej
 	}
-	if c.feature() == featureProviderOptions && !s.since(providerOptions) {
+	if selectedFeature(c) == featureProviderOptions && !s.since(providerOptions) {
 		return Result{}, featureProviderOptions.Unavailable()
 	}
 	p := c.Provider
@@ -138,8 +137,7 @@ func belongsTo(x access.Subject, provider string) bool {
 	return ok && name == provider
 }
 
-func (c *DeleteProvider) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doDeleteProvider(c *DeleteProvider) (Result, *Rejection) {
 	if !s.providers.Drop(c.Name) {
 		return Result{}, noProvider(c.Name)
 	}
@@ -147,8 +145,7 @@ func (c *DeleteProvider) do(machine Machine) (Result, *Rejection) {
 	return s.rulesChanged()
 }
 
-func (c *ReencryptSecret) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doReencryptSecret(c *ReencryptSecret) (Result, *Rejection) {
 	if !s.since(AccessControl) {
 		return Result{}, reject(Conflict, "secrets cannot be encrypted again until all nodes are upgraded")
 	}

@@ -147,8 +147,7 @@ func checkPatterns(patterns []string) *Rejection {
 	return nil
 }
 
-func (c *PutRole) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doPutRole(c *PutRole) (Result, *Rejection) {
 	if rej := s.needsKey(); rej != nil {
 		return Result{}, rej
 	}
@@ -179,8 +178,7 @@ func sortedSet[T cmp.Ordered](list []T) []T {
 	return slices.Compact(list)
 }
 
-func (c *DeleteRole) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doDeleteRole(c *DeleteRole) (Result, *Rejection) {
 	if !s.roles.Drop(c.Name) {
 		return Result{}, s.noRole(c.Name)
 	}
@@ -203,8 +201,7 @@ func (s *State) noRole(name string) *Rejection {
 	return notFound("role ", quote(name), " not found; the roles are ", cut(strings.Join(names, ", ")))
 }
 
-func (c *PutBinding) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doPutBinding(c *PutBinding) (Result, *Rejection) {
 	if rej := s.needsKey(); rej != nil {
 		return Result{}, rej
 	}
@@ -248,8 +245,7 @@ func (s *State) bind(b access.Binding) *Rejection {
 	return nil
 }
 
-func (c *DeleteBinding) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doDeleteBinding(c *DeleteBinding) (Result, *Rejection) {
 	key, removed := keyOfBinding(&c.Binding), c.Binding.Patterns
 	b, ok := s.bindings.Get(key)
 	switch {

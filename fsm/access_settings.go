@@ -77,8 +77,7 @@ func (c *RequireKey) auditTarget() string { return modeName(c.Enforce) }
 func (c *RequireKey) fields(f *store.Codec) { f.Flag(1, &c.Enforce) }
 func (c *RequireKey) validate() *Rejection  { return nil }
 
-func (c *RequireKey) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doRequireKey(c *RequireKey) (Result, *Rejection) {
 	switch {
 	case !s.since(AccessControl):
 		return Result{}, featureAccess.Unavailable()
@@ -97,8 +96,7 @@ func (c *SetAccessMode) auditTarget() string { return modeName(c.Enforced) }
 func (c *SetAccessMode) fields(f *store.Codec) { f.Flag(1, &c.Enforced) }
 func (c *SetAccessMode) validate() *Rejection  { return nil }
 
-func (c *SetAccessMode) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doSetAccessMode(c *SetAccessMode) (Result, *Rejection) {
 	if rej := s.needsKey(); rej != nil {
 		return Result{}, rej
 	}

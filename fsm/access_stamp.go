@@ -92,7 +92,7 @@ func (s *State) checkQueues(b Body, patterns []string) *Rejection {
 		}
 		return nil
 	}
-	refs := b.(taskReferrer).tasks()
+	refs := tasksOf(b.(taskReferrer))
 	for _, x := range refs.leases {
 		if rej := s.checkQueueOf(x.Task, patterns); rej != nil {
 			return rej

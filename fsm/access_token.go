@@ -155,8 +155,7 @@ func (c *RevokeTokens) validate() *Rejection {
 
 func noToken(id access.TokenID) *Rejection { return notFound("token ", id.String(), " not found") }
 
-func (c *IssueToken) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doIssueToken(c *IssueToken) (Result, *Rejection) {
 	t := c.Token
 	if rej := first(s.needsKey(), s.checkSubjectExists(t.Subject)); rej != nil {
 		return Result{}, rej
@@ -213,8 +212,7 @@ func (s *State) reserveToken(t *access.Token) *Rejection {
 	return nil
 }
 
-func (c *RevokeTokens) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doRevokeTokens(c *RevokeTokens) (Result, *Rejection) {
 	dropped := dropWhere(s, s.apiTokens.Rows, func(t *access.Token) bool {
 		return c.All || c.Logins && t.IsLogin() || t.ID == c.ID || t.Subject == c.Subject
 	})
@@ -229,8 +227,7 @@ func (c *RevokeTokens) do(machine Machine) (Result, *Rejection) {
 	return Result{Repeated: true}, nil
 }
 
-func (c *SetTokenStatus) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doSetTokenStatus(c *SetTokenStatus) (Result, *Rejection) {
 	t, ok := s.apiTokens.Get(c.ID)
 	switch {
 	case !ok:

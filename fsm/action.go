@@ -76,7 +76,7 @@ func (s *State) perform(d *delivery, handler string, a *def.Action, body []byte)
 	if q.failure != "" {
 		return nil, reject(Malformed, q.failure)
 	}
-	if rej := c.validate(); rej != nil {
+	if rej := validateBody(c); rej != nil {
 		return nil, rej
 	}
 	res, rej := s.doTraced(c, "")
@@ -161,7 +161,7 @@ func (s *State) reportByMessage(d *delivery, q *request, status TaskStatus) ([]b
 	if !addressed {
 		return none, nil
 	}
-	if rej := c.validate(); rej != nil {
+	if rej := validateBody(c); rej != nil {
 		return nil, rej
 	}
 	res, rej := s.updateTask(c, true)

@@ -88,7 +88,7 @@ func (s *State) runSoon() {
 			s.push(i)
 			continue
 		}
-		s.runItem(i)
+		s.callbacks.runItem(s, i)
 	}
 	s.scratch.soon = s.scratch.soon[:0]
 }

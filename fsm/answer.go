@@ -37,8 +37,7 @@ func (c *AnswerCondition) validate() *Rejection {
 	return first(checkName("handler", c.Handler, true), checkText("message", c.Message))
 }
 
-func (c *AnswerCondition) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doAnswerCondition(c *AnswerCondition) (Result, *Rejection) {
 	key := handledKey{list: handledAsked, message: c.Number, handler: c.Handler}
 	row, ok := s.handled.Get(key)
 	if !ok || row.revision != c.Revision {

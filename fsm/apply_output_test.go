@@ -36,7 +36,7 @@ func TestCopiesOfALargePayloadAreSpreadOverEntries(t *testing.T) {
 			if !out.More {
 				break
 			}
-			out = s.Apply(s.Index()+1, &Entry{Time: 1, Work: MaxWork})
+			out = s.Apply(s.index+1, &Entry{Time: 1, Work: MaxWork})
 		}
 		if e, _ := s.View().Execution(id); e.Status != Completed || total/size != copies {
 			t.Errorf("%s: got %v after %d copies, want COMPLETED after %d", name, e.Status, total/size, copies)

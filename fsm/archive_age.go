@@ -31,14 +31,14 @@ func (s *State) expiresSoon(e *execution) bool {
 	if !s.since(ageFromEnd) || s.retention.Len() == 0 {
 		return false
 	}
-	age := View{s}.RetentionOf(s.planOf(e).Name, e.status).Age
+	age := s.retentionOf(s.planOf(e).Name, e.status).Age
 	return age != 0 && age/2 < s.stayTime()
 }
 
 // restsBriefly has an execution archived at half its age. Only archived executions expire, and only they
 // are exported.
 func (s *State) restsBriefly(e *execution) {
-	stay := max(MinStay, View{s}.RetentionOf(s.planOf(e).Name, e.status).Age/2)
+	stay := max(MinStay, s.retentionOf(s.planOf(e).Name, e.status).Age/2)
 	s.rests(e, max(1, s.now+stay-s.stayTime()))
 }
 
@@ -48,10 +48,10 @@ func (s *State) archivedAge(e *execution) Micros {
 		return s.nextStamp()
 	}
 	// A rule that was removed or extended while the execution was in State must not expire it now.
-	v, name := View{s}, s.planOf(e).Name
-	rule := v.RetentionOf(name, e.status)
+	name := s.planOf(e).Name
+	rule := s.retentionOf(name, e.status)
 	young := rule.Age == 0 || e.retainFrom > (s.now-rule.Age).Micros()
-	if young && rule.Number == 0 && rule.Bytes == 0 && e.retainFrom <= v.goneUntil(name, e.status) {
+	if young && rule.Number == 0 && rule.Bytes == 0 && e.retainFrom <= s.goneUntil(name, e.status) {
 		return s.nextStamp()
 	}
 	return e.retainFrom
@@ -71,6 +71,6 @@ func (s *State) parentHolds(e *execution) bool {
 		return false
 	}
 	// A large State archives those children that no rule expires early, to bound its memory.
-	rule := View{s}.RetentionOf(s.planOf(e).Name, e.status)
+	rule := s.retentionOf(s.planOf(e).Name, e.status)
 	return s.executions.Len() <= smallState || rule.Number != 0 || rule.Bytes != 0 || rule.Age != 0 && rule.Age < usualRetention
 }

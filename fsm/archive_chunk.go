@@ -108,13 +108,13 @@ func (l *Left) encodeChunked(kept *Kept) {
 	c, f := newChunkEncoder(s, e), store.Write(nil)
 	c.fields(&f)
 	kept.Body, kept.Chunks, kept.ReadChunk = f.Written(), c.chunks, c.readChunk
-	kept.Terms, kept.MatchesAll = l.chunkedTerms(View{s}, e)
+	kept.Terms, kept.MatchesAll = s.chunkedTerms(l, e)
 }
 
 // privateState returns a State in which the execution is visible.
 func privateState(l *Left) (*State, *execution) {
 	if l.unread {
-		s := forkState(l.from)
+		s := l.from.(*State).forkState()
 		return s, s.executions.Insert(copyRow(l.exec))
 	}
 	s := New(0)

@@ -30,9 +30,9 @@ const (
 
 // Keep returns the archived form of an execution. If it has chunks, it retains the execution's records, or a View.
 func (k *Keeper) Keep(l *Left) *Kept {
-	if k.view.of == nil || stateOf(k.view).plans.Len() > maxKeeperPlans || cap(k.body) > maxKeeperBody {
+	if k.view.of == nil || keeperState(k).plans.Len() > maxKeeperPlans || cap(k.body) > maxKeeperBody {
 		*k = Keeper{view: View{New(0)}}
-		stateOf(k.view).out = &Applied{}
+		keeperState(k).out = &Applied{}
 	}
 	l = l.whole()
 	kept := &Kept{Exec: l.Exec, Left: l.index, Definition: l.plans[0].Name, Status: l.exec.status, Created: l.exec.created, LeftAt: l.at}
@@ -53,10 +53,13 @@ func (k *Keeper) Keep(l *Left) *Kept {
 	return kept
 }
 
+// keeperState returns the private State of a Keeper.
+func keeperState(k *Keeper) *State { return stateOf(k.view) }
+
 // termsOf returns the search terms of an execution and its tasks.
 func (k *Keeper) termsOf(l *Left) []uint64 {
 	if !slices.Equal(k.plans, l.plans) {
-		k.plans, k.plan = l.plans, stateOf(k.view).adopt(l.plans)
+		k.plans, k.plan = l.plans, keeperState(k).adopt(l.plans)
 	}
 	k.terms.Reset()
 	if l.plain() {
@@ -73,16 +76,15 @@ func (k *Keeper) termsOf(l *Left) []uint64 {
 // addLaidOut adds the terms of an execution after inserting it into tables, so that references between its records
 // can be resolved.
 func (k *Keeper) addLaidOut(l *Left) {
-	s := stateOf(k.view)
+	s := keeperState(k)
 	defer s.Settle()
 	defer s.rollback(s.save())
 	e := s.putExecution(l.exec, k.plan)
 	s.putRecords(e, &l.remains)
-	v := k.view
-	k.terms.Add(executionSubject{v: v, e: e}, search.Executions)
-	shared := l.sharedTerms(s, e)
-	for t := range v.recordsOf(e, 0) {
-		k.terms.Add(&taskSubject{v: v, e: e, t: shared.add(&k.terms, t)}, ownFields)
+	k.terms.Add(executionSubject{s: s, e: e}, search.Executions)
+	shared := s.sharedTermsOf(l, e)
+	for t := range s.recordsOf(e, 0) {
+		k.terms.Add(&taskSubject{s: s, e: e, t: shared.add(&k.terms, t)}, ownFields)
 	}
 }
 
@@ -105,12 +107,12 @@ func (r *remains) stepOfCall(t *task) *def.Node {
 // addPlain adds the terms of a plain execution directly from its records. A payload that passes from one task to
 // the next is read once.
 func (k *Keeper) addPlain(l *Left) {
-	v := k.view
+	s := keeperState(k)
 	k.e = *l.exec
 	k.e.plan = k.plan
-	k.terms.Add(executionSubject{v: v, e: &k.e}, search.Executions)
-	x, last := &taskSubject{v: v, e: &k.e, t: &k.t}, k.e.input.sum
-	shared := l.sharedTerms(stateOf(v), &k.e)
+	k.terms.Add(executionSubject{s: s, e: &k.e}, search.Executions)
+	x, last := &taskSubject{s: s, e: &k.e, t: &k.t}, k.e.input.sum
+	shared := s.sharedTermsOf(l, &k.e)
 	for _, t := range l.tasks {
 		k.t, x.n = *shared.add(&k.terms, t), l.stepOfCall(t)
 		for _, d := range [...]*Data{&k.t.input, &k.t.output} {

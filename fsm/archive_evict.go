@@ -86,8 +86,7 @@ func (c *SetStay) validate() *Rejection {
 	return nil
 }
 
-func (c *SetStay) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doSetStay(c *SetStay) (Result, *Rejection) {
 	s.stay = c.For
 	return Result{}, nil
 }
@@ -252,7 +251,7 @@ func (s *State) manyRecords(e *execution) int {
 	if e.nextSerial <= quantum || e.bulky && !s.since(archivesInChunks) || !s.since(recordsAreReadLater) {
 		return 0
 	}
-	if n := (View{s}).records(e); n > quantum {
+	if n := s.recordCount(e); n > quantum {
 		return n
 	}
 	return 0
@@ -280,7 +279,7 @@ func (s *State) markArchived(e *execution, l *Left) {
 func (s *State) showUnread(left []*Left) {
 	for _, l := range left {
 		if l.unread {
-			l.from = s.View()
+			l.from = s.snapshot()
 		}
 	}
 }
@@ -305,7 +304,7 @@ func (r *remains) sizes() (all, large int) {
 
 // expired reports whether an execution would have expired if it had been archived when it finished.
 func (s *State) expired(e *execution) bool {
-	return e.endTime.Micros() <= View{s}.goneUntil(s.planOf(e).Name, e.status)
+	return e.endTime.Micros() <= s.goneUntil(s.planOf(e).Name, e.status)
 }
 
 // releaseChild makes the child of a task that is being removed eligible for archiving, because the parent can no

@@ -339,7 +339,7 @@ func TestRandomDepartures(t *testing.T) {
 		}
 		c.setUp()
 		c.must(&SetStay{For: MinStay})
-		if c.a.Version() < Newest {
+		if c.a.version < Newest {
 			c.must(&RaiseVersion{To: Newest})
 		}
 		for range 150 {
@@ -368,9 +368,9 @@ func TestRandomDepartures(t *testing.T) {
 func termsIn(v View, id ExecID) []uint64 {
 	var all search.Terms
 	e, _ := stateOf(v).find(id)
-	all.Add(executionSubject{v: v, e: e}, search.Executions)
-	for t := range v.recordsOf(e, 0) {
-		all.Add(&taskSubject{v: v, e: e, t: t}, search.Tasks)
+	all.Add(executionSubject{s: stateOf(v), e: e}, search.Executions)
+	for t := range stateOf(v).recordsOf(e, 0) {
+		all.Add(&taskSubject{s: stateOf(v), e: e, t: t}, search.Tasks)
 	}
 	if e.idempotencyKey != "" {
 		all.AddValue(search.StartKey, startKeyText(stateOf(v).planOf(e).Name, e.idempotencyKey))
@@ -402,7 +402,7 @@ func searchPast(t *testing.T, c *chaos, o *outside) {
 	all := whole.View()
 	var subjects []search.Subject
 	for _, e := range stateOf(all).executions.All() {
-		subjects = append(subjects, executionSubject{v: all, e: e})
+		subjects = append(subjects, executionSubject{s: stateOf(all), e: e})
 	}
 	ask := askFor(rand.New(rand.NewPCG(c.index, 2)), search.Executions, subjects)
 	for range 60 {

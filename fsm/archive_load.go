@@ -134,9 +134,9 @@ func (r *remains) split(counted payloadUse) []*remains {
 func splitOversized(parts []*remains, shared [][]byte) (result []*remains, err error) {
 	defer CatchLost(&err)
 	for i, part := range parts {
-		limit, progress := new(RecallExecution).maxBytes(), 0
+		limit, progress := mostOf(new(RecallExecution)), 0
 		if i == 0 {
-			limit -= store.Measure((&RecallExecution{Shared: shared}).fields)
+			limit -= store.Measure(bodyFields(&RecallExecution{Shared: shared}))
 		}
 		for _, t := range part.tasks {
 			progress += t.payloads(forReading).size(inProgressSize)
@@ -169,8 +169,7 @@ func (r *remains) loadWork() (units int) {
 	return units
 }
 
-func (c *RecallExecution) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doRecallExecution(c *RecallExecution) (Result, *Rejection) {
 	e, here := s.executions.Get(c.Exec)
 	switch {
 	case !s.since(finishedAreArchived):
@@ -256,14 +255,14 @@ func (s *State) hidden(e *execution) bool { return e.gone || e.loaded() && s.cop
 
 // copyIsGone reports whether the copy of a loaded execution has expired or is lost.
 func (s *State) copyIsGone(e *execution) bool {
-	return !View{s}.InManifest(e.copyIndex) || e.retainFrom <= View{s}.goneUntil(s.planOf(e).Name, e.status)
+	return !s.inManifest(e.copyIndex) || e.retainFrom <= s.goneUntil(s.planOf(e).Name, e.status)
 }
 
 // changing must be called before a finished execution is changed. It returns the record to use.
 func (s *State) changing(e *execution) *execution {
 	if e.loaded() {
 		e = s.executions.Mut(e)
-		s.unarchive(e)
+		s.callbacks.unarchive(s, e)
 	}
 	return e
 }

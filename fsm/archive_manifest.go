@@ -137,7 +137,7 @@ func (s *State) currentGroup(c archivedCopy) (segment, *types.Group) {
 
 // dropExpiredSegments bounds the manifest by the retention of the history itself.
 func (s *State) dropExpiredSegments() {
-	expiry := View{s}.groupExpiry()
+	expiry := s.groupExpiry()
 	var expired []uint64
 	for from, x := range s.manifest.All() {
 		if !slices.ContainsFunc(x.Groups, func(g types.Group) bool { return !expiry(g).Expired }) {
@@ -150,14 +150,14 @@ func (s *State) dropExpiredSegments() {
 }
 
 // groupExpiry returns a function that sets Expiring and Expired of a group.
-func (v View) groupExpiry() func(types.Group) types.Group {
-	x := v.Expiry()
+func (s *State) groupExpiry() func(types.Group) types.Group {
+	x := s.expiry()
 	earliest, latest := Micros(1<<63-1), Micros(0)
 	note := func(k retentionKey) { earliest, latest = min(earliest, x[k]), max(latest, x[k]) }
 	for status := Completed; status <= Terminated; status++ {
 		note(retentionKey{status: status})
 	}
-	for k := range stateOf(v).retention.All() {
+	for k := range s.retention.All() {
 		if k.status != 0 {
 			note(k)
 		}
@@ -191,7 +191,7 @@ func (s *State) beginManifest() {
 
 // Manifest lists the history that must exist as of the View and its time. The caller owns the result.
 func (v View) Manifest() types.Manifest {
-	s, expiry := stateOf(v), v.groupExpiry()
+	s, expiry := stateOf(v), stateOf(v).groupExpiry()
 	m := types.Manifest{Index: s.index, Expired: v.Expiry().Expired}
 	add := func(x types.Segment) {
 		x.Groups = slices.Clone(x.Groups)
@@ -229,8 +229,7 @@ func (c *AcceptLoss) validate() *Rejection {
 	return nil
 }
 
-func (c *AcceptLoss) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doAcceptLoss(c *AcceptLoss) (Result, *Rejection) {
 	switch {
 	case !s.since(historyManifest):
 		return Result{}, featureManifest.Unavailable()
@@ -288,7 +287,14 @@ func (v View) ManifestEpoch() uint64 { return stateOf(v).evidenceFrom }
 
 // InManifest reports whether executions that the entry at an index archived may exist. It is false if
 // they have all expired, if their loss was accepted, or if the entry archived none.
+//
+//go:noinline
 func (v View) InManifest(index uint64) bool {
-	x, ok := stateOf(v).segmentAt(index)
-	return ok && !x.Lost || !stateOf(v).since(historyManifest)
+	return stateOf(v).inManifest(index)
+}
+
+// inManifest implements View.InManifest.
+func (s *State) inManifest(index uint64) bool {
+	x, ok := s.segmentAt(index)
+	return ok && !x.Lost || !s.since(historyManifest)
 }

@@ -15,7 +15,10 @@ type Shelf struct{ view View }
 // Shelf returns an empty overlay on the View. The call is cheap, and the View does not change.
 //
 //go:noinline
-func (v View) Shelf() *Shelf { return &Shelf{View{forkState(v)}} }
+func (v View) Shelf() *Shelf { return shelfOf(stateOf(v).forkState()) }
+
+// shelfOf returns an overlay that adds its executions to s.
+func shelfOf(s *State) *Shelf { return &Shelf{viewOf(s)} }
 
 // View returns a View of the overlay, which also shows executions that are added later.
 func (x *Shelf) View() View { return x.view }
@@ -55,15 +58,14 @@ func (x *Shelf) Lay(k *Kept) (err error) {
 	return nil
 }
 
-// forkState returns an independent State that starts with the contents of the View.
-func forkState(v View) *State {
-	of := stateOf(v)
-	s := &State{
-		scalars: of.scalars, log: of.log.View(), out: &Applied{},
+// forkState returns an independent State that starts with the contents of s, which must be that of a View.
+func (s *State) forkState() *State {
+	fork := &State{
+		scalars: s.scalars, log: s.log.View(), callbacks: s.callbacks, out: &Applied{},
 		planIDs: map[Digest]planID{}, publishedIDs: map[Digest]uint64{}, callPlans: map[callPlanKey]*def.Plan{},
 	}
-	s.tables = of.tables.fork(s.log)
-	return s
+	fork.tables = s.tables.fork(fork.log)
+	return fork
 }
 
 // adopt interns a chain of plans, each the successor of the previous one, and returns the id of the last.

@@ -43,7 +43,7 @@ func (x *Shelf) Relatives(id ExecID) []ExecID {
 	if !e.parent.IsZero() {
 		all = append(all, e.parent.Exec)
 	}
-	for t := range x.View().recordsOf(e, 0) {
+	for t := range stateOf(x.View()).recordsOf(e, 0) {
 		if !t.child.IsZero() && !t.status.Successful() && (!t.retried || stateOf(x.view).hasUnstartedRetry(e, t)) {
 			all = append(all, t.child)
 		}
@@ -272,7 +272,7 @@ func (l *timeline) add(page *Page, id ExecID, payloads bool) {
 		x, _ := l.view().Execution(id)
 		page.Items = append(page.Items, x)
 	default:
-		page.Items = append(page.Items, l.view().summary(e))
+		page.Items = append(page.Items, stateOf(l.view()).summary(e))
 	}
 	page.View = l.view()
 }
@@ -280,7 +280,7 @@ func (l *timeline) add(page *Page, id ExecID, payloads bool) {
 // subjects yields the executions as search subjects.
 func (l *timeline) subjects(yield func(search.Position, search.Subject) bool) {
 	for k, e, ok := l.take(); ok; k, e, ok = l.take() {
-		if !yield(k.at(0), executionSubject{v: l.view(), e: e}) {
+		if !yield(k.at(0), executionSubject{s: stateOf(l.view()), e: e}) {
 			return
 		}
 	}

@@ -16,7 +16,7 @@ type Left struct {
 	remains
 	// unread means that remains has only the execution record. The Keeper reads the other records from a View.
 	unread bool
-	from   View
+	from   any // the *State of that View; see Machine
 	// chunkAbove is the size above which the execution is encoded in chunks.
 	chunkAbove int
 }
@@ -27,7 +27,7 @@ func (l *Left) whole() *Left {
 		return l
 	}
 	own := *l
-	stateOf(l.from).collectRows(&own.remains, l.exec, l.chunkAbove)
+	l.from.(*State).collectRows(&own.remains, l.exec, l.chunkAbove)
 	return &own
 }
 

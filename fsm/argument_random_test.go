@@ -47,7 +47,7 @@ func TestSharedArgumentsChangeNoResult(t *testing.T) {
 
 func newSharingPair(t *testing.T, seed uint64, counts map[string]int) *sharingPair {
 	c := newChaos(t, seed, &coverage{done: map[string]int{}, refused: map[Code]int{}})
-	if c.a.Version() < Newest {
+	if c.a.version < Newest {
 		c.must(&RaiseVersion{To: Newest})
 	}
 	c.setUp()

@@ -46,9 +46,8 @@ func (x *sharedTerms) add(terms *search.Terms, t *task) *task {
 	return &own
 }
 
-// sharedTerms returns the indexer for the tasks of l, which must have all its records. e is its record in s.
-func (l *Left) sharedTerms(machine Machine, e *execution) sharedTerms {
-	s := machine.(*State)
+// sharedTermsOf returns the indexer for the tasks of l, which must have all its records. e is its record in s.
+func (s *State) sharedTermsOf(l *Left, e *execution) sharedTerms {
 	if len(l.pages) == 0 {
 		return sharedTerms{}
 	}

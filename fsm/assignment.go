@@ -78,10 +78,6 @@ type AssignTask struct {
 func (c *AssignTask) auditTarget() string { return c.Task.String() }
 func (c *AssignTask) tasks() taskRefs     { return taskRefs{id: c.Task} }
 
-func (c *AssignTask) describe(Machine) operation {
-	return operation{verb: "assign", assignee: c.Assignee}
-}
-
 func (c *AssignTask) fields(f *store.Codec) {
 	taskID(f, 1, &c.Task)
 	store.Str(f, 2, &c.Assignee)
@@ -91,8 +87,7 @@ func (c *AssignTask) validate() *Rejection {
 	return first(checkTask("task", c.Task), checkName("assignee", c.Assignee, false))
 }
 
-func (c *AssignTask) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doAssignTask(c *AssignTask) (Result, *Rejection) {
 	t, rej := s.assignable(c.Task)
 	if rej != nil {
 		return Result{}, rej
@@ -104,16 +99,14 @@ func (c *AssignTask) do(machine Machine) (Result, *Rejection) {
 // EscalateTask moves a HUMAN task to its next assignment immediately.
 type EscalateTask struct{ Task TaskID }
 
-func (c *EscalateTask) auditTarget() string      { return c.Task.String() }
-func (c *EscalateTask) tasks() taskRefs          { return taskRefs{id: c.Task} }
-func (*EscalateTask) describe(Machine) operation { return operation{verb: "escalate"} }
+func (c *EscalateTask) auditTarget() string { return c.Task.String() }
+func (c *EscalateTask) tasks() taskRefs     { return taskRefs{id: c.Task} }
 
 func (c *EscalateTask) fields(f *store.Codec) { taskID(f, 1, &c.Task) }
 
 func (c *EscalateTask) validate() *Rejection { return checkTask("task", c.Task) }
 
-func (c *EscalateTask) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doEscalateTask(c *EscalateTask) (Result, *Rejection) {
 	t, rej := s.assignable(c.Task)
 	if rej != nil {
 		return Result{}, rej

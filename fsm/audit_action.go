@@ -44,6 +44,9 @@ func NeedsPrincipal(b Body) bool {
 	return declarationOf(b).audit == senderOnly || auditActionOf(b) != ""
 }
 
+// auditTarget returns the name of the object that a command changes.
+func auditTarget(c auditTargeter) string { return c.auditTarget() }
+
 // auditCommand writes the audit records of a command that has taken effect. The events are those that it has emitted.
 func (s *State) auditCommand(c *Command, res Result, events []Event) {
 	if s.access == nil || res.Repeated && !changesTool(c.Body, events) || res.Ignored {

@@ -92,8 +92,6 @@ func (c *RecordOperation) validate() *Rejection {
 	return first(checkName("action", c.Action, true), checkText("target", c.Target))
 }
 
-func (c *RecordOperation) do(Machine) (Result, *Rejection) { return Result{}, nil }
-
 // RecordDenials writes a node's summary of the calls that it has refused.
 type RecordDenials struct{ Denials []Denial }
 
@@ -126,8 +124,7 @@ func (c *RecordDenials) validate() (rej *Rejection) {
 	return rej
 }
 
-func (c *RecordDenials) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doRecordDenials(c *RecordDenials) (Result, *Rejection) {
 	if rej := s.needsKey(); rej != nil {
 		return Result{}, rej
 	}
@@ -159,8 +156,7 @@ func (c *SetAuditSink) validate() *Rejection {
 	return nil
 }
 
-func (c *SetAuditSink) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doSetAuditSink(c *SetAuditSink) (Result, *Rejection) {
 	if rej := s.needsKey(); rej != nil {
 		return Result{}, rej
 	}
@@ -197,8 +193,7 @@ func (c *AcknowledgeAudit) validate() *Rejection {
 	return checkName("sink", c.Sink, true)
 }
 
-func (c *AcknowledgeAudit) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doAcknowledgeAudit(c *AcknowledgeAudit) (Result, *Rejection) {
 	a := s.settingsOfAccess()
 	if at := a.chains[c.Chain-1]; a.auditSink != c.Sink || c.Number <= at.delivered || c.Number > at.last {
 		return Result{Ignored: true}, nil
@@ -219,12 +214,19 @@ type AuditChain struct {
 }
 
 // AuditChain describes a chain.
+//
+//go:noinline
 func (v View) AuditChain(chain access.Chain) AuditChain {
+	return stateOf(v).auditChain(chain)
+}
+
+// auditChain implements View.AuditChain.
+func (s *State) auditChain(chain access.Chain) AuditChain {
 	if chain.String() == "" {
 		return AuditChain{}
 	}
-	at := stateOf(v).settingsOfAccess().chains[chain-1]
-	head, ok := stateOf(v).audit.Get(auditKey{chain, at.last})
+	at := s.settingsOfAccess().chains[chain-1]
+	head, ok := s.audit.Get(auditKey{chain, at.last})
 	if !ok {
 		return AuditChain{}
 	}
@@ -241,14 +243,19 @@ func (v View) AuditSink() string { return stateOf(v).settingsOfAccess().auditSin
 //
 //go:noinline
 func (v View) AuditRecords(chain access.Chain, from uint64, descending bool) iter.Seq[access.Record] {
+	return stateOf(v).auditRecords(chain, from, descending)
+}
+
+// auditRecords implements View.AuditRecords.
+func (s *State) auditRecords(chain access.Chain, from uint64, descending bool) iter.Seq[access.Record] {
 	return func(yield func(access.Record) bool) {
-		c := v.AuditChain(chain)
+		c := s.auditChain(chain)
 		n := max(from, c.First)
 		if descending {
 			n = min(cmp.Or(from, c.Last), c.Last)
 		}
 		for {
-			r, ok := stateOf(v).audit.Get(auditKey{chain, n})
+			r, ok := s.audit.Get(auditKey{chain, n})
 			if !ok || !yield(r) {
 				return
 			}

@@ -196,8 +196,8 @@ func (c *SetBuildWaker) validate() *Rejection {
 	return first(checkWorkerBuild(c.Build), checkName("sink", c.Waker.Sink, false))
 }
 
-func (c *SetBuildWaker) do(machine Machine) (Result, *Rejection) {
-	s, waker := machine.(*State), c.Waker
+func (s *State) doSetBuildWaker(c *SetBuildWaker) (Result, *Rejection) {
+	waker := c.Waker
 	if waker.Sink == "" {
 		waker.Max = 0
 	}

@@ -47,7 +47,7 @@ func (s *State) findBlockers(q BlockerQuery, limit int) (found map[string]string
 	if len(x.missing) == 0 {
 		return nil, 0
 	}
-	for id := range (View{s}).BuildExecutions(join(x.app, "/", pendingBuild), ExecID{}) {
+	for id := range s.buildExecutions(join(x.app, "/", pendingBuild), ExecID{}) {
 		if !x.readRow() {
 			break
 		}

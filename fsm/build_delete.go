@@ -26,10 +26,9 @@ func (c *DeleteBuild) fields(f *store.Codec) { store.Str(f, 1, &c.Build) }
 
 func (c *DeleteBuild) validate() *Rejection { return checkWorkerBuild(c.Build) }
 
-func (c *DeleteBuild) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doDeleteBuild(c *DeleteBuild) (Result, *Rejection) {
 	s.spend(s.queues.Len() / tasksReadPerUnit)
-	switch b, rej := (View{s}).Build(c.Build); {
+	switch b, rej := s.describeBuild(c.Build); {
 	case rej != nil:
 		return Result{}, rej
 	case s.isPromoted(c.Build):
@@ -91,7 +90,7 @@ func (s *State) collectBuilds(i item) (again bool) {
 
 // hasBlockers reports whether other work needs code of a replaced build that the promoted builds have removed.
 func (s *State) hasBlockers(name string) bool {
-	q := BlockerQuery{Next: View{s}.PromotedBuilds(ApplicationOf(name))}
+	q := BlockerQuery{Next: s.promotedBuilds(ApplicationOf(name))}
 	if isNoBuild(q.Next[0]) {
 		return false
 	}

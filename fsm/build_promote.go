@@ -48,8 +48,8 @@ func (c *PromoteBuild) validate() *Rejection {
 	return CheckBuildName("build", c.Build)
 }
 
-func (c *PromoteBuild) do(machine Machine) (Result, *Rejection) {
-	s, app := machine.(*State), ApplicationOf(c.Build)
+func (s *State) doPromoteBuild(c *PromoteBuild) (Result, *Rejection) {
+	app := ApplicationOf(c.Build)
 	if _, rej := s.findBuild(c.Build); rej != nil {
 		return Result{}, rej
 	}
@@ -192,7 +192,7 @@ func (s *State) plainDeclaration(function string) *BuildFunction {
 		request, _ := s.lookup(p.Name, p.Version)
 		x.Requests = append(x.Requests, RequestDeclaration{Name: p.RequestName(), Starts: p.RequestStarts, Tool: request.tool})
 	}
-	for _, t := range (View{s}).Triggers(function) {
+	for _, t := range s.triggersOf(function) {
 		if !t.Removed {
 			x.Triggers = append(x.Triggers, t.Trigger)
 		}
@@ -247,7 +247,7 @@ func (s *State) applyDeclaration(current string, baseline *BuildFunction) *Rejec
 		return rej
 	}
 	s.claimDeclarations(&x.RegisterFunction)
-	return first(s.registerTools(&x.RegisterFunction), s.changeTriggers(View{s}.PlanTriggers(x.triggerCommand()).changes))
+	return first(s.registerTools(&x.RegisterFunction), s.changeTriggers(s.planTriggers(x.triggerCommand()).changes))
 }
 
 // refreshHints reports the queues that a start of a function now uses, so that the start can lease its task.

@@ -67,7 +67,7 @@ func (c *buildChaos) step() {
 		c.checkLease(l)
 		c.leases = append(c.leases, l)
 	}
-	for _, b := range (View{c.a}).Builds("") {
+	for _, b := range viewOf(c.a).Builds("") {
 		if c.drained[b.Name] && !b.Drained {
 			c.t.Fatalf("index %d: a drained build has work again: %+v", c.index, b)
 		}
@@ -141,7 +141,7 @@ func (c *buildChaos) report(l Leased) Body {
 	} else if l.Ref != def.FunctionRef {
 		return &CompleteTask{Task: l.Task, Lease: l.Lease}
 	}
-	page, _ := View{c.a}.Calls(CallQuery{Exec: l.Task.Exec})
+	page, _ := viewOf(c.a).Calls(CallQuery{Exec: l.Task.Exec})
 	b := &AdvanceFunction{Task: l.Task, Lease: l.Lease, Protocol: 2, Known: page.Entries, Then: ThenSuspend}
 	ref := fmt.Sprint("call", c.index)
 	switch n := c.r.IntN(10); {

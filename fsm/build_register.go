@@ -66,8 +66,7 @@ func (x *BuildFunction) triggerCommand() *SetTriggers {
 	return &SetTriggers{Function: x.Name, Version: x.Version, Triggers: x.Triggers}
 }
 
-func (c *RegisterBuild) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doRegisterBuild(c *RegisterBuild) (Result, *Rejection) {
 	if !s.since(Builds) {
 		return Result{}, featureBuilds.Unavailable()
 	}

@@ -51,8 +51,7 @@ func (c *StartReplay) validate() *Rejection {
 	return first(checkExec("execution", c.Exec), CheckBuildName("target", c.Build))
 }
 
-func (c *StartReplay) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doStartReplay(c *StartReplay) (Result, *Rejection) {
 	if rej := s.checkDrainTarget(c.Build); rej != nil {
 		return Result{}, rej
 	}

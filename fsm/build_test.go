@@ -177,7 +177,7 @@ func TestBuildAcceptsOnlyItsOwnDeclarations(t *testing.T) {
 	wantRejected(t, w.do(&PromoteBuild{Build: "shop/9", Percent: 100}), NotFound, "pawl build list")
 	wantRejected(t, w.do(&PromoteBuild{Build: "shop/1", Percent: 5}), Conflict, "is current")
 	for _, name := range []string{"shop", "shop/", "shop/a/b", "shop/a:b", "shop/a@b", "shop/none", "shop/" + pendingBuild} {
-		if buildWith(name, "pay").validate() == nil {
+		if validateBody(buildWith(name, "pay")) == nil {
 			t.Errorf("the name %q is accepted", name)
 		}
 	}

@@ -64,8 +64,14 @@ func (v View) Builds(application string) (list []BuildInfo) {
 }
 
 // Build returns one build, or a rejection with the code NotFound.
+//
+//go:noinline
 func (v View) Build(name string) (BuildInfo, *Rejection) {
-	s := stateOf(v)
+	return stateOf(v).describeBuild(name)
+}
+
+// describeBuild implements View.Build.
+func (s *State) describeBuild(name string) (BuildInfo, *Rejection) {
 	if _, rej := s.findBuild(name); rej != nil {
 		return BuildInfo{}, rej
 	}
@@ -88,8 +94,13 @@ func (v View) BuildDeclarations(name string) (*RegisterBuild, bool) {
 //
 //go:noinline
 func (v View) BuildExecutions(name string, after ExecID) iter.Seq[ExecID] {
+	return stateOf(v).buildExecutions(name, after)
+}
+
+// buildExecutions implements View.BuildExecutions.
+func (s *State) buildExecutions(name string, after ExecID) iter.Seq[ExecID] {
 	return func(yield func(ExecID) bool) {
-		for k := range stateOf(v).buildWork.From(buildWorkKey{name, after}) {
+		for k := range s.buildWork.From(buildWorkKey{name, after}) {
 			if k.build != name || k.exec != after && !yield(k.exec) {
 				return
 			}
@@ -122,17 +133,31 @@ func (v View) IsBuild(domain string) bool { return stateOf(v).isBuildDomain(doma
 func (v View) ManagingBuild(function string) string { return stateOf(v).managingBuild(function) }
 
 // QueueOwner returns the application that owns the step or the function of a queue without a build, or "".
+//
+//go:noinline
 func (v View) QueueOwner(queue string) string {
-	app := stateOf(v).ownerOf(codeName{name: queue, step: true})
+	return stateOf(v).queueOwner(queue)
+}
+
+// queueOwner implements View.QueueOwner.
+func (s *State) queueOwner(queue string) string {
+	app := s.ownerOf(codeName{name: queue, step: true})
 	if function, _, ok := def.ParseFunctionQueue(queue); ok && app == "" {
-		return stateOf(v).ownerOf(codeName{name: function})
+		return s.ownerOf(codeName{name: function})
 	}
 	return app
 }
 
 // PromotedBuilds returns the current build of an application, followed by its canary if it has one.
+//
+//go:noinline
 func (v View) PromotedBuilds(app string) []string {
-	a, _ := stateOf(v).applications.Get(app)
+	return stateOf(v).promotedBuilds(app)
+}
+
+// promotedBuilds implements View.PromotedBuilds.
+func (s *State) promotedBuilds(app string) []string {
+	a, _ := s.applications.Get(app)
 	if a.canary == "" {
 		return []string{a.current}
 	}
@@ -166,7 +191,7 @@ func (s *State) queuesByBuild() map[string][]*queue {
 			groups[q.build] = append(groups[q.build], q)
 			continue
 		}
-		if app := (View{s}).QueueOwner(string(q.name)); app != "" {
+		if app := s.queueOwner(string(q.name)); app != "" {
 			groups[noBuildOf(app)] = append(groups[noBuildOf(app)], q)
 		}
 	}

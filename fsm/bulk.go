@@ -133,14 +133,13 @@ func (c *Bulk) validate() *Rejection {
 	return first(c.validateRepair(), c.one(c.IDs[0]).validate())
 }
 
-// do applies the verb to each execution for itself: one that is refused, or whose
+// doBulk applies the verb to each execution for itself: one that is refused, or whose
 // verb faults, leaves no trace and does not keep the others from it.
-func (c *Bulk) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doBulk(c *Bulk) (Result, *Rejection) {
 	if c.Verb == BulkCancel && !s.since(DurableFunctions) { // as a whole, because older nodes reject it too
 		return Result{}, featureFunctions.Unavailable()
 	}
-	if f := c.feature(); f != featureBase && !s.since(f.Since) {
+	if f := selectedFeature(c); f != featureBase && !s.since(f.Since) {
 		return Result{}, f.Unavailable()
 	}
 	if rej := s.checkNewInput(c); rej != nil {
@@ -171,7 +170,7 @@ func (s *State) bulkOne(c *Bulk, id ExecID) (*RepairPlan, *Rejection) {
 	}
 	res, rej := s.doTraced(c.one(id), c.Reason)
 	if rej == nil && c.Verb == BulkTerminateDelete {
-		_, rej = (&DeleteExecution{Exec: id}).do(s)
+		_, rej = s.doDeleteExecution(&DeleteExecution{Exec: id})
 	}
 	return res.Plan, rej
 }

@@ -20,7 +20,7 @@ type ResetCallbacks struct {
 
 func (c *ResetCallbacks) feature() *Feature { return featureRetryNow.when(c.RetriesOnly) }
 
-func (c *ResetCallbacks) describe(Machine) operation {
+func (s *State) describeResetCallbacks(c *ResetCallbacks) operation {
 	if c.RetriesOnly {
 		return operation{verb: "retry_now", exec: c.Exec}
 	}
@@ -40,8 +40,7 @@ func (c *ResetCallbacks) validate() *Rejection {
 	return first(checkExec("execution", c.Exec), checkName("task_type", c.TaskType, false))
 }
 
-func (c *ResetCallbacks) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doResetCallbacks(c *ResetCallbacks) (Result, *Rejection) {
 	if c.RetriesOnly && !s.since(RetryNow) {
 		return Result{}, featureRetryNow.Unavailable()
 	}
@@ -141,9 +140,8 @@ func (c *Decide) fields(f *store.Codec) { execID(f, 1, &c.Exec) }
 
 func (c *Decide) validate() *Rejection { return checkExec("execution", c.Exec) }
 
-// do lets the flow go on. It always has already.
-func (c *Decide) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+// doDecide lets the flow go on. It always has already.
+func (s *State) doDecide(c *Decide) (Result, *Rejection) {
 	e, ok := s.find(c.Exec)
 	if !ok {
 		return Result{}, noExecution(c.Exec)

@@ -59,7 +59,7 @@ func commandChange(b Body) change {
 
 // applyCommand applies the operation of a command. After a rejection, the caller must roll back.
 func (s *State) applyCommand(b Body) (Result, *Rejection) {
-	if c, ok := b.(featureSelector); ok && c.feature() == featureRepairs && !s.since(Repairs) {
+	if c, ok := b.(featureSelector); ok && selectedFeature(c) == featureRepairs && !s.since(Repairs) {
 		return Result{}, featureRepairs.Unavailable()
 	}
 	res, rej := s.applyChange(commandChange(b))
@@ -72,7 +72,7 @@ func (s *State) applyChange(request change) (res Result, rej *Rejection) {
 	c := s.spareChange()
 	*c = request
 	c.result.Exec = c.id
-	rules := rulesOf(c.op)
+	rules := s.callbacks.lifecycle[c.op]
 	for i := 0; i < len(rules) && rej == nil && !c.done; i++ {
 		if apply := rules[i].action.apply; apply != nil {
 			rej = apply(s, c)

@@ -45,8 +45,7 @@ func (c *CheckpointTask) validate() *Rejection {
 	return first(checkTask("task", c.Task), checkLease(c.Lease), checkObject("value", c.Value))
 }
 
-func (c *CheckpointTask) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doCheckpointTask(c *CheckpointTask) (Result, *Rejection) {
 	if !s.since(Checkpoints) {
 		return Result{}, featureCheckpoints.Unavailable()
 	}

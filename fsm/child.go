@@ -113,7 +113,7 @@ func (s *State) childArgs(r *run, t *task, n *def.Node) (*plan, childArgs, strin
 		return nil, a, "sub-workflows are nested too deeply"
 	}
 	if n.Called != 0 {
-		return s.childOfCall(r.e, t)
+		return s.callbacks.childOfCall(s, r.e, t)
 	}
 	p, dynamic, failure := s.childPlan(r.e, t, n, &a)
 	if failure != "" {

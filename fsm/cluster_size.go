@@ -18,8 +18,7 @@ func (c *SetClusterSize) validate() *Rejection {
 	return nil
 }
 
-func (c *SetClusterSize) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doSetClusterSize(c *SetClusterSize) (Result, *Rejection) {
 	if !s.since(ClusterSizeIsStored) {
 		return Result{}, featureResize.Unavailable()
 	}

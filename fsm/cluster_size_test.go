@@ -5,7 +5,7 @@ import "testing"
 func TestClusterSizeIsStoredUntilARestore(t *testing.T) {
 	w := newTwin(t)
 	for _, size := range []uint8{0, 2, 7} {
-		if (&SetClusterSize{Size: size}).validate() == nil {
+		if validateBody(&SetClusterSize{Size: size}) == nil {
 			t.Errorf("size %d was accepted", size)
 		}
 	}

@@ -48,13 +48,14 @@ type Command struct {
 	malformed error
 }
 
-// Body is what a command asks for: one of the command types of this package.
+// Body is what a command asks for: one of the command types of this package. doCommand has its effect.
 type Body interface {
 	fields(f *store.Codec)
 	validate() *Rejection
-	// do is what it does to State, or why that cannot be done.
-	do(machine Machine) (Result, *Rejection)
 }
+
+// bodyFields returns the function that encodes and decodes the fields of a command.
+func bodyFields(b Body) func(f *store.Codec) { return b.fields }
 
 // kind numbers commands in entries.
 type kind uint8

@@ -83,8 +83,7 @@ func (c *Piece) follows(u upload) bool {
 	return int(c.N) == len(u.pieces)+1 && (c.N == 1 || c.Of == u.of)
 }
 
-func (c *Piece) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doPiece(c *Piece) (Result, *Rejection) {
 	u, _ := s.uploads.Get(c.Upload)
 	switch {
 	case !s.since(chunkedCommands):

@@ -27,7 +27,6 @@ type (
 	documentCarrier interface{ document() []byte }
 	traceCarrier    interface{ acceptsTrace() }
 	sizeLimiter     interface{ maxBytes() int }
-	intervener      interface{ describe(Machine) operation }
 	reopener        interface{ reopens() (ids, load []ExecID) }
 	// routineTraffic is audited only if it causes an intervention. isRoutine reports that its fields rule one out.
 	routineTraffic interface{ isRoutine() bool }
@@ -82,6 +81,9 @@ type taskRefs struct {
 	leases    []Extension
 	localStep *StepResult // needs no queue check, because it was leased under the same patterns as its function
 }
+
+// tasksOf returns the tasks that a command names.
+func tasksOf(c taskReferrer) taskRefs { return c.tasks() }
 
 // IsWorkerReport reports whether the state machine checks the tasks of a command against AccessStamp.Queues.
 func IsWorkerReport(b Body) bool { return declarationOf(b).tasks == workerTasks }

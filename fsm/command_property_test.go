@@ -93,6 +93,10 @@ func declarationProblems(d declaration) (problems []string) {
 	}
 	intervenes := (strings.HasPrefix(action, "execution.") || strings.HasPrefix(action, "task.")) &&
 		!implements[*DeleteExecution](b) && !implements[*Decide](b)
+	_, describes := New(0).operationOf(b)
+	if describes != intervenes {
+		problems = append(problems, "the row disagrees with operationOf")
+	}
 	for method, agrees := range map[string]bool{
 		"feature":     implements[featureSelector](b) == (d.feature == featureByFields),
 		"growth":      implements[growthSelector](b) == (d.growth == growthByFields),
@@ -100,7 +104,6 @@ func declarationProblems(d declaration) (problems []string) {
 		"masks":       implements[secretCarrier](b) == (d.masking == masked) && (d.masking != masked || d.tasks != noTasks),
 		"auditAction": implements[actionSelector](b) == (action == actionByFields),
 		"auditTarget": implements[auditTargeter](b) == (scope == ofAccess || scope == ofTarget) || scope == ofRegistry,
-		"describe":    implements[intervener](b) == intervenes,
 		"reopens":     implements[reopener](b) || d.growth != ReopensWork || scope != ofExecution,
 	} {
 		if !agrees {
@@ -192,7 +195,7 @@ func TestEveryTaskIDOfACommandIsDeclared(t *testing.T) {
 		}
 		serial++
 		id.Serial = serial
-		refs := b.(taskReferrer).tasks()
+		refs := tasksOf(b.(taskReferrer))
 		return refs.id == *id || refs.localStep != nil && refs.localStep.Task == *id || len(refs.leases) > 0 && refs.leases[0].Task == *id
 	})
 }
@@ -215,9 +218,9 @@ func TestEveryTextOfAReportIsMaskedOrExempt(t *testing.T) {
 		}
 		encrypted := false
 		if c, ok := b.(referenceCarrier); ok {
-			key := *c.referenceKey()
-			*c.referenceKey() = nil // as in a worker's report
-			defer func() { *c.referenceKey() = key }()
+			key := *referenceKeyField(c)
+			*referenceKeyField(c) = nil // as in a worker's report
+			defer func() { *referenceKeyField(c) = key }()
 			encrypted = field == &key.Name || field == &key.Value
 			payloadsOf(b).each(func(p *[]byte) { encrypted = encrypted || field == p })
 		}

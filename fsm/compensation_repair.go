@@ -30,10 +30,6 @@ func (c *CompensateExecution) feature() *Feature {
 	return featureCompensate
 }
 
-func (c *CompensateExecution) describe(Machine) operation {
-	return operation{verb: "compensate", exec: c.Exec}
-}
-
 func (c *CompensateExecution) reopens() (ids, load []ExecID) {
 	return []ExecID{c.Exec}, []ExecID{c.Exec}
 }
@@ -55,9 +51,8 @@ func (c *CompensateExecution) validate() *Rejection {
 	return first(checkExec("execution", c.Exec), checkOptionalBuild(c.Build))
 }
 
-func (c *CompensateExecution) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
-	if f := c.feature(); !s.since(f.Since) {
+func (s *State) doCompensateExecution(c *CompensateExecution) (Result, *Rejection) {
+	if f := selectedFeature(c); !s.since(f.Since) {
 		return Result{}, f.Unavailable()
 	}
 	return s.applyCommand(c)

@@ -28,7 +28,7 @@ func (v View) RemainingCompensations(id ExecID) (list []RemainingCompensation) {
 	for _, c := range rows[:min(len(rows), MaxListedCompensations)] {
 		item := RemainingCompensation{Number: c.key.Serial, Name: c.call.name, EarlierRound: s.ofEarlierRound(e, c)}
 		if c.input.size() <= maxListedInputBytes {
-			item.Input = v.masked(e, c.input.bytes())
+			item.Input = stateOf(v).masked(e, c.input.bytes())
 		}
 		list = append(list, item)
 	}

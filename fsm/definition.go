@@ -146,8 +146,7 @@ func (c *PutDefinition) fields(f *store.Codec) {
 
 func (c *PutDefinition) validate() *Rejection { return checkSource(c.Source) }
 
-func (c *PutDefinition) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doPutDefinition(c *PutDefinition) (Result, *Rejection) {
 	compiled, problems := s.compileAsked(c.Source, s.definitionCompiler())
 	if compiled == nil {
 		return Result{}, Invalid(problems)
@@ -240,8 +239,7 @@ func (c *DeleteDefinition) validate() *Rejection {
 	return checkName("name", c.Name, true)
 }
 
-func (c *DeleteDefinition) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doDeleteDefinition(c *DeleteDefinition) (Result, *Rejection) {
 	key := definitionKey{name: c.Name, version: c.Version}
 	d, ok := s.definitions.Get(key)
 	if !ok {

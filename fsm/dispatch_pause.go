@@ -28,8 +28,7 @@ func (c *PauseDispatch) fields(f *store.Codec) { f.Flag(1, &c.Resume) }
 
 func (*PauseDispatch) validate() *Rejection { return nil }
 
-func (c *PauseDispatch) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doPauseDispatch(c *PauseDispatch) (Result, *Rejection) {
 	var names []Queue
 	for _, q := range s.queues.All() {
 		if c.Resume && q.pausedWithAll || !c.Resume && !q.paused && !q.name.onlyComputes() {

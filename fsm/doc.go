@@ -27,7 +27,7 @@
 // are local to a node. A State version gates each change to the effect of an entry.
 //
 //	Files:        state.go table*.go open_task_index.go keys.go key_search.go data.go record_payloads.go pack.go snapshot.go version.go
-//	              feature.go machine.go id.go seed.go verify*.go aliases.go heap.go number.go store/ table/ types/
+//	              callback_table.go feature.go machine.go id.go seed.go verify*.go aliases.go heap.go number.go store/ table/ types/
 //	Tables:       seeds
 //	Entry points: tables.enter Load State.packBy State.since State.Verify
 //

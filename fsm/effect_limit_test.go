@@ -51,7 +51,7 @@ func (f largeRun) rerunFrom(ref string) *RerunExecution {
 
 // tryOnCopy runs a command on a copy of State with another version, in an entry that has already read some extra rows.
 func (f largeRun) tryOnCopy(b Body, v Version, extraRows int) (Result, *State) {
-	s := forkState(f.a.View())
+	s := f.a.snapshot().forkState()
 	f.watch(s)
 	s.version = v
 	s.begin(f.index+1, &Entry{})
@@ -181,11 +181,11 @@ func TestTerminationListsARunningStepBeyondTheScanLimit(t *testing.T) {
 	f.record(signalWait("stop"), Call{Kind: def.CallSleep, Ref: "deadline", Name: "sleep", Millis: 60_000}, callNamed(def.CallValue, "now"), localStep("pay"))
 	f.pad()
 	_, old := f.tryOnCopy(&TerminateExecution{Exec: f.id}, Version17, 0)
-	if x, _ := (View{old}).Execution(f.id); strings.Contains(string(x.Output), unconfirmedStepsKey) {
+	if x, _ := viewOf(old).Execution(f.id); strings.Contains(string(x.Output), unconfirmedStepsKey) {
 		t.Errorf("version 17: got the output %s, want no list", x.Output)
 	}
 	_, busy := f.tryOnCopy(&TerminateExecution{Exec: f.id}, Newest, maxExtraRows)
-	if x, _ := (View{busy}).Execution(f.id); !strings.Contains(string(x.Output), unconfirmedStepsKey) {
+	if x, _ := viewOf(busy).Execution(f.id); !strings.Contains(string(x.Output), unconfirmedStepsKey) {
 		t.Errorf("at the entry's limit: got the output %s, want a list", x.Output)
 	}
 	f.must(&TerminateExecution{Exec: f.id})

@@ -289,7 +289,7 @@ func (s *State) releaseParent(e *execution) {
 // leases, and running children are told to end. A record at fault is left for when a
 // person resumes the execution. It reports whether it is through.
 func (s *State) closeRecords(e *execution, from uint32) (next uint32, done bool) {
-	if s.closeRequests(e) {
+	if s.callbacks.closeRequests(s, e) {
 		return from, false
 	}
 	s.dropHeld(e)

@@ -112,8 +112,7 @@ func (c *EntityTarget) validate() *Rejection {
 }
 
 // check rejects a change that a running call would overwrite, or that is based on an outdated read.
-func (c *EntityTarget) check(machine Machine) *Rejection {
-	s := machine.(*State)
+func (c *EntityTarget) check(s *State) *Rejection {
 	switch {
 	case !s.since(Interaction):
 		return featureInteraction.Unavailable()
@@ -157,8 +156,7 @@ func (c *SetEntity) validate() *Rejection {
 	return first(c.EntityTarget.validate(), checkObject("state", c.State))
 }
 
-func (c *SetEntity) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doSetEntity(c *SetEntity) (Result, *Rejection) {
 	if rej := first(c.check(s), c.refusePlaceholders(s)); rej != nil {
 		return Result{}, rej
 	}
@@ -167,8 +165,7 @@ func (c *SetEntity) do(machine Machine) (Result, *Rejection) {
 }
 
 // refusePlaceholders rejects a state that was copied from a read, and would replace hidden values with ***.
-func (c *SetEntity) refusePlaceholders(machine Machine) *Rejection {
-	s := machine.(*State)
+func (c *SetEntity) refusePlaceholders(s *State) *Rejection {
 	if !bytes.Contains(c.State, []byte("***")) {
 		return nil
 	}
@@ -196,8 +193,7 @@ func CheckPlaceholders(state []byte, masked []string) *Rejection {
 // there was no state.
 type DeleteEntity struct{ EntityTarget }
 
-func (c *DeleteEntity) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doDeleteEntity(c *DeleteEntity) (Result, *Rejection) {
 	if rej := c.check(s); rej != nil {
 		return Result{}, rej
 	}

@@ -51,7 +51,8 @@ func (s *State) listRemainingEffects(method *execution) {
 }
 
 func (s *State) remainingEffects(e *execution) (list []UncertainCall) {
-	undone := (&repairPlanner{s: s, left: maxPlanRows}).compensatedKeys(e)
+	left := maxPlanRows
+	undone := s.compensatedKeys(e, &left)
 	found, cost := effects.Remaining(s.historyOf(e), func(c effects.Call) bool {
 		t := s.newestAttemptOf(e, c.ID)
 		child, failed := s.failedChild(e, t)

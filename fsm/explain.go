@@ -345,7 +345,7 @@ func (x *explainer) webhook(e *execution, t *task) {
 		x.say(WhyUpdate, "The task is waiting for an external update. No webhook can complete it, because its input has no \"matches\".")
 		return
 	}
-	matches, _ := expr.Get(View{x.s}.masked(e, t.input.bytes()), "matches")
+	matches, _ := expr.Get(x.s.masked(e, t.input.bytes()), "matches")
 	x.say(WhyWebhook, "The task is waiting for a webhook that matches ", string(matches), ", or for an external update.")
 }
 

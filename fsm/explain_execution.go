@@ -106,7 +106,7 @@ func (x *explainer) tasks(e *execution, most int) (open int, more bool) {
 	if e.function != nil {
 		return x.functionTasks(e, most)
 	}
-	for t := range (View{x.s}).recordsOf(e, 1) {
+	for t := range x.s.recordsOf(e, 1) {
 		if open == int(e.openAll) && !e.uncounted() {
 			return open, false
 		}
@@ -128,7 +128,7 @@ func (x *explainer) tasks(e *execution, most int) (open int, more bool) {
 // forks says which forks are still to begin branches. It reports whether there is one,
 // and whether all records were looked at.
 func (x *explainer) forks(e *execution) (found, all bool) {
-	for t := range (View{x.s}).recordsOf(e, 1) {
+	for t := range x.s.recordsOf(e, 1) {
 		if !x.spend() {
 			return found, false
 		}

@@ -200,7 +200,7 @@ func (x *explainer) scope(e *execution, t *task, f func(o *task)) bool {
 		return x.spend() && left >= 0
 	}
 	if t.loop == 0 {
-		for o := range (View{x.s}).recordsOf(e, 1) {
+		for o := range x.s.recordsOf(e, 1) {
 			if !more() {
 				return false
 			}

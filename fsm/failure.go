@@ -28,7 +28,7 @@ func (s *State) announceFailure(r *run) {
 // change, if that has been put off. It gives the execution as it is then.
 func (s *State) settleFailure(e *execution) *execution {
 	if e.failing {
-		s.runItem(item{kind: itemFailure, exec: e.id})
+		s.callbacks.runItem(s, item{kind: itemFailure, exec: e.id})
 		e, _ = s.executions.Get(e.id)
 	}
 	return e

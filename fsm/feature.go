@@ -59,6 +59,9 @@ func RequiredFeature(b Body) *Feature {
 	return b.(featureSelector).feature()
 }
 
+// selectedFeature is RequiredFeature for a command whose fields select the feature.
+func selectedFeature(c featureSelector) *Feature { return c.feature() }
+
 // Unavailable returns the rejection of a command that uses the feature in an older State.
 func (f *Feature) Unavailable() *Rejection { return reject(Conflict, f.refusal) }
 

@@ -25,7 +25,7 @@ var derived = []string{
 func TestNoFieldOfAStoredStructIsForgotten(t *testing.T) {
 	for k := range commands {
 		if b := newBody(uint64(k)); b != nil {
-			checkListed(t, b, b.fields)
+			checkListed(t, b, bodyFields(b))
 		}
 	}
 	c := &Command{Body: &Decide{}}

@@ -44,7 +44,7 @@ func (s *State) leave(r *run) {
 		s.advance(r)
 	}
 	if s.recordEnded(r); r.e.stopping() {
-		s.continueStop(r)
+		s.callbacks.continueStop(s, r)
 	}
 	if r.e.compensating() {
 		s.compensate(r)
@@ -250,7 +250,7 @@ func cutAt(reason string, n int) string {
 func (s *State) continueFrom(r *run, t *task) {
 	s.spend(1)
 	if r.e.isCall(t) {
-		s.finishCall(r, t)
+		s.callbacks.finishCall(s, r, t)
 		return
 	}
 	if r.e.stopping() {
@@ -305,7 +305,7 @@ func (s *State) recover(r *run, at **task) bool {
 		s.failTotal(r, t, tt)
 		return false
 	}
-	if t.status.Retriable() && retried(n.Kind) && s.hasAttemptLeft(r.e, t, n, tt) && !s.retryNeedsPlan(r.e, t) {
+	if t.status.Retriable() && retried(n.Kind) && s.hasAttemptLeft(r.e, t, n, tt) && !s.callbacks.retryNeedsPlan(s, r.e, t) {
 		s.retryTask(r, t, n, tt)
 		return false
 	}

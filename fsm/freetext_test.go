@@ -21,12 +21,12 @@ func TestTextIsFoundHoweverItWasSpelled(t *testing.T) {
 			q.Limit = 10
 			page, err := v.Search(q)
 			if err != nil || len(page.Items) != 1 || page.Items[0].ID != exec {
-				t.Errorf("version %d: %+v found %d: %v", s.Version(), q, len(page.Items), err)
+				t.Errorf("version %d: %+v found %d: %v", s.version, q, len(page.Items), err)
 			}
 		}
 		want := `{"name":"Łukasz Ödegård","firm":"R&D </b>","note":"first\nsecond \"third\"","n":1.10,"id":1234567890123456789}`
 		if e, _ := v.Execution(exec); string(e.Input) != want {
-			t.Errorf("version %d: shown as %s, want %s", s.Version(), e.Input, want)
+			t.Errorf("version %d: shown as %s, want %s", s.version, e.Input, want)
 		}
 		for _, text := range []string{"nofield:x", "startTime:[1 TO 2]", "version:x", "(ada"} {
 			if _, err := v.Search(Query{Text: text, Limit: 10}); err == nil {

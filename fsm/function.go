@@ -260,13 +260,12 @@ func (c *RegisterFunction) validate() *Rejection {
 	return first(checkName("name", c.Name, true), checkName("domain", c.Domain, false), checkProtocol(c.Protocol), c.validateEntity(), c.validateRequests(), c.validateTools())
 }
 
-func (c *RegisterFunction) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doRegisterFunction(c *RegisterFunction) (Result, *Rejection) {
 	res, rej := c.define(s)
 	if rej != nil {
 		return Result{}, rej
 	}
-	c, _ = View{s}.RestrictToDomain(c)
+	c, _ = s.restrictToDomain(c)
 	s.registerStrictness(c)
 	if c.Domain == "" {
 		s.notePlainRegistration(c)
@@ -282,10 +281,9 @@ func (c *RegisterFunction) do(machine Machine) (Result, *Rejection) {
 	return res, s.registerTools(c)
 }
 
-func (c *RegisterFunction) define(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
-	if !s.since(c.feature().Since) {
-		return Result{}, c.feature().Unavailable()
+func (c *RegisterFunction) define(s *State) (Result, *Rejection) {
+	if !s.since(selectedFeature(c).Since) {
+		return Result{}, selectedFeature(c).Unavailable()
 	}
 	if rej := s.refuseMethodSwitch(c); rej != nil {
 		return Result{}, rej
@@ -309,5 +307,5 @@ func (c *RegisterFunction) define(machine Machine) (Result, *Rejection) {
 	if c.Entity != "" {
 		return s.registerMethod(c)
 	}
-	return (&PutDefinition{Source: def.FunctionDefinition(c.Name, c.Version)}).do(s)
+	return s.doPutDefinition(&PutDefinition{Source: def.FunctionDefinition(c.Name, c.Version)})
 }

@@ -153,7 +153,7 @@ func (x *StepResult) fields(f *store.Codec) {
 }
 
 func (c *AdvanceFunction) validate() *Rejection {
-	switch size := c.payloads().size(); {
+	switch size := payloadsOf(c).size(); {
 	case len(c.Calls) > MaxAdvanceCalls || len(c.Drops) > MaxAdvanceCalls:
 		return badField("calls", "at most ", itoa(MaxAdvanceCalls), " calls and as many drops are allowed in one report")
 	case c.Then > ThenContinue:
@@ -209,9 +209,8 @@ func (c *AdvanceFunction) clone() *AdvanceFunction {
 	return &d
 }
 
-func (c *AdvanceFunction) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
-	if f := c.feature(); f != featureFunctions && !s.since(f.Since) {
+func (s *State) doAdvanceFunction(c *AdvanceFunction) (Result, *Rejection) {
+	if f := selectedFeature(c); f != featureFunctions && !s.since(f.Since) {
 		return Result{}, f.Unavailable()
 	}
 	fn, finished, rej := s.fenced(c.Task, c.Lease)

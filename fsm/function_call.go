@@ -601,7 +601,7 @@ func (s *State) retryIfAllowed(r *run, t *task) bool {
 	}
 	tt := s.retrySettings(r.e, t, n)
 	switch {
-	case t.status.Retriable() && t.parkingRole() == noParking && !s.totalUsedUp(t, tt) && s.hasAttemptLeft(r.e, t, n, tt) && !s.retryNeedsPlan(r.e, t):
+	case t.status.Retriable() && t.parkingRole() == noParking && !s.totalUsedUp(t, tt) && s.hasAttemptLeft(r.e, t, n, tt) && !s.callbacks.retryNeedsPlan(s, r.e, t):
 		s.retryTask(r, t, n, tt)
 	case s.mustParkCall(r.e, t, n, tt):
 		s.parkCall(r, t)

@@ -53,8 +53,7 @@ func (c *IssueCallback) validate() *Rejection {
 		checkName("token", c.TokenHash, true))
 }
 
-func (c *IssueCallback) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doIssueCallback(c *IssueCallback) (Result, *Rejection) {
 	if !s.since(Interaction) {
 		return Result{}, featureInteraction.Unavailable()
 	}
@@ -135,8 +134,7 @@ func (c *CompleteCallback) validate() *Rejection {
 	return first(checkTask("task", c.Task), checkName("token", c.TokenHash, true), checkObject("body", c.Body))
 }
 
-func (c *CompleteCallback) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doCompleteCallback(c *CompleteCallback) (Result, *Rejection) {
 	if !s.since(Interaction) {
 		return Result{}, featureInteraction.Unavailable()
 	}

@@ -32,10 +32,6 @@ type CancelExecution struct {
 	Tool string
 }
 
-func (c *CancelExecution) describe(Machine) operation {
-	return operation{verb: "cancel", exec: c.Exec, reason: &c.Reason}
-}
-
 func (c *CancelExecution) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
 	store.Str(f, 2, &c.Reason)
@@ -47,12 +43,11 @@ func (c *CancelExecution) validate() *Rejection {
 	return first(checkExec("execution", c.Exec), checkText("reason", c.Reason), checkName("tool", c.Tool, false))
 }
 
-func (c *CancelExecution) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doCancelExecution(c *CancelExecution) (Result, *Rejection) {
 	e, ok := s.find(c.Exec)
 	switch {
-	case !s.since(c.feature().Since):
-		return Result{}, c.feature().Unavailable()
+	case !s.since(selectedFeature(c).Since):
+		return Result{}, selectedFeature(c).Unavailable()
 	case !ok, c.Tool != "" && !s.isCallOfTool(e, c.Tool):
 		return Result{}, noExecution(c.Exec)
 	case c.Tool != "" && (e.status.Terminal() || e.canceling()):

@@ -23,9 +23,16 @@ func (d *definition) isOutside(domain string) bool {
 }
 
 // VersionOutsideDomain returns the highest version of a function that a worker outside a domain has registered, or 0.
+//
+//go:noinline
 func (v View) VersionOutsideDomain(function, domain string) int32 {
-	for p := range stateOf(v).functionVersions(function, maxScannedVersions) {
-		if d, _ := stateOf(v).lookup(function, p.Version); d.isOutside(domain) {
+	return stateOf(v).versionOutsideDomain(function, domain)
+}
+
+// versionOutsideDomain implements View.VersionOutsideDomain.
+func (s *State) versionOutsideDomain(function, domain string) int32 {
+	for p := range s.functionVersions(function, maxScannedVersions) {
+		if d, _ := s.lookup(function, p.Version); d.isOutside(domain) {
 			return p.Version
 		}
 	}
@@ -61,9 +68,16 @@ func (s *State) domainVersion(function string, domains []Domain) int32 {
 
 // RestrictToDomain returns a registration without the changes that its domain may not make, and describes each of them.
 // The function's version must exist. It does not modify c.
+//
+//go:noinline
 func (v View) RestrictToDomain(c *RegisterFunction) (allowed *RegisterFunction, skipped []string) {
-	d, ok := stateOf(v).lookup(c.Name, c.Version)
-	if !ok || c.Domain == "" || v.VersionOutsideDomain(c.Name, c.Domain) == 0 {
+	return stateOf(v).restrictToDomain(c)
+}
+
+// restrictToDomain implements View.RestrictToDomain.
+func (s *State) restrictToDomain(c *RegisterFunction) (allowed *RegisterFunction, skipped []string) {
+	d, ok := s.lookup(c.Name, c.Version)
+	if !ok || c.Domain == "" || s.versionOutsideDomain(c.Name, c.Domain) == 0 {
 		return c, nil
 	}
 	allowed = new(*c)
@@ -74,8 +88,8 @@ func (v View) RestrictToDomain(c *RegisterFunction) (allowed *RegisterFunction, 
 	if d.isOutside(c.Domain) && d.strict != c.Strict {
 		allowed.Strict, skipped = d.strict, append(skipped, join("the option strict of function ", quote(c.Name)))
 	}
-	for _, p := range stateOf(v).requestPlans(c.Name) {
-		old, _ := stateOf(v).lookup(p.Name, p.Version)
+	for _, p := range s.requestPlans(c.Name) {
+		old, _ := s.lookup(p.Name, p.Version)
 		if old.isOutside(c.Domain) && allowed.keepRequest(old, p) {
 			skipped = append(skipped, join("request ", quote(p.Name)))
 		}
@@ -104,7 +118,7 @@ func (s *State) claimDeclarations(c *RegisterFunction) {
 	for _, r := range c.Requests {
 		s.claimDefinition(c, join(c.Name, ".", r.Name), 0)
 	}
-	for _, t := range (View{s}).Triggers(c.Name) { // The worker sends no SetTriggers if its triggers are equal.
+	for _, t := range s.triggersOf(c.Name) { // The worker sends no SetTriggers if its triggers are equal.
 		k := triggerKey{c.Name, t.Name, t.Kind}
 		if row, _ := s.triggers.Get(k); c.Domain == "" && row.domain != "" {
 			row.domain = ""
@@ -137,14 +151,21 @@ func (s *State) restrictTriggers(plan *TriggerPlan, domain string) {
 
 // SkipsStepDefaults reports whether a command differs from options that its domain may not change. A step without
 // options has no record, so it belongs to the workers without a domain once their queue has had a task.
+//
+//go:noinline
 func (v View) SkipsStepDefaults(c *SetStepDefaults) bool {
-	_, r := stateOf(v).currentRevision(DocumentTaskType, c.Name)
+	return stateOf(v).skipsStepDefaults(c)
+}
+
+// skipsStepDefaults implements View.SkipsStepDefaults.
+func (s *State) skipsStepDefaults(c *SetStepDefaults) bool {
+	_, r := s.currentRevision(DocumentTaskType, c.Name)
 	switch {
 	case c.Domain == "" || string(r.source.given()) == string(c.Source):
 		return false
 	case r.source.size() > 0:
 		return r.inCode && isOutsideDomain(c.Domain, r.domain)
 	}
-	_, used := stateOf(v).findQueue(Queue(c.Name))
+	_, used := s.findQueue(Queue(c.Name))
 	return used
 }

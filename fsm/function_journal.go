@@ -225,7 +225,7 @@ func (v View) Calls(q CallQuery) (CallPage, *Rejection) {
 		}
 		c := s.recordedCall(e, f, t)
 		if q.Masked && c.Output != nil {
-			c.Output = v.masked(e, c.Output)
+			c.Output = stateOf(v).masked(e, c.Output)
 		}
 		page.Calls = append(page.Calls, c)
 	}

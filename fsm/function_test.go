@@ -520,7 +520,7 @@ func TestFunctionTypesAreRefusedWhereTheyCannotWork(t *testing.T) {
 	}
 	for _, name := range []string{"TERMINATE_WORKFLOW", "FORK_JOIN", "$http"} {
 		c := &AdvanceFunction{Task: TaskID{Exec: newestExec, Serial: 1}, Lease: 1, Calls: []Call{callNamed(def.CallTask, name)}}
-		wantRejected(t, Result{Rejection: c.validate()}, Malformed, "allowed are")
+		wantRejected(t, Result{Rejection: validateBody(c)}, Malformed, "allowed are")
 	}
 	w.begin(blankState(1), blankState(1))
 	w.must(&RaiseVersion{To: Version9})

@@ -50,8 +50,7 @@ func (c *PutHandler) validate() *Rejection {
 
 func (c *DeleteHandler) validate() *Rejection { return checkName("name", c.Name, true) }
 
-func (c *PutHandler) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doPutHandler(c *PutHandler) (Result, *Rejection) {
 	h, problems := def.ParseEventHandler(c.Source)
 	if h != nil && !s.since(Version2) && len(h.Newer) > 0 {
 		h, problems = nil, h.Newer
@@ -89,8 +88,7 @@ func noHandler(name string) *Rejection {
 		inConductor("EventHandler with name ", name, " not found!")
 }
 
-func (c *DeleteHandler) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doDeleteHandler(c *DeleteHandler) (Result, *Rejection) {
 	key := receiverKey{list: receiveHandler, name: c.Name}
 	old, known := s.receivers.Get(key)
 	if !known {

@@ -28,8 +28,7 @@ func (c *HoldSchedules) fields(f *store.Codec) {
 }
 func (*HoldSchedules) validate() *Rejection { return nil }
 
-func (c *HoldSchedules) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doHoldSchedules(c *HoldSchedules) (Result, *Rejection) {
 	by := &s.schedulesHeld
 	if c.Full {
 		by = &s.schedulesFull

@@ -48,8 +48,7 @@ func (c *ResolveKeys) validate() *Rejection {
 	return nil
 }
 
-func (c *ResolveKeys) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doResolveKeys(c *ResolveKeys) (Result, *Rejection) {
 	s.scratch.holders, s.scratch.holdersAt = c.Holders, c.At
 	answered := func(key StartKey) bool {
 		term := key.Term()
@@ -80,7 +79,7 @@ func (c *ResolveKeys) do(machine Machine) (Result, *Rejection) {
 			s.resumeDelivery(k)
 		}
 	}
-	for range (View{s}).PendingKeys() {
+	for range s.pendingKeys() {
 		s.out.KeysPending = true
 		break
 	}
@@ -92,13 +91,18 @@ func (c *ResolveKeys) do(machine Machine) (Result, *Rejection) {
 //
 //go:noinline
 func (v View) PendingKeys() iter.Seq[StartKey] {
+	return stateOf(v).pendingKeys()
+}
+
+// pendingKeys implements View.PendingKeys.
+func (s *State) pendingKeys() iter.Seq[StartKey] {
 	return func(yield func(StartKey) bool) {
-		for _, d := range stateOf(v).deferredRuns.All() {
+		for _, d := range s.deferredRuns.All() {
 			if !yield(d.key) {
 				return
 			}
 		}
-		for _, row := range stateOf(v).handled.From(handledKey{list: handledLookup}) {
+		for _, row := range s.handled.From(handledKey{list: handledLookup}) {
 			for _, key := range row.keys {
 				if !yield(key) {
 					return

@@ -121,7 +121,7 @@ func (v View) SentWith(id ExecID, input []byte) bool {
 // must then load that execution, and set Outside.Differs.
 func (v View) DiffersFromHolder(b Body, holder *Kept) (_ bool, err error) {
 	c, ok := b.(*StartExecution)
-	if !ok || c.Strategy != ReturnExisting || !stateOf(v).since(repeatsCompareBodies) || c.validate() != nil {
+	if !ok || c.Strategy != ReturnExisting || !stateOf(v).since(repeatsCompareBodies) || validateBody(c) != nil {
 		return false, nil
 	}
 	defer CatchLost(&err)

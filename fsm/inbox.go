@@ -45,7 +45,7 @@ func (v View) UnreadMessages(id ExecID) iter.Seq[UnreadMessage] {
 			return
 		}
 		for _, m := range stateOf(v).messagesOf(e) {
-			if !yield(UnreadMessage{ID: messageID(id, m.n), Received: m.at, Name: m.name, Request: m.request.execution(), Body: v.masked(e, m.body.given())}) {
+			if !yield(UnreadMessage{ID: messageID(id, m.n), Received: m.at, Name: m.name, Request: m.request.execution(), Body: stateOf(v).masked(e, m.body.given())}) {
 				return
 			}
 		}
@@ -210,9 +210,8 @@ func (c *PushMessage) validate() *Rejection {
 	return first(checkExec("execution", c.Exec), checkObject("message", c.Message))
 }
 
-// do keeps a message for an execution, or gives it to a record that waits.
-func (c *PushMessage) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+// doPushMessage keeps a message for an execution, or gives it to a record that waits.
+func (s *State) doPushMessage(c *PushMessage) (Result, *Rejection) {
 	e, rej := s.idle(c.Exec)
 	if rej != nil {
 		return Result{}, rej

@@ -39,7 +39,7 @@ func (s *State) unindexExecution(e *execution) {
 
 // moveStatus changes an execution's status together with its row and its part of a quota.
 func (s *State) moveStatus(e *execution, status Status) {
-	s.unarchive(e)
+	s.callbacks.unarchive(s, e)
 	switch was := e.status; {
 	case status.Terminal() && !was.Terminal():
 		s.dropParked(e)

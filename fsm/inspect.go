@@ -56,7 +56,7 @@ func (v View) Inspect(id ExecID) (Inspection, bool) {
 	in := Inspection{More: f.more, Batches: f.batches, Reasons: f.reasons(), Interventions: e.trace.list()}
 	in.Execution, _ = v.Execution(id)
 	for _, t := range f.shown {
-		in.Tasks = append(in.Tasks, v.brief(e, t))
+		in.Tasks = append(in.Tasks, stateOf(v).brief(e, t))
 		if g := f.groups[t.id.Serial]; g != nil && (g.fork || g.Hidden > 0) {
 			in.Folds = append(in.Folds, g.Fold)
 		}
@@ -116,7 +116,7 @@ func (f *taskFolder) walk(most int) {
 	}
 	if rest != 0 {
 		f.more, f.folded = true, true
-		for t := range (View{f.s}).recordsOf(f.e, rest) {
+		for t := range f.s.recordsOf(f.e, rest) {
 			f.take(t)
 		}
 	}
@@ -203,7 +203,7 @@ func (f *taskFolder) show(t *task) bool {
 func (f *taskFolder) showEarlier(t *task, in *group) {
 	for range unfolded {
 		var ok bool
-		if t, ok = (View{f.s}).record(f.e, t.retriedOf); !ok || !f.show(t) {
+		if t, ok = f.s.shownRecord(f.e, t.retriedOf); !ok || !f.show(t) {
 			return
 		}
 		for g := in; g != nil; g = g.around {

@@ -203,12 +203,12 @@ func (f *taskFolder) describeBatch(batch *branchNode) CallBatch {
 
 // itemArguments masks an input before it shortens it, because a part of a JSON document cannot be masked.
 func (f *taskFolder) itemArguments(item *branchNode) string {
-	t, ok := View{f.s}.record(f.e, item.arguments)
+	t, ok := f.s.shownRecord(f.e, item.arguments)
 	if !ok || f.argumentsRead+t.input.fullSize() > maxArgumentsRead {
 		return ""
 	}
 	f.argumentsRead += t.input.fullSize()
-	text := View{f.s}.masked(f.e, f.s.shownJSON(f.e, t))
+	text := f.s.masked(f.e, f.s.shownJSON(f.e, t))
 	if len(text) > maxItemArguments {
 		return join(cutAt(string(text[:maxItemArguments+1]), maxItemArguments), "…")
 	}

@@ -42,7 +42,7 @@ func (f *taskFolder) walkFunction(most int) {
 			f.groups[g.Serial] = &group{Fold: g.Fold}
 		}
 	}
-	f.folded = len(f.shown) < View{f.s}.records(f.e)
+	f.folded = len(f.shown) < f.s.recordCount(f.e)
 	slices.SortFunc(f.shown, func(a, b *task) int { return a.id.Compare(b.id) })
 }
 
@@ -110,7 +110,7 @@ func (g *callGroup) add(t *task, status TaskStatus) {
 // showAttempts shows a task and its last earlier attempts, and returns the number of tasks that fit.
 func (f *taskFolder) showAttempts(t *task) (n int32) {
 	for ok := true; ok && n < unfolded && f.show(t); n++ {
-		t, ok = View{f.s}.record(f.e, t.retriedOf)
+		t, ok = f.s.shownRecord(f.e, t.retriedOf)
 	}
 	return n
 }

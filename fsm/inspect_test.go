@@ -111,7 +111,7 @@ func TestInspectionIsBounded(t *testing.T) {
 		t.Errorf("counted %d, gave %d, more %v; want the oldest and the newest", got, len(f.shown), f.more)
 	}
 	f = taskFolder{s: s, e: e}
-	for x := range s.View().recordsOf(e, 2) { // without their fork, the tasks are not folded
+	for x := range stateOf(s.View()).recordsOf(e, 2) { // without their fork, the tasks are not folded
 		f.take(x)
 	}
 	if !f.more || len(f.shown) != MaxInspected {

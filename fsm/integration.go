@@ -59,8 +59,7 @@ func integrationFields(f *store.Codec, name *string, i *integration) {
 	}
 }
 
-func (c *PutIntegration) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doPutIntegration(c *PutIntegration) (Result, *Rejection) {
 	parsed, problems := def.ParseIntegration(c.Source)
 	if parsed == nil {
 		rej := Invalid(problems)
@@ -81,8 +80,7 @@ func (c *PutIntegration) do(machine Machine) (Result, *Rejection) {
 	return Result{}, nil
 }
 
-func (c *DeleteIntegration) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doDeleteIntegration(c *DeleteIntegration) (Result, *Rejection) {
 	if !s.integrations.Drop(c.Name) {
 		return Result{}, notFound("integration ", quote(c.Name), " not found")
 	}

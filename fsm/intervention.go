@@ -66,13 +66,13 @@ func (s *State) doTraced(b Body, reason string) (Result, *Rejection) {
 	i := Intervention{Reason: reason, At: s.now, By: s.scratch.principal}
 	asked, t := s.describe(b, &i)
 	if i.Verb == "" || !s.since(InterventionsRecorded) {
-		return b.do(s)
+		return s.callbacks.doCommand(s, b)
 	}
 	reached := asked
 	if t != nil { // the command may delete the task
 		i.Ref, reached = visibleRef(s, t), t.id.Exec
 	}
-	res, rej := b.do(s)
+	res, rej := s.callbacks.doCommand(s, b)
 	if rej != nil || res.Repeated || res.Ignored {
 		return res, rej
 	}
@@ -88,17 +88,16 @@ func (s *State) doTraced(b Body, reason string) (Result, *Rejection) {
 // describe fills in i from a command, and leaves Verb empty if the command is not an intervention. It returns the
 // execution and the task that the command names; either may be missing.
 func (s *State) describe(b Body, i *Intervention) (id ExecID, t *task) {
-	c, ok := b.(intervener)
+	op, ok := s.operationOf(b)
 	if !ok {
 		return id, nil
 	}
-	op := c.describe(s)
 	i.Verb, i.Ref, i.Assignee = op.verb, op.ref, op.assignee
 	if op.reason != nil {
 		i.Reason = *op.reason
 	}
 	if c, ok := b.(taskReferrer); ok && op.verb != "" && op.task == nil {
-		op.task, _ = s.findTask(c.tasks().id)
+		op.task, _ = s.findTask(tasksOf(c).id)
 	}
 	return op.exec, op.task
 }
@@ -109,6 +108,47 @@ type operation struct {
 	exec                ExecID
 	task                *task   // needed only if the command does not name the task by its id
 	reason              *string // replaces Command.Reason
+}
+
+// operationOf returns false for a command whose type is never an intervention.
+func (s *State) operationOf(b Body) (operation, bool) {
+	switch c := b.(type) {
+	case *UpdateTask:
+		return s.describeUpdateTask(c), true
+	case *PauseExecution:
+		return operation{verb: "pause", exec: c.Exec}, true
+	case *ResumeExecution:
+		return operation{verb: "resume", exec: c.Exec}, true
+	case *TerminateExecution:
+		return operation{verb: "terminate", exec: c.Exec, reason: &c.Reason}, true
+	case *Signal:
+		return s.describeSignal(c), true
+	case *RestartExecution:
+		return operation{verb: "restart", exec: c.Exec}, true
+	case *RetryExecution:
+		return operation{verb: "retry", exec: c.Exec}, true
+	case *RerunExecution:
+		return s.describeRerunExecution(c), true
+	case *SkipTask:
+		return operation{verb: "skip", exec: c.Exec, ref: c.Ref}, true
+	case *JumpTo:
+		return operation{verb: "jump", exec: c.Exec, ref: c.Ref}, true
+	case *SetVariables:
+		return operation{verb: "set_variables", exec: c.Exec}, true
+	case *ResetCallbacks:
+		return s.describeResetCallbacks(c), true
+	case *UpgradeExecution:
+		return operation{verb: "upgrade", exec: c.Exec}, true
+	case *AssignTask:
+		return operation{verb: "assign", assignee: c.Assignee}, true
+	case *EscalateTask:
+		return operation{verb: "escalate"}, true
+	case *CancelExecution:
+		return operation{verb: "cancel", exec: c.Exec, reason: &c.Reason}, true
+	case *CompensateExecution:
+		return operation{verb: "compensate", exec: c.Exec}, true
+	}
+	return operation{}, false
 }
 
 // intervenes reports whether an update is an intervention. Progress updates are not. Neither are the reports of

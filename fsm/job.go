@@ -248,8 +248,7 @@ func (c *FinishJob) validate() *Rejection {
 	return first(checkTask("task", c.Task), checkLease(c.Lease))
 }
 
-func (c *FinishJob) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doFinishJob(c *FinishJob) (Result, *Rejection) {
 	t, done, rej := s.fenced(c.Task, c.Lease)
 	if rej != nil {
 		return Result{}, rej

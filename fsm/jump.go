@@ -16,9 +16,6 @@ type JumpTo struct {
 }
 
 func (c *JumpTo) payloads() payloadRefs { return payloadRefs{first: &c.Input} }
-func (c *JumpTo) describe(Machine) operation {
-	return operation{verb: "jump", exec: c.Exec, ref: c.Ref}
-}
 
 func (c *JumpTo) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
@@ -30,11 +27,11 @@ func (c *JumpTo) validate() *Rejection {
 	return first(checkExec("execution", c.Exec), checkName("ref", c.Ref, true), checkObject("input", c.Input))
 }
 
-// do lets an execution go on at a step of its main line that it has not come to.
+// doJumpTo lets an execution go on at a step of its main line that it has not come to.
 // What is open is CANCELED for every reader at once; the sweep stores that, skips the
 // steps between, and makes the step.
-func (c *JumpTo) do(machine Machine) (Result, *Rejection) {
-	return machine.(*State).applyCommand(c)
+func (s *State) doJumpTo(c *JumpTo) (Result, *Rejection) {
+	return s.applyCommand(c)
 }
 
 func checkJumpTarget(s *State, c *change) *Rejection {

@@ -41,8 +41,7 @@ func (c *ExtendLeases) validate() *Rejection {
 	return nil
 }
 
-func (c *ExtendLeases) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doExtendLeases(c *ExtendLeases) (Result, *Rejection) {
 	var res Result
 	var refused *Rejection
 	itemized, renewed := len(c.Items) > 1 && s.since(ShortLeases), false
@@ -104,9 +103,8 @@ func (c *ReturnLease) validate() *Rejection {
 	return first(checkTask("task", c.Task), checkLease(c.Lease))
 }
 
-// do gives back a lease that never reached its worker.
-func (c *ReturnLease) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+// doReturnLease gives back a lease that never reached its worker.
+func (s *State) doReturnLease(c *ReturnLease) (Result, *Rejection) {
 	t, done, rej := s.fenced(c.Task, c.Lease)
 	if rej != nil {
 		return Result{}, rej

@@ -110,11 +110,3 @@ func delegated(function any) ruleAction { return ruleAction{delegate: function} 
 
 // unaffected states why an operation needs no rule for a feature.
 func unaffected(reason string) ruleAction { return ruleAction{reason: reason} }
-
-// rulesOf returns the row of an operation. Some rules apply further changes, so a direct reference to the table would be
-// an initialization cycle. The compiler does not follow a call through an interface.
-func rulesOf(op lifecycleOp) []lifecycleRule {
-	return interface{ row() []lifecycleRule }(op).row()
-}
-
-func (op lifecycleOp) row() []lifecycleRule { return lifecycleTable[op] }

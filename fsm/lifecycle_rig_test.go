@@ -52,7 +52,7 @@ func (w *lifecycleRig) observe(out *Applied) {
 			continue
 		}
 		w.all = append(w.all, event.Exec)
-		switch x, _ := (View{w.a}).Execution(event.Exec); x.Definition {
+		switch x, _ := viewOf(w.a).Execution(event.Exec); x.Definition {
 		case "leaf":
 			w.leaf = x.ID
 		case w.fixture.definitionName():
@@ -73,7 +73,7 @@ func (w *lifecycleRig) align() { w.index += 64 - w.index%64 }
 
 // submit proposes a command with the schema proof and the archive evidence that a node attaches.
 func (w *lifecycleRig) submit(b Body) Result {
-	v := View{w.a}
+	v := viewOf(w.a)
 	c := w.archive.withEvidence(v, b)
 	if check, ok := v.SchemaCheckOf(b); ok {
 		c.Proof = check.proof(nil)
@@ -97,7 +97,7 @@ func (w *lifecycleRig) operate(b Body) bool {
 	for i := 0; i < len(family); i++ {
 		if !slices.Contains(family[:i], family[i]) {
 			w.load(family[i])
-			family = append(family, (&Shelf{View{w.a}}).Relatives(family[i])...)
+			family = append(family, shelfOf(w.a).Relatives(family[i])...)
 		}
 	}
 	return w.submit(b).Rejection == nil
@@ -133,7 +133,7 @@ func (w *lifecycleRig) begin() {
 // work plays the workers until no task is ready. They handle the step middle so that the fixture reaches a status.
 func (w *lifecycleRig) work(goal Status) {
 	for range 100 {
-		for _, check := range slices.Collect(View{w.a}.SchemaChecks()) {
+		for _, check := range slices.Collect(viewOf(w.a).SchemaChecks()) {
 			w.submit(&AnswerSchemaCheck{Exec: check.Exec, Serial: check.Serial, Proof: check.proof(nil)})
 		}
 		w.lookUpKeys()
@@ -189,7 +189,7 @@ func (w *lifecycleRig) handle(l Leased, goal Status) {
 
 // replay runs a function that makes the calls of its program, and handles no error.
 func (w *lifecycleRig) replay(l Leased) {
-	page, _ := View{w.a}.Calls(CallQuery{Exec: l.Task.Exec})
+	page, _ := viewOf(w.a).Calls(CallQuery{Exec: l.Task.Exec})
 	w.note(page)
 	report := &AdvanceFunction{Task: l.Task, Lease: l.Lease, Protocol: 2, Known: page.Entries, Then: ThenSuspend}
 	for _, c := range w.fixture.program(l.Definition, l.Input) {
@@ -279,6 +279,6 @@ func (w *lifecycleRig) inspect() {
 		w.note(fmt.Sprint("execution ", x.Definition, " ", x.Status), x, e.trace.list(),
 			slices.Collect(v.Tasks(id, 0)), slices.Collect(v.UnreadMessages(id)), slices.Collect(v.Chunks(id, 0)))
 	}
-	entity, _ := View{w.a}.Entity("E", "x")
+	entity, _ := viewOf(w.a).Entity("E", "x")
 	w.note(entity)
 }

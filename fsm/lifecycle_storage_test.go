@@ -133,7 +133,7 @@ func (d lifecycleDriver) outcome(t *testing.T, f lifecycleFixture, status Status
 		w.begin()
 	}
 	w.work(status)
-	if x, _ := (View{w.a}).Execution(w.id); x.Status != status {
+	if x, _ := viewOf(w.a).Execution(w.id); x.Status != status {
 		t.Fatalf("%s: the fixture is %s (%s), want %s", form, x.Status, x.Reason, status)
 	}
 	w.store()

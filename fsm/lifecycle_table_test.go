@@ -12,7 +12,7 @@ func TestEveryOperationDecidesEveryFeature(t *testing.T) {
 		}
 		var handled, ignored lifecycleFeature
 		runs := false
-		for i, r := range rulesOf(op) {
+		for i, r := range lifecycleTable[op] {
 			runs = runs || r.action.apply != nil
 			switch {
 			case r.action.apply != nil, reflect.ValueOf(r.action.delegate).Kind() == reflect.Func:

@@ -33,8 +33,7 @@ func (*HashIdleKeys) fields(*store.Codec) {}
 
 func (*HashIdleKeys) validate() *Rejection { return nil }
 
-func (*HashIdleKeys) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doHashIdleKeys(_ *HashIdleKeys) (Result, *Rejection) {
 	if !s.since(idleKeysAreHashed) {
 		return Result{}, featureKeyErasure.Unavailable()
 	}
@@ -138,5 +137,5 @@ func (s *State) auditTargetOf(b auditTargeter) string {
 	if c, ok := b.(*HoldKey); ok && c.Key != "" && !isHashedKey(c.Key) && s.since(idleKeysAreHashed) {
 		b = &HoldKey{Policy: c.Policy, Key: hashKey(c.Key)}
 	}
-	return b.auditTarget()
+	return auditTarget(b)
 }

@@ -223,8 +223,7 @@ func (c *HoldKey) validate() *Rejection {
 	return first(checkName("policy", c.Policy, true), checkText("key", c.Key), checkText("reason", c.Reason))
 }
 
-func (c *HoldKey) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doHoldKey(c *HoldKey) (Result, *Rejection) {
 	p, rej := s.findPolicy(c.Policy)
 	if rej != nil {
 		return Result{}, rej

@@ -54,8 +54,7 @@ func (l *listener) Fields(f *store.Codec) {
 	store.Parsed(f, 3, &l.parsed, func(x *def.Listener) []byte { return x.Source }, def.ParseListener)
 }
 
-func (c *PutListener) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doPutListener(c *PutListener) (Result, *Rejection) {
 	parsed, problems := def.ParseListener(c.Source)
 	if parsed == nil {
 		return Result{}, Invalid(problems)
@@ -79,8 +78,7 @@ func (c *PutListener) do(machine Machine) (Result, *Rejection) {
 	return Result{}, nil
 }
 
-func (c *DeleteListener) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doDeleteListener(c *DeleteListener) (Result, *Rejection) {
 	l, ok := s.listeners.Get(c.Name)
 	if !ok {
 		return Result{}, notFound("listener ", quote(c.Name), " not found")

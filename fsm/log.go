@@ -57,8 +57,7 @@ func (c *AppendLogs) validate() *Rejection {
 	return checkTask("task", c.Task)
 }
 
-func (c *AppendLogs) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doAppendLogs(c *AppendLogs) (Result, *Rejection) {
 	t, ok := s.findTask(c.Task)
 	if !ok {
 		return Result{}, noTask(c.Task)

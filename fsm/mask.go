@@ -24,8 +24,8 @@ func maskedBy(payload []byte, names []string) MaskedJSON {
 }
 
 // masked returns a payload of an execution as readers see it.
-func (v View) masked(e *execution, payload []byte) MaskedJSON {
-	return maskedBy(payload, stateOf(v).maskedFields(e))
+func (s *State) masked(e *execution, payload []byte) MaskedJSON {
+	return maskedBy(payload, s.maskedFields(e))
 }
 
 // maskedFields returns the masked fields of an execution. For a method, it includes those of the whole entity type,

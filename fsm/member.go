@@ -154,8 +154,7 @@ func checkRole(id NodeID, r Role, replaces NodeID, takeOver Millis) *Rejection {
 	return nil
 }
 
-func (c *PutToken) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doPutToken(c *PutToken) (Result, *Rejection) {
 	var old []tokenHash
 	for hash, t := range s.tokens.All() {
 		if t.expires <= s.now {
@@ -172,8 +171,7 @@ func (c *PutToken) do(machine Machine) (Result, *Rejection) {
 	return Result{}, nil
 }
 
-func (c *AdmitMember) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doAdmitMember(c *AdmitMember) (Result, *Rejection) {
 	m := c.Member
 	old, known := s.members.Get(m.ID)
 	if known && old.Role == Removed {
@@ -243,8 +241,7 @@ func (s *State) replaced(id NodeID) bool {
 	return false
 }
 
-func (c *ChangeMember) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doChangeMember(c *ChangeMember) (Result, *Rejection) {
 	m, ok := s.members.Get(c.ID)
 	switch {
 	case !ok:

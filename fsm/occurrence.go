@@ -118,8 +118,7 @@ func (v View) Planned(after Millis) iter.Seq[Planned] {
 	}
 }
 
-func (c *PlanSchedule) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doPlanSchedule(c *PlanSchedule) (Result, *Rejection) {
 	x, ok := s.schedules.Get(c.Name)
 	if !ok {
 		return Result{}, noSchedule(c.Name)
@@ -336,7 +335,7 @@ func (s *State) startRun(x *schedule, r *ScheduleRun) (ExecID, *Rejection) {
 	} else {
 		c.Input = x.withRun(c.Input, r)
 	}
-	if rej := c.validate(); rej != nil {
+	if rej := validateBody(c); rej != nil {
 		return ExecID{}, rej
 	}
 	res, rej := s.start(c, false, "", traceOrigin{}, s.scheduledWork(x, r))
@@ -368,8 +367,7 @@ func (x *schedule) startRequest() (c *StartExecution, failure string) {
 	return c, q.start(c)
 }
 
-func (c *RunSchedule) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doRunSchedule(c *RunSchedule) (Result, *Rejection) {
 	x, ok := s.schedules.Get(c.Name)
 	if !ok {
 		return Result{}, noSchedule(c.Name)

@@ -148,8 +148,7 @@ func (s *State) firstNotice(sink string) (k noticeKey, n notice, ok bool) {
 	return k, n, false
 }
 
-func (c *ForgetNotices) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doForgetNotices(c *ForgetNotices) (Result, *Rejection) {
 	for range MaxForget {
 		k, _, ok := s.firstNotice(c.Sink)
 		if !ok || compareNotice(k, noticeKey{sink: c.Sink, id: c.To}) > 0 {

@@ -136,6 +136,6 @@ func (s *State) signature(e *execution) string {
 		s.terms = new(search.Terms)
 	}
 	s.terms.Reset()
-	s.terms.Add(executionSubject{v: View{s}, e: e}, search.Executions)
+	s.terms.Add(executionSubject{s: s, e: e}, search.Executions)
 	return string(s.terms.Signature())
 }

@@ -96,7 +96,7 @@ func TestKeeperHoldsNothingOfWhatItHasKept(t *testing.T) {
 	w.must(&TerminateExecution{Exec: w.start("two", `{}`)})
 	var k Keeper
 	k.Keep(w.tick(2 * usualStay).Left[0])
-	if n := len(stateOf(k.view).tasks.Dirty()) + len(stateOf(k.view).executions.Dirty()); n != 0 {
+	if n := len(keeperState(&k).tasks.Dirty()) + len(keeperState(&k).executions.Dirty()); n != 0 {
 		t.Errorf("got %d records, want none", n)
 	}
 }

@@ -66,7 +66,7 @@ func TestPossibleRepeatRunsOnlyAsNewWork(t *testing.T) {
 	f.wantResolved(0, ResolveParked{Action: FailParked, Exec: f.id})
 	f.wantResolved(0, ResolveParked{Action: CompleteParked, Exec: f.id, Result: []byte(`{}`)})
 	wantRejected(t, f.do(&ResolveParked{Action: ResumeParked, Exec: f.id, Ref: "pay__2"}), Conflict, "without --new-work")
-	wantRejected(t, Result{Rejection: (&ResolveParked{Action: ResumeParked, Step: "pay", NewWork: true}).validate()}, Malformed, "execution id")
+	wantRejected(t, Result{Rejection: validateBody(&ResolveParked{Action: ResumeParked, Step: "pay", NewWork: true})}, Malformed, "execution id")
 	wantRejected(t, f.do(&UpdateTask{Task: id, Status: TaskStatusCompleted}), Conflict, "is parked")
 	f.then(ThenSuspend)
 	f.wantStaysParked("pay")

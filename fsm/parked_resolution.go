@@ -111,8 +111,7 @@ func (c *ResolveParked) namedCall() string {
 	return c.Ref
 }
 
-func (c *ResolveParked) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doResolveParked(c *ResolveParked) (Result, *Rejection) {
 	if s.parkedResolution != nil { // Overlapping requests could otherwise decide the same call differently.
 		return Result{}, reject(Busy, "the server is still resolving the parked calls of an earlier request; try again shortly")
 	}

@@ -257,8 +257,8 @@ func (c *PauseQueue) fields(f *store.Codec) { store.Str(f, 1, &c.Queue) }
 
 func (c *PauseQueue) validate() *Rejection { return checkName("queue", string(c.Queue), true) }
 
-func (c *PauseQueue) do(machine Machine) (Result, *Rejection) {
-	return machine.(*State).pauseWithBuilds(c.Queue, true)
+func (s *State) doPauseQueue(c *PauseQueue) (Result, *Rejection) {
+	return s.pauseWithBuilds(c.Queue, true)
 }
 
 // ResumeQueue undoes PauseQueue.
@@ -270,8 +270,8 @@ func (c *ResumeQueue) fields(f *store.Codec) { store.Str(f, 1, &c.Queue) }
 
 func (c *ResumeQueue) validate() *Rejection { return checkName("queue", string(c.Queue), true) }
 
-func (c *ResumeQueue) do(machine Machine) (Result, *Rejection) {
-	return machine.(*State).pauseWithBuilds(c.Queue, false)
+func (s *State) doResumeQueue(c *ResumeQueue) (Result, *Rejection) {
+	return s.pauseWithBuilds(c.Queue, false)
 }
 
 func (s *State) setQueuePaused(name Queue, paused bool) (Result, *Rejection) {

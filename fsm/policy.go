@@ -210,8 +210,7 @@ func (c *PutPolicy) validate() *Rejection {
 	return first(checkSource(c.Source), c.Change.validate())
 }
 
-func (c *PutPolicy) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doPutPolicy(c *PutPolicy) (Result, *Rejection) {
 	if !s.since(Policies) {
 		return Result{}, PoliciesUnavailable()
 	}
@@ -337,8 +336,7 @@ func (c *DeletePolicy) validate() *Rejection {
 	return first(checkName("name", c.Name, true), c.Change.validate())
 }
 
-func (c *DeletePolicy) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doDeletePolicy(c *DeletePolicy) (Result, *Rejection) {
 	p, rej := s.findPolicy(c.Name)
 	if rej == nil {
 		_, rej = s.checkChange(DocumentPolicy, c.Name, &c.Change)

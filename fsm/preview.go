@@ -38,7 +38,7 @@ type Preview struct {
 // PreviewChange applies a PutPolicy, DeletePolicy, PutTaskType or DeleteTaskType to a copy of the View, and compares
 // the open work before and after it. The rejections are those of the real command.
 func PreviewChange(v View, b Body) (Preview, *Rejection) {
-	if rej := b.validate(); rej != nil {
+	if rej := validateBody(b); rej != nil {
 		return Preview{}, rej
 	}
 	before, after := v.Shelf(), v.Shelf()

@@ -124,7 +124,7 @@ func TestPreviewExaminesABoundedNumberOfTasks(t *testing.T) {
 		for _, b := range bodies {
 			e.Commands = append(e.Commands, &Command{Body: b})
 		}
-		s.Apply(s.Index()+1, e)
+		s.Apply(s.index+1, e)
 	}
 	apply(&PutDefinition{Source: []byte(`{"name":"bill","tasks":[{"name":"pay","taskReferenceName":"pay"}]}`)})
 	for range MaxPreviewed/500 + 1 {

@@ -65,8 +65,7 @@ func publishedFields(f *store.Codec, n *uint64, m *published) {
 	store.Optional(f, 8, &m.origin, (*traceOrigin).fields)
 }
 
-func (c *PublishEvent) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doPublishEvent(c *PublishEvent) (Result, *Rejection) {
 	name := publishedName(c.Event, c.ID)
 	if m, ok := s.published.Get(s.publishedIDs[name]); ok && m.event == c.Event && m.id == c.ID && !m.own {
 		return Result{Repeated: true}, nil

@@ -17,11 +17,11 @@ func (c *DeleteExecution) fields(f *store.Codec) {
 
 func (c *DeleteExecution) validate() *Rejection { return checkExec("execution", c.Exec) }
 
-// do takes an execution away: from every reader now, from the tables in
+// doDeleteExecution takes an execution away: from every reader now, from the tables in
 // the sweep behind it. One that runs is terminated first, so that its parent hears and
 // its children end.
-func (c *DeleteExecution) do(machine Machine) (Result, *Rejection) {
-	return machine.(*State).applyCommand(c)
+func (s *State) doDeleteExecution(c *DeleteExecution) (Result, *Rejection) {
+	return s.applyCommand(c)
 }
 
 // findOrDeleteArchived finds the execution in State. If it is archived or already being deleted, the change finishes here.

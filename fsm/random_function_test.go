@@ -37,7 +37,7 @@ func functionHistory(t *testing.T, seed uint64, met *coverage, outcomes map[Call
 			}
 		}
 	}()
-	if c.a.Version() < Newest {
+	if c.a.version < Newest {
 		c.must(&RaiseVersion{To: Newest})
 	}
 	c.setUp()
@@ -107,7 +107,7 @@ func (c *chaos) checkRecording(v View, id ExecID, page CallPage) {
 	}
 	r, _ := v.Recording(id)
 	if !slices.EqualFunc(slices.Collect(r.Calls()), page.Calls, func(got RecordingCall, want RecordedCall) bool {
-		got.Call.Output = got.Output.raw
+		got.Call.Output = reflect.ValueOf(got.Output).FieldByName("raw").Bytes() // unmasked, as in the journal
 		return reflect.DeepEqual(got.Call, want) && want.Inline == (v.InlineCaller(TaskID{Exec: id, Serial: want.ID}) != nil)
 	}) {
 		c.t.Fatalf("index %d: the recording of %s differs from its calls %+v", c.index, id, page.Calls)
@@ -166,7 +166,7 @@ func (c *chaos) functionBody() Body {
 // lastStep returns the newest attempt of a function's steps and tasks, or the zero id.
 func (c *chaos) lastStep(id ExecID) (last TaskID) {
 	if e, ok := c.a.find(id); ok {
-		for t := range c.a.View().recordsOf(e, 1) {
+		for t := range stateOf(c.a.View()).recordsOf(e, 1) {
 			if kind := c.a.nodeOf(e, t.node).Called; kind == def.CallStep || kind == def.CallTask {
 				last = t.id
 			}
@@ -194,7 +194,7 @@ func (c *chaos) advance() Body {
 	e := c.a.execOf(fn)
 	b := &AdvanceFunction{Task: fn.id, Lease: fn.lease, Known: e.function.entries - uint32(c.r.IntN(10)/9)}
 	b.Then = [...]Then{ThenSuspend, ThenSuspend, ThenSuspend, ThenReturn, ThenFail, ThenCanceled, ThenContinue, 15: ThenRun}[c.r.IntN(16)]
-	for t := range c.a.View().recordsOf(e, 1) {
+	for t := range stateOf(c.a.View()).recordsOf(e, 1) {
 		switch {
 		case !e.isCall(t):
 		case t.local && t.lease != 0 && c.r.IntN(3) == 0:
@@ -232,7 +232,7 @@ func (c *chaos) useProtocol2(e *execution, b *AdvanceFunction) {
 		}
 	}
 	undo := Call{Kind: def.CallCompensation, Name: "s1", Ref: fmt.Sprint("compensate.s1__", c.r.IntN(30)), Input: c.output()}
-	for t := range c.a.View().recordsOf(e, 1) {
+	for t := range stateOf(c.a.View()).recordsOf(e, 1) {
 		switch {
 		case !e.isCall(t) || c.r.IntN(4) > 0:
 		case t.open() && c.r.IntN(2) == 0:

@@ -13,7 +13,7 @@ func TestRandomHeldCallsAndRepeats(t *testing.T) {
 	for i := range runs {
 		t.Run(fmt.Sprint("seed ", first+i), func(t *testing.T) {
 			c := newChaos(t, first+i, &coverage{done: map[string]int{}, refused: map[Code]int{}})
-			if c.a.Version() < Newest {
+			if c.a.version < Newest {
 				c.must(&RaiseVersion{To: Newest})
 			}
 			c.setUp()
@@ -59,7 +59,7 @@ func (c *chaos) addRepairFields(b *AdvanceFunction) {
 	e, _ := c.a.executions.Get(b.Task.Exec)
 	b.Rules, b.Strict = Rules04, c.r.IntN(4) > 0
 	original := ""
-	for t := range c.a.View().recordsOf(e, 1) {
+	for t := range stateOf(c.a.View()).recordsOf(e, 1) {
 		if t.isHeld() && c.r.IntN(2) == 0 {
 			b.Notes = append(b.Notes, reachedNotes(t.ref)...)
 		}

@@ -25,7 +25,7 @@ func TestRandomParkedCalls(t *testing.T) {
 
 func parkedHistory(t *testing.T, seed uint64, next map[TaskStatus]int) {
 	c := newChaos(t, seed, &coverage{done: map[string]int{}, refused: map[Code]int{}})
-	if c.a.Version() < Newest {
+	if c.a.version < Newest {
 		c.must(&RaiseVersion{To: Newest})
 	}
 	c.setUp()

@@ -23,7 +23,7 @@ func TestRandomPolicyHistories(t *testing.T) {
 	for _, n := range seeds {
 		t.Run(fmt.Sprint("PAWL_SEED=", n), func(t *testing.T) {
 			c := newChaos(t, n, &coverage{done: map[string]int{}, refused: map[Code]int{}})
-			if c.a.Version() < Newest {
+			if c.a.version < Newest {
 				c.must(&RaiseVersion{To: Newest})
 			}
 			c.setUp()

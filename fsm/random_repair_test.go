@@ -16,7 +16,7 @@ func TestPlansPredictRandomRepairs(t *testing.T) {
 	for i := range runs {
 		t.Run(fmt.Sprint("seed ", first+i), func(t *testing.T) {
 			c := newChaos(t, first+i, &coverage{done: map[string]int{}, refused: map[Code]int{}})
-			if c.a.Version() < Newest {
+			if c.a.version < Newest {
 				c.must(&RaiseVersion{To: Newest})
 			}
 			c.optionShare, c.acyclic = 20, true
@@ -40,7 +40,7 @@ func TestPlansPredictRandomRepairs(t *testing.T) {
 
 // drained runs the background work of an overlay, and returns its State.
 func drained(x *Shelf) *State {
-	s := stateOf(x.view)
+	s := stateOf(x.View())
 	for range 8 {
 		s.begin(s.index+1, &Entry{Work: MaxWork})
 		s.scratch.steps = MaxSteps
@@ -67,7 +67,7 @@ func (c *chaos) checkPlans(seen map[types.RepairAction]int) {
 		}
 		for _, b := range repairs {
 			x := v.Shelf()
-			c.watch(stateOf(x.view))
+			c.watch(stateOf(x.View()))
 			if plan := x.try(b).Plan; plan != nil && !plan.Incomplete {
 				c.comparePlan(b, plan, before, drained(x), seen)
 			}

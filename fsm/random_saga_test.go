@@ -38,7 +38,7 @@ func sagaHistory(t *testing.T, seed uint64, met *coverage, seen map[string]int) 
 			}
 		}
 	}()
-	if c.a.Version() < Newest {
+	if c.a.version < Newest {
 		c.must(&RaiseVersion{To: Newest})
 	}
 	c.optionShare, c.acyclic, c.restoreEvery = 80, true, 41

@@ -60,7 +60,7 @@ func (v View) Recording(id ExecID, inherited ...string) (*Recording, *Rejection)
 	case e.sweep == sweepReviving && !e.revivalQueued(): // as in Calls
 		return nil, busy(e)
 	}
-	r := &Recording{Execution: v.summary(e), Interventions: e.trace.list(), v: v, e: e}
+	r := &Recording{Execution: stateOf(v).summary(e), Interventions: e.trace.list(), v: v, e: e}
 	r.MaskedFields = slices.Compact(slices.Sorted(slices.Values(slices.Concat(inherited, stateOf(v).maskedFields(e)))))
 	r.Input, r.Context = r.payload(e.input.bytes()), r.payload(raw([]byte(e.requestContext())).bytes())
 	r.Output, r.Variables = r.redacted(stateOf(v).render(e, e.output)), r.redacted(e.variables.bytes())
@@ -72,7 +72,7 @@ func (v View) Recording(id ExecID, inherited ...string) (*Recording, *Rejection)
 
 // LargestTask returns the highest View.TaskSize of the execution.
 func (r *Recording) LargestTask() (size int) {
-	for t := range r.v.recordsOf(r.e, 1) {
+	for t := range stateOf(r.v).recordsOf(r.e, 1) {
 		size = max(size, r.v.TaskSize(t.id))
 	}
 	return size
@@ -100,8 +100,8 @@ func (r *Recording) Calls() iter.Seq[RecordingCall] {
 func (r *Recording) Attempts() iter.Seq[RecordingAttempt] {
 	return func(yield func(RecordingAttempt) bool) {
 		s, e := stateOf(r.v), r.e
-		for t := range r.v.recordsOf(e, 1) {
-			a := RecordingAttempt{Task: r.v.brief(e, t)}
+		for t := range stateOf(r.v).recordsOf(e, 1) {
+			a := RecordingAttempt{Task: stateOf(r.v).brief(e, t)}
 			switch {
 			case e.function == nil:
 				a.Input, a.Output = r.payload(s.shownJSON(e, t)), r.payload(s.render(e, t.output))

@@ -104,8 +104,11 @@ func (s *State) storedMessage(r *Rejection) string {
 	if s.since(plainMessages) {
 		return r.ConductorMessage()
 	}
-	return cmp.Or(r.version7, r.ConductorMessage())
+	return r.version7Message()
 }
+
+// version7Message returns the message that State stores before plainMessages.
+func (r *Rejection) version7Message() string { return cmp.Or(r.version7, r.ConductorMessage()) }
 
 // storedReason is storedMessage followed by all problems.
 func (s *State) storedReason(r *Rejection) string {

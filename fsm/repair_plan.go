@@ -64,7 +64,7 @@ func planRepair(s *State, c *change) *Rejection {
 // hidden values that they keep. The secret prevents guessing a payload from a digest.
 func (p *repairPlanner) hashRequest(c *change) {
 	var f store.Codec
-	withPayloads(withoutConfirmation(c.body), alike).fields(&f)
+	bodyFields(withPayloads(withoutConfirmation(c.body), alike))(&f)
 	p.Hash(p.s.valueSecret)
 	p.Hash(string(f.Written()))
 	p.s.scratch.planRows += len(f.Written()) / planRowBytes
@@ -257,7 +257,7 @@ func (p *repairPlanner) continueStep(e *execution, t *task, mode revivalMode) {
 }
 
 func (p *repairPlanner) rerunFunction(e *execution, c *change) {
-	s, undone := p.s, p.compensatedKeys(e)
+	s, undone := p.s, p.s.compensatedKeys(e, &p.left)
 	x, note := s.selectRerun(e, c.from, c.rerun())
 	if note != "" {
 		p.Note(note)

@@ -208,7 +208,7 @@ func TestPlansAreBounded(t *testing.T) {
 	f := newProtocol2Run(t)
 	f.record(callNamed(def.CallValue, "now"), callNamed(def.CallValue, "uuid"))
 	f.failAtStep()
-	s := forkState(f.a.View())
+	s := f.a.snapshot().forkState()
 	e, _ := s.find(f.id)
 	p := repairPlanner{s: s, left: 2}
 	p.repeatAll(e)

@@ -180,7 +180,7 @@ func (i Intervention) isCorrection() bool {
 
 // repeatAll plans an execution whose work starts again from the beginning.
 func (p *repairPlanner) repeatAll(e *execution) {
-	undone := p.compensatedKeys(e)
+	undone := p.s.compensatedKeys(e, &p.left)
 	p.eachTask(e, func(t *task) {
 		if t.hasEditedInput() || p.s.optionsOfTask(e, t).corrected {
 			p.discardCorrection(e, t)
@@ -219,16 +219,17 @@ func (p *repairPlanner) repeat(e *execution, t *task, undone map[string]bool) {
 }
 
 // compensatedKeys returns the idempotency keys of a function's calls whose declared compensation has completed.
-func (p *repairPlanner) compensatedKeys(e *execution) map[string]bool {
+// It subtracts the rows that it reads from left, and stops at zero.
+func (s *State) compensatedKeys(e *execution, left *int) map[string]bool {
 	if e.function == nil || !e.compensated() {
 		return nil
 	}
 	keys := map[string]bool{}
-	for id, f := range p.s.fragments.From(TaskID{Exec: e.id, Serial: e.saga.first}) {
-		if id.Exec != e.id || p.left == 0 {
+	for id, f := range s.fragments.From(TaskID{Exec: e.id, Serial: e.saga.first}) {
+		if id.Exec != e.id || *left == 0 {
 			break
 		}
-		if p.left--; f.call.compensatedKey != "" && p.s.newestAttempt(e, f).status == TaskStatusCompleted {
+		if *left--; f.call.compensatedKey != "" && s.newestAttempt(e, f).status == TaskStatusCompleted {
 			keys[f.call.compensatedKey] = true
 		}
 	}

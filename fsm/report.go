@@ -89,8 +89,7 @@ func (c *CompleteTask) validate() *Rejection {
 	return first(checkTask("task", c.Task), checkLease(c.Lease), checkObject("output", c.Output), checkName("worker", c.Worker, false))
 }
 
-func (c *CompleteTask) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doCompleteTask(c *CompleteTask) (Result, *Rejection) {
 	t, done, rej := s.workerFenced(c.Task, c.Lease)
 	if rej != nil {
 		return s.lateReport(c.Task, c.Lease, rej)
@@ -161,8 +160,7 @@ func (c *FailTask) validate() *Rejection {
 		checkText("reason", c.Reason), checkName("worker", c.Worker, false))
 }
 
-func (c *FailTask) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doFailTask(c *FailTask) (Result, *Rejection) {
 	t, done, rej := s.workerFenced(c.Task, c.Lease)
 	if rej != nil {
 		return s.lateReport(c.Task, c.Lease, rej)
@@ -280,10 +278,9 @@ func (c *ProgressTask) validate() *Rejection {
 	return first(checkTask("task", c.Task), checkLease(c.Lease), checkObject("output", c.Output), checkName("worker", c.Worker, false))
 }
 
-// do takes a lease back together with some output; the same attempt is
+// doProgressTask takes a lease back together with some output; the same attempt is
 // ready again after the callback time.
-func (c *ProgressTask) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doProgressTask(c *ProgressTask) (Result, *Rejection) {
 	t, done, rej := s.workerFenced(c.Task, c.Lease)
 	if rej != nil {
 		return Result{}, rej

@@ -85,7 +85,7 @@ func (s *State) contentOf(c *Command) uint32 {
 }
 
 func (s *State) hashOf(b Body) uint32 {
-	return uint32(s.log.Hash(byte(kindOf(b)), b.fields).Lo)
+	return uint32(s.log.Hash(byte(kindOf(b)), bodyFields(b)).Lo)
 }
 
 // repeated gives the first answer of a request that was done before.

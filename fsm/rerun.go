@@ -24,7 +24,7 @@ type RerunExecution struct {
 
 func (c *RerunExecution) tasks() taskRefs { return taskRefs{id: c.Task} }
 
-func (c *RerunExecution) describe(Machine) operation {
+func (s *State) describeRerunExecution(c *RerunExecution) operation {
 	if c.AsResult {
 		return operation{verb: "rerun-with-result", exec: c.Exec}
 	}
@@ -69,9 +69,9 @@ func (c *RerunExecution) validate() *Rejection {
 		checkObject("workflow_input", c.WorkflowInput), checkName("correlation", c.Correlation, false), c.checkDigest(), checkOptionalBuild(c.Build))
 }
 
-// do runs an execution again from a record of it, or of one below it.
-func (c *RerunExecution) do(machine Machine) (Result, *Rejection) {
-	return machine.(*State).applyCommand(c)
+// doRerunExecution runs an execution again from a record of it, or of one below it.
+func (s *State) doRerunExecution(c *RerunExecution) (Result, *Rejection) {
+	return s.applyCommand(c)
 }
 
 // rerun returns the command, with the hidden values of its task input once keepHiddenValues has run.

@@ -36,9 +36,6 @@ func (c *RestartExecution) feature() *Feature {
 	return featureRepairs.when(c.usesPlan() || c.Build != "")
 }
 
-func (c *RestartExecution) describe(Machine) operation {
-	return operation{verb: "restart", exec: c.Exec}
-}
 func (c *RestartExecution) reopens() (ids, load []ExecID) { return []ExecID{c.Exec}, []ExecID{c.Exec} }
 
 func (c *RestartExecution) fields(f *store.Codec) {
@@ -52,10 +49,10 @@ func (c *RestartExecution) validate() *Rejection {
 	return first(checkExec("execution", c.Exec), c.checkDigest(), checkOptionalBuild(c.Build))
 }
 
-// do runs an execution from its first step as if it were new, under its
+// doRestartExecution runs an execution from its first step as if it were new, under its
 // id and with its input. Serials go on, so that no id is given twice.
-func (c *RestartExecution) do(machine Machine) (Result, *Rejection) {
-	return machine.(*State).applyCommand(c)
+func (s *State) doRestartExecution(c *RestartExecution) (Result, *Rejection) {
+	return s.applyCommand(c)
 }
 
 func checkRestartable(s *State, c *change) *Rejection {

@@ -87,8 +87,7 @@ func (c *SetRetention) validate() *Rejection {
 	return checkName("definition", c.Definition, false)
 }
 
-func (c *SetRetention) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doSetRetention(c *SetRetention) (Result, *Rejection) {
 	k := retentionKey{definition: c.Definition, status: c.Status}
 	old, _ := s.retention.Get(k)
 	if c.Remove && !old.rule {
@@ -101,7 +100,7 @@ func (c *SetRetention) do(machine Machine) (Result, *Rejection) {
 			return Result{}, crowded(MaxRetentions, "definitions with retention rules")
 		}
 		for st := Completed; st <= Terminated; st++ {
-			s.retention.Put(retentionKey{c.Definition, st}, retention{gone: View{s}.goneUntil(c.Definition, st)})
+			s.retention.Put(retentionKey{c.Definition, st}, retention{gone: s.goneUntil(c.Definition, st)})
 		}
 	}
 	now, _ := s.retention.Get(k)
@@ -116,7 +115,6 @@ func (c *SetRetention) do(machine Machine) (Result, *Rejection) {
 // settleRetention stores the expiry cutoffs of the current rules before they change. It deletes the rows of
 // definitions that have no rule and the same cutoffs as the default.
 func (s *State) settleRetention() {
-	v := View{s}
 	var all []retentionKey
 	for k := range s.retention.All() {
 		all = append(all, k)
@@ -135,8 +133,8 @@ func (s *State) settleRetention() {
 			if k.status == 0 {
 				continue
 			}
-			until := v.goneUntil(k.definition, k.status)
-			useful = useful || until != v.goneUntil("", k.status)
+			until := s.goneUntil(k.definition, k.status)
+			useful = useful || until != s.goneUntil("", k.status)
 			if until != r.gone {
 				r.gone = until
 				s.retention.Put(k, r)
@@ -167,8 +165,7 @@ func (c *CutRetention) fields(f *store.Codec) {
 
 func (c *CutRetention) validate() *Rejection { return checkName("definition", c.Definition, false) }
 
-func (c *CutRetention) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doCutRetention(c *CutRetention) (Result, *Rejection) {
 	k := retentionKey{definition: c.Definition, status: c.Status}
 	if r, _ := s.retention.Get(k); r.Number == 0 && r.Bytes == 0 {
 		return Result{Repeated: true}, nil // the rule has changed meanwhile
@@ -185,7 +182,7 @@ func (s *State) cutRetention(rule retentionKey, until Micros) {
 		if rule.definition != "" && k.definition != rule.definition {
 			break
 		}
-		if k.status != 0 && r.gone < until && (View{s}).ruleOf(k.definition, k.status) == rule {
+		if k.status != 0 && r.gone < until && s.retentionKeyOf(k.definition, k.status) == rule {
 			some = append(some, k)
 		}
 	}
@@ -218,19 +215,26 @@ func (v View) Retention() iter.Seq[RetentionRule] {
 }
 
 // RetentionOf returns the most specific rule for executions of a definition that finished with a status.
+//
+//go:noinline
 func (v View) RetentionOf(definition string, status Status) RetentionRule {
-	k := v.ruleOf(definition, status)
-	if r, _ := stateOf(v).retention.Get(k); r.rule {
+	return stateOf(v).retentionOf(definition, status)
+}
+
+// retentionOf implements View.RetentionOf.
+func (s *State) retentionOf(definition string, status Status) RetentionRule {
+	k := s.retentionKeyOf(definition, status)
+	if r, _ := s.retention.Get(k); r.rule {
 		return RetentionRule{Definition: k.definition, Status: k.status, Retain: r.Retain}
 	}
 	return RetentionRule{Retain: Retain{Age: usualRetention}}
 }
 
-// ruleOf returns the key of the most specific rule. The fallback is the key for all executions, which may have no
+// retentionKeyOf returns the key of the most specific rule. The fallback is the key for all executions, which may have no
 // rule.
-func (v View) ruleOf(definition string, status Status) retentionKey {
+func (s *State) retentionKeyOf(definition string, status Status) retentionKey {
 	for _, k := range [...]retentionKey{{definition, status}, {definition, 0}, {"", status}} {
-		if r, _ := stateOf(v).retention.Get(k); r.rule {
+		if r, _ := s.retention.Get(k); r.rule {
 			return k
 		}
 	}
@@ -238,23 +242,23 @@ func (v View) ruleOf(definition string, status Status) retentionKey {
 }
 
 // goneUntil returns the expiry cutoff: archived executions with a Kept.LeftAt up to this time have expired.
-func (v View) goneUntil(definition string, status Status) Micros {
-	r, own := stateOf(v).retention.Get(retentionKey{definition, status})
+func (s *State) goneUntil(definition string, status Status) Micros {
+	r, own := s.retention.Get(retentionKey{definition, status})
 	if !own {
-		r, _ = stateOf(v).retention.Get(retentionKey{"", status})
+		r, _ = s.retention.Get(retentionKey{"", status})
 	}
-	if age := v.RetentionOf(definition, status).Age; age != 0 {
-		return max(r.gone, (v.Time() - age).Micros())
+	if age := s.retentionOf(definition, status).Age; age != 0 {
+		return max(r.gone, (s.now - age).Micros())
 	}
 	return r.gone
 }
 
 // Retain previews a rule change in the overlay, and expires the rule's executions up to cut.
 func (x *Shelf) Retain(c *SetRetention, cut Micros) *Rejection {
-	if rej := c.validate(); rej != nil {
+	if rej := validateBody(c); rej != nil {
 		return rej
 	}
-	_, rej := c.do(stateOf(x.view))
+	_, rej := stateOf(x.view).doSetRetention(c)
 	stateOf(x.view).cutRetention(retentionKey{c.Definition, c.Status}, cut)
 	return rej
 }
@@ -264,14 +268,21 @@ func (x *Shelf) Retain(c *SetRetention, cut Micros) *Rejection {
 type Expiry map[retentionKey]Micros
 
 // Expiry returns the expiry cutoffs of the View.
+//
+//go:noinline
 func (v View) Expiry() Expiry {
+	return stateOf(v).expiry()
+}
+
+// expiry implements View.Expiry.
+func (s *State) expiry() Expiry {
 	x := Expiry{}
 	for st := Completed; st <= Terminated; st++ {
-		x[retentionKey{"", st}] = v.goneUntil("", st)
+		x[retentionKey{"", st}] = s.goneUntil("", st)
 	}
-	for k := range stateOf(v).retention.All() {
+	for k := range s.retention.All() {
 		if k.status != 0 {
-			x[k] = v.goneUntil(k.definition, k.status)
+			x[k] = s.goneUntil(k.definition, k.status)
 		}
 	}
 	return x

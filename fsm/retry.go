@@ -25,7 +25,6 @@ func (c *RetryExecution) feature() *Feature {
 	return featureRepairs.when(c.usesPlan() || c.Build != "" || c.selectsCalls())
 }
 
-func (c *RetryExecution) describe(Machine) operation    { return operation{verb: "retry", exec: c.Exec} }
 func (c *RetryExecution) reopens() (ids, load []ExecID) { return []ExecID{c.Exec}, []ExecID{c.Exec} }
 
 func (c *RetryExecution) fields(f *store.Codec) {
@@ -42,9 +41,9 @@ func (c *RetryExecution) validate() *Rejection {
 		checkSelection("calls", c.Calls, maxSelectedCalls), checkSelection("steps", c.Steps, maxSelectedSteps))
 }
 
-// do gives what did not succeed a further attempt.
-func (c *RetryExecution) do(machine Machine) (Result, *Rejection) {
-	return machine.(*State).applyCommand(c)
+// doRetryExecution gives what did not succeed a further attempt.
+func (s *State) doRetryExecution(c *RetryExecution) (Result, *Rejection) {
+	return s.applyCommand(c)
 }
 
 // noRetryableTasks is the message of Conductor's API for NothingToRetry.

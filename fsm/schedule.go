@@ -188,8 +188,7 @@ func noSchedule(name string) *Rejection {
 		inConductor("Schedule '", name, "' not found")
 }
 
-func (c *PutSchedule) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doPutSchedule(c *PutSchedule) (Result, *Rejection) {
 	parsed, problems := def.ParseSchedule(c.Source)
 	if parsed == nil {
 		return Result{}, Invalid(problems)
@@ -240,8 +239,7 @@ func (v View) StaysPaused(next *def.Schedule) bool {
 	return ok && x.paused && !next.Paused && !stateOf(v).resumes(x, next)
 }
 
-func (c *DeleteSchedule) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doDeleteSchedule(c *DeleteSchedule) (Result, *Rejection) {
 	x, ok := s.schedules.Get(c.Name)
 	if !ok {
 		return Result{}, noSchedule(c.Name)
@@ -254,8 +252,7 @@ func (c *DeleteSchedule) do(machine Machine) (Result, *Rejection) {
 	return Result{}, nil
 }
 
-func (c *PauseSchedule) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doPauseSchedule(c *PauseSchedule) (Result, *Rejection) {
 	x, ok := s.schedules.Get(c.Name)
 	if !ok {
 		return Result{}, noSchedule(c.Name)
@@ -267,8 +264,7 @@ func (c *PauseSchedule) do(machine Machine) (Result, *Rejection) {
 	return Result{}, nil
 }
 
-func (c *ResumeSchedule) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doResumeSchedule(c *ResumeSchedule) (Result, *Rejection) {
 	x, ok := s.schedules.Get(c.Name)
 	switch {
 	case !ok:

@@ -77,8 +77,7 @@ func schemaFields(f *store.Codec, k *definitionKey, x *schema) {
 	}
 }
 
-func (c *PutSchema) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doPutSchema(c *PutSchema) (Result, *Rejection) {
 	parsed, problems := def.ParseSchema(c.Source)
 	if parsed == nil {
 		return Result{}, Invalid(problems)
@@ -112,8 +111,7 @@ func (c *PutSchema) do(machine Machine) (Result, *Rejection) {
 	return Result{Version: k.version}, nil
 }
 
-func (c *DeleteSchema) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doDeleteSchema(c *DeleteSchema) (Result, *Rejection) {
 	gone := 0
 	for {
 		k, known := definitionKey{name: c.Name, version: c.Version}, true

@@ -245,8 +245,7 @@ func (s *State) askOutput(t *task, p *report, replace bool) (asked bool) {
 }
 
 // answerOutput ends a task as the machine was told, now that its output is checked.
-func (c *AnswerSchemaCheck) answerOutput(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (c *AnswerSchemaCheck) answerOutput(s *State) (Result, *Rejection) {
 	id := TaskID{Exec: c.Exec, Serial: c.Serial}
 	q, asked := s.questions.Get(id)
 	t, ok := s.findTask(id)
@@ -323,8 +322,7 @@ func (s *State) mayEnd(e *execution) bool {
 	return s.mayComplete(e, raw(text))
 }
 
-func (c *AnswerSchemaCheck) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doAnswerSchemaCheck(c *AnswerSchemaCheck) (Result, *Rejection) {
 	if c.Serial != 0 {
 		return c.answerOutput(s)
 	}

@@ -47,9 +47,9 @@ func (v View) SearchTasks(q Query) (TaskPage, error) {
 		}
 		v, page.View = l.view(), l.view()
 		t := stateOf(v).taskAt(e, at.Serial)
-		found := TaskHit{TaskInfo: v.brief(e, t), Definition: stateOf(v).planOf(e).Name, Correlation: e.corr, Priority: int32(e.priority)}
+		found := TaskHit{TaskInfo: stateOf(v).brief(e, t), Definition: stateOf(v).planOf(e).Name, Correlation: e.corr, Priority: int32(e.priority)}
 		if q.Payloads {
-			found.Input, found.Output = v.masked(e, stateOf(v).shownJSON(e, t)), v.masked(e, stateOf(v).render(e, t.output))
+			found.Input, found.Output = stateOf(v).masked(e, stateOf(v).shownJSON(e, t)), stateOf(v).masked(e, stateOf(v).render(e, t.output))
 		}
 		page.Items = append(page.Items, found)
 	}
@@ -134,8 +134,8 @@ func (s *taskSearch) tasks(yield yieldSubject) {
 func (s *taskSearch) recordsOf(v View, e *execution, from uint32, yield yieldSubject) bool {
 	s.Pass(search.Position{})
 	k := timeKey{created: e.created, exec: e.id}
-	for t := range v.recordsOf(e, from) {
-		if !yield(k.at(t.id.Serial), &taskSubject{v: v, e: e, t: t}) {
+	for t := range stateOf(v).recordsOf(e, from) {
+		if !yield(k.at(t.id.Serial), &taskSubject{s: stateOf(v), e: e, t: t}) {
 			return false
 		}
 	}
@@ -147,8 +147,8 @@ func (s *taskSearch) yieldTask(at search.Position, yield yieldSubject) bool {
 	if !ok {
 		return true
 	}
-	t, ok := s.v.record(e, at.Serial)
-	return !ok || yield(at, &taskSubject{v: s.v, e: e, t: t})
+	t, ok := stateOf(s.v).shownRecord(e, at.Serial)
+	return !ok || yield(at, &taskSubject{s: stateOf(s.v), e: e, t: t})
 }
 
 // open lists the open records of the types that the query wants, in the order of the
@@ -285,20 +285,20 @@ func laterIf(ok bool, a, b Millis) Millis {
 
 // recordsOf gives the records of an execution from a serial on, in the order in which
 // they were made. It is the one way by which readers see records.
-func (v View) recordsOf(e *execution, from uint32) iter.Seq[*task] {
+func (s *State) recordsOf(e *execution, from uint32) iter.Seq[*task] {
 	return func(yield func(*task) bool) {
-		for k, t := range stateOf(v).tasks.From(TaskID{Exec: e.id, Serial: from}) {
+		for k, t := range s.tasks.From(TaskID{Exec: e.id, Serial: from}) {
 			if k.Exec != e.id {
 				return
 			}
-			if !stateOf(v).hides(e, k.Serial) && !yield(t) {
+			if !s.hides(e, k.Serial) && !yield(t) {
 				return
 			}
 		}
 	}
 }
 
-// record gives one record as readers see it.
-func (v View) record(e *execution, serial uint32) (*task, bool) {
-	return stateOf(v).findTask(TaskID{Exec: e.id, Serial: serial})
+// shownRecord gives one record as readers see it.
+func (s *State) shownRecord(e *execution, serial uint32) (*task, bool) {
+	return s.findTask(TaskID{Exec: e.id, Serial: serial})
 }

@@ -185,12 +185,12 @@ func TestSearchFindsWhatAFullScanFinds(t *testing.T) {
 			if e.loaded() { // a search finds it in the archive
 				continue
 			}
-			executions = append(executions, executionSubject{v: v, e: e})
+			executions = append(executions, executionSubject{s: stateOf(v), e: e})
 			for _, k := range stateOf(v).tasks.From(TaskID{Exec: e.id}) {
 				if k.id.Exec != e.id {
 					break
 				}
-				tasks = append(tasks, &taskSubject{v: v, e: e, t: k})
+				tasks = append(tasks, &taskSubject{s: stateOf(v), e: e, t: k})
 			}
 		}
 		r := rand.New(rand.NewPCG(first+i, 9))

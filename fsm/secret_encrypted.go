@@ -43,6 +43,9 @@ func (c *FailTask) referenceKey() **ReferenceKey        { return &c.ReferenceKey
 func (c *UpdateTask) referenceKey() **ReferenceKey      { return &c.ReferenceKey }
 func (c *AdvanceFunction) referenceKey() **ReferenceKey { return &c.ReferenceKey }
 
+// referenceKeyField returns the address of the field ReferenceKey of a report.
+func referenceKeyField(c referenceCarrier) **ReferenceKey { return c.referenceKey() }
+
 func referenceKeyOf(b Body) *ReferenceKey {
 	if c, ok := b.(referenceCarrier); ok {
 		return *c.referenceKey()
@@ -71,7 +74,7 @@ func EncryptPayloads(b Body, key ReferenceKey, encrypt func(canonical []byte) []
 		}
 	})
 	if needsKey {
-		*b.(referenceCarrier).referenceKey() = &key
+		*referenceKeyField(b.(referenceCarrier)) = &key
 	}
 }
 

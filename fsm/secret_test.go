@@ -96,7 +96,7 @@ func TestARepeatedRequestIsKnownInAnotherSpelling(t *testing.T) {
 			return s.Apply(index, &Entry{Commands: []*Command{{RequestID: RequestID{1}, Body: &StartExecution{Definition: []byte(`{"name":"w","tasks":[]}`), Input: []byte(input)}}}}).Results[0]
 		}
 		first := ask(`{"a":"\u0141 \u0026","b":1}`)
-		if s.Version() == Version1 {
+		if s.version == Version1 {
 			index++
 			s.Apply(index, &Entry{Commands: []*Command{{Body: &RaiseVersion{To: Version2}}}})
 		}

@@ -102,25 +102,21 @@ func (s *State) deleteSetting(t settingTable, kind EventKind, what, name string)
 	return Result{}, nil
 }
 
-func (c *PutSecret) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doPutSecret(c *PutSecret) (Result, *Rejection) {
 	s.keepOldSecret(c.Name, c.Value)
 	return s.putSetting(s.secrets, SecretPut, c.Name, c.Value)
 }
 
-func (c *DeleteSecret) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doDeleteSecret(c *DeleteSecret) (Result, *Rejection) {
 	s.keepOldSecret(c.Name, "")
 	return s.deleteSetting(s.secrets, SecretDeleted, "secret", c.Name)
 }
 
-func (c *PutVariable) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doPutVariable(c *PutVariable) (Result, *Rejection) {
 	return s.putSetting(s.environment, VariablePut, c.Name, c.Value)
 }
 
-func (c *DeleteVariable) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doDeleteVariable(c *DeleteVariable) (Result, *Rejection) {
 	return s.deleteSetting(s.environment, VariableDeleted, "variable", c.Name)
 }
 

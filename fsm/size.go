@@ -12,7 +12,7 @@ func (v View) ExecutionSize(id ExecID, withTasks bool) int {
 	}
 	n := recordBytes + len(stateOf(v).planOf(e).Source) + e.input.size() + e.variables.size() + v.outputSize(e, e.output)
 	if withTasks {
-		for t := range v.recordsOf(e, 0) {
+		for t := range stateOf(v).recordsOf(e, 0) {
 			n += recordBytes + t.input.fullSize() + t.output.size()
 		}
 	}

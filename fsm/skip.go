@@ -15,10 +15,6 @@ type SkipTask struct {
 
 func (c *SkipTask) payloads() payloadRefs { return payloadRefs{first: &c.Input, second: &c.Output} }
 
-func (c *SkipTask) describe(Machine) operation {
-	return operation{verb: "skip", exec: c.Exec, ref: c.Ref}
-}
-
 func (c *SkipTask) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
 	store.Str(f, 2, &c.Ref)
@@ -31,10 +27,10 @@ func (c *SkipTask) validate() *Rejection {
 		checkObject("input", c.Input), checkObject("output", c.Output))
 }
 
-// do makes the record of a step before the flow comes to it; the flow then
+// doSkipTask makes the record of a step before the flow comes to it; the flow then
 // passes over it.
-func (c *SkipTask) do(machine Machine) (Result, *Rejection) {
-	return machine.(*State).applyCommand(c)
+func (s *State) doSkipTask(c *SkipTask) (Result, *Rejection) {
+	return s.applyCommand(c)
 }
 
 func skipStep(s *State, c *change) *Rejection {

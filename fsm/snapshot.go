@@ -18,14 +18,20 @@ type Table struct {
 // equal State of them.
 //
 //go:noinline
-func (v View) Tables() iter.Seq[Table] { return v.tables(store.Stored) }
+func (v View) Tables() iter.Seq[Table] {
+	if v.of == nil {
+		return func(func(Table) bool) {}
+	}
+	return stateOf(v).encodedTables(store.Stored)
+}
 
-func (v View) tables(form store.Form) iter.Seq[Table] {
+// encodedTables returns the rows of all tables in one of their encodings.
+func (s *State) encodedTables(form store.Form) iter.Seq[Table] {
 	return func(yield func(Table) bool) {
-		if v.of == nil || !yield(Table{tableMeta, v.metaRow()}) {
+		if !yield(Table{tableMeta, s.metaRow()}) {
 			return
 		}
-		for id, rows := range stateOf(v).Rows(form) {
+		for id, rows := range s.Rows(form) {
 			if id >= tableZones && bare(rows) {
 				continue
 			}
@@ -44,10 +50,10 @@ func bare(rows iter.Seq[[]byte]) bool {
 	return true
 }
 
-func (v View) metaRow() iter.Seq[[]byte] {
+func (s *State) metaRow() iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		f := store.Write([]byte{byte(tableMeta)})
-		stateOf(v).scalars.fields(&f)
+		s.scalars.fields(&f)
 		yield(f.Written())
 	}
 }
@@ -65,7 +71,7 @@ func Load(tables iter.Seq2[TableID, iter.Seq[[]byte]], want Digest, with Loading
 	if err != nil {
 		return nil, err
 	}
-	return s, nil
+	return &machine{s}, nil
 }
 
 func loadState(tables iter.Seq2[TableID, iter.Seq[[]byte]], want Digest, with Loading) (*State, error) {

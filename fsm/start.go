@@ -125,8 +125,7 @@ func (c *StartExecution) validate() *Rejection {
 	return nil
 }
 
-func (c *StartExecution) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doStartExecution(c *StartExecution) (Result, *Rejection) {
 	if c.Context != "" && !s.since(RequestContexts) {
 		return Result{}, featureRequestContext.Unavailable()
 	}

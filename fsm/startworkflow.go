@@ -87,7 +87,7 @@ func (q *request) start(c *StartExecution) (failure string) {
 	case c.Name == "" && len(c.Definition) == 0:
 		return "startWorkflow validation failed. 'name' -> Workflow name cannot be null or empty. "
 	}
-	if rej := c.validate(); rej != nil {
+	if rej := validateBody(c); rej != nil {
 		field, what, _ := strings.Cut(rej.Message, ": ")
 		return join("startWorkflow validation failed. '", field, "' -> ", what, ". ")
 	}

@@ -13,6 +13,8 @@ type State struct {
 	tables
 	scalars
 	log *store.Log
+	// callbacks is immutable, and is shared with every View and fork.
+	callbacks *callbacks
 
 	// Derived look-ups, checked at use since a rollback does not undo them. Never
 	// ranged over, never in a View.
@@ -144,22 +146,15 @@ func blankState(incarnation uint8) *State {
 	return s
 }
 
-// emptyState returns a State that does not pack its records. The zero View uses it directly, because packBy would
-// cause an initialization cycle.
+// emptyState returns a State that does not pack its records. The zero View uses it directly.
 func emptyState(incarnation uint8, version Version) *State {
-	s := &State{log: &store.Log{}, queueIDs: map[Queue]queueID{}, planIDs: map[Digest]planID{}, publishedIDs: map[Digest]uint64{}}
+	s := &State{log: &store.Log{}, callbacks: &engine, queueIDs: map[Queue]queueID{}, planIDs: map[Digest]planID{}, publishedIDs: map[Digest]uint64{}}
 	s.tables, s.callPlans = newTables(s.log), map[callPlanKey]*def.Plan{}
 	s.tasks.Settled, s.executions.Settled = s.noteOpen, s.noteEnd
 	s.incarnation, s.version = incarnation, version
 	s.keyLookups = &expr.MemberCache{}
 	return s
 }
-
-// Index is the index of the last entry applied.
-func (s *State) Index() uint64 { return s.index }
-
-// Now is cluster time as of the last entry.
-func (s *State) Now() Millis { return s.now }
 
 // Digest is a sum of all rows of State. Two States with the same rows have the same Digest.
 type Digest = store.Digest
@@ -235,8 +230,11 @@ func (s *State) emit(e Event) { s.out.Events = append(s.out.Events, e) }
 
 // View is State as of now. It costs little, but the first change of each record after
 // it copies the record, so one is taken only when somebody reads.
-func (s *State) View() View {
-	return View{&State{tables: s.tables.view(), scalars: s.scalars, log: s.log.View()}}
+func (s *State) View() View { return View{s.snapshot()} }
+
+// snapshot returns the immutable copy of s that a View reads.
+func (s *State) snapshot() *State {
+	return &State{tables: s.tables.view(), scalars: s.scalars, log: s.log.View(), callbacks: s.callbacks}
 }
 
 func (s scalars) hash() Digest {

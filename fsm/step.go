@@ -27,7 +27,7 @@ func (v View) Step(id TaskID) (StepInfo, bool) {
 	t, ok := stateOf(v).findTask(id)
 	if ok && t.member != 0 {
 		input, _ := expr.Get(i.Source, "inputParameters")
-		if shown := v.masked(stateOf(v).execOf(t), input); !bytes.Equal(shown, input) {
+		if shown := stateOf(v).masked(stateOf(v).execOf(t), input); !bytes.Equal(shown, input) {
 			i.Source = expr.SetKey(i.Source, "inputParameters", shown)
 		}
 	}
@@ -35,16 +35,23 @@ func (v View) Step(id TaskID) (StepInfo, bool) {
 }
 
 // StepForWorker is like Step without masking. Only the worker that holds the task's lease may receive the result.
+//
+//go:noinline
 func (v View) StepForWorker(id TaskID) (StepInfo, bool) {
-	t, ok := stateOf(v).findTask(id)
+	return stateOf(v).stepForWorker(id)
+}
+
+// stepForWorker implements View.StepForWorker.
+func (s *State) stepForWorker(id TaskID) (StepInfo, bool) {
+	t, ok := s.findTask(id)
 	if !ok {
 		return StepInfo{}, false
 	}
-	e := stateOf(v).execOf(t)
-	n := stateOf(v).nodeOf(e, t.node)
-	tt := stateOf(v).typeOfTask(t, n)
+	e := s.execOf(t)
+	n := s.nodeOf(e, t.node)
+	tt := s.typeOfTask(t, n)
 	i := StepInfo{
-		Source: stateOf(v).written(e, t, n), Type: tt.Source, Rate: tt.RateLimit, Isolation: tt.Isolation, Namespace: tt.Namespace,
+		Source: s.written(e, t, n), Type: tt.Source, Rate: tt.RateLimit, Isolation: tt.Isolation, Namespace: tt.Namespace,
 	}
 	if n.InCode() {
 		i.Type = tt.SourceInCode(n.Name)

@@ -55,20 +55,19 @@ func (c *SetStepDefaults) validate() *Rejection {
 	return nil
 }
 
-func (c *SetStepDefaults) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doSetStepDefaults(c *SetStepDefaults) (Result, *Rejection) {
 	if !s.since(StepDefaults) {
 		return Result{}, featureStepDefaults.Unavailable()
 	}
-	if changes, overridden := (View{s}).PlanStepDefaults(c); !changes {
+	if changes, overridden := s.planStepDefaults(c); !changes {
 		return Result{Repeated: len(overridden) == 0, Ignored: len(overridden) > 0}, nil
 	}
 	change := Change{Default: true, Reason: "declared in the step's code"}
 	if len(c.Source) == 0 {
 		change.Reason = "removed from the step's code"
-		return (&DeleteTaskType{Name: c.Name, Change: change}).do(s)
+		return s.doDeleteTaskType(&DeleteTaskType{Name: c.Name, Change: change})
 	}
-	res, rej := (&PutTaskType{Source: c.Source, Change: change}).do(s)
+	res, rej := s.doPutTaskType(&PutTaskType{Source: c.Source, Change: change})
 	if rej == nil {
 		n, r := s.newestRevision(DocumentTaskType, c.Name)
 		r.inCode, r.domain = true, c.Domain
@@ -79,12 +78,19 @@ func (c *SetStepDefaults) do(machine Machine) (Result, *Rejection) {
 
 // PlanStepDefaults reports whether a valid command would change the task type. If a document takes precedence,
 // it also returns the declared fields that the document omits or sets to another value.
+//
+//go:noinline
 func (v View) PlanStepDefaults(c *SetStepDefaults) (changes bool, overridden []string) {
-	_, r := stateOf(v).currentRevision(DocumentTaskType, c.Name)
+	return stateOf(v).planStepDefaults(c)
+}
+
+// planStepDefaults implements View.PlanStepDefaults.
+func (s *State) planStepDefaults(c *SetStepDefaults) (changes bool, overridden []string) {
+	_, r := s.currentRevision(DocumentTaskType, c.Name)
 	current := r.source.given()
 	if r.inCode || len(current) == 0 {
 		takesOver := c.Domain == "" && r.domain != ""
-		return takesOver || !bytes.Equal(current, c.Source) && !v.SkipsStepDefaults(c), nil
+		return takesOver || !bytes.Equal(current, c.Source) && !s.skipsStepDefaults(c), nil
 	}
 	for field, declared := range expr.Members(raw(c.Source).bytes()) {
 		if value, _ := expr.Get(current, field); field != "name" && !bytes.Equal(value, declared) {

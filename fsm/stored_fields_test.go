@@ -55,7 +55,7 @@ func storedFormats() []storedFormat {
 	for k := range commands {
 		if body := newBody(uint64(k)); body != nil {
 			value := reflect.ValueOf(body).Elem()
-			formats = append(formats, storedFormat{value.Type().Name(), value, body.fields})
+			formats = append(formats, storedFormat{value.Type().Name(), value, bodyFields(body)})
 		}
 	}
 	formats = append(formats, tableFormats(reflect.ValueOf(&blankState(1).tables).Elem())...)

@@ -69,8 +69,7 @@ func (c *AppendChunks) validate() *Rejection {
 	return first(checkTask("task", c.Task), checkLease(c.Lease))
 }
 
-func (c *AppendChunks) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doAppendChunks(c *AppendChunks) (Result, *Rejection) {
 	if !s.since(Streams) {
 		return Result{}, featureStreams.Unavailable()
 	}
@@ -316,7 +315,7 @@ func (v View) Chunks(id ExecID, after uint64) iter.Seq[Chunk] {
 					if c.Cursor, cursor = cursor, cursor+1; c.Cursor <= after {
 						continue
 					}
-					if c.First, c.Data = b.first && i == 0, v.masked(e, value); !yield(c) {
+					if c.First, c.Data = b.first && i == 0, stateOf(v).masked(e, value); !yield(c) {
 						return
 					}
 				}

@@ -10,7 +10,7 @@ import (
 
 // executionSubject adapts an execution to search.Subject.
 type executionSubject struct {
-	v View
+	s *State
 	e *execution
 }
 
@@ -20,9 +20,9 @@ func (x executionSubject) Value(f search.Field) search.Value {
 	case search.WorkflowID:
 		return search.Text(e.id.String())
 	case search.WorkflowType:
-		return search.Text(stateOf(x.v).planOf(e).Name)
+		return search.Text(x.s.planOf(e).Name)
 	case search.Version:
-		return search.Value{Num: int64(stateOf(x.v).planOf(e).Version)}
+		return search.Value{Num: int64(x.s.planOf(e).Version)}
 	case search.Correlation:
 		return search.Text(e.corr)
 	case search.Status:
@@ -50,10 +50,10 @@ func (x executionSubject) Value(f search.Field) search.Value {
 	case search.FailedCompensations:
 		return search.Value{Num: int64(e.failedCompensations())}
 	case search.Stalled:
-		_, stalled := stateOf(x.v).stalledTask(e)
+		_, stalled := x.s.stalledTask(e)
 		return search.Bool(stalled)
 	case search.ParkedCalls:
-		return search.Value{Num: int64(stateOf(x.v).parkedCallCount(e))}
+		return search.Value{Num: int64(x.s.parkedCallCount(e))}
 	}
 	return x.fact(f)
 }
@@ -62,20 +62,20 @@ func (x executionSubject) fact(f search.Field) search.Value {
 	e := x.e
 	switch f {
 	case search.Input:
-		return search.Value{Text: string(x.v.masked(e, e.input.bytes())), JSON: true}
+		return search.Value{Text: string(x.s.masked(e, e.input.bytes())), JSON: true}
 	case search.Output:
-		return search.Value{Text: string(x.v.masked(e, stateOf(x.v).render(e, e.output))), JSON: true}
+		return search.Value{Text: string(x.s.masked(e, x.s.render(e, e.output))), JSON: true}
 	case search.Variables:
-		return search.Value{Text: string(x.v.masked(e, e.variables.bytes())), JSON: true}
+		return search.Value{Text: string(x.s.masked(e, e.variables.bytes())), JSON: true}
 	case search.Reason:
 		return search.Text(e.reason)
 	case search.Event:
 		return search.Text(e.event)
 	case search.FailedRefs:
-		refs, _ := x.v.failed(e)
+		refs, _ := x.s.failedSteps(e)
 		return search.List(refs)
 	case search.FailedNames:
-		_, names := x.v.failed(e)
+		_, names := x.s.failedSteps(e)
 		return search.List(names)
 	case search.Build:
 		return search.Text(e.build())
@@ -99,7 +99,7 @@ func (x executionSubject) Size() int {
 // classifier returns the classifier in the definition's metadata. The default is "agent" for a definition from an
 // agent SDK, and otherwise "workflow".
 func (x executionSubject) classifier() string {
-	metadata := stateOf(x.v).planOf(x.e).Metadata
+	metadata := x.s.planOf(x.e).Metadata
 	if metadata == nil {
 		return "workflow"
 	}
@@ -118,7 +118,7 @@ func (x executionSubject) classifier() string {
 
 // taskSubject adapts a task and its execution to search.Subject.
 type taskSubject struct {
-	v View
+	s *State
 	e *execution
 	t *task
 	n *def.Node // the task's step; nil to look it up in v
@@ -128,7 +128,7 @@ func (x *taskSubject) step() *def.Node {
 	if x.n != nil {
 		return x.n
 	}
-	return stateOf(x.v).nodeOf(x.e, x.t.node)
+	return x.s.nodeOf(x.e, x.t.node)
 }
 
 func (x *taskSubject) Value(f search.Field) search.Value {
@@ -141,7 +141,7 @@ func (x *taskSubject) Value(f search.Field) search.Value {
 	case search.TaskName:
 		return search.Text(shownName(x.step()))
 	case search.TaskRef:
-		return search.Text(visibleRef(stateOf(x.v), t))
+		return search.Text(visibleRef(x.s, t))
 	case search.Status:
 		return search.Text(effective(x.e, t).String())
 	case search.Scheduled:
@@ -168,18 +168,18 @@ func (x *taskSubject) fact(f search.Field) search.Value {
 	case search.Reason:
 		return search.Text(t.reason)
 	case search.Input:
-		return x.document(stateOf(x.v).fullInput(x.e.id, t.input))
+		return x.document(x.s.fullInput(x.e.id, t.input))
 	case search.Output:
 		return x.document(t.output)
 	case search.Domain:
-		if q, ok := stateOf(x.v).queues.Get(t.queue); ok {
+		if q, ok := x.s.queues.Get(t.queue); ok {
 			if domain, _, has := strings.Cut(string(q.name), ":"); has {
 				return search.Text(domain)
 			}
 		}
 		return search.Value{Null: true}
 	}
-	return executionSubject{v: x.v, e: x.e}.Value(f)
+	return executionSubject{s: x.s, e: x.e}.Value(f)
 }
 
 // document returns a payload of the task as readers see it.
@@ -187,14 +187,14 @@ func (x *taskSubject) document(d Data) search.Value {
 	if d.kind == dataNone {
 		return search.Value{Text: emptyObject, JSON: true}
 	}
-	return search.Value{Text: string(x.v.masked(x.e, stateOf(x.v).render(x.e, d))), JSON: true}
+	return search.Value{Text: string(x.s.masked(x.e, x.s.render(x.e, d))), JSON: true}
 }
 
 // Size includes an estimate for outputs that are assembled from other tasks when they are read.
 func (x *taskSubject) Size() int {
 	n := x.t.input.fullSize() + x.t.output.size()
 	if x.t.output.kind > dataRaw {
-		n += search.SizeUnit * x.v.records(x.e)
+		n += search.SizeUnit * x.s.recordCount(x.e)
 	}
 	return n
 }
@@ -207,27 +207,27 @@ func (x *taskSubject) end() Millis {
 	return x.t.end
 }
 
-// failed returns the reference names and task names that have a failed attempt, including retried attempts, in
+// failedSteps returns the reference names and task names that have a failed attempt, including retried attempts, in
 // order of first failure.
-func (v View) failed(e *execution) (refs, names []string) {
+func (s *State) failedSteps(e *execution) (refs, names []string) {
 	var seenRefs, seenNames map[string]bool
 	left := maxFailedCalls
-	for id := range stateOf(v).bad.From(TaskID{Exec: e.id}) {
+	for id := range s.bad.From(TaskID{Exec: e.id}) {
 		if left--; id.Exec != e.id || left < 0 && e.function != nil {
 			break
 		}
-		t, ok := stateOf(v).findTask(id)
+		t, ok := s.findTask(id)
 		if !ok || t.status != TaskStatusFailed && t.status != TaskStatusFailedTerminal {
 			continue
 		}
 		if seenRefs == nil {
 			seenRefs, seenNames = map[string]bool{}, map[string]bool{}
 		}
-		if ref := visibleRef(stateOf(v), t); !seenRefs[ref] {
+		if ref := visibleRef(s, t); !seenRefs[ref] {
 			seenRefs[ref] = true
 			refs = append(refs, ref)
 		}
-		if name := shownName(stateOf(v).nodeOf(e, t.node)); !seenNames[name] {
+		if name := shownName(s.nodeOf(e, t.node)); !seenNames[name] {
 			seenNames[name] = true
 			names = append(names, name)
 		}

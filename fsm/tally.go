@@ -95,14 +95,14 @@ func (v View) TallyDefinitions(q Query) (all []DefinitionTally, partial bool, er
 	}
 	places := map[string]int{}
 	partial, err = v.eachSelected(s, v.plan(s.Condition(), false).spans, q.Past, func(x executionSubject) {
-		name := stateOf(x.v).planOf(x.e).Name
+		name := x.s.planOf(x.e).Name
 		if _, ok := places[name]; !ok {
 			places[name] = len(all)
 			all = append(all, DefinitionTally{Name: name})
 		}
 		d := &all[places[name]]
 		if d.Count++; x.e.endTime > d.Ended {
-			d.Ended, d.Reason = x.e.endTime, x.v.summary(x.e).Reason
+			d.Ended, d.Reason = x.e.endTime, x.s.summary(x.e).Reason
 		}
 	})
 	slices.SortFunc(all, func(a, b DefinitionTally) int {
@@ -129,7 +129,7 @@ func (v View) eachSelected(s *search.Search, spans []span, past Past, visit func
 		if !ok || budget <= 0 {
 			return ok, l.failed
 		}
-		x := executionSubject{v: l.view(), e: e}
+		x := executionSubject{s: stateOf(l.view()), e: e}
 		if err := s.Reserve(x); err != nil {
 			return true, err
 		}

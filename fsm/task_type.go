@@ -35,8 +35,7 @@ func (c *PutTaskType) fields(f *store.Codec) {
 
 func (c *PutTaskType) validate() *Rejection { return first(checkSource(c.Source), c.Change.validate()) }
 
-func (c *PutTaskType) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doPutTaskType(c *PutTaskType) (Result, *Rejection) {
 	parsed, problems := def.ParseTaskType(c.Source)
 	if parsed != nil && !s.since(defaultsDependOnTheTask) && len(parsed.DefaultConflicts) > 0 {
 		parsed, problems = nil, parsed.DefaultConflicts
@@ -96,8 +95,7 @@ func (c *DeleteTaskType) validate() *Rejection {
 	return first(checkName("name", c.Name, true), c.Change.validate())
 }
 
-func (c *DeleteTaskType) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doDeleteTaskType(c *DeleteTaskType) (Result, *Rejection) {
 	t, ok := s.taskTypes.Get(c.Name)
 	if !ok {
 		return Result{}, notFound("task type ", quote(c.Name), " not found").

@@ -165,7 +165,7 @@ func TestOnlyTimingChangesVisitOpenTasks(t *testing.T) {
 		startPayment(w, base)
 		w.tick(0)
 		w.alter(func(s *State) {
-			if _, rej := (&PutTaskType{Source: []byte(`{"name":"pay"` + after + `}`)}).do(s); rej != nil || s.sweeping() != want {
+			if _, rej := s.doPutTaskType(&PutTaskType{Source: []byte(`{"name":"pay"` + after + `}`)}); rej != nil || s.sweeping() != want {
 				t.Errorf("%s: got a background pass: %t (%v), want %t", after, s.sweeping(), rej, want)
 			}
 		})

@@ -26,8 +26,7 @@ func (c *BeginTerm) validate() *Rejection {
 	return nil
 }
 
-func (c *BeginTerm) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doBeginTerm(c *BeginTerm) (Result, *Rejection) {
 	if !s.since(graceIsBounded) {
 		s.beginGrace(Outage{End: s.now, Length: c.Gap})
 	}
@@ -49,8 +48,7 @@ func (c *RaiseIncarnation) validate() *Rejection {
 	return nil
 }
 
-func (c *RaiseIncarnation) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doRaiseIncarnation(c *RaiseIncarnation) (Result, *Rejection) {
 	if c.To <= s.incarnation {
 		return Result{}, reject(Conflict, "incarnation: must be above the current one")
 	}

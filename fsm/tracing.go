@@ -78,8 +78,7 @@ func (c *SetTracing) validate() *Rejection {
 	return nil
 }
 
-func (c *SetTracing) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doSetTracing(c *SetTracing) (Result, *Rejection) {
 	if !s.since(Tracing) {
 		return Result{}, featureTracing.Unavailable()
 	}
@@ -99,8 +98,7 @@ func (c *MarkSpansSent) fields(f *store.Codec) { store.Num(f, 1, &c.Number) }
 
 func (c *MarkSpansSent) validate() *Rejection { return nil }
 
-func (c *MarkSpansSent) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doMarkSpansSent(c *MarkSpansSent) (Result, *Rejection) {
 	switch {
 	case !s.since(Tracing):
 		return Result{}, featureTracing.Unavailable()

@@ -101,12 +101,11 @@ func (c *SetTriggers) validate() *Rejection {
 	return first(checkName("name", c.Function, true), checkName("domain", c.Domain, false))
 }
 
-func (c *SetTriggers) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doSetTriggers(c *SetTriggers) (Result, *Rejection) {
 	if !s.since(Triggers) {
 		return Result{}, featureTriggers.Unavailable()
 	}
-	switch plan := (View{s}).PlanTriggers(c); {
+	switch plan := s.planTriggers(c); {
 	case plan.Outdated:
 		return Result{Ignored: true}, nil
 	case plan.Kinds == 0:
@@ -180,8 +179,14 @@ type triggerChange struct {
 }
 
 // PlanTriggers returns the effect of a valid command, regardless of its MayChange.
+//
+//go:noinline
 func (v View) PlanTriggers(c *SetTriggers) (plan TriggerPlan) {
-	s := stateOf(v)
+	return stateOf(v).planTriggers(c)
+}
+
+// planTriggers implements View.PlanTriggers.
+func (s *State) planTriggers(c *SetTriggers) (plan TriggerPlan) {
 	highest, ok := s.lookupInDomains(c.Function, 0, []Domain{{"*", c.Domain}})
 	plan.Outdated = !ok || highest.version != c.Version || s.managingBuild(c.Function) != ""
 	plan.changes = s.triggerRemovals(c.Function, c.Triggers, maxRemovedTriggers)
@@ -248,7 +253,7 @@ func (s *State) triggerRemovals(function string, declared []Trigger, keep int) (
 func (s *State) changeTriggers(changes []triggerChange) *Rejection {
 	for _, c := range changes {
 		if s.spend(1); c.document != nil {
-			if _, rej := c.document.do(s); rej != nil {
+			if _, rej := s.changeDocument(c.document); rej != nil {
 				return rej
 			}
 		}
@@ -259,6 +264,21 @@ func (s *State) changeTriggers(changes []triggerChange) *Rejection {
 		}
 	}
 	return nil
+}
+
+// changeDocument applies the command in triggerChange.document.
+func (s *State) changeDocument(b Body) (Result, *Rejection) {
+	switch c := b.(type) {
+	case *PutSchedule:
+		return s.doPutSchedule(c)
+	case *PutHandler:
+		return s.doPutHandler(c)
+	case *DeleteSchedule:
+		return s.doDeleteSchedule(c)
+	case *DeleteHandler:
+		return s.doDeleteHandler(c)
+	}
+	panic("fsm: a trigger changes an unknown kind of document")
 }
 
 // dropOrphanedTriggers deletes the triggers of a function that has no version left. Edited and paused documents remain.

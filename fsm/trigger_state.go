@@ -27,12 +27,19 @@ type TriggerInfo struct {
 }
 
 // Triggers returns the triggers of a function, ordered by name.
+//
+//go:noinline
 func (v View) Triggers(function string) (list []TriggerInfo) {
-	for k, t := range stateOf(v).triggers.From(triggerKey{function: function}) {
+	return stateOf(v).triggersOf(function)
+}
+
+// triggersOf implements View.Triggers.
+func (s *State) triggersOf(function string) (list []TriggerInfo) {
+	for k, t := range s.triggers.From(triggerKey{function: function}) {
 		if k.function != function {
 			break
 		}
-		list = append(list, TriggerInfo{Trigger{k.name, k.kind, t.source.raw}, stateOf(v).triggerState(k, t), t.removed, t.foreign})
+		list = append(list, TriggerInfo{Trigger{k.name, k.kind, t.source.raw}, s.triggerState(k, t), t.removed, t.foreign})
 	}
 	return list
 }

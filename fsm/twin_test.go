@@ -128,7 +128,7 @@ func (w *twin) apply(e *Entry) *Applied {
 		w.ledger.check(w.t, w.a, out, other)
 	}
 	for _, end := range out.Ends {
-		x, _ := View{w.a}.Execution(end.Exec)
+		x, _ := viewOf(w.a).Execution(end.Exec)
 		if !x.Status.Terminal() || x.Status != end.Status || x.Reason != end.Reason || !slices.Equal(x.Output, end.Output()) {
 			w.t.Fatalf("index %d: the entry tells of the end %+v, and readers see %+v", w.index, end, x)
 		}
@@ -138,7 +138,7 @@ func (w *twin) apply(e *Entry) *Applied {
 	}
 	if w.index%64 == 0 {
 		for _, id := range w.a.touched {
-			if got, want := described(View{w.b}, id), described(View{w.a}, id); got != want {
+			if got, want := described(viewOf(w.b), id), described(viewOf(w.a), id); got != want {
 				w.t.Fatalf("index %d: the spilled State returns\n%s\nwant\n%s", w.index, got, want)
 			}
 		}

@@ -51,8 +51,7 @@ func (c *UpdateTask) masks() MaskedFields {
 	return MaskedFields{Output: &c.Output, Failed: c.Status == TaskStatusFailed || c.Status == TaskStatusFailedTerminal, Reason: &c.Reason}
 }
 
-func (c *UpdateTask) describe(machine Machine) operation {
-	s := machine.(*State)
+func (s *State) describeUpdateTask(c *UpdateTask) operation {
 	if t, _ := s.taskToUpdate(c); t != nil && c.intervenes(t) {
 		return operation{verb: "update", task: t, reason: &c.Reason}
 	}
@@ -97,8 +96,8 @@ func (c *UpdateTask) validate() *Rejection {
 	return first(checkObject("output", c.Output), checkText("reason", c.Reason), checkName("worker", c.Worker, false))
 }
 
-func (c *UpdateTask) do(machine Machine) (Result, *Rejection) {
-	return machine.(*State).updateTask(c, false)
+func (s *State) doUpdateTask(c *UpdateTask) (Result, *Rejection) {
+	return s.updateTask(c, false)
 }
 
 // updateTask takes a report without a lease, as people and Conductor's clients send

@@ -68,7 +68,7 @@ func (s *State) updateRequest(e *execution, t *task) (c *UpdateTask, failure str
 			return nil, join("No such workflow found by id: ", cut(workflow))
 		}
 	}
-	if rej := c.validate(); rej != nil {
+	if rej := validateBody(c); rej != nil {
 		return nil, s.storedMessage(rej)
 	}
 	return c, ""

@@ -34,10 +34,6 @@ func (c *UpgradeExecution) feature() *Feature {
 	return featureRepairs.when(c.usesPlan() || c.Build != "" || c.Drain)
 }
 
-func (c *UpgradeExecution) describe(Machine) operation {
-	return operation{verb: "upgrade", exec: c.Exec}
-}
-
 func (c *UpgradeExecution) payloads() payloadRefs {
 	return payloadRefs{first: &c.Input, second: &c.Output}
 }
@@ -70,8 +66,8 @@ func (c *UpgradeExecution) validate() *Rejection {
 	return nil
 }
 
-func (c *UpgradeExecution) do(machine Machine) (Result, *Rejection) {
-	return machine.(*State).applyCommand(c)
+func (s *State) doUpgradeExecution(c *UpgradeExecution) (Result, *Rejection) {
+	return s.applyCommand(c)
 }
 
 // upgradeChange holds the fields of a change that only an upgrade uses.
@@ -311,11 +307,11 @@ type Upgrade struct {
 
 // JudgeUpgrade says what a command would do as of the View, without doing it.
 func (v View) JudgeUpgrade(c *UpgradeExecution) (Upgrade, *Rejection) {
-	if rej := c.validate(); rej != nil {
+	if rej := validateBody(c); rej != nil {
 		return Upgrade{}, rej
 	}
 	var u Upgrade
-	s, request := forkState(v), commandChange(stateOf(v).taken(c))
+	s, request := stateOf(v).forkState(), commandChange(stateOf(v).taken(c))
 	s.scratch.dryRun, request.upgrade.preview = true, &u
 	res, rej := s.applyChange(request)
 	u.Plan = res.Plan

@@ -23,6 +23,9 @@ func Validate(c *Command) error {
 	return nil
 }
 
+// validateBody checks the fields of a command that did not arrive in an entry, such as one that a trigger has built.
+func validateBody(b Body) *Rejection { return b.validate() }
+
 // mostOf bounds the bytes of a command, if it may come in pieces.
 func mostOf(b Body) int {
 	if c, ok := b.(sizeLimiter); ok {

@@ -15,10 +15,6 @@ type SetVariables struct {
 
 func (c *SetVariables) payloads() payloadRefs { return payloadRefs{first: &c.Variables} }
 
-func (c *SetVariables) describe(Machine) operation {
-	return operation{verb: "set_variables", exec: c.Exec}
-}
-
 func (c *SetVariables) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
 	f.Bytes(2, &c.Variables)
@@ -32,10 +28,10 @@ func (c *SetVariables) validate() *Rejection {
 	return first(checkExec("execution", c.Exec), checkObject("variables", c.Variables))
 }
 
-// do writes over an execution's variables. Nothing ever waits on one, so the
+// doSetVariables writes over an execution's variables. Nothing ever waits on one, so the
 // flow does not move.
-func (c *SetVariables) do(machine Machine) (Result, *Rejection) {
-	return machine.(*State).applyCommand(c)
+func (s *State) doSetVariables(c *SetVariables) (Result, *Rejection) {
+	return s.applyCommand(c)
 }
 
 func mergeVariables(s *State, c *change) *Rejection {

@@ -40,14 +40,11 @@ func busy(e *execution) *Rejection {
 // PauseExecution stops an execution from making further tasks.
 type PauseExecution struct{ Exec ExecID }
 
-func (c *PauseExecution) describe(Machine) operation { return operation{verb: "pause", exec: c.Exec} }
-
 func (c *PauseExecution) fields(f *store.Codec) { execID(f, 1, &c.Exec) }
 
 func (c *PauseExecution) validate() *Rejection { return checkExec("execution", c.Exec) }
 
-func (c *PauseExecution) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doPauseExecution(c *PauseExecution) (Result, *Rejection) {
 	e, rej := s.idle(c.Exec)
 	if rej != nil {
 		return Result{}, rej
@@ -69,14 +66,11 @@ func (c *PauseExecution) do(machine Machine) (Result, *Rejection) {
 // ResumeExecution lets a paused execution go on.
 type ResumeExecution struct{ Exec ExecID }
 
-func (c *ResumeExecution) describe(Machine) operation { return operation{verb: "resume", exec: c.Exec} }
-
 func (c *ResumeExecution) fields(f *store.Codec) { execID(f, 1, &c.Exec) }
 
 func (c *ResumeExecution) validate() *Rejection { return checkExec("execution", c.Exec) }
 
-func (c *ResumeExecution) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doResumeExecution(c *ResumeExecution) (Result, *Rejection) {
 	e, rej := s.idle(c.Exec)
 	if x, ok := s.find(c.Exec); ok && x.faulted {
 		e, rej = x, nil // the sweep at fault goes on with the resume
@@ -139,10 +133,6 @@ type TerminateExecution struct {
 	TriggerFailureWorkflow bool
 }
 
-func (c *TerminateExecution) describe(Machine) operation {
-	return operation{verb: "terminate", exec: c.Exec, reason: &c.Reason}
-}
-
 func (c *TerminateExecution) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
 	store.Str(f, 2, &c.Reason)
@@ -153,8 +143,7 @@ func (c *TerminateExecution) validate() *Rejection {
 	return first(checkExec("execution", c.Exec), checkText("reason", c.Reason))
 }
 
-func (c *TerminateExecution) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doTerminateExecution(c *TerminateExecution) (Result, *Rejection) {
 	e, ok := s.find(c.Exec)
 	switch {
 	case !ok:
@@ -197,8 +186,7 @@ func (c *Signal) isRoutine() bool       { return c.Reason == "" }
 func (c *Signal) payloads() payloadRefs { return payloadRefs{first: &c.Output} }
 func (*Signal) acceptsTrace()           {}
 
-func (c *Signal) describe(machine Machine) operation {
-	s := machine.(*State)
+func (s *State) describeSignal(c *Signal) operation {
 	if c.isRoutine() {
 		return operation{}
 	}
@@ -225,8 +213,7 @@ func (c *Signal) validate() *Rejection {
 		checkObject("output", c.Output), checkText("reason", c.Reason))
 }
 
-func (c *Signal) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doSignal(c *Signal) (Result, *Rejection) {
 	if c.Key != "" && !s.since(Interaction) {
 		return Result{}, featureInteraction.Unavailable()
 	}

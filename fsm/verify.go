@@ -514,7 +514,7 @@ func (s *State) verifyPlans() error {
 // verifyDigest sums up all rows anew, from the bytes of their payloads.
 func (s *State) verifyDigest() error {
 	var sum Digest
-	for t := range (View{s}).tables(store.Rehashed) {
+	for t := range s.encodedTables(store.Rehashed) {
 		if t.ID == tableMeta {
 			continue
 		}

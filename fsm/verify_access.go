@@ -24,10 +24,10 @@ func (s *State) verifyAccess() error {
 
 // verifyAudit checks that each chain is linked, and has no gap or surplus.
 func (s *State) verifyAudit() error {
-	v, total := View{s}, 0
+	total := 0
 	for _, chain := range access.Chains() {
-		c, previous := v.AuditChain(chain), access.Record{}
-		for r := range v.AuditRecords(chain, 0, false) {
+		c, previous := s.auditChain(chain), access.Record{}
+		for r := range s.auditRecords(chain, 0, false) {
 			if total++; r.Number > c.First && r.Previous != previous.Sum() {
 				return broken("audit chain ", chain.String(), " is broken at record ", itoa(int64(r.Number)))
 			}

@@ -11,7 +11,7 @@ func (s *State) verifyFunction(e *execution) error {
 		return nil
 	}
 	entries, dropped := map[uint32]bool{}, uint32(0)
-	for t := range (View{s}).recordsOf(e, 1) {
+	for t := range s.recordsOf(e, 1) {
 		if t.entry != 0 && (entries[t.entry] || t.entry > e.function.entries || !e.isCall(t) || !t.passedOn) {
 			return broken(t.id.String(), ": has journal entry ", itoa(int64(t.entry)), ", which it cannot have")
 		}

@@ -7,7 +7,7 @@ func (s *State) verifySaga(e *execution) error {
 		return nil
 	}
 	open, stopped, failed := 0, 0, uint32(0)
-	for t := range (View{s}).recordsOf(e, 1) {
+	for t := range s.recordsOf(e, 1) {
 		f, _ := s.fragments.Get(TaskID{Exec: e.id, Serial: t.node.fragment})
 		switch {
 		case e.function == nil && e.isCompensation(t) != (f != nil && f.compensation.size() > 0):

@@ -40,9 +40,6 @@ const (
 // since reports whether State is at v or above, so that what came with v holds.
 func (s *State) since(v Version) bool { return s.version >= v }
 
-// Version is what entries mean in this State.
-func (s *State) Version() Version { return s.version }
-
 // Version is what entries mean as of the View.
 //
 //go:noinline
@@ -70,8 +67,7 @@ func (c *RaiseVersion) validate() *Rejection {
 	return nil
 }
 
-func (c *RaiseVersion) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doRaiseVersion(c *RaiseVersion) (Result, *Rejection) {
 	if c.To <= s.version {
 		return Result{}, reject(Conflict, "version: must be above the current one")
 	}

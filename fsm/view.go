@@ -4,10 +4,13 @@ import "iter"
 
 // View is State as of one index. It is a small value, and any goroutine may read it
 // without a lock. A View that is kept holds on to the records changed since.
-type View struct{ of Machine }
+type View struct{ of any } // a *State, or nil; see Machine
 
 // nothing is what the zero View shows. It is never changed.
 var nothing = emptyState(0, Newest)
+
+// viewOf returns a View that reads s itself. It is valid only while s does not change.
+func viewOf(s *State) View { return View{s} }
 
 // stateOf returns the State of a View. It is not a method; see Machine.
 func stateOf(v View) *State {
@@ -41,7 +44,7 @@ func (v View) At(now Millis) View {
 	if v.of == nil || now <= of.now {
 		return v
 	}
-	s := &State{tables: of.tables, scalars: of.scalars, log: of.log}
+	s := &State{tables: of.tables, scalars: of.scalars, log: of.log, callbacks: of.callbacks}
 	s.now = now
 	return View{s}
 }
@@ -89,36 +92,36 @@ func (v View) Execution(id ExecID) (ExecutionInfo, bool) {
 	if !ok {
 		return ExecutionInfo{}, false
 	}
-	i := v.summary(e)
-	i.Input, i.Variables = v.masked(e, e.input.bytes()), v.masked(e, e.variables.bytes())
-	i.Output = v.masked(e, stateOf(v).render(e, e.output))
-	i.FailedRefs, i.FailedNames = v.failed(e)
+	i := stateOf(v).summary(e)
+	i.Input, i.Variables = stateOf(v).masked(e, e.input.bytes()), stateOf(v).masked(e, e.variables.bytes())
+	i.Output = stateOf(v).masked(e, stateOf(v).render(e, e.output))
+	i.FailedRefs, i.FailedNames = stateOf(v).failedSteps(e)
 	i.RequestFunction, i.RequestTarget = stateOf(v).planOf(e).RequestTo, e.requestLinks().target
 	i.Entity, i.EntityKey = stateOf(v).calledEntity(e)
 	i.Uncertain = e.uncertainCalls()
 	i.EarlierRoundCompensations = len(stateOf(v).earlierRoundRows(e))
 	if c := e.requestContext(); c != "" {
-		i.Context = RequestContext(v.masked(e, []byte(c)))
+		i.Context = RequestContext(stateOf(v).masked(e, []byte(c)))
 	}
 	if object := stateOf(v).stallError(e); object != nil {
-		i.StallError = v.masked(e, object)
+		i.StallError = stateOf(v).masked(e, object)
 	}
 	return i, true
 }
 
 // summary is an execution without its payloads.
-func (v View) summary(e *execution) ExecutionInfo {
-	p := stateOf(v).planOf(e)
+func (s *State) summary(e *execution) ExecutionInfo {
+	p := s.planOf(e)
 	i := ExecutionInfo{
 		ID: e.id, Definition: p.Name, Version: p.Version, Status: e.status, Reason: e.reason,
 		Created: e.created, Updated: e.updated, Ended: e.endTime, Correlation: e.corr, Priority: int32(e.priority),
-		CreatedBy: e.createdBy, Key: e.idempotencyKey, Parent: e.parent, Tasks: v.records(e), Jobs: int(e.jobs),
+		CreatedBy: e.createdBy, Key: e.idempotencyKey, Parent: e.parent, Tasks: s.recordCount(e), Jobs: int(e.jobs),
 		Source: p.Source, Domains: e.domains, Event: e.event, Revived: e.lastRetried, StartedBy: e.startedBy,
 		Function: e.function != nil, Canceling: e.canceled(), Compensating: e.compensating() || e.stopping(), Compensated: e.compensated(),
 		FailedCompensations: e.failedCompensations(), Build: e.build(),
 	}
 	if e.quota != "" {
-		i.Quota, i.Parked = stateOf(v).quotaKey(e), e.quotaState == quotaWaits
+		i.Quota, i.Parked = s.quotaKey(e), e.quotaState == quotaWaits
 	}
 	if e.quota.ofPolicy() {
 		i.Policy, _ = e.quota.split()
@@ -128,15 +131,15 @@ func (v View) summary(e *execution) ExecutionInfo {
 	}
 	i.Uncertain = e.uncertainCalls()
 	i.Uncertain.Newest = nil
-	i.Messages = stateOf(v).unread(e)
+	i.Messages = s.unread(e)
 	l := e.linked()
 	i.FailureWorkflow, i.FailureWorkflowError, i.FailedExecution = l.failureWorkflow, l.failureError, l.failed
 	i.SupersededBy = l.supersededBy
 	if e.delayed() {
 		i.DelayedUntil = e.options().beginAt
 	}
-	if t, ok := stateOf(v).stalledTask(e); ok {
-		i.Stalled, i.StallReason, i.ParkedCalls = true, t.reason, stateOf(v).parkedCallCount(e)
+	if t, ok := s.stalledTask(e); ok {
+		i.Stalled, i.StallReason, i.ParkedCalls = true, t.reason, s.parkedCallCount(e)
 	}
 	if e.sampled != nil {
 		i.Trace = e.sampled.trace
@@ -147,15 +150,15 @@ func (v View) summary(e *execution) ExecutionInfo {
 	return i
 }
 
-func (v View) records(e *execution) int {
+func (s *State) recordCount(e *execution) int {
 	if e.revival != nil && e.revival.partial() { // what is gone lies between what is left
 		n := 0
-		for range v.recordsOf(e, 0) {
+		for range s.recordsOf(e, 0) {
 			n++
 		}
 		return n
 	}
-	t := stateOf(v).tasks
+	t := s.tasks
 	hidden := t.Rank(TaskID{Exec: e.id, Serial: e.hideTo}) - t.Rank(TaskID{Exec: e.id, Serial: e.hideFrom})
 	return t.Rank(TaskID{Exec: e.id, Serial: 1<<32 - 1}) - t.Rank(TaskID{Exec: e.id}) - hidden
 }
@@ -170,7 +173,7 @@ func (v View) Tasks(id ExecID, from uint32) iter.Seq[TaskInfo] {
 		if !ok {
 			return
 		}
-		for t := range v.recordsOf(e, from) {
+		for t := range stateOf(v).recordsOf(e, from) {
 			if !yield(v.info(e, t)) {
 				return
 			}
@@ -243,32 +246,32 @@ func (v View) HeldElsewhere(node NodeID, boot uint32) iter.Seq[Leased] {
 }
 
 func (v View) info(e *execution, t *task) TaskInfo {
-	i := v.brief(e, t)
-	i.Input, i.Output = v.masked(e, stateOf(v).shownJSON(e, t)), v.masked(e, stateOf(v).render(e, t.output))
+	i := stateOf(v).brief(e, t)
+	i.Input, i.Output = stateOf(v).masked(e, stateOf(v).shownJSON(e, t)), stateOf(v).masked(e, stateOf(v).render(e, t.output))
 	if checkpoint := t.progress().checkpoint.given(); checkpoint != nil {
-		i.Checkpoint = v.masked(e, checkpoint)
+		i.Checkpoint = stateOf(v).masked(e, checkpoint)
 	}
 	return i
 }
 
 // brief is a record without its payloads.
-func (v View) brief(e *execution, t *task) TaskInfo {
-	n := stateOf(v).nodeOf(e, t.node)
+func (s *State) brief(e *execution, t *task) TaskInfo {
+	n := s.nodeOf(e, t.node)
 	i := TaskInfo{
-		ID: t.id, Ref: visibleRef(stateOf(v), t), Name: shownName(n), Type: shownType(n), Kind: n.Type,
+		ID: t.id, Ref: visibleRef(s, t), Name: shownName(n), Type: shownType(n), Kind: n.Type,
 		Status: effective(e, t), Seq: t.seq, Retry: t.retry, Iteration: shownIteration(n, t), Retried: t.retried,
 		Executed: t.passedOn, Scheduled: t.scheduled, Started: t.start, Ended: t.end, Updated: t.updated,
 		Reason: t.reason, Worker: t.worker, Lease: t.lease, Progressed: t.progress().reported,
 		DoneLease: t.doneLease, Unfenced: t.unfenced, Child: t.child, Polls: t.polls, StartDelay: int64(t.startDelay),
-		CallbackSeconds: t.callback, Due: t.due.at, Step: t.ref, Within: stateOf(v).within(e, t), Suspended: t.suspended && t.place == placeWaiting && !e.over(t),
+		CallbackSeconds: t.callback, Due: t.due.at, Step: t.ref, Within: s.within(e, t), Suspended: t.suspended && t.place == placeWaiting && !e.over(t),
 	}
 	if n.Called != 0 {
-		c := &stateOf(v).callOf(t).call
+		c := &s.callOf(t).call
 		i.After, i.Entry, i.Compensation = c.after, t.entry, c.compensation
 		i.ChangedArguments, i.Branch, i.CallKey = c.changedArguments, c.branch.Path, c.options().key
 	}
-	if i.Parked = t.isParkedCall() && !e.over(t); i.Parked && stateOf(v).parkedClassOf(t) != parkedFailure {
-		i.MayRepeat = stateOf(v).callOf(t).call.repeat().of
+	if i.Parked = t.isParkedCall() && !e.over(t); i.Parked && s.parkedClassOf(t) != parkedFailure {
+		i.MayRepeat = s.callOf(t).call.repeat().of
 	}
 	i.Compensation = i.Compensation || e.isCompensation(t)
 	if evaluates(n.Kind) { // leases of internal jobs are hidden from clients
@@ -285,7 +288,7 @@ func (v View) brief(e *execution, t *task) TaskInfo {
 	}
 	if t.job != jobNone {
 		i.Due = 0
-	} else if q, ok := stateOf(v).queues.Get(t.queue); ok {
+	} else if q, ok := s.queues.Get(t.queue); ok {
 		i.Queue = q.name
 	}
 	return i

@@ -20,14 +20,14 @@ func (v View) StreamTasks(id ExecID) iter.Seq2[TaskInfo, iter.Seq[MaskedJSON]] {
 		if !ok {
 			return
 		}
-		for t := range v.recordsOf(e, 0) {
+		for t := range stateOf(v).recordsOf(e, 0) {
 			var i TaskInfo
 			members := v.outputMembers(e, t.output)
 			if members == nil {
 				i = v.info(e, t)
 			} else {
-				i = v.brief(e, t)
-				i.Input = v.masked(e, stateOf(v).shownJSON(e, t))
+				i = stateOf(v).brief(e, t)
+				i.Input = stateOf(v).masked(e, stateOf(v).shownJSON(e, t))
 			}
 			if !yield(i, members) {
 				return
@@ -53,7 +53,7 @@ func (v View) outputMembers(e *execution, d Data) iter.Seq[MaskedJSON] {
 			if err != nil { // The member contains another loop or join, whose own task has the whole output.
 				b = append(name, omittedOutput...)
 			}
-			if !yield(v.masked(e, append(b, '}'))) {
+			if !yield(stateOf(v).masked(e, append(b, '}'))) {
 				return
 			}
 		}

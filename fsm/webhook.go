@@ -25,8 +25,7 @@ func (c *PutWebhook) validate() *Rejection     { return checkSource(c.Source) }
 
 func (c *DeleteWebhook) validate() *Rejection { return checkName("name", c.Name, true) }
 
-func (c *PutWebhook) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doPutWebhook(c *PutWebhook) (Result, *Rejection) {
 	h, problems := def.ParseWebhook(c.Source)
 	if h == nil {
 		return Result{}, Invalid(problems)
@@ -46,8 +45,7 @@ func (c *PutWebhook) do(machine Machine) (Result, *Rejection) {
 	return Result{}, nil
 }
 
-func (c *DeleteWebhook) do(machine Machine) (Result, *Rejection) {
-	s := machine.(*State)
+func (s *State) doDeleteWebhook(c *DeleteWebhook) (Result, *Rejection) {
 	if !s.receivers.Drop(receiverKey{list: receiveWebhook, name: c.Name}) {
 		return Result{}, notFound("webhook ", quote(c.Name), " not found")
 	}

@@ -108,9 +108,9 @@ const maxDefined = quantum
 
 // wholeWorkflow renders an execution as a client of the REST API reads it.
 func (s *State) wholeWorkflow(e *execution, r *rendering) ([]byte, error) {
-	v, p := View{s}, s.planOf(e)
-	i := v.summary(e)
-	i.FailedRefs, i.FailedNames = v.failed(e)
+	p := s.planOf(e)
+	i := s.summary(e)
+	i.FailedRefs, i.FailedNames = s.failedSteps(e)
 	var o object
 	o.text("workflowId", e.id.String())
 	for _, key := range [...]string{"workflowName", "workflowType"} {
@@ -170,7 +170,7 @@ func (s *State) wholeWorkflow(e *execution, r *rendering) ([]byte, error) {
 
 func (s *State) wholeTasks(e *execution, defined bool, r *rendering) ([]byte, error) {
 	b := []byte{'['}
-	for t := range (View{s}).recordsOf(e, 0) {
+	for t := range s.recordsOf(e, 0) {
 		if len(b) > 1 {
 			b = append(b, ',')
 		}
@@ -187,8 +187,7 @@ func (s *State) wholeTasks(e *execution, defined bool, r *rendering) ([]byte, er
 }
 
 func (s *State) wholeTask(e *execution, t *task, defined bool, r *rendering) ([]byte, error) {
-	v := View{s}
-	i := v.brief(e, t)
+	i := s.brief(e, t)
 	var o object
 	o.text("taskType", i.Type)
 	o.text("status", i.Status.String())
@@ -229,7 +228,7 @@ func (s *State) wholeTask(e *execution, t *task, defined bool, r *rendering) ([]
 	if err != nil {
 		return nil, err
 	}
-	step, _ := v.StepForWorker(t.id)
+	step, _ := s.stepForWorker(t.id)
 	o.number("responseTimeoutSeconds", step.ResponseSeconds)
 	o.number("rateLimitPerFrequency", int64(step.Rate))
 	o.number("rateLimitFrequencyInSeconds", int64(step.RateSeconds))

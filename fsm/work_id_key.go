@@ -116,10 +116,10 @@ func (s *State) identifyByKey(e *execution, definition string, strategy Strategy
 // retained for at least minKeyRetention.
 func (s *State) keyExpiry(definition string) (expired Micros, lasts bool) {
 	for status := Completed; status <= Terminated; status++ {
-		if rule := (View{s}).RetentionOf(definition, status); rule.Number != 0 || rule.Age != 0 && rule.Age < minKeyRetention {
+		if rule := s.retentionOf(definition, status); rule.Number != 0 || rule.Age != 0 && rule.Age < minKeyRetention {
 			return 0, false
 		}
-		if until := (View{s}).goneUntil(definition, status); until > 0 {
+		if until := s.goneUntil(definition, status); until > 0 {
 			expired = max(expired, until+expiryMargin.Micros())
 		}
 	}

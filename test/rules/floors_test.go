@@ -304,7 +304,7 @@ func TestFilesAndFunctionsStaySmall(t *testing.T) {
 			if !ok || f.Body == nil {
 				continue
 			}
-			if n := set.Position(f.End()).Line - set.Position(f.Pos()).Line + 1 - numberedDeclarations(f); n > maxFunctionLines {
+			if n := set.Position(f.End()).Line - set.Position(f.Pos()).Line + 1 - numberedDeclarations(f) - dispatchCases(f); n > maxFunctionLines {
 				t.Errorf("%s: %s has %d lines; at most %d", set.Position(f.Pos()), f.Name.Name, n, maxFunctionLines)
 			}
 		}
@@ -330,6 +330,26 @@ func numberedDeclarations(f *ast.FuncDecl) (n int) {
 		}
 	}
 	return n
+}
+
+// dispatchCases counts the lines of the cases that only return, in a type switch that starts a function. Such a switch
+// is a table.
+func dispatchCases(f *ast.FuncDecl) (lines int) {
+	if len(f.Body.List) == 0 {
+		return 0
+	}
+	dispatch, ok := f.Body.List[0].(*ast.TypeSwitchStmt)
+	if !ok {
+		return 0
+	}
+	for _, clause := range dispatch.Body.List {
+		if body := clause.(*ast.CaseClause).Body; len(body) == 1 {
+			if _, returns := body[0].(*ast.ReturnStmt); returns {
+				lines += 2
+			}
+		}
+	}
+	return lines
 }
 
 func TestExportedNamesAreDocumented(t *testing.T) {

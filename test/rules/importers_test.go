@@ -78,7 +78,7 @@ func caller(number int, parameters, name string, f *types.Func, qualify types.Qu
 // checkHidesState reports each path of fields, methods and parameters that leads from a type to State.
 func checkHidesState(t *testing.T, from types.Type, path string, seen map[types.Type]bool) {
 	if from.String() == module+"fsm.State" {
-		t.Errorf("%s is a State; use Machine, or a function instead of a method", path)
+		t.Errorf("%s is a State; hide it in a field of type any, or use a function instead of a method", path)
 		return
 	}
 	if seen[from] {

@@ -52,19 +52,19 @@ func TestOnlyLifecycleRulesReplaceAnInputOrAPlan(t *testing.T) {
 	}
 }
 
-// The search starts at every command and exported function. It does not follow lifecycleTable, so it finds exactly the
-// calls that bypass the table.
+// The search starts at every exported function. It does not follow lifecycleTable, so it finds exactly the calls that
+// bypass the table.
 func TestLifecycleChangesOnlyThroughItsTable(t *testing.T) {
 	seed.SkipIfShort(t)
 	primitives := []string{"State.nextID", "State.moveStatus", "State.sweep", "State.forget"}
 	allowed := map[string]string{
-		"PauseExecution.do calls moveStatus":     "the execution stays open",
-		"ResumeExecution.do calls moveStatus":    "the execution stays open",
-		"ResumeExecution.do calls sweep":         "it finishes the upgrade of a paused execution",
-		"TerminateExecution.do calls moveStatus": "it relabels an execution that has already failed",
-		"State.quarantine calls moveStatus":      "an internal error pauses the execution",
-		"State.newScheduleRun calls nextID":      "the id names a run of a schedule",
-		"State.archiveExecution calls forget":    "retention removes a finished execution that is too large to archive",
+		"State.doPauseExecution calls moveStatus":     "the execution stays open",
+		"State.doResumeExecution calls moveStatus":    "the execution stays open",
+		"State.doResumeExecution calls sweep":         "it finishes the upgrade of a paused execution",
+		"State.doTerminateExecution calls moveStatus": "it relabels an execution that has already failed",
+		"State.quarantine calls moveStatus":           "an internal error pauses the execution",
+		"State.newScheduleRun calls nextID":           "the id names a run of a schedule",
+		"State.archiveExecution calls forget":         "retention removes a finished execution that is too large to archive",
 	}
 	c, found := checkedMachine(t), map[string]bool{}
 	isPrimitive := func(f *types.Func) bool { return slices.Contains(primitives, qualifiedName(f)) }
@@ -73,7 +73,7 @@ func TestLifecycleChangesOnlyThroughItsTable(t *testing.T) {
 			t.Errorf("the state machine does not declare %s", name)
 		}
 	}
-	g := c.reach(func(f *types.Func) bool { return f.Exported() || f.Name() == "do" }, isPrimitive)
+	g := c.reach(func(f *types.Func) bool { return f.Exported() }, isPrimitive)
 	for _, f := range g.reached {
 		for _, callee := range c.callees(f) {
 			if !isPrimitive(callee) {

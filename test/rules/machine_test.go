@@ -30,6 +30,8 @@ type checked struct {
 
 	functions []*types.Func // those with a body, in source order
 	bodies    map[*types.Func]*ast.BlockStmt
+	// callbacks has the function behind each field of the struct through which a lower package calls a higher one.
+	callbacks map[types.Object]*types.Func
 }
 
 // machine finds the packages by their directories, so a new package cannot escape the checks.
@@ -42,7 +44,8 @@ var machine = sync.OnceValues(func() (*checked, error) {
 	build.Default.GOROOT = strings.TrimSpace(string(root))
 	c := &checked{
 		set: token.NewFileSet(), packages: map[string]*types.Package{}, lines: map[string][]string{}, bodies: map[*types.Func]*ast.BlockStmt{},
-		info: &types.Info{Types: map[ast.Expr]types.TypeAndValue{}, Uses: map[*ast.Ident]types.Object{}, Defs: map[*ast.Ident]types.Object{}},
+		callbacks: map[types.Object]*types.Func{},
+		info:      &types.Info{Types: map[ast.Expr]types.TypeAndValue{}, Uses: map[*ast.Ident]types.Object{}, Defs: map[*ast.Ident]types.Object{}},
 	}
 	c.dependencies = importer.ForCompiler(c.set, "source", nil)
 	return c, fs.WalkDir(os.DirFS("."), "fsm", func(name string, entry fs.DirEntry, err error) error {
@@ -89,6 +92,7 @@ func (c *checked) Import(importPath string) (*types.Package, error) {
 	}
 	c.packages[dir], c.files = p, append(c.files, files...)
 	for _, file := range files {
+		c.findCallbacks(file)
 		for _, d := range file.Decls {
 			if d, ok := d.(*ast.FuncDecl); ok && d.Body != nil {
 				f := c.info.Defs[d.Name].(*types.Func)
@@ -121,12 +125,34 @@ func (c *checked) parse(dir string) (files []*ast.File, err error) {
 	return files, nil
 }
 
-// callees returns the functions that f calls or uses as values.
+// findCallbacks records the functions that a file assigns to the fields of the struct of callbacks.
+func (c *checked) findCallbacks(file *ast.File) {
+	for n := range ast.Preorder(file) {
+		literal, ok := n.(*ast.CompositeLit)
+		if !ok || !strings.EqualFold(baseTypeName(c.info.TypeOf(literal)), "callbacks") {
+			continue
+		}
+		for _, element := range literal.Elts {
+			pair := element.(*ast.KeyValueExpr)
+			for part := range ast.Preorder(pair.Value) {
+				if id, ok := part.(*ast.Ident); ok {
+					if f, ok := c.info.Uses[id].(*types.Func); ok {
+						c.callbacks[c.info.Uses[pair.Key.(*ast.Ident)]] = f
+					}
+				}
+			}
+		}
+	}
+}
+
+// callees returns the functions that f calls or uses as values, directly or through a callback.
 func (c *checked) callees(f *types.Func) (list []*types.Func) {
 	for n := range ast.Preorder(c.bodies[f]) {
 		if id, ok := n.(*ast.Ident); ok {
 			if callee, ok := c.info.Uses[id].(*types.Func); ok {
 				list = append(list, callee.Origin())
+			} else if callee := c.callbacks[c.info.Uses[id]]; callee != nil {
+				list = append(list, callee)
 			}
 		}
 	}

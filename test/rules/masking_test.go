@@ -47,9 +47,10 @@ func isMaskedJSON(t types.Type) bool {
 
 func TestViewsReturnOnlyMaskedPayloads(t *testing.T) {
 	seed.SkipIfShort(t)
-	w := resultWalker{seen: map[types.Type]bool{}, plain: map[string]bool{}}
+	scope := checkedMachine(t).packages["fsm"].Scope()
+	w := resultWalker{seen: map[types.Type]bool{}, plain: map[string]bool{}, body: scope.Lookup("Body").Type().Underlying().(*types.Interface)}
 	for _, name := range []string{"View", "End"} {
-		w.walk("", checkedMachine(t).packages["fsm"].Scope().Lookup(name).Type())
+		w.walk("", scope.Lookup(name).Type())
 	}
 	for name := range w.plain {
 		if unmaskedResults[name] == "" {
@@ -67,6 +68,7 @@ func TestViewsReturnOnlyMaskedPayloads(t *testing.T) {
 type resultWalker struct {
 	seen  map[types.Type]bool
 	plain map[string]bool
+	body  *types.Interface // of commands
 }
 
 func (w resultWalker) walk(name string, t types.Type) {
@@ -104,7 +106,7 @@ func (w resultWalker) walkNamed(t *types.Named) {
 		return
 	}
 	w.seen[t] = true
-	if do, _, _ := types.LookupFieldOrMethod(t, true, pkg, "do"); do != nil || name == "Command" {
+	if types.Implements(types.NewPointer(t), w.body) || name == "Command" {
 		return // A command goes to the log, not to a reader.
 	}
 	w.walk(name, t.Underlying())
