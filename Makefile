@@ -80,13 +80,13 @@ COMPILING = ./cmd/dist ./cmd/quick ./internal/platform ./proto ./test/planted ./
 COMPILING_PAGES = ^Test(QuickStarts|Examples)Run$$
 
 # ship-alerts runs the test of the scrape configuration, which needs promtool.
-test-long: test-tools $(if $(PACKAGES),,test-all-build) ## most Go tests at full size; PACKAGES=./fsm,./cluster and RUN=Sagas,Hour select others
+test-long: test-tools $(if $(PACKAGES),,test-all-build) ## most Go tests at full size; PACKAGES=./fsm/test,./cluster and RUN=Sagas,Hour select others
 	$(TEST_ENV) $(GO) test $(TEST_FLAGS) -timeout 20m -run '$(subst $(COMMA),|,$(RUN))' -skip '$(COMPILING_PAGES)|ScrapeConfiguration' \
-	  $(or $(subst $(COMMA), ,$(PACKAGES)),$(call packages_without,./fsm $(COMPILING)))
+	  $(or $(subst $(COMMA), ,$(PACKAGES)),$(call packages_without,./fsm/test $(COMPILING)))
 
 # The release gate runs this target at the lowest priority, so its timeout is long.
 test-fsm: ## the tests of the state machine at full size
-	$(TEST_ENV) $(GO) test $(TEST_FLAGS) -timeout 60m ./fsm
+	$(TEST_ENV) $(GO) test $(TEST_FLAGS) -timeout 60m ./fsm/test
 
 test-compiling:
 	$(TEST_ENV) $(GO) test $(TEST_FLAGS) $(COMPILING)

@@ -1,6 +1,15 @@
 package fsm
 
-import "github.com/pawlhq/pawl/fsm/store"
+import (
+	"iter"
+
+	"github.com/pawlhq/pawl/fsm/internal/apply"
+	"github.com/pawlhq/pawl/fsm/internal/state"
+	"github.com/pawlhq/pawl/fsm/internal/stream"
+	"github.com/pawlhq/pawl/fsm/internal/verify"
+	"github.com/pawlhq/pawl/fsm/internal/view"
+	"github.com/pawlhq/pawl/fsm/store"
+)
 
 // Machine is the handle through which other packages use the state machine. One goroutine calls its methods.
 //
@@ -28,41 +37,85 @@ type Machine interface {
 	// Verify checks the invariants, and returns the first violation.
 	Verify(l Level) error
 	// Pack compacts or spills some idle data, and reports whether more is left.
-	Pack(step store.Step) (more bool)
+	Pack(step PackStep) (more bool)
 	// Scrub rewrites some spilled pages that contain deleted records, and reports whether more are left.
-	Scrub(step store.Step, restart bool) (more bool)
+	Scrub(step PackStep, restart bool) (more bool)
 	// OnFault makes Apply call f with the value of each panic that it is about to roll back.
 	OnFault(f func(v any))
-	// AllowFunctionMocks lets an ordinary result complete a function, for trial runs.
+	// AllowFunctionMocks lets UpdateTask finish a function, for a private Machine that tests a definition with mocks.
 	AllowFunctionMocks()
 	// private prevents other implementations.
 	private()
 }
 
-// machine implements Machine.
-type machine struct{ s *State }
+// PackStep sets the budget and the options of one call of Machine.Pack.
+type PackStep = store.Step
+
+// State implements Machine. Packages that mention only Machine compile faster.
+type State struct{ s *state.State }
+
+// New returns an empty State of the newest version.
+func New(incarnation uint8) *State { return &State{apply.NewState(incarnation)} }
 
 // NewMachine returns an empty Machine of the newest version.
 //
 //go:noinline
-func NewMachine(incarnation uint8) Machine { return &machine{New(incarnation)} }
+func NewMachine(incarnation uint8) Machine { return New(incarnation) }
 
 // Blank returns the Machine that the first entry of every log is applied to.
 //
 //go:noinline
-func Blank(incarnation uint8) Machine { return &machine{blankState(incarnation)} }
+func Blank(incarnation uint8) Machine { return &State{apply.BlankState(incarnation)} }
 
-func (m *machine) Apply(index uint64, e *Entry) *Applied    { return m.s.Apply(index, e) }
-func (m *machine) IsRepeat(c *Command) bool                 { return m.s.IsRepeat(c) }
-func (m *machine) View() View                               { return m.s.View() }
-func (m *machine) Index() uint64                            { return m.s.index }
-func (m *machine) Now() Millis                              { return m.s.now }
-func (m *machine) Version() Version                         { return m.s.version }
-func (m *machine) Digest() Digest                           { return m.s.Digest() }
-func (m *machine) TracingStatus() TracingStatus             { return m.s.TracingStatus() }
-func (m *machine) Verify(l Level) error                     { return m.s.Verify(l) }
-func (m *machine) Pack(step store.Step) bool                { return m.s.Pack(step) }
-func (m *machine) Scrub(step store.Step, restart bool) bool { return m.s.Scrub(step, restart) }
-func (m *machine) OnFault(f func(v any))                    { m.s.OnFault(f) }
-func (m *machine) AllowFunctionMocks()                      { m.s.AllowFunctionMocks() }
-func (*machine) private()                                   {}
+// Load builds a Machine from the rows of View.Tables. The tables must be in the order of their numbers, and their rows
+// in key order. It returns an error if a row cannot be decoded, or if the digest of the result is not want.
+//
+//go:noinline
+func Load(tables iter.Seq2[TableID, iter.Seq[[]byte]], want Digest, with Loading) (Machine, error) {
+	s, err := apply.LoadState(tables, want, with)
+	if err != nil {
+		return nil, err
+	}
+	return &State{s}, nil
+}
+
+// Apply implements Machine.
+func (m *State) Apply(index uint64, e *Entry) *Applied { return apply.Entry(m.s, index, e) }
+
+// IsRepeat implements Machine.
+func (m *State) IsRepeat(c *Command) bool { return view.IsRepeat(m.s, c) }
+
+// View implements Machine.
+func (m *State) View() View { return view.Snapshot(m.s) }
+
+// Index implements Machine.
+func (m *State) Index() uint64 { return m.s.Index }
+
+// Now implements Machine.
+func (m *State) Now() Millis { return m.s.Now }
+
+// Version implements Machine.
+func (m *State) Version() Version { return m.s.Version }
+
+// Digest implements Machine.
+func (m *State) Digest() Digest { return m.s.Digest() }
+
+// TracingStatus implements Machine.
+func (m *State) TracingStatus() TracingStatus { return stream.TracingStatusOf(m.s) }
+
+// Verify implements Machine.
+func (m *State) Verify(l Level) error { return verify.State(m.s, l) }
+
+// Pack implements Machine.
+func (m *State) Pack(step PackStep) bool { return m.s.Pack(step) }
+
+// Scrub implements Machine.
+func (m *State) Scrub(step PackStep, restart bool) bool { return m.s.Scrub(step, restart) }
+
+// OnFault implements Machine.
+func (m *State) OnFault(f func(v any)) { m.s.OnFault(f) }
+
+// AllowFunctionMocks implements Machine.
+func (m *State) AllowFunctionMocks() { m.s.AllowFunctionMocks() }
+
+func (*State) private() {}

@@ -14,7 +14,7 @@ import (
 
 // The requirement updateTask ignores the caller's patterns, so the state machine must check them.
 func TestTaskPermissionAdmitsExactlyTheWorkerReports(t *testing.T) {
-	recorded, err := os.ReadFile("../fsm/testdata/commands.golden") // it has every command
+	recorded, err := os.ReadFile("../fsm/test/testdata/commands.golden") // it has every command
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,6 +17,7 @@ var outputs = []struct {
 	source func(root string) (string, error)
 }{
 	{tablesDirectory + "/table_methods.go", tableMethods},
+	{"fsm/aliases.go", aliases},
 }
 
 func main() {

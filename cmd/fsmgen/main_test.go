@@ -45,3 +45,34 @@ func TestTypeThatIsNoTableIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestAliasesForwardEachKindOfDeclaration(t *testing.T) {
+	const source = `package command
+import "iter"
+type Body interface{}
+const Limit = 1
+var ErrFull error
+func Each(command Body, rest ...string) iter.Seq[Body] { return nil }
+func Generic[T any](x T) {}
+func Unnamed(int) {}
+func private() {}`
+	for list, want := range map[string]string{
+		"command:\nBody":    "type Body = command.Body",
+		"command:\nLimit":   "const Limit = command.Limit",
+		"command:\nErrFull": "var ErrFull = command.ErrFull",
+		"command:\nEach":    "func Each(commandName command.Body, rest ...string) iter.Seq[command.Body] { return command.Each(commandName, rest...) }",
+		"command:\nGeneric": "must not be generic",
+		"command:\nUnnamed": "must name each of its parameters",
+		"command:\nprivate": "package command does not export private",
+		"command:\nMissing": "package command does not export Missing",
+		"Body":              "must follow the directory of its package",
+	} {
+		got, err := aliases(writeTree(t, map[string]string{exportsFile: list, "fsm/command/a.go": source}))
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%q: got %q, want it to contain %q", list, got, want)
+		}
+	}
+}

@@ -10,13 +10,12 @@ import (
 	"strings"
 )
 
-const tablesDirectory = "fsm"
+const tablesDirectory = "fsm/internal/state"
 
-// readMethods are the methods of each table. In a signature, K and V stand for the types of the key and the value.
-var readMethods = []struct {
+// lookups are the methods of a table that return one result. {K} and {V} stand for the types of the key and the value.
+var lookups = []struct {
 	name, signature, arguments string
-	// recordsFunction is the function of package store that implements the method for Records, if there is one. For Rows,
-	// package table has a function with the name of the method.
+	// recordsFunction implements the method for Records. For Rows, package table has a function with the method's name.
 	recordsFunction string
 	comment         string
 }{
@@ -26,11 +25,22 @@ var readMethods = []struct {
 	{"Rank", "(k {K}) int", ", k", "RankOfRecord", "returns the number of keys before k."},
 	{"Min", "() ({K}, {V}, bool)", "", "MinRecord", "returns the first row, and whether there is one."},
 	{"Max", "() ({K}, {V}, bool)", "", "MaxRecord", "returns the last row, and whether there is one."},
-	{"All", "() iter.Seq2[{K}, {V}]", "", "AllRecords", "yields all rows in ascending order. The loop must not change the table."},
-	{"From", "(k {K}) iter.Seq2[{K}, {V}]", ", k", "RecordsFrom", "is like All, but starts at k."},
-	{"Backward", "() iter.Seq2[{K}, {V}]", "", "", "is like All, in descending order."},
-	{"Before", "(k {K}) iter.Seq2[{K}, {V}]", ", k", "RecordsBefore", "is like All for the keys before k, in descending order."},
 }
+
+// iterators are the methods of a table that yield rows. Each has a table.Range with its name.
+var iterators = []struct{ name, parameter, key, comment string }{
+	{"All", "", "*new({K})", "yields all rows in ascending order. The loop must not change the table."},
+	{"From", "k {K}", "k", "is like All, but starts at k."},
+	{"Backward", "", "*new({K})", "is like All, in descending order."},
+	{"Before", "k {K}", "k", "is like All for the keys before k, in descending order."},
+}
+
+// scanMethod is the method behind the iterators. If an iterator called a generic function directly, the compiler would
+// not know in other packages that yield does not escape, and each loop would allocate.
+const scanMethod = `
+//go:noinline
+func (t *{T}) scan(r table.Range, k {K}, yield func({K}, {V}) bool) { %s, r, k, yield) }
+`
 
 // tableMethods returns the methods of the types in table_types.go.
 func tableMethods(root string) (string, error) {
@@ -59,17 +69,25 @@ func writeMethods(b *strings.Builder, spec *ast.TypeSpec) error {
 	if generic != "store.Rows" && generic != "store.Records" {
 		return fmt.Errorf("the type %s must be a struct whose only field embeds a *store.Rows or a *store.Records", spec.Name)
 	}
-	keyAndValue := strings.NewReplacer("{K}", types.ExprString(arguments[0]), "{V}", types.ExprString(arguments[len(arguments)-1]))
-	for _, m := range readMethods {
+	var methods strings.Builder
+	for _, m := range lookups {
 		call := "table." + m.name + "(&t.Tree"
 		if generic == "store.Records" {
-			if m.recordsFunction == "" {
-				continue
-			}
 			call = "store." + m.recordsFunction + "(t.Records"
 		}
-		fmt.Fprintf(b, "\n// %s %s\nfunc (t *%s) %s%s { return %s%s) }\n", m.name, m.comment, spec.Name, m.name, keyAndValue.Replace(m.signature), call, m.arguments)
+		fmt.Fprintf(&methods, "\n// %s %s\nfunc (t *{T}) %[1]s%[3]s { return %s%s) }\n", m.name, m.comment, m.signature, call, m.arguments)
 	}
+	for _, m := range iterators {
+		fmt.Fprintf(&methods, "\n// %s %s\nfunc (t *{T}) %[1]s(%[3]s) iter.Seq2[{K}, {V}] {\n", m.name, m.comment, m.parameter)
+		fmt.Fprintf(&methods, "return func(yield func({K}, {V}) bool) { t.scan(table.Range%s, %s, yield) }\n}\n", m.name, m.key)
+	}
+	if generic == "store.Records" {
+		fmt.Fprintf(&methods, scanMethod, "store.ScanRecords(t.Records")
+	} else {
+		fmt.Fprintf(&methods, scanMethod, "table.Scan(&t.Tree")
+	}
+	key, value := types.ExprString(arguments[0]), types.ExprString(arguments[len(arguments)-1])
+	b.WriteString(strings.NewReplacer("{T}", spec.Name.Name, "{K}", key, "{V}", value).Replace(methods.String()))
 	return nil
 }
 

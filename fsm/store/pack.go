@@ -124,7 +124,7 @@ func Note[K comparable, R any, P Record[K, R]](r *Records[K, R, P], k K) string 
 	return ""
 }
 
-// Skim is like RecordsFrom, for callers that need a few fields of many records. For a packed record, it decodes only the
+// Skim yields the records from a key on, for callers that need a few fields of many records. For a packed record, it decodes only the
 // fields that the function some reads, and the result is valid only until the next record.
 func Skim[K comparable, R any, P Record[K, R]](r *Records[K, R, P], from K, some func(P, *Codec)) iter.Seq2[K, P] {
 	return func(yield func(K, P) bool) {

@@ -95,30 +95,9 @@ func MaxRecord[K comparable, R any, P Record[K, R]](r *Records[K, R, P]) (K, P, 
 	return k, recordOf(r, c), ok
 }
 
-// AllRecords gives all records in the order of their keys. As with those of a tree, nothing may be
-// changed while the loop runs.
-func AllRecords[K comparable, R any, P Record[K, R]](r *Records[K, R, P]) iter.Seq2[K, P] {
-	return recordsOf(r, table.All(r.rows))
-}
-
-// RecordsFrom gives the records from a key on.
-func RecordsFrom[K comparable, R any, P Record[K, R]](r *Records[K, R, P], k K) iter.Seq2[K, P] {
-	return recordsOf(r, table.From(r.rows, k))
-}
-
-// RecordsBefore gives the records before a key, the last first.
-func RecordsBefore[K comparable, R any, P Record[K, R]](r *Records[K, R, P], k K) iter.Seq2[K, P] {
-	return recordsOf(r, table.Before(r.rows, k))
-}
-
-func recordsOf[K comparable, R any, P Record[K, R]](r *Records[K, R, P], cells iter.Seq2[K, cell[P]]) iter.Seq2[K, P] {
-	return func(yield func(K, P) bool) {
-		for k, c := range cells {
-			if !yield(k, recordOf(r, c)) {
-				return
-			}
-		}
-	}
+// ScanRecords is table.Scan for records.
+func ScanRecords[K comparable, R any, P Record[K, R]](r *Records[K, R, P], rows table.Range, k K, yield func(K, P) bool) {
+	table.Scan(r.rows, rows, k, func(k K, c cell[P]) bool { return yield(k, recordOf(r, c)) })
 }
 
 // RecordChanges has the functions that change Records, and that report the changes of an entry.

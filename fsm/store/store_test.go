@@ -82,7 +82,7 @@ func (b *bank) change(r *rand.Rand) {
 func (b *bank) check(t *testing.T, want map[string]int64, names map[uint32]string) {
 	t.Helper()
 	got := map[string]int64{}
-	for name, a := range AllRecords(b.accounts) {
+	for name, a := range func(yield func(string, *account) bool) { ScanRecords(b.accounts, table.RangeAll, "", yield) } {
 		got[name] = a.balance
 	}
 	if !maps.Equal(got, want) || !maps.Equal(maps.Collect(table.All(&b.numbers.Tree)), names) {

@@ -9,40 +9,51 @@ import "iter"
 // way to change what one walks is to stop at a row, write, and start again with
 // From at its key; or to walk a view.
 func All[K, V any](t *Tree[K, V]) iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) {
-		if t.root != nil {
-			ascend(t.root, nil, yield)
-		}
-	}
+	return func(yield func(K, V) bool) { Scan(t, RangeAll, *new(K), yield) }
 }
 
 // From yields the rows whose key is not before k, in ascending order. See All
 // for what may happen meanwhile.
 func From[K, V any](t *Tree[K, V], k K) iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) {
-		if t.root != nil {
-			ascendFrom(t, t.root, k, nil, yield)
-		}
-	}
+	return func(yield func(K, V) bool) { Scan(t, RangeFrom, k, yield) }
 }
 
 // Backward yields every row in descending order. See All for what may happen
 // meanwhile.
 func Backward[K, V any](t *Tree[K, V]) iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) {
-		if t.root != nil {
-			descend(t.root, yield)
-		}
-	}
+	return func(yield func(K, V) bool) { Scan(t, RangeBackward, *new(K), yield) }
 }
 
 // Before yields the rows whose key is before k, in descending order. See All
 // for what may happen meanwhile.
 func Before[K, V any](t *Tree[K, V], k K) iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) {
-		if t.root != nil {
-			descendBefore(t, t.root, k, yield)
-		}
+	return func(yield func(K, V) bool) { Scan(t, RangeBefore, k, yield) }
+}
+
+// Range selects the rows that Scan visits, and their order.
+type Range uint8
+
+// The values of Range are named after the iterators with the same rows.
+const (
+	RangeAll Range = iota
+	RangeFrom
+	RangeBackward
+	RangeBefore
+)
+
+// Scan passes a range of rows to yield, until that returns false. RangeAll and RangeBackward ignore k. See All for what
+// may happen meanwhile.
+func Scan[K, V any](t *Tree[K, V], r Range, k K, yield func(K, V) bool) {
+	switch {
+	case t.root == nil:
+	case r == RangeFrom:
+		ascendFrom(t, t.root, k, nil, yield)
+	case r == RangeBefore:
+		descendBefore(t, t.root, k, yield)
+	case r == RangeAll:
+		ascend(t.root, nil, yield)
+	default:
+		descend(t.root, yield)
 	}
 }
 

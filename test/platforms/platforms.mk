@@ -9,12 +9,12 @@ NEXT_GO_PACKAGES = ./sdk ./sdk/internal/... ./transport/document
 NEXT_GO_CONDUCTOR = $$($(GO) list -f '{{range .GoFiles}}transport/conductor/{{.}} {{end}}' ./transport/conductor) transport/conductor/body_field_test.go
 
 next-go-test: next-go-test-build ## the recorded logs and stories, the Go SDK and JSON decoding with the next Go version
-	$(NEXT_GO) test $(TEST_FLAGS) -short -run 'ForEver|RecordedLogs|^TestStories$$' ./fsm
+	$(NEXT_GO) test $(TEST_FLAGS) -short -run 'ForEver|RecordedLogs|^TestStories$$' ./fsm/test
 	$(NEXT_GO) test $(TEST_FLAGS) -short $(NEXT_GO_PACKAGES)
 	$(NEXT_GO) test $(TEST_FLAGS) -short $(NEXT_GO_CONDUCTOR)
 
 next-go-test-build: next-go-test-packages
-	@$(NEXT_GO) list -test -export ./fsm $(NEXT_GO_PACKAGES) >/dev/null
+	@$(NEXT_GO) list -test -export ./fsm/test $(NEXT_GO_PACKAGES) >/dev/null
 	@$(NEXT_GO) list -test -export $(NEXT_GO_CONDUCTOR) >/dev/null
 
 next-go-test-packages:

@@ -18,7 +18,7 @@ const module = "github.com/pawlhq/pawl/"
 
 // floor lists what a folder may import of this module besides its own children, and platform and syncx,
 // which extend the standard library. A folder that is missing here may not exist.
-var floors = map[string][]string{
+var floors = withMachineLayers(map[string][]string{
 	"proto":            nil,
 	"proto/gen":        nil,
 	"internal/keyring": {"internal/charset"},
@@ -30,7 +30,6 @@ var floors = map[string][]string{
 	"fsm/query":        nil,
 	"fsm/store":        {"fsm/table"},
 	"fsm/search":       {"fsm/def", "fsm/expr", "fsm/query", "fsm/store"},
-	"fsm":              {"fsm/access", "fsm/def", "fsm/expr", "fsm/internal/effects", "fsm/query", "fsm/search", "fsm/store", "fsm/table", "fsm/types"},
 	"cluster/disk":     nil,
 	"meter":            nil,
 	"internal/charset": nil,
@@ -145,7 +144,7 @@ var floors = map[string][]string{
 	"cmd/pawl/server": {"internal/connlimit", "internal/pipeline", "internal/tracing", "cluster/journal", "internal/keyring", "fsm/access", "cluster/archive", "cluster/clock", "internal/charset", "meter", "fsm", "fsm/def", "backup", "backup/store", "cluster", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "scheduler", "builtin", "builtin/waker", "builtin/web", "builtin/broker", "transport", "transport/conductor", "transport/document"},
 	"cmd/pawl/doctor": {"internal/keyring", "fsm/access", "backup", "cmd/pawl/server", "cluster/disk", "cluster/guard", "fsm/def", "meter", "proto/gen"},
 	"cmd/pawl":        {"internal/recording", "internal/keyring", "fsm/access", "backup", "backup/store", "internal/charset", "docs", "web", "cmd/pawl/scaffold", "cmd/pawl/supervisor", "cmd/pawl/doctor", "cmd/pawl/testcluster", "cmd/pawl/shop", "jepsen/inject", "cmd/pawl/server", "cmd/pawl/ports", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "builtin", "sdk", "proto/gen", "fsm", "fsm/def", "fsm/expr", "fsm/query", "fsm/search", "cluster/guard", "transport/document", "transport/oidc"},
-}
+})
 
 // testOnly lists what test files may import besides.
 var testOnly = []string{"internal/testlog", "builtin/servertest", "internal/corpus", "internal/pipeline", "cmd/pawl/testcluster", "internal/tracing", "cmd/pawl/server", "internal/keyring", "fsm/access", "test/upgrade", "jepsen/model", "jepsen/nemesis", "jepsen/seed", "fsm", "fsm/query", "fsm/types", "fsm/search", "fsm/def", "fsm/expr", "cluster/disk", "cluster/guard", "scheduler", "builtin", "builtin/web", "sdk/sdktest", "sdk", "proto/gen", "transport", "cmd/pawl/ports", "meter"}

@@ -20,7 +20,13 @@ func TestImportersDoNotCompileTheTables(t *testing.T) {
 	seed.SkipIfShort(t)
 	scope := checkedMachine(t).packages["fsm"].Scope()
 	imports, code, seen := map[string]bool{}, []string{}, map[types.Type]bool{}
-	qualify := func(p *types.Package) string { imports[fmt.Sprintf("import %q", p.Path())] = true; return p.Name() }
+	qualify := func(p *types.Package) string {
+		if strings.HasPrefix(p.Path(), module+"fsm/internal/") { // Other packages can name such a type only by its alias.
+			return "fsm"
+		}
+		imports[fmt.Sprintf("import %q", p.Path())] = true
+		return p.Name()
+	}
 	for _, declared := range scope.Names() {
 		o := scope.Lookup(declared)
 		if !o.Exported() || o.Name() == "State" || o.Name() == "New" {
@@ -33,7 +39,7 @@ func TestImportersDoNotCompileTheTables(t *testing.T) {
 			code = append(code, caller(len(code), "", name, o, qualify))
 		case *types.TypeName:
 			for m := range types.NewMethodSet(types.NewPointer(o.Type())).Methods() {
-				if f := m.Obj().(*types.Func); f.Exported() && !o.IsAlias() {
+				if f := m.Obj().(*types.Func); f.Exported() {
 					code = append(code, caller(len(code), "r *"+name+", ", "r."+f.Name(), f, qualify))
 				}
 			}
@@ -53,7 +59,7 @@ func TestImportersDoNotCompileTheTables(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	if bytes.Contains(object, []byte("fsm/table.")) {
-		lines := slices.DeleteFunc(strings.Split(string(out), "\n"), func(line string) bool { return !strings.Contains(line, "inlining call to fsm.") })
+		lines := slices.DeleteFunc(strings.Split(string(out), "\n"), func(line string) bool { return !strings.Contains(line, "inlining call to ") })
 		t.Errorf("the importer contains the tables; add //go:noinline to the exported function that uses a State:\n%s", strings.Join(lines, "\n"))
 	}
 }
@@ -77,7 +83,7 @@ func caller(number int, parameters, name string, f *types.Func, qualify types.Qu
 
 // checkHidesState reports each path of fields, methods and parameters that leads from a type to State.
 func checkHidesState(t *testing.T, from types.Type, path string, seen map[types.Type]bool) {
-	if from.String() == module+"fsm.State" {
+	if from.String() == module+"fsm/internal/state.State" {
 		t.Errorf("%s is a State; hide it in a field of type any, or use a function instead of a method", path)
 		return
 	}

@@ -12,20 +12,20 @@ import (
 func TestOnlyLifecycleRulesReplaceAnInputOrAPlan(t *testing.T) {
 	seed.SkipIfShort(t)
 	allowed := map[string]string{
-		"fsm.replaceInput sets input":      "the rule",
-		"fsm.replacePlan sets plan":        "the rule",
-		"fsm.initExecution sets plan":      "the start",
-		"State.refusedByQuota sets plan":   "the draft of a start",
-		"State.refusedByPolicy sets input": "a copy of the draft of a start",
-		"Keeper.addPlain sets plan":        "archiving renumbers the same plan",
-		"State.putExecution sets plan":     "a restore from the archive renumbers the same plan",
+		"repair.ReplaceInput sets Input":      "the rule",
+		"flow.ReplacePlan sets Plan":          "the rule",
+		"flow.InitExecution sets Plan":        "the start",
+		"dispatch.RefusedByQuota sets Plan":   "the draft of a start",
+		"dispatch.refusedByPolicy sets Input": "a copy of the draft of a start",
+		"Keeper.addPlain sets Plan":           "archiving renumbers the same plan",
+		"archive.PutExecution sets Plan":      "a restore from the archive renumbers the same plan",
 	}
 	c, found := checkedMachine(t), map[string]bool{}
 	for _, f := range c.functions {
 		name := qualifiedName(f)
 		for _, callee := range c.callees(f) {
-			if slices.Contains([]string{"fsm.replaceInput", "fsm.replacePlan", "fsm.initExecution"}, qualifiedName(callee)) {
-				t.Errorf("%s uses %s, which only lifecycleTable may do", name, callee.Name())
+			if slices.Contains([]string{"repair.ReplaceInput", "flow.ReplacePlan", "flow.InitExecution"}, qualifiedName(callee)) {
+				t.Errorf("%s uses %s, which only LifecycleTable may do", name, callee.Name())
 			}
 		}
 		for n := range ast.Preorder(c.bodies[f]) {
@@ -35,12 +35,12 @@ func TestOnlyLifecycleRulesReplaceAnInputOrAPlan(t *testing.T) {
 			}
 			for _, target := range assignment.Lhs {
 				field, ok := target.(*ast.SelectorExpr)
-				if !ok || field.Sel.Name != "input" && field.Sel.Name != "plan" || baseTypeName(c.info.TypeOf(field.X)) != "execution" {
+				if !ok || field.Sel.Name != "Input" && field.Sel.Name != "Plan" || baseTypeName(c.info.TypeOf(field.X)) != "Execution" {
 					continue
 				}
 				write := name + " sets " + field.Sel.Name
 				if found[write] = true; allowed[write] == "" {
-					t.Errorf("%s: %s of an execution; set it in the change, and add replaceInput or replacePlan to the operation", c.set.Position(field.Pos()), write)
+					t.Errorf("%s: %s of an execution; set it in the change, and add ReplaceInput or ReplacePlan to the operation", c.set.Position(field.Pos()), write)
 				}
 			}
 		}
@@ -52,19 +52,24 @@ func TestOnlyLifecycleRulesReplaceAnInputOrAPlan(t *testing.T) {
 	}
 }
 
-// The search starts at every exported function. It does not follow lifecycleTable, so it finds exactly the calls that
-// bypass the table.
+// isEntryPoint reports whether code outside fsm may call a function, directly or through an interface.
+func (c *checked) isEntryPoint(f *types.Func) bool {
+	return f.Pkg() == c.packages["fsm"] || f.Exported() && receiverName(f) != "" && receiverName(f) != "State"
+}
+
+// The search starts at every entry point. It does not follow LifecycleTable, so it finds exactly the calls that bypass
+// the table.
 func TestLifecycleChangesOnlyThroughItsTable(t *testing.T) {
 	seed.SkipIfShort(t)
-	primitives := []string{"State.nextID", "State.moveStatus", "State.sweep", "State.forget"}
+	primitives := []string{"State.NextID", "dispatch.MoveStatus", "flow.BeginRevival", "archive.BeginDeletion"}
 	allowed := map[string]string{
-		"State.doPauseExecution calls moveStatus":     "the execution stays open",
-		"State.doResumeExecution calls moveStatus":    "the execution stays open",
-		"State.doResumeExecution calls sweep":         "it finishes the upgrade of a paused execution",
-		"State.doTerminateExecution calls moveStatus": "it relabels an execution that has already failed",
-		"State.quarantine calls moveStatus":           "an internal error pauses the execution",
-		"State.newScheduleRun calls nextID":           "the id names a run of a schedule",
-		"State.archiveExecution calls forget":         "retention removes a finished execution that is too large to archive",
+		"flow.PauseExecution calls MoveStatus":         "the execution stays open",
+		"flow.ResumeExecution calls MoveStatus":        "the execution stays open",
+		"flow.ResumeExecution calls BeginRevival":      "it finishes the upgrade of a paused execution",
+		"flow.TerminateExecution calls MoveStatus":     "it relabels an execution that has already failed",
+		"dispatch.Quarantine calls MoveStatus":         "an internal error pauses the execution",
+		"trigger.newScheduleRun calls NextID":          "the id names a run of a schedule",
+		"archive.archiveExecution calls BeginDeletion": "retention removes a finished execution that is too large to archive",
 	}
 	c, found := checkedMachine(t), map[string]bool{}
 	isPrimitive := func(f *types.Func) bool { return slices.Contains(primitives, qualifiedName(f)) }
@@ -73,7 +78,7 @@ func TestLifecycleChangesOnlyThroughItsTable(t *testing.T) {
 			t.Errorf("the state machine does not declare %s", name)
 		}
 	}
-	g := c.reach(func(f *types.Func) bool { return f.Exported() }, isPrimitive)
+	g := c.reach(c.isEntryPoint, isPrimitive)
 	for _, f := range g.reached {
 		for _, callee := range c.callees(f) {
 			if !isPrimitive(callee) {

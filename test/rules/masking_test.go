@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/types"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -38,7 +39,7 @@ var unmaskedResults = map[string]string{
 }
 
 // planMaskReaders are the functions that may read Plan.Masked, which lacks the masked fields of an entity type.
-var planMaskReaders = map[string]bool{"maskedFieldsOfPlan": true, "refreshEntityType": true, "recordEntityState": true}
+var planMaskReaders = map[string]bool{"MaskedFieldsOfPlan": true, "refreshEntityType": true, "RecordEntityState": true}
 
 func isMaskedJSON(t types.Type) bool {
 	alias, ok := t.(*types.Alias)
@@ -102,7 +103,7 @@ func (w resultWalker) walk(name string, t types.Type) {
 
 func (w resultWalker) walkNamed(t *types.Named) {
 	pkg, name := t.Obj().Pkg(), t.Obj().Name()
-	if w.seen[t] || pkg == nil || pkg.Path() != module+"fsm" {
+	if w.seen[t] || pkg == nil || !slices.Contains(machineLayers, strings.TrimPrefix(pkg.Path(), module)) {
 		return
 	}
 	w.seen[t] = true
@@ -124,7 +125,7 @@ func TestOnlyTheMaskingFunctionCreatesMaskedJSON(t *testing.T) {
 		for _, d := range file.Decls {
 			if f, ok := d.(*ast.FuncDecl); !ok {
 				m.inspect("", d, nil)
-			} else if f.Name.Name != "maskedBy" {
+			} else if f.Name.Name != "MaskedBy" {
 				m.inspect(f.Name.Name, f.Body, m.info.TypeOf(f.Name).(*types.Signature))
 			}
 		}
@@ -159,7 +160,7 @@ func (m *maskChecker) inspect(function string, body ast.Node, signature *types.S
 			m.assign(n.Elts, func(i int) types.Type { return m.element(n, i) })
 		case *ast.SelectorExpr:
 			if n.Sel.Name == "Masked" && strings.HasSuffix(m.info.TypeOf(n.X).String(), "def.Plan") && !m.mayReadPlanMasks(function, n) {
-				m.t.Errorf("%s: Plan.Masked lacks the masks of an entity; call maskedFields or maskedFieldsOfPlan", m.set.Position(n.Pos()))
+				m.t.Errorf("%s: Plan.Masked lacks the masks of an entity; call MaskedFields or MaskedFieldsOfPlan", m.set.Position(n.Pos()))
 			}
 		}
 		return true
@@ -186,7 +187,7 @@ func (m *maskChecker) assign(values []ast.Expr, target func(int) types.Type) {
 				continue
 			}
 			if m.assignments++; !isMaskedJSON(results.At(j).Type()) {
-				m.t.Errorf("%s: %s is used as a MaskedJSON; pass it through View.masked", m.set.Position(value.Pos()), types.ExprString(value))
+				m.t.Errorf("%s: %s is used as a MaskedJSON; pass it through render.Masked", m.set.Position(value.Pos()), types.ExprString(value))
 			}
 		}
 	}

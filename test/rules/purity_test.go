@@ -41,9 +41,13 @@ var readers = []string{"View", "effectHistory"}
 // fork is a method that writes, but to tables which only its caller has.
 const fork = "Shelf.Lay"
 
+// readingPackages may contain no function that writes.
+var readingPackages = []string{"explain", "verify"}
+
 // isReader reports whether a function may run beside Apply. View.Verify calls some checks through a table.
 func isReader(f *types.Func) bool {
-	return slices.Contains(readers, receiverName(f)) || strings.HasPrefix(strings.ToLower(f.Name()), "verify")
+	return slices.Contains(readers, receiverName(f)) || slices.Contains(readingPackages, f.Pkg().Name()) ||
+		strings.HasPrefix(strings.ToLower(f.Name()), "verify")
 }
 
 // TestViewsReachNothingThatWrites follows every call that a method of View leads to: readers

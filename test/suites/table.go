@@ -35,7 +35,7 @@ var longSample = []string{
 	"proto GeneratedCode",
 	"test/suites Table",
 	// These tests check the cost counters, and the seeds that have found bugs.
-	"fsm TestCostOf|RegressionSeeds",
+	"fsm/test TestCostOf|RegressionSeeds",
 	// These tests open the stored data and the backups of every release.
 	"cmd/pawl ReleasedData|ReleasedBackups|GapInDataOfRelease",
 	// These tests are the only detectors of planted bugs.
@@ -113,7 +113,7 @@ var functions = []suite{
 		download: "go-packages console-packages chromium-packages python-sdk-packages", build: "program python-sdk-build test-tools", otherTests: []string{"web/test"}},
 	{target: "proxy-test", budget: 1 * minutes, download: sdkPackages + " proxy-packages chromium-packages", build: sdkBuilds,
 		goTests: []string{"sdk/e2e RealProxies", "test/proxy Nginx"}},
-	{target: "test-fsm", background: true, budget: 135 * seconds, download: "go-packages", goTests: []string{"fsm"}},
+	{target: "test-fsm", background: true, budget: 135 * seconds, download: "go-packages", goTests: []string{"fsm/test"}},
 }
 
 // compatibility checks released programs, upgrades, Conductor's SDKs and the next Go version.

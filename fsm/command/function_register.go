@@ -1,0 +1,163 @@
+package command
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/store"
+)
+
+// RegisterFunction registers the definition of a function, unless that version exists. It changes no definition,
+// and it never puts a function in front of a JSON workflow with the same name. A new version inherits the function's settings.
+type RegisterFunction struct {
+	Name     string
+	Version  int32
+	Protocol uint32 // of the worker
+	Entity   string // the entity type, if the function is a method
+	Requests []RequestDeclaration
+	Tool     *ToolDeclaration // nil leaves the declaration unchanged
+	Strict   bool
+	Domain   string // of the worker
+}
+
+// DeclaresTools reports whether the function or one of its requests has a tool declaration, even a disabled one.
+func (c *RegisterFunction) DeclaresTools() bool {
+	return c.Tool != nil || slices.ContainsFunc(c.Requests, func(d RequestDeclaration) bool { return d.Tool != nil })
+}
+
+func (c *RegisterFunction) feature() *Feature {
+	if c.Domain != "" {
+		return featureDomainDeclarations
+	}
+	if c.Strict {
+		return FeatureRepairs
+	}
+	if c.DeclaresTools() {
+		return FeatureTools
+	}
+	if c.Entity != "" || len(c.Requests) > 0 {
+		return FeatureInteraction
+	}
+	return functionFeature(c.Protocol != 0)
+}
+
+func (c *RegisterFunction) fields(f *store.Codec) {
+	store.Str(f, 1, &c.Name)
+	store.Signed(f, 2, &c.Version)
+	store.Num(f, 3, &c.Protocol)
+	store.List(f, 50, &c.Requests, (*RequestDeclaration).fields)
+	store.Str(f, 60, &c.Entity)
+	store.Optional(f, 90, &c.Tool, (*ToolDeclaration).Fields)
+	f.Flag(150, &c.Strict)
+	store.Str(f, 160, &c.Domain)
+}
+
+func (c *RegisterFunction) validate() *Rejection {
+	switch {
+	case c.Version < 1:
+		return BadField("version", "must be 1 or above")
+	case len(c.Name) > maxFunctionName:
+		return BadField("name", "has ", Itoa(int64(len(c.Name))), " bytes; at most ", Itoa(int64(maxFunctionName)), " are allowed")
+	}
+	return FirstRejection(CheckName("name", c.Name, true), CheckName("domain", c.Domain, false), checkProtocol(c.Protocol), c.validateEntity(), c.validateRequests(), c.validateTools())
+}
+
+func (c *RegisterFunction) validateEntity() *Rejection {
+	if _, ok := def.MethodName(c.Entity, c.Name); !ok && c.Entity != "" {
+		return BadField("name", "must be ", Quote(Join(Truncate(c.Entity), ".METHOD")), ", where METHOD contains no dot")
+	}
+	return nil
+}
+
+func (c *RegisterFunction) validateRequests() *Rejection {
+	if len(c.Requests) > MaxDeclaredRequests {
+		return BadField("requests", "at most ", Itoa(MaxDeclaredRequests), " requests are allowed")
+	}
+	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
+	for i, d := range c.Requests {
+		switch field := Join("requests[", Itoa(int64(i)), "].name"); {
+		case d.Name == "" || len(d.Name) > maxRequestName || strings.Trim(d.Name, allowed) != "":
+			return BadField(field, "must have 1 to ", Itoa(maxRequestName), " letters, digits, underscores and hyphens")
+		case len(c.Name)+1+len(d.Name) > MaxName:
+			return BadField(field, "must have at most ", Itoa(MaxName), " bytes together with the function's name")
+		case slices.ContainsFunc(c.Requests[:i], func(x RequestDeclaration) bool { return x.Name == d.Name }):
+			return BadField(field, Quote(d.Name), " is declared twice")
+		}
+	}
+	return nil
+}
+
+func (c *RegisterFunction) validateTools() *Rejection {
+	rej := c.Tool.Validate("tool")
+	for i, d := range c.Requests {
+		rej = FirstRejection(rej, d.Tool.Validate(Join("requests[", Itoa(int64(i)), "].tool")))
+	}
+	return rej
+}
+
+// maxFunctionName leaves space for the version in the name of the function's queue.
+const maxFunctionName = MaxName - len(".v2147483647")
+
+// RequestDeclaration declares a request that a function receives.
+type RequestDeclaration struct {
+	Name   string           // without the function's name
+	Starts bool             // the request may start the function
+	Tool   *ToolDeclaration // nil leaves the declaration unchanged
+}
+
+func (d *RequestDeclaration) fields(f *store.Codec) {
+	store.Str(f, 1, &d.Name)
+	f.Flag(2, &d.Starts)
+	store.Optional(f, 90, &d.Tool, (*ToolDeclaration).Fields)
+}
+
+const (
+	// MaxDeclaredRequests and maxRequestName limit one registration.
+	MaxDeclaredRequests = 100
+	maxRequestName      = 64
+)
+
+// MaxRequestPayload limits the payload of a request, and the body of a callback.
+const MaxRequestPayload = 1 << 20
+
+// ToolDeclaration describes a function, a method or a request as an MCP tool.
+type ToolDeclaration struct {
+	Enabled     bool // false deletes an earlier declaration
+	Description string
+	// InputSchema and OutputSchema are optional JSON Schemas. The input of a request is its payload.
+	InputSchema, OutputSchema string
+}
+
+// Fields encodes or decodes the declaration.
+func (d *ToolDeclaration) Fields(f *store.Codec) {
+	f.Flag(1, &d.Enabled)
+	store.Str(f, 2, &d.Description)
+	store.Str(f, 3, &d.InputSchema)
+	store.Str(f, 4, &d.OutputSchema)
+}
+
+// Validate checks the description and the schemas, and accepts nil. The field names in a rejection start with field.
+func (d *ToolDeclaration) Validate(field string) *Rejection {
+	switch {
+	case d == nil:
+		return nil
+	case len(d.Description) > MaxToolDescription:
+		return RejectTooLarge(Join(field, ".description"), len(d.Description), MaxToolDescription)
+	}
+	return FirstRejection(checkText(Join(field, ".description"), d.Description),
+		checkToolSchema(Join(field, ".input_schema"), d.InputSchema), checkToolSchema(Join(field, ".output_schema"), d.OutputSchema))
+}
+
+// These limits keep a tool small enough for a model's context.
+const (
+	MaxToolDescription = 16 << 10
+	MaxToolSchema      = 64 << 10
+)
+
+func checkToolSchema(field, schema string) *Rejection {
+	if len(schema) > MaxToolSchema {
+		return RejectTooLarge(field, len(schema), MaxToolSchema)
+	}
+	return checkObject(field, []byte(schema))
+}

@@ -1,0 +1,34 @@
+package apply
+
+import (
+	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/fsm/internal/archive"
+	"github.com/pawlhq/pawl/fsm/internal/state"
+	"github.com/pawlhq/pawl/fsm/store"
+)
+
+// NewState returns an empty State of the newest version. Packages outside the state machine use fsm.NewMachine.
+func NewState(incarnation uint8) *state.State {
+	s := BlankState(incarnation)
+	s.Version = command.Newest
+	return s
+}
+
+// BlankState makes the State that the first entry of every log is applied to.
+func BlankState(incarnation uint8) *state.State {
+	s := EmptyState(incarnation, command.Version1)
+	archive.ConfigurePacking(s, archive.DefaultPacking)
+	return s
+}
+
+// EmptyState returns a State that does not pack its records. The zero View uses it directly.
+func EmptyState(incarnation uint8, version command.Version) *state.State {
+	s := &state.State{Log: &store.Log{}, Callbacks: &callbacks, QueueIDs: map[command.Queue]state.QueueID{}, PlanIDs: map[store.Digest]state.PlanID{}, PublishedIDs: map[store.Digest]uint64{}}
+	s.Tables, s.CallPlans = state.NewTables(s.Log), map[state.CallPlanKey]*def.Plan{}
+	s.Tasks.Settled, s.Executions.Settled = func(t *state.Task) { noteOpen(s, t) }, s.NoteEnd
+	s.Incarnation, s.Version = incarnation, version
+	s.KeyLookups = &expr.MemberCache{}
+	return s
+}

@@ -1,0 +1,68 @@
+package apply
+
+import (
+	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/internal/build"
+	"github.com/pawlhq/pawl/fsm/internal/dispatch"
+	"github.com/pawlhq/pawl/fsm/internal/flow"
+	"github.com/pawlhq/pawl/fsm/internal/function"
+	"github.com/pawlhq/pawl/fsm/internal/state"
+	"github.com/pawlhq/pawl/fsm/types"
+)
+
+// timeOut ends a record whose limit has passed, and with some policies the execution.
+func timeOut(s *state.State, e *state.Execution, t *state.Task, n *def.Node, what dispatch.DeadlineKind) {
+	tt := build.TypeOfTask(s, t, n)
+	reason := dispatch.TimeOutReason(s, t, n, tt, what)
+	if (what == dispatch.DueResponse || what == dispatch.DueShortLease) && flow.OutlastsRetries(s, e, t) {
+		flow.RequeueStalled(s, e, t, state.Report{Reason: reason}, false)
+		return
+	}
+	r := flow.Enter(s, e)
+	dispatch.NoteFailure(s, t, what != dispatch.DueAttempt && what != dispatch.DueResponse && what != dispatch.DueProgress, 0)
+	t = flow.EndTask(s, r, t, types.TaskStatusTimedOut, reason)
+	if rare := t.RareState(); what == dispatch.DueShortLease {
+		rare.Lost = true
+		t.Rare = &rare
+	}
+	flow.EmitTask(s, command.TaskTimedOut, t)
+	ends := what != dispatch.DueResponse && what != dispatch.DueShortLease && what != dispatch.DueLease && what != dispatch.DueAnswer && what != dispatch.DueProgress && tt.TimeoutPolicy == def.TimeOutWorkflow
+	ends = ends && (n.Called == 0 || tt.EndsFunction()) && !r.E.Compensating()
+	flow.TimeOutChild(s, r.E, t, reason, ends && !s.HasCompensations(r.E) && !function.StopsBeforeEnd(s, r.E) && !flow.Drains(s, r.E))
+	if ends {
+		r.E.FailedTask = t.ID.Serial
+		flow.End(s, r, types.TimedOut, reason, state.Ending{Output: &t.Output})
+	}
+	flow.Leave(s, r)
+}
+
+// fireExecution ends an execution whose time is up, paused or not.
+func fireExecution(s *state.State, e *state.Execution, k state.DueKey, o state.Owner) {
+	e.Due = state.DueKey{}
+	if e.Delayed() {
+		function.EndStartDelay(s, e)
+		return
+	}
+	if e.Stopping() {
+		function.EndGrace(s, e, k, o)
+		return
+	}
+	if e.Compensating() {
+		flow.RecheckBarrier(s, e)
+		return
+	}
+	p := s.PlanOf(e)
+	if e.Status.Terminal() || p.TimeoutSeconds <= 0 {
+		return
+	}
+	began := dispatch.ExecutionClock(s, e)
+	if s.Now < command.AddSeconds(began, p.TimeoutSeconds) {
+		dispatch.ArmExecution(s, e)
+		return
+	}
+	r := flow.Enter(s, e)
+	flow.End(s, r, types.TimedOut, command.Join("Workflow timed out after ", command.Itoa(int64(s.Now-began)/1000), " seconds. Timeout configured as ",
+		command.Itoa(p.TimeoutSeconds), " seconds. Timeout policy configured to TIME_OUT_WF"), state.Ending{})
+	flow.Leave(s, r)
+}

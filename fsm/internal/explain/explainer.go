@@ -1,0 +1,82 @@
+package explain
+
+import (
+	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/internal/dispatch"
+	"github.com/pawlhq/pawl/fsm/internal/state"
+	"github.com/pawlhq/pawl/fsm/types"
+)
+
+const (
+	// MaxNamed bounds the tasks, executions and steps that a reason names.
+	MaxNamed = 10
+	// MaxReasons bounds the reasons of one explanation.
+	MaxReasons = 1000
+	// MaxSteps bounds the records and rows that one explanation looks at.
+	MaxSteps = 1 << 16
+	// MaxDepth bounds how many executions below the one asked about are explained,
+	// and maxBelow the tasks of each.
+	MaxDepth = 8
+	maxBelow = 3
+)
+
+// Explainer collects the reasons for one explanation. The caller sets S and Budget, calls its methods, and then reads
+// Reasons.
+type Explainer struct {
+	S       *state.State
+	Reasons []Reason
+	at      types.TaskID // what the next reason is said of
+	ref     string
+	depth   int
+	Budget  int // records and rows that may be looked at
+}
+
+func (x *Explainer) add(r Reason) {
+	if len(x.Reasons) >= MaxReasons {
+		return
+	}
+	r.Task, r.Ref, r.Depth = x.at, x.ref, x.depth
+	r.Text = command.Truncate(r.Text)
+	x.Reasons = append(x.Reasons, r)
+}
+
+// say adds a reason that is no more than its text.
+func (x *Explainer) say(kind string, parts ...string) {
+	x.add(Reason{Kind: kind, Text: command.Join(parts...)})
+}
+
+// spend takes a step and says whether there was one left.
+func (x *Explainer) spend() bool {
+	x.Budget--
+	return x.Budget >= 0
+}
+
+// in says when a time comes.
+func (x *Explainer) in(at types.Millis) string {
+	if at <= x.S.Now {
+		return " now"
+	}
+	return command.Join(" in ", dispatch.DurationText(at-x.S.Now))
+}
+
+// names makes a list for a text, which ends when there are more than MaxNamed.
+type names struct {
+	text string
+	n    int
+}
+
+func (l *names) full() bool { return l.n > MaxNamed }
+
+// add adds a name and says whether it is among those that are listed.
+func (l *names) add(name string) bool {
+	l.n++
+	switch {
+	case l.n == 1:
+		l.text = name
+	case l.n <= MaxNamed:
+		l.text = command.Join(l.text, ", ", name)
+	case l.n == MaxNamed+1:
+		l.text = command.Join(l.text, " and more")
+	}
+	return l.n <= MaxNamed
+}

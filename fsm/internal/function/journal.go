@@ -1,0 +1,85 @@
+package function
+
+import (
+	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/fsm/internal/flow"
+	"github.com/pawlhq/pawl/fsm/internal/state"
+	"github.com/pawlhq/pawl/fsm/types"
+)
+
+// FinishCall handles an attempt that has ended: it schedules a retry, or gives the call its journal entry.
+func FinishCall(s *state.State, r *state.Run, t *state.Task) {
+	switch x := r.E.Function; {
+	case x.Dropped > 0 && s.CallOf(t).Call.Dropped:
+		finishDropped(s, r, t)
+		return
+	case x.Stop != nil && x.Stop.FailedTask == t.ID.Serial: // its timeout has stopped the function
+		x.Cause = t.ID.Serial
+		journalWithLinked(s, r, t)
+		return
+	}
+	if !flow.RetryIfAllowed(s, r, t) {
+		journalWithLinked(s, r, t)
+		return
+	}
+	if next := s.TaskAt(r.E, r.E.NextSerial-1); s.MustInterrupt(r.E, next) {
+		flow.InterruptTask(s, r, next)
+	}
+}
+
+// journal gives a call that has finished permanently the next journal number, and informs its function.
+func journal(s *state.State, r *state.Run, t *state.Task) {
+	x := r.E.Function
+	x.Entries++
+	t = s.Tasks.Mut(t)
+	t.Entry, t.PassedOn, t.Settled = x.Entries, true, true
+	noteResult(s, r.E, t)
+	fn, _ := s.FunctionTask(r.E)
+	if fn.Place != state.PlaceLeased {
+		wakeUnlessPaused(s, r, fn)
+		return
+	}
+	q, _ := s.Queues.Get(fn.Queue)
+	result := state.CallResult{Function: fn.ID, Queue: q.Name, Worker: fn.Worker, Entry: t.Entry}
+	if t.Output.Size() <= state.LargePayload && !expr.HasEncrypted(t.Output.Bytes()) {
+		c := RecordedCall(s, r.E, s.CallOf(t), t)
+		result.Call = &c
+	}
+	s.Out.CallResults = append(s.Out.CallResults, result)
+}
+
+// CloseCall ends an open attempt permanently. The flow does not visit it, so it gets no retry and no journal entry.
+func CloseCall(s *state.State, r *state.Run, t *state.Task, status types.TaskStatus, reason string) *state.Task {
+	t = flow.EndTask(s, r, t, status, reason)
+	r.Fin = state.WithoutSerial(r.Fin, t.ID.Serial)
+	t.PassedOn, t.Settled = true, true
+	flow.EmitTask(s, reportKind(status), t)
+	return t
+}
+
+// RecordedCall describes a call by its newest attempt.
+func RecordedCall(s *state.State, e *state.Execution, f *state.Fragment, t *state.Task) state.RecordedCall {
+	c := state.RecordedCall{
+		ID: f.ID.Serial, Ref: t.Ref, Name: f.Call.Name, Kind: f.Call.Kind, Digest: f.Call.Digest,
+		Retried: f.Call.FirstFailure != 0 || f.Call.Reordered, AfterFailure: f.Call.AfterFailure, Handler: f.Call.Handler,
+		Compensation: f.Call.Compensation, Entry: t.Entry, Outcome: state.OutcomeOf(e, &f.Call, t),
+		CompensatedBy: f.Call.CompensatedBy, ChangedArguments: f.Call.ChangedArguments, Cleanup: f.Call.Cleanup, Inline: f.Call.Inline,
+		Branch: f.Call.Branch.Path, Strict: f.Call.Strict || f.Call.StrictChild, Key: f.Call.RecordedKey(), Refused: f.Call.Refused,
+	}
+	c.Held, c.Undecided, c.SameAs = c.Outcome == state.CallOpen && t.IsHeld(), f.Call.Repeat().Decision == state.RepeatUndecided, f.Call.Repeat().SameAs
+	if c.Outcome != state.CallOpen {
+		c.Output, c.Reason = expr.OnlyEncrypted(t.Output.Bytes()), t.Reason
+		c.Request, c.Unvalidated = f.Call.Received().Request, isUnvalidated(&f.Call, t)
+		if c.Outcome == state.CallCompleted && (s.Since(state.InboxIsOrdered) || e.Function.ReorderedResults) {
+			c.Arrival = f.Call.Signal
+		}
+		if f.Call.DeliverAtFor == t.Entry {
+			c.DeliverAt = f.Call.DeliverAt
+		}
+		if c.SameAs != "" {
+			f = s.CallOf(OriginalOf(s, e, t))
+		}
+		c.UnknownOutcome = c.Outcome != state.CallCompleted && (f.Call.IsUncertain(state.UnknownOutcome) || f.Call.Options().PartlyDone)
+	}
+	return c
+}

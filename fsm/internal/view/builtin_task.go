@@ -1,0 +1,38 @@
+package view
+
+import (
+	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/internal/admin"
+	"github.com/pawlhq/pawl/fsm/internal/flow"
+	"github.com/pawlhq/pawl/fsm/types"
+)
+
+// Said is what an EVENT task with an input publishes, wherever it goes.
+func (v View) Said(id types.TaskID, input []byte) []byte {
+	e, ok := StateOf(v).Executions.Get(id.Exec)
+	if !ok {
+		return input
+	}
+	return flow.EventPayload(StateOf(v), e, input)
+}
+
+// MessageID names what a task publishes. All attempts at its step have the same; it is
+// another one when a verb has the step run again.
+func (v View) MessageID(id types.TaskID) string {
+	t, ok := StateOf(v).Tasks.Get(id)
+	if !ok {
+		return id.String()
+	}
+	since := t.FirstScheduled
+	for first := t; ok; first, ok = StateOf(v).Tasks.Get(types.TaskID{Exec: id.Exec, Serial: first.RetriedOf}) {
+		id = first.ID
+	}
+	return command.Join(id.String(), "-", command.Itoa(int64(since)))
+}
+
+// Prompted reports whether the texts of steps that ask a model have their variables already.
+// In executions of version 1 who asks the model puts them in.
+func (v View) Prompted(id types.ExecID) bool {
+	e, ok := StateOf(v).Executions.Get(id)
+	return ok && admin.UsesSecretMarkers(StateOf(v), e)
+}
