@@ -16,7 +16,7 @@ import (
 )
 
 // accessService serves AccessService. The gate has checked the caller's permission before a method runs.
-type accessService struct{ s *Server }
+type accessService struct{ s *Node }
 
 // GetLoginOptions returns the mode and the providers that offer an interactive login.
 func (x *accessService) GetLoginOptions(ctx context.Context, _ *apiv1.GetLoginOptionsRequest) (*apiv1.GetLoginOptionsResponse, error) {

@@ -35,7 +35,7 @@ func (x *accessService) PutAccount(ctx context.Context, req *apiv1.PutAccountReq
 	} else {
 		x.s.awaitOwnNode(ctx, out.Position.Index)
 	}
-	after := x.s.gate.current().rules
+	after := x.s.gate.currentRules()
 	if stored, ok := after.Account(req.Name); ok { // another caller may already have deleted it
 		account = stored
 	}
@@ -104,7 +104,7 @@ func (x *accessService) IssueToken(ctx context.Context, req *apiv1.IssueTokenReq
 	}
 	// The response has the only copy of the secret, so a node that lags estimates the times instead of failing.
 	x.s.awaitOwnNode(ctx, out.Position.Index)
-	if stored, ok := x.s.gate.current().rules.Token(token.ID); ok {
+	if stored, ok := x.s.gate.currentRules().Token(token.ID); ok {
 		token = stored
 	} else if token.Created, token.CreatedBy = x.s.gate.now(), callerOf(ctx).Subject; lifetime != 0 {
 		token.Expires = token.Created + int64(lifetime)

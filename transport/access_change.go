@@ -17,26 +17,26 @@ const (
 
 // reduceAccess proposes a change that can reduce permissions, and waits for all members to apply it. Its
 // errors are ready for the client.
-func (s *Server) reduceAccess(ctx context.Context, requestID string, body fsm.Body) (*apiv1.AccessChangeResponse, error) {
-	out, err := s.change(ctx, requestID, body)
+func (n *Node) reduceAccess(ctx context.Context, requestID string, body fsm.Body) (*apiv1.AccessChangeResponse, error) {
+	out, err := n.change(ctx, requestID, body)
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.AccessChangeResponse{Position: out.Position.String(), PendingNodes: s.awaitMembers(ctx, out.Position.Index)}, nil
+	return &apiv1.AccessChangeResponse{Position: out.Position.String(), PendingNodes: n.awaitMembers(ctx, out.Position.Index)}, nil
 }
 
 // awaitMembers waits until all members have applied a committed log index, and returns the names of those that
 // have not. It does not wait for a member that is already known to be down.
-func (s *Server) awaitMembers(ctx context.Context, index uint64) []string {
+func (n *Node) awaitMembers(ctx context.Context, index uint64) []string {
 	ctx, cancel := withPropagationTimeout(ctx)
 	defer cancel()
-	appliedHere := s.awaitOwnNode(ctx, index)
+	appliedHere := n.awaitOwnNode(ctx, index)
 	poll := time.NewTicker(propagationPoll)
 	defer poll.Stop()
 	for {
 		var pending []string
 		anyAlive := false
-		for _, m := range s.deps.Cluster.Status().Members {
+		for _, m := range n.deps.Cluster.Status().Members {
 			if m.Applied < index && !(m.Self && appliedHere) {
 				pending, anyAlive = append(pending, m.Name), anyAlive || m.Alive
 			}
@@ -54,13 +54,13 @@ func (s *Server) awaitMembers(ctx context.Context, index uint64) []string {
 
 // awaitOwnNode reports whether this node has applied a committed log index in time. A follower can receive the
 // result of a command from the leader before it applies the entry.
-func (s *Server) awaitOwnNode(ctx context.Context, index uint64) bool {
+func (n *Node) awaitOwnNode(ctx context.Context, index uint64) bool {
 	ctx, cancel := withPropagationTimeout(ctx)
 	defer cancel()
-	v, _ := s.gate.Stale()
+	v, _ := n.gate.Stale()
 	// The error is ignored, because it also occurs after a change that revokes the caller's own permission.
-	_, _ = s.gate.AtLeast(ctx, fsm.Position{Incarnation: v.Incarnation(), Index: index})
-	v, _ = s.gate.Stale()
+	_, _ = n.gate.AtLeast(ctx, fsm.Position{Incarnation: v.Incarnation(), Index: index})
+	v, _ = n.gate.Stale()
 	return v.Index() >= index
 }
 

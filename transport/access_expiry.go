@@ -45,10 +45,10 @@ func expiryWarnings(rs *access.Rules, now int64) (warnings []string) {
 }
 
 // accessMetrics returns the number of tokens that expire soon, and the backlog of the audit sink.
-func (s *Server) accessMetrics() []meter.Sample {
-	rs := s.gate.current().rules
-	samples := []meter.Sample{meter.TokensExpiring.Is(float64(len(expiringTokens(rs, s.gate.now()))))}
-	v, _ := s.gate.Stale()
+func (n *Node) accessMetrics() []meter.Sample {
+	rs := n.gate.currentRules()
+	samples := []meter.Sample{meter.TokensExpiring.Is(float64(len(expiringTokens(rs, n.gate.now()))))}
+	v, _ := n.gate.Stale()
 	for _, chain := range access.Chains() {
 		backlog := uint64(0)
 		if c := v.AuditChain(chain); v.AuditSink() != "" {

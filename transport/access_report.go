@@ -138,6 +138,9 @@ func (fs *findings) evictLocked() {
 	fs.evicted = oldest.LastSeen
 }
 
+// ownFindings returns this node's part of the access report.
+func (g *gate) ownFindings() nodeFindings { return g.findings.snapshot() }
+
 func (fs *findings) snapshot() nodeFindings {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -149,14 +152,14 @@ func (fs *findings) snapshot() nodeFindings {
 }
 
 // accessReport gathers the findings of all nodes for a recent period, newest first. Its error is ready for the client.
-func (s *Server) accessReport(ctx context.Context, since time.Duration) (*apiv1.AccessReportResponse, error) {
+func (n *Node) accessReport(ctx context.Context, since time.Duration) (*apiv1.AccessReportResponse, error) {
 	if since < 0 {
 		return nil, readError(badField("sinceSeconds", "must be positive, or 0 for the default of 900"))
 	}
 	since = cmp.Or(since, defaultReportWindow)
-	nodes, unreached := s.gatherFindings(ctx)
+	nodes, unreached := n.gatherFindings(ctx)
 	resp := &apiv1.AccessReportResponse{Mode: apiv1.AccessMode_ACCESS_MODE_OPEN, UnreachedNodes: unreached}
-	if s.gate.current().rules.Enforced {
+	if n.gate.currentRules().Enforced {
 		resp.Mode = apiv1.AccessMode_ACCESS_MODE_ENFORCED
 	}
 	for name, node := range nodes {
@@ -177,21 +180,21 @@ func (s *Server) accessReport(ctx context.Context, since time.Duration) (*apiv1.
 }
 
 // AccessFindings returns this node's part of the access report, for Deps.PeerFindings of another node.
-func (s *Server) AccessFindings() ([]byte, error) { return json.Marshal(s.gate.findings.snapshot()) }
+func (s *Server) AccessFindings() ([]byte, error) { return json.Marshal(s.node.gate.ownFindings()) }
 
 // gatherFindings returns the findings of all nodes by node name, and the names of the nodes that did not respond.
-func (s *Server) gatherFindings(ctx context.Context) (nodes map[string]nodeFindings, unreached []string) {
+func (n *Node) gatherFindings(ctx context.Context) (nodes map[string]nodeFindings, unreached []string) {
 	var ownName string
-	for _, m := range s.deps.Cluster.Status().Members {
+	for _, m := range n.deps.Cluster.Status().Members {
 		if m.Self {
 			ownName = m.Name
 		}
 	}
-	nodes = map[string]nodeFindings{ownName: s.gate.findings.snapshot()}
-	if s.deps.PeerFindings == nil {
+	nodes = map[string]nodeFindings{ownName: n.gate.ownFindings()}
+	if n.deps.PeerFindings == nil {
 		return nodes, nil
 	}
-	encoded, unreached := s.deps.PeerFindings(ctx)
+	encoded, unreached := n.deps.PeerFindings(ctx)
 	for name, data := range encoded {
 		var node nodeFindings
 		if json.Unmarshal(data, &node) != nil {

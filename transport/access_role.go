@@ -50,7 +50,7 @@ func (x *accessService) PutBinding(ctx context.Context, req *apiv1.PutBindingReq
 	binding := access.Binding{Subject: access.Subject(b.Subject), Role: b.Role, Patterns: b.Patterns}
 	resp, err := x.s.reduceAccess(ctx, req.RequestId, &fsm.PutBinding{Binding: binding})
 	if err == nil {
-		resp.Warnings = emailWarnings(x.s.gate.current().rules, binding.Subject)
+		resp.Warnings = emailWarnings(x.s.gate.currentRules(), binding.Subject)
 	}
 	return resp, err
 }

@@ -223,8 +223,7 @@ func TestReductionWaitsForTheOtherMembers(t *testing.T) {
 			defer time.AfterFunc(c.appliesAfter, func() { cluster.applied.Store(out.Position.Index) }).Stop()
 			ctx, cancel := context.WithTimeout(t.Context(), c.deadline)
 			defer cancel()
-			deps := Deps{Cluster: cluster, Views: m}
-			pending := (&Server{deps: deps, gate: newGate(&deps)}).awaitMembers(ctx, out.Position.Index)
+			pending := buildNode(&Deps{Cluster: cluster, Views: m}).awaitMembers(ctx, out.Position.Index)
 			if took := time.Since(start); len(pending) != c.pending || took > c.max || took < c.max-propagationPoll {
 				t.Errorf("%s: got %v after %s, want %d pending nodes after %s", name, pending, took, c.pending, c.max)
 			}

@@ -44,7 +44,7 @@ func (c *cluster) Activity(ctx context.Context, _ *apiv1.ActivityRequest) (*apiv
 
 // failing returns a response without samples. The caller must not modify it.
 func (c *cluster) failing(ctx context.Context) (*apiv1.ActivityResponse, error) {
-	f := c.s.failures
+	f := c.failures
 	select {
 	case f.turn <- struct{}{}:
 		defer func() { <-f.turn }()

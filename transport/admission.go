@@ -14,9 +14,9 @@ const lingerTime = time.Second
 // resolved attaches the request context. It is the outermost handler.
 func (s *Server) resolved(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		req := &request{Context: r.Context(), writer: w, remoteAddr: r.RemoteAddr, userAgent: r.UserAgent(), header: r.Header, caller: anonymous}
-		s.router.resolve(req, r)
-		next.ServeHTTP(w, r.WithContext(req))
+		req := newRequest(w, r)
+		s.router.resolve(&req, r)
+		next.ServeHTTP(w, r.WithContext(&req))
 	})
 }
 
@@ -24,12 +24,12 @@ func (s *Server) resolved(next http.Handler) http.Handler {
 func (s *Server) admitted(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		req := requestOf(r.Context())
-		switch err := s.gate.admit(req, r); {
+		switch err := s.node.gate.admit(req, r); {
 		case err == nil:
 			next.ServeHTTP(w, r)
-		case isScrapeWithCredential(r) && errors.Is(err, errRulesUnknown) && !s.gate.isUsable(s.gate.current().rules):
-			writeMinimalMetrics(w, s.deps.Version)
-		case req.admitted || !req.isAnonymous():
+		case isScrapeWithCredential(r) && errors.Is(err, errRulesUnknown) && !s.node.gate.hasUsableRules():
+			writeMinimalMetrics(w, s.node.deps.Version)
+		case req.isAdmitted() || !req.isAnonymous():
 			s.refuseAndDrain(w, r, err)
 		default:
 			s.refuseUnread(w, r, err)
@@ -39,7 +39,7 @@ func (s *Server) admitted(next http.Handler) http.Handler {
 
 // refuseAndDrain refuses a request and discards its body, so that the connection stays usable.
 func (s *Server) refuseAndDrain(w http.ResponseWriter, r *http.Request, err error) {
-	s.bodies(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.refuse(w, r, err) })).ServeHTTP(w, r)
+	s.bodies(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.node.refuse(w, r, err) })).ServeHTTP(w, r)
 }
 
 // refuseUnread refuses the request of an unauthenticated caller without waiting for its body. HTTP/1 cannot
@@ -49,7 +49,7 @@ func (s *Server) refuseUnread(w http.ResponseWriter, r *http.Request, err error)
 		w.Header().Set("Connection", "close")
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(lingerTime)) // fails only for a test's writer
 	}
-	s.refuse(w, r, err)
+	s.node.refuse(w, r, err)
 }
 
 // dispatch passes a request to the handler of its operation.
@@ -57,7 +57,7 @@ func (s *Server) dispatch() http.Handler {
 	others := s.limitBody(s.router)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if req := requestOf(r.Context()); req.isREST {
-			s.rest.Serve(w, r, req.route, conductor.Limits{MaxBytes: req.op.maxBytes, Timeout: req.op.timeout})
+			s.node.rest.Serve(w, r, req.route, conductor.Limits{MaxBytes: req.op.maxBytes, Timeout: req.op.timeout})
 			return
 		}
 		// An earlier REST response on the same connection may have left its write deadline.
@@ -72,6 +72,6 @@ func (s *Server) dispatch() http.Handler {
 // system can reach.
 func (s *Server) MetricsHandler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", s.rest)
+	mux.Handle("GET /metrics", s.node.rest)
 	return s.guard(mux)
 }

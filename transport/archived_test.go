@@ -45,7 +45,7 @@ func TestWaitersAndWatchersSeeTheEndOfAnExecutionThatWasArchivedUnseen(t *testin
 	w := l.watch()
 	next(t, w)
 	ended := make(chan fsm.Status, 1)
-	if _, err := s.server.waiters.watch(t.Context(), &waiter{exec: id, ended: func(x *fsm.ExecutionInfo, _ fsm.Position) { ended <- x.Status }}, 0); err != nil {
+	if _, err := s.server.node.waiters.watch(t.Context(), &waiter{exec: id, ended: func(x *fsm.ExecutionInfo, _ fsm.Position) { ended <- x.Status }}, 0); err != nil {
 		t.Fatal(err)
 	}
 	s.lapAndArchive(id)

@@ -17,7 +17,7 @@ import (
 )
 
 // auditService serves AuditService.
-type auditService struct{ s *Server }
+type auditService struct{ s *Node }
 
 // List returns one page of records.
 func (x *auditService) List(ctx context.Context, req *apiv1.ListAuditRecordsRequest) (*apiv1.ListAuditRecordsResponse, error) {
@@ -56,7 +56,7 @@ func (x *auditService) Status(ctx context.Context, _ *apiv1.AuditStatusRequest) 
 // SetSink sets or removes the sink.
 func (x *auditService) SetSink(ctx context.Context, req *apiv1.SetAuditSinkRequest) (*apiv1.SetAuditSinkResponse, error) {
 	body := &fsm.SetAuditSink{Sink: req.Sink}
-	if err := fsm.Validate(proposal{body: body}.unstamped()); err != nil {
+	if err := validateBody(body); err != nil {
 		return nil, changeError(err)
 	}
 	if err := x.checkIntegration(ctx, req.Sink); err != nil || req.DryRun {

@@ -25,36 +25,53 @@ func (s *Server) bodies(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
-		control := http.NewResponseController(w)
-		from := &timedBody{ReadCloser: r.Body, control: control}
 		op, buffer := requestOf(r.Context()).op, s.uploads
 		if op.unmetered {
 			buffer = s.reports
 		}
-		from.share = buffer.begin(func() { _ = control.SetReadDeadline(time.Unix(1, 0)) })
-		defer from.share.end()
-		bounded := r.WithContext(context.WithValue(r.Context(), shareKey{}, from.share))
-		stream := op.duplex
-		if !stream {
-			from.start()
-		}
-		if stream || inFrames(r) {
-			framed := &framedBody{from: from, stream: stream, most: op.maxBytes}
-			if bounded.Body = framed; stream {
-				bounded = bounded.WithContext(context.WithValue(bounded.Context(), streamActivityKey{}, &framed.activity))
-			}
-			next.ServeHTTP(w, bounded)
-			return
-		}
-		bounded.Body = from
-		if packing := strings.ToLower(r.Header.Get("Content-Encoding")); (packing == "gzip" || packing == "x-gzip") && !isDelivery(r.URL.Path) {
-			bounded.Header = r.Header.Clone()
-			bounded.Header.Del("Content-Encoding")
-			bounded.ContentLength = -1
-			bounded.Body = &unpackedBody{from: from}
-		}
-		next.ServeHTTP(&answer{ResponseWriter: w, from: from, waits: r.Header.Get("Expect") != ""}, bounded)
+		buffer.serve(next, w, r, bodyOptions{maxBytes: op.maxBytes, stream: op.duplex, keepEncoding: isDelivery(r.URL.Path)})
 	})
+}
+
+// bodyOptions describes the body that an operation accepts.
+type bodyOptions struct {
+	maxBytes     int  // of each message, if the body is framed
+	stream       bool // the body has many messages, with any time between them
+	keepEncoding bool // a body with gzip is not decompressed
+}
+
+// serve passes a request with a body to next. It limits the time for the body, and charges its bytes to the budget.
+func (b *budget) serve(next http.Handler, w http.ResponseWriter, r *http.Request, o bodyOptions) {
+	control := http.NewResponseController(w)
+	from := &timedBody{ReadCloser: r.Body, control: control}
+	from.share = b.begin(func() { _ = control.SetReadDeadline(time.Unix(1, 0)) })
+	defer from.share.end()
+	bounded := r.WithContext(context.WithValue(r.Context(), shareKey{}, from.share))
+	if !o.stream {
+		from.start()
+	}
+	if o.stream || inFrames(r) {
+		framed := &framedBody{from: from, stream: o.stream, most: o.maxBytes}
+		if bounded.Body = framed; o.stream {
+			bounded = bounded.WithContext(context.WithValue(bounded.Context(), streamActivityKey{}, &framed.activity))
+		}
+		next.ServeHTTP(w, bounded)
+		return
+	}
+	bounded.Body = from
+	if packing := strings.ToLower(r.Header.Get("Content-Encoding")); (packing == "gzip" || packing == "x-gzip") && !o.keepEncoding {
+		bounded.Header = r.Header.Clone()
+		bounded.Header.Del("Content-Encoding")
+		bounded.ContentLength = -1
+		bounded.Body = &unpackedBody{from: from}
+	}
+	next.ServeHTTP(&answer{ResponseWriter: w, from: from, waits: r.Header.Get("Expect") != ""}, bounded)
+}
+
+// isFramed reports whether serve has found a request's body to consist of length-prefixed messages.
+func isFramed(r *http.Request) bool {
+	_, framed := r.Body.(*framedBody)
+	return framed
 }
 
 // shareKey is where the context of a request has the share of its body.
@@ -175,18 +192,18 @@ func (a *answer) Unwrap() http.ResponseWriter { return a.ResponseWriter }
 // refused with its size and in the words of the protocol.
 func (s *Server) limitBody(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if _, framed := r.Body.(*framedBody); framed || r.Body == nil || r.Body == http.NoBody {
+		if isFramed(r) || r.Body == nil || r.Body == http.NoBody {
 			next.ServeHTTP(w, r)
 			return
 		}
 		most := requestOf(r.Context()).op.maxBytes
 		if r.ContentLength > int64(most) {
-			s.refuse(w, r, bodyError(&document.TooLargeError{Size: r.ContentLength, Most: most}))
+			s.node.refuse(w, r, bodyError(&document.TooLargeError{Size: r.ContentLength, Most: most}))
 			return
 		}
 		raw, err := document.Read(r.Body, most)
 		if err != nil {
-			s.refuse(w, r, bodyError(err))
+			s.node.refuse(w, r, bodyError(err))
 			return
 		}
 		whole := *r
@@ -210,16 +227,16 @@ func bodyError(err error) error {
 }
 
 // refuse answers a request that no service has seen, in the words of the one that it is for.
-func (s *Server) refuse(w http.ResponseWriter, r *http.Request, err error) {
+func (n *Node) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	if isUnauthenticated(err) {
-		w.Header().Set("WWW-Authenticate", s.challenge(r))
+		w.Header().Set("WWW-Authenticate", n.challenge(r))
 	}
 	if isREST(r.URL.Path) {
-		s.rest.Refuse(w, err)
+		n.rest.Refuse(w, err)
 		return
 	}
 	f := Describe(err)
-	s.refusals.Add(string(f.Code))
+	n.refusals.Add(string(f.Code))
 	if strings.HasPrefix(r.URL.Path, "/pawl.") && errorWriter.IsSupported(r) {
 		_ = errorWriter.Write(w, r, f.connectError()) // the client has gone: nobody to tell
 		return

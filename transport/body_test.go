@@ -97,19 +97,19 @@ func TestSlowUploadsLeaveRoomForOthers(t *testing.T) {
 	seed.SkipIfShort(t)
 	s := serve(t)
 	s.apply(t, s.clients(s.h2))
-	s.server.uploads.most = 16 << 20
+	const limit = 16 << 20
+	s.server.uploads.setLimit(limit)
 	doors := []string{"/api/workflow/hold", apiv1connect.ExecutionServiceStartProcedure, "/webhooks/none"}
 	var slow []net.Conn
 	for i := range 60 {
 		slow = append(slow, upload(t, s, doors[i%len(doors)], 4_000_000, 900_000))
 	}
 	until(t, "the room is taken", func() bool {
-		s.server.uploads.mu.Lock()
-		defer s.server.uploads.mu.Unlock()
-		if s.server.uploads.used > s.server.uploads.most {
-			t.Fatalf("%d bytes are held, more than the %d there are", s.server.uploads.used, s.server.uploads.most)
+		used, _ := s.server.uploads.usage()
+		if used > limit {
+			t.Fatalf("%d bytes are held, more than the %d there are", used, limit)
 		}
-		return s.server.uploads.used > s.server.uploads.most/2
+		return used > limit/2
 	})
 	for _, size := range []int{10, 10_000, 900_000} {
 		input := `{"x":"` + strings.Repeat("x", size) + `"}`
@@ -140,9 +140,8 @@ func TestSlowUploadsLeaveRoomForOthers(t *testing.T) {
 		conn.Close()
 	}
 	until(t, "all room is free again", func() bool {
-		s.server.uploads.mu.Lock()
-		defer s.server.uploads.mu.Unlock()
-		return s.server.uploads.used == 0 && len(s.server.uploads.under) == 0
+		used, incomplete := s.server.uploads.usage()
+		return used == 0 && incomplete == 0
 	})
 }
 
@@ -234,11 +233,7 @@ func TestFullRequestBufferDoesNotBlockResults(t *testing.T) {
 	s.apply(t, s.clients(s.h2))
 	_, id := s.visit(t, "POST", "/api/workflow/hold", "{}")
 	// A complete body keeps its share while its command waits, and is never evicted.
-	for full := false; !full; {
-		waiting := s.server.uploads.begin(func() {})
-		full = waiting.take(64<<10) != nil
-		waiting.whole()
-	}
+	s.server.uploads.exhaust()
 	payload := `{"x":"` + strings.Repeat("x", 200<<10) + `"}`
 	if status, answer := s.visit(t, "POST", "/api/workflow/hold", payload); status != http.StatusTooManyRequests {
 		t.Errorf("start: got %d %s, want 429", status, answer)

@@ -138,3 +138,26 @@ func (s *share) renew() {
 	s.releaseLocked()
 	s.began, s.lost = time.Now(), false
 }
+
+// setLimit replaces the size of the budget. It is for tests.
+func (b *budget) setLimit(bytes int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.most = bytes
+}
+
+// usage returns the bytes that bodies hold, and the number of bodies that are still arriving. It is for tests.
+func (b *budget) usage() (bytes, incomplete int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.used, len(b.under)
+}
+
+// exhaust fills the budget with complete bodies, which are never evicted. It is for tests.
+func (b *budget) exhaust() {
+	for full := false; !full; {
+		waiting := b.begin(func() {})
+		full = waiting.take(64<<10) != nil
+		waiting.whole()
+	}
+}

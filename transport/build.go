@@ -12,7 +12,7 @@ import (
 )
 
 // builds serves BuildService.
-type builds struct{ s *Server }
+type builds struct{ s *Node }
 
 // List returns the builds of one application, or of all.
 func (b *builds) List(ctx context.Context, req *apiv1.ListBuildsRequest) (*apiv1.ListBuildsResponse, error) {
@@ -93,11 +93,11 @@ type queueWorkers struct {
 	unreached []string // the nodes that did not report their workers
 }
 
-func (s *Server) queueWorkers(ctx context.Context) (found queueWorkers) {
-	if s.deps.Overview == nil {
+func (n *Node) queueWorkers(ctx context.Context) (found queueWorkers) {
+	if n.deps.Overview == nil {
 		return found
 	}
-	all, unreached := s.deps.Overview.Workers(ctx)
+	all, unreached := n.deps.Overview.Workers(ctx)
 	found = queueWorkers{names: map[fsm.Queue][]string{}, all: all, unreached: unreached}
 	for _, w := range all {
 		if w.Silent == 0 || w.Polls && w.Silent <= pollerShown {

@@ -57,7 +57,7 @@ func (b *builds) Replay(ctx context.Context, req *apiv1.ReplayOnBuildRequest) (*
 		return nil, changeError(err)
 	}
 	start := &fsm.StartReplay{Exec: id, Build: req.Target, Seconds: cmp.Or(req.TimeoutSeconds, defaultReplaySeconds)}
-	if err := fsm.Validate(proposal{body: start}.unstamped()); err != nil {
+	if err := validateBody(start); err != nil {
 		return nil, changeError(err)
 	}
 	v, err := b.s.view(ctx, nil)

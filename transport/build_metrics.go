@@ -9,15 +9,15 @@ import (
 )
 
 // buildMetrics omits drained builds, so that the number of series does not grow with each deployment.
-func (s *Server) buildMetrics() (all []meter.Sample) {
-	v, _ := s.gate.Stale()
+func (n *Node) buildMetrics() (all []meter.Sample) {
+	v, _ := n.gate.Stale()
 	active := slices.DeleteFunc(v.Builds(""), func(b fsm.BuildInfo) bool { return b.Drained })
 	if len(active) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), workerLookupTime)
 	defer cancel()
-	workers := s.queueWorkers(ctx)
+	workers := n.queueWorkers(ctx)
 	for i := range active {
 		b := wireBuild(v, &active[i], workers)
 		all = append(all,

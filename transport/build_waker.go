@@ -75,7 +75,7 @@ func wakerCommand(req *apiv1.SetWakerRequest) (*fsm.SetBuildWaker, error) {
 	default:
 		body.Waker = fsm.BuildWaker{Sink: req.Sink, Max: uint32(cmp.Or(req.Max, defaultInvocations))}
 	}
-	return body, fsm.Validate(proposal{body: body}.unstamped())
+	return body, validateBody(body)
 }
 
 // requireBuild returns not_found for an unknown build. A message that is not empty replaces the usual one.
@@ -96,12 +96,12 @@ func wakeCommandLine(build, sink string, limit int32) string {
 
 // wakerLookup returns a function that describes the waker of a build, or returns nil if it has none. The function
 // asks the leader at most once.
-func (s *Server) wakerLookup(ctx context.Context, v fsm.View) func(fsm.BuildInfo) *apiv1.Waker {
+func (n *Node) wakerLookup(ctx context.Context, v fsm.View) func(fsm.BuildInfo) *apiv1.Waker {
 	statuses := sync.OnceValues(func() (map[string]WakerStatus, error) {
-		if s.deps.Wakers == nil {
+		if n.deps.Wakers == nil {
 			return nil, fsm.ErrNoLeader
 		}
-		return s.deps.Wakers.Statuses(ctx)
+		return n.deps.Wakers.Statuses(ctx)
 	})
 	return func(b fsm.BuildInfo) *apiv1.Waker {
 		if b.Waker.Sink == "" {
@@ -122,8 +122,8 @@ func (s *Server) wakerLookup(ctx context.Context, v fsm.View) func(fsm.BuildInfo
 }
 
 // explainWakers adds the waker's status to the reasons of tasks that wait for a serverless worker.
-func (s *Server) explainWakers(ctx context.Context, v fsm.View, reasons []fsm.Reason) {
-	lookup := s.wakerLookup(ctx, v)
+func (n *Node) explainWakers(ctx context.Context, v fsm.View, reasons []fsm.Reason) {
+	lookup := n.wakerLookup(ctx, v)
 	for i := range reasons {
 		r := &reasons[i]
 		d := v.Demand(r.Queue)

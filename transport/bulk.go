@@ -101,10 +101,10 @@ func (x *executions) bulkResult(item fsm.BulkItem, ended error) *apiv1.BulkResul
 
 // partly gives the tries of a Bulk: each further one is for those executions that the machine
 // was busy with. Each answers for all, as far as it is known, next to an error too.
-func (s *Server) partly(ctx context.Context, c *fsm.Command) func() (fsm.Outcome, error) {
+func (n *Node) partly(ctx context.Context, c *fsm.Command) func() (fsm.Outcome, error) {
 	var known fsm.Outcome
 	return func() (fsm.Outcome, error) {
-		out, err := s.gate.propose(ctx, c)
+		out, err := n.gate.propose(ctx, c)
 		known.Result.Rejection = out.Result.Rejection
 		if err != nil || out.Result.Rejection != nil {
 			return known, err

@@ -38,18 +38,18 @@ type callParameters struct {
 }
 
 // serveCall starts an execution and waits for its result.
-func (s *Server) serveCall(w http.ResponseWriter, r *http.Request) {
+func serveCall(n *Node, w http.ResponseWriter, r *http.Request) {
 	ctx, name := r.Context(), r.PathValue("name")
 	start, wait, err := startOfCall(r)
 	if err == nil {
-		err = s.unquoteKey(ctx, start)
+		err = n.unquoteKey(ctx, start)
 	}
 	if err != nil {
-		s.refuse(w, r, s.noted(err))
+		n.refuse(w, r, n.noted(err))
 		return
 	}
 	requestID, _ := RequestID(rand.Text()) // lets the node repeat the start after a leader change
-	out, err := s.propose(ctx, byREST, proposal{id: requestID, body: start})
+	out, err := n.propose(ctx, byREST, proposal{id: requestID, body: start})
 	if out.Result.Mismatch != 0 {
 		w.Header().Set(repeatedHeader, differentBody)
 		w.Header().Set(executionHeader, out.Result.Exec.String())
@@ -57,15 +57,15 @@ func (s *Server) serveCall(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(repeatedHeader, sameBody)
 	}
 	if err != nil {
-		s.refuse(w, r, s.noted(clientFields(err)))
+		n.refuse(w, r, n.noted(clientFields(err)))
 		return
 	}
 	id := out.Result.Exec
 	var x *apiv1.Execution
 	if out.Result.Repeated {
-		x, err = s.resultOfCall(ctx, name, id, wait)
+		x, err = n.resultOfCall(ctx, name, id, wait)
 	} else if wait > 0 {
-		x, err = s.awaitCall(ctx, name, id, wait)
+		x, err = n.awaitCall(ctx, name, id, wait)
 	}
 	if err != nil || x == nil { // The start is committed, so the client must get its location in any case.
 		x = &apiv1.Execution{Id: id.String(), Status: apiv1.Execution_Status(fsm.Running)}
@@ -74,30 +74,30 @@ func (s *Server) serveCall(w http.ResponseWriter, r *http.Request) {
 }
 
 // serveCallResult waits for the result of an earlier call.
-func (s *Server) serveCallResult(w http.ResponseWriter, r *http.Request) {
+func serveCallResult(n *Node, w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("name")
 	p, err := parseCallParameters(r.URL.RawQuery, "wait")
 	id, badID := execID("executionId", r.PathValue("executionId"))
 	var x *apiv1.Execution
 	if err = cmp.Or(err, badID); err == nil {
-		x, err = s.resultOfCall(r.Context(), name, id, p.wait)
+		x, err = n.resultOfCall(r.Context(), name, id, p.wait)
 	}
 	if err != nil {
-		s.refuse(w, r, s.noted(err))
+		n.refuse(w, r, n.noted(err))
 		return
 	}
 	writeCallResult(w, name, x)
 }
 
 // resultOfCall checks that an execution belongs to a definition whose results the caller may read, and waits for it.
-func (s *Server) resultOfCall(ctx context.Context, name string, id fsm.ExecID, wait fsm.Millis) (_ *apiv1.Execution, err error) {
+func (n *Node) resultOfCall(ctx context.Context, name string, id fsm.ExecID, wait fsm.Millis) (_ *apiv1.Execution, err error) {
 	defer fsm.CatchLost(&err)
-	v, err := s.gate.Linearizable(ctx)
+	v, err := n.gate.Linearizable(ctx)
 	if err == nil {
-		err = s.gate.requireResult(ctx, name)
+		err = n.gate.requireResult(ctx, name)
 	}
 	if err == nil {
-		v, err = v.With(id, s.past(ctx, v))
+		v, err = v.With(id, n.past(ctx, v))
 	}
 	if err != nil {
 		return nil, err
@@ -109,11 +109,11 @@ func (s *Server) resultOfCall(ctx context.Context, name string, id fsm.ExecID, w
 	if wait == 0 || info.Status.Terminal() {
 		return execution(&info), info.OutputError()
 	}
-	return s.awaitCall(ctx, name, id, wait)
+	return n.awaitCall(ctx, name, id, wait)
 }
 
-func (s *Server) awaitCall(ctx context.Context, name string, id fsm.ExecID, wait fsm.Millis) (*apiv1.Execution, error) {
-	resp, err := (&executions{s}).wait(ctx, id, name, int32(wait), nil)
+func (n *Node) awaitCall(ctx context.Context, name string, id fsm.ExecID, wait fsm.Millis) (*apiv1.Execution, error) {
+	resp, err := (&executions{n}).wait(ctx, id, name, int32(wait), nil)
 	return resp.GetExecution(), err
 }
 

@@ -23,15 +23,15 @@ var (
 
 // unquoteKey removes the quotes from the key of a call. Earlier releases stored them, so the quotes stay if an execution
 // has that key, or if the cluster may still have such a node.
-func (s *Server) unquoteKey(ctx context.Context, start *fsm.StartExecution) error {
+func (n *Node) unquoteKey(ctx context.Context, start *fsm.StartExecution) error {
 	if !quotedKey.MatchString(start.Key) {
 		return nil
 	}
-	v, err := s.retriedView(ctx)
+	v, err := n.retriedView(ctx)
 	if err != nil || v.Version() < fsm.Repairs {
 		return err
 	}
-	used, err := v.KeyIsUsed(start, s.past(ctx, v))
+	used, err := v.KeyIsUsed(start, n.past(ctx, v))
 	if err == nil && !used {
 		start.Key = keyEscapes.Replace(start.Key[1 : len(start.Key)-1])
 	}
@@ -39,11 +39,11 @@ func (s *Server) unquoteKey(ctx context.Context, start *fsm.StartExecution) erro
 }
 
 // retriedView returns a linearizable View, and waits through a leader change.
-func (s *Server) retriedView(ctx context.Context) (v fsm.View, err error) {
+func (n *Node) retriedView(ctx context.Context) (v fsm.View, err error) {
 	ctx, cancel := context.WithTimeout(ctx, defaultDeadline)
 	defer cancel()
-	_, err = s.repeat(ctx, byREST, func() (_ fsm.Outcome, err error) {
-		v, err = s.gate.Linearizable(ctx)
+	_, err = n.repeat(ctx, byREST, func() (_ fsm.Outcome, err error) {
+		v, err = n.gate.Linearizable(ctx)
 		return fsm.Outcome{}, err
 	})
 	return v, err

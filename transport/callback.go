@@ -85,10 +85,10 @@ func hashCallbackToken(token string) string {
 }
 
 // serveCallback serves a callback URL. Only POST changes it, because mail scanners follow links.
-func (s *Server) serveCallback(w http.ResponseWriter, r *http.Request) {
-	res, err := s.handleCallback(r)
+func serveCallback(n *Node, w http.ResponseWriter, r *http.Request) {
+	res, err := n.handleCallback(r)
 	if err != nil {
-		f := Describe(s.noted(err))
+		f := Describe(n.noted(err))
 		if res = (callbackResponse{f.HTTP, f.Message}); f.RetryAfter > 0 {
 			w.Header().Set("Retry-After", f.RetrySeconds())
 		}
@@ -104,7 +104,7 @@ func (s *Server) serveCallback(w http.ResponseWriter, r *http.Request) {
 	writeCallbackResponse(w, r, res)
 }
 
-func (s *Server) handleCallback(r *http.Request) (callbackResponse, error) {
+func (n *Node) handleCallback(r *http.Request) (callbackResponse, error) {
 	task, token, _ := strings.Cut(r.PathValue("token"), ".")
 	id, _ := fsm.ParseID(task)
 	switch {
@@ -113,14 +113,14 @@ func (s *Server) handleCallback(r *http.Request) (callbackResponse, error) {
 	case id.Serial == 0 || len(token) != 2*callbackTokenBytes:
 		return callbackNotFound, nil
 	}
-	v, err := s.gate.Linearizable(r.Context())
+	v, err := n.gate.Linearizable(r.Context())
 	if err != nil {
 		return callbackResponse{}, err
 	}
 	c := &fsm.CompleteCallback{Task: id, TokenHash: hashCallbackToken(token)}
 	var info fsm.CallbackInfo
 	if r.URL.RawQuery != "" && r.Method == http.MethodPost {
-		if info, err = s.readCallback(r.Context(), v, c); err != nil {
+		if info, err = n.readCallback(r.Context(), v, c); err != nil {
 			return callbackResponse{}, err
 		}
 	}
@@ -130,9 +130,9 @@ func (s *Server) handleCallback(r *http.Request) (callbackResponse, error) {
 	}
 	c.Body = withoutCallbackTokens(id.Exec, body)
 	if r.Method == http.MethodPost {
-		return s.postCallback(r.Context(), v, c)
+		return n.postCallback(r.Context(), v, c)
 	}
-	info, err = s.readCallback(r.Context(), v, c)
+	info, err = n.readCallback(r.Context(), v, c)
 	res, final := callbackOutcome(info, false)
 	if !final {
 		res = callbackResponse{http.StatusOK, string(body)}
@@ -142,23 +142,23 @@ func (s *Server) handleCallback(r *http.Request) (callbackResponse, error) {
 	return res, err
 }
 
-func (s *Server) readCallback(ctx context.Context, v fsm.View, c *fsm.CompleteCallback) (_ fsm.CallbackInfo, err error) {
+func (n *Node) readCallback(ctx context.Context, v fsm.View, c *fsm.CompleteCallback) (_ fsm.CallbackInfo, err error) {
 	defer fsm.CatchLost(&err)
-	if v, err = v.With(c.Task.Exec, s.meteredPast(ctx, v)); err != nil {
+	if v, err = v.With(c.Task.Exec, n.meteredPast(ctx, v)); err != nil {
 		return fsm.CallbackInfo{}, err
 	}
 	return v.Callback(c), nil
 }
 
 // postCallback stores a body as soon as the callback is open, and waits for its validation.
-func (s *Server) postCallback(ctx context.Context, v fsm.View, c *fsm.CompleteCallback) (callbackResponse, error) {
-	timeout, stored := s.deps.After(callbackWait), false
+func (n *Node) postCallback(ctx context.Context, v fsm.View, c *fsm.CompleteCallback) (callbackResponse, error) {
+	timeout, stored := n.deps.After(callbackWait), false
 	for delay := minCallbackPoll; ; delay = min(2*delay, maxCallbackPoll) {
-		info, err := s.readCallback(ctx, v, c)
+		info, err := n.readCallback(ctx, v, c)
 		stored = stored || info.State == fsm.CallbackUnvalidated && info.HasBody
 		res, final := callbackOutcome(info, stored)
 		if info.ListsRepeat && !stored {
-			s.listRepeat(ctx, c)
+			n.listRepeat(ctx, c)
 		}
 		if err != nil || final {
 			return res, err
@@ -166,7 +166,7 @@ func (s *Server) postCallback(ctx context.Context, v fsm.View, c *fsm.CompleteCa
 		at := position(v)
 		if info.State == fsm.CallbackOpen {
 			// The sender has no subject: the token authorises the command. After a conflict, another sender was faster.
-			out, err := s.propose(ctx, byConnect, proposal{body: c, internal: true})
+			out, err := n.propose(ctx, byConnect, proposal{body: c, internal: true})
 			if rej := new(fsm.Rejection); err != nil && !out.Result.Ignored && (!errors.As(err, &rej) || rej.Code != fsm.Conflict) {
 				return res, err
 			}
@@ -177,19 +177,19 @@ func (s *Server) postCallback(ctx context.Context, v fsm.View, c *fsm.CompleteCa
 				return res, nil
 			case <-timeout:
 				return res, nil
-			case <-s.deps.After(delay):
+			case <-n.deps.After(delay):
 			}
 		}
-		if v, err = s.gate.AtLeast(ctx, at); err != nil {
+		if v, err = n.gate.AtLeast(ctx, at); err != nil {
 			return res, err
 		}
 	}
 }
 
 // listRepeat records on the execution that a completed callback has received another body. The response does not depend on it.
-func (s *Server) listRepeat(ctx context.Context, c *fsm.CompleteCallback) {
-	if out, err := s.propose(ctx, byConnect, proposal{body: c, internal: true}); err != nil && !out.Result.Ignored {
-		s.deps.Log.Warn("failed to record a repeated callback with another body", "task", c.Task.String(), "err", err)
+func (n *Node) listRepeat(ctx context.Context, c *fsm.CompleteCallback) {
+	if out, err := n.propose(ctx, byConnect, proposal{body: c, internal: true}); err != nil && !out.Result.Ignored {
+		n.deps.Log.Warn("failed to record a repeated callback with another body", "task", c.Task.String(), "err", err)
 	}
 }
 

@@ -14,7 +14,10 @@ import (
 )
 
 // cluster serves ClusterService.
-type cluster struct{ s *Server }
+type cluster struct {
+	s        *Node
+	failures *failures
+}
 
 // Status gives what this node knows.
 func (c *cluster) Status(ctx context.Context, _ *apiv1.ClusterStatusRequest) (*apiv1.ClusterStatusResponse, error) {
@@ -35,7 +38,7 @@ func (c *cluster) Status(ctx context.Context, _ *apiv1.ClusterStatusRequest) (*a
 		KeyRequired:   st.KeyRequired,
 		Size:          uint32(v.ClusterSize()),
 	}
-	resp.AccessWarnings = expiryWarnings(c.s.gate.current().rules, c.s.gate.now())
+	resp.AccessWarnings = expiryWarnings(c.s.gate.currentRules(), c.s.gate.now())
 	for _, k := range st.Keys {
 		resp.ClusterKeys = append(resp.ClusterKeys, &apiv1.ClusterKey{Id: k.ID, InUse: k.InUse})
 	}
@@ -78,7 +81,7 @@ func (c *cluster) Status(ctx context.Context, _ *apiv1.ClusterStatusRequest) (*a
 }
 
 func (c *cluster) accessMode() string {
-	if c.s.gate.current().rules.Enforced {
+	if c.s.gate.currentRules().Enforced {
 		return "enforced"
 	}
 	return "open"

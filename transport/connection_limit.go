@@ -19,7 +19,7 @@ func (s *Server) holdConnection(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		req, conn := requestOf(r.Context()), connlimit.FromContext(r.Context())
 		switch {
-		case !req.admitted:
+		case !req.isAdmitted():
 			conn.Touch()
 		case conn.Acquire(req.op.mayUseSpareConnection()):
 			defer conn.Release()

@@ -13,7 +13,7 @@ import (
 )
 
 // definitions serves DefinitionService.
-type definitions struct{ s *Server }
+type definitions struct{ s *Node }
 
 // outline is what tells the two documents apart and names them.
 type outline struct {

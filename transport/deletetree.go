@@ -79,7 +79,7 @@ func (r rest) DeleteTree(ctx context.Context, requestID fsm.RequestID, root fsm.
 
 // treeDeletion deletes a tree with one DeleteExecution command for each execution.
 type treeDeletion struct {
-	s     *Server
+	s     *Node
 	by    caller
 	root  fsm.ExecID
 	force bool

@@ -27,16 +27,16 @@ type demandResponse struct {
 }
 
 // serveDemand uses a linearizable read, because a stale zero would stop workers that are needed.
-func (s *Server) serveDemand(w http.ResponseWriter, r *http.Request) {
+func serveDemand(n *Node, w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), defaultDeadline)
 	defer cancel()
-	v, err := s.gate.Linearizable(ctx)
+	v, err := n.gate.Linearizable(ctx)
 	var sum demandResponse
 	if err == nil {
 		sum, err = sumDemand(v, r.URL.Query().Get("build"), r.URL.Query()["queues"])
 	}
 	if err != nil {
-		s.refuse(w, r, s.noted(err))
+		n.refuse(w, r, n.noted(err))
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")

@@ -88,6 +88,9 @@ func (e *unauthenticatedError) reason() denialReason {
 	return deniedInvalid
 }
 
+// denialMetrics returns the number of refused calls for each reason.
+func (g *gate) denialMetrics() []meter.Sample { return g.denials.samples() }
+
 // samples returns all counters, including those that are 0, so that an alert sees the first refusal as an increase.
 func (ds *denials) samples() (all []meter.Sample) {
 	for reason, label := range denialLabels {

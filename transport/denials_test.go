@@ -26,11 +26,11 @@ func TestRefusalsAreCountedLoggedAndSummarisedWithinBounds(t *testing.T) {
 	}
 
 	s.replica.noQuorum.Store(true)
-	s.server.gate.flushDenials(t.Context())
+	s.server.node.gate.flushDenials(t.Context())
 	s.replica.noQuorum.Store(false)
 	before := s.latest().Index()
-	s.server.gate.flushDenials(t.Context())
-	s.server.gate.flushDenials(t.Context())
+	s.server.node.gate.flushDenials(t.Context())
+	s.server.node.gate.flushDenials(t.Context())
 	records, total := s.auditRecords(access.ChainDenied), uint64(0)
 	for _, r := range records {
 		total += r.Count

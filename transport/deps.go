@@ -14,6 +14,7 @@ import (
 	"github.com/pawlhq/pawl/internal/pipeline"
 	"github.com/pawlhq/pawl/meter"
 	"github.com/pawlhq/pawl/transport/conductor"
+	"github.com/pawlhq/pawl/transport/oidc"
 )
 
 // Proposer appends commands to the log.
@@ -327,4 +328,26 @@ type Deps struct {
 	PeerFindings func(ctx context.Context) (findings map[string][]byte, unreached []string)
 	// RateLimits limits the callers of this node.
 	RateLimits RateLimits
+}
+
+// buildNode divides the dependencies between the gate and the node. Only the gate receives the proposer, the Views and
+// the worker slots.
+func buildNode(d *Deps) *Node {
+	issuers := oidc.NewIssuers(time.Now, d.Log)
+	config := gateConfig{
+		Proposer: d.Proposer, ProposalSteps: d.ProposalSteps, Views: d.Views, Parking: d.Parking,
+		ClusterKeys: d.ClusterKeys, Access: d.Access, KeyRequired: d.KeyRequired, VerifyJWT: d.VerifyJWT, RateLimits: d.RateLimits,
+		TraceCaller: d.TraceCaller, Now: d.Now, Log: d.Log,
+	}
+	if config.VerifyJWT == nil {
+		config.VerifyJWT = jwtVerifier{issuers}.verify
+	}
+	return newNode(nodeDeps{
+		Cluster: d.Cluster, Overview: d.Overview, Wakers: d.Wakers, Scripts: d.Scripts,
+		Secrets: d.Secrets, Schemas: d.Schemas, Eraser: d.Eraser, Integrations: d.Integrations,
+		Events: d.Events, Upcoming: d.Upcoming, TimeZone: d.TimeZone, Past: d.Past,
+		History: d.History, Backup: d.Backup, Log: d.Log, PublicURL: d.PublicURL,
+		PeerPolls: d.PeerPolls, PeerFindings: d.PeerFindings, Version: d.Version, Evaluate: d.Evaluate,
+		Now: d.Now, Skipped: d.Skipped, TraceURL: d.TraceURL, After: d.After,
+	}, newGate(config), issuers)
 }

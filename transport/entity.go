@@ -17,7 +17,7 @@ const (
 )
 
 // entities serves EntityService.
-type entities struct{ s *Server }
+type entities struct{ s *Node }
 
 // Types returns the entity types.
 func (x *entities) Types(ctx context.Context, req *apiv1.ListEntityTypesRequest) (*apiv1.ListEntityTypesResponse, error) {

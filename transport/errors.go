@@ -94,6 +94,12 @@ var table = map[fsm.Code]wire{
 	fsm.Forbidden:  {connect.CodePermissionDenied, http.StatusForbidden, 0},
 }
 
+// lookupCode returns the row of the table for a code, and reports whether there is one.
+func lookupCode(code fsm.Code) (wire, bool) {
+	row, ok := table[code]
+	return row, ok
+}
+
 // errDraining refuses what is new on a node that is about to stop.
 var errDraining = errors.New("the node is shutting down")
 
@@ -161,7 +167,7 @@ func Describe(err error) Fault {
 	default:
 		f.Code, f.Message = CodeInternal, "internal error, see the node's log"
 	}
-	row, ok := table[f.Code]
+	row, ok := lookupCode(f.Code)
 	if !ok {
 		row = table[CodeInternal]
 	}

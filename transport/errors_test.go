@@ -20,7 +20,7 @@ func TestEveryCodeHasARowAndReachesTheClient(t *testing.T) {
 	c := s.clients(s.h2)
 	grpc := s.clients(s.h2, connect.WithGRPC())
 	for _, code := range fsm.Codes() {
-		row, ok := table[code]
+		row, ok := lookupCode(code)
 		if !ok {
 			t.Errorf("code %s has no row", code)
 			continue
@@ -217,7 +217,8 @@ func TestMachineRejectionsReachTheClient(t *testing.T) {
 			return err
 		}, fsm.Duplicate},
 	} {
-		if d, code := detail(t, test.call()); d.Code != string(test.code) || code != table[test.code].connect || !d.Definite {
+		row, _ := lookupCode(test.code)
+		if d, code := detail(t, test.call()); d.Code != string(test.code) || code != row.connect || !d.Definite {
 			t.Errorf("%s: got %v as %v, want %s", name, d, code, test.code)
 		}
 	}

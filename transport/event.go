@@ -16,7 +16,7 @@ const (
 )
 
 // handlers serves EventService.
-type handlers struct{ s *Server }
+type handlers struct{ s *Node }
 
 // PutHandler registers an event handler. A condition that no engine can parse is refused.
 func (x *handlers) PutHandler(ctx context.Context, req *apiv1.PutHandlerRequest) (*apiv1.PutHandlerResponse, error) {

@@ -18,7 +18,7 @@ const (
 )
 
 // executions serves ExecutionService; Session is in session.go.
-type executions struct{ s *Server }
+type executions struct{ s *Node }
 
 func startBody(req *apiv1.StartExecutionRequest) (*fsm.StartExecution, error) {
 	if req.Strategy < apiv1.StartExecutionRequest_FAIL || req.Strategy > apiv1.StartExecutionRequest_FAIL_ON_RUNNING {

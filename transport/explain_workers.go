@@ -15,14 +15,14 @@ const workerLookupTime = 250 * time.Millisecond
 
 // explainWorkers corrects the reasons of tasks whose workers are connected, but do not respond or belong to another
 // program. State has no record of connections, so it reports that such a queue has no worker.
-func (s *Server) explainWorkers(ctx context.Context, reasons []fsm.Reason) {
+func (n *Node) explainWorkers(ctx context.Context, reasons []fsm.Reason) {
 	queued := func(r fsm.Reason) bool { return r.Kind == fsm.WhyNoWorker || r.Kind == fsm.WhyBehind }
-	if s.deps.Overview == nil || !slices.ContainsFunc(reasons, queued) {
+	if n.deps.Overview == nil || !slices.ContainsFunc(reasons, queued) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, workerLookupTime)
 	defer cancel()
-	all, _ := s.deps.Overview.Workers(ctx)
+	all, _ := n.deps.Overview.Workers(ctx)
 	for i := range reasons {
 		r := &reasons[i]
 		if !queued(*r) {

@@ -17,7 +17,7 @@ type fixedWorkers struct {
 func (f fixedWorkers) Workers(context.Context) ([]Worker, []string) { return f.all, nil }
 
 func TestExplanationNamesASilentWorker(t *testing.T) {
-	s := &Server{deps: Deps{Overview: fixedWorkers{all: []Worker{
+	s := &Node{deps: nodeDeps{Overview: fixedWorkers{all: []Worker{
 		{Name: "frozen", Queues: []fsm.Queue{"a", "b"}, Silent: 5 * time.Second},
 		{Name: "busy", Queues: []fsm.Queue{"b"}},
 		{Name: "stopped", Queues: []fsm.Queue{"a", "c"}, Polls: true, Silent: time.Minute},

@@ -14,15 +14,15 @@ import (
 
 // figures gives what the node counts: what its other parts do, and the calls here.
 func (s *Server) figures() []meter.Sample {
-	all := append(s.calls.Samples(meter.CallTimes), s.refusals.Samples(meter.Refusals)...)
-	all = append(all, s.gate.denials.samples()...)
+	all := append(s.node.calls.Samples(meter.CallTimes), s.node.refusals.Samples(meter.Refusals)...)
+	all = append(all, s.node.gate.denialMetrics()...)
 	all = append(all,
 		meter.Connections.Is(float64(s.clients.Load()), "client"),
-		meter.Connections.Is(float64(s.waiters.watchers.count()), "watch"))
-	all = append(all, s.accessMetrics()...)
-	all = append(all, s.buildMetrics()...)
-	if s.deps.Figures != nil {
-		all = append(all, s.deps.Figures()...)
+		meter.Connections.Is(float64(s.node.waiters.watchers.count()), "watch"))
+	all = append(all, s.node.accessMetrics()...)
+	all = append(all, s.node.buildMetrics()...)
+	if s.nodeMetrics != nil {
+		all = append(all, s.nodeMetrics()...)
 	}
 	return all
 }
@@ -63,8 +63,8 @@ func reason(err error) string {
 }
 
 // refused describes why one of the changes in a message was not made.
-func (s *Server) refused(err error) *apiv1.ErrorDetail {
+func (n *Node) refused(err error) *apiv1.ErrorDetail {
 	f := Describe(err)
-	s.refusals.Add(string(f.Code))
+	n.refusals.Add(string(f.Code))
 	return f.Detail()
 }

@@ -159,7 +159,7 @@ func (s *Server) guard(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
-		err := s.deps.Hosts.check(r)
+		err := s.hosts.check(r)
 		if err == nil && r.Method != http.MethodGet && r.Method != http.MethodHead && r.Method != http.MethodOptions {
 			err = checkPage(r) // of GETs, those that change something are marked in the table of routes
 		}

@@ -12,7 +12,7 @@ import (
 )
 
 // functions serves FunctionService.
-type functions struct{ s *Server }
+type functions struct{ s *Node }
 
 // Register creates the definition of a function, and sets its triggers.
 func (f *functions) Register(ctx context.Context, req *apiv1.RegisterFunctionRequest) (*apiv1.RegisterFunctionResponse, error) {

@@ -161,6 +161,13 @@ func (f *journalFeed) nextRead(ctx context.Context) *apiv1.Report {
 	}
 }
 
+// countPage adds the size of a response to the pages that the writer has not taken yet.
+func (f *journalFeed) countPage(bytes int) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.pageBytes += bytes
+}
+
 // answerReads answers the ReadReports of a stream in order. A read may wait for this node to catch up, so it does
 // not run on the goroutine that receives reports.
 func (ws *workStream) answerReads(ctx context.Context) {
@@ -173,9 +180,7 @@ func (ws *workStream) answerReads(ctx context.Context) {
 			}
 		}
 		ws.box.put(a, true)
-		ws.feed.mu.Lock()
-		ws.feed.pageBytes += size
-		ws.feed.mu.Unlock()
+		ws.feed.countPage(size)
 		token(ws.box.wake) // the writer may have taken the page before it was counted
 	}
 }

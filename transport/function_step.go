@@ -58,7 +58,7 @@ func stepCommands(steps []*apiv1.StepDefaults) ([]*fsm.SetStepDefaults, error) {
 			return nil, fsm.Invalid(problems)
 		}
 		commands[i] = &fsm.SetStepDefaults{Name: step.Name, Source: source}
-		if err := fsm.Validate(proposal{body: commands[i]}.unstamped()); err != nil {
+		if err := validateBody(commands[i]); err != nil {
 			return nil, err
 		}
 	}

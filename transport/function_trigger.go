@@ -48,7 +48,7 @@ func (f *functions) triggerCommand(ctx context.Context, req *apiv1.RegisterFunct
 		}
 		c.Triggers = append(c.Triggers, triggerOf(req.Name, t))
 	}
-	if err := fsm.Validate(proposal{body: c}.unstamped()); err != nil || len(c.Triggers) == 0 {
+	if err := validateBody(c); err != nil || len(c.Triggers) == 0 {
 		return c, err
 	}
 	for i, t := range c.Triggers {

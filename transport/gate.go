@@ -61,7 +61,24 @@ type accessState struct {
 // keylessRules are the access rules of a node without a cluster key.
 var keylessRules = access.NewRules(access.Contents{Settings: access.Settings{Revision: 1}})
 
-func newGate(d *Deps) *gate {
+// gateConfig holds the fields of transport.Deps that the gate uses, and that type documents them.
+type gateConfig struct {
+	Proposer      pipeline.Log
+	ProposalSteps []pipeline.Step
+	Views         Views
+	Parking       Parking
+	ClusterKeys   *keyring.Source
+	Access        func() (*access.Rules, fsm.Version, <-chan struct{})
+	KeyRequired   func() bool
+	VerifyJWT     func(ctx context.Context, rs *access.Rules, token string) (*access.Caller, error)
+	RateLimits    RateLimits
+	TraceCaller   func(traceparent, tracestate string) *fsm.SpanContext
+	Now           func() fsm.Millis
+	Log           *slog.Logger
+}
+
+// newGate returns a gate. It starts no goroutine.
+func newGate(d gateConfig) *gate {
 	g := &gate{
 		views: d.Views, parking: d.Parking,
 		keys: d.ClusterKeys, published: d.Access, keyRequired: d.KeyRequired, verifyJWT: d.VerifyJWT, parseTrace: d.TraceCaller, log: d.Log,
@@ -84,6 +101,10 @@ func (g *gate) run(ctx context.Context) {
 	g.auditDenials(ctx)
 }
 
+// wait waits for the goroutines that the gate has started for calls, and refuses new ones.
+func (g *gate) wait() { g.jobs.wait() }
+
+// hasKey reports whether the node has a cluster key. A node without one admits every caller.
 func (g *gate) hasKey() bool { return g.keys != nil }
 
 // current returns the node's access rules with one atomic load.
@@ -94,6 +115,9 @@ func (g *gate) current() accessState {
 	rules, version, changed := g.published()
 	return accessState{rules, version, changed}
 }
+
+// currentRules returns the node's access rules, which may lag behind those of the leader.
+func (g *gate) currentRules() *access.Rules { return g.current().rules }
 
 // now returns cluster time in Unix milliseconds.
 func (g *gate) now() int64 { return g.clock.now() }

@@ -95,7 +95,7 @@ func (g *gate) runRounds() {
 // catchUpAtStart catches up without waiting for a call, so that the node can serve its status after a later
 // loss of the quorum.
 func (g *gate) catchUpAtStart(ctx context.Context) {
-	for ctx.Err() == nil && !g.rounds.succeeded.Load() {
+	for ctx.Err() == nil && !g.hasCaughtUp() {
 		if _, err := g.views.Linearizable(ctx); err == nil {
 			g.rounds.succeeded.Store(true)
 			return
@@ -104,11 +104,17 @@ func (g *gate) catchUpAtStart(ctx context.Context) {
 	}
 }
 
+// hasCaughtUp reports whether the node has completed a linearizable read since its start.
+func (g *gate) hasCaughtUp() bool { return g.rounds.succeeded.Load() }
+
 // isUsable reports whether the node may decide calls with the given rules. A new cluster's rules are open until its
 // leader has committed fsm.RequireKey, although the nodes require the key from the start.
 func (g *gate) isUsable(rs *access.Rules) bool {
-	return !g.hasKey() || g.rounds.succeeded.Load() && (rs.KeyRequired || g.keyRequired == nil || !g.keyRequired())
+	return !g.hasKey() || g.hasCaughtUp() && (rs.KeyRequired || g.keyRequired == nil || !g.keyRequired())
 }
+
+// hasUsableRules reports whether the node has caught up far enough to decide calls.
+func (g *gate) hasUsableRules() bool { return g.isUsable(g.current().rules) }
 
 // awaitRules waits briefly until the node's rules are usable. All later rules are usable too.
 func (g *gate) awaitRules(ctx context.Context) error {

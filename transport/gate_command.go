@@ -42,6 +42,9 @@ func (p proposal) unstamped() *fsm.Command {
 	return &fsm.Command{RequestID: p.id, Reason: p.reason, Body: p.body}
 }
 
+// validateBody checks the shape and the size of a command. It neither authorises nor proposes it.
+func validateBody(body fsm.Body) error { return fsm.Validate(proposal{body: body}.unstamped()) }
+
 // command authorises a proposal for the caller, and returns its stamped and validated command.
 func (g *gate) command(ctx context.Context, p proposal) (*fsm.Command, error) {
 	c := p.unstamped()

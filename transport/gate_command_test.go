@@ -291,13 +291,19 @@ func (emptyHistory) Leavings(context.Context, fsm.View, uint64) iter.Seq2[*fsm.K
 
 func TestCommandsOutsideTheTableAreRefused(t *testing.T) {
 	s := serveEnforced(t)
-	root := &request{Context: t.Context(), op: &unrouted, caller: &access.Caller{Subject: access.Root}}
-	if _, err := s.server.gate.command(root, proposal{body: &fsm.RaiseIncarnation{}}); err == nil || !strings.Contains(err.Error(), "no requirement") {
+	r := httptest.NewRequest("POST", apiv1connect.ExecutionServiceStartProcedure, nil)
+	r.Header.Set("Authorization", "Bearer "+s.rootToken())
+	root := newRequest(nil, r)
+	s.server.router.resolve(&root, r)
+	if err := s.server.node.gate.admit(&root, r); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.server.node.gate.command(&root, proposal{body: &fsm.RaiseIncarnation{}}); err == nil || !strings.Contains(err.Error(), "no requirement") {
 		t.Errorf("got %v, want a refusal even for the key holder", err)
 	}
 	_, credential := randomToken()
 	forAccount := &fsm.IssueToken{Token: access.Token{Credential: credential, Subject: "account:admin"}}
-	if _, err := s.server.gate.loginCommand(t.Context(), &access.Caller{Subject: "user:sso/ann"}, httptest.NewRequest("GET", "/", nil), forAccount); err == nil {
+	if _, err := s.server.node.gate.loginCommand(t.Context(), &access.Caller{Subject: "user:sso/ann"}, httptest.NewRequest("GET", "/", nil), forAccount); err == nil {
 		t.Error("a login was issued the token of an account")
 	}
 }

@@ -97,6 +97,9 @@ func (g *gate) recheck(ctx context.Context) error {
 	return g.recheckAt(ctx, requestOf(ctx), g.current().rules)
 }
 
+// recheckRequest is recheck for a known request. It is cheap enough for each message of a stream.
+func (g *gate) recheckRequest(req *request) error { return g.recheckAt(req, req, g.current().rules) }
+
 // recheckAt is recheck for the given rules. While the rules are unchanged, it only compares a pointer.
 func (g *gate) recheckAt(ctx context.Context, req *request, rs *access.Rules) error {
 	if req.checked.Load() == rs {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"net/http"
 	"sync/atomic"
 	"testing"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
+	"github.com/pawlhq/pawl/internal/keyring"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -65,10 +67,8 @@ var openCalls = map[string]openCall{
 
 // isWaiting reports whether a call is parked, waits for an execution, or watches one.
 func (s *secureSite) isWaiting() bool {
-	ws := s.server.waiters
-	ws.mu.Lock()
-	defer ws.mu.Unlock()
-	return ws.size+ws.watchers.count()+s.free() > 0
+	ws := s.server.node.waiters
+	return ws.count()+ws.watchers.count()+s.free() > 0
 }
 
 func TestOpenCallsEndWithTheirPermission(t *testing.T) {
@@ -172,7 +172,11 @@ func TestOpenCallsSurviveUnrelatedChangesButNotEnforcing(t *testing.T) {
 }
 
 func TestRootTokenOutlivesItsExpiryOnlyInADownload(t *testing.T) {
-	g := serveEnforced(t).server.gate
+	rules := access.NewRules(access.Contents{Settings: access.Settings{Revision: 1, KeyRequired: true, Enforced: true}})
+	g := newGate(gateConfig{
+		ClusterKeys: keyring.NewSource(keyring.Generate()), Log: slog.New(slog.DiscardHandler),
+		Access: func() (*access.Rules, fsm.Version, <-chan struct{}) { return rules, fsm.AccessControl, nil },
+	})
 	for op, want := range map[*operation]error{{stream: true}: nil, {stream: true, duplex: true}: access.ErrExpiredToken} {
 		req := &request{Context: context.Background(), op: op, admitted: true, caller: &access.Caller{Subject: access.Root, Expires: 1}}
 		if got := g.recheck(req); !errors.Is(got, want) {

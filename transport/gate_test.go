@@ -137,7 +137,7 @@ func TestNodeIsNotReadyUntilItCanCheckCredentials(t *testing.T) {
 
 func TestNewClusterIsNeverOpen(t *testing.T) {
 	s := serveSecure(t, nil)
-	until(t, "the first read round", s.server.gate.rounds.succeeded.Load)
+	until(t, "the first read round", s.server.node.gate.hasCaughtUp)
 	before := s.replica.rounds.Load()
 	var calling sync.WaitGroup
 	calling.Go(func() { s.expect(t, "", clusterStatus, "{}", 401) })
@@ -196,7 +196,7 @@ func TestUnknownTokensShareRateLimitedReadRounds(t *testing.T) {
 	for range 500 {
 		calling.Go(func() {
 			token, _ := randomToken()
-			if _, err := s.server.gate.authenticate(t.Context(), token); !errors.Is(err, access.ErrUnknownToken) {
+			if _, err := s.server.node.gate.authenticate(t.Context(), token); !errors.Is(err, access.ErrUnknownToken) {
 				t.Errorf("got %v, want an unknown token", err)
 			}
 		})
@@ -357,14 +357,14 @@ func admission(t testing.TB) (admit, recheck func()) {
 	r.TLS = &tls.ConnectionState{}
 	req, c := &request{}, &fsm.Command{Body: &fsm.StartExecution{Name: "greet"}}
 	admit = func() {
-		*req = request{Context: r.Context(), remoteAddr: r.RemoteAddr, caller: anonymous}
+		*req = newRequest(nil, r)
 		s.server.router.resolve(req, r)
-		if err := errors.Join(s.server.gate.admit(req, r), s.server.gate.stamp(req, req, c)); err != nil {
+		if err := errors.Join(s.server.node.gate.admit(req, r), s.server.node.gate.stamp(req, req, c)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	admit()
-	conn := checkedConn{gate: s.server.gate, req: req}
+	conn := checkedConn{gate: s.server.node.gate, req: req}
 	return admit, func() {
 		if err := conn.recheck(); err != nil {
 			t.Fatal(err)

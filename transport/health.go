@@ -49,21 +49,21 @@ type verdict struct {
 func (s *Server) ready(ctx context.Context) (bool, []verdict) {
 	ctx, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()
-	all := make([]verdict, 0, len(s.deps.Checks)+2)
-	ok := !s.isDraining() && !s.shutdownAnnounced.Load()
+	all := make([]verdict, 0, len(s.checks)+2)
+	ok := !s.node.isDraining() && !s.shutdownAnnounced.Load()
 	if ok {
 		all = append(all, verdict{name: "serving"})
 	} else {
 		all = append(all, verdict{name: "serving", err: errDraining})
 	}
-	for _, c := range s.deps.Checks {
+	for _, c := range s.checks {
 		err := c.Run(ctx)
 		warns := c.Warns && !errors.As(err, new(*UnreadyError))
 		ok = ok && (err == nil || warns)
 		all = append(all, verdict{c.Name, err, warns})
 	}
-	if ok && s.gate.hasKey() { // this check needs a leader, so it would only delay the response of an unready node
-		err := s.gate.awaitRules(ctx)
+	if ok && s.node.gate.hasKey() { // this check needs a leader, so it would only delay the response of an unready node
+		err := s.node.gate.awaitRules(ctx)
 		ok, all = err == nil, append(all, verdict{name: "access", err: err})
 	}
 	return ok, all
@@ -82,7 +82,7 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set(FailedChecksHeader, strings.TrimPrefix(w.Header().Get(FailedChecksHeader)+", "+v.name, ", "))
 		}
 	}
-	if !s.gate.allows(r.Context(), access.ClusterRead, "") {
+	if !s.node.gate.allows(r.Context(), access.ClusterRead, "") {
 		all = nil
 	}
 	report(w, r, "readyz", ok, all)

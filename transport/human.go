@@ -10,7 +10,7 @@ import (
 )
 
 // humans serves HumanService.
-type humans struct{ s *Server }
+type humans struct{ s *Node }
 
 // List returns a page of the waiting HUMAN tasks.
 func (x *humans) List(ctx context.Context, req *apiv1.ListHumanTasksRequest) (*apiv1.ListHumanTasksResponse, error) {

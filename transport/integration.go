@@ -8,7 +8,7 @@ import (
 )
 
 // integrations serves IntegrationService.
-type integrations struct{ s *Server }
+type integrations struct{ s *Node }
 
 // Put registers an integration.
 func (x *integrations) Put(ctx context.Context, req *apiv1.PutIntegrationRequest) (*apiv1.PutIntegrationResponse, error) {

@@ -130,7 +130,7 @@ type checkedConn struct {
 	req  *request
 }
 
-func (c checkedConn) recheck() error { return c.gate.recheckAt(c.req, c.req, c.gate.current().rules) }
+func (c checkedConn) recheck() error { return c.gate.recheckRequest(c.req) }
 
 // Send sends a message, unless the caller may no longer receive it.
 func (c checkedConn) Send(message any) error {

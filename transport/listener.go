@@ -8,7 +8,7 @@ import (
 )
 
 // listeners serves ListenerService.
-type listeners struct{ s *Server }
+type listeners struct{ s *Node }
 
 // Put registers a listener.
 func (x *listeners) Put(ctx context.Context, req *apiv1.PutListenerRequest) (*apiv1.PutListenerResponse, error) {

@@ -21,26 +21,31 @@ const (
 	resourceMetadataRoute = "GET " + mcpserver.MetadataPath
 )
 
-func (s *Server) mountMCP() {
-	node := mcpNode{s}
-	endpoint := mcpserver.New(mcpserver.Deps{
-		Engine: node, Gate: node, Errors: node, Log: s.deps.Log, Version: s.deps.Version, MaxRequestBytes: MaxRequestBytes,
-		Now: func() fsm.Millis { return fsm.Millis(s.gate.now()) },
+// newMCP returns an MCP endpoint that serves the tools of a node.
+func newMCP(n *Node) *mcpserver.Server {
+	adapter := mcpNode{n}
+	return mcpserver.New(mcpserver.Deps{
+		Engine: adapter, Gate: adapter, Errors: adapter, Log: n.deps.Log, Version: n.deps.Version, MaxRequestBytes: MaxRequestBytes,
+		Now: func() fsm.Millis { return fsm.Millis(n.gate.now()) },
 	})
-	s.Mount(mcpRoute, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.serveMCP(w, r, endpoint) }))
+}
+
+func (s *Server) mountMCP() {
+	endpoint := newMCP(s.node)
+	s.Mount(mcpRoute, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.node.serveMCP(w, r, endpoint) }))
 	s.Mount(mcpStreamRoute, http.HandlerFunc(endpoint.RefuseStream))
-	s.Mount(resourceMetadataRoute, http.HandlerFunc(s.serveResourceMetadata))
+	s.mountFunc(resourceMetadataRoute, serveResourceMetadata)
 }
 
 // serveMCP passes one message to the endpoint. It refuses a batch, which would count as one request in every limit.
-func (s *Server) serveMCP(w http.ResponseWriter, r *http.Request, endpoint *mcpserver.Server) {
+func (n *Node) serveMCP(w http.ResponseWriter, r *http.Request, endpoint *mcpserver.Server) {
 	p, err := parseCallParameters(r.URL.RawQuery, "wait")
 	body, _ := io.ReadAll(r.Body) // limitBody has buffered it
 	if bytes.HasPrefix(bytes.TrimSpace(body), []byte("[")) {
 		err = badField("body", "must be one JSON-RPC message; batches are not supported")
 	}
 	if err != nil {
-		s.refuse(w, r, err)
+		n.refuse(w, r, err)
 		return
 	}
 	var wait *fsm.Millis
@@ -50,26 +55,26 @@ func (s *Server) serveMCP(w http.ResponseWriter, r *http.Request, endpoint *mcps
 	endpoint.ServeMessage(w, r, body, wait)
 }
 
-func (s *Server) serveResourceMetadata(w http.ResponseWriter, r *http.Request) {
-	rules, err := s.gate.rules(r.Context())
+func serveResourceMetadata(n *Node, w http.ResponseWriter, r *http.Request) {
+	rules, err := n.gate.rules(r.Context())
 	if err != nil {
-		s.refuse(w, r, err)
+		n.refuse(w, r, err)
 		return
 	}
-	mcpserver.MetadataFor(r, rules, s.deps.PublicURL).Serve(w)
+	mcpserver.MetadataFor(r, rules, n.deps.PublicURL).Serve(w)
 }
 
 // challenge returns the WWW-Authenticate header for a request without a valid credential.
-func (s *Server) challenge(r *http.Request) string {
+func (n *Node) challenge(r *http.Request) string {
 	const bearer = `Bearer realm="pawl"`
 	if r.URL.Path == mcpserver.Path {
-		return bearer + mcpserver.MetadataFor(r, s.gate.current().rules, s.deps.PublicURL).ChallengeParameters()
+		return bearer + mcpserver.MetadataFor(r, n.gate.currentRules(), n.deps.PublicURL).ChallengeParameters()
 	}
 	return bearer
 }
 
 // mcpNode implements the interfaces of mcpserver.Deps.
-type mcpNode struct{ s *Server }
+type mcpNode struct{ s *Node }
 
 func (n mcpNode) View(ctx context.Context) (fsm.View, error) { return n.s.retriedView(ctx) }
 

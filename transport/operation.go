@@ -161,7 +161,7 @@ func (rt *router) addProcedures(services []service, common []connect.HandlerOpti
 			compressMin = neverCompress
 		}
 		if byPrefix[prefix] == nil {
-			panic("transport: " + op.name + " has no service in Server.services")
+			panic("transport: " + op.name + " has no service in service.All")
 		}
 		if built[key] == nil {
 			built[key] = byPrefix[prefix].lazyHandler(append(slices.Clip(common), connect.WithReadMaxBytes(op.maxBytes), connect.WithCompressMinBytes(compressMin))...)

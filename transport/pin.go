@@ -23,11 +23,11 @@ const protocolHeader = "Pawl-Protocol"
 // behind a tunnel, after a restore, or when it is reused. Requests without the header are served.
 func (s *Server) pinned(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		own, want := s.clusterID(), r.Header.Get(clusterHeader)
+		own, want := s.node.clusterID(), r.Header.Get(clusterHeader)
 		if own != "" {
 			w.Header().Set(clusterHeader, own)
 		}
-		if s.deps.Development {
+		if s.development {
 			w.Header().Set(developmentHeader, "true")
 		}
 		if r.ProtoMajor < 2 && r.URL.Path == apistub.ClusterServiceStatusProcedure {
@@ -46,13 +46,13 @@ func (s *Server) pinned(next http.Handler) http.Handler {
 }
 
 // clusterID returns the id of the node's cluster, or "" before it has one. The id never changes.
-func (s *Server) clusterID() string {
-	if id := s.ownCluster.Load(); id != nil {
+func (n *Node) clusterID() string {
+	if id := n.ownCluster.Load(); id != nil {
 		return *id
 	}
-	id := s.deps.Cluster.Status().ClusterID
+	id := n.deps.Cluster.Status().ClusterID
 	if id != "" {
-		s.ownCluster.Store(&id)
+		n.ownCluster.Store(&id)
 	}
 	return id
 }

@@ -15,7 +15,7 @@ import (
 const defaultPolicyKeys = 100
 
 // policies serves PolicyService.
-type policies struct{ s *Server }
+type policies struct{ s *Node }
 
 // List returns all policies with their usage.
 func (p *policies) List(ctx context.Context, req *apiv1.ListPoliciesRequest) (*apiv1.ListPoliciesResponse, error) {

@@ -12,14 +12,14 @@ import (
 
 // change proposes body and gives the machine's answer. Its errors are ready for the
 // client; a rejection is one.
-func (s *Server) change(ctx context.Context, requestID string, body fsm.Body) (fsm.Outcome, error) {
-	return s.changeFor(ctx, requestID, proposal{body: body})
+func (n *Node) change(ctx context.Context, requestID string, body fsm.Body) (fsm.Outcome, error) {
+	return n.changeFor(ctx, requestID, proposal{body: body})
 }
 
 // audit commits the audit record of an operation before the operation starts. Its error is ready for the client.
-func (s *Server) audit(ctx context.Context, action, target string) error {
-	if err := s.gate.record(ctx, action, target); err != nil {
-		return readError(s.noted(err))
+func (n *Node) audit(ctx context.Context, action, target string) error {
+	if err := n.gate.record(ctx, action, target); err != nil {
+		return readError(n.noted(err))
 	}
 	return nil
 }
@@ -32,78 +32,78 @@ type reasoned interface {
 
 // intervene is change with the reason of a request. While some nodes could not read one, no
 // intervention is kept, and the verb is done without it.
-func (s *Server) intervene(ctx context.Context, req reasoned, body fsm.Body) (fsm.Outcome, error) {
+func (n *Node) intervene(ctx context.Context, req reasoned, body fsm.Body) (fsm.Outcome, error) {
 	reason := req.GetReason()
 	if reason != "" {
-		known, err := s.gate.hasVersion(ctx, fsm.InterventionsRecorded)
+		known, err := n.gate.hasVersion(ctx, fsm.InterventionsRecorded)
 		if err != nil {
-			return fsm.Outcome{}, readError(s.noted(err))
+			return fsm.Outcome{}, readError(n.noted(err))
 		}
 		if !known {
 			reason = ""
 		}
 	}
-	return s.changeFor(ctx, req.GetRequestId(), proposal{body: body, reason: reason})
+	return n.changeFor(ctx, req.GetRequestId(), proposal{body: body, reason: reason})
 }
 
 // dryRun is change that changes nothing, for what fsm.DryRun takes.
-func (s *Server) dryRun(ctx context.Context, body fsm.Body) (fsm.Outcome, error) {
-	if err := s.gate.authorize(ctx, body); err != nil {
-		return fsm.Outcome{}, readError(s.noted(err))
+func (n *Node) dryRun(ctx context.Context, body fsm.Body) (fsm.Outcome, error) {
+	if err := n.gate.authorize(ctx, body); err != nil {
+		return fsm.Outcome{}, readError(n.noted(err))
 	}
-	if err := fsm.Validate(proposal{body: body}.unstamped()); err != nil {
+	if err := validateBody(body); err != nil {
 		return fsm.Outcome{}, changeError(clientFields(err))
 	}
-	v, err := s.view(ctx, nil)
+	v, err := n.view(ctx, nil)
 	if err != nil {
 		return fsm.Outcome{}, err
 	}
-	res, err := fsm.DryRun(v, s.meteredPast(ctx, v), body)
-	out, err := refused(fsm.Outcome{Position: position(v), Result: s.visiblePlans(ctx, res)}, err)
+	res, err := fsm.DryRun(v, n.meteredPast(ctx, v), body)
+	out, err := refused(fsm.Outcome{Position: position(v), Result: n.visiblePlans(ctx, res)}, err)
 	if err != nil {
-		return out, readError(s.noted(clientFields(err)))
+		return out, readError(n.noted(clientFields(err)))
 	}
 	return out, nil
 }
 
-func (s *Server) changeFor(ctx context.Context, requestID string, p proposal) (fsm.Outcome, error) {
+func (n *Node) changeFor(ctx context.Context, requestID string, p proposal) (fsm.Outcome, error) {
 	var err error
 	if p.id, err = RequestID(requestID); err != nil {
 		return fsm.Outcome{}, changeError(err)
 	}
-	out, err := s.propose(ctx, byConnect, p)
+	out, err := n.propose(ctx, byConnect, p)
 	if err != nil {
-		return out, changeError(s.noted(clientFields(err)))
+		return out, changeError(n.noted(clientFields(err)))
 	}
 	return out, nil
 }
 
 // propose gives the machine's answer to p, after as many tries as retryPolicy allows. A rejection
 // is an error. With one of a Bulk come the answers that are known: it is of those that are busy.
-func (s *Server) propose(ctx context.Context, by caller, p proposal) (fsm.Outcome, error) {
-	if err := s.redactReport(ctx, p.body); err != nil {
+func (n *Node) propose(ctx context.Context, by caller, p proposal) (fsm.Outcome, error) {
+	if err := n.redactReport(ctx, p.body); err != nil {
 		return fsm.Outcome{}, err
 	}
-	c, err := s.gate.command(ctx, p)
+	c, err := n.gate.command(ctx, p)
 	if err != nil {
 		return fsm.Outcome{}, err
 	}
-	if err := s.checkDocument(c.Body); err != nil {
+	if err := n.checkDocument(c.Body); err != nil {
 		return fsm.Outcome{}, err
 	}
 	if _, ok := c.Body.(*fsm.PutSecret); ok {
-		if err := s.reencryptReferenceKeys(ctx, by); err != nil {
+		if err := n.reencryptReferenceKeys(ctx, by); err != nil {
 			return fsm.Outcome{}, err
 		}
 	}
-	try := func() (fsm.Outcome, error) { return s.gate.propose(ctx, c) }
+	try := func() (fsm.Outcome, error) { return n.gate.propose(ctx, c) }
 	if _, bulk := c.Body.(*fsm.Bulk); bulk {
-		try = s.partly(ctx, c)
+		try = n.partly(ctx, c)
 	}
-	out, err := s.repeat(ctx, by, try)
-	out.Result = s.visiblePlans(ctx, out.Result)
+	out, err := n.repeat(ctx, by, try)
+	out.Result = n.visiblePlans(ctx, out.Result)
 	out, err = refused(out, err)
-	return out, s.withoutSuggestion(ctx, err)
+	return out, n.withoutSuggestion(ctx, err)
 }
 
 // refused converts a rejection, or the refusal of a repeat, to an error.
@@ -155,37 +155,37 @@ func clientFields(err error) error {
 
 // async proposes p without waiting for the log, and calls done exactly once, perhaps before it
 // returns. A rejection comes as an error. The proposal continues when ctx ends.
-func (s *Server) async(ctx context.Context, p proposal, done func(fsm.Outcome, error)) {
+func (n *Node) async(ctx context.Context, p proposal, done func(fsm.Outcome, error)) {
 	answer := func(out fsm.Outcome, err error) {
 		if out, err = refused(out, err); err != nil {
-			err = s.noted(clientFields(s.withoutSuggestion(ctx, err)))
+			err = n.noted(clientFields(n.withoutSuggestion(ctx, err)))
 		}
 		done(out, err)
 	}
-	c, err := s.gate.command(ctx, p)
+	c, err := n.gate.command(ctx, p)
 	if err != nil {
 		answer(fsm.Outcome{}, err)
 		return
 	}
-	s.gate.proposeAsync(ctx, c, answer)
+	n.gate.proposeAsync(ctx, c, answer)
 }
 
 // noted logs err when its text will not be shown to the client.
-func (s *Server) noted(err error) error {
+func (n *Node) noted(err error) error {
 	if f := Describe(err); f.Code == CodeInternal {
-		s.deps.Log.Error("request failed", "err", err)
+		n.deps.Log.Error("request failed", "err", err)
 	}
 	return err
 }
 
 // view gives the state that a read asks for, at the current time, or an error that is ready for the client.
-func (s *Server) view(ctx context.Context, r *apiv1.Read) (fsm.View, error) {
-	v, err := s.appliedView(ctx, r)
-	return s.present(v), err
+func (n *Node) view(ctx context.Context, r *apiv1.Read) (fsm.View, error) {
+	v, err := n.appliedView(ctx, r)
+	return n.present(v), err
 }
 
 // appliedView is view at the time of the last entry, whose digest is that of the replicas.
-func (s *Server) appliedView(ctx context.Context, r *apiv1.Read) (fsm.View, error) {
+func (n *Node) appliedView(ctx context.Context, r *apiv1.Read) (fsm.View, error) {
 	stale := r.GetConsistency() == apiv1.Read_STALE
 	switch c := r.GetConsistency(); {
 	case c != apiv1.Read_LINEARIZABLE && !stale:
@@ -193,73 +193,73 @@ func (s *Server) appliedView(ctx context.Context, r *apiv1.Read) (fsm.View, erro
 	case stale && r.GetAtLeast() != "":
 		return fsm.View{}, readError(badField("read.atLeast", "cannot be combined with STALE"))
 	case stale:
-		v, err := s.gate.recent(ctx)
+		v, err := n.gate.recent(ctx)
 		if err != nil {
 			return v, readError(err)
 		}
 		return v, nil
 	case r.GetAtLeast() != "":
-		return s.viewAt(ctx, "read.atLeast", r.GetAtLeast())
+		return n.viewAt(ctx, "read.atLeast", r.GetAtLeast())
 	}
-	v, err := s.gate.Linearizable(ctx)
+	v, err := n.gate.Linearizable(ctx)
 	if err != nil {
-		return v, readError(s.noted(err))
+		return v, readError(n.noted(err))
 	}
 	return v, nil
 }
 
 // present advances a view to the current cluster time, because an idle cluster appends no entries.
-func (s *Server) present(v fsm.View) fsm.View {
-	if s.deps.Now == nil {
+func (n *Node) present(v fsm.View) fsm.View {
+	if n.deps.Now == nil {
 		return v
 	}
-	return v.At(s.deps.Now())
+	return v.At(n.deps.Now())
 }
 
 // past is where to look for what v does not show any more.
-func (s *Server) past(ctx context.Context, v fsm.View) fsm.Past {
-	if s.deps.Past == nil {
+func (n *Node) past(ctx context.Context, v fsm.View) fsm.Past {
+	if n.deps.Past == nil {
 		return nil
 	}
-	return s.deps.Past(ctx, v)
+	return n.deps.Past(ctx, v)
 }
 
 // viewOf is view for a read about one execution, which may have left State.
-func (s *Server) viewOf(ctx context.Context, r *apiv1.Read, id fsm.ExecID) (fsm.View, error) {
-	v, err := s.view(ctx, r)
+func (n *Node) viewOf(ctx context.Context, r *apiv1.Read, id fsm.ExecID) (fsm.View, error) {
+	v, err := n.view(ctx, r)
 	if err != nil {
 		return v, err
 	}
-	if v, err = v.With(id, s.meteredPast(ctx, v)); err == nil {
+	if v, err = v.With(id, n.meteredPast(ctx, v)); err == nil {
 		err = reserve(ctx, v.ExecutionSize(id, false))
 	}
 	if err != nil {
-		return v, readError(s.noted(err))
+		return v, readError(n.noted(err))
 	}
 	return v, nil
 }
 
-func (s *Server) viewAt(ctx context.Context, field, pos string) (fsm.View, error) {
+func (n *Node) viewAt(ctx context.Context, field, pos string) (fsm.View, error) {
 	p, err := fsm.ParsePosition(pos)
 	if err != nil {
 		return fsm.View{}, readError(badField(field, "not a position that this API returned"))
 	}
-	v, err := s.gate.AtLeast(ctx, p)
+	v, err := n.gate.AtLeast(ctx, p)
 	if err != nil {
-		return v, readError(s.noted(err))
+		return v, readError(n.noted(err))
 	}
 	return v, nil
 }
 
 // handBack returns leases that did not reach their worker, so that others need not
 // wait for their response timeouts.
-func (s *Server) handBack(ls []fsm.Leased) {
+func (n *Node) handBack(ls []fsm.Leased) {
 	for i := range ls {
 		l := &ls[i]
 		back := proposal{body: &fsm.ReturnLease{Task: l.Task, Lease: l.Lease}, internal: true}
-		s.async(context.Background(), back, func(_ fsm.Outcome, err error) {
+		n.async(context.Background(), back, func(_ fsm.Outcome, err error) {
 			if err != nil {
-				s.deps.Log.Debug("failed to return a lease", "task", l.Task.String(), "err", err)
+				n.deps.Log.Debug("failed to return a lease", "task", l.Task.String(), "err", err)
 			}
 		})
 	}
@@ -271,7 +271,7 @@ const restTime = 10 * time.Second
 
 // handBackRest receives from a channel of leases until it is closed, and returns them
 // all.
-func (s *Server) handBackRest(leases <-chan fsm.Leased) {
+func (n *Node) handBackRest(leases <-chan fsm.Leased) {
 	late := time.NewTimer(restTime)
 	defer late.Stop()
 	for {
@@ -280,7 +280,7 @@ func (s *Server) handBackRest(leases <-chan fsm.Leased) {
 			if !ok {
 				return
 			}
-			s.handBack([]fsm.Leased{l})
+			n.handBack([]fsm.Leased{l})
 		case <-late.C:
 			return
 		}

@@ -15,7 +15,7 @@ import (
 const discoveryTimeout = 5 * time.Second
 
 // providers serves ProviderService.
-type providers struct{ s *Server }
+type providers struct{ s *Node }
 
 // Put creates or replaces a provider. Its client secret is encrypted before it is proposed.
 func (x *providers) Put(ctx context.Context, req *apiv1.PutProviderRequest) (*apiv1.PutProviderResponse, error) {
@@ -36,7 +36,7 @@ func (x *providers) Put(ctx context.Context, req *apiv1.PutProviderRequest) (*ap
 	if err != nil {
 		return nil, err
 	}
-	stored, _ := x.s.gate.current().rules.Provider(p.Name)
+	stored, _ := x.s.gate.currentRules().Provider(p.Name)
 	p.Created, p.Updated = stored.Created, stored.Updated
 	check, cancel := context.WithTimeout(ctx, within(ctx, int32(discoveryTimeout.Milliseconds())))
 	defer cancel()

@@ -10,7 +10,7 @@ import (
 )
 
 // queues serves QueueService.
-type queues struct{ s *Server }
+type queues struct{ s *Node }
 
 // List gives all queues.
 func (q *queues) List(ctx context.Context, req *apiv1.ListQueuesRequest) (*apiv1.ListQueuesResponse, error) {

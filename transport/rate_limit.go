@@ -45,6 +45,15 @@ func newRateLimiters(l RateLimits) rateLimiters {
 	return rateLimiters{newBucketTable(l.Requests, time.Second), newBucketTable(l.Starts, time.Second), newBucketTable(l.AuthFailures, time.Minute)}
 }
 
+// slowRateLimits divides the refill rate of every limit by a factor. It is for tests, which call it before any request.
+func (g *gate) slowRateLimits(factor float64) {
+	for _, table := range []*bucketTable{g.limiters.requests, g.limiters.starts, g.limiters.failures} {
+		if table != nil {
+			table.limit /= rate.Limit(factor)
+		}
+	}
+}
+
 // limit charges one event to the caller of a request. Anonymous callers are limited by source address.
 func (g *gate) limit(req *request, table *bucketTable, events string) error {
 	if table == nil || req.isRoot() {

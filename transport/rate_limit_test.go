@@ -14,11 +14,7 @@ import (
 // serveLimited starts a node whose limits are counted per hour, so that a slow test cannot refill them.
 func serveLimited(t *testing.T, l RateLimits) *secureSite {
 	s := serveEnforced(t, func(_ *secureSite, d *Deps) { d.RateLimits = l })
-	for _, table := range []*bucketTable{s.server.gate.limiters.requests, s.server.gate.limiters.starts, s.server.gate.limiters.failures} {
-		if table != nil {
-			table.limit /= 3600
-		}
-	}
+	s.server.node.gate.slowRateLimits(3600)
 	return s
 }
 

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"errors"
 	"math"
 	"net/http"
 	"runtime/debug"
@@ -46,6 +47,12 @@ type readBudget struct {
 func newReadBudget(after func(time.Duration) <-chan time.Time) *readBudget {
 	heap := debug.SetMemoryLimit(-1)
 	return &readBudget{limit: int(min(max(heap/4, minReadBudget), maxReadBudget)), largest: int(min(heap/2, math.MaxInt)), after: after}
+}
+
+// exhaust takes all memory of the budget until release is called. It is for tests.
+func (b *readBudget) exhaust() (release func(), err error) {
+	within, beyond := &reservation{budget: b}, &reservation{budget: b}
+	return func() { within.shrink(0); beyond.shrink(0) }, errors.Join(within.grow(b.limit), beyond.grow(b.limit))
 }
 
 // reservation is the memory of one request. Only the request's goroutine may use it.
@@ -170,8 +177,12 @@ func (b *readBudget) resize(r *reservation, total int) <-chan struct{} {
 }
 
 // meteredPast is past for a short read: loading from the history counts against the read budget.
-func (s *Server) meteredPast(ctx context.Context, v fsm.View) fsm.Past {
-	past := s.past(ctx, v)
+func (n *Node) meteredPast(ctx context.Context, v fsm.View) fsm.Past {
+	return meterPast(ctx, n.past(ctx, v))
+}
+
+// meterPast returns a history whose reads are charged to the request of ctx. It returns nil if past is nil.
+func meterPast(ctx context.Context, past fsm.Past) fsm.Past {
 	if past == nil {
 		return nil
 	}

@@ -58,23 +58,15 @@ func TestReadThatWouldExhaustTheHeapIsRefused(t *testing.T) {
 func TestReadWithoutMemoryIsRefusedAfterItsWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &readBudget{limit: minReadBudget, after: time.After}
-		exhaust(t, b)
+		if _, err := b.exhaust(); err != nil {
+			t.Fatal(err)
+		}
 		began := time.Now()
 		var overloaded *fsm.OverloadedError
 		if err := (&reservation{budget: b}).grow(freeRead + 1); !errors.As(err, &overloaded) || time.Since(began) != readWait {
 			t.Errorf("got %v after %s, want an overload after %s", err, time.Since(began), readWait)
 		}
 	})
-}
-
-// exhaust takes all memory of a budget, and returns a function that gives it back.
-func exhaust(t *testing.T, b *readBudget) (release func()) {
-	t.Helper()
-	within, beyond := &reservation{budget: b}, &reservation{budget: b}
-	if err := errors.Join(within.grow(b.limit), beyond.grow(b.limit)); err != nil {
-		t.Fatal(err)
-	}
-	return func() { within.shrink(0); beyond.shrink(0) }
 }
 
 func TestLargeReadsGetRetryAfterWhenMemoryIsExhausted(t *testing.T) {
@@ -106,7 +98,10 @@ func TestLargeReadsGetRetryAfterWhenMemoryIsExhausted(t *testing.T) {
 			}
 		}
 	}
-	release := exhaust(t, s.server.reads)
+	release, err := s.server.reads.exhaust()
+	if err != nil {
+		t.Fatal(err)
+	}
 	check(http.StatusTooManyRequests)
 	if status, answer := s.visit(t, "GET", "/api/workflow/"+small, ""); status != http.StatusOK {
 		t.Errorf("a small read: got %d %s, want 200", status, answer)

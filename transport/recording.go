@@ -12,23 +12,23 @@ import (
 const recordingRoute = "GET /recordings/{executionId}"
 
 // serveRecording streams the recording of an execution. All executions in it are read from one View.
-func (s *Server) serveRecording(w http.ResponseWriter, r *http.Request) {
-	ctx, stop := s.gate.follow(r.Context())
+func serveRecording(n *Node, w http.ResponseWriter, r *http.Request) {
+	ctx, stop := n.gate.follow(r.Context())
 	defer stop()
 	id, withChildren, err := recordingRequest(r)
 	var v fsm.View
 	if err == nil {
 		limited, cancel := context.WithTimeout(ctx, defaultDeadline)
-		v, err = s.gate.Linearizable(limited)
+		v, err = n.gate.Linearizable(limited)
 		cancel()
 	}
 	var root *fsm.Recording
 	if err == nil {
-		v = s.present(v)
-		root, err = s.loadRecording(ctx, v, id, nil)
+		v = n.present(v)
+		root, err = n.loadRecording(ctx, v, id, nil)
 	}
 	if err != nil {
-		s.refuse(w, r, s.noted(err))
+		n.refuse(w, r, n.noted(err))
 		return
 	}
 	h := w.Header()
@@ -38,11 +38,11 @@ func (s *Server) serveRecording(w http.ResponseWriter, r *http.Request) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	var load recordingenc.Loader
 	if withChildren {
-		load = func(id fsm.ExecID, masks []string) (*fsm.Recording, error) { return s.loadRecording(ctx, v, id, masks) }
+		load = func(id fsm.ExecID, masks []string) (*fsm.Recording, error) { return n.loadRecording(ctx, v, id, masks) }
 	}
 	if err := recordingenc.Write(ctx, w, root, v.Time(), load); err != nil {
 		if ctx.Err() == nil {
-			s.deps.Log.Warn("failed to send a recording", "execution", id.String(), "err", err)
+			n.deps.Log.Warn("failed to send a recording", "execution", id.String(), "err", err)
 		}
 		panic(http.ErrAbortHandler) // the client must not mistake the response for a complete file
 	}
@@ -58,9 +58,9 @@ func recordingRequest(r *http.Request) (id fsm.ExecID, withChildren bool, err er
 }
 
 // loadRecording finds an open or archived execution, and reserves the memory for encoding it.
-func (s *Server) loadRecording(ctx context.Context, v fsm.View, id fsm.ExecID, masks []string) (_ *fsm.Recording, err error) {
+func (n *Node) loadRecording(ctx context.Context, v fsm.View, id fsm.ExecID, masks []string) (_ *fsm.Recording, err error) {
 	defer fsm.CatchLost(&err)
-	if v, err = v.With(id, s.meteredPast(ctx, v)); err != nil {
+	if v, err = v.With(id, n.meteredPast(ctx, v)); err != nil {
 		return nil, err
 	}
 	size := v.ExecutionSize(id, false)

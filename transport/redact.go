@@ -17,12 +17,12 @@ const minUnambiguousSecret = 16
 // redactReport removes a task's secrets from a report on that task, in place, and shortens the reason. It encrypts them in
 // the data that a function or its calls will receive, and masks them elsewhere. It runs before the report is proposed, so
 // that the secrets never reach the Raft log. Other commands are not changed.
-func (s *Server) redactReport(ctx context.Context, body fsm.Body) error {
+func (n *Node) redactReport(ctx context.Context, body fsm.Body) error {
 	f, ok := fsm.FieldsToMask(body)
 	if !ok {
 		return nil
 	}
-	secrets, unknownTask, err := s.secretsOf(ctx, &f)
+	secrets, unknownTask, err := n.secretsOf(ctx, &f)
 	if err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func (s *Server) redactReport(ctx context.Context, body fsm.Body) error {
 	if err := checkCallNames(f.Calls, secrets.Shared); err != nil {
 		return err
 	}
-	key, encrypt, err := s.deps.Secrets.ReferenceKey()
+	key, encrypt, err := n.deps.Secrets.ReferenceKey()
 	if err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func (s *Server) redactReport(ctx context.Context, body fsm.Body) error {
 	if f.Failed && secrets.IsCall {
 		m = m.Strict()
 	}
-	evaluated := s.inputsOfJSONChildren(f.Calls)
+	evaluated := n.inputsOfJSONChildren(f.Calls)
 	fsm.EncryptPayloads(body, key, func(payload []byte) []byte {
 		if evaluated[string(payload)] {
 			return m.AtLeast(minUnambiguousSecret).Encrypt(payload, encrypt)
@@ -66,9 +66,9 @@ func (s *Server) redactReport(ctx context.Context, body fsm.Body) error {
 
 // inputsOfJSONChildren returns the canonical inputs of the calls that start JSON workflows. State evaluates branches and
 // keys on these inputs, and cannot decrypt them. Encrypting ordinary data that equals a short secret would misdirect the work.
-func (s *Server) inputsOfJSONChildren(calls []fsm.Call) map[string]bool {
+func (n *Node) inputsOfJSONChildren(calls []fsm.Call) map[string]bool {
 	inputs := map[string]bool{}
-	v, _ := s.gate.Stale()
+	v, _ := n.gate.Stale()
 	for i := range calls {
 		c := &calls[i]
 		if !c.StartsExecution() && !c.Child || expr.Check(c.Input) != nil {
@@ -143,13 +143,13 @@ func checkCallNames(calls []fsm.Call, secrets []string) error {
 }
 
 // secretsOf returns the secrets that the sender of a report may have. It looks up the task only if the cluster has secrets.
-func (s *Server) secretsOf(ctx context.Context, f *fsm.MaskedFields) (_ fsm.TaskSecrets, unknownTask bool, _ error) {
-	v, _ := s.gate.Stale()
+func (n *Node) secretsOf(ctx context.Context, f *fsm.MaskedFields) (_ fsm.TaskSecrets, unknownTask bool, _ error) {
+	v, _ := n.gate.Stale()
 	if v.Index() > 0 {
 		if !v.HasSecrets() {
 			return fsm.TaskSecrets{}, false, nil
 		}
-		x, found := s.secretsAt(v, f)
+		x, found := n.secretsAt(v, f)
 		if found && (len(x.Private)+len(x.Shared) == 0 || f.Lease != 0 && v.HasSeen(f.Lease)) {
 			return x, false, nil
 		}
@@ -157,24 +157,24 @@ func (s *Server) secretsOf(ctx context.Context, f *fsm.MaskedFields) (_ fsm.Task
 	// Another node may have dispatched the task. This node may not have applied the lease yet, or a rotation before it.
 	ctx, cancel := context.WithTimeout(ctx, defaultDeadline)
 	defer cancel()
-	v, err := s.gate.Linearizable(ctx)
+	v, err := n.gate.Linearizable(ctx)
 	if err != nil || v.Index() == 0 {
 		return fsm.TaskSecrets{}, false, err
 	}
-	x, found := s.secretsAt(v, f)
+	x, found := n.secretsAt(v, f)
 	return x, !found, nil
 }
 
-func (s *Server) secretsAt(v fsm.View, f *fsm.MaskedFields) (x fsm.TaskSecrets, found bool) {
+func (n *Node) secretsAt(v fsm.View, f *fsm.MaskedFields) (x fsm.TaskSecrets, found bool) {
 	id := f.Task
 	if id.Serial == 0 {
 		if id, found = v.OpenTaskID(id.Exec, f.Ref); !found {
 			return x, false
 		}
 	}
-	x, found, err := v.TaskSecrets(id, f.Lease, s.deps.Secrets.Open)
+	x, found, err := v.TaskSecrets(id, f.Lease, n.deps.Secrets.Open)
 	if err != nil { // losing the result would be worse
-		s.deps.Log.Error("failed to decrypt a secret; the task's report is not fully masked", "task", id.String(), "err", err)
+		n.deps.Log.Error("failed to decrypt a secret; the task's report is not fully masked", "task", id.String(), "err", err)
 	}
 	return x, found
 }

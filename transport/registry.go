@@ -27,8 +27,8 @@ func sourceOf(source string) ([]byte, error) {
 }
 
 // changed proposes body and returns the position at which it was applied.
-func (s *Server) changed(ctx context.Context, requestID string, body fsm.Body) (at string, err error) {
-	out, err := s.change(ctx, requestID, body)
+func (n *Node) changed(ctx context.Context, requestID string, body fsm.Body) (at string, err error) {
+	out, err := n.change(ctx, requestID, body)
 	if err != nil {
 		return "", err
 	}
@@ -36,8 +36,8 @@ func (s *Server) changed(ctx context.Context, requestID string, body fsm.Body) (
 }
 
 // named looks up a resource by name in the state that a request reads. what names the resource's kind in errors.
-func named[T any](ctx context.Context, s *Server, r *apiv1.Read, what, name string, get func(fsm.View, string) (T, bool)) (x T, at string, err error) {
-	v, err := s.view(ctx, r)
+func named[T any](ctx context.Context, n *Node, r *apiv1.Read, what, name string, get func(fsm.View, string) (T, bool)) (x T, at string, err error) {
+	v, err := n.view(ctx, r)
 	if err != nil {
 		return x, "", err
 	}
@@ -49,13 +49,13 @@ func named[T any](ctx context.Context, s *Server, r *apiv1.Read, what, name stri
 }
 
 // listed returns all resources of one kind in the state that a request reads.
-func listed[T, M any](ctx context.Context, s *Server, r *apiv1.Read, all func(fsm.View) iter.Seq[T], message func(*T) *M) (list []*M, at string, err error) {
-	return listedWithView(ctx, s, r, all, func(_ fsm.View, x *T) *M { return message(x) })
+func listed[T, M any](ctx context.Context, n *Node, r *apiv1.Read, all func(fsm.View) iter.Seq[T], message func(*T) *M) (list []*M, at string, err error) {
+	return listedWithView(ctx, n, r, all, func(_ fsm.View, x *T) *M { return message(x) })
 }
 
 // listedWithView is listed for messages that need more than the resource itself.
-func listedWithView[T, M any](ctx context.Context, s *Server, r *apiv1.Read, all func(fsm.View) iter.Seq[T], message func(fsm.View, *T) *M) (list []*M, at string, err error) {
-	v, err := s.view(ctx, r)
+func listedWithView[T, M any](ctx context.Context, n *Node, r *apiv1.Read, all func(fsm.View) iter.Seq[T], message func(fsm.View, *T) *M) (list []*M, at string, err error) {
+	v, err := n.view(ctx, r)
 	if err != nil {
 		return nil, "", err
 	}

@@ -42,16 +42,16 @@ func confirmedPlans(digests map[string]string) (list []fsm.ConfirmedPlan, _ erro
 }
 
 // repair proposes a retry, restart or rerun, or performs its dry run. Its error is ready for the client.
-func (s *Server) repair(ctx context.Context, req repairRequest, body fsm.Body) (repairResponse, error) {
-	warnings, err := s.compensationWarnings(ctx, byConnect, body)
+func (n *Node) repair(ctx context.Context, req repairRequest, body fsm.Body) (repairResponse, error) {
+	warnings, err := n.compensationWarnings(ctx, byConnect, body)
 	if err != nil {
-		return repairResponse{}, readError(s.noted(err))
+		return repairResponse{}, readError(n.noted(err))
 	}
 	var out fsm.Outcome
 	if req.GetDryRun() {
-		out, err = s.dryRun(ctx, body)
+		out, err = n.dryRun(ctx, body)
 	} else {
-		out, err = s.intervene(ctx, req, body)
+		out, err = n.intervene(ctx, req, body)
 	}
 	return repairResponse{out.Position.String(), withPlanWarning(warnings[0], out.Result.Plan), wirePlan(out.Result.Plan)}, err
 }
@@ -66,10 +66,10 @@ func withPlanWarning(warning string, plan *fsm.RepairPlan) string {
 
 // visiblePlans removes the calls from the plans in a result, unless the caller may read executions. It copies whatever
 // it changes, because the state machine's result is shared.
-func (s *Server) visiblePlans(ctx context.Context, res fsm.Result) fsm.Result {
+func (n *Node) visiblePlans(ctx context.Context, res fsm.Result) fsm.Result {
 	hasPlan := func(i fsm.BulkItem) bool { return i.Plan != nil || i.Rejection != nil && i.Rejection.Plan != nil }
 	found := hasPlan(fsm.BulkItem{Plan: res.Plan, Rejection: res.Rejection}) || slices.ContainsFunc(res.Items, hasPlan)
-	if !found || s.gate.allows(ctx, access.ExecutionRead, "") {
+	if !found || n.gate.allows(ctx, access.ExecutionRead, "") {
 		return res
 	}
 	res.Plan, res.Rejection, res.Items = redactPlan(res.Plan), redactPlanRejection(res.Rejection), slices.Clone(res.Items)

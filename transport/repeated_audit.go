@@ -29,16 +29,16 @@ type callerAction struct {
 }
 
 // auditRepeated is audit, unless a recent record covers the same action of the same caller.
-func (s *Server) auditRepeated(ctx context.Context, action, target string) error {
+func (n *Node) auditRepeated(ctx context.Context, action, target string) error {
 	c := callerOf(ctx)
 	key := callerAction{c.Subject, c.Token, action}
-	if s.recentRecords.covers(key) {
+	if n.recentRecords.covers(key) {
 		return nil
 	}
-	if err := s.audit(ctx, action, target); err != nil {
+	if err := n.audit(ctx, action, target); err != nil {
 		return err
 	}
-	s.recentRecords.add(key)
+	n.recentRecords.add(key)
 	return nil
 }
 

@@ -50,6 +50,12 @@ type requestKey struct{}
 // anonymous is the caller of a request without a credential.
 var anonymous = &access.Caller{Subject: access.Anonymous}
 
+// newRequest returns the context of an HTTP request. Its caller is anonymous until the gate admits it, and the router
+// must set its operation first.
+func newRequest(w http.ResponseWriter, r *http.Request) request {
+	return request{Context: r.Context(), writer: w, remoteAddr: r.RemoteAddr, userAgent: r.UserAgent(), header: r.Header, caller: anonymous}
+}
+
 // Value implements context.Context.
 func (r *request) Value(key any) any {
 	if _, ok := key.(requestKey); ok {
@@ -78,6 +84,10 @@ func (r *request) source() string {
 	return r.remoteAddr
 }
 
+// isAdmitted reports whether the caller has passed the requirement of an operation that is not public.
+func (r *request) isAdmitted() bool { return r.admitted }
+
+// isAnonymous reports whether the request has no accepted credential.
 func (r *request) isAnonymous() bool { return r.caller.Subject == access.Anonymous }
 
 func (r *request) isRoot() bool { return r.caller.Subject == access.Root }

@@ -12,15 +12,23 @@ import (
 )
 
 // rest lends the server to Conductor's REST API.
-type rest struct{ s *Server }
+type rest struct{ s *Node }
 
+// restDeps returns the dependencies of the REST API that a node provides. The server must add Own, Ready and Figures.
+func restDeps(n *Node) conductor.Deps {
+	r := rest{n}
+	return conductor.Deps{
+		Changes: r, Views: r, Waits: r, Polls: r, Trials: r, Gate: restGate{n.gate}, Describe: restFault,
+		Upcoming: n.deps.Upcoming, Node: n.clientAddr, PeerPolls: n.deps.PeerPolls, ClusterID: n.clusterID, Version: n.deps.Version, Log: n.deps.Log,
+		Calls: &n.calls, Refusals: &n.refusals, Local: func() fsm.View { v, _ := n.gate.Stale(); return n.present(v) },
+	}
+}
+
+// conductor builds Conductor's REST API.
 func (s *Server) conductor() *conductor.API {
-	r := rest{s}
-	return conductor.New(conductor.Deps{
-		Changes: r, Views: r, Waits: r, Polls: r, Trials: r, Gate: restGate{s.gate}, Describe: restFault, Own: checkPage, Ready: r.ready,
-		Upcoming: s.deps.Upcoming, Node: r.node, PeerPolls: s.deps.PeerPolls, ClusterID: s.clusterID, Version: s.deps.Version, Log: s.deps.Log,
-		Calls: &s.calls, Refusals: &s.refusals, Figures: s.figures, Local: func() fsm.View { v, _ := s.gate.Stale(); return s.present(v) },
-	})
+	d := restDeps(s.node)
+	d.Own, d.Ready, d.Figures = checkPage, s.firstFailedCheck, s.figures
+	return conductor.New(d)
 }
 
 // isREST reports whether a path belongs to Conductor's API. Such paths bypass http.ServeMux, which would redirect
@@ -104,8 +112,9 @@ func (r rest) HandBack(ls []fsm.Leased) { r.s.handBack(ls) }
 // Try runs an execution on a machine of its own.
 func (r rest) Try(ctx context.Context, t *trial.Trial) (trial.Outcome, error) { return r.s.try(ctx, t) }
 
-func (r rest) ready(ctx context.Context) error {
-	_, all := r.s.ready(ctx)
+// firstFailedCheck returns the error of the first check that makes the node unready, or nil.
+func (s *Server) firstFailedCheck(ctx context.Context) error {
+	_, all := s.ready(ctx)
 	for _, v := range all {
 		if v.err != nil && !v.warns {
 			return v.err
@@ -115,18 +124,4 @@ func (r rest) ready(ctx context.Context) error {
 }
 
 // Polls returns the recent REST polls of this node.
-func (s *Server) Polls() []conductor.PollData { return s.rest.Polls() }
-
-// node names this node in errors: by the address that clients know it by.
-func (r rest) node() string {
-	if addr := r.s.ownAddr.Load(); addr != nil { // every refusal of a flood asks
-		return *addr
-	}
-	for _, m := range r.s.deps.Cluster.Status().Members {
-		if m.Self && m.ClientAddr != "" {
-			r.s.ownAddr.Store(&m.ClientAddr)
-			return m.ClientAddr
-		}
-	}
-	return ""
-}
+func (s *Server) Polls() []conductor.PollData { return s.node.rest.Polls() }

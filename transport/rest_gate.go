@@ -25,7 +25,7 @@ func (r restGate) Authenticate(ctx context.Context, token string) (*access.Calle
 func (r restGate) Rules(ctx context.Context) (*access.Rules, error) { return r.g.rules(ctx) }
 
 // LocalRules implements conductor.Gate.
-func (r restGate) LocalRules() *access.Rules { return r.g.current().rules }
+func (r restGate) LocalRules() *access.Rules { return r.g.currentRules() }
 
 // Allows implements conductor.Gate.
 func (r restGate) Allows(ctx context.Context, p access.Permission, name string) bool {

@@ -18,15 +18,15 @@ import (
 
 // admitWait refuses a caller that may not wait for an execution. It returns the definition to pass to
 // gate.requireResult when the wait ends, which is empty if the decision does not depend on it.
-func (s *Server) admitWait(ctx context.Context, id fsm.ExecID) (definition string, err error) {
+func (n *Node) admitWait(ctx context.Context, id fsm.ExecID) (definition string, err error) {
 	defer fsm.CatchLost(&err)
-	if !s.gate.dependsOnDefinition(ctx) {
+	if !n.gate.dependsOnDefinition(ctx) {
 		return "", nil
 	}
-	v, _ := s.gate.Stale()
+	v, _ := n.gate.Stale()
 	if definition = v.StartName(id); definition == "" { // this node may lag, or the execution may be archived
-		if v, err = s.gate.Linearizable(ctx); err == nil {
-			v, err = v.With(id, s.past(ctx, v))
+		if v, err = n.gate.Linearizable(ctx); err == nil {
+			v, err = v.With(id, n.past(ctx, v))
 		}
 		if err != nil {
 			return "", err
@@ -35,23 +35,23 @@ func (s *Server) admitWait(ctx context.Context, id fsm.ExecID) (definition strin
 			return "", notFound("execution", id.String())
 		}
 	}
-	return definition, s.gate.requireResult(ctx, definition)
+	return definition, n.gate.requireResult(ctx, definition)
 }
 
 // admitTaskWait refuses a wait for tasks by a caller that may not read tasks.
-func (s *Server) admitTaskWait(ctx context.Context, refs []string) error {
+func (n *Node) admitTaskWait(ctx context.Context, refs []string) error {
 	if len(refs) == 0 {
 		return nil
 	}
-	return s.gate.require(ctx, access.ExecutionRead, "")
+	return n.gate.require(ctx, access.ExecutionRead, "")
 }
 
 // visibleResult returns as much of the response to a wait as the caller may see now.
-func (s *Server) visibleResult(ctx context.Context, definition string, resp *apiv1.WaitExecutionResponse) (*apiv1.WaitExecutionResponse, error) {
-	if err := s.gate.requireResult(ctx, definition); err != nil {
+func (n *Node) visibleResult(ctx context.Context, definition string, resp *apiv1.WaitExecutionResponse) (*apiv1.WaitExecutionResponse, error) {
+	if err := n.gate.requireResult(ctx, definition); err != nil {
 		return nil, err
 	}
-	if !s.gate.allows(ctx, access.ExecutionRead, "") {
+	if !n.gate.allows(ctx, access.ExecutionRead, "") {
 		x := resp.Execution
 		resp.Reached, resp.Execution = nil, &apiv1.Execution{
 			Id: x.Id, Definition: x.Definition, Version: x.Version, Status: x.Status, Reason: x.Reason,
@@ -62,9 +62,9 @@ func (s *Server) visibleResult(ctx context.Context, definition string, resp *api
 }
 
 // withoutSuggestion removes the name of a similar definition from a rejection, unless the caller may list definitions.
-func (s *Server) withoutSuggestion(ctx context.Context, err error) error {
+func (n *Node) withoutSuggestion(ctx context.Context, err error) error {
 	r, ok := errors.AsType[*fsm.Rejection](err)
-	if !ok || r.Code != fsm.NoDefinition || s.gate.allows(ctx, access.DefinitionRead, "") {
+	if !ok || r.Code != fsm.NoDefinition || n.gate.allows(ctx, access.DefinitionRead, "") {
 		return err
 	}
 	shortened := *r // the state machine's rejection is shared

@@ -9,7 +9,7 @@ import (
 )
 
 // retention serves RetentionService.
-type retention struct{ s *Server }
+type retention struct{ s *Node }
 
 // List returns the retention rules.
 func (x *retention) List(ctx context.Context, req *apiv1.ListRetentionRequest) (*apiv1.ListRetentionResponse, error) {

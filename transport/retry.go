@@ -63,13 +63,13 @@ var retryPolicy = [...]struct {
 }
 
 // repeat calls try, and retries for as long as retryPolicy allows.
-func (s *Server) repeat(ctx context.Context, by caller, try func() (fsm.Outcome, error)) (fsm.Outcome, error) {
+func (n *Node) repeat(ctx context.Context, by caller, try func() (fsm.Outcome, error)) (fsm.Outcome, error) {
 	var waited [len(retryPolicy)]time.Duration
 	var pause time.Duration
 	var lost error // from an attempt that may have been accepted: a later rejection must not hide it
 	for {
 		out, err := try()
-		why, stop := obstacleOf(&out, err), s.draining
+		why, stop := obstacleOf(&out, err), n.draining
 		row := &retryPolicy[why]
 		if row.within[by] == wholeCall {
 			stop = nil
@@ -79,7 +79,7 @@ func (s *Server) repeat(ctx context.Context, by caller, try func() (fsm.Outcome,
 		}
 		if pause = min(max(2*pause, row.first), row.most, row.within[by]-waited[why]); pause > 0 {
 			select {
-			case <-s.deps.After(pause):
+			case <-n.deps.After(pause):
 				waited[why] += pause
 				continue
 			case <-ctx.Done():

@@ -15,9 +15,9 @@ const callTime = 9 * time.Second
 
 // insist lets a server retry an attempt within a call, and returns the result and the elapsed time.
 func insist(t *testing.T, by caller, stopping bool, try func() (fsm.Outcome, error)) (fsm.Outcome, time.Duration, error) {
-	s := &Server{draining: make(chan struct{}), deps: Deps{After: time.After}}
+	s := newNode(nodeDeps{}, nil, nil)
 	if stopping {
-		s.Drain()
+		s.drain()
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), callTime)
 	defer cancel()

@@ -127,7 +127,7 @@ func (d *definitions) Rollback(ctx context.Context, req *apiv1.RollbackDefinitio
 func isNotFound(err error) bool { return connect.CodeOf(err) == connect.CodeNotFound }
 
 // revisions returns the revisions of a document, newest first. It returns an error instead of an empty list.
-func (s *Server) revisions(ctx context.Context, r *apiv1.Read, of apiv1.DefinitionKind, name string) (kind fsm.DocumentKind, all []fsm.Revision, at string, err error) {
+func (n *Node) revisions(ctx context.Context, r *apiv1.Read, of apiv1.DefinitionKind, name string) (kind fsm.DocumentKind, all []fsm.Revision, at string, err error) {
 	switch of {
 	case apiv1.DefinitionKind_POLICY:
 		kind = fsm.DocumentPolicy
@@ -136,7 +136,7 @@ func (s *Server) revisions(ctx context.Context, r *apiv1.Read, of apiv1.Definiti
 	default:
 		return 0, nil, "", readError(badField("kind", "must be POLICY or TASK_TYPE; workflow definitions have versions instead of revisions"))
 	}
-	v, err := s.view(ctx, r)
+	v, err := n.view(ctx, r)
 	if err != nil {
 		return 0, nil, "", err
 	}
@@ -158,8 +158,8 @@ func currentRevision(v fsm.View, kind fsm.DocumentKind, name string) fsm.Revisio
 }
 
 // revise makes or previews an edit. Its errors are ready for the client.
-func (s *Server) revise(ctx context.Context, e edit) (edited, error) {
-	change, err := s.changeOf(ctx, &e)
+func (n *Node) revise(ctx context.Context, e edit) (edited, error) {
+	change, err := n.changeOf(ctx, &e)
 	if err != nil {
 		return edited{}, err
 	}
@@ -175,21 +175,21 @@ func (s *Server) revise(ctx context.Context, e edit) (edited, error) {
 		body = &fsm.PutTaskType{Source: e.source, Change: change}
 	}
 	if e.dryRun {
-		return s.preview(ctx, &e, body)
+		return n.preview(ctx, &e, body)
 	}
-	out, err := s.change(ctx, e.requestID, body)
+	out, err := n.change(ctx, e.requestID, body)
 	return edited{position: out.Position.String(), revision: out.Result.Version, unchanged: out.Result.Repeated, skipped: out.Result.Ignored}, err
 }
 
 // changeOf returns the conditions of an edit. It omits Default during an upgrade, so that workers can still start.
-func (s *Server) changeOf(ctx context.Context, e *edit) (fsm.Change, error) {
+func (n *Node) changeOf(ctx context.Context, e *edit) (fsm.Change, error) {
 	change := fsm.Change{IfRevision: uint32(e.ifRevision), IfAbsent: e.ifAbsent, Default: e.asDefault, Reason: e.reason}
 	if e.ifRevision < 0 {
 		return change, changeError(badField("ifRevision", "must be positive, or 0 to accept any revision"))
 	}
 	if e.kind != fsm.DocumentPolicy && e.asDefault && !e.ifAbsent && e.ifRevision == 0 {
-		if known, err := s.gate.hasVersion(ctx, fsm.DocumentsHaveRevisions); err != nil {
-			return change, readError(s.noted(err))
+		if known, err := n.gate.hasVersion(ctx, fsm.DocumentsHaveRevisions); err != nil {
+			return change, readError(n.noted(err))
 		} else if !known {
 			return fsm.Change{}, nil
 		}
@@ -198,14 +198,14 @@ func (s *Server) changeOf(ctx context.Context, e *edit) (fsm.Change, error) {
 }
 
 // preview is the dry run of an edit whose command is body.
-func (s *Server) preview(ctx context.Context, e *edit, body fsm.Body) (edited, error) {
-	if err := cmp.Or(s.gate.authorize(ctx, body), s.gate.checkVersion(ctx, body)); err != nil {
-		return edited{}, readError(s.noted(err))
+func (n *Node) preview(ctx context.Context, e *edit, body fsm.Body) (edited, error) {
+	if err := cmp.Or(n.gate.authorize(ctx, body), n.gate.checkVersion(ctx, body)); err != nil {
+		return edited{}, readError(n.noted(err))
 	}
-	if err := fsm.Validate(proposal{body: body}.unstamped()); err != nil {
+	if err := validateBody(body); err != nil {
 		return edited{}, readError(clientFields(err))
 	}
-	v, err := s.view(ctx, nil)
+	v, err := n.view(ctx, nil)
 	if err != nil {
 		return edited{}, err
 	}
@@ -223,7 +223,7 @@ func (s *Server) preview(ctx context.Context, e *edit, body fsm.Body) (edited, e
 		out.unchanged = len(shapeOf(e.kind).Changes(current.Source, e.source)) == 0
 		out.skipped = !out.unchanged && (e.ifAbsent || e.asDefault && !current.Default && e.ifRevision == 0)
 	}
-	if s.gate.allows(ctx, access.ExecutionRead, "") { // keys are parts of payloads
+	if n.gate.allows(ctx, access.ExecutionRead, "") { // keys are parts of payloads
 		out.preview.Keys = policyKeys(effect.Keys)
 	}
 	return out, nil

@@ -18,7 +18,7 @@ const (
 )
 
 // schedules serves ScheduleService.
-type schedules struct{ s *Server }
+type schedules struct{ s *Node }
 
 // read gives a schedule, JSON or YAML, as JSON and parsed, or says all that is wrong with
 // it.

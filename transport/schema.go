@@ -9,7 +9,7 @@ import (
 )
 
 // schemas serves SchemaService.
-type schemas struct{ s *Server }
+type schemas struct{ s *Node }
 
 // Put registers a schema. The machine would take one that is none.
 func (x *schemas) Put(ctx context.Context, req *apiv1.PutSchemaRequest) (*apiv1.PutSchemaResponse, error) {
@@ -97,15 +97,15 @@ func (x *schemas) Check(ctx context.Context, req *apiv1.CheckSchemaRequest) (*ap
 
 // matches says whether the input of a leased task matches the schema that is enforced on
 // it. If not, the task fails for good in its worker's place.
-func (s *Server) matches(ctx context.Context, l *fsm.Leased) (bool, error) {
-	list, err := s.deps.Schemas.Check(ctx, l.Schema, l.Input)
+func (n *Node) matches(ctx context.Context, l *fsm.Leased) (bool, error) {
+	list, err := n.deps.Schemas.Check(ctx, l.Schema, l.Input)
 	if err != nil || len(list) == 0 {
 		return err == nil, err
 	}
 	fail := &fsm.FailTask{Task: l.Task, Lease: l.Lease, Terminal: true, Worker: l.Worker, Reason: fsm.Mismatch("input", l.Schema, list)}
-	s.async(ctx, proposal{body: fail, internal: true}, func(_ fsm.Outcome, err error) {
+	n.async(ctx, proposal{body: fail, internal: true}, func(_ fsm.Outcome, err error) {
 		if err != nil {
-			s.deps.Log.Debug("failed to report an invalid task input", "task", fail.Task.String(), "err", err)
+			n.deps.Log.Debug("failed to report an invalid task input", "task", fail.Task.String(), "err", err)
 		}
 	})
 	return false, nil

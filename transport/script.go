@@ -14,15 +14,15 @@ const scriptsWithin = 10 * time.Second
 
 // faults finds what no engine can parse among the programs of a document. An error says
 // that it is not known; asking again may tell.
-func (s *Server) faults(ctx context.Context, programs []def.Program) ([]def.Problem, error) {
+func (n *Node) faults(ctx context.Context, programs []def.Program) ([]def.Problem, error) {
 	if len(programs) == 0 {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, scriptsWithin)
 	defer cancel()
-	found, err := s.deps.Scripts.Check(ctx, programs)
+	found, err := n.deps.Scripts.Check(ctx, programs)
 	if err != nil {
-		s.deps.Log.Warn("failed to check scripts", "err", err)
+		n.deps.Log.Warn("failed to check scripts", "err", err)
 		return nil, &fsm.OverloadedError{Reason: "failed to check the document's scripts", RetryAfter: retrySoon}
 	}
 	return found, nil
@@ -31,12 +31,12 @@ func (s *Server) faults(ctx context.Context, programs []def.Program) ([]def.Prob
 // parsed refuses a definition that the machine would take and that cannot work: with sources
 // that no engine can parse, or steps that can never run. Everything else that is wrong is told
 // beside them.
-func (s *Server) parsed(ctx context.Context, source []byte, mayBeEmpty bool) error {
+func (n *Node) parsed(ctx context.Context, source []byte, mayBeEmpty bool) error {
 	if len(source) == 0 {
 		return nil
 	}
-	v, _ := s.gate.Stale()
-	found, err := s.unusable(ctx, v, source)
+	v, _ := n.gate.Stale()
+	found, err := n.unusable(ctx, v, source)
 	if err != nil || len(found) == 0 {
 		return err
 	}
@@ -45,19 +45,19 @@ func (s *Server) parsed(ctx context.Context, source []byte, mayBeEmpty bool) err
 }
 
 // checkInline refuses a start whose inline definition the caller may not send, or that cannot work.
-func (s *Server) checkInline(ctx context.Context, start *fsm.StartExecution) error {
+func (n *Node) checkInline(ctx context.Context, start *fsm.StartExecution) error {
 	if len(start.Definition) == 0 {
 		return nil
 	}
-	if err := s.gate.authorize(ctx, start); err != nil {
+	if err := n.gate.authorize(ctx, start); err != nil {
 		return err
 	}
-	return s.parsed(ctx, start.Definition, true)
+	return n.parsed(ctx, start.Definition, true)
 }
 
 // unusable lists what keeps a definition from working that the machine would take.
-func (s *Server) unusable(ctx context.Context, v fsm.View, source []byte) ([]def.Problem, error) {
-	found, err := s.faults(ctx, def.ShapeWorkflow.Programs(source))
+func (n *Node) unusable(ctx context.Context, v fsm.View, source []byte) ([]def.Problem, error) {
+	found, err := n.faults(ctx, def.ShapeWorkflow.Programs(source))
 	return append(found, slips(v, source)...), err
 }
 
@@ -71,7 +71,7 @@ func slips(v fsm.View, source []byte) []def.Problem {
 
 // checkDocument refuses a document that the state machine would register under an unusable name, and a
 // schedule whose inline definition cannot work.
-func (s *Server) checkDocument(body fsm.Body) error {
+func (n *Node) checkDocument(body fsm.Body) error {
 	source, ok := fsm.DocumentOf(body)
 	if !ok {
 		return nil
@@ -79,7 +79,7 @@ func (s *Server) checkDocument(body fsm.Body) error {
 	var problems []def.Problem
 	if _, schedule := body.(*fsm.PutSchedule); schedule {
 		if x, _ := def.ParseSchedule(source); x != nil && x.Start.Plan != nil {
-			v, _ := s.gate.Stale()
+			v, _ := n.gate.Stale()
 			for _, p := range slips(v, x.Start.Plan.Source) {
 				problems = append(problems, def.Problem{Path: "startWorkflowRequest.workflowDef." + p.Path, Message: p.Message})
 			}

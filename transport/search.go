@@ -50,10 +50,10 @@ func (x *executions) List(ctx context.Context, req *apiv1.ListExecutionsRequest)
 }
 
 // prepareQuery checks the selectors of a query and sets its time zone.
-func (s *Server) prepareQuery(q *fsm.Query, zone string) error {
+func (n *Node) prepareQuery(q *fsm.Query, zone string) error {
 	if zone != "" && zone != "UTC" {
-		if s.deps.TimeZone != nil {
-			q.Zone = s.deps.TimeZone(zone)
+		if n.deps.TimeZone != nil {
+			q.Zone = n.deps.TimeZone(zone)
 		}
 		if q.Zone == nil {
 			return badField("timeZone", "is not a known time zone; use an IANA name such as Europe/Paris, or an offset such as +02:00")
@@ -88,10 +88,10 @@ func refuseBlank(q *fsm.Query) error {
 const countWithin = time.Second
 
 // tally counts what a query selects, by the names of statuses.
-func (s *Server) tally(ctx context.Context, v fsm.View, q fsm.Query) (statuses map[string]int64, partial bool, err error) {
+func (n *Node) tally(ctx context.Context, v fsm.View, q fsm.Query) (statuses map[string]int64, partial bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, countWithin)
 	defer cancel()
-	q.Past = s.meteredPast(ctx, v)
+	q.Past = n.meteredPast(ctx, v)
 	t, err := v.Tally(q)
 	late := ctx.Err() != nil
 	if err != nil && !late {

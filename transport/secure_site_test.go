@@ -24,7 +24,7 @@ import (
 // replica is a node's copy of a machine. It can lag, and it can lose the quorum.
 type replica struct {
 	*machine
-	published atomic.Pointer[accessState]
+	published atomic.Pointer[publishedRules]
 	rounds    atomic.Int64 // the linearizable reads
 	noQuorum  atomic.Bool
 	age       atomic.Int64 // the time.Duration since the last contact with a leader
@@ -53,7 +53,7 @@ func (r *replica) apply(force bool) fsm.View {
 	if changed {
 		old := r.changed
 		r.changed = make(chan struct{})
-		r.published.Store(&accessState{latest.AccessRules(), latest.Version(), r.changed})
+		r.published.Store(&publishedRules{latest.AccessRules(), latest.Version(), r.changed})
 		if old != nil {
 			close(old)
 		}
@@ -290,4 +290,11 @@ func (s *secureSite) auditRecords(chain access.Chain) (list []access.Record) {
 		list = append(list, r)
 	}
 	return list
+}
+
+// publishedRules holds the results of Deps.Access.
+type publishedRules struct {
+	rules   *access.Rules
+	version fsm.Version
+	changed <-chan struct{}
 }

@@ -14,11 +14,10 @@ import (
 	"connectrpc.com/connect"
 	"connectrpc.com/grpchealth"
 
+	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/internal/connlimit"
 	"github.com/pawlhq/pawl/meter"
-	"github.com/pawlhq/pawl/transport/conductor"
-	"github.com/pawlhq/pawl/transport/oidc"
 	"github.com/pawlhq/pawl/transport/tlsport"
 )
 
@@ -55,107 +54,61 @@ const (
 
 // Server serves the public API. Its methods are safe for concurrent use.
 type Server struct {
-	deps    Deps
-	gate    *gate
-	issuers *oidc.Issuers
-	waiters *waiters
+	node    *Node
+	workers *workers
 	router  *router
-	rest    *conductor.API
 	handler http.Handler
 
+	hosts       Hosts
+	tls         TLS
+	development bool
+	checks      []Check
+	nodeMetrics func() []meter.Sample // may be nil
+
 	shutdownAnnounced atomic.Bool
-
-	drainOnce sync.Once
-	draining  chan struct{} // closed when the node is about to stop
-	// background counts what outlives the call that began it; each is bounded by
-	// defaultDeadline.
-	background sync.WaitGroup
-	trials     chan struct{} // a token for each test call
-	handling   handling
-	calls      meter.Calls
-	refusals   meter.Reasons
-	clients    atomic.Int64           // connections
-	ownAddr    atomic.Pointer[string] // for clients, once it is known
-	ownCluster atomic.Pointer[string] // its id, once it is known
-	uploads    *budget
-	reports    *budget // separate from uploads, so that new input cannot block the results of workers
-	reads      *readBudget
-	reclaimer  *reclaimer
-	failures   *failures
-
-	recentRecords recentRecords
+	handling          handling
+	clients           atomic.Int64 // connections
+	uploads           *budget
+	reports           *budget // separate from uploads, so that new input cannot block the results of workers
+	reads             *readBudget
 }
 
 // New gives a server that is ready to serve. It starts nothing.
 func New(d Deps) *Server {
-	s := &Server{deps: d, draining: make(chan struct{}),
-		trials: make(chan struct{}, maxTrials), uploads: newBudget(uploadShare), reports: newBudget(reportShare)}
-	if d.After == nil {
-		s.deps.After = time.After
+	n := buildNode(&d)
+	s := &Server{
+		node: n, workers: newWorkers(n),
+		hosts: d.Hosts, tls: d.TLS, development: d.Development, checks: d.Checks, nodeMetrics: d.Figures,
+		uploads: newBudget(uploadShare), reports: newBudget(reportShare), reads: newReadBudget(n.deps.After),
 	}
-	s.issuers = oidc.NewIssuers(time.Now, d.Log)
-	if d.VerifyJWT == nil {
-		s.deps.VerifyJWT = s.verifyJWT
-	}
-	s.gate = newGate(&s.deps)
-	s.waiters = newWaiters(s.gate, s.past)
-	s.reads = newReadBudget(s.deps.After)
-	s.reclaimer = newReclaimer(s.gate, s.deps.After)
-	s.failures = &failures{turn: make(chan struct{}, 1)}
-	s.rest = s.conductor()
-	s.router = newRouter(operationTable(), s.rest)
+	n.rest = s.conductor()
+	s.router = newRouter(operationTable(), n.rest)
 	s.routes()
+	s.mountLogins(d.ClusterKeys)
 	s.handler = s.resolved(s.guard(s.pinned(s.admitted(s.holdConnection(s.bodies(s.reads.metered(s.dispatch())))))))
 	return s
 }
 
-// services lists the Connect services. Each of their RPCs needs a row in operation_table.go.
-func (s *Server) services() []service {
-	return []service{
-		serviceOf(apistub.NewDefinitionServiceHandler)(&definitions{s}),
-		serviceOf(apistub.NewPolicyServiceHandler)(&policies{s}),
-		serviceOf(apistub.NewEntityServiceHandler)(&entities{s}),
-		serviceOf(apistub.NewBuildServiceHandler)(&builds{s}),
-		serviceOf(apistub.NewExecutionServiceHandler)(&executions{s}),
-		serviceOf(apistub.NewTaskServiceHandler)(&tasks{s}),
-		serviceOf(apistub.NewWorkerServiceHandler)(&workers{s}),
-		serviceOf(apistub.NewFunctionServiceHandler)(&functions{s}),
-		serviceOf(apistub.NewQueueServiceHandler)(&queues{s}),
-		serviceOf(apistub.NewClusterServiceHandler)(&cluster{s}),
-		serviceOf(apistub.NewSettingServiceHandler)(&settings{s}),
-		serviceOf(apistub.NewEventServiceHandler)(&handlers{s}),
-		serviceOf(apistub.NewListenerServiceHandler)(&listeners{s}),
-		serviceOf(apistub.NewSchemaServiceHandler)(&schemas{s}),
-		serviceOf(apistub.NewScheduleServiceHandler)(&schedules{s}),
-		serviceOf(apistub.NewIntegrationServiceHandler)(&integrations{s}),
-		serviceOf(apistub.NewHumanServiceHandler)(&humans{s}),
-		serviceOf(apistub.NewRetentionServiceHandler)(&retention{s}),
-		serviceOf(apistub.NewAccessServiceHandler)(&accessService{s}),
-		serviceOf(apistub.NewAuditServiceHandler)(&auditService{s}),
-		serviceOf(apistub.NewProviderServiceHandler)(&providers{s}),
-	}
-}
-
 func (s *Server) routes() {
-	interceptor := &edge{gate: s.gate, cluster: s.deps.Cluster, log: s.deps.Log, calls: &s.calls, refusals: &s.refusals}
-	s.router.addProcedures(s.services(), append(jsonCodecs(), connect.WithInterceptors(interceptor)))
+	n := s.node
+	interceptor := &edge{gate: n.gate, cluster: n.deps.Cluster, log: n.deps.Log, calls: &n.calls, refusals: &n.refusals}
+	s.router.addProcedures(connectServices(s.node, s.workers), append(jsonCodecs(), connect.WithInterceptors(interceptor)))
 	prefix, healthHandler := grpchealth.NewHandler(health{s})
 	s.Mount(prefix+"Check", healthHandler)
 	s.Mount(prefix+"Watch", healthHandler)
 	for _, path := range []string{"/webhooks/{name}", "/webhook/{name}", "/api/webhook/{name}"} { // ours, and Conductor's
-		s.Mount("POST "+path, http.HandlerFunc(s.deliver))
+		s.mountFunc("POST "+path, deliver)
 	}
-	s.Mount(callbackPost, http.HandlerFunc(s.serveCallback))
-	s.Mount(callbackGet, http.HandlerFunc(s.serveCallback))
-	s.mountLogins()
+	s.mountFunc(callbackPost, serveCallback)
+	s.mountFunc(callbackGet, serveCallback)
 	s.mountMCP()
 	s.router.row(streamEvents).stream = true
-	s.Mount(streamEvents, http.HandlerFunc(s.serveStreamEvents))
+	s.mountFunc(streamEvents, serveStreamEvents)
 	s.router.row(recordingRoute).stream = true
-	s.Mount(recordingRoute, http.HandlerFunc(s.serveRecording))
-	s.Mount(demandRoute, http.HandlerFunc(s.serveDemand))
-	s.Mount(callRoute, http.HandlerFunc(s.serveCall))
-	s.Mount(callResultRoute, http.HandlerFunc(s.serveCallResult))
+	s.mountFunc(recordingRoute, serveRecording)
+	s.mountFunc(demandRoute, serveDemand)
+	s.mountFunc(callRoute, serveCall)
+	s.mountFunc(callResultRoute, serveCallResult)
 	s.Mount("GET /livez", http.HandlerFunc(s.livez))
 	s.Mount("GET /readyz", http.HandlerFunc(s.readyz))
 }
@@ -164,6 +117,11 @@ func (s *Server) routes() {
 // serves. The pattern's row in operation_table.go sets its permission and limits. Mount panics if there is no
 // such row, unless h is a ConsoleFile.
 func (s *Server) Mount(pattern string, h http.Handler) { s.router.mount(pattern, h) }
+
+// mountFunc mounts a plain HTTP handler that uses the node.
+func (s *Server) mountFunc(pattern string, serve func(*Node, http.ResponseWriter, *http.Request)) {
+	s.Mount(pattern, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { serve(s.node, w, r) }))
+}
 
 // Handler serves the API without a listener, for tests and for servers of others. Run
 // has to be running for waits to be woken.
@@ -174,9 +132,8 @@ func (s *Server) Handler() http.Handler { return s.handler }
 func (s *Server) Run(ctx context.Context) error {
 	var looking sync.WaitGroup
 	defer looking.Wait()
-	looking.Go(func() { s.reclaimer.run(ctx) })
-	looking.Go(func() { s.gate.run(ctx) })
-	return s.waiters.run(ctx, s.deps.Events, s.deps.Log)
+	looking.Go(func() { s.workers.run(ctx) })
+	return s.node.run(ctx)
 }
 
 // AnnounceShutdown makes the readiness checks fail, so that load balancers stop sending clients. The server keeps
@@ -197,15 +154,13 @@ func (s *Server) closeAfterAnnouncement(next http.Handler) http.Handler {
 // Drain announces that the node is about to stop: readiness goes off, streams are told
 // to go elsewhere, long polls are answered, new streams are refused. Calls under way
 // go on. It returns at once and may be called more than once.
-func (s *Server) Drain() { s.drainOnce.Do(func() { close(s.draining) }) }
+func (s *Server) Drain() { s.node.drain() }
 
-func (s *Server) isDraining() bool {
-	select {
-	case <-s.draining:
-		return true
-	default:
-		return false
-	}
+// Ended waits until an execution has ended or ctx ends, and returns the execution with the position of that state.
+// The end of ctx is not an error: the status shows whether the execution still runs. An unknown execution is a
+// fsm.Rejection (NotFound). Run or Serve must be running.
+func (s *Server) Ended(ctx context.Context, id fsm.ExecID) (fsm.ExecutionInfo, fsm.Position, error) {
+	return s.node.Ended(ctx, id)
 }
 
 // Serve serves on ln until ctx ends; then it drains, waits for calls under way up to
@@ -214,12 +169,12 @@ func (s *Server) isDraining() bool {
 func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	calls, stopCalls := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopCalls()
-	server := newHTTP(calls, s.handling.count(s.closeAfterAnnouncement(s.requireTLS(s.handler))), s.deps.Log)
+	server := newHTTP(calls, s.handling.count(s.closeAfterAnnouncement(s.requireTLS(s.handler))), s.node.deps.Log)
 	server.ConnState = s.connected
 	ln = withKeepalive(server, ln)
 	failed := make(chan error, 1)
 	var running sync.WaitGroup
-	running.Go(func() { failed <- server.Serve(s.deps.TLS.listen(ln)) })
+	running.Go(func() { failed <- server.Serve(s.tls.listen(ln)) })
 	running.Go(func() { _ = s.Run(calls) }) // ends with calls and for no other reason
 
 	var cause error
@@ -231,14 +186,13 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTime)
 	defer cancel()
 	if err := server.Shutdown(grace); err != nil {
-		s.deps.Log.Debug("canceled requests at shutdown", "err", err)
+		s.node.deps.Log.Debug("canceled requests at shutdown", "err", err)
 	}
 	stopCalls()
 	_ = server.Close()
 	running.Wait()
 	s.handling.wait() // they begin what is in the background
-	s.background.Wait()
-	s.gate.jobs.wait()
+	s.node.wait()
 	if cause != nil && !errors.Is(cause, http.ErrServerClosed) {
 		return fmt.Errorf("serve clients on %s: %w", ln.Addr(), cause)
 	}
@@ -315,4 +269,31 @@ func (h *handling) wait() {
 	h.ended = true
 	h.mu.Unlock()
 	h.calls.Wait()
+}
+
+// connectServices lists the Connect services. Each of their RPCs needs a row in operation_table.go.
+func connectServices(n *Node, w *workers) []service {
+	return []service{
+		serviceOf(apistub.NewDefinitionServiceHandler)(&definitions{n}),
+		serviceOf(apistub.NewPolicyServiceHandler)(&policies{n}),
+		serviceOf(apistub.NewEntityServiceHandler)(&entities{n}),
+		serviceOf(apistub.NewBuildServiceHandler)(&builds{n}),
+		serviceOf(apistub.NewExecutionServiceHandler)(&executions{n}),
+		serviceOf(apistub.NewTaskServiceHandler)(&tasks{n}),
+		serviceOf(apistub.NewWorkerServiceHandler)(w),
+		serviceOf(apistub.NewFunctionServiceHandler)(&functions{n}),
+		serviceOf(apistub.NewQueueServiceHandler)(&queues{n}),
+		serviceOf(apistub.NewClusterServiceHandler)(&cluster{n, &failures{turn: make(chan struct{}, 1)}}),
+		serviceOf(apistub.NewSettingServiceHandler)(&settings{n}),
+		serviceOf(apistub.NewEventServiceHandler)(&handlers{n}),
+		serviceOf(apistub.NewListenerServiceHandler)(&listeners{n}),
+		serviceOf(apistub.NewSchemaServiceHandler)(&schemas{n}),
+		serviceOf(apistub.NewScheduleServiceHandler)(&schedules{n}),
+		serviceOf(apistub.NewIntegrationServiceHandler)(&integrations{n}),
+		serviceOf(apistub.NewHumanServiceHandler)(&humans{n}),
+		serviceOf(apistub.NewRetentionServiceHandler)(&retention{n}),
+		serviceOf(apistub.NewAccessServiceHandler)(&accessService{n}),
+		serviceOf(apistub.NewAuditServiceHandler)(&auditService{n}),
+		serviceOf(apistub.NewProviderServiceHandler)(&providers{n}),
+	}
 }

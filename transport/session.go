@@ -14,7 +14,7 @@ type sessionConn = connect.BidiStream[apiv1.SessionRequest, apiv1.SessionRespons
 
 // session is one busy client. The handler's goroutine reads, a second one writes.
 type session struct {
-	s    *Server
+	s    *Node
 	conn *sessionConn
 	box  *outbox[sessionAnswer]
 	// lookups counts the goroutines that check the permission for a wait.

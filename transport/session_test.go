@@ -113,8 +113,8 @@ func TestSessionStartsAndWaitsInBatches(t *testing.T) {
 				}
 			}
 			d.finish()
-			if s.server.waiters.size != 0 {
-				t.Errorf("%d waiters are left", s.server.waiters.size)
+			if s.server.node.waiters.count() != 0 {
+				t.Errorf("%d waiters are left", s.server.node.waiters.count())
 			}
 		})
 	}
@@ -194,8 +194,6 @@ func TestDrainTellsSessionsAndLetsThemClose(t *testing.T) {
 		t.Error("the server did not close its side")
 	}
 	until(t, "the waiter is gone", func() bool {
-		s.server.waiters.mu.Lock()
-		defer s.server.waiters.mu.Unlock()
-		return s.server.waiters.size == 0
+		return s.server.node.waiters.count() == 0
 	})
 }

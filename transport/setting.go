@@ -12,7 +12,7 @@ import (
 )
 
 // settings serves SettingService.
-type settings struct{ s *Server }
+type settings struct{ s *Node }
 
 // PutSecret sets a secret.
 func (x *settings) PutSecret(ctx context.Context, req *apiv1.PutSecretRequest) (*apiv1.PutSecretResponse, error) {
@@ -29,11 +29,11 @@ func (x *settings) PutSecret(ctx context.Context, req *apiv1.PutSecretRequest) (
 
 // sealed gives the command that sets a secret. What goes on from here does not have its
 // value in clear.
-func (s *Server) sealed(name, value string) (*fsm.PutSecret, error) {
+func (n *Node) sealed(name, value string) (*fsm.PutSecret, error) {
 	if len(value) > fsm.MaxSetting {
 		return nil, badField("value", fmt.Sprintf("takes %d bytes; at most %d are allowed", len(value), fsm.MaxSetting))
 	}
-	sealed, err := s.deps.Secrets.Seal(name, value)
+	sealed, err := n.deps.Secrets.Seal(name, value)
 	if err != nil {
 		return nil, &fsm.Rejection{Code: fsm.Conflict, Message: err.Error()}
 	}
@@ -42,22 +42,22 @@ func (s *Server) sealed(name, value string) (*fsm.PutSecret, error) {
 
 // reencryptReferenceKeys encrypts the reference keys with this node's primary key. A cluster without a cluster key has no
 // leader job for that: its operator rotates the legacy key by setting each secret again.
-func (s *Server) reencryptReferenceKeys(ctx context.Context, by caller) error {
-	v, _ := s.gate.Stale()
-	if s.gate.hasKey() || v.Index() == 0 {
+func (n *Node) reencryptReferenceKeys(ctx context.Context, by caller) error {
+	v, _ := n.gate.Stale()
+	if n.gate.hasKey() || v.Index() == 0 {
 		return nil
 	}
 	for name, old := range v.InternalSecrets() {
 		if !strings.HasPrefix(name, expr.EncryptedPrefix) {
 			continue
 		}
-		value, err := s.deps.Secrets.Open(name, old)
+		value, err := n.deps.Secrets.Open(name, old)
 		if err != nil { // a lost key must not prevent new secrets
 			continue
 		}
-		encrypted, err := s.deps.Secrets.Seal(name, value)
+		encrypted, err := n.deps.Secrets.Seal(name, value)
 		if err == nil && encrypted != old {
-			_, err = s.propose(ctx, by, proposal{body: &fsm.ReencryptSecret{Name: name, Old: old, New: encrypted}, internal: true})
+			_, err = n.propose(ctx, by, proposal{body: &fsm.ReencryptSecret{Name: name, Old: old, New: encrypted}, internal: true})
 		}
 		if err != nil {
 			return err
@@ -112,22 +112,22 @@ const (
 // completed fills in the secrets of leased tasks, from a view that has the entry that
 // leased them, and holds their inputs to the schemas that are enforced. Those for which
 // that cannot be done are given back; those whose input is wrong have failed.
-func (s *Server) completed(ctx context.Context, ls []fsm.Leased) []fsm.Leased {
+func (n *Node) completed(ctx context.Context, ls []fsm.Leased) []fsm.Leased {
 	kept := ls[:0]
 	for i := range ls {
 		l := &ls[i]
 		var err error
 		if l.NeedsSettings() {
-			*l, err = s.fillIn(ctx, *l)
+			*l, err = n.fillIn(ctx, *l)
 		}
 		right := true
 		if err == nil && l.Schema != nil {
-			right, err = s.matches(ctx, l)
+			right, err = n.matches(ctx, l)
 		}
 		switch {
 		case err != nil:
-			s.deps.Log.Error("failed to resolve or validate a task's input; returning the task to its queue", "task", l.Task.String(), "err", err)
-			s.handBackLate(*l)
+			n.deps.Log.Error("failed to resolve or validate a task's input; returning the task to its queue", "task", l.Task.String(), "err", err)
+			n.handBackLate(*l)
 		case right:
 			kept = append(kept, *l)
 		}
@@ -136,25 +136,25 @@ func (s *Server) completed(ctx context.Context, ls []fsm.Leased) []fsm.Leased {
 }
 
 // handBackLate returns a lease after sealedPause, or when the node stops.
-func (s *Server) handBackLate(l fsm.Leased) {
-	s.background.Go(func() {
+func (n *Node) handBackLate(l fsm.Leased) {
+	n.background.Go(func() {
 		select {
-		case <-s.deps.After(sealedPause):
-		case <-s.draining:
+		case <-n.deps.After(sealedPause):
+		case <-n.draining:
 		}
-		s.handBack([]fsm.Leased{l})
+		n.handBack([]fsm.Leased{l})
 	})
 }
 
-func (s *Server) fillIn(ctx context.Context, l fsm.Leased) (fsm.Leased, error) {
-	v, _ := s.gate.Stale()
+func (n *Node) fillIn(ctx context.Context, l fsm.Leased) (fsm.Leased, error) {
+	v, _ := n.gate.Stale()
 	if v.Index() < l.Index {
 		ctx, cancel := context.WithTimeout(ctx, settleTime)
 		defer cancel()
 		var err error
-		if v, err = s.gate.AtLeast(ctx, fsm.Position{Incarnation: v.Incarnation(), Index: l.Index}); err != nil {
+		if v, err = n.gate.AtLeast(ctx, fsm.Position{Incarnation: v.Incarnation(), Index: l.Index}); err != nil {
 			return l, err
 		}
 	}
-	return v.Complete(l, s.deps.Secrets.Open)
+	return v.Complete(l, n.deps.Secrets.Open)
 }

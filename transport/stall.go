@@ -8,11 +8,11 @@ import (
 )
 
 // codeMismatch returns the flag of a failure report. It is dropped while older nodes cannot read it.
-func (s *Server) codeMismatch(reported bool) bool {
+func (n *Node) codeMismatch(reported bool) bool {
 	if !reported {
 		return false
 	}
-	v, _ := s.gate.Stale()
+	v, _ := n.gate.Stale()
 	return v.Index() > 0 && v.Version() >= fsm.Stalls
 }
 

@@ -39,14 +39,13 @@ const handOver = 200 * time.Millisecond
 // start waits for, and is called by any goroutine. metrics answers requests for the metrics. It is nil
 // on a node with a cluster key, which refuses anonymous scrapers and sends the others only its version and readiness.
 func AnswerStarting(ln DeadlineListener, tls TLS, version string, log *slog.Logger, waits func() string, metrics http.Handler) *Starting {
-	node := &Server{draining: make(chan struct{}), deps: Deps{
-		Cluster: alone(ln.Addr().String()), Version: version, Log: log, TLS: tls,
-		Checks: []Check{{Name: "cluster", Run: func(context.Context) error { return errors.New(waits()) }}},
-	}}
-	node.gate = newGate(&node.deps)
-	node.rest = node.conductor()
+	stub := &Server{
+		node: buildNode(&Deps{Cluster: alone(ln.Addr().String()), Version: version, Log: log}), tls: tls,
+		checks: []Check{{Name: "cluster", Run: func(context.Context) error { return errors.New(waits()) }}},
+	}
+	stub.node.rest = stub.conductor()
 	s := &Starting{ln: &lent{ln}, served: make(chan struct{})}
-	s.server = newHTTP(context.Background(), node.requireTLS(node.starting(waits, metrics)), log)
+	s.server = newHTTP(context.Background(), stub.requireTLS(stub.starting(waits, metrics)), log)
 	go func() {
 		defer close(s.served)
 		if err := s.server.Serve(tls.listen(s.ln)); !errors.Is(err, http.ErrServerClosed) {
@@ -74,7 +73,7 @@ var stateless = map[string]bool{
 
 // starting serves what can be said without a state, and refuses all else.
 func (s *Server) starting(waits func() string, metrics http.Handler) http.Handler {
-	api, calls := s.rest, connect.NewErrorWriter()
+	api, calls := s.node.rest, connect.NewErrorWriter()
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /livez", s.livez)
 	mux.HandleFunc("GET /readyz", s.readyz)
@@ -86,7 +85,7 @@ func (s *Server) starting(waits func() string, metrics http.Handler) http.Handle
 		case asksForMetrics(r) && metrics != nil:
 			metrics.ServeHTTP(w, r)
 		case isScrapeWithCredential(r):
-			writeMinimalMetrics(w, s.deps.Version)
+			writeMinimalMetrics(w, s.node.deps.Version)
 		case stateless[r.URL.Path]:
 			api.ServeHTTP(w, r)
 		case isREST(r.URL.Path):

@@ -151,12 +151,12 @@ func (x *executions) awaitResult(ctx context.Context, id fsm.ExecID, millis int3
 // reached waits until a task of one of these reference names has ended and is not tried
 // again, and gives it with the view that shows it; none when the execution has ended
 // before, or the time is up.
-func (s *Server) reached(ctx context.Context, id fsm.ExecID, refs []string) (fsm.View, *fsm.TaskInfo, error) {
-	w, v, err := s.watch(ctx, id)
+func (n *Node) reached(ctx context.Context, id fsm.ExecID, refs []string) (fsm.View, *fsm.TaskInfo, error) {
+	w, v, err := n.watch(ctx, id)
 	if err != nil {
 		return v, nil, err
 	}
-	defer s.waiters.watchers.remove(w)
+	defer n.waiters.watchers.remove(w)
 	for {
 		if t := endedFirst(v, id, refs); t != nil {
 			return v, t, nil
@@ -164,11 +164,11 @@ func (s *Server) reached(ctx context.Context, id fsm.ExecID, refs []string) (fsm
 		if info, ok := v.Execution(id); !ok || info.Status.Terminal() {
 			return v, nil, nil // Ended tells
 		}
-		index, ok := s.untilChange(ctx, w, refs)
+		index, ok := n.untilChange(ctx, w, refs)
 		if !ok {
 			return v, nil, nil
 		}
-		if v, err = s.waiters.viewAt(ctx, max(index, v.Index())); err != nil {
+		if v, err = n.waiters.viewAt(ctx, max(index, v.Index())); err != nil {
 			return v, nil, nil //nolint:nilerr // the time is up
 		}
 	}
@@ -176,14 +176,14 @@ func (s *Server) reached(ctx context.Context, id fsm.ExecID, refs []string) (fsm
 
 // untilChange waits for a change that may be what is waited for, and gives its index; 0
 // when any may be.
-func (s *Server) untilChange(ctx context.Context, w *watcher, refs []string) (index uint64, ok bool) {
-	adrift := s.deps.Cluster.Adrift()
+func (n *Node) untilChange(ctx context.Context, w *watcher, refs []string) (index uint64, ok bool) {
+	adrift := n.deps.Cluster.Adrift()
 	for {
 		select {
 		case <-w.wake:
 		case <-ctx.Done():
 			return 0, false
-		case <-s.draining:
+		case <-n.draining:
 			return 0, false
 		case <-adrift:
 			return 0, false

@@ -55,32 +55,32 @@ func (x *executions) Stream(ctx context.Context, req *apiv1.StreamExecutionReque
 // streamReader follows the stream of one execution for one client. It reads chunks from Views and buffers none,
 // so a slow client only falls behind.
 type streamReader struct {
-	s     *Server
+	s     *Node
 	w     *watcher
 	after uint64 // the cursor of the last chunk that was sent
 	send  func(*apiv1.StreamExecutionResponse) error
 }
 
 // followStream sends the chunks after a cursor. It returns nil after a message with Ended or GoElsewhere.
-func (s *Server) followStream(ctx context.Context, id fsm.ExecID, after uint64, send func(*apiv1.StreamExecutionResponse) error) error {
-	if s.isDraining() {
+func (n *Node) followStream(ctx context.Context, id fsm.ExecID, after uint64, send func(*apiv1.StreamExecutionResponse) error) error {
+	if n.isDraining() {
 		return errDraining
 	}
-	w, _, err := s.waiters.watchers.add(id, make(chan struct{}, 1))
+	w, _, err := n.waiters.watchers.add(id, make(chan struct{}, 1))
 	if err != nil {
 		return err
 	}
-	defer s.waiters.watchers.remove(w)
+	defer n.waiters.watchers.remove(w)
 	w.wantsChunks.Store(true)
 	// The first read is linearizable, because the client may have seen a newer state on another node.
 	opening, cancel := context.WithTimeout(ctx, defaultDeadline)
 	defer cancel()
-	v, err := s.gate.Linearizable(opening)
+	v, err := n.gate.Linearizable(opening)
 	if err == nil {
-		v, err = v.With(id, s.meteredPast(opening, v))
+		v, err = v.With(id, n.meteredPast(opening, v))
 	}
 	if err != nil {
-		return s.noted(err)
+		return n.noted(err)
 	}
 	if _, ok := v.StatusOf(id); !ok {
 		return notFound("execution", id.String())
@@ -88,7 +88,7 @@ func (s *Server) followStream(ctx context.Context, id fsm.ExecID, after uint64, 
 	if last := v.LastCursor(id); after > last {
 		return badField("after", "is beyond the end of the stream, whose last cursor is "+strconv.FormatUint(last, 10))
 	}
-	r := &streamReader{s: s, w: w, after: after, send: send}
+	r := &streamReader{s: n, w: w, after: after, send: send}
 	return r.follow(ctx, v)
 }
 

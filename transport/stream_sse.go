@@ -21,7 +21,7 @@ const (
 )
 
 // serveStreamEvents is ExecutionService.Stream in the format of server-sent events.
-func (s *Server) serveStreamEvents(w http.ResponseWriter, r *http.Request) {
+func serveStreamEvents(n *Node, w http.ResponseWriter, r *http.Request) {
 	last := cmp.Or(r.Header.Get("Last-Event-ID"), r.URL.Query().Get("after"), "0")
 	if last == endEventID {
 		w.WriteHeader(http.StatusNoContent)
@@ -33,14 +33,14 @@ func (s *Server) serveStreamEvents(w http.ResponseWriter, r *http.Request) {
 		err = badField("after", "must be the cursor of a chunk, or 0")
 	}
 	if err != nil {
-		s.refuse(w, r, err)
+		n.refuse(w, r, err)
 		return
 	}
-	ctx, stop := s.gate.follow(r.Context())
+	ctx, stop := n.gate.follow(r.Context())
 	defer stop()
 	out := &eventWriter{w: w}
-	err = s.followStream(ctx, id, after, func(msg *apiv1.StreamExecutionResponse) error {
-		if err := s.gate.recheck(ctx); err != nil {
+	err = n.followStream(ctx, id, after, func(msg *apiv1.StreamExecutionResponse) error {
+		if err := n.gate.recheck(ctx); err != nil {
 			return err
 		}
 		return out.send(msg)
@@ -53,7 +53,7 @@ func (s *Server) serveStreamEvents(w http.ResponseWriter, r *http.Request) {
 		out.fail(&f)
 		return
 	}
-	s.refuse(w, r, err)
+	n.refuse(w, r, err)
 }
 
 // isEventSource reports whether a request for a stream expects retryable errors as events.

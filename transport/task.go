@@ -22,7 +22,7 @@ const (
 )
 
 // tasks serves TaskService.
-type tasks struct{ s *Server }
+type tasks struct{ s *Node }
 
 // Get gives one task.
 func (t *tasks) Get(ctx context.Context, req *apiv1.GetTaskRequest) (*apiv1.GetTaskResponse, error) {
@@ -150,11 +150,11 @@ const maxRetryAfter = 365 * 24 * time.Hour
 
 // retryAfter converts the delay of a failure report. The delay usually comes from a provider, so a value out of range
 // does not invalidate the report. It is dropped while older nodes cannot read it.
-func (s *Server) retryAfter(millis int64) fsm.Millis {
+func (n *Node) retryAfter(millis int64) fsm.Millis {
 	if millis <= 0 {
 		return 0
 	}
-	if v, _ := s.gate.Stale(); v.Index() == 0 || v.Version() < fsm.Policies {
+	if v, _ := n.gate.Stale(); v.Index() == 0 || v.Version() < fsm.Policies {
 		return 0
 	}
 	return fsm.Millis(min(millis, maxRetryAfter.Milliseconds()))
@@ -224,26 +224,26 @@ func (t *tasks) Poll(ctx context.Context, req *apiv1.PollTasksRequest) (*apiv1.P
 
 // poll leases tasks to a worker that asks once, with their secrets filled in. None in time
 // are no error.
-func (s *Server) poll(ctx context.Context, spec fsm.SlotSpec, wait time.Duration) ([]fsm.Leased, error) {
-	if s.isDraining() {
+func (n *Node) poll(ctx context.Context, spec fsm.SlotSpec, wait time.Duration) ([]fsm.Leased, error) {
+	if n.isDraining() {
 		return nil, errDraining
 	}
-	if s.isAdrift() {
+	if n.isAdrift() {
 		return nil, fsm.ErrAdrift
 	}
-	ctx, stop := s.gate.follow(ctx)
+	ctx, stop := n.gate.follow(ctx)
 	defer stop()
 	parked, cancel := context.WithTimeout(ctx, max(wait, shortPoll))
 	defer cancel()
-	_, leases, err := s.gate.Park(parked, spec)
+	_, leases, err := n.gate.Park(parked, spec)
 	if err != nil {
 		return nil, err
 	}
 	go func() { // ends with the call
 		select {
-		case <-s.draining:
+		case <-n.draining:
 			cancel()
-		case <-s.deps.Cluster.Adrift():
+		case <-n.deps.Cluster.Adrift():
 			cancel()
 		case <-parked.Done():
 		}
@@ -253,14 +253,14 @@ func (s *Server) poll(ctx context.Context, spec fsm.SlotSpec, wait time.Duration
 	for l := range leases {
 		got = append(got, l)
 	}
-	if err := cmp.Or(s.gate.recheck(ctx), ctx.Err()); err != nil {
-		s.handBack(got)
+	if err := cmp.Or(n.gate.recheck(ctx), ctx.Err()); err != nil {
+		n.handBack(got)
 		return nil, err
 	}
-	if len(got) == 0 && s.isAdrift() {
+	if len(got) == 0 && n.isAdrift() {
 		return nil, fsm.ErrAdrift
 	}
-	return s.completed(ctx, got), nil
+	return n.completed(ctx, got), nil
 }
 
 func pollSpec(req *apiv1.PollTasksRequest) (fsm.SlotSpec, error) {

@@ -69,11 +69,11 @@ type failureReport interface {
 }
 
 // unusableResult returns the value of fsm.FailTask.UnusableResult. It is false while older nodes cannot read the field.
-func (s *Server) unusableResult(f failureReport) bool {
+func (n *Node) unusableResult(f failureReport) bool {
 	if !f.GetCodeMismatch() || !f.GetUnusableResult() && !describesUnusableResult(f) {
 		return false
 	}
-	v, _ := s.gate.Stale()
+	v, _ := n.gate.Stale()
 	return v.Index() > 0 && v.Version() >= fsm.Repairs
 }
 

@@ -55,7 +55,7 @@ func TestUnusableResultIsRecognizedOnceAllNodesCanPark(t *testing.T) {
 			{Terminal: true, CodeMismatch: true, Output: `{}`}:               false,
 			{Terminal: true, Output: described("output: user error").Output}: false,
 		} {
-			if got, want := s.server.unusableResult(report), unusable && version == fsm.Repairs; got != want {
+			if got, want := s.server.node.unusableResult(report), unusable && version == fsm.Repairs; got != want {
 				t.Errorf("version %d, %v: got %t, want %t", version, report, got, want)
 			}
 		}

@@ -33,12 +33,12 @@ func (t TLS) listen(ln net.Listener) net.Listener {
 
 // requireTLS refuses the plain-text requests that Deps.TLS does not allow.
 func (s *Server) requireTLS(next http.Handler) http.Handler {
-	if s.deps.TLS.Config == nil || s.deps.TLS.AllowPlainText {
+	if s.tls.Config == nil || s.tls.AllowPlainText {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.TLS == nil && !isProbe(r) && !fromLoopback(r) {
-			s.refuse(w, r, errTLSRequired)
+			s.node.refuse(w, r, errTLSRequired)
 			return
 		}
 		next.ServeHTTP(w, r)

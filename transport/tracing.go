@@ -35,10 +35,10 @@ func (g *gate) traceCaller(ctx context.Context, p proposal) *fsm.SpanContext {
 }
 
 // execution converts x, and adds the link to its trace.
-func (s *Server) execution(x *fsm.ExecutionInfo) *apiv1.Execution {
+func (n *Node) execution(x *fsm.ExecutionInfo) *apiv1.Execution {
 	m := execution(x)
 	if m.TraceId != "" {
-		m.TraceUrl = strings.ReplaceAll(s.deps.TraceURL, TraceIDPlaceholder, m.TraceId)
+		m.TraceUrl = strings.ReplaceAll(n.deps.TraceURL, TraceIDPlaceholder, m.TraceId)
 	}
 	return m
 }

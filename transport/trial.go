@@ -43,14 +43,14 @@ func (d *definitions) Test(ctx context.Context, req *apiv1.TestDefinitionRequest
 }
 
 // try runs a trial, if there are not too many.
-func (s *Server) try(ctx context.Context, t *trial.Trial) (trial.Outcome, error) {
+func (n *Node) try(ctx context.Context, t *trial.Trial) (trial.Outcome, error) {
 	select {
-	case s.trials <- struct{}{}:
-		defer func() { <-s.trials }()
+	case n.trials <- struct{}{}:
+		defer func() { <-n.trials }()
 	default:
 		return trial.Outcome{}, &fsm.OverloadedError{Reason: "too many test calls are in progress", RetryAfter: retrySoon}
 	}
-	t.Evaluate, t.Check = s.deps.Evaluate, s.deps.Schemas.Check
+	t.Evaluate, t.Check = n.deps.Evaluate, n.deps.Schemas.Check
 	return t.Run(ctx)
 }
 
@@ -102,9 +102,9 @@ func mocks(m *apiv1.TestMocks, depth int) (*trial.Mocks, error) {
 			if mock.Wait < 0 || mock.Work < 0 {
 				return nil, badField("mocks", ref+": durations must not be negative")
 			}
-			check := proposal{body: &fsm.UpdateTask{Task: fsm.TaskID{Exec: fsm.ExecID{Hi: 1 << 16, Lo: 1 << 63}, Serial: 1},
-				Status: fsm.TaskStatusCompleted, Output: mock.Output, Reason: mock.Reason}}
-			if err := fsm.Validate(check.unstamped()); err != nil {
+			check := &fsm.UpdateTask{Task: fsm.TaskID{Exec: fsm.ExecID{Hi: 1 << 16, Lo: 1 << 63}, Serial: 1},
+				Status: fsm.TaskStatusCompleted, Output: mock.Output, Reason: mock.Reason}
+			if err := validateBody(check); err != nil {
 				return nil, badField("mocks", ref+": "+err.Error())
 			}
 			out.Tasks[ref] = append(out.Tasks[ref], mock)

@@ -77,7 +77,7 @@ func TestATestCallOfAWrongShapeNamesTheField(t *testing.T) {
 func TestTestCallsAreBoundedInNumber(t *testing.T) {
 	s := serve(t)
 	reached, goOn := make(chan struct{}), make(chan struct{})
-	s.server.deps.Evaluate = func(ctx context.Context, l fsm.Leased) (fsm.Body, error) {
+	s.server.node.deps.Evaluate = func(ctx context.Context, l fsm.Leased) (fsm.Body, error) {
 		reached <- struct{}{}
 		<-goOn
 		return &fsm.FinishJob{Task: l.Task, Lease: l.Lease, Result: []byte(`1`)}, nil

@@ -12,7 +12,7 @@ const maxBelow = 256
 
 // follower watches an execution and, as they turn up, others that matter to it.
 type follower struct {
-	s    *Server
+	s    *Node
 	all  map[fsm.ExecID]*watcher
 	wake chan struct{} // of all of them
 }
@@ -21,28 +21,28 @@ type follower struct {
 // after each change, until it has seen enough or ctx ends, and gives the last view. look
 // names further executions whose changes matter. An execution that does not exist is a
 // fsm.Rejection (NotFound).
-func (s *Server) until(ctx context.Context, id fsm.ExecID, from uint64, look func(fsm.View) ([]fsm.ExecID, bool)) (fsm.View, error) {
+func (n *Node) until(ctx context.Context, id fsm.ExecID, from uint64, look func(fsm.View) ([]fsm.ExecID, bool)) (fsm.View, error) {
 	letGo(ctx)
-	waiting, stop := s.gate.follow(ctx)
+	waiting, stop := n.gate.follow(ctx)
 	defer stop()
-	v, err := s.lookUntil(waiting, id, from, look)
+	v, err := n.lookUntil(waiting, id, from, look)
 	return v, cmp.Or(requestOf(ctx).revocation(), err)
 }
 
-func (s *Server) lookUntil(ctx context.Context, id fsm.ExecID, from uint64, look func(fsm.View) ([]fsm.ExecID, bool)) (fsm.View, error) {
-	first, v, err := s.watch(ctx, id)
+func (n *Node) lookUntil(ctx context.Context, id fsm.ExecID, from uint64, look func(fsm.View) ([]fsm.ExecID, bool)) (fsm.View, error) {
+	first, v, err := n.watch(ctx, id)
 	if err != nil {
 		return v, err
 	}
-	f := &follower{s: s, all: map[fsm.ExecID]*watcher{id: first}, wake: first.wake}
+	f := &follower{s: n, all: map[fsm.ExecID]*watcher{id: first}, wake: first.wake}
 	defer f.stop()
-	adrift := s.deps.Cluster.Adrift()
+	adrift := n.deps.Cluster.Adrift()
 	for {
-		next, err := s.waiters.viewAt(ctx, max(from, v.Index()))
+		next, err := n.waiters.viewAt(ctx, max(from, v.Index()))
 		if err != nil {
 			return v, nil //nolint:nilerr // the time is up
 		}
-		if next, err = next.With(id, s.past(context.WithoutCancel(ctx), next)); err != nil {
+		if next, err = next.With(id, n.past(context.WithoutCancel(ctx), next)); err != nil {
 			return v, err
 		}
 		v = next
@@ -63,7 +63,7 @@ func (s *Server) lookUntil(ctx context.Context, id fsm.ExecID, from uint64, look
 			from = f.take()
 		case <-ctx.Done():
 			return v, nil
-		case <-s.draining:
+		case <-n.draining:
 			return v, nil
 		case <-adrift:
 			return v, nil

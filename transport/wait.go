@@ -92,6 +92,13 @@ func newWaiters(g *gate, past func(context.Context, fsm.View) fsm.Past) *waiters
 	return &waiters{gate: g, past: past, by: make(map[fsm.ExecID][]*waiter)}
 }
 
+// count returns the number of waiters.
+func (ws *waiters) count() int {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	return ws.size
+}
+
 // watch registers w, and tells it at once when the execution has ended already. It
 // reports whether this node knows the execution; if not, w stays registered. since is
 // an index at which the execution ran, 0 when none is known.
@@ -330,33 +337,33 @@ func (ws *waiters) archived(ctx context.Context, v fsm.View, id fsm.ExecID) (x f
 // is then with the position of that state. An execution that does not exist is a
 // fsm.Rejection (NotFound). While the execution runs, the end of ctx is no error: the
 // status tells. Safe for many callers; it needs Run or Serve to be running.
-func (s *Server) Ended(ctx context.Context, id fsm.ExecID) (fsm.ExecutionInfo, fsm.Position, error) {
+func (n *Node) Ended(ctx context.Context, id fsm.ExecID) (fsm.ExecutionInfo, fsm.Position, error) {
 	type end struct {
 		x  *fsm.ExecutionInfo
 		at fsm.Position
 	}
 	told := make(chan end, 1)
 	w := &waiter{exec: id, ended: func(x *fsm.ExecutionInfo, at fsm.Position) { told <- end{x, at} }}
-	known, err := s.waiters.watch(ctx, w, 0)
+	known, err := n.waiters.watch(ctx, w, 0)
 	if err != nil {
 		return fsm.ExecutionInfo{}, fsm.Position{}, err
 	}
-	defer s.waiters.remove(w)
+	defer n.waiters.remove(w)
 	if !known {
-		if err := s.waiters.mustExist(ctx, w); err != nil {
+		if err := n.waiters.mustExist(ctx, w); err != nil {
 			return fsm.ExecutionInfo{}, fsm.Position{}, err
 		}
 	}
 	select {
 	case e := <-told:
 		return *e.x, e.at, nil
-	case <-s.deps.Cluster.Adrift():
+	case <-n.deps.Cluster.Adrift():
 		return fsm.ExecutionInfo{}, fsm.Position{}, fsm.ErrAdrift // its end would not be heard of here
 	case <-ctx.Done():
-	case <-s.draining:
+	case <-n.draining:
 	}
-	v, _ := s.gate.Stale()
-	if v, err = v.With(id, s.past(context.WithoutCancel(ctx), v)); err != nil { // it ended, and has left, while this node was behind
+	v, _ := n.gate.Stale()
+	if v, err = v.With(id, n.past(context.WithoutCancel(ctx), v)); err != nil { // it ended, and has left, while this node was behind
 		return fsm.ExecutionInfo{}, fsm.Position{}, err
 	}
 	x, ok := v.Execution(id)

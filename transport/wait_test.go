@@ -9,9 +9,7 @@ import (
 )
 
 func (s *site) waiting() int {
-	s.server.waiters.mu.Lock()
-	defer s.server.waiters.mu.Unlock()
-	return s.server.waiters.size
+	return s.server.node.waiters.count()
 }
 
 type waited struct {
@@ -122,7 +120,7 @@ func TestRecentEndsForgetTheOldest(t *testing.T) {
 }
 
 func TestTooManyWaitersAreRefused(t *testing.T) {
-	ws := newWaiters(newGate(&Deps{Views: newMachine()}), newMachine().past)
+	ws := newWaiters(nil, nil)
 	ws.size = maxWaiters
 	_, err := ws.watch(t.Context(), &waiter{}, 0)
 	if f := Describe(err); f.Code != CodeOverloaded {
@@ -132,7 +130,7 @@ func TestTooManyWaitersAreRefused(t *testing.T) {
 
 func TestOnlyWhoNeedsMoreThanAnEntryTellsWaitsForAView(t *testing.T) {
 	m := newMachine()
-	ws := newWaiters(newGate(&Deps{Views: m}), m.past)
+	ws := newWaiters(newGate(gateConfig{Views: m}), m.past)
 	told := map[string]string{}
 	var ids []fsm.ExecID
 	a := &fsm.Applied{}
@@ -155,7 +153,7 @@ func TestOnlyWhoNeedsMoreThanAnEntryTellsWaitsForAView(t *testing.T) {
 	if len(ids) != 1 || len(told) != 2 || told["plain"] != `{"pin":1}` || told["masked"] != `{"pin":"***"}` {
 		t.Errorf("without a view: got %v, and %d wait; want all but the whole one", told, len(ids))
 	}
-	if err := ws.wake(t.Context(), 0, ids); err != nil || told["whole"] != `{"pin":1}` || ws.size != 0 {
-		t.Errorf("with a view: got %v, %v, and %d wait", told, err, ws.size)
+	if err := ws.wake(t.Context(), 0, ids); err != nil || told["whole"] != `{"pin":1}` || ws.count() != 0 {
+		t.Errorf("with a view: got %v, %v, and %d wait", told, err, ws.count())
 	}
 }

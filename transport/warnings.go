@@ -39,7 +39,7 @@ func (r rest) Warnings(ctx context.Context, body fsm.Body) (texts []string, err 
 
 // compensationWarnings returns one text for each execution that a command runs again or cancels in bulk, and nil
 // for other commands. The text is empty for an execution without a warning.
-func (s *Server) compensationWarnings(ctx context.Context, by caller, body fsm.Body) (texts []string, err error) {
+func (n *Node) compensationWarnings(ctx context.Context, by caller, body fsm.Body) (texts []string, err error) {
 	ids, _ := fsm.Reopens(body)
 	find := fsm.CompensationWarnings
 	if c, ok := body.(*fsm.Bulk); ok && c.Verb == fsm.BulkCancel {
@@ -60,11 +60,11 @@ func (s *Server) compensationWarnings(ctx context.Context, by caller, body fsm.B
 	if len(ids) == 0 || len(ids) > fsm.MaxBulk { // validation refuses the latter
 		return nil, nil
 	}
-	_, err = s.repeat(ctx, by, func() (fsm.Outcome, error) {
-		v, err := s.gate.Linearizable(ctx)
+	_, err = n.repeat(ctx, by, func() (fsm.Outcome, error) {
+		v, err := n.gate.Linearizable(ctx)
 		if err == nil {
-			v = s.present(v)
-			texts, err = find(v, s.meteredPast(ctx, v), ids)
+			v = n.present(v)
+			texts, err = find(v, n.meteredPast(ctx, v), ids)
 		}
 		return fsm.Outcome{}, err
 	})
@@ -72,8 +72,8 @@ func (s *Server) compensationWarnings(ctx context.Context, by caller, body fsm.B
 }
 
 // startWarnings returns the warnings for a start that has succeeded.
-func (s *Server) startWarnings(c *fsm.StartExecution, res fsm.Result) []*apiv1.Problem {
-	found := s.definitionWarnings(c.Definition)
+func (n *Node) startWarnings(c *fsm.StartExecution, res fsm.Result) []*apiv1.Problem {
+	found := n.definitionWarnings(c.Definition)
 	if text := fsm.StartWarning(c, res); res.Mismatch != 0 {
 		found = append(found, def.Problem{Path: "input", Message: text})
 	} else if text != "" {
@@ -83,9 +83,9 @@ func (s *Server) startWarnings(c *fsm.StartExecution, res fsm.Result) []*apiv1.P
 }
 
 // registrationWarnings adds the settings that a function keeps to the warnings of its definition.
-func (s *Server) registrationWarnings(source []byte) []def.Problem {
-	found := s.definitionWarnings(source)
-	v, _ := s.gate.Stale()
+func (n *Node) registrationWarnings(source []byte) []def.Problem {
+	found := n.definitionWarnings(source)
+	v, _ := n.gate.Stale()
 	for _, name := range v.KeptSettings(source) {
 		found = append(found, def.Problem{Path: name, Message: "is omitted, so the function keeps its current value; set it to null to remove it from all versions"})
 	}
@@ -93,11 +93,11 @@ func (s *Server) registrationWarnings(source []byte) []def.Problem {
 }
 
 // definitionWarnings finds probable mistakes in a workflow definition, which may be empty.
-func (s *Server) definitionWarnings(source []byte) []def.Problem {
+func (n *Node) definitionWarnings(source []byte) []def.Problem {
 	if len(source) == 0 {
 		return nil
 	}
-	v, _ := s.gate.Stale()
+	v, _ := n.gate.Stale()
 	return slices.Concat(def.Idle(source), exposure.Warnings(source), def.Unregistered(source, func(shape def.Shape, name string, version int32) (ok bool) {
 		if shape == def.ShapeSchema {
 			_, ok = v.Schema(name, version)
@@ -109,12 +109,12 @@ func (s *Server) definitionWarnings(source []byte) []def.Problem {
 }
 
 // scheduleWarnings says why a schedule will not start anything once it is registered.
-func (s *Server) scheduleWarnings(source []byte) (found []def.Problem) {
+func (n *Node) scheduleWarnings(source []byte) (found []def.Problem) {
 	x, _ := def.ParseSchedule(source)
 	if x == nil {
 		return nil
 	}
-	v, _ := s.gate.Stale()
+	v, _ := n.gate.Stale()
 	if v.StaysPaused(x) {
 		found = append(found, def.Problem{Path: "paused", Message: "schedule " + strconv.Quote(x.Name) + " stays paused; resume it with `pawl schedule resume`"})
 	}

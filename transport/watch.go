@@ -77,6 +77,14 @@ func (ws *watchers) count() int {
 	return ws.size
 }
 
+// isEmpty reports whether no watcher and no entry of an execution is left. It is for tests.
+func (ws *watchers) isEmpty() bool {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	return ws.size == 0 && len(ws.by) == 0
+}
+
+// remove unregisters a watcher.
 func (ws *watchers) remove(w *watcher) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
@@ -203,7 +211,7 @@ type watchConn = connect.ServerStream[apiv1.WatchExecutionResponse]
 
 // watch is one stream of an execution's changes.
 type watch struct {
-	s    *Server
+	s    *Node
 	conn *watchConn
 	w    *watcher
 	// seen is the index of the state that the client was told, which has in it what came
@@ -239,22 +247,22 @@ func (x *executions) Watch(ctx context.Context, req *apiv1.WatchExecutionRequest
 
 // watch registers a watcher of an execution and gives a view that has all that it is not
 // told of. Whoever calls removes the watcher.
-func (s *Server) watch(ctx context.Context, id fsm.ExecID) (*watcher, fsm.View, error) {
-	w, seen, err := s.waiters.watchers.add(id, make(chan struct{}, 1))
+func (n *Node) watch(ctx context.Context, id fsm.ExecID) (*watcher, fsm.View, error) {
+	w, seen, err := n.waiters.watchers.add(id, make(chan struct{}, 1))
 	if err != nil {
 		return nil, fsm.View{}, err
 	}
-	v, err := s.waiters.viewAt(ctx, seen)
+	v, err := n.waiters.viewAt(ctx, seen)
 	if _, ok := v.Execution(id); err == nil && !ok { // the leader may have it
-		if v, err = s.gate.Linearizable(ctx); err == nil {
-			v, err = v.With(id, s.past(ctx, v))
+		if v, err = n.gate.Linearizable(ctx); err == nil {
+			v, err = v.With(id, n.past(ctx, v))
 		}
 		if _, ok := v.Execution(id); err == nil && !ok {
 			err = notFound("execution", id.String())
 		}
 	}
 	if err != nil {
-		s.waiters.watchers.remove(w)
+		n.waiters.watchers.remove(w)
 		return nil, v, err
 	}
 	return w, v, nil

@@ -85,12 +85,7 @@ func TestAWatchTellsTheStateAndThenEachChange(t *testing.T) {
 	if w.Receive() || w.Err() != nil {
 		t.Errorf("the stream goes on: %v, %v", w.Msg(), w.Err())
 	}
-	until(t, "the watcher is gone", func() bool {
-		ws := &s.server.waiters.watchers
-		ws.mu.Lock()
-		defer ws.mu.Unlock()
-		return ws.size == 0 && len(ws.by) == 0
-	})
+	until(t, "the watcher is gone", s.server.node.waiters.watchers.isEmpty)
 	if m := next(t, l.watch()); !m.Ended || m.Execution.GetStatus() != apiv1.Execution_COMPLETED || len(m.Tasks) != 4 {
 		t.Errorf("a watch of what has ended tells %v", m)
 	}
@@ -107,11 +102,8 @@ func TestAWatchTellsTheRestOfAnEntryThatWasTakenInTwoParts(t *testing.T) {
 	next(t, w)
 	l.report("a", apiv1.Task_COMPLETED)
 	kinds(t, w, "task_scheduled") // all that has happened is told
-	ws := &s.server.waiters.watchers
-	ws.mu.Lock()
-	at, index := ws.by[id][0], ws.seen
-	ws.mu.Unlock()
-	at.put(change{fsm.Event{Kind: fsm.VariablesSet, Exec: id}, index, 0})
+	ws := &s.server.node.waiters.watchers
+	ws.tell(&fsm.Batch{Index: ws.lastIndex(), Applied: &fsm.Applied{Events: []fsm.Event{{Kind: fsm.VariablesSet, Exec: id}}}})
 	if _, err := l.c.executions.Pause(t.Context(), &apiv1.PauseExecutionRequest{ExecutionId: l.id}); err != nil {
 		t.Fatal(err)
 	}

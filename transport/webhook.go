@@ -56,17 +56,17 @@ func (x *handlers) DeleteWebhook(ctx context.Context, req *apiv1.DeleteWebhookRe
 
 // deliver takes a delivery of a webhook and publishes its body. A sender that does not
 // show the secret learns nothing, not even whether there is such a webhook.
-func (s *Server) deliver(w http.ResponseWriter, r *http.Request) {
+func deliver(n *Node, w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body) // limitBody has bounded it
 	if err != nil {
-		s.refuse(w, r, bodyError(err))
+		n.refuse(w, r, bodyError(err))
 		return
 	}
 	ctx := r.Context()
-	v, err := s.gate.Linearizable(ctx)
+	v, err := n.gate.Linearizable(ctx)
 	if err == nil {
 		h, ok := v.Webhook(r.PathValue("name"))
-		if !ok || !s.admits(v, h.Webhook, r.Header, body) {
+		if !ok || !n.admits(v, h.Webhook, r.Header, body) {
 			http.Error(w, "not verified", http.StatusUnauthorized)
 			return
 		}
@@ -75,14 +75,14 @@ func (s *Server) deliver(w http.ResponseWriter, r *http.Request) {
 			err = &fsm.Rejection{Code: fsm.Malformed, Message: "the Content-Type is JSON, but the body is not: " + fault}
 		}
 		if err == nil {
-			err = s.publish(ctx, h.Webhook, r.Header.Get(h.IDHeader), body)
+			err = n.publish(ctx, h.Webhook, r.Header.Get(h.IDHeader), body)
 		}
 	}
 	if err == nil {
 		w.WriteHeader(http.StatusNoContent)
 		return
 	}
-	f := Describe(s.noted(err))
+	f := Describe(n.noted(err))
 	if after := f.RetrySeconds(); after != "" {
 		w.Header().Set("Retry-After", after)
 	}
@@ -110,21 +110,21 @@ func delivered(header http.Header, body []byte) ([]byte, error) {
 	return readable(header.Get("Content-Type"), body), nil
 }
 
-func (s *Server) publish(ctx context.Context, h *def.Webhook, id string, body []byte) error {
+func (n *Node) publish(ctx context.Context, h *def.Webhook, id string, body []byte) error {
 	if id == "" {
 		id = rand.Text()
 	}
 	// The sender has no subject: the webhook's secret has authorised the delivery.
-	_, err := s.propose(ctx, byConnect, proposal{body: &fsm.PublishEvent{Event: "webhook:" + h.Name, ID: id, Payload: body}, internal: true})
+	_, err := n.propose(ctx, byConnect, proposal{body: &fsm.PublishEvent{Event: "webhook:" + h.Name, ID: id, Payload: body}, internal: true})
 	return err
 }
 
 // admits reports whether a delivery shows that its sender knows the secret. A secret
 // that is not set admits nobody.
-func (s *Server) admits(v fsm.View, h *def.Webhook, header http.Header, body []byte) bool {
-	secret, _, err := v.Secret(h.Secret, s.deps.Secrets.Open)
+func (n *Node) admits(v fsm.View, h *def.Webhook, header http.Header, body []byte) bool {
+	secret, _, err := v.Secret(h.Secret, n.deps.Secrets.Open)
 	if err != nil {
-		s.deps.Log.Warn("failed to decrypt a webhook's secret", "webhook", h.Name, "err", err)
+		n.deps.Log.Warn("failed to decrypt a webhook's secret", "webhook", h.Name, "err", err)
 		return false
 	}
 	return secret != "" && validSignature(h.Verifier, secret, header.Get(h.Header), body)

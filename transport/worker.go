@@ -28,14 +28,25 @@ const (
 )
 
 // workers serves WorkerService.
-type workers struct{ s *Server }
+type workers struct {
+	s         *Node
+	reclaimer *reclaimer
+}
+
+// newWorkers returns the worker service of a node. It starts no goroutine.
+func newWorkers(n *Node) *workers {
+	return &workers{s: n, reclaimer: newReclaimer(n.gate, n.deps.After)}
+}
+
+// run returns the leases that reconnected workers no longer hold, until ctx ends.
+func (w *workers) run(ctx context.Context) { w.reclaimer.run(ctx) }
 
 type workConn = connect.BidiStream[apiv1.WorkRequest, apiv1.WorkResponse]
 
 // workStream is one connected worker. The handler's goroutine reads, a second one
 // writes; reports under way have none of their own when the Proposer is asynchronous.
 type workStream struct {
-	s      *Server
+	s      *Node
 	conn   *workConn
 	box    *outbox[reportAnswer]
 	worker string
@@ -47,6 +58,7 @@ type workStream struct {
 	feed   *journalFeed
 	reader sync.WaitGroup // of answerReads
 
+	reclaimer *reclaimer
 	ownSteps  map[string]bool // read only
 	session   *workerSession
 	probe     chan struct{} // makes the writer ask a silent worker to reconnect
@@ -95,7 +107,7 @@ func (w *workers) Work(ctx context.Context, conn *workConn) error {
 	parked, leave := context.WithCancel(ctx)
 	defer leave()
 	ws := &workStream{s: w.s, conn: conn, box: newOutbox[reportAnswer](), worker: spec.Worker, lease: spec.Lease, leave: leave,
-		session: newWorkerSession(first.Hello), probe: make(chan struct{}, 1), ownSteps: ownSteps(first.Hello)}
+		reclaimer: w.reclaimer, session: newWorkerSession(first.Hello), probe: make(chan struct{}, 1), ownSteps: ownSteps(first.Hello)}
 	if ws.id, ws.leases, err = w.s.gate.Park(parked, spec); err != nil {
 		return changeError(w.s.noted(err))
 	}
@@ -165,8 +177,8 @@ func (ws *workStream) read(ctx context.Context, first *apiv1.WorkRequest) error 
 		held[i] = &apiv1.Report{Call: h.Call, TaskId: h.TaskId, Lease: h.Lease, What: &apiv1.Report_Extend{}}
 	}
 	if first.Hello.ReturnOthers {
-		ws.s.reclaimer.add(ws.id, leases)
-		defer ws.s.reclaimer.drop(ws.id)
+		ws.reclaimer.add(ws.id, leases)
+		defer ws.reclaimer.drop(ws.id)
 	}
 	if err := ws.report(ctx, held); err != nil {
 		return err
@@ -411,18 +423,18 @@ func (ws *workStream) fill(ctx context.Context, goElsewhere *apiv1.GoElsewhere) 
 }
 
 // elsewhere sends a client to another node.
-func (s *Server) elsewhere() *apiv1.GoElsewhere {
+func (n *Node) elsewhere() *apiv1.GoElsewhere {
 	why := fsm.ErrAdrift
-	if s.isDraining() {
+	if n.isDraining() {
 		why = errDraining
 	}
-	return &apiv1.GoElsewhere{Reason: why.Error(), LeaderAddress: s.deps.Cluster.LeaderAddr()}
+	return &apiv1.GoElsewhere{Reason: why.Error(), LeaderAddress: n.deps.Cluster.LeaderAddr()}
 }
 
 // isAdrift reports whether another node may serve clients while this one can not.
-func (s *Server) isAdrift() bool {
+func (n *Node) isAdrift() bool {
 	select {
-	case <-s.deps.Cluster.Adrift():
+	case <-n.deps.Cluster.Adrift():
 		return true
 	default:
 		return false

@@ -40,7 +40,7 @@ func (r *renewals) add(report *apiv1.Report) bool {
 func validExtension(task string, lease uint64) (fsm.Extension, bool) {
 	id, err := taskID("taskId", task)
 	item := fsm.Extension{Task: id, Lease: fsm.Lease(lease)}
-	return item, err == nil && fsm.Validate(proposal{body: &fsm.ExtendLeases{Items: []fsm.Extension{item}}}.unstamped()) == nil
+	return item, err == nil && validateBody(&fsm.ExtendLeases{Items: []fsm.Extension{item}}) == nil
 }
 
 // renewLate renews leases on the worker's behalf, and with the worker's permissions.
@@ -100,7 +100,7 @@ func (ws *workStream) renewed(r renewals, i int, a reportAnswer) {
 }
 
 // batchesRenewals reports whether the state machine returns a result for each item of an ExtendLeases.
-func (s *Server) batchesRenewals() bool {
-	v, _ := s.gate.Stale()
+func (n *Node) batchesRenewals() bool {
+	v, _ := n.gate.Stale()
 	return v.Index() > 0 && v.Version() >= fsm.ShortLeases
 }

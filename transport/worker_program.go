@@ -18,7 +18,7 @@ const functionLookupTime = time.Second
 
 // servedFunctions returns the value of fsm.SlotSpec.Functions. A worker without functions may run the steps of all
 // programs, so only a linearizable read can establish that a queue such as charge.v2 belongs to a step.
-func (s *Server) servedFunctions(ctx context.Context, h *apiv1.Hello) []fsm.CallerID {
+func (n *Node) servedFunctions(ctx context.Context, h *apiv1.Hello) []fsm.CallerID {
 	var queues []fsm.Queue
 	for _, q := range slices.Concat(h.Queues, h.OtherFunctions) {
 		queues = append(queues, fsm.Queue(q))
@@ -26,14 +26,14 @@ func (s *Server) servedFunctions(ctx context.Context, h *apiv1.Hello) []fsm.Call
 	if !slices.ContainsFunc(queues, fsm.Queue.HasFunctionVersion) {
 		return nil
 	}
-	v, _ := s.gate.Stale()
+	v, _ := n.gate.Stale()
 	callers, registered := v.ServedCallers(queues)
 	if registered {
 		return callers
 	}
 	ctx, cancel := context.WithTimeout(ctx, functionLookupTime)
 	defer cancel()
-	if v, err := s.gate.Linearizable(ctx); err == nil {
+	if v, err := n.gate.Linearizable(ctx); err == nil {
 		if callers, registered = v.ServedCallers(queues); !registered {
 			return nil
 		}

@@ -17,7 +17,7 @@ func TestStepWithAVersionSuffixIsNotAFunction(t *testing.T) {
 		{Queues: []string{"charge", "eu:f.v1", "eu:f.v2"}}:             1,
 		{Queues: []string{"charge"}, OtherFunctions: []string{"f.v1"}}: 1,
 	} {
-		if got := s.server.servedFunctions(t.Context(), h); len(got) != want {
+		if got := s.server.node.servedFunctions(t.Context(), h); len(got) != want {
 			t.Errorf("%v: got %d functions, want %d", h, len(got), want)
 		}
 	}

@@ -482,7 +482,7 @@ func TestLeasesLeftInTheChannelAreReturned(t *testing.T) {
 	}
 	left <- <-leases
 	close(left)
-	s.server.handBackRest(left)
+	s.server.node.handBackRest(left)
 	until(t, "the task is ready again", func() bool {
 		got, err := c.executions.Get(t.Context(), &apiv1.GetExecutionRequest{ExecutionId: id, Tasks: true})
 		return err == nil && got.Tasks[0].Status == apiv1.Task_SCHEDULED
