@@ -12,6 +12,8 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/internal/gate"
+	"github.com/pawlhq/pawl/transport/internal/service"
 )
 
 func TestReportListsCallersThatEnforcingWouldBreak(t *testing.T) {
@@ -32,7 +34,7 @@ func TestReportListsCallersThatEnforcingWouldBreak(t *testing.T) {
 	remote.Header.Set("X-Authorization", worker)
 	s.server.Handler().ServeHTTP(httptest.NewRecorder(), remote)
 
-	report, err := s.server.node.accessReport(t.Context(), 0)
+	report, err := service.AccessReport(t.Context(), s.server.node, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,20 +46,20 @@ func TestReportListsCallersThatEnforcingWouldBreak(t *testing.T) {
 	if !slices.Equal(got, want) || !slices.Equal(report.UnreachedNodes, []string{"n3"}) || report.Truncated || report.Mode != apiv1.AccessMode_ACCESS_MODE_OPEN {
 		t.Errorf("got %q in %v, want %q", got, report, want)
 	}
-	if report, _ := s.server.node.accessReport(t.Context(), time.Nanosecond); len(report.Findings) != 0 {
+	if report, _ := service.AccessReport(t.Context(), s.server.node, time.Nanosecond); len(report.Findings) != 0 {
 		t.Errorf("got %v for the last nanosecond, want nothing", report.Findings)
 	}
 }
 
 func TestReportIsBounded(t *testing.T) {
 	s := serveSecure(t, &fsm.RequireKey{})
-	for i := range maxFindings + 1 {
+	for i := range gate.MaxFindings + 1 {
 		r := httptest.NewRequest("GET", "http://localhost/api/metadata/workflow", nil)
 		r.RemoteAddr = "127.0.0.1:1" // plain text on loopback is no finding, so each request adds only one
 		r.Header.Set("User-Agent", strconv.Itoa(i))
 		s.server.Handler().ServeHTTP(httptest.NewRecorder(), r)
 	}
-	if report, err := s.server.node.accessReport(t.Context(), 0); err != nil || len(report.Findings) != maxFindings || !report.Truncated {
-		t.Errorf("got %d findings, truncated %t and %v, want %d and true", len(report.GetFindings()), report.GetTruncated(), err, maxFindings)
+	if report, err := service.AccessReport(t.Context(), s.server.node, 0); err != nil || len(report.Findings) != gate.MaxFindings || !report.Truncated {
+		t.Errorf("got %d findings, truncated %t and %v, want %d and true", len(report.GetFindings()), report.GetTruncated(), err, gate.MaxFindings)
 	}
 }

@@ -18,6 +18,10 @@ import (
 	"github.com/pawlhq/pawl/fsm/access"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/transport/internal/gate"
+	"github.com/pawlhq/pawl/transport/internal/node"
+	"github.com/pawlhq/pawl/transport/internal/service"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 const (
@@ -48,7 +52,7 @@ func TestOnlyTheIssuingResponseContainsAToken(t *testing.T) {
 		t.Fatal(err)
 	}
 	token := issued.Token
-	if lifetime := token.Expires.AsTime().Sub(token.Created.AsTime()); lifetime != defaultTokenLifetime || token.CreatedBy != "account:admin" ||
+	if lifetime := token.Expires.AsTime().Sub(token.Created.AsTime()); lifetime != service.DefaultTokenLifetime || token.CreatedBy != "account:admin" ||
 		access.JoinToken(token.Id, issued.ConductorSecret) != issued.Secret {
 		t.Errorf("got %v, want a token of 365 days by account:admin", token)
 	}
@@ -133,7 +137,7 @@ func TestCanAgreesWithTheRules(t *testing.T) {
 	p, root := s.latest().AccessRules(), s.accessClient(s.rootToken())
 	for _, c := range []access.Caller{{Subject: "account:mailer"}, {Subject: "user:sso/bob"}, {Subject: "user:sso/bob", Groups: []access.Subject{"group:sso/ops"}}} {
 		for _, q := range [][2]string{{"task.work", ""}, {"task.work", "mail1"}, {"task.work", "mail:x"}, {"execution.read", ""}} {
-			res, err := root.Can(t.Context(), &apiv1.CanRequest{Permission: q[0], Name: q[1], Subject: string(c.Subject), Groups: convertTexts[string](c.Groups)})
+			res, err := root.Can(t.Context(), &apiv1.CanRequest{Permission: q[0], Name: q[1], Subject: string(c.Subject), Groups: service.ConvertTexts[string](c.Groups)})
 			want := p.AllowsName(&c, access.Permission(q[0]), q[1]) || q[1] == "" && p.Allows(&c, access.Permission(q[0]))
 			if err != nil || res.Allowed != want || res.Reason == "" {
 				t.Errorf("%v, %v: got %v, %v; want %t with a reason", c, q, res, err, want)
@@ -184,12 +188,12 @@ func TestEnforcingIsRefusedWhileItWouldBreakACaller(t *testing.T) {
 	setMode(`ENFORCED"`, 200, true)
 
 	for report, blocks := range map[*apiv1.AccessReportResponse]bool{
-		{Findings: []*apiv1.AccessFinding{{Problem: problemNoTLS}}}:        false,
-		{Findings: []*apiv1.AccessFinding{{Problem: problemNoPermission}}}: true,
-		{UnreachedNodes: []string{"n2"}}:                                   true,
-		{Truncated: true}:                                                  true,
+		{Findings: []*apiv1.AccessFinding{{Problem: gate.ProblemNoTLS}}}:        false,
+		{Findings: []*apiv1.AccessFinding{{Problem: gate.ProblemNoPermission}}}: true,
+		{UnreachedNodes: []string{"n2"}}:                                        true,
+		{Truncated: true}:                                                       true,
 	} {
-		if got := enforcementObstacle(report); (got != "") != blocks {
+		if got := service.EnforcementObstacle(report); (got != "") != blocks {
 			t.Errorf("%v: got %q, want an obstacle: %t", report, got, blocks)
 		}
 	}
@@ -197,13 +201,13 @@ func TestEnforcingIsRefusedWhileItWouldBreakACaller(t *testing.T) {
 
 // laggingCluster has one other member, which reports an applied index.
 type laggingCluster struct {
-	Cluster
+	node.Cluster
 	alive   bool
 	applied atomic.Uint64
 }
 
-func (c *laggingCluster) Status() ClusterStatus {
-	return ClusterStatus{Members: []Member{{Name: "n1", Self: true, Alive: true}, {Name: "n2", Alive: c.alive, Applied: c.applied.Load()}}}
+func (c *laggingCluster) Status() node.ClusterStatus {
+	return node.ClusterStatus{Members: []node.Member{{Name: "n1", Self: true, Alive: true}, {Name: "n2", Alive: c.alive, Applied: c.applied.Load()}}}
 }
 
 func TestReductionWaitsForTheOtherMembers(t *testing.T) {
@@ -212,9 +216,9 @@ func TestReductionWaitsForTheOtherMembers(t *testing.T) {
 		appliesAfter, deadline, max time.Duration
 		pending                     int
 	}{
-		"catches up":     {true, time.Second, time.Minute, time.Second + propagationPoll, 0},
-		"lags":           {true, time.Hour, time.Minute, propagationTimeout, 1},
-		"short deadline": {true, time.Hour, time.Second, time.Second - answerTime, 1},
+		"catches up":     {true, time.Second, time.Minute, time.Second + service.PropagationPoll, 0},
+		"lags":           {true, time.Hour, time.Minute, service.PropagationTimeout, 1},
+		"short deadline": {true, time.Hour, time.Second, time.Second - wire.AnswerTime, 1},
 		"down":           {false, time.Hour, time.Minute, 0, 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -223,8 +227,8 @@ func TestReductionWaitsForTheOtherMembers(t *testing.T) {
 			defer time.AfterFunc(c.appliesAfter, func() { cluster.applied.Store(out.Position.Index) }).Stop()
 			ctx, cancel := context.WithTimeout(t.Context(), c.deadline)
 			defer cancel()
-			pending := buildNode(&Deps{Cluster: cluster, Views: m}).awaitMembers(ctx, out.Position.Index)
-			if took := time.Since(start); len(pending) != c.pending || took > c.max || took < c.max-propagationPoll {
+			pending := service.AwaitMembers(ctx, buildNode(&Deps{Cluster: cluster, Views: m}), out.Position.Index)
+			if took := time.Since(start); len(pending) != c.pending || took > c.max || took < c.max-service.PropagationPoll {
 				t.Errorf("%s: got %v after %s, want %d pending nodes after %s", name, pending, took, c.pending, c.max)
 			}
 		})
@@ -240,28 +244,6 @@ func TestReductionNamesAMemberThatHasNotAppliedIt(t *testing.T) {
 		{"DeleteBinding", `{"subject":"account:app","role":"r"}`}, {"DeleteRole", `{"name":"r"}`}, {"DeleteAccount", `{"name":"app"}`},
 	} {
 		s.expect(t, s.rootToken(), accessRPC+c[0], c[1], 200, `"pendingNodes":["n2"]`)
-	}
-}
-
-func TestOnlyLongLivedTokensWarnBeforeTheyExpire(t *testing.T) {
-	const day, now = int64(24 * 3_600_000), int64(1_700_000_000_000)
-	token := func(id access.TokenID, subject access.Subject, age, left int64) access.Token {
-		return access.Token{Credential: access.Credential{ID: id}, Subject: subject, Created: now - age, Expires: now + left}
-	}
-	contents := access.Contents{Accounts: []access.Account{{Name: "off", Disabled: true}}, Tokens: []access.Token{
-		token(1, "account:a", day, 30*day), token(2, "account:a", 364*day, day),
-		token(3, "account:a", day, 31*day), token(4, "account:a", 9*day, -1), token(5, "account:a", day/2, day/2),
-		token(6, "user:sso/ann", 9*day, day), token(7, "account:off", 9*day, day), token(8, "account:a", 9*day, -now),
-	}}
-	want := []string{"token 0000000000000002 of account:a expires at 2023-11-15T22:13:20Z", "token 0000000000000001 of account:a expires at 2023-12-14T22:13:20Z"}
-	if got := expiryWarnings(access.NewRules(contents), now); !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
-	}
-	for id := range access.TokenID(48) {
-		contents.Tokens = append(contents.Tokens, token(9+id, "account:a", 9*day, day))
-	}
-	if got := expiryWarnings(access.NewRules(contents), now); len(got) != maxExpiryWarnings+1 || !strings.Contains(got[maxExpiryWarnings], "50") {
-		t.Errorf("got %q, want %d tokens and their total of 50", got, maxExpiryWarnings)
 	}
 }
 

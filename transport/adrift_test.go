@@ -12,6 +12,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 // lose cuts the machine off from the others.
@@ -56,7 +57,7 @@ func TestNodeThatLosesTheOthersSendsAllClientsElsewhere(t *testing.T) {
 	}
 	left := func(what string, err error) {
 		t.Helper()
-		if d, code := detail(t, err); d.Code != string(CodeNoLeader) || code != connect.CodeUnavailable || !d.Definite {
+		if d, code := detail(t, err); d.Code != string(wire.CodeNoLeader) || code != connect.CodeUnavailable || !d.Definite {
 			t.Errorf("%s: got %v", what, err)
 		}
 	}
@@ -80,7 +81,7 @@ func TestNodeThatLosesTheOthersEndsAParkedPoll(t *testing.T) {
 	}()
 	until(t, "the poll is parked", func() bool { return s.free() == 1 })
 	s.lose()
-	if d, _ := detail(t, <-got); d.Code != string(CodeNoLeader) {
+	if d, _ := detail(t, <-got); d.Code != string(wire.CodeNoLeader) {
 		t.Errorf("got %v", d)
 	}
 }

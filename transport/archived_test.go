@@ -6,6 +6,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/internal/node"
 )
 
 // archivedExecutions looks up the executions that have left the State of a machine. It does not support searches.
@@ -45,7 +46,7 @@ func TestWaitersAndWatchersSeeTheEndOfAnExecutionThatWasArchivedUnseen(t *testin
 	w := l.watch()
 	next(t, w)
 	ended := make(chan fsm.Status, 1)
-	if _, err := s.server.node.waiters.watch(t.Context(), &waiter{exec: id, ended: func(x *fsm.ExecutionInfo, _ fsm.Position) { ended <- x.Status }}, 0); err != nil {
+	if _, err := s.server.node.Waiters.Watch(t.Context(), &node.Waiter{Exec: id, Ended: func(x *fsm.ExecutionInfo, _ fsm.Position) { ended <- x.Status }}, 0); err != nil {
 		t.Fatal(err)
 	}
 	s.lapAndArchive(id)

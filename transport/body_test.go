@@ -17,6 +17,7 @@ import (
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 // pipes is a listener whose connections live in the time of a test.
@@ -37,7 +38,7 @@ func (p pipes) Addr() net.Addr { return &net.TCPAddr{} }
 func ask(t *testing.T, h http.HandlerFunc, text string) (status int, after time.Duration) {
 	t.Helper()
 	l := make(pipes)
-	server := &http.Server{Handler: (&Server{uploads: newBudget(uploadShare)}).bodies(h), ReadHeaderTimeout: headerTime}
+	server := &http.Server{Handler: (&Server{uploads: wire.NewBodyBudget(wire.UploadShare)}).bodies(h), ReadHeaderTimeout: headerTime}
 	go func() { _ = server.Serve(l) }() // it ends with the listener
 	defer server.Close()
 	client, theirs := net.Pipe()
@@ -65,15 +66,15 @@ func TestABodyHasItsTimeAndAnAnswerHasMore(t *testing.T) {
 		select {
 		case <-r.Context().Done(): // the client is taken for gone
 			w.WriteHeader(http.StatusGone)
-		case <-time.After(maxWait):
+		case <-time.After(wire.MaxWait):
 		}
 	}
 	synctest.Test(t, func(t *testing.T) {
-		if status, after := ask(t, wait, head+"ha"); status != http.StatusBadRequest || after != bodyTime {
-			t.Errorf("half a body: status %d after %v, want 400 after %v", status, after, bodyTime)
+		if status, after := ask(t, wait, head+"ha"); status != http.StatusBadRequest || after != wire.BodyTime {
+			t.Errorf("half a body: status %d after %v, want 400 after %v", status, after, wire.BodyTime)
 		}
-		if status, after := ask(t, wait, head+"half"); status != http.StatusOK || after != maxWait {
-			t.Errorf("a whole body: status %d after %v, want 200 after %v", status, after, maxWait)
+		if status, after := ask(t, wait, head+"half"); status != http.StatusOK || after != wire.MaxWait {
+			t.Errorf("a whole body: status %d after %v, want 200 after %v", status, after, wire.MaxWait)
 		}
 	})
 }
@@ -98,14 +99,14 @@ func TestSlowUploadsLeaveRoomForOthers(t *testing.T) {
 	s := serve(t)
 	s.apply(t, s.clients(s.h2))
 	const limit = 16 << 20
-	s.server.uploads.setLimit(limit)
+	s.server.uploads.SetLimit(limit)
 	doors := []string{"/api/workflow/hold", apiv1connect.ExecutionServiceStartProcedure, "/webhooks/none"}
 	var slow []net.Conn
 	for i := range 60 {
 		slow = append(slow, upload(t, s, doors[i%len(doors)], 4_000_000, 900_000))
 	}
 	until(t, "the room is taken", func() bool {
-		used, _ := s.server.uploads.usage()
+		used, _ := s.server.uploads.Usage()
 		if used > limit {
 			t.Fatalf("%d bytes are held, more than the %d there are", used, limit)
 		}
@@ -140,7 +141,7 @@ func TestSlowUploadsLeaveRoomForOthers(t *testing.T) {
 		conn.Close()
 	}
 	until(t, "all room is free again", func() bool {
-		used, incomplete := s.server.uploads.usage()
+		used, incomplete := s.server.uploads.Usage()
 		return used == 0 && incomplete == 0
 	})
 }
@@ -233,7 +234,7 @@ func TestFullRequestBufferDoesNotBlockResults(t *testing.T) {
 	s.apply(t, s.clients(s.h2))
 	_, id := s.visit(t, "POST", "/api/workflow/hold", "{}")
 	// A complete body keeps its share while its command waits, and is never evicted.
-	s.server.uploads.exhaust()
+	s.server.uploads.Exhaust()
 	payload := `{"x":"` + strings.Repeat("x", 200<<10) + `"}`
 	if status, answer := s.visit(t, "POST", "/api/workflow/hold", payload); status != http.StatusTooManyRequests {
 		t.Errorf("start: got %d %s, want 429", status, answer)

@@ -7,6 +7,8 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/internal/node"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 func TestABulkAnswersForEachExecution(t *testing.T) {
@@ -164,7 +166,7 @@ func TestABusyMachineIsAskedAgain(t *testing.T) {
 			} else if d, _ := detail(t, err); d.Code != string(fsm.Busy) || !d.Definite || !strings.Contains(d.Message, test.says) {
 				t.Errorf("got %v", d)
 			}
-			if *tries != test.tries || *waited > busyTime {
+			if *tries != test.tries || *waited > node.BusyTime {
 				t.Errorf("%d tries in %s, want %d", *tries, *waited, test.tries)
 			}
 		})
@@ -215,7 +217,7 @@ func TestABulkThatFailsLaterTellsWhatWasDone(t *testing.T) {
 	if err != nil || len(resp.Results) != 2 {
 		t.Fatalf("got %v, %v", resp, err)
 	}
-	if e := resp.Results[0].Error; e.GetCode() != string(CodeUnknownOutcome) || e.Definite || resp.Results[1].Error != nil {
+	if e := resp.Results[0].Error; e.GetCode() != string(wire.CodeUnknownOutcome) || e.Definite || resp.Results[1].Error != nil {
 		t.Errorf("got %v, want an unknown outcome of the first only", resp.Results)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/access"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/transport/internal/service"
 )
 
 // echoWorkflow ends with a status, and outputs its input.
@@ -58,7 +59,7 @@ func TestDelayedCallIsFoundByItsLocationAndItsKey(t *testing.T) {
 	post := func(key string, status int) (id, location string) {
 		t.Helper()
 		req, _ := http.NewRequestWithContext(t.Context(), "POST", s.url+"/call/echo?delay=1h&wait=0", strings.NewReader("7"))
-		req.Header = http.Header{"X-Authorization": {token}, idempotencyKeyHeader: {key}}
+		req.Header = http.Header{"X-Authorization": {token}, service.IdempotencyKeyHeader: {key}}
 		res, err := s.h1.Do(req)
 		if err != nil {
 			t.Fatal(err)
@@ -66,7 +67,7 @@ func TestDelayedCallIsFoundByItsLocationAndItsKey(t *testing.T) {
 		if res.Body.Close(); res.StatusCode != status {
 			t.Fatalf("got %s, want %d", res.Status, status)
 		}
-		return res.Header.Get(executionHeader), res.Header.Get("Location")
+		return res.Header.Get(service.ExecutionHeader), res.Header.Get("Location")
 	}
 	post("", 400)
 	id, location := post("k", 202)

@@ -3,8 +3,6 @@ package transport
 import (
 	"bytes"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -13,6 +11,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/transport/internal/service"
 )
 
 // callbackSite has a function with an open callback, and a running step that has obtained its URL.
@@ -33,7 +32,7 @@ func serveCallbackSite(t *testing.T, validated bool) *callbackSite {
 		return nil
 	}
 	m.after = func(d time.Duration) <-chan time.Time {
-		if d != callbackWait {
+		if d != service.CallbackWait {
 			return time.After(d)
 		} else if s.hurry.Load() {
 			return time.After(0)
@@ -133,18 +132,5 @@ func TestCallbackTokenNeverEntersTheLog(t *testing.T) {
 	defer s.mu.Unlock()
 	if bytes.Contains(s.log, []byte(token)) || bytes.Count(s.log, []byte(".***")) != 7 || bytes.Count(s.log, []byte(foreign)) != 3 {
 		t.Errorf("got the log %q, want only the execution's own tokens masked", s.log)
-	}
-}
-
-func TestCallbackBodyIsEncodedLikeASignal(t *testing.T) {
-	for _, c := range []struct{ query, body, want string }{
-		{"", "", `{}`}, {"a=1", "", `{"a":"1"}`}, {"json=true", "", `{"result":true}`}, {"a=1", "b=2", `{"b":"2"}`},
-		{"", "[1]", `{"result":[1]}`}, {"", `{"result":1}`, `{"result":{"result":1}}`}, {"", "done", `{"result":"done"}`},
-	} {
-		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/?"+c.query, strings.NewReader(c.body))
-		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-		if got, err := callbackBody(r, false); string(got) != c.want {
-			t.Errorf("query %q and body %q: got %s (%v), want %s", c.query, c.body, got, err, c.want)
-		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
+	"github.com/pawlhq/pawl/transport/internal/gate"
 )
 
 func TestRefusalsAreCountedLoggedAndSummarisedWithinBounds(t *testing.T) {
@@ -21,16 +22,16 @@ func TestRefusalsAreCountedLoggedAndSummarisedWithinBounds(t *testing.T) {
 	}
 	s.expect(t, s.rootToken(), "GET /metrics", "", 200,
 		`pawl_access_denials_total{reason="missing_permission"} 3`, `pawl_access_denials_total{reason="invalid_credential"} 60`)
-	if lines := strings.Count(s.logged.String(), "refused a call"); lines < denialLogBurst || lines > strangers/2 {
-		t.Errorf("got %d log lines, want about %d", lines, denialLogBurst)
+	if lines := strings.Count(s.logged.String(), "refused a call"); lines < gate.DenialLogBurst || lines > strangers/2 {
+		t.Errorf("got %d log lines, want about %d", lines, gate.DenialLogBurst)
 	}
 
 	s.replica.noQuorum.Store(true)
-	s.server.node.gate.flushDenials(t.Context())
+	s.server.node.Gate.FlushDenials(t.Context())
 	s.replica.noQuorum.Store(false)
 	before := s.latest().Index()
-	s.server.node.gate.flushDenials(t.Context())
-	s.server.node.gate.flushDenials(t.Context())
+	s.server.node.Gate.FlushDenials(t.Context())
+	s.server.node.Gate.FlushDenials(t.Context())
 	records, total := s.auditRecords(access.ChainDenied), uint64(0)
 	for _, r := range records {
 		total += r.Count

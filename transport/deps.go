@@ -2,8 +2,8 @@ package transport
 
 import (
 	"context"
+	"errors"
 	"io"
-	"iter"
 	"log/slog"
 	"time"
 
@@ -14,225 +14,14 @@ import (
 	"github.com/pawlhq/pawl/internal/pipeline"
 	"github.com/pawlhq/pawl/meter"
 	"github.com/pawlhq/pawl/transport/conductor"
+	"github.com/pawlhq/pawl/transport/internal/gate"
+	"github.com/pawlhq/pawl/transport/internal/node"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 	"github.com/pawlhq/pawl/transport/oidc"
 )
 
 // Proposer appends commands to the log.
 type Proposer = pipeline.Log
-
-// Views gives states to read from. It is called by many goroutines at once.
-type Views interface {
-	// Linearizable gives a view that includes everything acknowledged before the call.
-	Linearizable(ctx context.Context) (fsm.View, error)
-	// AtLeast gives a view at or after p.
-	AtLeast(ctx context.Context, p fsm.Position) (fsm.View, error)
-	// Stale gives what the node has, and how old it may be.
-	Stale() (fsm.View, time.Duration)
-}
-
-// Parking keeps the room of connected workers until tasks are leased to it.
-type Parking interface {
-	// Park opens s.Credit slots. Leases come on the channel, which is closed when
-	// there will be no more: after ctx has ended or, with s.Once, when the group is
-	// used up. Until then the caller keeps receiving.
-	Park(ctx context.Context, s fsm.SlotSpec) (fsm.StreamID, <-chan fsm.Leased, error)
-	// Credit opens n more slots of a stream. A stream that is gone is ignored.
-	Credit(stream fsm.StreamID, n int)
-	// Suspend withdraws the slots of a stream whose worker was last heard at seen, and Resume reopens them.
-	Suspend(stream fsm.StreamID, seen time.Time)
-	Resume(stream fsm.StreamID)
-	// Undelivered returns the leases of a stream that have not been received from its channel.
-	Undelivered(stream fsm.StreamID) []fsm.Leased
-	// Held tells which leases workers had when these streams of theirs began. Others that
-	// earlier streams of their names had, on any node, are given back. v is linearizable and
-	// younger than the streams.
-	Held(streams map[fsm.StreamID][]fsm.Lease, v fsm.View)
-}
-
-// Cluster shows the members and moves leadership.
-type Cluster interface {
-	// Status is what this node knows, without asking others.
-	Status() ClusterStatus
-	// Transfer hands leadership to a member, the most up-to-date voter when to is
-	// zero, and answers with the node that leads then.
-	Transfer(ctx context.Context, to fsm.NodeID) (fsm.NodeID, error)
-	// Find gives the node that a person means: by id, the beginning of one, or an address. The
-	// error names the field that it was given in.
-	Find(field, name string) (fsm.NodeID, error)
-	// Token makes what lets one new node join within a time.
-	Token(ctx context.Context, life time.Duration) (string, error)
-	// Change has the cluster make a member what is asked, and tells the steps to it, and why
-	// not all of them can be taken yet. A dry one only tells.
-	Change(ctx context.Context, c *fsm.ChangeMember, dry bool) (steps []string, waits string, err error)
-	// Resize stores the number of voters and starts to remove the voters beyond it.
-	Resize(ctx context.Context, r ResizeRequest) (ResizeResult, error)
-	// LeaderAddr is the client address of the leading node, empty when unknown. It is
-	// called for every answer and must be cheap.
-	LeaderAddr() string
-	// Adrift is closed once the node can do nothing for its clients while another one may,
-	// having lost the others or most of what they know. When it is back, another channel
-	// holds. It is cheap; nil is never closed.
-	Adrift() <-chan struct{}
-}
-
-// ResizeRequest holds the fields of apiv1.ResizeClusterRequest.
-type ResizeRequest struct {
-	Size          int
-	DryRun        bool
-	RequireVoters bool
-}
-
-// ResizeResult holds the fields of apiv1.ResizeClusterResponse.
-type ResizeResult struct {
-	Previous int
-	Removed  []fsm.NodeID
-	Steps    []string
-	Waits    []string
-}
-
-// ClusterStatus is a cluster as one node sees it.
-type ClusterStatus struct {
-	ClusterID string
-	Leader    fsm.NodeID // zero when unknown
-	Term      uint64
-	Committed uint64
-	Members   []Member
-	// KeyRequired means that every peer must prove the cluster key.
-	KeyRequired bool
-	Keys        []ClusterKey // empty on a node without a cluster key
-}
-
-// ClusterKey is a key that a member has, or that encrypts a stored secret.
-type ClusterKey struct {
-	ID string
-	// InUse lists the reasons not to retire the key. It is empty if the running cluster no longer needs the key.
-	InUse []string
-}
-
-// Member is one node of the cluster.
-type Member struct {
-	ID         fsm.NodeID
-	Name       string
-	ClientAddr string // empty when unknown
-	PeerAddr   string
-	Version    string // of its program
-	Voter      bool
-	Leader     bool
-	Self       bool
-	Alive      bool   // heard of lately
-	Applied    uint64 // 0 when unknown
-	// DiskFree and DiskTotal are bytes of the disk with its data, 0 when unknown.
-	DiskFree, DiskTotal uint64
-	// Warnings say what a person should do about its disk and its memory.
-	Warnings []string
-	Role     fsm.Role // what it is to be
-	Waits    string   // why it is not yet that, as the rest of a sentence
-	// SnapshotIndex and SnapshotTime are of its newest snapshot, 0 when unknown.
-	SnapshotIndex uint64
-	SnapshotTime  fsm.Millis
-	// NewestVersion is the highest State version that it supports, 0 while it is not connected.
-	NewestVersion fsm.Version
-	History       HistoryStatus // the archived executions that it lacks
-	KeyIDs        []string      // of its cluster keys, starting with the primary key
-}
-
-// Overview knows what goes on at all nodes and is no part of State. It is called by many goroutines
-// at once.
-type Overview interface {
-	// Activity gives what the cluster did lately, oldest first, without asking others.
-	Activity() []Sample
-	// Workers asks every node for its own, and names those that did not answer soon.
-	Workers(ctx context.Context) (all []Worker, unreached []string)
-}
-
-// Sample is what the cluster did in the seconds before End. Rates are by the second.
-type Sample struct {
-	End                                      fsm.Millis
-	Started, Completed, Failed, Tasks        float64
-	CommitP50, CommitP99, QueueP50, QueueP99 time.Duration
-}
-
-// Worker is all streams and polls of one name at one node.
-type Worker struct {
-	Name, Node string
-	Queues     []fsm.Queue
-	Polls      bool          // it has no stream
-	Free       int           // slots
-	Rate       float64       // tasks a second that it was handed lately
-	Silent     time.Duration // since its last poll ended, or its suspended stream last sent data; otherwise 0
-	// Functions and Shared are as in fsm.SlotSpec.
-	Functions []fsm.CallerID
-	Shared    []fsm.Queue
-}
-
-// Events is a cursor over the entries that this node applies.
-type Events interface {
-	// Next gives the next entry; fsm.ErrLapped when the cursor was overtaken.
-	Next(ctx context.Context) (fsm.Batch, error)
-}
-
-// Scripts knows the engines that evaluate what definitions carry as source. It is called
-// by many goroutines at once.
-type Scripts interface {
-	// Check finds the programs that cannot be parsed. An error says that it is not known.
-	Check(ctx context.Context, programs []def.Program) ([]def.Problem, error)
-}
-
-// Secrets seals the values of secrets before they come near the log, and opens them for
-// those who work on tasks. It is called by many goroutines at once.
-type Secrets interface {
-	// Seal gives the same for the same name and value, on every node with the same keys.
-	Seal(name, value string) (sealed string, err error)
-	Open(name, sealed string) (value string, err error)
-	// ReferenceKey returns the key for new encrypted references, and a function that returns the name of the reference for a text.
-	ReferenceKey() (key fsm.ReferenceKey, encrypt func(text string) string, err error)
-}
-
-// Schemas holds payloads to schemas. It is called by many goroutines at once.
-type Schemas interface {
-	// Check lists what does not match. An error says that it is not known.
-	Check(ctx context.Context, x *def.Schema, payload []byte) ([]fsm.Problem, error)
-}
-
-// Integrations tries connections. It is called by many goroutines at once.
-type Integrations interface {
-	// Check connects to an integration now. Its error says what is in the way, and holds no
-	// secret.
-	Check(ctx context.Context, name string) error
-}
-
-// History is what a node has of the executions that have left State. It is called by many goroutines
-// at once.
-type History interface {
-	// Leavings gives those that left behind an index, up to a view, in that order. An error ends it.
-	Leavings(ctx context.Context, v fsm.View, behind uint64) iter.Seq2[*fsm.Kept, error]
-	// Frees says what a change of the rules lets go of at once, and gives what besides it lets go of
-	// what the new rule has no room for; nil when there is room. With a *fsm.IncompleteHistoryError
-	// it still counts the executions that the node has.
-	Frees(v fsm.View, c *fsm.SetRetention) (HistoryUsage, *fsm.CutRetention, error)
-	// Usage is what all of them take.
-	Usage() HistoryUsage
-	// AcceptLoss gives up the executions that no reachable member has, and describes them.
-	AcceptLoss(ctx context.Context, force, dryRun bool) (HistoryStatus, error)
-	// Refill imports missing executions from a backup of this cluster, and describes those that are still missing.
-	Refill(r RefillRequest) (RefillResult, error)
-}
-
-// HistoryStatus describes archived executions that are missing. See apiv1.HistoryStatus for the fields.
-type HistoryStatus struct {
-	State               string
-	Entries, Executions uint64
-	Exact               bool
-	Extent              string
-}
-
-// HistoryUsage is what some executions take on the disk of a node.
-type HistoryUsage struct {
-	Executions, Bytes uint64
-	Oldest            fsm.Millis // when the first of them left
-	Missing           uint64     // entries of which the node lacks them
-	Damages           uint64     // files and blocks that could not be read
-}
 
 // Check is one named condition of readiness.
 type Check struct {
@@ -332,9 +121,9 @@ type Deps struct {
 
 // buildNode divides the dependencies between the gate and the node. Only the gate receives the proposer, the Views and
 // the worker slots.
-func buildNode(d *Deps) *Node {
+func buildNode(d *Deps) *node.Node {
 	issuers := oidc.NewIssuers(time.Now, d.Log)
-	config := gateConfig{
+	config := gate.Config{
 		Proposer: d.Proposer, ProposalSteps: d.ProposalSteps, Views: d.Views, Parking: d.Parking,
 		ClusterKeys: d.ClusterKeys, Access: d.Access, KeyRequired: d.KeyRequired, VerifyJWT: d.VerifyJWT, RateLimits: d.RateLimits,
 		TraceCaller: d.TraceCaller, Now: d.Now, Log: d.Log,
@@ -342,12 +131,25 @@ func buildNode(d *Deps) *Node {
 	if config.VerifyJWT == nil {
 		config.VerifyJWT = jwtVerifier{issuers}.verify
 	}
-	return newNode(nodeDeps{
+	return node.New(node.Deps{
 		Cluster: d.Cluster, Overview: d.Overview, Wakers: d.Wakers, Scripts: d.Scripts,
 		Secrets: d.Secrets, Schemas: d.Schemas, Eraser: d.Eraser, Integrations: d.Integrations,
 		Events: d.Events, Upcoming: d.Upcoming, TimeZone: d.TimeZone, Past: d.Past,
 		History: d.History, Backup: d.Backup, Log: d.Log, PublicURL: d.PublicURL,
 		PeerPolls: d.PeerPolls, PeerFindings: d.PeerFindings, Version: d.Version, Evaluate: d.Evaluate,
 		Now: d.Now, Skipped: d.Skipped, TraceURL: d.TraceURL, After: d.After,
-	}, newGate(config), issuers)
+	}, gate.New(config), issuers)
+}
+
+// jwtVerifier is the default of Deps.VerifyJWT.
+type jwtVerifier struct{ issuers *oidc.Issuers }
+
+// verify verifies the JWT of a workload. An unreachable issuer is a retryable error, not an invalid credential.
+// The code is not fsm.Busy, because the SDKs of 0.3.0 do not retry it.
+func (v jwtVerifier) verify(ctx context.Context, rs *access.Rules, token string) (*access.Caller, error) {
+	caller, err := v.issuers.VerifyJWT(ctx, rs, token)
+	if errors.Is(err, oidc.ErrUnavailable) {
+		return nil, &fsm.Rejection{Code: wire.CodeUnavailable, Message: err.Error()}
+	}
+	return caller, err
 }

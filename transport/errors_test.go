@@ -13,6 +13,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 func TestEveryCodeHasARowAndReachesTheClient(t *testing.T) {
@@ -20,7 +21,7 @@ func TestEveryCodeHasARowAndReachesTheClient(t *testing.T) {
 	c := s.clients(s.h2)
 	grpc := s.clients(s.h2, connect.WithGRPC())
 	for _, code := range fsm.Codes() {
-		row, ok := lookupCode(code)
+		row, ok := wire.LookupCode(code)
 		if !ok {
 			t.Errorf("code %s has no row", code)
 			continue
@@ -29,8 +30,8 @@ func TestEveryCodeHasARowAndReachesTheClient(t *testing.T) {
 		for name, c := range map[string]*clients{"connect": c, "grpc": grpc} {
 			_, err := c.queues.Pause(t.Context(), &apiv1.PauseQueueRequest{Name: "q"})
 			d, got := detail(t, err)
-			if d.Code != string(code) || got != row.connect || d.Message != "because "+string(code) || !d.Definite {
-				t.Errorf("%s by %s: got %v as %v, want %v", code, name, d, got, row.connect)
+			if d.Code != string(code) || got != row.Connect || d.Message != "because "+string(code) || !d.Definite {
+				t.Errorf("%s by %s: got %v as %v, want %v", code, name, d, got, row.Connect)
 			}
 		}
 	}
@@ -43,13 +44,13 @@ func TestErrorsOfTheWayReachTheClient(t *testing.T) {
 		wire     connect.Code
 		definite bool
 	}{
-		{fmt.Errorf("propose: %w", fsm.ErrUnknown), CodeUnknownOutcome, connect.CodeUnknown, false},
-		{fsm.ErrNoLeader, CodeNoLeader, connect.CodeUnavailable, true},
-		{&fsm.NotLeaderError{Leader: testNode, Addr: "10.0.0.9:8080"}, CodeNotLeader, connect.CodeUnavailable, true},
-		{&fsm.OverloadedError{Reason: "queue", RetryAfter: 2300}, CodeOverloaded, connect.CodeResourceExhausted, true},
-		{context.DeadlineExceeded, CodeDeadline, connect.CodeDeadlineExceeded, false},
-		{context.Canceled, CodeCanceled, connect.CodeCanceled, false},
-		{errDisk, CodeInternal, connect.CodeInternal, false},
+		{fmt.Errorf("propose: %w", fsm.ErrUnknown), wire.CodeUnknownOutcome, connect.CodeUnknown, false},
+		{fsm.ErrNoLeader, wire.CodeNoLeader, connect.CodeUnavailable, true},
+		{&fsm.NotLeaderError{Leader: testNode, Addr: "10.0.0.9:8080"}, wire.CodeNotLeader, connect.CodeUnavailable, true},
+		{&fsm.OverloadedError{Reason: "queue", RetryAfter: 2300}, wire.CodeOverloaded, connect.CodeResourceExhausted, true},
+		{context.DeadlineExceeded, wire.CodeDeadline, connect.CodeDeadlineExceeded, false},
+		{context.Canceled, wire.CodeCanceled, connect.CodeCanceled, false},
+		{errDisk, wire.CodeInternal, connect.CodeInternal, false},
 	} {
 		t.Run(string(test.code), func(t *testing.T) {
 			s := serve(t)
@@ -217,8 +218,8 @@ func TestMachineRejectionsReachTheClient(t *testing.T) {
 			return err
 		}, fsm.Duplicate},
 	} {
-		row, _ := lookupCode(test.code)
-		if d, code := detail(t, test.call()); d.Code != string(test.code) || code != row.connect || !d.Definite {
+		row, _ := wire.LookupCode(test.code)
+		if d, code := detail(t, test.call()); d.Code != string(test.code) || code != row.Connect || !d.Definite {
 			t.Errorf("%s: got %v as %v, want %s", name, d, code, test.code)
 		}
 	}
@@ -226,7 +227,7 @@ func TestMachineRejectionsReachTheClient(t *testing.T) {
 
 func TestOversizeRequestSaysWhatIsAllowed(t *testing.T) {
 	s := serve(t)
-	status, _, answer := s.post(t, apiv1connect.DefinitionServiceApplyProcedure, `{"source":"`+strings.Repeat("x", MaxRequestBytes)+`"}`)
+	status, _, answer := s.post(t, apiv1connect.DefinitionServiceApplyProcedure, `{"source":"`+strings.Repeat("x", wire.MaxRequestBytes)+`"}`)
 	d := jsonDetail(t, answer)
 	if status != http.StatusBadRequest || d["code"] != "too_large" || !strings.Contains(str(d["message"]), "1048576 are allowed") {
 		t.Errorf("got %d %v", status, d)
@@ -250,18 +251,18 @@ func TestPanicIsAnInternalErrorAndTheServerGoesOn(t *testing.T) {
 }
 
 func TestDescribeKnowsEveryError(t *testing.T) {
-	f := Describe(fmt.Errorf("x: %w", &fsm.Rejection{Code: "new_code", Message: "m"}))
+	f := wire.Describe(fmt.Errorf("x: %w", &fsm.Rejection{Code: "new_code", Message: "m"}))
 	if f.Connect != connect.CodeInternal || f.Code != "new_code" {
 		t.Errorf("a code without a row: got %+v", f)
 	}
-	f = Describe(errDraining)
+	f = wire.Describe(wire.ErrDraining)
 	if f.HTTP != http.StatusServiceUnavailable || !f.Definite || f.RetrySeconds() != "1" {
 		t.Errorf("draining: got %+v", f)
 	}
 }
 
 func TestRejectionKeepsTheRetryDelayOfAnOverload(t *testing.T) {
-	f := Describe(errors.Join(&fsm.Rejection{Code: fsm.Exhausted}, &fsm.OverloadedError{RetryAfter: 1000}))
+	f := wire.Describe(errors.Join(&fsm.Rejection{Code: fsm.Exhausted}, &fsm.OverloadedError{RetryAfter: 1000}))
 	if f.Code != fsm.Exhausted || f.RetrySeconds() != "1" || !f.Definite {
 		t.Errorf("got %+v, want a definite exhausted error with a delay of 1 s", f)
 	}

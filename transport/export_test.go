@@ -1,12 +1,16 @@
 package transport
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/pawlhq/pawl/transport/internal/gate"
+)
 
 // MountedOperations returns the rows of the operation table that are neither RPCs of the API nor REST routes.
 func MountedOperations() (names []string) {
-	for _, op := range operationTable() {
-		if !strings.HasPrefix(op.name, "/pawl.") && !isRESTRow(op.name) {
-			names = append(names, op.name)
+	for _, op := range gate.Operations() {
+		if !strings.HasPrefix(op.Name, "/pawl.") && !isRESTRow(op.Name) {
+			names = append(names, op.Name)
 		}
 	}
 	return names
@@ -14,7 +18,7 @@ func MountedOperations() (names []string) {
 
 func isRESTRow(name string) bool {
 	_, path, _ := strings.Cut(name, " ")
-	return strings.HasPrefix(path, "/api/") && isREST(path)
+	return strings.HasPrefix(path, "/api/") && gate.IsREST(path)
 }
 
 // APIMethods returns the RPCs in the descriptors of the public API.

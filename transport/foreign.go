@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/transport/internal/gate"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 // Hosts are the names that a server answers to, besides addresses and those of the machine
@@ -77,7 +79,7 @@ func consoleHost(r *http.Request) string {
 
 func (h *Hosts) checkName(r *http.Request, host string) error {
 	if name := hostName(host); (h.everywhere || onLoopback(r)) && !h.has(name) {
-		return &fsm.Rejection{Code: CodeForeign, Message: "the host name " + strconv.Quote(name) + " is not allowed (DNS rebinding protection); " +
+		return &fsm.Rejection{Code: wire.CodeForeign, Message: "the host name " + strconv.Quote(name) + " is not allowed (DNS rebinding protection); " +
 			"to allow it, start the server with --allow-hosts " + name}
 	}
 	return nil
@@ -142,7 +144,7 @@ func checkPage(r *http.Request) error {
 	if sign == "" {
 		return nil
 	}
-	return &fsm.Rejection{Code: CodeForeign, Message: "cross-site requests are not allowed; the request has " + sign}
+	return &fsm.Rejection{Code: wire.CodeForeign, Message: "cross-site requests are not allowed; the request has " + sign}
 }
 
 // isSite reports whether the address of a page is on a host.
@@ -155,7 +157,7 @@ func isSite(page, host string) bool {
 // say who may deliver, whatever name a tunnel gives the server.
 func (s *Server) guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if isDelivery(r.URL.Path) {
+		if gate.IsDelivery(r.URL.Path) {
 			next.ServeHTTP(w, r)
 			return
 		}

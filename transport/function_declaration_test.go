@@ -9,6 +9,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/access"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 const (
@@ -111,7 +112,7 @@ func TestOlderStateRefusesDeclarationsVisibly(t *testing.T) {
 	m.state = fsm.Blank(0)
 	s := serveMachine(t, m)
 	raise := func(to fsm.Version) {
-		if _, err := refused(m.Propose(t.Context(), &fsm.Command{Body: &fsm.RaiseVersion{To: to}})); err != nil {
+		if _, err := wire.RejectionAsError(m.Propose(t.Context(), &fsm.Command{Body: &fsm.RaiseVersion{To: to}})); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -147,7 +148,7 @@ func TestUnhandledCallsAreOmittedForAnOlderState(t *testing.T) {
 		m.state = fsm.Blank(0)
 		s := serveMachine(t, m)
 		commit := func(b fsm.Body) fsm.ExecID {
-			out, err := refused(m.Propose(t.Context(), &fsm.Command{Body: b}))
+			out, err := wire.RejectionAsError(m.Propose(t.Context(), &fsm.Command{Body: b}))
 			if err != nil {
 				t.Fatal(err)
 			}

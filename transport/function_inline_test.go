@@ -8,6 +8,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/internal/worker"
 )
 
 func (w *functionWorker) callInline(name string) {
@@ -68,7 +69,7 @@ func TestInlineStepNeedsThePermissionForItsFunction(t *testing.T) {
 
 func TestLargeInputOfAnInlineCallerHasItsOwnPage(t *testing.T) {
 	f := startSecretFunction(t, fsm.Newest)
-	input := `{"x":"` + strings.Repeat("x", largeCallerInput) + `"}`
+	input := `{"x":"` + strings.Repeat("x", worker.LargeCallerInput) + `"}`
 	if _, err := f.c.executions.Start(t.Context(), &apiv1.StartExecutionRequest{Name: "child", Input: input}); err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 func TestGrowingArgumentsAreProposedAsDeltas(t *testing.T) {
@@ -34,7 +35,7 @@ func TestGrowingArgumentsAreProposedAsDeltas(t *testing.T) {
 		if r.Error != nil {
 			t.Fatalf("turn %d: %v", turn, r.Error)
 		}
-		task, _ := taskID("taskId", r.GetAdvance().Calls[0].TaskId)
+		task, _ := wire.ParseTaskID("taskId", r.GetAdvance().Calls[0].TaskId)
 		v, _ := s.Stale()
 		if got, _ := v.Task(task); string(got.Input) != x.Input {
 			t.Errorf("turn %d: got an input of %d bytes that differs from the %d bytes sent", turn, len(got.Input), len(x.Input))
@@ -58,24 +59,5 @@ func TestGrowingArgumentsAreProposedAsDeltas(t *testing.T) {
 	defer s.mu.Unlock()
 	if want := []string{"full", "delta", "delta", "delta", "full", "delta"}; !slices.Equal(proposed, want) {
 		t.Errorf("got the proposals %v, want %v", proposed, want)
-	}
-}
-
-func TestArgumentCacheIsBounded(t *testing.T) {
-	var c argumentCache
-	large := fsm.Arguments{Ref: "a", Name: "a", Input: make([]byte, maxArgumentCacheBytes/2)}
-	first, second, third := fsm.ExecID{Lo: 1}, fsm.ExecID{Lo: 2}, fsm.ExecID{Lo: 3}
-	for _, exec := range []fsm.ExecID{first, second, first, third} {
-		c.put(exec, large)
-	}
-	if c.get(first, "a").Ref == "" || c.get(second, "a").Ref != "" || c.bytes != maxArgumentCacheBytes {
-		t.Errorf("got %d bytes, want a full cache without the least recently used execution", c.bytes)
-	}
-	c.remove(third)
-	for i := range 2 * maxCachedNames {
-		c.put(first, fsm.Arguments{Name: fmt.Sprint(i), Input: make([]byte, 1)})
-	}
-	if c.bytes != maxCachedNames || len(c.byExec) != 1 {
-		t.Errorf("got %d bytes of %d executions, want %d of 1", c.bytes, len(c.byExec), maxCachedNames)
 	}
 }

@@ -16,6 +16,8 @@ import (
 	"github.com/pawlhq/pawl/fsm/access"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/transport/internal/gate"
+	"github.com/pawlhq/pawl/transport/internal/node"
 )
 
 // echoDefinition finishes at once, with an output that shows only a part of its input.
@@ -204,7 +206,7 @@ func TestCallersNeverSeeReconsider(t *testing.T) {
 		}
 	}
 	s.replica.beforePropose.Store(&interfere)
-	for _, n := range []int64{1, maxReconsiderations + 3} {
+	for _, n := range []int64{1, gate.MaxReconsiderations + 3} {
 		changes.Store(n)
 		s.start(t, c, "hold")
 	}
@@ -283,7 +285,7 @@ func TestRepeatedExportsDoNotFloodTheAuditLog(t *testing.T) {
 }
 
 // emptyHistory has no archived executions.
-type emptyHistory struct{ History }
+type emptyHistory struct{ node.History }
 
 func (emptyHistory) Leavings(context.Context, fsm.View, uint64) iter.Seq2[*fsm.Kept, error] {
 	return func(func(*fsm.Kept, error) bool) {}
@@ -293,17 +295,17 @@ func TestCommandsOutsideTheTableAreRefused(t *testing.T) {
 	s := serveEnforced(t)
 	r := httptest.NewRequest("POST", apiv1connect.ExecutionServiceStartProcedure, nil)
 	r.Header.Set("Authorization", "Bearer "+s.rootToken())
-	root := newRequest(nil, r)
+	root := gate.NewRequest(nil, r)
 	s.server.router.resolve(&root, r)
-	if err := s.server.node.gate.admit(&root, r); err != nil {
+	if err := s.server.node.Gate.Admit(&root, r); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.server.node.gate.command(&root, proposal{body: &fsm.RaiseIncarnation{}}); err == nil || !strings.Contains(err.Error(), "no requirement") {
+	if _, err := s.server.node.Gate.Command(&root, gate.Proposal{Body: &fsm.RaiseIncarnation{}}); err == nil || !strings.Contains(err.Error(), "no requirement") {
 		t.Errorf("got %v, want a refusal even for the key holder", err)
 	}
 	_, credential := randomToken()
 	forAccount := &fsm.IssueToken{Token: access.Token{Credential: credential, Subject: "account:admin"}}
-	if _, err := s.server.node.gate.loginCommand(t.Context(), &access.Caller{Subject: "user:sso/ann"}, httptest.NewRequest("GET", "/", nil), forAccount); err == nil {
+	if _, err := s.server.node.Gate.LoginCommand(t.Context(), &access.Caller{Subject: "user:sso/ann"}, httptest.NewRequest("GET", "/", nil), forAccount); err == nil {
 		t.Error("a login was issued the token of an account")
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/pawlhq/pawl/fsm/access"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/transport/internal/node"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 func TestRepeatedRequestIDShowsNoResultOfAnotherDefinition(t *testing.T) {
@@ -78,8 +80,8 @@ func TestOnlyAdmittedCallersLearnTheLeaderAddress(t *testing.T) {
 // idleEraser has no members.
 type idleEraser struct{}
 
-func (idleEraser) Start(context.Context) (uint64, error)                      { return 1, nil }
-func (idleEraser) Await(context.Context, uint64, time.Duration) []NodeErasure { return nil }
+func (idleEraser) Start(context.Context) (uint64, error)                           { return 1, nil }
+func (idleEraser) Await(context.Context, uint64, time.Duration) []node.NodeErasure { return nil }
 
 func TestErasuresAreAuditedWithoutFloodingTheLog(t *testing.T) {
 	s := serveEnforced(t, func(_ *secureSite, d *Deps) { d.Eraser, d.History = idleEraser{}, emptyHistory{} })
@@ -90,7 +92,7 @@ func TestErasuresAreAuditedWithoutFloodingTheLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 3 {
-		s.expect(t, ann, erase, `{"position":"`+position(s.latest()).String()+`"}`, 200) // any position erases
+		s.expect(t, ann, erase, `{"position":"`+wire.Position(s.latest()).String()+`"}`, 200) // any position erases
 		s.expect(t, bob, erase, `{}`, 200)
 	}
 	var got []string

@@ -1,10 +1,8 @@
 package transport
 
 import (
-	"context"
 	"errors"
 	"io"
-	"log/slog"
 	"net/http"
 	"sync/atomic"
 	"testing"
@@ -14,8 +12,8 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
-	"github.com/pawlhq/pawl/internal/keyring"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/internal/gate"
 )
 
 // openCall starts a long call on a waiting execution, and returns its error when it ends.
@@ -67,8 +65,8 @@ var openCalls = map[string]openCall{
 
 // isWaiting reports whether a call is parked, waits for an execution, or watches one.
 func (s *secureSite) isWaiting() bool {
-	ws := s.server.node.waiters
-	return ws.count()+ws.watchers.count()+s.free() > 0
+	ws := s.server.node.Waiters
+	return ws.Count()+ws.Watchers.Count()+s.free() > 0
 }
 
 func TestOpenCallsEndWithTheirPermission(t *testing.T) {
@@ -96,7 +94,7 @@ func TestOpenCallsEndWithTheirPermission(t *testing.T) {
 				select {
 				case err := <-ended:
 					wantCode(t, err, want)
-				case <-time.After(revalidateEvery - time.Second):
+				case <-time.After(gate.RevalidateEvery - time.Second):
 					t.Fatal("the call is still open")
 				}
 				until(t, "the call releases its slots and watchers", func() bool { return !s.isWaiting() })
@@ -169,18 +167,4 @@ func TestOpenCallsSurviveUnrelatedChangesButNotEnforcing(t *testing.T) {
 	s.mu.Unlock()
 	s.run("greet")
 	worker.receive(func() bool { return len(worker.tasks) == 1 })
-}
-
-func TestRootTokenOutlivesItsExpiryOnlyInADownload(t *testing.T) {
-	rules := access.NewRules(access.Contents{Settings: access.Settings{Revision: 1, KeyRequired: true, Enforced: true}})
-	g := newGate(gateConfig{
-		ClusterKeys: keyring.NewSource(keyring.Generate()), Log: slog.New(slog.DiscardHandler),
-		Access: func() (*access.Rules, fsm.Version, <-chan struct{}) { return rules, fsm.AccessControl, nil },
-	})
-	for op, want := range map[*operation]error{{stream: true}: nil, {stream: true, duplex: true}: access.ErrExpiredToken} {
-		req := &request{Context: context.Background(), op: op, admitted: true, caller: &access.Caller{Subject: access.Root, Expires: 1}}
-		if got := g.recheck(req); !errors.Is(got, want) {
-			t.Errorf("duplex %t: got %v, want %v", op.duplex, got, want)
-		}
-	}
 }

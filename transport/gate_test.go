@@ -22,6 +22,8 @@ import (
 	"github.com/pawlhq/pawl/internal/keyring"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/transport/internal/gate"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 const (
@@ -62,7 +64,7 @@ func TestCallerIsRefusedBeforeItsBodyIsRead(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		_ = conn.SetDeadline(time.Now().Add(bodyTime / 2))
+		_ = conn.SetDeadline(time.Now().Add(wire.BodyTime / 2))
 		fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 1000\r\n\r\n", path)
 		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		if err != nil || resp.StatusCode != 401 || resp.Header.Get("WWW-Authenticate") == "" {
@@ -137,7 +139,7 @@ func TestNodeIsNotReadyUntilItCanCheckCredentials(t *testing.T) {
 
 func TestNewClusterIsNeverOpen(t *testing.T) {
 	s := serveSecure(t, nil)
-	until(t, "the first read round", s.server.node.gate.hasCaughtUp)
+	until(t, "the first read round", s.server.node.Gate.HasCaughtUp)
 	before := s.replica.rounds.Load()
 	var calling sync.WaitGroup
 	calling.Go(func() { s.expect(t, "", clusterStatus, "{}", 401) })
@@ -196,13 +198,13 @@ func TestUnknownTokensShareRateLimitedReadRounds(t *testing.T) {
 	for range 500 {
 		calling.Go(func() {
 			token, _ := randomToken()
-			if _, err := s.server.node.gate.authenticate(t.Context(), token); !errors.Is(err, access.ErrUnknownToken) {
+			if _, err := s.server.node.Gate.Authenticate(t.Context(), token); !errors.Is(err, access.ErrUnknownToken) {
 				t.Errorf("got %v, want an unknown token", err)
 			}
 		})
 	}
 	calling.Wait()
-	if got, most := s.replica.rounds.Load()-before, int64(time.Since(begun)/roundInterval)+2; got == 0 || got > most {
+	if got, most := s.replica.rounds.Load()-before, int64(time.Since(begun)/gate.RoundInterval)+2; got == 0 || got > most {
 		t.Errorf("500 unknown tokens cost %d read rounds, want 1 to %d", got, most)
 	}
 }
@@ -244,14 +246,14 @@ func TestIsolatedNodeStopsServingData(t *testing.T) {
 	s.expect(t, viewer, listDefinitions, "", 200)
 	s.replica.noQuorum.Store(true)
 	reads := map[string]string{
-		`{"read":{"consistency":"STALE"}}`:                             apiv1connect.DefinitionServiceListProcedure,
-		`{"read":{"atLeast":"` + position(s.latest()).String() + `"}}`: apiv1connect.DefinitionServiceListProcedure,
-		`{"executionId":"` + id + `","timeoutMillis":1}`:               apiv1connect.ExecutionServiceWaitProcedure,
+		`{"read":{"consistency":"STALE"}}`:                                  apiv1connect.DefinitionServiceListProcedure,
+		`{"read":{"atLeast":"` + wire.Position(s.latest()).String() + `"}}`: apiv1connect.DefinitionServiceListProcedure,
+		`{"executionId":"` + id + `","timeoutMillis":1}`:                    apiv1connect.ExecutionServiceWaitProcedure,
 	}
 	for body, procedure := range reads {
-		s.replica.age.Store(int64(maxStaleness - time.Second))
+		s.replica.age.Store(int64(gate.MaxStaleness - time.Second))
 		s.expect(t, viewer, "POST "+procedure, body, 200)
-		s.replica.age.Store(int64(maxStaleness + time.Second))
+		s.replica.age.Store(int64(gate.MaxStaleness + time.Second))
 		s.expect(t, viewer, "POST "+procedure, body, 503, "no contact")
 		s.expect(t, s.rootToken(), "POST "+procedure, body, 200)
 	}
@@ -259,7 +261,7 @@ func TestIsolatedNodeStopsServingData(t *testing.T) {
 
 func TestCookieCountsOnlyOnRPCsFromTheConsole(t *testing.T) {
 	s := serveEnforced(t)
-	cookie := sessionCookie + "=" + s.account("person", access.RoleAdmin)
+	cookie := gate.SessionCookie + "=" + s.account("person", access.RoleAdmin)
 	list := apiv1connect.DefinitionServiceListProcedure
 	for name, c := range map[string]struct {
 		method, path, site string
@@ -327,7 +329,7 @@ func TestJWTIsVerifiedAgainWhenTheRulesChange(t *testing.T) {
 			provider, _ := p.Provider("sso")
 			switch {
 			case token == "issuer.is.down":
-				return nil, &fsm.Rejection{Code: CodeUnavailable, Message: "the issuer is unreachable"}
+				return nil, &fsm.Rejection{Code: wire.CodeUnavailable, Message: "the issuer is unreachable"}
 			case token != "a.valid.jwt" || len(provider.Audiences) != 2:
 				return nil, errors.New("wrong audience")
 			}
@@ -355,16 +357,16 @@ func admission(t testing.TB) (admit, recheck func()) {
 	r := httptest.NewRequest("POST", apiv1connect.ExecutionServiceStartProcedure, nil)
 	r.Header.Set("Authorization", "Bearer "+s.account("shop", access.RoleStarter, "gr*"))
 	r.TLS = &tls.ConnectionState{}
-	req, c := &request{}, &fsm.Command{Body: &fsm.StartExecution{Name: "greet"}}
+	req, c := &gate.Request{}, &fsm.Command{Body: &fsm.StartExecution{Name: "greet"}}
 	admit = func() {
-		*req = newRequest(nil, r)
+		*req = gate.NewRequest(nil, r)
 		s.server.router.resolve(req, r)
-		if err := errors.Join(s.server.node.gate.admit(req, r), s.server.node.gate.stamp(req, req, c)); err != nil {
+		if err := errors.Join(s.server.node.Gate.Admit(req, r), s.server.node.Gate.Stamp(req, req, c)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	admit()
-	conn := checkedConn{gate: s.server.node.gate, req: req}
+	conn := checkedConn{gate: s.server.node.Gate, req: req}
 	return admit, func() {
 		if err := conn.recheck(); err != nil {
 			t.Fatal(err)
@@ -396,8 +398,8 @@ func FuzzCredentialHeaders(f *testing.F) {
 	s := serveEnforced(f)
 	token := s.account("admin", access.RoleAdmin)
 	id, secret, _ := access.SplitToken(token)
-	f.Add("Bearer pawl_"+id+"_", "pawl_root_1_", sessionCookie+"=pawl_")
-	f.Add("bearer ", "..", sessionCookie+`="a.b.c"; x`)
+	f.Add("Bearer pawl_"+id+"_", "pawl_root_1_", gate.SessionCookie+"=pawl_")
+	f.Add("bearer ", "..", gate.SessionCookie+`="a.b.c"; x`)
 	f.Add("Bearer pawl_root_99999999999999999999_00", "Bearer pawl_"+id+"_"+strings.Repeat("0", 64), "=")
 	f.Fuzz(func(t *testing.T, authorization, bare, cookie string) {
 		w, r := httptest.NewRecorder(), httptest.NewRequest("POST", apiv1connect.ClusterServiceStatusProcedure, strings.NewReader("{}"))

@@ -16,6 +16,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 // checkTime bounds all checks of readiness together.
@@ -50,11 +51,11 @@ func (s *Server) ready(ctx context.Context) (bool, []verdict) {
 	ctx, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()
 	all := make([]verdict, 0, len(s.checks)+2)
-	ok := !s.node.isDraining() && !s.shutdownAnnounced.Load()
+	ok := !s.node.IsDraining() && !s.shutdownAnnounced.Load()
 	if ok {
 		all = append(all, verdict{name: "serving"})
 	} else {
-		all = append(all, verdict{name: "serving", err: errDraining})
+		all = append(all, verdict{name: "serving", err: wire.ErrDraining})
 	}
 	for _, c := range s.checks {
 		err := c.Run(ctx)
@@ -62,8 +63,8 @@ func (s *Server) ready(ctx context.Context) (bool, []verdict) {
 		ok = ok && (err == nil || warns)
 		all = append(all, verdict{c.Name, err, warns})
 	}
-	if ok && s.node.gate.hasKey() { // this check needs a leader, so it would only delay the response of an unready node
-		err := s.node.gate.awaitRules(ctx)
+	if ok && s.node.Gate.HasKey() { // this check needs a leader, so it would only delay the response of an unready node
+		err := s.node.Gate.AwaitRules(ctx)
 		ok, all = err == nil, append(all, verdict{name: "access", err: err})
 	}
 	return ok, all
@@ -82,7 +83,7 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set(FailedChecksHeader, strings.TrimPrefix(w.Header().Get(FailedChecksHeader)+", "+v.name, ", "))
 		}
 	}
-	if !s.node.gate.allows(r.Context(), access.ClusterRead, "") {
+	if !s.node.Gate.Allows(r.Context(), access.ClusterRead, "") {
 		all = nil
 	}
 	report(w, r, "readyz", ok, all)
@@ -125,11 +126,22 @@ type health struct{ s *Server }
 // together.
 func (h health) Check(ctx context.Context, req *grpchealth.CheckRequest) (*grpchealth.CheckResponse, error) {
 	if !services[req.Service] {
-		f := Describe(&fsm.Rejection{Code: fsm.NotFound, Message: "service " + req.Service + " not found"})
+		f := wire.Describe(&fsm.Rejection{Code: fsm.NotFound, Message: "service " + req.Service + " not found"})
 		return nil, connect.NewError(f.Connect, fmt.Errorf("%s", f.Message))
 	}
 	if ok, _ := h.s.ready(ctx); !ok {
 		return &grpchealth.CheckResponse{Status: grpchealth.StatusNotServing}, nil
 	}
 	return &grpchealth.CheckResponse{Status: grpchealth.StatusServing}, nil
+}
+
+// firstFailedCheck returns the error of the first check that makes the node unready, or nil.
+func (s *Server) firstFailedCheck(ctx context.Context) error {
+	_, all := s.ready(ctx)
+	for _, v := range all {
+		if v.err != nil && !v.warns {
+			return v.err
+		}
+	}
+	return nil
 }

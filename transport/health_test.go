@@ -15,6 +15,8 @@ import (
 	"connectrpc.com/grpchealth"
 
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/transport/internal/gate"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 func (s *site) get(t *testing.T, path string) (int, string) {
@@ -110,8 +112,8 @@ func TestOtherOriginsMayNotChangeAnything(t *testing.T) {
 func TestMountedPathsStandBehindTheSameLimits(t *testing.T) {
 	m := newMachine()
 	server := New(Deps{Proposer: m, Views: m, Parking: m, Cluster: m, Events: m.open})
-	server.Mount(killLeader, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }))
-	for size, want := range map[int]int{10: http.StatusNoContent, MaxRequestBytes + 1: http.StatusRequestEntityTooLarge} {
+	server.Mount(gate.KillLeaderRoute, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }))
+	for size, want := range map[int]int{10: http.StatusNoContent, wire.MaxRequestBytes + 1: http.StatusRequestEntityTooLarge} {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "/dev/kill-leader", strings.NewReader(strings.Repeat("x", size)))
 		if err != nil {
 			t.Fatal(err)

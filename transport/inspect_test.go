@@ -24,7 +24,7 @@ func TestInspectShowsEachVerbWithItsReason(t *testing.T) {
 			t.Fatalf("%s: %v", verb, answer)
 		}
 	}
-	if _, err := s.server.node.change(t.Context(), "", &fsm.DeleteDefinition{Name: "line", Version: 1}); err != nil {
+	if _, err := s.server.node.Change(t.Context(), "", &fsm.DeleteDefinition{Name: "line", Version: 1}); err != nil {
 		t.Fatal(err)
 	}
 	got, err := l.c.executions.Inspect(t.Context(), &apiv1.InspectExecutionRequest{ExecutionId: l.id})
@@ -65,7 +65,7 @@ func TestLogsOfATaskAreGivenWhateverTheirTimes(t *testing.T) {
 	s := serve(t)
 	l := s.line(t)
 	id, _ := fsm.ParseID(l.last().Id)
-	if _, err := s.server.node.change(t.Context(), "", &fsm.AppendLogs{Task: id, Lines: []fsm.LogLine{{At: 1000, Text: "a"}, {At: 1 << 60, Text: "b"}}}); err != nil {
+	if _, err := s.server.node.Change(t.Context(), "", &fsm.AppendLogs{Task: id, Lines: []fsm.LogLine{{At: 1000, Text: "a"}, {At: 1 << 60, Text: "b"}}}); err != nil {
 		t.Fatal(err)
 	}
 	_, _, answer := s.post(t, "/pawl.api.v1.TaskService/Logs", fmt.Sprintf(`{"taskId":%q}`, id))

@@ -11,19 +11,9 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/meter"
-)
-
-const (
-	// defaultDeadline is given to calls that bring none: longer than an election.
-	defaultDeadline = 10 * time.Second
-	// maxWait bounds long polls and every deadline: what a proxy between keeps open.
-	maxWait = 60 * time.Second
-	// waitSlack lets an answer that took all of maxWait still be sent.
-	waitSlack = 5 * time.Second
-	// MaxRequestBytes bounds the body of a request that is no start or report.
-	MaxRequestBytes = fsm.MaxCommandBytes
-	// MaxMessageBytes bounds those, and one message of a stream, where one may end a batch.
-	MaxMessageBytes = fsm.MaxLargeBytes + batchBytes
+	"github.com/pawlhq/pawl/transport/internal/gate"
+	"github.com/pawlhq/pawl/transport/internal/node"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 // leaderHeader names the client address of the leading node in the response of every RPC that is not public.
@@ -31,11 +21,11 @@ const leaderHeader = "Pawl-Leader"
 
 // edge is the interceptor around every call.
 type edge struct {
-	gate    *gate
-	cluster Cluster
+	gate    *gate.Gate
+	cluster node.Cluster
 	log     *slog.Logger
 	calls   *meter.Calls
-	// refusals counts by the codes of errors.go.
+	// refusals counts by the codes of wire.Describe.
 	refusals *meter.Reasons
 }
 
@@ -51,16 +41,16 @@ func (e *edge) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 				resp, err = nil, e.recovered(req.Spec().Procedure, v)
 			}
 			e.counted(req.Spec().Procedure, begun, err)
-			if !requestOf(ctx).op.public {
+			if !gate.RequestOf(ctx).Op.Public {
 				e.nameLeader(resp, err)
 			}
 		}()
-		if err := decodeFault(req.Any()); err != nil {
-			return nil, changeError(err)
+		if err := wire.DecodeFault(req.Any()); err != nil {
+			return nil, wire.ChangeError(err)
 		}
-		limit := requestOf(ctx).op.timeout
+		limit := gate.RequestOf(ctx).Op.Timeout
 		if _, given := ctx.Deadline(); given {
-			limit = maxWait + waitSlack
+			limit = wire.MaxWait + wire.WaitSlack
 		}
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
@@ -100,13 +90,13 @@ func (e *edge) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.S
 			conn.ResponseHeader().Set(leaderHeader, addr)
 		}
 		conn.ResponseHeader().Set("X-Accel-Buffering", "no") // nginx would hold back the messages
-		ctx, stop := e.gate.follow(ctx)
+		ctx, stop := e.gate.Follow(ctx)
 		defer stop()
-		req := requestOf(ctx)
-		if err = next(ctx, checkedConn{conn, e.gate, req}); err != nil && req.revocation() != nil {
-			f := Describe(req.revocation())
-			f.Definite = !req.op.duplex // earlier messages of the client may have taken effect
-			return f.connectError()
+		req := gate.RequestOf(ctx)
+		if err = next(ctx, checkedConn{conn, e.gate, req}); err != nil && req.Revocation() != nil {
+			f := wire.Describe(req.Revocation())
+			f.Definite = !req.Op.Duplex // earlier messages of the client may have taken effect
+			return f.ConnectError()
 		}
 		return err
 	}
@@ -117,20 +107,20 @@ func (e *edge) recovered(procedure string, v any) error {
 		panic(v)
 	}
 	if lost, ok := v.(fsm.Lost); ok { // see fsm.CatchLost
-		return changeError(lost.Err)
+		return wire.ChangeError(lost.Err)
 	}
 	e.log.Error("panic in handler", "procedure", procedure, "panic", v, "stack", string(debug.Stack()))
-	return changeError(&panicError{v})
+	return wire.ChangeError(&wire.PanicError{Value: v})
 }
 
 // checkedConn refuses messages that did not decode, and checks the caller before each message.
 type checkedConn struct {
 	connect.StreamingHandlerConn
-	gate *gate
-	req  *request
+	gate *gate.Gate
+	req  *gate.Request
 }
 
-func (c checkedConn) recheck() error { return c.gate.recheckRequest(c.req) }
+func (c checkedConn) recheck() error { return c.gate.RecheckRequest(c.req) }
 
 // Send sends a message, unless the caller may no longer receive it.
 func (c checkedConn) Send(message any) error {
@@ -145,8 +135,8 @@ func (c checkedConn) Receive(message any) error {
 	if err := c.StreamingHandlerConn.Receive(message); err != nil {
 		return err
 	}
-	if err := decodeFault(message); err != nil {
-		return changeError(err)
+	if err := wire.DecodeFault(message); err != nil {
+		return wire.ChangeError(err)
 	}
 	return c.recheck()
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 // readCounter is a listener that counts the reads that return data, on all its connections.
@@ -50,7 +52,7 @@ func TestSmallStreamMessageTakesOneReadWithoutTLS(t *testing.T) {
 		}
 	}), slog.New(slog.DiscardHandler))
 	server.HTTP2.SendPingTimeout = 0 // The response to a ping would be counted.
-	served := withKeepalive(server, ln)
+	served := wire.WithKeepalive(server, ln)
 	go func() { _ = server.Serve(served) }()
 	defer server.Close()
 

@@ -13,6 +13,9 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/transport/internal/node"
+	"github.com/pawlhq/pawl/transport/internal/wire"
+	"github.com/pawlhq/pawl/transport/internal/worker"
 )
 
 // machine is a cluster of one in memory: every command is an entry of its own, applied
@@ -183,7 +186,7 @@ func (m *machine) Park(ctx context.Context, s fsm.SlotSpec) (fsm.StreamID, <-cha
 	defer m.mu.Unlock()
 	m.streams++
 	id := m.streams
-	p := &parking{spec: s, leases: make(chan fsm.Leased, 2*maxCredit)}
+	p := &parking{spec: s, leases: make(chan fsm.Leased, 2*worker.MaxCredit)}
 	m.parked[id] = p
 	m.openLocked(p, s.Credit)
 	context.AfterFunc(ctx, func() {
@@ -300,7 +303,7 @@ type events struct {
 	laps int
 }
 
-func (m *machine) open() (Events, error) {
+func (m *machine) open() (node.Events, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return &events{m: m, next: len(m.journal), laps: m.lapped}, nil
@@ -339,9 +342,9 @@ func (m *machine) lap(change *fsm.Command) {
 }
 
 // Status shows a cluster of one.
-func (m *machine) Status() ClusterStatus {
-	return ClusterStatus{ClusterID: "c1", Leader: testNode, Term: 1, Committed: 7,
-		Members: []Member{{ID: testNode, Name: "n1", Voter: true, Leader: true, Self: true, Alive: true, ClientAddr: m.leader}}}
+func (m *machine) Status() node.ClusterStatus {
+	return node.ClusterStatus{ClusterID: "c1", Leader: testNode, Term: 1, Committed: 7,
+		Members: []node.Member{{ID: testNode, Name: "n1", Voter: true, Leader: true, Self: true, Alive: true, ClientAddr: m.leader}}}
 }
 
 // Transfer remembers where leadership was sent.
@@ -356,7 +359,7 @@ func (m *machine) Transfer(_ context.Context, to fsm.NodeID) (fsm.NodeID, error)
 func (m *machine) Find(field, name string) (fsm.NodeID, error) {
 	id, err := fsm.ParseNodeID(name)
 	if err != nil {
-		return id, badField(field, "no such node")
+		return id, wire.BadField(field, "no such node")
 	}
 	return id, nil
 }
@@ -372,8 +375,8 @@ func (m *machine) Change(_ context.Context, c *fsm.ChangeMember, dry bool) ([]st
 }
 
 // Resize reports the request as its only step.
-func (m *machine) Resize(_ context.Context, r ResizeRequest) (ResizeResult, error) {
-	return ResizeResult{Previous: 5, Removed: []fsm.NodeID{testNode}, Steps: []string{fmt.Sprintf("%+v", r)}}, nil
+func (m *machine) Resize(_ context.Context, r node.ResizeRequest) (node.ResizeResult, error) {
+	return node.ResizeResult{Previous: 5, Removed: []fsm.NodeID{testNode}, Steps: []string{fmt.Sprintf("%+v", r)}}, nil
 }
 
 // Check plays the engines: no source with the word broken can be parsed.

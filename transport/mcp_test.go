@@ -20,6 +20,9 @@ import (
 	"github.com/pawlhq/pawl/internal/testwait"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/transport/internal/gate"
+	"github.com/pawlhq/pawl/transport/internal/node"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 	"github.com/pawlhq/pawl/transport/mcpserver"
 	"github.com/pawlhq/pawl/transport/rawjson"
 )
@@ -175,7 +178,7 @@ func TestMCPHandlesAndKeysBelongToTheirCaller(t *testing.T) {
 	}
 	ada.call(def.CancelTool, byHandle(handle), "ok", handle)
 	records := s.auditRecords(access.ChainWork)
-	if x, _ := s.latest().Execution(id); !x.Canceling || len(records) != 1 || records[0].Subject != "account:ada" || records[0].Operation != mcpRoute {
+	if x, _ := s.latest().Execution(id); !x.Canceling || len(records) != 1 || records[0].Subject != "account:ada" || records[0].Operation != gate.MCPRoute {
 		t.Errorf("got Canceling %t and the audit records %+v, want one cancellation by ada", x.Canceling, records)
 	}
 	s.commit(&fsm.TerminateExecution{Exec: id}, &fsm.RestartExecution{Exec: id})
@@ -232,7 +235,7 @@ func TestMCPDisconnectEndsOnlyTheWait(t *testing.T) {
 
 // brieflyIsolated reports once that the node has lost the cluster, and then calls recovered.
 type brieflyIsolated struct {
-	Cluster
+	node.Cluster
 	calls     atomic.Int32
 	recovered func()
 }
@@ -291,7 +294,7 @@ func TestMCPRefusesInvalidRequests(t *testing.T) {
 		{"POST", "/mcp", `{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{"name":"pay"}}`, 200, "-32603", nil},
 		{"POST", "/mcp", list, 200, "pay_tip", nil}, {"GET", "/mcp", "", 405, "", nil}, {"POST", "/mcp?wait=2m", list, 400, "wait", nil},
 		{"POST", "/mcp", "[" + list + "]", 400, "batches", nil}, {"POST", "/mcp", "{", 400, "malformed", nil},
-		{"POST", "/mcp", list + strings.Repeat(" ", MaxRequestBytes), 413, "", nil},
+		{"POST", "/mcp", list + strings.Repeat(" ", wire.MaxRequestBytes), 413, "", nil},
 		{"POST", "/mcp", `{"jsonrpc":"2.0","id":1,"method":"tasks/get"}`, 200, "-32021", nil},
 		{"POST", "/mcp", list, 403, "", []string{"Origin", "https://other.example"}}, {"POST", "/mcp", list, 403, "", []string{"Host", "other.example"}},
 	} {
@@ -307,9 +310,9 @@ func TestMCPNamesOnlyTheProvidersOfItsAudience(t *testing.T) {
 		return &fsm.PutProvider{Provider: access.Provider{Name: name, Issuer: s.url + "/" + name, Audiences: []string{audience}, Algorithms: []string{"RS256"}}}
 	}
 	s.commit(provider("cluster", "pawl-api"))
-	s.expect(t, "", resourceMetadataRoute, "", 404)
+	s.expect(t, "", gate.ResourceMetadataRoute, "", 404)
 	s.commit(provider("sso", s.url+mcpserver.Path))
-	s.expect(t, "", resourceMetadataRoute, "", 200, `"authorization_servers":["`+s.url+`/sso"]`, `"resource":"`+s.url+`/mcp"`)
+	s.expect(t, "", gate.ResourceMetadataRoute, "", 200, `"authorization_servers":["`+s.url+`/sso"]`, `"resource":"`+s.url+`/mcp"`)
 	res, err := s.h1.Post(s.url+mcpserver.Path, "application/json", nil)
 	if err != nil {
 		t.Fatal(err)

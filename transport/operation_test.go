@@ -2,19 +2,16 @@ package transport
 
 import (
 	"fmt"
-	"go/ast"
-	"go/parser"
-	gotoken "go/token"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	"github.com/pawlhq/pawl/transport/conductor"
+	"github.com/pawlhq/pawl/transport/internal/gate"
+	"github.com/pawlhq/pawl/transport/internal/service"
 )
 
 func panicOf(f func()) (message string) {
@@ -24,11 +21,11 @@ func panicOf(f func()) (message string) {
 }
 
 func TestMissingRowStopsTheStart(t *testing.T) {
-	without := func(name string) []operation {
-		return slices.DeleteFunc(operationTable(), func(op operation) bool { return op.name == name })
+	without := func(name string) []gate.Operation {
+		return slices.DeleteFunc(gate.Operations(), func(op gate.Operation) bool { return op.Name == name })
 	}
-	services := connectServices(nil, nil)
-	complete := newRouter(operationTable(), nil)
+	services := service.All(nil, nil)
+	complete := newRouter(gate.Operations(), nil)
 	for name, start := range map[string]func(){
 		"POST /api/workflow": func() { newRouter(without("POST /api/workflow"), nil) },
 		apiv1connect.ClusterServiceBackupProcedure: func() {
@@ -46,11 +43,11 @@ func TestMissingRowStopsTheStart(t *testing.T) {
 func TestTableHasNoRowWithoutAnOperation(t *testing.T) {
 	s := serve(t).server
 	for name, op := range s.router.byName {
-		if isRESTRow(name) && !slices.Contains(conductor.Operations(), name) || strings.HasPrefix(name, "/pawl.") && !op.rpc {
+		if isRESTRow(name) && !slices.Contains(conductor.Operations(), name) || strings.HasPrefix(name, "/pawl.") && !op.RPC {
 			t.Errorf("%s has a row, but does not exist", name)
 		}
-		if op.maxBytes == 0 || (op.timeout == 0) != op.stream {
-			t.Errorf("%s has the limits %+v, want a size limit, and a timeout unless it is a stream", name, op.limits)
+		if op.MaxBytes == 0 || (op.Timeout == 0) != op.Stream {
+			t.Errorf("%s has the limits %+v, want a size limit, and a timeout unless it is a stream", name, op.Limits)
 		}
 	}
 }
@@ -58,7 +55,7 @@ func TestTableHasNoRowWithoutAnOperation(t *testing.T) {
 func TestOddPathsReachNoOtherRow(t *testing.T) {
 	s := serveEnforced(t)
 	s.server.Mount("GET /executions/", ConsoleFile{http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})})
-	s.server.Mount(killLeader, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("an anonymous caller killed the leader") }))
+	s.server.Mount(gate.KillLeaderRoute, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("an anonymous caller killed the leader") }))
 	status := apiv1connect.ClusterServiceStatusProcedure
 	for call, want := range map[string]int{
 		"GET /api//metadata//workflow/": 401, "HEAD /api/metadata/workflow": 401, "HEAD /api/tasks/poll/mail": 401, "HEAD /metrics": 401,
@@ -77,49 +74,5 @@ func TestOddPathsReachNoOtherRow(t *testing.T) {
 		if body := w.Body.String(); w.Code != want || strings.Contains(body, "greet") || strings.Contains(body, "pawl_") {
 			t.Errorf("%s: got %d %.100s, want %d without data", call, w.Code, body, want)
 		}
-	}
-}
-
-func TestDeniedProceduresFollowTheMode(t *testing.T) {
-	g, viewer := &gate{}, &access.Caller{Subject: "account:a"}
-	for _, enforced := range []bool{false, true} {
-		p := access.NewRules(access.Contents{Settings: access.Settings{Enforced: enforced}, Bindings: []access.Binding{{Subject: "account:a", Role: access.RoleViewer}}})
-		denied := g.deniedProcedures(p, viewer)
-		if denied[apiv1connect.AccessServicePutRoleProcedure] != "cluster.admin" || denied[apiv1connect.ExecutionServiceGetProcedure] != "" ||
-			(denied[apiv1connect.ExecutionServiceTerminateProcedure] == "execution.operate") != enforced {
-			t.Errorf("enforced %t: got %v", enforced, denied)
-		}
-	}
-}
-
-// TestOnlyTheGateReachesTheCluster keeps handlers from bypassing authorisation.
-func TestOnlyTheGateReachesTheCluster(t *testing.T) {
-	own, _ := filepath.Glob("*.go")
-	rest, _ := filepath.Glob("conductor/*.go")
-	login, _ := filepath.Glob("oidc/*.go")
-	files := gotoken.NewFileSet()
-	for _, path := range slices.Concat(own, rest, login) {
-		if strings.HasSuffix(path, "_test.go") {
-			continue
-		}
-		file, err := parser.ParseFile(files, path, nil, parser.SkipObjectResolution)
-		if err != nil {
-			t.Fatal(err)
-		}
-		// The REST API has its own interface Views, which this package implements through the gate.
-		reserved := []string{"Proposer", "ProposalSteps", "Views", "Parking", "proposer", "views", "parking"}
-		ast.Inspect(file, func(n ast.Node) bool {
-			switch n := n.(type) {
-			case *ast.SelectorExpr:
-				if slices.Contains(reserved, n.Sel.Name) && slices.Contains(own, path) && !strings.HasPrefix(path, "gate") && path != "deps.go" {
-					t.Errorf("%s uses %s; go through the gate", files.Position(n.Pos()), n.Sel.Name)
-				}
-			case *ast.CompositeLit:
-				if name, ok := n.Type.(*ast.SelectorExpr); ok && name.Sel.Name == "Command" && path != "gate_command.go" {
-					t.Errorf("%s builds a command; use a proposal", files.Position(n.Pos()))
-				}
-			}
-			return true
-		})
 	}
 }

@@ -3,6 +3,8 @@ package transport
 import (
 	"net/http"
 	"time"
+
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 // readTime bounds how long a client may leave what it is sent unread. Streams of those that
@@ -23,12 +25,12 @@ func pace(w http.ResponseWriter) *paced {
 	return p
 }
 
-// Write sends b. It fails if the client takes more than readTime for progressBytes.
+// Write sends b. It fails if the client takes more than readTime for wire.ProgressBytes.
 func (p *paced) Write(b []byte) (written int, err error) {
 	defer p.late.Stop()
 	for {
 		p.late.Reset(readTime)
-		n, err := p.ResponseWriter.Write(b[written:min(len(b), written+progressBytes)])
+		n, err := p.ResponseWriter.Write(b[written:min(len(b), written+wire.ProgressBytes)])
 		if written += n; err != nil || written == len(b) {
 			return written, err
 		}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm/access"
+	"github.com/pawlhq/pawl/transport/internal/gate"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write docs/permissions.md from the operation table")
@@ -74,8 +75,8 @@ func permissionRows(t *testing.T) string {
 func operationRows() string {
 	const head = "\n\n| Operation | Permission | Size limit | Timeout |\n|---|---|---|---|\n"
 	var rpcs, routes, others []string
-	for _, op := range operationTable() {
-		switch name, isRPC := strings.CutPrefix(op.name, "/pawl.api.v1."); {
+	for _, op := range gate.Operations() {
+		switch name, isRPC := strings.CutPrefix(op.Name, "/pawl.api.v1."); {
 		case isRPC:
 			rpcs = append(rpcs, operationRow(name, &op))
 		case isRESTRow(name):
@@ -95,30 +96,30 @@ func operationRows() string {
 		"\n## Other paths\n\nOnly `pawl dev` serves `/dev/kill-leader`." + head + strings.Join(others, "")
 }
 
-func operationRow(name string, op *operation) string {
+func operationRow(name string, op *gate.Operation) string {
 	var names []string
-	for _, p := range op.anyOf {
+	for _, p := range op.AnyOf {
 		names = append(names, "`"+string(p)+"`")
 	}
 	permission := strings.Join(names, " or ")
 	switch {
-	case op.identifies:
+	case op.Identifies:
 		permission = "public; the details need `cluster.read`"
-	case op.public:
+	case op.Public:
 		permission = "public"
 	case permission == "":
 		permission = "any credential"
-	case op.also != "":
-		permission += ", and `" + string(op.also) + "`"
+	case op.Also != "":
+		permission += ", and `" + string(op.Also) + "`"
 	}
-	if op.managesAccess {
+	if op.ManagesAccess {
 		permission += ", also in the open mode"
 	}
-	size, timeout := fmt.Sprint(op.maxBytes>>20, " MiB"), fmt.Sprint(op.timeout.Seconds(), " s")
-	if op.maxBytes < 1<<20 {
-		size = fmt.Sprint(op.maxBytes>>10, " KiB")
+	size, timeout := fmt.Sprint(op.MaxBytes>>20, " MiB"), fmt.Sprint(op.Timeout.Seconds(), " s")
+	if op.MaxBytes < 1<<20 {
+		size = fmt.Sprint(op.MaxBytes>>10, " KiB")
 	}
-	if op.timeout == 0 {
+	if op.Timeout == 0 {
 		timeout = "none"
 	}
 	return fmt.Sprintf("| `%s` | %s | %s | %s |\n", name, permission, size, timeout)

@@ -293,3 +293,11 @@ func TestRevisionsWaitUntilAllNodesAreUpgraded(t *testing.T) {
 		t.Errorf("got %d %v, want an empty list of policies", status, answer)
 	}
 }
+
+func diffText(changes []*apiv1.FieldChange) string {
+	var lines []string
+	for _, c := range changes {
+		lines = append(lines, c.Path+" "+c.OldValue+">"+c.NewValue)
+	}
+	return strings.Join(lines, "; ")
+}

@@ -2,24 +2,23 @@ package transport
 
 import (
 	"net/http/httptest"
-	"strconv"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/pawlhq/pawl/fsm/access"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/internal/gate"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 // serveLimited starts a node whose limits are counted per hour, so that a slow test cannot refill them.
-func serveLimited(t *testing.T, l RateLimits) *secureSite {
+func serveLimited(t *testing.T, l gate.RateLimits) *secureSite {
 	s := serveEnforced(t, func(_ *secureSite, d *Deps) { d.RateLimits = l })
-	s.server.node.gate.slowRateLimits(3600)
+	s.server.node.Gate.SlowRateLimits(3600)
 	return s
 }
 
 func TestRequestLimitSparesReportsOtherCallersAndRoot(t *testing.T) {
-	s := serveLimited(t, RateLimits{Requests: 2})
+	s := serveLimited(t, gate.RateLimits{Requests: 2})
 	busy, quiet := s.account("busy", access.RoleDeveloper), s.account("quiet", access.RoleViewer)
 	s.expect(t, busy, listDefinitions, "", 200)
 	s.expect(t, busy, listDefinitions, "", 200)
@@ -40,17 +39,17 @@ func TestRequestLimitSparesReportsOtherCallersAndRoot(t *testing.T) {
 }
 
 func TestEventSourceReconnectsAfterARateLimit(t *testing.T) {
-	s := serveLimited(t, RateLimits{Requests: 1})
+	s := serveLimited(t, gate.RateLimits{Requests: 1})
 	token := s.account("reader", access.RoleViewer)
 	s.expect(t, token, listDefinitions, "", 200)
-	status, body := s.visit(t, "GET", "/streams/x", "", "X-Authorization", token, "Accept", eventStream)
+	status, body := s.visit(t, "GET", "/streams/x", "", "X-Authorization", token, "Accept", wire.EventStream)
 	if status != 200 || !containsAll(body, []string{"event: failure", "overloaded"}) {
 		t.Errorf("got %d %q, want a failure event", status, body)
 	}
 }
 
 func TestStartLimitCountsEveryAPI(t *testing.T) {
-	s := serveLimited(t, RateLimits{Starts: 3})
+	s := serveLimited(t, gate.RateLimits{Starts: 3})
 	token := s.account("shop", access.RoleOperator)
 	s.expect(t, token, "POST /api/workflow/hold", "{}", 200)
 	s.start(t, s.as(token), "hold")
@@ -65,7 +64,7 @@ func TestStartLimitCountsEveryAPI(t *testing.T) {
 }
 
 func TestFailureLimitNeverLocksOutAValidToken(t *testing.T) {
-	s := serveLimited(t, RateLimits{AuthFailures: 2})
+	s := serveLimited(t, gate.RateLimits{AuthFailures: 2})
 	valid := s.account("viewer", access.RoleViewer)
 	first, _ := randomToken()
 	for range 5 { // a misconfigured client keeps seeing the reason
@@ -83,23 +82,4 @@ func TestFailureLimitNeverLocksOutAValidToken(t *testing.T) {
 	s.expect(t, "", listDefinitions, "", 401)
 	s.expect(t, valid, listDefinitions, "", 200)
 	s.expect(t, s.rootToken(), listDefinitions, "", 200)
-}
-
-func TestBucketTableIsBoundedAndRefills(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		table := newBucketTable(1, time.Minute)
-		for i := range maxBuckets + 1 {
-			table.take(strconv.Itoa(i), 0)
-		}
-		if wait := table.take("one more", 0); len(table.buckets) != maxBuckets || wait.Round(time.Second) != time.Minute {
-			t.Errorf("got %d buckets and a wait of %v, want %d and the shared bucket's minute", len(table.buckets), wait, maxBuckets)
-		}
-		time.Sleep(time.Minute + time.Second)
-		if wait := table.take("one more", 0); len(table.buckets) != 1 || wait != 0 {
-			t.Errorf("got %d buckets and a wait of %v, want the idle ones deleted", len(table.buckets), wait)
-		}
-	})
-	if a, b := sourceKey("2001:db8::1"), sourceKey("2001:db8::2"); a != b || sourceKey("192.0.2.1") == sourceKey("192.0.2.2") {
-		t.Errorf("got the keys %q and %q, want one for each IPv6 network and one for each IPv4 address", a, b)
-	}
 }

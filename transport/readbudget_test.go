@@ -1,73 +1,15 @@
 package transport
 
 import (
-	"errors"
 	"net/http"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
-	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
-
-func TestGrowingReadsStayWithinTheBudgetAndAllFinish(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const step, steps = 4 << 20, 20 // each read ends up larger than the budget
-		b := &readBudget{limit: minReadBudget, after: time.After}
-		var live atomic.Int64
-		var all sync.WaitGroup
-		for range 30 {
-			all.Go(func() {
-				r := &reservation{budget: b}
-				defer r.shrink(0)
-				for n := 1; n <= steps; n++ {
-					if err := r.grow(n * step); err != nil {
-						t.Error(err)
-						return
-					}
-					defer live.Add(-step)
-					if now := live.Add(step); now > minReadBudget+steps*step {
-						t.Errorf("got %d bytes in use, want at most the budget and one read", now)
-					}
-					<-time.After(time.Millisecond)
-				}
-			})
-		}
-		all.Wait()
-		if b.used != 0 || b.oversize != nil {
-			t.Errorf("got %d bytes and %v left, want nothing", b.used, b.oversize)
-		}
-	})
-}
-
-func TestReadThatWouldExhaustTheHeapIsRefused(t *testing.T) {
-	r := &reservation{budget: &readBudget{limit: minReadBudget, largest: 1 << 30}}
-	if err := r.grow(1 << 30); err != nil {
-		t.Fatal(err)
-	}
-	if got, ok := errors.AsType[*fsm.Rejection](r.grow(1<<30 + 1)); !ok || got.Code != fsm.TooLarge {
-		t.Errorf("got %v, want too_large", got)
-	}
-}
-
-func TestReadWithoutMemoryIsRefusedAfterItsWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := &readBudget{limit: minReadBudget, after: time.After}
-		if _, err := b.exhaust(); err != nil {
-			t.Fatal(err)
-		}
-		began := time.Now()
-		var overloaded *fsm.OverloadedError
-		if err := (&reservation{budget: b}).grow(freeRead + 1); !errors.As(err, &overloaded) || time.Since(began) != readWait {
-			t.Errorf("got %v after %s, want an overload after %s", err, time.Since(began), readWait)
-		}
-	})
-}
 
 func TestLargeReadsGetRetryAfterWhenMemoryIsExhausted(t *testing.T) {
 	t.Parallel()
@@ -77,7 +19,7 @@ func TestLargeReadsGetRetryAfterWhenMemoryIsExhausted(t *testing.T) {
 	c := s.clients(s.h1)
 	s.apply(t, c)
 	small := s.start(t, c, "greet")
-	large, err := c.executions.Start(t.Context(), &apiv1.StartExecutionRequest{Name: "greet", Input: `{"to":"` + strings.Repeat("x", freeRead) + `"}`})
+	large, err := c.executions.Start(t.Context(), &apiv1.StartExecutionRequest{Name: "greet", Input: `{"to":"` + strings.Repeat("x", wire.FreeRead) + `"}`})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +40,7 @@ func TestLargeReadsGetRetryAfterWhenMemoryIsExhausted(t *testing.T) {
 			}
 		}
 	}
-	release, err := s.server.reads.exhaust()
+	release, err := s.server.reads.Exhaust()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/internal/recording"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/internal/gate"
 )
 
 func (s *site) recording(t *testing.T, idAndQuery string) (r *recording.File, text string) {
@@ -129,7 +130,7 @@ func TestRecordingFollowsTheSettingsOfAFunction(t *testing.T) {
 func TestOnlyTheConsoleDownloadsARecordingWithItsCookie(t *testing.T) {
 	s := serveEnforced(t)
 	id, _ := s.run("greet")
-	cookie := sessionCookie + "=" + s.account("person", access.RoleViewer)
+	cookie := gate.SessionCookie + "=" + s.account("person", access.RoleViewer)
 	for site, want := range map[string]int{"same-origin": http.StatusOK, "cross-site": http.StatusUnauthorized, "": http.StatusUnauthorized} {
 		if got, text := s.visit(t, "GET", "/recordings/"+id, "", "Cookie", cookie, "Sec-Fetch-Site", site); got != want {
 			t.Errorf("from %q: got %d %s, want %d", site, got, text, want)

@@ -17,6 +17,7 @@ import (
 	"github.com/pawlhq/pawl/internal/keyring"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 const (
@@ -272,7 +273,7 @@ func TestEncryptionStartsWithTheUpgradeAndKeepsIdempotencyKeys(t *testing.T) {
 		f.complete(f.wantTask("step", secretData), secretData)
 		before := f.logged(secretMarker)
 		if upgrade {
-			if _, err := refused(f.site.Propose(t.Context(), &fsm.Command{Body: &fsm.RaiseVersion{To: fsm.Version14}})); err != nil {
+			if _, err := wire.RejectionAsError(f.site.Propose(t.Context(), &fsm.Command{Body: &fsm.RaiseVersion{To: fsm.Version14}})); err != nil {
 				t.Fatal(err)
 			}
 		}

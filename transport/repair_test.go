@@ -10,7 +10,6 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
-	"github.com/pawlhq/pawl/fsm/types"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -38,16 +37,6 @@ func TestRepairIsConfirmedWithTheDigestOfItsDryRun(t *testing.T) {
 		if res, err := x.Restart(ctx, req); err != nil || res.Plan.Digest != dry.Plan.Digest || res.Warning != dry.Warning {
 			t.Errorf("confirm %q: got %v, %v, want the confirmed plan", req.Confirm, res, err)
 		}
-	}
-}
-
-func TestPlanHasNotesAndOutcomesUnlessItIsRedacted(t *testing.T) {
-	plan := &fsm.RepairPlan{Notes: []string{"note"}, Groups: []types.RepairGroup{{Calls: []types.PlannedCall{{Outcome: types.PlannedUnknown}}}}}
-	if got := wirePlan(plan); len(got.Notes) != 1 || got.Groups[0].Calls[0].Outcome != apiv1.PlannedCall_UNKNOWN {
-		t.Errorf("got %v, want a note and an unknown outcome", got)
-	}
-	if got := wirePlan(redactPlan(plan)); len(got.Notes) != 0 {
-		t.Errorf("got %v, want no notes", got)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/internal/service"
 )
 
 func TestScheduleService(t *testing.T) {
@@ -116,7 +117,7 @@ func TestNextRunsOfSchedules(t *testing.T) {
 		t.Fatal(err)
 	}
 	res, err = c.schedules.Next(t.Context(), &apiv1.NextRunsRequest{Name: "s"})
-	if err != nil || len(res.Runs) != upcomingRuns || res.Runs[0].Time.AsTime().Before(time.Now()) {
+	if err != nil || len(res.Runs) != service.UpcomingRuns || res.Runs[0].Time.AsTime().Before(time.Now()) {
 		t.Errorf("a registered one: got %v, %v", res, err)
 	}
 	for _, req := range []*apiv1.NextRunsRequest{{}, {Name: "s", Source: source}, {Name: "s", Count: 101}} {

@@ -19,6 +19,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 // replica is a node's copy of a machine. It can lag, and it can lose the quorum.
@@ -190,7 +191,7 @@ func (s *secureSite) clusterTime() fsm.Millis {
 func (s *secureSite) commit(bodies ...fsm.Body) (last fsm.Result) {
 	s.t.Helper()
 	for _, b := range bodies {
-		out, err := refused(s.machine.Propose(context.Background(), &fsm.Command{Body: b}))
+		out, err := wire.RejectionAsError(s.machine.Propose(context.Background(), &fsm.Command{Body: b}))
 		if err != nil {
 			s.t.Errorf("%T: %v", b, err)
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 const (
@@ -263,7 +264,7 @@ func TestReadsAtLeastAPosition(t *testing.T) {
 
 func TestRequestWithoutLengthIsRefusedForItsSize(t *testing.T) {
 	s := serve(t)
-	body := io.MultiReader(strings.NewReader(`{"source":"`), bytes.NewReader(bytes.Repeat([]byte("x"), MaxRequestBytes)), strings.NewReader(`"}`))
+	body := io.MultiReader(strings.NewReader(`{"source":"`), bytes.NewReader(bytes.Repeat([]byte("x"), wire.MaxRequestBytes)), strings.NewReader(`"}`))
 	resp, err := s.h1.Post(s.url+apiv1connect.DefinitionServiceApplyProcedure, "application/json", body)
 	if err != nil {
 		t.Fatal(err)

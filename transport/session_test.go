@@ -113,8 +113,8 @@ func TestSessionStartsAndWaitsInBatches(t *testing.T) {
 				}
 			}
 			d.finish()
-			if s.server.node.waiters.count() != 0 {
-				t.Errorf("%d waiters are left", s.server.node.waiters.count())
+			if s.server.node.Waiters.Count() != 0 {
+				t.Errorf("%d waiters are left", s.server.node.Waiters.Count())
 			}
 		})
 	}
@@ -194,6 +194,6 @@ func TestDrainTellsSessionsAndLetsThemClose(t *testing.T) {
 		t.Error("the server did not close its side")
 	}
 	until(t, "the waiter is gone", func() bool {
-		return s.server.node.waiters.count() == 0
+		return s.server.node.Waiters.Count() == 0
 	})
 }

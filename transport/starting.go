@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -15,6 +16,10 @@ import (
 	"connectrpc.com/grpchealth"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/meter"
+	"github.com/pawlhq/pawl/transport/internal/gate"
+	"github.com/pawlhq/pawl/transport/internal/node"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 // Starting answers for a node that is not there yet: a probe learns that the process lives
@@ -43,7 +48,7 @@ func AnswerStarting(ln DeadlineListener, tls TLS, version string, log *slog.Logg
 		node: buildNode(&Deps{Cluster: alone(ln.Addr().String()), Version: version, Log: log}), tls: tls,
 		checks: []Check{{Name: "cluster", Run: func(context.Context) error { return errors.New(waits()) }}},
 	}
-	stub.node.rest = stub.conductor()
+	stub.node.REST = stub.conductor()
 	s := &Starting{ln: &lent{ln}, served: make(chan struct{})}
 	s.server = newHTTP(context.Background(), stub.requireTLS(stub.starting(waits, metrics)), log)
 	go func() {
@@ -73,27 +78,27 @@ var stateless = map[string]bool{
 
 // starting serves what can be said without a state, and refuses all else.
 func (s *Server) starting(waits func() string, metrics http.Handler) http.Handler {
-	api, calls := s.node.rest, connect.NewErrorWriter()
+	api, calls := s.node.REST, connect.NewErrorWriter()
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /livez", s.livez)
 	mux.HandleFunc("GET /readyz", s.readyz)
 	mux.Handle(grpchealth.NewHandler(health{s}))
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		err := fmt.Errorf("%w: the node is starting: %s", fsm.ErrNoLeader, waits())
-		f := Describe(err)
+		f := wire.Describe(err)
 		switch {
 		case asksForMetrics(r) && metrics != nil:
 			metrics.ServeHTTP(w, r)
 		case isScrapeWithCredential(r):
-			writeMinimalMetrics(w, s.node.deps.Version)
+			writeMinimalMetrics(w, s.node.Deps.Version)
 		case stateless[r.URL.Path]:
 			api.ServeHTTP(w, r)
-		case isREST(r.URL.Path):
+		case gate.IsREST(r.URL.Path):
 			api.Refuse(w, err)
 		case strings.HasPrefix(r.URL.Path, "/pawl."):
-			_ = calls.Write(w, r, f.connectError()) // the client has gone: nobody to tell
-		case isEventSource(r):
-			(&eventWriter{w: w}).fail(&f)
+			_ = calls.Write(w, r, f.ConnectError()) // the client has gone: nobody to tell
+		case wire.IsEventSource(r):
+			(&wire.EventWriter{W: w}).Fail(&f)
 		default:
 			w.Header().Set("Retry-After", f.RetrySeconds())
 			http.Error(w, f.Message, f.HTTP)
@@ -121,8 +126,8 @@ func (l *lent) Close() error { return l.SetDeadline(time.Unix(1, 0)) }
 type alone string
 
 // Status shows the node itself.
-func (a alone) Status() ClusterStatus {
-	return ClusterStatus{Members: []Member{{ClientAddr: string(a), Self: true, Alive: true}}}
+func (a alone) Status() node.ClusterStatus {
+	return node.ClusterStatus{Members: []node.Member{{ClientAddr: string(a), Self: true, Alive: true}}}
 }
 
 // Transfer has nobody to hand anything to.
@@ -142,8 +147,8 @@ func (alone) Change(context.Context, *fsm.ChangeMember, bool) ([]string, string,
 }
 
 // Resize has no cluster to resize.
-func (alone) Resize(context.Context, ResizeRequest) (ResizeResult, error) {
-	return ResizeResult{}, fsm.ErrNoLeader
+func (alone) Resize(context.Context, node.ResizeRequest) (node.ResizeResult, error) {
+	return node.ResizeResult{}, fsm.ErrNoLeader
 }
 
 // Adrift is never closed: there are no clients yet.
@@ -151,3 +156,41 @@ func (alone) Adrift() <-chan struct{} { return nil }
 
 // LeaderAddr is not known.
 func (alone) LeaderAddr() string { return "" }
+
+// writeMinimalMetrics answers a scraper whose credential the node cannot check yet. The credential may be invalid, so
+// the response has only the version and the readiness, which /api/version and /readyz show to every caller.
+func writeMinimalMetrics(w http.ResponseWriter, version string) {
+	writeMetrics(w, meter.TextWithoutProcess, []meter.Sample{meter.Build.Is(1, version), meter.NodeReady.Holds(false)})
+}
+
+// StartingMetrics serves the metrics of a node that has not opened its cluster yet: those of the process, and
+// those that own returns. It checks the host name, but no credential.
+func StartingMetrics(hosts Hosts, version string, own func() []meter.Sample) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if err := hosts.check(r); err != nil {
+			f := wire.Describe(err)
+			http.Error(w, f.Message, f.HTTP)
+			return
+		}
+		writeMetrics(w, meter.Text, append(own(), meter.Build.Is(1, version), meter.NodeReady.Holds(false), meter.LeaderKnown.Holds(false)))
+	})
+}
+
+func writeMetrics(w http.ResponseWriter, format func([]meter.Sample) (string, error), samples []meter.Sample) {
+	text, err := format(samples)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+	_, _ = io.WriteString(w, text) // fails only if the client has disconnected
+}
+
+func asksForMetrics(r *http.Request) bool {
+	return r.Method == http.MethodGet && (r.URL.Path == "/metrics" || r.URL.Path == "/actuator/prometheus")
+}
+
+// isScrapeWithCredential reports whether a request for the metrics presents a token or a client certificate.
+func isScrapeWithCredential(r *http.Request) bool {
+	return asksForMetrics(r) && (r.Header.Get("Authorization") != "" || r.Header.Get("X-Authorization") != "" || gate.CertificateCaller(r.TLS) != nil)
+}

@@ -17,6 +17,7 @@ import (
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 // begin answers for a node that waits for others.
@@ -58,7 +59,7 @@ func TestNodeThatStartsAnswersProbes(t *testing.T) {
 
 func TestEventSourceReconnectsToAStartingNode(t *testing.T) {
 	_, _, s := begin(t)
-	if got := openEvents(t, s, "/streams/x", "Accept", eventStream)(); !strings.HasPrefix(got, `event: failure|data: {"code":"no_leader"`) {
+	if got := openEvents(t, s, "/streams/x", "Accept", wire.EventStream)(); !strings.HasPrefix(got, `event: failure|data: {"code":"no_leader"`) {
 		t.Errorf("got %q, want a failure event", got)
 	}
 	if code, body := s.get(t, "/streams/x"); code != http.StatusServiceUnavailable {
@@ -124,7 +125,7 @@ func unavailable(t *testing.T, what string, err error) {
 		return
 	}
 	v, err := refused.Details()[0].Value()
-	if d, ok := v.(*apiv1.ErrorDetail); err != nil || !ok || d.Code != string(CodeNoLeader) || !d.Definite {
+	if d, ok := v.(*apiv1.ErrorDetail); err != nil || !ok || d.Code != string(wire.CodeNoLeader) || !d.Definite {
 		t.Errorf("%s: got detail %v, %v", what, v, err)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/internal/service"
 )
 
 func TestAStartThatWaitsAnswersWithTheEndOrWithWhatIs(t *testing.T) {
@@ -87,7 +88,7 @@ func TestAWrongWaitNamesTheField(t *testing.T) {
 		{&apiv1.StartAndWaitRequest{Start: &apiv1.StartExecutionRequest{Name: "line", RequestId: "r"}}, "start.requestId"},
 		{&apiv1.StartAndWaitRequest{Start: start, TimeoutMillis: 60_001}, "timeoutMillis"},
 		{&apiv1.StartAndWaitRequest{Start: start, UntilRefs: []string{" "}}, "untilRefs"},
-		{&apiv1.StartAndWaitRequest{Start: start, UntilRefs: strings.Split(strings.Repeat("a,", maxRefs)+"a", ",")}, "untilRefs"},
+		{&apiv1.StartAndWaitRequest{Start: start, UntilRefs: strings.Split(strings.Repeat("a,", service.MaxRefs)+"a", ",")}, "untilRefs"},
 		{&apiv1.StartAndWaitRequest{Start: &apiv1.StartExecutionRequest{Name: "line", Priority: 100}}, "priority"},
 	} {
 		_, err := l.c.executions.StartAndWait(t.Context(), test.req)

@@ -13,6 +13,9 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/internal/gate"
+	"github.com/pawlhq/pawl/transport/internal/service"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 func leaseOne(t *testing.T, c *clients, queue string) *apiv1.LeasedTask {
@@ -39,7 +42,7 @@ func openEvents(t *testing.T, s *site, path string, header ...string) (next func
 		r.Header.Set(header[i], header[i+1])
 	}
 	resp, err := s.h1.Do(r)
-	if err != nil || resp.Header.Get("Content-Type") != eventStream {
+	if err != nil || resp.Header.Get("Content-Type") != wire.EventStream {
 		t.Fatalf("got %v and %v, want an event stream", resp, err)
 	}
 	t.Cleanup(func() { resp.Body.Close() })
@@ -106,7 +109,7 @@ func TestEventSourceReconnectsToANodeThatIsShuttingDown(t *testing.T) {
 	wantEvents(t, open, ": keep-alive")
 	s.server.Drain()
 	wantEvents(t, open, ": keep-alive", "")
-	wantEvents(t, openEvents(t, s, path, "Accept", eventStream), `event: failure|data: {"code":"draining","message":"the node is shutting down"}`, "")
+	wantEvents(t, openEvents(t, s, path, "Accept", wire.EventStream), `event: failure|data: {"code":"draining","message":"the node is shutting down"}`, "")
 	if got, answer := s.visit(t, "GET", path, ""); got != http.StatusServiceUnavailable {
 		t.Errorf("another client got %d %s, want 503", got, answer)
 	}
@@ -141,7 +144,7 @@ func TestStreamReportsDeletedChunksAndADeletedExecution(t *testing.T) {
 	if _, err := c.executions.Delete(t.Context(), &apiv1.DeleteExecutionRequest{ExecutionId: id, Force: true}); err != nil {
 		t.Fatal(err)
 	}
-	if !stream.Receive() || !stream.Msg().Ended || stream.Msg().Status != deletedStatus {
+	if !stream.Receive() || !stream.Msg().Ended || stream.Msg().Status != service.DeletedStatus {
 		t.Errorf("got %v and %v, want the end of a deleted execution", stream.Msg(), stream.Err())
 	}
 }
@@ -172,7 +175,7 @@ func TestStreamPermissions(t *testing.T) {
 	appendChunks(t, own, l, 1, "2")
 
 	token := s.account("person", access.RoleViewer)
-	cookie := sessionCookie + "=" + token
+	cookie := gate.SessionCookie + "=" + token
 	for _, site := range []string{"cross-site", "same-site", ""} {
 		if got, answer := s.visit(t, "GET", "/streams/"+id, "", "Cookie", cookie, "Sec-Fetch-Site", site); got != http.StatusUnauthorized {
 			t.Errorf("the cookie from %q: got %d %s, want 401", site, got, answer)

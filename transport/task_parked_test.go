@@ -8,6 +8,8 @@ import (
 	"github.com/pawlhq/pawl/fsm/access"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/transport/internal/wire"
+	"github.com/pawlhq/pawl/transport/internal/worker"
 )
 
 func TestResolveParkedChecksTheCallerAndTheRequest(t *testing.T) {
@@ -43,7 +45,7 @@ func TestUnusableResultIsRecognizedOnceAllNodesCanPark(t *testing.T) {
 	m.state = fsm.Blank(0)
 	s := serveMachine(t, m)
 	for _, version := range []fsm.Version{fsm.Version17, fsm.Repairs} {
-		if _, err := refused(m.Propose(t.Context(), &fsm.Command{Body: &fsm.RaiseVersion{To: version}})); err != nil {
+		if _, err := wire.RejectionAsError(m.Propose(t.Context(), &fsm.Command{Body: &fsm.RaiseVersion{To: version}})); err != nil {
 			t.Fatal(err)
 		}
 		for report, unusable := range map[*apiv1.FailReport]bool{
@@ -55,7 +57,7 @@ func TestUnusableResultIsRecognizedOnceAllNodesCanPark(t *testing.T) {
 			{Terminal: true, CodeMismatch: true, Output: `{}`}:               false,
 			{Terminal: true, Output: described("output: user error").Output}: false,
 		} {
-			if got, want := s.server.node.unusableResult(report), unusable && version == fsm.Repairs; got != want {
+			if got, want := worker.UnusableResult(s.server.node, report), unusable && version == fsm.Repairs; got != want {
 				t.Errorf("version %d, %v: got %t, want %t", version, report, got, want)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 	"github.com/pawlhq/pawl/transport/tlsport"
 )
 
@@ -20,7 +21,7 @@ type TLS struct {
 }
 
 // errTLSRequired does not repeat the request's host, which the client chooses.
-var errTLSRequired = &fsm.Rejection{Code: CodeTLSRequired,
+var errTLSRequired = &fsm.Rejection{Code: wire.CodeTLSRequired,
 	Message: "this node requires TLS; use an https:// address, and set PAWL_CA_FILE to the cluster's ca.pem if it uses the built-in CA"}
 
 // listen makes a listener accept TLS as well as plain text.
@@ -38,7 +39,7 @@ func (s *Server) requireTLS(next http.Handler) http.Handler {
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.TLS == nil && !isProbe(r) && !fromLoopback(r) {
-			s.node.refuse(w, r, errTLSRequired)
+			s.node.Refuse(w, r, errTLSRequired)
 			return
 		}
 		next.ServeHTTP(w, r)

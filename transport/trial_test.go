@@ -7,6 +7,9 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/internal/node"
+	"github.com/pawlhq/pawl/transport/internal/service"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 func attempts(list ...*apiv1.TestAttempt) *apiv1.TestAttempts {
@@ -50,7 +53,7 @@ func TestATestCallOfAWrongShapeNamesTheField(t *testing.T) {
 		return &apiv1.TestMocks{Tasks: map[string]*apiv1.TestAttempts{"m": attempts(a)}}
 	}
 	deep := &apiv1.TestMocks{}
-	for range maxMockDepth + 1 {
+	for range service.MaxMockDepth + 1 {
 		deep = &apiv1.TestMocks{Children: map[string]*apiv1.TestMocks{"c": deep}}
 	}
 	for _, test := range []struct {
@@ -77,7 +80,7 @@ func TestATestCallOfAWrongShapeNamesTheField(t *testing.T) {
 func TestTestCallsAreBoundedInNumber(t *testing.T) {
 	s := serve(t)
 	reached, goOn := make(chan struct{}), make(chan struct{})
-	s.server.node.deps.Evaluate = func(ctx context.Context, l fsm.Leased) (fsm.Body, error) {
+	s.server.node.Deps.Evaluate = func(ctx context.Context, l fsm.Leased) (fsm.Body, error) {
 		reached <- struct{}{}
 		<-goOn
 		return &fsm.FinishJob{Task: l.Task, Lease: l.Lease, Result: []byte(`1`)}, nil
@@ -86,7 +89,7 @@ func TestTestCallsAreBoundedInNumber(t *testing.T) {
 	req := &apiv1.TestDefinitionRequest{Sources: []string{`{"name":"s","version":1,"schemaVersion":2,"tasks":[{"name":"i","taskReferenceName":"i","type":"INLINE",
 	 "inputParameters":{"evaluatorType":"javascript","expression":"[1].map(String)"}}]}`}}
 	done := make(chan error)
-	for range maxTrials {
+	for range node.MaxTrials {
 		go func() {
 			resp, err := c.definitions.Test(t.Context(), req)
 			if err == nil && resp.Execution.Status != apiv1.Execution_COMPLETED {
@@ -97,11 +100,11 @@ func TestTestCallsAreBoundedInNumber(t *testing.T) {
 		<-reached
 	}
 	_, err := c.definitions.Test(t.Context(), req)
-	if d, _ := detail(t, err); d.Code != string(CodeOverloaded) || d.RetryAfterMillis == 0 {
+	if d, _ := detail(t, err); d.Code != string(wire.CodeOverloaded) || d.RetryAfterMillis == 0 {
 		t.Errorf("beyond the bound: %v", err)
 	}
 	close(goOn)
-	for range maxTrials {
+	for range node.MaxTrials {
 		if err := <-done; err != nil {
 			t.Error(err)
 		}

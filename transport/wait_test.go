@@ -6,10 +6,12 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/internal/gate"
+	"github.com/pawlhq/pawl/transport/internal/node"
 )
 
 func (s *site) waiting() int {
-	return s.server.node.waiters.count()
+	return s.server.node.Waiters.Count()
 }
 
 type waited struct {
@@ -90,47 +92,9 @@ func TestDrainEndsAWait(t *testing.T) {
 	}
 }
 
-func TestRecentEndsForgetTheOldest(t *testing.T) {
-	var r recentEnds
-	id := func(n int) fsm.ExecID { return fsm.ExecID{Hi: uint64(n)} }
-	if r.runs(id(1), 5) {
-		t.Error("ends that were never followed say that something runs")
-	}
-	r.reset(10)
-	for n := range keptEnds + 3 {
-		r.add(id(n), uint64(11+n))
-	}
-	for _, test := range []struct {
-		n     int
-		since uint64
-		want  bool
-	}{
-		{keptEnds + 100, 14, true},  // not seen to end
-		{keptEnds + 100, 13, false}, // its end may be forgotten
-		{keptEnds, 14, false},       // has ended
-		{0, 11, false},              // forgotten
-	} {
-		if got := r.runs(id(test.n), test.since); got != test.want {
-			t.Errorf("runs(%d, since %d): got %v, want %v", test.n, test.since, got, test.want)
-		}
-	}
-	if len(r.at) != keptEnds || len(r.ring) != keptEnds {
-		t.Errorf("kept %d and %d, want %d", len(r.at), len(r.ring), keptEnds)
-	}
-}
-
-func TestTooManyWaitersAreRefused(t *testing.T) {
-	ws := newWaiters(nil, nil)
-	ws.size = maxWaiters
-	_, err := ws.watch(t.Context(), &waiter{}, 0)
-	if f := Describe(err); f.Code != CodeOverloaded {
-		t.Errorf("got %v, want overloaded", err)
-	}
-}
-
 func TestOnlyWhoNeedsMoreThanAnEntryTellsWaitsForAView(t *testing.T) {
 	m := newMachine()
-	ws := newWaiters(newGate(gateConfig{Views: m}), m.past)
+	ws := node.NewWaiters(gate.New(gate.Config{Views: m}), m.past)
 	told := map[string]string{}
 	var ids []fsm.ExecID
 	a := &fsm.Applied{}
@@ -144,16 +108,16 @@ func TestOnlyWhoNeedsMoreThanAnEntryTellsWaitsForAView(t *testing.T) {
 		m.mu.Unlock()
 		id := out.Results[0].Exec
 		ids, a.Ends = append(ids, id), append(a.Ends, out.Ends...)
-		w := &waiter{exec: id, brief: c.brief, ended: func(x *fsm.ExecutionInfo, _ fsm.Position) { told[name] = string(x.Output) }}
-		if _, _, err := ws.add(w, 0); err != nil {
+		w := &node.Waiter{Exec: id, Brief: c.brief, Ended: func(x *fsm.ExecutionInfo, _ fsm.Position) { told[name] = string(x.Output) }}
+		if _, _, err := ws.Add(w, 0); err != nil {
 			t.Fatal(err)
 		}
 	}
-	ids = ws.tellEnds(&fsm.Batch{Applied: a}, 0, ids)
+	ids = ws.TellEnds(&fsm.Batch{Applied: a}, 0, ids)
 	if len(ids) != 1 || len(told) != 2 || told["plain"] != `{"pin":1}` || told["masked"] != `{"pin":"***"}` {
 		t.Errorf("without a view: got %v, and %d wait; want all but the whole one", told, len(ids))
 	}
-	if err := ws.wake(t.Context(), 0, ids); err != nil || told["whole"] != `{"pin":1}` || ws.count() != 0 {
-		t.Errorf("with a view: got %v, %v, and %d wait", told, err, ws.count())
+	if err := ws.Wake(t.Context(), 0, ids); err != nil || told["whole"] != `{"pin":1}` || ws.Count() != 0 {
+		t.Errorf("with a view: got %v, %v, and %d wait", told, err, ws.Count())
 	}
 }

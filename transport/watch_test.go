@@ -8,6 +8,8 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/internal/service"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 type watchStream = connect.ServerStreamForClient[apiv1.WatchExecutionResponse]
@@ -85,7 +87,7 @@ func TestAWatchTellsTheStateAndThenEachChange(t *testing.T) {
 	if w.Receive() || w.Err() != nil {
 		t.Errorf("the stream goes on: %v, %v", w.Msg(), w.Err())
 	}
-	until(t, "the watcher is gone", s.server.node.waiters.watchers.isEmpty)
+	until(t, "the watcher is gone", s.server.node.Waiters.Watchers.IsEmpty)
 	if m := next(t, l.watch()); !m.Ended || m.Execution.GetStatus() != apiv1.Execution_COMPLETED || len(m.Tasks) != 4 {
 		t.Errorf("a watch of what has ended tells %v", m)
 	}
@@ -94,7 +96,7 @@ func TestAWatchTellsTheStateAndThenEachChange(t *testing.T) {
 func TestAWatchTellsTheRestOfAnEntryThatWasTakenInTwoParts(t *testing.T) {
 	s := serve(t)
 	l := s.line(t)
-	id, err := execID("executionId", l.id)
+	id, err := wire.ParseExecID("executionId", l.id)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,8 +104,8 @@ func TestAWatchTellsTheRestOfAnEntryThatWasTakenInTwoParts(t *testing.T) {
 	next(t, w)
 	l.report("a", apiv1.Task_COMPLETED)
 	kinds(t, w, "task_scheduled") // all that has happened is told
-	ws := &s.server.node.waiters.watchers
-	ws.tell(&fsm.Batch{Index: ws.lastIndex(), Applied: &fsm.Applied{Events: []fsm.Event{{Kind: fsm.VariablesSet, Exec: id}}}})
+	ws := &s.server.node.Waiters.Watchers
+	ws.Tell(&fsm.Batch{Index: ws.LastIndex(), Applied: &fsm.Applied{Events: []fsm.Event{{Kind: fsm.VariablesSet, Exec: id}}}})
 	if _, err := l.c.executions.Pause(t.Context(), &apiv1.PauseExecutionRequest{ExecutionId: l.id}); err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +118,7 @@ func TestAWatchOfALargeExecutionTellsItsStateInParts(t *testing.T) {
 	s := serve(t)
 	c := s.clients(s.h2)
 	var branches, refs []string
-	for i := range maxTasks {
+	for i := range service.MaxTasks {
 		ref := "t" + strings.Repeat("x", 2) + string(rune('a'+i%26)) + strings.Repeat("y", i/26)
 		branches = append(branches, `[{"name":"mail","taskReferenceName":"`+ref+`","type":"SIMPLE"}]`)
 		refs = append(refs, `"`+ref+`"`)
@@ -131,15 +133,15 @@ func TestAWatchOfALargeExecutionTellsItsStateInParts(t *testing.T) {
 	w := l.watch()
 	tasks := 0
 	for m := next(t, w); ; m = next(t, w) {
-		if tasks += len(m.Tasks); len(m.Tasks) > stateTasks || m.Gap {
+		if tasks += len(m.Tasks); len(m.Tasks) > service.StateTasks || m.Gap {
 			t.Errorf("got %d tasks at once, gap %v", len(m.Tasks), m.Gap)
 		}
 		if !m.More {
 			break
 		}
 	}
-	if tasks != maxTasks+2 {
-		t.Errorf("got %d tasks, want %d", tasks, maxTasks+2)
+	if tasks != service.MaxTasks+2 {
+		t.Errorf("got %d tasks, want %d", tasks, service.MaxTasks+2)
 	}
 }
 
@@ -163,33 +165,6 @@ func TestAWatcherThatFallsBehindIsTold(t *testing.T) {
 	}
 	if got := kinds(t, w, "execution_resumed"); got != "execution_resumed" {
 		t.Errorf("after the gap: %s", got)
-	}
-}
-
-func TestChangesForASlowReaderAreBounded(t *testing.T) {
-	var ws watchers
-	id := fsm.ExecID{Hi: 1<<40 | 8<<12, Lo: 2 << 62}
-	w, _, err := ws.add(id, make(chan struct{}, 1))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i := range uint64(maxChanges + 2) {
-		ws.tell(&fsm.Batch{Index: i + 1, Applied: &fsm.Applied{Events: []fsm.Event{{Kind: fsm.TaskReady, Exec: id, Serial: 1}, {Kind: fsm.TermBegan, Exec: id}}}})
-	}
-	if changes, lapped := w.take(); !lapped || len(changes) != 2 || changes[1].index != maxChanges+2 {
-		t.Errorf("%d changes are kept, lapped %v; want the last two, and to be told", len(changes), lapped)
-	}
-	if changes, lapped := w.take(); lapped || len(changes) != 0 {
-		t.Errorf("once taken, %d changes are left, lapped %v", len(changes), lapped)
-	}
-	ws.remove(w)
-	for range maxWatchers {
-		if _, _, err := ws.add(id, make(chan struct{}, 1)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if _, _, err := ws.add(id, make(chan struct{}, 1)); err == nil {
-		t.Error("watchers are not bounded")
 	}
 }
 
@@ -219,18 +194,5 @@ func TestAWatchEndsWithItsExecutionOrItsNode(t *testing.T) {
 	s.server.Drain()
 	if m := next(t, w); m.GoElsewhere == nil || m.Ended {
 		t.Errorf("a node that stops tells %v", m)
-	}
-}
-
-func TestEveryEventOfAnExecutionHasAWord(t *testing.T) {
-	seen := map[string]fsm.EventKind{}
-	for k, word := range words {
-		if other, ok := seen[word]; ok && word != "" {
-			t.Errorf("events %d and %d are both %s", k, other, word)
-		}
-		seen[word] = fsm.EventKind(k)
-	}
-	if word(fsm.EventKind(255)) != "" || word(fsm.DefinitionPut) != "" || word(fsm.TaskReopened) == "" {
-		t.Error("events that are of no execution have a word, or one that is has none")
 	}
 }

@@ -21,6 +21,8 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/transport/internal/wire"
+	"github.com/pawlhq/pawl/transport/internal/worker"
 )
 
 const testHeartbeat = 500 * time.Millisecond
@@ -235,7 +237,7 @@ func TestTasksKeepTheirLeasesDuringASlowDownload(t *testing.T) {
 		synctest.Wait()
 		r.start(r.t, r.c, "greet") // This task waits for the blocked writer.
 		for range 40 {
-			if _, err := io.CopyN(&r.buffered, r.down, minLinkRate); err != nil {
+			if _, err := io.CopyN(&r.buffered, r.down, worker.MinLinkRate); err != nil {
 				r.t.Fatal(err)
 			}
 			r.beat(time.Second, false)
@@ -314,9 +316,9 @@ func TestConnectionStaysOpenWhileBytesArriveWithoutAPingResponse(t *testing.T) {
 			if _, err := io.WriteString(conn, frame); err != nil {
 				r.t.Fatal(err)
 			}
-			r.pass(2 * pingAfter)
+			r.pass(2 * wire.PingAfter)
 		}
-		r.pass(pingTime)
+		r.pass(wire.PingTime)
 		if _, err := io.WriteString(conn, windowUpdate); err == nil {
 			r.t.Error("the silent connection is open, want it closed")
 		}
@@ -327,7 +329,7 @@ func TestReleasedSDKKeepsItsLeasesForTheTimeOfADownload(t *testing.T) {
 	for confirmed, want := range map[bool]apiv1.Task_Status{false: apiv1.Task_IN_PROGRESS, true: apiv1.Task_TIMED_OUT} {
 		withSession(t, func(r *sessionRig) {
 			r.connect(0)
-			input := `{"to":"` + strings.Repeat("x", 6*downloadRate) + `"}`
+			input := `{"to":"` + strings.Repeat("x", 6*wire.DownloadRate) + `"}`
 			if _, err := r.c.executions.Start(r.t.Context(), &apiv1.StartExecutionRequest{Name: "greet", Input: input}); err != nil {
 				r.t.Fatal(err)
 			}
@@ -341,17 +343,4 @@ func TestReleasedSDKKeepsItsLeasesForTheTimeOfADownload(t *testing.T) {
 			r.wantStatus(task, apiv1.Task_TIMED_OUT)
 		})
 	}
-}
-
-func TestSilentConnectionStaysOpenForTheTimeOfADownload(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		client, server := net.Pipe()
-		conn, began := &keepaliveConn{Conn: server}, time.Now()
-		conn.watch()
-		go func() { _, _ = conn.Write(make([]byte, 10*downloadRate)) }()
-		_, _ = io.Copy(io.Discard, client)
-		if got, want := time.Since(began), 10*time.Second+pingAfter+pingTime; got != want {
-			t.Errorf("the connection was closed after %s, want %s", got, want)
-		}
-	})
 }

@@ -16,6 +16,8 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/internal/wire"
+	"github.com/pawlhq/pawl/transport/internal/worker"
 )
 
 // async is a machine that answers proposals from another goroutine, as a cluster does.
@@ -26,7 +28,7 @@ type async struct {
 }
 
 func newAsync(t *testing.T) *async {
-	a := &async{machine: newMachine(), calls: make(chan func(), 4*maxOpen)}
+	a := &async{machine: newMachine(), calls: make(chan func(), 4*wire.MaxOpen)}
 	go func() {
 		for call := range a.calls {
 			call()
@@ -320,7 +322,7 @@ func TestEarlierStreamsAreLookedAtUntilTheyHaveEnded(t *testing.T) {
 	until(t, "a node that has lost the worker must have noticed", func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		return s.looks > 3 && time.Duration(passed.Load()) > pingAfter+pingTime
+		return s.looks > 3 && time.Duration(passed.Load()) > wire.PingAfter+wire.PingTime
 	})
 	d.finish()
 }
@@ -328,7 +330,7 @@ func TestEarlierStreamsAreLookedAtUntilTheyHaveEnded(t *testing.T) {
 func TestWorkerStreamRefusesWhatIsMalformed(t *testing.T) {
 	s := serve(t)
 	good := &apiv1.WorkRequest{Hello: &apiv1.Hello{Worker: "w", Queues: []string{"mail"}}}
-	many := make([]*apiv1.Report, maxBatch+1)
+	many := make([]*apiv1.Report, wire.MaxBatch+1)
 	for i := range many {
 		many[i] = &apiv1.Report{}
 	}
@@ -342,7 +344,7 @@ func TestWorkerStreamRefusesWhatIsMalformed(t *testing.T) {
 		"empty queue":    {[]*apiv1.WorkRequest{{Hello: &apiv1.Hello{Queues: []string{""}}}}, "hello.queues"},
 		"heartbeat":      {[]*apiv1.WorkRequest{{Hello: &apiv1.Hello{Queues: []string{"a"}, HeartbeatMillis: 99}}}, "hello.heartbeatMillis"},
 		"credit":         {[]*apiv1.WorkRequest{{Hello: good.Hello, Credit: -1}}, "credit"},
-		"more credit":    {[]*apiv1.WorkRequest{{Hello: good.Hello, Credit: maxCredit}, {Credit: 1}}, "credit"},
+		"more credit":    {[]*apiv1.WorkRequest{{Hello: good.Hello, Credit: worker.MaxCredit}, {Credit: 1}}, "credit"},
 		"negative":       {[]*apiv1.WorkRequest{good, {Credit: -1}}, "credit"},
 		"second hello":   {[]*apiv1.WorkRequest{good, good}, "hello"},
 		"large batch":    {[]*apiv1.WorkRequest{good, {Reports: many}}, "reports"},
@@ -482,18 +484,9 @@ func TestLeasesLeftInTheChannelAreReturned(t *testing.T) {
 	}
 	left <- <-leases
 	close(left)
-	s.server.node.handBackRest(left)
+	worker.ReturnRemainingLeases(s.server.node, left)
 	until(t, "the task is ready again", func() bool {
 		got, err := c.executions.Get(t.Context(), &apiv1.GetExecutionRequest{ExecutionId: id, Tasks: true})
 		return err == nil && got.Tasks[0].Status == apiv1.Task_SCHEDULED
 	})
-}
-
-func TestLeaseTimeOutsideItsRangeIsRejected(t *testing.T) {
-	for millis, valid := range map[int64]bool{-1: false, 0: true, 999: false, 1000: true, 3_600_000: true, 3_600_001: false, 1<<32 + 2000: false} {
-		_, err := helloSpec(&apiv1.WorkRequest{Hello: &apiv1.Hello{Queues: []string{"mail"}, LeaseMillis: millis}})
-		if (err == nil) != valid || err != nil && !strings.Contains(err.Error(), "hello.leaseMillis") {
-			t.Errorf("%d ms: got %v, want valid: %t", millis, err, valid)
-		}
-	}
 }

@@ -54,7 +54,7 @@ var floors = withMachineLayers(map[string][]string{
 	"builtin/web":      {"internal/charset"},
 	"builtin/broker":   {"fsm/def", "builtin/web"},
 	"builtin":          {"internal/mcpmeta", "internal/pipeline", "internal/keyring", "fsm/access", "internal/redact", "fsm", "fsm/def", "fsm/expr", "meter", "builtin/cron", "builtin/web", "builtin/broker"},
-	"transport":        {"internal/connlimit", "transport/callresult", "transport/mcpserver", "transport/rawjson", "transport/recordingenc", "internal/recording", "internal/pipeline", "internal/keyring", "fsm/access", "internal/redact", "internal/charset", "meter", "transport/document", "transport/conductor", "transport/trial", "transport/oidc", "fsm", "fsm/def", "fsm/expr", "proto/gen"},
+	"transport":        {"transport/internal/wire", "transport/internal/gate", "transport/internal/node", "transport/internal/worker", "transport/internal/service", "fsm", "fsm/access", "fsm/def", "internal/connlimit", "internal/keyring", "internal/pipeline", "internal/recording", "meter", "proto/gen", "transport/conductor", "transport/document", "transport/mcpserver", "transport/oidc", "transport/rawjson"},
 
 	"fsm/internal/effects": {"fsm/def", "fsm/types"},
 
@@ -72,6 +72,12 @@ var floors = withMachineLayers(map[string][]string{
 	"transport/conductor": {"fsm/access", "internal/charset", "meter", "transport/document", "transport/trial", "fsm", "fsm/def", "fsm/expr"},
 	"transport/trial":     {"fsm", "fsm/def"},
 	"transport/oidc":      {"internal/keyring", "fsm/access"},
+
+	"transport/internal/wire":    {"fsm", "fsm/access", "fsm/def", "internal/charset", "internal/connlimit", "internal/keyring", "proto/gen", "transport/document"},
+	"transport/internal/gate":    {"transport/internal/wire", "fsm", "fsm/access", "fsm/def", "internal/keyring", "internal/pipeline", "meter", "proto/gen", "transport/conductor", "transport/mcpserver"},
+	"transport/internal/node":    {"transport/internal/wire", "transport/internal/gate", "fsm", "fsm/access", "fsm/def", "fsm/expr", "internal/redact", "meter", "proto/gen", "transport/conductor", "transport/mcpserver", "transport/oidc", "transport/trial"},
+	"transport/internal/worker":  {"transport/internal/wire", "transport/internal/gate", "transport/internal/node", "fsm", "fsm/def", "fsm/expr", "proto/gen"},
+	"transport/internal/service": {"transport/internal/wire", "transport/internal/gate", "transport/internal/node", "transport/internal/worker", "fsm", "fsm/access", "fsm/def", "fsm/expr", "internal/charset", "internal/keyring", "internal/redact", "meter", "proto/gen", "transport/callresult", "transport/conductor", "transport/document", "transport/mcpserver", "transport/oidc", "transport/rawjson", "transport/recordingenc", "transport/trial"},
 
 	"transport/rawjson":      {"fsm/expr"},
 	"transport/callresult":   {"transport/rawjson", "fsm", "fsm/expr"},

@@ -1,0 +1,20 @@
+package gate
+
+import (
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/access"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+)
+
+func TestDeniedProceduresFollowTheMode(t *testing.T) {
+	g, viewer := &Gate{}, &access.Caller{Subject: "account:a"}
+	for _, enforced := range []bool{false, true} {
+		p := access.NewRules(access.Contents{Settings: access.Settings{Enforced: enforced}, Bindings: []access.Binding{{Subject: "account:a", Role: access.RoleViewer}}})
+		denied := g.DeniedProcedures(p, viewer)
+		if denied[apiv1connect.AccessServicePutRoleProcedure] != "cluster.admin" || denied[apiv1connect.ExecutionServiceGetProcedure] != "" ||
+			(denied[apiv1connect.ExecutionServiceTerminateProcedure] == "execution.operate") != enforced {
+			t.Errorf("enforced %t: got %v", enforced, denied)
+		}
+	}
+}

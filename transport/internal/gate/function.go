@@ -1,0 +1,169 @@
+package gate
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/access"
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/transport/internal/wire"
+)
+
+// registerFunction lets a worker register the functions that it may work on.
+var registerFunction = needs(access.TaskWork, access.DefinitionWrite)
+
+// scheduleFunction lets a caller schedule the functions that it may start.
+var scheduleFunction = needs(access.ExecutionStart, access.DefinitionWrite)
+
+// triggerRequirement returns the requirement for a change of triggers. An event trigger reveals the event's messages.
+func triggerRequirement(kinds fsm.TriggerKinds) *requirement {
+	if kinds == fsm.CronTrigger {
+		return &scheduleFunction
+	}
+	return &writeDefinition
+}
+
+// checkCalls refuses the calls of a function that its worker could not cause in another way. The worker may call the
+// tasks and functions that it may work on, and everything that it may start. A built-in task acts with the server's
+// rights, so it needs execution.start for the name of its type. A compensation counts as a call of its step, and a step
+// counts as a job.
+func (g *Gate) checkCalls(req *Request, rs *access.Rules, calls []fsm.Call) error {
+	for i := range calls {
+		c := &calls[i]
+		if c.CompensatedBy != "" {
+			if err := g.checkCalls(req, rs, []fsm.Call{{Kind: c.Kind, Name: c.CompensatedBy, Domain: c.Domain}}); err != nil {
+				return err
+			}
+		}
+		queue, prefix := string(c.Queue()), access.JobPrefix
+		switch {
+		case !c.Kind.HasEffect() && c.Kind != def.CallCompensation, c.Kind == def.CallSend: // the state machine checks a SEND against the stamp
+			continue
+		case c.StartsExecution(), c.Child:
+			queue, prefix = def.FunctionQueue(c.Name, max(1, c.Version)), ""
+		case c.Kind == def.CallTask && def.IsBuiltIn(c.Name):
+			queue, prefix = "", ""
+		}
+		if req.IsAnonymous() || queue != "" && rs.AllowsName(req.caller, access.TaskWork, queue) {
+			continue
+		}
+		if err := g.evaluate(req, rs, &startExecution, prefix+c.Name); err != nil {
+			if queue != "" {
+				err = fmt.Errorf("its worker lacks task.work for the queue %q, and %w", queue, err)
+			}
+			return fmt.Errorf("the function may not call %q: %w", c.Name, err)
+		}
+	}
+	return nil
+}
+
+// coversJob reports whether a name with access.JobPrefix is allowed by a pattern without that prefix. The pattern must
+// match the step, and no workflow that has the step's name or uses it. The job could bypass that workflow's approvals.
+//
+// A stale View is sufficient. It can only miss a new workflow, and the job was allowed until that registration.
+func (g *Gate) coversJob(patterns []string, name string) bool {
+	step, isJob := strings.CutPrefix(name, access.JobPrefix)
+	return isJob && slices.ContainsFunc(patterns, func(pattern string) bool {
+		if !access.Match(pattern, step) {
+			return false
+		}
+		v, _ := g.views.Stale()
+		return !v.HasWorkflowWith(pattern, step)
+	})
+}
+
+// checkPoll refuses a poll for a function, because functions run only on a Work stream.
+func (g *Gate) checkPoll(spec fsm.SlotSpec) error {
+	for _, q := range spec.Queues {
+		if !spec.Once || !strings.Contains(string(q), ".v") { // most polls need no View
+			continue
+		}
+		v, _ := g.Stale()
+		if rej := v.CheckOrdinaryQueue(q); rej != nil {
+			return rej
+		}
+	}
+	return nil
+}
+
+// checkBuild refuses a registration unless the caller may work on each name both inside and outside the build. The
+// first check protects the builds of other applications, and the second protects their function and step names.
+func (g *Gate) checkBuild(req *Request, rs *access.Rules, c *fsm.RegisterBuild) error {
+	functions, steps := DeclaredNames(c)
+	for _, name := range slices.Concat(functions, steps, c.DomainSteps) {
+		if err := g.evaluate(req, rs, &registerFunction, string(fsm.BuildQueue(c.Build, fsm.Queue(name)))); err != nil {
+			if !wire.IsDenied(err) {
+				return err
+			}
+			pattern := fsm.ApplicationOf(c.Build) + "/*:*"
+			return fmt.Errorf("%w. The workers of a build also need the pattern %q%s", err, pattern, grantAdvice(rs, req.caller, pattern))
+		}
+		if err := g.evaluate(req, rs, &registerFunction, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// grantAdvice suggests a command that adds a pattern to the caller's worker binding, or returns "" if there is none.
+// The command repeats the existing patterns, because a grant replaces them.
+func grantAdvice(rs *access.Rules, caller *access.Caller, pattern string) string {
+	quote := func(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
+	canWork := map[string]bool{}
+	for _, role := range slices.Concat(access.BuiltInRoles(), rs.Roles) {
+		canWork[role.Name] = slices.Contains(role.Permissions, access.TaskWork)
+	}
+	for _, subject := range append([]access.Subject{caller.Subject}, caller.Groups...) {
+		for _, b := range rs.Bindings {
+			if b.Subject == subject && canWork[b.Role] && len(b.Patterns) > 0 {
+				return fmt.Sprintf("; to add it to the existing patterns, run `pawl grant %s %s --only %s`",
+					b.Role, quote(string(subject)), quote(strings.Join(b.Patterns, ",")+","+pattern))
+			}
+		}
+	}
+	return ""
+}
+
+// AuthorizeEventTriggers requires definition.write for an event trigger that is not declared yet, because the trigger
+// reveals the event's messages. A cron trigger only starts the worker's own function, so the promotion authorises it.
+func (g *Gate) AuthorizeEventTriggers(ctx context.Context, v fsm.View, c *fsm.RegisterBuild) error {
+	stored, _ := v.BuildDeclarations(c.Build)
+	for i := range c.Functions {
+		f := &c.Functions[i]
+		for _, t := range f.Triggers {
+			if t.Kind != fsm.EventTrigger || isDeclaredTrigger(v, stored, f.Name, t.Source) {
+				continue
+			}
+			if err := g.Require(ctx, access.DefinitionWrite, ""); err != nil {
+				return fmt.Errorf("the event trigger %s.%s is new or changed, and %w. First call the SDK's register function with PAWL_BUILD=%s "+
+					"and a credential that has this permission", f.Name, t.Name, err, c.Build)
+			}
+		}
+	}
+	return nil
+}
+
+// isDeclaredTrigger reports whether a function already has a trigger, or stored declares it. stored may be nil.
+func isDeclaredTrigger(v fsm.View, stored *fsm.RegisterBuild, function string, source []byte) bool {
+	if slices.ContainsFunc(v.Triggers(function), func(t fsm.TriggerInfo) bool { return !t.Removed && bytes.Equal(t.Source, source) }) {
+		return true
+	}
+	return stored != nil && slices.ContainsFunc(stored.Functions, func(f fsm.BuildFunction) bool {
+		return slices.ContainsFunc(f.Triggers, func(t fsm.Trigger) bool { return bytes.Equal(t.Source, source) })
+	})
+}
+
+// DeclaredNames returns the queues of a build's functions and steps, without the build's prefix.
+func DeclaredNames(c *fsm.RegisterBuild) (functions, steps []string) {
+	for i := range c.Functions {
+		functions = append(functions, def.FunctionQueue(c.Functions[i].Name, c.Functions[i].Version))
+	}
+	for _, step := range c.Steps {
+		steps = append(steps, step.Name)
+	}
+	return functions, steps
+}

@@ -1,0 +1,138 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pawlhq/pawl/fsm"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/internal/node"
+	"github.com/pawlhq/pawl/transport/internal/wire"
+	"github.com/pawlhq/pawl/transport/internal/worker"
+)
+
+// Explain says what an execution and its open tasks wait for, or one task.
+func (x *executions) Explain(ctx context.Context, req *apiv1.ExplainExecutionRequest) (*apiv1.ExplainExecutionResponse, error) {
+	id, err := fsm.ParseID(req.Id)
+	switch {
+	case err != nil:
+		return nil, wire.ReadError(wire.WrongID("id", req.Id, "an execution or task", "00000000-0006-8000-8000-000000000000"))
+	case id.Serial != 0 && req.Ref != "":
+		return nil, wire.ReadError(wire.BadField("ref", "requires an execution id, not a task id"))
+	}
+	v, err := x.node.ViewOf(ctx, req.Read, id.Exec)
+	if err != nil {
+		return nil, err
+	}
+	whole, ok := v.ExplainExecution(id.Exec)
+	if !ok {
+		return nil, wire.ReadError(wire.NotFound("execution", id.Exec.String()))
+	}
+	if req.Ref != "" {
+		if id, ok = v.NewestTask(id.Exec, req.Ref); !ok {
+			return nil, wire.ReadError(wire.NotFound("task", req.Ref))
+		}
+	}
+	if id.Serial != 0 {
+		whole.Reasons, whole.More = v.Explain(id), false
+		if len(whole.Reasons) == 0 {
+			return nil, wire.ReadError(wire.NotFound("task", req.Id))
+		}
+	}
+	resp := &apiv1.ExplainExecutionResponse{
+		Status: apiv1.Execution_Status(whole.Status), More: whole.More, Position: wire.Position(v).String(),
+	}
+	explainWakers(ctx, x.node, v, whole.Reasons)
+	explainWorkers(ctx, x.node, whole.Reasons)
+	for i := range whole.Reasons {
+		resp.Reasons = append(resp.Reasons, waitReason(&whole.Reasons[i]))
+	}
+	return resp, nil
+}
+
+func waitReason(r *fsm.Reason) *apiv1.WaitReason {
+	m := &apiv1.WaitReason{
+		TaskId: r.Task.String(), Ref: r.Ref, Kind: r.Kind, Text: wire.ValidText(r.Text), Depth: int32(r.Depth),
+		Until: wire.Timestamp(r.Until), Count: int64(r.Count), Queue: string(r.Queue), TaskType: r.Type,
+		Policy: r.Policy, Key: wire.ValidText(r.Key),
+	}
+	for _, id := range r.Of {
+		m.Of = append(m.Of, id.String())
+	}
+	for _, name := range r.Names {
+		m.Names = append(m.Names, wire.ValidText(name))
+	}
+	return m
+}
+
+// workerLookupTime limits how long an unreachable node can delay an explanation.
+const workerLookupTime = 250 * time.Millisecond
+
+// explainWorkers corrects the reasons of tasks whose workers are connected, but do not respond or belong to another
+// program. State has no record of connections, so it reports that such a queue has no worker.
+func explainWorkers(ctx context.Context, n *node.Node, reasons []fsm.Reason) {
+	queued := func(r fsm.Reason) bool { return r.Kind == fsm.WhyNoWorker || r.Kind == fsm.WhyBehind }
+	if n.Deps.Overview == nil || !slices.ContainsFunc(reasons, queued) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, workerLookupTime)
+	defer cancel()
+	all, _ := n.Deps.Overview.Workers(ctx)
+	for i := range reasons {
+		r := &reasons[i]
+		if !queued(*r) {
+			continue
+		}
+		switch text := cmp.Or(describeSilentWorker(all, r.Queue, r.Caller), describeMissingProgram(all, r)); {
+		case text == "":
+		case r.Kind == fsm.WhyNoWorker:
+			r.Text = text
+		default:
+			r.Text += " " + text
+		}
+	}
+}
+
+// describeMissingProgram explains why the workers of a queue do not receive an own step. It returns "" if one of them
+// may run the step, or if the queue has no worker.
+func describeMissingProgram(all []node.Worker, r *fsm.Reason) string {
+	other := ""
+	for _, w := range all {
+		switch {
+		case !slices.Contains(w.Queues, r.Queue), w.Polls && w.Silent > worker.PollerShown:
+		case w.MayRun(r.Caller):
+			return ""
+		default:
+			other = w.Name
+		}
+	}
+	if other == "" {
+		return ""
+	}
+	return fmt.Sprintf("No worker serves both step %q and its caller, function %q. Worker %q serves other functions, so its step may be different code. "+
+		"Start the caller's program. If the step has moved to another program, serve it in the caller's program again until this task has finished.",
+		r.Queue, r.Function, other)
+}
+
+// describeSilentWorker names the worker of a queue that responded last. It returns "" if the queue has a responsive
+// worker, or no worker.
+func describeSilentWorker(all []node.Worker, queue fsm.Queue, caller fsm.CallerID) string {
+	var last *node.Worker
+	for i, w := range all {
+		switch {
+		case !slices.Contains(w.Queues, queue), !w.MayRun(caller), w.Polls && w.Silent > worker.PollerShown:
+		case w.Polls || w.Silent == 0:
+			return ""
+		case last == nil || w.Silent < last.Silent:
+			last = &all[i]
+		}
+	}
+	if last == nil {
+		return ""
+	}
+	return fmt.Sprintf("Worker %q serves %q, but has not responded for %s, so it gets no tasks. Check its process, CPU limit and network, or restart it.",
+		last.Name, queue, last.Silent.Round(time.Second))
+}
