@@ -94,8 +94,8 @@ test-compiling:
 test-pages: test-tools
 	$(GO) test $(TEST_FLAGS) -parallel 1 -run '$(COMPILING_PAGES)' ./cmd/pawl
 
-# The packages whose goroutines share data. The tests of transport and cmd/pawl/server also cover transport/conductor and sdk/sdktest.
-CONCURRENT = ./meter ./backup/... ./cluster/... ./scheduler ./builtin/... ./internal/tracing ./transport ./transport/internal/... ./transport/trial ./sdk ./sdk/internal/... ./sdk/e2e ./cmd/pawl/server ./jepsen/nemesis
+# The packages whose goroutines share data. The tests of transport and internal/server also cover transport/conductor and sdk/sdktest.
+CONCURRENT = ./meter ./backup/... ./cluster/... ./scheduler ./builtin/... ./internal/tracing ./transport ./transport/internal/... ./transport/trial ./sdk ./sdk/internal/... ./sdk/e2e ./internal/server ./jepsen/nemesis
 
 # TLS handshakes dominate the cluster tests if the race detector instruments their arithmetic, which shares no data.
 RACE = -race $(foreach package,ecdh $(addprefix internal/fips140/,edwards25519/... mlkem nistec/... sha3),-gcflags=crypto/$(package)=-race=false)

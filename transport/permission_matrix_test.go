@@ -15,11 +15,11 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/pawlhq/pawl/cmd/pawl/ports"
-	"github.com/pawlhq/pawl/cmd/pawl/server"
-	"github.com/pawlhq/pawl/cmd/pawl/testcluster"
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/ports"
+	"github.com/pawlhq/pawl/internal/server"
+	"github.com/pawlhq/pawl/internal/testcluster"
 	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/transport"

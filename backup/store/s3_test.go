@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/builtin/servertest"
-	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/internal/ports"
 )
 
 // setEnv clears all S3 settings, hides the shared files of the user, and applies NAME=VALUE pairs.

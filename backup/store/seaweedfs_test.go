@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/builtin/servertest"
-	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/internal/ports"
 )
 
 func TestSeaweedFSAcceptsTheSignatures(t *testing.T) {

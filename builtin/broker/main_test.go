@@ -14,9 +14,9 @@ import (
 
 	"github.com/pawlhq/pawl/builtin/servertest"
 	"github.com/pawlhq/pawl/builtin/web"
-	"github.com/pawlhq/pawl/cmd/pawl/ports"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/internal/ports"
 )
 
 // soon bounds what a test waits for: a server in this process answers in milliseconds.

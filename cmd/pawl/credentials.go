@@ -15,9 +15,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/pawlhq/pawl/cmd/pawl/server"
 	"github.com/pawlhq/pawl/internal/keyring"
 	"github.com/pawlhq/pawl/internal/keyring/keydir"
+	"github.com/pawlhq/pawl/internal/server"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 

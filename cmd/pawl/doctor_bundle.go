@@ -11,7 +11,7 @@ import (
 
 	"github.com/pawlhq/pawl/backup"
 	"github.com/pawlhq/pawl/cmd/pawl/doctor"
-	"github.com/pawlhq/pawl/cmd/pawl/server"
+	"github.com/pawlhq/pawl/internal/server"
 )
 
 func newDoctorBundle(g *globals) *cobra.Command {

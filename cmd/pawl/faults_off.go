@@ -2,7 +2,7 @@
 
 package main
 
-import "github.com/pawlhq/pawl/cmd/pawl/server"
+import "github.com/pawlhq/pawl/internal/server"
 
 // canBreak reports whether this binary can inject disk and clock faults into its servers.
 const canBreak = false

@@ -5,7 +5,7 @@ package main
 import (
 	"os"
 
-	"github.com/pawlhq/pawl/cmd/pawl/server"
+	"github.com/pawlhq/pawl/internal/server"
 	"github.com/pawlhq/pawl/jepsen/inject"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/cluster/guard"
-	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/internal/ports"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 )
 

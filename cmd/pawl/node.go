@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pawlhq/pawl/backup"
-	"github.com/pawlhq/pawl/cmd/pawl/server"
+	"github.com/pawlhq/pawl/internal/server"
 )
 
 func newNode(g *globals) *cobra.Command {

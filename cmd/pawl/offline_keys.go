@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pawlhq/pawl/backup"
-	"github.com/pawlhq/pawl/cmd/pawl/server"
 	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/server"
 )
 
 // withServerConfig adds --config to a command that reads a data directory or a backup.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/cluster/guard"
-	"github.com/pawlhq/pawl/cmd/pawl/server"
+	"github.com/pawlhq/pawl/internal/server"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 

@@ -19,8 +19,8 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/pawlhq/pawl/cluster/guard"
-	"github.com/pawlhq/pawl/cmd/pawl/ports"
 	"github.com/pawlhq/pawl/internal/apistub"
+	"github.com/pawlhq/pawl/internal/ports"
 	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/judge"

@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pawlhq/pawl/cmd/pawl/testcluster"
+	"github.com/pawlhq/pawl/internal/testcluster"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	pawl "github.com/pawlhq/pawl/sdk"
 )

@@ -3,9 +3,9 @@ package main
 import (
 	"net/http"
 
-	"github.com/pawlhq/pawl/cmd/pawl/server"
 	"github.com/pawlhq/pawl/docs"
 	"github.com/pawlhq/pawl/docs/manual"
+	"github.com/pawlhq/pawl/internal/server"
 	"github.com/pawlhq/pawl/web"
 )
 

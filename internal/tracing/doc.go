@@ -5,5 +5,5 @@
 // MaxUnmarked spans, and the copies are equal. The exporter never delays an entry: if the receiver cannot keep up,
 // the oldest spans are dropped and counted.
 //
-// Package cmd/pawl/server connects the Exporter to the replica and to the leader's jobs.
+// Package internal/server connects the Exporter to the replica and to the leader's jobs.
 package tracing

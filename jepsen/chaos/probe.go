@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pawlhq/pawl/cmd/pawl/server"
+	"github.com/pawlhq/pawl/internal/server"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/inject"
 	"github.com/pawlhq/pawl/jepsen/workload"

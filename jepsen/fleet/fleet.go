@@ -19,10 +19,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pawlhq/pawl/cmd/pawl/ports"
 	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/internal/keyring"
 	"github.com/pawlhq/pawl/internal/platform"
+	"github.com/pawlhq/pawl/internal/ports"
 	"github.com/pawlhq/pawl/jepsen/nemesis"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pawlhq/pawl/cmd/pawl/ports"
 	"github.com/pawlhq/pawl/internal/apistub"
+	"github.com/pawlhq/pawl/internal/ports"
 	"github.com/pawlhq/pawl/internal/syncx"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )

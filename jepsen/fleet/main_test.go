@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/builtin"
-	"github.com/pawlhq/pawl/cmd/pawl/server"
+	"github.com/pawlhq/pawl/internal/server"
 )
 
 // TestMain makes this test binary run as a server too, so that a fleet has something to start.

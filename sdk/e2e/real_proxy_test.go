@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/internal/ports"
 	"github.com/pawlhq/pawl/internal/testwait"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pawlhq/pawl/cmd/pawl/testcluster"
+	"github.com/pawlhq/pawl/internal/testcluster"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	"github.com/pawlhq/pawl/sdk/sdktest"

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pawlhq/pawl/cmd/pawl/testcluster"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/internal/testcluster"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pawlhq/pawl/cmd/pawl/testcluster"
+	"github.com/pawlhq/pawl/internal/testcluster"
 )
 
 // Lost is how many answers were lost.

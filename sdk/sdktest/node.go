@@ -1,8 +1,8 @@
 package sdktest
 
 import (
-	"github.com/pawlhq/pawl/cmd/pawl/server"
-	"github.com/pawlhq/pawl/cmd/pawl/testcluster"
+	"github.com/pawlhq/pawl/internal/server"
+	"github.com/pawlhq/pawl/internal/testcluster"
 )
 
 // Leader returns the number of the leader. It waits for an election if necessary.

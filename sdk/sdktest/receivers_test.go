@@ -19,8 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/pawlhq/pawl/builtin/servertest"
-	"github.com/pawlhq/pawl/cmd/pawl/ports"
 	"github.com/pawlhq/pawl/internal/platform"
+	"github.com/pawlhq/pawl/internal/ports"
 )
 
 // change is what a listener is told, as far as tests look at it.

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/pawlhq/pawl/cmd/pawl/testcluster"
+	"github.com/pawlhq/pawl/internal/testcluster"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/pawlhq/pawl/cmd/pawl/server"
+	"github.com/pawlhq/pawl/internal/server"
 )
 
 // pageSize is the most executions that one page of a listing has.

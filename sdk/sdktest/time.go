@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/pawlhq/pawl/cmd/pawl/testcluster"
+	"github.com/pawlhq/pawl/internal/testcluster"
 )
 
 // Advance moves cluster time forward by d. It steps from one timer to the next, so each timer

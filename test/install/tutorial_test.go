@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pawlhq/pawl/cmd/pawl/ports"
 	"github.com/pawlhq/pawl/internal/platform"
+	"github.com/pawlhq/pawl/internal/ports"
 )
 
 // commandTimeout limits one command of the tutorial, which may have to wait until the Go SDK is compiled.

@@ -10,7 +10,7 @@ import (
 	"runtime"
 	"strings"
 
-	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/internal/ports"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/test/peers/go/load"
 )

@@ -106,14 +106,14 @@ var floors = withMachineLayers(map[string][]string{
 	"examples": {"sdk"},
 
 	"sdk":             {"proto/gen"},
-	"sdk/sdktest":     {"internal/keyring", "proto/gen", "sdk", "cmd/pawl/server", "cmd/pawl/testcluster", "builtin", "fsm"},
+	"sdk/sdktest":     {"internal/keyring", "proto/gen", "sdk", "internal/server", "internal/testcluster", "builtin", "fsm"},
 	"examples/order":  {"sdk"},
 	"jepsen/model":    nil,
 	"jepsen/nemesis":  nil,
 	"test/planted":    nil,
 	"jepsen/seed":     nil,
 	"jepsen/sim":      nil,
-	"jepsen/fleet":    {"internal/testlog", "internal/keyring", "jepsen/nemesis", "cluster/guard", "cmd/pawl/ports", "sdk", "proto/gen"},
+	"jepsen/fleet":    {"internal/testlog", "internal/keyring", "jepsen/nemesis", "cluster/guard", "internal/ports", "sdk", "proto/gen"},
 	"jepsen/judge":    {"proto/gen"},
 	"jepsen/orders":   {"jepsen/fleet", "jepsen/judge", "examples/order", "sdk", "proto/gen"},
 	"test/upgrade":    {"jepsen/fleet", "jepsen/judge", "examples/order", "sdk", "proto/gen", "cluster/guard", "fsm"},
@@ -121,24 +121,28 @@ var floors = withMachineLayers(map[string][]string{
 	"jepsen/inject":   {"cluster/disk", "cluster/guard"},
 	"jepsen/workload": {"jepsen/judge", "sdk", "proto/gen"},
 
-	"test/nginxtest":   {"cmd/pawl/ports", "internal/testlog", "jepsen/fleet"},
+	"test/nginxtest":   {"internal/ports", "internal/testlog", "jepsen/fleet"},
 	"test/conformance": {"test/nginxtest", "jepsen/fleet", "sdk", "proto/gen"},
 	"test/proxy":       {"test/nginxtest", "jepsen/fleet", "sdk", "proto/gen"},
-	"test/serverless":  {"cmd/pawl/ports", "internal/testlog", "jepsen/fleet", "sdk", "proto/gen"},
+	"test/serverless":  {"internal/ports", "internal/testlog", "jepsen/fleet", "sdk", "proto/gen"},
 	"test/apps":        {"sdk"},
 	"test/platforms":   {"jepsen/fleet", "jepsen/orders"},
 	"test/ledger":      {"jepsen/fleet", "test/serverless", "sdk", "proto/gen"},
-	"test/release":     {"jepsen/fleet", "jepsen/judge", "jepsen/orders", "examples/order", "cmd/pawl/ports", "internal/keyring", "meter", "sdk", "proto/gen"},
+	"test/release":     {"jepsen/fleet", "jepsen/judge", "jepsen/orders", "examples/order", "internal/ports", "internal/keyring", "meter", "sdk", "proto/gen"},
 	"test/compare":     {"jepsen/fleet", "fsm", "fsm/def", "sdk"},
-	"test/peers":       {"jepsen/fleet", "cmd/pawl/ports", "sdk", "proto/gen"},
+	"test/peers":       {"jepsen/fleet", "internal/ports", "sdk", "proto/gen"},
 
-	"jepsen/chaos": {"internal/testlog", "fsm/access", "internal/keyring", "sdk", "jepsen/inject", "jepsen/workload", "jepsen/fleet", "jepsen/judge", "jepsen/nemesis", "jepsen/orders", "cmd/pawl/server", "proto/gen"},
+	"jepsen/chaos": {"internal/testlog", "fsm/access", "internal/keyring", "sdk", "jepsen/inject", "jepsen/workload", "jepsen/fleet", "jepsen/judge", "jepsen/nemesis", "jepsen/orders", "internal/server", "proto/gen"},
 	"tools":        nil,
 	"cmd/zonegen":  nil,
 	"cmd/fsmgen":   nil,
 	"cmd/sdkref":   nil,
 
-	"cmd/pawl/testcluster": {"internal/testlog", "builtin", "cmd/pawl/ports", "cmd/pawl/server", "fsm", "sdk"},
+	"internal/testcluster": {"internal/testlog", "builtin", "internal/ports", "internal/server", "fsm", "sdk"},
+
+	// These packages only forward to their replacements, for the tests of earlier releases.
+	"cmd/pawl/ports":       {"internal/ports"},
+	"cmd/pawl/testcluster": {"internal/server", "internal/testcluster", "sdk"},
 
 	"cmd/pawl/scaffold":        nil,
 	"cmd/pawl/scaffold/golang": {"sdk"},
@@ -146,14 +150,14 @@ var floors = withMachineLayers(map[string][]string{
 	"test/install":             nil,
 
 	"cmd/pawl/shop":   {"sdk", "proto/gen"},
-	"cmd/pawl/ports":  nil,
-	"cmd/pawl/server": {"internal/connlimit", "internal/pipeline", "internal/tracing", "cluster/journal", "internal/keyring", "fsm/access", "cluster/archive", "cluster/clock", "internal/charset", "meter", "fsm", "fsm/def", "backup", "backup/store", "cluster", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "scheduler", "builtin", "builtin/waker", "builtin/web", "builtin/broker", "transport", "transport/conductor", "transport/document"},
-	"cmd/pawl/doctor": {"internal/keyring", "fsm/access", "backup", "cmd/pawl/server", "cluster/disk", "cluster/guard", "fsm/def", "meter", "proto/gen"},
-	"cmd/pawl":        {"internal/recording", "internal/keyring", "fsm/access", "backup", "backup/store", "internal/charset", "docs", "web", "cmd/pawl/scaffold", "cmd/pawl/supervisor", "cmd/pawl/doctor", "cmd/pawl/testcluster", "cmd/pawl/shop", "jepsen/inject", "cmd/pawl/server", "cmd/pawl/ports", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "builtin", "sdk", "proto/gen", "fsm", "fsm/def", "fsm/expr", "fsm/query", "fsm/search", "cluster/guard", "transport/document", "transport/oidc"},
+	"internal/ports":  nil,
+	"internal/server": {"internal/connlimit", "internal/pipeline", "internal/tracing", "cluster/journal", "internal/keyring", "fsm/access", "cluster/archive", "cluster/clock", "internal/charset", "meter", "fsm", "fsm/def", "backup", "backup/store", "cluster", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "scheduler", "builtin", "builtin/waker", "builtin/web", "builtin/broker", "transport", "transport/conductor", "transport/document"},
+	"cmd/pawl/doctor": {"internal/keyring", "fsm/access", "backup", "internal/server", "cluster/disk", "cluster/guard", "fsm/def", "meter", "proto/gen"},
+	"cmd/pawl":        {"internal/recording", "internal/keyring", "fsm/access", "backup", "backup/store", "internal/charset", "docs", "web", "cmd/pawl/scaffold", "cmd/pawl/supervisor", "cmd/pawl/doctor", "internal/testcluster", "cmd/pawl/shop", "jepsen/inject", "internal/server", "internal/ports", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "builtin", "sdk", "proto/gen", "fsm", "fsm/def", "fsm/expr", "fsm/query", "fsm/search", "cluster/guard", "transport/document", "transport/oidc"},
 })
 
 // testOnly lists what test files may import besides.
-var testOnly = []string{"internal/testlog", "builtin/servertest", "internal/corpus", "internal/pipeline", "cmd/pawl/testcluster", "internal/tracing", "cmd/pawl/server", "internal/keyring", "fsm/access", "test/upgrade", "jepsen/model", "jepsen/nemesis", "jepsen/seed", "fsm", "fsm/query", "fsm/types", "fsm/search", "fsm/def", "fsm/expr", "cluster/disk", "cluster/guard", "scheduler", "builtin", "builtin/web", "sdk/sdktest", "sdk", "proto/gen", "transport", "cmd/pawl/ports", "meter"}
+var testOnly = []string{"internal/testlog", "builtin/servertest", "internal/corpus", "internal/pipeline", "internal/testcluster", "internal/tracing", "internal/server", "internal/keyring", "fsm/access", "test/upgrade", "jepsen/model", "jepsen/nemesis", "jepsen/seed", "fsm", "fsm/query", "fsm/types", "fsm/search", "fsm/def", "fsm/expr", "cluster/disk", "cluster/guard", "scheduler", "builtin", "builtin/web", "sdk/sdktest", "sdk", "proto/gen", "transport", "internal/ports", "meter"}
 
 // sourceFiles walks the Go files of the module that people write.
 func sourceFiles(t *testing.T, visit func(path string, file *ast.File, set *token.FileSet)) {
@@ -215,8 +219,25 @@ func TestFoldersImportLowerFloorsOnly(t *testing.T) {
 			if floor == "internal/testwait" {
 				allowed = strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, "test/")
 			}
+			if floor == "cmd/pawl/ports" || floor == "cmd/pawl/testcluster" {
+				allowed = path == "cmd/pawl/forwarders_test.go"
+			}
 			if !allowed {
 				t.Errorf("%s imports %s: not on a lower floor", path, target)
+			}
+		}
+	})
+}
+
+// A library that other directories need belongs in internal. This rule also applies to tests and to separate modules.
+func TestNothingOutsideCmdImportsCmd(t *testing.T) {
+	sourceFiles(t, func(path string, file *ast.File, _ *token.FileSet) {
+		if strings.HasPrefix(path, "cmd/") {
+			return
+		}
+		for _, spec := range file.Imports {
+			if target := importPath(spec); strings.HasPrefix(target, module+"cmd/") {
+				t.Errorf("%s imports %s; move that package to internal", path, target)
 			}
 		}
 	})

@@ -33,8 +33,10 @@ override() {
 # The nodes retain little log, so that the test can force a snapshot transfer. The log must still outlast that transfer,
 # or the follower needs the next snapshot as soon as it has installed one, and never catches up.
 ldflags='-s -w'
-if [ -f cmd/pawl/server/small_log.go ]; then
-  ldflags="$ldflags -X github.com/pawlhq/pawl/cmd/pawl/server.smallLog=true"
+server=internal/server
+[ -d $server ] || server=cmd/pawl/server # Releases up to 0.5.0 have the package there.
+if [ -f $server/small_log.go ]; then
+  ldflags="$ldflags -X github.com/pawlhq/pawl/$server.smallLog=true"
 else # Releases up to 0.4.0 lack that variable.
   override cluster/config.go defaultKeep '512 << 10'
   override cluster/config.go defaultSnapMin '128 << 10'

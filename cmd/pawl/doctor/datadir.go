@@ -8,8 +8,8 @@ import (
 	"github.com/pawlhq/pawl/backup"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
-	"github.com/pawlhq/pawl/cmd/pawl/server"
 	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/server"
 )
 
 // Folder checks the data directory of a stopped node. keys may be nil unless the directory is encrypted.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pawlhq/pawl/cmd/pawl/server"
+	"github.com/pawlhq/pawl/internal/server"
 )
 
 // lostQuorum adds a finding for each survivor of a permanent loss of quorum, and reports whether it added any.

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/internal/ports"
 )
 
 // Attributes of the server's spans.

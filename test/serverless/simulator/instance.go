@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/internal/ports"
 )
 
 // listenPollTime is the interval at which the platform checks whether a new process listens.

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/pawlhq/pawl/cmd/pawl/server"
+	"github.com/pawlhq/pawl/internal/server"
 )
 
 // nodeState describes a node for the console's panel.

@@ -18,9 +18,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pawlhq/pawl/cmd/pawl/ports"
 	"github.com/pawlhq/pawl/internal/keyring"
 	"github.com/pawlhq/pawl/internal/keyring/keydir"
+	"github.com/pawlhq/pawl/internal/ports"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )

@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/builtin"
-	"github.com/pawlhq/pawl/cmd/pawl/ports"
-	"github.com/pawlhq/pawl/cmd/pawl/server"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/internal/platform"
+	"github.com/pawlhq/pawl/internal/ports"
+	"github.com/pawlhq/pawl/internal/server"
 	"github.com/pawlhq/pawl/internal/syncx"
 	"github.com/pawlhq/pawl/internal/testlog"
 )

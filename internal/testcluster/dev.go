@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pawlhq/pawl/cmd/pawl/server"
 	"github.com/pawlhq/pawl/internal/platform"
+	"github.com/pawlhq/pawl/internal/server"
 	"github.com/pawlhq/pawl/internal/syncx"
 )
 

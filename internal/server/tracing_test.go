@@ -17,8 +17,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/pawlhq/pawl/backup"
-	"github.com/pawlhq/pawl/cmd/pawl/server"
-	"github.com/pawlhq/pawl/cmd/pawl/testcluster"
+	"github.com/pawlhq/pawl/internal/server"
+	"github.com/pawlhq/pawl/internal/testcluster"
 	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/internal/tracing"

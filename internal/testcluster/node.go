@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pawlhq/pawl/cmd/pawl/server"
 	"github.com/pawlhq/pawl/internal/platform"
+	"github.com/pawlhq/pawl/internal/server"
 )
 
 // Node is a member of a cluster, whether its server runs or not. Changes to Config and Options apply at its next start.

@@ -40,14 +40,14 @@ func TestVariablesOfOtherProgramsAreNotSuspect(t *testing.T) {
 }
 
 func TestEveryVariableInTheManualIsKnown(t *testing.T) {
-	pages, err := filepath.Glob("../../../docs/*.md")
+	pages, err := filepath.Glob("../../docs/*.md")
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("got %d pages and the error %v, want the manual", len(pages), err)
 	}
 	// Docker Compose reads the first three itself. The others are examples of mistakes.
 	exempt := []string{"PAWL_IMAGE", "PAWL_MEMORY", "PAWL_OTLP_ENDPOINT", "PAWL_DAAT", "PAWL_DATA_DIR"}
 	variable := regexp.MustCompile(`\bPAWL_\w*[A-Z]\b`)
-	nested, _ := filepath.Glob("../../../docs/*/*.md") // the pattern is valid
+	nested, _ := filepath.Glob("../../docs/*/*.md") // the pattern is valid
 	for _, page := range append(pages, nested...) {
 		text, err := os.ReadFile(page)
 		if err != nil {

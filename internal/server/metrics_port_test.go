@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/cluster/disk"
-	"github.com/pawlhq/pawl/cmd/pawl/ports"
 	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/ports"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/meter"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
