@@ -38,7 +38,7 @@ func newAccountCreate(g *globals) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnAccess, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Access().PutAccount(ctx, req)
 				if err != nil {
 					return err
@@ -166,7 +166,7 @@ func newAccountDelete(g *globals) *cobra.Command {
 		Use: "delete NAME", Short: "Delete an account with its tokens and bindings", Example: "  pawl account delete mailer", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.DeleteAccountRequest{Name: args[0]}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnAccess, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Access().DeleteAccount(ctx, req)
 				if err != nil {
 					return err

@@ -80,8 +80,12 @@ func defaultWorkloads(secure bool) []string {
 	})
 }
 
+func defaultChaosFlags() chaosFlags {
+	return chaosFlags{nodes: 3, duration: time.Minute, patience: servedWithin, nemesis: chaos.DefaultKinds(canBreak), workload: defaultWorkloads(false), input: "{}"}
+}
+
 func newChaosRun(g *globals) *cobra.Command {
-	f := chaosFlags{nodes: 3, duration: time.Minute, patience: servedWithin, nemesis: chaos.DefaultKinds(canBreak), workload: defaultWorkloads(false), input: "{}"}
+	f := defaultChaosFlags()
 	var about strings.Builder
 	fmt.Fprintf(&about, "  %-10s process orders with a worker process that fails occasionally\n", ordersWorkload)
 	for name, does := range workload.About {
@@ -139,6 +143,14 @@ Exit codes: 0 if all guarantees held, 8 if one was violated, 9 if the run is inc
 	c.Flags().Uint64Var(&f.seed, "seed", 0, "seed of the fault schedule; 0 picks a random seed")
 	c.Flags().StringVar(&f.report, "report", "", "directory for the HTML report, the JSON report and the evidence")
 	return c
+}
+
+// resolveFaults validates names as "pawl chaos run --faults" does, and returns the names that a report uses for them.
+func resolveFaults(names ...string) ([]string, error) {
+	f := defaultChaosFlags()
+	f.nemesis = names
+	_, err := f.check(nil)
+	return f.nemesis, err
 }
 
 // check validates the flags, and returns the user's workflow, if there is one.
@@ -326,7 +338,7 @@ func runChaos(cmd *cobra.Command, g *globals, f chaosFlags, own *workload.Own) e
 	if err != nil {
 		return &codedError{exitFailed, fmt.Errorf("%w (logs are in %s)", err, dir)}
 	}
-	e.Version, e.Command, e.Profile = fullVersion(), command, f.profile
+	e.Version, e.Command, e.Profile = g.fullVersion, command, f.profile
 	return reportEvidence(cmd, g, e, f.report, dir)
 }
 

@@ -114,13 +114,13 @@ func TestChaosRefusesToWaitForAFaultThatCannotOccur(t *testing.T) {
 
 func TestFaultAliasesResolveToTheReportedNames(t *testing.T) {
 	t.Parallel()
-	f := chaosFlags{nodes: 3, profile: "lan", duration: time.Minute, patience: servedWithin, workload: defaultWorkloads(false), nemesis: []string{
+	faults, err := resolveFaults(
 		"log-loss", "remove-node", "partition", "partition-in", "partition-out", "partition-clients", "pause-workers", "overload", "cut", "kill",
-	}}
-	if _, err := f.check(nil); err != nil {
+	)
+	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := strings.Join(f.nemesis, " "), "gutted dismissed cut deaf mute away zombie storm cut kill"; got != want {
+	if got, want := strings.Join(faults, " "), "gutted dismissed cut deaf mute away zombie storm cut kill"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -103,7 +103,7 @@ func newClusterTransfer(g *globals) *cobra.Command {
 			if len(args) == 1 {
 				req.To = args[0]
 			}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnCluster, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Cluster().Transfer(ctx, req)
 				if err != nil {
 					return err

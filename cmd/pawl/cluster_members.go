@@ -52,7 +52,7 @@ of the process list, set PAWL_JOIN_TOKEN instead of --join-token.`,
 				return usagef("ttl: must be greater than 0")
 			}
 			req := &apiv1.CreateTokenRequest{TtlSeconds: wholeSeconds(ttl)}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnCluster, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Cluster().CreateToken(ctx, req)
 				if err != nil {
 					return err

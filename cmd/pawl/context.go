@@ -18,7 +18,7 @@ type destination struct {
 	// Credential describes the credential for "pawl context show".
 	Credential string `json:"credential,omitempty"`
 
-	saved clusterContext // zero unless the address comes from this context
+	saved clusterContext `json:"-"` // zero unless the address comes from this context
 }
 
 // destinationOf selects the cluster. Flags override environment variables, which override the context

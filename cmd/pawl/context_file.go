@@ -28,7 +28,7 @@ type contextFile struct {
 	Current  string                    `yaml:"current,omitempty"`
 	Contexts map[string]clusterContext `yaml:"contexts"`
 
-	path string // empty if the user has no home directory
+	path string `yaml:"-"` // empty if the user has no home directory
 }
 
 // clusterContext holds the connection settings of one cluster.

@@ -17,7 +17,6 @@ import (
 
 	"github.com/pawlhq/pawl/internal/keyring"
 	"github.com/pawlhq/pawl/internal/keyring/keydir"
-	"github.com/pawlhq/pawl/internal/server"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -59,7 +58,7 @@ func credentialsFromEnvironment() credentials {
 		TokenFile: os.Getenv("PAWL_TOKEN_FILE"), CAFile: os.Getenv("PAWL_CA_FILE"),
 		ClientCertFile: os.Getenv("PAWL_CLIENT_CERT_FILE"), ClientKeyFile: os.Getenv("PAWL_CLIENT_KEY_FILE"),
 	}
-	if token := strings.TrimSpace(os.Getenv("PAWL_TOKEN")); server.IsClientToken(token) {
+	if token := strings.TrimSpace(os.Getenv("PAWL_TOKEN")); keyring.IsClientToken(token) {
 		c.Token, c.TokenFile = token, ""
 	}
 	return c
@@ -203,6 +202,6 @@ func environmentWithoutCredentials() []string {
 	names := []string{"PAWL_TOKEN_FILE", "PAWL_KEYS", "PAWL_CLUSTER_KEY", "PAWL_CLIENT_CERT_FILE", "PAWL_CLIENT_KEY_FILE"}
 	return slices.DeleteFunc(os.Environ(), func(variable string) bool {
 		name, value, _ := strings.Cut(variable, "=")
-		return slices.Contains(names, name) || name == "PAWL_TOKEN" && server.IsClientToken(strings.TrimSpace(value))
+		return slices.Contains(names, name) || name == "PAWL_TOKEN" && keyring.IsClientToken(strings.TrimSpace(value))
 	})
 }

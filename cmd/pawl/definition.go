@@ -70,7 +70,7 @@ func newDefinitionDelete(g *globals) *cobra.Command {
 				return usagef("reason: needs --task-type, because workflow definitions have no revisions")
 			}
 			req := &apiv1.DeleteDefinitionRequest{Name: args[0], Version: number}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnRegistry, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Definitions().Delete(ctx, req)
 				if err != nil {
 					return err

@@ -281,6 +281,13 @@ type registered struct {
 	Skipped   bool  `json:"skipped,omitempty"`
 }
 
+// AddHints suggests starting a workflow that was registered.
+func (r registered) AddHints(h *hints) {
+	if r.Kind == "WORKFLOW" {
+		h.add("execution start", r.Name)
+	}
+}
+
 // takenBy finds that a version is registered with other contents. The server looks again;
 // this is so that the first documents of several are not registered when a later one
 // cannot be.

@@ -140,7 +140,7 @@ func dev(cmd *cobra.Command, g *globals, f devFlags) error {
 	if f.logLevel == devLogLevel {
 		log = slog.New(calmHandler{log.Handler(), func() bool { return !ready.Load() || ctx.Err() != nil || !nodes.Recovered() }})
 	}
-	if nodes, err = testcluster.ListenDev(cfgs, server.Options{Log: log, Version: version, Quick: true, Site: mountSite, Development: true}); err != nil {
+	if nodes, err = testcluster.ListenDev(cfgs, server.Options{Log: log, Version: g.version, Quick: true, Site: mountSite, Development: true}); err != nil {
 		return err
 	}
 	running, stop := context.WithCancel(context.WithoutCancel(ctx)) // The nodes stop last, so that the workers can release their tasks.

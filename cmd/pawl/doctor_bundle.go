@@ -36,7 +36,7 @@ permission cluster.admin.`,
 				name = args[0]
 			}
 			return writeBundle(cmd, g, name, doctor.BundleOptions{
-				Addresses: strings.Split(g.address, ","), Discovery: g.discovery, CPUProfile: cpuProfile, Version: fullVersion(),
+				Addresses: strings.Split(g.address, ","), Discovery: g.discovery, CPUProfile: cpuProfile, Version: g.fullVersion,
 			})
 		},
 	}

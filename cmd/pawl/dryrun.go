@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/pawlhq/pawl/fsm"
-	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -31,74 +29,33 @@ func printDryRun(g *globals, cmd *cobra.Command, effects ...string) error {
 	return done(g, cmd, map[string]any{"dryRun": true, "would": effects}, "would "+strings.Join(effects, "\nwould "))
 }
 
-// change is like call, for an f that sends req. A dry run does not call f. It only reads from the cluster,
-// to report the effect of req or the reason for its rejection.
-func (g *globals) change(cmd *cobra.Command, req proto.Message, f func(ctx context.Context, c *pawl.Client) error) error {
+// effectFunc describes the effect of a request, or returns the reason for its rejection. It only reads from the cluster.
+// The text is meaningless if the error is not nil.
+type effectFunc func(ctx context.Context, c *pawl.Client, req proto.Message) (string, error)
+
+// noDryRun returns the error of an effectFunc for a request that it does not support.
+func noDryRun(req proto.Message) error {
+	return fmt.Errorf("%s has no dry run", proto.MessageName(req))
+}
+
+// change is like call, for an f that sends req. A dry run does not call f, and prints the effect of req instead.
+func (g *globals) change(cmd *cobra.Command, effect effectFunc, req proto.Message, f func(ctx context.Context, c *pawl.Client) error) error {
 	if isDryRun(cmd) {
-		return g.rehearse(cmd, req)
+		return g.rehearse(cmd, effect, req)
 	}
 	return g.call(cmd, f)
 }
 
-func (g *globals) rehearse(cmd *cobra.Command, requests ...proto.Message) error {
+func (g *globals) rehearse(cmd *cobra.Command, effect effectFunc, requests ...proto.Message) error {
 	return g.call(cmd, func(ctx context.Context, c *pawl.Client) (err error) {
 		effects := make([]string, len(requests))
 		for i, req := range requests {
-			if effects[i], err = effectOfRequest(ctx, c, req); err != nil {
+			if effects[i], err = effect(ctx, c, req); err != nil {
 				return err
 			}
 		}
 		return printDryRun(g, cmd, effects...)
 	})
-}
-
-// effectOfRequest describes the effect of a request. The text is meaningless if the error is not nil.
-func effectOfRequest(ctx context.Context, c *pawl.Client, req proto.Message) (string, error) {
-	switch r := req.(type) {
-	case *apiv1.StartExecutionRequest:
-		return wouldStart(ctx, c, r)
-	case *apiv1.SignalExecutionRequest:
-		return wouldSignalOnce(ctx, c, r)
-	case *apiv1.PushMessageRequest:
-		id, _, err := openWaits(ctx, c, r.ExecutionId, "")
-		return "send a message to execution " + r.ExecutionId, cmp.Or(err, wellFormed(&fsm.PushMessage{Exec: id, Message: []byte(r.Body)}))
-	case *apiv1.PollTasksRequest:
-		return wouldPoll(ctx, c, r)
-	case *apiv1.CompleteTaskRequest:
-		return wouldReport(ctx, c, r.Lease, &apiv1.UpdateTaskRequest{TaskId: r.TaskId, Status: apiv1.Task_COMPLETED, Output: r.Output})
-	case *apiv1.FailTaskRequest:
-		return wouldReport(ctx, c, r.Lease, &apiv1.UpdateTaskRequest{TaskId: r.TaskId, Status: failedStatus(r.Terminal), Output: r.Output, Reason: r.Reason})
-	case *apiv1.UpdateTaskRequest:
-		return wouldReport(ctx, c, 0, r)
-	case *apiv1.PauseQueueRequest:
-		return wouldSwitchQueue(ctx, c, r.Name, true)
-	case *apiv1.ResumeQueueRequest:
-		return wouldSwitchQueue(ctx, c, r.Name, false)
-	case *apiv1.OpenPolicyRequest:
-		return wouldOpen(ctx, c, r)
-	case *apiv1.ClosePolicyRequest:
-		return wouldClose(ctx, c, r)
-	case *apiv1.SetEntityRequest:
-		return wouldSetEntity(ctx, c, r)
-	case *apiv1.DeleteEntityRequest:
-		return wouldDeleteEntity(ctx, c, r)
-	case *apiv1.PublishRequest:
-		return wouldPublish(ctx, c, r)
-	case *apiv1.DropNoticesRequest:
-		return wouldDrop(ctx, c, r.Sink)
-	case *apiv1.TransferLeadershipRequest:
-		return wouldTransfer(ctx, c, r.To)
-	case *apiv1.CreateTokenRequest:
-		return "create a token that lets one node join within " + ageText(r.TtlSeconds), nil
-	case *apiv1.SetMemoryRequest:
-		res, err := c.Retention().List(ctx, &apiv1.ListRetentionRequest{})
-		stay := "the default time"
-		if r.Seconds > 0 {
-			stay = ageText(r.Seconds)
-		}
-		return "keep executions in memory for " + stay + " after they finish; the current setting is " + ageText(res.GetMemorySeconds()), err
-	}
-	return effectOnRegistry(ctx, c, req)
 }
 
 // refusalf returns an error in the form that a cluster returns, with a code from docs/codes.md.

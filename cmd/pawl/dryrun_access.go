@@ -15,7 +15,7 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// effectOnAccess is effectOfRequest for accounts, tokens, roles, providers and bindings.
+// effectOnAccess describes the effect of a request for an account, a token, a role, a provider or a binding.
 func effectOnAccess(ctx context.Context, c *pawl.Client, req proto.Message) (string, error) {
 	switch r := req.(type) {
 	case *apiv1.PutAccountRequest:
@@ -54,7 +54,7 @@ func effectOnAccess(ctx context.Context, c *pawl.Client, req proto.Message) (str
 		}
 		return "remove the role " + bindingText(r.Role, old.GetPatterns()) + " from " + r.Subject, err
 	}
-	return "", fmt.Errorf("%s has no dry run", proto.MessageName(req))
+	return "", noDryRun(req)
 }
 
 func checkNewAccount(ctx context.Context, c *pawl.Client, r *apiv1.PutAccountRequest) error {

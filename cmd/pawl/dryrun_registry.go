@@ -18,7 +18,7 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// effectOnRegistry is effectOfRequest for resources that are registered by name.
+// effectOnRegistry describes the effect of a request for a resource that is registered by name.
 func effectOnRegistry(ctx context.Context, c *pawl.Client, req proto.Message) (string, error) {
 	switch r := req.(type) {
 	case *apiv1.PutScheduleRequest:
@@ -51,6 +51,14 @@ func effectOnRegistry(ctx context.Context, c *pawl.Client, req proto.Message) (s
 		return wouldTouch(ctx, c, "resume", "schedule", r.Name)
 	case *apiv1.RunScheduleRequest:
 		return wouldTouch(ctx, c, "start an execution from", "schedule", r.Name)
+	case *apiv1.OpenPolicyRequest:
+		return wouldOpen(ctx, c, r)
+	case *apiv1.ClosePolicyRequest:
+		return wouldClose(ctx, c, r)
+	case *apiv1.PublishRequest:
+		return wouldPublish(ctx, c, r)
+	case *apiv1.DropNoticesRequest:
+		return wouldDrop(ctx, c, r.Sink)
 	}
 	return effectOfDeletion(ctx, c, req)
 }
@@ -80,7 +88,7 @@ func effectOfDeletion(ctx context.Context, c *pawl.Client, req proto.Message) (s
 		res, err := c.Listeners().Get(ctx, &apiv1.GetListenerRequest{Name: r.Name})
 		return "delete listener " + r.Name + " and " + count(int(res.GetListener().GetWaiting()), "undelivered notification"), err
 	}
-	return effectOnAccess(ctx, c, req)
+	return "", noDryRun(req)
 }
 
 // inSentence converts a kind of registeredNames to the noun that messages use.

@@ -8,10 +8,42 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
+
+// effectOnWork describes the effect of a request for an execution, a task, a queue or an entity.
+func effectOnWork(ctx context.Context, c *pawl.Client, req proto.Message) (string, error) {
+	switch r := req.(type) {
+	case *apiv1.StartExecutionRequest:
+		return wouldStart(ctx, c, r)
+	case *apiv1.SignalExecutionRequest:
+		return wouldSignalOnce(ctx, c, r)
+	case *apiv1.PushMessageRequest:
+		id, _, err := openWaits(ctx, c, r.ExecutionId, "")
+		return "send a message to execution " + r.ExecutionId, cmp.Or(err, wellFormed(&fsm.PushMessage{Exec: id, Message: []byte(r.Body)}))
+	case *apiv1.PollTasksRequest:
+		return wouldPoll(ctx, c, r)
+	case *apiv1.CompleteTaskRequest:
+		return wouldReport(ctx, c, r.Lease, &apiv1.UpdateTaskRequest{TaskId: r.TaskId, Status: apiv1.Task_COMPLETED, Output: r.Output})
+	case *apiv1.FailTaskRequest:
+		return wouldReport(ctx, c, r.Lease, &apiv1.UpdateTaskRequest{TaskId: r.TaskId, Status: failedStatus(r.Terminal), Output: r.Output, Reason: r.Reason})
+	case *apiv1.UpdateTaskRequest:
+		return wouldReport(ctx, c, 0, r)
+	case *apiv1.PauseQueueRequest:
+		return wouldSwitchQueue(ctx, c, r.Name, true)
+	case *apiv1.ResumeQueueRequest:
+		return wouldSwitchQueue(ctx, c, r.Name, false)
+	case *apiv1.SetEntityRequest:
+		return wouldSetEntity(ctx, c, r)
+	case *apiv1.DeleteEntityRequest:
+		return wouldDeleteEntity(ctx, c, r)
+	}
+	return "", noDryRun(req)
+}
 
 func wouldStart(ctx context.Context, c *pawl.Client, r *apiv1.StartExecutionRequest) (string, error) {
 	err := wellFormed(&fsm.StartExecution{Name: r.Name, Version: r.Version, Input: []byte(r.Input), Key: r.Key, Correlation: r.Correlation, Priority: r.Priority,
@@ -200,25 +232,4 @@ func wouldDrop(ctx context.Context, c *pawl.Client, sink string) (string, error)
 		}
 	}
 	return "drop " + count(waiting, "undelivered notification") + " for " + sink, err
-}
-
-func wouldTransfer(ctx context.Context, c *pawl.Client, to string) (string, error) {
-	res, err := fullStatus(ctx, c)
-	if err != nil {
-		return "", err
-	}
-	named := slices.DeleteFunc(res.Members, func(m *apiv1.Member) bool {
-		return to != m.ClientAddress && to != m.PeerAddress && !strings.HasPrefix(m.NodeId, strings.ToLower(to))
-	})
-	if to != "" && len(named) != 1 {
-		return "", refusalf("malformed", "to: %q matches %d nodes", to, len(named))
-	}
-	if len(named) == 1 && named[0].Leader {
-		return "change nothing: node " + res.LeaderId + " is already the leader", nil
-	}
-	able := slices.DeleteFunc(named, func(m *apiv1.Member) bool { return m.Leader || !m.Voter || !m.Alive })
-	if len(able) == 0 {
-		return "", refusalf("conflict", "to: only a reachable voter can become the leader")
-	}
-	return "transfer leadership from " + res.LeaderId + " to " + strings.Join(distinct(able, (*apiv1.Member).GetNodeId), " or "), nil
 }

@@ -39,7 +39,7 @@ complete successfully. The call continues if the command times out.`,
 			if req.Input, err = withEntityKey(req.Input, args[1]); err != nil {
 				return err
 			}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error { return start(ctx, g, cmd, c, req, f) })
+			return g.change(cmd, effectOnWork, req, func(ctx context.Context, c *pawl.Client) error { return start(ctx, g, cmd, c, req, f) })
 		},
 	}
 	c.Flags().StringVarP(&f.input, "input", "i", "{}", "arguments of the method: a JSON object, @FILE, or - for standard input")

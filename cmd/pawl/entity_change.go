@@ -35,7 +35,7 @@ If the current state has the member "pawl.version", the new one needs it too.`,
 				return err
 			}
 			req.Type, req.Key, req.IfRevision = args[0], args[1], expectedRevision(cmd)
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnWork, req, func(ctx context.Context, c *pawl.Client) error {
 				// The permission to set a state does not include reading it, so a failed read skips this check.
 				if current, err := c.Entities().Get(ctx, &apiv1.GetEntityRequest{Type: req.Type, Key: req.Key}); err == nil {
 					if err := requireStateVersion(current.Entity.GetState(), req.State); err != nil {
@@ -82,7 +82,7 @@ Past calls keep copies of the state until they expire. This command prints the
 		Example: "  pawl entity delete Account a-1", Args: wantArgs(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req.Type, req.Key, req.IfRevision = args[0], args[1], expectedRevision(cmd)
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnWork, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Entities().Delete(ctx, req)
 				if err != nil {
 					return err

@@ -49,7 +49,7 @@ func newExecutionStart(g *globals) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error { return start(ctx, g, cmd, c, req, f) })
+			return g.change(cmd, effectOnWork, req, func(ctx context.Context, c *pawl.Client) error { return start(ctx, g, cmd, c, req, f) })
 		},
 	}
 	c.Flags().StringVarP(&f.input, "input", "i", "{}", "execution input: a JSON object, @FILE, or - for standard input")
@@ -513,7 +513,7 @@ To complete a callback without its URL, pass its reference name to --ref.`,
 				return usagef("status: %q is not valid; use COMPLETED, FAILED or FAILED_WITH_TERMINAL_ERROR", status)
 			}
 			req.ExecutionId, req.Output, req.Status = args[0], text, v
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnWork, req, func(ctx context.Context, c *pawl.Client) error {
 				if err := requireFeature(ctx, c, req.Key != "", "interaction", "dedup-key"); err != nil {
 					return err
 				}
@@ -555,7 +555,7 @@ func newExecutionMessage(g *globals) *cobra.Command {
 				return err
 			}
 			req.ExecutionId, req.Body = args[0], text
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnWork, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Executions().PushMessage(ctx, req)
 				if err != nil {
 					return err

@@ -35,7 +35,7 @@ open after --timeout, so set --idempotency-key if you may repeat the command.`,
 			if err != nil {
 				return err
 			}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error { return start(ctx, g, cmd, c, req, f.options) })
+			return g.change(cmd, effectOnWork, req, func(ctx context.Context, c *pawl.Client) error { return start(ctx, g, cmd, c, req, f.options) })
 		},
 	}
 	c.Flags().StringVar(&f.key, "key", "", "idempotency key of the execution that receives the request")

@@ -19,6 +19,9 @@ import (
 // globals are the flags of every command that talks to a cluster. Each has a twin in
 // the environment.
 type globals struct {
+	// version is the version of this binary, and fullVersion also names its commit.
+	version, fullVersion string
+
 	address   string
 	output    string
 	timeout   time.Duration
@@ -78,11 +81,6 @@ func (g *globals) flags(root *cobra.Command) {
 			s.colour = !g.json() && wantsColour(s)
 		}
 		return nil
-	}
-	root.PersistentPostRun = func(cmd *cobra.Command, _ []string) {
-		if !g.json() && flagText(cmd, "quiet") != "true" {
-			printHints(cmd, nextCommands(cmd, g.answer))
-		}
 	}
 }
 

@@ -33,7 +33,7 @@ func newGrant(g *globals) *cobra.Command {
 			}
 			b := &apiv1.Binding{Role: args[0], Subject: fullSubject(args[1]), Patterns: patterns}
 			req := &apiv1.PutBindingRequest{Binding: b}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnAccess, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Access().PutBinding(ctx, req)
 				if err != nil {
 					return err
@@ -46,7 +46,14 @@ func newGrant(g *globals) *cobra.Command {
 		},
 	}
 	c.ValidArgsFunction = func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-		return g.completer(argumentOffers(cmd, placeholder(cmd, len(args))))(cmd, args, prefix)
+		source := fixedOffers()
+		switch placeholder(cmd, len(args)) {
+		case "ROLE":
+			source = registryOffers("role")
+		case "SUBJECT":
+			source = fromCluster(subjectOffers)
+		}
+		return g.completer(source)(cmd, args, prefix)
 	}
 	c.Flags().StringSliceVar(&patterns, "only", nil, onlyUsage)
 	c.AddCommand(newGrantList(g))
@@ -84,7 +91,7 @@ func newUngrant(g *globals) *cobra.Command {
 		Example: "  pawl ungrant developer group:sso/payments", Args: wantArgs(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.DeleteBindingRequest{Role: args[0], Subject: fullSubject(args[1])}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnAccess, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Access().DeleteBinding(ctx, req)
 				if err != nil {
 					return err

@@ -39,7 +39,7 @@ func newHandlerPut(g *globals) *cobra.Command {
 				return &findingsError{summary: "nothing was registered", code: exitRefused, findings: found}
 			}
 			if isDryRun(cmd) {
-				return g.rehearse(cmd, requests...)
+				return g.rehearse(cmd, effectOnRegistry, requests...)
 			}
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
 				for _, d := range docs {
@@ -100,7 +100,7 @@ func newHandlerDelete(g *globals) *cobra.Command {
 		Use: "delete NAME", Short: "Delete an event handler", Example: "  pawl handler delete orders", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.DeleteHandlerRequest{Name: args[0]}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnRegistry, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Events().DeleteHandler(ctx, req)
 				if err != nil {
 					return err
@@ -122,7 +122,7 @@ func newHandlerPublish(g *globals) *cobra.Command {
 				return err
 			}
 			req.Event, req.Payload = args[0], payload
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnRegistry, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Events().Publish(ctx, req)
 				if err != nil {
 					return err
@@ -179,7 +179,7 @@ func newWebhookPut(g *globals) *cobra.Command {
 				return err
 			}
 			req := &apiv1.PutWebhookRequest{Source: source}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnRegistry, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Events().PutWebhook(ctx, req)
 				if err != nil {
 					return err
@@ -214,7 +214,7 @@ func newWebhookDelete(g *globals) *cobra.Command {
 		Use: "delete NAME", Short: "Delete a webhook", Example: "  pawl handler webhook delete github", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.DeleteWebhookRequest{Name: args[0]}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnRegistry, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Events().DeleteWebhook(ctx, req)
 				if err != nil {
 					return err

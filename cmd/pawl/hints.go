@@ -25,6 +25,11 @@ type hints struct {
 	lines []string
 }
 
+// hintSource is a result that a command defines itself, and that suggests its own follow-up commands.
+type hintSource interface {
+	AddHints(h *hints)
+}
+
 // plainWord matches a word that needs no shell quoting.
 var plainWord = regexp.MustCompile(`^[\pL\pM\pN_./:,@+=-]+$`)
 
@@ -60,6 +65,15 @@ func shellWord(s string) string {
 		return s
 	}
 	return quoted(s)
+}
+
+// attachHints makes every successful command suggest follow-up commands.
+func attachHints(g *globals, root *cobra.Command) {
+	root.PersistentPostRun = func(cmd *cobra.Command, _ []string) {
+		if !g.json() && flagText(cmd, "quiet") != "true" {
+			printHints(cmd, nextCommands(cmd, g.answer))
+		}
+	}
 }
 
 // nextCommands derives hints from a command's response, which may be nil, or else from the command line.
@@ -152,14 +166,8 @@ func (h *hints) ofAnswer(answer any) {
 		}
 	case *apiv1.PublishResponse:
 		h.add("handler events --id " + shellWord(a.MessageId))
-	case checks:
-		if a.Rejected == 0 {
-			h.add("definition apply", h.cmd.Flags().Args()...)
-		}
-	case registered:
-		if a.Kind == "WORKFLOW" {
-			h.add("execution start", a.Name)
-		}
+	case hintSource:
+		a.AddHints(h)
 	}
 }
 
@@ -309,11 +317,12 @@ func (h *hints) list() {
 
 // answerError is an error with a response from which hints can be derived.
 type answerError struct {
-	error
+	err    error
 	answer any
 }
 
-func (e *answerError) Unwrap() error { return e.error }
+func (e *answerError) Error() string { return e.err.Error() }
+func (e *answerError) Unwrap() error { return e.err }
 
 // nextAfterError suggests commands that diagnose or resolve an error.
 func nextAfterError(cmd *cobra.Command, err error, p problem) []string {

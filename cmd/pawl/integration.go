@@ -29,7 +29,7 @@ never returned by the API.`,
 				return err
 			}
 			req := &apiv1.PutIntegrationRequest{Source: source}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnRegistry, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Integrations().Put(ctx, req)
 				if err != nil {
 					return err
@@ -79,7 +79,7 @@ func newIntegrationDelete(g *globals) *cobra.Command {
 		Use: "delete NAME", Short: "Delete an integration", Example: "  pawl integration delete orders", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.DeleteIntegrationRequest{Name: args[0]}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnRegistry, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Integrations().Delete(ctx, req)
 				if err != nil {
 					return err

@@ -29,7 +29,7 @@ workflowStatusListenerEnabled. With tasks: true, it also receives task changes.`
 				return err
 			}
 			req := &apiv1.PutListenerRequest{Source: source}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnRegistry, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Listeners().Put(ctx, req)
 				if err != nil {
 					return err
@@ -88,7 +88,7 @@ longer exists. "pawl listener list" shows the sinks. The listener stays
 registered and receives future notifications.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.DropNoticesRequest{Sink: args[0]}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnRegistry, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Listeners().Drop(ctx, req)
 				if err != nil {
 					return err
@@ -104,7 +104,7 @@ func newListenerDelete(g *globals) *cobra.Command {
 		Use: "delete NAME", Short: "Delete a listener and its undelivered notifications", Example: "  pawl listener delete audit", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.DeleteListenerRequest{Name: args[0]}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnRegistry, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Listeners().Delete(ctx, req)
 				if err != nil {
 					return err

@@ -30,7 +30,7 @@ func main() {
 
 // newRoot is the command tree.
 func newRoot() *cobra.Command {
-	g := &globals{}
+	g := &globals{version: version, fullVersion: fullVersion()}
 	root := &cobra.Command{
 		Use:   "pawl",
 		Short: "Durable execution in one binary",
@@ -50,7 +50,7 @@ workers; Pawl drives every execution to completion.`,
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return &usageError{err} })
 	g.flags(root)
 	root.AddCommand(
-		newDev(g), newServer(), newDemo(g), newSandbox(), newChaos(g), newBench(g), newTop(g),
+		newDev(g), newServer(version), newDemo(g), newSandbox(), newChaos(g), newBench(g), newTop(g),
 		newDefinition(g), newExecution(g), newEntity(g), newTask(g), newHuman(g), newWorker(g), newQueue(g), newPolicy(g), newSchedule(g), newHandler(g), newListener(g),
 		newIntegration(g), newSchema(g), newSecret(g), newEnv(g), newImport(g), newCluster(g), newNode(g), newRetention(g), newBackup(g), newDoctor(g), newVersion(g), newEvalWorker(),
 	)
@@ -58,6 +58,7 @@ workers; Pawl drives every execution to completion.`,
 	root.AddCommand(newInit(g), newKeys(g))
 	root.AddCommand(newWhoAmI(g), newCan(g), newAccount(g), newToken(g), newRole(g), newGrant(g), newUngrant(g), newAccess(g), newAudit(g))
 	root.AddCommand(newLogin(g), newLogout(g), newProvider(g))
+	attachHints(g, root)
 	attachLookups(g, root)
 	attachPayloadKeys(root)
 	attachAliases(root)

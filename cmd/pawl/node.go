@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"log/slog"
 	"path/filepath"
 	"strings"
 	"time"
@@ -93,15 +94,12 @@ An encrypted data directory needs --keys. FILE is then encrypted as well.`,
 			if cmd.Flags().Changed("index") && index == 0 {
 				return usagef("index: must be 1 or more")
 			}
-			log, err := newLog(cmd, "error", "text")
-			if err != nil {
-				return err
-			}
+			log := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelError}))
 			keys, encryptor, err := recoveryKeys(cmd)
 			if err != nil {
 				return err
 			}
-			x, err := backup.Recover(data, version, index, keys, log)
+			x, err := backup.Recover(data, g.version, index, keys, log)
 			if err != nil {
 				return err
 			}

@@ -32,7 +32,7 @@ A hold works on every policy, and survives changes of the policy. It lasts until
 				return usagef("for: %q is not valid; use a duration of up to 366 days, such as 90s, 30m, 2h or 1d", duration)
 			}
 			req := &apiv1.OpenPolicyRequest{Name: args[0], Key: keyFlag(cmd), HoldMillis: seconds * 1000, Reason: reason}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnRegistry, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Policies().Open(ctx, req)
 				if err != nil {
 					return err
@@ -54,7 +54,7 @@ func newPolicyClose(g *globals) *cobra.Command {
 		Example: "  pawl policy close mail_provider --key eu", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.ClosePolicyRequest{Name: args[0], Key: keyFlag(cmd), Reason: reason}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnRegistry, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Policies().Close(ctx, req)
 				if err != nil {
 					return err

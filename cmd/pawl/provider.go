@@ -41,7 +41,7 @@ encrypted, and is never shown.`,
 				return err
 			}
 			req := &apiv1.PutProviderRequest{Source: source}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnAccess, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Providers().Put(ctx, req)
 				if err != nil {
 					return err
@@ -134,7 +134,7 @@ func newProviderDelete(g *globals) *cobra.Command {
 		Use: "delete NAME", Short: "Delete an identity provider with its logins and bindings", Example: "  pawl provider delete sso --dry-run", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.DeleteProviderRequest{Name: args[0]}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnAccess, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Providers().Delete(ctx, req)
 				if err != nil {
 					return err

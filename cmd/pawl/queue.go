@@ -81,7 +81,7 @@ func newQueuePause(g *globals) *cobra.Command {
 		Use: "pause QUEUE", Short: "Pause task dispatch from a queue, or from all queues", Example: "  pawl queue pause charge_card\n  pawl queue pause '*'", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.PauseQueueRequest{Name: args[0]}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnWork, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Queues().Pause(ctx, req)
 				if err != nil {
 					return err
@@ -97,7 +97,7 @@ func newQueueResume(g *globals) *cobra.Command {
 		Use: "resume QUEUE", Short: "Resume task dispatch from a queue, or from all queues", Example: "  pawl queue resume charge_card\n  pawl queue resume '*'", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.ResumeQueueRequest{Name: args[0]}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnWork, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Queues().Resume(ctx, req)
 				if err != nil {
 					return err

@@ -194,7 +194,7 @@ oldest are archived sooner; docs/retention.md has the thresholds.`,
 				return usagef("memory: %q is not allowed; use 1s to 24h, or 0 for the default of 5m", args[0])
 			}
 			req := &apiv1.SetMemoryRequest{Seconds: wholeSeconds(stay)}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnCluster, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Retention().SetMemory(ctx, req)
 				if err != nil {
 					return err

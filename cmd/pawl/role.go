@@ -79,7 +79,7 @@ func newRolePut(g *globals) *cobra.Command {
 		Example: "  pawl role put auditor audit.read cluster.read --description 'Reads the logs'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req.Name, req.Permissions = args[0], args[1:]
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnAccess, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Access().PutRole(ctx, req)
 				if err != nil {
 					return err
@@ -97,7 +97,7 @@ func newRoleDelete(g *globals) *cobra.Command {
 		Use: "delete NAME", Short: "Delete a custom role with its bindings", Example: "  pawl role delete auditor", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.DeleteRoleRequest{Name: args[0]}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnAccess, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Access().DeleteRole(ctx, req)
 				if err != nil {
 					return err

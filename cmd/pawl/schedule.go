@@ -29,7 +29,7 @@ func newSchedulePut(g *globals) *cobra.Command {
 				return err
 			}
 			req := &apiv1.PutScheduleRequest{Source: source}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnRegistry, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Schedules().Put(ctx, req)
 				if err != nil {
 					return err
@@ -132,7 +132,7 @@ func newScheduleDelete(g *globals) *cobra.Command {
 		Use: "delete NAME", Short: "Delete a schedule; its running executions continue", Example: "  pawl schedule delete nightly", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.DeleteScheduleRequest{Name: args[0]}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnRegistry, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Schedules().Delete(ctx, req)
 				if err != nil {
 					return err
@@ -149,7 +149,7 @@ func newSchedulePause(g *globals) *cobra.Command {
 		Use: "pause NAME", Short: "Pause a schedule", Example: "  pawl schedule pause nightly --reason holidays", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.PauseScheduleRequest{Name: args[0], Reason: reason}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnRegistry, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Schedules().Pause(ctx, req)
 				if err != nil {
 					return err
@@ -167,7 +167,7 @@ func newScheduleResume(g *globals) *cobra.Command {
 		Use: "resume NAME", Short: "Resume a paused schedule at its next run time", Example: "  pawl schedule resume nightly", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.ResumeScheduleRequest{Name: args[0]}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnRegistry, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Schedules().Resume(ctx, req)
 				if err != nil {
 					return err
@@ -183,7 +183,7 @@ func newScheduleRun(g *globals) *cobra.Command {
 		Use: "run NAME", Short: "Start a schedule's execution now", Example: "  pawl schedule run nightly", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.RunScheduleRequest{Name: args[0]}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnRegistry, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Schedules().Run(ctx, req)
 				if err != nil {
 					return err

@@ -32,7 +32,7 @@ func newSchemaPut(g *globals) *cobra.Command {
 				return err
 			}
 			req := &apiv1.PutSchemaRequest{Source: source, NewVersion: newVersion}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnRegistry, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Schemas().Put(ctx, req)
 				if err != nil {
 					return err
@@ -91,7 +91,7 @@ func newSchemaDelete(g *globals) *cobra.Command {
 		Use: "delete NAME", Short: "Delete a schema", Example: "  pawl schema delete order --version 1", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.DeleteSchemaRequest{Name: args[0], Version: version}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnRegistry, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Schemas().Delete(ctx, req)
 				if err != nil {
 					return err

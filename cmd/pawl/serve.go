@@ -16,7 +16,7 @@ import (
 	"github.com/pawlhq/pawl/internal/server"
 )
 
-func newServer() *cobra.Command {
+func newServer(version string) *cobra.Command {
 	var file string
 	flags := server.Defaults()
 	c := &cobra.Command{
@@ -56,7 +56,7 @@ A supervisor may restart the node on 70 to 73 and on 137.`,
 			if err := checkConfig(cmd, cfg, file != ""); err != nil {
 				return err
 			}
-			return serve(cmd.Context(), cmd, cfg)
+			return serve(cmd.Context(), cmd, cfg, version)
 		},
 	}
 	c.Flags().StringVar(&file, "config", os.Getenv("PAWL_CONFIG"), "YAML configuration file (PAWL_CONFIG)")
@@ -150,7 +150,7 @@ const noKeysWarning = "no --keys: anyone who can reach this node has full access
 	"run `pawl init DIR` and restart each node with `--keys DIR`"
 
 // serve runs a node until it is asked to end, and turns its errors into exit codes.
-func serve(ctx context.Context, cmd *cobra.Command, cfg server.Config) error {
+func serve(ctx context.Context, cmd *cobra.Command, cfg server.Config, version string) error {
 	log, err := newLog(cmd, cfg.LogLevel, cfg.LogFormat)
 	if err != nil {
 		return err

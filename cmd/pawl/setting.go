@@ -24,7 +24,7 @@ func newSecretPut(g *globals) *cobra.Command {
 				return err
 			}
 			req := &apiv1.PutSecretRequest{Name: args[0], Value: value}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnRegistry, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Settings().PutSecret(ctx, req)
 				if err != nil {
 					return err
@@ -62,7 +62,7 @@ func newSecretDelete(g *globals) *cobra.Command {
 		Use: "delete NAME", Short: "Delete a secret", Example: "  pawl secret delete CARD_KEY", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.DeleteSecretRequest{Name: args[0]}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnRegistry, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Settings().DeleteSecret(ctx, req)
 				if err != nil {
 					return err
@@ -88,7 +88,7 @@ func newEnvPut(g *globals) *cobra.Command {
 				return err
 			}
 			req := &apiv1.PutVariableRequest{Name: args[0], Value: value}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnRegistry, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Settings().PutVariable(ctx, req)
 				if err != nil {
 					return err
@@ -126,7 +126,7 @@ func newEnvDelete(g *globals) *cobra.Command {
 		Use: "delete NAME", Short: "Delete a variable", Example: "  pawl env delete HOST", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.DeleteVariableRequest{Name: args[0]}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnRegistry, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Settings().DeleteVariable(ctx, req)
 				if err != nil {
 					return err

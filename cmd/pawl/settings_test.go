@@ -33,7 +33,7 @@ func TestPageOfSettingsHasEverySetting(t *testing.T) {
 	}
 	var b strings.Builder
 	b.WriteString(head + settingsMade + "\n| in the file | flag | variable | default | values | |\n|---|---|---|---|---|---|\n")
-	flags := newServer().Flags()
+	flags := newServer(version).Flags()
 	for _, name := range server.Names() {
 		variable := "PAWL_" + strings.ToUpper(name)
 		f := flags.Lookup(flagName(name))

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pawlhq/pawl/internal/server"
+	"github.com/pawlhq/pawl/internal/editdistance"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -20,7 +20,7 @@ const maxTypos = 2
 func didYouMean(name string, names []string) string {
 	best, least := "", min(maxTypos, len(name)/2)+1
 	for _, candidate := range names {
-		if d := server.EditDistance(strings.ToLower(name), strings.ToLower(candidate)); d < least {
+		if d := editdistance.Levenshtein(strings.ToLower(name), strings.ToLower(candidate)); d < least {
 			best, least = candidate, d
 		}
 	}

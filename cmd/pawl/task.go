@@ -67,7 +67,7 @@ func newTaskPoll(g *globals) *cobra.Command {
 			}
 			// The wait is part of what was asked for, on top of the time of a call.
 			g.timeout += max(0, time.Duration(req.TimeoutMillis)*time.Millisecond)
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnWork, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Tasks().Poll(ctx, req)
 				if err != nil {
 					return err
@@ -105,7 +105,7 @@ func newTaskComplete(g *globals) *cobra.Command {
 			}
 			req := &apiv1.CompleteTaskRequest{
 				TaskId: args[0], Lease: lease, Output: text, Worker: "cli", RequestId: requestID}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnWork, req, func(ctx context.Context, c *pawl.Client) error {
 				if lease == 0 {
 					return updateTask(ctx, g, cmd, c, &apiv1.UpdateTaskRequest{
 						TaskId: args[0], Status: apiv1.Task_COMPLETED, Output: text, Worker: "cli", RequestId: requestID})
@@ -138,7 +138,7 @@ func newTaskFail(g *globals) *cobra.Command {
 			}
 			req := &apiv1.FailTaskRequest{TaskId: args[0], Lease: lease, Reason: reason,
 				Terminal: terminal, Output: text, Worker: "cli", RequestId: requestID}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, effectOnWork, req, func(ctx context.Context, c *pawl.Client) error {
 				if lease == 0 {
 					return updateTask(ctx, g, cmd, c, &apiv1.UpdateTaskRequest{
 						TaskId: args[0], Status: failedStatus(terminal), Output: text, Reason: reason, Worker: "cli", RequestId: requestID})

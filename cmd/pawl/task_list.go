@@ -103,7 +103,7 @@ task has no effect.`,
 			if req.Output, err = payload(cmd, "result", output); err != nil {
 				return err
 			}
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error { return updateTask(ctx, g, cmd, c, req) })
+			return g.change(cmd, effectOnWork, req, func(ctx context.Context, c *pawl.Client) error { return updateTask(ctx, g, cmd, c, req) })
 		},
 	}
 	f := c.Flags()

@@ -38,7 +38,7 @@ func newTokenCreate(g *globals) *cobra.Command {
 				return err
 			}
 			req.Description = description
-			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error { return issueToken(ctx, g, cmd, c, req) })
+			return g.change(cmd, effectOnAccess, req, func(ctx context.Context, c *pawl.Client) error { return issueToken(ctx, g, cmd, c, req) })
 		},
 	}
 	c.Flags().StringVar(&ttl, "ttl", defaultTTL, ttlUsage)

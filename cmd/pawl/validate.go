@@ -34,6 +34,13 @@ type checks struct {
 	Files    []check `json:"files"`
 }
 
+// AddHints suggests applying the files if all documents are valid.
+func (c checks) AddHints(h *hints) {
+	if c.Rejected == 0 {
+		h.add("definition apply", h.cmd.Flags().Args()...)
+	}
+}
+
 // findings lists everything that is wrong, with its file.
 func (c checks) findings() []finding {
 	var out []finding

@@ -19,6 +19,8 @@ import (
 
 	"github.com/pawlhq/pawl/builtin/web"
 	"github.com/pawlhq/pawl/internal/charset"
+	"github.com/pawlhq/pawl/internal/editdistance"
+	"github.com/pawlhq/pawl/internal/keyring"
 	"github.com/pawlhq/pawl/internal/tracing"
 	"github.com/pawlhq/pawl/transport"
 	"github.com/pawlhq/pawl/transport/document"
@@ -238,7 +240,7 @@ func readText(path string) ([]byte, error) {
 func (c *Config) Environment(lookup func(string) (string, bool)) error {
 	for _, s := range settings(c) {
 		name := "PAWL_" + strings.ToUpper(s.name)
-		if v, ok := lookup(name); ok && (s.name != "token" || !IsClientToken(v)) {
+		if v, ok := lookup(name); ok && (s.name != "token" || !keyring.IsClientToken(v)) {
 			if err := c.set(s.name, v, "environment "+name); err != nil {
 				return err
 			}
@@ -287,31 +289,11 @@ func (c *Config) set(name, value, origin string) error {
 func nearest(name string, names []string) string {
 	best, least := "", 1<<30
 	for _, n := range names {
-		if d := EditDistance(name, n); d < least {
+		if d := editdistance.Levenshtein(name, n); d < least {
 			best, least = n, d
 		}
 	}
 	return best
-}
-
-// EditDistance returns the Levenshtein distance between two strings.
-func EditDistance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		prior := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := 1
-			if a[i] == b[j] {
-				cost = 0
-			}
-			prior, row[j+1] = row[j+1], min(row[j+1]+1, row[j]+1, prior+cost)
-		}
-	}
-	return row[len(b)]
 }
 
 // Check says what is wrong with c as a whole.

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/pawlhq/pawl/internal/editdistance"
 )
 
 const (
@@ -134,5 +136,5 @@ func misspells(name, variable string) bool {
 	name = separators.Replace(strings.ToUpper(name))
 	got, want := pathSuffix.ReplaceAllString(name, ""), separators.Replace(variable)
 	letters := func(s string) []byte { return slices.Sorted(slices.Values([]byte(s))) }
-	return otherNames[variable].MatchString(name) || EditDistance(got, want) <= 1 || slices.Equal(letters(got), letters(want))
+	return otherNames[variable].MatchString(name) || editdistance.Levenshtein(got, want) <= 1 || slices.Equal(letters(got), letters(want))
 }
