@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/operate"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
@@ -38,7 +40,7 @@ func TestTokenIsRevokedByPrefixOrValue(t *testing.T) {
 	d.issue("account create mailer --role worker")
 	d.want(0, "whoami --token $token", "account:mailer", "$id")
 	d.want(0, "token revoke "+d.vars["id"][:5], "revoked token $id of account:mailer")
-	d.want(exitUnauthenticated, "whoami --token $token")
+	d.want(cli.ExitUnauthenticated, "whoami --token $token")
 
 	d.issue("token create mailer")
 	if r := d.want(0, "token revoke $token --dry-run -o json", "$id"); strings.Contains(r.out, d.vars["token"]) {
@@ -50,7 +52,7 @@ func TestTokenIsRevokedByPrefixOrValue(t *testing.T) {
 	for d.issue("token create mailer"); !firstDigits[d.vars["id"][0]]; d.issue("token create mailer") {
 		firstDigits[d.vars["id"][0]] = true
 	}
-	d.want(exitUsage, "token revoke "+d.vars["id"][:1], "2 ids start with")
+	d.want(cli.ExitUsage, "token revoke "+d.vars["id"][:1], "2 ids start with")
 	d.want(0, "whoami --token $token")
 }
 
@@ -58,11 +60,11 @@ func TestAccessDryRunIsRefusedAsTheCommandIs(t *testing.T) {
 	d := newSecureDesk(t)
 	d.document("account create mailer --no-token")
 	for code, lines := range map[int][]string{
-		exitNotFound: {"account create a --role nope", "account disable nope", "account delete nope", "token create nope", "token revoke 12", "token revoke --subject mailer",
+		cli.ExitNotFound: {"account create a --role nope", "account disable nope", "account delete nope", "token create nope", "token revoke 12", "token revoke --subject mailer",
 			"role delete nope", "grant nope mailer", "grant viewer nope", "grant viewer group:nope/a", "ungrant viewer mailer", "audit sink webhook:nope"},
-		exitRefused: {"account create mailer", "account create a/b", "account create a --only x", "account create a --role viewer --only x", "role put admin audit.read",
+		cli.ExitRefused: {"account create mailer", "account create a/b", "account create a --only x", "account create a --role viewer --only x", "role put admin audit.read",
 			"role put r nope", "role delete admin", "grant viewer mailer --only x", "grant viewer nope:x", "audit sink sqs:x"},
-		exitUsage: {"account create a --ttl 0", "account create a --ttl 1h --no-token", "account create a --role worker --only ''", "token create mailer --ttl 101y",
+		cli.ExitUsage: {"account create a --ttl 0", "account create a --ttl 1h --no-token", "account create a --role worker --only ''", "token create mailer --ttl 101y",
 			"token revoke", "token revoke 12 --subject mailer", "token revoke pawl__", "grant viewer", "audit sink"},
 	} {
 		for _, line := range lines {
@@ -70,7 +72,7 @@ func TestAccessDryRunIsRefusedAsTheCommandIs(t *testing.T) {
 			d.want(code, line)
 		}
 	}
-	d.want(exitNotFound, "account get a")
+	d.want(cli.ExitNotFound, "account get a")
 }
 
 func TestExpiringTokenIsReported(t *testing.T) {
@@ -82,9 +84,9 @@ func TestExpiringTokenIsReported(t *testing.T) {
 	}
 	d.cluster.Advance(48 * time.Hour)
 	d.want(0, "cluster status", "warning: token $id of account:mailer expires at")
-	d.want(exitWarnings, "doctor", "token $id of account:mailer", "docs/access.md#token-expiry-and-rotation")
+	d.want(operate.ExitWarnings, "doctor", "token $id of account:mailer", "docs/access.md#token-expiry-and-rotation")
 	d.want(0, "token list --subject ci", "expired")
-	d.want(exitPermissionDenied, "cluster status --token $token", "cluster.read")
+	d.want(cli.ExitPermissionDenied, "cluster status --token $token", "cluster.read")
 }
 
 func TestAccessValuesComplete(t *testing.T) {

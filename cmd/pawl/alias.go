@@ -5,6 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 )
 
 // flagAliases maps the conventional name of a flag to its released name.
@@ -37,12 +39,12 @@ func attachAliases(c *cobra.Command) {
 	for _, child := range c.Commands() {
 		attachAliases(child)
 	}
-	if alias, ok := commandAliases[pathOf(c)]; ok {
+	if alias, ok := commandAliases[cli.PathOf(c)]; ok {
 		c.Aliases = append(c.Aliases, alias)
 	}
 	own := map[string]string{}
 	for alias, name := range flagAliases {
-		if f := c.Flags().Lookup(name); f != nil && c.Flags().Lookup(alias) == nil && nounOf(c) != "policy" { // its --key is no idempotency key
+		if f := c.Flags().Lookup(name); f != nil && c.Flags().Lookup(alias) == nil && cli.NounOf(c) != "policy" { // its --key is no idempotency key
 			own[alias] = name
 			text, _, _ := strings.Cut(f.Usage, " (PAWL_")
 			f.Usage = text + "; alias --" + alias + f.Usage[len(text):]

@@ -33,7 +33,7 @@ func TestBackupRecipientRestoresWithoutTheClusterKey(t *testing.T) {
 	awaitRestorable := func(flag, key string) {
 		t.Helper()
 		testwait.NoError(t, "a backup that "+flag+" decrypts", func() error {
-			if r := run(t, nil, "", "backup", "restore", f.BackupDir(), "--check", flag, key); r.code != 0 {
+			if r := runPawl(t, nil, "", "backup", "restore", f.BackupDir(), "--check", flag, key); r.code != 0 {
 				return errors.New(r.errs)
 			}
 			return nil

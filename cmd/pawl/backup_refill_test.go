@@ -7,12 +7,13 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/test/upgrade"
 )
 
@@ -52,7 +53,7 @@ func TestRefillRepairsHistoryThatAllNodesHaveLost(t *testing.T) {
 	up(t, ctx, f) // A permanent gap does not prevent readiness.
 
 	foreign, _ := unpackReleased(t, "0.2.0", "complete")
-	s.says(exitRefused, "another cluster", "backup", "refill", filepath.Join(foreign.Dir, "full.pawl"))
+	s.says(cli.ExitRefused, "another cluster", "backup", "refill", filepath.Join(foreign.Dir, "full.pawl"))
 	s.says(0, "archived executions", "backup", "refill", f.BackupDir(), "--dry-run")
 	s.says(0, "refilled", "backup", "refill", f.BackupDir())
 	for _, n := range f.Nodes {

@@ -25,7 +25,7 @@ func TestANewClusterGoesOnWithABackup(t *testing.T) {
 	at := []string{"PAWL_ADDR=" + old[0], "PAWL_OUTPUT=json"}
 	must := func(env []string, args ...string) string {
 		t.Helper()
-		r := run(t, env, "", args...)
+		r := runPawl(t, env, "", args...)
 		if r.code != 0 {
 			t.Fatalf("%v: exit code %d: %s", args, r.code, r.errs)
 		}
@@ -69,7 +69,7 @@ func TestANewClusterGoesOnWithABackup(t *testing.T) {
 	if after.TaskID != before.TaskID || after.Lease == before.Lease {
 		t.Errorf("polled %+v, before the backup %+v, want the same task under another lease", after, before)
 	}
-	if late := run(t, now, "", "task", "complete", before.TaskID, "--lease", before.Lease); late.code == 0 {
+	if late := runPawl(t, now, "", "task", "complete", before.TaskID, "--lease", before.Lease); late.code == 0 {
 		t.Error("the worker of the old cluster was not refused")
 	}
 	must(now, "task", "complete", after.TaskID, "--lease", after.Lease)
@@ -131,7 +131,7 @@ func restoreDrill(t *testing.T) {
 		t.Helper()
 		testwait.NoError(t, "the backup", func() error {
 			want := wanted()
-			r := run(t, s.env, "", "backup", "restore", place, "--index", want.Applied, "--check")
+			r := runPawl(t, s.env, "", "backup", "restore", place, "--index", want.Applied, "--check")
 			if r.code != 0 {
 				return fmt.Errorf("index %s is not saved: %s", want.Applied, r.errs)
 			}
@@ -160,7 +160,7 @@ func restoreDrill(t *testing.T) {
 	if after.TaskID != before.TaskID || after.Lease == before.Lease {
 		t.Errorf("polled %+v, before %+v, want the same task under another lease", after, before)
 	}
-	if late := run(t, now.env, "", "task", "complete", before.TaskID, "--lease", before.Lease); late.code == 0 {
+	if late := runPawl(t, now.env, "", "task", "complete", before.TaskID, "--lease", before.Lease); late.code == 0 {
 		t.Error("the worker of the old cluster was not refused")
 	}
 	now.want(0, "task", "complete", after.TaskID, "--lease", after.Lease)
@@ -203,7 +203,7 @@ func TestADamagedBackupIsRefused(t *testing.T) {
 	seed.SkipIfShort(t)
 	_, addrs := startDev(t)
 	file := filepath.Join(t.TempDir(), "b.pawl")
-	if r := run(t, nil, "", "backup", "create", file, "--address", addrs[0]); r.code != 0 {
+	if r := runPawl(t, nil, "", "backup", "create", file, "--address", addrs[0]); r.code != 0 {
 		t.Fatal(r.errs)
 	}
 	whole, err := os.ReadFile(file)
@@ -216,7 +216,7 @@ func TestADamagedBackupIsRefused(t *testing.T) {
 		if err := os.WriteFile(file, content, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if r := run(t, nil, "", "backup", "restore", file, "--check"); r.code == 0 || !strings.Contains(r.errs, "backup") {
+		if r := runPawl(t, nil, "", "backup", "restore", file, "--check"); r.code == 0 || !strings.Contains(r.errs, "backup") {
 			t.Errorf("%s: exit code %d, %s", name, r.code, r.errs)
 		}
 	}
@@ -224,18 +224,18 @@ func TestADamagedBackupIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The directory already holds the backup file, which does not matter. The restored data does.
-	if r := run(t, nil, "", "backup", "restore", file, "--data", filepath.Dir(file)); r.code != 0 {
+	if r := runPawl(t, nil, "", "backup", "restore", file, "--data", filepath.Dir(file)); r.code != 0 {
 		t.Errorf("into a directory with other files: %s", r.errs)
 	}
-	if r := run(t, nil, "", "backup", "restore", file, "--data", filepath.Dir(file)); r.code == 0 || !strings.Contains(r.errs, "is not empty") {
+	if r := runPawl(t, nil, "", "backup", "restore", file, "--data", filepath.Dir(file)); r.code == 0 || !strings.Contains(r.errs, "is not empty") {
 		t.Errorf("into the directory of a node: exit code %d, %s", r.code, r.errs)
 	}
 	for _, args := range [][]string{{"backup", "verify", "-"}, {"backup", "restore", "-", "--check"}} {
-		if r := run(t, nil, string(whole), args...); r.code != 0 || !strings.Contains(r.out, "cluster") {
+		if r := runPawl(t, nil, string(whole), args...); r.code != 0 || !strings.Contains(r.out, "cluster") {
 			t.Errorf("%v: exit code %d, %s", args, r.code, r.errs)
 		}
 	}
-	if r := run(t, nil, "", "backup", "restore", file, "--check"); r.code != 0 {
+	if r := runPawl(t, nil, "", "backup", "restore", file, "--check"); r.code != 0 {
 		t.Errorf("the drill failed: %s", r.errs)
 	}
 }

@@ -7,12 +7,14 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/pawlhq/pawl/cmd/pawl/internal/operate"
 )
 
 // says runs a command, and checks its exit code and a text in its output.
 func (s shell) says(code int, text string, args ...string) ran {
 	s.t.Helper()
-	r := run(s.t, s.env, "", args...)
+	r := runPawl(s.t, s.env, "", args...)
 	if r.code != code || !strings.Contains(r.out+r.errs, text) {
 		s.t.Errorf("pawl %s: exit code %d, want %d and %q\n%s%s", strings.Join(args, " "), r.code, code, text, r.out, r.errs)
 	}
@@ -61,7 +63,7 @@ func TestGapInADataDirectoryIsReportedByEveryCommand(t *testing.T) {
 	const incomplete = "the history is incomplete"
 	r, _ := unpackReleased(t, "0.2.0", "gap")
 	s, file := shell{t: t}, filepath.Join(t.TempDir(), "survivor.pawl")
-	s.says(exitBroken, incomplete, "doctor", "--data", r.node.Dir)
+	s.says(operate.ExitBroken, incomplete, "doctor", "--data", r.node.Dir)
 	s.says(1, incomplete, "node", "recover", "--data", r.node.Dir, file)
 	s.says(1, incomplete, "backup", "verify", file)
 	s.says(1, incomplete, "backup", "restore", file, "--check")
@@ -69,7 +71,7 @@ func TestGapInADataDirectoryIsReportedByEveryCommand(t *testing.T) {
 
 	whole, _ := unpackReleased(t, "0.2.0", "complete")
 	s.says(0, "ended", "node", "recover", "--data", whole.node.Dir)
-	if r := run(t, nil, "", "doctor", "--data", whole.node.Dir); strings.Contains(r.out, "history") {
+	if r := runPawl(t, nil, "", "doctor", "--data", whole.node.Dir); strings.Contains(r.out, "history") {
 		t.Errorf("a complete history: got %s", r.out)
 	}
 }

@@ -73,7 +73,7 @@ func TestPageOfBackupsRuns(t *testing.T) {
 		t.Errorf("the page has %d blocks", typed)
 	}
 	testwait.NoError(t, "backups of both clusters", func() error {
-		if out := run(t, nil, "", "backup", "list", filepath.Join(dir, "backups")).out; strings.Count(out, "\n") <= 2 {
+		if out := runPawl(t, nil, "", "backup", "list", filepath.Join(dir, "backups")).out; strings.Count(out, "\n") <= 2 {
 			return fmt.Errorf("got %s", out)
 		}
 		return nil

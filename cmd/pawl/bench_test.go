@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/run"
 	"github.com/pawlhq/pawl/jepsen/load"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
@@ -21,7 +23,7 @@ func TestBenchTakesItsFigures(t *testing.T) {
 	}
 	if len(f.Loads) != 3 || len(f.REST) != 2 || len(f.Soak) != 1 || f.Machine.JSON <= 0 || f.Shapes.WideFork <= 0 ||
 		f.Shapes.BacklogTenth > f.Shapes.Backlog || f.Search.Executions < 50+int64(f.Loads[2].Executions) {
-		t.Errorf("got\n%swant all that was asked for, and every execution counted", figuresText(&f))
+		t.Errorf("got\n%swant all that was asked for, and every execution counted", run.BenchReport(&f))
 	}
 }
 
@@ -32,7 +34,7 @@ func TestBenchComparesFunctionsWithJSON(t *testing.T) {
 	if err := json.Unmarshal([]byte(got.out), &f); err != nil || f.Functions == nil {
 		t.Fatalf("%v: %+v", err, got)
 	}
-	text := figuresText(&f)
+	text := run.BenchReport(&f)
 	if len(f.Functions.Comparisons) != 4 || f.Functions.Long.ReplayMillis <= 0 ||
 		!strings.Contains(text, "100 steps in one execution") || !strings.Contains(text, "20 suspended functions") {
 		t.Errorf("got\n%swant four comparisons, a replay of 100 steps and 20 suspended functions", text)
@@ -46,7 +48,7 @@ func TestBenchComparesFunctionsWithJSON(t *testing.T) {
 
 func TestBenchMeasuresPolicies(t *testing.T) {
 	for _, args := range [][]string{{"--active-keys", "5,-1"}, {"--backlog", "-1"}, {"--churn", "-1"}, {"--functions"}} {
-		if r := run(t, nil, "", append([]string{"bench", "--policies"}, args...)...); r.code != exitUsage || !strings.Contains(r.errs, args[0]) {
+		if r := runPawl(t, nil, "", append([]string{"bench", "--policies"}, args...)...); r.code != cli.ExitUsage || !strings.Contains(r.errs, args[0]) {
 			t.Errorf("%v: got %+v, want a usage error that names the flag", args, r)
 		}
 	}
@@ -60,7 +62,7 @@ func TestBenchMeasuresPolicies(t *testing.T) {
 	if l := f.Policies.Throughput[0]; l.Keys != 300 || l.Policy.StepsPerSec <= 0 || l.Plain.StepsPerSec <= 0 {
 		t.Errorf("got %+v, want 300 active keys, and executions with and without the policy", l)
 	}
-	text := figuresText(&f)
+	text := run.BenchReport(&f)
 	for _, want := range []string{"100 queued tasks, then one with 10", "300 keys with one task", "100 keys were used once: 0 keys"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("got\n%swant %q", text, want)

@@ -7,12 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/registry"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk"
 )
 
 type drainOrder struct {
@@ -117,14 +119,14 @@ func TestBuildDrain(t *testing.T) {
 	same, paused, family := d.start("same"), d.start("same"), d.start("parent of same")
 	changed, refund, panics := d.start("changed parent of same"), d.start("refund"), d.start("panic")
 	failed := []*pawl.Execution[string]{d.start("parent of bug"), d.start("bug"), d.start("bug")}
-	d.want(exitNotFound, "build drain shop/typo", "pawl build list")
-	d.want(exitRefused, "build drain shop/old", "pawl build promote")
+	d.want(cli.ExitNotFound, "build drain shop/typo", "pawl build list")
+	d.want(cli.ExitRefused, "build drain shop/old", "pawl build promote")
 	d.deploy("new")
 
-	d.want(exitRefused, "build drain shop/old --yes", "4 × drain_order", "cannot check step", "drain_pay has other arguments", "its parent stays",
+	d.want(cli.ExitRefused, "build drain shop/old --yes", "4 × drain_order", "cannot check step", "drain_pay has other arguments", "its parent stays",
 		`does not declare the pending compensation "drain_refund_old"`, "the function stalls", "promote a build that replays them", "--confirm")
-	d.want(exitRefused, "build drain shop/old --confirm 0123", "the plan differs")
-	d.inTerminal(t, exitFailed, "build drain shop/old", "n\n", "move 4 executions to shop/new?", "nothing was changed")
+	d.want(cli.ExitRefused, "build drain shop/old --confirm 0123", "the plan differs")
+	d.inTerminal(t, cli.ExitFailed, "build drain shop/old", "n\n", "move 4 executions to shop/new?", "nothing was changed")
 	plan := d.want(0, "build drain shop/old --dry-run -o json").out
 	if strings.Contains(plan, "private-card") {
 		t.Errorf("the plan reveals a masked value: %s", plan)
@@ -132,11 +134,11 @@ func TestBuildDrain(t *testing.T) {
 	d.lacks("execution list", "pawl.replay")
 	confirm := "build drain shop/old --confirm @" + write(t, "plan.json", plan)
 	d.want(0, "build promote shop/old")
-	d.want(exitRefused, confirm)
+	d.want(cli.ExitRefused, confirm)
 	unlisted := d.start("same")
 	d.want(0, "build promote shop/new")
 	d.want(0, "execution pause "+paused.ID)
-	d.want(exitFailed, confirm, "Moved 3 of 8", "changed after the replay")
+	d.want(cli.ExitFailed, confirm, "Moved 3 of 8", "changed after the replay")
 	d.finish(same, "new")
 	d.finish(family, "new new")
 	d.finish(unlisted, "old")
@@ -145,7 +147,7 @@ func TestBuildDrain(t *testing.T) {
 	d.want(0, command, "Moved 1 of 1")
 	d.want(0, "execution resume "+paused.ID)
 	d.finish(paused, "new")
-	d.want(exitRefused, "execution upgrade --build shop/new "+refund.ID, "drain_refund_old")
+	d.want(cli.ExitRefused, "execution upgrade --build shop/new "+refund.ID, "drain_refund_old")
 	d.want(0, "execution upgrade --build shop/new --query workflowId="+changed.ID)
 	d.finish(changed, "new old")
 	d.finish(refund, "old")
@@ -153,9 +155,9 @@ func TestBuildDrain(t *testing.T) {
 	d.document("build drain shop/old")
 
 	d.want(0, "build delete shop/old")
-	d.want(exitRefused, "execution retry "+failed[0].ID, "--build")
-	d.want(exitRefused, "execution compensate --build typo "+failed[0].ID, "APPLICATION/ID")
-	d.want(exitNotFound, "execution retry --build shop/typo "+failed[0].ID)
+	d.want(cli.ExitRefused, "execution retry "+failed[0].ID, "--build")
+	d.want(cli.ExitRefused, "execution compensate --build typo "+failed[0].ID, "APPLICATION/ID")
+	d.want(cli.ExitNotFound, "execution retry --build shop/typo "+failed[0].ID)
 	for i, operation := range []string{"retry", "rerun --from drain_pay", "restart --latest"} {
 		d.want(0, "execution "+operation+" --build shop/new "+failed[i].ID)
 		d.wantResult(failed[i], []string{"new new", "new", "new"}[i])
@@ -166,9 +168,9 @@ func TestBuildDrainStopsReplaysThatHang(t *testing.T) {
 	seed.SkipIfShort(t)
 	d := &drainShop{desk: newDesk(t)}
 	d.deploy("old")
-	for range maxFailedReplays + 2 {
+	for range registry.MaxFailedReplays + 2 {
 		d.start("hang")
 	}
 	d.deploy("new")
-	d.want(exitFailed, "build drain shop/old --replay-timeout 1s", "3 × drain_order: no worker finished the replay", "2 × drain_order: skipped")
+	d.want(cli.ExitFailed, "build drain shop/old --replay-timeout 1s", "3 × drain_order: no worker finished the replay", "2 × drain_order: skipped")
 }

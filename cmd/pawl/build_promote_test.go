@@ -6,10 +6,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/registry"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk"
 )
 
 // serveNames starts a worker whose steps return its build. A name of the form NAME.v1 is a function.
@@ -34,7 +36,7 @@ func (d *desk) serveNames(build string, names ...string) {
 func (d *desk) wantBlocker(build, want string) {
 	d.t.Helper()
 	res, err := d.cluster.Client.Builds().Get(d.t.Context(), &apiv1.GetBuildRequest{Name: build})
-	if err != nil || res.Build.Drained || !strings.Contains(openWorkText(res.Build), want) {
+	if err != nil || res.Build.Drained || !strings.Contains(registry.OpenWorkText(res.Build), want) {
 		d.t.Fatalf("got %v and %v, want the blocker %q", res, err, want)
 	}
 }
@@ -47,7 +49,7 @@ func TestPromotionLeavesTheWorkOfAnotherProgram(t *testing.T) {
 	d.want(0, "build promote shop/1", "other workers keep", "--take")
 	d.want(0, "execution start note --job --wait", "ran on []")
 	d.serveNames("shop/2", "buy.v1", "report.v1", "note")
-	d.want(exitRefused, "build promote shop/2", "report.v1", "--take")
+	d.want(cli.ExitRefused, "build promote shop/2", "report.v1", "--take")
 	d.want(0, "build promote shop/2 --take")
 	d.want(0, "execution start note --job --wait", "ran on [shop/2]")
 }
@@ -77,14 +79,14 @@ func TestPromotionThatRemovesCodeInUseNeedsForce(t *testing.T) {
 	d.want(0, "build promote shop/1")
 	d.want(0, "definition apply "+write(t, "parcel.json", `{"name":"parcel","version":1,"tasks":[{"name":"go","taskReferenceName":"go","type":"WAIT"},
 		{"name":"weigh","taskReferenceName":"weigh"},{"name":"c","taskReferenceName":"c","type":"SUB_WORKFLOW","subWorkflowParam":{"name":"child"}}]}`))
-	d.want(exitRefused, "build promote shop/2", `definition "parcel" needs step "weigh"`, `function "child"`, "--force")
+	d.want(cli.ExitRefused, "build promote shop/2", `definition "parcel" needs step "weigh"`, `function "child"`, "--force")
 	id := strings.TrimSpace(d.want(0, "execution start parcel").out)
 	d.want(0, "definition apply "+write(t, "parcel2.json", `{"name":"parcel","version":2,"tasks":[{"name":"go","taskReferenceName":"go","type":"WAIT"}]}`))
 	d.want(0, "build promote shop/2 --force", id)
 	d.wantBlocker("shop/1", id)
-	d.want(exitRefused, "build delete shop/1", id)
-	d.want(exitRefused, "build delete shop/1 --dry-run", id)
-	d.want(exitFailed, "build drain shop/1", id)
+	d.want(cli.ExitRefused, "build delete shop/1", id)
+	d.want(cli.ExitRefused, "build delete shop/1 --dry-run", id)
+	d.want(cli.ExitFailed, "build drain shop/1", id)
 	d.want(0, "execution cancel "+id)
 	d.want(0, "build wait shop/1")
 	d.want(0, "build delete shop/1")

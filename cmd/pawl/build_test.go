@@ -6,10 +6,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk"
 )
 
 // labeledProgram returns a function whose result shows which code ran the function, its step and its host-pinned step.
@@ -65,7 +66,7 @@ func TestBuilds(t *testing.T) {
 	d.cluster.Work(d.buildWorker("shop/b", step))
 	d.awaitBuildWorkers("shop/a", 1)
 	d.awaitBuildWorkers("shop/b", 2)
-	d.want(exitRefused, "execution start labeled", "pawl build promote")
+	d.want(cli.ExitRefused, "execution start labeled", "pawl build promote")
 	d.dryRun("build promote shop/a")
 	d.document("build promote shop/a")
 	old := start()
@@ -74,12 +75,12 @@ func TestBuilds(t *testing.T) {
 	d.want(0, "build promote shop/b --percent 5")
 	d.want(0, "build list shop", "CANARY", "95%")
 	d.want(0, "build promote shop/b --percent 0", "pawl build wait shop/b")
-	d.want(exitRefused, "build wait shop/a", "pawl build promote")
+	d.want(cli.ExitRefused, "build wait shop/a", "pawl build promote")
 	d.want(0, "build promote shop/b", "pawl build wait shop/a")
 	finish(start(), "bbb")
 	d.want(0, "execution get "+old.ID, "build       shop/a")
 	d.want(0, `execution list 'build = "shop/a"'`, old.ID)
-	d.want(exitRefused, "build delete shop/a")
+	d.want(cli.ExitRefused, "build delete shop/a")
 	d.document("build list")
 
 	waited := make(chan ran)
@@ -104,14 +105,14 @@ func TestBuildMistakesNameTheNextCommand(t *testing.T) {
 		}
 	}
 	for _, command := range []string{"build promote", "build wait", "build delete", "execution start f --build", "execution start f --dry-run --build"} {
-		d.want(exitNotFound, command+" shop/typo", "pawl build list")
+		d.want(cli.ExitNotFound, command+" shop/typo", "pawl build list")
 	}
-	d.want(exitRefused, "build promote shop/a", "PAWL_BUILD=shop/a", "pawl build promote shop/a --force")
-	d.want(exitRefused, "build promote a", "APPLICATION/ID", "pawl build list")
-	d.want(exitRefused, "build wait a", "APPLICATION/ID")
-	d.want(exitNotFound, "build wait typo/none", "has no builds")
+	d.want(cli.ExitRefused, "build promote shop/a", "PAWL_BUILD=shop/a", "pawl build promote shop/a --force")
+	d.want(cli.ExitRefused, "build promote a", "APPLICATION/ID", "pawl build list")
+	d.want(cli.ExitRefused, "build wait a", "APPLICATION/ID")
+	d.want(cli.ExitNotFound, "build wait typo/none", "has no builds")
 	d.want(0, "build promote shop/a --force")
-	d.want(exitRefused, "build promote shop/b --percent 5", "pawl build promote shop/b --percent 5 --force")
+	d.want(cli.ExitRefused, "build promote shop/b --percent 5", "pawl build promote shop/b --percent 5 --force")
 	d.document("execution start f")
 	d.want(0, "execution why $executionId", "PAWL_BUILD=shop/a")
 	if r := inProcess(t.Context(), "doctor", "-o", "json"); !strings.Contains(r.out, "build shop/a has 1 open execution") {
@@ -151,8 +152,8 @@ func TestBuildRunsWithARestrictedToken(t *testing.T) {
 	d.want(0, "execution start labeled --key k --on-conflict RETURN_EXISTING --wait", `"aaa"`)
 
 	// Only a separate process reads PAWL_BUILD, because a test cluster ignores it.
-	r := run(t, []string{"PAWL_BUILD=hr/a", "PAWL_TOKEN=" + token}, "", "worker", "run", "--address", d.cluster.URL(0), "--type", "label", "--exec", "cat")
-	if r.code != exitPermissionDenied || !strings.Contains(r.errs, "hr/*:*") {
+	r := runPawl(t, []string{"PAWL_BUILD=hr/a", "PAWL_TOKEN=" + token}, "", "worker", "run", "--address", d.cluster.URL(0), "--type", "label", "--exec", "cat")
+	if r.code != cli.ExitPermissionDenied || !strings.Contains(r.errs, "hr/*:*") {
 		t.Errorf("got %+v, want a refusal of the other application", r)
 	}
 	_, advice, _ := strings.Cut(r.errs, "`pawl grant ")

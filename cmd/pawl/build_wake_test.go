@@ -8,9 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk"
 )
 
 func TestServerlessMistakesNameTheNextCommand(t *testing.T) {
@@ -26,12 +27,12 @@ func TestServerlessMistakesNameTheNextCommand(t *testing.T) {
 	defer endpoint.Close()
 	d.want(0, "integration put "+write(t, "shop.json",
 		`{"name":"shop","type":"webhook","configuration":{"url":"`+endpoint.URL+`","secret":"${workflow.secrets.WAKE}"}}`))
-	d.want(exitRefused, wake, "pawl secret put WAKE")
+	d.want(cli.ExitRefused, wake, "pawl secret put WAKE")
 	if _, err := d.cluster.Client.Settings().PutSecret(t.Context(), &apiv1.PutSecretRequest{Name: "WAKE", Value: secret}); err != nil {
 		t.Fatal(err)
 	}
 	d.want(0, "integration check shop")
-	d.want(exitRefused, "build wake shop/typo --sink webhook:shop", "not registered", "pawl "+wake)
+	d.want(cli.ExitRefused, "build wake shop/typo --sink webhook:shop", "not registered", "pawl "+wake)
 	d.want(0, wake, "up to 10 ")
 	d.want(0, wake+" --max 3")
 	d.want(0, wake, "up to 3 ")
@@ -41,9 +42,9 @@ func TestServerlessMistakesNameTheNextCommand(t *testing.T) {
 	d.awaitBuildWorkers("shop/b", 1)
 	d.want(0, "build promote shop/b")
 	endpoint.Close()
-	d.want(exitRefused, wake, "no response", "pawl "+wake+" --max 3")
-	d.want(exitRefused, "build promote shop/a", "no response", "pawl build promote shop/a --force")
-	d.want(exitRefused, "build promote shop/a --percent 5 --dry-run", "--percent 5 --force")
+	d.want(cli.ExitRefused, wake, "no response", "pawl "+wake+" --max 3")
+	d.want(cli.ExitRefused, "build promote shop/a", "no response", "pawl build promote shop/a --force")
+	d.want(cli.ExitRefused, "build promote shop/a --percent 5 --dry-run", "--percent 5 --force")
 	d.want(0, "build promote shop/a --force")
 
 	d.want(0, "integration delete shop")

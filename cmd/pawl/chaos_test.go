@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/run"
 	"github.com/pawlhq/pawl/jepsen/chaos"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
@@ -34,11 +36,11 @@ func TestChaosBreaksACutAndAKilledNodeAndReports(t *testing.T) {
 	if page, err := os.ReadFile(filepath.Join(dir, "report.html")); err != nil || !strings.Contains(string(page), told.Line()) {
 		t.Errorf("report.html does not tell the outcome: %v", err)
 	}
-	again := run(t, nil, "", "chaos", "check", dir, "-o", "json")
+	again := runPawl(t, nil, "", "chaos", "check", dir, "-o", "json")
 	if again.code != 0 || again.out != r.out {
 		t.Errorf("judged again: exit code %d, %s\nwant %s", again.code, again.out, r.out)
 	}
-	evidence := filepath.Join(dir, evidenceFile)
+	evidence := filepath.Join(dir, run.EvidenceFile)
 	b, err := os.ReadFile(evidence)
 	if err != nil {
 		t.Fatal(err)
@@ -46,7 +48,7 @@ func TestChaosBreaksACutAndAKilledNodeAndReports(t *testing.T) {
 	if err := os.WriteFile(evidence, bytes.Replace(b, []byte(`"status":"COMPLETED"`), []byte(`"status":"RUNNING"`), 1), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if doctored := run(t, nil, "", "chaos", "check", dir); doctored.code != exitViolated || !strings.Contains(doctored.errs, "has not finished") {
+	if doctored := runPawl(t, nil, "", "chaos", "check", dir); doctored.code != run.ExitViolated || !strings.Contains(doctored.errs, "has not finished") {
 		t.Errorf("an execution that runs on was not found: exit code %d, %s", doctored.code, doctored.errs)
 	}
 }
@@ -54,11 +56,11 @@ func TestChaosBreaksACutAndAKilledNodeAndReports(t *testing.T) {
 func TestChaosReportsNameMissingFaults(t *testing.T) {
 	dir := t.TempDir()
 	evidence := `{"nodes":3,"replicas_equal":true,"nemesis":["kill","power"],"faults":[{"kind":"kill","confirmed":true}]}`
-	if err := os.WriteFile(filepath.Join(dir, evidenceFile), []byte(evidence), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, run.EvidenceFile), []byte(evidence), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	const sentence = "faults that did not occur: power"
-	if r := run(t, nil, "", "chaos", "check", dir); r.code != 0 || !strings.Contains(r.out, sentence) {
+	if r := runPawl(t, nil, "", "chaos", "check", dir); r.code != 0 || !strings.Contains(r.out, sentence) {
 		t.Errorf("got exit code %d and %s%s, want 0 and %q", r.code, r.out, r.errs, sentence)
 	}
 	for name, want := range map[string]string{"report.html": sentence, "report.json": `"missing_faults":["power"]`} {
@@ -91,7 +93,7 @@ done`
 	if err := json.Unmarshal([]byte(r.out), &told); err != nil || r.code != 0 {
 		t.Fatalf("exit code %d, %v\n%s%s", r.code, err, r.out, r.errs)
 	}
-	evidence, err := os.ReadFile(filepath.Join(dir, evidenceFile))
+	evidence, err := os.ReadFile(filepath.Join(dir, run.EvidenceFile))
 	if err != nil || told.Promises[0].Checked == 0 || !strings.Contains(string(evidence), `"ref":"step"`) {
 		t.Errorf("%d executions of one's own, %v", told.Promises[0].Checked, err)
 	}
@@ -99,14 +101,14 @@ done`
 
 func TestChaosNamesWhatItKnows(t *testing.T) {
 	for _, args := range [][]string{{"--nodes", "2"}, {"--pace", "-1s"}, {"--profile", "moon"}, {"--all-faults-within", "5s"}, {"--nemesis", "kil"}, {"--nemesis", "disk-full"}, {"--nemesis", ""}, {"--duration", "1ms"}, {"--workload", "order"}, {"--workload", "none"}, {"--workload", "pressure,keys"}, {"--worker", "true"}, {"--definition", "chaos_test.go"}} {
-		if r := run(t, nil, "", append([]string{"chaos", "run"}, args...)...); r.code != exitUsage || !strings.Contains(r.errs, strings.TrimPrefix(args[0], "--")) {
+		if r := runPawl(t, nil, "", append([]string{"chaos", "run"}, args...)...); r.code != cli.ExitUsage || !strings.Contains(r.errs, strings.TrimPrefix(args[0], "--")) {
 			t.Errorf("%v: exit code %d, %s", args, r.code, r.errs)
 		}
 	}
 }
 
 func TestChaosRefusesToWaitForAFaultThatCannotOccur(t *testing.T) {
-	r := run(t, nil, "", "chaos", "run", "--all-faults-within", "5m", "--nemesis", "kill,pause-workers", "--workload", "keys", "--report", t.TempDir())
+	r := runPawl(t, nil, "", "chaos", "run", "--all-faults-within", "5m", "--nemesis", "kill,pause-workers", "--workload", "keys", "--report", t.TempDir())
 	if r.code == 0 || !strings.Contains(r.errs, "pause-workers needs the orders workload") {
 		t.Errorf("got the exit code %d and %q, want an error that names the fault", r.code, r.errs)
 	}
@@ -114,7 +116,7 @@ func TestChaosRefusesToWaitForAFaultThatCannotOccur(t *testing.T) {
 
 func TestFaultAliasesResolveToTheReportedNames(t *testing.T) {
 	t.Parallel()
-	faults, err := resolveFaults(
+	faults, err := run.ResolveFaults(
 		"log-loss", "remove-node", "partition", "partition-in", "partition-out", "partition-clients", "pause-workers", "overload", "cut", "kill",
 	)
 	if err != nil {

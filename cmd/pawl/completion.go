@@ -3,44 +3,30 @@ package main
 import (
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/operate"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/registry"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/security"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/work"
 	"github.com/pawlhq/pawl/cmd/pawl/scaffold"
 )
 
-const (
-	// completionLimit is how long tab completion waits for a cluster, unless --timeout is given.
-	completionLimit = time.Second
-	// maxOffers limits the suggested executions and tasks to the newest ones.
-	maxOffers = 50
-)
-
-// offers returns the completions for an argument or flag. Each may be followed by a tab and a description.
-type offers func(q *completing) []string
-
-// completing is one tab completion request.
-type completing struct {
-	cmd    *cobra.Command
-	args   []string
-	prefix string
-	limit  time.Duration
-}
-
 // attachCompletion adds completion to the arguments and flags of a command and its subcommands, based on
 // their names. It does not replace a completion that a command defines itself.
-func attachCompletion(g *globals, c *cobra.Command) {
+func attachCompletion(g *cli.Globals, c *cobra.Command) {
 	for _, child := range c.Commands() {
 		attachCompletion(g, child)
 	}
 	register := func(f *pflag.Flag) {
-		if f.NoOptDefVal != "" || slices.Contains(fileFlags, f.Name) || slices.Contains(credentialFileFlags, f.Name) || strings.HasSuffix(f.Name, "-file") {
+		if f.NoOptDefVal != "" || slices.Contains(fileFlags, f.Name) || slices.Contains(cli.CredentialFileFlags, f.Name) || strings.HasSuffix(f.Name, "-file") {
 			return
 		}
 		// An error means that the flag already has one.
-		_ = c.RegisterFlagCompletionFunc(f.Name, g.completer(flagOffers(c, f.Name)))
+		_ = c.RegisterFlagCompletionFunc(f.Name, g.Completer(flagOffers(c, f.Name)))
 	}
 	c.Flags().VisitAll(register)
 	c.PersistentFlags().VisitAll(register)
@@ -48,11 +34,11 @@ func attachCompletion(g *globals, c *cobra.Command) {
 		return
 	}
 	c.ValidArgsFunction = func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-		word := placeholder(cmd, len(args))
+		word := cli.Placeholder(cmd, len(args))
 		if slices.Contains([]string{"FILE", "DIR", "STORE"}, word) || cmd.Name() == "sandbox" || cmd.Name() == "dev" {
 			return nil, cobra.ShellCompDirectiveDefault
 		}
-		found, how := g.completer(argumentOffers(cmd, word))(cmd, args, prefix)
+		found, how := g.Completer(argumentOffers(cmd, word))(cmd, args, prefix)
 		return slices.DeleteFunc(found, func(offer string) bool { return slices.Contains(args, strings.Split(offer, "\t")[0]) }), how
 	}
 }
@@ -60,152 +46,108 @@ func attachCompletion(g *globals, c *cobra.Command) {
 // fileFlags are the flags for which the shell completes file names.
 var fileFlags = []string{"backup", "config", "data", "exec", "file", "mocks", "profiles", "recording", "report", "sdk", "secret-key-file", "watch"}
 
-// placeholder returns the name of argument i in a command's usage line, such as ID, or "" after the last argument.
-func placeholder(cmd *cobra.Command, i int) string {
-	words := strings.Fields(cmd.Use)[1:]
-	if strings.Contains(cmd.Use, "...") {
-		i = min(i, len(words)-1)
-	}
-	if i >= len(words) {
-		return ""
-	}
-	word, _, _ := strings.Cut(strings.Trim(words[i], "[]."), "|")
-	return word
-}
-
-// pathOf returns a command's path without the leading "pawl". nounOf returns the path of its group.
-func pathOf(cmd *cobra.Command) string { return strings.TrimPrefix(cmd.CommandPath(), "pawl ") }
-func nounOf(cmd *cobra.Command) string { return strings.TrimSuffix(pathOf(cmd), " "+cmd.Name()) }
-
-// flagText returns the value of a flag, or "" if the command has no such flag.
-func flagText(cmd *cobra.Command, name string) string {
-	if f := cmd.Flag(name); f != nil {
-		return f.Value.String()
-	}
-	return ""
-}
-
-func argumentOffers(cmd *cobra.Command, word string) offers {
+func argumentOffers(cmd *cobra.Command, word string) cli.Offers {
 	switch word {
 	case "ID":
-		return fromCluster(executionOffers)
+		return cli.FromCluster(work.ExecutionOffers)
 	case "TASK":
-		return fromCluster(taskOffers)
+		return cli.FromCluster(work.TaskOffers)
 	case "TYPE":
-		return fromCluster(entityTypeOffers)
+		return cli.FromCluster(work.EntityTypeOffers)
 	case "KEY":
-		if nounOf(cmd) == "entity" {
-			return fromCluster(entityKeyOffers)
+		if cli.NounOf(cmd) == "entity" {
+			return cli.FromCluster(work.EntityKeyOffers)
 		}
 	case "METHOD":
-		return fromCluster(entityMethodOffers)
+		return cli.FromCluster(work.EntityMethodOffers)
 	case "LANGUAGE":
-		return fixedOffers(scaffold.Languages()...)
+		return cli.FixedOffers(scaffold.Languages()...)
 	case "REF":
-		return fromCluster(refOffers)
+		return cli.FromCluster(work.RefOffers)
 	case "BUILD":
-		return fromCluster(buildOffers)
+		return cli.FromCluster(registry.BuildOffers)
 	case "NODE":
-		return fromCluster(nodeOffers)
+		return cli.FromCluster(operate.NodeOffers)
 	case "QUEUE", "EVENT", "SINK", "ACCOUNT", "ROLE", "TOKEN":
-		return registryOffers(strings.ToLower(word))
+		return cli.RegistryOffers(strings.ToLower(word))
 	case "SUBJECT":
-		return fromCluster(subjectOffers)
+		return cli.FromCluster(security.SubjectOffers)
 	case "PERMISSION":
-		return fixedOffers(permissionNames()...)
+		return cli.FixedOffers(security.PermissionNames()...)
 	case "NAME":
-		switch noun := nounOf(cmd); {
+		switch noun := cli.NounOf(cmd); {
 		case noun == "context":
-			return contextOffers
-		case flagText(cmd, "task-type") == "true", pathOf(cmd) == "definition history", pathOf(cmd) == "definition rollback":
-			return registryOffers("task type")
+			return cli.ContextOffers
+		case cli.FlagText(cmd, "task-type") == "true", cli.PathOf(cmd) == "definition history", cli.PathOf(cmd) == "definition rollback":
+			return cli.RegistryOffers("task type")
 		case noun == "execution":
-			return registryOffers("definition")
+			return cli.RegistryOffers("definition")
 		default:
-			return registryOffers(noun)
+			return cli.RegistryOffers(noun)
 		}
 	}
-	return fixedOffers()
+	return cli.FixedOffers()
 }
 
 // flagOffers returns the completions of a flag, or nil if the flag takes a file in this command.
-func flagOffers(cmd *cobra.Command, name string) offers {
-	switch pathOf(cmd) + " --" + name {
+func flagOffers(cmd *cobra.Command, name string) cli.Offers {
+	switch cli.PathOf(cmd) + " --" + name {
 	case "chaos run --definition", "chaos run --worker":
 		return nil
 	case "execution list --status":
-		return fixedOffers(executionStatuses...)
+		return cli.FixedOffers(work.ExecutionStatuses...)
 	case "retention set --status", "retention remove --status":
-		return fixedOffers(executionStatuses[2:]...)
+		return cli.FixedOffers(work.ExecutionStatuses[2:]...)
 	case "execution signal --status":
-		return fixedOffers("COMPLETED", "FAILED", "FAILED_WITH_TERMINAL_ERROR")
+		return cli.FixedOffers("COMPLETED", "FAILED", "FAILED_WITH_TERMINAL_ERROR")
 	case "task update --status":
-		return fixedOffers("COMPLETED", "FAILED", "FAILED_WITH_TERMINAL_ERROR", "IN_PROGRESS")
+		return cli.FixedOffers("COMPLETED", "FAILED", "FAILED_WITH_TERMINAL_ERROR", "IN_PROGRESS")
 	case "execution rerun --from":
-		return fromCluster(taskOffers)
+		return cli.FromCluster(work.TaskOffers)
 	case "handler events --name":
-		return registryOffers("handler")
+		return cli.RegistryOffers("handler")
 	case "policy keys --key", "policy set --key", "policy open --key", "policy close --key":
-		return fromCluster(policyKeyOffers)
+		return cli.FromCluster(registry.PolicyKeyOffers)
 	case "policy set --unset":
-		return fixedOffers(limitFields...)
+		return cli.FixedOffers(registry.LimitFields...)
 	case "policy rollback --to", "definition rollback --to":
-		return fromCluster(revisionOffers)
+		return cli.FromCluster(registry.RevisionOffers)
 	case "import conductor --only":
-		return fixedOffers(listingWords()...)
+		return cli.FixedOffers(registry.ImportKinds()...)
 	}
 	switch name {
 	case "build":
-		return fromCluster(buildOffers)
+		return cli.FromCluster(registry.BuildOffers)
 	case "key":
-		if cmd.Annotations[lookupAnnotation] != "" {
-			return fromCluster(keyOffers)
+		if cmd.Annotations[cli.LookupAnnotation] != "" {
+			return cli.FromCluster(work.KeyOffers)
 		}
 	case "output":
-		return fixedOffers("table", "json")
+		return cli.FixedOffers("table", "json")
 	case "context":
-		return contextOffers
+		return cli.ContextOffers
 	case "on-conflict":
-		return fixedOffers("FAIL", "RETURN_EXISTING", "FAIL_ON_RUNNING")
+		return cli.FixedOffers("FAIL", "RETURN_EXISTING", "FAIL_ON_RUNNING")
 	case "profile":
-		return fixedOffers("lan", "fast", "wan")
+		return cli.FixedOffers("lan", "fast", "wan")
 	case "log-level":
-		return fixedOffers("debug", "info", "warn", "error")
+		return cli.FixedOffers("debug", "info", "warn", "error")
 	case "nodes", "expect":
-		return fixedOffers("1", "3", "5")
+		return cli.FixedOffers("1", "3", "5")
 	case "definition", "queue", "event", "role", "provider":
-		return registryOffers(name)
+		return cli.RegistryOffers(name)
 	case "subject", "as":
-		return fromCluster(subjectOffers)
+		return cli.FromCluster(security.SubjectOffers)
 	case "chain":
-		return fixedOffers("access", "work", "denied")
+		return cli.FixedOffers("access", "work", "denied")
 	case "type":
-		return fromCluster(typeOffers)
+		return cli.FromCluster(work.TypeOffers)
 	case "execution":
-		return fromCluster(executionOffers)
+		return cli.FromCluster(work.ExecutionOffers)
 	case "ref", "wait-for":
-		return fromCluster(refOffers)
+		return cli.FromCluster(work.RefOffers)
 	case "replaces":
-		return fromCluster(nodeOffers)
+		return cli.FromCluster(operate.NodeOffers)
 	}
-	return fixedOffers()
-}
-
-func (g *globals) completer(source offers) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, args []string, prefix string) (found []string, _ cobra.ShellCompDirective) {
-		if source == nil {
-			return nil, cobra.ShellCompDirectiveDefault
-		}
-		q := &completing{cmd: cmd, args: args, prefix: prefix, limit: completionLimit}
-		if cmd.Flag("timeout").Changed {
-			q.limit = g.timeout
-		}
-		for _, offer := range source(q) {
-			// Other users chose these names, and some shells expand the completions that they receive.
-			if name, _, _ := strings.Cut(offer, "\t"); strings.HasPrefix(name, prefix) && plainWord.MatchString(strings.ReplaceAll(name, " ", "_")) {
-				found = append(found, offer)
-			}
-		}
-		return found, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveKeepOrder
-	}
+	return cli.FixedOffers()
 }

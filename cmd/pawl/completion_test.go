@@ -68,7 +68,7 @@ func TestCompletionDoesNotWaitForASilentNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	if r := run(t, []string{"PAWL_ADDR=" + silent.Addr().String()}, "", "__complete", "execution", "get", ""); r.out != ":36\n" || strings.Count(r.errs, "\n") != 1 {
+	if r := runPawl(t, []string{"PAWL_ADDR=" + silent.Addr().String()}, "", "__complete", "execution", "get", ""); r.out != ":36\n" || strings.Count(r.errs, "\n") != 1 {
 		t.Errorf("got %+v, want no offer and no message", r)
 	}
 }

@@ -12,7 +12,9 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/builtin"
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/operate"
+	"github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
@@ -38,13 +40,13 @@ func (d *desk) wantNoToken(code int, line string, texts ...string) {
 
 func TestCommandsAuthenticateByFlagOrEnvironment(t *testing.T) {
 	d := newAnonymousDesk(t)
-	d.want(exitUnauthenticated, "queue list -o json", "pawl login --help")
-	d.want(exitUnreachable, "queue list --address https://$node", "set PAWL_CA_FILE")
-	d.want(exitBroken, "doctor --address https://$node", "set PAWL_CA_FILE")
-	d.want(exitBroken, "doctor --ca-file $ca", "refuses this command")
-	d.want(exitUsage, "queue list --token ''", "is empty")
-	d.want(exitUsage, "queue list --token-file missing", "token: open missing")
-	d.want(exitUsage, "queue list --keys missing", "keys: open missing")
+	d.want(cli.ExitUnauthenticated, "queue list -o json", "pawl login --help")
+	d.want(cli.ExitUnreachable, "queue list --address https://$node", "set PAWL_CA_FILE")
+	d.want(operate.ExitBroken, "doctor --address https://$node", "set PAWL_CA_FILE")
+	d.want(operate.ExitBroken, "doctor --ca-file $ca", "refuses this command")
+	d.want(cli.ExitUsage, "queue list --token ''", "is empty")
+	d.want(cli.ExitUsage, "queue list --token-file missing", "token: open missing")
+	d.want(cli.ExitUsage, "queue list --keys missing", "keys: open missing")
 	d.want(0, "execution start order --keys $keys -o json", "pawl execution why --keys $keys")
 	d.wantNoToken(0, "execution start order --ca-file $ca --token $admin --dry-run -o json")
 	t.Setenv("PAWL_CA_FILE", d.vars["ca"])
@@ -52,14 +54,14 @@ func TestCommandsAuthenticateByFlagOrEnvironment(t *testing.T) {
 	t.Setenv("PAWL_TOKEN", "JOINTOKEN")
 	d.want(0, "context show", "root token")
 	t.Setenv("PAWL_TOKEN", d.vars["viewer"])
-	d.want(exitPermissionDenied, "execution start order -o json", "execution.start", "pawl whoami")
-	d.want(exitBroken, "doctor", "cluster.read")
+	d.want(cli.ExitPermissionDenied, "execution start order -o json", "execution.start", "pawl whoami")
+	d.want(operate.ExitBroken, "doctor", "cluster.read")
 	d.want(0, "execution start order --keys $keys")
 	t.Setenv("PAWL_TOKEN", d.vars["admin"])
 	for _, line := range []string{"--help", "context show -o json", "top", "cluster status", "backup create b.pawl", "execution export exported"} {
 		d.wantNoToken(0, line)
 	}
-	d.want(exitWarnings, "doctor", "a cluster of 1 node", "in memory only")
+	d.want(operate.ExitWarnings, "doctor", "a cluster of 1 node", "in memory only")
 	d.want(0, "__completeNoDesc --timeout 1m execution start o", "order")
 }
 
@@ -83,17 +85,17 @@ func TestTokenOfAContextGoesOnlyToItsAddress(t *testing.T) {
 		d.wantNoToken(0, line)
 	}
 	t.Setenv("PAWL_TOKEN", d.vars["viewer"])
-	d.want(exitPermissionDenied, "execution start order")
+	d.want(cli.ExitPermissionDenied, "execution start order")
 	d.want(0, "execution start order --context prod")
 	os.Unsetenv("PAWL_TOKEN")
 
-	d.want(exitUnauthenticated, "queue list --address $other")
-	d.want(exitBroken, "doctor --address $other")
+	d.want(cli.ExitUnauthenticated, "queue list --address $other")
+	d.want(operate.ExitBroken, "doctor --address $other")
 	d.want(0, "__completeNoDesc execution start --address $other o")
 	t.Setenv("PAWL_ADDR", other.URL)
-	d.want(exitUnauthenticated, "queue list")
+	d.want(cli.ExitUnauthenticated, "queue list")
 	d.want(0, "context set prod $other", "credential was removed")
-	d.want(exitUnauthenticated, "queue list --context prod")
+	d.want(cli.ExitUnauthenticated, "queue list --context prod")
 	if received.Load() {
 		t.Error("another address received the token of the context")
 	}
@@ -135,5 +137,5 @@ func TestPayloadKeyFileDecryptsOutput(t *testing.T) {
 		}
 	}
 	d.document("execution get $executionId --payload-key-file $right")
-	d.want(exitUsage, "execution start order --payload-key-file order.yaml", "32 bytes of base64")
+	d.want(cli.ExitUsage, "execution start order --payload-key-file order.yaml", "32 bytes of base64")
 }

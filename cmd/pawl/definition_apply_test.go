@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
@@ -48,11 +49,11 @@ func TestApplyRegistersEachKindBeforeWhatNeedsIt(t *testing.T) {
 		"a name of 300":     {"- {name: " + strings.Repeat("x", 300) + ", event: e, actions: [{action: fail_task, fail_task: {taskId: t}}]}", "has 300 bytes; at most 255 are allowed"},
 		"the same schedule": {another, "schedule weekly is also in"},
 	} {
-		if r := s.want(exitRefused, "definition", "apply", write(t, "bad.yaml", another+x.document)); !strings.Contains(r.errs, x.says) {
+		if r := s.want(cli.ExitRefused, "definition", "apply", write(t, "bad.yaml", another+x.document)); !strings.Contains(r.errs, x.says) {
 			t.Errorf("%s: got %s, want %q", name, r.errs, x.says)
 		}
 	}
-	s.want(exitNotFound, "schedule", "get", "weekly")
+	s.want(cli.ExitNotFound, "schedule", "get", "weekly")
 	s.want(0, "definition", "apply", "--overwrite", write(t, "schema.yaml", "name: order_in\nversion: 3\ntype: JSON\ndata: {}\n"))
 
 	// The name of an event may be too long for the machine, which only it knows: what is
@@ -60,7 +61,7 @@ func TestApplyRegistersEachKindBeforeWhatNeedsIt(t *testing.T) {
 	handler := func(name, event string) string {
 		return "- {name: " + name + ", event: " + event + ", actions: [{action: fail_task, fail_task: {taskId: t}}]}\n"
 	}
-	r := s.want(exitFailed, "definition", "apply", write(t, "long.yaml", another+handler("a", "e")+handler("b", strings.Repeat("x", 300))))
+	r := s.want(cli.ExitFailed, "definition", "apply", write(t, "long.yaml", another+handler("a", "e")+handler("b", strings.Repeat("x", 300))))
 	if !regexp.MustCompile(`EVENT_HANDLER +a +-`).MatchString(r.out) || strings.Contains(r.out, "weekly") ||
 		!strings.Contains(r.errs, "event handler b: event: has 300") || !strings.Contains(r.errs, "; 1 of 3 documents were registered before it, and none after it") {
 		t.Errorf("got %s%s, want to know what was registered", r.out, r.errs)

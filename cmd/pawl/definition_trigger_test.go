@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -47,13 +48,13 @@ func TestTriggersCanBeListedAndReset(t *testing.T) {
 		d.want(0, noun+" get report."+name, "function:report")
 	}
 	d.document("definition triggers report")
-	d.want(exitNotFound, "definition triggers report --reset other", "does not declare")
+	d.want(cli.ExitNotFound, "definition triggers report --reset other", "does not declare")
 }
 
 func TestRequestContextCheckpointAndStackAreShown(t *testing.T) {
 	d := newDesk(t)
 	tasks := d.cluster.Client.Tasks()
-	d.want(exitUsage, "execution start order --request-context tenant", "KEY=VALUE")
+	d.want(cli.ExitUsage, "execution start order --request-context tenant", "KEY=VALUE")
 	d.document("execution start order --request-context user=a=b --request-context tenant=acme")
 	d.want(0, "execution get $executionId", "tenant=acme, user=a=b")
 	d.document("task poll --type charge")

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/run"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
@@ -18,7 +20,7 @@ func TestDevCommandGetsCredentialsAndStopsWhenDevIsKilled(t *testing.T) {
 	dev, _ := startDev(t, "--nodes", "1", "--secure", "--", "sh", "-c", `trap "" TERM; sleep 300 & "$0" whoami >subject; wait`, program(t))
 	testwait.Until(t, "the command has authenticated", func() bool {
 		subject, _ := os.ReadFile("subject")
-		return strings.Contains(string(subject), devAccount)
+		return strings.Contains(string(subject), run.DevAccount)
 	})
 	if err := dev.cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
@@ -35,7 +37,7 @@ func TestDevRejectsAWrongCommandBeforeItStartsTheCluster(t *testing.T) {
 		"-- no-such-command":    "not found",
 		"--watch missing -- sh": "watch: stat missing",
 	} {
-		if r := inProcess(t.Context(), strings.Fields("dev --listen 127.0.0.1:0 "+args)...); r.code != exitUsage || !strings.Contains(r.errs, want) {
+		if r := inProcess(t.Context(), strings.Fields("dev --listen 127.0.0.1:0 "+args)...); r.code != cli.ExitUsage || !strings.Contains(r.errs, want) {
 			t.Errorf("%s: got %+v, want %q", args, r, want)
 		}
 	}

@@ -8,11 +8,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk"
 )
 
 // directClient connects directly to the given address, with a new connection for each request.
@@ -39,7 +40,7 @@ func askDev(t *testing.T, method, url string, header http.Header) (int, string) 
 
 func dialDev(t *testing.T, addrs []string) *pawl.Client {
 	t.Helper()
-	c, err := pawl.Dial(t.Context(), pawl.WithAddresses(addrs...), quiet)
+	c, err := pawl.Dial(t.Context(), pawl.WithAddresses(addrs...), cli.DiscardLog)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +84,7 @@ func TestKilledLeaderComesBackWhileTheFirstAddressAnswers(t *testing.T) {
 		return state.Nodes[0].Name, state.Nodes[0].Up
 	}
 	name, _ := own()
-	testwait.Until(t, "the first node leads", func() bool { return strings.Contains(run(t, s.env, "", "cluster", "transfer", name).out, name) })
+	testwait.Until(t, "the first node leads", func() bool { return strings.Contains(runPawl(t, s.env, "", "cluster", "transfer", name).out, name) })
 	if code, body := askDev(t, "POST", first+"/dev/kill-leader", http.Header{"Sec-Fetch-Site": {"cross-site"}}); code != http.StatusForbidden {
 		t.Fatalf("a foreign page: got %d %s", code, body)
 	}

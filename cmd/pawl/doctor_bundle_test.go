@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/cmd/pawl/doctor"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/operate"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
@@ -74,7 +76,7 @@ func TestBundleHasDiagnosticsButNoPayloadsOrSecrets(t *testing.T) {
 	if files := readBundle(t, "monitor.zip"); files["metrics.txt"] == "" || files["settings.json"] != "" || !strings.Contains(files["README.txt"], "heap.pprof") {
 		t.Errorf("got the README %s, want metrics but no settings or profiles", files["README.txt"])
 	}
-	d.want(exitUsage, "doctor bundle --cpu-profile 2m", "0s to 1m0s")
+	d.want(cli.ExitUsage, "doctor bundle --cpu-profile 2m", "0s to 1m0s")
 }
 
 func TestBundleOnStandardOutputAndItsSummaryAsJSON(t *testing.T) {
@@ -101,7 +103,7 @@ func TestDoctorSkipsTheChecksThatARoleDoesNotAllow(t *testing.T) {
 	for role, skipped := range map[string]int{"monitor": 7, "admin": 0} {
 		t.Setenv("PAWL_TOKEN", d.cluster.Token("doctor-"+role, role))
 		var report doctor.Report
-		out := d.want(exitWarnings, "doctor -o json").out
+		out := d.want(operate.ExitWarnings, "doctor -o json").out
 		if err := json.Unmarshal([]byte(out), &report); err != nil || len(report.Advice) != skipped {
 			t.Errorf("%s: got %s and the error %v, want advice for %d skipped checks", role, out, err, skipped)
 		}
@@ -125,7 +127,7 @@ func TestBundleOfAClusterWithoutQuorum(t *testing.T) {
 	if files := readBundle(t, "one.zip"); files["goroutine.pprof"] == "" || files["status.json"] == "" {
 		t.Errorf("got the README %s, want all files of the remaining node", files["README.txt"])
 	}
-	d.want(exitUnreachable, "doctor bundle none.zip --address $down", "no node responded")
+	d.want(cli.ExitUnreachable, "doctor bundle none.zip --address $down", "no node responded")
 	if _, err := os.Stat("none.zip"); err == nil {
 		t.Error("a failed command left its file")
 	}
@@ -135,7 +137,7 @@ func TestBundleReportsARejectedCredential(t *testing.T) {
 	d := newAnonymousDesk(t)
 	t.Chdir(t.TempDir())
 	t.Setenv("PAWL_CA_FILE", d.vars["ca"])
-	d.want(exitUnauthenticated, "doctor bundle --cpu-profile 0", "authentication failed")
+	d.want(cli.ExitUnauthenticated, "doctor bundle --cpu-profile 0", "authentication failed")
 	t.Setenv("PAWL_TOKEN", d.cluster.Token("bundle-worker", "worker"))
-	d.want(exitPermissionDenied, "doctor bundle --cpu-profile 0", "cluster.read")
+	d.want(cli.ExitPermissionDenied, "doctor bundle --cpu-profile 0", "cluster.read")
 }

@@ -9,12 +9,13 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/cmd/pawl/doctor"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/operate"
 )
 
 // diagnose runs the command and returns its findings, except those about this machine's capacity.
 func diagnose(t *testing.T, args ...string) (found []string, code int) {
 	t.Helper()
-	r := run(t, nil, "", append([]string{"doctor", "-o", "json"}, args...)...)
+	r := runPawl(t, nil, "", append([]string{"doctor", "-o", "json"}, args...)...)
 	var report doctor.Report
 	if err := json.Unmarshal([]byte(r.out), &report); err != nil {
 		t.Fatalf("%v: %s%s", err, r.out, r.errs)
@@ -52,13 +53,13 @@ func TestDoctorSaysWhatToMend(t *testing.T) {
 	f, ctx := startFleet(t, 3)
 	a, b, c := f.Nodes[0], f.Nodes[1], f.Nodes[2]
 	newCrowd(t, ctx, f.Addresses()).starts(t, ctx, 3)
-	if found, code := diagnose(t, "--address", a.Client); len(found) > 0 || code == exitBroken {
+	if found, code := diagnose(t, "--address", a.Client); len(found) > 0 || code == operate.ExitBroken {
 		t.Errorf("of a sound cluster: exit code %d, %q", code, found)
 	}
 	if found, _ := diagnose(t, "--data", b.Dir); len(found) != 1 || !strings.Contains(found[0], "warning : a running node is using this directory") {
 		t.Errorf("of the folder of a running node: %q", found)
 	}
-	if r := run(t, nil, "", "queue", "pause", "nobody", "--address", a.Client); r.code != 0 {
+	if r := runPawl(t, nil, "", "queue", "pause", "nobody", "--address", a.Client); r.code != 0 {
 		t.Fatal(r.errs)
 	}
 	if found, _ := diagnose(t, "--address", a.Client); len(found) != 1 || !strings.Contains(found[0], "is paused with 3 tasks") {
@@ -66,14 +67,14 @@ func TestDoctorSaysWhatToMend(t *testing.T) {
 	}
 	stopped(t, c)
 	found, code := diagnose(t, "--address", a.Client)
-	for code != exitBroken && ctx.Err() == nil { // the other nodes heard from it a moment ago
+	for code != operate.ExitBroken && ctx.Err() == nil { // the other nodes heard from it a moment ago
 		found, code = diagnose(t, "--address", a.Client)
 	}
-	if code != exitBroken || len(found) != 2 || !strings.HasPrefix(found[0], "broken "+c.Client+": the node is unreachable from the other nodes; one more failure would lose the quorum") {
+	if code != operate.ExitBroken || len(found) != 2 || !strings.HasPrefix(found[0], "broken "+c.Client+": the node is unreachable from the other nodes; one more failure would lose the quorum") {
 		t.Errorf("with a node that is gone: exit code %d, %q", code, found)
 	}
 	before := filesIn(t, c.Dir)
-	if found, code := diagnose(t, "--data", c.Dir); len(found) > 0 || code == exitBroken {
+	if found, code := diagnose(t, "--data", c.Dir); len(found) > 0 || code == operate.ExitBroken {
 		t.Errorf("of a sound folder: exit code %d, %q", code, found)
 	}
 	after := filesIn(t, c.Dir)
@@ -86,13 +87,13 @@ func TestDoctorSaysWhatToMend(t *testing.T) {
 		}
 	}
 	move(t, filepath.Join(c.Dir, "witness"), c.Dir+".away")
-	if found, code := diagnose(t, "--data", c.Dir); code != exitBroken || len(found) != 1 || !strings.Contains(found[0], "witness is missing") {
+	if found, code := diagnose(t, "--data", c.Dir); code != operate.ExitBroken || len(found) != 1 || !strings.Contains(found[0], "witness is missing") {
 		t.Errorf("without the witness: exit code %d, %q", code, found)
 	}
-	if found, code := diagnose(t, "--data", c.Dir+".none"); code != exitBroken || len(found) != 1 || !strings.Contains(found[0], "does not exist") {
+	if found, code := diagnose(t, "--data", c.Dir+".none"); code != operate.ExitBroken || len(found) != 1 || !strings.Contains(found[0], "does not exist") {
 		t.Errorf("of nothing: exit code %d, %q", code, found)
 	}
-	if found, code := diagnose(t, "--address", c.Client); code != exitBroken || len(found) != 1 || !strings.Contains(found[0], "does not respond") {
+	if found, code := diagnose(t, "--address", c.Client); code != operate.ExitBroken || len(found) != 1 || !strings.Contains(found[0], "does not respond") {
 		t.Errorf("without a cluster: exit code %d, %q", code, found)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/operate"
 	"github.com/pawlhq/pawl/internal/keyring"
 	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/internal/testwait"
@@ -170,8 +171,8 @@ func TestNoFileOfASecureClusterHasAMark(t *testing.T) {
 	for _, line := range []string{"backup verify " + r.store, "backup verify " + r.file, "backup restore --check " + r.store, "node recover --data " + dir} {
 		r.want(64, line, "cluster key "+id)
 	}
-	r.want(exitBroken, "doctor --data "+dir, "cluster key "+id)
-	if got := inProcess(r.ctx, "doctor", "--data", dir, "--keys", r.fleet.Keys); got.code == exitBroken || strings.Contains(got.out, "encrypted") {
+	r.want(operate.ExitBroken, "doctor --data "+dir, "cluster key "+id)
+	if got := inProcess(r.ctx, "doctor", "--data", dir, "--keys", r.fleet.Keys); got.code == operate.ExitBroken || strings.Contains(got.out, "encrypted") {
 		t.Errorf("doctor: got %+v", got)
 	}
 	r.want(0, "node recover --data "+dir+" "+outputs+"/recovered.pawl"+r.secure)

@@ -6,12 +6,13 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
@@ -75,8 +76,8 @@ func (c *counterCluster) checkCommands(d *desk) {
 	d.want(0, "entity list Counter --limit 1", `{"n":6}`, "--cursor=ab")
 	d.lacks("entity list Counter --cursor ab", `{"n":6}`)
 	d.lacks("entity list Counter --prefix ab", `{"n":6}`)
-	d.want(exitUsage, "entity call Counter a add -i 5", "must be a JSON object")
-	d.want(exitNotFound, "entity get Nope a", "pawl entity list")
+	d.want(cli.ExitUsage, "entity call Counter a add -i 5", "must be a JSON object")
+	d.want(cli.ExitNotFound, "entity get Nope a", "pawl entity list")
 
 	d.vars["masked"] = write(d.t, "hold.json", string(expr.SetKey(def.MethodDefinition("Counter", "Counter.hold", 1), "maskedFields", []byte(`["pin"]`))))
 	if r := d.want(0, "definition apply $masked --overwrite"); r.errs != "" {
@@ -88,9 +89,9 @@ func (c *counterCluster) checkCommands(d *desk) {
 	d.want(0, "entity get Counter busy", "hold\nwaiting     $executionId")
 	d.want(0, "execution get $executionId", "holds the lock", "entity      Counter busy")
 	for _, flag := range []string{"", " --dry-run"} {
-		d.want(exitRefused, "entity delete Counter busy"+flag, "holds its lock")
-		d.want(exitRefused, "entity set Counter a --state {} --if-revision 0"+flag, "its revision is")
-		d.want(exitRefused, `entity set Counter a --state '{"pin": "***"}'`+flag, `masked field "pin"`)
+		d.want(cli.ExitRefused, "entity delete Counter busy"+flag, "holds its lock")
+		d.want(cli.ExitRefused, "entity set Counter a --state {} --if-revision 0"+flag, "its revision is")
+		d.want(cli.ExitRefused, `entity set Counter a --state '{"pin": "***"}'`+flag, `masked field "pin"`)
 	}
 	c.release <- struct{}{}
 
@@ -98,7 +99,7 @@ func (c *counterCluster) checkCommands(d *desk) {
 	d.want(0, "entity get Counter a", "none is stored")
 	d.want(0, `execution start Counter.add --wait -i '{"entityKey":7}'`)
 	for _, key := range []string{"a", "7"} {
-		calls, err := c.Client.Executions().List(d.t.Context(), &apiv1.ListExecutionsRequest{Query: entityCallsQuery("Counter", key)})
+		calls, err := c.Client.Executions().List(d.t.Context(), &apiv1.ListExecutionsRequest{Query: cli.EntityCallsQuery("Counter", key)})
 		if len(calls.GetExecutions()) != 1 {
 			d.t.Errorf("the calls of %s: got %v and %v, want one", key, calls, err)
 		}

@@ -6,8 +6,9 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk"
 )
 
 func TestCompensateWarnsBeforeItUndoesEarlierRounds(t *testing.T) {
@@ -42,17 +43,17 @@ func TestCompensateWarnsBeforeItUndoesEarlierRounds(t *testing.T) {
 		t.Fatal(err)
 	}
 	old.Execution.EarlierRoundCompensations = 0
-	if got := earlierRoundCompensations(old.Execution); got != 2 {
+	if got := cli.EarlierRoundCompensations(old.Execution); got != 2 {
 		t.Errorf("got %d compensations of earlier rounds from a response of 0.4.0, want 2", got)
 	}
 	d.want(0, compensate+" --dry-run", "would run 2 compensations", warning)
-	d.inTerminal(t, exitFailed, "execution compensate --query def=subscription", "n\n", warning, "nothing was changed")
+	d.inTerminal(t, cli.ExitFailed, "execution compensate --query def=subscription", "n\n", warning, "nothing was changed")
 	d.want(0, compensate+" --discard-earlier-rounds --dry-run", "would run 0 compensations", "would permanently discard")
-	d.inTerminal(t, exitFailed, compensate+" --discard-earlier-rounds", "n\n", "permanently discard 2 compensations?", "nothing was changed")
+	d.inTerminal(t, cli.ExitFailed, compensate+" --discard-earlier-rounds", "n\n", "permanently discard 2 compensations?", "nothing was changed")
 	d.inTerminal(t, 0, compensate+" --discard-earlier-rounds", "y\n", "running 0 compensations")
 	wantRefunds(0)
 	d.want(0, "execution trace $executionId", "discarded "+warning)
-	d.want(exitRefused, compensate, "no failed or remaining compensation")
+	d.want(cli.ExitRefused, compensate, "no failed or remaining compensation")
 
 	d.document("execution start subscription")
 	wantRefunds(1)
@@ -62,9 +63,9 @@ func TestCompensateWarnsBeforeItUndoesEarlierRounds(t *testing.T) {
 	d.document("execution start subscription")
 	wantRefunds(1)
 	const undo = compensate + " --discard-earlier-rounds --undo "
-	d.want(exitUsage, compensate+" --undo 2", "needs one execution and --discard-earlier-rounds")
-	d.want(exitRefused, undo+"9 --dry-run", "no compensation 9 of an earlier round")
-	d.want(exitRefused, undo+"9", "no compensation 9 of an earlier round")
+	d.want(cli.ExitUsage, compensate+" --undo 2", "needs one execution and --discard-earlier-rounds")
+	d.want(cli.ExitRefused, undo+"9 --dry-run", "no compensation 9 of an earlier round")
+	d.want(cli.ExitRefused, undo+"9", "no compensation 9 of an earlier round")
 	d.want(0, undo+"2 --dry-run", "would run 1 compensation")
 	d.want(0, undo+"2", "running 1 compensation", "2       run      yes            refund_month  {", "1       discard  yes            refund_month  {")
 	wantRefunds(1)

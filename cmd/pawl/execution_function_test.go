@@ -8,8 +8,9 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/internal/testwait"
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk"
 )
 
 // until repeats a command until its output contains a text.
@@ -45,8 +46,8 @@ func TestCommandsForFunctions(t *testing.T) {
 	d.until("execution why $executionId", "$function: calls")
 	d.want(0, "execution why $executionId -o json", "pawl execution signal --ref paid $executionId")
 	d.want(0, "__complete execution signal $executionId --ref ''", "paid\n")
-	d.want(exitRefused, "execution signal $executionId --ref paid --payload true", `{"result": VALUE}`)
-	d.want(exitRefused, "execution signal $executionId --dry-run", "receives signals by name")
+	d.want(cli.ExitRefused, "execution signal $executionId --ref paid --payload true", `{"result": VALUE}`)
+	d.want(cli.ExitRefused, "execution signal $executionId --dry-run", "receives signals by name")
 	d.want(0, "execution signal $executionId --ref rated --dry-run", `keep the signal until the function waits for "rated"`)
 	d.want(0, `execution signal $executionId --ref rated --payload '{"stars":5}'`, `kept until the execution waits for "rated"`)
 	d.want(0, "execution get $executionId --messages --tasks", "function    trip 1", "is suspended", `state       {"stage":"booked"}`,
@@ -59,7 +60,7 @@ func TestCommandsForFunctions(t *testing.T) {
 	d.want(0, "execution signal $executionId --ref paid")
 	d.until("execution get $executionId", `output      {"stars":5}`)
 
-	d.want(exitRefused, "execution rerun $executionId --from nothing", `no task with the reference name "nothing"`)
+	d.want(cli.ExitRefused, "execution rerun $executionId --from nothing", `no task with the reference name "nothing"`)
 	d.want(0, "execution rerun $executionId --from book__2")
 	d.until("execution get $executionId", "COMPLETED")
 	if booked.Load() != 3 {
@@ -78,6 +79,6 @@ func TestCommandsForFunctions(t *testing.T) {
 	d.document(`execution start trip --input '{"bug":1}'`)
 	d.until("execution get $executionId", "The function is stalled")
 	d.want(0, "execution start release --job --dry-run", "start a job that runs the step release")
-	d.want(exitUsage, "execution start release --job --version 2")
+	d.want(cli.ExitUsage, "execution start release --job --version 2")
 	d.want(0, "execution start release --job --wait", `output      {"n":2}`)
 }

@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -42,7 +43,7 @@ func TestDryRunIsNotSentToNodesThatWouldCarryItOut(t *testing.T) {
 	t.Setenv("PAWL_ADDR", s.URL)
 	d := &desk{reader{t: t}}
 	d.want(0, "execution delete --query def=order --dry-run", "found\n")
-	d.want(exitRefused, "execution rerun found --dry-run", "until all nodes are upgraded")
+	d.want(cli.ExitRefused, "execution rerun found --dry-run", "until all nodes are upgraded")
 }
 
 func TestTerminateWarnsOfTheFailureThatItReplaces(t *testing.T) {

@@ -3,13 +3,14 @@ package main
 import (
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
 func TestDelaysSignalKeysAndScopedKeys(t *testing.T) {
 	d := newDesk(t)
 	d.registerReport(t)
-	d.want(exitUsage, "execution start report --delay -1s", "negative")
+	d.want(cli.ExitUsage, "execution start report --delay -1s", "negative")
 	d.want(0, "execution start report --delay 48h --dry-run", "after 48h")
 	d.document("execution start report --delay 48h --key r")
 	d.want(0, "execution get $executionId", "RUNNING, delayed", "begins")
@@ -27,5 +28,5 @@ func TestDelaysSignalKeysAndScopedKeys(t *testing.T) {
 	d.want(0, call+`'{"entityKey":2}' --dry-run`, "start an execution")
 	d.want(0, "execution get --key k", "$executionId")
 	d.document(call + `'{"entityKey":2}'`)
-	d.want(exitUsage, "execution cancel --key k", "several calls")
+	d.want(cli.ExitUsage, "execution cancel --key k", "several calls")
 }

@@ -8,12 +8,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/fsm/search"
 )
 
 func TestEveryCommandWithAnExecutionIDTakesAKeyOrAShortID(t *testing.T) {
 	eachCommand(newRoot(), func(c *cobra.Command) {
-		if placeholder(c, 0) == "ID" && c.Annotations[lookupAnnotation] == "" {
+		if cli.Placeholder(c, 0) == "ID" && c.Annotations[cli.LookupAnnotation] == "" {
 			t.Errorf("%s takes an id, but no --key", c.CommandPath())
 		}
 	})
@@ -31,10 +32,10 @@ func TestEveryCommandWithAnExecutionIDTakesAKeyOrAShortID(t *testing.T) {
 	d.want(0, "task update --key B2 --ref b --status COMPLETED")
 	d.want(0, "task update --execution $short --ref c --status COMPLETED")
 	d.want(0, "execution trace $short", "pause")
-	d.want(exitUsage, "execution retry --key B2 $short", "cannot be combined")
-	d.want(exitUsage, "execution retry --key B2 --query status=FAILED", "cannot be combined")
-	d.want(exitUsage, "task update --key B2 --status COMPLETED", "requires --ref")
-	d.want(exitNotFound, "execution get ff-ffff-fff", "no execution has the short id")
+	d.want(cli.ExitUsage, "execution retry --key B2 $short", "cannot be combined")
+	d.want(cli.ExitUsage, "execution retry --key B2 --query status=FAILED", "cannot be combined")
+	d.want(cli.ExitUsage, "task update --key B2 --status COMPLETED", "requires --ref")
+	d.want(cli.ExitNotFound, "execution get ff-ffff-fff", "no execution has the short id")
 	d.want(0, "__complete execution signal --key B", "B2\twaits RUNNING")
 	d.want(0, "execution terminate $short")
 	d.cluster.Advance(10 * time.Minute) // it is archived
@@ -52,8 +53,8 @@ func TestAmbiguousShortIDIsRefused(t *testing.T) {
 	d := newDesk(t)
 	d.document("execution start parent") // one log entry creates the parent and its child
 	d.vars["group"], d.vars["short"] = d.vars["executionId"][6:13], search.Shorten(d.vars["executionId"])
-	d.want(exitUsage, "execution terminate $group", "matches several executions", "$executionId  parent RUNNING", "  order RUNNING")
-	d.want(exitUsage, "execution terminate "+d.vars["executionId"][9:13], "too short")
+	d.want(cli.ExitUsage, "execution terminate $group", "matches several executions", "$executionId  parent RUNNING", "  order RUNNING")
+	d.want(cli.ExitUsage, "execution terminate "+d.vars["executionId"][9:13], "too short")
 	d.want(0, "execution get $short", "$executionId", "RUNNING")
 }
 

@@ -3,17 +3,13 @@ package main
 import (
 	"context"
 	"errors"
-	"io"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/sdk"
 )
 
 const recordedWorkflow = `{"name":"review","version":1,"schemaVersion":2,"maskedFields":["card"],
@@ -45,13 +41,13 @@ func TestRecordingsAndRerunsWithAResult(t *testing.T) {
 
 	const test = "definition test $flow --recording $run"
 	save("run", d.want(0, "execution record $executionId", `"card":"***"`).out)
-	d.want(exitFailed, test, "record it with --children")
+	d.want(cli.ExitFailed, test, "record it with --children")
 	save("run", d.want(0, "execution record $executionId --children").out)
 	d.want(0, test, "match the recording", "masked values, such as input.card")
 	save("mocks", `{"rate":[{"n":8},{"n":9}]}`)
 	d.want(0, test+` --mocks $mocks --input '{"id":1}'`, `{"last":9,"child":3,"id":1}`, "The output differs")
-	d.want(exitRefused, "execution rerun $executionId --from broken --result {}", "of a function")
-	d.want(exitNotFound, "execution record 00000000-0000-8000-8000-000000000000")
+	d.want(cli.ExitRefused, "execution rerun $executionId --from broken --result {}", "of a function")
+	d.want(cli.ExitNotFound, "execution record 00000000-0000-8000-8000-000000000000")
 
 	d.document("execution start counted")
 	d.until("execution get $executionId", `output      {"n":4}`)
@@ -60,47 +56,15 @@ func TestRecordingsAndRerunsWithAResult(t *testing.T) {
 		`{"format":"pawl.recording","calls":{},"formatVersion":3}`: "upgrade Pawl", `{"format":"pawl.recording"`: "not a valid recording",
 	} {
 		save("run", text)
-		d.want(exitUsage, test, want)
+		d.want(cli.ExitUsage, test, want)
 	}
 	const rerun = `execution rerun $executionId --result '{"n":0}'`
-	d.want(exitUsage, rerun, "requires --from")
-	d.want(exitRefused, rerun+" --from count --task-input {}", "cannot be combined")
+	d.want(cli.ExitUsage, rerun, "requires --from")
+	d.want(cli.ExitRefused, rerun+" --from count --task-input {}", "cannot be combined")
 	d.want(0, rerun+" --from count --dry-run", "would be rerun")
 	d.want(0, rerun+" --from count")
 	d.until("execution get $executionId", `output      {"n":0}`)
 	if d.want(0, "execution trace $executionId", "rerun-with-result"); runs.Load() != 4 {
 		t.Errorf("the step has run %d times, want 4", runs.Load())
-	}
-}
-
-func TestDownloadOfARecordingFailsVisibly(t *testing.T) {
-	for want, handler := range map[string]http.HandlerFunc{
-		"upgrade the node": func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "<html>") },
-		"no leader": func(w http.ResponseWriter, _ *http.Request) {
-			http.Error(w, "no leader", http.StatusServiceUnavailable)
-		},
-		"unexpected EOF": func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Content-Type", "application/json")
-			w.(http.Flusher).Flush()
-			panic(http.ErrAbortHandler)
-		},
-	} {
-		node := httptest.NewServer(handler)
-		_, err := downloadRecording(t.Context(), node.Client(), node.URL, time.Minute, io.Discard)
-		if node.Close(); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("got %v, want an error with %q", err, want)
-		}
-	}
-}
-
-func TestRecordWarnsOfOmittedChildren(t *testing.T) {
-	for last, warns := range map[string]bool{"\n}\n": true, "}}]\n}\n": false} {
-		var end recordingEnd
-		for _, part := range []string{strings.Repeat(" ", 100) + `,"omitted`, `Children":12`, last} {
-			_, _ = end.Write([]byte(part))
-		}
-		if got := end.warning(); strings.Contains(got, "omits 12 ") != warns {
-			t.Errorf("ending in %q: got the warning %q", last, got)
-		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 )
 
 // inTerminal runs a command on a terminal with the given answers, and checks its exit code and output.
@@ -37,8 +39,8 @@ func (d *desk) inTerminal(t *testing.T, code int, line, answers string, texts ..
 func TestTerminalConfirmsOnlyAPlanThatWasAccepted(t *testing.T) {
 	d, _ := newPayrollDesk(t)
 	const retry = "execution retry $executionId --call pay"
-	d.inTerminal(t, exitRefused, retry+" --yes", "", "1 × alert", "--confirm")
-	d.inTerminal(t, exitFailed, retry, "n\n", "1 × alert", "nothing was changed")
+	d.inTerminal(t, cli.ExitRefused, retry+" --yes", "", "1 × alert", "--confirm")
+	d.inTerminal(t, cli.ExitFailed, retry, "n\n", "1 × alert", "nothing was changed")
 	d.inTerminal(t, 0, retry, "y\n", "1 × alert", "retried")
 	d.until("execution get $executionId", "paid")
 

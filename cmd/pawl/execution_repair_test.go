@@ -9,7 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/sdk"
 )
 
 // newPayrollDesk has a failed function that has caught a failed payment and sent an alert. The next payment succeeds.
@@ -44,18 +45,18 @@ func TestScriptConfirmsAPlanWithThePrintedCommand(t *testing.T) {
 		t.Errorf("got %q on standard output, want the plan only on standard error", r.out)
 	}
 	d.want(0, "execution retry $executionId --dry-run", "Note: caught errors")
-	d.want(exitUsage, retry+" --confirm ''", "confirm: is empty")
-	d.want(exitUsage, "execution retry --query def=payroll --call pay", "exactly one id")
+	d.want(cli.ExitUsage, retry+" --confirm ''", "confirm: is empty")
+	d.want(cli.ExitUsage, "execution retry --query def=payroll --call pay", "exactly one id")
 
 	var rejection struct{ Plan struct{ Digest string } }
-	if err := json.Unmarshal([]byte(d.want(exitRefused, retry+" -o json").errs), &rejection); err != nil || rejection.Plan.Digest == "" {
+	if err := json.Unmarshal([]byte(d.want(cli.ExitRefused, retry+" -o json").errs), &rejection); err != nil || rejection.Plan.Digest == "" {
 		t.Fatalf("got %+v and %v, want a plan with a digest", rejection, err)
 	}
 	confirm := " --confirm " + rejection.Plan.Digest
-	d.want(exitFailed, "execution retry --query def=payroll --step pay", "skipped; needs"+confirm, "pawl execution retry --step=pay $executionId"+confirm)
-	d.want(exitRefused, "execution restart $executionId"+confirm, "the plan differs", "may repeat an effect")
+	d.want(cli.ExitFailed, "execution retry --query def=payroll --step pay", "skipped; needs"+confirm, "pawl execution retry --step=pay $executionId"+confirm)
+	d.want(cli.ExitRefused, "execution restart $executionId"+confirm, "the plan differs", "may repeat an effect")
 
-	refused := d.want(exitRefused, retry+" --yes --reason reopened", "1 × alert", "nothing was changed")
+	refused := d.want(cli.ExitRefused, retry+" --yes --reason reopened", "1 × alert", "nothing was changed")
 	d.want(0, regexp.MustCompile("execution retry .*").FindString(refused.errs), "retried")
 	d.until("execution get $executionId", "paid")
 	d.want(0, "execution trace $executionId", "reopened")

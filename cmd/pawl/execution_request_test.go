@@ -3,7 +3,8 @@ package main
 import (
 	"testing"
 
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/sdk"
 )
 
 func TestCommandsForRequestsAndCallbacks(t *testing.T) {
@@ -23,11 +24,11 @@ func TestCommandsForRequestsAndCallbacks(t *testing.T) {
 	d.cluster.Work(w)
 	d.until("definition list", "counter.double")
 
-	d.want(exitUsage, "execution request counter.double", "exactly one of --key and --id")
-	d.want(exitUsage, "execution request counter --key k", "FUNCTION.REQUEST")
+	d.want(cli.ExitUsage, "execution request counter.double", "exactly one of --key and --id")
+	d.want(cli.ExitUsage, "execution request counter --key k", "FUNCTION.REQUEST")
 	d.want(0, "execution request counter.double --key k --start {} --dry-run", "counter.double")
-	d.want(exitExecution, "execution request counter.double --key k", "reason      NotRunning: ")
-	d.want(exitExecution, "execution request counter.double --key k --start {} --payload true", "BadRequest: ")
+	d.want(cli.ExitExecution, "execution request counter.double --key k", "reason      NotRunning: ")
+	d.want(cli.ExitExecution, "execution request counter.double --key k --start {} --payload true", "BadRequest: ")
 	for range 2 {
 		d.want(0, "execution request counter.double --key k --payload 21 --idempotency-key once", "request     counter.double", "target      ", `{"result":42}`)
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk"
 )
 
 func TestRerunAsksBeforeItDiscardsAnApproval(t *testing.T) {

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 )
 
 const sagaDefinition = `{"name":"checkout","tasks":[
@@ -35,7 +37,7 @@ func TestCommandsAndRoutesForSagas(t *testing.T) {
 	id := strings.TrimSpace(d.want(0, "execution start checkout").out)
 	d.want(0, "execution signal "+id+" --ref ok --dry-run", `keep the signal until step "ok" starts`)
 	d.want(0, "execution signal "+id+" --ref ok -o json", `"kept":true`)
-	d.want(exitRefused, "execution signal "+id+" --ref ok", "already has one")
+	d.want(cli.ExitRefused, "execution signal "+id+" --ref ok", "already has one")
 	d.want(0, "task update --execution "+id+" --ref packed --status COMPLETED --dry-run", `keep the result until step "packed" starts`)
 	d.want(0, "task update --execution "+id+" --ref packed --status COMPLETED", `kept until the execution waits for "packed"`)
 	route("POST", "/api/tasks/"+id+"/sent/COMPLETED", "kept")
@@ -51,19 +53,19 @@ func TestCommandsAndRoutesForSagas(t *testing.T) {
 	d.want(0, "execution get "+id, "FAILED", "Step ship failed: sold out", "pawl.failed_compensations", "account closed")
 	d.want(0, "execution get -o json "+id, `"compensated":true`, "pawl execution restart")
 	d.want(0, "execution history --waterfall "+id, "pay_compensation")
-	d.want(exitRefused, "execution retry "+id, "restart it")
+	d.want(cli.ExitRefused, "execution retry "+id, "restart it")
 	route("GET", "/metrics", "\npawl_compensations_failed_total 1\n")
 
 	d.want(0, "execution get "+id, "not undone  1 compensation")
 	d.want(0, "execution compensate --dry-run "+id, "would run 1 compensation")
 	d.want(0, "execution compensate "+id+" --reason 'the account is open again'", "running 1 compensation")
-	d.want(exitRefused, "execution compensate "+id, "still RUNNING")
+	d.want(cli.ExitRefused, "execution compensate "+id, "still RUNNING")
 	d.want(0, "execution terminate "+id)
 	route("GET", "/metrics", "\npawl_compensations_failed_total 2\n")
 	d.want(0, "execution compensate --query 'failedCompensations > 0'", id, "compensating")
 	d.want(0, "task update --execution "+id+" --ref pay_compensation_8 --status COMPLETED")
-	d.want(exitRefused, "execution compensate "+id, "no failed or remaining compensation")
-	d.want(exitRefused, "execution compensate --dry-run "+id, "no failed or remaining compensation")
+	d.want(cli.ExitRefused, "execution compensate "+id, "no failed or remaining compensation")
+	d.want(cli.ExitRefused, "execution compensate --dry-run "+id, "no failed or remaining compensation")
 	d.want(0, "execution restart "+id)
 	d.want(0, "execution trace "+id, "the account is open again", "refund ended as COMPLETED")
 }

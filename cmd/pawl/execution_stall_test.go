@@ -8,9 +8,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/operate"
 	"github.com/pawlhq/pawl/internal/testwait"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk"
 )
 
 // httpGet returns the body of an HTTP response of the first node.
@@ -39,7 +41,7 @@ func TestOperatorsSeeAndEndStalledFunctions(t *testing.T) {
 		d.until("execution get $executionId", "RUNNING, stalled")
 	}
 	d.want(0, "execution list --stalled 'def = ratio OR def = other'", "$executionId", "stalled: ", "division by zero")
-	d.want(exitWarnings, "doctor", "stalled functions: 2 executions of ratio")
+	d.want(operate.ExitWarnings, "doctor", "stalled functions: 2 executions of ratio")
 	testwait.Until(t, "the gauge counts both", func() bool {
 		return strings.Contains(d.httpGet("/metrics"), `pawl_functions_stalled{definition="ratio"} 2`)
 	})
@@ -68,13 +70,13 @@ func TestDoctorReportsFailedCompensations(t *testing.T) {
 	d.cluster.Work(w)
 	d.document("execution start trip")
 	d.until("execution list 'failedCompensations > 0'", "FAILED")
-	d.want(exitWarnings, "doctor", "failed compensations in the last 7 days: 1 execution of trip")
+	d.want(operate.ExitWarnings, "doctor", "failed compensations in the last 7 days: 1 execution of trip")
 }
 
 func TestDoctorReportsAPauseOfAllQueuesWithoutWaitingTasks(t *testing.T) {
 	d := newDesk(t)
 	d.want(0, "queue pause '*'")
-	d.want(exitWarnings, "doctor", "a pause of all queues", "pawl queue resume '*'")
+	d.want(operate.ExitWarnings, "doctor", "a pause of all queues", "pawl queue resume '*'")
 }
 
 func TestOrdinaryWorkersCannotRunAFunction(t *testing.T) {
@@ -85,8 +87,8 @@ func TestOrdinaryWorkersCannotRunAFunction(t *testing.T) {
 	}
 	d.document("execution start invoice")
 	d.want(0, "execution why $executionId", "serve()")
-	d.want(exitRefused, "worker run --type invoice.v1 --exec cat", "serve()")
-	d.want(exitRefused, "task poll --type invoice.v1", "serve()")
+	d.want(cli.ExitRefused, "worker run --type invoice.v1 --exec cat", "serve()")
+	d.want(cli.ExitRefused, "task poll --type invoice.v1", "serve()")
 	if got := d.httpGet("/api/tasks/poll/invoice.v1"); !strings.Contains(got, "serve()") {
 		t.Errorf("got %s, want a refusal that names serve()", got)
 	}

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -17,10 +18,10 @@ func TestStreamPrintsChunks(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	d.want(exitUnknown, "execution stream $executionId --timeout 300ms", "1      pay              \"Hel\"\n", "did not finish")
+	d.want(cli.ExitUnknown, "execution stream $executionId --timeout 300ms", "1      pay              \"Hel\"\n", "did not finish")
 	d.want(0, "execution terminate $executionId")
-	d.want(exitExecution, "execution stream $executionId --text", "Hello\\u001b\n{\"done\":1}\n", "is TERMINATED")
-	d.want(exitExecution, "execution stream $executionId --after 2 -o json", `{"cursor":3,"taskId":"$taskId","ref":"pay","attempt":1,`, `"data":{"done":1}}`)
-	d.want(exitRefused, "execution stream $executionId --after 4", "last cursor is 3")
-	d.want(exitNotFound, "execution stream 00000000-0000-8000-8000-000000000000")
+	d.want(cli.ExitExecution, "execution stream $executionId --text", "Hello\\u001b\n{\"done\":1}\n", "is TERMINATED")
+	d.want(cli.ExitExecution, "execution stream $executionId --after 2 -o json", `{"cursor":3,"taskId":"$taskId","ref":"pay","attempt":1,`, `"data":{"done":1}}`)
+	d.want(cli.ExitRefused, "execution stream $executionId --after 4", "last cursor is 3")
+	d.want(cli.ExitNotFound, "execution stream 00000000-0000-8000-8000-000000000000")
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 )
 
 func TestExecutionIsFoundByItsKey(t *testing.T) {
@@ -25,10 +27,10 @@ func TestExecutionIsFoundByItsKey(t *testing.T) {
 	d.want(0, "execution terminate "+ids["ab"])
 	again := d.want(0, "execution start order --key ab --on-conflict FAIL_ON_RUNNING").out
 	d.want(0, "execution start waits --key ab")
-	d.want(exitUsage, "execution get --key ab", "choose one with --definition")
+	d.want(cli.ExitUsage, "execution get --key ab", "choose one with --definition")
 	d.want(0, "execution get --key ab --definition order", again)
-	d.want(exitNotFound, "execution get --key a")
-	d.want(exitUsage, "execution get --key ab "+again)
+	d.want(cli.ExitNotFound, "execution get --key a")
+	d.want(cli.ExitUsage, "execution get --key ab "+again)
 
 	d.want(0, "execution terminate "+ids["a*"])
 	d.cluster.Advance(10 * time.Minute) // the execution is archived
@@ -41,21 +43,21 @@ func TestListShowsWhatTheWorkerSaid(t *testing.T) {
 	parent := d.vars["executionId"]
 	d.document("task poll --type charge")
 	d.want(0, "task fail $taskId --terminal --reason 'card refused'")
-	d.want(exitExecution, "execution watch "+parent)
+	d.want(cli.ExitExecution, "execution watch "+parent)
 	d.want(0, "execution list --status failed", "  card refused\n", "  order: card refused\n")
 	d.want(0, "execution get $executionId -o json", `["pawl task get $taskId","pawl execution retry $executionId"]`)
 }
 
 func TestSlipsGetAHint(t *testing.T) {
 	d := newDesk(t)
-	d.want(exitUsage, "execution stop", `Did you mean "pawl execution terminate"?`)
-	d.want(exitUsage, "workflow describe", `Did you mean "pawl execution get"?`)
+	d.want(cli.ExitUsage, "execution stop", `Did you mean "pawl execution terminate"?`)
+	d.want(cli.ExitUsage, "workflow describe", `Did you mean "pawl execution get"?`)
 	d.want(0, "execution list --definition nope", `no definition "nope"`)
 	d.want(0, "execution list 'def = order AND status IN (failed, DONE)'", `"DONE" is not a status`)
 	if r := d.want(0, "execution list --definition order 'status = failed'"); r.errs != "" {
 		t.Errorf("got %q, want no warning", r.errs)
 	}
-	if r := d.want(exitUnreachable, "queue list --timeout 50ms --address "+closedAddress(t), "within 50ms"); strings.Contains(r.errs, "deadline") {
+	if r := d.want(cli.ExitUnreachable, "queue list --timeout 50ms --address "+closedAddress(t), "within 50ms"); strings.Contains(r.errs, "deadline") {
 		t.Errorf("got %q, want it in the user's words", r.errs)
 	}
 }
@@ -93,8 +95,8 @@ func TestWatchEndsQuietlyWhenInterrupted(t *testing.T) {
 	if err := c.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}
-	if said, err := until("pawl:"), c.Wait(); said != "" || c.ProcessState.ExitCode() != exitFailed {
-		t.Errorf("got %q and %v, want no error and %d", said, err, exitFailed)
+	if said, err := until("pawl:"), c.Wait(); said != "" || c.ProcessState.ExitCode() != cli.ExitFailed {
+		t.Errorf("got %q and %v, want no error and %d", said, err, cli.ExitFailed)
 	}
 }
 

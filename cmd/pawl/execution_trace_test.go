@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
@@ -24,9 +25,9 @@ func TestVerbsAreTriedDryAndTracedWithTheirReasons(t *testing.T) {
 		line, out, errs string
 	}{
 		{0, "execution pause ID --dry-run", "would be paused", ""},
-		{exitRefused, "execution resume ID --dry-run", "", "not PAUSED"},
-		{exitFailed, "execution resume ID --dry-run " + id, "not PAUSED", "2 of 2 executions would be refused"},
-		{exitRefused, "human assign --dry-run " + task + " ann", "", "only a HUMAN task"},
+		{cli.ExitRefused, "execution resume ID --dry-run", "", "not PAUSED"},
+		{cli.ExitFailed, "execution resume ID --dry-run " + id, "not PAUSED", "2 of 2 executions would be refused"},
+		{cli.ExitRefused, "human assign --dry-run " + task + " ann", "", "only a HUMAN task"},
 		{0, "execution retry --query status=RUNNING --dry-run", id + "\n", "0 of 1 executions would be retried"},
 		{0, "execution retry --query status=RUNNING --dry-run -o json", `"code":"conflict"`, ""},
 		{0, "execution trace ID", "", "no interventions"},
@@ -37,7 +38,7 @@ func TestVerbsAreTriedDryAndTracedWithTheirReasons(t *testing.T) {
 		{0, "execution trace ID", "rain", ""},
 		{0, "execution trace ID -o json", `"reason":"sun"`, ""},
 		{0, "task logs " + task, "Z  wet paint\n", ""},
-		{exitRefused, "human escalate " + task, "", "only a HUMAN task"},
+		{cli.ExitRefused, "human escalate " + task, "", "only a HUMAN task"},
 	} {
 		if r := s.want(c.code, strings.Fields(strings.Replace(c.line, "ID", id, 1))...); !strings.Contains(r.out, c.out) || !strings.Contains(r.errs, c.errs) {
 			t.Errorf("%s: got %q and %q, want %q and %q in them", c.line, r.out, r.errs, c.out, c.errs)

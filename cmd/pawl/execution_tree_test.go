@@ -7,8 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
@@ -89,8 +90,8 @@ func TestDeleteTreeIncludesArchivedChildrenAndEarlierAttempts(t *testing.T) {
 	}
 	f.wantExecutions(3)
 	f.run(0, "execution get "+other)
-	f.run(exitNotFound, "execution delete --tree --dry-run "+root)
-	f.run(exitNotFound, "execution delete --tree "+root)
+	f.run(cli.ExitNotFound, "execution delete --tree --dry-run "+root)
+	f.run(cli.ExitNotFound, "execution delete --tree "+root)
 }
 
 func TestDeleteTreeRefusesARunningMemberUnlessForced(t *testing.T) {
@@ -98,8 +99,8 @@ func TestDeleteTreeRefusesARunningMemberUnlessForced(t *testing.T) {
 	f := newFamily(t)
 	root := f.finished()
 	f.run(0, "execution restart "+root)
-	f.run(exitRefused, "execution delete --tree --dry-run "+root, "has not ended (3 in this tree")
-	f.run(exitRefused, "execution delete --tree "+root, "has not ended")
+	f.run(cli.ExitRefused, "execution delete --tree --dry-run "+root, "has not ended (3 in this tree")
+	f.run(cli.ExitRefused, "execution delete --tree "+root, "has not ended")
 	f.wantExecutions(5)
 	f.run(0, "execution delete --tree --force --dry-run "+root, "would delete 5 executions")
 	f.run(0, "execution get "+root, "RUNNING")

@@ -38,7 +38,7 @@ func TestNodeThatLostPartOfItsFolderDoesNotStart(t *testing.T) {
 	stopped(t, a, b)
 	refused := func(lost string) {
 		t.Helper()
-		r := run(t, nil, "", b.Args...)
+		r := runPawl(t, nil, "", b.Args...)
 		if r.code != guard.ExitDamaged || !strings.Contains(r.errs, lost) || !strings.Contains(r.errs, "pawl node rebuild") {
 			t.Errorf("without %s: exit code %d: %s", lost, r.code, r.errs)
 		}
@@ -67,7 +67,7 @@ func TestNodeThatLostPartOfItsFolderDoesNotStart(t *testing.T) {
 	if err := os.WriteFile(logs[0], short[:8<<10], 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if r := run(t, nil, "", b.Args...); r.code != guard.ExitDamaged || !strings.Contains(r.errs, filepath.Base(logs[0])) {
+	if r := runPawl(t, nil, "", b.Args...); r.code != guard.ExitDamaged || !strings.Contains(r.errs, filepath.Base(logs[0])) {
 		t.Errorf("with a log that was cut short: exit code %d: %s", r.code, r.errs)
 	}
 	move(t, b.Dir+".away", logs[0])
@@ -156,11 +156,11 @@ func TestStartThatFailsSaysWhetherToTryAgain(t *testing.T) {
 	} {
 		with := slices.Clone(args)
 		with[slices.Index(with, c.flag)+1] = c.value
-		if r := run(t, nil, "", with...); r.code != c.code || !strings.Contains(r.errs, c.says) {
+		if r := runPawl(t, nil, "", with...); r.code != c.code || !strings.Contains(r.errs, c.says) {
 			t.Errorf("%s %s: exit code %d, want %d and %q: %s", c.flag, c.value, r.code, c.code, c.says, r.errs)
 		}
 	}
-	if r := run(t, nil, "", append(args, "--secret-key-file", file)...); r.code != guard.ExitConfig {
+	if r := runPawl(t, nil, "", append(args, "--secret-key-file", file)...); r.code != guard.ExitConfig {
 		t.Errorf("a bad key file: exit code %d: %s", r.code, r.errs)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	old "github.com/pawlhq/pawl/cmd/pawl/testcluster"
 	"github.com/pawlhq/pawl/internal/server"
 	"github.com/pawlhq/pawl/internal/testcluster"
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk"
 )
 
 // These declarations compile only if the old types are aliases of the new ones.

@@ -4,9 +4,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/operate"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/internal/testwait"
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk"
 )
 
 func TestRollbackOfAFunctionIsReportedAndCanBeCompleted(t *testing.T) {
@@ -19,7 +20,7 @@ func TestRollbackOfAFunctionIsReportedAndCanBeCompleted(t *testing.T) {
 	d.want(0, "definition apply "+write(t, "masked.json", `{"maskedFields":["card"],`+second[1:]))
 	d.want(0, "definition apply "+write(t, "bare.json", second), "the function keeps its current value")
 
-	d.want(exitWarnings, "doctor", "starts by name wait for version 2, but workers serve version 1")
+	d.want(operate.ExitWarnings, "doctor", "starts by name wait for version 2, but workers serve version 1")
 	testwait.Until(t, "a start prints a warning", func() bool {
 		r := d.want(0, "execution start pay")
 		d.vars["id"] = strings.TrimSpace(r.out)
@@ -38,7 +39,7 @@ func TestDoctorListsGrantsThatAllowEveryJob(t *testing.T) {
 	for _, account := range []string{"all --role starter", "dev --role developer", "few --role starter --only 'job:mail*'", "jobs --role starter --only 'job:*'"} {
 		d.want(0, "account create "+account)
 	}
-	d.want(exitWarnings, "doctor -o json", `workflow: account:all (starter), account:jobs (starter)"`)
+	d.want(operate.ExitWarnings, "doctor -o json", `workflow: account:all (starter), account:jobs (starter)"`)
 }
 
 func TestCancelOfATerminatedSagaReportsThatNothingRuns(t *testing.T) {

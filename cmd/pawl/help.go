@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 )
 
 // helpSection is a group of commands with one purpose. Both lists contain names that are separated by spaces.
@@ -66,7 +68,7 @@ var helpTopics = []helpTopic{
 		return "Usage: pawl COMMAND [flags]\n" + commandSections(root, true)
 	}},
 	{"flags", "Global flags, such as --address and --output", func(root *cobra.Command) string {
-		return "Global flags:\n" + root.PersistentFlags().FlagUsagesWrapped(terminalWidth(root.OutOrStdout()))
+		return "Global flags:\n" + root.PersistentFlags().FlagUsagesWrapped(cli.TerminalWidth(root.OutOrStdout()))
 	}},
 	{"exit-codes", "Exit codes", func(*cobra.Command) string { return exitCodeHelp }},
 }
@@ -122,7 +124,7 @@ func commandSections(c *cobra.Command, describeAll bool) string {
 	width := c.Commands()[0].NamePadding()
 	line := func(name, text string) {
 		label := fmt.Sprintf("  %-*s ", width, name)
-		b.WriteString(label + wrap(text, len(label), helpWidth) + "\n")
+		b.WriteString(label + cli.Wrap(text, len(label), cli.HelpWidth) + "\n")
 	}
 	for _, section := range helpSections[c.CommandPath()] {
 		fmt.Fprintf(&b, "\n%s:\n", section.title)

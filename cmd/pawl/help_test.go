@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 )
 
 // helpOutput runs a command line that must succeed without a cluster, and returns its output.
@@ -25,8 +27,8 @@ func TestGroupedHelpFitsOnOneScreen(t *testing.T) {
 			t.Errorf("%s: got %d lines, want at most %d that refer to the exit codes:\n%s", command, n, maxLines, help)
 		}
 		for line := range strings.SplitSeq(help, "\n") {
-			if len(line) > helpWidth {
-				t.Errorf("%s: got %d columns, want at most %d: %s", command, len(line), helpWidth, line)
+			if len(line) > cli.HelpWidth {
+				t.Errorf("%s: got %d columns, want at most %d: %s", command, len(line), cli.HelpWidth, line)
 			}
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/registry"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
@@ -72,7 +74,7 @@ func playback(t *testing.T, answers map[string]string) string {
 }
 
 // plan is what is printed of an import, as lines of kind, name, version, plan and note.
-func planOf(t *testing.T, r ran) (lines string, p importPlan) {
+func planOf(t *testing.T, r ran) (lines string, p registry.ImportPlan) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(r.out), &p); err != nil {
 		t.Fatalf("%v: %s%s", err, r.out, r.errs)
@@ -102,7 +104,7 @@ SCHEDULE hourly 0 new will be imported paused
 SCHEDULE asleep 0 new is also paused on the source server; its priority is enforced here
 `
 	for _, more := range [][]string{nil, {"--yes"}} { // a plan changes nothing
-		got, p := planOf(t, s.want(exitFailed, command(more...)...))
+		got, p := planOf(t, s.want(cli.ExitFailed, command(more...)...))
 		if got != want || len(p.Absent) != 1 || p.Absent[0] != "schemas" || p.Registered != 7*len(more) {
 			t.Fatalf("got %s%+v, want %s", got, p, want)
 		}
@@ -113,7 +115,7 @@ SCHEDULE asleep 0 new is also paused on the source server; its priority is enfor
 			t.Errorf("got %+v, want to know what is wrong", problem)
 		}
 	}
-	if got, _ := planOf(t, s.want(exitFailed, command("--yes")...)); strings.Count(got, " same ") != 7 {
+	if got, _ := planOf(t, s.want(cli.ExitFailed, command("--yes")...)); strings.Count(got, " same ") != 7 {
 		t.Errorf("got %s, want all the same", got)
 	}
 
@@ -137,9 +139,9 @@ func TestImportFromAnotherClusterTakesAllAndThenNothing(t *testing.T) {
 	_, to := startDev(t, "--nodes", "1")
 	old, s := shell{t, []string{"PAWL_ADDR=" + from[0]}}, shell{t, []string{"PAWL_ADDR=" + to[0], "PAWL_OUTPUT=json"}}
 	old.want(0, "definition", "apply", write(t, "all.yaml", everything+"- {name: order, version: 2, tasks: [{name: n, taskReferenceName: n, type: NOOP}]}\n"))
-	for _, want := range []string{planNew, planNew, planSame} {
+	for _, want := range []string{registry.PlanNew, registry.PlanNew, registry.PlanSame} {
 		command := []string{"import", "conductor", "--from", "http://" + from[0]}
-		if want == planSame {
+		if want == registry.PlanSame {
 			s.want(0, append(command, "--yes")...)
 		}
 		got, p := planOf(t, s.want(0, command...))
@@ -168,17 +170,17 @@ func TestImportSaysWhyItCannotRead(t *testing.T) {
 		says string
 		args []string
 	}{
-		"no address":      {exitUsage, "from: pass the URL", nil},
-		"no URL":          {exitUsage, "is not an address such as", []string{"--from", "conductor:8080"}},
-		"half a key":      {exitUsage, "must be used together", []string{"--from", "http://localhost", "--auth-key", "key"}},
-		"odd header":      {exitUsage, "want 'Name: value'", []string{"--from", "http://localhost", "--header", "x"}},
-		"unknown list":    {exitUsage, `"tasks" is not valid`, []string{"--from", "http://localhost", "--only", "tasks"}},
-		"nobody there":    {exitUnreachable, "no response from the Conductor server", []string{"--from", "http://127.0.0.1:1"}},
-		"wrong key":       {exitRefused, "401 Unauthorized", []string{"--from", playback(t, recorded), "--auth-key", "key", "--auth-secret", "no"}},
-		"no key":          {exitRefused, `"who is that?"; authenticate with --auth-key`, []string{"--from", playback(t, recorded)}},
-		"no Conductor":    {exitNotFound, "does not list schemas, task-types", with(playback(t, nil))},
-		"another program": {exitFailed, `not a JSON list: "<html>"`, []string{"--from", closed.URL}},
-		"a redirect":      {exitUsage, `redirects to "http://elsewhere/api/event"; pass that URL`, with(playback(t, map[string]string{"/api/event": "http://elsewhere/api/event"}))},
+		"no address":      {cli.ExitUsage, "from: pass the URL", nil},
+		"no URL":          {cli.ExitUsage, "is not an address such as", []string{"--from", "conductor:8080"}},
+		"half a key":      {cli.ExitUsage, "must be used together", []string{"--from", "http://localhost", "--auth-key", "key"}},
+		"odd header":      {cli.ExitUsage, "want 'Name: value'", []string{"--from", "http://localhost", "--header", "x"}},
+		"unknown list":    {cli.ExitUsage, `"tasks" is not valid`, []string{"--from", "http://localhost", "--only", "tasks"}},
+		"nobody there":    {cli.ExitUnreachable, "no response from the Conductor server", []string{"--from", "http://127.0.0.1:1"}},
+		"wrong key":       {cli.ExitRefused, "401 Unauthorized", []string{"--from", playback(t, recorded), "--auth-key", "key", "--auth-secret", "no"}},
+		"no key":          {cli.ExitRefused, `"who is that?"; authenticate with --auth-key`, []string{"--from", playback(t, recorded)}},
+		"no Conductor":    {cli.ExitNotFound, "does not list schemas, task-types", with(playback(t, nil))},
+		"another program": {cli.ExitFailed, `not a JSON list: "<html>"`, []string{"--from", closed.URL}},
+		"a redirect":      {cli.ExitUsage, `redirects to "http://elsewhere/api/event"; pass that URL`, with(playback(t, map[string]string{"/api/event": "http://elsewhere/api/event"}))},
 	} {
 		if r := s.want(x.code, append([]string{"import", "conductor"}, x.args...)...); !strings.Contains(r.errs, x.says) {
 			t.Errorf("%s: got %s, want %q", name, r.errs, x.says)

@@ -14,7 +14,7 @@ import (
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk"
 )
 
 func TestRequestsEntitiesAndCallbacksSurviveARestoreUntilTheyAreErased(t *testing.T) {

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/builtin"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/run"
 	"github.com/pawlhq/pawl/internal/keyring"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
@@ -19,14 +21,14 @@ func TestInitTakesOverKeysAndKeysRotatesThem(t *testing.T) {
 	key := builtin.RandomKey()
 	ring, _ := keyring.Parse(key)
 	d := &desk{reader{t: t, vars: map[string]string{"old": write(t, "secret.key", key), "id": ring.Primary().String()}}}
-	d.want(exitUsage, "keys list", "--keys DIR")
-	d.want(exitUsage, "keys add --keys k", "pawl init")
-	d.want(exitUsage, "init k --secret-key-file missing", "missing")
+	d.want(cli.ExitUsage, "keys list", "--keys DIR")
+	d.want(cli.ExitUsage, "keys add --keys k", "pawl init")
+	d.want(cli.ExitUsage, "init k --secret-key-file missing", "missing")
 	out := d.want(0, "init k --secret-key-file $old", "created cluster key $id", "pawl server --keys k").out
-	d.want(exitFailed, "init k", "never overwrites")
+	d.want(cli.ExitFailed, "init k", "never overwrites")
 	d.want(0, "init several --secret-key-file "+write(t, "several.key", key+"\n"+builtin.RandomKey()), "created cluster key $id", "each of the 2 keys")
 	t.Setenv("PAWL_KEYS", "k")
-	d.want(exitRefused, "keys retire $id", "is primary")
+	d.want(cli.ExitRefused, "keys retire $id", "is primary")
 	for _, flag := range []string{"", " --ca"} {
 		out += d.want(0, "keys add"+flag).out + d.want(0, "keys promote"+flag).out + d.want(0, "keys list -o json").out
 	}
@@ -52,7 +54,7 @@ func TestInitIfMissingKeepsValidKeysAndRefusesIncompleteOnes(t *testing.T) {
 	if err := os.Remove("k/" + keyring.RingFile); err != nil {
 		t.Fatal(err)
 	}
-	d.want(exitFailed, "init k --if-missing", "incomplete", keyring.RingFile)
+	d.want(cli.ExitFailed, "init k --if-missing", "incomplete", keyring.RingFile)
 }
 
 // runUntilLine runs the program and returns its output up to a line that contains last. stop ends it.
@@ -84,7 +86,7 @@ func runUntilLine(t *testing.T, last string, args ...string) (output string, sto
 func TestServerWithoutKeysWarnsOnce(t *testing.T) {
 	seed.SkipIfShort(t)
 	keys := filepath.Join(t.TempDir(), "keys")
-	run(t, nil, "", "init", keys)
+	runPawl(t, nil, "", "init", keys)
 	t.Setenv("PAWL_TOKEN", "pawl_1_2") // A client's token must not make the node wait for a cluster to join.
 	for flag, want := range map[string]int{"--keys=": 1, "--keys=" + keys: 0} {
 		log, stop := runUntilLine(t, "msg=serving", "server", flag, "--data", t.TempDir(), "--expect", "1", "--gossip=false", "--listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0")
@@ -108,7 +110,7 @@ func TestSecureDevClusterPrintsAllThatAClientNeeds(t *testing.T) {
 	}
 	want := func(code int, variables []string, args ...string) {
 		t.Helper()
-		if r := run(t, variables, "", args...); r.code != code {
+		if r := runPawl(t, variables, "", args...); r.code != code {
 			t.Errorf("pawl %v: got %+v, want the exit code %d", args, r, code)
 		}
 	}
@@ -121,22 +123,22 @@ func TestSecureDevClusterPrintsAllThatAClientNeeds(t *testing.T) {
 		t.Fatalf("got %v, want the address, the token and the CA file", variables)
 	}
 	want(0, variables, "definition", "get", "example_order")
-	want(exitUnauthenticated, []string{variables[0], variables[2]}, "queue", "list")
+	want(cli.ExitUnauthenticated, []string{variables[0], variables[2]}, "queue", "list")
 	stop()
 
 	again, stop := dev("--secure")
 	if stop(); again[1] != variables[1] || again[2] != variables[2] {
 		t.Error("the token or the CA file changed with the restart")
 	}
-	want(exitUsage, nil, "dev", "--listen", "127.0.0.1:0", "--data", data)
+	want(cli.ExitUsage, nil, "dev", "--listen", "127.0.0.1:0", "--data", data)
 }
 
 func TestSecureSandboxGivesItsCommandCredentials(t *testing.T) {
 	seed.SkipIfShort(t)
 	const script = `"$0" account list && test "$PAWL_TOKEN" = "pawl_${CONDUCTOR_AUTH_KEY}_$CONDUCTOR_AUTH_SECRET" &&
 		cmp "$SSL_CERT_FILE" "$NODE_EXTRA_CA_CERTS" && echo "$CONDUCTOR_SERVER_URL" && PAWL_TOKEN= "$0" queue list`
-	r := run(t, []string{"TMPDIR=" + t.TempDir(), "PAWL_KEYS=" + os.DevNull}, "", "sandbox", "--secure", "--nodes", "1", "--", "sh", "-c", script, program(t))
-	if r.code != exitUnauthenticated || !strings.Contains(r.out, sandboxAccount) || !strings.Contains(r.out, "https://127.0.0.1:") {
+	r := runPawl(t, []string{"TMPDIR=" + t.TempDir(), "PAWL_KEYS=" + os.DevNull}, "", "sandbox", "--secure", "--nodes", "1", "--", "sh", "-c", script, program(t))
+	if r.code != cli.ExitUnauthenticated || !strings.Contains(r.out, run.SandboxAccount) || !strings.Contains(r.out, "https://127.0.0.1:") {
 		t.Errorf("got %+v, want an administrator's access over TLS, and a refusal without the token", r)
 	}
 }

@@ -25,13 +25,15 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/pawlhq/pawl/builtin/servertest"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/security"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
@@ -97,8 +99,8 @@ func (d *ssoDesk) loginAs(user, line string) (r ran, page string) {
 	var out bytes.Buffer
 	stderr, pipe := io.Pipe()
 	cmd, args := newRoot(), d.words(line)
-	cmd.SetOut(&screen{to: &out})
-	cmd.SetErr(&screen{to: pipe})
+	cmd.SetOut(&cli.Screen{To: &out})
+	cmd.SetErr(&cli.Screen{To: pipe})
 	cmd.SetArgs(args)
 	go func() {
 		if err := cmd.ExecuteContext(d.t.Context()); err != nil {
@@ -128,7 +130,7 @@ func (d *ssoDesk) loginAs(user, line string) (r ran, page string) {
 
 func savedToken(t *testing.T, name string) string {
 	t.Helper()
-	f, err := readContexts()
+	f, err := cli.ReadContexts()
 	if err != nil || f.Contexts[name].Token == "" {
 		t.Fatalf("context %s has no token: %v", name, err)
 	}
@@ -211,27 +213,27 @@ func TestLoginInTheBrowserSavesAContext(t *testing.T) {
 		t.Errorf("got %v, %v; want a context file with the mode 0600", info, err)
 	}
 	d.want(0, "execution list")
-	d.want(exitPermissionDenied, "env put A b", "user:sso/bob")
+	d.want(cli.ExitPermissionDenied, "env put A b", "user:sso/bob")
 	d.vars["bob"] = savedToken(t, "work")
 
 	t.Setenv("BROWSER", "true") // a program that ignores the URL
-	if r, page := d.loginAs("carol", "login"); r.code != exitPermissionDenied || !strings.Contains(r.errs, "user:sso/carol has no role") || !strings.Contains(page, "has no role") {
+	if r, page := d.loginAs("carol", "login"); r.code != cli.ExitPermissionDenied || !strings.Contains(r.errs, "user:sso/carol has no role") || !strings.Contains(page, "has no role") {
 		t.Errorf("got %+v and the page %q, want a refusal", r, page)
 	}
 	d.want(0, "whoami", "user:sso/bob")
 	if r, _ := d.loginAs("erin", "login --provider sso"); !strings.Contains(r.out, "user:sso/erin") {
 		t.Errorf("got %+v, want a login as erin", r)
 	}
-	d.want(exitUnauthenticated, "whoami --token $bob")
+	d.want(cli.ExitUnauthenticated, "whoami --token $bob")
 
 	d.vars["erin"] = savedToken(t, "work")
 	d.want(0, "logout --dry-run", "would delete the token of context work")
 	d.want(0, "logout", "logged out of context work")
 	d.want(0, "logout", "not logged in")
-	d.want(exitUnauthenticated, "whoami")
-	d.want(exitUnauthenticated, "whoami --token $erin")
-	d.want(exitUsage, "login --provider other", "one of sso")
-	d.want(exitUnreachable, "login $url --context untrusted", "not signed by a trusted CA")
+	d.want(cli.ExitUnauthenticated, "whoami")
+	d.want(cli.ExitUnauthenticated, "whoami --token $erin")
+	d.want(cli.ExitUsage, "login --provider other", "one of sso")
+	d.want(cli.ExitUnreachable, "login $url --context untrusted", "not signed by a trusted CA")
 }
 
 func TestProviderKeepsItsSecretWithoutShowingIt(t *testing.T) {
@@ -244,15 +246,15 @@ func TestProviderKeepsItsSecretWithoutShowingIt(t *testing.T) {
 	if r, _ := d.loginAs("bob", "login $url --ca-file $ca --no-browser --context work"); r.code != 0 {
 		t.Errorf("got %+v, want a login with the stored secret", r)
 	}
-	d.putProvider(exitRefused, "client_id: other", "client_secret: required when issuer or client_id changes")
-	d.putProvider(exitRefused, "clientid: pawl\naudience: [a]", "audience: unknown field; did you mean audiences?")
-	d.want(exitPermissionDenied, "provider delete sso", "cluster.admin")
+	d.putProvider(cli.ExitRefused, "client_id: other", "client_secret: required when issuer or client_id changes")
+	d.putProvider(cli.ExitRefused, "clientid: pawl\naudience: [a]", "audience: unknown field; did you mean audiences?")
+	d.want(cli.ExitPermissionDenied, "provider delete sso", "cluster.admin")
 	d.issuer += "/other"
-	d.putProvider(exitRefused, "client_id: pawl", "client_secret: required when issuer or client_id changes")
+	d.putProvider(cli.ExitRefused, "client_id: pawl", "client_secret: required when issuer or client_id changes")
 	d.putProvider(0, "client_id: pawl\nclient_secret: ''", "warning: issuer: discovery: 404", "the issuer has changed")
-	d.want(exitUnauthenticated, "whoami")
+	d.want(cli.ExitUnauthenticated, "whoami")
 	d.want(0, "provider get sso -o json --context root", `"hasClientSecret":false`)
-	d.want(exitNotFound, "provider get other --context root")
+	d.want(cli.ExitNotFound, "provider get other --context root")
 }
 
 func TestJWTIsACredentialUntilItsProviderChanges(t *testing.T) {
@@ -261,11 +263,11 @@ func TestJWTIsACredentialUntilItsProviderChanges(t *testing.T) {
 	d.vars["idToken"] = servertest.JWT(t, d.issuer, `{"sub":"ci","aud":"pawl","groups":["payments"]}`)
 	d.vars["expired"] = servertest.JWT(t, d.issuer, `{"sub":"ci","aud":"pawl-api","exp":1}`)
 	d.want(0, "whoami --token $jwt", "user:sso/ci", "viewer")
-	d.want(exitPermissionDenied, "env put A b --token $jwt", "user:sso/ci")
-	d.want(exitUnauthenticated, "whoami --token $idToken", "no identity provider accepts")
-	d.want(exitUnauthenticated, "whoami --token $expired", "expired")
+	d.want(cli.ExitPermissionDenied, "env put A b --token $jwt", "user:sso/ci")
+	d.want(cli.ExitUnauthenticated, "whoami --token $idToken", "no identity provider accepts")
+	d.want(cli.ExitUnauthenticated, "whoami --token $expired", "expired")
 	wantStreamToEnd(d.desk, d.cluster.HTTPClient(d.vars["jwt"]), connect.CodeUnauthenticated, func() { d.putProvider(0, "audiences: [other]") })
-	d.want(exitUnauthenticated, "whoami --token $jwt")
+	d.want(cli.ExitUnauthenticated, "whoami --token $jwt")
 }
 
 func TestPersonIsGrantedARoleByEmailBeforeTheFirstLogin(t *testing.T) {
@@ -345,22 +347,22 @@ func TestLoginWithKeysAlwaysRegainsAccess(t *testing.T) {
 		}
 		d.want(0, "login $node --keys $keys")
 		d.want(0, "account list")
-		d.want(exitUnauthenticated, "account list --token $old")
+		d.want(cli.ExitUnauthenticated, "account list --token $old")
 	}
 	for range fsm.MaxTokensPerSubject - 1 {
-		if _, err := c.Client.Access().IssueToken(t.Context(), &apiv1.IssueTokenRequest{Account: adminAccount}); err != nil {
+		if _, err := c.Client.Access().IssueToken(t.Context(), &apiv1.IssueTokenRequest{Account: security.AdminAccount}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	d.want(0, "login --keys $keys", "maximum number of tokens")
 	d.vars["old"] = savedToken(t, "127.0.0.1")
 	d.want(0, "logout -o json", `"revoked":true`)
-	d.want(exitUnauthenticated, "whoami --token $old")
+	d.want(cli.ExitUnauthenticated, "whoami --token $old")
 
 	d.want(0, "init other")
-	d.want(exitUnauthenticated, "login --keys other", "not signed with this cluster's key")
+	d.want(cli.ExitUnauthenticated, "login --keys other", "not signed with this cluster's key")
 	for _, line := range []string{"login --keys $keys --with-token", "login --with-token --no-browser", "login --token x", "login nowhere", "login $node --context default", "login", "logout --address $node"} {
-		d.want(exitUsage, line)
+		d.want(cli.ExitUsage, line)
 	}
 }
 
@@ -369,9 +371,9 @@ func TestLoginWithATokenLeavesItValidAtLogout(t *testing.T) {
 	d := newLoginDesk(t, map[string]string{"url": c.URL(0), "keys": c.KeyDirectory()})
 	variables := d.want(0, "account create ci --role viewer --address $url --keys $keys").out
 	login := func(stdin string) ran {
-		return run(t, nil, stdin, "login", c.Address(0), "--with-token", "--ca-file", c.CAFile(), "--context", "ci", "-o", "json")
+		return runPawl(t, nil, stdin, "login", c.Address(0), "--with-token", "--ca-file", c.CAFile(), "--context", "ci", "-o", "json")
 	}
-	for stdin, want := range map[string]int{"pawl_wrong": exitUnauthenticated, "two words": exitUsage} {
+	for stdin, want := range map[string]int{"pawl_wrong": cli.ExitUnauthenticated, "two words": cli.ExitUsage} {
 		if r := login(stdin); r.code != want {
 			t.Errorf("%q: got %+v, want the exit code %d", stdin, r, want)
 		}
@@ -408,7 +410,7 @@ func TestClientCertificateLosesItsStreamWithItsBinding(t *testing.T) {
 		t.Fatalf("got %v and %+v, want a login", err, login)
 	}
 
-	d.want(exitPermissionDenied, "execution list --client-cert-file $cert --client-key-file $key", "cert:spiffe://example.org/mailer")
+	d.want(cli.ExitPermissionDenied, "execution list --client-cert-file $cert --client-key-file $key", "cert:spiffe://example.org/mailer")
 	d.want(0, "grant viewer cert:spiffe://example.org/mailer")
 	d.want(0, "execution list --client-cert-file $cert --client-key-file $key")
 	client, err := pawl.NewHTTPClient(f.ClientOptions(pawl.WithToken(""), pawl.WithClientCertificate(certFile, keyFile))...)

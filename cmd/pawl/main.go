@@ -1,5 +1,16 @@
-// Command pawl is the whole product in one program: the server, the cluster for
-// development, and everything a user or an operator asks of them.
+// Command pawl contains the server, the development cluster and the CLI. This package has the command tree and the parts
+// that cover all commands: help, aliases, shell completion, error output and the version.
+//
+// The commands are in the packages below internal. Each package imports only earlier rows:
+//
+//	cli       global flags, connections, input, output, errors, hints and dry runs
+//	security  contexts, login, accounts, tokens, roles, identity providers, cluster keys and the audit log
+//	work      executions, entities, tasks, queues, workers and the MCP bridge
+//	registry  definitions, builds, policies, schedules, handlers, other registered resources, and imports
+//	operate   cluster membership, backups, retention, doctor, ready and top
+//	run       server, dev, demo, sandbox, chaos, bench and new
+//
+// Most tests are in this directory, because they run whole commands and share one test binary.
 package main
 
 import (
@@ -12,15 +23,21 @@ import (
 	_ "golang.org/x/crypto/x509roots/fallback" // Public CA roots for systems without any, such as the container image.
 
 	"github.com/pawlhq/pawl/builtin"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/operate"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/registry"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/run"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/security"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/work"
 )
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	cmd := newRoot()
-	err := checkEncoding(os.Args[1:])
+	err := cli.CheckEncoding(os.Args[1:])
 	if err == nil {
-		limitOfflineCommand(cmd, os.Args[1:])
+		cli.LimitOfflineCommand(cmd, os.Args[1:])
 		err = cmd.ExecuteContext(ctx)
 	}
 	if err != nil {
@@ -30,7 +47,7 @@ func main() {
 
 // newRoot is the command tree.
 func newRoot() *cobra.Command {
-	g := &globals{version: version, fullVersion: fullVersion()}
+	g := &cli.Globals{Version: version, FullVersion: fullVersion()}
 	root := &cobra.Command{
 		Use:   "pawl",
 		Short: "Durable execution in one binary",
@@ -42,28 +59,42 @@ workers; Pawl drives every execution to completion.`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Version:       fullVersion(),
-		Args:          unknownCommand,
-		RunE:          showCommands,
+		Args:          cli.RejectUnknownCommand,
+		RunE:          cli.ShowCommands,
 	}
-	root.SetOut(&screen{to: os.Stdout})
-	root.SetErr(&screen{to: os.Stderr})
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return &usageError{err} })
-	g.flags(root)
+	root.SetOut(&cli.Screen{To: os.Stdout})
+	root.SetErr(&cli.Screen{To: os.Stderr})
+	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return &cli.UsageError{Err: err} })
+	g.AddFlags(root)
 	root.AddCommand(
-		newDev(g), newServer(version), newDemo(g), newSandbox(), newChaos(g), newBench(g), newTop(g),
-		newDefinition(g), newExecution(g), newEntity(g), newTask(g), newHuman(g), newWorker(g), newQueue(g), newPolicy(g), newSchedule(g), newHandler(g), newListener(g),
-		newIntegration(g), newSchema(g), newSecret(g), newEnv(g), newImport(g), newCluster(g), newNode(g), newRetention(g), newBackup(g), newDoctor(g), newVersion(g), newEvalWorker(),
+		security.NewContext(g), security.NewInit(g), security.NewKeys(g), security.NewWhoAmI(g), security.NewCan(g),
+		security.NewAccount(g), security.NewToken(g), security.NewRole(g), security.NewGrant(g), security.NewUngrant(g),
+		security.NewAccess(g), security.NewAudit(g), security.NewLogin(g), security.NewLogout(g), security.NewProvider(g),
 	)
-	root.AddCommand(newContext(g), newReady(g), newNew(g), newMCP(g), newBuild(g))
-	root.AddCommand(newInit(g), newKeys(g))
-	root.AddCommand(newWhoAmI(g), newCan(g), newAccount(g), newToken(g), newRole(g), newGrant(g), newUngrant(g), newAccess(g), newAudit(g))
-	root.AddCommand(newLogin(g), newLogout(g), newProvider(g))
-	attachHints(g, root)
-	attachLookups(g, root)
-	attachPayloadKeys(root)
+	root.AddCommand(
+		work.NewExecution(g), work.NewEntity(g), work.NewTask(g), work.NewHuman(g),
+		work.NewWorker(g), work.NewQueue(g), work.NewMCP(g),
+	)
+	root.AddCommand(
+		registry.NewDefinition(g), registry.NewPolicy(g), registry.NewSchedule(g), registry.NewHandler(g),
+		registry.NewListener(g), registry.NewIntegration(g), registry.NewSchema(g), registry.NewSecret(g),
+		registry.NewEnv(g), registry.NewImport(g), registry.NewBuild(g),
+	)
+	root.AddCommand(
+		operate.NewTop(g), operate.NewCluster(g), operate.NewNode(g), operate.NewRetention(g),
+		operate.NewBackup(g), operate.NewDoctor(g), operate.NewReady(g),
+	)
+	root.AddCommand(
+		run.NewDev(g), run.NewServer(version), run.NewDemo(g), run.NewSandbox(),
+		run.NewChaos(g), run.NewBench(g), run.NewProject(g),
+	)
+	root.AddCommand(newVersion(g), newEvalWorker())
+	cli.AttachHints(g, root)
+	work.AttachLookups(g, root)
+	cli.AttachPayloadKeys(root)
 	attachAliases(root)
 	attachCompletion(g, root)
-	wrapFlagHelp(root)
+	cli.WrapFlagHelp(root)
 	attachHelp(root)
 	return root
 }
@@ -71,7 +102,7 @@ workers; Pawl drives every execution to completion.`,
 // newEvalWorker is what a server starts to evaluate scripts in.
 func newEvalWorker() *cobra.Command {
 	return &cobra.Command{
-		Use: builtin.ChildArgument, Short: "Evaluate scripts for a server (internal)", Hidden: true, Args: noArgs,
+		Use: builtin.ChildArgument, Short: "Evaluate scripts for a server (internal)", Hidden: true, Args: cli.NoArgs,
 		Run: func(*cobra.Command, []string) { os.Exit(builtin.ServeChild(os.Stdin, os.Stdout)) },
 	}
 }

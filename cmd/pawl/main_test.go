@@ -48,8 +48,8 @@ type ran struct {
 // runLimit bounds one run of the program in a test.
 const runLimit = 30 * time.Second
 
-// run runs the program to its end.
-func run(t *testing.T, env []string, stdin string, args ...string) ran {
+// runPawl runs the program to its end.
+func runPawl(t *testing.T, env []string, stdin string, args ...string) ran {
 	t.Helper()
 	return runWithin(t, runLimit, env, stdin, args...)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pawlhq/pawl/builtin"
 	"github.com/pawlhq/pawl/builtin/web"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/work"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
@@ -140,7 +141,7 @@ func TestPageOfLimitsHasThoseOfTheCode(t *testing.T) {
 		"Tool description in code":         spellBytes(fsm.MaxToolDescription),
 		"Tool schema in code":              spellBytes(fsm.MaxToolSchema),
 		"MCP request":                      spellBytes(transport.MaxRequestBytes),
-		"Requests in flight in `pawl mcp`": spellCount(maxBridgedCalls),
+		"Requests in flight in `pawl mcp`": spellCount(work.MaxBridgedCalls),
 
 		"Age of a trace in minutes":                              spellCount(int(fsm.MaxTraceAge / 60_000)),
 		"Tasks of one execution in its trace":                    spellCount(fsm.MaxTraceTasks),

@@ -9,19 +9,10 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/operate"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/work"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
-
-func TestRowsWithEmptyLastCellsKeepTheColumnsAligned(t *testing.T) {
-	got := tableLines(func(table *table) {
-		table.row("a", "short", "")
-		table.row("b", "", "")
-		table.row("c", "a longer cell", "x")
-	}, "ID", "NAME", "NOTE")
-	if column := strings.Index(got[0], "NOTE"); strings.Index(got[3], "x") != column || got[2] != "b" {
-		t.Errorf("got misaligned columns or trailing spaces:\n%s", strings.Join(got, "\n"))
-	}
-}
 
 // wantNarrow checks that text fits into 80 columns and contains some words.
 func wantNarrow(t *testing.T, text string, words ...string) {
@@ -41,7 +32,7 @@ func wantNarrow(t *testing.T, text string, words ...string) {
 func TestQueueListFitsInto80Columns(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
 	var out strings.Builder
-	err := printQueues(&out, []*apiv1.Queue{
+	err := work.PrintQueues(&out, []*apiv1.Queue{
 		{Name: "europe:send_order_confirmation", Ready: 1_000_000, Oldest: timestamppb.New(now.Add(-26 * time.Hour)), Concurrency: 50, Rate: 1000, RateSeconds: 3600},
 		{Name: "charge_card", Paused: true, Permits: -1},
 	}, now)
@@ -62,7 +53,7 @@ func TestClusterStatusFitsInto80Columns(t *testing.T) {
 	var out strings.Builder
 	cmd := &cobra.Command{}
 	cmd.SetOut(&out)
-	if err := errors.Join(printMembers(cmd, members), printKeysOfMembers(cmd, members)); err != nil {
+	if err := errors.Join(operate.PrintMembers(cmd, members), operate.PrintKeysOfMembers(cmd, members)); err != nil {
 		t.Fatal(err)
 	}
 	wantNarrow(t, out.String(), "61d2e528", "192.168.100.200:8080", "79% of 252.0 GiB", "945aed7d,0badcafe")

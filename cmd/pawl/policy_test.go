@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
@@ -79,13 +80,13 @@ func TestPolicySetChangesOnlyItsFields(t *testing.T) {
 	d.want(0, "definition apply $exported -o json", `"kind":"POLICY"`, `"revision":7`)
 	d.want(0, "policy rollback customers --to 5", "is unchanged, at revision 7")
 
-	d.want(exitRefused, "policy set customers --concurrency=-1", "the policy is not valid", "concurrency: found", "allowed are 0 to")
-	d.want(exitRefused, "policy set customers --key ann --weight 2", "overrides.ann.weight: has no effect unless fair is true")
-	d.want(exitNotFound, "policy rollback customers --to 9", "its revisions are 1 to 7")
+	d.want(cli.ExitRefused, "policy set customers --concurrency=-1", "the policy is not valid", "concurrency: found", "allowed are 0 to")
+	d.want(cli.ExitRefused, "policy set customers --key ann --weight 2", "overrides.ann.weight: has no effect unless fair is true")
+	d.want(cli.ExitNotFound, "policy rollback customers --to 9", "its revisions are 1 to 7")
 	for _, line := range []string{"policy set customers", "policy set customers --weight 2", "policy set customers --rate 5", "policy set customers --rate 5/10ms",
 		"policy set customers --rate 5/", "policy set customers --unset fair", "policy set customers --unset rate --rate 1/s", "policy rollback customers",
 		"policy open customers --for soon", "policy open customers --for 0", "policy open customers --for 2y", "policy open customers --key ''", "definition history sms", "definition apply $file --if-revision 1"} {
-		d.want(exitUsage, line)
+		d.want(cli.ExitUsage, line)
 	}
 	d.want(0, "__completeNoDesc --timeout 1h policy keys ''", "customers\n")
 	d.want(0, "__completeNoDesc --timeout 1h policy open customers --key ''", "ann\n")
@@ -106,7 +107,7 @@ func TestApplyKeepsEditsWhenAskedTo(t *testing.T) {
 	d.want(0, "definition delete sms --task-type --dry-run", "would delete task type sms", "- retryCount: 5")
 	d.want(0, "definition history sms --task-type", "(rollback to revision 1: over)\n  ~ retryCount: 6 -> 5", "(outage)")
 	d.want(0, "definition validate $file", "list of documents  yes")
-	d.want(exitFailed, "definition validate "+write(t, "bad.yaml", smsDocuments+"- {policy: p, taskTypes: [sms], rate: {limit: 1}}"), "[3].rate.seconds: is required")
+	d.want(cli.ExitFailed, "definition validate "+write(t, "bad.yaml", smsDocuments+"- {policy: p, taskTypes: [sms], rate: {limit: 1}}"), "[3].rate.seconds: is required")
 	d.want(0, "definition apply "+write(t, "typo.yaml", "{policy: typo, taskTypes: [smss], concurrency: 1}"), "warning: policy typo: taskTypes[0]: ")
 }
 
@@ -187,7 +188,7 @@ func TestPolicyPermissionsAndAuditRecords(t *testing.T) {
 			if strings.Contains(c.allowed, caller) {
 				d.want(0, c.line)
 			} else {
-				d.want(exitPermissionDenied, c.line)
+				d.want(cli.ExitPermissionDenied, c.line)
 			}
 		}
 	}
@@ -196,8 +197,8 @@ func TestPolicyPermissionsAndAuditRecords(t *testing.T) {
 
 	t.Setenv("PAWL_TOKEN", tokens["root"])
 	// Patterns cannot narrow the permissions for policies, so a token that has patterns never has those permissions.
-	d.want(exitRefused, "grant author worker --only sms", "patterns apply only to")
-	d.want(exitRefused, "grant operator worker --only sms", "patterns apply only to")
+	d.want(cli.ExitRefused, "grant author worker --only sms", "patterns apply only to")
+	d.want(cli.ExitRefused, "grant operator worker --only sms", "patterns apply only to")
 	req, _ := http.NewRequestWithContext(t.Context(), http.MethodPut, d.cluster.URL(0)+"/api/metadata/taskdefs", strings.NewReader(`{"name":"sms","retryCount":9}`))
 	req.Header.Set("Content-Type", "application/json")
 	if res, err := d.cluster.HTTPClient(tokens["author"]).Do(req); err != nil || res.Body.Close() != nil || res.StatusCode != http.StatusOK {

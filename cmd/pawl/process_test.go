@@ -19,6 +19,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/pawlhq/pawl/cluster/guard"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/internal/ports"
 	"github.com/pawlhq/pawl/internal/testlog"
@@ -26,7 +27,7 @@ import (
 	"github.com/pawlhq/pawl/jepsen/judge"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk"
 )
 
 // testLimit bounds one test of real processes, on a machine that does much else.
@@ -60,7 +61,7 @@ type crowd struct {
 
 func newCrowd(t *testing.T, ctx context.Context, addrs []string) *crowd {
 	t.Helper()
-	c, err := pawl.Dial(ctx, pawl.WithAddresses(addrs...), quiet)
+	c, err := pawl.Dial(ctx, pawl.WithAddresses(addrs...), cli.DiscardLog)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,7 +127,7 @@ func up(t *testing.T, ctx context.Context, f *fleet.Fleet, ps ...*fleet.Node) {
 
 func TestDemoLosesNothingWhileLeadersAreKilled(t *testing.T) {
 	seed.SkipIfShort(t)
-	r := run(t, nil, "", "demo", "--executions", "40", "--kills", "2", "--seed", "7", "-o", "json")
+	r := runPawl(t, nil, "", "demo", "--executions", "40", "--kills", "2", "--seed", "7", "-o", "json")
 	if r.code != 0 {
 		t.Fatalf("exit code %d\n%s%s", r.code, r.out, r.errs)
 	}
@@ -147,7 +148,7 @@ func TestDemoLosesNothingWhileLeadersAreKilled(t *testing.T) {
 
 func TestDemoThatIsKeptStaysUp(t *testing.T) {
 	seed.SkipIfShort(t)
-	r := run(t, nil, "", "demo", "--executions", "2", "--kills", "0", "--keep")
+	r := runPawl(t, nil, "", "demo", "--executions", "2", "--kills", "0", "--keep")
 	_, rest, found := strings.Cut(r.errs, "PAWL_ADDR=")
 	addrs, rest, _ := strings.Cut(rest, ", data and logs in ")
 	dir, _, _ := strings.Cut(rest, "\n")
@@ -298,7 +299,7 @@ func TestDamageInTheLogStopsTheNodeAndNamesTheFile(t *testing.T) {
 	}
 	flipMiddle(t, logs[0])
 	for range 2 { // it stays so: nothing was cut away
-		r := run(t, nil, "", p.Args...)
+		r := runPawl(t, nil, "", p.Args...)
 		if r.code != 65 || !strings.Contains(r.errs, filepath.Base(logs[0])) {
 			t.Errorf("exit code %d, want 65; it says %s", r.code, r.errs)
 		}
@@ -417,8 +418,8 @@ func TestDevelopmentClusterKeepsItsDataOnDiskOnly(t *testing.T) {
 	_, addrs = startDev(t, "--data", dir)
 	s = shell{t, []string{"PAWL_ADDR=" + addrs[0]}}
 	s.want(0, "execution", "get", id)
-	s.want(exitUsage, "dev", "--data", dir, "--nodes", "1", "--listen", "127.0.0.1:0")
-	if r := s.want(exitFailed, "dev", "--nodes", "1", "--listen", addrs[0]); !strings.Contains(r.errs, "address already in use") {
+	s.want(cli.ExitUsage, "dev", "--data", dir, "--nodes", "1", "--listen", "127.0.0.1:0")
+	if r := s.want(cli.ExitFailed, "dev", "--nodes", "1", "--listen", addrs[0]); !strings.Contains(r.errs, "address already in use") {
 		t.Errorf("a port in use: %s", r.errs)
 	}
 }

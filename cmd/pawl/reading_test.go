@@ -8,7 +8,9 @@ import (
 	"testing"
 	"unicode/utf16"
 
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/work"
+	"github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
@@ -85,7 +87,7 @@ func TestEachCommandReadsFilesHoweverTheyWereSaved(t *testing.T) {
 		} {
 			file := write(t, "broken.json", text)
 			out, code := typed(t, "", fill(r.command, file)...)
-			if code == 0 || code == exitUnknown || !strings.Contains(out, "broken.json") || strings.Contains(out, "marshal") {
+			if code == 0 || code == cli.ExitUnknown || !strings.Contains(out, "broken.json") || strings.Contains(out, "marshal") {
 				t.Errorf("%s of a file that %s: exit code %d, %s, want a refusal that names the file", r.command, what, code, out)
 			}
 			if what == "is in Windows-1252" && !strings.Contains(out, "line 2: the byte 0xF6 is no UTF-8: save the text as UTF-8") {
@@ -120,7 +122,7 @@ func TestStandardInputIsReadWhereAFileIs(t *testing.T) {
 			t.Errorf("env put from %s: got %q", how, out)
 		}
 	}
-	if out, code := typed(t, "f\xFCr alle", "env", "put", "GREETING"); code != exitRefused || !strings.Contains(out, "standard input: line 1: the byte 0xFC") {
+	if out, code := typed(t, "f\xFCr alle", "env", "put", "GREETING"); code != cli.ExitRefused || !strings.Contains(out, "standard input: line 1: the byte 0xFC") {
 		t.Errorf("a value in Windows-1252: exit code %d, %s", code, out)
 	}
 }
@@ -135,7 +137,7 @@ func TestAnEmptyInputIsNotAnObject(t *testing.T) {
 		{"execution", "signal", id, "--payload", ""}, {"execution", "message", id, "--body", ""}, {"execution", "rerun", id, "--input", ""},
 		{"task", "complete", id, "--result", ""},
 	} {
-		if out, code := typed(t, "", args...); code != exitRefused || !strings.Contains(out, "is empty") {
+		if out, code := typed(t, "", args...); code != cli.ExitRefused || !strings.Contains(out, "is empty") {
 			t.Errorf("%q: exit code %d, %s, want it refused", args, code, out)
 		}
 	}
@@ -144,13 +146,13 @@ func TestAnEmptyInputIsNotAnObject(t *testing.T) {
 func TestWorkersMayAnswerInUTF16(t *testing.T) {
 	for how, save := range saved {
 		file := write(t, "answer", save("{\"name\": \"Jörg\"}\n"))
-		got, err := runCommand(t.Context(), "cat "+file, environmentWithoutCredentials(), &pawl.Task[json.RawMessage]{})
+		got, err := work.RunCommand(t.Context(), "cat "+file, cli.EnvironmentWithoutCredentials(), &pawl.Task[json.RawMessage]{})
 		if err != nil || string(got) != `{"name": "Jörg"}` {
 			t.Errorf("an answer saved by %s: got %s, %v", how, got, err)
 		}
 	}
-	for answer, want := range map[string]string{"{\"name\": \"J\xF6rg\"}": "line 1: the byte 0xF6", "[1]": "must start with {", "{'a': 1}": "quotation mark", strings.Repeat(" ", maxPayload) + "{}": "has 10485762 bytes; at most 10485760 are allowed"} {
-		if _, err := runCommand(t.Context(), "cat "+write(t, "answer", answer), environmentWithoutCredentials(), &pawl.Task[json.RawMessage]{}); err == nil || !strings.Contains(err.Error(), want) {
+	for answer, want := range map[string]string{"{\"name\": \"J\xF6rg\"}": "line 1: the byte 0xF6", "[1]": "must start with {", "{'a': 1}": "quotation mark", strings.Repeat(" ", cli.MaxPayload) + "{}": "has 10485762 bytes; at most 10485760 are allowed"} {
+		if _, err := work.RunCommand(t.Context(), "cat "+write(t, "answer", answer), cli.EnvironmentWithoutCredentials(), &pawl.Task[json.RawMessage]{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.20q: got %v, want %s", answer, err, want)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/cluster/guard"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/internal/server"
 	"github.com/pawlhq/pawl/internal/testwait"
@@ -99,7 +100,7 @@ func (r *runbook) awaitLog(n *fleet.Node, text string) {
 func (r *runbook) awaitOutput(text string, args ...string) (result ran) {
 	r.t.Helper()
 	testwait.NoError(r.t, text, func() error {
-		if result = run(r.t, r.env, "", args...); !strings.Contains(result.out, text) {
+		if result = runPawl(r.t, r.env, "", args...); !strings.Contains(result.out, text) {
 			return fmt.Errorf("got %+v", result)
 		}
 		return nil
@@ -199,7 +200,7 @@ func TestRunbookForAPanicInApply(t *testing.T) {
 		return i >= 0
 	}
 	testwait.Until(t, "a crash", func() bool {
-		if run(t, r.env, "", "execution", "start", "poison", "--timeout", "1s").code == 0 {
+		if runPawl(t, r.env, "", "execution", "start", "poison", "--timeout", "1s").code == 0 {
 			t.Fatal("the start that caused the panic was acknowledged")
 		}
 		return hasCrashed()
@@ -215,7 +216,7 @@ func TestRunbookForAPanicInApply(t *testing.T) {
 		t.Fatalf("got exit code %d, want 70 and the next command: %s", code, crashed.LastLog())
 	}
 	r.says(1, "use --index "+advice[1], "node", "recover", "--data", crashed.Dir)
-	r.want(exitUsage, "node", "recover", "--data", crashed.Dir, "--index", "0")
+	r.want(cli.ExitUsage, "node", "recover", "--data", crashed.Dir, "--index", "0")
 	r.env = append(r.env, "INDEX="+advice[1])
 	r.runOn(crashed, r.blocks("Panic while applying an entry", 1)...)
 	r.restore()

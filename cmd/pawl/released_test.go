@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/fsm/search"
 	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/internal/testlog"
@@ -20,7 +21,7 @@ import (
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/test/upgrade"
 )
 
@@ -93,7 +94,7 @@ func (r *releasedNode) start(t *testing.T, ctx context.Context) {
 	t.Helper()
 	up(t, ctx, r.Fleet)
 	var err error
-	if r.client, err = pawl.Dial(ctx, pawl.WithAddresses(r.node.Client), quiet); err != nil {
+	if r.client, err = pawl.Dial(ctx, pawl.WithAddresses(r.node.Client), cli.DiscardLog); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(r.client.Close)
@@ -215,8 +216,8 @@ func TestGapInDataOfRelease020IsReportedUntilItsLossIsAccepted(t *testing.T) {
 		}
 	}
 	s := shell{t, []string{"PAWL_ADDR=" + r.node.Client}}
-	s.says(exitRefused, "history is incomplete", "execution", "list", "--timeout", "3s")
-	s.says(exitRefused, "cannot write a complete backup", "backup", "create", filepath.Join(t.TempDir(), "backup.pawl"))
+	s.says(cli.ExitRefused, "history is incomplete", "execution", "list", "--timeout", "3s")
+	s.says(cli.ExitRefused, "cannot write a complete backup", "backup", "create", filepath.Join(t.TempDir(), "backup.pawl"))
 	s.says(0, "accepted the loss of", "cluster", "accept-loss")
 	r.awaitStatus(t, ctx, "the end of the gap", func(st *apiv1.ClusterStatusResponse) bool { return st.History.GetMissing() == 0 })
 	r.check(t, ctx)

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
@@ -79,7 +80,7 @@ func TestEraseRemovesDeletedDataFromThreeNodesAndKeepsTheBackupWhole(t *testing.
 	want(0, "execution delete --force "+small+" "+large+" "+archived)
 	want(0, "retention set --status FAILED --age 1s")
 	testwait.Until(t, "the execution has expired", func() bool {
-		return inProcess(ctx, "execution", "get", expired, "--address", addresses).code == exitNotFound
+		return inProcess(ctx, "execution", "get", expired, "--address", addresses).code == cli.ExitNotFound
 	})
 	deletedAt := field(t, want(0, "cluster status -o json").out, "applied")
 	old := filepath.Join(f.Nodes[0].Dir, "before-20260101T000000")
@@ -108,7 +109,7 @@ func TestEraseRemovesDeletedDataFromThreeNodesAndKeepsTheBackupWhole(t *testing.
 
 	away := f.Nodes[2]
 	away.Stop()
-	r := want(exitUnreachable, "retention erase -o json", "could not reach node", away.Client)
+	r := want(cli.ExitUnreachable, "retention erase -o json", "could not reach node", away.Client)
 	var report struct {
 		Nodes []struct{ ClientAddress, State string }
 	}

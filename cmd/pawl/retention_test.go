@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/work"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -164,7 +165,7 @@ func exported(t *testing.T, dir string) (ids []string) {
 		t.Fatal(err)
 	}
 	for _, f := range files {
-		if f.Name() == exportMark {
+		if f.Name() == work.ExportMark {
 			continue
 		}
 		if !strings.HasSuffix(f.Name(), ".jsonl") {
@@ -216,10 +217,10 @@ func TestExportGoesOnWithoutLossOrDoubles(t *testing.T) {
 	files, _ := filepath.Glob(filepath.Join(dir, "*.jsonl"))
 	slices.Sort(files)
 	last := files[len(files)-1]
-	if err := os.Rename(last, last+exportPart); err != nil {
+	if err := os.Rename(last, last+work.ExportPart); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(dir, "2027-01-01T00-1.jsonl"+exportPart), []byte(`{"half":`), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "2027-01-01T00-1.jsonl"+work.ExportPart), []byte(`{"half":`), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	all = append(all, p.end(2, "refund", "")...)
@@ -239,7 +240,7 @@ func TestExportGoesOnWithoutLossOrDoubles(t *testing.T) {
 	}()
 	all = append(all, p.end(2, "refund", "")...)
 	testwait.Until(t, "two exported executions", func() bool {
-		parts, _ := filepath.Glob(filepath.Join(dir, "*"+exportPart))
+		parts, _ := filepath.Glob(filepath.Join(dir, "*"+work.ExportPart))
 		if len(parts) == 0 {
 			return false
 		}

@@ -13,11 +13,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk"
 )
 
 // askFaults calls the service of a sandbox and gives its status and JSON answer.
@@ -136,15 +137,15 @@ func TestSandboxKillsAndStartsNodesForItsCommand(t *testing.T) {
 
 func TestSandboxOfACommandThatSucceedsLeavesNothing(t *testing.T) {
 	tmp := t.TempDir()
-	r := run(t, []string{"TMPDIR=" + tmp}, "", "sandbox", "--nodes", "1", "--", program(t), "cluster", "status", "-o", "json")
+	r := runPawl(t, []string{"TMPDIR=" + tmp}, "", "sandbox", "--nodes", "1", "--", program(t), "cluster", "status", "-o", "json")
 	left, err := os.ReadDir(tmp)
 	if r.code != 0 || !strings.Contains(r.out, `"leader"`) || err != nil || len(left) != 0 {
 		t.Errorf("exit code %d, left behind %v, %v\n%s%s", r.code, left, err, r.out, r.errs)
 	}
 	for _, args := range [][]string{{"sandbox"}, {"sandbox", "--nodes", "2", "--", "true"}, {"sandbox", "--profile", "slow", "--", "true"}, {"sandbox", "--", "no-such-command"}} {
 		began := time.Now()
-		if r := run(t, nil, "", args...); r.code != exitUsage {
-			t.Errorf("%v: exit code %d after %s, want %d\n%s", args, r.code, time.Since(began), exitUsage, r.errs)
+		if r := runPawl(t, nil, "", args...); r.code != cli.ExitUsage {
+			t.Errorf("%v: exit code %d after %s, want %d\n%s", args, r.code, time.Since(began), cli.ExitUsage, r.errs)
 		}
 	}
 }
@@ -154,7 +155,7 @@ func TestSandboxAppliesItsProfileAndKeepsItsLogs(t *testing.T) {
 	for flags, want := range map[string]string{"": `"fast"`, "--profile wan": `"wan"`, "--profile wan --skip-time": `"wan"`} {
 		dir := t.TempDir()
 		args := append(strings.Fields("sandbox --nodes 1 "+flags), "sh", "-c", `curl -sS --noproxy '*' "http://$PAWL_ADDR/debug/settings"`)
-		if r := run(t, []string{testlog.Variable + "=" + dir}, "", args...); r.code != 0 || !strings.Contains(r.out, want) {
+		if r := runPawl(t, []string{testlog.Variable + "=" + dir}, "", args...); r.code != 0 || !strings.Contains(r.out, want) {
 			t.Errorf("%q: got exit code %d, want 0 and the profile %s\n%s%s", flags, r.code, want, r.out, r.errs)
 		}
 		if logs, _ := filepath.Glob(filepath.Join(dir, "*sandbox*.log")); len(logs) != 1 {

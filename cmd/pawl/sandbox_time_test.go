@@ -11,14 +11,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/run"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk"
 )
 
 // skippingSandbox is a process of "pawl sandbox --skip-time", as a fixture starts it.
 type skippingSandbox struct {
-	sandboxAddresses
+	run.SandboxAddresses
 	t      *testing.T
 	client *pawl.Client
 }
@@ -39,7 +41,7 @@ func startSkippingSandbox(t *testing.T) *skippingSandbox {
 	})
 	s := &skippingSandbox{t: t}
 	line, err := bufio.NewReader(out).ReadBytes('\n')
-	if err := errors.Join(err, json.Unmarshal(line, &s.sandboxAddresses)); err != nil {
+	if err := errors.Join(err, json.Unmarshal(line, &s.SandboxAddresses)); err != nil {
 		t.Fatalf("the sandbox printed %q: %v", line, err)
 	}
 	if s.client, err = pawl.Dial(t.Context(), pawl.WithAddresses(strings.Split(s.Addr, ",")...)); err != nil {
@@ -135,11 +137,11 @@ func TestSandboxSkipsTimeForAFixture(t *testing.T) {
 }
 
 func TestSkippingSandboxRunsACommand(t *testing.T) {
-	r := run(t, nil, "", "sandbox", "--skip-time", "--nodes", "1", "--", program(t), "cluster", "status", "-o", "json")
+	r := runPawl(t, nil, "", "sandbox", "--skip-time", "--nodes", "1", "--", program(t), "cluster", "status", "-o", "json")
 	if r.code != 0 || !strings.Contains(r.out, `"leader"`) {
 		t.Errorf("exit code %d\n%s%s", r.code, r.out, r.errs)
 	}
-	if r := run(t, nil, "", "sandbox", "--skip-time", "--secure"); r.code != exitUsage {
-		t.Errorf("with --secure: exit code %d, want %d\n%s", r.code, exitUsage, r.errs)
+	if r := runPawl(t, nil, "", "sandbox", "--skip-time", "--secure"); r.code != cli.ExitUsage {
+		t.Errorf("with --secure: exit code %d, want %d\n%s", r.code, cli.ExitUsage, r.errs)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
@@ -25,7 +26,7 @@ func TestScheduleIsSteeredFromTheCommandLine(t *testing.T) {
 	if out := s.want(0, "schedule", "runs", "nightly").out; !strings.Contains(out, "EXECUTED") || !strings.Contains(out, id) {
 		t.Errorf("runs: got %s, want %s in it", out, id)
 	}
-	s.want(exitRefused, "schedule", "resume", "nightly")
+	s.want(cli.ExitRefused, "schedule", "resume", "nightly")
 	s.want(0, "schedule", "pause", "nightly", "--reason", "holidays")
 	if out := s.want(0, "schedule", "list").out; !strings.Contains(out, "holidays") {
 		t.Errorf("list: %s", out)
@@ -39,7 +40,7 @@ func TestScheduleIsSteeredFromTheCommandLine(t *testing.T) {
 	}
 	s.want(0, "schedule", "delete", "nightly")
 	for _, verb := range []string{"get", "delete", "pause", "resume", "run", "next", "runs"} {
-		s.want(exitNotFound, "schedule", verb, "nightly")
+		s.want(cli.ExitNotFound, "schedule", verb, "nightly")
 	}
 	past := write(t, "past.json", `{"name":"past","cronExpression":"0 0 3 1 1 ? 2020","startWorkflowRequest":{"name":"tidy"}}`)
 	lost := write(t, "lost.yaml", "name: lost\ncronExpression: '@daily'\nstartWorkflowRequest: {name: untidy}\n")
@@ -48,7 +49,7 @@ func TestScheduleIsSteeredFromTheCommandLine(t *testing.T) {
 			t.Errorf("%s: got %q on standard error, want %q", file, got, want)
 		}
 	}
-	s.want(exitRefused, "schedule", "put", write(t, "never.json", `{"name":"never","cronExpression":"0 0 3 30 2 ?","startWorkflowRequest":{"name":"tidy"}}`))
-	s.want(exitUsage, "schedule", "next")
-	s.want(exitRefused, "schedule", "put", write(t, "bad.json", `{"name":"bad","cronExpression":"0 0 25 * * *"}`))
+	s.want(cli.ExitRefused, "schedule", "put", write(t, "never.json", `{"name":"never","cronExpression":"0 0 3 30 2 ?","startWorkflowRequest":{"name":"tidy"}}`))
+	s.want(cli.ExitUsage, "schedule", "next")
+	s.want(cli.ExitRefused, "schedule", "put", write(t, "bad.json", `{"name":"bad","cronExpression":"0 0 25 * * *"}`))
 }

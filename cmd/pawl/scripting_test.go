@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
@@ -24,8 +25,8 @@ func inProcess(ctx context.Context, args ...string) (r ran) {
 	var out, errs bytes.Buffer
 	cmd := newRoot()
 	cmd.SetIn(strings.NewReader(""))
-	cmd.SetOut(&screen{to: &out})
-	cmd.SetErr(&screen{to: &errs})
+	cmd.SetOut(&cli.Screen{To: &out})
+	cmd.SetErr(&cli.Screen{To: &errs})
 	cmd.SetArgs(args)
 	if err := cmd.ExecuteContext(ctx); err != nil {
 		r.code = fail(cmd, err, args)
@@ -229,9 +230,9 @@ func TestEveryCommandPrintsOneDocumentAndChangesHaveADryRun(t *testing.T) {
 		tour(d, tourOfAccessCommands)
 	})
 	eachCommand(root, func(c *cobra.Command) {
-		if c.HasAvailableSubCommands() && besideTheTour[pathOf(c)] == "" {
+		if c.HasAvailableSubCommands() && besideTheTour[cli.PathOf(c)] == "" {
 			d.document(strings.TrimPrefix(c.CommandPath(), "pawl"))
-		} else if !seen[c] && besideTheTour[pathOf(c)] == "" {
+		} else if !seen[c] && besideTheTour[cli.PathOf(c)] == "" {
 			t.Errorf("%s is neither in tourOfCommands nor in besideTheTour", c.CommandPath())
 		}
 	})
@@ -243,15 +244,15 @@ func TestCommandsForNodes(t *testing.T) {
 	d := &desk{reader{t: t, vars: map[string]string{"node": n.Peer, "data": n.Dir}}}
 	t.Setenv("PAWL_ADDR", strings.Join(f.Addresses(), ","))
 	for _, verb := range []string{"demote", "remove"} {
-		r := ran{code: exitRefused}
-		for r.code == exitRefused && ctx.Err() == nil { // until the nodes have contacted each other
+		r := ran{code: cli.ExitRefused}
+		for r.code == cli.ExitRefused && ctx.Err() == nil { // until the nodes have contacted each other
 			r = inProcess(ctx, "cluster", verb, n.Peer, "--dry-run", "-o", "json")
 		}
 		if !json.Valid([]byte(r.out)) {
 			t.Errorf("%s: got %+v, want one JSON document", verb, r)
 		}
 	}
-	d.want(exitFailed, "node rebuild --data $data --dry-run", "stop the node first")
+	d.want(cli.ExitFailed, "node rebuild --data $data --dry-run", "stop the node first")
 	f.Stop()
 	d.document("node recover --data $data")
 	before, _ := filepath.Glob(n.Dir + "/*")
@@ -267,16 +268,16 @@ func TestDryRunIsRefusedAsTheCommandIs(t *testing.T) {
 	d.document("execution start order --key k")
 	d.document("task poll --type charge")
 	for code, lines := range map[int][]string{
-		exitNotFound: {"execution start nope", "queue pause nope", "schedule delete nope", "schedule run nope", "secret delete nope", "env delete nope",
+		cli.ExitNotFound: {"execution start nope", "queue pause nope", "schedule delete nope", "schedule run nope", "secret delete nope", "env delete nope",
 			"handler delete nope", "handler webhook delete nope", "listener delete nope", "integration delete nope", "schema delete nope",
 			"definition delete order --version 2", "definition delete nope --task-type", "policy delete nope", "policy open nope", "policy close nope --key a",
 			"policy set nope --concurrency 1", "policy rollback nope --to 1", "definition rollback charge --task-type --to 2", "context use nope",
 			"task update --execution $executionId --ref nope --status FAILED"},
-		exitRefused: {"execution start order --key k", "execution start order --input [1]", "execution start order --priority 100",
+		cli.ExitRefused: {"execution start order --key k", "execution start order --input [1]", "execution start order --priority 100",
 			"execution signal $executionId", "execution signal xyz", "execution message $executionId --body [1]", "task complete $taskId --lease 1", "task update $taskId",
 			"task update --execution $executionId --status FAILED", "schedule put mocks.yaml", "listener put mocks.yaml", "handler put mocks.yaml",
 			"handler webhook put mocks.yaml", "schema put mocks.yaml", "integration put mocks.yaml", "env put '' v", "handler publish e {", "cluster transfer banana"},
-		exitUsage: {"definition delete order", "context set a nowhere", "context set default $node", "context delete default"},
+		cli.ExitUsage: {"definition delete order", "context set a nowhere", "context set default $node", "context delete default"},
 	} {
 		for _, line := range lines {
 			d.want(code, line+" --dry-run")
@@ -318,13 +319,13 @@ func TestAnswersAndErrorsNameTheNextCommand(t *testing.T) {
 	t.Setenv("PAWL_OUTPUT", "json")
 	d.document("execution start waits --key k")
 	d.want(0, "execution why $executionId --address $node", `["pawl execution signal --ref a --address $node $executionId"]`)
-	d.want(exitRefused, "execution start waits --key k", `["pawl execution get $executionId"]`)
-	d.want(exitRefused, "execution signal $executionId --ref c", `["pawl execution why $executionId"]`)
+	d.want(cli.ExitRefused, "execution start waits --key k", `["pawl execution get $executionId"]`)
+	d.want(cli.ExitRefused, "execution signal $executionId --ref c", `["pawl execution why $executionId"]`)
 	d.want(0, "execution pause $executionId", `["pawl execution resume $executionId"]`)
 	d.want(0, "env put --dry-run -- A '-a; b'", `["pawl env put -- A '-a; b'"]`)
-	d.want(exitNotFound, "execution start nope", `["pawl definition list"]`)
-	d.want(exitNotFound, "schedule get nope", `["pawl schedule list"]`)
-	d.want(exitUsage, "task get", `["pawl task get --help"]`)
+	d.want(cli.ExitNotFound, "execution start nope", `["pawl definition list"]`)
+	d.want(cli.ExitNotFound, "schedule get nope", `["pawl schedule list"]`)
+	d.want(cli.ExitUsage, "task get", `["pawl task get --help"]`)
 	if r := d.want(0, "execution start waits -o table"); r.errs != "" {
 		t.Errorf("got %q, want no hint where there is no terminal", r.errs)
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/internal/keyring"
 	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/jepsen/fleet"
@@ -49,15 +50,15 @@ func TestSecureClusterLeaksNoPayloadSecretOrToken(t *testing.T) {
 	t.Cleanup(func() { _ = worker.Process.Kill() }) // an error means that it has exited
 	name := r.mark("payload")
 	r.want(0, `execution start greeting --wait --input {"name":"`+name+`"}`, name)
-	r.want(exitPermissionDenied, "execution list --token $token", "account:greeter", "execution.read")
-	r.want(exitPermissionDenied, "worker run --type charge --exec cat --token $token", `task.work for "charge"`)
+	r.want(cli.ExitPermissionDenied, "execution list --token $token", "account:greeter", "execution.read")
+	r.want(cli.ExitPermissionDenied, "worker run --type charge --exec cat --token $token", `task.work for "charge"`)
 	sendRefusedRequests(r)
 
 	outputs := t.TempDir()
 	r.want(0, "backup create "+filepath.Join(outputs, "before.pawl"))
 	r.want(0, "token revoke $id")
-	if err := worker.Wait(); worker.ProcessState.ExitCode() != exitUnauthenticated {
-		t.Errorf("the worker ended with %v after the revocation, want exit code %d", err, exitUnauthenticated)
+	if err := worker.Wait(); worker.ProcessState.ExitCode() != cli.ExitUnauthenticated {
+		t.Errorf("the worker ended with %v after the revocation, want exit code %d", err, cli.ExitUnauthenticated)
 	}
 	r.want(0, "backup create "+f.BackupDir())
 	saveDiagnostics(r, outputs)

@@ -46,7 +46,7 @@ func TestServerStartsAndWarnsAboutUnknownAndEmptyVariables(t *testing.T) {
 }
 
 func TestServerNamesAMisspelledVariableBeforeTheErrorThatItCauses(t *testing.T) {
-	r := run(t, []string{"PAWL_EXPCT=1"}, "", "server", "--log-format", "json")
+	r := runPawl(t, []string{"PAWL_EXPCT=1"}, "", "server", "--log-format", "json")
 	if r.code != 64 {
 		t.Errorf("got exit code %d, want 64", r.code)
 	}

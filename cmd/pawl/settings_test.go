@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/run"
 	"github.com/pawlhq/pawl/internal/server"
 )
 
@@ -33,10 +34,10 @@ func TestPageOfSettingsHasEverySetting(t *testing.T) {
 	}
 	var b strings.Builder
 	b.WriteString(head + settingsMade + "\n| in the file | flag | variable | default | values | |\n|---|---|---|---|---|---|\n")
-	flags := newServer(version).Flags()
+	flags := run.NewServer(version).Flags()
 	for _, name := range server.Names() {
 		variable := "PAWL_" + strings.ToUpper(name)
-		f := flags.Lookup(flagName(name))
+		f := flags.Lookup(run.FlagName(name))
 		if f == nil {
 			fmt.Fprintf(&b, "| `%s` | | `%s` | | | %s |\n", name, variable, withoutFlag[name])
 			if withoutFlag[name] == "" {

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/work"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
@@ -90,7 +92,7 @@ func TestEachVerbSteersOneExecution(t *testing.T) {
 	if got := s.want(0, "task", "get", task).out; !strings.Contains(got, "SKIPPED") {
 		t.Errorf("the skipped task is %s", got)
 	}
-	s.want(exitRefused, "execution", "skip", id, "--ref", "b")
+	s.want(cli.ExitRefused, "execution", "skip", id, "--ref", "b")
 	s.want(0, "definition", "apply", write(t, "b.json", strings.Replace(threeSteps("house"), `"version":1`, `"version":2`, 1)))
 	if got := s.want(0, "execution", "upgrade", id, "--dry-run", "-o", "table").out; got != "can be upgraded to version 2\n" {
 		t.Errorf("a dry run says %q", got)
@@ -119,9 +121,9 @@ func TestEachVerbSteersOneExecution(t *testing.T) {
 	}
 	s.steer("TERMINATED", "terminate", id, "--reason", "enough", "--failure-workflow")
 	s.steer("RUNNING", "rerun", id, "--input", `{"n":4}`, "--correlation", "again")
-	s.want(exitRefused, "execution", "delete", id)
+	s.want(cli.ExitRefused, "execution", "delete", id)
 	s.want(0, "execution", "delete", id, "--force")
-	s.want(exitNotFound, "execution", "get", id)
+	s.want(cli.ExitNotFound, "execution", "get", id)
 }
 
 func TestRetryNowEndsTheRetryDelaysThatItSelects(t *testing.T) {
@@ -145,7 +147,7 @@ func TestRetryNowEndsTheRetryDelaysThatItSelects(t *testing.T) {
 			}
 		}
 	}
-	if got := s.want(exitRefused, "execution", "retry", ids[0]).errs; !strings.Contains(got, "pawl execution retry-now") {
+	if got := s.want(cli.ExitRefused, "execution", "retry", ids[0]).errs; !strings.Contains(got, "pawl execution retry-now") {
 		t.Errorf("retry of a running execution: got %q, want it to name retry-now", got)
 	}
 	s.want(0, "execution", "retry-now", ids[0], "--task-type", "sand")
@@ -178,22 +180,22 @@ func TestVerbsOnManyExecutionsTellWhatBecameOfEach(t *testing.T) {
 		want string // of the two, then of one that does not exist
 		args []string
 	}{
-		{exitFailed, "done done not_found", []string{"pause"}},
-		{exitFailed, "done done not_found", []string{"resume"}},
-		{exitFailed, "done done not_found", []string{"set-variables", "--input", `{"v":1}`}},
-		{exitFailed, "done done not_found", []string{"reset-callbacks"}},
-		{exitFailed, "done done not_found", []string{"decide"}},
-		{exitFailed, "done done not_found", []string{"skip", "--ref", "b"}},
-		{exitFailed, "done done not_found", []string{"upgrade"}},
-		{exitFailed, "done done not_found", []string{"jump", "--ref", "c"}},
-		{exitFailed, "done done not_found", []string{"terminate", "--reason", "enough"}},
-		{exitFailed, "done done not_found", []string{"retry", "--resume-children"}},
-		{exitFailed, "conflict conflict not_found", []string{"restart"}},
-		{exitFailed, "done done not_found", []string{"terminate"}},
-		{exitFailed, "done done not_found", []string{"restart"}},
-		{exitFailed, "done done not_found", []string{"terminate"}},
-		{exitFailed, "done done not_found", []string{"rerun"}},
-		{exitFailed, "conflict conflict not_found", []string{"delete"}},
+		{cli.ExitFailed, "done done not_found", []string{"pause"}},
+		{cli.ExitFailed, "done done not_found", []string{"resume"}},
+		{cli.ExitFailed, "done done not_found", []string{"set-variables", "--input", `{"v":1}`}},
+		{cli.ExitFailed, "done done not_found", []string{"reset-callbacks"}},
+		{cli.ExitFailed, "done done not_found", []string{"decide"}},
+		{cli.ExitFailed, "done done not_found", []string{"skip", "--ref", "b"}},
+		{cli.ExitFailed, "done done not_found", []string{"upgrade"}},
+		{cli.ExitFailed, "done done not_found", []string{"jump", "--ref", "c"}},
+		{cli.ExitFailed, "done done not_found", []string{"terminate", "--reason", "enough"}},
+		{cli.ExitFailed, "done done not_found", []string{"retry", "--resume-children"}},
+		{cli.ExitFailed, "conflict conflict not_found", []string{"restart"}},
+		{cli.ExitFailed, "done done not_found", []string{"terminate"}},
+		{cli.ExitFailed, "done done not_found", []string{"restart"}},
+		{cli.ExitFailed, "done done not_found", []string{"terminate"}},
+		{cli.ExitFailed, "done done not_found", []string{"rerun"}},
+		{cli.ExitFailed, "conflict conflict not_found", []string{"delete"}},
 	} {
 		r := s.want(c.code, append(append([]string{"execution"}, c.args...), ids[0], ids[1], nobody)...)
 		if got := results(t, r.out); got != c.want || !strings.Contains(r.errs, "of 3 executions were not") {
@@ -221,7 +223,7 @@ func TestVerbsOnManyExecutionsTellWhatBecameOfEach(t *testing.T) {
 
 func TestAVerbReachesAllThatAQuerySelects(t *testing.T) {
 	t.Parallel()
-	const many = maxIDs + 100
+	const many = work.MaxIDs + 100
 	_, addrs := startDev(t, "--nodes", "1")
 	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ",")}}
 	s.want(0, "definition", "apply", write(t, "a.json", "["+threeSteps("house")+`,{"name":"town","version":1,"schemaVersion":2,"tasks":[
@@ -282,7 +284,7 @@ func TestWatchTellsAnExecutionToItsEnd(t *testing.T) {
 	}
 	var kinds []string
 	for lines := json.NewDecoder(out); ; {
-		var c told
+		var c work.WatchEvent
 		if err := lines.Decode(&c); err != nil {
 			break
 		}
@@ -303,11 +305,11 @@ func TestWatchTellsAnExecutionToItsEnd(t *testing.T) {
 	}
 	id = start()
 	s.want(0, "execution", "terminate", id)
-	if r := s.want(exitExecution, "execution", "watch", id); !strings.Contains(r.out, "TERMINATED") {
+	if r := s.want(cli.ExitExecution, "execution", "watch", id); !strings.Contains(r.out, "TERMINATED") {
 		t.Errorf("the watch of what was terminated tells %s", r.out)
 	}
-	s.want(exitNotFound, "execution", "watch", "00000000-0000-8000-8000-000000000000")
-	if r := run(t, s.env, "", "execution", "watch", start(), "--timeout", "1s"); r.code != exitUnknown || !strings.Contains(r.errs, "did not finish within 1s") {
+	s.want(cli.ExitNotFound, "execution", "watch", "00000000-0000-8000-8000-000000000000")
+	if r := runPawl(t, s.env, "", "execution", "watch", start(), "--timeout", "1s"); r.code != cli.ExitUnknown || !strings.Contains(r.errs, "did not finish within 1s") {
 		t.Errorf("a watch of a second ends with %d: %s", r.code, r.errs)
 	}
 }
@@ -324,11 +326,11 @@ func TestStartWaitsForNamedTasks(t *testing.T) {
 	if r := s.want(0, "execution", "start", "pause", "--wait-for", "w, p"); !strings.Contains(r.out, "RUNNING") || !strings.Contains(r.out, "w is COMPLETED") {
 		t.Errorf("it tells %s", r.out)
 	}
-	if r := run(t, s.env, "", "execution", "start", "pause", "--wait-for", "p", "--timeout", "3s"); r.code != exitUnknown || !strings.Contains(r.errs, "none of p has finished yet") {
+	if r := runPawl(t, s.env, "", "execution", "start", "pause", "--wait-for", "p", "--timeout", "3s"); r.code != cli.ExitUnknown || !strings.Contains(r.errs, "none of p has finished yet") {
 		t.Errorf("a wait in vain ends with %d: %s", r.code, r.errs)
 	}
-	s.want(exitUsage, "execution", "start", "pause", "--wait-for", "p", "--wait")
-	s.want(exitRefused, "execution", "start", "pause", "--wait-for", "w,,p")
+	s.want(cli.ExitUsage, "execution", "start", "pause", "--wait-for", "p", "--wait")
+	s.want(cli.ExitRefused, "execution", "start", "pause", "--wait-for", "w,,p")
 }
 
 func TestDefinitionTestGoesAsFarAsTheMocks(t *testing.T) {
@@ -338,19 +340,19 @@ func TestDefinitionTestGoesAsFarAsTheMocks(t *testing.T) {
 	file := write(t, "a.json", "["+threeSteps("house")+`,{"name":"paint","retryCount":1,"retryDelaySeconds":3600}]`)
 	short := write(t, "short.json", `{"a":[{"status":"FAILED","reasonForIncompletion":"no paint"},{"output":{"n":2},"executionTime":1000}]}`)
 	whole := write(t, "whole.yaml", "taskRefToMockOutput:\n  a: [{}]\n  b: [{}]\n  c: [{output: {n: 3}}]\n")
-	if r := s.want(exitFailed, "definition", "test", file, "--input", `{"n":1}`); !strings.Contains(r.errs, "waiting for a mock of a") || !strings.Contains(r.out, "SCHEDULED") {
+	if r := s.want(cli.ExitFailed, "definition", "test", file, "--input", `{"n":1}`); !strings.Contains(r.errs, "waiting for a mock of a") || !strings.Contains(r.out, "SCHEDULED") {
 		t.Errorf("without mocks it tells\n%s%s", r.out, r.errs)
 	}
-	if r := s.want(exitFailed, "definition", "test", file, "--mocks", short); !strings.Contains(r.errs, "waiting for a mock of b") || !strings.Contains(r.out, "no paint") || !strings.Contains(r.out, `{"n":2}`) {
+	if r := s.want(cli.ExitFailed, "definition", "test", file, "--mocks", short); !strings.Contains(r.errs, "waiting for a mock of b") || !strings.Contains(r.out, "no paint") || !strings.Contains(r.out, `{"n":2}`) {
 		t.Errorf("with some mocks it tells\n%s%s", r.out, r.errs)
 	}
 	if r := s.want(0, "definition", "test", file, "--mocks", whole, "-o", "json"); !strings.Contains(r.out, `"status":"COMPLETED"`) {
 		t.Errorf("with all mocks it tells\n%s", r.out)
 	}
 	bad := write(t, "bad.json", `{"a":[{"status":"BEST"}]}`)
-	s.want(exitUsage, "definition", "test", file, "--mocks", bad)
-	s.want(exitUsage, "definition", "test", file, "--mocks", "/nowhere.json")
-	s.want(exitRefused, "definition", "test", write(t, "wrong.json", `{"name":"x","tasks":[{"type":"NO_SUCH"}]}`))
+	s.want(cli.ExitUsage, "definition", "test", file, "--mocks", bad)
+	s.want(cli.ExitUsage, "definition", "test", file, "--mocks", "/nowhere.json")
+	s.want(cli.ExitRefused, "definition", "test", write(t, "wrong.json", `{"name":"x","tasks":[{"type":"NO_SUCH"}]}`))
 	if list := s.want(0, "definition", "list").out; strings.Count(list, "\n") != 1 {
 		t.Errorf("afterwards there are\n%s", list)
 	}

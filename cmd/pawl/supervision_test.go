@@ -14,13 +14,14 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/internal/keyring"
 	"github.com/pawlhq/pawl/internal/ports"
 	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk"
 )
 
 // supervisedFleet returns secure servers with auto-join and JSON logs. Nothing runs yet.
@@ -88,20 +89,20 @@ func TestSupervisedServersReplaceALostDiskAndResize(t *testing.T) {
 	up(t, ctx, f, f.Nodes[1:]...)
 	anonymous.says(0, last.Client+" is ready", "ready", "--wait", "25s")
 	root.want(0, "env", "put", "KEPT", "before")
-	anonymous.says(exitUsage, "a node is running", "cluster", "resize", "3", "--if-running", "--keys", noKeys)
+	anonymous.says(cli.ExitUsage, "a node is running", "cluster", "resize", "3", "--if-running", "--keys", noKeys)
 
 	first.Kill()
 	if err := os.RemoveAll(first.Dir); err != nil {
 		t.Fatal(err)
 	}
 	testwait.Until(t, "a refusal while the first node is down", func() bool {
-		r := run(t, root.env, "", "cluster", "resize", "3", "--require-voters", "--if-running")
-		return r.code == exitRefused && strings.Contains(r.errs, "is unreachable")
+		r := runPawl(t, root.env, "", "cluster", "resize", "3", "--require-voters", "--if-running")
+		return r.code == cli.ExitRefused && strings.Contains(r.errs, "is unreachable")
 	})
 	up(t, ctx, f, first)
 
 	testwait.Until(t, "a dry run of the resize", func() bool { // it needs a health report from the new node
-		return strings.Contains(run(t, root.env, "", "cluster", "resize", "1", "--dry-run").out, "would set the cluster size to 1")
+		return strings.Contains(runPawl(t, root.env, "", "cluster", "resize", "1", "--dry-run").out, "would set the cluster size to 1")
 	})
 	root.says(0, `"removed"`, "cluster", "resize", "1", "-o", "json")
 	root.says(0, "size 1", "cluster", "status")
@@ -217,10 +218,10 @@ func TestServerReportsStartupErrorsAsJSON(t *testing.T) {
 		{"PAWL_LOG_FORMAT=json", "--auto-join", "needs a cluster key", 64},
 		{keys, "--log-format=json --auto-join --join 127.0.0.1:1", "must list this node's peer address", 64},
 		{keys, "--log-format json --drain 1h", "not a duration between", 64},
-		{keys, "--unknown --log-format json", "unknown flag", exitUsage},
+		{keys, "--unknown --log-format json", "unknown flag", cli.ExitUsage},
 		{"PAWL_CONFIG=" + write(t, "pawl.yaml", "log_format: json"), "--peer-listen " + addrs[0], "address already in use", 71},
 	} {
-		r := run(t, []string{c.env}, "", append(slices.Clone(base), strings.Fields(c.flags)...)...)
+		r := runPawl(t, []string{c.env}, "", append(slices.Clone(base), strings.Fields(c.flags)...)...)
 		if r.code != c.code {
 			t.Errorf("%s: got exit code %d, want %d: %s", c.flags, r.code, c.code, r.errs)
 		}

@@ -9,8 +9,10 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/operate"
 	"github.com/pawlhq/pawl/internal/testwait"
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk"
 )
 
 func TestOperatorsResolveParkedCalls(t *testing.T) {
@@ -33,13 +35,13 @@ func TestOperatorsResolveParkedCalls(t *testing.T) {
 	}
 	d.want(0, "task parked list --step wire --definition salary --execution $executionId --call wire", "$executionId", "the bank is down")
 	d.want(0, "execution why $executionId", "pawl task parked resume")
-	d.want(exitWarnings, "doctor", "parked calls: 3 executions of salary")
+	d.want(operate.ExitWarnings, "doctor", "parked calls: 3 executions of salary")
 	testwait.Until(t, "the gauge counts all three", func() bool {
 		return strings.Contains(d.httpGet("/metrics"), `pawl_functions_stalled{definition="salary"} 3`)
 	})
 
-	d.want(exitUsage, "task parked fail --definition salary", "--step")
-	d.want(exitUsage, "task parked fail --step wire --execution=", "is empty")
+	d.want(cli.ExitUsage, "task parked fail --definition salary", "--step")
+	d.want(cli.ExitUsage, "task parked fail --step wire --execution=", "is empty")
 	d.want(0, "task parked fail --step wire --dry-run", "would fail 3 parked calls")
 	d.want(0, "task parked fail --key a --call wire", "failed 1 parked call")
 	d.until("execution get --key a", "Step wire failed: ")
@@ -49,7 +51,7 @@ func TestOperatorsResolveParkedCalls(t *testing.T) {
 		d.until("execution why --key c", "pawl task parked complete")
 	}
 	const complete = `task parked complete --step wire --result '{"result":7.25}'`
-	d.want(exitRefused, complete, "2 parked calls match")
+	d.want(cli.ExitRefused, complete, "2 parked calls match")
 	d.want(0, complete+" --all", "completed 2 parked calls")
 	d.until("execution get --key c", `{"result":7.25}`)
 	if got := runs.Load(); got != 5 {
@@ -109,9 +111,9 @@ func TestOperatorFindsFailedItemsAndResolvesPossibleRepeats(t *testing.T) {
 	runPrinted := func(text, command string) {
 		d.want(0, regexp.MustCompile("\n  pawl (" + command + " .*)").FindStringSubmatch(text)[1])
 	}
-	runPrinted(d.want(exitRefused, "execution retry $executionId --step pay", "pay__3 (failed), pay__4 (failed)").errs, "execution retry")
-	d.want(exitUsage, "task parked resume --step report --new-work", "requires --execution")
-	d.want(exitUsage, "task parked complete --execution $executionId --same-as report__3", "requires --call")
+	runPrinted(d.want(cli.ExitRefused, "execution retry $executionId --step pay", "pay__3 (failed), pay__4 (failed)").errs, "execution retry")
+	d.want(cli.ExitUsage, "task parked resume --step report --new-work", "requires --execution")
+	d.want(cli.ExitUsage, "task parked complete --execution $executionId --same-as report__3", "requires --call")
 	d.until("task parked list", "report__5")
 	close(thirdParked)
 	runPrinted(d.want(0, "task parked list", "may repeat report__3", `{"Person":3,"Cents":5}`, `{"Person":3,"Cents":0}`).errs, "task parked resume")

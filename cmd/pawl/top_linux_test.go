@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/operate"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
@@ -71,7 +72,7 @@ func TestTerminalGetsTheExampleAndALiveTop(t *testing.T) {
 		if _, err := io.WriteString(top.keys, key); err != nil {
 			t.Fatal(err)
 		}
-		top.sees(regexp.QuoteMeta(topLeave))
+		top.sees(regexp.QuoteMeta(operate.TopLeave))
 		if err := top.cmd.Wait(); err != nil {
 			t.Errorf("after %q: %v", key, err)
 		}

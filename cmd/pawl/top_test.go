@@ -8,6 +8,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/operate"
 	"github.com/pawlhq/pawl/internal/apistub"
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/seed"
@@ -107,30 +108,30 @@ func TestCountsAreOfMemoryAndDisk(t *testing.T) {
 }
 
 func TestTopFitsEverySize(t *testing.T) {
-	f := topFrame{
-		cluster:  &apiv1.ClusterStatusResponse{Members: []*apiv1.Member{{Name: "n", Alive: true}}},
-		activity: &apiv1.ActivityResponse{Samples: []*apiv1.ActivitySample{{}, {Started: 3}}, Failing: []*apiv1.FailingDefinition{{Name: "d", Reason: "one\n\x1b[2Jtwo"}}},
-		queues:   &apiv1.ListQueuesResponse{}, workers: &apiv1.ListWorkersResponse{},
+	f := operate.TopFrame{
+		Cluster:  &apiv1.ClusterStatusResponse{Members: []*apiv1.Member{{Name: "n", Alive: true}}},
+		Activity: &apiv1.ActivityResponse{Samples: []*apiv1.ActivitySample{{}, {Started: 3}}, Failing: []*apiv1.FailingDefinition{{Name: "d", Reason: "one\n\x1b[2Jtwo"}}},
+		Queues:   &apiv1.ListQueuesResponse{}, Workers: &apiv1.ListWorkersResponse{},
 	}
 	for i := range int32(50) {
-		f.queues.Queues = append(f.queues.Queues, &apiv1.Queue{Name: fmt.Sprint("queue", i), Ready: i})
-		f.workers.Workers = append(f.workers.Workers, &apiv1.Worker{Name: fmt.Sprint("worker", i), Rate: float64(i)})
+		f.Queues.Queues = append(f.Queues.Queues, &apiv1.Queue{Name: fmt.Sprint("queue", i), Ready: i})
+		f.Workers.Workers = append(f.Workers.Workers, &apiv1.Worker{Name: fmt.Sprint("worker", i), Rate: float64(i)})
 	}
 	for size := 1; size < 130; size++ {
-		lines := f.lines(size, size)
+		lines := f.Lines(size, size)
 		for _, line := range lines {
 			if len(lines) > size || utf8.RuneCountInString(line) > size || strings.ContainsAny(line, "\n\x1b") {
 				t.Fatalf("in %d columns and lines: got %d lines with %q", size, len(lines), line)
 			}
 		}
 	}
-	usual := f.drawing(80, 24)
+	usual := f.Drawing(80, 24)
 	for _, want := range []string{"1 of 1 node alive, NO LEADER", "1.5/s", "▁▇", "queue49", "worker49", "and 47 more", "FAILING", "q to quit"} {
 		if !strings.Contains(usual, want) {
 			t.Errorf("got %q, want %q in it", usual, want)
 		}
 	}
-	if whole := strings.Join(f.lines(math.MaxInt, math.MaxInt), "\n"); !strings.Contains(whole, "queue0") || !strings.Contains(whole, "worker0") {
+	if whole := strings.Join(f.Lines(math.MaxInt, math.MaxInt), "\n"); !strings.Contains(whole, "queue0") || !strings.Contains(whole, "worker0") {
 		t.Errorf("without a size: got %s", whole)
 	}
 }

@@ -5,7 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/sdk"
 )
 
 const exampleTraceParent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
@@ -14,7 +15,7 @@ func TestTraceVariablesThatWouldBreakARequestAreIgnored(t *testing.T) {
 	t.Setenv("TRACEPARENT", exampleTraceParent+"\n")
 	for state, want := range map[string]string{"a=1,b=2": "a=1,b=2", "a=\xff": "", "a=1\nb=2": "", "a=" + strings.Repeat("x", 511): ""} {
 		t.Setenv("TRACESTATE", state)
-		if got, want := traceFromEnvironment(), (pawl.TraceContext{Parent: exampleTraceParent, State: want}); got != want {
+		if got, want := cli.TraceFromEnvironment(), (pawl.TraceContext{Parent: exampleTraceParent, State: want}); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -27,7 +28,7 @@ func TestCommandGetsOnlyTheTraceContextOfItsTask(t *testing.T) {
 		{Parent: "task"}:             {"A=1", "TRACEPARENT=task"},
 		{Parent: "task", State: "s"}: {"A=1", "TRACEPARENT=task", "TRACESTATE=s"},
 	} {
-		if got := environmentWithTrace(worker, trace); !slices.Equal(got, want) {
+		if got := cli.EnvironmentWithTrace(worker, trace); !slices.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

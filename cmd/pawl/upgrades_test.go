@@ -66,6 +66,6 @@ func TestUpgradeOfOneNodeRunsAsItsPageSays(t *testing.T) {
 		t.Errorf("the machine was asked to %s, want stop and start, and then the status:\n%s", asked, out)
 	}
 	testwait.Until(t, "three live nodes", func() bool { // health reports arrive once a second
-		return strings.Count(run(t, []string{"PAWL_ADDR=" + node.Client}, "", "cluster", "status").out, " yes ") == 3
+		return strings.Count(runPawl(t, []string{"PAWL_ADDR=" + node.Client}, "", "cluster", "status").out, " yes ") == 3
 	})
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/registry"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
@@ -30,7 +32,7 @@ func TestValidateTellsFilesByTheirShapeAndCountsThem(t *testing.T) {
 		write(t, "empty.json", "[]"),
 		write(t, "odd.json", `{"hello":1}`),
 	}
-	r := s.want(exitFailed, append([]string{"definition", "validate", "-o", "json"}, append(good, bad...)...)...)
+	r := s.want(cli.ExitFailed, append([]string{"definition", "validate", "-o", "json"}, append(good, bad...)...)...)
 	var got struct {
 		Accepted, Rejected int
 		Files              []struct {
@@ -77,7 +79,7 @@ func TestValidatePrintsOneObject(t *testing.T) {
 	good, bad := write(t, "good.json", `{"name":"a"}`), write(t, "bad.json", `{"name":"b","retryCount":-1}`)
 	want := `{"accepted":1,"rejected":1,"files":[{"file":"` + good + `","ok":true,"problems":[]},` +
 		`{"file":"` + bad + `","ok":false,"problems":[{"path":"retryCount","message":"is -1; it must be at least 0"}]}]}` + "\n"
-	if got := s.want(exitFailed, "definition", "validate", "-o", "json", good, bad).out; got != want {
+	if got := s.want(cli.ExitFailed, "definition", "validate", "-o", "json", good, bad).out; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
@@ -96,8 +98,8 @@ func TestValidateParsesScriptsWithTheirEngines(t *testing.T) {
 	bad := write(t, "bad.json", flow)
 	listed := write(t, "list.yaml", "- name: a\n- name: h\n  event: e\n  condition: 'x =>'\n  actions: [{action: start_workflow, start_workflow: {name: w}}]\n")
 	good := write(t, "good.json", `{"name":"w","tasks":[`+step("l", "LAMBDA", `"inputParameters":{"scriptExpression":"return [1].map(x => x)"}`)+`]}`)
-	r := s.want(exitFailed, "definition", "validate", "-o", "json", bad, listed, good)
-	var got checks
+	r := s.want(cli.ExitFailed, "definition", "validate", "-o", "json", bad, listed, good)
+	var got registry.ValidationResult
 	if err := json.Unmarshal([]byte(r.out), &got); err != nil || got.Accepted != 1 || got.Rejected != 2 || !got.Files[2].OK {
 		t.Fatalf("%v: %s", err, r.out)
 	}
@@ -116,7 +118,7 @@ func TestValidateParsesScriptsWithTheirEngines(t *testing.T) {
 			}
 		}
 	}
-	if r := s.want(exitRefused, "definition", "apply", bad); !strings.Contains(r.errs, "nothing was registered") {
+	if r := s.want(cli.ExitRefused, "definition", "apply", bad); !strings.Contains(r.errs, "nothing was registered") {
 		t.Errorf("got %s", r.errs) // without a server: nothing was sent
 	}
 }
@@ -144,7 +146,7 @@ func TestValidateSaysWhatWasMeant(t *testing.T) {
 		"LLM_CHAT_COMPLET": "LLM_CHAT_COMPLETE",
 	} {
 		file := write(t, "w.json", `{"name":"w","tasks":[{"name":"n","taskReferenceName":"n","type":"`+typ+`"}]}`)
-		if out := s.want(exitFailed, "definition", "validate", file).out; !strings.Contains(out, "tasks[0].type: found "+strconv.Quote(typ)) || !strings.Contains(out, "did you mean "+want+"?") {
+		if out := s.want(cli.ExitFailed, "definition", "validate", file).out; !strings.Contains(out, "tasks[0].type: found "+strconv.Quote(typ)) || !strings.Contains(out, "did you mean "+want+"?") {
 			t.Errorf("%s: %s", typ, out)
 		}
 		s.want(0, "definition", "validate", file, write(t, "n.json", `{"name":"n"}`))
@@ -152,7 +154,7 @@ func TestValidateSaysWhatWasMeant(t *testing.T) {
 	own := write(t, "own.json", `{"name":"w","tasks":[{"name":"n","taskReferenceName":"n","type":"CHARGE_CARD"}]}`)
 	s.want(0, "definition", "validate", own)
 	long := write(t, "long.json", `{"name":"w","tasks":[{"name":"`+strings.Repeat("n", 600)+`","taskReferenceName":"n"}]}`)
-	if out := s.want(exitFailed, "definition", "validate", long).out; !strings.Contains(out, "tasks[0].name: has 600 bytes; workers can only poll for names of at most 511") {
+	if out := s.want(cli.ExitFailed, "definition", "validate", long).out; !strings.Contains(out, "tasks[0].name: has 600 bytes; workers can only poll for names of at most 511") {
 		t.Errorf("a name that is too long: %s", out)
 	}
 	idle := write(t, "idle.json", `{"name":"w","tasks":[{"name":"mail","taskReferenceName":"n","retryCount":3,"retryDelaySeconds":5,"timeoutSeconds":9}]}`)

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/internal/ports"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
@@ -34,7 +35,7 @@ func TestEveryCommandSaysWhatItDoesAndShowsAnExample(t *testing.T) {
 		}
 	}
 	walk(root)
-	help := run(t, nil, "", "--help")
+	help := runPawl(t, nil, "", "--help")
 	for _, word := range []string{"cluster", "completion", "definition", "demo", "dev", "execution", "queue", "server", "task", "version", "worker", "Exit codes"} {
 		if !strings.Contains(help.out, word) {
 			t.Errorf("pawl --help does not speak of %s", word)
@@ -54,11 +55,11 @@ type shell struct {
 
 func (s shell) want(code int, args ...string) ran {
 	s.t.Helper()
-	r := run(s.t, s.env, "", args...)
+	r := runPawl(s.t, s.env, "", args...)
 	if r.code != code {
 		s.t.Errorf("pawl %s: exit code %d, want %d\n%s%s", strings.Join(args, " "), r.code, code, r.out, r.errs)
 	}
-	if code != exitExecution && code != exitFailed && code != 0 && r.out != "" {
+	if code != cli.ExitExecution && code != cli.ExitFailed && code != 0 && r.out != "" {
 		s.t.Errorf("pawl %s: failed and wrote to standard output: %s", strings.Join(args, " "), r.out)
 	}
 	return r
@@ -87,7 +88,7 @@ func TestVerbsCarryAnExecutionFromStartToEnd(t *testing.T) {
 	s.want(0, "definition", "get", "paint", "--task-type")
 
 	id := field(t, s.want(0, "execution", "start", "byhand", "--key", "k1", "--input", `{"n":1}`).out, "executionId")
-	s.want(exitRefused, "execution", "start", "byhand", "--key", "k1")
+	s.want(cli.ExitRefused, "execution", "start", "byhand", "--key", "k1")
 	if again := field(t, s.want(0, "execution", "start", "byhand", "--key", "k1", "--on-conflict", "RETURN_EXISTING").out, "executionId"); again != id {
 		t.Errorf("the key k1 gave %s, want %s", again, id)
 	}
@@ -116,7 +117,7 @@ func TestVerbsCarryAnExecutionFromStartToEnd(t *testing.T) {
 		t.Fatalf("poll gave %v, %v; want one task", polled, err)
 	}
 	task := polled.Tasks[0]
-	s.want(exitRefused, "task", "complete", task.TaskID, "--lease", "1")
+	s.want(cli.ExitRefused, "task", "complete", task.TaskID, "--lease", "1")
 	s.want(0, "task", "complete", task.TaskID, "--lease", task.Lease, "--result", `{"done":true}`)
 	s.want(0, "task", "get", task.TaskID)
 	if end := s.want(0, "execution", "get", id, "--tasks").out; !strings.Contains(end, `"status":"COMPLETED"`) {
@@ -136,7 +137,7 @@ func TestVerbsCarryAnExecutionFromStartToEnd(t *testing.T) {
 	s.want(0, "execution", "pause", id)
 	s.want(0, "execution", "resume", id)
 	s.want(0, "execution", "signal", id, "--payload", `{"x":1}`)
-	s.want(exitRefused, "execution", "signal", id)
+	s.want(cli.ExitRefused, "execution", "signal", id)
 	id = field(t, s.want(0, "execution", "start", "signalled").out, "executionId")
 	s.want(0, "execution", "terminate", id, "--reason", "enough")
 	s.want(0, "execution", "list", "--status", "TERMINATED")
@@ -148,15 +149,15 @@ func TestVerbsCarryAnExecutionFromStartToEnd(t *testing.T) {
 // input and never out again.
 func (s shell) settings() {
 	s.t.Helper()
-	if r := run(s.t, s.env, "s3cret\n", "secret", "put", "KEY"); r.code != 0 {
+	if r := runPawl(s.t, s.env, "s3cret\n", "secret", "put", "KEY"); r.code != 0 {
 		s.t.Errorf("pawl secret put: exit code %d\n%s", r.code, r.errs)
 	}
 	if r := s.want(0, "secret", "list"); !strings.Contains(r.out, "KEY") || strings.Contains(r.out, "s3cret") {
 		s.t.Errorf("pawl secret list: got %s", r.out)
 	}
 	s.want(0, "secret", "delete", "KEY")
-	s.want(exitNotFound, "secret", "delete", "KEY")
-	s.want(exitUsage, "secret", "put", "KEY")
+	s.want(cli.ExitNotFound, "secret", "delete", "KEY")
+	s.want(cli.ExitUsage, "secret", "put", "KEY")
 	s.want(0, "env", "put", "HOST", "example.org")
 	if r := s.want(0, "env", "list"); !strings.Contains(r.out, "example.org") {
 		s.t.Errorf("pawl env list: got %s", r.out)
@@ -179,12 +180,12 @@ func (s shell) schemas() {
 		s.t.Errorf("pawl schema get: got %s", r.out)
 	}
 	s.want(0, "schema", "check", "order", write(s.t, "good.json", `{"id":1}`))
-	if r := s.want(exitRefused, "schema", "check", "order", write(s.t, "bad.json", `{}`)); !strings.Contains(r.errs, "lacks id") {
+	if r := s.want(cli.ExitRefused, "schema", "check", "order", write(s.t, "bad.json", `{}`)); !strings.Contains(r.errs, "lacks id") {
 		s.t.Errorf("pawl schema check: got %s, want what is missing", r.errs)
 	}
-	s.want(exitRefused, "schema", "put", write(s.t, "wrong.json", `{"name":"x","type":"JSON","data":{"type":"objekt"}}`))
+	s.want(cli.ExitRefused, "schema", "put", write(s.t, "wrong.json", `{"name":"x","type":"JSON","data":{"type":"objekt"}}`))
 	s.want(0, "schema", "delete", "order")
-	s.want(exitNotFound, "schema", "delete", "order")
+	s.want(cli.ExitNotFound, "schema", "delete", "order")
 }
 
 // integrations registers one that nobody answers for; its password comes out never again.
@@ -197,13 +198,13 @@ func (s shell) integrations() {
 	if r := s.want(0, "integration", "list"); !strings.Contains(r.out, "nats") {
 		s.t.Errorf("pawl integration list: got %s", r.out)
 	}
-	if r := s.want(exitFailed, "integration", "check", "bus"); !strings.Contains(r.errs, "connection refused") {
+	if r := s.want(cli.ExitFailed, "integration", "check", "bus"); !strings.Contains(r.errs, "connection refused") {
 		s.t.Errorf("pawl integration check: got %s", r.errs)
 	}
 	s.want(0, "definition", "apply", write(s.t, "hook.json", `{"name":"hook","type":"webhook","configuration":{"url":"http://127.0.0.1:1"}}`))
 	s.want(0, "integration", "delete", "hook")
 	s.want(0, "integration", "delete", "bus")
-	s.want(exitNotFound, "integration", "check", "bus")
+	s.want(cli.ExitNotFound, "integration", "check", "bus")
 }
 
 func TestWorkerRunsACommandAndStartWaitsForTheEnd(t *testing.T) {
@@ -222,12 +223,12 @@ func TestWorkerRunsACommandAndStartWaitsForTheEnd(t *testing.T) {
 	worker("echo", "cat")
 	worker("broken", "echo no paint >&2; exit 3")
 	s.want(0, "execution", "start", "good", "--wait")
-	r := s.want(exitExecution, "execution", "start", "bad", "--wait", "-o", "json")
+	r := s.want(cli.ExitExecution, "execution", "start", "bad", "--wait", "-o", "json")
 	if !strings.Contains(r.errs, "no paint") || field(t, r.out, "status") != "FAILED" {
 		t.Errorf("the failed execution says %s and %s; want the worker's reason", r.out, r.errs)
 	}
 	began := time.Now()
-	r = s.want(exitUnknown, "execution", "start", "good", "--domain", "echo=nobody", "--wait", "--timeout", "1s")
+	r = s.want(cli.ExitUnknown, "execution", "start", "good", "--domain", "echo=nobody", "--wait", "--timeout", "1s")
 	if took := time.Since(began); took > 10*time.Second || !strings.Contains(r.errs, "did not finish within 1s") {
 		t.Errorf("after %s: %s", took, r.errs)
 	}
@@ -249,63 +250,63 @@ func TestMistakesAreNamedAndNothingIsHalfDone(t *testing.T) {
 		says string
 		args []string
 	}{
-		{"unknown field", exitRefused, "tassks", def(`{"name":"x","version":1,"tassks":[]}`)},
-		{"wrong type", exitRefused, "version: found the string", def(oneStep("x", `"one"`, "t"))},
-		{"bad template", exitRefused, "inputParameters.a", def(`{"name":"x","version":1,"schemaVersion":2,"tasks":[{"name":"t","taskReferenceName":"r","type":"SIMPLE","inputParameters":{"a":"${a b}"}}]}`)},
-		{"dangling reference", exitRefused, "inputParameters.a", def(`{"name":"x","version":1,"schemaVersion":2,"tasks":[{"name":"t","taskReferenceName":"r","type":"SIMPLE","inputParameters":{"a":"${nobody.output.b}"}}]}`)},
-		{"duplicate reference", exitRefused, "tasks[1].taskReferenceName", def(`{"name":"x","version":1,"schemaVersion":2,"tasks":[{"name":"t","taskReferenceName":"r","type":"SIMPLE"},{"name":"t","taskReferenceName":"r","type":"SIMPLE"}]}`)},
-		{"input left to a task type", exitRefused, "must contain http_request or uri", def(`{"name":"x","version":1,"schemaVersion":2,"tasks":[{"name":"t","taskReferenceName":"r","type":"HTTP"}]}`)},
-		{"not JSON", exitRefused, "not JSON", def(`{"name":`)},
-		{"nothing", exitRefused, "is empty", def(``)},
-		{"large definition", exitRefused, "allowed", def(oneStep(strings.Repeat("x", 1<<20), "1", "t"))},
-		{"one bad of three", exitRefused, "tasks[0].inputParameters", def("[" + oneStep("one", "1", "t") + `,{"name":"x","version":1,"schemaVersion":2,"tasks":[{"name":"t","taskReferenceName":"r","type":"HTTP"}]},` + oneStep("three", "1", "t") + "]")},
-		{"one taken of two", exitRefused, "different contents", def("[" + oneStep("one", "1", "t") + "," + oneStep("there", "1", "other") + "]")},
-		{"one twice", exitRefused, "is also in", def("[" + oneStep("one", "1", "t") + "," + oneStep("one", "1", "u") + "]")},
-		{"no such file", exitUsage, "no such file", []string{"definition", "apply", "/nowhere.json"}},
-		{"unknown definition", exitNotFound, "nowhere", []string{"execution", "start", "nowhere"}},
-		{"get unknown definition", exitNotFound, "nowhere", []string{"definition", "get", "nowhere"}},
-		{"unknown version", exitNotFound, "version 9", []string{"definition", "get", "there", "--version", "9"}},
-		{"bad input", exitRefused, "input: not JSON: line 1, column 2", start("--input", "{bad")},
-		{"input no object", exitRefused, "input: must be a JSON object", start("--input", "[1]")},
-		{"large input", exitRefused, "big.json: has 10485768 bytes; at most 10485760 are allowed", start("--input", "@"+write(t, "big.json", big))},
-		{"negative priority", exitRefused, "priority: is -1; 0 to 99", start("--priority=-1")},
-		{"strategy", exitUsage, "on-conflict", start("--on-conflict", "MAYBE")},
-		{"domain", exitUsage, "TYPE=DOMAIN", start("--domain", "x")},
-		{"no id", exitRefused, "not the id of an execution", []string{"execution", "get", "xyz"}},
-		{"no such execution", exitNotFound, nobody, []string{"execution", "get", nobody}},
-		{"no such execution to end", exitNotFound, nobody, []string{"execution", "terminate", nobody}},
-		{"no task id", exitRefused, "not the id of a task", []string{"task", "complete", "xyz"}},
-		{"signal status", exitUsage, "CANCELED", []string{"execution", "signal", nobody, "--status", "CANCELED"}},
-		{"list status", exitUsage, "RUNNING", []string{"execution", "list", "--status", "done"}},
-		{"list limit", exitRefused, "limit", []string{"execution", "list", "--limit", "5001"}},
-		{"query twice", exitUsage, "given twice", []string{"execution", "list", "a = b", "--query", "a = b"}},
-		{"time of a query", exitRefused, "or -1h30m for 90 minutes ago", []string{"execution", "list", "started > yesterday"}},
-		{"query", exitRefused, `query: at character 8: found "FAILED", want =`, []string{"execution", "list", "--query", "status FAILED"}},
-		{"field of a query", exitRefused, `query: at character 1: found "state", want one of`, []string{"execution", "retry", "--query", "state = FAILED"}},
-		{"query for tasks", exitRefused, `query: at character 12: found "FAILED", want (`, []string{"task", "list", "--query", "(status in FAILED)"}},
-		{"sort", exitRefused, "want ASC or DESC", []string{"task", "list", "--sort", "status:DOWN"}},
-		{"no id to retry", exitUsage, "at least one id, --key or --query", []string{"execution", "retry"}},
-		{"ids and query", exitUsage, "cannot be combined", []string{"execution", "retry", nobody, "--query", "a = b"}},
-		{"dry run of nobody", exitNotFound, "not found", []string{"execution", "retry", nobody, "--dry-run"}},
-		{"rerun of many from one task", exitUsage, "one execution", []string{"execution", "rerun", nobody, nobody, "--from", nobody}},
-		{"task input alone", exitUsage, "requires --from", []string{"execution", "rerun", nobody, "--task-input", "{}"}},
-		{"rerun from no task", exitRefused, "taskId: not the id of a task", []string{"execution", "rerun", nobody, "--from", "xyz"}},
-		{"skip of nothing", exitRefused, "ref: must not be empty", []string{"execution", "skip", nobody}},
-		{"no variables", exitRefused, "variables: must not be empty", []string{"execution", "set-variables", nobody}},
-		{"no variables of many", exitRefused, "input: must contain the variables", []string{"execution", "set-variables", nobody, nobody}},
-		{"bad input of many", exitRefused, "input: must be a JSON object", []string{"execution", "jump", nobody, nobody, "--ref", "a", "--input", "[1]"}},
-		{"no such execution to retry", exitNotFound, nobody, []string{"execution", "retry", nobody}},
-		{"update of nothing", exitUsage, "a task id, or", []string{"task", "update"}},
-		{"update by ref alone", exitRefused, "executionId", []string{"task", "update", "--ref", "a", "--status", "FAILED"}},
-		{"update without status", exitRefused, "status: must be", []string{"task", "update", "--execution", nobody, "--ref", "a"}},
-		{"unknown queue", exitNotFound, "nobody", []string{"queue", "pause", "nobody"}},
-		{"unknown node", exitRefused, "matches 0 nodes; the members are", []string{"cluster", "transfer", "banana"}},
-		{"unknown flag", exitUsage, "--bogus", []string{"execution", "list", "--bogus"}},
-		{"unknown command", exitUsage, `unknown command "exection". Did you mean "pawl execution"?`, []string{"exection"}},
-		{"unknown verb", exitUsage, `unknown command "strt"`, []string{"execution", "strt"}},
-		{"argument too few", exitUsage, "takes an execution id", []string{"execution", "get"}},
-		{"output", exitUsage, "table or json", []string{"version", "-o", "xml"}},
-		{"timeout", exitUsage, "timeout", []string{"version", "--timeout", "0s"}},
+		{"unknown field", cli.ExitRefused, "tassks", def(`{"name":"x","version":1,"tassks":[]}`)},
+		{"wrong type", cli.ExitRefused, "version: found the string", def(oneStep("x", `"one"`, "t"))},
+		{"bad template", cli.ExitRefused, "inputParameters.a", def(`{"name":"x","version":1,"schemaVersion":2,"tasks":[{"name":"t","taskReferenceName":"r","type":"SIMPLE","inputParameters":{"a":"${a b}"}}]}`)},
+		{"dangling reference", cli.ExitRefused, "inputParameters.a", def(`{"name":"x","version":1,"schemaVersion":2,"tasks":[{"name":"t","taskReferenceName":"r","type":"SIMPLE","inputParameters":{"a":"${nobody.output.b}"}}]}`)},
+		{"duplicate reference", cli.ExitRefused, "tasks[1].taskReferenceName", def(`{"name":"x","version":1,"schemaVersion":2,"tasks":[{"name":"t","taskReferenceName":"r","type":"SIMPLE"},{"name":"t","taskReferenceName":"r","type":"SIMPLE"}]}`)},
+		{"input left to a task type", cli.ExitRefused, "must contain http_request or uri", def(`{"name":"x","version":1,"schemaVersion":2,"tasks":[{"name":"t","taskReferenceName":"r","type":"HTTP"}]}`)},
+		{"not JSON", cli.ExitRefused, "not JSON", def(`{"name":`)},
+		{"nothing", cli.ExitRefused, "is empty", def(``)},
+		{"large definition", cli.ExitRefused, "allowed", def(oneStep(strings.Repeat("x", 1<<20), "1", "t"))},
+		{"one bad of three", cli.ExitRefused, "tasks[0].inputParameters", def("[" + oneStep("one", "1", "t") + `,{"name":"x","version":1,"schemaVersion":2,"tasks":[{"name":"t","taskReferenceName":"r","type":"HTTP"}]},` + oneStep("three", "1", "t") + "]")},
+		{"one taken of two", cli.ExitRefused, "different contents", def("[" + oneStep("one", "1", "t") + "," + oneStep("there", "1", "other") + "]")},
+		{"one twice", cli.ExitRefused, "is also in", def("[" + oneStep("one", "1", "t") + "," + oneStep("one", "1", "u") + "]")},
+		{"no such file", cli.ExitUsage, "no such file", []string{"definition", "apply", "/nowhere.json"}},
+		{"unknown definition", cli.ExitNotFound, "nowhere", []string{"execution", "start", "nowhere"}},
+		{"get unknown definition", cli.ExitNotFound, "nowhere", []string{"definition", "get", "nowhere"}},
+		{"unknown version", cli.ExitNotFound, "version 9", []string{"definition", "get", "there", "--version", "9"}},
+		{"bad input", cli.ExitRefused, "input: not JSON: line 1, column 2", start("--input", "{bad")},
+		{"input no object", cli.ExitRefused, "input: must be a JSON object", start("--input", "[1]")},
+		{"large input", cli.ExitRefused, "big.json: has 10485768 bytes; at most 10485760 are allowed", start("--input", "@"+write(t, "big.json", big))},
+		{"negative priority", cli.ExitRefused, "priority: is -1; 0 to 99", start("--priority=-1")},
+		{"strategy", cli.ExitUsage, "on-conflict", start("--on-conflict", "MAYBE")},
+		{"domain", cli.ExitUsage, "TYPE=DOMAIN", start("--domain", "x")},
+		{"no id", cli.ExitRefused, "not the id of an execution", []string{"execution", "get", "xyz"}},
+		{"no such execution", cli.ExitNotFound, nobody, []string{"execution", "get", nobody}},
+		{"no such execution to end", cli.ExitNotFound, nobody, []string{"execution", "terminate", nobody}},
+		{"no task id", cli.ExitRefused, "not the id of a task", []string{"task", "complete", "xyz"}},
+		{"signal status", cli.ExitUsage, "CANCELED", []string{"execution", "signal", nobody, "--status", "CANCELED"}},
+		{"list status", cli.ExitUsage, "RUNNING", []string{"execution", "list", "--status", "done"}},
+		{"list limit", cli.ExitRefused, "limit", []string{"execution", "list", "--limit", "5001"}},
+		{"query twice", cli.ExitUsage, "given twice", []string{"execution", "list", "a = b", "--query", "a = b"}},
+		{"time of a query", cli.ExitRefused, "or -1h30m for 90 minutes ago", []string{"execution", "list", "started > yesterday"}},
+		{"query", cli.ExitRefused, `query: at character 8: found "FAILED", want =`, []string{"execution", "list", "--query", "status FAILED"}},
+		{"field of a query", cli.ExitRefused, `query: at character 1: found "state", want one of`, []string{"execution", "retry", "--query", "state = FAILED"}},
+		{"query for tasks", cli.ExitRefused, `query: at character 12: found "FAILED", want (`, []string{"task", "list", "--query", "(status in FAILED)"}},
+		{"sort", cli.ExitRefused, "want ASC or DESC", []string{"task", "list", "--sort", "status:DOWN"}},
+		{"no id to retry", cli.ExitUsage, "at least one id, --key or --query", []string{"execution", "retry"}},
+		{"ids and query", cli.ExitUsage, "cannot be combined", []string{"execution", "retry", nobody, "--query", "a = b"}},
+		{"dry run of nobody", cli.ExitNotFound, "not found", []string{"execution", "retry", nobody, "--dry-run"}},
+		{"rerun of many from one task", cli.ExitUsage, "one execution", []string{"execution", "rerun", nobody, nobody, "--from", nobody}},
+		{"task input alone", cli.ExitUsage, "requires --from", []string{"execution", "rerun", nobody, "--task-input", "{}"}},
+		{"rerun from no task", cli.ExitRefused, "taskId: not the id of a task", []string{"execution", "rerun", nobody, "--from", "xyz"}},
+		{"skip of nothing", cli.ExitRefused, "ref: must not be empty", []string{"execution", "skip", nobody}},
+		{"no variables", cli.ExitRefused, "variables: must not be empty", []string{"execution", "set-variables", nobody}},
+		{"no variables of many", cli.ExitRefused, "input: must contain the variables", []string{"execution", "set-variables", nobody, nobody}},
+		{"bad input of many", cli.ExitRefused, "input: must be a JSON object", []string{"execution", "jump", nobody, nobody, "--ref", "a", "--input", "[1]"}},
+		{"no such execution to retry", cli.ExitNotFound, nobody, []string{"execution", "retry", nobody}},
+		{"update of nothing", cli.ExitUsage, "a task id, or", []string{"task", "update"}},
+		{"update by ref alone", cli.ExitRefused, "executionId", []string{"task", "update", "--ref", "a", "--status", "FAILED"}},
+		{"update without status", cli.ExitRefused, "status: must be", []string{"task", "update", "--execution", nobody, "--ref", "a"}},
+		{"unknown queue", cli.ExitNotFound, "nobody", []string{"queue", "pause", "nobody"}},
+		{"unknown node", cli.ExitRefused, "matches 0 nodes; the members are", []string{"cluster", "transfer", "banana"}},
+		{"unknown flag", cli.ExitUsage, "--bogus", []string{"execution", "list", "--bogus"}},
+		{"unknown command", cli.ExitUsage, `unknown command "exection". Did you mean "pawl execution"?`, []string{"exection"}},
+		{"unknown verb", cli.ExitUsage, `unknown command "strt"`, []string{"execution", "strt"}},
+		{"argument too few", cli.ExitUsage, "takes an execution id", []string{"execution", "get"}},
+		{"output", cli.ExitUsage, "table or json", []string{"version", "-o", "xml"}},
+		{"timeout", cli.ExitUsage, "timeout", []string{"version", "--timeout", "0s"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := shell{t, s.env}
@@ -338,11 +339,11 @@ func TestAClusterThatDoesNotAnswerIsToldSoon(t *testing.T) {
 		{"worker", "run", "--type", "t", "--exec", "true", "--timeout", "1s"},
 	} {
 		s := shell{t, []string{"PAWL_ADDR=" + addr[0]}}
-		s.want(exitUnreachable, args...)
+		s.want(cli.ExitUnreachable, args...)
 	}
-	if took := time.Since(began); took > 3*connectLimit {
-		t.Errorf("it took %s, want about %s", took, connectLimit)
+	if took := time.Since(began); took > 3*cli.ConnectLimit {
+		t.Errorf("it took %s, want about %s", took, cli.ConnectLimit)
 	}
 	s := shell{t, []string{"PAWL_TIMEOUT=soon"}}
-	s.want(exitUsage, "version")
+	s.want(cli.ExitUsage, "version")
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 )
 
 // version and commit are set by the linker if make knows them, and otherwise from the binary's build information.
@@ -55,11 +57,11 @@ func fullVersion() string {
 	return version + " (commit " + commit + ")"
 }
 
-func newVersion(g *globals) *cobra.Command {
+func newVersion(g *cli.Globals) *cobra.Command {
 	return &cobra.Command{
-		Use: "version", Short: "Print the version and the commit", Example: "  pawl version -o json", Args: noArgs,
+		Use: "version", Short: "Print the version and the commit", Example: "  pawl version -o json", Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return done(g, cmd, map[string]string{
+			return cli.PrintResult(g, cmd, map[string]string{
 				"version": version, "commit": commit, "go": runtime.Version(), "platform": runtime.GOOS + "/" + runtime.GOARCH,
 			}, fullVersion())
 		},

@@ -155,7 +155,16 @@ var floors = withMachineLayers(map[string][]string{
 
 	"internal/server": {"internal/editdistance", "internal/connlimit", "internal/pipeline", "internal/tracing", "cluster/journal", "internal/keyring", "fsm/access", "cluster/archive", "cluster/clock", "internal/charset", "meter", "fsm", "fsm/def", "backup", "backup/store", "cluster", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "scheduler", "builtin", "builtin/waker", "builtin/web", "builtin/broker", "transport", "transport/conductor", "transport/document"},
 	"cmd/pawl/doctor": {"internal/keyring", "fsm/access", "backup", "internal/server", "cluster/disk", "cluster/guard", "fsm/def", "meter", "proto/gen"},
-	"cmd/pawl":        {"internal/editdistance", "internal/recording", "internal/keyring", "fsm/access", "backup", "backup/store", "internal/charset", "docs", "web", "cmd/pawl/scaffold", "cmd/pawl/supervisor", "cmd/pawl/doctor", "internal/testcluster", "cmd/pawl/shop", "jepsen/inject", "internal/server", "internal/ports", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "builtin", "sdk", "proto/gen", "fsm", "fsm/def", "fsm/expr", "fsm/query", "fsm/search", "cluster/guard", "transport/document", "transport/oidc"},
+
+	"cmd/pawl/internal/cli":      {"fsm", "fsm/def", "internal/charset", "internal/editdistance", "internal/keyring", "proto/gen", "sdk", "transport/document"},
+	"cmd/pawl/internal/security": {"cmd/pawl/internal/cli", "fsm", "fsm/access", "internal/keyring", "proto/gen", "sdk", "transport/oidc"},
+	"cmd/pawl/internal/work":     {"cmd/pawl/internal/cli", "cmd/pawl/supervisor", "fsm", "fsm/def", "fsm/expr", "fsm/query", "fsm/search", "internal/charset", "proto/gen", "sdk", "transport/document"},
+	"cmd/pawl/internal/registry": {"cmd/pawl/internal/cli", "cmd/pawl/internal/work", "builtin", "fsm", "fsm/def", "fsm/expr", "internal/recording", "proto/gen", "sdk", "transport/document"},
+	"cmd/pawl/internal/operate":  {"cmd/pawl/internal/cli", "cmd/pawl/internal/security", "cmd/pawl/internal/work", "backup", "backup/store", "builtin", "cmd/pawl/doctor", "fsm", "internal/keyring", "internal/server", "proto/gen", "sdk"},
+	"cmd/pawl/internal/run":      {"cmd/pawl/internal/cli", "cmd/pawl/internal/security", "cmd/pawl/internal/registry", "builtin", "cluster/guard", "cmd/pawl/scaffold", "cmd/pawl/shop", "cmd/pawl/supervisor", "docs", "fsm/def", "internal/keyring", "internal/ports", "internal/server", "internal/testcluster", "jepsen/chaos", "jepsen/fleet", "jepsen/inject", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "proto/gen", "sdk", "web"},
+
+	// Only the tests of cmd/pawl use the packages from cmd/pawl/doctor onwards.
+	"cmd/pawl": {"cmd/pawl/internal/cli", "cmd/pawl/internal/security", "cmd/pawl/internal/work", "cmd/pawl/internal/registry", "cmd/pawl/internal/operate", "cmd/pawl/internal/run", "builtin", "cmd/pawl/scaffold", "cmd/pawl/doctor", "internal/recording", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "proto/gen"},
 })
 
 // testOnly lists what test files may import besides.

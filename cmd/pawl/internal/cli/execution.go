@@ -1,0 +1,49 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/def"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+// IsExecutionID reports whether text has the form of a complete execution id or task id.
+func IsExecutionID(text string) bool {
+	_, err := fsm.ParseID(text)
+	return err == nil
+}
+
+// ExecutionOfTask returns the execution of a task id from the cluster.
+func ExecutionOfTask(task string) string {
+	id, _ := fsm.ParseID(task)
+	return id.Exec.String()
+}
+
+// HasFailed reports whether an execution has failed or timed out.
+func HasFailed(e *apiv1.Execution) bool {
+	return e.GetStatus() == apiv1.Execution_FAILED || e.GetStatus() == apiv1.Execution_TIMED_OUT
+}
+
+// EarlierRoundCompensations returns the server's count. A 0.4.0 leader sends none, but lists them in the output.
+func EarlierRoundCompensations(e *apiv1.Execution) int {
+	listed := min(strings.Count(e.GetOutput(), fsm.HeldCompensationReason), int(e.GetFailedCompensations()))
+	return cmp.Or(int(e.GetEarlierRoundCompensations()), listed)
+}
+
+// QueryLiteral quotes text as a query value that matches only this text.
+func QueryLiteral(text string) string {
+	return "'" + strings.NewReplacer(`\`, `\\`, `'`, `\'`, `*`, `\*`).Replace(text) + "'"
+}
+
+// DeleteCallsCommand returns the command that previews the deletion of an entity's calls.
+func DeleteCallsCommand(entityType, key string) string {
+	return "execution delete --query " + ShellWord(EntityCallsQuery(entityType, key)) + " --dry-run"
+}
+
+// EntityCallsQuery returns the search query for the calls of one entity.
+func EntityCallsQuery(entityType, key string) string {
+	return fmt.Sprintf("def STARTS_WITH %s AND input.%s = %s", QueryLiteral(entityType+"."), def.EntityKeyField, QueryLiteral(key))
+}

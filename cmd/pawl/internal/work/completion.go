@@ -1,0 +1,83 @@
+package work
+
+import (
+	"context"
+	"regexp"
+	"slices"
+
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/sdk"
+)
+
+// TypeOffers returns the registered task types and those of the queues, because a task type need not be registered.
+func TypeOffers(ctx context.Context, c *pawl.Client, _ *cli.CompletionRequest) []string {
+	names, _ := cli.RegisteredNames(ctx, c, "task type")
+	res, _ := c.Queues().List(ctx, &apiv1.ListQueuesRequest{})
+	names = append(names, cli.Distinct(res.GetQueues(), (*apiv1.Queue).GetType)...)
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// ExecutionOffers returns the ids of the newest executions to which the command applies.
+func ExecutionOffers(ctx context.Context, c *pawl.Client, q *cli.CompletionRequest) (out []string) {
+	var terms []string
+	switch q.Cmd.Name() {
+	case "resume":
+		terms = []string{"status = PAUSED"}
+	case "retry":
+		terms = []string{"status IN (FAILED, TIMED_OUT, TERMINATED)"}
+	case "pause", "cancel", "terminate", "signal", "message", "skip", "jump", "upgrade", "set-variables", "update":
+		terms = []string{"status IN (RUNNING, PAUSED)"}
+	}
+	res, _ := c.Executions().List(ctx, &apiv1.ListExecutionsRequest{Query: q.Query("workflowId", terms...), Limit: cli.MaxOffers})
+	for _, e := range res.GetExecutions() {
+		out = append(out, e.Id+"\t"+cli.OneLine(e.Definition+" "+e.Status.String()+" "+e.Key))
+	}
+	return out
+}
+
+// KeyOffers returns the idempotency keys of the newest executions.
+func KeyOffers(ctx context.Context, c *pawl.Client, q *cli.CompletionRequest) (out []string) {
+	req := &apiv1.ListExecutionsRequest{Definition: cli.FlagText(q.Cmd, "definition"), Query: q.Query("idempotencyKey", "idempotencyKey IS NOT null"), Limit: cli.MaxOffers}
+	res, _ := c.Executions().List(ctx, req)
+	return cli.Distinct(res.GetExecutions(), func(e *apiv1.Execution) string { return e.Key + "\t" + cli.OneLine(e.Definition+" "+e.Status.String()) })
+}
+
+// TaskOffers returns the ids of the newest tasks to which the command applies.
+func TaskOffers(ctx context.Context, c *pawl.Client, q *cli.CompletionRequest) (out []string) {
+	var terms []string
+	switch name := q.Cmd.Name(); {
+	case cli.NounOf(q.Cmd) == "execution" && len(q.Args) > 0:
+		terms = []string{"workflowId = " + cli.QueryLiteral(q.Args[0])}
+	case cli.NounOf(q.Cmd) == "human":
+		terms = []string{"taskType = HUMAN", "status = IN_PROGRESS"}
+	case name == "complete", name == "fail", name == "update":
+		terms = []string{"status IN (SCHEDULED, IN_PROGRESS)"}
+	}
+	res, _ := c.Tasks().List(ctx, &apiv1.ListTasksRequest{Query: q.Query("taskId", terms...), Limit: cli.MaxOffers})
+	for _, f := range res.GetTasks() {
+		out = append(out, f.Task.Id+"\t"+cli.OneLine(f.Definition+" "+f.Task.Ref+" "+f.Task.Status.String()))
+	}
+	return out
+}
+
+// referenceName matches the steps of a definition at any nesting depth.
+var referenceName = regexp.MustCompile(`"taskReferenceName"\s*:\s*"([^"\\]+)"`)
+
+// RefOffers returns the steps of the definition or execution that the command line names.
+func RefOffers(ctx context.Context, c *pawl.Client, q *cli.CompletionRequest) []string {
+	req := &apiv1.GetDefinitionRequest{Name: cli.FlagText(q.Cmd, "execution")}
+	if len(q.Args) > 0 {
+		req.Name = q.Args[0]
+	}
+	if cli.Placeholder(q.Cmd, 0) != "NAME" {
+		res, _ := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: req.Name})
+		if res.GetExecution().GetFunction() {
+			return callOffers(ctx, c, q, req.Name)
+		}
+		req.Name, req.Version = res.GetExecution().GetDefinition(), res.GetExecution().GetVersion()
+	}
+	res, _ := c.Definitions().Get(ctx, req)
+	return cli.Distinct(referenceName.FindAllStringSubmatch(res.GetDefinition().GetSource(), -1), func(m []string) string { return m[1] })
+}

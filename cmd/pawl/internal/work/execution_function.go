@@ -1,0 +1,113 @@
+package work
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/def"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
+	"github.com/pawlhq/pawl/sdk"
+)
+
+// cancelOperation returns "pawl execution cancel".
+func cancelOperation() verb {
+	return verb{
+		name: "cancel", short: "Cancel executions and run their compensations",
+		long: "Waits and queued steps end, and running steps may finish. The execution then runs its compensations and ends as " +
+			"TERMINATED. A function needs a running worker for this, and may catch the request; a repeated request interrupts it again. " +
+			"With --force, the server compensates and ends a function even if it is stalled or ignores the request. A JSON workflow without compensations " +
+			"is terminated at once. The failure workflow starts when the execution has ended.",
+		example: "  pawl execution cancel 3f-05c2-a71 --reason 'the customer withdrew'\n  pawl execution cancel --query 'def = order AND status = RUNNING' --dry-run",
+		done:    "canceled", kind: apiv1.BulkExecutionsRequest_CANCEL, oldest: true,
+		flags: func(f *pflag.FlagSet, s *steering) {
+			f.BoolVar(&s.force, "force", false, "compensate and end a function without letting it make further calls")
+		},
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+			return x.Cancel(ctx, &apiv1.CancelExecutionRequest{ExecutionId: id, Reason: s.Reason, RequestId: s.RequestId, Force: s.force})
+		},
+	}
+}
+
+// resolveTask returns the id of a task that is given by its id or by its reference name. An empty text stays empty.
+func resolveTask(ctx context.Context, x apiv1client.ExecutionServiceClient, execution, text string) (string, error) {
+	if text == "" || cli.IsExecutionID(text) {
+		return text, nil
+	}
+	res, err := x.Explain(ctx, &apiv1.ExplainExecutionRequest{Id: execution, Ref: text})
+	if errors.Is(err, pawl.ErrNotFound) { // A bad --from is a refusal, as it was when the flag accepted only ids.
+		return "", cli.Refusalf("malformed", "taskId: not the id of a task, and execution %s has no task with the reference name %q", execution, text)
+	}
+	if err != nil {
+		return "", err
+	}
+	return res.Reasons[0].TaskId, nil // the server returns not_found instead of an empty list
+}
+
+// wouldSignalFunction describes the effect of a signal on a function with these wait reasons.
+func wouldSignalFunction(r *apiv1.SignalExecutionRequest, reasons []*apiv1.WaitReason) (string, error) {
+	switch {
+	case r.Ref == "":
+		return "", cli.Refusalf("malformed", "ref: is required, because a function receives signals by name")
+	case r.Status != apiv1.Task_COMPLETED:
+		return "", cli.Refusalf("malformed", "status: must be COMPLETED for a function; put the outcome into the signal's payload")
+	}
+	for _, w := range reasons {
+		if w.Depth == 0 && (w.Kind == fsm.WhySignal || w.Kind == fsm.WhyCallbackURL) && slices.Contains(w.Names, r.Ref) {
+			return fmt.Sprintf("end %s (task %s) with the signal", w.Ref, w.TaskId), nil
+		}
+	}
+	return fmt.Sprintf("keep the signal until the function waits for %q", r.Ref), nil
+}
+
+// functionActivity describes the state of a running function that its status does not show, or returns "".
+func functionActivity(ctx context.Context, c *pawl.Client, e *apiv1.Execution) string {
+	if e.Stalled {
+		return "The function is " + listedReason(e)
+	}
+	if !e.Function || e.Status != apiv1.Execution_RUNNING {
+		return ""
+	}
+	res, _ := c.Executions().Explain(ctx, &apiv1.ExplainExecutionRequest{Id: e.Id, Ref: def.FunctionRef}) // the status is useful without it
+	for _, r := range res.GetReasons() {
+		if r.Kind == fsm.WhyCalls || r.Kind == fsm.WhyEntity || r.Kind == fsm.WhyStalled {
+			first, _, _ := strings.Cut(r.Text, "\n") // "why" prints the stack trace
+			return first
+		}
+	}
+	return ""
+}
+
+// callOffers completes --ref for a function: the names of the signals that it waits for, or else its open calls.
+func callOffers(ctx context.Context, c *pawl.Client, q *cli.CompletionRequest, id string) (out []string) {
+	res, _ := c.Executions().Explain(ctx, &apiv1.ExplainExecutionRequest{Id: id})
+	for _, r := range res.GetReasons() {
+		switch {
+		case r.Depth > 0 || r.Ref == "":
+		case q.Cmd.Name() != "signal":
+			out = append(out, r.Ref)
+		case r.Kind == fsm.WhySignal, r.Kind == fsm.WhyCallbackURL:
+			out = append(out, r.Names...)
+		}
+	}
+	return cli.Distinct(out, func(name string) string { return name })
+}
+
+// taskStatusText returns the status of a task, and shows a suspended function and a registered compensation as such.
+func taskStatusText(k *apiv1.Task) string {
+	if k.Suspended {
+		return "SUSPENDED"
+	}
+	if k.Kind == def.CompensationType { // COMPLETED would suggest that the compensation has run
+		return "REGISTERED"
+	}
+	return k.Status.String()
+}

@@ -1,0 +1,293 @@
+package work
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
+	"github.com/pawlhq/pawl/sdk"
+)
+
+// newVerbs makes the commands that steer executions.
+func newVerbs(g *cli.Globals) []*cobra.Command {
+	var out []*cobra.Command
+	for _, v := range slices.Concat(verbsOfFlow(), []verb{cancelOperation(), retryNowOperation()}, verbsOfSteps(), verbsOfEnded()) {
+		out = append(out, v.command(g))
+	}
+	return append(out, newCompensate(g))
+}
+
+// verbsOfFlow hold executions, let them go on or end them.
+func verbsOfFlow() []verb {
+	return []verb{{
+		name: "pause", short: "Pause executions", long: "No new tasks are scheduled. Running tasks may finish.",
+		example: "  pawl execution pause 3f-05c2-a71\n  pawl execution pause --query 'workflowType = order AND status = RUNNING'",
+		done:    "paused", kind: apiv1.BulkExecutionsRequest_PAUSE,
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+			return x.Pause(ctx, &apiv1.PauseExecutionRequest{ExecutionId: id, Reason: s.Reason, RequestId: s.RequestId})
+		},
+	}, {
+		name: "resume", short: "Resume paused executions", example: "  pawl execution resume 3f-05c2-a71",
+		done: "resumed", kind: apiv1.BulkExecutionsRequest_RESUME,
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+			return x.Resume(ctx, &apiv1.ResumeExecutionRequest{ExecutionId: id, Reason: s.Reason, RequestId: s.RequestId})
+		},
+	}, {
+		name: "decide", short: "Re-evaluate executions and schedule any due tasks", long: "Pawl does this automatically; the command exists for compatibility with Conductor.",
+		example: "  pawl execution decide 3f-05c2-a71",
+		done:    "decided", kind: apiv1.BulkExecutionsRequest_DECIDE, traceless: true,
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+			return x.Decide(ctx, &apiv1.DecideExecutionRequest{ExecutionId: id, RequestId: s.RequestId})
+		},
+	}, {
+		name: "terminate", short: "Terminate executions and their sub-workflows",
+		long:    `Compensations do not run; "pawl execution cancel" runs them.`,
+		example: "  pawl execution terminate 3f-05c2-a71 --reason 'ordered twice'\n  pawl execution terminate --query 'correlationId = batch7' --dry-run",
+		done:    "terminated", kind: apiv1.BulkExecutionsRequest_TERMINATE, oldest: true,
+		flags: func(f *pflag.FlagSet, s *steering) {
+			f.BoolVar(&s.TriggerFailureWorkflow, "failure-workflow", false, "also start the definition's failure workflow")
+		},
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+			return x.Terminate(ctx, &apiv1.TerminateExecutionRequest{ExecutionId: id, Reason: s.Reason, TriggerFailureWorkflow: s.TriggerFailureWorkflow, RequestId: s.RequestId})
+		},
+	}}
+}
+
+// verbsOfSteps change what executions that have not ended do.
+func verbsOfSteps() []verb {
+	return []verb{{
+		name: "skip", short: "Skip a step that has not started yet",
+		example: "  pawl execution skip 3f-05c2-a71 --ref send_invoice --result '{\"sent\":false}'",
+		done:    "skipped", kind: apiv1.BulkExecutionsRequest_SKIP,
+		flags: func(f *pflag.FlagSet, s *steering) {
+			f.StringVar(&s.Ref, "ref", "", "reference name of the step to skip")
+			inputFlag(f, s, "input to record for the skipped task")
+			f.StringVar(&s.Output, "result", "", "output to record for the skipped task: a JSON object, @FILE, or - for standard input")
+		},
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+			return x.Skip(ctx, &apiv1.SkipExecutionRequest{ExecutionId: id, Ref: s.Ref, Input: s.Input, Output: s.Output, Reason: s.Reason, RequestId: s.RequestId})
+		},
+	}, {
+		name: "jump", short: "Jump ahead to a later step",
+		long:    "Open tasks are canceled, and the steps in between are skipped.",
+		example: "  pawl execution jump 3f-05c2-a71 --ref ship --input '{\"express\":true}'",
+		done:    "moved", kind: apiv1.BulkExecutionsRequest_JUMP,
+		flags: func(f *pflag.FlagSet, s *steering) {
+			f.StringVar(&s.Ref, "ref", "", "reference name of the target step, which must be a top-level step")
+			inputFlag(f, s, "input that replaces the step's defined input")
+		},
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+			return x.Jump(ctx, &apiv1.JumpExecutionRequest{ExecutionId: id, Ref: s.Ref, Input: s.Input, Reason: s.Reason, RequestId: s.RequestId})
+		},
+	}, {
+		name: "upgrade", short: "Upgrade running executions to another version or build",
+		long: "Finished steps are kept. New steps before the current one are skipped, and new steps after it run. If a step cannot be migrated, the execution is unchanged and the error names the step.",
+		example: "  pawl execution upgrade 3f-05c2-a71 --dry-run\n" +
+			"  pawl execution upgrade --query 'workflowType = order AND status = RUNNING' --result '{\"check\":{\"ok\":true}}'",
+		done: "upgraded", kind: apiv1.BulkExecutionsRequest_UPGRADE, tries: true,
+		flags: func(f *pflag.FlagSet, s *steering) {
+			f.Int32Var(&s.Version, "version", 0, "target version; the default is the latest, or the execution's own version with --build")
+			f.StringVar(&s.Output, "result", "", "outputs of the skipped steps by reference name: a JSON object, @FILE, or - for standard input")
+			inputFlag(f, s, "new execution input")
+		},
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+			return x.Upgrade(ctx, &apiv1.UpgradeExecutionRequest{ExecutionId: id, Version: s.Version, Output: s.Output, Input: s.Input,
+				DryRun: s.DryRun, Reason: s.Reason, RequestId: s.RequestId,
+				Build: s.Build, Confirm: s.digest, RequireConfirmation: s.RequireConfirmation})
+		},
+	}, {
+		name: "set-variables", short: "Set variables of running executions",
+		example: "  pawl execution set-variables 3f-05c2-a71 --input '{\"express\":true}'",
+		done:    "changed", kind: apiv1.BulkExecutionsRequest_SET_VARIABLES,
+		flags: func(f *pflag.FlagSet, s *steering) {
+			inputFlag(f, s, "variables to set, each replacing the variable with the same name")
+			f.BoolVar(&s.Append, "append", false, "append to list variables instead of replacing them")
+		},
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+			return x.SetVariables(ctx, &apiv1.SetExecutionVariablesRequest{ExecutionId: id, Variables: s.Input, Append: s.Append, Reason: s.Reason, RequestId: s.RequestId})
+		},
+	}, {
+		name: "reset-callbacks", short: "End all delays: start, retry and worker-requested",
+		long:    `This ends start delays, retry delays and the callback delays that workers have asked for. It also begins an execution that was started with a delay. "pawl execution retry-now" ends only retry delays.`,
+		example: "  pawl execution reset-callbacks 3f-05c2-a71",
+		done:    "reset", kind: apiv1.BulkExecutionsRequest_RESET_CALLBACKS,
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+			return x.ResetCallbacks(ctx, &apiv1.ResetExecutionCallbacksRequest{ExecutionId: id, Reason: s.Reason, RequestId: s.RequestId})
+		},
+	}}
+}
+
+// verbsOfEnded run executions again, or remove them.
+func verbsOfEnded() []verb {
+	return []verb{{
+		name: "restart", short: "Restart finished executions from the first step", long: "The input is kept, and variables are reset to the definition's values.",
+		example: "  pawl execution restart 3f-05c2-a71 --latest",
+		done:    "restarted", kind: apiv1.BulkExecutionsRequest_RESTART,
+		flags: func(f *pflag.FlagSet, s *steering) {
+			f.BoolVar(&s.Latest, "latest", false, "use the latest definition version instead of the execution's version")
+		},
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+			return x.Restart(ctx, &apiv1.RestartExecutionRequest{ExecutionId: id, Latest: s.Latest, Reason: s.Reason, RequestId: s.RequestId,
+				Build: s.Build, Confirm: s.digest, RequireConfirmation: s.RequireConfirmation, DryRun: s.DryRun})
+		},
+	}, {
+		name: "retry", short: "Retry the failed steps of finished executions",
+		long:    `Completed calls are kept. --call and --step also retry failures that a function has caught. For a running execution that waits for a retry, use "pawl execution retry-now".`,
+		example: "  pawl execution retry 3f-05c2-a71 --reason 'the bank is back'\n  pawl execution retry 3f-05c2-a71 --step pay --dry-run\n  pawl execution retry --query 'status = FAILED AND workflowType = order'",
+		done:    "retried", kind: apiv1.BulkExecutionsRequest_RETRY,
+		flags: func(f *pflag.FlagSet, s *steering) {
+			f.BoolVar(&s.ResumeSubworkflows, "resume-children", false, "resume failed sub-workflows instead of starting new ones")
+			f.StringArrayVar(&s.calls, "call", nil, "also retry the function's failed call with this reference name; repeatable")
+			f.StringArrayVar(&s.Steps, "step", nil, "also retry all failed calls of this step of a function; repeatable")
+		},
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+			return x.Retry(ctx, &apiv1.RetryExecutionRequest{ExecutionId: id, ResumeSubworkflows: s.ResumeSubworkflows, Reason: s.Reason, RequestId: s.RequestId,
+				Build: s.Build, Confirm: s.digest, RequireConfirmation: s.RequireConfirmation, DryRun: s.DryRun, Calls: s.calls, Steps: s.Steps})
+		},
+	}, {
+		name: "rerun", short: "Rerun finished executions from a task or from the first step",
+		long:    "Tasks after the chosen task are discarded; completed tasks in parallel branches are kept. The task may belong to a sub-workflow. In a function, the chosen call and all calls that were made after its result are discarded. With --result, the function's step, task or signal wait completes with that result and does not run again. This is refused if a compensation may have undone the call.",
+		example: "  pawl execution rerun 3f-05c2-a71 --from charge --task-input '{\"n\":2}'\n  pawl execution rerun 3f-05c2-a71 --from score --result '{\"risk\":0}'",
+		done:    "reran", kind: apiv1.BulkExecutionsRequest_RERUN, tries: true,
+		flags: func(f *pflag.FlagSet, s *steering) {
+			f.StringVar(&s.task, "from", "", "id or reference name of the task to rerun from; the default is the first step")
+			f.StringVar(&s.taskInput, "task-input", "", "new input for that task: a JSON object, @FILE, or - for standard input")
+			f.StringVar(&s.Output, "result", "", `result for that call of a function: a JSON object, @FILE, or - for standard input; write other values as {"result": VALUE}`)
+			inputFlag(f, s, "new execution input")
+			f.StringVar(&s.Correlation, "correlation", "", "new correlation id")
+			f.BoolVar(&s.discardMessages, "discard-messages", false, "discard the signals and requests that the discarded calls have received, instead of delivering them again")
+		},
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+			task, err := resolveTask(ctx, x, id, s.task)
+			if err != nil {
+				return nil, err
+			}
+			return x.Rerun(ctx, &apiv1.RerunExecutionRequest{ExecutionId: id, TaskId: task, TaskInput: s.taskInput, Result: s.Output,
+				WorkflowInput: s.Input, Correlation: s.Correlation, DryRun: s.DryRun, Reason: s.Reason, RequestId: s.RequestId,
+				Build: s.Build, Confirm: s.digest, RequireConfirmation: s.RequireConfirmation, DiscardMessages: s.discardMessages})
+		},
+	}, {
+		name: "delete", short: "Delete finished executions and their tasks", example: "  pawl execution delete 3f-05c2-a71\n  pawl execution delete 3f-05c2-a71 --tree --dry-run",
+		done: "deleted", kind: apiv1.BulkExecutionsRequest_DELETE, traceless: true, oldest: true,
+		flags: func(f *pflag.FlagSet, s *steering) {
+			f.BoolVar(&s.Force, "force", false, "also delete running executions, by terminating them first")
+			f.BoolVar(&s.tree, "tree", false, "also delete the sub-workflows of every attempt, recursively; stops at the first tree that is rejected")
+		},
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+			return x.Delete(ctx, &apiv1.DeleteExecutionRequest{ExecutionId: id, Force: s.Force, RequestId: s.RequestId})
+		},
+	}}
+}
+
+func inputFlag(f *pflag.FlagSet, s *steering, usage string) {
+	f.StringVarP(&s.Input, "input", "i", "", usage+": a JSON object, @FILE, or - for standard input")
+}
+
+// taskPageSize is the largest page of a task search.
+const taskPageSize = 5000
+
+func retryNowOperation() verb {
+	return verb{
+		name: "retry-now", short: "End the retry delays of running executions",
+		long: "Attempts that wait for a retry become ready, and a stalled function runs again. Limits and circuit breakers still apply. " +
+			"Start delays and the callback delays of workers continue. A sub-workflow is an execution of its own, so pass its id.",
+		example: "  pawl execution retry-now 3f-05c2-a71\n  pawl execution retry-now --task-type send_sms --reason 'the provider is back'\n" +
+			"  pawl execution retry-now --query 'workflowType = order AND status = RUNNING'",
+		done: "made ready", kind: apiv1.BulkExecutionsRequest_RESET_CALLBACKS, retriesOnly: true,
+		flags: func(f *pflag.FlagSet, s *steering) {
+			f.StringVar(&s.TaskType, "task-type", "", "end only the delays of this task type; without ids or --query, in all executions")
+		},
+		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+			return x.ResetCallbacks(ctx, &apiv1.ResetExecutionCallbacksRequest{
+				ExecutionId: id, RetriesOnly: true, TaskType: s.TaskType, Reason: s.Reason, RequestId: s.RequestId})
+		},
+	}
+}
+
+// waitingForRetry returns the executions in which a further attempt of a task type has not been dispatched yet.
+func waitingForRetry(ctx context.Context, c *pawl.Client, taskType string) (ids []string, err error) {
+	req := &apiv1.ListTasksRequest{Query: "status = SCHEDULED AND taskDefName = " + strconv.Quote(taskType), Limit: taskPageSize}
+	seen := map[string]bool{}
+	for {
+		page, err := c.Tasks().List(ctx, req)
+		if err != nil {
+			return nil, err
+		}
+		for _, found := range page.Tasks {
+			if id := cli.ExecutionOfTask(found.Task.Id); found.Task.Retry > 0 && found.Task.Started == nil && !found.Task.Parked && !seen[id] {
+				seen[id], ids = true, append(ids, id)
+			}
+		}
+		if len(ids) > MaxSelected {
+			return nil, cli.Usagef("task-type: more than %d executions wait for a retry; select fewer with --query, or shorten the retry delay of the task type", MaxSelected)
+		}
+		if req.Cursor = page.Next; req.Cursor == "" {
+			return ids, nil
+		}
+	}
+}
+
+// deleteTrees implements "execution delete --tree". It stops at the first tree that is refused.
+func deleteTrees(ctx context.Context, g *cli.Globals, cmd *cobra.Command, c *pawl.Client, roots []string, s *steering) (err error) {
+	if s.query != "" {
+		if roots, err = SelectExecutions(ctx, c, s.query, true); err != nil {
+			return err
+		}
+	}
+	total := &apiv1.DeleteExecutionTreeResponse{}
+	seen := map[string]bool{}
+	for i, root := range roots {
+		if seen[root] {
+			continue // An earlier tree contained it.
+		}
+		req := &apiv1.DeleteExecutionTreeRequest{ExecutionId: root, Force: s.Force, DryRun: s.DryRun, RequestId: s.RequestId}
+		if s.RequestId != "" && len(roots) > 1 {
+			req.RequestId = fmt.Sprintf("%x", sha256.Sum256([]byte(s.RequestId+root)))
+		}
+		call, cancel := context.WithTimeout(cmd.Context(), g.Timeout) // The timeout applies to each tree.
+		res, err := c.Executions().DeleteTree(call, req)
+		cancel()
+		switch {
+		case s.query != "" && errors.Is(err, pawl.ErrNotFound):
+			continue // It was deleted after the query had selected it.
+		case err != nil && i > 0 && !s.DryRun:
+			return fmt.Errorf("stopped at %s after deleting %s: %w", root, cli.Count(int(total.Deleted), "execution"), err)
+		case err != nil:
+			return err
+		}
+		total.Deleted, total.Position = total.Deleted+res.Deleted, res.Position
+		for _, id := range res.ExecutionIds {
+			if seen[id] {
+				total.Deleted-- // A dry run has already counted this subtree.
+				continue
+			}
+			seen[id], total.ExecutionIds = true, append(total.ExecutionIds, id)
+		}
+	}
+	return cli.PrintResult(g, cmd, total, describeDeletedTrees(total, s.DryRun))
+}
+
+func describeDeletedTrees(res *apiv1.DeleteExecutionTreeResponse, dryRun bool) string {
+	text := []byte("deleted ")
+	if dryRun {
+		text = []byte("would delete ")
+	}
+	text = append(text, cli.Count(int(res.Deleted), "execution")...)
+	for _, id := range res.ExecutionIds {
+		text = fmt.Appendf(text, "\n  %s", id)
+	}
+	if more := int(res.Deleted) - len(res.ExecutionIds); more > 0 {
+		text = fmt.Appendf(text, "\n  and %d more", more)
+	}
+	return string(text)
+}
