@@ -1,7 +1,7 @@
 import type { RequestContext } from './context.js'
 import { decodeRecorded, inputSource } from './defaults.js'
-import { EntityState } from './entity-state.js'
-import { NewerState } from './entity-version.js'
+import { EntityState } from './entity/state.js'
+import { NewerState } from './entity/version.js'
 import {
   BadSignal,
   CallError,
@@ -27,7 +27,7 @@ import {
 import type { Ending } from './work-stream/messages.js'
 import type { Logger } from './log.js'
 import { chain, decode, encode } from './payload.js'
-import { remainingEffectsIn } from './remaining-effects.js'
+import { remainingEffectsIn } from './entity/remaining-effects.js'
 import { scope } from './replay/branch.js'
 import { type CallRecord, isWait } from './replay/journal.js'
 import { type FaultKind, Machine, type MachineConfig } from './replay/machine.js'

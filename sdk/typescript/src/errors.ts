@@ -2,7 +2,7 @@ import { inspect } from 'node:util'
 import { type Duration, toMillis } from './duration.js'
 import { parse, stringify } from './json.js'
 import { isObject } from './payload.js'
-import type { RemainingEffect } from './remaining-effects.js'
+import type { RemainingEffect } from './entity/remaining-effects.js'
 import { formatStack } from './stack.js'
 
 /** The limit for the data of an error, because every failed attempt stores it. */

@@ -3,7 +3,7 @@ import { type Client, defaultClient } from './client/client.js'
 import { Declaration_State as State } from './gen/function_pb.js'
 import type { CallOptions } from './rpc/connection.js'
 import { PawlError } from './rpc/error.js'
-import { openSandboxes } from './sandboxes.js'
+import { openSandboxes } from './testing/sandboxes.js'
 import { Catalog, type Declaration } from './spec.js'
 import { sendRegistration } from './work-stream/registration.js'
 

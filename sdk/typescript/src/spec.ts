@@ -1,4 +1,4 @@
-import type { EntitySpec } from './entity-state.js'
+import type { EntitySpec } from './entity/state.js'
 import { CallKind, FunctionRules, type NewCall_KeyConflict } from './gen/function_pb.js'
 import type { Format } from './payload.js'
 import type { EncodedDefaults } from './step-defaults.js'

@@ -1,5 +1,5 @@
 // Finds the values in an entity's state that JSON would change or omit.
-import { atPath } from './json.js'
+import { atPath } from '../json.js'
 
 type Container = Record<PropertyKey, unknown>
 

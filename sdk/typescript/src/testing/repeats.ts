@@ -1,6 +1,6 @@
 // Finds the possible repeats that a test ignores. No worker reports them, so a wait could otherwise never return.
-import type { Client } from './client/client.js'
-import type { Task } from './gen/task_pb.js'
+import type { Client } from '../client/client.js'
+import type { Task } from '../gen/task_pb.js'
 
 /** The minimum real time that a test has to resolve a possible repeat. */
 const graceMillis = 5000

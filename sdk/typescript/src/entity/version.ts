@@ -1,8 +1,8 @@
 // The version of an entity's stored state, and the migration of older states. See docs/internals/protocol.md.
-import { refuseUndefined } from './entity-comparison.js'
-import { messageOf } from './errors.js'
-import { parse, PayloadError } from './json.js'
-import { encodeObject, isObject } from './payload.js'
+import { refuseUndefined } from './comparison.js'
+import { messageOf } from '../errors.js'
+import { parse, PayloadError } from '../json.js'
+import { encodeObject, isObject } from '../payload.js'
 
 /** The member of a state that holds its version. A state without it has version 1. */
 export const versionKey = 'pawl.version'

@@ -1,9 +1,9 @@
 // Loads, checks and encodes the state of an entity for one run of a method.
-import { stateDifference } from './entity-comparison.js'
-import { stamp, type StateVersion, upgrade } from './entity-version.js'
-import { Terminal } from './errors.js'
-import { atPath, parse, PayloadError } from './json.js'
-import { decode, encodeObject, isObject, maxPayload, type Schema } from './payload.js'
+import { stateDifference } from './comparison.js'
+import { stamp, type StateVersion, upgrade } from './version.js'
+import { Terminal } from '../errors.js'
+import { atPath, parse, PayloadError } from '../json.js'
+import { decode, encodeObject, isObject, maxPayload, type Schema } from '../payload.js'
 
 /** The limit for the fields in one message. */
 const maxNames = 20

@@ -1,16 +1,16 @@
 // Fault exploration for the test kit: a breadth-first search over sequences of injected faults.
 import { createHash } from 'node:crypto'
-import type { Client } from './client/client.js'
-import { type Execution, ExecutionFailed } from './client/execution.js'
-import { toDate } from './client/info.js'
-import type { Startable } from './declarations.js'
-import { messageOf, Snooze, Terminal } from './errors.js'
-import type { Task } from './gen/task_pb.js'
-import type { Logger } from './log.js'
-import { pause } from './rpc/backoff.js'
-import { PawlError } from './rpc/error.js'
-import { spec } from './spec.js'
-import type { StepRun } from './worker/step-run.js'
+import type { Client } from '../client/client.js'
+import { type Execution, ExecutionFailed } from '../client/execution.js'
+import { toDate } from '../client/info.js'
+import type { Startable } from '../declarations.js'
+import { messageOf, Snooze, Terminal } from '../errors.js'
+import type { Task } from '../gen/task_pb.js'
+import type { Logger } from '../log.js'
+import { pause } from '../rpc/backoff.js'
+import { PawlError } from '../rpc/error.js'
+import { spec } from '../spec.js'
+import type { StepRun } from '../worker/step-run.js'
 
 /** Keeps an exploration within a few minutes. */
 const defaultMaxRuns = 1000

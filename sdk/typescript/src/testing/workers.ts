@@ -1,5 +1,5 @@
-import { Catalog, type Declaration, declared, queuesOf, spec } from './spec.js'
-import { Worker, type WorkerOptions } from './worker/worker.js'
+import { Catalog, type Declaration, declared, queuesOf, spec } from '../spec.js'
+import { Worker, type WorkerOptions } from '../worker/worker.js'
 
 /** Tracks the workers of a test kit. The kit's own worker serves only the declarations that no other worker serves. */
 export class KitWorkers {

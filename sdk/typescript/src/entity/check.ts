@@ -1,12 +1,12 @@
 // Checks the stored states of entities against new code.
-import type { Client } from './client/client.js'
-import { absentFrom, describeNames, type EntitySpec, EntityState, optsIn } from './entity-state.js'
-import { NewerState, upgrade } from './entity-version.js'
-import { messageOf } from './errors.js'
-import { parse } from './json.js'
-import { hasMask } from './masks.js'
-import { decode, encodeObject, isObject } from './payload.js'
-import type { CallOptions } from './rpc/connection.js'
+import type { Client } from '../client/client.js'
+import { absentFrom, describeNames, type EntitySpec, EntityState, optsIn } from './state.js'
+import { NewerState, upgrade } from './version.js'
+import { messageOf } from '../errors.js'
+import { parse } from '../json.js'
+import { hasMask } from '../masks.js'
+import { decode, encodeObject, isObject } from '../payload.js'
+import type { CallOptions } from '../rpc/connection.js'
 
 /** The limit for each type, so that a check ends in seconds. */
 const maxStates = 10_000

@@ -1,8 +1,8 @@
 // Connects an application's clients and workers to the test kits that are open in the same process.
-import type { Client } from './client/client.js'
-import { type ConnectionOptions, resolveSettings, type Settings } from './rpc/settings.js'
-import type { TestHooks } from './worker/dispatcher.js'
-import type { Worker } from './worker/worker.js'
+import type { Client } from '../client/client.js'
+import { type ConnectionOptions, resolveSettings, type Settings } from '../rpc/settings.js'
+import type { TestHooks } from '../worker/dispatcher.js'
+import type { Worker } from '../worker/worker.js'
 
 /** The part of a test kit that clients and workers use. */
 export interface Sandbox {

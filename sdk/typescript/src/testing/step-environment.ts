@@ -1,12 +1,12 @@
-import { localAttempt } from './attempt.js'
-import type { CallbackHandle } from './callback.js'
-import { extendContext, type RequestContext } from './context.js'
-import { parse, stringify } from './json.js'
-import { decode, encode } from './payload.js'
-import { scope } from './replay/branch.js'
-import { type ProvidedResource, resourceValues } from './resources.js'
-import { StepScope } from './step-scope.js'
-import type { Attempt } from './worker/step-run.js'
+import { localAttempt } from '../attempt.js'
+import type { CallbackHandle } from '../callback.js'
+import { extendContext, type RequestContext } from '../context.js'
+import { parse, stringify } from '../json.js'
+import { decode, encode } from '../payload.js'
+import { scope } from '../replay/branch.js'
+import { type ProvidedResource, resourceValues } from '../resources.js'
+import { StepScope } from '../step-scope.js'
+import type { Attempt } from '../worker/step-run.js'
 
 /** Options of a {@link StepEnvironment}. */
 export interface StepEnvironmentOptions {
