@@ -11,6 +11,46 @@ import (
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
+// fireTask decides whether a task's lease has expired, or another of its deadlines has passed. A task has one timer for
+// all its deadlines, so fireTask handles the first one in the task's list that has passed.
+func fireTask(s *state.State, id types.TaskID) {
+	t, ok := s.Tasks.Get(id)
+	if !ok {
+		return
+	}
+	t = s.Tasks.Mut(t)
+	t.Due = state.DueKey{}
+	e := s.ExecOf(t)
+	if e.Over(t) {
+		return
+	}
+	n := s.NodeOf(e, t.Node)
+	list, count := dispatch.Deadlines(s, t, n, build.TypeOfTask(s, t, n))
+	for _, d := range list[:count] {
+		if d.At > s.Now {
+			continue
+		}
+		if d.What == dispatch.DueLease || (d.What == dispatch.DueResponse || d.What == dispatch.DueShortLease) && e.Status != types.Paused {
+			s.Out.Expired++
+		}
+		switch {
+		case d.What == dispatch.DueReady:
+			flow.FireReady(s, e, t, n)
+		case d.What == dispatch.DueLease && t.Grants < state.MaxTries:
+			flow.TakeBackLease(s, t)
+		case d.What == dispatch.DueLease && t.Job != state.JobNone:
+			flow.LoseJob(s, e, t)
+		case e.Status == types.Paused: // judged when the execution is resumed
+			s.Held.Put(state.HeldKey{Exec: e.ID, List: state.HeldOverdue, Serial: t.ID.Serial}, state.None{})
+		default:
+			timeOut(s, e, t, n, d.What)
+		}
+		return
+	}
+	function.CheckMethodWorkers(s, e, t)
+	dispatch.ArmTask(s, t)
+}
+
 // timeOut ends a record whose limit has passed, and with some policies the execution.
 func timeOut(s *state.State, e *state.Execution, t *state.Task, n *def.Node, what dispatch.DeadlineKind) {
 	tt := build.TypeOfTask(s, t, n)
