@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm/access"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	"github.com/pawlhq/pawl/internal/apistub"
 )
 
 func TestDeniedProceduresFollowTheMode(t *testing.T) {
@@ -12,8 +12,8 @@ func TestDeniedProceduresFollowTheMode(t *testing.T) {
 	for _, enforced := range []bool{false, true} {
 		p := access.NewRules(access.Contents{Settings: access.Settings{Enforced: enforced}, Bindings: []access.Binding{{Subject: "account:a", Role: access.RoleViewer}}})
 		denied := g.DeniedProcedures(p, viewer)
-		if denied[apiv1connect.AccessServicePutRoleProcedure] != "cluster.admin" || denied[apiv1connect.ExecutionServiceGetProcedure] != "" ||
-			(denied[apiv1connect.ExecutionServiceTerminateProcedure] == "execution.operate") != enforced {
+		if denied[apistub.AccessServicePutRoleProcedure] != "cluster.admin" || denied[apistub.ExecutionServiceGetProcedure] != "" ||
+			(denied[apistub.ExecutionServiceTerminateProcedure] == "execution.operate") != enforced {
 			t.Errorf("enforced %t: got %v", enforced, denied)
 		}
 	}

@@ -118,6 +118,8 @@ func (ws *Waiters) Watch(ctx context.Context, w *Waiter, since uint64) (known bo
 	return err != nil || ws.settle(w, v), nil
 }
 
+// Add registers w without reading a View. It returns the index up to which ends have been reported, and whether the
+// execution is known to be still running.
 func (ws *Waiters) Add(w *Waiter, since uint64) (seen uint64, runs bool, err error) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
