@@ -84,7 +84,10 @@ func defaultWorkloads(secure bool) []string {
 }
 
 func defaultChaosFlags() chaosFlags {
-	return chaosFlags{nodes: 3, duration: time.Minute, patience: servedWithin, nemesis: chaos.DefaultKinds(canBreak), workload: defaultWorkloads(false), input: "{}"}
+	return chaosFlags{
+		nodes: 3, profile: server.Defaults().Profile, duration: time.Minute, patience: servedWithin,
+		nemesis: chaos.DefaultKinds(canBreak), workload: defaultWorkloads(false), input: "{}",
+	}
 }
 
 func newChaosRun(g *cli.Globals) *cobra.Command {
@@ -131,7 +134,7 @@ Exit codes: 0 if all guarantees held, 8 if one was violated, 9 if the run is inc
 	c.Flags().DurationVar(&f.duration, "duration", f.duration, "how long to run workloads and inject faults")
 	c.Flags().DurationVar(&f.allWithin, "all-faults-within", 0, "continue after --duration until every requested fault has occurred, up to this total duration")
 	c.Flags().BoolVar(&f.leaderOnly, "leader-only", false, "inject one fault at a time, and always into the leader")
-	c.Flags().StringVar(&f.profile, "profile", server.Defaults().Profile, "Raft timing profile of the nodes: "+server.Values("profile"))
+	c.Flags().StringVar(&f.profile, "profile", f.profile, "Raft timing profile of the nodes: "+server.Values("profile"))
 	c.Flags().DurationVar(&f.patience, "patience", f.patience, "maximum time that a client may wait while a majority of the nodes is healthy")
 	c.Flags().DurationVar(&f.pace, "pace", 0, "minimum duration of one iteration of a client, to limit the load; 0 means no limit")
 	c.Flags().DurationVar(&f.memory, "memory", 0, "how long finished executions stay in memory, 1s to 24h; 0 means 1s with the history workload, otherwise the server default")
