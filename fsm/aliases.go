@@ -2177,9 +2177,6 @@ const MaxBuilds = deploy.MaxBuilds
 // MaxEntityMethods is [deploy.MaxEntityMethods].
 const MaxEntityMethods = deploy.MaxEntityMethods
 
-// CatchLost is [archive.CatchLost].
-func CatchLost(err *error) { archive.CatchLost(err) }
-
 // Expiry is [archive.Expiry].
 type Expiry = archive.Expiry
 

@@ -4,6 +4,7 @@ import (
 	"iter"
 
 	"github.com/pawlhq/pawl/fsm/internal/apply"
+	"github.com/pawlhq/pawl/fsm/internal/archive"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/internal/stream"
 	"github.com/pawlhq/pawl/fsm/internal/verify"
@@ -119,3 +120,8 @@ func (m *State) OnFault(f func(v any)) { m.s.OnFault(f) }
 func (m *State) AllowFunctionMocks() { m.s.AllowFunctionMocks() }
 
 func (*State) private() {}
+
+// CatchLost converts a panic with a Lost into an error, and must be deferred. A View with an archived execution reads
+// payloads on demand, and panics if no node can provide one. A goroutine that reads such a View must defer CatchLost,
+// or recover by itself.
+func CatchLost(err *error) { archive.HandlePanic(recover(), err) }

@@ -58,7 +58,7 @@ type sourcePackage struct {
 // declaration is a package-level name.
 type declaration struct {
 	keyword  token.Token
-	function *ast.FuncType // nil unless the keyword is FUNC
+	function *ast.FuncDecl // nil unless the keyword is FUNC
 	file     *ast.File
 }
 
@@ -87,7 +87,7 @@ func (p *sourcePackage) add(file *ast.File, d ast.Decl) {
 	switch d := d.(type) {
 	case *ast.FuncDecl:
 		if d.Recv == nil {
-			p.declarations[d.Name.Name] = declaration{token.FUNC, d.Type, file}
+			p.declarations[d.Name.Name] = declaration{token.FUNC, d, file}
 		}
 	case *ast.GenDecl:
 		for _, spec := range d.Specs {
@@ -120,17 +120,32 @@ func (w *aliasWriter) forward(from *sourcePackage, name string) error {
 		fmt.Fprintf(&w.body, "%s %s = %s\n", d.keyword, name, target)
 		return nil
 	}
-	arguments, ok := argumentsOf(d.function, from.name)
+	if callsRecover(d.function) {
+		return fmt.Errorf("%s calls recover, which has no effect behind a forwarder; write the function in package fsm by hand", target)
+	}
+	arguments, ok := argumentsOf(d.function.Type, from.name)
 	if !ok {
 		return fmt.Errorf("%s must name each of its parameters, and must not be generic", target)
 	}
 	call := target + "(" + arguments + ")"
-	if d.function.Results != nil {
+	if d.function.Type.Results != nil {
 		call = "return " + call
 	}
 	w.qualify(from, d)
-	fmt.Fprintf(&w.body, "func %s%s { %s }\n", name, strings.TrimPrefix(types.ExprString(d.function), "func"), call)
+	fmt.Fprintf(&w.body, "func %s%s { %s }\n", name, strings.TrimPrefix(types.ExprString(d.function.Type), "func"), call)
 	return nil
+}
+
+// callsRecover reports whether a function calls recover outside its function literals.
+func callsRecover(f *ast.FuncDecl) (found bool) {
+	ast.Inspect(f, func(n ast.Node) bool {
+		if id, ok := n.(*ast.Ident); ok && id.Name == "recover" {
+			found = true
+		}
+		_, isLiteral := n.(*ast.FuncLit)
+		return !isLiteral
+	})
+	return found
 }
 
 // argumentsOf returns the argument list that passes on the parameters of a function. It renames a parameter that
@@ -156,7 +171,7 @@ func argumentsOf(f *ast.FuncType, packageName string) (string, bool) {
 
 // qualify rewrites the signature of a function for use in package fsm, and imports the packages that it mentions.
 func (w *aliasWriter) qualify(from *sourcePackage, d declaration) {
-	ast.Inspect(d.function, func(n ast.Node) bool {
+	ast.Inspect(d.function.Type, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.SelectorExpr:
 			for _, spec := range d.file.Imports {

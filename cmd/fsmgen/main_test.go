@@ -55,6 +55,8 @@ var ErrFull error
 func Each(command Body, rest ...string) iter.Seq[Body] { return nil }
 func Generic[T any](x T) {}
 func Unnamed(int) {}
+func Catch() { _ = recover() }
+func Guard() { defer func() { _ = recover() }() }
 func private() {}`
 	for list, want := range map[string]string{
 		"command:\nBody":    "type Body = command.Body",
@@ -63,6 +65,8 @@ func private() {}`
 		"command:\nEach":    "func Each(commandName command.Body, rest ...string) iter.Seq[command.Body] { return command.Each(commandName, rest...) }",
 		"command:\nGeneric": "must not be generic",
 		"command:\nUnnamed": "must name each of its parameters",
+		"command:\nCatch":   "calls recover",
+		"command:\nGuard":   "func Guard() { command.Guard() }",
 		"command:\nprivate": "package command does not export private",
 		"command:\nMissing": "package command does not export Missing",
 		"Body":              "must follow the directory of its package",

@@ -144,8 +144,11 @@ func MayHaveRestarted(k *types.Kept) bool {
 
 // CatchLost turns a panic with a Lost into an error. A View with an archived execution reads payloads on demand, and
 // panics if no node can provide one. A goroutine that reads such a View must defer CatchLost or recover by itself.
-func CatchLost(err *error) {
-	switch v := recover().(type) {
+func CatchLost(err *error) { HandlePanic(recover(), err) }
+
+// HandlePanic is CatchLost for a caller that has called recover itself.
+func HandlePanic(recovered any, err *error) {
+	switch v := recovered.(type) {
 	case nil:
 	case store.Lost:
 		*err = v.Err
