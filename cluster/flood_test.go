@@ -22,6 +22,7 @@ func TestCostlyStartsWaitInTheQueueAndNotInTheAgenda(t *testing.T) {
 		if _, err := n.p.Proposer.Propose(t.Context(), start); err != nil {
 			t.Fatal(err)
 		}
+		synctest.Wait() // The proposer responds before it notes the cost of the entry.
 		const flood = 200
 		var answered sync.WaitGroup
 		answered.Add(flood)
