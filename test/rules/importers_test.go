@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -45,6 +46,7 @@ func TestImportersDoNotCompileTheTables(t *testing.T) {
 			}
 		}
 	}
+	code = slices.DeleteFunc(code, func(function string) bool { return needsInternalType(function, scope) })
 	if t.Failed() {
 		return
 	}
@@ -62,6 +64,13 @@ func TestImportersDoNotCompileTheTables(t *testing.T) {
 		lines := slices.DeleteFunc(strings.Split(string(out), "\n"), func(line string) bool { return !strings.Contains(line, "inlining call to ") })
 		t.Errorf("the importer contains the tables; add //go:noinline to the exported function that uses a State:\n%s", strings.Join(lines, "\n"))
 	}
+}
+
+// needsInternalType reports whether the source of a function mentions a type for which package fsm has no alias.
+func needsInternalType(function string, scope *types.Scope) bool {
+	return slices.ContainsFunc(regexp.MustCompile(`\bfsm\.(\w+)`).FindAllStringSubmatch(function, -1), func(match []string) bool {
+		return scope.Lookup(match[1]) == nil
+	})
 }
 
 // caller returns the source of a function that calls f, or nothing if f is generic.

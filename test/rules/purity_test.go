@@ -56,14 +56,15 @@ func isReader(f *types.Func) bool {
 func TestViewsReachNothingThatWrites(t *testing.T) {
 	seed.SkipIfShort(t)
 	c := checkedMachine(t)
-	g := c.reach(isReader, func(f *types.Func) bool { return qualifiedName(f) == fork })
+	store := c.packages["fsm/store"]
+	g := c.reach(isReader, func(f *types.Func) bool { return qualifiedName(f) == fork || f.Pkg() == store })
 	for _, f := range g.reached {
 		for n := range ast.Preorder(c.bodies[f]) {
 			id, ok := n.(*ast.Ident)
 			if !ok || !writes[id.Name] {
 				continue
 			}
-			if o := c.info.Uses[id]; o != nil && o.Pkg() == c.packages["fsm/store"] {
+			if o := c.info.Uses[id]; o != nil && o.Pkg() == store {
 				t.Errorf("%s: %s writes, and a View leads there by %s", c.set.Position(id.Pos()), f.Name(), g.chain(f))
 			}
 		}

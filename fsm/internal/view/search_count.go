@@ -42,7 +42,7 @@ func (v View) Tally(q Query) (Tally, error) {
 	if past != nil && t.fromCounters(s, func(c *search.Condition) (int, bool) { return countPast(q.Past, c) }) {
 		past = nil
 	}
-	t.Partial, err = v.eachSelected(s, spans, past, func(x render.ExecutionSubject) { t.Of[x.E.Status]++ })
+	t.Partial, err = eachSelected(v, s, spans, past, func(x render.ExecutionSubject) { t.Of[x.E.Status]++ })
 	return t, err
 }
 
@@ -98,7 +98,7 @@ func (v View) TallyDefinitions(q Query) (all []DefinitionTally, partial bool, er
 		return nil, false, err
 	}
 	places := map[string]int{}
-	partial, err = v.eachSelected(s, PlanSearch(v, s.Condition(), false).Spans, q.Past, func(x render.ExecutionSubject) {
+	partial, err = eachSelected(v, s, PlanSearch(v, s.Condition(), false).Spans, q.Past, func(x render.ExecutionSubject) {
 		name := x.S.PlanOf(x.E).Name
 		if _, ok := places[name]; !ok {
 			places[name] = len(all)
@@ -123,7 +123,7 @@ func (v View) counting(q Query) (*search.Search, error) {
 }
 
 // eachSelected visits the matching executions in spans and in past, newest first, within tallyBudget.
-func (v View) eachSelected(s *search.Search, spans []span, past Past, visit func(render.ExecutionSubject)) (partial bool, err error) {
+func eachSelected(v View, s *search.Search, spans []span, past Past, visit func(render.ExecutionSubject)) (partial bool, err error) {
 	l := NewTimeline(v, spans, NewPastQuery(s, state.TimeKey{}, false).narrowTo(s.Condition()), past)
 	l.needs = s.Needs()
 	defer l.close()
