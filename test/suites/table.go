@@ -21,7 +21,7 @@ const (
 // The budgets of a group may not exceed groupBudget. To make space for a suite, shrink a sample or move a suite.
 var groups = []group{
 	{name: ci, setup: 6 * minutes, suites: slices.Concat(ciTests, ciLinters)},
-	{name: "clusters", setup: 8 * minutes, suites: clusters},
+	{name: "clusters", setup: 2 * minutes, suites: clusters},
 	{name: "functions", setup: 4 * minutes, suites: functions},
 	{name: "compatibility", setup: 5 * minutes, suites: compatibility},
 	{name: "packaging", setup: 12 * minutes, suites: packaging},
@@ -80,13 +80,13 @@ var ciLinters = []suite{
 
 // clusters checks replication, storage and failover.
 var clusters = []suite{
-	{target: "chaos-safety", budget: 9 * minutes, download: "go-packages", build: "chaos-build"},
-	{target: "chaos-workers", budget: 3 * minutes, download: "go-packages", build: "chaos-build"},
-	{target: "upload-test", budget: 2 * minutes, download: sdkPackages, build: sdkBuilds, goTests: []string{"test/proxy NarrowLink"}},
+	{target: "chaos-safety", budget: 8 * minutes, download: "go-packages", build: "chaos-build"},
+	{target: "chaos-workers", budget: 100 * seconds, download: "go-packages", build: "chaos-build"},
+	{target: "upload-test", budget: 1 * minutes, download: sdkPackages, build: sdkBuilds, goTests: []string{"test/proxy NarrowLink"}},
 	{target: "s3", budget: 1 * minutes, download: "s3-packages", build: "test-all-build",
 		goTests: []string{"backup/store SeaweedFS", "cmd/pawl SeaweedFS"}},
-	{target: defaultSuite, budget: 6 * minutes, download: "go-packages", build: "test-all-build test-tools"},
-	{target: "test-race-short", budget: 5 * minutes, download: "go-packages", build: "test-race-build"},
+	{target: defaultSuite, budget: 12 * minutes, download: "go-packages", build: "test-all-build test-tools"},
+	{target: "test-race-short", budget: 8 * minutes, download: "go-packages", build: "test-race-build"},
 	// This suite checks a latency. It has an idle machine, because it is last and the part has no background suite.
 	{target: "chaos-outage", needsDisk: true, budget: 1 * minutes, download: "go-packages", build: "chaos-build"},
 }
