@@ -1576,6 +1576,9 @@ const Version17 = command.Version17
 // Version18 is [command.Version18].
 const Version18 = command.Version18
 
+// Version19 is [command.Version19].
+const Version19 = command.Version19
+
 // Version2 is [command.Version2].
 const Version2 = command.Version2
 

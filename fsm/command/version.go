@@ -28,9 +28,10 @@ const (
 	Version16 // requests, entities, callback URLs, delayed starts and options for calls
 	Version17 // inline steps, rate limits by cost, MCP tools, and reruns with a given result
 	Version18 // the same rules for every repair: placeholders, input defaults and unknown effects
+	Version19 // corrected repairs of keyed children, selected compensations, and leases that return unstarted
 
 	// Newest is the version that this program raises a cluster to.
-	Newest = Version18
+	Newest = Version19
 )
 
 // RaiseVersion lets what came with a version hold from here on. Programs that do not know
