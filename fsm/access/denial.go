@@ -32,7 +32,11 @@ func (e *DeniedError) Error() string {
 		text += " for " + strconv.Quote(e.Name)
 	}
 	if len(e.Patterns) > 0 {
-		return text + "; it has the permission only for " + strings.Join(e.Patterns, ", ")
+		text += "; it has the permission only for " + strings.Join(e.Patterns, ", ")
+		if e.Permission == TaskWork {
+			text += buildPatternHint(e.Patterns, e.Name)
+		}
+		return text
 	}
 	for _, r := range BuiltInRoles() {
 		if slices.Contains(r.Permissions, e.Permission) {

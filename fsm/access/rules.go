@@ -47,7 +47,7 @@ type Caller struct {
 }
 
 // Rules authenticates and authorises callers. It is immutable and safe for concurrent use, so its Contents must
-// not be modified. Authenticate, Check and the Allows methods do not allocate.
+// not be modified. Authenticate, Check and the Allows methods do not allocate, except for the queue of a build.
 type Rules struct {
 	Contents
 	tokens map[TokenID]*indexedToken
@@ -135,6 +135,9 @@ func (rs *Rules) Allows(c *Caller, permission Permission) bool {
 
 // AllowsName reports whether a caller has a permission for the name of a definition, event or queue.
 func (rs *Rules) AllowsName(c *Caller, permission Permission, name string) bool {
+	if permission == TaskWork {
+		return rs.allowsQueue(c, name)
+	}
 	return rs.anyGrant(c, permission, func(patterns []string) bool { return MatchAny(patterns, name) })
 }
 
@@ -156,7 +159,7 @@ func (rs *Rules) anyGrant(c *Caller, permission Permission, accepts func(pattern
 }
 
 // Patterns returns the sorted patterns for which a caller has a permission. The result is empty without the
-// permission, and only Everything without a restriction.
+// permission, and only Everything without a restriction. To match queues, use QueuePatterns instead.
 func (rs *Rules) Patterns(c *Caller, permission Permission) []string {
 	if rs.AllowsAll(c, permission) {
 		return []string{Everything}

@@ -188,7 +188,7 @@ func (g *Gate) RequireTask(ctx context.Context, v fsm.View, id fsm.TaskID) error
 	}
 	req := RequestOf(ctx)
 	_, err := g.decide(ctx, req, func(rs *access.Rules) error {
-		if _, exists := v.Step(id); !exists || v.TaskAllowed(id, rs.Patterns(req.caller, access.TaskWork)) {
+		if _, exists := v.Step(id); !exists || v.TaskAllowed(id, rs.QueuePatterns(req.caller)) {
 			return nil
 		}
 		q := needs(access.ExecutionRead)
@@ -242,6 +242,10 @@ func (g *Gate) ExplainPermission(rs *access.Rules, c *access.Caller, permission 
 	if c.Subject == access.Root {
 		return &apiv1.CanResponse{Allowed: true, Reason: "the holder of the cluster key has every permission"}
 	}
+	refusal := &apiv1.CanResponse{Reason: wire.ValidText(rs.Deny(c, permission, name).Error())}
+	if permission == access.TaskWork && !isBound(rs, c, permission, name) { // a matching build pattern is not sufficient
+		return refusal
+	}
 	roles := slices.Concat(access.BuiltInRoles(), rs.Roles)
 	for _, b := range BindingsOf(rs, c) {
 		grants := slices.ContainsFunc(roles, func(r access.Role) bool { return r.Name == b.Role && slices.Contains(r.Permissions, permission) })
@@ -255,7 +259,7 @@ func (g *Gate) ExplainPermission(rs *access.Rules, c *access.Caller, permission 
 		}
 		return &apiv1.CanResponse{Allowed: true, Reason: reason}
 	}
-	return &apiv1.CanResponse{Reason: wire.ValidText(rs.Deny(c, permission, name).Error())}
+	return refusal
 }
 
 // BindingsOf returns the bindings of a caller's subject and groups.

@@ -90,20 +90,20 @@ func (g *Gate) checkPoll(spec fsm.SlotSpec) error {
 	return nil
 }
 
-// checkBuild refuses a registration unless the caller may work on each name both inside and outside the build. The
-// first check protects the builds of other applications, and the second protects their function and step names.
+// checkBuild refuses a registration unless the caller may work on each name both outside and inside the build. The
+// first check protects the function and step names of other applications, and the second protects their builds.
 func (g *Gate) checkBuild(req *Request, rs *access.Rules, c *fsm.RegisterBuild) error {
 	functions, steps := DeclaredNames(c)
 	for _, name := range slices.Concat(functions, steps, c.DomainSteps) {
+		if err := g.evaluate(req, rs, &registerFunction, name); err != nil {
+			return err
+		}
 		if err := g.evaluate(req, rs, &registerFunction, string(fsm.BuildQueue(c.Build, fsm.Queue(name)))); err != nil {
 			if !wire.IsDenied(err) {
 				return err
 			}
 			pattern := fsm.ApplicationOf(c.Build) + "/*:*"
 			return fmt.Errorf("%w. The workers of a build also need the pattern %q%s", err, pattern, grantAdvice(rs, req.caller, pattern))
-		}
-		if err := g.evaluate(req, rs, &registerFunction, name); err != nil {
-			return err
 		}
 	}
 	return nil

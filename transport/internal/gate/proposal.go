@@ -117,7 +117,7 @@ func (r *Request) taskPatterns(rs *access.Rules) []string {
 	}
 	scope := &taskScope{rules: rs}
 	if !rs.Allows(r.caller, access.ExecutionOperate) {
-		scope.patterns = rs.Patterns(r.caller, access.TaskWork)
+		scope.patterns = rs.QueuePatterns(r.caller)
 		if rs.Allows(r.caller, access.ExecutionSignal) {
 			scope.patterns = append(scope.patterns, fsm.WaitingTasks)
 		}
