@@ -213,7 +213,7 @@ export interface AuditStatusResponse { chains?: AuditChain[]; sink?: string; }
 export interface AuditChain { name?: string; first?: string; last?: string; head?: string; delivered?: string; }
 export interface SetAuditSinkRequest { sink?: string; requestId?: string; dryRun?: boolean; }
 export interface SetAuditSinkResponse { position?: string; }
-export interface RepairPlan { digest?: string; needsConfirmation?: boolean; groups?: RepairGroup[]; incomplete?: boolean; summary?: string; executionId?: string; notes?: string[]; }
+export interface RepairPlan { digest?: string; needsConfirmation?: boolean; groups?: RepairGroup[]; incomplete?: boolean; summary?: string; executionId?: string; notes?: string[]; warnings?: string[]; }
 export interface RepairGroup { action?: RepairGroupAction; name?: string; definition?: string; count?: number; calls?: PlannedCall[]; needsConfirmation?: boolean; strict?: boolean; }
 export type RepairGroupAction = 'ACTION_UNSPECIFIED' | 'KEEP' | 'SAME_KEY' | 'NEW_KEY' | 'AFTER_FAILURE' | 'REDELIVER' | 'DISCARD'
 export interface PlannedCall { ref?: string; taskId?: string; outcome?: PlannedCallOutcome; }
@@ -391,14 +391,14 @@ export interface RestartExecutionRequest { executionId?: string; latest?: boolea
 export interface RestartExecutionResponse { position?: string; warning?: string; plan?: RepairPlan; }
 export interface RetryExecutionRequest { executionId?: string; resumeSubworkflows?: boolean; requestId?: string; reason?: string; dryRun?: boolean; confirm?: string; requireConfirmation?: boolean; calls?: string[]; steps?: string[]; build?: string; }
 export interface RetryExecutionResponse { position?: string; warning?: string; plan?: RepairPlan; }
-export interface RerunExecutionRequest { executionId?: string; taskId?: string; taskInput?: string; workflowInput?: string; correlation?: string; requestId?: string; reason?: string; dryRun?: boolean; result?: string; confirm?: string; requireConfirmation?: boolean; discardMessages?: boolean; build?: string; }
+export interface RerunExecutionRequest { executionId?: string; taskId?: string; taskInput?: string; workflowInput?: string; correlation?: string; requestId?: string; reason?: string; dryRun?: boolean; result?: string; confirm?: string; requireConfirmation?: boolean; discardMessages?: boolean; allLater?: boolean; build?: string; }
 export interface RerunExecutionResponse { position?: string; warning?: string; plan?: RepairPlan; }
 export interface SkipExecutionRequest { executionId?: string; ref?: string; input?: string; output?: string; requestId?: string; reason?: string; }
 export interface SkipExecutionResponse { taskId?: string; position?: string; }
 export interface JumpExecutionRequest { executionId?: string; ref?: string; input?: string; requestId?: string; reason?: string; }
 export interface JumpExecutionResponse { position?: string; }
 export interface UpgradeExecutionRequest { executionId?: string; version?: number; output?: string; input?: string; dryRun?: boolean; requestId?: string; reason?: string; confirm?: string; requireConfirmation?: boolean; build?: string; }
-export interface UpgradeExecutionResponse { version?: number; skipped?: string[]; position?: string; plan?: RepairPlan; }
+export interface UpgradeExecutionResponse { version?: number; skipped?: string[]; position?: string; plan?: RepairPlan; warning?: string; }
 export interface SetExecutionVariablesRequest { executionId?: string; variables?: string; append?: boolean; requestId?: string; reason?: string; }
 export interface SetExecutionVariablesResponse { position?: string; }
 export interface ResetExecutionCallbacksRequest { executionId?: string; requestId?: string; reason?: string; retriesOnly?: boolean; taskType?: string; }

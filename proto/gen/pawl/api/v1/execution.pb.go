@@ -3357,7 +3357,7 @@ func (x *RestartExecutionRequest) GetBuild() string {
 type RestartExecutionResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Position string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
-	// Set if the plan needs confirmation, or a failure workflow has already been started.
+	// Set if the plan needs confirmation or has warnings, or if a failure workflow has already been started.
 	Warning       string      `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`
 	Plan          *RepairPlan `protobuf:"bytes,3,opt,name=plan,proto3" json:"plan,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3546,7 +3546,7 @@ func (x *RetryExecutionRequest) GetBuild() string {
 type RetryExecutionResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Position string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
-	// Set if the plan needs confirmation, or a failure workflow has already been started.
+	// Set if the plan needs confirmation or has warnings, or if a failure workflow has already been started.
 	Warning       string      `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`
 	Plan          *RepairPlan `protobuf:"bytes,3,opt,name=plan,proto3" json:"plan,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3628,6 +3628,9 @@ type RerunExecutionRequest struct {
 	// Discard the signals and requests that the deleted calls have received, instead of delivering them
 	// again.
 	DiscardMessages bool `protobuf:"varint,12,opt,name=discard_messages,json=discardMessages,proto3" json:"discard_messages,omitempty"`
+	// Repeat every call that the function made after the result of task_id, including those of other batch
+	// items and branches. It requires the feature "rerun_all_later", because an older node ignores it.
+	AllLater bool `protobuf:"varint,13,opt,name=all_later,json=allLater,proto3" json:"all_later,omitempty"`
 	// Moves the execution to this build, together with the children that the repair resumes. It requires
 	// the feature "builds".
 	Build         string `protobuf:"bytes,170,opt,name=build,proto3" json:"build,omitempty"`
@@ -3749,6 +3752,13 @@ func (x *RerunExecutionRequest) GetDiscardMessages() bool {
 	return false
 }
 
+func (x *RerunExecutionRequest) GetAllLater() bool {
+	if x != nil {
+		return x.AllLater
+	}
+	return false
+}
+
 func (x *RerunExecutionRequest) GetBuild() string {
 	if x != nil {
 		return x.Build
@@ -3759,7 +3769,7 @@ func (x *RerunExecutionRequest) GetBuild() string {
 type RerunExecutionResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Position string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
-	// Set if the plan needs confirmation, or a failure workflow has already been started.
+	// Set if the plan needs confirmation or has warnings, or if a failure workflow has already been started.
 	Warning       string      `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`
 	Plan          *RepairPlan `protobuf:"bytes,3,opt,name=plan,proto3" json:"plan,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -4209,9 +4219,11 @@ type UpgradeExecutionResponse struct {
 	// The version that the execution now uses.
 	Version int32 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	// With dry_run: reference names of the steps that would be skipped.
-	Skipped       []string    `protobuf:"bytes,2,rep,name=skipped,proto3" json:"skipped,omitempty"`
-	Position      string      `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
-	Plan          *RepairPlan `protobuf:"bytes,4,opt,name=plan,proto3" json:"plan,omitempty"`
+	Skipped  []string    `protobuf:"bytes,2,rep,name=skipped,proto3" json:"skipped,omitempty"`
+	Position string      `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
+	Plan     *RepairPlan `protobuf:"bytes,4,opt,name=plan,proto3" json:"plan,omitempty"`
+	// Set if the plan needs confirmation or has warnings.
+	Warning       string `protobuf:"bytes,5,opt,name=warning,proto3" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4272,6 +4284,13 @@ func (x *UpgradeExecutionResponse) GetPlan() *RepairPlan {
 		return x.Plan
 	}
 	return nil
+}
+
+func (x *UpgradeExecutionResponse) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
 }
 
 type SetExecutionVariablesRequest struct {
@@ -6882,7 +6901,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x16RetryExecutionResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\x12\x18\n" +
 	"\awarning\x18\x02 \x01(\tR\awarning\x12+\n" +
-	"\x04plan\x18\x03 \x01(\v2\x17.pawl.api.v1.RepairPlanR\x04plan\"\xb2\x03\n" +
+	"\x04plan\x18\x03 \x01(\v2\x17.pawl.api.v1.RepairPlanR\x04plan\"\xcf\x03\n" +
 	"\x15RerunExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x1d\n" +
@@ -6898,7 +6917,8 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\aconfirm\x18\n" +
 	" \x01(\tR\aconfirm\x121\n" +
 	"\x14require_confirmation\x18\v \x01(\bR\x13requireConfirmation\x12)\n" +
-	"\x10discard_messages\x18\f \x01(\bR\x0fdiscardMessages\x12\x15\n" +
+	"\x10discard_messages\x18\f \x01(\bR\x0fdiscardMessages\x12\x1b\n" +
+	"\tall_later\x18\r \x01(\bR\ballLater\x12\x15\n" +
 	"\x05build\x18\xaa\x01 \x01(\tR\x05build\"{\n" +
 	"\x16RerunExecutionResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\x12\x18\n" +
@@ -6935,12 +6955,13 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x06reason\x18\a \x01(\tR\x06reason\x12\x18\n" +
 	"\aconfirm\x18\b \x01(\tR\aconfirm\x121\n" +
 	"\x14require_confirmation\x18\t \x01(\bR\x13requireConfirmation\x12\x15\n" +
-	"\x05build\x18\xaa\x01 \x01(\tR\x05build\"\x97\x01\n" +
+	"\x05build\x18\xaa\x01 \x01(\tR\x05build\"\xb1\x01\n" +
 	"\x18UpgradeExecutionResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x05R\aversion\x12\x18\n" +
 	"\askipped\x18\x02 \x03(\tR\askipped\x12\x1a\n" +
 	"\bposition\x18\x03 \x01(\tR\bposition\x12+\n" +
-	"\x04plan\x18\x04 \x01(\v2\x17.pawl.api.v1.RepairPlanR\x04plan\"\xae\x01\n" +
+	"\x04plan\x18\x04 \x01(\v2\x17.pawl.api.v1.RepairPlanR\x04plan\x12\x18\n" +
+	"\awarning\x18\x05 \x01(\tR\awarning\"\xae\x01\n" +
 	"\x1cSetExecutionVariablesRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1c\n" +
 	"\tvariables\x18\x02 \x01(\tR\tvariables\x12\x16\n" +

@@ -162,7 +162,10 @@ type RepairPlan struct {
 	// The execution that the repair addresses.
 	ExecutionId string `protobuf:"bytes,6,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	// The parts of the summary that the groups do not express.
-	Notes         []string `protobuf:"bytes,7,rep,name=notes,proto3" json:"notes,omitempty"`
+	Notes []string `protobuf:"bytes,7,rep,name=notes,proto3" json:"notes,omitempty"`
+	// The notes that describe a risk, such as discarded messages. They do not set needs_confirmation. A
+	// client should show them to a person before the repair.
+	Warnings      []string `protobuf:"bytes,8,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -242,6 +245,13 @@ func (x *RepairPlan) GetExecutionId() string {
 func (x *RepairPlan) GetNotes() []string {
 	if x != nil {
 		return x.Notes
+	}
+	return nil
+}
+
+func (x *RepairPlan) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -411,7 +421,7 @@ var File_pawl_api_v1_repair_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_repair_proto_rawDesc = "" +
 	"\n" +
-	"\x18pawl/api/v1/repair.proto\x12\vpawl.api.v1\"\xf8\x01\n" +
+	"\x18pawl/api/v1/repair.proto\x12\vpawl.api.v1\"\x94\x02\n" +
 	"\n" +
 	"RepairPlan\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12-\n" +
@@ -422,7 +432,8 @@ const file_pawl_api_v1_repair_proto_rawDesc = "" +
 	"incomplete\x12\x18\n" +
 	"\asummary\x18\x05 \x01(\tR\asummary\x12!\n" +
 	"\fexecution_id\x18\x06 \x01(\tR\vexecutionId\x12\x14\n" +
-	"\x05notes\x18\a \x03(\tR\x05notes\"\xfd\x02\n" +
+	"\x05notes\x18\a \x03(\tR\x05notes\x12\x1a\n" +
+	"\bwarnings\x18\b \x03(\tR\bwarnings\"\xfd\x02\n" +
 	"\vRepairGroup\x127\n" +
 	"\x06action\x18\x01 \x01(\x0e2\x1f.pawl.api.v1.RepairGroup.ActionR\x06action\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
