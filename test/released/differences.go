@@ -25,16 +25,24 @@ type difference struct {
 	kind string
 }
 
-// assignDifferences parses differences.yaml, and adds each expected failure to its program.
-func assignDifferences(text []byte, programs []*program) error {
-	var changes []struct {
-		Kind, Change, Corrects string
-		Conflict, Option       string
-		Failures               []difference
-	}
+// change is an entry of differences.yaml, whose header describes the fields.
+type change struct {
+	Kind, Change, Corrects  string
+	Conflict, Option, Guide string
+	Failures                []difference
+}
+
+func parseChanges(text []byte) (changes []change, err error) {
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	decoder.KnownFields(true)
-	if err := decoder.Decode(&changes); err != nil {
+	err = decoder.Decode(&changes)
+	return changes, err
+}
+
+// assignDifferences parses differences.yaml, and adds each expected failure to its program.
+func assignDifferences(text []byte, programs []*program) error {
+	changes, err := parseChanges(text)
+	if err != nil {
 		return err
 	}
 	for n, c := range changes {

@@ -1,12 +1,13 @@
 # Every expected failure of a released program. README.md explains the suite.
 #
-# kind      break: 0.3.0 and 0.4.0 contradict each other. Restoring the default of 0.3.0 would break a program of 0.4.0.
+# kind      break: two releases contradict each other. Restoring the default of the older one would break a program of the newer one.
 #           accepted: the release gave a wrong result, which "corrects" describes.
 #           addition: the released test enumerates the API or compares whole responses, so it sees a new RPC, field or format version.
 #           race: the released test has a race condition, so it may also pass.
+# guide     The beginning of the row of docs/upgrades.md that describes the change. A break must have one.
 # change    The current behaviour.
-# conflict  For a break: the behaviour of 0.4.0 that prevents restoring the default of 0.3.0.
-# option    For a break: the option that restores the behaviour of 0.3.0, or "None".
+# conflict  For a break: the behaviour of the newer release that prevents restoring the older default.
+# option    For a break: the option that restores the older behaviour, or "None".
 # failures  programs and test: the names that the suite prints.
 #           output: text that the failure must contain.
 #           hangs: the Go test or conformance case never ends, so it runs separately with a short timeout.
@@ -14,6 +15,7 @@
 # Contradictions between 0.3.0 and 0.4.0
 
 - kind: break
+  guide: A step's result cannot be stored
   change: If the result of a step is not JSON or too large, its call is parked. 0.3.0 failed the step.
   conflict: >-
     In 0.4.0, the call stayed open, and the execution continued after a fix. A failed call would run that program's
@@ -30,6 +32,7 @@
       hangs: true
 
 - kind: break
+  guide: The function returns while a child is open
   change: A function that returns waits for its open children, so they have their effects. 0.3.0 canceled them.
   conflict: A program of 0.4.0 can start a child and return. Canceling that child would lose its effects.
   option: The function option rules="0.3".
@@ -39,6 +42,7 @@
     - {programs: &go [0.3.0 manual/go/functions], test: TestReturnCancelsAnOpenChild, output: the paid order was voided}
 
 - kind: break
+  guide: 'Python: the function returns a value'
   change: A Python result with a named time zone has the additional key pawl.types.
   conflict: A Python caller of 0.4.0 needs that key to restore the named time zone, instead of a fixed offset.
   option: The function option rules="0.3".
@@ -46,6 +50,7 @@
     - {programs: *python, test: test_a_result_with_a_time_zone_has_only_its_own_fields, output: pawl.types}
 
 - kind: break
+  guide: A schedule or an event handler passes
   change: 'An untyped parameter receives VALUE instead of {"result": VALUE} from a trigger.'
   conflict: A function of 0.4.0 expects VALUE, both from a trigger and from a direct call.
   option: The function option rules="0.3". docs/upgrades.md lists its effect in each SDK.
@@ -55,6 +60,23 @@
       output: the input was unwrapped
 
 - kind: break
+  guide: 'Python: such a trigger starts'
+  change: 'The only parameter of a Python function receives VALUE from a trigger with the input {"result": VALUE}.'
+  conflict: A function of 0.4.0 expects VALUE, both from a trigger and from a direct call.
+  option: The function option rules="0.3".
+  failures:
+    - {programs: *python, test: test_a_scheduled_function_keeps_the_default_of_its_parameter, output: the input replaced the default}
+
+- kind: break
+  guide: A step loses a race
+  change: An equal call after a lost race has the idempotency key of the first call.
+  conflict: A program of 0.4.0 can retry a payment after its timer has won a race. A new key would pay twice.
+  option: The function option rules="0.3".
+  failures:
+    - {programs: *python, test: test_a_call_after_a_lost_race_is_new_work, output: the second reminder had the key of the first}
+
+- kind: break
+  guide: 'Go: stores `RemoteStep`'
   change: Go's RemoteStep is variadic, so it has a different function type.
   conflict: Programs of 0.4.0 pass step options to RemoteStep, and Go has no overloading.
   option: None. Ordinary calls still compile. Wrap RemoteStep in a function literal to get the old type.
@@ -62,6 +84,7 @@
     - {programs: [0.3.0 manual/go/remotestep], test: compile, output: cannot use pawl.RemoteStep}
 
 - kind: break
+  guide: 'Go: has an `ExecutionError` literal'
   change: Go's ExecutionError has more fields, so an unkeyed literal does not compile.
   conflict: Programs of 0.4.0 read the fields Type, Message and Data.
   option: None. Name the fields in the literal.
@@ -69,15 +92,24 @@
     - {programs: [0.3.0 manual/go/executionerror], test: compile, output: too few values in struct literal}
 
 - kind: break
-  change: A failure reason includes the type of the error.
-  conflict: Programs of 0.4.0 match reasons that include the type, as the Go and TypeScript tests of that release do.
-  option: 'In Go, Rules("0.3") restores the reason of a failed function. Python and TypeScript have no option.'
+  guide: 'Go: the function fails'
+  change: The failure reason of a Go function includes the type of the error.
+  conflict: Programs of 0.4.0 match reasons that include the type, as the Go tests of that release do.
+  option: The function option Rules("0.3").
   failures:
     - {programs: [0.3.0 sdk/e2e], test: TestFailureAndCancellationCompensate/plain, output: "FAILED: charge failed: Declined: no funds; want"}
     - {programs: [0.3.0 sdk/e2e], test: TestFailureAndCancellationCompensate/replayed, output: "FAILED: charge failed: Declined: no funds; want"}
+
+- kind: break
+  guide: Compares the failure reason
+  change: The failure reason of a step, and of a Python or TypeScript function, includes the type of the error.
+  conflict: Programs of 0.4.0 match reasons that include the type, as the TypeScript tests of that release do.
+  option: None.
+  failures:
     - {programs: [0.3.0 sdk/typescript/test/client.test.ts], test: operations on a function, output: "flaky failed: Terminal: broken"}
 
 - kind: break
+  guide: 'TypeScript: compares the abort reason'
   change: The abort signal of a TypeScript step that loses a race has a different message.
   conflict: A TypeScript test of 0.4.0 compares the abort reason with "the function no longer waits for the step".
   option: None.
@@ -87,6 +119,7 @@
       output: the function no longer waits for the step
 
 - kind: break
+  guide: Cleans up after a cancellation
   change: A second cancellation interrupts a function that has caught the first one. In 0.3.0, its clean-up continued.
   conflict: >-
     In 0.4.0, a function that has caught a cancellation can be canceled again. If Pawl ignored the second request,
@@ -96,6 +129,7 @@
     - {programs: *conformance, test: CaughtCancellation, output: signal go CANCELED}
 
 - kind: break
+  guide: Sets `retryCount` on a function
   change: >-
     A stalled function that uses up its retryCount is compensated, so a retry is refused.
     In 0.3.0, it failed without compensation, and a retry continued it.
@@ -105,6 +139,7 @@
     - {programs: *conformance, test: RetryAfterStall, output: have undone its steps}
 
 - kind: break
+  guide: Runs `check`
   change: The replay check also reports a call whose arguments have changed. 0.3.0 reported only stalls and new calls.
   conflict: A deployment check of 0.4.0 relies on that finding to detect a call that would get the result of other arguments.
   option: None.
@@ -112,6 +147,7 @@
     - {programs: *conformance, test: F18Deployments, output: "cases_deployment_test.go:89: the check has found"}
 
 - kind: break
+  guide: Compares the whole output
   change: The output of a failed Python or TypeScript step has the additional field error.stack. Only an exact comparison breaks.
   conflict: Programs of 0.4.0 read error.stack, as a Python test of that release does.
   option: None.
@@ -126,9 +162,66 @@
     - {programs: *withStacks, test: RetryArchived, output: *stack}
     - {programs: *withStacks, test: RetryWithOpenBranch, output: *stack}
 
+# Contradictions between 0.4.0 and 0.5.0
+
+- kind: break
+  guide: Has workers of different functions
+  change: A program's own steps run only on workers of the calling function.
+  conflict: In 0.5.0, two services can declare different steps with the same name.
+  option: The step option shared.
+  failures:
+    - programs: &services [0.4.0 manual/python/test_services.py]
+      test: test_another_service_runs_a_step_that_it_also_serves
+      output: the other service did not run the step
+
+- kind: break
+  guide: Removes a function
+  change: The compensations of a function that no worker serves wait for a worker that serves only steps.
+  conflict: In 0.5.0, a worker of other functions may have a different step with the same name.
+  option: None. A worker that serves only the compensating step runs it.
+  failures:
+    - {programs: *services, test: test_a_refund_runs_after_its_function_was_retired, output: the refund did not run}
+
+- kind: break
+  guide: Has only workers with a
+  change: A worker with a domain does not change step options and triggers that were registered without one.
+  conflict: In 0.5.0, a laptop with a domain cannot overwrite the declarations of production.
+  option: Call register() in each deployment.
+  failures:
+    - {programs: *services, test: test_a_worker_with_a_domain_changes_the_options_of_a_step, output: the transfer was repeated}
+
+- kind: break
+  guide: Has a token policy
+  change: The next model step reports the tokens that an agent's tool has used.
+  conflict: A policy of 0.5.0 on both kinds of step would count these tokens twice.
+  option: None. Apply the policy to the model step.
+  failures:
+    - programs: [0.4.0 manual/agents/test_token_policy.py]
+      test: test_a_tool_step_reports_the_tokens_of_its_sub_agent
+      output: the tool step reported no tokens
+
+- kind: break
+  guide: Starts a node with an empty
+  change: A node exits if an empty PAWL_DATA or PAWL_CONFIG leaves it without a data directory.
+  conflict: A deployment of 0.5.0 relies on this exit to detect an unset variable before the node accepts writes that it would lose.
+  option: The flag --data="".
+  failures:
+    - programs: &process [0.4.0 manual/python/test_server_process.py]
+      test: test_an_empty_data_variable_runs_a_node_in_memory
+      output: the node did not start
+
+- kind: break
+  guide: Stops a node with SIGHUP
+  change: A node ignores SIGHUP.
+  conflict: A node of 0.5.0 survives a closed terminal, and a tool that sends SIGHUP after rotating logs.
+  option: None. Send SIGTERM.
+  failures:
+    - {programs: *process, test: test_sighup_stops_a_node, output: the node ignored SIGHUP}
+
 # Accepted differences
 
 - kind: accepted
+  guide: Has a step whose result cannot be stored
   change: A call whose result cannot be stored is parked until an operator resolves it.
   corrects: The step ran again without limit although its body had returned, and so repeated its effect.
   failures:

@@ -4,6 +4,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"strings"
 )
 
 var (
@@ -31,8 +32,12 @@ func (r *release) pythonPrograms() (programs []*program) {
 func runPytest(p *program) []result {
 	r := p.release
 	report := filepath.Join(r.dir, p.name+".xml")
-	return junitResults(report, r.execute(processCheck, r.dir, r.root+"/sdk/python/.venv/bin/python", "-m", "pytest", "-q", "--tb=short",
-		"-p", "no:cacheprovider", "-c", "sdk/python/pyproject.toml", "--junitxml", report, p.name))
+	command := []string{r.root + "/sdk/python/.venv/bin/python"}
+	if strings.HasPrefix(p.name, "manual/agents/") { // Only this environment has the agent frameworks.
+		command = []string{"env", "PYTHONPATH=" + r.root + "/sdk/python/src", r.root + "/test/agents/.venv/bin/python"}
+	}
+	command = append(command, "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider", "-c", "sdk/python/pyproject.toml", "--junitxml", report, p.name)
+	return junitResults(report, r.execute(processCheck, r.dir, command...))
 }
 
 func runMypy(p *program) []result {

@@ -16,7 +16,7 @@ released-build: released-sdks
 
 released-sdks: released-packages program python-sdk-build typescript-sdk-build
 
-released-packages: go-packages python-sdk-packages typescript-sdk-packages $(SDK_RELEASES:%=$(UPGRADE)/%/downloaded)
+released-packages: go-packages python-sdk-packages agents-packages typescript-sdk-packages $(SDK_RELEASES:%=$(UPGRADE)/%/downloaded)
 
 api-check: api-check-packages ## fail on a breaking change to an SDK's API or the protobuf schemas since the last release; needs the git history, Python 3.11 and Node 20
 	node --test test/released/api/declarations.test.mjs

@@ -158,3 +158,41 @@ def test_an_async_test_can_skip_time() -> None:
     with Sandbox(follow_up, remind) as sandbox:
         asyncio.run(scenario(sandbox))
     assert reminders == ["sent"]
+
+
+def test_a_call_after_a_lost_race_is_new_work(server: dict[str, str]) -> None:
+    """python.md: `race` "stops the other callables". The next call of the step is a second reminder."""
+    keys: list[str] = []
+    started, repeated = threading.Event(), threading.Event()
+
+    @pawl.step
+    def remind() -> None:
+        keys.append(pawl.attempt().idempotency_key)
+        (repeated if started.is_set() else started).set()
+        repeated.wait(60)
+
+    @pawl.function
+    def follow_up() -> None:
+        pawl.race(remind, lambda: pawl.wait_for("urgent"))
+        remind()
+
+    with pawl.Client(server["addr"]) as client, pawl.Worker(follow_up, remind, client=client):
+        run = client.start(follow_up)
+        assert started.wait(60)
+        run.signal("urgent", True)
+        run.result(60)
+    assert len(set(keys)) == 2, "the second reminder had the key of the first"
+
+
+def test_a_scheduled_function_keeps_the_default_of_its_parameter() -> None:
+    """python.md: "Unknown keys are ignored"."""
+
+    @pawl.function
+    def report(period: str = "daily") -> str:
+        return period
+
+    with Sandbox(report) as sandbox:
+        sandbox.advance(timedelta(0))
+        sandbox.client.put_schedule("nightly", "0 3 * * *", report, {"result": "passed"})
+        run = sandbox.client.execution(sandbox.client.run_schedule("nightly"))
+        assert run.result() in ("daily", {"result": "daily"}), "the input replaced the default"
