@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"slices"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
 // A retry removes a failure from the journal, so the failed item occupies its slot for longer than it did in the first
@@ -37,7 +39,7 @@ type schedule struct {
 type itemStart struct {
 	item, after uint32
 	place       int     // of the item's first record
-	previous    *record // the nearest earlier record that every replay uses, or nil
+	follows     *record // a record that the run must use before a free worker starts the item, or nil
 }
 
 // loadSchedules creates the schedule of each batch that contains a retried call.
@@ -56,11 +58,15 @@ func (x *index) loadSchedules() {
 	if x.schedules == nil {
 		return
 	}
-	var previous *record
+	var previous *record // the nearest earlier record that every replay uses
 	for _, r := range x.loaded {
 		for i, level := range r.Branch {
 			if s := x.schedules[keyOf(r, i)]; s != nil {
-				s.starts = append(s.starts, itemStart{level.Item, level.StartedAfter, r.place, previous})
+				start := itemStart{item: level.Item, after: level.StartedAfter, place: r.place}
+				if previous != nil && wouldOvertake(level, len(r.Branch)-i-1, previous) {
+					start.follows = previous
+				}
+				s.starts = append(s.starts, start)
 			}
 		}
 		if !r.group.removed {
@@ -71,6 +77,26 @@ func (x *index) loadSchedules() {
 		slices.SortFunc(s.starts, func(a, b itemStart) int { return cmp.Or(cmp.Compare(a.item, b.item), cmp.Compare(a.place, b.place)) })
 		s.starts = slices.CompactFunc(s.starts, func(a, b itemStart) bool { return a.item == b.item })
 	}
+}
+
+// wouldOvertake reports whether an immediate start would put an item's first call before the record that precedes it.
+// nesting is the number of branches between the item and that call. Each new branch takes one turn to start.
+func wouldOvertake(item *apiv1.BranchLevel, nesting int, previous *record) bool {
+	if nesting == 0 {
+		return true
+	}
+	if item.StartedAfter == item.OpenedAfter { // The item has started together with its batch.
+		return false
+	}
+	opened := 0
+	for _, level := range previous.Branch {
+		if level.OpenedAfter >= item.StartedAfter {
+			opened++
+		} else if level.StartedAfter >= item.StartedAfter { // An item of an older batch may itself wait for startItem.
+			return true
+		}
+	}
+	return opened > nesting
 }
 
 // Each calls body for the indexes below items, in at most limit parallel branches. It starts no item after a failure,
@@ -129,7 +155,7 @@ func (m *Machine) mayTakeItem(x *batch) bool {
 		return true
 	}
 	if start := x.nextStart(); start != nil {
-		return start.after <= m.received && (start.previous == nil || start.previous.future != nil)
+		return start.after <= m.received && (start.follows == nil || start.follows.future != nil)
 	}
 	return x.running <= x.limit && x.schedule.retriesEnded()
 }

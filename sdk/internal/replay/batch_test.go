@@ -128,6 +128,91 @@ func (e *execution) nestedBatches(outerLimit, innerLimit int, outerCatches, inne
 	}
 }
 
+// batchShapes returns bodies in which the items of a batch compete with other code for the recorded UUIDs.
+// Only the calls of the step a can fail.
+func (e *execution) batchShapes(pay func(step string, item ...int) error) map[string]func() error {
+	each := func(items, limit int, body func(int) error) error {
+		if failed, _ := e.Each(items, limit, body); failed != nil {
+			return errFailed
+		}
+		return nil
+	}
+	nested := func(item ...int) error { return each(1, 1, func(int) error { return pay("a", item...) }) }
+	leaveRunning := func(first func(int) error, background func(int)) error {
+		var branches []*Future
+		err := each(5, 2, func(i int) error {
+			err := first(i)
+			if err == nil {
+				branches = append(branches, e.spawn(func() { background(i) }))
+			}
+			return err
+		})
+		for _, b := range branches {
+			e.Wait(b)
+		}
+		return err
+	}
+	return map[string]func() error{
+		"parallel batches": func() error {
+			return each(2, 2, func(i int) error { return each(4, 3, func(j int) error { return pay("a", i, j) }) })
+		},
+		"parallel batches of batches": func() error {
+			return each(2, 2, func(i int) error { return each(4, 3, func(j int) error { return nested(i, j) }) })
+		},
+		"items of different depths": func() error {
+			return each(4, 3, func(i int) error {
+				return each(2, 2, func(j int) error {
+					if j == 0 {
+						return pay("a", i)
+					}
+					return nested(i, j)
+				})
+			})
+		},
+		"items that leave a branch running": func() error {
+			return leaveRunning(func(i int) error { return pay("a", i) }, func(i int) { _ = pay("b", i) })
+		},
+		"nested items that leave two branches running": func() error {
+			return leaveRunning(func(i int) error { return nested(i) }, func(i int) {
+				inner := e.spawn(func() { _ = pay("c", i) })
+				_ = pay("b", i)
+				e.Wait(inner)
+			})
+		},
+	}
+}
+
+func TestEachCallKeepsItsUUIDThroughTwoRetries(t *testing.T) {
+	for name := range new(execution).batchShapes(nil) {
+		t.Run(name, func(t *testing.T) {
+			retried := 0
+			for variant := range 25 {
+				bubble(t, func(t *testing.T, e *execution) {
+					e.config.Strict = true
+					ids := map[string]string{}
+					shape := e.batchShapes(func(step string, item ...int) error {
+						key, id := fmt.Sprint(step, item), e.uuid()
+						if first, ok := ids[key]; ok && first != id {
+							t.Errorf("variant %d: %s got %s, want %s", variant, key, id, first)
+						}
+						ids[key] = id
+						_, err := e.try(step, key+id)
+						return err
+					})[name]
+					random := rand.New(rand.NewPCG(uint64(variant), 0))
+					for round := range 3 {
+						retried += e.retry()
+						e.finishRandomly(random, func() { _ = shape() }, round < 2)
+					}
+				})
+			}
+			if retried == 0 {
+				t.Error("no call was retried")
+			}
+		})
+	}
+}
+
 func TestEqualCallsOfItemsKeepTheirResultsAfterARetry(t *testing.T) {
 	bubble(t, func(t *testing.T, e *execution) {
 		var numbers [2]string

@@ -1,10 +1,10 @@
 import type { Batch } from './batch.js'
-import { type BranchPath, pathKey } from './branch-path.js'
+import { type BranchPath, type Level, pathKey } from './branch-path.js'
 import type { Origin } from './branch-tracker.js'
 import { deliveryEntry } from './journal.js'
 import { LazySet } from './lazy.js'
 import type { Machine } from './machine.js'
-import type { Loaded } from './records.js'
+import { isRemoved, type Loaded } from './records.js'
 
 /** The recorded start of an item. */
 export interface ItemStart {
@@ -12,6 +12,8 @@ export interface ItemStart {
   position: number
   /** The place of the item's first record. It orders the items of different batches. */
   place: number
+  /** A record that the run must use before a free branch starts the item. */
+  follows: Loaded | undefined
 }
 
 /** The records of a batch that contains a retried call. */
@@ -72,11 +74,16 @@ export class BatchScheduler {
         batches.get(key)?.retried.push(record)
       }
     }
-    for (const { branch = [], place } of loaded) {
-      for (const [depth, { id, item, startedAfter }] of branch.entries()) {
-        const starts = item > 0 && batches.get(batchKey(branch.slice(0, depth), id))?.starts
-        if (starts) starts[item - 1] ??= { position: startedAfter, place }
+    let previous: Loaded | undefined
+    for (const record of loaded) {
+      const { branch = [], place } = record
+      for (const [depth, level] of branch.entries()) {
+        const starts = level.item > 0 && batches.get(batchKey(branch.slice(0, depth), level.id))?.starts
+        if (!starts || starts[level.item - 1]) continue
+        const follows = previous && wouldOvertake(level, branch.length - depth - 1, previous) ? previous : undefined
+        starts[level.item - 1] = { position: level.startedAfter, place, follows }
       }
+      if (!isRemoved(record)) previous = record
     }
     // An item without records starts just before the next recorded item.
     for (const { starts } of batches.values()) {
@@ -84,6 +91,19 @@ export class BatchScheduler {
     }
     return batches
   }
+}
+
+/**
+ * Reports whether an immediate start would put an item's first call before the record that precedes it.
+ * nesting is the number of branches between the item and that call. Each new branch takes one turn to start.
+ */
+function wouldOvertake({ openedAfter, startedAfter }: Level, nesting: number, { branch = [] }: Loaded): boolean {
+  if (nesting === 0) return true
+  if (startedAfter === openedAfter) return false // The item has started together with its batch.
+  const opened = branch.filter((level) => level.openedAfter >= startedAfter)
+  // An item of an older batch may itself wait for the scheduler.
+  const isLateItem = (level: Level) => level.openedAfter < startedAfter && level.startedAfter >= startedAfter
+  return opened.length > nesting || branch.some(isLateItem)
 }
 
 function batchKey(parent: BranchPath, id: number): string {

@@ -70,7 +70,9 @@ export class Batch {
 
   /** Reports whether a free branch may take the next item without the scheduler. */
   private get due(): boolean {
-    if (this.nextStart) return this.nextStart.position <= this.machine.branches.position
+    const start = this.nextStart
+    if (start?.follows && !start.follows.slot) return false
+    if (start) return start.position <= this.machine.branches.position
     const retried = this.recorded?.retried
     while (retried?.at(-1)?.slot?.ended) retried.pop()
     return !retried?.length && this.workers <= this.limit
