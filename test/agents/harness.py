@@ -4,6 +4,7 @@ import contextlib
 import itertools
 import json
 import os
+import re
 import tempfile
 import threading
 import time
@@ -114,9 +115,10 @@ def statuses(execution, name):
 
 
 def streamed_texts(execution):
-    """Returns the text of each attempt that has emitted chunks."""
+    """Returns the text of each attempt that has emitted chunks. Web clients of every release must accept the chunks."""
     texts = []
     for chunk in execution.stream():
+        assert re.search(r"\.model(__\d+)?$", chunk.ref), f"the oldest web client ignores the chunks of {chunk.ref}"
         if chunk.first:
             texts.append("")
         texts[-1] += chunk.data.get("delta", "")

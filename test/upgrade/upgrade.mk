@@ -23,6 +23,8 @@ upgrade: upgrade-build ## rolling upgrades under load and rollbacks, from the ol
 	$(GO) test $(TEST_FLAGS) -count=1 -v -timeout 40m -parallel 2 -run Upgraded ./test/upgrade -args -programs '$(UPGRADE)' -releases '$(UPGRADE_FROM)'
 	$(if $(AI_SDK_RELEASE),PAWL_BINARY='$(UPGRADE)/current/pawl' '$(NODE22)' test/upgrade/agents/ai-sdk.test.mjs \
 	  '$(UPGRADE)/$(AI_SDK_RELEASE)/.source/$(TS_SDK)' '$(CURDIR)/$(TS_SDK)')
+	PAWL_BINARY='$(UPGRADE)/current/pawl' '$(NODE22)' test/upgrade/agents/web-clients.test.mjs '$(CURDIR)/$(TS_SDK)' \
+	  $(foreach release,$(filter-out 0.3.0,$(sort $(UPGRADE_SDKS) $(AI_SDK_RELEASE))),'$(UPGRADE)/$(release)/.source/$(TS_SDK)')
 
 upgrade-fixtures: $(RELEASE:%=$(UPGRADE)/%/built) ## record the data and backups of RELEASE=0.5.0 as test fixtures
 	$(GO) test $(TEST_FLAGS) -count=1 -tags record -run RecordFixtures ./test/upgrade -args -programs '$(UPGRADE)' \

@@ -279,7 +279,7 @@ export function replaying(): boolean {
 export function invoke<Out>(target: Spec, kind: CallKind, input: unknown, closure?: Closure): Future<Out> {
   const advice = target.kind === 'task' ? '' : `; elsewhere, use ${target.name}.start or ${target.name}.run`
   const run = activation(target.name, advice)
-  const { was, compensation, key, conflict, delayMillis } = target
+  const { was, compensation, key, conflict, delayMillis, refTag } = target
   const strict = target.strictCall ?? run.config.strict
   if (compensation && kind === CallKind.START && target.kind !== 'step') {
     throw new TypeError(`${target.name}: a detached call cannot declare a compensation; use pawl.compensate`)
@@ -297,7 +297,7 @@ export function invoke<Out>(target: Spec, kind: CallKind, input: unknown, closur
   if (strict) call.strict = true
   if (delayMillis) call.millis = BigInt(delayMillis)
   if (closure) call.inline = true
-  return run.call(call, { convert: result, closure, was, strict, compensationWas: compensation?.was })
+  return run.call(call, { convert: result, closure, refTag, was, strict, compensationWas: compensation?.was })
 }
 
 /** Returns the id of the execution that a call has started or signaled. */

@@ -43,6 +43,7 @@ export interface Spec {
   conflict?: NewCall_KeyConflict | undefined
   delayMillis?: number
   domain?: string | undefined
+  refTag?: string | undefined
   /** The file and line of a declaration with a body. */
   location?: string
   input: Format

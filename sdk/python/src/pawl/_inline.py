@@ -40,6 +40,7 @@ class InlineStep(Step[..., Any, T]):
     """A step that runs a closure and stores its result of type T, from `pawl.inline_step`."""
 
     _inline = True
+    _ref_tag = ""
 
     def __init__(self, name: str, returns: Any, caller: FrameType, options: _Options) -> None:
         def run_closure(**_: Any) -> Any:
@@ -99,7 +100,7 @@ class InlineStep(Step[..., Any, T]):
         call, context = super()._new_call(branch, args, kwargs), contextvars.copy_context()
         context.run(current_branch.set, None)
         context.run(current_invocation.set, None)
-        call.closure = Closure(args[0], context)
+        call.closure, call.ref_tag = Closure(args[0], context), self._ref_tag
         call.refusal = call.refusal or self._compensation_problem(call.input)
         return call
 

@@ -1,8 +1,11 @@
 import type { StepResult, ToolSet } from 'ai'
 import type { Activation } from '../activation.js'
 import { emit } from '../attempt.js'
+import { invoke } from '../calls.js'
+import { CallKind } from '../gen/function_pb.js'
 import { PayloadError } from '../json.js'
 import type { Slot } from '../replay/branch.js'
+import { spec } from '../spec.js'
 import type { AgentSteps } from './agent.js'
 import { deltaChunks, type ModelChunk, type ToolChunk } from './model-stream.js'
 import type { OutputSpec } from './output.js'
@@ -10,6 +13,9 @@ import type { AgentStreamPart, TransformListener } from './transforms.js'
 
 /** Lists the parts of a response that its model step has not emitted. It is stored, so a deployment repeats no chunk. */
 export type Withheld = ('text' | 'tools')[]
+
+/** Ends the reference name of a call that emits text. Older clients show only chunks whose name ends with ".model". */
+const textTag = 'text.model'
 
 /** Emits the transformed text and the tool calls of one model response, in calls of the step NAME.io. */
 export class Publisher implements TransformListener {
@@ -77,13 +83,14 @@ export class Publisher implements TransformListener {
     const chunks: ModelChunk[] = [{ type: 'start' }, ...text, { type: 'finish', reason }]
     return this.publish(async () => {
       for (const chunk of chunks) await emit(chunk)
-    })
+    }, textTag)
   }
 
   /** Runs a step after the previous one. Its failure does not end the run, and the next call reports a cancellation. */
-  private publish(body: () => Promise<void>): Promise<unknown> {
+  private publish(body: () => Promise<void>, refTag?: string): Promise<unknown> {
     const input = { publish: this.turn, part: ++this.steps }
-    const call = () => this.activation.wait([this.agent.io(body, input) as Slot], true)
+    const step = { ...this.agent.io[spec], refTag }
+    const call = () => this.activation.wait([invoke(step, CallKind.STEP, input, body) as Slot], true)
     return (this.pending = this.pending.then(call))
   }
 }

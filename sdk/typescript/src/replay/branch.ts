@@ -63,6 +63,8 @@ export type Closure = () => unknown
 export interface CallOptions {
   /** Set for an inline step until the call ends. */
   closure?: Closure | undefined
+  /** Ends the reference name of a new call. Matching ignores it. */
+  refTag?: string | undefined
   /** Converts the record to the result. It may throw, or return a promise. */
   convert?: (record: CallRecord) => unknown
   /** Called each time that the code obtains the payload of a wait. */

@@ -446,7 +446,7 @@ export class Machine {
   }
 
   /** Creates the record of a new call, and queues the call. */
-  private add(slot: Call, ref = this.records.takeRef(slot.call)): void {
+  private add(slot: Call, ref = this.records.takeRef(slot.call, slot.options.refTag)): void {
     const { call } = slot
     const { kind, name, digest, compensatedBy } = call
     const instant = isInstant(kind)

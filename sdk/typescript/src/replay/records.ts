@@ -269,11 +269,12 @@ export class Records {
     return count === 1 && !name.includes('__') ? name : `${name}__${count}`
   }
 
-  /** Returns the reference name for a new call, and reserves it. */
-  takeRef(call: Named): string {
+  /** Returns the reference name for a new call, and reserves it. With a tag, it is NAME__NUMBER__TAG. */
+  takeRef(call: Named, tag?: string): string {
     const name = refName(call)
-    const ref = this.nextRef(name)
-    this.counts.set(name, (this.counts.get(name) ?? 0) + 1)
+    const count = (this.counts.get(name) ?? 0) + 1
+    const ref = tag ? `${name}__${count}__${tag}` : this.nextRef(name)
+    this.counts.set(name, count)
     return ref
   }
 

@@ -92,7 +92,7 @@ test('a parallel run without a transform keeps its live tokens', async (t) => {
     ),
   ).start()
   const refs = (await collect(run.stream())).map(({ ref }) => ref)
-  assert.deepEqual(new Set(refs), new Set(['unfiltered.model', 'filtered.io']))
+  assert.deepEqual(new Set(refs), new Set(['unfiltered.model', 'filtered.io__1__text.model']))
 })
 
 test('transformed text is published while a tool waits, and a cancellation ends the run', async (t) => {

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import contextvars
+import copy
 import functools
 import hashlib
 import re
@@ -31,6 +32,7 @@ Record = dict[str, Any]
 _DEFAULT_RETRY_AFTER_SECONDS = 1
 _MAX_DELTA_CHARACTERS = 32 << 10  # Even with JSON escapes, a chunk stays below its limit of 256 KiB.
 _MCP_KEY = "pawl/idempotencyKey"
+_TEXT_TAG = "text.model"  # Older clients show only the chunks whose reference name ends with ".model".
 _WRONG_THREAD = "SQLite objects created in a thread"
 
 _mcp_calls: contextvars.ContextVar[Counter[str]] = contextvars.ContextVar("pawl.mcp_calls")  # of the current attempt
@@ -204,7 +206,9 @@ async def publish(steps: AgentSteps, ref: str, deltas: Sequence[tuple[str, str]]
             await emit_delta(kind, delta)
         return {}
 
-    await call_step(steps.io, closure, {"operation": "publish", "call": ref})
+    step = copy.copy(steps.io)
+    step._ref_tag = _TEXT_TAG
+    await call_step(step, closure, {"operation": "publish", "call": ref})
 
 
 def warn_or_refuse(feature: str, advice: str) -> None:

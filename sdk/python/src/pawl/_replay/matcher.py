@@ -430,6 +430,8 @@ class Matcher:
         number = self._counts[prefix] = self._counts.get(prefix, 0) + 1
         # A name with "__" always gets a number, so that it cannot collide with the second call of a shorter name.
         call.ref = prefix if number == 1 and "__" not in prefix else f"{prefix}__{number}"
+        if call.ref_tag:
+            call.ref = f"{prefix}__{number}__{call.ref_tag}"
         if not self.loaded:
             return
         self._order.add(call)

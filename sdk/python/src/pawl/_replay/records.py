@@ -108,6 +108,7 @@ class Call:
     seen_failure: int = 0
     handler: bool = False
     position: int = 0  # the matcher's position at a new effect
+    ref_tag: str = ""  # ends the reference name of a new call; matching ignores it
 
     @property
     def address(self) -> Address:
