@@ -175,6 +175,14 @@ export class Catalog {
     }
   }
 
+  /** The tools that reject undeclared arguments only because that is the default. */
+  get toolsClosedByDefault(): string[] {
+    return this.functions.flatMap(({ name, tool }) => [
+      ...(tool?.closedByDefault ? [name] : []),
+      ...requestsOf(name).flatMap((request) => (request.tool?.closedByDefault ? `${name}.${request.name}` : [])),
+    ])
+  }
+
   /** Throws if a step calls a method that the resources do not provide. */
   checkMethods(resources: ReadonlyMap<object, unknown>): void {
     for (const { name, location, method } of this.queues.values()) {

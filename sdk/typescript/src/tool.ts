@@ -1,7 +1,8 @@
 // Describes functions, methods and requests as MCP tools.
 import { messageOf } from './errors.js'
+import type { Logger } from './log.js'
 import { isObject, type Schema } from './payload.js'
-import { checkKeys } from './validation.js'
+import { checkChoice, checkKeys } from './validation.js'
 import type { ToolRegistration } from './work-stream/messages.js'
 
 /** Publishes a function, a method or a request as an MCP tool. An operator's edit overrides the declaration. */
@@ -15,9 +16,18 @@ export interface ToolOptions {
   inputSchema?: object
   /** The JSON Schema of the result. The default comes from the `output` schema, if that can be converted. */
   outputSchema?: object
+  /**
+   * Set it to true if an MCP host adds arguments such as `sessionId`. The `input` schema alone then decides, so
+   * `z.object` drops undeclared arguments, including misspelled ones. By default, the cluster rejects such a call, and
+   * the worker logs a warning at its start. False rejects the call without that warning. Do not set it with `inputSchema`.
+   */
+  allowUndeclaredArguments?: boolean
 }
 
 type JsonSchema = Record<string, unknown>
+
+/** The tools that each logger has warned about. A serverless handler starts a worker for each invocation. */
+const warned = new WeakMap<Logger, Set<string>>()
 
 interface Options {
   tool?: ToolOptions | undefined
@@ -39,7 +49,7 @@ export function requestTool({ tool, input, output }: Options): ToolRegistration 
   if (typeof tool?.description !== 'string' || !tool.description.trim()) {
     throw new TypeError("tool needs a description, as in { description: 'Refund an order.' }")
   }
-  checkKeys(tool, ['description', 'inputSchema', 'outputSchema'])
+  checkKeys(tool, ['description', 'inputSchema', 'outputSchema', 'allowUndeclaredArguments'])
   for (const option of ['inputSchema', 'outputSchema'] as const) {
     const value = tool[option]
     if (
@@ -51,16 +61,32 @@ export function requestTool({ tool, input, output }: Options): ToolRegistration 
       continue
     throw new TypeError(`tool.${option} must be a JSON Schema object; pass a validator as input or output instead`)
   }
-  const {
-    description,
-    inputSchema = withoutUnknownKeys(toJsonSchema(input)),
-    outputSchema = toJsonSchema(output),
-  } = tool
+  const { description, outputSchema = toJsonSchema(output), allowUndeclaredArguments: allows } = tool
+  checkChoice('tool.allowUndeclaredArguments', allows, [true, false])
+  if (allows !== undefined && tool.inputSchema) {
+    throw new TypeError('tool.allowUndeclaredArguments cannot change tool.inputSchema; set additionalProperties there')
+  }
+  const declared = tool.inputSchema ?? toJsonSchema(input)
+  const inputSchema = tool.inputSchema || allows ? declared : withoutUnknownKeys(declared)
   if (inputSchema instanceof Error) {
     throw new TypeError(`input cannot be converted to JSON Schema: ${inputSchema.message}; set tool.inputSchema`)
   }
   const text = (schema: object | undefined) => (!schema || schema instanceof Error ? '' : JSON.stringify(schema))
-  return { enabled: true, description, inputSchema: text(inputSchema), outputSchema: text(outputSchema) }
+  const closedByDefault = allows === undefined && text(inputSchema) !== text(declared)
+  const schemas = { inputSchema: text(inputSchema), outputSchema: text(outputSchema) }
+  return { enabled: true, description, ...schemas, closedByDefault }
+}
+
+/** Warns once for each logger about tools that reject the arguments which their validators would drop. */
+export function warnOfClosedTools(names: readonly string[], logger: Logger): void {
+  const known = warned.get(logger) ?? new Set()
+  const added = [...new Set(names)].filter((name) => !known.has(name))
+  if (added.length === 0) return
+  warned.set(logger, new Set([...known, ...added]))
+  logger.warn(
+    `pawl: these MCP tools reject calls with undeclared arguments: ${added.join(', ')}; set tool.allowUndeclaredArguments ` +
+      'to true if a host adds arguments such as sessionId, or to false to keep rejecting them without this warning',
+  )
 }
 
 /** Describes the values that a schema accepts. That also fits a result, because it is stored before its conversion. */

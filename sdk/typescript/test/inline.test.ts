@@ -234,3 +234,42 @@ test("a tool's schema describes the stored input, or the declaration fails", () 
   assert.throws(() => pawl.fn('f', { tool }, (n: number) => n), /inline.test.js.*must describe its input/)
   assert.throws(() => pawl.fn('f', { tool: true as never }, () => 1), /tool needs a description/)
 })
+
+test('allowUndeclaredArguments drops the arguments that a host adds, also in nested objects', async (t) => {
+  const open = { tool: { ...tool, allowUndeclaredArguments: true } }
+  const echo = pawl.fn('echo', { ...open, input: z.object({ line: input }) }, (value) => value)
+  const exact = pawl.fn('exact', { ...open, input: z.strictObject({}) }, () => 1)
+  await work(t, { serve: [echo, exact] }).ready
+  const call = async (name: string, args: object) =>
+    (await mcp('tools/call', { name, arguments: args })).content[0]?.text
+  assert.equal(await call('echo', { line: { order: 'o-7', trace: 1 }, sessionId: 's' }), '{"line":{"order":"o-7"}}')
+  assert.match(String(await call('exact', { sessionId: 's' })), /sessionId/)
+  const declare = (options: object) => pawl.fn('f', { tool: { ...tool, ...options }, input }, () => 1)
+  assert.throws(
+    () => declare({ allowUndeclaredArguments: 1 }),
+    /allowUndeclaredArguments is 1, but must be true or false/,
+  )
+  assert.throws(() => declare({ ...open.tool, inputSchema: {} }), /cannot change tool.inputSchema/)
+})
+
+test('a worker warns once about the tools that reject undeclared arguments by default', async (t) => {
+  const declare = (name: string, schema: pawl.Schema, options = {}) =>
+    pawl.fn(name, { tool: { ...tool, ...options }, input: schema }, () => 1)
+  pawl.request('chosen', 'amend', { tool, input })
+  const serve = [
+    declare('unset', input),
+    declare('chosen', input, { allowUndeclaredArguments: false }),
+    declare('allowed', input, { allowUndeclaredArguments: true }),
+    declare('own_schema', input, { inputSchema: { type: 'object' } }),
+    declare('strict_object', z.strictObject({})),
+    declare('loose_object', z.looseObject({})),
+    declare('scalar', z.string()),
+    pawl.entity('Purse', {}, { pay: pawl.method({ tool, input }, () => 1) }),
+  ]
+  const logger = recorder()
+  await Promise.all([work(t, { serve, logger }).ready, work(t, { serve, logger }).ready])
+  assert.equal(logger.lines.length, 1)
+  assert.match(String(logger.lines[0]), /arguments: unset, chosen.amend, Purse.pay; set tool.allowUndeclaredArguments/)
+  const { content } = await mcp('tools/call', { name: 'chosen', arguments: { order: 'o-7', sessionId: 's' } })
+  assert.match(content[0]?.text ?? '', /sessionId/)
+})

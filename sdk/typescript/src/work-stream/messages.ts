@@ -64,6 +64,8 @@ export interface ToolRegistration {
   description: string
   inputSchema: string
   outputSchema: string
+  /** The tool rejects undeclared arguments, although neither its validator nor an option asks for that. */
+  closedByDefault: boolean
 }
 
 export interface RequestRegistration {

@@ -9,6 +9,7 @@ import type { ConnectionOptions } from '../rpc/settings.js'
 import { requireNode } from '../runtime.js'
 import { findSandbox, type Sandbox, settingsFor } from '../testing/sandboxes.js'
 import { Catalog, type Declaration } from '../spec.js'
+import { warnOfClosedTools } from '../tool.js'
 import type { WorkStreamConfig } from '../work-stream/messages.js'
 import { type Dispatcher, type DispatcherOptions, maxLeases, type TestHooks } from './dispatcher.js'
 import type { Stall } from './function-run.js'
@@ -93,6 +94,7 @@ export class Worker {
     this.sandbox = findSandbox(options.address)
     const build = resolveBuild(options, Boolean(ownedByKit || this.sandbox))
     this.config = workStreamConfig({ ...options, build }, this.catalog, this.sandbox?.triggers ?? true)
+    warnOfClosedTools(this.catalog.toolsClosedByDefault, this.options.logger)
     this.session = this.startSession()
     this.ready = this.connected()
 

@@ -1,0 +1,25 @@
+// An MCP tool that follows the manual of 0.4.0.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import * as pawl from '@pawlhq/sdk'
+import { testKit } from '@pawlhq/sdk/testing'
+import { z } from 'zod'
+
+const input = z.object({ order: z.string(), cents: z.number().default(1000) })
+const refund = pawl.fn('refund', { tool: { description: 'Refunds an order.' }, input }, (request) => request)
+
+async function callRefund(address: string, args: object) {
+  const response = await fetch(`http://${address.replace('http://', '')}/mcp`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json', accept: 'application/json, text/event-stream' },
+    body: JSON.stringify({ jsonrpc: '2.0', id: 1, method: 'tools/call', params: { name: 'refund', arguments: args } }),
+  })
+  return ((await response.json()) as { result: { isError?: boolean; structuredContent?: unknown } }).result
+}
+
+test('a host adds an argument to the call of a tool', async (t) => {
+  const kit = await testKit(t, { serve: [refund] })
+  const result = await callRefund(kit.address, { order: 'o-7', sessionId: 's-1' })
+  assert.ok(!result.isError, `the call was refused: ${JSON.stringify(result)}`)
+  assert.deepEqual(result.structuredContent, { order: 'o-7', cents: 1000 })
+})
